@@ -61,9 +61,11 @@ func (b *bench) aclsPair(subjects []string, producing, consuming *Cell) error {
 		return err
 	}
 	l := load{record: 1 << 10, batch: smallBatch, codec: "none", acks: "all", bytes: min(b.scale.smallBatches, aclTurn)}
-	if err := backFreeMemory(int64(len(subjects)*b.scale.short)*l.bytes + spare); err != nil {
+	release, err := backFreeMemory(int64(len(subjects)*b.scale.short)*l.bytes + spare)
+	if err != nil {
 		return err
 	}
+	defer release()
 	topic := b.topic()
 	var writing, reads []turn
 	for _, subject := range subjects {

@@ -1,23 +1,49 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"os"
 
 	"golang.org/x/sys/unix"
 )
 
-// backFreeMemory makes sure that the given number of bytes of free memory is backed by the
-// host. It allocates them, touches each page, and frees them again.
+// returnedBlock is the size of the smallest free block of memory that Linux returns to its host.
+const returnedBlock = 2 << 20
+
+// backFreeMemory makes sure that the host backs the given number of bytes of free memory, until the
+// caller calls release.
 //
-// A virtual machine may return memory to its host a few seconds after the memory has become
-// free. The first write to such a page waits until the host provides a new one. This wait
-// counts as processor time of the writing process. Filling the page cache can then cost several
-// times as much as everything else that a broker does with large batches. This happens now and
-// then, to any of the measured brokers.
-func backFreeMemory(bytes int64) error {
-	taken, err := unix.Mmap(-1, 0, int(bytes), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS|unix.MAP_POPULATE)
+// A virtual machine may return its free memory to the host every two seconds. The first write to such
+// a page waits until the host provides a new one. This wait counts as processor time of the writing
+// process. Filling the page cache can then cost more than everything else that a broker does with
+// large batches. This happens now and then, to any of the measured brokers.
+//
+// So backFreeMemory touches the memory, and frees all but one page of each block. The kernel cannot
+// return the rest of such a block, and uses it before it splits a whole one.
+func backFreeMemory(bytes int64) (release func(), err error) {
+	taken, err := unix.Mmap(-1, 0, int(bytes), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {
-		return fmt.Errorf("take %d MB of memory: %w", bytes/1e6, err)
+		return nil, fmt.Errorf("take %d MB of memory: %w", bytes/1e6, err)
 	}
-	return unix.Munmap(taken)
+	if err := touchAndFree(taken); err != nil {
+		return nil, errors.Join(err, unix.Munmap(taken))
+	}
+	return func() { _ = unix.Munmap(taken) }, nil // fails only for memory that is not mapped
+}
+
+// touchAndFree writes to each page of mapped memory. Then it frees all but the first page of each block.
+func touchAndFree(taken []byte) error {
+	// The kernel does not free a part of a huge page at once. An error means that it has no huge pages.
+	_ = unix.Madvise(taken, unix.MADV_NOHUGEPAGE)
+	page := os.Getpagesize()
+	for at := 0; at < len(taken); at += page {
+		taken[at] = 1
+	}
+	for at := 0; at+page < len(taken); at += returnedBlock {
+		if err := unix.Madvise(taken[at+page:min(at+returnedBlock, len(taken))], unix.MADV_DONTNEED); err != nil {
+			return fmt.Errorf("free memory: %w", err)
+		}
+	}
+	return nil
 }

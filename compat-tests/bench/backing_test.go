@@ -3,6 +3,8 @@ package main
 import (
 	"os"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestBackFreeMemory(t *testing.T) {
@@ -11,9 +13,11 @@ func TestBackFreeMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	const more = 64e6
-	if err := backFreeMemory(int64(before.peak) + more); err != nil {
+	release, err := backFreeMemory(before.peak + more)
+	if err != nil {
 		t.Fatal(err)
 	}
+	defer release()
 	after, err := memoryOf(os.Getpid())
 	if err != nil {
 		t.Fatal(err)
@@ -24,7 +28,23 @@ func TestBackFreeMemory(t *testing.T) {
 	if after.resident > before.peak+more {
 		t.Errorf("%d bytes are still resident, want them released", after.resident)
 	}
-	if err := backFreeMemory(1 << 60); err == nil {
+	if _, err := backFreeMemory(1 << 60); err == nil {
 		t.Error("more memory was taken than the machine has")
+	}
+}
+
+func TestOnePageOfEachBlockStays(t *testing.T) {
+	taken, err := unix.Mmap(-1, 0, 3*returnedBlock+100, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Munmap(taken)
+	if err := touchAndFree(taken); err != nil {
+		t.Fatal(err)
+	}
+	for at := 0; at < len(taken); at += os.Getpagesize() {
+		if kept, want := taken[at] != 0, at%returnedBlock == 0; kept != want { // a freed page reads as zeros
+			t.Fatalf("the page at %d is kept: %v, want %v", at, kept, want)
+		}
 	}
 }

@@ -24,6 +24,7 @@ func headlines() []headline {
 		{"consume, 16 KiB a fetch: CPU s/GB", "consume", reading(smallBatch, batchAtATime), cpuPerGB},
 		{"consume, 1 MiB a fetch: CPU s/GB", "consume", reading(1<<20, defaultFetch), cpuPerGB},
 		{"produce over TLS, batches of 16 KiB: CPU s/GB", "tls", "produce, 16 KiB batches", cpuPerGB},
+		{"produce over TLS, batches of 1 MiB: CPU s/GB", "tls", "produce, 1 MiB batches", cpuPerGB},
 		{"consume over TLS, 1 MiB a fetch: CPU s/GB", "tls", "consume, 1 MiB batches", cpuPerGB},
 		{"1,000 new TLS connections, RSA-2048: CPU s", "tls", "connections, RSA-2048", cpuPer1000},
 		{"an idle TLS connection adds: kB", "tls", idleTLS, grownPerConnection},

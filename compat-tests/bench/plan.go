@@ -74,6 +74,14 @@ func (s scale) bytes(batch int) int64 {
 	return s.smallBatches
 }
 
+// produceRounds returns the number of rounds in which a load is produced.
+func (s scale) produceRounds(l load) int {
+	if l.codec == "none" && l.batch != smallBatch {
+		return s.writing
+	}
+	return s.rounds
+}
+
 // some returns a part of the loads to measure, according to the scale.
 func some[T fmt.Stringer](s scale, all []T) []T {
 	var chosen []T

@@ -75,11 +75,7 @@ func produceScenario(b *bench) error {
 			return err
 		}
 		turns = append(turns, turn{theFloor, func() (Values, error) { return f.writeOnce(last, f.write) }})
-		n := b.scale.rounds
-		if l.codec == "none" && l.batch != smallBatch {
-			n = b.scale.writing
-		}
-		rounds, err := b.rounds(l.String(), n, turns)
+		rounds, err := b.rounds(l.String(), b.scale.produceRounds(l), turns)
 		if err != nil {
 			return err
 		}
@@ -102,9 +98,11 @@ func (b *bench) produceOnce(c cluster, l load, more ...kgo.Opt) (Values, traffic
 	if err := createTopics(c.addr(), 1, topic); err != nil {
 		return nil, traffic{}, fmt.Errorf("create a topic: %w", err)
 	}
-	if err := backFreeMemory(int64(len(c))*l.bytes + spare); err != nil {
+	release, err := backFreeMemory(int64(len(c))*l.bytes + spare)
+	if err != nil {
 		return nil, traffic{}, err
 	}
+	defer release()
 	var sent traffic
 	cpu, err := c.spent(func() (err error) {
 		sent, err = produce(c.addr(), topic, l, b.payload.values(l.record), more...)
@@ -124,9 +122,11 @@ func (f *floor) writeOnce(t traffic, write func(n, size int64) error) (Values, e
 	if err := f.empty(); err != nil {
 		return nil, err
 	}
-	if err := backFreeMemory(t.wire + spare); err != nil {
+	release, err := backFreeMemory(t.wire + spare)
+	if err != nil {
 		return nil, err
 	}
+	defer release()
 	cpu, err := f.spent(func() error { return write(t.requests, t.wire/t.requests) })
 	return Values{cpuPerGB: cpu.Seconds() / (float64(t.values) / gb)}, err
 }

@@ -186,14 +186,15 @@ func (b *bench) tlsRecords(f *floor, brokers map[string]tlsBroker, certificates 
 		})
 	}})
 	for _, m := range []struct {
-		what  string
-		turns []turn
-	}{{"produce", producing}, {"consume", consuming}} {
+		what   string
+		turns  []turn
+		rounds int
+	}{{"produce", producing, b.scale.produceRounds(l)}, {"consume", consuming, b.scale.rounds}} {
 		name := m.what + ", " + sizeName(l.batch) + " batches"
 		if err := b.warmUp(name, cpuPerGB, m.turns); err != nil {
 			return err
 		}
-		rounds, err := b.rounds(name, b.scale.rounds, m.turns)
+		rounds, err := b.rounds(name, m.rounds, m.turns)
 		if err != nil {
 			return err
 		}
