@@ -287,6 +287,22 @@ func (f *watchedFile) CopyRange(off int64, src vfs.File, from, n int64) int64 {
 	return kernel.CopyRange(off, src, from, n)
 }
 
+// AllocateAhead implements vfs.AheadAllocator.
+func (f *watchedFile) AllocateAhead(off, n int64) {
+	if a, ok := f.File.(vfs.AheadAllocator); ok && f.fs.dir.err() == nil {
+		defer f.fs.dir.writes.end(f.fs.dir.writes.begin())
+		a.AllocateAhead(off, n)
+	}
+}
+
+// FreeAhead implements vfs.AheadAllocator.
+func (f *watchedFile) FreeAhead() {
+	if a, ok := f.File.(vfs.AheadAllocator); ok && f.fs.dir.err() == nil {
+		defer f.fs.dir.writes.end(f.fs.dir.writes.begin())
+		a.FreeAhead()
+	}
+}
+
 func (f *watchedFile) Truncate(size int64) error {
 	if err := f.fs.dir.err(); err != nil {
 		return err

@@ -36,6 +36,12 @@ const floorCommand = "serve-floor"
 // floorReply is the size of the answer to a Produce request with one partition, in bytes.
 const floorReply = 60
 
+// Like Gracchus, the floor allocates blocks ahead of large writes. Both sizes are in bytes.
+const (
+	floorLargeFrame = 64 << 10
+	floorAhead      = 8 << 20
+)
+
 // serveFloor is the main function of the floor process. Its argument is the file to write. It
 // prints its two addresses, for conversations and for Kafka clients. It handles one
 // conversation after the other, and ends when its standard input is closed.
@@ -152,12 +158,17 @@ func blocking(conn net.Conn) (*os.File, error) {
 func floorWrites(conn io.ReadWriter, file int, buffer []byte) error {
 	reply := make([]byte, 4+floorReply)
 	binary.BigEndian.PutUint32(reply, floorReply)
-	for end := int64(0); ; {
+	var end, allocated int64
+	for {
 		frame, err := readFrame(conn, buffer)
 		if err != nil {
 			return err
 		}
 		binary.BigEndian.PutUint32(reply[4:], crc32.Checksum(frame, castagnoli))
+		if len(frame) >= floorLargeFrame && end+int64(len(frame)) > allocated {
+			allocated = end + floorAhead
+			allocateAhead(file, end, floorAhead)
+		}
 		if err := writeAt(file, frame, end); err != nil {
 			return err
 		}

@@ -77,6 +77,11 @@ func sendFile(socket, file int, offset int64, left int) error {
 	return nil
 }
 
+// allocateAhead allocates blocks after the end of a file, if the file system can do that.
+func allocateAhead(file int, offset, n int64) {
+	_, _ = call(unix.SYS_FALLOCATE, uintptr(file), unix.FALLOC_FL_KEEP_SIZE, uintptr(offset), uintptr(n))
+}
+
 func writeAt(file int, b []byte, offset int64) error {
 	for len(b) > 0 {
 		n, err := call(unix.SYS_PWRITE64, uintptr(file), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(offset))

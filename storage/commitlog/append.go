@@ -172,6 +172,7 @@ func (l *Log) write(batches []byte, x batchRange) (AppendInfo, error) {
 	if err != nil {
 		return AppendInfo{}, storageError("append", l.partition, err)
 	}
+	s.allocateAhead(file, int64(len(batches)), int64(l.Config().SegmentBytes))
 	_, err = file.WriteAt(batches, position)
 	if err != nil {
 		// Remove what was written of the batches. Otherwise a later, shorter write would leave

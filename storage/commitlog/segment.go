@@ -32,6 +32,7 @@ type segment struct {
 	sealed     bool  // the indexes are complete and have their final size
 	synced     bool  // all files are durable; never set for the active segment
 	sinceIndex int64 // bytes appended since the last index entry
+	allocated  int64 // the position up to which blocks were asked for; see allocateAhead
 	created    time.Time
 	jitterMS   int64 // it rolls this much earlier than segment.ms
 	first      int64 // greatest timestamp of the first batch, from which segment.ms counts
@@ -206,6 +207,9 @@ func (s *segment) seal() error {
 		if err := s.file.truncate(s.size.Load()); err != nil {
 			return err
 		}
+	}
+	if err := s.freeAhead(); err != nil {
+		return err
 	}
 	s.sealed = true
 	return nil

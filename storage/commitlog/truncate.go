@@ -133,7 +133,7 @@ func (s *segment) truncate(end, size int64) error {
 	if err := s.file.sync(); err != nil {
 		return err
 	}
-	s.sealed, s.synced, s.sinceIndex = false, false, 0
+	s.sealed, s.synced, s.sinceIndex, s.allocated = false, false, 0, 0
 	if size == 0 {
 		s.created, s.firstKnown = time.Now(), false
 	}

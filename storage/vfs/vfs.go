@@ -84,6 +84,16 @@ type OSFiler interface {
 	OSFile() *os.File
 }
 
+// AheadAllocator is implemented by files that can have disk blocks after their end, which make appends
+// cheaper. Its methods change neither content nor size, and may do nothing. They report no errors: the
+// next write or sync finds out if the disk is full or has failed.
+type AheadAllocator interface {
+	// AllocateAhead allocates blocks for n bytes at off.
+	AllocateAhead(off, n int64)
+	// FreeAhead frees the blocks after the end of the file. Nobody may write to the file meanwhile.
+	FreeAhead()
+}
+
 // ErrNoSpace is the error of a full disk.
 var ErrNoSpace error = syscall.ENOSPC
 

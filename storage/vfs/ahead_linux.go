@@ -1,0 +1,44 @@
+package vfs
+
+import "golang.org/x/sys/unix"
+
+// statBlock is the unit of the blocks that stat(2) counts, in bytes.
+const statBlock = 512
+
+// AllocateAhead implements AheadAllocator.
+func (f *osFile) AllocateAhead(off, n int64) {
+	_ = f.raw.Control(func(fd uintptr) { // fails only if the file is closed
+		var disk unix.Statfs_t
+		if unix.Fstatfs(int(fd), &disk) == nil && allocatesAhead(&disk) {
+			_ = unix.Fallocate(int(fd), unix.FALLOC_FL_KEEP_SIZE, off, n)
+		}
+	})
+}
+
+// allocatesAhead reports whether the files on a disk get blocks ahead of their end.
+//
+// Only ext4 gains from it: it otherwise reserves space for each block of each write, which takes a
+// fifth of the write's time. XFS allocates ahead by itself, and Btrfs would no longer compress. The last
+// tenth of a disk is left for data.
+func allocatesAhead(disk *unix.Statfs_t) bool {
+	return disk.Type == unix.EXT4_SUPER_MAGIC && disk.Bavail > disk.Blocks/10
+}
+
+// FreeAhead implements AheadAllocator. It needs no state, so it also frees what a killed process
+// has left.
+func (f *osFile) FreeAhead() {
+	_ = f.raw.Control(func(fd uintptr) { // fails only if the file is closed
+		var file unix.Stat_t
+		if unix.Fstat(int(fd), &file) != nil || file.Blocks*statBlock < file.Size+int64(file.Blksize) {
+			return
+		}
+		var disk unix.Statfs_t
+		if unix.Fstatfs(int(fd), &disk) != nil || disk.Type != unix.EXT4_SUPER_MAGIC {
+			return
+		}
+		if unix.Ftruncate(int(fd), file.Size) == nil {
+			// Retention uses the modification time of segments without timestamps.
+			_ = unix.Futimes(int(fd), []unix.Timeval{unix.NsecToTimeval(file.Atim.Nano()), unix.NsecToTimeval(file.Mtim.Nano())})
+		}
+	})
+}
