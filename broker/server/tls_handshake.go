@@ -57,7 +57,8 @@ func (c *conn) handshake() (err error) {
 	if err != nil {
 		return &handshakeError{reason: explain(err)}
 	}
-	c.frames.read, c.frames.ahead, c.sender.tls = s.read, maxRecord, s
+	s.receiver = tlsReceiver{layer: s.layer, readSocket: nowait.Read}
+	c.frames.read, c.frames.ahead, c.sender.tls = s.receiver.read, maxRecord, s
 	if c.frames.raw == nil {
 		c.frames.conn = s.layer
 	}

@@ -3,11 +3,9 @@ package server
 import (
 	"crypto/tls"
 	"errors"
-	"io"
 	"net"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/growstack"
@@ -33,7 +31,7 @@ const (
 //
 // During the handshake, both wait for the client. After it, writes only collect the encrypted
 // records, and the sender sends many of them with one system call. Reads from a TCP socket do not
-// wait either, but return errNoData. So a connection waits for its client without a buffer, and
+// wait either; see tlsReceiver. So a connection waits for its client without a buffer, and
 // without a lock of crypto/tls.
 type tlsSocket struct {
 	net.Conn
@@ -46,21 +44,13 @@ type tlsSocket struct {
 	hasFirst  bool    // first is to be read again
 	begun     bool    // more than first has been read
 	computing bool    // see newcomers
-	fd        uintptr // the socket, while the reader is in a callback of RawConn.Read
+	receiver  tlsReceiver
 
 	mu     sync.Mutex
 	sealed *buffer // encrypted records to be sent, nil if there are none
 	length int     // of the records in sealed
 	taken  bool    // somebody is sending earlier records
 }
-
-// errNoData means that no data has arrived. crypto/tls sees that this is temporary, and can go on
-// reading later.
-type errNoData struct{}
-
-func (errNoData) Error() string   { return "no data has arrived" }
-func (errNoData) Timeout() bool   { return true }
-func (errNoData) Temporary() bool { return true }
 
 var errUnreadAnswers = errors.New("the client sends TLS messages and does not read the answers")
 
@@ -79,14 +69,7 @@ func (s *tlsSocket) Read(p []byte) (int, error) {
 	case s.conn.frames.raw == nil:
 		return s.Conn.Read(p)
 	}
-	n, err := nowait.Read(s.fd, p)
-	switch {
-	case err == syscall.EAGAIN:
-		return 0, errNoData{}
-	case n == 0 && err == nil:
-		return 0, io.EOF
-	}
-	return n, err
+	return s.receiver.supply(p)
 }
 
 func (s *tlsSocket) Write(p []byte) (int, error) {
@@ -160,26 +143,6 @@ func (s *tlsSocket) release(records *buffer) {
 	s.taken = false
 	s.mu.Unlock()
 	s.conn.srv.pool.put(records)
-}
-
-// read reads decrypted bytes without waiting. Its results are those of nowait.Read.
-func (s *tlsSocket) read(fd uintptr, p []byte) (int, error) {
-	s.fd = fd
-	n, err := s.layer.Read(p)
-	for err == nil && n < len(p) { // each call returns one record
-		more, err := s.layer.Read(p[n:])
-		if err != nil {
-			return n + more, nil // the next read returns the error again
-		}
-		n += more
-	}
-	if n > 0 || err == io.EOF {
-		return n, nil // the next read returns the error again
-	}
-	if _, none := err.(errNoData); none {
-		err = syscall.EAGAIN
-	}
-	return 0, err
 }
 
 // Close closes the socket. Before that it tells the client that this is the end, if the socket takes

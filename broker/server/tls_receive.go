@@ -1,0 +1,108 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"syscall"
+)
+
+// minBulk is the least free space in a buffer for which reading in bulk saves system calls.
+const minBulk = 3 * maxRecord
+
+// tlsReceiver reads and decrypts the records of a TCP connection after its handshake. It never waits.
+// Only the reader goroutine of the connection uses it.
+//
+// crypto/tls reads one or two records with each system call, and the kernel may acknowledge each
+// read with a packet. So the receiver reads the records of a large frame in bulk, and passes them on
+// to crypto/tls. This takes no extra memory: they wait in the free part of the frame's own buffer.
+//
+//	| decrypted | gap of maxRecord bytes | encrypted | free |
+//
+// The decrypted bytes grow into the place of the encrypted ones, but never reach those that still
+// wait. A record gets shorter when it is decrypted, and the gap has room for the incomplete record
+// that crypto/tls may hold.
+type tlsReceiver struct {
+	layer      io.Reader                                   // crypto/tls, which calls supply
+	readSocket func(socket uintptr, p []byte) (int, error) // nowait.Read
+	err        error                                       // why the layer has ended
+
+	// State of the current read.
+	socket    uintptr
+	inBulk    bool   // the layer gets its bytes from encrypted, and not from the socket
+	encrypted []byte // was read in bulk, and the layer has not taken it yet
+}
+
+// errNoData means that no data has arrived. crypto/tls sees that this is temporary, and can go on
+// reading later.
+type errNoData struct{}
+
+func (errNoData) Error() string   { return "no data has arrived" }
+func (errNoData) Timeout() bool   { return true }
+func (errNoData) Temporary() bool { return true }
+
+// read reads the decrypted bytes that have arrived. Its results are those of nowait.Read. It may
+// overwrite all of p, also if it returns fewer bytes.
+func (r *tlsReceiver) read(socket uintptr, p []byte) (n int, err error) {
+	r.socket, r.inBulk = socket, len(p) >= minBulk
+	for n < len(p) && r.err == nil {
+		got, err := r.layer.Read(p[n:]) // one record at most
+		n += got
+		if r.inBulk && errors.Is(err, errNoData{}) {
+			err = r.readBulk(p[n:])
+		}
+		if errors.Is(err, errNoData{}) {
+			break
+		}
+		r.err = err
+	}
+	r.encrypted = nil // p goes back to a pool; bytes are left only after an error
+	switch {
+	case n > 0, r.err == io.EOF:
+		return n, nil // the next read reports the end
+	case r.err == nil:
+		return 0, syscall.EAGAIN
+	}
+	return 0, r.err
+}
+
+// readBulk reads encrypted bytes into the free part of a buffer. If that is too small, the layer
+// reads from the socket again. The layer must have returned all of its complete records.
+func (r *tlsReceiver) readBulk(free []byte) error {
+	if len(free) < minBulk {
+		r.inBulk = false
+		return nil
+	}
+	room := free[maxRecord:]
+	n, err := r.receive(room)
+	r.encrypted = room[:n]
+	if err == io.EOF { // the layer reads the end again, and knows whether it cuts off a record
+		r.inBulk = false
+		return nil
+	}
+	return err
+}
+
+// supply gives the layer its next encrypted bytes.
+func (r *tlsReceiver) supply(p []byte) (int, error) {
+	switch {
+	case !r.inBulk:
+		return r.receive(p)
+	case len(r.encrypted) == 0:
+		return 0, errNoData{}
+	}
+	n := copy(p, r.encrypted)
+	r.encrypted = r.encrypted[n:]
+	return n, nil
+}
+
+// receive reads from the socket, and returns the errors that crypto/tls understands.
+func (r *tlsReceiver) receive(p []byte) (int, error) {
+	n, err := r.readSocket(r.socket, p)
+	switch {
+	case err == syscall.EAGAIN:
+		return 0, errNoData{}
+	case n == 0 && err == nil:
+		return 0, io.EOF
+	}
+	return n, err
+}
