@@ -20,27 +20,31 @@ const returnedBlock = 2 << 20
 // large batches. This happens now and then, to any of the measured brokers.
 //
 // So backFreeMemory touches the memory, and frees all but one page of each block. The kernel cannot
-// return the rest of such a block, and uses it before it splits a whole one.
+// return the rest of such a block, and uses it before it splits a whole one. Small and large writes get
+// their pages from different free blocks, so it does this once with small pages and once with huge ones.
 func backFreeMemory(bytes int64) (release func(), err error) {
-	taken, err := unix.Mmap(-1, 0, int(bytes), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
+	half := (bytes/returnedBlock + 1) * returnedBlock
+	taken, err := unix.Mmap(-1, 0, int(2*half), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_PRIVATE|unix.MAP_ANONYMOUS)
 	if err != nil {
 		return nil, fmt.Errorf("take %d MB of memory: %w", bytes/1e6, err)
 	}
-	if err := touchAndFree(taken); err != nil {
+	if err := errors.Join(touchAndFree(taken[:half], unix.MADV_NOHUGEPAGE), touchAndFree(taken[half:], unix.MADV_HUGEPAGE)); err != nil {
 		return nil, errors.Join(err, unix.Munmap(taken))
 	}
 	return func() { _ = unix.Munmap(taken) }, nil // fails only for memory that is not mapped
 }
 
 // touchAndFree writes to each page of mapped memory. Then it frees all but the first page of each block.
-func touchAndFree(taken []byte) error {
-	// The kernel does not free a part of a huge page at once. An error means that it has no huge pages.
-	_ = unix.Madvise(taken, unix.MADV_NOHUGEPAGE)
+// pages is the advice that selects small or huge pages.
+func touchAndFree(taken []byte, pages int) error {
+	_ = unix.Madvise(taken, pages) // fails only if the kernel has no huge pages
 	page := os.Getpagesize()
 	for at := 0; at < len(taken); at += page {
 		taken[at] = 1
 	}
 	for at := 0; at+page < len(taken); at += returnedBlock {
+		// This splits a huge page. Otherwise the kernel would free its parts only when memory is short.
+		_ = unix.Madvise(taken[at:at+page], unix.MADV_COLD)
 		if err := unix.Madvise(taken[at+page:min(at+returnedBlock, len(taken))], unix.MADV_DONTNEED); err != nil {
 			return fmt.Errorf("free memory: %w", err)
 		}

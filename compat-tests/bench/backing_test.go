@@ -39,7 +39,7 @@ func TestOnePageOfEachBlockStays(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Munmap(taken)
-	if err := touchAndFree(taken); err != nil {
+	if err := touchAndFree(taken, unix.MADV_HUGEPAGE); err != nil {
 		t.Fatal(err)
 	}
 	for at := 0; at < len(taken); at += os.Getpagesize() {
