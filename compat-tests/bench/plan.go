@@ -36,6 +36,7 @@ type scale struct {
 	heartbeating int           // members that send heartbeats
 	offsets      int           // committed offsets to load
 
+	handshakeHeat   int           // new TLS connections that each broker gets before they are measured
 	transactionHeat int64         // transactions that each broker gets before the measurements
 	transactions    time.Duration // duration of a turn of transactions
 }
@@ -48,21 +49,21 @@ func scales() map[string]scale {
 			starts: 5, restarts: 2, long: 2, partitions: 10000, connections: 5000, handshakes: 300, killed: 1000,
 			session: 6 * time.Second, handedOver: 1000,
 			commitHeat: 20000, commits: 800 * time.Millisecond, joining: 100, heartbeating: 1000, offsets: 1e6,
-			transactionHeat: 2000, transactions: 2 * time.Second,
+			handshakeHeat: 15000, transactionHeat: 2000, transactions: 2 * time.Second,
 		},
 		"full": {
 			name: "full", rounds: 5, warmUps: 4, every: 1, heat: 200e6, smallBatches: 60e6, largeBatches: 250e6, writing: 17, reading: 25, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
 			starts: 10, restarts: 5, long: 3, partitions: 10000, connections: 5000, handshakes: 1000, killed: 1000,
 			session: 6 * time.Second, handedOver: 1000,
 			commitHeat: 40000, commits: 2 * time.Second, joining: 100, heartbeating: 1000, offsets: 1e6,
-			transactionHeat: 2000, transactions: 4 * time.Second,
+			handshakeHeat: 15000, transactionHeat: 2000, transactions: 4 * time.Second,
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, warmUps: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, writing: 1, reading: 1, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
 			starts: 1, restarts: 1, long: 1, partitions: 20, connections: 20, handshakes: 5, killed: 10,
 			session: time.Second, handedOver: 10,
 			commitHeat: 1000, commits: 50 * time.Millisecond, joining: 10, heartbeating: 20, offsets: 10000,
-			transactionHeat: 20, transactions: 50 * time.Millisecond,
+			handshakeHeat: 5, transactionHeat: 20, transactions: 50 * time.Millisecond,
 		},
 	}
 }

@@ -63,6 +63,9 @@ func tlsScenario(b *bench) error {
 			return err
 		}
 	}
+	if err := b.heatHandshakes(brokers, certificates); err != nil {
+		return err
+	}
 	for i, key := range tlsKeys {
 		b.progress.at(2*len(records)+2*i, cells, "connections, "+key)
 		if err := b.tlsConnections(f, brokers, certificates, key); err != nil {
@@ -85,6 +88,28 @@ func (b *bench) heatTLS(brokers map[string]tlsBroker, certificates *certificates
 			if _, _, err := b.produceOnce(b.running[subject], l, kgo.SeedBrokers(brokers[subject].listeners[tlsKeys[0]]), certificates.client()); err != nil {
 				return err
 			}
+		}
+	}
+	return nil
+}
+
+// heatHandshakes opens and closes many connections before they are measured. Kafka's handshakes get
+// cheaper for thousands of connections, too slowly for warmUp to notice.
+func (b *bench) heatHandshakes(brokers map[string]tlsBroker, certificates *certificates) error {
+	for _, subject := range b.brokers {
+		b.progress.say("warming up the handshakes of " + subject)
+		err := together(len(tlsKeys), func(i int) error {
+			for range b.scale.handshakeHeat / len(tlsKeys) {
+				w, err := dialTLS(brokers[subject].listeners[tlsKeys[i]], certificates.config)
+				if err != nil {
+					return err
+				}
+				_ = w.close() // only frees it
+			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil
