@@ -27,6 +27,7 @@ func headlines() []headline {
 		{"produce over TLS, batches of 1 MiB: CPU s/GB", "tls", "produce, 1 MiB batches", cpuPerGB},
 		{"consume over TLS, 1 MiB a fetch: CPU s/GB", "tls", "consume, 1 MiB batches", cpuPerGB},
 		{"1,000 new TLS connections, RSA-2048: CPU s", "tls", "connections, RSA-2048", cpuPer1000},
+		{"1,000 new TLS connections, ECDSA P-256: CPU s", "tls", "connections, ECDSA P-256", cpuPer1000},
 		{"an idle TLS connection adds: kB", "tls", idleTLS, grownPerConnection},
 		{"producer to consumer, 2,000 records a second: p50, ms", "latency", latencyCell, p50},
 		{"producer to consumer, 2,000 records a second: p99, ms", "latency", latencyCell, p99},

@@ -107,7 +107,7 @@ func scenarios() []scenario {
 	return []scenario{
 		{
 			name: "produce", about: "processor time of producing, over size of records and batches, codec, acks",
-			quick: 180 * time.Second, full: 7 * time.Minute, run: produceScenario, tables: produceTables, charts: produceCharts,
+			quick: 180 * time.Second, full: 17 * time.Minute, run: produceScenario, tables: produceTables, charts: produceCharts,
 		},
 		{
 			name: "consume", about: "processor time of consuming, over size of records and batches, codec",
@@ -119,7 +119,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "tls", about: "TLS 1.3: processor time of producing, consuming and of new connections",
-			quick: 270 * time.Second, full: 10 * time.Minute, run: tlsScenario, tables: tlsTables,
+			quick: 5 * time.Minute, full: 13 * time.Minute, run: tlsScenario, tables: tlsTables,
 		},
 		{
 			name: "acls", about: "processor time of small requests, without ACLs and with 10,000",
