@@ -6,16 +6,20 @@ godebug x509negativeserial=1 // old authorities gave certificates such numbers, 
 
 require (
 	github.com/KimMachineGun/automemlimit v1.0.1 // the memory limit of the container, for the garbage collector
-	github.com/a-h/templ v0.3.1118 // pages of the console; tools/go.mod has the same version
+	github.com/a-h/templ v0.3.1118 // pages of the console; scripts/tools/go.mod has the same version
+	github.com/bufbuild/protocompile v0.14.1 // the parser of .proto files
 	github.com/cockroachdb/datadriven v1.0.3 // tests: scenario files of the state machines
 	github.com/go-jose/go-jose/v4 v4.1.9 // signatures of tokens
 	github.com/go-zookeeper/zk v1.0.4 // tests: a client of the embedded ZooKeeper
+	github.com/google/jsonschema-go v0.4.4 // compares records with JSON Schemas
 	github.com/jcmturner/gokrb5/v8 v8.4.4 // Kerberos: encryption and messages
 	github.com/klauspost/compress v1.20.3 // gzip, snappy, zstd
 	github.com/pierrec/lz4/v4 v4.1.33 // LZ4 frames
 	github.com/prometheus/client_golang v1.25.0 // tests: the metrics of a process and of Go's runtime
 	github.com/prometheus/common v0.72.0 // tests: their text format
+	github.com/rivo/uniseg v0.4.7 // the width of text in a terminal
 	github.com/spf13/cobra v1.10.2 // the command line
+	github.com/twmb/avro v1.11.0 // decodes Avro records
 	github.com/twmb/franz-go v1.22.2 // kerr, Kafka's errors; kgo, the client of the commands and the console
 	github.com/twmb/franz-go/pkg/kadm v1.19.0 // requests of the commands and the console
 	github.com/twmb/franz-go/pkg/kmsg v1.15.0 // codec of the requests that are not hot
@@ -24,6 +28,7 @@ require (
 	golang.org/x/sync v0.25.0 // a bound of bytes that are in use
 	golang.org/x/sys v0.50.0 // open-file-description locks, statfs, fallocate
 	golang.org/x/term v0.47.0 // passwords that are typed
+	google.golang.org/protobuf v1.36.12 // decodes Protobuf records
 )
 
 require (
@@ -47,5 +52,4 @@ require (
 	github.com/prometheus/procfs v0.22.0 // indirect
 	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/net v0.62.0 // indirect
-	google.golang.org/protobuf v1.36.12 // indirect
 )

@@ -2,24 +2,14 @@ package broker
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"io"
-	"io/fs"
 	"log/slog"
-	"maps"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/backup"
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/broker/internal/offline"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/storage"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
-	"github.com/gracchus-mq/gracchus/topics"
-	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
-
-// commandsInFlight is how many requests of a command may wait for ZooKeeper.
-const commandsInFlight = 200
 
 // BackupInfo describes a backup.
 type BackupInfo struct {
@@ -32,19 +22,8 @@ type BackupInfo struct {
 // Backup writes the state of the cluster in ZooKeeper to out. Brokers may run. docs/compatibility.md
 // describes the format.
 func Backup(ctx context.Context, settings *config.Settings, out io.Writer, logger *slog.Logger) (info BackupInfo, err error) {
-	a, root, err := openToRead(ctx, settings, logger)
-	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
-	if err != nil {
-		return info, err
-	}
-	s, err := backup.Take(ctx, a.session, root)
-	if errors.Is(err, backup.ErrNoCluster) {
-		return info, fmt.Errorf("%w in %s", err, a.place)
-	}
-	if err != nil {
-		return info, err
-	}
-	return BackupInfo{a.place, s.Cluster, s.Created, s.Topics()}, s.Write(out)
+	saved, err := offline.Backup(ctx, settings, out, logger)
+	return BackupInfo(saved), err
 }
 
 // RestoreQuestion is what a restore asks before it replaces what is there.
@@ -55,44 +34,12 @@ type RestoreQuestion struct {
 }
 
 // Restore writes the content of a backup to ZooKeeper. No broker of the cluster may run. If there is a
-// cluster already, Restore calls replace, and goes on if that returns nil.
+// cluster already, Restore calls replace, and goes on if that returns nil. It refuses to replace another cluster.
 func Restore(ctx context.Context, settings *config.Settings, data []byte, replace func(RestoreQuestion) error, logger *slog.Logger) (info BackupInfo, err error) {
-	s, err := backup.Parse(data)
-	if err != nil {
-		return info, err
-	}
-	info = BackupInfo{Cluster: s.Cluster, Created: s.Created, Topics: s.Topics()}
-	if z := settings.Broker().ZooKeeper; s.Owner != "" && !z.SetACL && (!z.Embedded || z.EmbeddedListen != "") {
-		return info, fmt.Errorf("in the backup only %s may change the znodes, and with zookeeper.set.acl=false everybody could read passwords and change ACLs: set zookeeper.set.acl=true", s.Owner)
-	}
-	a, existing, err := openForRestore(ctx, settings, logger)
-	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
-	if err != nil {
-		return info, err
-	}
-	info.Place = a.place
-	if a.meta.ClusterID != "" && a.meta.ClusterID != s.Cluster {
-		return info, fmt.Errorf("the log directories belong to cluster %s, and the backup to cluster %s", a.meta.ClusterID, s.Cluster)
-	}
-	if !existing.Empty {
-		if err := replace(RestoreQuestion{info, existing.Cluster, existing.Topics}); err != nil {
-			return info, err
-		}
-	}
-	return info, backup.Restore(ctx, a.session, s, existing)
-}
-
-// openForRestore connects to ZooKeeper and finds out what is there. The caller closes a, also after an error.
-func openForRestore(ctx context.Context, settings *config.Settings, logger *slog.Logger) (a *access, existing *backup.Existing, err error) {
-	a, err = openAccess(ctx, settings, accessLost, logger, func(c *session.Config) { c.MaxInFlight = max(c.MaxInFlight, commandsInFlight) })
-	if err != nil {
-		return a, nil, err
-	}
-	if a.running {
-		return a, nil, fmt.Errorf("stop the broker first: a restore cannot change %s", a.place)
-	}
-	existing, err = backup.Inspect(ctx, a.session)
-	return a, existing, err
+	restored, err := offline.Restore(ctx, settings, data, func(q offline.RestoreQuestion) error {
+		return replace(RestoreQuestion{Backup: BackupInfo(q.Backup), Existing: q.Existing, Topics: q.Topics})
+	}, logger)
+	return BackupInfo(restored), err
 }
 
 // RebuildPlan is what the log directories add to the state in ZooKeeper.
@@ -112,65 +59,41 @@ type RebuiltTopic struct {
 	IsNew      bool
 	Partitions map[int32][]int32 // the brokers that have each partition in the log directories
 	Missing    []int32           // partitions that no log directory has; they begin empty
+	// Replaces means that the topic takes the place of one with this name, another id, and no records.
+	Replaces bool
+	// From is the name of the topic's directories until now, if another topic has that name.
+	From string
 }
 
-// RebuildFromLogs creates the topics that are in log directories, but not in ZooKeeper. It reads the log
+// RebuildFromLogs adds the topics, partitions and replicas that are in log directories, but not in ZooKeeper. It reads the log
 // directories of the settings and the others in dirs, which may belong to other brokers. No broker of the
 // cluster may run. Before anything changes, it calls confirm, and goes on if that returns nil.
 func RebuildFromLogs(ctx context.Context, settings *config.Settings, dirs []string, confirm func(RebuildPlan) error, logger *slog.Logger) (err error) {
-	cfg := settings.Broker()
-	surveyed, err := surveyDirs(cfg, dirs)
-	if err != nil {
-		return err
-	}
-	a, existing, err := openForRestore(ctx, settings, logger)
-	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
-	if err != nil {
-		return err
-	}
-	plan, err := backup.PlanRebuild(surveyed, existing)
-	if err != nil {
-		return err
-	}
-	shown := RebuildPlan{Place: a.place, Cluster: plan.Cluster, Partitions: plan.Partitions(), Known: plan.Known, Problems: plan.Problems}
-	for _, t := range plan.Topics {
-		shown.Topics = append(shown.Topics, RebuiltTopic{t.Name, t.ID.String(), t.IsNew, t.Found, t.Missing})
-	}
-	if err := confirm(shown); err != nil || len(plan.Topics) == 0 {
-		return err
-	}
-	return plan.Rebuild(ctx, a.session, func(topic string) map[string]string { return rebuiltConfig(cfg, topic) })
+	return offline.RebuildFromLogs(ctx, settings, dirs, func(place string, plan *backup.Plan) error {
+		shown := RebuildPlan{Place: place, Cluster: plan.Cluster, Partitions: plan.Partitions(), Known: plan.Known, Problems: plan.Problems}
+		for _, t := range plan.Topics {
+			shown.Topics = append(shown.Topics, RebuiltTopic{t.Name, t.ID.String(), t.IsNew, t.Found, t.Missing, t.Replaces, t.From})
+		}
+		return confirm(shown)
+	}, logger)
 }
 
-func surveyDirs(cfg *config.Broker, others []string) (all []storage.SurveyedDir, err error) {
-	read := func(dir string, broker int32) error {
-		found, err := storage.Survey(vfs.OS(), dir)
-		if err != nil {
-			return err
-		}
-		if found.BrokerID < 0 {
-			found.BrokerID = broker
-		}
-		all = append(all, found)
-		return nil
-	}
-	for _, dir := range cfg.Storage.Dirs {
-		if err := read(dir, cfg.ID); err != nil && !(len(others) > 0 && errors.Is(err, fs.ErrNotExist)) { // the command may run elsewhere
-			return nil, err
-		}
-	}
-	for _, dir := range others {
-		if err := read(dir, -1); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
+// PendingTopic is a topic that waits for a decision after a restore.
+type PendingTopic struct {
+	Topic  string
+	Check  string // the name of the problem in gracchus doctor
+	Detail string // for people
 }
 
-// rebuiltConfig returns the configuration of a topic whose own one is lost.
-func rebuiltConfig(cfg *config.Broker, topic string) map[string]string {
-	if internal := topics.InternalConfig(cfg, topic); internal != nil {
-		return internal
+// ReviewRestore records decisions about a restored cluster, and returns the topics that still wait for one. Brokers
+// may run.
+//
+// For the topics in confirm, the restored settings may delete records, and partitions without a log begin empty.
+// For those in discard, brokers delete the logs that the restored state does not account for.
+func ReviewRestore(ctx context.Context, settings *config.Settings, confirm, discard []string, logger *slog.Logger) (pending []PendingTopic, err error) {
+	found, err := offline.ReviewRestore(ctx, settings, confirm, discard, logger)
+	for _, p := range found {
+		pending = append(pending, PendingTopic{Topic: p.Topic, Check: string(p.Kind), Detail: p.Detail})
 	}
-	return maps.Clone(keepEverything)
+	return pending, err
 }

@@ -21,6 +21,8 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/heap"
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sysmon"
 	"github.com/gracchus-mq/gracchus/lag"
@@ -46,7 +48,7 @@ type RunOptions struct {
 // RunWith is Run with more options.
 func RunWith(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger, options RunOptions) error {
 	env := HostEnv(logger)
-	env.HeapBytes = sizeHeap(logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
+	env.HeapBytes = heap.Limit(logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
 	sysmon.Enable()
 	logReport(logger, report)
 	b, err := New(settings, env)
@@ -72,9 +74,9 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 	case <-ctx.Done():
 		logger.Info("stopping")
 	case failure = <-b.Failed():
-		logger.Error("stopping, because the broker cannot go on", "error", failure)
+		logger.Error("stopping, because the broker cannot go on", "err", failure)
 	}
-	notifySystemd(logger, daemon.SdNotifyStopping)
+	machine.NotifySystemd(logger, daemon.SdNotifyStopping)
 	began := time.Now()
 	if err := b.Stop(context.WithoutCancel(ctx)); err != nil {
 		return errors.Join(failure, err)
@@ -86,7 +88,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 // Broker is a broker. One goroutine calls Start and Stop, once each.
 type Broker struct {
 	lifecycle lifecycle
-	parts     parts
+	parts     *parts
 }
 
 // New checks the settings and the environment. It starts and opens nothing.
@@ -94,14 +96,12 @@ func New(settings *config.Settings, env Env) (*Broker, error) {
 	if err := env.validate(); err != nil {
 		return nil, err
 	}
-	levels := newLevels(env.Logger.Handler())
-	env.Logger = levels.Logger(serverLogger)
-	b := &Broker{parts: parts{settings: settings, cfg: settings.Broker(), env: env, levels: levels, logger: env.Logger, failed: make(chan error, 1), listenersFollow: make(chan struct{}, 1)}}
-	b.lifecycle = lifecycle{logger: env.Logger, phases: b.parts.phases(), health: &b.parts.health, hangs: func() bool { return b.parts.store != nil && b.parts.store.Hangs() }}
+	b := &Broker{parts: newParts(settings, env)}
+	b.lifecycle = lifecycle{logger: b.parts.logger, phases: b.parts.phases(), health: b.parts.health, hangs: func() bool { return b.parts.store != nil && b.parts.store.Hangs() }}
 	return b, nil
 }
 
-// Start starts the broker. It returns when the broker answers clients. If it fails or ctx ends,
+// Start starts the broker. It returns when the broker serves clients. If it fails or ctx ends,
 // everything that was started has been stopped again.
 func (b *Broker) Start(ctx context.Context) error {
 	began := time.Now()
@@ -112,7 +112,7 @@ func (b *Broker) Start(ctx context.Context) error {
 	return nil
 }
 
-// Stop answers outstanding requests, then stops every component. When it returns without an error,
+// Stop completes outstanding requests, then stops every component. When it returns without an error,
 // all goroutines have ended.
 func (b *Broker) Stop(ctx context.Context) error {
 	if err := b.lifecycle.stop(ctx); err != nil {
@@ -135,4 +135,4 @@ func (b *Broker) OldTransactions() []replica.OldTransaction {
 
 // Failed returns a channel that receives an error if the broker cannot continue, for example when
 // its last log directory has failed. The caller then stops the broker.
-func (b *Broker) Failed() <-chan error { return b.parts.failed }
+func (b *Broker) Failed() <-chan error { return b.parts.health.Failed() }

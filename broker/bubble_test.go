@@ -26,6 +26,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/inproc"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
 
@@ -33,7 +34,7 @@ import (
 // broker at a time runs on it.
 type host struct {
 	*network
-	disk  *vfs.Mem
+	disk  *vfstest.Mem
 	store *zkserver.MemStore
 
 	onSync    atomic.Pointer[func(name string)]
@@ -71,7 +72,7 @@ func (n *network) dial(ctx context.Context, address string) (net.Conn, error) {
 const clientAddress = "127.0.0.1:9092"
 
 func newHost() *host {
-	return &host{disk: vfs.NewMem(), store: zkserver.NewMemStore(), network: &network{listeners: map[string]*inproc.Listener{}}}
+	return &host{disk: vfstest.NewMem(), store: zkserver.NewMemStore(), network: &network{listeners: map[string]*inproc.Listener{}}}
 }
 
 // neighbour returns another machine on the host's network.
@@ -173,13 +174,13 @@ func (h *host) kill(t *testing.T) *host {
 }
 
 // powerLoss returns the machine in a possible state after a power failure. The embedded ZooKeeper's
-// store loses nothing, because it answers only after a sync.
+// store loses nothing, because it responds only after a sync.
 func (h *host) powerLoss(t *testing.T, rng *rand.Rand) *host {
 	t.Helper()
 	return h.copy(t, h.disk.Crash(rng))
 }
 
-func (h *host) copy(t *testing.T, disk *vfs.Mem) *host {
+func (h *host) copy(t *testing.T, disk *vfstest.Mem) *host {
 	t.Helper()
 	after := h.neighbour()
 	after.disk = disk

@@ -78,12 +78,12 @@ func (r *runningBroker) alter(message string, properties ...string) {
 		broker.Configs = append(broker.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
 	req.Resources = append(req.Resources, broker)
-	answer, err := r.client.SeedBrokers()[0].Request(r.Context(), req)
+	response, err := r.client.SeedBrokers()[0].Request(r.Context(), req)
 	if err != nil {
 		r.Fatal(err)
 	}
 	got := ""
-	if m := answer.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorMessage; m != nil {
+	if m := response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorMessage; m != nil {
 		got = *m
 	}
 	if got != message {
@@ -130,7 +130,7 @@ func TestListenersChangeWhileTheBrokerRuns(t *testing.T) {
 	extra := r.address("EXTRA")
 	r.serves("EXTRA")
 	r.serves("PLAINTEXT")
-	registered, _, err := r.parts.zk.Brokers(r.Context(), nil, nil)
+	registered, _, err := r.parts.zk.Brokers.List(r.Context(), nil, nil)
 	if err != nil || len(registered) != 1 || len(registered[0].Endpoints) != 2 || registered[0].Epoch != r.parts.registration.Epoch() {
 		t.Errorf("registered is %+v, %v", registered, err)
 	}
@@ -151,11 +151,11 @@ func TestListenersChangeWhileTheBrokerRuns(t *testing.T) {
 	r.alter("Invalid value org.apache.kafka.common.config.ConfigException: Security protocol cannot be updated for existing listener ListenerName(EXTRA) for configuration Invalid dynamic configuration",
 		"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,EXTRA:SSL")
 
-	// A listener with logins replaces the other one.
+	// A listener with SASL replaces the other one.
 	r.alter("", "advertised.listeners="+r.first+",USERS://127.0.0.1:0", "listeners="+r.first+",USERS://127.0.0.1:0", "listener.name.users.sasl.enabled.mechanisms=SCRAM-SHA-256",
 		"listener.name.users.scram-sha-256.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required;")
 	r.closed(extra)
-	if r.address("EXTRA") != "" || r.parts.logins.get("USERS") == nil {
+	if r.address("EXTRA") != "" || r.parts.authentication.Mechanisms("USERS") == nil {
 		t.Errorf("endpoints %v", r.Info().Endpoints)
 	}
 	c, err := kgo.NewClient(kgo.SeedBrokers(r.address("USERS")), kgo.DisableClientMetrics(), kgo.RequestRetries(0))
@@ -164,13 +164,13 @@ func TestListenersChangeWhileTheBrokerRuns(t *testing.T) {
 	}
 	defer c.Close()
 	if err := c.Ping(t.Context()); err == nil {
-		t.Error("a client needs no login")
+		t.Error("a client needs no authentication")
 	}
 	r.serves("PLAINTEXT")
 }
 
-// A listener that was closed can open again with other logins, also if the broker has started with it.
-func TestListenerReturnsWithOtherLogins(t *testing.T) {
+// A listener that was closed can open again with other SASL settings, also if the broker has started with it.
+func TestListenerReturnsWithOtherSASLSettings(t *testing.T) {
 	accepts := func(scope string) string {
 		return "listener.name.tokens.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required " +
 			"unsecuredValidatorRequiredScope=" + scope + ";"
@@ -190,7 +190,7 @@ func TestListenerReturnsWithOtherLogins(t *testing.T) {
 		}
 		defer c.Close()
 		if err := c.Ping(t.Context()); (err == nil) != works {
-			t.Errorf("a login with the scope %s: %v", scope, err)
+			t.Errorf("authentication with the scope %s: %v", scope, err)
 		}
 	}
 	expect("old", true)

@@ -9,12 +9,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/quota"
+	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
 
-// A change has its effect when the client gets the answer, even if the broker is slow to apply changes.
-func TestChangesApplyBeforeTheAnswer(t *testing.T) {
+// A change has its effect when the client gets the response, even if the broker is slow to apply changes.
+func TestChangesApplyBeforeTheResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost()
 		b := h.start(t, nil)
@@ -22,8 +22,8 @@ func TestChangesApplyBeforeTheAnswer(t *testing.T) {
 		c := h.client(t)
 		defer c.Close()
 		createTopic(t, c, "t", 1, nil)
-		b.parts.reconfigured.subscribe(func(struct{}) { time.Sleep(100 * time.Millisecond) })
-		busy := func() { b.parts.changes.ReloadAll() }
+		b.parts.configs.OnBrokerChange(func() { time.Sleep(100 * time.Millisecond) })
+		busy := func() { b.parts.configs.Watcher().ReloadAll() }
 
 		for _, id := range []string{"", "1"} {
 			for _, threads := range []string{"2", "3"} {
@@ -54,7 +54,7 @@ func TestChangesApplyBeforeTheAnswer(t *testing.T) {
 
 		busy()
 		setQuotas(t, c, "user=alice", map[string]float64{"producer_byte_rate": 5})
-		if !b.parts.quotas.clients.Limited(quota.Produce) {
+		if !b.parts.configs.Quotas().Clients.Limited(quota.Produce) {
 			t.Error("the quota does not apply")
 		}
 
@@ -66,7 +66,7 @@ func TestChangesApplyBeforeTheAnswer(t *testing.T) {
 		if resp, err := alterUser.RequestWith(t.Context(), c); err != nil || resp.Results[0].ErrorCode != 0 {
 			t.Fatalf("%v, %+v", err, resp)
 		}
-		login := scram.NewServer(scram.ServerConfig{Mechanism: scram.SHA256, Users: b.parts.users})
+		login := scram.NewServer(scram.ServerConfig{Mechanism: scram.SHA256, Users: b.parts.configs.Users()})
 		if challenge, _, err := login.Step([]byte("n,,n=alice,r=nonce")); err != nil || !strings.Contains(string(challenge), ",s=c2FsdA==,") {
 			t.Errorf("the user is asked for another password: %s, %v", challenge, err)
 		}

@@ -33,7 +33,7 @@ const (
 //   - a generation of a group never has two leaders, and a partition never has two members in it.
 //     The generation never decreases below one that was stored, and nothing is accepted from
 //     members of an earlier one;
-//   - a broker does not answer for a group that it does not coordinate, or has not loaded yet;
+//   - a broker does not respond for a group that it does not coordinate, or has not loaded yet;
 //   - every group is stable, with all partitions assigned, within session timeout + rebalance
 //     timeout + 5 s.
 //
@@ -223,8 +223,8 @@ func (s *simulation) report(producers []*simProducer) {
 	}
 	s.seen.mu.Lock()
 	defer s.seen.mu.Unlock()
-	s.t.Logf("%v, %d batches acknowledged, %d ends answered, %d leaderships, %d offsets committed in %d generations",
-		time.Since(s.began).Round(time.Second), batches, s.seen.answers, len(s.seen.leaders), commits, generations)
+	s.t.Logf("%v, %d batches acknowledged, %d ends reported, %d leaderships, %d offsets committed in %d generations",
+		time.Since(s.began).Round(time.Second), batches, s.seen.responses, len(s.seen.leaders), commits, generations)
 	for _, wrong := range s.seen.wrong {
 		s.t.Error(wrong)
 	}

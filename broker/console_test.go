@@ -8,14 +8,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gracchus-mq/gracchus/console"
+	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )
 
 // The console connects by the broker's own socket, although nobody can reach the advertised address. It
 // sees what its user may see.
 func TestConsoleConnectsAsItsUser(t *testing.T) {
-	keys := tlsconftest.NewAuthority(t, "authority").Issue(t, "broker", nil)
+	keys := tlsconftest.NewCA(t, "authority").Issue(t, "broker", nil)
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost()
 		b := h.start(t, map[string]string{
@@ -43,23 +43,17 @@ func TestConsoleConnectsAsItsUser(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		local, public := b.parts.consoleConfig(true), b.parts.consoleConfig(false)
-		if !local.Open || !local.Logins || public.Open || !public.Logins {
-			t.Errorf("the local console is open: %v, with logins: %v; the public one: %v, %v", local.Open, local.Logins, public.Open, public.Logins)
+		cfg := b.parts.consoleConfig()
+		if !cfg.Open || !cfg.Logins {
+			t.Errorf("the console is open: %v, with logins: %v", cfg.Open, cfg.Logins)
 		}
-		for _, user := range []struct {
-			name, password string
-			console        console.Config
-			want           string
-		}{
-			{"", "", local, "[hers secret]"},
-			{"alice", "secret", local, "[hers]"},
-			{"alice", "secret", public, "[hers]"},
-			{"alice", "wrong", public, ""},
-			{"nobody", "secret", public, ""},
-			{"", "", public, ""},
+		for _, user := range []struct{ name, password, want string }{
+			{"", "", "[hers secret]"},
+			{"alice", "secret", "[hers]"},
+			{"alice", "wrong", ""},
+			{"nobody", "secret", ""},
 		} {
-			client, err := user.console.Connect(t.Context(), user.name, user.password)
+			client, err := cfg.Connect(t.Context(), user.name, user.password)
 			if user.want == "" {
 				if !errors.Is(err, console.ErrLogin) {
 					t.Errorf("%q with %q: %v", user.name, user.password, err)

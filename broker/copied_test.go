@@ -19,7 +19,7 @@ func TestStartOnACopyInBubble(t *testing.T) {
 		original := first.neighbour()
 		live := original.start(t, properties)
 		defer stop(t, live)
-		session, epoch := live.parts.session.SessionID(), live.parts.registration.Epoch()
+		session, epoch := live.parts.zk.Session().SessionID(), live.parts.registration.Epoch()
 
 		copied := original.kill(t) // the disk as it is now; nothing was killed
 		env := copied.env()
@@ -36,7 +36,7 @@ func TestStartOnACopyInBubble(t *testing.T) {
 		if err := b.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "broker id 2 is in use") {
 			t.Errorf("a broker started on copied directories: error %v, want one that says that the id is in use", err)
 		}
-		if now := live.parts.session.SessionID(); now != session || live.parts.registration.Epoch() != epoch {
+		if now := live.parts.zk.Session().SessionID(); now != session || live.parts.registration.Epoch() != epoch {
 			t.Errorf("the session of the running broker changed from %v to %v, its epoch from %d to %d", session, now, epoch, live.parts.registration.Epoch())
 		}
 	})

@@ -22,11 +22,11 @@ func alterBroker(t *testing.T, c *kgo.Client, id, name, value string, op kmsg.In
 	r.ResourceType, r.ResourceName = kmsg.ConfigResourceTypeBroker, id
 	r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: op, Value: &value})
 	req.Resources = append(req.Resources, r)
-	answer, err := c.SeedBrokers()[0].Request(t.Context(), req) // the client would look for the broker with the id
+	response, err := c.SeedBrokers()[0].Request(t.Context(), req) // the client would look for the broker with the id
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp := answer.(*kmsg.IncrementalAlterConfigsResponse)
+	resp := response.(*kmsg.IncrementalAlterConfigsResponse)
 	if m := resp.Resources[0].ErrorMessage; m != nil {
 		return *m
 	}
@@ -118,7 +118,7 @@ func TestDynamicBrokerConfigs(t *testing.T) {
 		// With another secret the broker reads the password by the old one, and encrypts it again.
 		stored := func() string {
 			t.Helper()
-			values, err := b.parts.zk.Config(t.Context(), zkmeta.BrokerConfig(1))
+			values, err := b.parts.zk.Configs.Get(t.Context(), zkmeta.BrokerConfig(1))
 			if err != nil || values[password] == "" || strings.Contains(values[password], "hush") {
 				t.Fatalf("stored are %v, %v", values, err)
 			}
@@ -148,7 +148,7 @@ func TestListenersFromZooKeeper(t *testing.T) {
 		h := newHost()
 		b := h.start(t, nil)
 		const address = "127.0.0.1:9999"
-		if err := b.parts.zk.SetConfig(t.Context(), zkmeta.BrokerConfig(1), map[string]string{"listeners": "PLAINTEXT://" + address}); err != nil {
+		if err := b.parts.zk.Configs.Set(t.Context(), zkmeta.BrokerConfig(1), map[string]string{"listeners": "PLAINTEXT://" + address}); err != nil {
 			t.Fatal(err)
 		}
 		stop(t, b)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -16,7 +18,7 @@ import (
 // The embedded ZooKeeper's store is found in any of the log directories.
 func TestOrderOfLogDirs(t *testing.T) {
 	root := t.TempDir()
-	store := func(dir string) string { return filepath.Join(root, dir, embeddedFile) }
+	store := func(dir string) string { return filepath.Join(root, dir, zookeeper.EmbeddedFile) }
 	start := func(dirs ...string) (clusterID string, err error) {
 		t.Helper()
 		for i := range dirs {
@@ -83,12 +85,12 @@ func TestOrderOfLogDirs(t *testing.T) {
 // leaveEmpty creates the store that a broker leaves behind if it finds no cluster there.
 func leaveEmpty(t *testing.T, path string) {
 	t.Helper()
-	env := HostEnv(slog.New(slog.DiscardHandler))
-	e, err := startEmbedded(t.Context(), env, config.ZooKeeper{}, path, func(err error) { t.Error(err) })
+	env := machine.HostEnv(slog.New(slog.DiscardHandler))
+	e, err := zookeeper.StartEmbedded(t.Context(), env, config.ZooKeeper{}, path, func(err error) { t.Error(err) })
 	if err != nil {
 		t.Fatal(err)
 	}
-	cfg, err := sessionConfig(env, config.ZooKeeper{}, e)
+	cfg, err := zookeeper.SessionConfig(env, config.ZooKeeper{}, e)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,13 +99,13 @@ func leaveEmpty(t *testing.T, path string) {
 		err = s.Start(t.Context())
 	}
 	if err == nil {
-		err = zkmeta.New(s).EnsurePaths(t.Context())
+		err = zkmeta.New(s).Cluster.EnsurePaths(t.Context())
 	}
 	if err == nil {
 		err = s.Stop(context.Background())
 	}
 	if err == nil {
-		err = e.stop(context.Background())
+		err = e.Stop(context.Background())
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"math"
 	"net"
-	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
@@ -40,41 +40,13 @@ type Env struct {
 }
 
 // HostEnv returns the environment of this machine: its file system and network.
-func HostEnv(logger *slog.Logger) Env {
-	var listen net.ListenConfig
-	dial := net.Dialer{Timeout: 10 * time.Second}
-	return Env{
-		FS: vfs.OS(),
-		Listen: func(ctx context.Context, address string) (net.Listener, error) {
-			return listen.Listen(ctx, "tcp", address)
-		},
-		ListenLocal: listenLocal,
-		Dial: func(ctx context.Context, address string) (net.Conn, error) {
-			return dial.DialContext(ctx, "tcp", address)
-		},
-		Resolve:  net.DefaultResolver.LookupHost,
-		FileID:   fileID,
-		Hostname: hostname,
-		OpenZooKeeperStore: func(path string) (zkserver.Store, error) {
-			return zkserver.OpenBolt(path)
-		},
-		Logger: logger,
-	}
-}
+func HostEnv(logger *slog.Logger) Env { return Env(machine.HostEnv(logger)) }
 
-// groupMemory is the default memory limit for consumer groups: a quarter of the heap, or of 1 GiB
-// if the heap has no limit.
-func (e Env) groupMemory() int64 { return e.heapPart(4) }
+// maxRequestMemory is the memory that a single request may use until its response is sent.
+func (e Env) maxRequestMemory() int64 { return e.heapShare(2) }
 
-// transactionMemory is the default memory limit for transactional ids: a sixteenth of the heap.
-// With 1 GiB this is enough for 130,000 ids.
-func (e Env) transactionMemory() int64 { return e.heapPart(16) }
-
-// largestRequest is the memory that a single request may use until it is answered.
-func (e Env) largestRequest() int64 { return e.heapPart(2) }
-
-// heapPart returns the heap limit divided by parts. Without a limit, it assumes 1 GiB.
-func (e Env) heapPart(parts int64) int64 {
+// heapShare returns the heap limit divided by parts. Without a limit, it assumes 1 GiB.
+func (e Env) heapShare(parts int64) int64 {
 	const unlimited = 1 << 30
 	if e.HeapBytes <= 0 || e.HeapBytes == math.MaxInt64 {
 		return unlimited / parts

@@ -22,14 +22,14 @@ func TestSessionExpiryInBubble(t *testing.T) {
 		createTopic(t, c, "t", 1, nil)
 		produce(t, c, "t", 1, "before")
 
-		p := &b.parts
+		p := b.parts
 		oldEpoch := p.registration.Epoch()
 		controllerEpoch, active := p.controller.Active()
 		if !active {
 			t.Fatal("the only broker is not the controller")
 		}
-		id, password := p.session.SessionPassword()
-		if err := session.CloseSession(t.Context(), p.registration.predecessor.session, id, password); err != nil {
+		id, password := p.zk.Session().SessionPassword()
+		if err := session.CloseSession(t.Context(), p.zookeeper.SessionConfig(), id, password); err != nil {
 			t.Fatal(err)
 		}
 		// There is no event for the end of this. Poll the state.
@@ -45,7 +45,7 @@ func TestSessionExpiryInBubble(t *testing.T) {
 		if epoch, active := p.controller.Active(); !active || epoch != controllerEpoch+1 {
 			t.Errorf("controller epoch %d, active %v; want %d and true", epoch, active, controllerEpoch+1)
 		}
-		live, _, err := p.zk.Brokers(t.Context(), nil, nil)
+		live, _, err := p.zk.Brokers.List(t.Context(), nil, nil)
 		if err != nil || len(live) != 1 || live[0].Epoch != p.registration.Epoch() || live[0].Epoch <= oldEpoch {
 			t.Errorf("registered: %+v (%v); want this broker in an epoch above %d", live, err, oldEpoch)
 		}
@@ -90,7 +90,7 @@ func TestRestartInTheMiddleOfADeletionInBubble(t *testing.T) {
 		if err := b.parts.controller.Stop(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		if err := b.parts.zk.RequestTopicDeletion(t.Context(), "doomed"); err != nil {
+		if err := b.parts.zk.Topics.RequestDeletion(t.Context(), "doomed"); err != nil {
 			t.Fatal(err)
 		}
 		killed := h.kill(t)
@@ -103,7 +103,7 @@ func TestRestartInTheMiddleOfADeletionInBubble(t *testing.T) {
 			t.Errorf("the restart took %v, want at most 1s", took)
 		}
 		for {
-			names, err := b.parts.zk.Topics(t.Context(), nil)
+			names, err := b.parts.zk.Topics.List(t.Context(), nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -121,7 +121,7 @@ func TestRestartBesideOddTopicsInBubble(t *testing.T) {
 		h := newHost()
 		b := h.start(t, nil)
 		for name, data := range map[string]string{"poison": "nonsense", "hollow": `{"version":1,"partitions":{}}`} {
-			if _, err := b.parts.session.Do1(t.Context(), 0, session.Create(zkmeta.TopicPath(name), []byte(data), session.Persistent)); err != nil {
+			if _, err := b.parts.zk.Session().Do1(t.Context(), 0, session.Create(zkmeta.TopicPath(name), []byte(data), session.Persistent)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/inproc"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
@@ -125,7 +126,7 @@ func TestFetchFromManyPartitionsInBubble(t *testing.T) {
 	})
 }
 
-// A broker stops cleanly and in time even if ZooKeeper does not answer.
+// A broker stops cleanly and in time even if ZooKeeper does not respond.
 func TestStopWithoutZooKeeperInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHost()
@@ -168,7 +169,7 @@ func TestStopWithoutZooKeeperInBubble(t *testing.T) {
 		if _, err := h.disk.Stat("/a/.kafka_cleanshutdown"); err != nil {
 			t.Error(err)
 		}
-		if _, err := h.disk.Stat("/a/" + sessionFile); err != nil {
+		if _, err := h.disk.Stat("/a/" + zookeeper.SessionFile); err != nil {
 			t.Errorf("the session's secret, which the next start needs: %v", err)
 		}
 	})

@@ -55,7 +55,7 @@ func commitOffset(b *Broker, id, topic string, offset int64) error {
 		{Topic: topic, Offset: offset, LeaderEpoch: -1, CommitMS: group.NoTime, ExpireMS: group.NoExpiry},
 	}}
 	done := make(chan struct{})
-	b.parts.groups.CommitOffsets(c, func() { close(done) })
+	b.parts.coordinators.Groups.CommitOffsets(c, func() { close(done) })
 	<-done
 	return c.Offsets[0].Err
 }
@@ -65,7 +65,7 @@ func commitOffset(b *Broker, id, topic string, offset int64) error {
 func expectOffset(t *testing.T, b *Broker, id, topic string, want int64) {
 	t.Helper()
 	for {
-		found, err := b.parts.groups.FetchOffsets(nil, id, []protocol.TopicPartition{{Topic: topic}})
+		found, err := b.parts.coordinators.Groups.FetchOffsets(nil, id, []protocol.TopicPartition{{Topic: topic}})
 		if errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator) {
 			time.Sleep(10 * time.Millisecond) // in the bubble
 			continue
@@ -85,11 +85,8 @@ func TestOffsetsInBubble(t *testing.T) {
 		properties := map[string]string{"auto.create.topics.enable": "false", "offsets.topic.num.partitions": "5", "offsets.topic.segment.bytes": "12345"}
 		b := h.start(t, properties)
 		c := h.client(t)
-		if node, err := askCoordinator(t, c, "g"); node != -1 || !errors.Is(err, kerr.CoordinatorNotAvailable) {
-			t.Errorf("before the topic exists the coordinator is %d, error %v; want CoordinatorNotAvailable", node, err)
-		}
-		if node := findCoordinator(t, c, "g"); node != 1 {
-			t.Errorf("the coordinator is broker %d, want 1", node)
+		if node, err := askCoordinator(t, c, "g"); node != 1 || err != nil {
+			t.Fatalf("the first request finds the coordinator %d, error %v; want broker 1", node, err)
 		}
 		topic, _ := b.parts.view.Snapshot().Topic(protocol.ConsumerOffsetsTopic)
 		if n := len(topic.Partitions); n != 5 {
@@ -230,7 +227,7 @@ func TestLagsInBubble(t *testing.T) {
 			})
 		}
 		done := make(chan struct{})
-		brokers[coordinator].parts.groups.CommitOffsets(commit, func() { close(done) })
+		brokers[coordinator].parts.coordinators.Groups.CommitOffsets(commit, func() { close(done) })
 		<-done
 		report := func() string {
 			var lines []string
@@ -333,7 +330,7 @@ func TestStopsWithParkedMembersInBubble(t *testing.T) {
 		c.Close()
 		expectOffset(t, b, "g", "t", -1)
 		joined := make(chan group.JoinResult, 1)
-		b.parts.groups.Join(&group.JoinRequest{
+		b.parts.coordinators.Groups.Join(&group.JoinRequest{
 			Group: "g", SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Hour, ProtocolType: "consumer",
 			Protocols: []group.Protocol{{Name: "range"}},
 		}, func(r group.JoinResult) { joined <- r })
@@ -345,7 +342,7 @@ func TestStopsWithParkedMembersInBubble(t *testing.T) {
 		if r := <-joined; !errors.Is(r.Err, kerr.NotCoordinator) {
 			t.Errorf("the waiting member got %v, want NotCoordinator", r.Err)
 		}
-		if _, err := b.parts.groups.FetchOffsets(nil, "g", nil); !errors.Is(err, kerr.CoordinatorNotAvailable) {
+		if _, err := b.parts.coordinators.Groups.FetchOffsets(nil, "g", nil); !errors.Is(err, kerr.CoordinatorNotAvailable) {
 			t.Errorf("offsets after the stop: error %v, want CoordinatorNotAvailable", err)
 		}
 	})

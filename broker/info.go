@@ -1,10 +1,10 @@
 package broker
 
 import (
-	"fmt"
 	"path/filepath"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/health"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
@@ -20,8 +20,8 @@ type Info struct {
 
 // Info describes the broker. Call it between Start and Stop.
 func (b *Broker) Info() Info {
-	p := &b.parts
-	_, endpoints := p.sockets.get()
+	p := b.parts
+	_, endpoints := p.listeners.Current()
 	info := Info{ID: p.id, ClusterID: p.clusterID, Endpoints: slices.Clone(endpoints), Console: p.web.URL()}
 	for _, dir := range p.cfg.Storage.Dirs {
 		if path, err := filepath.Abs(dir); err == nil {
@@ -35,30 +35,8 @@ func (b *Broker) Info() Info {
 // Progress says in a few words what Start is doing, such as "logs: 1200 of 10000 are open". It
 // returns "" before and after Start. Any goroutine may call it.
 func (b *Broker) Progress() string {
-	if state := b.parts.health.state.Load(); state != starting && state != recovering {
+	if state := b.parts.health.State(); state != health.Starting && state != health.Recovering {
 		return ""
 	}
-	return b.parts.progress()
-}
-
-// progress is Progress also while the broker stops.
-func (p *parts) progress() string {
-	phase := p.health.phase.Load()
-	if phase == nil {
-		return ""
-	}
-	store := p.loading.Load()
-	if store == nil {
-		return *phase
-	}
-	now, known := store.Progress()
-	if !known || now.AllLogs == 0 {
-		return *phase
-	}
-	text := fmt.Sprintf("%s: %d of %d are open", *phase, now.Logs, now.AllLogs)
-	if now.AllBytes > 0 {
-		const mebibyte = 1 << 20
-		text += fmt.Sprintf(", %d of %d MiB are checked", now.Bytes/mebibyte, (now.AllBytes+mebibyte-1)/mebibyte)
-	}
-	return text
+	return b.parts.health.Progress()
 }

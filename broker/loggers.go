@@ -3,31 +3,32 @@ package broker
 import (
 	"log/slog"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/openfiles"
 	"github.com/gracchus-mq/gracchus/internal/loglevel"
 )
 
 // The loggers whose levels clients can change. They have the names of Kafka's loggers for the same things.
 const (
-	serverLogger       = "kafka.server.KafkaServer"
-	networkLogger      = "kafka.network.SocketServer"
-	requestLogger      = "kafka.request.logger"
-	apiLogger          = "kafka.server.KafkaApis"
-	authorizerLogger   = "kafka.authorizer.logger"
-	controllerLogger   = "kafka.controller.KafkaController"
-	replicaLogger      = "kafka.server.ReplicaManager"
-	storageLogger      = "kafka.log.LogManager"
-	groupLogger        = "kafka.coordinator.group.GroupCoordinator"
-	transactionLogger  = "kafka.coordinator.transaction.TransactionCoordinator"
-	configLogger       = "kafka.server.DynamicBrokerConfig"
-	topicLogger        = "kafka.server.ZkAdminManager"
-	sessionLogger      = "kafka.zookeeper.ZooKeeperClient"
-	ownZooKeeperLogger = "org.apache.zookeeper.server.ZooKeeperServer"
+	serverLogger            = "kafka.server.KafkaServer"
+	networkLogger           = "kafka.network.SocketServer"
+	requestLogger           = "kafka.request.logger"
+	apiLogger               = "kafka.server.KafkaApis"
+	authorizerLogger        = "kafka.authorizer.logger"
+	controllerLogger        = "kafka.controller.KafkaController"
+	replicaLogger           = "kafka.server.ReplicaManager"
+	storageLogger           = "kafka.log.LogManager"
+	relayLogger             = "gracchus.relay"
+	shareLogger             = "kafka.server.share.SharePartitionManager"
+	configLogger            = "kafka.server.DynamicBrokerConfig"
+	topicLogger             = "kafka.server.ZkAdminManager"
+	sessionLogger           = "kafka.zookeeper.ZooKeeperClient"
+	embeddedZooKeeperLogger = "org.apache.zookeeper.server.ZooKeeperServer"
 )
 
 // newLevels returns the loggers of a broker. The requests of clients are not logged unless somebody asks
 // for that, even if everything else is: with every request, the log would hide the rest.
 func newLevels(base slog.Handler) *loglevel.Levels {
-	l := loglevel.New(base)
+	l := loglevel.New(openfiles.LimitLog(base))
 	l.Logger(requestLogger)
 	l.Set(requestLogger, slog.LevelWarn)
 	return l

@@ -43,11 +43,11 @@ func alterLogger(t *testing.T, c *kgo.Client, broker, name, level string) string
 	}
 	r.Configs = append(r.Configs, change)
 	req.Resources = append(req.Resources, r)
-	answer, err := c.SeedBrokers()[0].Request(t.Context(), req)
+	response, err := c.SeedBrokers()[0].Request(t.Context(), req)
 	if err != nil {
 		t.Fatal(err)
 	}
-	resp := answer.(*kmsg.IncrementalAlterConfigsResponse).Resources[0]
+	resp := response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0]
 	if resp.ErrorMessage != nil {
 		return fmt.Sprint(resp.ErrorCode, " ", *resp.ErrorMessage)
 	}
@@ -110,9 +110,10 @@ func TestLoggers(t *testing.T) {
 				t.Errorf("%s=%s:\n got %q\nwant %q", change.name, change.level, got, change.want)
 			}
 		}
-		expect("root=ERROR", requestLogger+"=DEBUG", controllerLogger+"=TRACE", groupLogger+"=ERROR")
+		expect("root=ERROR", requestLogger+"=DEBUG", controllerLogger+"=TRACE", "kafka.coordinator.group.GroupCoordinator=ERROR")
+		log.take() // the changes of the levels were logged at INFO
 		createTopic(t, c, "t", 1, nil)
-		synctest.Wait() // a request is logged after its answer
+		synctest.Wait() // a request is logged after its response
 		if text := log.take(); !strings.Contains(text, "msg=request api=CreateTopics") || strings.Contains(text, "level=INFO") {
 			t.Errorf("the log is %s", text)
 		}

@@ -214,7 +214,7 @@ func TestClusterMetricsInBubble(t *testing.T) {
 			})
 		}
 		done := make(chan struct{})
-		brokers[coordinator].parts.groups.CommitOffsets(commit, func() { close(done) })
+		brokers[coordinator].parts.coordinators.Groups.CommitOffsets(commit, func() { close(done) })
 		<-done
 		time.Sleep(time.Second)
 

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/health"
 )
 
 // phase is one component of a broker. Phases start in the order of the list and stop in the
@@ -20,7 +22,10 @@ type phase struct {
 	// drainLimit is the time limit for drain, drainTimeout if 0.
 	drainLimit time.Duration
 	stop       func(ctx context.Context) error // nil: nothing to stop
-	disks      bool                            // stop handles hanging disks itself, because it must close the other ones cleanly
+	// state is the state of the broker while the phase starts, and stopState while it drains or stops. The
+	// defaults are Starting and Stopping.
+	state, stopState health.State
+	disks            bool // stop handles hanging disks itself, because it must close the other ones cleanly
 }
 
 // The time limits for drain and stop of one phase. If a phase exceeds its limit, the shutdown is
@@ -43,7 +48,7 @@ type lifecycle struct {
 	phases  []phase
 	started int
 	hangs   func() bool // reports whether a log directory hangs, nil if there is none
-	health  *health
+	health  *health.Monitor
 }
 
 // errHangs means that a component has not stopped in time.
@@ -73,7 +78,7 @@ func within(ctx context.Context, f func(context.Context) error) error {
 // the failed phase.
 func (l *lifecycle) start(ctx context.Context) error {
 	for _, p := range l.phases {
-		l.health.starts(p.name)
+		l.health.Enter(cmp.Or(p.state, health.Starting), p.name)
 		began := time.Now()
 		if err := p.start(ctx); err != nil {
 			failed := fmt.Errorf("%s: %w", p.name, err)
@@ -82,7 +87,7 @@ func (l *lifecycle) start(ctx context.Context) error {
 		l.started++
 		l.logger.Debug("started", "component", p.name, "took", time.Since(began).Round(time.Microsecond))
 	}
-	l.health.started()
+	l.health.Started()
 	return nil
 }
 
@@ -97,7 +102,7 @@ func (l *lifecycle) stop(ctx context.Context) error {
 			if f == nil {
 				continue
 			}
-			l.health.stops(p.name)
+			l.health.Enter(cmp.Or(p.stopState, health.Stopping), p.name)
 			began := time.Now()
 			bounded, cancel := context.WithTimeout(ctx, limit(p))
 			err := within(bounded, f)
@@ -117,4 +122,33 @@ func (l *lifecycle) stop(ctx context.Context) error {
 	}, func(p phase) func(context.Context) error { return p.stop })
 	l.started = 0
 	return errors.Join(errs...)
+}
+
+// startOf returns a phase's start for a part that an earlier phase builds.
+func startOf[P interface{ Start(context.Context) error }](part *P) func(context.Context) error {
+	return func(ctx context.Context) error { return (*part).Start(ctx) }
+}
+
+// stopOf returns a phase's stop for a part that is built during the start. A part that the settings turn
+// off stays nil, and is not stopped.
+func stopOf[T any, P interface {
+	*T
+	Stop(context.Context) error
+}](part *P) func(context.Context) error {
+	return func(ctx context.Context) error {
+		if *part == nil {
+			return nil
+		}
+		return (*part).Stop(ctx)
+	}
+}
+
+// closeOf is stopOf for a part whose stop takes no context and cannot fail.
+func closeOf[T any](part **T, stop func(*T)) func(context.Context) error {
+	return func(context.Context) error {
+		if *part != nil {
+			stop(*part)
+		}
+		return nil
+	}
 }

@@ -6,21 +6,15 @@ import (
 
 	"github.com/coreos/go-systemd/v22/daemon"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
 // announceReady tells whoever has started this process that clients can connect.
 func (b *Broker) announceReady(report config.Report, logger *slog.Logger) {
-	notifySystemd(logger, daemon.SdNotifyReady)
+	machine.NotifySystemd(logger, daemon.SdNotifyReady)
 	if report.Container {
 		// Testcontainers and similar tools wait for one of these texts, which Kafka logs.
 		logger.Info(fmt.Sprintf("for tools that wait for Kafka: [KafkaServer id=%d] started, Kafka Server started, Transitioning from RECOVERY to RUNNING", b.parts.id))
-	}
-}
-
-// notifySystemd tells systemd the state of this process. It does nothing if systemd has not started it.
-func notifySystemd(logger *slog.Logger, state string) {
-	if _, err := daemon.SdNotify(false, state); err != nil {
-		logger.Warn("systemd does not learn the state of this process", "state", state, "error", err)
 	}
 }

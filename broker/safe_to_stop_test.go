@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/health"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -22,7 +23,7 @@ func TestSafeToStopInBubble(t *testing.T) {
 		hosts, brokers := map[int]*host{}, map[int]*Broker{}
 		for id := 1; id <= 3; id++ {
 			hosts[id] = z.host.neighbour()
-			if got := new(parts).SafeToStop(t.Context()); got.Yes {
+			if got := health.New().SafeToStop(t.Context()); got.Yes {
 				t.Error("a broker that does not run knows that it can stop")
 			}
 			brokers[id] = hosts[id].start(t, member(id))
@@ -30,27 +31,27 @@ func TestSafeToStopInBubble(t *testing.T) {
 		c := hosts[1].client(t, kgo.SeedBrokers(memberAddress(2)))
 		defer c.Close()
 
-		// The answer of each broker, with the partitions that would suffer.
+		// The report of each broker, with the partitions that would suffer.
 		expect := func(id int, want ...string) {
 			t.Helper()
-			answer := brokers[id].parts.SafeToStop(t.Context())
+			report := brokers[id].parts.health.SafeToStop(t.Context())
 			var got []string
-			for _, p := range answer.JSON.(safetyAnswer).Partitions {
+			for _, p := range report.JSON.(health.SafetyReport).Partitions {
 				got = append(got, p.Topic)
 			}
-			if answer.Yes != (len(want) == 0) || !slices.Equal(got, want) {
-				t.Errorf("broker %d: %v, endangered %v, want %v\n%s", id, answer.Yes, got, want, answer.Text)
+			if report.Yes != (len(want) == 0) || !slices.Equal(got, want) {
+				t.Errorf("broker %d: %v, at risk %v, want %v\n%s", id, report.Yes, got, want, report.Text)
 			}
 			for _, topic := range want {
-				if !strings.Contains(answer.Text, "\n"+topic+"-0: ") {
-					t.Errorf("broker %d does not name %s:\n%s", id, topic, answer.Text)
+				if !strings.Contains(report.Text, "\n"+topic+"-0: ") {
+					t.Errorf("broker %d does not name %s:\n%s", id, topic, report.Text)
 				}
 			}
 		}
 		inSync := func(topic string, n int) {
 			t.Helper()
 			for _, b := range brokers {
-				if b.parts.health.state.Load() != running {
+				if b.parts.health.State() != health.Running {
 					continue
 				}
 				if _, err := b.parts.view.Wait(t.Context(), func(s *cluster.Snapshot) bool {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/web"
+	"github.com/gracchus-mq/gracchus/broker/web"
 )
 
 // BenchmarkScrape reads the metrics of a broker with 10,000 partitions, with a producer beside it. It

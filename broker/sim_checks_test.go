@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // within waits until a condition holds, at most for limit. It records how long this took.
@@ -153,7 +154,7 @@ func (s *simulation) lastRecords(b *simBroker, tp protocol.TopicPartition) map[s
 }
 
 // logOf returns the content of a replica's log.
-func logOf(disk *vfs.Mem, partition protocol.TopicPartition) []byte {
+func logOf(disk *vfstest.Mem, partition protocol.TopicPartition) []byte {
 	dir := path.Join("/a", partition.String())
 	entries, err := disk.ReadDir(dir)
 	if err != nil {

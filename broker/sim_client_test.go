@@ -110,39 +110,39 @@ func (w *wire) ask(broker int32, req kmsg.Request, version int16, timeout time.D
 	return resp, err
 }
 
-// placed is the leader of a partition according to a broker.
-type placed struct{ leader, epoch int32 }
+// leaderAndEpoch is the leader of a partition according to a broker.
+type leaderAndEpoch struct{ leader, epoch int32 }
 
 // leaders asks a broker for the leaders of the partitions of the simulation's topic.
-func (w *wire) leaders(broker int32) ([]placed, error) { return w.leadersOf(broker, simTopic) }
+func (w *wire) leaders(broker int32) ([]leaderAndEpoch, error) { return w.leadersOf(broker, simTopic) }
 
 // leadersOf is leaders for any topic of createSimTopic.
-func (w *wire) leadersOf(broker int32, name string) ([]placed, error) {
+func (w *wire) leadersOf(broker int32, name string) ([]leaderAndEpoch, error) {
 	req := kmsg.NewPtrMetadataRequest()
 	topic := kmsg.NewMetadataRequestTopic()
 	topic.Topic = kmsg.StringPtr(name)
 	req.Topics = append(req.Topics, topic)
-	answer, err := w.ask(broker, req, wireMetadata, 2*time.Second)
+	response, err := w.ask(broker, req, wireMetadata, 2*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	t := answer.(*kmsg.MetadataResponse).Topics[0]
+	t := response.(*kmsg.MetadataResponse).Topics[0]
 	if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
 		return nil, err
 	}
-	found := make([]placed, simPartitions)
+	found := make([]leaderAndEpoch, simPartitions)
 	for i := range found {
-		found[i] = placed{-1, -1}
+		found[i] = leaderAndEpoch{-1, -1}
 	}
 	for _, p := range t.Partitions {
-		found[p.Partition] = placed{p.Leader, p.LeaderEpoch}
+		found[p.Partition] = leaderAndEpoch{p.Leader, p.LeaderEpoch}
 	}
 	return found, nil
 }
 
 // listEnds asks a broker for the end offsets of partitions, with their leader epochs. The result is
-// −1 for partitions that it does not answer. again says that the broker knows a later epoch.
-func (w *wire) listEnds(broker int32, epochs []int32) (ends []placedEnd, again bool, err error) {
+// −1 for partitions that the response lacks. again says that the broker knows a later epoch.
+func (w *wire) listEnds(broker int32, epochs []int32) (ends []reportedEnd, again bool, err error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
 	topic := kmsg.NewListOffsetsRequestTopic()
@@ -153,16 +153,16 @@ func (w *wire) listEnds(broker int32, epochs []int32) (ends []placedEnd, again b
 		topic.Partitions = append(topic.Partitions, q)
 	}
 	req.Topics = append(req.Topics, topic)
-	answer, err := w.ask(broker, req, wireListOffsets, 2*time.Second)
+	response, err := w.ask(broker, req, wireListOffsets, 2*time.Second)
 	if err != nil {
 		return nil, false, err
 	}
-	ends = make([]placedEnd, len(epochs))
-	for _, p := range answer.(*kmsg.ListOffsetsResponse).Topics[0].Partitions {
-		ends[p.Partition] = placedEnd{-1, -1}
+	ends = make([]reportedEnd, len(epochs))
+	for _, p := range response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions {
+		ends[p.Partition] = reportedEnd{-1, -1}
 		switch err := kerr.ErrorForCode(p.ErrorCode); {
 		case err == nil:
-			ends[p.Partition] = placedEnd{p.Offset, p.LeaderEpoch}
+			ends[p.Partition] = reportedEnd{p.Offset, p.LeaderEpoch}
 		case errors.Is(err, kerr.FencedLeaderEpoch):
 			again = true
 		}
@@ -170,8 +170,8 @@ func (w *wire) listEnds(broker int32, epochs []int32) (ends []placedEnd, again b
 	return ends, again, nil
 }
 
-// placedEnd is the end offset of a partition according to its leader in that epoch.
-type placedEnd struct {
+// reportedEnd is the end offset of a partition according to its leader in that epoch.
+type reportedEnd struct {
 	offset int64
 	epoch  int32
 }
@@ -190,21 +190,21 @@ const (
 func (w *wire) coordinatorOf(broker int32, kind int8, key string) (int32, error) {
 	req := kmsg.NewPtrFindCoordinatorRequest()
 	req.CoordinatorType, req.CoordinatorKey = kind, key
-	answer, err := w.ask(broker, req, wireFindCoordinator, 2*time.Second)
+	response, err := w.ask(broker, req, wireFindCoordinator, 2*time.Second)
 	if err != nil {
 		return 0, err
 	}
-	resp := answer.(*kmsg.FindCoordinatorResponse)
+	resp := response.(*kmsg.FindCoordinatorResponse)
 	return resp.NodeID, kerr.ErrorForCode(resp.ErrorCode)
 }
 
 // committed asks a broker for the offsets that a group has committed for the simulation's topic.
 func (w *wire) committed(broker int32, group string) (*kmsg.OffsetFetchResponse, error) {
-	answer, err := w.ask(broker, offsetFetch(group), wireOffsetFetch, 2*time.Second)
+	response, err := w.ask(broker, offsetFetch(group), wireOffsetFetch, 2*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	return answer.(*kmsg.OffsetFetchResponse), nil
+	return response.(*kmsg.OffsetFetchResponse), nil
 }
 
 func offsetFetch(group string) *kmsg.OffsetFetchRequest {

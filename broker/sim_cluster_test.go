@@ -17,7 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/simnet"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
 
@@ -70,7 +70,7 @@ func newSimulation(t *testing.T, brokers int, seed uint64, logger *slog.Logger, 
 		s.groups = append(s.groups, newSimGroup(s, name, 2+i))
 	}
 	for i := range s.brokers {
-		s.brokers[i] = &simBroker{s: s, id: int32(i + 1), disk: vfs.NewMem(), properties: properties}
+		s.brokers[i] = &simBroker{s: s, id: int32(i + 1), disk: vfstest.NewMem(), properties: properties}
 		s.brokers[i].start()
 	}
 	return s
@@ -114,14 +114,14 @@ type simBroker struct {
 	s          *simulation
 	id         int32
 	properties map[string]string
-	disk       *vfs.Mem
+	disk       *vfstest.Mem
 	life       *life // nil while nothing runs on it
 }
 
 // life is one process of a broker.
 type life struct {
 	*simBroker
-	disk     *vfs.Mem
+	disk     *vfstest.Mem
 	process  *simnet.Process
 	cancel   context.CancelFunc
 	stopping bool          // it was asked to
@@ -227,7 +227,7 @@ func (l *life) run(ctx context.Context) {
 			}
 			return
 		}
-		l.s.logger.Warn("a broker could not start", "on", l.id, "error", err)
+		l.s.logger.Warn("a broker could not start", "on", l.id, "err", err)
 		if ctx.Err() != nil {
 			return
 		}
@@ -271,11 +271,11 @@ func (l *life) watchRoles(b *Broker) {
 			}
 		})
 	})
-	l.after(b, "coordination of groups", func() {
+	l.after(b, "coordination", func() {
 		b.parts.replicas.Subscribe(func(e replica.RoleEvent) {
 			for _, g := range l.s.groups {
 				if e.Partition == g.home && e.Role == replica.Leader && !l.process.Dead() {
-					g.begins(l.id, b.parts.groups)
+					g.begins(l.id, b.parts.coordinators.Groups)
 				}
 			}
 		})

@@ -59,7 +59,7 @@ func (c *simConsumer) follow(stop <-chan struct{}) error {
 	return nil
 }
 
-func (c *simConsumer) fetch(at placed) error {
+func (c *simConsumer) fetch(at leaderAndEpoch) error {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = -1, 400, 1, 1<<20, -1
 	topic := kmsg.NewFetchRequestTopic()
@@ -68,11 +68,11 @@ func (c *simConsumer) fetch(at placed) error {
 	q.Partition, q.CurrentLeaderEpoch, q.FetchOffset, q.PartitionMaxBytes = c.partition, at.epoch, c.next, 1<<20
 	topic.Partitions = append(topic.Partitions, q)
 	req.Topics = append(req.Topics, topic)
-	answer, err := c.wire.ask(at.leader, req, wireFetch, 3*time.Second)
+	response, err := c.wire.ask(at.leader, req, wireFetch, 3*time.Second)
 	if err != nil {
 		return err
 	}
-	p := answer.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	p := response.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		if err == kerr.OffsetOutOfRange {
 			c.s.seen.bad("broker %d in epoch %d has no offset %d of partition %d, below which a consumer has read", at.leader, at.epoch, c.next, c.partition)

@@ -78,8 +78,8 @@ func (s *simulation) done(group string, req kmsg.Request) bool {
 	return s.asked(group, req, func(kmsg.Response) {})
 }
 
-// asked asks the coordinator of a group until it answers without an error.
-func (s *simulation) asked(group string, req kmsg.Request, answer func(kmsg.Response)) bool {
+// asked asks the coordinator of a group until it responds without an error.
+func (s *simulation) asked(group string, req kmsg.Request, response func(kmsg.Response)) bool {
 	w := wire{process: s.clients}
 	defer w.close()
 	return s.within(15*time.Second, fmt.Sprintf("%s of group %q", kmsg.Key(req.Key()).Name(), group), func() bool {
@@ -91,7 +91,7 @@ func (s *simulation) asked(group string, req kmsg.Request, answer func(kmsg.Resp
 		if err != nil || firstError(resp) != nil {
 			return false
 		}
-		answer(resp)
+		response(resp)
 		return true
 	})
 }

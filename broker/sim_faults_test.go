@@ -225,14 +225,14 @@ var powerLosses = []simFault{
 	}},
 }
 
-// expire ends a broker's session without its knowledge, if ZooKeeper answers.
+// expire ends a broker's session without its knowledge, if ZooKeeper responds.
 func (s *simulation) expire(m *simBroker) {
 	b := m.broker()
 	if b == nil {
 		return
 	}
-	id, password := b.parts.session.SessionPassword()
-	cfg := b.parts.registration.predecessor.session
+	id, password := b.parts.zk.Session().SessionPassword()
+	cfg := b.parts.zookeeper.SessionConfig()
 	cfg.Dial = s.clients.Dial
 	s.running.Go(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -35,7 +35,7 @@ type simGroup struct {
 	acks        [simPartitions][]ack
 	told        []knownGeneration
 	generations map[int32]*simGeneration
-	answers     int
+	responses   int
 }
 
 // ack is an acknowledged commit. Its serial is the number of commits that were sent for the
@@ -109,23 +109,23 @@ func (g *simGroup) ask(broker int32) question {
 	return q
 }
 
-// answered returns the leadership in which a coordinator answered a request, or noLeadership if it
+// responded returns the leadership in which a coordinator responded to a request, or noLeadership if it
 // changed meanwhile.
-func (g *simGroup) answered(q question, what string) int32 {
+func (g *simGroup) responded(q question, what string) int32 {
 	now := g.s.seen.role(q.broker, g.home)
 	if now.changes != q.role.changes {
 		if late := time.Since(now.since); !now.leads && late > simDelay && g.s.clear(now.since) {
-			g.s.seen.bad("%s: broker %d has answered a %s %v after it ceased to coordinate", g.name, q.broker, what, late)
+			g.s.seen.bad("%s: broker %d has responded to a %s %v after it ceased to coordinate", g.name, q.broker, what, late)
 		}
 		return noLeadership
 	}
 	if !now.leads {
-		g.s.seen.bad("%s: broker %d has answered a %s and does not coordinate", g.name, q.broker, what)
+		g.s.seen.bad("%s: broker %d has responded to a %s and does not coordinate", g.name, q.broker, what)
 		return noLeadership
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.answers++
+	g.responses++
 	return now.epoch
 }
 
@@ -141,7 +141,7 @@ func (g *simGroup) sends(partition int32, offset int64) int {
 }
 
 func (g *simGroup) acknowledged(q question, partition int32, serial int) {
-	leadership := g.answered(q, "commit")
+	leadership := g.responded(q, "commit")
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.acks[partition] = append(g.acks[partition], ack{leadership, serial})
@@ -150,7 +150,7 @@ func (g *simGroup) acknowledged(q question, partition int32, serial int) {
 // fetched checks the committed offset in a response: it is the last one that was acknowledged in
 // this or an earlier leadership, or one that was sent later.
 func (g *simGroup) fetched(q question, partition int32, offset int64, metadata string) {
-	leadership := g.answered(q, "fetch of offsets")
+	leadership := g.responded(q, "fetch of offsets")
 	if leadership == noLeadership {
 		return
 	}
@@ -187,7 +187,7 @@ func (g *simGroup) compare(partition int32, offset int64, metadata string, acks 
 // leadership continues after the last one that was stored, and so does a coordinator that starts again. If
 // all brokers lose their power at once, that can be in the same epoch.
 func (g *simGroup) joined(q question, generation int32) (leadership int32) {
-	leadership = g.answered(q, "join")
+	leadership = g.responded(q, "join")
 	if leadership == noLeadership {
 		return leadership
 	}
@@ -208,7 +208,7 @@ func (g *simGroup) joined(q question, generation int32) (leadership int32) {
 // may be missing for the next one if no member was told that it is stored. Then the same number
 // comes again, as in Kafka. It returns whether every later coordinator must know the generation.
 func (g *simGroup) synced(q question, joined int32, generation int32, leader, member string, owned []int32) (stored bool) {
-	leadership := g.answered(q, "sync")
+	leadership := g.responded(q, "sync")
 	if leadership == noLeadership {
 		return false
 	}

@@ -94,8 +94,8 @@ func (m *simMember) pause(average time.Duration) {
 	time.Sleep(time.Duration(m.rnd.ExpFloat64() * float64(average)))
 }
 
-// errUnanswered is wrapped if a request was sent and got no response.
-var errUnanswered = errors.New("not answered")
+// errNoResponse is wrapped if a request was sent and got no response.
+var errNoResponse = errors.New("no response")
 
 // ask sends a request to the coordinator. It finds the coordinator first if necessary.
 func (m *simMember) ask(req kmsg.Request, version int16, timeout time.Duration) (kmsg.Response, error) {
@@ -114,7 +114,7 @@ func (m *simMember) ask(req kmsg.Request, version int16, timeout time.Duration) 
 	resp, err := m.wire.ask(m.coordinator, req, version, timeout)
 	if err != nil {
 		m.coordinator = 0
-		return nil, fmt.Errorf("%w: %w", errUnanswered, err)
+		return nil, fmt.Errorf("%w: %w", errNoResponse, err)
 	}
 	return resp, nil
 }
@@ -281,7 +281,7 @@ func (m *simMember) late() {
 	default:
 		return
 	}
-	if err == nil && m.g.answered(m.asked, what) >= m.joined {
+	if err == nil && m.g.responded(m.asked, what) >= m.joined {
 		m.g.s.seen.bad("%s: broker %d has accepted a late %s of generation %d", m.name(), m.asked.broker, what, m.before)
 	}
 }
@@ -334,7 +334,7 @@ func (m *simMember) work(stop <-chan struct{}) error {
 // unknown reports whether the result of a request is unknown.
 func (m *simMember) unknown(err error) bool {
 	var lost net.Error
-	return errors.Is(err, errUnanswered) || errors.As(err, &lost)
+	return errors.Is(err, errNoResponse) || errors.As(err, &lost)
 }
 
 func (m *simMember) heartbeat() error {
@@ -347,7 +347,7 @@ func (m *simMember) heartbeat() error {
 	if err := m.explain(answer.(*kmsg.HeartbeatResponse).ErrorCode); err != nil {
 		return err
 	}
-	m.g.answered(m.asked, "heartbeat")
+	m.g.responded(m.asked, "heartbeat")
 	m.belongs()
 	return nil
 }

@@ -128,11 +128,11 @@ func limitMoves(w *wire) error {
 		Name: "replica.alter.log.dirs.io.max.bytes.per.second", Value: kmsg.StringPtr("2000"),
 	})
 	req.Resources = append(req.Resources, all)
-	answer, err := w.ask(1, req, 0, 5*time.Second)
+	response, err := w.ask(1, req, 0, 5*time.Second)
 	if err != nil {
 		return err
 	}
-	return kerr.ErrorForCode(answer.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
+	return kerr.ErrorForCode(response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
 }
 
 // withMoves adds moves of random replicas to a schedule.

@@ -12,21 +12,21 @@ import (
 // observations are the responses that clients got and the roles that brokers had. They record every
 // violation.
 type observations struct {
-	mu      sync.Mutex
-	leaders map[simReign]int32   // the leader of a partition in an epoch
-	roles   map[simPost]simRole  // what brokers take themselves for
-	epochs  [simPartitions]int32 // the newest that clients know
-	latest  [simPartitions]int64 // the highest end that was answered
-	answers int                  // ends
-	wrong   []string
+	mu        sync.Mutex
+	leaders   map[simPartitionEpoch]int32 // the leader of a partition in an epoch
+	roles     map[simReplica]simRole      // what brokers take themselves for
+	epochs    [simPartitions]int32        // the newest that clients know
+	latest    [simPartitions]int64        // the highest end that was reported
+	responses int                         // ends
+	wrong     []string
 }
 
-type simReign struct {
+type simPartitionEpoch struct {
 	partition protocol.TopicPartition
 	epoch     int32
 }
 
-type simPost struct {
+type simReplica struct {
 	broker    int32
 	partition protocol.TopicPartition
 }
@@ -40,7 +40,7 @@ type simRole struct {
 }
 
 func newObservations() *observations {
-	return &observations{leaders: map[simReign]int32{}, roles: map[simPost]simRole{}}
+	return &observations{leaders: map[simPartitionEpoch]int32{}, roles: map[simReplica]simRole{}}
 }
 
 func (o *observations) bad(format string, args ...any) {
@@ -62,9 +62,9 @@ func (o *observations) took(broker int32, e replica.RoleEvent) {
 	defer o.mu.Unlock()
 	leads := e.Role == replica.Leader
 	if leads {
-		o.leadsLocked(broker, simReign{e.Partition, e.Epoch})
+		o.leadsLocked(broker, simPartitionEpoch{e.Partition, e.Epoch})
 	}
-	post := simPost{broker, e.Partition}
+	post := simReplica{broker, e.Partition}
 	o.roles[post] = simRole{leads, e.Epoch, time.Now(), o.roles[post].changes + 1}
 }
 
@@ -82,10 +82,10 @@ func (o *observations) begins(broker int32) {
 func (o *observations) role(broker int32, partition protocol.TopicPartition) simRole {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.roles[simPost{broker, partition}]
+	return o.roles[simReplica{broker, partition}]
 }
 
-func (o *observations) leadsLocked(broker int32, r simReign) {
+func (o *observations) leadsLocked(broker int32, r simPartitionEpoch) {
 	if before, known := o.leaders[r]; known && before != broker {
 		o.badLocked("partition %v has two leaders in epoch %d, brokers %d and %d", r.partition, r.epoch, before, broker)
 	}
@@ -93,12 +93,12 @@ func (o *observations) leadsLocked(broker int32, r simReign) {
 }
 
 // told records the leaders in a response of a broker.
-func (o *observations) told(found []placed) {
+func (o *observations) told(found []leaderAndEpoch) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for p, at := range found {
 		if at.leader > 0 {
-			o.leadsLocked(at.leader, simReign{simPartition(int32(p)), at.epoch})
+			o.leadsLocked(at.leader, simPartitionEpoch{simPartition(int32(p)), at.epoch})
 		}
 		o.epochs[p] = max(o.epochs[p], at.epoch)
 	}
@@ -112,25 +112,25 @@ func (o *observations) known() (epochs [simPartitions]int32, latest [simPartitio
 
 // ended checks end offsets in a response. floor was the highest known one when the request was
 // sent.
-func (o *observations) ended(broker int32, ends []placedEnd, floor [simPartitions]int64) {
+func (o *observations) ended(broker int32, ends []reportedEnd, floor [simPartitions]int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for p, end := range ends {
 		if end.offset < 0 {
 			continue
 		}
-		o.answers++
-		o.leadsLocked(broker, simReign{simPartition(int32(p)), end.epoch})
+		o.responses++
+		o.leadsLocked(broker, simPartitionEpoch{simPartition(int32(p)), end.epoch})
 		o.epochs[p] = max(o.epochs[p], end.epoch)
 		if end.offset < floor[p] {
-			o.badLocked("broker %d says in epoch %d that partition %d ends at %d, after an answer of %d", broker, end.epoch, p, end.offset, floor[p])
+			o.badLocked("broker %d says in epoch %d that partition %d ends at %d, after a response of %d", broker, end.epoch, p, end.offset, floor[p])
 		}
 		o.latest[p] = max(o.latest[p], end.offset)
 	}
 }
 
 // observe asks one broker for end offsets all the time. As clients do, it sends the latest leader
-// epoch of any response. A replaced leader that cannot know this then does not answer.
+// epoch of any response. A replaced leader that cannot know this then does not respond.
 func (s *simulation) observe(broker int32, stop <-chan struct{}) {
 	w := wire{process: s.clients}
 	defer w.close()

@@ -72,11 +72,11 @@ func (l *simProducer) run(stop <-chan struct{}) {
 
 func (l *simProducer) init() error {
 	req := kmsg.NewPtrInitProducerIDRequest()
-	answer, err := l.wire.ask(l.anyBroker(), req, wireInitProducer, 3*time.Second)
+	response, err := l.wire.ask(l.anyBroker(), req, wireInitProducer, 3*time.Second)
 	if err != nil {
 		return err
 	}
-	resp := answer.(*kmsg.InitProducerIDResponse)
+	resp := response.(*kmsg.InitProducerIDResponse)
 	l.id = resp.ProducerID
 	return kerr.ErrorForCode(resp.ErrorCode)
 }

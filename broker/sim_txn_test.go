@@ -20,6 +20,11 @@ const (
 	wireTxnCommit     = 2
 	wireEndTxn        = 2
 	wireDescribeTxn   = 0
+
+	// Those of version 2 transactions.
+	wireProduce2   = 12
+	wireTxnCommit2 = 5
+	wireEndTxn2    = 5
 )
 
 // txnClient is a transactional producer that also commits offsets of a group. One goroutine uses
@@ -28,15 +33,25 @@ type txnClient struct {
 	s         *simulation
 	id, group string
 	timeout   time.Duration // of its transactions
-	// retries makes it repeat requests until they are answered, as producers do. Otherwise it ends
+	// retries makes it repeat requests until they get a response, as producers do. Otherwise it ends
 	// at the first error after the failpoint.
-	retries bool
+	retries  bool
+	version2 bool
 
 	wire       wire
 	ask        int32 // the broker that it asks for others
 	producerID int64
 	epoch      int16
 	sequence   map[protocol.TopicPartition]int32
+	ended      *kmsg.EndTxnResponse // of version 2: it has the epoch of the next transaction
+}
+
+// version returns the version of a request for the client's transactions.
+func (c *txnClient) version(of1, of2 int16) int16 {
+	if c.version2 {
+		return of2
+	}
+	return of1
 }
 
 func newTxnClient(s *simulation, id, group string) *txnClient {
@@ -85,13 +100,14 @@ func (c *txnClient) init() error {
 	return c.try("InitProducerId", func() error {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		req.TransactionalID, req.TransactionTimeoutMillis = &c.id, int32(c.timeout.Milliseconds())
-		answer, err := c.coordinated(transactionKey, c.id, req, wireInitProducer)
+		response, err := c.coordinated(transactionKey, c.id, req, wireInitProducer)
 		if err != nil {
 			return err
 		}
-		resp := answer.(*kmsg.InitProducerIDResponse)
+		resp := response.(*kmsg.InitProducerIDResponse)
 		if resp.ErrorCode == 0 {
 			c.producerID, c.epoch, c.sequence = resp.ProducerID, resp.ProducerEpoch, map[protocol.TopicPartition]int32{}
+			c.ended = nil
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
@@ -110,11 +126,11 @@ func (c *txnClient) addPartitions() error {
 			}
 			req.Topics = append(req.Topics, topic)
 		}
-		answer, err := c.coordinated(transactionKey, c.id, req, wireAddPartitions)
+		response, err := c.coordinated(transactionKey, c.id, req, wireAddPartitions)
 		if err != nil {
 			return err
 		}
-		for _, topic := range answer.(*kmsg.AddPartitionsToTxnResponse).Topics {
+		for _, topic := range response.(*kmsg.AddPartitionsToTxnResponse).Topics {
 			for _, p := range topic.Partitions {
 				if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 					return err
@@ -154,11 +170,11 @@ func (c *txnClient) produce(tp protocol.TopicPartition, value string) error {
 		if err != nil {
 			return err
 		}
-		answer, err := c.wire.ask(leader, req, wireProduce, 3*time.Second)
+		response, err := c.wire.ask(leader, req, c.version(wireProduce, wireProduce2), 3*time.Second)
 		if err != nil {
 			return err
 		}
-		return kerr.ErrorForCode(answer.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+		return kerr.ErrorForCode(response.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
 	})
 }
 
@@ -177,11 +193,11 @@ func (c *txnClient) addOffsets() error {
 	return c.try("AddOffsetsToTxn", func() error {
 		req := kmsg.NewPtrAddOffsetsToTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = c.id, c.producerID, c.epoch, c.group
-		answer, err := c.coordinated(transactionKey, c.id, req, wireAddOffsets)
+		response, err := c.coordinated(transactionKey, c.id, req, wireAddOffsets)
 		if err != nil {
 			return err
 		}
-		return kerr.ErrorForCode(answer.(*kmsg.AddOffsetsToTxnResponse).ErrorCode)
+		return kerr.ErrorForCode(response.(*kmsg.AddOffsetsToTxnResponse).ErrorCode)
 	})
 }
 
@@ -196,11 +212,11 @@ func (c *txnClient) commitOffset(offset int64) error {
 		p.Offset = offset
 		topic.Partitions = append(topic.Partitions, p)
 		req.Topics = append(req.Topics, topic)
-		answer, err := c.coordinated(groupKey, c.group, req, wireTxnCommit)
+		response, err := c.coordinated(groupKey, c.group, req, c.version(wireTxnCommit, wireTxnCommit2))
 		if err != nil {
 			return err
 		}
-		return kerr.ErrorForCode(answer.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
+		return kerr.ErrorForCode(response.(*kmsg.TxnOffsetCommitResponse).Topics[0].Partitions[0].ErrorCode)
 	})
 }
 
@@ -208,21 +224,37 @@ func (c *txnClient) end(commit bool) error {
 	return c.try("EndTxn", func() error {
 		req := kmsg.NewPtrEndTxnRequest()
 		req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = c.id, c.producerID, c.epoch, commit
-		answer, err := c.coordinated(transactionKey, c.id, req, wireEndTxn)
+		response, err := c.coordinated(transactionKey, c.id, req, c.version(wireEndTxn, wireEndTxn2))
 		if err != nil {
 			return err
 		}
-		return kerr.ErrorForCode(answer.(*kmsg.EndTxnResponse).ErrorCode)
+		resp := response.(*kmsg.EndTxnResponse)
+		if c.version2 && resp.ErrorCode == 0 {
+			if c.ended != nil && (c.ended.ProducerID != resp.ProducerID || c.ended.ProducerEpoch != resp.ProducerEpoch) {
+				c.s.seen.bad("a repeated EndTxn got %+v after %+v", resp, c.ended)
+			}
+			c.ended = resp
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 }
 
 // fill sends everything that belongs to a transaction.
 func (c *txnClient) fill(value string, offset int64) error {
-	steps := []func() error{c.addPartitions}
+	if c.ended != nil {
+		c.producerID, c.epoch, c.sequence, c.ended = c.ended.ProducerID, c.ended.ProducerEpoch, map[protocol.TopicPartition]int32{}, nil
+	}
+	var steps []func() error
+	if !c.version2 {
+		steps = append(steps, c.addPartitions)
+	}
 	for _, p := range txnPartitions {
 		steps = append(steps, func() error { return c.produce(p, value) })
 	}
-	steps = append(steps, c.addOffsets, func() error { return c.commitOffset(offset) })
+	if !c.version2 {
+		steps = append(steps, c.addOffsets)
+	}
+	steps = append(steps, func() error { return c.commitOffset(offset) })
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
@@ -235,11 +267,11 @@ func (c *txnClient) fill(value string, offset int64) error {
 func (c *txnClient) described() (string, error) {
 	req := kmsg.NewPtrDescribeTransactionsRequest()
 	req.TransactionalIDs = []string{c.id}
-	answer, err := c.coordinated(transactionKey, c.id, req, wireDescribeTxn)
+	response, err := c.coordinated(transactionKey, c.id, req, wireDescribeTxn)
 	if err != nil {
 		return "", err
 	}
-	state := answer.(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
+	state := response.(*kmsg.DescribeTransactionsResponse).TransactionStates[0]
 	return state.State, kerr.ErrorForCode(state.ErrorCode)
 }
 
@@ -259,11 +291,11 @@ func (c *txnClient) ends(tp protocol.TopicPartition) (highWatermark, lastStable 
 		p.Partition, p.Timestamp = tp.Partition, -1
 		topic.Partitions = append(topic.Partitions, p)
 		req.Topics = append(req.Topics, topic)
-		answer, err := c.wire.ask(leader, req, wireListOffsets, 2*time.Second)
+		response, err := c.wire.ask(leader, req, wireListOffsets, 2*time.Second)
 		if err != nil {
 			return 0, 0, err
 		}
-		got := answer.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
+		got := response.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]
 		if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
 			return 0, 0, err
 		}
@@ -273,7 +305,9 @@ func (c *txnClient) ends(tp protocol.TopicPartition) (highWatermark, lastStable 
 }
 
 // readCommitted reads all of a partition like a read_committed consumer.
-func (c *txnClient) readCommitted(tp protocol.TopicPartition) (values []string, err error) {
+// It fails if the leader's last stable offset is below stable: the high watermark of a new leader
+// lags for a moment.
+func (c *txnClient) readCommitted(tp protocol.TopicPartition, stable int64) (values []string, err error) {
 	leader, err := c.leader(tp)
 	if err != nil {
 		return nil, err
@@ -286,13 +320,16 @@ func (c *txnClient) readCommitted(tp protocol.TopicPartition) (values []string, 
 	q.Partition, q.CurrentLeaderEpoch, q.PartitionMaxBytes = tp.Partition, -1, 1<<20
 	topic.Partitions = append(topic.Partitions, q)
 	req.Topics = append(req.Topics, topic)
-	answer, err := c.wire.ask(leader, req, wireFetch, 3*time.Second)
+	response, err := c.wire.ask(leader, req, wireFetch, 3*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	p := answer.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+	p := response.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		return nil, err
+	}
+	if p.LastStableOffset < stable {
+		return nil, kerr.OffsetNotAvailable
 	}
 	return committedRecords(p.RecordBatches, p.AbortedTransactions)
 }
@@ -338,11 +375,11 @@ func (c *txnClient) committedOffset() (int64, error) {
 	topic := kmsg.NewOffsetFetchRequestTopic()
 	topic.Topic, topic.Partitions = simTopic, []int32{0}
 	req.Topics = append(req.Topics, topic)
-	answer, err := c.coordinated(groupKey, c.group, req, wireOffsetFetch)
+	response, err := c.coordinated(groupKey, c.group, req, wireOffsetFetch)
 	if err != nil {
 		return 0, err
 	}
-	resp := answer.(*kmsg.OffsetFetchResponse)
+	resp := response.(*kmsg.OffsetFetchResponse)
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return 0, err
 	}

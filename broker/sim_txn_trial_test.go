@@ -14,17 +14,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // txnTrial is a transaction during which a broker fails.
 type txnTrial struct {
-	brokers int32
-	how     string // that the transaction is to end
-	victim  string // which broker fails
-	fault   string
+	brokers  int32
+	how      string // that the transaction is to end
+	victim   string // which broker fails
+	fault    string
+	version2 bool // of the transactions
 
 	s       *simulation
 	client  *txnClient
@@ -34,6 +35,7 @@ type txnTrial struct {
 	epoch   int16                             // of the producer before
 	from    map[protocol.TopicPartition]int64 // where partitions ended before the transaction
 	to      map[protocol.TopicPartition]int64 // and where they do after it
+	stable  map[protocol.TopicPartition]int64 // the last stable offsets that ended has seen
 	told    string                            // how it has ended, as the client knows
 	result  string                            // how it has ended
 }
@@ -150,6 +152,7 @@ func (x *txnTrial) prepare() bool {
 	}
 	x.client = newTxnClient(s, "", "")
 	c := x.client
+	c.version2 = x.version2
 	for _, name := range []string{simTopic, otherTopic} {
 		if !s.does("create a topic", createSimTopic(&c.wire, name, x.brokers, nil)) {
 			return false
@@ -231,6 +234,9 @@ func (x *txnTrial) fail(steps int) (reached int, ok bool) {
 		})
 	}
 	<-done
+	if x.version2 && x.how == txnDropped {
+		time.Sleep(2 * time.Second) // the client has left, but the record that opens its transaction may just become durable
+	}
 	return reached, len(s.seen.wrong) == 0
 }
 
@@ -272,13 +278,19 @@ func (x *txnTrial) transact() {
 		}
 	}
 	switch {
-	case x.how == txnTimesOut && fenced(err):
+	case x.how == txnTimesOut && x.isAborted(err):
 		x.told = txnAborted
 	case x.how == txnDropped && errors.Is(err, errGone):
 	case err != nil:
 		x.s.seen.bad("the client was told: %v", err)
 	}
 	x.s.note("the client knows: %q", x.told)
+}
+
+// isAborted reports whether the error of a commit says that the coordinator has aborted the
+// transaction. A version 2 producer is not fenced by a timeout.
+func (x *txnTrial) isAborted(err error) bool {
+	return fenced(err) || x.version2 && x.how != txnFenced && errors.Is(err, kerr.InvalidTxnState)
 }
 
 // find records the end offsets of the partitions.
@@ -305,6 +317,7 @@ func (x *txnTrial) ended() bool {
 		x.s.seen.bad("the state is %q (%v)", state, err)
 		return false
 	}
+	x.stable = map[protocol.TopicPartition]int64{}
 	for _, p := range txnPartitions {
 		var end, stable int64
 		if !x.s.withinEvery(txnPoll, 10*time.Second, p.String()+" has no open transaction", func() bool {
@@ -314,6 +327,7 @@ func (x *txnTrial) ended() bool {
 			x.s.seen.bad("%v ends at %d, of which %d are stable (%v)", p, end, stable, err)
 			return false
 		}
+		x.stable[p] = stable
 	}
 	return true
 }
@@ -358,7 +372,7 @@ func (x *txnTrial) expected() []string {
 func (x *txnTrial) read(p protocol.TopicPartition) (values []string, ok bool) {
 	return values, x.s.withinEvery(txnPoll, 10*time.Second, "read "+p.String(), func() bool {
 		var err error
-		values, err = x.checker.readCommitted(p)
+		values, err = x.checker.readCommitted(p, x.stable[p])
 		return err == nil
 	})
 }
@@ -388,7 +402,7 @@ func (x *txnTrial) endAgain() bool {
 	case x.result == txnCommitted || x.how == txnAborts:
 		x.s.does("the client ends its transaction once more", err)
 	case x.how == txnDropped && errors.Is(err, kerr.InvalidTxnState): // it had no partitions yet
-	case !fenced(err):
+	case !x.isAborted(err):
 		x.s.seen.bad("after the abort of its transaction the client commits it once more, and is told: %v", err)
 	}
 	return len(x.s.seen.wrong) == 0
@@ -400,7 +414,7 @@ func (x *txnTrial) continueAfterFault() bool {
 	s, next := x.s, x.client
 	if x.how != txnCommits && x.how != txnAborts {
 		next = newTxnClient(s, x.client.id, x.client.group)
-		next.ask = x.checker.ask
+		next.ask, next.version2 = x.checker.ask, x.version2
 		if !s.does("the next producer", next.init()) {
 			return false
 		}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/cluster/acls"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/audit"
@@ -33,7 +35,7 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 	}
 	zk := p.zk
 	if cfg.ZooKeeper != nil {
-		settings, err := sessionConfig(p.env, *cfg.ZooKeeper, nil)
+		settings, err := zookeeper.SessionConfig(machine.Env(p.env), *cfg.ZooKeeper, nil)
 		if err == nil {
 			a.session, err = session.New(settings)
 		}
@@ -43,9 +45,9 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 		}
 		zk = zkmeta.New(a.session)
 	}
-	a.acls = acls.New(zk, acl.Policy{SuperUsers: cfg.SuperUsers, AllowUnlisted: cfg.AllowUnlisted}, p.logger)
+	a.acls = acls.New(zk.ACLs, acl.Policy{SuperUsers: cfg.SuperUsers, AllowUnlisted: cfg.AllowUnlisted}, p.logger)
 	if a.session == nil {
-		p.events.subscribe(a.acls.OnSession)
+		p.zookeeper.OnSession(a.acls.OnSession)
 	} else {
 		a.session.OnSession(a.acls.OnSession)
 		err = a.session.Start(ctx)
@@ -54,20 +56,20 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 		err = a.acls.Start(ctx)
 	}
 	if err != nil {
-		return errors.Join(err, a.stop(context.WithoutCancel(ctx)))
+		return errors.Join(err, a.Stop(context.WithoutCancel(ctx)))
 	}
 	p.authorizer = a
 	return nil
 }
 
-func (p *parts) stopAuthorizer(ctx context.Context) error {
-	if p.authorizer == nil {
-		return nil
-	}
-	return p.authorizer.stop(ctx)
+// checkExposure warns if ZooKeeper lets everybody change users and ACLs.
+func (p *parts) checkExposure(context.Context) error {
+	p.exposure = zookeeper.StartExposureCheck(machine.Env(p.env).WithLogger(p.logger), p.cfg)
+	return nil
 }
 
-func (a *authorizer) stop(ctx context.Context) error {
+// Stop stops following the ACLs, and closes the audit log.
+func (a *authorizer) Stop(ctx context.Context) error {
 	err := a.acls.Stop(ctx)
 	if a.session != nil {
 		err = errors.Join(err, a.session.Stop(ctx))

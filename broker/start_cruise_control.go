@@ -7,8 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/cruisecontrol"
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/broker/cruisecontrol"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 )
 
 // startCruiseControl begins to send metrics to Cruise Control if metric.reporters asks for it.
@@ -23,7 +25,7 @@ func (p *parts) startCruiseControl(context.Context) error {
 			if address == itself {
 				return p.peers.Connect(ctx, p.id)
 			}
-			return p.dialAddress(ctx, address)
+			return dialAddress(ctx, p.peers, p.view, p.cfg.InterBroker, address)
 		}))...)
 	if err != nil {
 		return err
@@ -39,18 +41,12 @@ func (p *parts) startCruiseControl(context.Context) error {
 	return nil
 }
 
-func (p *parts) stopCruiseControl(context.Context) error {
-	if p.cruiseControl != nil {
-		p.cruiseControl.Stop()
-	}
-	return nil
-}
-
-// dialAddress connects to the broker that has an address between brokers, with the login of this broker.
-func (p *parts) dialAddress(ctx context.Context, address string) (net.Conn, error) {
-	for _, b := range p.view.Snapshot().Brokers() {
-		if e, ok := b.Endpoint(p.cfg.InterBroker); ok && e.Address() == address {
-			return p.peers.Connect(ctx, b.ID)
+// dialAddress connects to the broker that has this address on the inter-broker listener, and
+// authenticates as this broker.
+func dialAddress(ctx context.Context, peers *peer.Pool, view *cluster.View, interBroker, address string) (net.Conn, error) {
+	for _, b := range view.Snapshot().Brokers() {
+		if e, ok := b.Endpoint(interBroker); ok && e.Address() == address {
+			return peers.Connect(ctx, b.ID)
 		}
 	}
 	return nil, fmt.Errorf("no broker of the cluster has the address %s", address)

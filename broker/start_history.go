@@ -3,32 +3,33 @@ package broker
 import (
 	"context"
 
-	"github.com/gracchus-mq/gracchus/console/history"
+	"github.com/gracchus-mq/gracchus/broker/console/history"
 	"github.com/gracchus-mq/gracchus/lag"
+	"github.com/gracchus-mq/gracchus/share/status"
 )
 
-// startHistory lets the console remember how much this broker does.
+// startHistory remembers how much this broker does, for the consoles of all brokers.
 func (p *parts) startHistory(context.Context) error {
 	if p.web == nil {
 		return nil
 	}
-	p.history = history.New(history.Source{Topics: p.replicas.Activity, Groups: p.sumLags, Latency: p.server.Latency().Read})
-	p.history.Start()
-	return nil
-}
-
-func (p *parts) stopHistory(context.Context) error {
-	if p.history != nil {
-		p.history.Stop()
+	groups := func(ctx context.Context, yield func(string, int64)) { sumLags(ctx, p.lags(), yield) }
+	queues := func(ctx context.Context) map[string]*status.Partition {
+		ctx, cancel := context.WithTimeout(ctx, history.Interval/4)
+		defer cancel()
+		return p.queues().Totals(ctx)
 	}
+	p.history = history.New(history.Source{Topics: p.replicas.Activity, Groups: groups, Queues: queues, Latency: p.server.Latency().Read})
+	p.history.Start()
+	p.reporter.History.Store(p.history)
 	return nil
 }
 
-// sumLags calls yield with the lag of each group in all partitions together, −1 if no leader has answered.
-func (p *parts) sumLags(ctx context.Context, yield func(group string, lag int64)) {
+// sumLags calls yield with the lag of each group in all partitions together, −1 if no leader has responded.
+func sumLags(ctx context.Context, reporter *lag.Reporter, yield func(group string, lag int64)) {
 	ctx, cancel := context.WithTimeout(ctx, history.Interval/2)
 	defer cancel()
-	lags := p.lags().Report(ctx)
+	lags := reporter.Report(ctx)
 	for i := 0; i < len(lags); {
 		group, sum := lags[i].Group, int64(lag.Unknown)
 		for ; i < len(lags) && lags[i].Group == group; i++ {

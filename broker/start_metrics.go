@@ -6,34 +6,45 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/health"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/lag"
-	"github.com/gracchus-mq/gracchus/metrics"
 )
 
 // addMetrics adds the metrics of the parts. The handlers of requests add their own.
 func (p *parts) addMetrics(context.Context) error {
-	lags := &lag.Metrics{Reporter: p.lags()}
+	lags, queues := &lag.Metrics{Reporter: p.lags()}, &lag.QueueMetrics{Reporter: p.queues()}
 	p.metrics.Add(func(w *metrics.Writer) {
-		writeLags := lags.Begin() // others answer meanwhile
+		writeLags := lags.Begin() // other brokers respond meanwhile
+		writeQueues := queues.Begin()
 		_, controller := p.controller.Active()
 		p.replicas.WriteMetrics(w, controller)
 		p.store.WriteMetrics(w)
 		p.controller.WriteMetrics(w, p.view)
-		p.session.WriteMetrics(w)
-		p.groups.WriteMetrics(w)
+		p.zk.Session().WriteMetrics(w)
+		p.coordinators.Groups.WriteMetrics(w)
+		p.coordinators.ShareGroups.WriteMetrics(w)
+		p.coordinators.ShareState.WriteMetrics(w)
+		p.relay.WriteMetrics(w)
+		p.shares.WriteMetrics(w)
 		writeLags(w)
+		writeQueues(w)
 	})
 	return nil
 }
 
 func (p *parts) lags() *lag.Reporter {
-	return &lag.Reporter{Groups: p.groups, View: p.view, Peers: p.peers, Replicas: p.replicas}
+	return &lag.Reporter{Groups: p.coordinators.Groups, View: p.view, Peers: p.peers, Replicas: p.replicas}
+}
+
+func (p *parts) queues() *lag.QueueReporter {
+	return &lag.QueueReporter{Reporter: p.lags(), States: p.coordinators.ShareClient, BrokerID: p.id, Status: p.shares.Status}
 }
 
 // writeState writes what is known from the beginning of the start.
-func (p *parts) writeState(w *metrics.Writer) {
+func writeState(w *metrics.Writer, state health.State) {
 	w.Family("kafka_server_kafkaserver_brokerstate", metrics.GaugeKind, "1 starting, 2 recovering logs, 3 running, 6 handing over leaderships, 7 stopping.")
-	w.Int(int64(p.health.state.Load()))
+	w.Int(int64(state))
 	read, written, ok := diskBytes()
 	if !ok {
 		return
@@ -44,7 +55,7 @@ func (p *parts) writeState(w *metrics.Writer) {
 	w.Int(written)
 }
 
-// diskBytes returns what this process has read from disks and written to them. Only Linux tells it.
+// diskBytes returns what this process has read from disks and written to them. Only Linux reports this.
 func diskBytes() (read, written int64, ok bool) {
 	text, err := os.ReadFile("/proc/self/io")
 	if err != nil {

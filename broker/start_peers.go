@@ -3,6 +3,8 @@ package broker
 import (
 	"context"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/listener"
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/internal/inproc"
@@ -13,18 +15,17 @@ import (
 func (p *parts) startPeers(ctx context.Context) (err error) {
 	p.view = cluster.NewView()
 	p.self = inproc.Listen("self")
+	dialer := &listener.Dialer{BrokerID: p.id, Settings: p.cfg, Env: machine.Env(p.env), Certificates: p.certificates, Authentication: p.authentication}
 	p.peers, err = peer.New(peer.Config{
 		BrokerID:       p.id,
 		Listener:       p.cfg.InterBroker,
 		RequestTimeout: p.cfg.RequestTimeout,
 		Logger:         p.logger,
 		DialSelf:       p.self.Dial,
-		Dial:           p.dialBroker,
+		Dial:           dialer.Dial,
 	}, p.view)
 	if err != nil {
 		return err
 	}
 	return p.peers.Start(ctx)
 }
-
-func (p *parts) stopPeers(ctx context.Context) error { return p.peers.Stop(ctx) }

@@ -15,7 +15,3 @@ func (p *parts) buildProducerIDs(context.Context) (err error) {
 	}, p.peers, p.view)
 	return err
 }
-
-func (p *parts) startProducerIDs(ctx context.Context) error { return p.producerIDs.Start(ctx) }
-
-func (p *parts) stopProducerIDs(ctx context.Context) error { return p.producerIDs.Stop(ctx) }

@@ -2,29 +2,18 @@ package broker
 
 import (
 	"context"
-	"net"
 
 	"github.com/gracchus-mq/gracchus/broker/api"
+	"github.com/gracchus-mq/gracchus/broker/internal/configs"
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
+	"github.com/gracchus-mq/gracchus/broker/internal/listener"
+	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
+	"github.com/gracchus-mq/gracchus/broker/internal/startup"
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/cluster/users"
-	"github.com/gracchus-mq/gracchus/dynconfig"
-	"github.com/gracchus-mq/gracchus/security/login"
-	"github.com/gracchus-mq/gracchus/topics"
 )
-
-func (p *parts) bindListeners(ctx context.Context) (err error) {
-	p.sockets, err = bind(ctx, p.env, p.cfg)
-	if err == nil {
-		p.nameWeb()
-	}
-	return err
-}
-
-// closeListeners closes listeners that the server has not closed, because it was never started.
-func (p *parts) closeListeners(context.Context) error {
-	p.sockets.close()
-	return nil
-}
 
 // startServer builds the request handlers and accepts requests of this broker itself. Other brokers
 // and clients follow in openForClients.
@@ -34,27 +23,28 @@ func (p *parts) startServer(ctx context.Context) error {
 		return err
 	}
 	settings := p.settings.Broker()
-	limits, err := connectionLimits(ctx, settings.Network, net.DefaultResolver.LookupNetIP)
+	limits := &listener.Limits{Settings: p.settings, Rates: p.configs.Quotas().Connections, Logger: p.logger}
+	initialLimits, err := limits.Initial(ctx, settings.Network)
 	if err != nil {
 		return err
 	}
-	listeners, err := p.secureListeners(ctx)
+	listeners, err := p.listeners.Secure(ctx, listener.Credentials{Users: p.configs.Users(), Token: p.tokens.Credential})
 	if err != nil {
 		return err
 	}
-	p.quotas.connections.SetRates(connectionRates(settings.Network))
 	cfg := server.Config{
-		MaxFrameBytes:    p.cfg.Network.MaxRequestBytes,
-		MaxWorkBytes:     p.env.largestRequest(),
-		MaxIdle:          p.cfg.Network.MaxIdle,
-		FailedLoginDelay: p.cfg.Network.FailedLoginDelay,
-		Limits:           limits,
-		BrokersOnly:      true,
-		FromBroker:       p.fromBroker(),
-		Quotas:           p.quotas.clients,
-		ConnectionRates:  p.quotas.connections,
-		Log:              p.levels.Logger(networkLogger),
-		RequestLog:       p.levels.Logger(requestLogger),
+		MaxFrameBytes:   p.cfg.Network.MaxRequestBytes,
+		MaxWorkBytes:    p.env.maxRequestMemory(),
+		MaxIdle:         p.cfg.Network.MaxIdle,
+		FailedAuthDelay: p.cfg.Network.FailedLoginDelay,
+		Limits:          initialLimits,
+		Descriptors:     p.store.Files(),
+		BrokersOnly:     true,
+		FromBroker:      listener.FromBroker(p.id, p.zk.Brokers, p.logger),
+		Quotas:          p.configs.Quotas().Clients,
+		ConnectionRates: p.configs.Quotas().Connections,
+		Log:             p.levels.Logger(networkLogger),
+		RequestLog:      p.levels.Logger(requestLogger),
 	}
 	if p.authorizer != nil {
 		cfg.ACLs, cfg.Audit = p.authorizer.acls.Snapshot, p.authorizer.audit
@@ -66,70 +56,49 @@ func (p *parts) startServer(ctx context.Context) error {
 		return err
 	}
 	p.metrics.Add(p.server.WriteMetrics)
-	p.reconfigured.subscribe(func(struct{}) { p.limitsChanged() })
+	p.configs.OnBrokerChange(func() { limits.Update(p.server) })
 	if p.settings.Broker() != settings {
-		p.limitsChanged()
+		limits.Update(p.server)
 	}
 	return p.server.Start(ctx)
-}
-
-// secureListeners gives the listeners their certificates and logins.
-func (p *parts) secureListeners(ctx context.Context) (listeners []server.Listener, err error) {
-	p.logins.change(func(map[string]*login.Listener) {}) // the logins are known now, even if there are none
-	open, _ := p.sockets.get()
-	for i := range open {
-		b := &open[i]
-		b.secured.tls = p.tls.get(b.Name)
-		if settings, ok := p.cfg.SASL[b.Name]; ok {
-			if b.secured.logins, err = p.newLogins(ctx, b.Name, settings); err != nil {
-				return nil, err
-			}
-			p.logins.set(b.Name, b.secured.logins)
-		}
-		listeners = append(listeners, p.forServer(*b, b.secured))
-	}
-	return listeners, nil
-}
-
-// fromBroker returns a function that tells whether another broker runs at an address.
-func (p *parts) fromBroker() func(ctx context.Context, host string) bool {
-	hosts := p.newBrokerHosts(net.DefaultResolver.LookupNetIP)
-	return func(ctx context.Context, host string) bool {
-		known, err := hosts.has(ctx, host)
-		if err != nil && !known && ctx.Err() == nil {
-			p.logger.Warn("cannot tell whether a request comes from a broker", "client", host, "error", err)
-		}
-		return known
-	}
 }
 
 // routes builds the request handlers.
 func (p *parts) routes() ([]server.Route, error) {
 	var err error
-	p.topics, err = topics.New(topics.Config{Logger: p.levels.Logger(topicLogger)}, p.zk, p.view, p.settings)
+	p.topics, err = topics.New(topics.Config{
+		Internal: coordinators.InternalTopic, CheckNewPartitions: p.review.CheckNewPartitions, Peers: p.peers, Logger: p.levels.Logger(topicLogger),
+	}, p.zk, p.view, p.settings)
 	if err != nil {
 		return nil, err
 	}
+	p.reporter = &reporter.Reporter{Local: p.diagnosis, Groups: p.coordinators.Groups, View: p.view}
 	deps := api.Deps{
 		BrokerID:         p.id,
 		ClusterID:        p.clusterID,
 		BrokerEpoch:      p.registration.Epoch,
-		FeatureEpoch:     p.features.Epoch,
+		Features:         p.features.Finalized,
 		Settings:         p.settings,
 		View:             p.view,
 		Store:            p.store,
 		Replicas:         p.replicas,
 		Topics:           p.topics,
 		Controller:       p.controller,
+		RestoreProblems:  p.review.Problems,
+		Reporter:         p.reporter,
 		ProducerIDs:      p.producerIDs,
-		Groups:           p.groups,
-		Transactions:     p.txns,
-		Peers:            p.peers,
-		ZooKeeperOffsets: p.zk,
-		Users:            users.New(p.zk),
-		BrokerConfigs:    &dynconfig.BrokerConfigs{ZooKeeper: p.zk, Settings: p.settings, BrokerID: p.id},
-		ClientQuotas:     &dynconfig.ClientQuotas{ZooKeeper: p.zk, Resolve: resolve},
-		CatchUp:          p.changes.CatchUp,
+		Coordinators:     p.coordinators,
+		ZooKeeperOffsets: p.zk.Offsets,
+		Shares:           p.shares,
+		Relay:            p.relay,
+		Users:            users.New(p.zk.Configs),
+		BrokerConfigs:    &dynconfig.BrokerConfigs{ZooKeeper: p.zk.Configs, Settings: p.settings, BrokerID: p.id},
+		ClientQuotas:     &dynconfig.ClientQuotas{ZooKeeper: p.zk.Configs, Resolve: configs.Resolve},
+		GroupConfigs:     p.configs.Groups(),
+		GroupLimits:      p.configs.Groups().Limits,
+		GroupSettings:    p.configs.Groups().Watcher.Settings,
+		CatchUp:          p.configs.Watcher().CatchUp,
+		EndOffsets:       p.lags().FetchEnds,
 		Tokens:           p.tokens,
 		Metrics:          p.metrics,
 		Logger:           p.levels.Logger(apiLogger),
@@ -141,21 +110,19 @@ func (p *parts) routes() ([]server.Route, error) {
 	return api.Routes(deps)
 }
 
-// limitsChanged applies new connection limits from the dynamic configuration.
-func (p *parts) limitsChanged() {
-	p.limitsMu.Lock() // looking up the hosts takes a while, and the last change must win
-	defer p.limitsMu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), p.cfg.ZooKeeper.SessionTimeout)
-	defer cancel()
-	limits, err := connectionLimits(ctx, p.settings.Broker().Network, net.DefaultResolver.LookupNetIP)
-	if err != nil {
-		p.logger.Error("the new connection limits are not valid; the old ones stay in force", "error", err)
-		return
-	}
-	p.server.SetLimits(limits)
-	p.quotas.connections.SetRates(connectionRates(p.settings.Broker().Network))
+// createTopics creates the topics of gracchus.create.topics.
+func (p *parts) createTopics(ctx context.Context) error {
+	creator := startup.TopicCreator{Settings: p.cfg, ZooKeeper: p.zk.Topics, Manager: p.topics, View: p.view, Logger: p.logger}
+	return creator.Create(ctx)
 }
 
-func (p *parts) drainServer(ctx context.Context) error { return p.server.Drain(ctx) }
-
-func (p *parts) stopServer(ctx context.Context) error { return p.server.Stop(ctx) }
+// openForClients starts to serve clients when this broker knows every partition and its own roles.
+func (p *parts) openForClients(ctx context.Context) error {
+	waiter := startup.MetadataWaiter{BrokerID: p.id, ZooKeeper: p.zk.Topics, View: p.view, RolesReceived: p.replicas.RolesReceived(), Logger: p.logger}
+	if err := waiter.Wait(ctx); err != nil {
+		return err
+	}
+	p.features.Update(ctx) // a controller has sent the metadata, so /feature exists
+	p.server.Open()
+	return nil
+}

@@ -11,17 +11,10 @@ func (p *parts) startTokens(ctx context.Context) error {
 	if p.cfg.DelegationTokens.Secret == "" {
 		return nil
 	}
-	p.tokens = tokens.New(p.cfg.DelegationTokens, p.zk, p.logger)
-	p.events.subscribe(p.tokens.OnSession)
+	p.tokens = tokens.New(p.cfg.DelegationTokens, p.zk.Tokens, p.logger)
+	p.zookeeper.OnSession(p.tokens.OnSession)
 	return p.tokens.Start(ctx, func() bool {
 		_, active := p.controller.Active()
 		return active
 	})
-}
-
-func (p *parts) stopTokens(ctx context.Context) error {
-	if p.tokens == nil {
-		return nil
-	}
-	return p.tokens.Stop(ctx)
 }

@@ -2,98 +2,100 @@ package broker
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"slices"
-	"sync"
 
+	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/broker/internal/configs"
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
+	"github.com/gracchus-mq/gracchus/broker/internal/listener"
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/startup"
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/cluster/users"
 	"github.com/gracchus-mq/gracchus/internal/jvm"
 	"github.com/gracchus-mq/gracchus/zkmeta"
-	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-func (p *parts) startZooKeeper(ctx context.Context) (err error) {
-	if !p.cfg.ZooKeeper.Embedded {
-		return nil
-	}
-	if p.stored, err = findEmbeddedStore(p.env, p.store); err != nil {
-		return err
-	}
-	env := p.env
-	env.Logger = p.levels.Logger(ownZooKeeperLogger)
-	p.zookeeper, err = startEmbedded(ctx, env, p.cfg.ZooKeeper, p.stored.path, p.fail)
-	return err
+// startZooKeeper starts the embedded ZooKeeper, unless another one is configured.
+func (p *parts) startZooKeeper(ctx context.Context) error {
+	p.zookeeper = zookeeper.NewConnection(zookeeper.Config{
+		Settings:      p.cfg.ZooKeeper,
+		JAASFile:      p.cfg.JVM.Properties[jvm.LoginFile],
+		Dirs:          p.store,
+		Env:           machine.Env(p.env),
+		ServerLogger:  p.levels.Logger(embeddedZooKeeperLogger),
+		SessionLogger: p.levels.Logger(sessionLogger),
+		Failed:        p.health.Fail,
+	})
+	return p.zookeeper.StartEmbedded(ctx)
 }
 
-func (p *parts) stopZooKeeper(ctx context.Context) error {
-	if p.zookeeper == nil {
-		return nil
-	}
-	err := p.zookeeper.stop(ctx)
-	if err == nil && p.clusterID == "" {
-		// The broker did not start. Its next start must not find an empty store.
-		err = p.stored.removeIfNew(p.env)
-	}
-	return err
-}
-
-func (p *parts) startSession(ctx context.Context) (err error) {
-	env := p.env
-	env.Logger = p.levels.Logger(sessionLogger)
-	cfg, err := sessionConfig(env, p.cfg.ZooKeeper, p.zookeeper)
-	if err != nil {
+func (p *parts) startSession(ctx context.Context) error {
+	if err := p.zookeeper.StartSession(ctx); err != nil {
 		return err
 	}
-	if p.session, err = session.New(cfg); err != nil {
-		return err
-	}
-	p.zk = zkmeta.New(p.session)
-	p.session.OnSession(p.events.tell)
-	before := &predecessor{store: p.store, session: cfg, embedded: p.zookeeper != nil, fileID: p.env.FileID, logger: p.logger}
-	p.registration = &registration{zk: p.zk, predecessor: before, logger: p.logger}
-	p.registration.epoch.Store(-1)
-	if err := p.session.Start(ctx); err != nil {
-		if errors.Is(err, session.ErrLoginRefused) {
-			err = fmt.Errorf("%w; the login is in the section Client of %s", err, p.cfg.JVM.Properties[jvm.LoginFile])
-		}
-		return err
-	}
-	if err := p.zk.CheckAccess(ctx); err != nil {
-		return err
-	}
-	// This needs a working connection to ZooKeeper.
-	before.closeSession(ctx)
+	p.zk, p.registration = p.zookeeper.Client(), zookeeper.NewRegistration(p.zookeeper)
 	return nil
 }
 
-// stopSession closes the session, which removes this broker's registration. If ZooKeeper does not
-// answer, the next process closes the session. The shutdown is still clean.
-func (p *parts) stopSession(ctx context.Context) error {
-	if err := p.session.Stop(ctx); err != nil {
-		p.logger.Warn("ZooKeeper does not answer: this broker stays registered until it is started again or the session expires", "error", err)
-		return nil
+// identify determines the broker id and the cluster id, and writes them to the log directories. It also finds
+// out whether the cluster was restored.
+func (p *parts) identify(ctx context.Context) error {
+	identity, err := p.zookeeper.Identify(ctx, p.cfg)
+	if err != nil {
+		return err
 	}
-	return p.store.SaveState(sessionFile, nil)
-}
-
-// fanout sends events to several subscribers, which are added while the broker is built. It is safe
-// for concurrent use. Subscribers must not block.
-type fanout[E any] struct {
-	mu          sync.Mutex
-	subscribers []func(E)
-}
-
-func (f *fanout[E]) subscribe(on func(E)) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.subscribers = append(f.subscribers, on)
-}
-
-func (f *fanout[E]) tell(e E) {
-	f.mu.Lock()
-	subscribers := slices.Clone(f.subscribers)
-	f.mu.Unlock()
-	for _, on := range subscribers {
-		on(e)
+	p.id, p.clusterID = identity.BrokerID, identity.ClusterID
+	p.settings.SetBrokerID(p.id)
+	alone := p.cfg.ZooKeeper.Embedded && p.cfg.ZooKeeper.EmbeddedListen == ""
+	p.review, err = review.Open(ctx, review.Config{
+		BrokerID: p.id, ExpectLogs: !alone && p.store.Meta().ClusterID != "", Settings: p.settings, Store: p.store, Logger: p.logger,
+		IsInternal: coordinators.IsInternalTopic,
+	}, p.zk)
+	if err != nil {
+		return err
 	}
+	return p.store.Identify(p.id, p.clusterID)
+}
+
+// startConfigs reads the dynamic configurations before logs are opened with them, and then follows
+// their changes.
+func (p *parts) startConfigs(ctx context.Context) (err error) {
+	// There may be no controller yet: brokers may need these users to authenticate at each other.
+	if err := startup.SetUsers(ctx, users.New(p.zk.Configs.Offline()), p.cfg.SCRAMUsers); err != nil {
+		return err
+	}
+	p.configs, err = configs.New(configs.Config{
+		BrokerID:        p.id,
+		ClusterID:       p.clusterID,
+		Settings:        p.settings,
+		Store:           p.store,
+		ChangeListeners: p.listeners.Change,
+		Holds:           p.review.Holds,
+		Logger:          p.logger,
+		WatcherLogger:   p.levels.Logger(configLogger),
+	}, p.zk)
+	if err != nil {
+		return err
+	}
+	p.zookeeper.OnSession(p.configs.Watcher().OnSession)
+	p.zookeeper.OnSession(p.configs.Groups().Watcher.OnSession)
+	if err := p.configs.Start(ctx); err != nil {
+		return err
+	}
+	p.cfg = p.settings.OpenListeners()
+	return nil
+}
+
+func (p *parts) startFeatures(ctx context.Context) error {
+	p.features = zookeeper.NewFeatures(p.zookeeper, p.id)
+	return p.features.Start(ctx)
+}
+
+// register adds this broker to the cluster.
+func (p *parts) register(ctx context.Context) error {
+	_, endpoints := p.listeners.Current()
+	return p.registration.Start(ctx, zkmeta.BrokerRegistration{
+		ID: p.id, Endpoints: listener.Registered(endpoints), Rack: p.cfg.Rack, EmptyRack: p.cfg.EmptyRack, JMXPort: -1,
+		Features: zookeeper.SupportedFeatures(),
+	})
 }

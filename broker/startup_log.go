@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"fmt"
 	"log/slog"
 	"strings"
 	"time"
@@ -18,7 +17,7 @@ func logReport(logger *slog.Logger, r config.Report) {
 		logger.Warn("these properties have no effect yet", "names", strings.Join(r.Ignored, " "))
 	}
 	if len(r.Assumed) > 0 {
-		logger.Info("these properties are not set; their defaults are for a single broker, because ZooKeeper is embedded", "properties", strings.Join(r.Assumed, " "))
+		logger.Info("these properties are not set; their defaults are for a small cluster, because ZooKeeper is embedded or __consumer_offsets has few replicas", "properties", strings.Join(r.Assumed, " "))
 	}
 	for _, n := range r.Notes {
 		logger.Info(n)
@@ -28,32 +27,17 @@ func logReport(logger *slog.Logger, r config.Report) {
 	}
 }
 
-// logReady logs where the broker listens, and which endpoints it advertises. These are the most
-// common mistakes in a configuration.
+// logReady logs where the broker listens, and that it is ready.
 func (p *parts) logReady(took time.Duration) {
+	p.listeners.LogAddresses()
 	var listeners []string
-	open, endpoints := p.sockets.get()
+	open, _ := p.listeners.Current()
 	for _, l := range open {
-		if l.SecurityProtocol != "PLAINTEXT" && l.SecurityProtocol != l.Name {
-			p.logger.Info(fmt.Sprintf("listener %s uses %s on %s", l.Name, l.SecurityProtocol, l.socket.Addr()))
-		}
-		listeners = append(listeners, l.Name+"://"+l.socket.Addr().String())
-	}
-	for _, e := range endpoints {
-		p.logEndpoint(p.settings.Broker(), e)
+		listeners = append(listeners, l.Name+"://"+l.Addr().String())
 	}
 	attributes := []any{"broker", p.id, "cluster", p.clusterID, "listeners", strings.Join(listeners, ",")}
 	if console := p.web.URL(); console != "" {
 		attributes = append(attributes, "console", console)
 	}
 	p.logger.Info("ready", append(attributes, "took", took.Round(time.Millisecond))...)
-}
-
-// logEndpoint logs where the clients of a listener are sent to.
-func (p *parts) logEndpoint(cfg *config.Broker, endpoint config.Listener) {
-	if sentence, surprising := cfg.DescribeListener(endpoint); surprising {
-		p.logger.Warn(sentence)
-	} else {
-		p.logger.Info(sentence)
-	}
 }

@@ -63,6 +63,25 @@ func TestTransactionOutlivesFailOverInBubble(t *testing.T) {
 	}
 }
 
+// TestTransactionOutlivesFaultsInVersion2InBubble is the two tests above with version 2 transactions.
+// Each batch and the offset then add their partition, on any broker, and no other request does.
+func TestTransactionOutlivesFaultsInVersion2InBubble(t *testing.T) {
+	for _, c := range []struct {
+		how                        string
+		alone, coordinator, leader []int // steps of one broker, and of three
+	}{
+		{txnCommits, []int{1, 2, 3, 8, 9, 10, 12, 14}, []int{5, 29}, []int{33}},
+		{txnAborts, []int{9, 10}, []int{31}, []int{11}},
+		{txnFenced, []int{10, 15}, []int{34}, nil},
+		{txnTimesOut, []int{10}, nil, []int{30}},
+		{txnDropped, []int{2, 9, 10}, []int{28}, nil},
+	} {
+		failAt(t, txnTrial{version2: true, brokers: 1, how: c.how, victim: coordinates, fault: killed}, c.alone)
+		failAt(t, txnTrial{version2: true, brokers: 3, how: c.how, victim: coordinates, fault: cutOff}, c.coordinator)
+		failAt(t, txnTrial{version2: true, brokers: 3, how: c.how, victim: leads, fault: killed}, c.leader)
+	}
+}
+
 // failAt stops a broker after the given numbers of steps, or those in the environment. It ends with
 // the first number that is not reached.
 func failAt(t *testing.T, x txnTrial, some []int) {

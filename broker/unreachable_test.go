@@ -6,6 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -22,7 +23,7 @@ func TestStartWithoutZooKeeperInBubble(t *testing.T) {
 					if err := h.disk.MkdirAll("/a", 0o755); err != nil {
 						t.Fatal(err)
 					}
-					if err := vfs.WriteFileAtomic(h.disk, "/a/"+sessionFile, []byte(predecessor)); err != nil {
+					if err := vfs.WriteFileAtomic(h.disk, "/a/"+zookeeper.SessionFile, []byte(predecessor)); err != nil {
 						t.Fatal(err)
 					}
 				}

@@ -32,7 +32,7 @@ func TestUnusableConfigAtStart(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		set(b.parts.session, `{"version":1,"config":{"retention.ms":"-1 (for ever)","segment.ms":"1000"}}`)
+		set(b.parts.zk.Session(), `{"version":1,"config":{"retention.ms":"-1 (for ever)","segment.ms":"1000"}}`)
 		stop(t, b)
 
 		settings, _, err := config.Parse(map[string]string{"broker.id": "1", "listeners": "PLAINTEXT://" + clientAddress, "log.dirs": "/a,/b", "zookeeper.connect": "embedded"})

@@ -2,26 +2,19 @@ package broker
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/gracchus-mq/gracchus/cluster/users"
+	"github.com/gracchus-mq/gracchus/broker/internal/offline"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/security/scram"
-	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// Users changes the users of a cluster that log in with SCRAM. It needs no running broker, so a cluster
-// whose brokers log in at each other can get its first user.
+// Users changes the users of a cluster that authenticate with SCRAM. It needs no running broker, so a cluster
+// whose brokers authenticate with each other can get its first user.
 type Users struct {
-	manager *users.Manager
-	access  *access
+	users *offline.Users
 }
 
-// User is a user that logs in with SCRAM.
+// User is a user that authenticates with SCRAM.
 type User struct {
 	Name       string
 	Mechanism  string // such as "SCRAM-SHA-512"
@@ -33,79 +26,33 @@ type User struct {
 // ZooKeeper is embedded, the broker may run or not. create says that the broker may also never have
 // run. Close must be called afterwards.
 func OpenUsers(ctx context.Context, settings *config.Settings, create bool, logger *slog.Logger) (u *Users, err error) {
-	mode := accessUsed
-	if create {
-		mode = accessNew
-	}
-	u = &Users{}
-	if u.access, err = openAccess(ctx, settings, mode, logger, nil); err != nil {
-		if errors.Is(err, errNoStore) {
-			err = fmt.Errorf("there are no users yet: %w", err)
-		}
-		return u, errors.Join(err, u.Close(context.WithoutCancel(ctx)))
-	}
-	u.manager = users.New(zkmeta.New(u.access.session).Offline())
-	return u, nil
+	users, err := offline.OpenUsers(ctx, settings, create, logger)
+	return &Users{users}, err
 }
 
 // Place says where the users are stored. isNew means that no broker has used this place yet.
-func (u *Users) Place() (place string, isNew bool) { return u.access.place, u.access.isNew }
+func (u *Users) Place() (place string, isNew bool) { return u.users.Place() }
 
 // Set sets the password of a user for one mechanism. It reports whether the user had another one.
 func (u *Users) Set(ctx context.Context, name, mechanism, password string, iterations int) (replaced bool, err error) {
-	m, err := scram.ParseMechanism(mechanism)
-	if err != nil {
-		return false, err
-	}
-	switch {
-	case name == "":
-		return false, errors.New("the user needs a name")
-	case password == "":
-		return false, errors.New("the password is empty")
-	case iterations < scram.MinIterations || iterations > scram.MaxIterations:
-		return false, fmt.Errorf("%d iterations are not accepted: %d to %d are", iterations, scram.MinIterations, scram.MaxIterations)
-	}
-	return u.manager.Set(ctx, name, m, password, iterations)
+	return u.users.Set(ctx, name, mechanism, password, iterations)
 }
 
 // Delete deletes the password of a user for one mechanism, or for all if mechanism is "". It returns
 // the mechanisms for which there was one.
 func (u *Users) Delete(ctx context.Context, name, mechanism string) (deleted []string, err error) {
-	mechanisms := scram.Mechanisms[:]
-	if mechanism != "" {
-		m, err := scram.ParseMechanism(mechanism)
-		if err != nil {
-			return nil, err
-		}
-		mechanisms = []scram.Mechanism{m}
-	}
-	gone, err := u.manager.Delete(ctx, name, mechanisms)
-	if errors.Is(err, kerr.ResourceNotFound) {
-		return nil, fmt.Errorf("there is no user %q with a password for %v in %s", name, mechanisms, u.access.place)
-	}
-	for _, m := range gone {
-		deleted = append(deleted, m.String())
-	}
-	return deleted, err
+	return u.users.Delete(ctx, name, mechanism)
 }
 
 // All returns all users, sorted by name and mechanism.
 func (u *Users) All(ctx context.Context) ([]User, error) {
-	found, err := u.manager.All(ctx)
-	if err != nil {
-		return nil, err
-	}
+	all, err := u.users.All(ctx)
 	var list []User
-	for _, user := range found {
-		if user.Err != nil {
-			list = append(list, User{Name: user.Name, Err: user.Err})
-		}
-		for _, c := range user.Credentials {
-			list = append(list, User{Name: user.Name, Mechanism: c.Mechanism.String(), Iterations: c.Iterations})
-		}
+	for _, user := range all {
+		list = append(list, User(user))
 	}
-	return list, nil
+	return list, err
 }
 
 // Close ends the connection, and the ZooKeeper if it was started for it.
-func (u *Users) Close(ctx context.Context) error { return u.access.close(ctx) }
+func (u *Users) Close(ctx context.Context) error { return u.users.Close(ctx) }

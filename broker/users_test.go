@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
@@ -43,7 +44,7 @@ func TestUsersBeforeTheFirstStart(t *testing.T) {
 			if replaced, err := u.Set(t.Context(), name, "scram-sha-256", "secret", 4096); err != nil || replaced != wantReplaced {
 				t.Errorf("%s: %v, %v", name, replaced, err)
 			}
-			if place, isNew := u.Place(); isNew != wantNew || !strings.Contains(place, filepath.Join(root, "a", embeddedFile)) {
+			if place, isNew := u.Place(); isNew != wantNew || !strings.Contains(place, filepath.Join(root, "a", zookeeper.EmbeddedFile)) {
 				t.Errorf("%s is in %s, new: %v", name, place, isNew)
 			}
 		}); err != nil {
@@ -114,7 +115,7 @@ func TestUsersWithoutTheStore(t *testing.T) {
 	if err := usersOf(t, settings, true, func(*Users) { t.Error("opened") }); err == nil || !strings.Contains(err.Error(), "ZyRDLM6DRJijiY1ypNLxYQ") {
 		t.Error(err)
 	}
-	if _, err := os.Stat(filepath.Join(dir, embeddedFile)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, zookeeper.EmbeddedFile)); err == nil {
 		t.Error("a store was created")
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// newCertificate makes a certificate for 127.0.0.1 and localhost, which is its own authority. file
+// newCertificate makes a certificate for 127.0.0.1 and localhost, which is its own CA. file
 // has it together with its key.
 func newCertificate(dir string) (clients *tls.Config, file string, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -42,9 +42,9 @@ func newCertificate(dir string) (clients *tls.Config, file string, err error) {
 		return nil, "", err
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	authorities := x509.NewCertPool()
-	authorities.AppendCertsFromPEM(text)
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(text)
 	text = append(text, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: secret})...)
 	file = filepath.Join(dir, "certificate.pem")
-	return &tls.Config{RootCAs: authorities}, file, os.WriteFile(file, text, 0o600)
+	return &tls.Config{RootCAs: roots}, file, os.WriteFile(file, text, 0o600)
 }

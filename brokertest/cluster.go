@@ -43,7 +43,7 @@ type Cluster struct {
 	Addrs []string // the same for all brokers. Clients that know all of them survive StopBroker.
 
 	TLS     *tls.Config // for clients; nil without the option TLS
-	TLSFile string      // the same authority as a PEM file, for clients that are not written in Go
+	TLSFile string      // the same CA as a PEM file, for clients that are not written in Go
 
 	t         testing.TB
 	log       *tail

@@ -24,7 +24,7 @@ type machine struct {
 
 	ports   map[string]int // by listener, once they are known
 	clients string         // host:port for clients
-	brokers string         // host:port without TLS and login
+	brokers string         // host:port without TLS and authentication
 	held    []*os.File     // sockets that keep the ports while the broker is stopped
 }
 

@@ -43,7 +43,7 @@ func Property(name, value string) Option {
 	return func(o *options) { o.properties[name] = value }
 }
 
-// User adds a user. With at least one user, all clients must log in with SASL, by PLAIN,
+// User adds a user. With at least one user, all clients must authenticate with SASL, by PLAIN,
 // SCRAM-SHA-256 or SCRAM-SHA-512. By default every user may do everything. To test with ACLs, set the
 // properties authorizer.class.name and super.users.
 func User(name, password string) Option {
@@ -53,7 +53,7 @@ func User(name, password string) Option {
 // TLS lets clients connect only with TLS. See the fields TLS and TLSFile of Cluster.
 func TLS() Option { return func(o *options) { o.tls = true } }
 
-// Brokers and clients use the same listener, unless clients need TLS or a login.
+// Brokers and clients use the same listener, unless clients need TLS or authentication.
 const (
 	commonListener  = "PLAINTEXT"
 	clientsListener = "CLIENTS"
@@ -100,13 +100,14 @@ func (o *options) settings(id int, dir string, ports map[string]int, certificate
 		"zookeeper.connect": zookeeperAddress,
 		"metrics.listener":  "off",
 		// A test needs no spare space, and few partitions for its groups and transactions.
-		"gracchus.log.reserve.bytes":               "0",
-		"offsets.topic.num.partitions":             brokers,
-		"transaction.state.log.num.partitions":     brokers,
-		"offsets.topic.replication.factor":         replicas,
-		"transaction.state.log.replication.factor": replicas,
-		"transaction.state.log.min.isr":            strconv.Itoa(min(o.replicas(), 2)),
-		"default.replication.factor":               replicas,
+		"gracchus.log.reserve.bytes":                   "0",
+		"offsets.topic.num.partitions":                 brokers,
+		"transaction.state.log.num.partitions":         brokers,
+		"share.coordinator.state.topic.num.partitions": brokers,
+		"offsets.topic.replication.factor":             replicas,
+		"transaction.state.log.replication.factor":     replicas,
+		"transaction.state.log.min.isr":                strconv.Itoa(min(o.replicas(), 2)),
+		"default.replication.factor":                   replicas,
 		// Groups start without waiting for more members. Brokers stop without waiting for each other.
 		"group.initial.rebalance.delay.ms":     "0",
 		"controlled.shutdown.retry.backoff.ms": "20",

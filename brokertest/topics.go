@@ -118,7 +118,7 @@ func unsettled(known *kmsg.MetadataResponse, running int, created []topic) error
 	return nil
 }
 
-// client returns a client that needs no login.
+// client returns a client that needs no authentication.
 func (c *Cluster) client(machines []*machine) (*kgo.Client, error) {
 	var addresses []string
 	for _, m := range machines {

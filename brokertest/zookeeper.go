@@ -64,7 +64,7 @@ func (z *zookeeper) addUsers(ctx context.Context, users []user) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, client.Stop(context.WithoutCancel(ctx))) }()
-	manager := clusterusers.New(zkmeta.New(client).Offline())
+	manager := clusterusers.New(zkmeta.New(client).Configs.Offline())
 	for _, u := range users {
 		for _, mechanism := range scram.Mechanisms {
 			if _, err := manager.Set(ctx, u.name, mechanism, u.password, scram.MinIterations); err != nil {

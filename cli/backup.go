@@ -14,12 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/backup"
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// backupLimit ends a command whose ZooKeeper does not answer any more. A cluster with 10,000 topics needs
+// backupLimit ends a command whose ZooKeeper does not respond any more. A cluster with 10,000 topics needs
 // seconds.
 const backupLimit = 15 * time.Minute
 

@@ -9,8 +9,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/backup"
+	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // A failed backup must leave the last good one, and a forgotten argument must not cost server.properties.
@@ -19,8 +20,8 @@ func TestReplaceBackup(t *testing.T) {
 	write := func(cluster string, err error) func(io.Writer) error {
 		return func(out io.Writer) error { return errors.Join((&backup.Snapshot{Cluster: cluster}).Write(out), err) }
 	}
-	fsys, changes := vfs.NewFaults(vfs.OS()), []vfs.Op(nil)
-	fsys.Inject(func(c vfs.Call) error { changes = append(changes, c.Op); return nil })
+	fsys, changes := vfstest.NewFaults(vfs.OS()), []vfstest.Op(nil)
+	fsys.Inject(func(c vfstest.Call) error { changes = append(changes, c.Op); return nil })
 	name := filepath.Join(dir, "cluster.backup")
 	if err := os.WriteFile(name, nil, 0o644); err != nil { // mktemp makes such files
 		t.Fatal(err)
@@ -28,7 +29,7 @@ func TestReplaceBackup(t *testing.T) {
 	if err := replaceBackup(fsys, name, write("one", nil)); err != nil {
 		t.Fatal(err)
 	}
-	if want := []vfs.Op{vfs.OpRename, vfs.OpSyncDir}; !slices.Equal(changes, want) {
+	if want := []vfstest.Op{vfstest.OpRename, vfstest.OpSyncDir}; !slices.Equal(changes, want) {
 		t.Errorf("the new file got its name with %v, want %v: a power failure could take it away", changes, want)
 	}
 	if err := replaceBackup(fsys, name, write("two", errors.New("the disk is full"))); err == nil {

@@ -8,18 +8,19 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/client"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/doctor"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/diagnose"
-	"github.com/gracchus-mq/gracchus/doctor"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/service"
 )
 
 func checkMigrationCommand() *cobra.Command {
 	var files, overrides []string
 	var zooKeeper, clientFile string
-	var asJSON bool
+	var asJSON, toKafka bool
 	cmd := &cobra.Command{
-		Use:                   "check-migration [--config server.properties]... [--zookeeper HOST:PORT/PATH] [--command-config FILE] [--json]",
+		Use:                   "check-migration [--config server.properties]... [--zookeeper HOST:PORT/PATH] [--command-config FILE] [--to-kafka] [--json]",
 		DisableFlagsInUseLine: true,
 		Short:                 "Find out what of a Kafka cluster would not work with Gracchus",
 		Long: `Finds out what of a running Kafka cluster would not work with Gracchus, and
@@ -30,11 +31,15 @@ ZooKeeper, and asks each running broker for its release and its settings. Give i
 the files of all brokers, if they differ. They also say how to reach ZooKeeper,
 and --zookeeper can name another address.
 
-If brokers want TLS or a login, --command-config has the properties of a client.
+If brokers want TLS or authentication, --command-config has the properties of a client.
+
+Before you go back to Kafka, add --to-kafka. The command then also reports what
+Kafka 3.9 does not have: relay topics and their pending records, groups with the
+consumer protocol, share groups, and the settings of groups.
 
 Exit codes:
 
-  0   Gracchus can replace the brokers
+  0   the brokers can be replaced
   1   ZooKeeper cannot be read
   2   the arguments are wrong
   10  there are only warnings
@@ -58,7 +63,7 @@ Exit codes:
 			if examine.Client, err = client.Load("", cmp.Or(clientFile, os.Getenv(fileVariable))); err != nil {
 				return &exitError{exitUsage, err}
 			}
-			examine.Logger = errorLog()
+			examine.ToKafka, examine.Logger = toKafka, errorLog()
 			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Minute)
 			defer cancel()
 			report, err := doctor.ExamineMigration(ctx, examine)
@@ -71,7 +76,8 @@ Exit codes:
 	flags := cmd.Flags()
 	flags.StringArrayVar(&files, "config", nil, "the server.properties `file` of a broker; may be repeated")
 	flags.StringVar(&zooKeeper, "zookeeper", "", "`address` of ZooKeeper with the cluster's path, instead of zookeeper.connect")
-	flags.StringVar(&clientFile, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and logins (default $"+fileVariable+")")
+	flags.StringVar(&clientFile, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and authentication (default $"+fileVariable+")")
+	flags.BoolVar(&toKafka, "to-kafka", false, "also report what would not work after going back to Kafka")
 	flags.BoolVar(&asJSON, "json", false, "print the findings as JSON")
 	addOverrides(cmd, &overrides)
 	return cmd
@@ -90,6 +96,11 @@ func migrationConfig(files, overrides []string) (doctor.MigrationConfig, error) 
 		}
 		for _, text := range refused {
 			m.Refused = append(m.Refused, diagnose.Finding{Text: text, Where: file})
+		}
+		if settings != nil && file != "" {
+			for _, text := range service.Unusable(settings.Broker().Storage.Dirs, file) {
+				m.Directories = append(m.Directories, diagnose.Finding{Text: text, Where: file})
+			}
 		}
 		m.Ignored = append(append(m.Ignored, report.Ignored...), report.Unknown...)
 		if m.Settings == nil {

@@ -20,8 +20,18 @@ func Command() *cobra.Command {
 	root.AddCommand(statusCommand(), doctorCommand(), completionCommand(), manCommand())
 	root.AddCommand(reloadCommand(), zooKeeperCommand(), kafkaToolCommand(), kafkaBrokersCommand())
 	root.AddCommand(userCommand(), backupCommand(), restoreCommand(), checkMigrationCommand())
-	root.AddCommand(topicCommand(), produceCommand(), consumeCommand(), groupCommand(), configCommand(), aclCommand())
-	root.AddCommand(versionCommand())
+	produce := produceCommand()
+	root.AddCommand(topicCommand(), relayCommand(), produce, consumeCommand(), groupCommand(), configCommand(), aclCommand())
+	root.AddCommand(clusterCommand(), txnCommand(), tokenCommand(), versionCommand())
+	root.AddCommand(localCommand(), logCommand(), protectZnodesCommand())
+	addVersionFlag(root)
+	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
+		if cmd.Name() == cobra.ShellCompRequestCmd {
+			produce.DisableFlagParsing = false // otherwise cobra does not complete its flags
+		}
+	}
+	checkHelpTopic(root)
+	markUsageErrors(root)
 	if tool := kafkaToolName(os.Args[0]); tool != "" {
 		root.SetArgs(append([]string{"kafka-tool", tool}, os.Args[1:]...))
 	}

@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 )
 
 // configCommand returns the commands for configurations that the cluster keeps.
@@ -18,12 +22,12 @@ func configCommand() *cobra.Command {
 	config := &cobra.Command{
 		Use:     "config",
 		Aliases: []string{"configs"},
-		Short:   "Show and change configurations of topics and brokers, log levels, and quotas",
-		Long: `Shows and changes configurations of topics and brokers, the log levels of brokers, and
-the quotas of users, clients and IP addresses. Changes apply at once, without a restart.
+		Short:   "Show and change configurations of topics, groups and brokers, log levels, and quotas",
+		Long: `Shows and changes configurations of topics, groups and brokers, the log levels of brokers,
+and the quotas of users, clients and IP addresses. Changes apply at once, without a restart.
 
-The kinds are topic, broker, broker-logger, user, client and ip. Kafka's names for them,
-such as topics or client-id, work too.
+The kinds are topic, group, broker, broker-logger, user, client and ip. Kafka's names for
+them, such as topics or client-id, work too.
 
 ` + exitCodes,
 		Example: `  gracchus config describe topic orders
@@ -38,10 +42,11 @@ such as topics or client-id, work too.
 }
 
 // kinds are the kinds of resources, by the names that the commands take. The values are those of Kafka's
-// requests; topics and brokers have configurations, the loggers of a broker have levels, the others quotas.
+// requests; topics, groups and brokers have configurations, the loggers of a broker have levels, the others quotas.
 var kinds = map[string]string{
 	"topic": "topic", "topics": "topic", "broker": "broker", "brokers": "broker", "broker-logger": brokerLogger, "broker-loggers": brokerLogger,
 	"user": "user", "users": "user", "client": "client-id", "clients": "client-id", "client-id": "client-id", "ip": "ip", "ips": "ip",
+	"group": "group", "groups": "group",
 }
 
 const brokerLogger = "broker-logger"
@@ -56,7 +61,7 @@ type entityPart struct {
 }
 
 func (e entity) hasQuotas() bool {
-	return e[0].kind != "topic" && e[0].kind != "broker" && e[0].kind != brokerLogger
+	return e[0].kind != "topic" && e[0].kind != "group" && e[0].kind != "broker" && e[0].kind != brokerLogger
 }
 
 func (e entity) String() string {
@@ -77,7 +82,7 @@ func parseEntity(args []string) (entity, error) {
 	for i := 0; i < len(args); i += 2 {
 		kind, known := kinds[strings.ToLower(args[i])]
 		if !known {
-			return nil, usageError("%q is no kind of configuration; use topic, broker, broker-logger, user, client or ip", args[i])
+			return nil, usageError("%q is no kind of configuration; use topic, group, broker, broker-logger, user, client or ip", args[i])
 		}
 		p := entityPart{kind: kind}
 		if i+1 < len(args) {
@@ -92,13 +97,15 @@ func parseEntity(args []string) (entity, error) {
 }
 
 func completeEntities(c *connection) cobra.CompletionFunc {
-	topics, kindNames := c.completeTopics(0), values("topic", "broker", brokerLogger, "user", "client", "ip")
+	topics, kindNames := c.completeTopics(0), values("topic", "group", "broker", brokerLogger, "user", "client", "ip")
 	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 		switch {
 		case len(args) == 0:
 			return kindNames(cmd, args, begun)
 		case len(args) == 1 && kinds[args[0]] == "topic":
 			return topics(cmd, nil, begun)
+		case len(args) == 1 && kinds[args[0]] == "group":
+			return c.completeGroups(0)(cmd, nil, begun)
 		}
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
@@ -107,7 +114,26 @@ func completeEntities(c *connection) cobra.CompletionFunc {
 // property is one name=value of a flag.
 type property struct{ name, value string }
 
-var nextProperty = regexp.MustCompile(`,\s*[A-Za-z][A-Za-z0-9._-]*=`)
+var nextProperty = regexp.MustCompile(`,\s*([A-Za-z][A-Za-z0-9._-]*)=`)
+
+// propertyEnd returns the index of the comma after the first property of a text, or −1 if there is only one.
+// A value in brackets may have any text. So may the condition of a route, but for what looks like a setting
+// of a topic.
+func propertyEnd(text string) int {
+	name, value, _ := strings.Cut(text, "=")
+	bracketed := strings.HasPrefix(value, "[") && strings.Contains(value, "]")
+	isRoute := strings.HasPrefix(strings.TrimSpace(name), relayconfig.RoutePrefix)
+	for _, match := range nextProperty.FindAllStringSubmatchIndex(text, -1) {
+		comma, next := match[0], text[match[2]:match[3]]
+		switch {
+		case bracketed && !strings.Contains(text[:comma], "]"):
+		case isRoute && !strings.Contains(next, ".") && !config.IsTopicConfig(next):
+		default:
+			return comma
+		}
+	}
+	return -1
+}
 
 // parseConfigs reads flags such as --config cleanup.policy=compact,delete. As with Kafka's tools, one flag can
 // have several properties, with commas between them, and lists may be in brackets.
@@ -115,8 +141,8 @@ func parseConfigs(flag string, texts []string) (all []property, err error) {
 	for _, text := range texts {
 		for text != "" {
 			one, rest := text, ""
-			if next := nextProperty.FindStringIndex(text); next != nil {
-				one, rest = text[:next[0]], strings.TrimSpace(text[next[0]+1:])
+			if end := propertyEnd(text); end >= 0 {
+				one, rest = text[:end], strings.TrimSpace(text[end+1:])
 			}
 			name, value, found := strings.Cut(one, "=")
 			if name = strings.TrimSpace(name); !found || name == "" {
@@ -144,7 +170,7 @@ func (v configValue) dynamic() bool {
 	switch v.Source {
 	case -1: // brokers before Kafka 1.1
 		return !v.IsDefault && !v.ReadOnly
-	case kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceDynamicBrokerConfig, kmsg.ConfigSourceDynamicDefaultBrokerConfig, kmsg.ConfigSourceDynamicBrokerLoggerConfig:
+	case kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceDynamicBrokerConfig, kmsg.ConfigSourceDynamicDefaultBrokerConfig, kmsg.ConfigSourceDynamicBrokerLoggerConfig, kmsg.ConfigSourceGroupConfig:
 		return true
 	}
 	return false
@@ -165,6 +191,8 @@ func (v configValue) source() string {
 	switch v.Source {
 	case kmsg.ConfigSourceDynamicTopicConfig:
 		return "topic"
+	case kmsg.ConfigSourceGroupConfig:
+		return "group"
 	case kmsg.ConfigSourceDynamicBrokerConfig, kmsg.ConfigSourceDynamicBrokerLoggerConfig:
 		return "broker"
 	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
@@ -182,7 +210,7 @@ func (v configValue) source() string {
 
 // describeConfigs returns the configurations of topics or brokers, by name. The values are in the order of
 // their names.
-func describeConfigs(ctx context.Context, cl cluster, kind kmsg.ConfigResourceType, names []string) (map[string][]configValue, error) {
+func describeConfigs(ctx context.Context, cl kmsg.Requestor, kind kmsg.ConfigResourceType, names []string) (map[string][]configValue, error) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range names {
 		r := kmsg.NewDescribeConfigsRequestResource()
@@ -214,6 +242,8 @@ func resourceText(kind kmsg.ConfigResourceType, name string) string {
 	switch {
 	case kind == kmsg.ConfigResourceTypeTopic:
 		return "topic " + name
+	case kind == kmsg.ConfigResourceTypeGroupConfig:
+		return "group " + name
 	case kind == kmsg.ConfigResourceTypeBrokerLogger:
 		return "loggers of broker " + name
 	case name == "":
@@ -229,11 +259,13 @@ func message(text *string) string {
 	return *text
 }
 
-// resourceOf returns the type and the name of a topic, a broker or its loggers in Kafka's requests.
+// resourceOf returns the type and the name of a topic, a group, a broker or its loggers in Kafka's requests.
 func resourceOf(p entityPart) (kmsg.ConfigResourceType, string) {
 	switch p.kind {
 	case "topic":
 		return kmsg.ConfigResourceTypeTopic, p.name
+	case "group":
+		return kmsg.ConfigResourceTypeGroupConfig, p.name
 	case brokerLogger:
 		return kmsg.ConfigResourceTypeBrokerLogger, p.name
 	}
@@ -245,6 +277,23 @@ func checkBrokerID(p entityPart) error {
 		return usageError("%q is no id of a broker; it takes a number", p.name)
 	}
 	return nil
+}
+
+// checkBrokerIsAlive returns an error that names the live brokers if p names another one. Requests about a broker
+// go to that broker.
+func checkBrokerIsAlive(ctx context.Context, cl cluster, p entityPart) error {
+	if p.kind != "broker" && p.kind != brokerLogger || p.name == "" {
+		return nil
+	}
+	m, err := cl.admin.BrokerMetadata(ctx)
+	if err != nil {
+		return err
+	}
+	live := m.Brokers.NodeIDs()
+	if id, err := strconv.ParseInt(p.name, 10, 32); err == nil && slices.Contains(live, int32(id)) {
+		return nil
+	}
+	return &exitError{exitNotFound, fmt.Errorf("there is no live broker %s; the ids of the live brokers are: %s", p.name, list(live))}
 }
 
 // formatQuota writes a quota without a needless fraction.

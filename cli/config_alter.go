@@ -17,9 +17,9 @@ func configAlterCommand(c *connection) *cobra.Command {
 	var isDefault bool
 	alter := &cobra.Command{
 		Use:   "alter KIND NAME [--add-config name=value]... [--delete-config name]...",
-		Short: "Change the configuration of a topic or broker, a log level, or a quota",
-		Long: `Sets and deletes configurations of a topic or a broker, or the quotas of a user, a
-client or an IP address. Without its own value, the default applies again.
+		Short: "Change the configuration of a topic, group or broker, a log level, or a quota",
+		Long: `Sets and deletes configurations of a topic, a group or a broker, or the quotas of a user,
+a client or an IP address. Without its own value, the default applies again.
 
 --default instead of a name changes what applies to all brokers, or to all users,
 clients or addresses without a quota of their own.
@@ -28,11 +28,15 @@ For broker-logger, --add-config sets the level of a logger: TRACE, DEBUG, INFO, 
 ERROR or FATAL. With --delete-config it has the level of the logger "root" again. Levels
 last until the broker stops.
 
+One --add-config may have several settings with commas between them. Put a value in
+[brackets] if it has a comma that is followed by a name and =.
+
 Quotas: producer_byte_rate, consumer_byte_rate (bytes a second, for each broker),
 request_percentage, controller_mutation_rate; for ip: connection_creation_rate.
 Passwords of users are not here but in "gracchus user".`,
 		Example: `  gracchus config alter topic orders --add-config retention.ms=86400000 --delete-config segment.ms
   gracchus config alter topic orders --add-config cleanup.policy=compact,delete
+  gracchus config alter topic orders.in --add-config 'gracchus.relay.route.eu=order.*.eu | region:eu'
   gracchus config alter broker --default --add-config log.cleaner.threads=2
   gracchus config alter broker-logger 1 --add-config kafka.request.logger=DEBUG
   gracchus config alter user alice client app --add-config producer_byte_rate=1048576`,
@@ -47,6 +51,8 @@ Passwords of users are not here but in "gracchus user".`,
 			switch {
 			case isDefault && last.kind == "topic":
 				return usageError("topics have no common configuration here; the defaults of new topics are configurations of the brokers")
+			case !last.named && last.kind == "group":
+				return usageError("which group? Add its name; the defaults of all groups are configurations of the brokers")
 			case isDefault && last.kind == brokerLogger:
 				return usageError("loggers have no common level; change them on each broker")
 			case isDefault && last.named:
@@ -72,6 +78,9 @@ Passwords of users are not here but in "gracchus user".`,
 				}
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil {
+					return err
+				}
 				change := alterConfigs
 				if e.hasQuotas() {
 					change = alterQuotas
@@ -97,6 +106,11 @@ Passwords of users are not here but in "gracchus user".`,
 // alterConfigs changes the configuration of a topic or a broker, or the levels of its loggers.
 func alterConfigs(ctx context.Context, cl cluster, e entity, set []property, remove []string) error {
 	kind, name := resourceOf(e[0])
+	if kind == kmsg.ConfigResourceTypeGroupConfig {
+		if err := checkGroupSettings(ctx, cl); err != nil {
+			return err
+		}
+	}
 	supported, err := supports(ctx, cl, kmsg.NewPtrIncrementalAlterConfigsRequest(), 0)
 	if err != nil {
 		return err
@@ -107,6 +121,10 @@ func alterConfigs(ctx context.Context, cl cluster, e entity, set []property, rem
 	if !supported {
 		return replaceConfigs(ctx, cl, kind, name, set, remove)
 	}
+	return sendAlterRequest(ctx, cl, alterRequest(kind, name, set, remove))
+}
+
+func alterRequest(kind kmsg.ConfigResourceType, name string, set []property, remove []string) *kmsg.IncrementalAlterConfigsRequest {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	r := kmsg.NewIncrementalAlterConfigsRequestResource()
 	r.ResourceType, r.ResourceName = kind, name
@@ -117,13 +135,17 @@ func alterConfigs(ctx context.Context, cl cluster, e entity, set []property, rem
 		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
 	}
 	req.Resources = append(req.Resources, r)
+	return req
+}
+
+func sendAlterRequest(ctx context.Context, cl cluster, req *kmsg.IncrementalAlterConfigsRequest) error {
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return err
 	}
 	var errs []error
 	for _, r := range resp.Resources {
-		errs = append(errs, explained(kerr.ErrorForCode(r.ErrorCode), message(r.ErrorMessage), "%s", resourceText(kind, name)))
+		errs = append(errs, explained(kerr.ErrorForCode(r.ErrorCode), message(r.ErrorMessage), "%s", resourceText(r.ResourceType, r.ResourceName)))
 	}
 	return errors.Join(errs...)
 }

@@ -3,12 +3,14 @@ package cli
 import (
 	"context"
 	"errors"
+	"io"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -31,9 +33,9 @@ func configDescribeCommand(c *connection) *cobra.Command {
 	var asJSON, all bool
 	describe := &cobra.Command{
 		Use:   "describe KIND [NAME]",
-		Short: "Show what is configured for a topic, broker, user, client or IP address",
-		Long: `Shows what was set in the cluster for a topic or a broker, the log levels of a broker, or
-the quotas of a user, a client or an IP address. Without a name it shows all of this kind.
+		Short: "Show what is configured for a topic, group, broker, user, client or IP address",
+		Long: `Shows what was set in the cluster for a topic, group or broker, the log levels of a broker,
+or the quotas of a user, a client or an IP address. Without a name it shows all of this kind.
 
 With --all it also shows the values from the files of the brokers, and the defaults.`,
 		Example: `  gracchus config describe topic orders --all
@@ -41,7 +43,7 @@ With --all it also shows the values from the files of the brokers, and the defau
   gracchus config describe broker-logger 1
   gracchus config describe user alice client app
   gracchus config describe user`,
-		Args:              atLeast(1, "a kind: topic, broker, broker-logger, user, client or ip"),
+		Args:              atLeast(1, "a kind: topic, group, broker, broker-logger, user, client or ip"),
 		ValidArgsFunction: completeEntities(c),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			e, err := parseEntity(args)
@@ -52,6 +54,9 @@ With --all it also shows the values from the files of the brokers, and the defau
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil {
+					return err
+				}
 				read := readConfigs
 				if e.hasQuotas() {
 					read = readQuotas
@@ -60,24 +65,7 @@ With --all it also shows the values from the files of the brokers, and the defau
 				if asJSON {
 					return errors.Join(err, printJSON(cmd.OutOrStdout(), described))
 				}
-				table := newTable(cmd.OutOrStdout(), "FOR", "NAME", "VALUE", "SET FOR")
-				if e.hasQuotas() {
-					table = newTable(cmd.OutOrStdout(), "FOR", "NAME", "VALUE")
-				}
-				for _, d := range described {
-					for _, v := range d.Config {
-						value := message(v.Value)
-						if v.Sensitive {
-							value = "[hidden]"
-						}
-						if e.hasQuotas() {
-							table.add(entityText(d.Entity), v.Name, value)
-						} else {
-							table.add(entityText(d.Entity), v.Name, value, v.Source)
-						}
-					}
-				}
-				return errors.Join(err, table.print())
+				return errors.Join(err, printConfigs(cmd.OutOrStdout(), described, e.hasQuotas()))
 			})
 		},
 	}
@@ -86,10 +74,31 @@ With --all it also shows the values from the files of the brokers, and the defau
 	return describe
 }
 
+func printConfigs(out io.Writer, described []describedConfig, areQuotas bool) error {
+	table := newTable(out, "FOR", "NAME", "VALUE", "SET FOR")
+	if areQuotas {
+		table = newTable(out, "FOR", "NAME", "VALUE")
+	}
+	for _, d := range described {
+		for _, v := range d.Config {
+			value := message(v.Value)
+			if v.Sensitive {
+				value = "[hidden]"
+			}
+			if areQuotas {
+				table.add(entityText(d.Entity), v.Name, value)
+			} else {
+				table.add(entityText(d.Entity), v.Name, value, v.Source)
+			}
+		}
+	}
+	return table.print()
+}
+
 // entityText writes an entity for the first column: "topic orders", or "user alice, client (default)".
 func entityText(e map[string]*string) string {
 	text := ""
-	for _, kind := range []string{"topic", "broker", brokerLogger, "user", "client-id", "ip"} {
+	for _, kind := range []string{"topic", "group", "broker", brokerLogger, "user", "client-id", "ip"} {
 		name, ok := e[kind]
 		if !ok {
 			continue
@@ -113,6 +122,11 @@ func entityText(e map[string]*string) string {
 func readConfigs(ctx context.Context, cl cluster, e entity, all bool) ([]describedConfig, error) {
 	kind, name := resourceOf(e[0])
 	names := []string{name}
+	if kind == kmsg.ConfigResourceTypeGroupConfig {
+		if err := checkGroupSettings(ctx, cl); err != nil {
+			return []describedConfig{}, err
+		}
+	}
 	if !e[0].named {
 		var err error
 		if names, err = allNames(ctx, cl, e[0].kind); err != nil {
@@ -139,11 +153,15 @@ func readConfigs(ctx context.Context, cl cluster, e entity, all bool) ([]describ
 	return described, err
 }
 
-// allNames returns all topics, or all brokers and "" for what is set for all of them.
+// allNames returns all topics, the groups with settings, or all brokers and "" for what is set for all of them.
 func allNames(ctx context.Context, cl cluster, kind string) ([]string, error) {
 	if kind == "topic" {
 		topics, err := cl.admin.ListTopicsWithInternal(ctx)
 		return topics.Names(), err
+	}
+	if kind == "group" {
+		configured, err := cl.admin.ListConfigResources(ctx, kadm.ConfigResourceGroupConfig)
+		return configured.Names(), err
 	}
 	m, err := cl.admin.BrokerMetadata(ctx)
 	var names []string

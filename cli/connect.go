@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/client"
+	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
 // connection has the flags that say how to reach a cluster.
@@ -33,9 +33,8 @@ func addConnection(cmd *cobra.Command) *connection {
 	c := &connection{}
 	flags := cmd.PersistentFlags()
 	flags.StringVarP(&c.servers, "bootstrap-server", "b", "", "`host:port` of a broker, or several with commas (default $"+serversVariable+", or "+client.DefaultServer+")")
-	flags.StringVar(&c.file, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and logins (default $"+fileVariable+")")
+	flags.StringVar(&c.file, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and authentication (default $"+fileVariable+")")
 	flags.DurationVar(&c.timeout, "timeout", 30*time.Second, "how long to wait for brokers")
-	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError("%w", err) })
 	return c
 }
 

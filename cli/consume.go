@@ -1,18 +1,19 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"os/signal"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/client"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 )
 
 // consumeFlags says which records are read.
@@ -21,25 +22,38 @@ type consumeFlags struct {
 	offset, since, until string
 	last, max            int64
 	partitions           []int32
-	group                string
+	group, protocol      string
+	queue                string
 	isolation            string
+	maxBatchBytes        int
 }
 
 func consumeCommand() *cobra.Command {
 	var f consumeFlags
 	var format, delimiter string
+	var decoding decodeFlags
 	consume := &cobra.Command{
 		Use:   "consume TOPIC...",
 		Short: "Print the records of topics",
 		Long: `Prints the records of topics. Without other flags it waits for new ones, until Ctrl-C.
 With --exit it ends when it has all records that are there now; a member of a group
-ends after 5 seconds without a record.
+ends after 5 seconds without a record. A group goes on from its committed offsets. Where
+it has none, it begins with new records, or with the oldest for --from-beginning and --exit.
+
+With --queue it is a worker of a queue (a share group), which begins in the same way. It
+acknowledges each record after it has printed it, and gives the others back. A record in
+a pipe counts as printed, so use --max-messages and not head.
 
 Formats:
   value  only the value of each record, unchanged, with a line end behind it
   text   on one line, with tabs between them: partition, offset, time, key, value and
          headers. Special characters are escaped, and - stands for no key or no value
   json   one JSON object a line; "gracchus produce --format json" reads it
+
+With --schema-registry, Avro, Protobuf and JSON Schema records in Confluent's framing are printed
+as JSON. schema.registry.url in the file of --command-config does the same on a terminal, and with
+--decode also in a pipe. A record that cannot be decoded is printed as it is, with a warning, and
+the exit code is 1.
 
 On a terminal, characters that could control it are escaped in every format.
 
@@ -50,7 +64,9 @@ Times are ` + timeHelp + `.
   gracchus consume orders --last 10 --format text
   gracchus consume orders --since 1h --exit --format json | jq .value
   gracchus consume images --partition 0 --offset 3 --max-messages 1 --delimiter '' > logo.png
-  gracchus consume orders --group billing`,
+  gracchus consume orders --last 10 --schema-registry http://localhost:8081
+  gracchus consume orders --group billing
+  gracchus consume jobs --queue workers`,
 		Args: atLeast(1, "the name of a topic"),
 	}
 	c := addConnection(consume)
@@ -73,15 +89,23 @@ Times are ` + timeHelp + `.
 		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
 		defer stop()
 		context.AfterFunc(ctx, stop) // a second signal ends the program at once
+		if p.decoder, err = decoding.decoder(ctx, cmd, c, p.isTerminal); err != nil {
+			return err
+		}
+		defer p.decoder.close()
 		run := consumePartitions
-		if f.group != "" {
+		flush := p.flush
+		switch {
+		case f.group != "":
 			run = consumeGroup
+		case f.queue != "":
+			run, flush = consumeQueue, func() error { return nil } // it flushes each record, and its output may block
 		}
 		err = run(ctx, cmd, c, f, args, p)
 		if errors.Is(err, errEnough) || ctx.Err() != nil && errors.Is(err, context.Canceled) {
 			err = nil // the user has ended it
 		}
-		return withExitCode(errors.Join(err, p.flush()))
+		return withExitCode(cmp.Or(errors.Join(err, flush()), p.decoder.result()))
 	}
 	flags := consume.Flags()
 	flags.BoolVar(&f.fromBeginning, "from-beginning", false, "begin with the oldest record")
@@ -93,11 +117,16 @@ Times are ` + timeHelp + `.
 	flags.Int64VarP(&f.max, "max-messages", "c", 0, "end after `N` records")
 	flags.Int32SliceVarP(&f.partitions, "partition", "p", nil, "only this `partition`; may be repeated")
 	flags.StringVarP(&f.group, "group", "g", "", "read as a member of this consumer `group`, and commit what was printed")
+	flags.StringVar(&f.protocol, "group-protocol", facts.ClassicGroup, "the `protocol` of --group: classic, or consumer, with which the broker assigns the partitions")
+	flags.StringVar(&f.queue, "queue", "", "read as a worker of this share `group`, and acknowledge what was printed")
 	flags.StringVar(&f.isolation, "isolation-level", "read_uncommitted", "read_committed leaves out records of open and aborted transactions")
+	flags.IntVar(&f.maxBatchBytes, "max-batch-bytes", 0, "decompress a batch to at most `N` bytes (default 32 MiB, or twice max.message.bytes of the topic)")
 	flags.StringVarP(&format, "format", "f", "value", "value, text or json")
 	flags.StringVarP(&delimiter, "delimiter", "D", `\n`, "what follows each record in the formats value and text")
+	decoding.add(flags)
 	for name, completion := range map[string]cobra.CompletionFunc{
 		"group": c.completeGroups(0), "format": values("value", "text", "json"), "isolation-level": values("read_uncommitted", "read_committed"), "offset": values("earliest", "latest"),
+		"queue": c.completeQueues(0), "group-protocol": values(facts.ClassicGroup, facts.ConsumerGroup),
 	} {
 		_ = consume.RegisterFlagCompletionFunc(name, completion) // the flags exist
 	}
@@ -122,6 +151,20 @@ func (f *consumeFlags) check(cmd *cobra.Command) error {
 		return usageError("--last %d is not accepted; it takes a number from 1 to %d", f.last, maxLast)
 	case changed("max-messages") && f.max < 1:
 		return usageError("--max-messages %d is not accepted; it takes a number from 1", f.max)
+	case changed("max-batch-bytes") && (f.maxBatchBytes < 1 || f.maxBatchBytes > math.MaxInt32):
+		return usageError("--max-batch-bytes %d is not accepted; it takes a number from 1 to %d", f.maxBatchBytes, math.MaxInt32)
+	case changed("queue") && f.queue == "":
+		return usageError("--queue needs the name of a share group")
+	case f.queue != "" && f.group != "":
+		return usageError("--group and --queue cannot be combined: a group is a consumer group or a queue")
+	case changed("group-protocol") && f.group == "":
+		return usageError("--group-protocol needs --group")
+	case !containsFold([]string{facts.ClassicGroup, facts.ConsumerGroup}, f.protocol):
+		return usageError("--group-protocol %q is not accepted; it takes classic or consumer", f.protocol)
+	case f.queue != "" && changed("isolation-level"):
+		return usageError("all workers of a queue have one isolation level; set it with gracchus group config %s --add-config share.isolation.level=read_committed", shellWord(f.queue))
+	case f.queue != "" && (changed("offset") || changed("since") || changed("until") || changed("last") || changed("partition")):
+		return usageError("a queue goes on where it stopped; for another place use gracchus group reset-offsets, or leave out --queue")
 	case f.group != "" && (changed("offset") || changed("since") || changed("until") || changed("last") || changed("partition")):
 		return usageError("a group goes on where it stopped; for another place use gracchus group reset-offsets, or leave out --group")
 	}
@@ -134,6 +177,15 @@ func (f *consumeFlags) check(cmd *cobra.Command) error {
 
 func (f *consumeFlags) committed() bool { return strings.EqualFold(f.isolation, "read_committed") }
 
+// brokerAssigns reports whether the group has the protocol of KIP-848.
+func (f *consumeFlags) brokerAssigns() bool {
+	return strings.EqualFold(f.protocol, facts.ConsumerGroup)
+}
+
+func (f *consumeFlags) reader(cl *client.Client) *client.Reader {
+	return &client.Reader{Client: cl, Committed: f.committed(), MaxBatchBytes: f.maxBatchBytes}
+}
+
 // errEnough ends the reading after --max-messages.
 var errEnough = errors.New("all records that were asked for are printed")
 
@@ -141,84 +193,5 @@ var errEnough = errors.New("all records that were asked for are printed")
 func (f *consumeFlags) waits(cmd *cobra.Command, p *recordPrinter) {
 	if p.isTerminal && !f.exit && !f.fromBeginning && f.offset+f.since+f.until == "" && f.last == 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Waiting for new records. Ctrl-C ends this; --from-beginning shows the older ones too.")
-	}
-}
-
-// quiet is how long a member of a group waits for further records before --exit ends it. Its partitions may end
-// with offsets that have no records. Tests shorten it.
-var quiet = quietForUsers
-
-const quietForUsers = 5 * time.Second
-
-// consumeGroup reads as a member of a group. It commits only what was printed.
-func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connection, f consumeFlags, topics []string, p *recordPrinter) error {
-	begin := kgo.NewOffset().AtEnd()
-	if f.fromBeginning {
-		begin = kgo.NewOffset().AtStart()
-	}
-	opts := []kgo.Opt{
-		kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topics...), kgo.ConsumeStartOffset(begin), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
-		kgo.FetchMaxWait(fetchWait), kgo.BrokerMaxReadBytes(client.MaxResponse),
-	}
-	if f.committed() {
-		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
-	}
-	if err := checkTopics(cmd, c, topics); err != nil {
-		return err
-	}
-	cl, err := c.connect(cmd, opts...)
-	if err != nil {
-		return err
-	}
-	defer func() {
-		leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timeout)
-		defer cancel()
-		if err := cl.CommitMarkedOffsets(leaving); err != nil {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning: the offsets of the last records are not committed:", printable(err.Error()))
-		}
-		cl.CloseAllowingRebalance()
-	}()
-	f.waits(cmd, p)
-	idle := time.Now()
-	for {
-		polling, cancel := context.WithTimeout(ctx, quiet/5)
-		fetches := cl.PollFetches(polling)
-		cancel()
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		for _, e := range fetches.Errors() {
-			switch {
-			case errors.Is(e.Err, context.DeadlineExceeded): // of this poll
-			case e.Topic == "":
-				return explained(cl.Explain(e.Err), "", "group %s", f.group)
-			default:
-				return explained(cl.Explain(e.Err), "", "topic %s", e.Topic)
-			}
-		}
-		var printed []*kgo.Record
-		var ended error
-		for r := range fetches.RecordsAll() {
-			if ended = p.print(r); ended != nil && !errors.Is(ended, errEnough) {
-				break
-			}
-			if printed = append(printed, r); ended != nil {
-				break
-			}
-		}
-		if err := p.flush(); err != nil {
-			return err
-		}
-		cl.MarkCommitRecords(printed...)
-		if ended != nil {
-			return ended
-		}
-		cl.AllowRebalance()
-		if _, generation := cl.GroupMetadata(); generation <= 0 || len(printed) > 0 {
-			idle = time.Now() // it has no partitions yet, or they have records
-		}
-		if f.exit && time.Since(idle) > quiet {
-			return nil
-		}
 	}
 }

@@ -13,10 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/client"
+	"github.com/gracchus-mq/gracchus/cli/client"
 )
-
-const fetchWait = 500 * time.Millisecond
 
 // checkTopics returns an error if one of the topics does not exist.
 func checkTopics(cmd *cobra.Command, c *connection, topics []string) error {
@@ -43,7 +41,7 @@ func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connection, f
 	if err != nil {
 		return cl.Explain(err)
 	}
-	reader := &client.Reader{Client: cl, Committed: f.committed()}
+	reader := f.reader(cl)
 	if f.last > 0 {
 		if err := printLast(ctx, reader, spans, int(f.last), p); err != nil {
 			return cl.Explain(err)
@@ -176,74 +174,4 @@ func (r ranges) begin(ctx context.Context, starts kadm.ListedOffsets) (func(end 
 		}
 		return n, nil
 	}, nil
-}
-
-// printLast prints the newest records of all partitions together, the oldest of them first.
-func printLast(ctx context.Context, reader *client.Reader, partitions []client.Span, n int, p *recordPrinter) error {
-	each, err := lastOfEach(ctx, reader, partitions, n)
-	if err != nil {
-		return err
-	}
-	// Within a partition the order of offsets counts. Producers may set older times than those before.
-	type timed struct {
-		record *kgo.Record
-		time   time.Time
-	}
-	var newest []timed
-	for _, records := range each {
-		var latest time.Time
-		for _, r := range records {
-			if r.Timestamp.After(latest) {
-				latest = r.Timestamp
-			}
-			newest = append(newest, timed{r, latest})
-		}
-	}
-	slices.SortStableFunc(newest, func(a, b timed) int { return a.time.Compare(b.time) })
-	for _, r := range newest[max(len(newest)-n, 0):] {
-		if err := p.print(r.record); err != nil {
-			return err
-		}
-	}
-	return p.flush()
-}
-
-// lastOfEach returns the last n records of each partition. Offsets can be without a record, so it goes further
-// back until it has enough.
-func lastOfEach(ctx context.Context, reader *client.Reader, partitions []client.Span, n int) ([][]*kgo.Record, error) {
-	type place struct {
-		topic     string
-		partition int32
-	}
-	found, places := make([][]*kgo.Record, len(partitions)), map[place]int{}
-	ends := make([]int64, len(partitions))
-	for i, s := range partitions {
-		ends[i], places[place{s.Topic, s.Partition}] = s.End, i
-	}
-	for step := int64(n); ; step *= 2 {
-		var windows []client.Span
-		for i, s := range partitions {
-			if len(found[i]) >= n || ends[i] <= s.Next {
-				continue
-			}
-			begin := max(ends[i]-step, s.Next)
-			windows = append(windows, client.Span{Topic: s.Topic, Partition: s.Partition, Next: begin, End: ends[i]})
-			ends[i] = begin
-		}
-		if len(windows) == 0 {
-			return found, nil
-		}
-		parts := make([][]*kgo.Record, len(partitions))
-		if err := reader.Read(ctx, windows, func(records []*kgo.Record) error {
-			i := places[place{records[0].Topic, records[0].Partition}]
-			parts[i] = append(parts[i], records...)
-			return nil
-		}); err != nil {
-			return nil, err
-		}
-		for i, part := range parts {
-			found[i] = append(part, found[i]...)
-			found[i] = found[i][max(len(found[i])-n, 0):]
-		}
-	}
 }

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gracchus-mq/gracchus/cli/doctor"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/diagnose"
-	"github.com/gracchus-mq/gracchus/doctor"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 func doctorCommand() *cobra.Command {
@@ -26,11 +26,15 @@ cluster.
 
 It connects like a client, from the machine where you run it: first to the
 bootstrap server, then to each broker at the address that the cluster gives its
-clients (advertised.listeners). It also looks at replicas, disks and
-certificates. Run it where your client hangs.
+clients (advertised.listeners). It also looks at replicas, relay topics, disks
+and certificates. Run it where your client hangs.
+
+Gracchus brokers also tell it of groups whose lag grows, slow disks, open files
+and their connection to ZooKeeper. So it shows the problems that the console
+shows.
 
 With the server.properties of a broker, and on its machine, it also looks at
-ZooKeeper, clocks, key stores and open files.
+clocks and key stores, and connects to ZooKeeper itself.
 
 Exit codes:
 
@@ -109,7 +113,7 @@ func ownAddress(b *config.Broker, c *config.Client) string {
 		if useTLS := strings.HasSuffix(l.SecurityProtocol, "SSL"); l.Port == 0 || useTLS != (c.TLS != nil) {
 			continue
 		}
-		if useLogin := strings.HasPrefix(l.SecurityProtocol, "SASL"); useLogin != (c.Login != nil) {
+		if useSASL := strings.HasPrefix(l.SecurityProtocol, "SASL"); useSASL != (c.Login != nil) {
 			continue
 		}
 		if l.Everywhere() {

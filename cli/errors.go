@@ -20,26 +20,27 @@ func (e *brokerError) Unwrap() error { return e.err }
 
 // sentences has the usual errors of brokers. %s is the resource, such as "topic orders".
 var sentences = map[*kerr.Error]string{
-	kerr.UnknownTopicOrPartition:      "there is no %s",
-	kerr.GroupIDNotFound:              "there is no %s",
-	kerr.TopicAlreadyExists:           "%s exists already",
-	kerr.NonEmptyGroup:                "%s has members: stop them first",
-	kerr.TopicAuthorizationFailed:     "no ACL allows this user to do that to %s",
-	kerr.GroupAuthorizationFailed:     "no ACL allows this user to do that to %s",
-	kerr.ClusterAuthorizationFailed:   "no ACL allows this user to do that to the cluster (%s)",
-	kerr.TopicDeletionDisabled:        "%s stays, because delete.topic.enable=false on the brokers",
-	kerr.SecurityDisabled:             "%s: the brokers have no ACLs; set authorizer.class.name first",
-	kerr.InvalidTopicException:        "%s: a name has up to 249 letters, digits, dots, underscores and hyphens",
-	kerr.GroupSubscribedToTopic:       "%s reads this topic: stop its members first",
-	kerr.UnsupportedVersion:           "%s: the brokers are too old for this",
-	kerr.NotController:                "%s: the cluster has no controller at the moment",
-	kerr.ThrottlingQuotaExceeded:      "%s: the quota for such changes is used up; try again later",
-	kerr.PolicyViolation:              "%s: a policy of the brokers forbids it",
-	kerr.MessageTooLarge:              "%s does not accept records of this size: see max.message.bytes",
-	kerr.RecordListTooLarge:           "%s does not accept records of this size: see segment.bytes",
-	kerr.NotEnoughReplicas:            "%s has fewer replicas in sync than min.insync.replicas",
-	kerr.NotEnoughReplicasAfterAppend: "%s has fewer replicas in sync than min.insync.replicas",
-	kerr.InvalidRecord:                "%s does not accept this record; a compacted topic needs keys",
+	kerr.UnknownTopicOrPartition:            "there is no %s",
+	kerr.GroupIDNotFound:                    "there is no %s",
+	kerr.TopicAlreadyExists:                 "%s exists already",
+	kerr.NonEmptyGroup:                      "%s has members: stop them first",
+	kerr.TopicAuthorizationFailed:           "no ACL allows this user to do that to %s",
+	kerr.GroupAuthorizationFailed:           "no ACL allows this user to do that to %s",
+	kerr.ClusterAuthorizationFailed:         "no ACL allows this user to do that to the cluster (%s)",
+	kerr.TransactionalIDAuthorizationFailed: "no ACL allows this user to use the transactional id of %s",
+	kerr.TopicDeletionDisabled:              "%s stays, because delete.topic.enable=false on the brokers",
+	kerr.SecurityDisabled:                   "%s: the brokers have no ACLs; set authorizer.class.name first",
+	kerr.InvalidTopicException:              "%s: a name has up to 249 letters, digits, dots, underscores and hyphens",
+	kerr.GroupSubscribedToTopic:             "%s reads this topic: stop its members first",
+	kerr.UnsupportedVersion:                 "%s: the brokers are too old for this",
+	kerr.NotController:                      "%s: the cluster has no controller at the moment",
+	kerr.ThrottlingQuotaExceeded:            "%s: the quota for such changes is used up; try again later",
+	kerr.PolicyViolation:                    "%s: a policy of the brokers forbids it",
+	kerr.MessageTooLarge:                    "%s does not accept records of this size: see max.message.bytes",
+	kerr.RecordListTooLarge:                 "%s does not accept records of this size: see segment.bytes",
+	kerr.NotEnoughReplicas:                  "%s has fewer replicas in sync than min.insync.replicas",
+	kerr.NotEnoughReplicasAfterAppend:       "%s has fewer replicas in sync than min.insync.replicas",
+	kerr.InvalidRecord:                      "%s does not accept this record; a compacted topic needs keys",
 }
 
 // explained says what an error of a broker means for a resource. message is what the broker adds to it.
@@ -55,6 +56,8 @@ func explained(err error, message, format string, args ...any) error {
 	text, usual := sentences[known]
 	switch {
 	case usual && message != "" && (known == kerr.PolicyViolation || known == kerr.InvalidTopicException || known == kerr.InvalidRecord):
+		text = resource + ": " + message
+	case known == kerr.TopicAuthorizationFailed && strings.Contains(message, " needs "): // it names the missing right
 		text = resource + ": " + message
 	case usual:
 		text = fmt.Sprintf(text, resource)

@@ -9,27 +9,28 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/client"
+	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
-// The exit codes of the commands for clusters. Other commands have only exitFailed.
+// The exit codes of the commands for clusters. Other commands have only exitFailed and exitUsage.
 const (
 	exitFailed      = 1
 	exitUsage       = 2 // wrong arguments; nothing was sent
-	exitNotFound    = 3 // the topic, group or record does not exist
+	exitNotFound    = 3 // the topic, group, record or broker does not exist
 	exitExists      = 4
-	exitDenied      = 5 // by an ACL, or because the login failed
-	exitUnreachable = 6 // no broker answers
-	// The other codes are no errors, but answers of gracchus status and gracchus doctor.
-	exitNotReady = 10 // the broker does not serve clients
-	exitUnsafe   = 11 // the broker should not stop now
-	exitWarnings = 10 // there are only warnings
-	exitFailures = 11 // somebody cannot produce or consume
+	exitDenied      = 5 // by an ACL, or because the authentication failed
+	exitUnreachable = 6 // no broker responds
+	// The other codes are no errors, but results of gracchus status and gracchus doctor.
+	exitNotReady       = 10 // the broker does not serve clients
+	exitUnsafe         = 11 // the broker should not stop now
+	exitRestorePending = 12 // topics wait for a decision after a restore
+	exitWarnings       = 10 // there are only warnings
+	exitFailures       = 11 // somebody cannot produce or consume
 )
 
 // exitCodes is a part of the help texts.
 const exitCodes = `Exit codes: 0 done, 1 failed, 2 wrong arguments, 3 not found, 4 exists already,
-5 not allowed or login refused, 6 no broker answers.`
+5 not allowed or authentication failed, 6 no broker responds.`
 
 // exitError is an error that ends the program with its own code.
 type exitError struct {
@@ -62,12 +63,16 @@ func withExitCode(err error) error {
 // codes has the errors of brokers with an exit code of their own.
 var codes = map[*kerr.Error]int{
 	kerr.UnknownTopicOrPartition: exitNotFound, kerr.UnknownTopicID: exitNotFound, kerr.GroupIDNotFound: exitNotFound, kerr.OffsetOutOfRange: exitNotFound,
-	kerr.TopicAlreadyExists:         exitExists,
-	kerr.TopicAuthorizationFailed:   exitDenied,
-	kerr.GroupAuthorizationFailed:   exitDenied,
-	kerr.ClusterAuthorizationFailed: exitDenied,
-	kerr.SaslAuthenticationFailed:   exitDenied,
-	kerr.SecurityDisabled:           exitFailed,
+	kerr.TransactionalIDNotFound:            exitNotFound,
+	kerr.DelegationTokenAuthorizationFailed: exitDenied,
+	kerr.DelegationTokenOwnerMismatch:       exitDenied,
+	kerr.TopicAlreadyExists:                 exitExists,
+	kerr.TopicAuthorizationFailed:           exitDenied,
+	kerr.GroupAuthorizationFailed:           exitDenied,
+	kerr.ClusterAuthorizationFailed:         exitDenied,
+	kerr.TransactionalIDAuthorizationFailed: exitDenied,
+	kerr.SaslAuthenticationFailed:           exitDenied,
+	kerr.SecurityDisabled:                   exitFailed,
 }
 
 func codeOf(err error) int {
@@ -86,6 +91,7 @@ func codeOf(err error) int {
 
 // Fail prints the error of a command on one line, and returns the program's exit code.
 func Fail(out io.Writer, err error) int {
+	err = markUnknownCommand(err)
 	var own *exitError
 	if !errors.As(err, &own) {
 		own = &exitError{exitFailed, err}

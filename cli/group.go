@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 )
 
 // groupCommand returns the commands for consumer groups.
@@ -14,62 +16,94 @@ func groupCommand() *cobra.Command {
 	group := &cobra.Command{
 		Use:     "group",
 		Aliases: []string{"groups"},
-		Short:   "List and describe consumer groups, reset their offsets, delete them",
-		Long: `Lists and describes consumer groups with their lag, resets their offsets and deletes
-them.
+		Short:   "List, describe, configure, reset and delete consumer groups and queues",
+		Long: `Lists and describes groups with their lag, changes their settings, resets their offsets
+and deletes them. A group has one of three types:
+
+  classic   a consumer group whose members assign the partitions
+  consumer  a consumer group whose broker assigns them (group.protocol=consumer)
+  share     a queue: any number of workers, which acknowledge single records
 
 ` + exitCodes,
 		Example: `  gracchus group list
   gracchus group describe billing
   gracchus group reset-offsets billing --topic orders --to-earliest
-  gracchus group delete billing`,
+  gracchus group delete billing
+  gracchus group create-queue workers --topic jobs --retry 1s,1m --dead-letters
+  gracchus group resend-dead-letters workers --execute`,
 		RunE: needsCommand,
 	}
 	c := addConnection(group)
-	group.AddCommand(groupListCommand(c), groupDescribeCommand(c), groupResetCommand(c), groupDeleteCommand(c))
+	group.AddCommand(groupListCommand(c), groupDescribeCommand(c), groupResetCommand(c), groupDeleteOffsetsCommand(c), groupDeleteCommand(c))
+	group.AddCommand(groupConfigCommand(c), queueCreateCommand(c), queueResendCommand(c))
 	return group
 }
 
 // listedGroup is a group of "group list --json".
 type listedGroup struct {
 	Name         string `json:"name"`
+	Type         string `json:"type"`         // classic, consumer or share
 	State        string `json:"state"`        // "" for brokers before Kafka 2.6
 	ProtocolType string `json:"protocolType"` // "consumer", "connect" or what its members say
 	Coordinator  int32  `json:"coordinator"`
+	Lag          *int64 `json:"lag"` // of all partitions together; null: unknown
 }
 
 func groupListCommand(c *connection) *cobra.Command {
-	var asJSON, quiet bool
-	var states []string
+	var asJSON, quiet, withLag bool
+	var states, types []string
 	list := &cobra.Command{
 		Use:   "list",
-		Short: "List the groups with their states",
+		Short: "List the groups with their states and their lag",
+		Long: `Lists the groups with their states, their types and their lag. A dash means that the lag is
+unknown, because a broker does not respond.
+
+In a pipe there are three columns: group, state and protocol. --lag adds the lag there.`,
 		Example: `  gracchus group list
-  gracchus group list --state Empty --quiet`,
+  gracchus group list --lag | sort -t "$(printf '\t')" -k 4 -n
+  gracchus group list --state Empty --quiet
+  gracchus group list --type share`,
 		Args: exactly(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			for _, kind := range types {
+				if !containsFold(groupTypes, kind) {
+					return usageError("--type %q is not accepted; it takes classic, consumer or share", kind)
+				}
+			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				found, err := cl.admin.ListGroups(ctx, states...) // without the groups of brokers that do not answer
+				found, err := facts.ListGroups(ctx, cl.Client.Client, states...) // without the groups of brokers that do not respond
 				listed := []listedGroup{}
-				for _, g := range found.Sorted() {
+				for _, g := range found {
 					if len(states) > 0 && !containsFold(states, g.State) {
 						continue // brokers before Kafka 2.6 list all
 					}
-					listed = append(listed, listedGroup{g.Group, g.State, g.ProtocolType, g.Coordinator})
+					if len(types) == 0 || containsFold(types, g.Type) {
+						listed = append(listed, listedGroup{g.Name, g.Type, g.State, g.ProtocolType, g.Coordinator, nil})
+					}
+				}
+				table := newTable(cmd.OutOrStdout(), "GROUP", "STATE", "PROTOCOL", "TYPE", "LAG")
+				if asJSON || !quiet && (withLag || table.width > 0) {
+					if unknown := addLags(ctx, cl, listed); unknown > 0 {
+						fmt.Fprintf(cmd.ErrOrStderr(), "warning: the lag of %s is unknown; gracchus group describe shows more\n", count(unknown, "group"))
+					}
 				}
 				if asJSON {
 					return errors.Join(err, printJSON(cmd.OutOrStdout(), listed))
 				}
-				table := newTable(cmd.OutOrStdout(), "GROUP", "STATE", "PROTOCOL")
 				if quiet {
 					table = newTable(cmd.OutOrStdout(), "GROUP")
 				}
 				for _, g := range listed {
-					if quiet {
+					switch {
+					case quiet:
 						table.add(g.Name)
-						continue
+					case table.width == 0 && withLag:
+						table.add(g.Name, g.State, g.ProtocolType, g.Lag)
+					case table.width == 0: // scripts read three columns
+						table.add(g.Name, g.State, g.ProtocolType)
+					default:
+						table.add(g.Name, g.State, g.ProtocolType, g.Type, g.Lag)
 					}
-					table.add(g.Name, g.State, g.ProtocolType)
 				}
 				return errors.Join(err, table.print())
 			})
@@ -77,9 +111,14 @@ func groupListCommand(c *connection) *cobra.Command {
 	}
 	addJSON(list, &asJSON)
 	list.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the names")
-	list.Flags().StringSliceVar(&states, "state", nil, "only groups in this `state`: Stable, Empty, PreparingRebalance, CompletingRebalance or Dead")
+	list.Flags().BoolVar(&withLag, "lag", false, "print the lag also in a pipe, as the fourth column")
+	list.Flags().StringSliceVar(&states, "state", nil, "only groups in this `state`: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling or Dead")
+	list.Flags().StringSliceVar(&types, "type", nil, "only groups of this `type`: classic, consumer or share")
+	_ = list.RegisterFlagCompletionFunc("type", values(groupTypes...)) // the flag exists
 	return list
 }
+
+var groupTypes = []string{facts.ClassicGroup, facts.ConsumerGroup, facts.ShareGroup}
 
 func containsFold(all []string, text string) bool {
 	for _, one := range all {
@@ -96,7 +135,11 @@ func groupDescribeCommand(c *connection) *cobra.Command {
 		Use:   "describe GROUP...",
 		Short: "Show offsets and lag of each partition, and who reads it",
 		Long: `Shows for each partition of a group the committed offset, the end of the log, how many
-records are between them (the lag), and which member reads it.`,
+records are between them (the lag), and which member reads it. For a group of the type
+consumer, --members also shows each member's epoch and the size of its target assignment.
+
+For a queue it shows the offset below which all is done, and the lag: records that are
+ready for a worker, in flight (unacknowledged), or waiting for their next delivery.`,
 		Example: `  gracchus group describe billing
   gracchus group describe billing --members
   gracchus group describe billing --json | jq '.[0].lag'`,
@@ -113,6 +156,9 @@ records are between them (the lag), and which member reads it.`,
 						continue
 					}
 					groups = append(groups, g)
+					for _, warning := range g.warnings {
+						fmt.Fprintln(cmd.ErrOrStderr(), "warning:", printable(warning))
+					}
 				}
 				if asJSON {
 					return errors.Join(append(errs, printJSON(cmd.OutOrStdout(), groups))...)
@@ -126,39 +172,12 @@ records are between them (the lag), and which member reads it.`,
 	return describe
 }
 
-func printGroups(cmd *cobra.Command, groups []describedGroup, members bool) error {
-	out := cmd.OutOrStdout()
-	table := newTable(out, "GROUP", "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "MEMBER", "HOST", "CLIENT")
-	if members {
-		table = newTable(out, "GROUP", "MEMBER", "HOST", "CLIENT", "PARTITIONS")
-	}
-	for _, g := range groups {
-		if table.width > 0 {
-			fmt.Fprintf(out, "%s is in the state %s, with %s and a lag of %d\n", printable(g.Name), g.State, count(len(g.Members), "member"), g.Lag)
-		}
-		if members {
-			for _, m := range g.Members {
-				table.add(g.Name, m.ID, m.Host, m.Client, m.Partitions)
-			}
-			continue
-		}
-		for _, p := range g.Partitions {
-			m := p.Member
-			if m == nil {
-				m = &groupMember{}
-			}
-			table.add(g.Name, p.Topic, p.Partition, p.Offset, p.EndOffset, p.Lag, m.ID, m.Host, m.Client)
-		}
-	}
-	return table.print()
-}
-
 func groupDeleteCommand(c *connection) *cobra.Command {
 	var yes bool
 	remove := &cobra.Command{
 		Use:               "delete GROUP...",
 		Short:             "Delete groups with their offsets",
-		Long:              "Deletes groups with their committed offsets. They must have no members. On a terminal it asks first.",
+		Long:              "Deletes groups with their offsets. They must have no members. On a terminal it asks first.\nA group's settings and its dead letter topic stay.",
 		Example:           `  gracchus group delete billing`,
 		Args:              atLeast(1, "the name of a group"),
 		ValidArgsFunction: c.completeGroups(0),

@@ -3,24 +3,34 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 )
 
 // describedGroup is a group of "group describe --json".
 type describedGroup struct {
 	Name        string           `json:"name"`
+	Type        string           `json:"type"` // classic, consumer or share
 	State       string           `json:"state"`
 	Assignor    string           `json:"assignor"` // how partitions are given to members
 	Coordinator int32            `json:"coordinator"`
 	Lag         int64            `json:"lag"` // of all partitions together
 	Members     []groupMember    `json:"members"`
 	Partitions  []groupPartition `json:"partitions"`
+
+	// Classic groups have no epochs.
+	Epoch           *int32 `json:"epoch,omitempty"`
+	AssignmentEpoch *int32 `json:"assignmentEpoch,omitempty"`
+
+	Queue    *describedQueue `json:"queue,omitempty"` // of a share group
+	warnings []string
 }
 
 type groupMember struct {
@@ -30,23 +40,37 @@ type groupMember struct {
 	Host       string `json:"host"`
 	Partitions int    `json:"partitions"`
 
+	// Not in classic groups.
+	Epoch      *int32             `json:"epoch,omitempty"`
+	Assignment map[string][]int32 `json:"assignment,omitzero"`
+	// Only in groups of the type consumer.
+	TargetAssignment map[string][]int32 `json:"targetAssignment,omitzero"`
+	Protocol         string             `json:"protocol,omitempty"` // classic or consumer
+
 	assigned kadm.TopicsSet
 }
 
 type groupPartition struct {
 	Topic     string       `json:"topic"`
 	Partition int32        `json:"partition"`
-	Offset    *int64       `json:"offset"` // null: none is committed
+	Offset    *int64       `json:"offset"` // null: none is committed; of a queue: its start offset
 	EndOffset *int64       `json:"endOffset"`
 	Lag       *int64       `json:"lag"`
-	Member    *groupMember `json:"member"` // null: nobody reads it
+	Member    *groupMember `json:"member"` // null: nobody reads it, or it belongs to a queue
+
+	Queue *queueRecords `json:"queue,omitempty"` // of a share group
 }
 
 // describeGroup returns the state of a group. Its partitions are those with a committed offset and those that
 // members read.
 func describeGroup(ctx context.Context, cl cluster, name string) (describedGroup, error) {
-	g, err := groupState(ctx, cl, name)
+	found, err := groupState(ctx, cl, name)
 	if err != nil {
+		return describedGroup{}, err
+	}
+	g := newDescribedGroup(found)
+	if g.Type == facts.ShareGroup {
+		err := g.addQueue(ctx, cl, found)
 		return g, err
 	}
 	committed, err := cl.admin.FetchOffsets(ctx, name)
@@ -67,10 +91,7 @@ func describeGroup(ctx context.Context, cl cluster, name string) (describedGroup
 	})
 	for i := range g.Members {
 		m := &g.Members[i]
-		m.assigned.Each(func(topic string, partition int32) {
-			m.Partitions++
-			add(topic, partition, m)
-		})
+		m.assigned.Each(func(topic string, partition int32) { add(topic, partition, m) })
 	}
 	if len(readers) == 0 {
 		return g, nil
@@ -96,47 +117,118 @@ func describeGroup(ctx context.Context, cl cluster, name string) (describedGroup
 	return g, nil
 }
 
-// groupState returns a group with its members. Brokers describe groups with the protocol of KIP-848 by
-// another request.
-func groupState(ctx context.Context, cl cluster, name string) (g describedGroup, err error) {
+// groupState returns a group with its members.
+func groupState(ctx context.Context, cl cluster, name string) (g facts.Group, err error) {
 	err = awaitCoordinator(ctx, func() error {
-		g, err = askGroupState(ctx, cl, name)
-		return err
+		g = facts.DescribeGroups(ctx, cl.Client.Client, name)[name]
+		return explained(g.Err, g.ErrMessage, "group %s", name)
 	})
 	return g, err
 }
 
-func askGroupState(ctx context.Context, cl cluster, name string) (describedGroup, error) {
-	g := describedGroup{Name: name, Members: []groupMember{}, Partitions: []groupPartition{}}
-	all, err := cl.admin.DescribeGroups(ctx, name)
-	if err != nil {
-		return g, explained(err, "", "group %s", name)
+// newDescribedGroup returns a group with its members, and without partitions.
+func newDescribedGroup(found facts.Group) describedGroup {
+	g := describedGroup{
+		Name: found.Name, Type: found.Type, State: found.State, Assignor: found.Assignor, Coordinator: found.Coordinator,
+		Members: []groupMember{}, Partitions: []groupPartition{},
 	}
-	classic := all[name]
-	if classic.Err != nil && !errors.Is(classic.Err, kerr.GroupIDNotFound) {
-		return g, explained(classic.Err, classic.ErrMessage, "group %s", name)
+	if found.Type != facts.ClassicGroup {
+		g.Epoch, g.AssignmentEpoch = &found.Epoch, &found.AssignmentEpoch
 	}
-	if classic.Err == nil && classic.State != "Dead" {
-		g.State, g.Assignor, g.Coordinator = classic.State, classic.Protocol, classic.Coordinator.NodeID
-		for _, m := range classic.Members {
-			one := groupMember{ID: m.MemberID, InstanceID: message(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, assigned: kadm.TopicsSet{}}
-			if a, ok := m.Assigned.AsConsumer(); ok {
-				for _, t := range a.Topics {
-					one.assigned.Add(t.Topic, t.Partitions...)
-				}
-			}
-			g.Members = append(g.Members, one)
+	for _, m := range found.Members {
+		one := groupMember{ID: m.ID, InstanceID: m.InstanceID, Client: m.Client, Host: m.Host, assigned: m.Assigned}
+		m.Assigned.Each(func(string, int32) { one.Partitions++ })
+		if found.Type != facts.ClassicGroup {
+			one.Epoch, one.Assignment = &m.Epoch, partitionsByTopic(m.Assigned)
 		}
-		return g, nil
+		if found.Type == facts.ConsumerGroup {
+			one.Protocol, one.TargetAssignment = facts.ConsumerGroup, partitionsByTopic(m.Target)
+			if m.Classic {
+				one.Protocol = facts.ClassicGroup
+			}
+		}
+		g.Members = append(g.Members, one)
 	}
-	newer, err := cl.admin.DescribeConsumerGroups(ctx, name)
-	modern, found := newer[name]
-	if err != nil || !found || modern.Err != nil {
-		return g, explained(kerr.GroupIDNotFound, "", "group %s", name) // also if the brokers do not know this request
+	return g
+}
+
+func partitionsByTopic(set kadm.TopicsSet) map[string][]int32 {
+	byTopic := map[string][]int32{}
+	for _, t := range set.Sorted() {
+		byTopic[t.Topic] = t.Partitions
 	}
-	g.State, g.Assignor, g.Coordinator = modern.State, modern.AssignorName, modern.Coordinator.NodeID
-	for _, m := range modern.Members {
-		g.Members = append(g.Members, groupMember{ID: m.MemberID, InstanceID: message(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, assigned: m.Assignment})
+	return byTopic
+}
+
+// printGroups prints a table for each run of groups that have the same columns.
+func printGroups(cmd *cobra.Command, groups []describedGroup, members bool) error {
+	out := cmd.OutOrStdout()
+	var rows *table
+	for _, g := range groups {
+		header, cells := g.partitionRows()
+		if members {
+			header, cells = g.memberRows()
+		}
+		if rows != nil && !slices.Equal(rows.header, header) {
+			if err := rows.print(); err != nil {
+				return err
+			}
+			rows = nil
+		}
+		if rows == nil {
+			rows = newTable(out, header...)
+		}
+		if rows.width > 0 {
+			fmt.Fprintln(out, printable(g.summary()))
+		}
+		for _, row := range cells {
+			rows.add(row...)
+		}
 	}
-	return g, nil
+	if rows == nil {
+		return nil
+	}
+	return rows.print()
+}
+
+// summary is the line above the table on a terminal.
+func (g *describedGroup) summary() string {
+	if g.Queue != nil {
+		return g.queueSummary()
+	}
+	text := fmt.Sprintf("%s is in the state %s, with %s and a lag of %d", g.Name, g.State, count(len(g.Members), "member"), g.Lag)
+	if g.Type == facts.ConsumerGroup {
+		text += fmt.Sprintf("; type consumer, assignor %s, group epoch %d, assignment epoch %d", g.Assignor, *g.Epoch, *g.AssignmentEpoch)
+	}
+	return text
+}
+
+func (g *describedGroup) partitionRows() (header []string, rows [][]any) {
+	if g.Queue != nil {
+		return g.queueRows()
+	}
+	for _, p := range g.Partitions {
+		m := cmp.Or(p.Member, &groupMember{})
+		rows = append(rows, []any{g.Name, p.Topic, p.Partition, p.Offset, p.EndOffset, p.Lag, m.ID, m.Host, m.Client})
+	}
+	return []string{"GROUP", "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "MEMBER", "HOST", "CLIENT"}, rows
+}
+
+func (g *describedGroup) memberRows() (header []string, rows [][]any) {
+	header = []string{"GROUP", "MEMBER", "HOST", "CLIENT", "PARTITIONS"}
+	if g.Type == facts.ConsumerGroup {
+		header = append(header, "TARGET", "EPOCH", "PROTOCOL")
+	}
+	for _, m := range g.Members {
+		row := []any{g.Name, m.ID, m.Host, m.Client, m.Partitions}
+		if g.Type == facts.ConsumerGroup {
+			target := 0
+			for _, partitions := range m.TargetAssignment {
+				target += len(partitions)
+			}
+			row = append(row, target, *m.Epoch, m.Protocol)
+		}
+		rows = append(rows, row)
+	}
+	return header, rows
 }

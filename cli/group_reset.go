@@ -11,28 +11,16 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/offsetreset"
 )
-
-// resetTarget says to which offsets a group is reset. Exactly one field is set.
-type resetTarget struct {
-	earliest, latest, current bool
-	offset, shift             *int64
-	at                        *time.Time
-}
-
-// plannedOffset is a partition of "group reset-offsets --json".
-type plannedOffset struct {
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	Offset    *int64 `json:"offset"` // the present one; null: none
-	NewOffset int64  `json:"newOffset"`
-	NewLag    int64  `json:"newLag"`
-}
 
 func groupResetCommand(c *connection) *cobra.Command {
 	var topics []string
 	var allTopics, execute, asJSON bool
-	var target resetTarget
+	var target offsetreset.Target
 	var offset, shift int64
 	var datetime, span string
 	reset := &cobra.Command{
@@ -42,7 +30,10 @@ func groupResetCommand(c *connection) *cobra.Command {
 		Long: `Sets the offsets from which a group goes on. The group must have no running members.
 
 Without --execute this only shows what would change. Offsets outside the log become
-its start or its end.
+its start or its end. With --topic, a group that does not exist is created, with a warning.
+
+A queue forgets what was acknowledged in the partitions that are reset: its workers get
+every record from the new offset on.
 
 Times are ` + timeHelp + `.`,
 		Example: `  gracchus group reset-offsets billing --topic orders --to-earliest
@@ -54,10 +45,10 @@ Times are ` + timeHelp + `.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			flags := cmd.Flags()
 			if flags.Changed("to-offset") {
-				target.offset = &offset
+				target.Offset = &offset
 			}
 			if flags.Changed("shift-by") {
-				target.shift = &shift
+				target.Shift = &shift
 			}
 			now := time.Now()
 			if datetime != "" {
@@ -65,7 +56,7 @@ Times are ` + timeHelp + `.`,
 				if err != nil {
 					return usageError("--to-datetime: %w", err)
 				}
-				target.at = &at
+				target.At = &at
 			}
 			if span != "" {
 				ago, err := parseSpan(span)
@@ -73,21 +64,38 @@ Times are ` + timeHelp + `.`,
 					return usageError("--by-duration: %w", err)
 				}
 				at := now.Add(-ago)
-				target.at = &at
+				target.At = &at
 			}
 			wanted, err := parsePartitions(topics)
 			if err != nil {
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				plan, err := planReset(ctx, cl, args[0], wanted, target)
+				isNew, isQueue, err := checkResettable(ctx, cl, args[0], len(wanted) > 0)
+				if err != nil {
+					return err
+				}
+				read, commit := committedOffsets, commitPlan
+				if isQueue {
+					read, commit = startOffsets, setStartOffsets
+				}
+				present, err := read(ctx, cl, args[0])
+				if err != nil {
+					return err
+				}
+				plan, err := planReset(ctx, cl, args[0], present, wanted, target)
 				if err != nil {
 					return err
 				}
 				if execute {
-					if err := commitPlan(ctx, cl, args[0], plan); err != nil {
+					if err := commit(ctx, cl, args[0], plan); err != nil {
 						return err
 					}
+				}
+				if name := printable(args[0]); isNew && execute {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: there was no group %s, so this has created it. If the name is wrong, remove it with gracchus group delete; gracchus group list shows the others.\n", name)
+				} else if isNew {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: there is no group %s; --execute would create it. gracchus group list shows those that exist.\n", name)
 				}
 				if asJSON {
 					return printJSON(cmd.OutOrStdout(), plan)
@@ -109,9 +117,9 @@ Times are ` + timeHelp + `.`,
 	flags := reset.Flags()
 	flags.StringArrayVar(&topics, "topic", nil, "a `topic`, or some of its partitions as in orders:0,2; may be repeated")
 	flags.BoolVar(&allTopics, "all-topics", false, "all topics for which the group has offsets")
-	flags.BoolVar(&target.earliest, "to-earliest", false, "to the first record")
-	flags.BoolVar(&target.latest, "to-latest", false, "to the end, so that only new records are read")
-	flags.BoolVar(&target.current, "to-current", false, "to the committed offset, or the end if there is none")
+	flags.BoolVar(&target.Earliest, "to-earliest", false, "to the first record")
+	flags.BoolVar(&target.Latest, "to-latest", false, "to the end, so that only new records are read")
+	flags.Bool("to-current", false, "to the committed offset, or the end if there is none")
 	flags.Int64Var(&offset, "to-offset", 0, "to this `offset`")
 	flags.Int64Var(&shift, "shift-by", 0, "by `n` records forward, or backward if n is negative")
 	flags.StringVar(&datetime, "to-datetime", "", "to the first record since this `time`")
@@ -167,97 +175,49 @@ func parsePartitions(texts []string) (kadm.TopicsSet, error) {
 	return wanted, nil
 }
 
-// planReset returns the new offsets. No wanted topics mean all with committed offsets.
-func planReset(ctx context.Context, cl cluster, name string, wanted kadm.TopicsSet, target resetTarget) ([]plannedOffset, error) {
+// checkResettable returns an error unless a group exists and has no members, or is new and may be created.
+func checkResettable(ctx context.Context, cl cluster, name string, mayCreate bool) (isNew, isQueue bool, err error) {
 	g, err := groupState(ctx, cl, name)
+	isQueue = g.Type == facts.ShareGroup
 	switch {
-	case err != nil && len(wanted) == 0:
-		return nil, err // a new group can get offsets for the topics that are named
+	case mayCreate && errors.Is(err, kerr.GroupIDNotFound):
+		return true, false, nil
+	case len(g.Members) > 0 && isQueue:
+		return false, true, fmt.Errorf("queue %s has %s: stop them first", name, count(len(g.Members), "worker"))
 	case len(g.Members) > 0:
-		return nil, fmt.Errorf("group %s has %s: stop them first, because they would commit their own offsets", name, count(len(g.Members), "member"))
+		return false, false, fmt.Errorf("group %s has %s: stop them first, because they would commit their own offsets", name, count(len(g.Members), "member"))
 	}
+	return false, isQueue, err
+}
+
+func committedOffsets(ctx context.Context, cl cluster, name string) (kadm.Offsets, error) {
 	committed, err := cl.admin.FetchOffsets(ctx, name)
-	if err != nil {
-		return nil, explained(err, "", "group %s", name)
-	}
+	return committed.Offsets(), explained(err, "", "group %s", name)
+}
+
+// planReset returns the new offsets. No wanted topics mean all with committed offsets.
+func planReset(ctx context.Context, cl cluster, name string, committed kadm.Offsets, wanted kadm.TopicsSet, target offsetreset.Target) ([]offsetreset.Offset, error) {
 	if len(wanted) == 0 {
-		committed.Each(func(o kadm.OffsetResponse) { wanted.Add(o.Topic, o.Partition) })
+		committed.Each(func(o kadm.Offset) { wanted.Add(o.Topic, o.Partition) })
 	}
 	if len(wanted) == 0 {
 		return nil, fmt.Errorf("group %s has no committed offsets; name the topics with --topic", name)
 	}
-	topics := wanted.Topics()
-	starts, err := cl.admin.ListStartOffsets(ctx, topics...)
-	if err != nil {
-		return nil, err
-	}
-	ends, err := cl.admin.ListEndOffsets(ctx, topics...)
-	if err != nil {
-		return nil, err
-	}
-	since := ends
-	if target.at != nil {
-		if since, err = cl.admin.ListOffsetsAfterMilli(ctx, target.at.UnixMilli(), topics...); err != nil {
-			return nil, err
-		}
-	}
-	plan := []plannedOffset{}
-	var errs []error
-	for _, t := range ends.Offsets().Sorted() {
-		if some := wanted[t.Topic]; len(some) > 0 && !wanted.Lookup(t.Topic, t.Partition) && t.Partition >= 0 {
-			continue
-		}
-		end := ends[t.Topic][t.Partition]
-		start := starts[t.Topic][t.Partition]
-		if err := errors.Join(end.Err, start.Err); err != nil {
-			errs = append(errs, explained(err, "", "topic %s", t.Topic))
-			continue
-		}
-		p := plannedOffset{Topic: t.Topic, Partition: t.Partition}
-		if o, ok := committed.Lookup(t.Topic, t.Partition); ok && o.At >= 0 {
-			p.Offset = &o.At
-		}
-		p.NewOffset = min(max(target.of(p.Offset, start.Offset, end.Offset, since[t.Topic][t.Partition].Offset), start.Offset), end.Offset)
-		p.NewLag = end.Offset - p.NewOffset
-		plan = append(plan, p)
-	}
-	for topic, partitions := range wanted {
-		for partition := range partitions {
-			if _, ok := ends.Lookup(topic, partition); !ok && len(errs) == 0 {
-				errs = append(errs, &exitError{exitNotFound, fmt.Errorf("topic %s has no partition %d", topic, partition)})
-			}
+	plan, failures, err := offsetreset.Plan(ctx, cl.admin, committed, wanted, target)
+	errs := []error{err}
+	for _, f := range failures {
+		if errors.Is(f, offsetreset.ErrNoPartition) {
+			errs = append(errs, &exitError{exitNotFound, fmt.Errorf("topic %s has no partition %d", f.Topic, f.Partition)})
+		} else {
+			errs = append(errs, explained(f.Err, "", "topic %s", f.Topic))
 		}
 	}
 	return plan, errors.Join(errs...)
 }
 
-// of returns the wanted offset, which may be outside of the log.
-func (t resetTarget) of(committed *int64, start, end, since int64) int64 {
-	present := end
-	if committed != nil {
-		present = *committed
-	}
-	switch {
-	case t.earliest:
-		return start
-	case t.latest:
-		return end
-	case t.offset != nil:
-		return *t.offset
-	case t.at != nil:
-		return since
-	case t.shift != nil:
-		return present + min(max(*t.shift, -1<<62), 1<<62) // cannot overflow
-	}
-	return present
-}
-
 // commitPlan commits the new offsets.
-func commitPlan(ctx context.Context, cl cluster, name string, plan []plannedOffset) error {
-	offsets := kadm.Offsets{}
-	for _, p := range plan {
-		offsets.AddOffset(p.Topic, p.Partition, p.NewOffset, -1)
-	}
+func commitPlan(ctx context.Context, cl cluster, name string, plan []offsetreset.Offset) error {
+	offsets := offsetreset.Offsets(plan)
 	committed, err := cl.admin.CommitOffsets(ctx, name, offsets)
 	if err != nil {
 		return explained(err, "", "group %s", name)

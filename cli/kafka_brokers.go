@@ -7,12 +7,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// kafkaBrokersCommand answers the health checks that Kafka's commands are used for, in Kafka's format.
+// kafkaBrokersCommand runs the health checks that Kafka's commands are used for, in Kafka's format.
 func kafkaBrokersCommand() *cobra.Command {
 	var versions, clusterID, newID bool
 	var atLeast int
@@ -29,7 +28,7 @@ func kafkaBrokersCommand() *cobra.Command {
 				return fmt.Errorf("the cluster has %s, and %d are wanted", count(len(found.Brokers), "broker"), atLeast)
 			}
 			if clusterID {
-				fmt.Fprintln(cmd.OutOrStdout(), "Cluster ID:", found.Cluster)
+				fmt.Fprintln(cmd.OutOrStdout(), "Cluster ID:", printable(found.Cluster))
 			}
 			if versions {
 				return printVersions(ctx, cmd, cl)
@@ -81,9 +80,9 @@ func printVersions(ctx context.Context, cmd *cobra.Command, cl cluster) error {
 		if known.Err != nil {
 			return fmt.Errorf("broker %d: %w", b.NodeID, known.Err)
 		}
-		fmt.Fprintf(out, "%s:%d (id: %d rack: %s isFenced: false) -> (\n", b.Host, b.Port, b.NodeID, rack)
+		fmt.Fprintf(out, "%s:%d (id: %d rack: %s isFenced: false) -> (\n", printable(b.Host), b.Port, b.NodeID, rack)
 		known.EachKeySorted(func(key, lowest, highest int16) {
-			fmt.Fprintf(out, "\t%s(%d): %d to %d [usable: %d],\n", kmsg.NameForKey(key), key, lowest, highest, highest)
+			fmt.Fprintf(out, "\t%s(%d): %d to %d [usable: %d],\n", protocol.APIKey(key), key, lowest, highest, highest)
 		})
 		fmt.Fprintln(out, ")")
 	}

@@ -241,7 +241,7 @@ func groupsTool(o *kafkaOptions) ([]string, error) {
 	args := append([]string{"group", action}, o.connection()...)
 	switch action {
 	case "list":
-		return append(args, "--quiet"), nil
+		return append(args, "--quiet", "--type=classic,consumer"), nil
 	case "describe":
 		args = append(args, o.pass("members")...)
 	case "delete":

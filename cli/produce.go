@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -21,6 +23,7 @@ type produceFlags struct {
 	format                             string
 	acks, compression                  string
 	verbose                            bool
+	timer                              timerFlags
 
 	hasKey, hasPartition, hasDelimiter, hasNull bool // the flags are given
 	parsedHeaders                               []kgo.RecordHeader
@@ -39,14 +42,25 @@ the beginning names the encoding, UTF-8 or UTF-16; the records are in UTF-8. Eve
 else stays as it is. With --delimiter nothing is changed or removed but the delimiter.
 
 --format json reads what "gracchus consume --format json" prints: also keys, headers,
-timestamps, and values that are not text.
+timestamps, and values that are not text. It also reads what "kcat -J" prints. It refuses
+a line with unknown fields or without a value. Only "value":null is a tombstone.
+
+Blank lines are skipped with --format json and with --key-separator.
+
+-Z without a text makes empty keys and values null, as in kcat. It has no text if it is
+the last argument or another flag follows it.
+
+--delay and --at need a relay topic; see "gracchus relay --help". The command refuses
+other topics, because their consumers would get the records at once.
 
 ` + exitCodes,
 		Example: `  echo hello | gracchus produce greetings
   gracchus produce orders --key-separator : < orders.txt      # lines such as 17:shipped
+  echo 17: | gracchus produce orders -Z -K:                   # a tombstone for the key 17
   gracchus produce images --key logo --header type=image/png logo.png
+  echo remind | gracchus produce orders.in --delay 10m
   gracchus consume orders --exit --from-beginning --format json | gracchus produce copy --format json`,
-		Args: atLeast(1, "the name of a topic"),
+		DisableFlagParsing: true, // see parseProduceArgs
 	}
 	c := addConnection(produce)
 	produce.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
@@ -56,6 +70,10 @@ timestamps, and values that are not text.
 		return c.completeTopics(1)(cmd, args, begun)
 	}
 	produce.RunE = func(cmd *cobra.Command, args []string) error {
+		args, err := parseProduceArgs(cmd, args)
+		if err != nil {
+			return err
+		}
 		if err := f.parse(cmd); err != nil {
 			return err
 		}
@@ -67,10 +85,11 @@ timestamps, and values that are not text.
 	flags.StringArrayVarP(&f.headers, "header", "H", nil, "a header of all records, as `name=value`; may be repeated")
 	flags.Int32VarP(&f.partition, "partition", "p", 0, "the partition for all records (default: by key, or any)")
 	flags.StringVarP(&f.delimiter, "delimiter", "D", "", `what ends a record, instead of a line end: a `+"`text`"+` with escapes such as \x00`)
-	flags.StringVarP(&f.null, "null", "Z", "", "a key or value with this `text` is none at all; a record without a value deletes its key in compacted topics")
+	flags.StringVarP(&f.null, "null", "Z", "", "a key or value with this `text` is null; without a text, an empty one is. A null value deletes its key in compacted topics")
 	flags.StringVar(&f.format, "format", "text", "the format of the lines: text or json")
 	flags.StringVar(&f.acks, "acks", "", "who must have a record before it counts as written: all in-sync replicas, 1 or 0 (default all)")
 	flags.StringVarP(&f.compression, "compression", "z", "", "none, gzip, snappy, lz4 or zstd (default none)")
+	f.timer.add(flags)
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "print the topic, partition and offset of each record")
 	for name, completion := range map[string]cobra.CompletionFunc{
 		"acks": values("all", "1", "0"), "compression": values("none", "gzip", "snappy", "lz4", "zstd"), "format": values("text", "json"),
@@ -110,7 +129,15 @@ func (f *produceFlags) parse(cmd *cobra.Command) (err error) {
 		}
 		f.parsedHeaders = append(f.parsedHeaders, kgo.RecordHeader{Key: name, Value: []byte(value)})
 	}
-	return nil
+	return f.timer.parse(flags, f.parsedHeaders, time.Now())
+}
+
+// skips reports whether a line is blank, and cannot be a record in this format. In plain text it is one.
+func (f *produceFlags) skips(line []byte) bool {
+	if len(bytes.TrimSpace(line)) > 0 {
+		return false
+	}
+	return f.format == "json" || f.keySeparator != "" && !bytes.Contains(line, []byte(f.keySeparator))
 }
 
 // record turns a line into a record.
@@ -152,6 +179,7 @@ func (f *produceFlags) complete(r *kgo.Record) {
 	}
 	r.Partition = f.partition
 	r.Headers = append(r.Headers, f.parsedHeaders...)
+	f.timer.apply(r)
 }
 
 func runProduce(cmd *cobra.Command, c *connection, f produceFlags, topic string, files []string) error {
@@ -209,6 +237,9 @@ func readLines(in io.Reader, limit int, f produceFlags, send func(numbered) bool
 		if err != nil {
 			send(numbered{err: err})
 			return
+		}
+		if f.skips(line) {
+			continue
 		}
 		what := fmt.Sprint("line ", l.number)
 		r, err := f.record(line)

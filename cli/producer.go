@@ -19,7 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/gracchus-mq/gracchus/client"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 )
 
 // producer writes records to one topic.
@@ -30,6 +31,7 @@ type producer struct {
 	limit   int // the largest record that the topic accepts
 	timeout time.Duration
 	verbose bool
+	isRelay bool // false also if the user may not read the topic's settings
 
 	room    *semaphore.Weighted // limits the records that are on their way, in bytes
 	written atomic.Int64
@@ -85,6 +87,9 @@ func openProducer(ctx context.Context, cmd *cobra.Command, c *connection, f prod
 // readTopic checks the partition, and finds the size limit of records.
 func (p *producer) readTopic(ctx context.Context, f produceFlags) error {
 	cl := cluster{p.cl, kadm.NewClient(p.cl.Client)}
+	if err := f.timer.checkTopic(ctx, cl, p.topic, p.cmd.ErrOrStderr()); err != nil {
+		return err
+	}
 	topics, err := cl.admin.ListTopics(ctx, p.topic)
 	if err == nil && errors.Is(topics[p.topic].Err, kerr.UnknownTopicOrPartition) {
 		topics, err = p.createTopic(ctx, cl)
@@ -101,6 +106,7 @@ func (p *producer) readTopic(ctx context.Context, f produceFlags) error {
 	}
 	configs, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{p.topic}) // the default stays if the user may not see them
 	for _, v := range configs[p.topic] {
+		p.isRelay = p.isRelay || v.Name == relayconfig.FailedTopic
 		if n, err := strconv.Atoi(v.text()); err == nil && v.Name == "max.message.bytes" && n > 0 {
 			p.limit = min(max(n, 512), mostMessage) // 512 is the least that the client takes
 		}
@@ -245,7 +251,16 @@ func (p *producer) watch(ctx context.Context, abort context.CancelCauseFunc) {
 }
 
 func (p *producer) explain(what string, err error) error {
-	return fmt.Errorf("%s: %w", what, explained(p.cl.Explain(err), "", "topic %s", p.topic))
+	// The client drops the broker's message.
+	var reason string
+	switch {
+	case p.isRelay && errors.Is(err, kerr.InvalidRecord):
+		reason = "a record of this batch has wrong relay headers: an unknown name that begins with relay., a malformed value, " +
+			"relay.action without relay.id, both time headers, too long a delay, or half without a check topic"
+	case p.isRelay && errors.Is(err, kerr.PolicyViolation):
+		reason = "too many records are pending; see gracchus relay describe " + p.topic
+	}
+	return fmt.Errorf("%s: %w", what, explained(p.cl.Explain(err), reason, "topic %s", p.topic))
 }
 
 // readFiles sends a record for each file, until send returns false. - is the standard input.
@@ -256,7 +271,9 @@ func readFiles(stdin io.Reader, files []string, limit int64, f produceFlags, sen
 		if err == nil {
 			n.record = &kgo.Record{Value: value}
 			if f.format == "json" {
-				n.record, n.err = parseJSONRecord(value)
+				if n.record, err = parseJSONRecord(value); err != nil {
+					n.err = fmt.Errorf("%s: %w", name, err)
+				}
 			}
 		}
 		if n.err == nil {

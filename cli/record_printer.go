@@ -2,27 +2,32 @@ package cli
 
 import (
 	"bufio"
-	"encoding/json"
+	"cmp"
+	"errors"
+	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/recordjson"
+	"github.com/gracchus-mq/gracchus/internal/schemas"
 )
 
-// recordPrinter prints records in one of the formats of "consume".
+// recordPrinter prints records in one of the formats of "consume". It escapes long contents in pieces, because
+// escapes can make them six times as long.
 type recordPrinter struct {
 	out        *bufio.Writer
-	raw        io.Writer // where out writes to
 	isTerminal bool
 	format     string
 	delimiter  string
-	withTopic  bool   // several topics are read
-	left       *int64 // how many records may still come; nil: any number
+	withTopic  bool           // several topics are read
+	left       *int64         // how many records may still come; nil: any number
+	decoder    *recordDecoder // nil: keys and values are only bytes
 }
 
 func newRecordPrinter(out io.Writer, format, delimiter string, withTopic bool) (*recordPrinter, error) {
-	p := &recordPrinter{out: bufio.NewWriterSize(out, 64<<10), raw: out, format: strings.ToLower(format), delimiter: delimiter, withTopic: withTopic}
+	p := &recordPrinter{out: bufio.NewWriterSize(out, 64<<10), format: strings.ToLower(format), delimiter: delimiter, withTopic: withTopic}
 	switch p.format {
 	case "value", "text", "json":
 	default:
@@ -48,66 +53,70 @@ func (p *recordPrinter) print(r *kgo.Record) error {
 	return nil
 }
 
+// write returns the first error of the output, which the buffer remembers.
 func (p *recordPrinter) write(r *kgo.Record) error {
-	switch p.format {
-	case "json":
-		line, err := recordLine(r)
-		if err != nil {
-			return err
-		}
-		_, err = p.out.WriteString(safeJSON(p.raw, line))
-		return err
-	case "text":
-		if _, err := p.out.Write(p.text(r)); err != nil {
-			return err
-		}
-	default:
-		value := r.Value
-		if p.isTerminal {
-			value = appendPrintable(nil, string(value))
-		}
-		if _, err := p.out.Write(value); err != nil {
-			return err
-		}
+	end := p.delimiter
+	var key *schemas.Decoded
+	if p.format != "value" {
+		key = p.decoder.decode(r, "key", r.Key)
 	}
-	_, err := p.out.WriteString(p.delimiter)
+	value := p.decoder.decode(r, "value", r.Value)
+	if err := p.decoder.interrupted(key, value); err != nil {
+		return err
+	}
+	switch {
+	case p.format == "json":
+		w := recordjson.Writer{Out: p.out}
+		if p.isTerminal {
+			w.Printable = isPrintable
+		}
+		w.Write(recordjson.Record{Record: r, DecodedKey: key, DecodedValue: value})
+		end = "\n"
+	case p.format == "text":
+		p.writeText(r, key, value)
+	case p.isTerminal:
+		p.writeShown(r.Value, value)
+	case value != nil && value.JSON != nil:
+		p.out.Write(value.JSON)
+	default:
+		p.out.Write(r.Value)
+	}
+	_, err := p.out.WriteString(end)
 	return err
 }
 
-// recordLine returns a record as a line of JSON.
-func recordLine(r *kgo.Record) (string, error) {
-	var line strings.Builder
-	encoder := json.NewEncoder(&line)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(newJSONRecord(r))
-	return line.String(), err
+const timestampForm = recordjson.TimeLayout
+
+// writeShown writes a key or a value for people: as JSON if it is decoded, and else with the id of its schema.
+// Without a registry, a pipe gets only the bytes, because scripts cut these fields.
+func (p *recordPrinter) writeShown(content []byte, d *schemas.Decoded) {
+	switch {
+	case d != nil && d.JSON != nil:
+		recordjson.Writer{Out: p.out, Printable: isPrintable}.Decoded(d.JSON)
+		return
+	case d != nil && (p.isTerminal || !errors.Is(d.Err, schemas.ErrNoRegistry)):
+		fmt.Fprintf(p.out, "[schema %d] ", d.ID)
+	}
+	recordjson.WriteEscaped(p.out, content, appendPrintable)
 }
 
-// text returns the fields of a record with tabs between them. There are no tabs and line ends in the fields.
-func (p *recordPrinter) text(r *kgo.Record) []byte {
-	var line []byte
+// writeText writes the fields of a record with tabs between them. There are no tabs and line ends in the fields.
+func (p *recordPrinter) writeText(r *kgo.Record, key, value *schemas.Decoded) {
+	field := func(before byte, content []byte, d *schemas.Decoded) {
+		p.out.WriteByte(before)
+		if content == nil {
+			p.out.WriteByte('-')
+		}
+		p.writeShown(content, d)
+	}
 	if p.withTopic {
-		line = append(append(line, r.Topic...), '\t')
+		p.out.WriteString(r.Topic + "\t")
 	}
-	line = append(strconv.AppendInt(line, int64(r.Partition), 10), '\t')
-	line = append(strconv.AppendInt(line, r.Offset, 10), '\t')
-	time := "-"
-	if t := timestamp(r); t != nil {
-		time = *t
-	}
-	line = append(append(line, time...), '\t')
-	line = append(appendField(line, r.Key), '\t')
-	line = appendField(line, r.Value)
+	fmt.Fprintf(p.out, "%d\t%d\t%s", r.Partition, r.Offset, cmp.Or(recordjson.Timestamp(r), "-"))
+	field('\t', r.Key, key)
+	field('\t', r.Value, value)
 	for _, h := range r.Headers {
-		line = append(appendPrintable(append(line, '\t'), h.Key), '=')
-		line = appendField(line, h.Value)
+		field('\t', []byte(h.Key), nil)
+		field('=', h.Value, nil)
 	}
-	return line
-}
-
-func appendField(line, field []byte) []byte {
-	if field == nil {
-		return append(line, '-')
-	}
-	return appendPrintable(line, string(field))
 }

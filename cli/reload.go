@@ -19,8 +19,8 @@ func reloadCommand() *cobra.Command {
 		Short:                 "Make the running broker use renewed certificates",
 		Long: `Makes the running broker read the files of its key stores and trust stores
 again. New connections get the new certificates, and existing connections stay.
-If the new files cannot be used, the old certificates stay in use, and the exit
-code is 1.
+If a file is missing or cannot be used, or a new certificate is not valid now,
+the old certificates stay in use, and the exit code is 1.
 
 Give the same server.properties and the same --override as to "gracchus start",
 and run it on the same machine, as the same user or as root. All other

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"slices"
@@ -13,74 +12,107 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/config"
 )
 
+// restoreOptions are the flags of gracchus restore.
+type restoreOptions struct {
+	fromLogs, pending, yes bool
+	dirs, confirm, discard []string
+}
+
+// actions counts the flags that take the place of the backup's file.
+func (o *restoreOptions) actions(cmd *cobra.Command) (n int) {
+	for _, given := range []bool{o.fromLogs, o.pending, cmd.Flags().Changed("confirm"), cmd.Flags().Changed("discard")} {
+		if given {
+			n++
+		}
+	}
+	return n
+}
+
+func (o *restoreOptions) check(cmd *cobra.Command, args []string) error {
+	actions := o.actions(cmd)
+	switch most := 2 - actions; {
+	case actions > 1:
+		return usageError("give only one of --from-logs, --pending, --confirm and --discard")
+	case len(args) > most:
+		return usageError("gracchus restore does not take the argument %q", args[most])
+	case actions == 0 && len(args) == 0:
+		return usageError("name the file of the backup, or say --from-logs if there is none")
+	case !o.fromLogs && len(o.dirs) > 0:
+		return usageError("--log-dirs is only for --from-logs")
+	case actions == 1 && !o.fromLogs && !o.pending && len(o.confirm)+len(o.discard) == 0:
+		return usageError("name the topics; gracchus restore --pending lists them")
+	}
+	return nil
+}
+
 func restoreCommand() *cobra.Command {
 	var flags settingsFlags
-	var fromLogs, yes bool
-	var dirs []string
+	var o restoreOptions
 	cmd := &cobra.Command{
-		Use:                   "restore FILE|--from-logs [server.properties] [--yes] [--log-dirs DIR]... [--override name=value]...",
+		Use:                   "restore FILE|--from-logs|--pending|--confirm TOPICS|--discard TOPICS [server.properties] [--yes] [--log-dirs DIR]... [--override name=value]...",
 		DisableFlagsInUseLine: true,
 		Short:                 "Restore the state of a cluster in ZooKeeper from a backup, or from log directories",
 		Long: `Restores the state of a cluster in ZooKeeper from a file of "gracchus backup",
 or rebuilds it from the log directories of its brokers. Stop all brokers first,
 and give the server.properties of one of them.
 
-From a backup, everything in ZooKeeper is replaced. If there is a cluster
-already, the command asks first. Records stay in the log directories. Topics that
-were created after the backup are missing afterwards; --from-logs adds them.
+From a backup, everything in ZooKeeper is replaced. If the cluster is there
+already, the command asks first. It does not replace another cluster.
 
-With --from-logs, the command looks for partitions in the log directories, shows
-the topics that ZooKeeper lacks, and creates them after you agree. Run it on the
-machine of each broker in turn, or give it the log directories of the other
-brokers. It cannot know configurations, ACLs, users and quotas. So the new topics
-keep all records until you configure them.
+With --from-logs, the command shows the topics, partitions and replicas that are
+in the log directories but not in ZooKeeper, and adds them after you agree. Run
+it after a restore, or if there is no backup: on the machine of each broker in
+turn, or with the log directories of the other brokers. It cannot know
+configurations, ACLs, users and quotas. So new topics keep all records until you
+configure them.
 
 Then start all brokers. A partition gets its leader when all of its replicas are
 there: the one with the most records leads.
 
+The logs are newer than the backup, so brokers delete no records until you decide
+for each topic by name. Until then doctor and status fail. While brokers run:
+
+  --pending   lists the topics that wait, and why
+  --confirm   lets the settings of these topics delete records again, and lets
+              their partitions begin empty if no replica has a log
+  --discard   deletes the stray logs of these topics: those that ZooKeeper does
+              not account for, and that --from-logs would bring back
+
 An interrupted restore can be repeated. No broker starts before it is complete.`,
 		Example: `  gracchus restore cluster.backup server.properties
   gracchus restore --from-logs server.properties
-  gracchus restore --from-logs server.properties --log-dirs /mnt/broker2/kafka-logs --log-dirs /mnt/broker3/kafka-logs`,
-		Args: func(_ *cobra.Command, args []string) error {
-			most := 2
-			if fromLogs {
-				most = 1
-			}
-			switch {
-			case len(args) > most:
-				return usageError("gracchus restore does not take the argument %q", args[most])
-			case !fromLogs && len(args) == 0:
-				return usageError("name the file of the backup, or say --from-logs if there is none")
-			case !fromLogs && len(dirs) > 0:
-				return usageError("--log-dirs is only for --from-logs")
-			}
-			return nil
-		},
+  gracchus restore --from-logs server.properties --log-dirs /mnt/broker2/kafka-logs --log-dirs /mnt/broker3/kafka-logs
+  gracchus restore --pending server.properties
+  gracchus restore --confirm orders,payments server.properties`,
+		Args: o.check,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			file := fileArgument(args, 1)
-			if fromLogs {
-				file = fileArgument(args, 0)
-			}
-			settings, _, err := flags.load(file)
+			actions := o.actions(cmd)
+			settings, _, err := flags.load(fileArgument(args, 1-actions))
 			if err != nil {
 				return &exitError{exitUsage, err}
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), backupLimit)
 			defer cancel()
-			if fromLogs {
-				return rebuild(ctx, cmd, settings, dirs, yes)
+			switch {
+			case actions == 0:
+				return restoreBackup(ctx, cmd, settings, args[0], o.yes)
+			case o.fromLogs:
+				return rebuild(ctx, cmd, settings, o.dirs, o.yes)
 			}
-			return restoreBackup(ctx, cmd, settings, args[0], yes)
+			return reviewRestore(ctx, cmd, settings, o)
 		},
 	}
 	flags.add(cmd)
-	cmd.Flags().BoolVar(&fromLogs, "from-logs", false, "create topics that are in log directories, but not in ZooKeeper")
-	cmd.Flags().StringSliceVar(&dirs, "log-dirs", nil, "with --from-logs: a log `directory` of another broker, besides those in log.dirs; may be repeated")
-	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "do not ask")
+	cmd.Flags().BoolVar(&o.fromLogs, "from-logs", false, "add topics, partitions and replicas that are in log directories, but not in ZooKeeper")
+	cmd.Flags().StringSliceVar(&o.dirs, "log-dirs", nil, "with --from-logs: a log `directory` of another broker, besides those in log.dirs; may be repeated")
+	cmd.Flags().BoolVar(&o.pending, "pending", false, "list the topics that wait for a decision")
+	cmd.Flags().StringSliceVar(&o.confirm, "confirm", nil, "accept the restored settings and empty partitions of these `topics`, separated by commas")
+	cmd.Flags().StringSliceVar(&o.discard, "discard", nil, "delete the stray logs of these `topics`, separated by commas")
+	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask")
 	return cmd
 }
 
@@ -102,16 +134,28 @@ func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Set
 		return err
 	}
 	fmt.Fprintf(cmd.OutOrStdout(), "restored %s of cluster %s in %s, as of %s\n", count(info.Topics, "topic"), printable(info.Cluster), info.Place, info.Created.Format(time.RFC1123))
-	fmt.Fprintln(cmd.ErrOrStderr(), "Start all brokers. A partition gets its leader when all of its replicas are there.\n"+
-		"Topics that were created after the backup are missing: gracchus restore --from-logs adds them.")
+	fmt.Fprint(cmd.ErrOrStderr(), afterRestore)
 	return nil
 }
 
+const afterRestore = `Next:
+1. Run gracchus restore --from-logs on the machine of each broker. It adds the
+   topics, partitions and replicas that are newer than the backup.
+2. Start all brokers. A partition gets its leader when all of its replicas are there.
+3. Run gracchus restore --pending. Settings may have changed after the backup, so
+   retention and compaction wait until you confirm each topic.
+`
+
 func readBackup(cmd *cobra.Command, name string) ([]byte, error) {
 	if name == "-" {
-		return io.ReadAll(cmd.InOrStdin())
+		return backup.Read(cmd.InOrStdin())
 	}
-	return os.ReadFile(name)
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return backup.Read(file)
 }
 
 // agree asks before something is replaced or guessed. Without a terminal, only --yes agrees.
@@ -166,8 +210,14 @@ func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
 			}
 		}
 		state := "new"
-		if !topic.IsNew {
+		switch {
+		case topic.Replaces:
+			state = "replaces the topic with another id"
+		case !topic.IsNew:
 			state = "gets replicas"
+		}
+		if topic.From != "" {
+			state += ", from the stray logs of " + topic.From
 		}
 		if len(topic.Missing) > 0 {
 			state += ", lacks " + numbers(topic.Missing)

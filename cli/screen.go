@@ -3,7 +3,6 @@ package cli
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"strings"
@@ -36,11 +35,8 @@ func (s *screen) showLog(level slog.Level) {
 func (s *screen) progress(text string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	text = printable(text)
-	if most := max(s.width()-1, 0); len(text) > most { // a longer line could not be erased
-		text = text[:most]
-	}
-	if text != s.status { // otherwise it would flicker
+	text = prefixOfWidth(printable(text), s.width()-1) // a longer line could not be erased
+	if text != s.status {                              // otherwise it would flicker
 		s.eraseProgress()
 		io.WriteString(s.out, text)
 		s.status = text
@@ -131,14 +127,4 @@ func (h screenHandler) WithGroup(name string) slog.Handler {
 }
 
 // columns returns pairs of names and values in two columns, with an indentation.
-func columns(pairs [][2]string) string {
-	var out strings.Builder
-	width := 0
-	for _, p := range pairs {
-		width = max(width, len(p[0]))
-	}
-	for _, p := range pairs {
-		fmt.Fprintf(&out, "  %-*s  %s\n", width, p[0], printable(p[1]))
-	}
-	return out.String()
-}
+func columns(pairs [][2]string) string { return alignPairs("  ", pairs) }

@@ -19,14 +19,14 @@ func TestScreen(t *testing.T) {
 	s.progress("starting logs: 10 of 10000 are open")
 	s.progress("starting logs")
 	s.progress("starting logs")
-	log.With("topic", "a b").Warn("odd \x1b[2J", "error", errors.New("x\ny"))
+	log.With("topic", "a b").Warn("odd \x1b[2J", "err", errors.New("x\ny"))
 	s.print("ready\n")
 	s.showLog(slog.LevelInfo)
 	log.WithGroup("g").Info("stopping", "n", 1)
 	log.Debug("hidden")
 	got := regexp.MustCompile(`\d\d:\d\d:\d\d`).ReplaceAllString(out.String(), "TIME")
 	want := "starting logs: 10 o\r\x1b[Kstarting logs\r\x1b[K" +
-		"TIME WARN odd \\x1b[2J topic=\"a b\" error=\"x\\ny\"\n" +
+		"TIME WARN odd \\x1b[2J topic=\"a b\" err=\"x\\ny\"\n" +
 		"ready\n" +
 		"TIME stopping g.n=1\n"
 	if got != want {

@@ -32,6 +32,8 @@ Without a file, the broker listens only on 127.0.0.1:9092, keeps its data in
 zookeeper.connect to the address of your ZooKeeper, or to "embedded" to run it
 inside the broker.
 
+For three brokers on this machine, see "gracchus local".
+
 The log goes to standard error. If that is a terminal, the broker prints a
 summary of its start instead, and then a short form of the log.
 

@@ -17,8 +17,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/broker"
-	"github.com/gracchus-mq/gracchus/client"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/doctor"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 func statusCommand() *cobra.Command {
@@ -33,20 +35,21 @@ func statusCommand() *cobra.Command {
 		Long: `Says whether a broker works, whether it serves clients, and whether it can stop
 without leaving partitions with too few in-sync replicas.
 
-On the broker's machine, the broker's user and root need no login: the command asks
+On the broker's machine, the broker's user and root need no password: the command asks
 the broker through a socket in log.dirs. Others ask its HTTP port: that of --url or
-of metrics.listener in server.properties, or http://127.0.0.1:9644. If that wants a
-login, --command-config names a file with the properties of a Kafka client that logs
-in with PLAIN or SCRAM.
+of metrics.listener in server.properties, or http://127.0.0.1:9644. If that needs
+authentication, --command-config names a file with the properties of a Kafka client
+that uses PLAIN or SCRAM.
 
 Exit codes:
 
   0   the broker serves clients
-  1   another program answers, or the broker wants a login
+  1   another program responds, or the broker wants authentication
   2   the arguments are wrong
-  6   no broker answers
+  6   no broker responds
   10  the broker does not serve clients yet, or no longer
-  11  with --safe-to-stop: the broker serves clients, but should not stop now`,
+  11  with --safe-to-stop: the broker serves clients, but should not stop now
+  12  the broker serves clients, but topics wait for a decision after a restore`,
 		Example: `  gracchus status
   gracchus start & gracchus status --wait 30s && ./my-tests
   gracchus status --safe-to-stop --wait 10m && systemctl restart gracchus`,
@@ -76,9 +79,9 @@ Exit codes:
 	flags.add(status)
 	status.Flags().BoolVar(&safe, "safe-to-stop", false, "also fail if the broker should not stop now")
 	status.Flags().DurationVar(&wait, "wait", 0, "try again for this `duration`, such as 30s, until the exit code is 0")
-	status.Flags().BoolVar(&asJSON, "json", false, "print the broker's answers as JSON")
+	status.Flags().BoolVar(&asJSON, "json", false, "print the broker's responses as JSON")
 	status.Flags().StringVar(&address, "url", "", "the `URL` of the broker's HTTP port, such as http://127.0.0.1:9645")
-	status.Flags().StringVar(&file, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and logins (default $"+fileVariable+")")
+	status.Flags().StringVar(&file, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and authentication (default $"+fileVariable+")")
 	return status
 }
 
@@ -86,7 +89,7 @@ Exit codes:
 type healthClients []*healthClient
 
 // brokersToAsk returns the ways to the broker at address, or if that is "", to the one with these settings.
-// clientFile has the properties for logins and TLS, and may be "".
+// clientFile has the properties for authentication and TLS, and may be "".
 func brokersToAsk(flags *settingsFlags, file, address, clientFile string) (healthClients, error) {
 	access, err := client.Load("", clientFile)
 	if err != nil {
@@ -115,7 +118,7 @@ func brokersToAsk(flags *settingsFlags, file, address, clientFile string) (healt
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
 		return nil, fmt.Errorf("--url %q is not accepted; it takes a URL such as http://127.0.0.1:9644", address)
 	}
-	return append(ways, &healthClient{url: u.Scheme + "://" + u.Host, http: http.Client{
+	return append(ways, &healthClient{url: u.Scheme + "://" + u.Host, encodingHint: access.EncodingHint("sasl.jaas.config"), http: http.Client{
 		Timeout:       healthTimeout,
 		Transport:     access.HTTPTransport(u.Hostname()),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -126,20 +129,21 @@ const healthTimeout = 10 * time.Second
 
 // healthClient asks a broker about its health.
 type healthClient struct {
-	url   string
-	local bool // through the broker's socket on this machine
-	http  http.Client
+	encodingHint string // for a refused password
+	url          string
+	local        bool // through the broker's socket on this machine
+	http         http.Client
 }
 
 // health is what a broker says about itself.
 type health struct {
 	url                 string
-	works, serves, safe healthAnswer
-	noAnswer            error // why there was none; nil if there was one
+	works, serves, safe healthResponse
+	noResponse          error // why there was none; nil if there was one
 }
 
-// healthAnswer is one answer, for people and as JSON.
-type healthAnswer struct {
+// healthResponse is one response, for people and as JSON.
+type healthResponse struct {
 	yes  bool
 	text string
 	json json.RawMessage
@@ -164,7 +168,7 @@ func (c healthClients) await(ctx context.Context, safe bool, wait time.Duration)
 // all asks everything.
 func (c healthClients) all(ctx context.Context) (h health, err error) {
 	for _, way := range c {
-		if h, err = way.all(ctx); err != nil || h.noAnswer == nil {
+		if h, err = way.all(ctx); err != nil || h.noResponse == nil {
 			break
 		}
 	}
@@ -175,12 +179,12 @@ func (c *healthClient) all(ctx context.Context) (h health, err error) {
 	h.url = c.url
 	if c.local {
 		if h.url, err = c.consoleURL(ctx); err != nil {
-			return health{noAnswer: err}, nil
+			return health{noResponse: err}, nil
 		}
 	}
-	for path, answer := range map[string]*healthAnswer{"/healthz": &h.works, "/readyz": &h.serves, "/safe-to-stop": &h.safe} {
-		if *answer, err = c.ask(ctx, path); errors.Is(err, errNoAnswer) {
-			return health{url: h.url, noAnswer: err}, nil
+	for path, response := range map[string]*healthResponse{"/healthz": &h.works, "/readyz": &h.serves, "/safe-to-stop": &h.safe} {
+		if *response, err = c.ask(ctx, path); errors.Is(err, errNoResponse) {
+			return health{url: h.url, noResponse: err}, nil
 		} else if err != nil {
 			return h, err
 		}
@@ -192,14 +196,14 @@ func (c *healthClient) all(ctx context.Context) (h health, err error) {
 func (c *healthClient) consoleURL(ctx context.Context) (string, error) {
 	resp, body, err := c.get(ctx, "/url", "text/plain")
 	if err == nil && resp.StatusCode != http.StatusOK {
-		err = fmt.Errorf("%w: the socket says %s", errNoAnswer, resp.Status) // a broker before this path existed
+		err = fmt.Errorf("%w: the socket says %s", errNoResponse, resp.Status) // a broker before this path existed
 	}
 	return strings.TrimSpace(string(body)), err
 }
 
-var errNoAnswer = errors.New("no broker answers")
+var errNoResponse = errors.New("no broker responds")
 
-func (c *healthClient) ask(ctx context.Context, path string) (a healthAnswer, err error) {
+func (c *healthClient) ask(ctx context.Context, path string) (a healthResponse, err error) {
 	for _, kind := range []string{"text/plain", "application/json"} {
 		resp, body, err := c.get(ctx, path, kind)
 		if err != nil {
@@ -208,15 +212,15 @@ func (c *healthClient) ask(ctx context.Context, path string) (a healthAnswer, er
 		text := strings.TrimSpace(string(body))
 		switch {
 		case resp.StatusCode == http.StatusUnauthorized:
-			return a, fmt.Errorf("%s%s needs a login, because metrics.listener.login is true: run this command as the broker's user or as root, or give it a name and a password with --command-config", c.url, path)
-		case resp.StatusCode == http.StatusForbidden:
-			return a, fmt.Errorf("%s%s refuses to answer: %s", c.url, path, text)
+			return a, fmt.Errorf("%s%s needs authentication, because metrics.listener.login is true: run this command as the broker's user or as root, or give it a name and a password with --command-config%s", c.url, path, c.encodingHint)
+		case resp.StatusCode == http.StatusForbidden, resp.StatusCode == http.StatusTooManyRequests:
+			return a, fmt.Errorf("%s%s refuses to respond: %s", c.url, path, text)
 		case resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusServiceUnavailable:
-			return a, fmt.Errorf("%s is not the HTTP port of a Gracchus broker: %s answers %s; name the port with --url", c.url, path, resp.Status)
+			return a, fmt.Errorf("%s is not the HTTP port of a Gracchus broker: %s responds with %s; name the port with --url", c.url, path, resp.Status)
 		case kind == "text/plain":
 			a.yes, a.text = resp.StatusCode == http.StatusOK, text
 		case !json.Valid(body):
-			return a, fmt.Errorf("%s is not the HTTP port of a Gracchus broker: %s answers without JSON; name the port with --url", c.url, path)
+			return a, fmt.Errorf("%s is not the HTTP port of a Gracchus broker: %s responds without JSON; name the port with --url", c.url, path)
 		default:
 			a.json = json.RawMessage(text)
 		}
@@ -224,7 +228,7 @@ func (c *healthClient) ask(ctx context.Context, path string) (a healthAnswer, er
 	return a, nil
 }
 
-// get reads an answer. The error wraps errNoAnswer if there was none.
+// get reads a response. The error wraps errNoResponse if there was none.
 func (c *healthClient) get(ctx context.Context, path, kind string) (*http.Response, []byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url+path, nil)
 	if err != nil {
@@ -254,29 +258,40 @@ func (c *healthClient) explain(err error) error {
 	}
 	switch {
 	case c.local:
-		return fmt.Errorf("%w: %w", errNoAnswer, err)
+		return fmt.Errorf("%w: %w", errNoResponse, err)
 	case errors.Is(err, syscall.ECONNREFUSED):
-		return fmt.Errorf("%w at %s: it does not run, or its log names another address of its console (give that to --url)", errNoAnswer, c.url)
+		return fmt.Errorf("%w at %s: it does not run, or its log names another address of its console (give that to --url)", errNoResponse, c.url)
 	}
-	return fmt.Errorf("%w at %s: %w", errNoAnswer, c.url, err)
+	return fmt.Errorf("%w at %s: %w", errNoResponse, c.url, err)
 }
 
 func (h health) exitCode(safe bool) int {
 	switch {
-	case h.noAnswer != nil:
+	case h.noResponse != nil:
 		return exitUnreachable
 	case !h.works.yes || !h.serves.yes:
 		return exitNotReady
 	case safe && !h.safe.yes:
 		return exitUnsafe
+	case len(h.restore()) > 0:
+		return exitRestorePending
 	}
 	return 0
 }
 
+// restore returns what waits for the operator after a restore.
+func (h health) restore() []diagnose.Problem {
+	var ready struct {
+		Restore []diagnose.Problem `json:"restore"`
+	}
+	_ = json.Unmarshal(h.serves.json, &ready) // JSON of another shape has no such problems
+	return ready.Restore
+}
+
 // text is the status for people.
 func (h health) text() string {
-	if h.noAnswer != nil {
-		return printable(h.noAnswer.Error()) + "\n"
+	if h.noResponse != nil {
+		return printable(h.noResponse.Error()) + "\n"
 	}
 	where := "The broker on this machine"
 	if h.url != "" {
@@ -286,11 +301,11 @@ func (h health) text() string {
 		{"works", h.works.describe("")},
 		{"serves clients", h.serves.describe("not ready: ")},
 		{"can stop safely", h.safe.describe("not safe to stop: ")},
-	}) + h.safe.details()
+	}) + h.safe.details() + reportText(doctor.Report{Problems: h.restore()})
 }
 
-// describe returns yes, or no with the reason. The answer begins with prefix.
-func (a healthAnswer) describe(prefix string) string {
+// describe returns yes, or no with the reason. The response begins with prefix.
+func (a healthResponse) describe(prefix string) string {
 	if a.yes {
 		return "yes"
 	}
@@ -298,8 +313,8 @@ func (a healthAnswer) describe(prefix string) string {
 	return "no: " + strings.TrimPrefix(reason, prefix)
 }
 
-// details returns the first of the further lines of an answer.
-func (a healthAnswer) details() string {
+// details returns the first of the further lines of a response.
+func (a healthResponse) details() string {
 	const most = 10
 	var out strings.Builder
 	lines := strings.Split(a.text, "\n")[1:]
@@ -317,8 +332,8 @@ func (a healthAnswer) details() string {
 
 func (h health) printJSON(out io.Writer) error {
 	all := map[string]any{"url": h.url}
-	if h.noAnswer != nil {
-		all["error"] = h.noAnswer.Error()
+	if h.noResponse != nil {
+		all["error"] = h.noResponse.Error()
 	} else {
 		all["healthz"], all["readyz"], all["safe-to-stop"] = h.works.json, h.serves.json, h.safe.json
 	}

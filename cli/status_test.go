@@ -101,6 +101,10 @@ func TestStatusWaits(t *testing.T) {
 func TestStatusOfOthers(t *testing.T) {
 	other := httptest.NewServer(http.NotFoundHandler())
 	defer other.Close()
+	limited := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "try again in a minute", http.StatusTooManyRequests)
+	}))
+	defer limited.Close()
 	closed := httptest.NewServer(http.NotFoundHandler())
 	closed.Close()
 	for _, test := range []struct {
@@ -109,7 +113,8 @@ func TestStatusOfOthers(t *testing.T) {
 		says string
 	}{
 		{[]string{"--url", other.URL}, 1, "not the HTTP port of a Gracchus broker"},
-		{[]string{"--url", closed.URL}, exitUnreachable, "no broker answers"},
+		{[]string{"--url", limited.URL}, 1, "try again in a minute"},
+		{[]string{"--url", closed.URL}, exitUnreachable, "no broker responds"},
 		{[]string{"--url", "ftp://x"}, exitUsage, "it takes a URL"},
 		{[]string{"--override", "metrics.listener=off", "--override", "log.dirs=" + t.TempDir()}, exitUnreachable, "no broker runs in"},
 		{[]string{"--command-config", "nowhere.properties"}, exitUsage, "no such file"},

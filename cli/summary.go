@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/broker"
-	"github.com/gracchus-mq/gracchus/client"
+	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
 // summary says what a person needs after the start of a broker.

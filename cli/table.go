@@ -9,7 +9,6 @@ import (
 	"os"
 	"strings"
 	"unicode/utf16"
-	"unicode/utf8"
 
 	"golang.org/x/term"
 )
@@ -18,7 +17,8 @@ import (
 // neither, and tabs separate the columns, so that cut and awk can take them apart.
 type table struct {
 	out    io.Writer
-	width  int // of the terminal; 0 if there is none
+	width  int  // of the terminal; 0 if there is none
+	plain  bool // no escape sequences
 	header []string
 	rows   [][]string
 }
@@ -73,14 +73,14 @@ func (t *table) print() error {
 		var line strings.Builder
 		for column, cell := range row {
 			cell = shorten(cell, widths[column])
-			padding := strings.Repeat(" ", max(widths[column]-utf8.RuneCountInString(cell), 0))
+			padding := strings.Repeat(" ", max(widths[column]-displayWidth(cell), 0))
 			if numeric[column] {
 				cell, padding = padding+cell, ""
 			}
 			line.WriteString(cell + padding + gap)
 		}
 		text := strings.TrimRight(line.String(), " ")
-		if i == 0 && os.Getenv("TERM") != "dumb" {
+		if i == 0 && !t.plain && os.Getenv("TERM") != "dumb" {
 			text = "\x1b[1m" + text + "\x1b[0m"
 		}
 		fmt.Fprintln(out, text)
@@ -96,9 +96,9 @@ const minColumn = 8
 func (t *table) columns(gap int) (widths []int, numeric []bool) {
 	widths, numeric = make([]int, len(t.header)), make([]bool, len(t.header))
 	for column, title := range t.header {
-		widths[column], numeric[column] = utf8.RuneCountInString(title), true
+		widths[column], numeric[column] = displayWidth(title), true
 		for _, row := range t.rows {
-			widths[column] = max(widths[column], utf8.RuneCountInString(row[column]))
+			widths[column] = max(widths[column], displayWidth(row[column]))
 			numeric[column] = numeric[column] && strings.Trim(row[column], "-0123456789") == ""
 		}
 	}
@@ -115,16 +115,6 @@ func (t *table) columns(gap int) (widths []int, numeric []bool) {
 		}
 		widths[widest]--
 	}
-}
-
-// shorten cuts a text in its middle: names often differ only at their ends.
-func shorten(text string, width int) string {
-	runes := []rune(text)
-	if len(runes) <= width {
-		return text
-	}
-	end := (width - 1) / 2
-	return string(runes[:width-1-end]) + "…" + string(runes[len(runes)-end:])
 }
 
 // printJSON prints a value as one document.

@@ -13,17 +13,26 @@ var timeForms = []string{
 	time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05", "2006-01-02 15:04", time.DateOnly,
 }
 
-const timeHelp = `2026-12-20T15:04:05Z, 2026-12-20 15:04 (UTC), milliseconds since 1970, or a time span such as 90m or 7d`
+const (
+	pointHelp = `2026-12-20T15:04:05Z, 2026-12-20 15:04 (UTC), milliseconds since 1970`
+	timeHelp  = pointHelp + `, or a time span such as 90m or 7d`
+)
+
+// parsePoint reads a point in time.
+func parsePoint(text string) (t time.Time, ok bool) {
+	for _, form := range timeForms {
+		if t, err := time.Parse(form, text); err == nil {
+			return t, true
+		}
+	}
+	ms, err := strconv.ParseInt(text, 10, 64)
+	return time.UnixMilli(ms), err == nil && ms >= 0
+}
 
 // parseTime reads a point in time, or how long ago it is.
 func parseTime(text string, now time.Time) (time.Time, error) {
-	for _, form := range timeForms {
-		if t, err := time.Parse(form, text); err == nil {
-			return t, nil
-		}
-	}
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil && ms >= 0 {
-		return time.UnixMilli(ms), nil
+	if t, ok := parsePoint(text); ok {
+		return t, nil
 	}
 	if span, err := parseSpan(text); err == nil {
 		return now.Add(-span), nil

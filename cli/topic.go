@@ -29,7 +29,7 @@ func topicCommand() *cobra.Command {
 		RunE: needsCommand,
 	}
 	c := addConnection(topic)
-	topic.AddCommand(topicListCommand(c), topicDescribeCommand(c), topicCreateCommand(c), topicAlterCommand(c), topicElectCommand(c), topicDeleteCommand(c))
+	topic.AddCommand(topicListCommand(c), topicDescribeCommand(c), topicCreateCommand(c), topicAlterCommand(c), topicMoveCommand(c), topicMoveDiskCommand(c), topicElectCommand(c), topicTrimCommand(c), topicDeleteCommand(c))
 	return topic
 }
 
@@ -109,11 +109,8 @@ func topicCreateCommand(c *connection) *cobra.Command {
   gracchus topic create orders payments --if-not-exists`,
 		Args: atLeast(1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if cmd.Flags().Changed("partitions") && partitions < 1 {
-				return usageError("--partitions %d is not accepted; it takes a number from 1", partitions)
-			}
-			if cmd.Flags().Changed("replication-factor") && replicas < 1 {
-				return usageError("--replication-factor %d is not accepted; it takes a number from 1", replicas)
+			if err := (&topicSize{partitions, replicas}).check(cmd); err != nil {
+				return err
 			}
 			given, err := parseConfigs("config", configs)
 			if err != nil {
@@ -180,20 +177,33 @@ func eachTopic(names []string, do func(name string) error) error {
 }
 
 func topicAlterCommand(c *connection) *cobra.Command {
-	var partitions int
+	var partitions, factor int
+	var flags *planFlags
 	alter := &cobra.Command{
-		Use:   "alter TOPIC... --partitions N",
-		Short: "Add partitions to topics",
+		Use:   "alter TOPIC... --partitions N | --replication-factor N",
+		Short: "Add partitions to topics, or change their number of replicas",
 		Long: `Adds partitions to topics. The number of partitions can only grow.
 
 Records with the same key then go to another partition than before. To change the
-configuration of a topic, use "gracchus config alter".`,
-		Example:           `  gracchus topic alter orders --partitions 6`,
+configuration of a topic, use "gracchus config alter".
+
+--replication-factor adds or removes replicas. The flags for plans belong to it.
+` + planHelp,
+		Example: `  gracchus topic alter orders --partitions 6
+  gracchus topic alter orders --replication-factor 3 --execute`,
 		Args:              atLeast(1, "the name of a topic"),
 		ValidArgsFunction: c.completeTopics(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("replication-factor") {
+				return alterReplicationFactor(cmd, c, flags, args, factor)
+			}
 			if partitions < 1 {
-				return usageError("say how many partitions the topic shall have, with --partitions")
+				return usageError("say how many partitions the topic shall have, with --partitions, or how many replicas, with --replication-factor")
+			}
+			for _, name := range []string{"execute", "throttle", "no-wait", "ignore-racks", "json"} {
+				if cmd.Flags().Changed(name) {
+					return usageError("--%s belongs to --replication-factor; --partitions has no plan, and acts at once", name)
+				}
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
 				altered, err := cl.admin.UpdatePartitions(ctx, partitions, args...)
@@ -215,6 +225,8 @@ configuration of a topic, use "gracchus config alter".`,
 		},
 	}
 	alter.Flags().IntVarP(&partitions, "partitions", "p", 0, "number of partitions after the change")
+	alter.Flags().IntVarP(&factor, "replication-factor", "r", 0, "number of replicas of each partition after the change")
+	flags = addPlanFlags(alter)
 	return alter
 }
 

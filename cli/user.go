@@ -6,62 +6,76 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"os"
 	"strings"
-	"text/tabwriter"
-	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/gracchus-mq/gracchus/broker"
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/properties"
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
 
-// userCommand returns the commands for users that log in with SCRAM.
+// userCommand returns the commands for users that authenticate with SCRAM.
 func userCommand() *cobra.Command {
 	user := &cobra.Command{
 		Use:   "user",
-		Short: "Add, list and delete users that log in with SCRAM",
-		Long: `Adds, lists and deletes users that log in with SCRAM.
+		Short: "Add, list and delete users that authenticate with SCRAM",
+		Long: `Adds, lists and deletes users that authenticate with SCRAM.
 
-The users are in ZooKeeper, for all brokers of the cluster. Give the same
-server.properties and the same --override as to "gracchus start". If the broker
-runs ZooKeeper inside, it may run or be stopped.`,
+With --bootstrap-server or --command-config, the commands ask the brokers, from
+any machine. That needs ALTER on the cluster, or DESCRIBE for the list.
+
+Otherwise they use ZooKeeper, and no broker has to run. Give the same
+server.properties and the same --override as to "gracchus start".`,
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			return errors.New("say what to do: gracchus user add, gracchus user list or gracchus user delete")
+			return usageError("say what to do: gracchus user add, gracchus user list or gracchus user delete")
 		},
 	}
-	user.AddCommand(userAddCommand(), userListCommand(), userDeleteCommand())
+	c := addConnection(user)
+	user.PersistentFlags().Lookup("bootstrap-server").Usage = "`host:port` of a broker, or several with commas; without it the command uses ZooKeeper"
+	user.AddCommand(userAddCommand(c), userListCommand(c), userDeleteCommand(c))
 	return user
 }
 
-func userAddCommand() *cobra.Command {
-	var overrides []string
+// listedUser is a password of "user list --json".
+type listedUser struct {
+	Name       string `json:"name"`
+	Mechanism  string `json:"mechanism"`
+	Iterations int    `json:"iterations"`
+	Error      string `json:"error,omitempty"` // why it cannot be read
+}
+
+// changedUser is the result of "user add --json" and "user delete --json".
+type changedUser struct {
+	Name       string   `json:"name"`
+	Mechanisms []string `json:"mechanisms"`
+	Change     string   `json:"change"` // added, changed or deleted
+}
+
+func userAddCommand(c *connection) *cobra.Command {
+	flags := userFlags{connection: c}
 	var mechanism, passwordFile string
 	var iterations int
 	add := &cobra.Command{
-		Use:                   "add NAME [server.properties] [--mechanism SCRAM-SHA-512] [--password-file FILE] [--override name=value]...",
+		Use:                   "add NAME [server.properties | --bootstrap-server HOST:PORT] [--mechanism SCRAM-SHA-512] [--password-file FILE] [--override name=value]...",
 		DisableFlagsInUseLine: true,
 		Short:                 "Add a user, or give it a new password",
-		Long: `Adds a user that logs in with SCRAM, or gives it a new password.
+		Long: `Adds a user that authenticates with SCRAM, or gives it a new password.
 
 The password is asked for, or read from a file or from standard input. It is
 never an argument, because others can read those.
 
-Brokers that log in to each other with SCRAM need their user before they start.
+Brokers that authenticate to each other with SCRAM need their user before they start.
 So add it before the first start of the first broker.`,
 		Example: `  gracchus user add admin server.properties
+  gracchus user add alice --bootstrap-server kafka1:9093 --command-config admin.properties
   gracchus user add alice --mechanism SCRAM-SHA-256 --password-file alice.txt
   pass show kafka/alice | gracchus user add alice server.properties`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			settings, _, err := config.Load(fileArgument(args, 1), overrides)
-			if err != nil {
+			if err := flags.load(cmd, fileArgument(args, 1)); err != nil {
 				return err
 			}
 			m, err := scram.ParseMechanism(mechanism) // before the user types a password
@@ -72,17 +86,20 @@ So add it before the first start of the first broker.`,
 			if err != nil {
 				return err
 			}
-			return withUsers(cmd.Context(), settings, true, func(ctx context.Context, users *broker.Users) error {
+			return flags.with(cmd, true, func(ctx context.Context, users userStore) error {
 				replaced, err := users.Set(ctx, args[0], m.String(), password, iterations)
 				if err != nil {
 					return err
 				}
-				verb := "added"
+				change, verb := "added", "added"
 				if replaced {
-					verb = "changed the password of"
+					change, verb = "changed", "changed the password of"
+				}
+				if flags.asJSON {
+					return printJSON(cmd.OutOrStdout(), changedUser{args[0], []string{m.String()}, change})
 				}
 				place, isNew := users.Place()
-				fmt.Fprintf(cmd.OutOrStdout(), "%s user %s for %s in %s\n", verb, args[0], m, place)
+				fmt.Fprintf(cmd.OutOrStdout(), "%s user %s for %s in %s\n", verb, printable(args[0]), m, printable(place))
 				if isNew {
 					fmt.Fprintln(cmd.ErrOrStderr(), "This is a new cluster. Start its first broker with the same settings, and in the same directory if log.dirs is relative.")
 				}
@@ -90,73 +107,80 @@ So add it before the first start of the first broker.`,
 			})
 		},
 	}
-	addOverrides(add, &overrides)
-	add.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "how the user logs in: SCRAM-SHA-512 or SCRAM-SHA-256")
+	flags.add(add)
+	add.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "how the user authenticates: SCRAM-SHA-512 or SCRAM-SHA-256")
 	add.Flags().StringVar(&passwordFile, "password-file", "", "read the password from a `file`; - is standard input")
 	add.Flags().IntVar(&iterations, "iterations", 4096, "how often the password is hashed, from 4096 to 16384")
 	return add
 }
 
-func userListCommand() *cobra.Command {
-	var overrides []string
+func userListCommand(c *connection) *cobra.Command {
+	flags := userFlags{connection: c}
 	list := &cobra.Command{
-		Use:                   "list [server.properties] [--override name=value]...",
+		Use:                   "list [server.properties | --bootstrap-server HOST:PORT] [--override name=value]...",
 		DisableFlagsInUseLine: true,
 		Short:                 "List the users with their mechanisms and iterations",
 		Args:                  cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			settings, _, err := config.Load(fileArgument(args, 0), overrides)
-			if err != nil {
+			if err := flags.load(cmd, fileArgument(args, 0)); err != nil {
 				return err
 			}
-			return withUsers(cmd.Context(), settings, false, func(ctx context.Context, users *broker.Users) error {
+			return flags.with(cmd, false, func(ctx context.Context, users userStore) error {
 				all, err := users.All(ctx)
 				if err != nil {
 					return err
 				}
-				table := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
+				var rows [][2]string
+				listed := []listedUser{}
 				for _, u := range all {
+					one := listedUser{Name: u.Name, Mechanism: u.Mechanism, Iterations: u.Iterations}
+					details := fmt.Sprintf("%s  %d", u.Mechanism, u.Iterations)
 					if u.Err != nil {
-						fmt.Fprintf(table, "%s\t%v\n", u.Name, u.Err)
-						continue
+						details, one.Error = u.Err.Error(), u.Err.Error()
 					}
-					fmt.Fprintf(table, "%s\t%s\t%d\n", u.Name, u.Mechanism, u.Iterations)
+					rows, listed = append(rows, [2]string{u.Name, details}), append(listed, one)
 				}
-				return table.Flush()
+				if flags.asJSON {
+					return printJSON(cmd.OutOrStdout(), listed)
+				}
+				_, err = io.WriteString(cmd.OutOrStdout(), alignPairs("", rows))
+				return err
 			})
 		},
 	}
-	addOverrides(list, &overrides)
+	flags.add(list)
 	return list
 }
 
-func userDeleteCommand() *cobra.Command {
-	var overrides []string
+func userDeleteCommand(c *connection) *cobra.Command {
+	flags := userFlags{connection: c}
 	var mechanism string
 	remove := &cobra.Command{
-		Use:                   "delete NAME [server.properties] [--mechanism SCRAM-SHA-512] [--override name=value]...",
+		Use:                   "delete NAME [server.properties | --bootstrap-server HOST:PORT] [--mechanism SCRAM-SHA-512] [--override name=value]...",
 		DisableFlagsInUseLine: true,
 		Short:                 "Delete the passwords of a user",
-		Long: `Deletes the passwords of a user, so that it can no longer log in with SCRAM.
+		Long: `Deletes the passwords of a user, so that it can no longer authenticate with SCRAM.
 Its quotas and ACLs stay.`,
 		Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			settings, _, err := config.Load(fileArgument(args, 1), overrides)
-			if err != nil {
+			if err := flags.load(cmd, fileArgument(args, 1)); err != nil {
 				return err
 			}
-			return withUsers(cmd.Context(), settings, false, func(ctx context.Context, users *broker.Users) error {
+			return flags.with(cmd, false, func(ctx context.Context, users userStore) error {
 				deleted, err := users.Delete(ctx, args[0], mechanism)
 				if err != nil {
 					return err
 				}
+				if flags.asJSON {
+					return printJSON(cmd.OutOrStdout(), changedUser{args[0], deleted, "deleted"})
+				}
 				place, _ := users.Place()
-				fmt.Fprintf(cmd.OutOrStdout(), "deleted user %s for %s in %s\n", args[0], strings.Join(deleted, " and "), place)
+				fmt.Fprintf(cmd.OutOrStdout(), "deleted user %s for %s in %s\n", printable(args[0]), strings.Join(deleted, " and "), printable(place))
 				return nil
 			})
 		},
 	}
-	addOverrides(remove, &overrides)
+	flags.add(remove)
 	remove.Flags().StringVar(&mechanism, "mechanism", "", "delete only the password for this mechanism")
 	return remove
 }
@@ -174,18 +198,6 @@ func fileArgument(args []string, index int) string {
 		return ""
 	}
 	return args[index]
-}
-
-// withUsers opens the users of the cluster, calls do and closes them.
-func withUsers(ctx context.Context, settings *config.Settings, create bool, do func(context.Context, *broker.Users) error) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
-	users, err := broker.OpenUsers(ctx, settings, create, logger)
-	if err != nil {
-		return err
-	}
-	return errors.Join(do(ctx, users), users.Close(context.WithoutCancel(ctx)))
 }
 
 // maxPasswordBytes is far more than a password has. A longer file is a mistake.
@@ -245,7 +257,7 @@ func askPassword(cmd *cobra.Command, user string, terminal *os.File) (string, er
 		fmt.Fprintln(cmd.ErrOrStderr())
 		return typed, err
 	}
-	first, err := ask("New password of " + user + ": ")
+	first, err := ask("New password of " + printable(user) + ": ")
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}

@@ -32,7 +32,8 @@ func (e Endpoint) Address() string { return net.JoinHostPort(e.Host, strconv.Ito
 // Broker is a live broker. It is immutable once it is part of a Snapshot.
 type Broker struct {
 	ID        int32
-	Rack      string // "" if the broker has no rack
+	Rack      string // "" if the broker has no rack, unless EmptyRack is set
+	EmptyRack bool   // the broker is in a rack with the name ""
 	Endpoints []Endpoint
 }
 

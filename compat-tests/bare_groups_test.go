@@ -211,7 +211,7 @@ func commit(t *testing.T, b *harness.Broker, group, topic string, n int, offset,
 		of.Partitions = append(of.Partitions, one)
 	}
 	req.Topics = append(req.Topics, of)
-	versions := kversion.Stable()
+	versions := kversion.V3_9_0() // later versions name topics by id
 	if keep >= 0 {
 		versions = kversion.V1_0_0() // later versions have no retention time
 	}

@@ -13,7 +13,8 @@ import (
 )
 
 // bareProducer is a transactional producer that the test controls by single requests. It sends
-// no requests on its own. It can continue with another broker.
+// no requests on its own. It can continue with another broker. The client of a request decides its
+// version: see bareClient.
 type bareProducer struct {
 	name    string // transactional id
 	id      int64
@@ -27,6 +28,13 @@ type bareProducer struct {
 type bareLine struct {
 	topic     string
 	partition int32
+}
+
+// bareClient returns a client for bareProducers with version 1 transactions, and for other Produce
+// requests that name their topics.
+func bareClient(t *testing.T, b *harness.Broker) *kgo.Client {
+	t.Helper()
+	return franz(t, b, kgo.MaxVersions(harness.Version1Transactions()))
 }
 
 // newBareProducer initialises a transactional id. If an earlier producer has an open
@@ -137,6 +145,12 @@ func (p *bareProducer) commitOffset(t *testing.T, client *kgo.Client, group, top
 	if resp, err := add.RequestWith(within(t, 30*time.Second), client); err != nil || resp.ErrorCode != 0 {
 		t.Fatalf("%s cannot add the group %s to its transaction: error %v, response %+v", p.name, group, err, resp)
 	}
+	p.sendOffset(t, client, group, topic, offset)
+}
+
+// sendOffset is commitOffset without the request that adds the group.
+func (p *bareProducer) sendOffset(t *testing.T, client *kgo.Client, group, topic string, offset int64) {
+	t.Helper()
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = p.name, p.id, p.epoch, group
 	one := kmsg.NewTxnOffsetCommitRequestTopicPartition()

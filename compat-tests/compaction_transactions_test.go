@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
@@ -29,7 +28,7 @@ type openTransactions struct {
 
 func startOpenTransactions(t *testing.T, b *harness.Broker, topic string) *openTransactions {
 	t.Helper()
-	client := franz(t, b)
+	client := bareClient(t, b)
 	defer client.Close()
 	come := func(name string) *bareProducer { return newBareProducer(t, client, topic+"-"+name, 15*time.Minute) }
 	return &openTransactions{topic: topic, plain: come("plain"), late: come("late"), straddle: come("straddle"), long: come("long"), next: come("next")}
@@ -49,7 +48,7 @@ func (o *openTransactions) clone() *openTransactions {
 // write writes the records before a compaction.
 func (o *openTransactions) write(t *testing.T, b *harness.Broker, round int) {
 	t.Helper()
-	client := franz(t, b)
+	client := bareClient(t, b)
 	defer client.Close()
 	send := func(p *bareProducer, n int) {
 		t.Helper()
@@ -110,7 +109,7 @@ func (o *openTransactions) describe(t *testing.T, b *harness.Broker, what string
 		}
 	}
 	left[what] = records
-	versions := kversion.Stable()
+	versions := harness.Version1Transactions()
 	versions.SetMaxKeyVersion(int16(kmsg.Fetch), 12) // the last version with topic names
 	client := franz(t, b, kgo.MaxVersions(versions))
 	defer client.Close()
@@ -148,7 +147,7 @@ func (o *openTransactions) describe(t *testing.T, b *harness.Broker, what string
 // stable returns the last stable offset.
 func (o *openTransactions) stable(t *testing.T, b *harness.Broker) int64 {
 	t.Helper()
-	client := franz(t, b)
+	client := bareClient(t, b)
 	defer client.Close()
 	offsets, err := kadm.NewClient(client).ListCommittedOffsets(within(t, 30*time.Second), o.topic)
 	if err != nil {

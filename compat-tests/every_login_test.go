@@ -24,7 +24,7 @@ var everyListener = map[string]string{
 // because some clients do not give up. scripts/torture runs it.
 func TestEveryLogin(t *testing.T) {
 	kdc := harness.StartKDC(t, harness.KDCOptions{})
-	authority, other := harness.NewAuthority(t, "authority"), harness.NewAuthority(t, "other")
+	authority, other := harness.NewCA(t, "authority"), harness.NewCA(t, "other")
 	rows := append(slices.Clone(loginMechanisms), kerberosMechanism(kdc))
 	properties := []string{
 		"delegation.token.secret.key=a secret", "sasl.kerberos.service.name=kafka",

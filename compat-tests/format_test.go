@@ -18,11 +18,11 @@ import (
 )
 
 // Each archive in testdata/formats is a log directory that includes the embedded ZooKeeper. The
-// first commit of a data format wrote it (see docs/compatibility.md). There is one archive
+// first release of a data format wrote it (see docs/compatibility.md). There is one archive
 // after a clean stop, and one after kill -9 with an open transaction.
 //
 // To record archives, run TestDataOfEarlierFormats. Set GRACCHUS_BINARY to the binary of that
-// commit and RECORD_FORMAT to the number of the format.
+// release and RECORD_FORMAT to the number of the format.
 const formats = "testdata/formats"
 
 const (
@@ -34,7 +34,7 @@ const (
 func formatOptions(dir string) harness.Options {
 	return harness.Options{Dirs: []string{dir}, Properties: []string{
 		"offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2", "log.index.size.max.bytes=4096",
-		"gracchus.log.reserve.bytes=0",
+		"gracchus.log.reserve.bytes=0", "share.coordinator.state.topic.num.partitions=2",
 	}}
 }
 
@@ -55,10 +55,16 @@ func TestDataOfEarlierFormats(t *testing.T) {
 				t.Fatalf("tar: %v\n%s", err, out)
 			}
 			b := harness.StartGracchus(t, formatOptions(dir))
-			checkData(t, b)
+			check := func() {
+				checkData(t, b)
+				if filepath.Base(archive) >= "3" {
+					checkGroupData(t, b)
+				}
+			}
+			check()
 			b.StopCleanly(t)
 			b = harness.StartGracchus(t, formatOptions(dir)) // the data as the current version has left it
-			checkData(t, b)
+			check()
 			b.StopCleanly(t)
 		})
 	}
@@ -83,6 +89,7 @@ func recordDataFormat(t *testing.T, format string, killed bool) {
 	if err := kadm.NewClient(client).CommitAllOffsets(ctx, "readers", offsets); err != nil {
 		t.Fatal(err)
 	}
+	recordGroupData(ctx, t, b)
 	createTopic(t, b, "transactional", 1, nil)
 	tx := franz(t, b, kgo.TransactionalID("writer"))
 	for _, end := range []kgo.TransactionEndTry{kgo.TryCommit, kgo.TryAbort} {

@@ -23,7 +23,7 @@ func kerberosLogin(keytab, principal string) string {
 	return fmt.Sprintf(`%s required useKeyTab=true storeKey=true keyTab="%s" principal="%s"`, kerberosModule, keytab, principal)
 }
 
-// TestKerberosClients lets clients log in with Kerberos. Java's and sarama's do not ask for a reply to
+// TestKerberosClients lets clients log in with Kerberos. Java's and sarama's do not ask for a response to
 // their ticket, and librdkafka does. It uses the libraries of MIT and Cyrus. Two listeners have keys
 // that are not AES keys, and one is added while the broker runs.
 func TestKerberosClients(t *testing.T) {

@@ -97,7 +97,7 @@ func TestSignedTokens(t *testing.T) {
 		prefix + "sasl.jaas.config=" + module + ` required clientId="broker" clientSecret="secret of broker";`,
 		prefix + "sasl.server.callback.handler.class=" + handler + "ValidatorCallbackHandler", prefix + "sasl.login.callback.handler.class=" + handler + "LoginCallbackHandler",
 		"sasl.oauthbearer.jwks.endpoint.url=" + idp.URL + "/keys", "sasl.oauthbearer.token.endpoint.url=" + idp.URL + "/token", "sasl.oauthbearer.expected.audience=kafka",
-		"default.replication.factor=2", "min.insync.replicas=2", "password.encoder.secret=secret",
+		"default.replication.factor=2", "min.insync.replicas=2", "password.encoder.secret=secret", "sasl.oauthbearer.jwks.endpoint.refresh.ms=1000",
 	}})
 	client := franz(t, c.Member(1).Broker, kgo.AllowAutoTopicCreation())
 	if err := client.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: "copied", Value: []byte("by both brokers")}).FirstErr(); err != nil {
@@ -124,6 +124,15 @@ func TestSignedTokens(t *testing.T) {
 		if (said == "ok") != works {
 			t.Errorf("a token for %v at a listener that was added: %s", lifetime, said)
 		}
+	}
+
+	// No client names the new key, so only the timers of the listeners notice that the old one is gone.
+	old := idp.token(t, "alice", time.Hour)
+	idp.renewKey(t, "third")
+	for _, l := range []loginListener{at, added} {
+		waitUntil(t, "a token with a withdrawn key is refused", func() bool {
+			return logInFranz(t, l, login{credentials{franz: oauth.Auth{Token: old}.AsMechanism()}, false}) != "ok"
+		})
 	}
 
 	settings := append(javaSettings(at, credentials{mechanism: "OAUTHBEARER", java: module + ` required clientId="alice" clientSecret="secret of alice";`}),

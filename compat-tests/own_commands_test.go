@@ -34,6 +34,7 @@ const ownCommands = `topic create orders --partitions 3 --replication-factor 1 -
 	consume orders --group billing --partition 1
 	consume compacted --group billing --from-beginning --max-messages 1
 	group list
+	group list --type classic --json
 	group describe billing
 	group reset-offsets billing --topic orders --to-datetime 2026-01-02 --execute
 	group reset-offsets billing --topic compacted --to-earliest
@@ -90,4 +91,30 @@ func TestCommands(t *testing.T) {
 		compareLines(t, command, said[1], said[0])
 		t.Logf("%s\n\t%s", command, strings.Join(said[0], "\n\t"))
 	}
+	checkWithoutNewGroups(t, brokers[0])
+}
+
+func TestCommandsWithEarlierRelease(t *testing.T) {
+	t.Parallel()
+	b := harness.StartGracchus(t, harness.Options{Binary: harness.Earlier(t, beforeFeatures), Properties: []string{"offsets.topic.num.partitions=1", "group.initial.rebalance.delay.ms=0"}})
+	runDocumented(t, b, `echo a | gracchus produce orders
+gracchus consume orders --group billing --from-beginning --max-messages 1  # prints: a
+gracchus group list --json  # shows "type": "classic"
+gracchus group describe billing --json  # shows "offset": 1
+gracchus group reset-offsets billing --all-topics --to-earliest --execute
+gracchus group delete billing  # prints: deleted group billing`)
+	checkWithoutNewGroups(t, b)
+}
+
+// checkWithoutNewGroups checks what the commands say to a broker that has only classic groups, and the topic orders.
+func checkWithoutNewGroups(t *testing.T, b *harness.Broker) {
+	t.Helper()
+	runDocumented(t, b, `! gracchus consume orders --queue q  # shows queues need share groups
+! gracchus consume orders --group g --group-protocol consumer  # shows leave it out to use the classic protocol
+! gracchus group create-queue q --topic orders  # shows queues need share groups
+! gracchus group config g --retry 1s  # shows no settings for groups
+! gracchus config describe group  # shows no settings for groups
+! gracchus group resend-dead-letters q  # shows there is no group q
+gracchus group list --type share  # prints nothing
+(gracchus doctor || true) | { ! grep -i queue; }  # prints nothing`)
 }

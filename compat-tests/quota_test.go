@@ -224,13 +224,13 @@ func (l quotaLoad) send(req kmsg.Request, times int) (throttled []time.Duration)
 		if err == nil {
 			_, err = io.ReadFull(c, size[:])
 		}
-		reply := make([]byte, binary.BigEndian.Uint32(size[:]))
+		response := make([]byte, binary.BigEndian.Uint32(size[:]))
 		if err == nil {
-			_, err = io.ReadFull(c, reply)
+			_, err = io.ReadFull(c, response)
 		}
 		resp := req.ResponseKind()
 		if err == nil {
-			err = resp.ReadFrom(reply[4:])
+			err = resp.ReadFrom(response[4:])
 		}
 		if err != nil {
 			l.t.Errorf("%s %d: %v", kmsg.NameForKey(req.Key()), i, err)

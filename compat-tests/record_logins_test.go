@@ -182,7 +182,7 @@ func (w tokenWatcher) Request(frame []byte) {
 	}
 }
 
-func (w tokenWatcher) Reply([]byte) {}
+func (w tokenWatcher) Response([]byte) {}
 
 // writeDigestLogin writes the tokens of a login at ZooKeeper.
 func writeDigestLogin(t *testing.T, said *recording) {
@@ -191,7 +191,7 @@ func writeDigestLogin(t *testing.T, said *recording) {
 	defer said.mu.Unlock()
 	var lines [][]string
 	for kind, frame := range said.frames {
-		for prefix, header := range map[string]int{"request 102, ": 8, "reply 102, ": 16} {
+		for prefix, header := range map[string]int{"request 102, ": 8, "response 102, ": 16} {
 			if token := frame[min(len(frame), header+4):]; strings.HasPrefix(kind, prefix) && len(token) > 0 {
 				from := map[int]string{8: "Kafka 3.9.2", 16: "ZooKeeper 3.8.4"}[header]
 				lines = append(lines, []string{from, string(token)})

@@ -14,7 +14,7 @@ import (
 // gracchus reload makes a running broker use a renewed certificate. systemctl reload runs it.
 func TestReload(t *testing.T) {
 	t.Parallel()
-	authority := harness.NewAuthority(t, "authority")
+	authority := harness.NewCA(t, "authority")
 	file := authority.Issue("broker", time.Hour)
 	b := harness.StartGracchus(t, harness.Options{Properties: append(authority.Properties(file), "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0")})
 	address := addressOf(b, "SSL")
@@ -44,6 +44,16 @@ func TestReload(t *testing.T) {
 		t.Error("the listener still has its old certificate")
 	}
 
+	authority.Issue("broker", -time.Minute)
+	if said, err := reload(); err == nil || !strings.Contains(said, "expired on") {
+		t.Errorf("an expired certificate: %q, error %v", said, err)
+	}
+	if err := os.Remove(file); err != nil {
+		t.Fatal(err)
+	}
+	if said, err := reload(); err == nil || !strings.Contains(said, "no such file") {
+		t.Errorf("a missing file: %q, error %v", said, err)
+	}
 	if err := os.WriteFile(file, []byte("damaged"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -29,7 +29,7 @@ type credentials struct {
 	librdkafka []string               // name=value
 	python     map[string]string      // arguments of kafka-python
 
-	certificate string // file of Authority.Issue; "" means none
+	certificate string // file of CA.Issue; "" means none
 }
 
 // login is an attempt to log in, and whether it must succeed.
@@ -61,8 +61,8 @@ func plainCredentials(user, password string) credentials {
 // loginListener is a listener where clients log in.
 type loginListener struct {
 	addr      string
-	protocol  string             // SASL_PLAINTEXT or SASL_SSL
-	authority *harness.Authority // of its certificate, with SASL_SSL
+	protocol  string      // SASL_PLAINTEXT or SASL_SSL
+	authority *harness.CA // of its certificate, with SASL_SSL
 }
 
 // loginClient logs in and asks for metadata. It returns "ok" or the client's error.

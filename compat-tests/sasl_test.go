@@ -56,13 +56,13 @@ type loginBroker struct {
 
 func startWithLogins(t *testing.T, start startBroker, o harness.Options) loginBroker {
 	t.Helper()
-	return startWith(t, start, o, loginListeners, loginMechanisms, harness.NewAuthority(t, "authority"))
+	return startWith(t, start, o, loginListeners, loginMechanisms, harness.NewCA(t, "authority"))
 }
 
 type startBroker func(t harness.TB, o harness.Options) *harness.Broker
 
-// startWith starts a broker with listeners and mechanisms. The authority has issued its certificate.
-func startWith(t *testing.T, start startBroker, o harness.Options, all map[string]string, rows []loginMechanism, authority *harness.Authority) loginBroker {
+// startWith starts a broker with listeners and mechanisms. The CA has issued its certificate.
+func startWith(t *testing.T, start startBroker, o harness.Options, all map[string]string, rows []loginMechanism, authority *harness.CA) loginBroker {
 	t.Helper()
 	b := loginBroker{listeners: map[string]loginListener{}}
 	listeners, protocols := "listeners=PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT"

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
@@ -52,7 +51,7 @@ func (s *script) say(format string, args ...any) {
 func runScript(t *testing.T, b *harness.Broker, seed uint64, steps int) []string {
 	t.Helper()
 	createTopic(t, b, scriptedTopic, scriptedPartitions, map[string]string{"segment.bytes": "3000", "index.interval.bytes": "300"})
-	versions := kversion.Stable()
+	versions := harness.Version1Transactions()
 	versions.SetMaxKeyVersion(int16(kmsg.Fetch), 12) // the last version with topic names
 	client := franz(t, b, kgo.MaxVersions(versions))
 	s := &script{t: t, client: client, broker: client.SeedBrokers()[0], rng: rand.New(rand.NewPCG(seed, 1))}

@@ -111,7 +111,7 @@ func TestSecuredCluster(t *testing.T) {
 	}
 	for _, b := range brokers {
 		said := b.Output()
-		for _, wrong := range []string{"login failed", "Failed authentication", "among us", "pässword", "secret of alice", "shared secret",
+		for _, wrong := range []string{"authentication failed", "Failed authentication", "among us", "pässword", "secret of alice", "shared secret",
 			base64.StdEncoding.EncodeToString([]byte("among us")), base64.StdEncoding.EncodeToString([]byte("secret of alice"))} {
 			if strings.Contains(said, wrong) && b.id != 2 {
 				t.Errorf("the log of broker %d has %q:\n%s", b.id, wrong, b.Tail(40))
@@ -125,7 +125,7 @@ func TestSecuredCluster(t *testing.T) {
 func startSecuredCluster(t *testing.T, zookeeper string) (brokers []*securedBroker) {
 	t.Helper()
 	kdc := harness.StartKDC(t, harness.KDCOptions{})
-	authority := harness.NewAuthority(t, "authority")
+	authority := harness.NewCA(t, "authority")
 	const login = "listener.name.login."
 	const scramModule = `org.apache.kafka.common.security.scram.ScramLoginModule required username="broker" password="among us";`
 	common := append(authority.Properties(authority.Issue("broker", time.Hour)),

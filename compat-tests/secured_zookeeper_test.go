@@ -83,7 +83,7 @@ func TestRefusedByZooKeeper(t *testing.T) {
 		o    harness.Options
 		says string
 	}{
-		"wrong password": {as("kafka", "wrong secret"), `the login was refused`},
+		"wrong password": {as("kafka", "wrong secret"), `zookeeper session: authentication failed`},
 		"another user":   {as("other", "other secret"), `/brokers/ids belongs to sasl:kafka`},
 		"no login":       {nobody, `/brokers/ids belongs to sasl:kafka`},
 	} {

@@ -40,14 +40,14 @@ const storePassword = "store secret"
 
 func newSecurityLedger(t *testing.T) *securityLedger {
 	t.Helper()
-	authority := harness.NewAuthority(t, "authority")
+	authority := harness.NewCA(t, "authority")
 	return &securityLedger{
 		listener: loginListener{addr: fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t)), protocol: "SASL_SSL", authority: authority},
 		first:    newKeyStore(t, authority), later: newKeyStore(t, authority),
 	}
 }
 
-func newKeyStore(t *testing.T, authority *harness.Authority) keyStore {
+func newKeyStore(t *testing.T, authority *harness.CA) keyStore {
 	t.Helper()
 	s, pem := keyStore{file: filepath.Join(t.TempDir(), "broker.p12")}, authority.Issue("broker", time.Hour)
 	pair, err := tls.LoadX509KeyPair(pem, pem)

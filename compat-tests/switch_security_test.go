@@ -34,7 +34,7 @@ type switching struct {
 func TestSwitchToSASLSSL(t *testing.T) {
 	t.Parallel()
 	const topic = "switched"
-	authority := harness.NewAuthority(t, "authority")
+	authority := harness.NewCA(t, "authority")
 	s := &switching{t: t, zookeeper: harness.ZooKeeper(t)}
 	s.own = append(authority.Properties(authority.Issue("broker", time.Hour)), "sasl.enabled.mechanisms=SCRAM-SHA-512",
 		`listener.name.sasl_ssl.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin secret";`)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -267,14 +268,16 @@ func waitForGroups(t *testing.T, b *harness.Broker) {
 	req.Groups = []string{"a", "b", "c"} // their hashes select one group for each partition
 	waitUntil(t, "the groups have their coordinator", func() bool {
 		resp, err := broker.Request(within(t, 10*time.Second), req)
-		return err == nil && !slices.ContainsFunc(resp.(*kmsg.DescribeGroupsResponse).Groups, func(g kmsg.DescribeGroupsResponseGroup) bool { return g.ErrorCode != 0 })
+		return err == nil && !slices.ContainsFunc(resp.(*kmsg.DescribeGroupsResponse).Groups, func(g kmsg.DescribeGroupsResponseGroup) bool {
+			return g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code // since version 6
+		})
 	})
 }
 
 // transactions commits one transaction, aborts one, and leaves one open. The next turn ends it.
 func (g *groupsLedger) transactions(t *testing.T, b *harness.Broker) {
 	t.Helper()
-	client := franz(t, b)
+	client := bareClient(t, b)
 	defer client.Close()
 	if g.open != nil {
 		g.open.end(t, client, true)

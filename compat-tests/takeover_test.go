@@ -115,7 +115,7 @@ func (l *ledger) turn(t *testing.T, b *harness.Broker) {
 	for _, codec := range codecs {
 		l.write(t, b, "take-"+codec, franz(t, b, kgo.ProducerBatchCompression(franzCodecs[codec]), kgo.ProducerBatchMaxBytes(16<<10)), 200)
 	}
-	l.continueProducing(t, franz(t, b))
+	l.continueProducing(t, bareClient(t, b))
 
 	// Delete the topic that the previous broker created for this, and create one for the next
 	// broker.

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
@@ -27,19 +26,48 @@ import (
 // second round ends with kill -9.
 func TestTakeOverTransactions(t *testing.T) {
 	t.Parallel() // the test waits most of the time
-	l := &transactionsLedger{o: harness.Options{ZooKeeper: harness.ZooKeeper(t), Dirs: []string{filepath.Join(t.TempDir(), "data")}, Properties: []string{
-		"zookeeper.session.timeout.ms=6000", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-		"transaction.abort.timed.out.transaction.cleanup.interval.ms=100",
-		// Compact the topic __transaction_state all the time.
-		"transaction.state.log.segment.bytes=4096", "log.cleaner.backoff.ms=100", "log.cleaner.min.cleanable.ratio=0",
-		"log.cleaner.dedupe.buffer.size=1100000", "log.segment.delete.delay.ms=1000",
-	}}}
+	l := newTransactionsLedger(t)
 	for round := 1; round <= harness.FromEnvironment(t, "TAKEOVER_TRANSACTIONS_ROUNDS", 2); round++ {
 		clean := round%2 > 0
 		l.turn(t, fmt.Sprintf("round %d, Kafka", round), harness.StartKafka, clean)
 		l.turn(t, fmt.Sprintf("round %d, Gracchus", round), ours(), clean)
 	}
 	l.turn(t, "Kafka at last", harness.StartKafka, true)
+}
+
+// TestHandBackVersion2Transactions is TestTakeOverTransactions with version 2 transactions on the present
+// release. Brokers without that version take them over, after a clean stop and after kill -9. The
+// present release continues theirs in version 2.
+func TestHandBackVersion2Transactions(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(harness.TB, harness.Options) *harness.Broker{
+		"Kafka": harness.StartKafka,
+		beforeFeatures: func(t harness.TB, o harness.Options) *harness.Broker {
+			o.Binary = harness.Earlier(t, beforeFeatures)
+			return harness.StartGracchus(t, o)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			l := newTransactionsLedger(t)
+			for round := 1; round <= harness.FromEnvironment(t, "TAKEOVER_TRANSACTIONS_ROUNDS", 2); round++ {
+				l.version2 = true
+				l.turn(t, fmt.Sprintf("round %d, Gracchus", round), harness.StartGracchus, round%2 > 0)
+				l.version2 = false
+				l.turn(t, fmt.Sprintf("round %d, %s", round, name), start, true)
+			}
+		})
+	}
+}
+
+func newTransactionsLedger(t *testing.T) *transactionsLedger {
+	return &transactionsLedger{o: harness.Options{ZooKeeper: harness.ZooKeeper(t), Dirs: []string{filepath.Join(t.TempDir(), "data")}, Properties: []string{
+		"zookeeper.session.timeout.ms=6000", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms=100",
+		// Compact the topic __transaction_state all the time.
+		"transaction.state.log.segment.bytes=4096", "log.cleaner.backoff.ms=100", "log.cleaner.min.cleanable.ratio=0",
+		"log.cleaner.dedupe.buffer.size=1100000", "log.segment.delete.delay.ms=1000",
+	}}}
 }
 
 const (
@@ -51,6 +79,7 @@ const (
 // transactionsLedger has the expected contents of the partitions.
 type transactionsLedger struct {
 	o         harness.Options
+	version2  bool // of the transactions in the next turn
 	turns     int
 	lines     [takenPartitions]ledgerLine
 	described []string
@@ -88,8 +117,13 @@ func (l *transactionsLedger) turn(t *testing.T, name string, start func(harness.
 	passed := t.Run(name, func(t *testing.T) {
 		waitForSession(t, l.o.ZooKeeper)
 		b := start(t, l.o)
-		versions := kversion.Stable()
+		versions := harness.Version1Transactions()
 		versions.SetMaxKeyVersion(int16(kmsg.Fetch), 12) // the last version with topic names
+		if l.version2 {
+			versions.SetMaxKeyVersion(int16(kmsg.Produce), 12)
+			versions.SetMaxKeyVersion(int16(kmsg.EndTxn), 5)
+			versions.SetMaxKeyVersion(int16(kmsg.TxnOffsetCommit), 5)
+		}
 		client := franz(t, b, kgo.MaxVersions(versions))
 		if l.turns++; l.turns == 1 {
 			createTopic(t, b, takenTopic, takenPartitions, map[string]string{"segment.bytes": "2000", "index.interval.bytes": "200"})
@@ -104,6 +138,9 @@ func (l *transactionsLedger) turn(t *testing.T, name string, start func(harness.
 			l.compacted(t)
 		}
 		l.leave(t, client)
+		if said := transactionErrors.FindString(b.Output()); said != "" {
+			t.Errorf("the broker has logged: %s", said)
+		}
 		if clean {
 			b.StopCleanly(t)
 		} else {
@@ -114,6 +151,9 @@ func (l *transactionsLedger) turn(t *testing.T, name string, start func(harness.
 		t.FailNow()
 	}
 }
+
+// transactionErrors matches the errors of a transaction coordinator in a broker's log.
+var transactionErrors = regexp.MustCompile(`(?m)^.*ERROR.*(__transaction_state|TransactionStateManager|TransactionCoordinator|TransactionMetadata).*$`)
 
 // compacted waits until __transaction_state has been compacted.
 func (l *transactionsLedger) compacted(t *testing.T) {
@@ -190,6 +230,7 @@ func (l *transactionsLedger) refused(t *testing.T, client *kgo.Client, p *takenT
 	if code, _ := p.sendAt(t, client, takenTopic, 0, p.next[bareLine{takenTopic, 0}], "too late"); code != invalidProducerEpoch {
 		t.Errorf("%s sent after its transaction was aborted: error code %d, want %d", p.name, code, invalidProducerEpoch)
 	}
+	// Each transaction here was begun or aborted in version 1, so a timeout fences its producer, too.
 	if code := p.tryEnd(t, client, true); code != producerFenced {
 		t.Errorf("%s committed after its transaction was aborted: error code %d, want %d", p.name, code, producerFenced)
 	}
@@ -217,7 +258,11 @@ func (l *transactionsLedger) leave(t *testing.T, client *kgo.Client) {
 	l.goesOn = begin("goes-on", 15*time.Minute, 0, 1)
 	l.fenced = begin("fenced", 15*time.Minute, 0, 2)
 	l.offsets = begin("offsets", 15*time.Minute, 1)
-	l.offsets.commitOffset(t, client, takenGroup, takenTopic, int64(l.turns))
+	if l.version2 {
+		l.offsets.sendOffset(t, client, takenGroup, takenTopic, int64(l.turns))
+	} else {
+		l.offsets.commitOffset(t, client, takenGroup, takenTopic, int64(l.turns))
+	}
 	l.commit(t, client, l.take(newBareProducer(t, client, "plain-0", 15*time.Minute)), l.turns%2 > 0)
 	l.check(t, client)
 	l.described = l.describe(t, client)
@@ -243,14 +288,17 @@ func (l *transactionsLedger) commit(t *testing.T, client *kgo.Client, p *takenTr
 	l.send(t, client, p, 0, 3)
 	p.end(t, client, commit)
 	l.end(p, commit)
+	if epoch := describeTransaction(t, client, p.name).ProducerEpoch; epoch > p.epoch != l.version2 {
+		t.Errorf("the transaction of %s in epoch %d has ended with epoch %d; version 2: %v", p.name, p.epoch, epoch, l.version2)
+	}
 }
 
 func (l *transactionsLedger) send(t *testing.T, client *kgo.Client, p *takenTransaction, partition int32, n int) {
 	t.Helper()
-	if !p.partitions[partition] {
+	if !p.partitions[partition] && !l.version2 {
 		p.add(t, client, takenTopic, partition)
-		p.partitions[partition] = true
 	}
+	p.partitions[partition] = true
 	line := &l.lines[partition]
 	var values []string
 	for i := range n {

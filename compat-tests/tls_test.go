@@ -36,7 +36,7 @@ func franzTLS(t *testing.T, b *harness.Broker, address string, settings *tls.Con
 // TestTLS connects several clients to one broker, with and without certificates.
 func TestTLS(t *testing.T) {
 	t.Parallel()
-	authority, other := harness.NewAuthority(t, "authority"), harness.NewAuthority(t, "other")
+	authority, other := harness.NewCA(t, "authority"), harness.NewCA(t, "other")
 	alice := authority.Issue("alice", time.Hour)
 	b := harness.StartGracchus(t, harness.Options{Properties: append(authority.Properties(authority.Issue("broker", time.Hour)),
 		"listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0,STRICT://127.0.0.1:0,OLD://127.0.0.1:0",
@@ -153,7 +153,7 @@ func TestTLS(t *testing.T) {
 // fails.
 func TestTLSRenewal(t *testing.T) {
 	t.Parallel()
-	authority := harness.NewAuthority(t, "authority")
+	authority := harness.NewCA(t, "authority")
 	current := authority.Issue("broker", time.Hour)
 	b := harness.StartGracchus(t, harness.Options{Properties: append(authority.Properties(current), "listeners=PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0")})
 	address := addressOf(b, "SSL")
@@ -221,7 +221,7 @@ func TestTLSRenewal(t *testing.T) {
 
 func TestTLSToZooKeeper(t *testing.T) {
 	t.Parallel()
-	authority := harness.NewAuthority(t, "authority")
+	authority := harness.NewCA(t, "authority")
 	server, broker := authority.Issue("zookeeper", time.Hour), authority.Issue("broker", time.Hour)
 	port := harness.FreePort(t)
 	z := harness.StartZooKeeper(t, "secureClientPort="+fmt.Sprint(port), "secureClientPortAddress=127.0.0.1", "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory",

@@ -26,7 +26,7 @@ var recordTraffic = flag.String("record-traffic", "",
 // so its own controller and followers use the relay, too.
 func startRecorded(t *testing.T, target harness.Target, o harness.Options) *harness.Broker {
 	t.Helper()
-	kafka := &recording{frames: map[string][]byte{}, common: func(kind string) bool { return strings.HasPrefix(kind, "reply ") }}
+	kafka := &recording{frames: map[string][]byte{}, common: func(kind string) bool { return strings.HasPrefix(kind, "response ") }}
 	zookeeper := &recording{frames: map[string][]byte{}, common: func(string) bool { return true }}
 	name, _, _ := strings.Cut(strings.TrimPrefix(t.Name(), "Test"), "/")
 	t.Cleanup(func() {
@@ -117,7 +117,7 @@ func magnitude(frame []byte) string {
 type kafkaWatcher struct {
 	to   *recording
 	mu   sync.Mutex
-	sent map[int32]kafkaRequest // requests without a reply, by correlation id
+	sent map[int32]kafkaRequest // requests without a response, by correlation id
 }
 
 type kafkaRequest struct{ key, version int16 }
@@ -137,7 +137,7 @@ func (w *kafkaWatcher) Request(frame []byte) {
 	w.to.keep(fmt.Sprintf("request %v, %s", q, cmp.Or(q.recordsOf(frame), magnitude(frame))), frame)
 }
 
-func (w *kafkaWatcher) Reply(frame []byte) {
+func (w *kafkaWatcher) Response(frame []byte) {
 	if len(frame) < 4 {
 		return
 	}
@@ -147,7 +147,7 @@ func (w *kafkaWatcher) Reply(frame []byte) {
 	delete(w.sent, id)
 	w.mu.Unlock()
 	if known {
-		w.to.keep(fmt.Sprintf("reply %v, %s", q, cmp.Or(q.recordsIn(frame), magnitude(frame))), frame)
+		w.to.keep(fmt.Sprintf("response %v, %s", q, cmp.Or(q.recordsIn(frame), magnitude(frame))), frame)
 	}
 }
 
@@ -211,7 +211,7 @@ func recordFormat(set []byte) string {
 type zooKeeperWatcher struct {
 	to   *recording
 	mu   sync.Mutex
-	sent map[int32]string // operations without a reply, by xid
+	sent map[int32]string // operations without a response, by xid
 
 	connecting, connected bool // whether the first frame to the server and from it has passed
 }
@@ -233,11 +233,11 @@ func (w *zooKeeperWatcher) Request(frame []byte) {
 	w.to.keep(fmt.Sprintf("request %s, %s", op, magnitude(frame)), frame)
 }
 
-// Reply stores one frame of each operation and error.
-func (w *zooKeeperWatcher) Reply(frame []byte) {
+// Response stores one frame of each operation and error.
+func (w *zooKeeperWatcher) Response(frame []byte) {
 	if !w.connected {
 		w.connected = true
-		w.to.keep("reply connect", frame)
+		w.to.keep("response connect", frame)
 		return
 	}
 	if len(frame) < 16 {
@@ -251,5 +251,5 @@ func (w *zooKeeperWatcher) Reply(frame []byte) {
 	if !known {
 		op = "event"
 	}
-	w.to.keep(fmt.Sprintf("reply %s, error %d, %s", op, failed, magnitude(frame)), frame)
+	w.to.keep(fmt.Sprintf("response %s, error %d, %s", op, failed, magnitude(frame)), frame)
 }

@@ -185,7 +185,7 @@ func compareCommands(t *testing.T, tools *tools, brokers [2]*harness.Broker) {
 	hanging := time.Now().Add(-time.Hour)
 	var producers [2]string
 	for i, b := range brokers {
-		client := franz(t, b)
+		client := bareClient(t, b)
 		createTopic(t, b, hangingTopic, 2, nil)
 		for partition := range int32(2) {
 			p := newBareProducer(t, client, fmt.Sprintf("hangs-%d", partition), time.Minute)

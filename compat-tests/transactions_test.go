@@ -36,14 +36,19 @@ func TestFranzTransactions(t *testing.T) {
 		const topic = "franz-transactions"
 		produceTransactions(t, b, topic)
 		checkCommitted(t, b, topic)
+		produceTransactions(t, b, topic+"-1", kgo.MaxVersions(harness.Version1Transactions()))
+		checkCommitted(t, b, topic+"-1")
+		if epoch := describeTransaction(t, franz(t, b), topic+"-1").ProducerEpoch; epoch != 0 {
+			t.Errorf("version 1 transactions have ended in epoch %d, want 0", epoch)
+		}
 	})
 }
 
 // produceTransactions creates a topic and writes the transactions with franz-go.
-func produceTransactions(t *testing.T, b *harness.Broker, topic string) {
+func produceTransactions(t *testing.T, b *harness.Broker, topic string, opts ...kgo.Opt) {
 	t.Helper()
 	createTopic(t, b, topic, partitions, nil)
-	client := franz(t, b, kgo.TransactionalID(topic), kgo.DefaultProduceTopic(topic))
+	client := franz(t, b, append(opts, kgo.TransactionalID(topic), kgo.DefaultProduceTopic(topic))...)
 	defer client.Close()
 	ctx := within(t, time.Minute)
 	for n := range transactions {
@@ -73,7 +78,7 @@ func produceTransactions(t *testing.T, b *harness.Broker, topic string) {
 // leaveOpen begins a transaction in a partition and never ends it.
 func leaveOpen(t *testing.T, b *harness.Broker, topic string, partition int32) {
 	t.Helper()
-	client := franz(t, b)
+	client := bareClient(t, b)
 	defer client.Close()
 	p := newBareProducer(t, client, topic+"-open", 15*time.Minute)
 	p.add(t, client, topic, partition)

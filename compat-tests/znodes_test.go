@@ -37,8 +37,31 @@ func compareZnodes(t *testing.T, o harness.Options) {
 	}
 	kafkaRunning, kafkaStopped := of("-kafka", harness.StartKafka)
 	running, stopped := of("-gracchus", ours())
+	addFeatures(t, kafkaRunning, kafkaStopped)
 	compareTrees(t, "while it runs", running, kafkaRunning)
 	compareTrees(t, "after it has stopped", stopped, kafkaStopped)
+}
+
+// addFeatures adds the only intended difference to Kafka's znodes. Gracchus registers its features, turns
+// them on in /feature, and turns them off when it stops.
+func addFeatures(t *testing.T, running, stopped map[string]znode) {
+	t.Helper()
+	registration, ok := running["/brokers/ids/1"].Data.(map[string]any)
+	features, ok2 := running["/feature"].Data.(map[string]any)
+	if !ok || !ok2 {
+		t.Fatalf("Kafka's registration is %s, and its features are %s", running["/brokers/ids/1"], running["/feature"])
+	}
+	levels := map[string]any{"group.version": 1.0, "relay.version": 1.0, "share.version": 1.0, "transaction.version": 2.0}
+	ranges := map[string]any{}
+	for name, level := range levels {
+		ranges[name] = map[string]any{"min_version": 0.0, "max_version": level}
+	}
+	registration["features"], features["gracchus"] = ranges, levels
+	for i, znodes := range []map[string]znode{running, stopped} {
+		n := znodes["/feature"]
+		n.Version += int32(i + 1)
+		znodes["/feature"] = n
+	}
 }
 
 func treesOf(t *testing.T, o harness.Options, start func(harness.TB, harness.Options) *harness.Broker) (running, stopped map[string]znode) {

@@ -40,7 +40,7 @@ func (s *Settings) ValidateTopic(name, value string) error {
 func (s *Settings) ValidateTopicAll(own map[string]string) error {
 	unknown := make([]string, 0)
 	for name := range own {
-		if topicTable.byName[name] == nil {
+		if topicTable.byName[name] == nil && !isRelayConfig(name) {
 			unknown = append(unknown, name)
 		}
 	}
@@ -61,11 +61,11 @@ func (s *Settings) ValidateTopicAll(own map[string]string) error {
 	if v.bool("remote.storage.enable") {
 		return &InvalidTopicConfig{Message: "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.", value: true}
 	}
-	return nil
+	return checkRelay(own, v)
 }
 
 // IsTopicConfig reports whether this is a topic property.
-func IsTopicConfig(name string) bool { return topicTable.byName[name] != nil }
+func IsTopicConfig(name string) bool { return topicTable.byName[name] != nil || isRelayConfig(name) }
 
 // IsTopicList reports whether a topic property is a list. APPEND and SUBTRACT work only on lists.
 func IsTopicList(name string) bool {

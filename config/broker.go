@@ -5,39 +5,50 @@ import "time"
 // Broker is an immutable snapshot of the broker's settings. [Settings.Broker] returns the current
 // one.
 type Broker struct {
-	ID              int32  // broker.id; −1: take it from meta.properties, or let ZooKeeper generate one
-	IDGeneration    bool   // broker.id.generation.enable
-	ReservedMaxID   int32  // reserved.broker.max.id: generated ids are larger
-	Rack            string // broker.rack; "" none
-	Listeners       []Listener
-	Advertised      []Listener     // in the order of advertised.listeners; port 0 means the port that the listener got
-	InterBroker     string         // name of the listener for connections between brokers
-	ControlPlane    string         // name of the listener for controller requests; "" means InterBroker
-	TLS             map[string]TLS // of the listeners that use TLS, by name
-	Network         Network
-	Quotas          Quotas
-	ZooKeeper       ZooKeeper
-	Storage         Storage
-	Cleaner         Cleaner
-	Topics          Topics
-	Leaders         Leaders
-	Fetch           Fetch
-	Replication     Replication
-	Producers       Producers
-	Offsets         Offsets
-	Groups          Groups
-	Transactions    Transactions
-	Shutdown        Shutdown
-	Authorizer      Authorizer
-	RequestTimeout  time.Duration // request.timeout.ms: broker to broker
-	ProtocolVersion string        // inter.broker.protocol.version as given, e.g. "3.9-IV0"
+	ID               int32  // broker.id; −1: take it from meta.properties, or let ZooKeeper generate one
+	IDGeneration     bool   // broker.id.generation.enable
+	ReservedMaxID    int32  // reserved.broker.max.id: generated ids are larger
+	Rack             string // broker.rack; "" means none, unless EmptyRack is set
+	EmptyRack        bool   // broker.rack is empty: as in Kafka, the broker is in a rack with the name ""
+	Listeners        []Listener
+	Advertised       []Listener     // in the order of advertised.listeners; port 0 means the port that the listener got
+	InterBroker      string         // name of the listener for connections between brokers
+	ControlPlane     string         // name of the listener for controller requests; "" means InterBroker
+	TLS              map[string]TLS // of the listeners that use TLS, by name
+	Network          Network
+	Quotas           Quotas
+	ZooKeeper        ZooKeeper
+	Storage          Storage
+	Cleaner          Cleaner
+	Topics           Topics
+	Leaders          Leaders
+	Fetch            Fetch
+	Replication      Replication
+	Producers        Producers
+	Offsets          Offsets
+	Groups           Groups
+	Transactions     Transactions
+	RelayMemoryBytes int64 // gracchus.relay.memory.bytes; 0 means a share of the heap limit
+	Shutdown         Shutdown
+	Authorizer       Authorizer
+	RequestTimeout   time.Duration // request.timeout.ms: broker to broker
+	ProtocolVersion  string        // inter.broker.protocol.version as given, e.g. "3.9-IV0"
 
 	DelegationTokens     DelegationTokens
-	SASL                 map[string]SASL // the settings of logins, by the names of listeners that have them
+	SASL                 map[string]SASL // the settings of authentication, by the names of listeners that have it
 	InterBrokerMechanism string          // sasl.mechanism.inter.broker.protocol; see OwnLogin
 	JVM                  JVM
 	Web                  Web
-	CruiseControl        *CruiseControl // nil: Cruise Control gets no metrics from this broker
+	CruiseControl        *CruiseControl  // nil: Cruise Control gets no metrics from this broker
+	SchemaRegistry       *SchemaRegistry // nil: the console decodes no records
+
+	// The broker creates these when it starts.
+	SCRAMUsers      map[string]Secret            // gracchus.scram.users: passwords by name
+	NewTopicConfigs map[string]map[string]string // the configurations of Topics.Create, by topic
+
+	// GroupProperties has the properties of consumer groups, share groups and transactions of version 2
+	// that were given, by name.
+	GroupProperties map[string]string
 
 	Throttles Throttles
 
@@ -82,10 +93,11 @@ type ZooKeeper struct {
 	SessionTimeout time.Duration
 	ConnectTimeout time.Duration
 	MaxInFlight    int
+	MaxPacketBytes int               // -Djute.maxbuffer: limits a request to ZooKeeper; 0 means the default
 	SetACL         bool              // zookeeper.set.acl
-	Login          *ZooKeeperLogin   // nil: this broker does not log in
-	Users          map[string]Secret // passwords of those who can log in to the embedded ZooKeeper, by name; nil: nobody can
-	LoginRequired  bool              // the embedded ZooKeeper serves only those who have logged in
+	Login          *ZooKeeperLogin   // nil: this broker does not authenticate
+	Users          map[string]Secret // passwords of those who can authenticate to the embedded ZooKeeper, by name; nil: nobody can
+	LoginRequired  bool              // the embedded ZooKeeper serves only those who have authenticated
 	TLS            *TLS              // nil without TLS
 }
 

@@ -24,7 +24,9 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 		Producers:        Producers{Expiration: v.millis("producer.id.expiration.ms"), ExpirationCheck: v.millis("producer.id.expiration.check.interval.ms")},
 		Offsets:          offsetsOf(v),
 		Groups:           groupsOf(v),
+		GroupProperties:  givenGroupProperties(v, given),
 		Transactions:     transactionsOf(v),
+		RelayMemoryBytes: v.int64("gracchus.relay.memory.bytes"),
 		Shutdown:         shutdownOf(v),
 		DelegationTokens: delegationTokensOf(v),
 		Quotas: Quotas{
@@ -34,10 +36,17 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 		Log: *topicFrom(v, nil),
 		JVM: java,
 	}
+	if rack, given := v.text("broker.rack"); given && rack == "" {
+		b.EmptyRack = true
+	}
 	var err error
 	if b.Fetch.NearestReplica, err = nearestReplicaOf(v); err != nil {
 		return nil, err
 	}
+	if b.SCRAMUsers, err = scramUsersOf(v); err != nil {
+		return nil, err
+	}
+	b.Topics.Create, b.NewTopicConfigs, _ = parseNewTopics(v.string(createTopics)) // its validator has checked it
 	if b.Network, err = networkOf(v); err != nil {
 		return nil, err
 	}
@@ -59,10 +68,13 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 	if b.Web, err = webOf(v); err != nil {
 		return nil, err
 	}
+	if b.SchemaRegistry, err = schemaRegistryOf(v, registryPrefix); err != nil {
+		return nil, err
+	}
 	if err := buildSASL(b, v, given); err != nil {
 		return nil, err
 	}
-	if err := b.checkWebLogin(); err != nil {
+	if err := b.checkWebAuthentication(); err != nil {
 		return nil, err
 	}
 	if err := buildTLS(b, v, given); err != nil {
@@ -140,6 +152,10 @@ func zooKeeperOf(v values, given map[string]string, java JVM) (ZooKeeper, error)
 	}
 	if _, given := v.text("zookeeper.connection.timeout.ms"); given {
 		z.ConnectTimeout = v.millis("zookeeper.connection.timeout.ms")
+	}
+	var err error
+	if z.MaxPacketBytes, err = maxPacketBytesOf(java); err != nil {
+		return z, err
 	}
 	const property = "zookeeper.connect"
 	text, _ := v.text(property)
@@ -227,9 +243,7 @@ func replicationOf(v values) Replication {
 }
 
 func topicsOf(v values) Topics {
-	create, _ := parseNewTopics(v.string(createTopics)) // its validator has checked it
 	return Topics{
-		Create:     create,
 		AutoCreate: v.bool("auto.create.topics.enable"), DeleteEnable: v.bool("delete.topic.enable"),
 		NumPartitions: v.int32("num.partitions"), DefaultReplicationFactor: v.int16("default.replication.factor"),
 	}
@@ -323,7 +337,7 @@ func checkRules(b *Broker, v values) error {
 		return withKafkasWords(wrongValue("max.connections.per.ip", "0", "0 only together with max.connections.per.ip.overrides"),
 			"requirement failed: max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set.")
 	}
-	if _, given := v.text("controller.listener.names"); given {
+	if v.string("controller.listener.names") != "" {
 		return wrongValue("controller.listener.names", shown("controller.listener.names"), "nothing: it is for KRaft")
 	}
 	return nil

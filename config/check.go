@@ -65,6 +65,7 @@ func TopicValuesWithoutEffect(own map[string]string) (dangerous, ignored []strin
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		p := topicTable.byName[name]
 		switch {
+		case isRelayConfig(name):
 		case p == nil:
 			ignored = append(ignored, name)
 		case p.isDefault(own[name]):

@@ -3,7 +3,6 @@ package config
 import (
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -17,7 +16,7 @@ import (
 type Client struct {
 	Servers []string   // bootstrap.servers
 	TLS     *TLS       // nil: without TLS
-	Login   *Mechanism // nil: without a login
+	Login   *Mechanism // nil: without authentication
 
 	given map[string]string
 }
@@ -26,7 +25,7 @@ type Client struct {
 func (c *Client) Property(name string) string { return trim(c.given[name]) }
 
 // LoadClient reads a file with the properties of a client. Without a file, the client uses neither TLS nor
-// a login.
+// authentication.
 func LoadClient(file string) (*Client, error) {
 	if file == "" {
 		return ParseClient(nil)
@@ -69,7 +68,7 @@ func ParseClient(given map[string]string) (*Client, error) {
 		c.TLS = &t
 	}
 	if useSASL {
-		c.Login, err = clientLogin(v, given)
+		c.Login, err = clientMechanism(v, given)
 	}
 	return c, err
 }
@@ -140,8 +139,8 @@ func isSecurity(name string) bool {
 	return strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 }
 
-// clientLogin reads how a client logs in.
-func clientLogin(v values, given map[string]string) (*Mechanism, error) {
+// clientMechanism reads how a client authenticates.
+func clientMechanism(v values, given map[string]string) (*Mechanism, error) {
 	m := &Mechanism{Name: strings.ToUpper(trim(given[saslMechanism]))}
 	if m.Name == "" {
 		m.Name = "GSSAPI"
@@ -152,7 +151,7 @@ func clientLogin(v values, given map[string]string) (*Mechanism, error) {
 	if err := checkClasses(m.Name, "", v, given); err != nil {
 		return nil, err
 	}
-	java, err := readJVM(os.Getenv(jvm.Variable))
+	java, err := readJVM()
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +160,7 @@ func clientLogin(v values, given map[string]string) (*Mechanism, error) {
 	}
 	switch m.Name {
 	case "GSSAPI":
-		m.Kerberos, err = kerberosOf(m.Logins, v, java)
+		m.Kerberos, err = kerberosOf(m.Logins, v, java, true)
 	case "OAUTHBEARER":
 		m.OAuth, err = oauthOf(m.Logins, v, "", given, java)
 	default:
@@ -172,7 +171,7 @@ func clientLogin(v values, given map[string]string) (*Mechanism, error) {
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("logins with %s: %w", m.Name, err)
+		return nil, fmt.Errorf("authentication with %s: %w", m.Name, err)
 	}
 	return m, nil
 }

@@ -2,9 +2,6 @@ package config
 
 import (
 	"errors"
-	"os"
-	"path/filepath"
-	"reflect"
 	"strings"
 	"testing"
 )
@@ -126,22 +123,5 @@ func TestFileOfAContainer(t *testing.T) {
 	want := outcome{4, "PLAINTEXT://:1", "PLAINTEXT://:1", "embedded", "/override"}
 	if got := outcomeOf(s.Broker()); got != want || s.Broker().Topics.NumPartitions != 3 {
 		t.Errorf("got %+v, want %+v and 3 partitions", got, want)
-	}
-}
-
-func TestSecretsOfContainers(t *testing.T) {
-	dir := t.TempDir()
-	if err := os.WriteFile(filepath.Join(dir, "credentials"), []byte("secret\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c := container{given: map[string]string{}, variables: map[string]string{}, secrets: dir}
-	err := c.addVariables([]string{"KAFKA_SSL_KEYSTORE_FILENAME=kafka.jks", "KAFKA_SSL_KEYSTORE_CREDENTIALS=credentials", "KAFKA_SSL_KEY_CREDENTIALS=credentials",
-		`KAFKA_LISTENER_NAME_A__B_SCRAM-SHA-256_SASL_JAAS_CONFIG=a\nb`, "KAFKA_X___Y=c\\\nd"})
-	want := map[string]string{
-		"ssl.keystore.location": filepath.Join(dir, "kafka.jks"), "ssl.keystore.password": "secret", "ssl.key.password": "secret",
-		"listener.name.a_b.scram-sha-256.sasl.jaas.config": "a\nb", "x-y": "c\\\nd",
-	}
-	if err != nil || !reflect.DeepEqual(c.given, want) {
-		t.Errorf("error %v\n got %q\nwant %q", err, c.given, want)
 	}
 }

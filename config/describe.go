@@ -45,6 +45,9 @@ func (s *Settings) DescribeTopicProperties(overrides map[string]string, names []
 		if len(names) > 0 && !slices.Contains(names, p.name) {
 			continue
 		}
+		if _, own := overrides[p.name]; p.internal && !own && len(names) == 0 {
+			continue
+		}
 		e := Entry{Name: p.name, Value: v[p.name], Type: kmsg.ConfigType(p.kind), Doc: p.documentation(), Source: kmsg.ConfigSourceDefaultConfig}
 		if _, own := overrides[p.name]; own {
 			e.Synonyms = append(e.Synonyms, Synonym{Name: p.name, Value: e.Value, Source: kmsg.ConfigSourceDynamicTopicConfig})
@@ -54,6 +57,7 @@ func (s *Settings) DescribeTopicProperties(overrides map[string]string, names []
 		}
 		entries = append(entries, e.finish())
 	}
+	entries = append(entries, describeRelay(overrides, names)...)
 	slices.SortFunc(entries, byName)
 	return entries
 }

@@ -140,7 +140,7 @@ func (l *layers) keepFixed(merged map[string]string) {
 func (s *Settings) AddCheck(check func(current, next *Broker) error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.checks = append(s.checks, check)
+	*s.checks = append(*s.checks, check)
 }
 
 // ValidateDynamic checks a change of the dynamic configuration of this broker, or of the defaults for
@@ -148,7 +148,7 @@ func (s *Settings) AddCheck(check func(current, next *Broker) error) {
 // the error is for the client, and begins like Kafka's.
 func (s *Settings) ValidateDynamic(stored, next map[string]string, forOne bool) error {
 	s.mu.Lock()
-	checks := slices.Clone(s.checks)
+	checks := slices.Clone(*s.checks)
 	s.mu.Unlock()
 	// What cannot be used was there before, and says nothing about the change.
 	changed := differences(stored, next)

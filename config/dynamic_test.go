@@ -177,7 +177,7 @@ func TestPasswordsAreNotDescribed(t *testing.T) {
 	given := []string{"some.password=" + secret, "listener.name.other.plain.sasl.jaas.config=" + secret}
 	for _, p := range brokerTable.rows {
 		if p.kind == kindPassword {
-			given = append(given, p.name+"="+secret, "listener.name.other."+p.name+"="+secret)
+			given = append(given, p.name+"="+secret+"="+secret, "listener.name.other."+p.name+"="+secret)
 		}
 	}
 	s, _, err := Load("", given)

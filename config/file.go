@@ -27,30 +27,6 @@ func readProperties(file string) (map[string]string, error) {
 	return found, nil
 }
 
-// checkDirectories finds log directories whose names are probably mistakes. With a wrong name the
-// broker would start without its topics.
-//
-// There are two such mistakes. Quotes become a part of the name. And a UTF-8 file without a byte
-// order mark is read as ISO 8859-1, as in Kafka, so café becomes cafÃ©.
-func checkDirectories(dirs []string) (warnings []string, err error) {
-	for _, dir := range dirs {
-		if plain := strings.Trim(dir, `"'`); plain != dir && !exists(dir) {
-			if exists(plain) {
-				return nil, fmt.Errorf("log.dirs: %s does not exist, but %s does; write it without quotes", dir, plain)
-			}
-			warnings = append(warnings, fmt.Sprintf("log.dirs: %s is a new directory, and the quotes are part of its name; write it without quotes", dir))
-		}
-		meant, isThere := misread(dir)
-		switch {
-		case isThere:
-			return nil, fmt.Errorf("log.dirs: %q does not exist, but %q does; %s", dir, meant, letters)
-		case meant != "":
-			warnings = append(warnings, fmt.Sprintf("log.dirs: %q is new. If you mean %q, stop the broker; %s", dir, meant, letters))
-		}
-	}
-	return warnings, nil
-}
-
 const letters = `a properties file without a byte order mark is read as ISO 8859-1, as Kafka reads it: save it as UTF-8 with a byte order mark, or write é as \u00e9`
 
 // misread returns the path that is probably meant, or "". It returns one if path does not exist and

@@ -78,3 +78,38 @@ func TestNamesThatAreMeantOtherwise(t *testing.T) {
 		}
 	}
 }
+
+// A properties file has no comments after values, and no shell expands it.
+func TestLogDirectoriesWrittenForAShell(t *testing.T) {
+	home := t.TempDir()
+	t.Setenv("HOME", home)
+	t.Chdir(home)
+	mistakes := []string{"data # big disk", "data\t#big", "data ; big disk", "data // big disk", "data;", "~/data", "$HOME/data", "${HOME}/data", "%h/data", "$(pwd)/data", "`pwd`/data",
+		"$NOT_SET/data", "~somebody/data", home + "/data " + home + "/more", home + "/data:" + home + "/more", home + "/dat*", "[data]"}
+	unknown := []string{"$NOT_SET/data", "~somebody/data"} // nobody can tell what they stand for
+	load := func(dirs string) (Report, error) {
+		_, report, err := Load(write(t, "zookeeper.connect=h:1\nlog.dirs="+dirs+"\n"), nil)
+		return report, err
+	}
+	for _, dirs := range mistakes {
+		if report, err := load(dirs); err != nil || len(report.Warnings) != 1 || !strings.Contains(report.Warnings[0], dirs) {
+			t.Errorf("%s, nothing exists: warnings %q, error %v; want one warning", dirs, report.Warnings, err)
+		}
+	}
+	if err := os.Mkdir("data", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, dirs := range mistakes {
+		if _, err := load(dirs); (err == nil) != slices.Contains(unknown, dirs) {
+			t.Errorf("%s, data exists: error %v", dirs, err)
+		}
+	}
+	if err := os.Mkdir("data # big disk", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, dirs := range []string{"data # big disk", "my data", "disk#2", "a~b", "/mnt/pci-0000:00:1f.2/kafka"} {
+		if report, err := load(dirs); err != nil || report.Warnings != nil {
+			t.Errorf("%s: warnings %q, error %v; want none", dirs, report.Warnings, err)
+		}
+	}
+}

@@ -14,14 +14,25 @@ import (
 )
 
 // JVM has the settings that Kafka takes from the options of its Java process, and not from
-// server.properties. They are in the environment variable KAFKA_OPTS.
+// server.properties. They are in environment variables such as KAFKA_OPTS and JAVA_TOOL_OPTIONS.
 type JVM struct {
 	Properties map[string]string       // Java system properties
 	Logins     map[string][]jaas.Entry // the sections of the file that java.security.auth.login.config names
 }
 
-func readJVM(options string) (JVM, error) {
-	j := JVM{Properties: jvm.Properties(options)}
+// readJVM reads the options in the environment of this process.
+func readJVM() (JVM, error) { return jvmOf(os.Getenv) }
+
+func jvmOf(getenv func(name string) string) (JVM, error) {
+	options, err := jvm.Read(getenv)
+	if err != nil {
+		return JVM{}, err
+	}
+	j := JVM{Properties: options.Properties}
+	variable := options.Sources[jvm.LoginFile]
+	loginFileError := func(file string, err error) error {
+		return fmt.Errorf("%s: %s: %s: %w", variable, jvm.LoginFile, file, err)
+	}
 	// For Java, a value with another = in front means this file alone.
 	name := strings.TrimPrefix(j.Properties[jvm.LoginFile], "=")
 	if name == "" {
@@ -33,7 +44,7 @@ func readJVM(options string) (JVM, error) {
 	}
 	content, err := os.ReadFile(path)
 	if err != nil {
-		return j, fmt.Errorf("%s: %s: %w", jvm.Variable, jvm.LoginFile, cannotRead(path, err))
+		return j, fmt.Errorf("%s: %s: %w", variable, jvm.LoginFile, cannotRead(path, err))
 	}
 	text, err := properties.Text(content)
 	if err != nil {
@@ -45,10 +56,6 @@ func readJVM(options string) (JVM, error) {
 		return j, loginFileError(path, err)
 	}
 	return j, nil
-}
-
-func loginFileError(file string, err error) error {
-	return fmt.Errorf("%s: %s: %s: %w", jvm.Variable, jvm.LoginFile, file, err)
 }
 
 // pathOf returns the path of a file that Java also takes as a URL.

@@ -18,21 +18,32 @@ type Kerberos struct {
 	ConfFile  string   // path of krb5.conf
 }
 
-const kerberosServiceName = "sasl.kerberos.service.name"
+const (
+	kerberosServiceName = "sasl.kerberos.service.name"
+	kerberosRules       = "sasl.kerberos.principal.to.local.rules"
+)
 
 // kerberosOf returns the account of a login module for GSSAPI. own has the values of the listener.
-func kerberosOf(logins []jaas.Entry, own values, java JVM) (*Kerberos, error) {
+// connects says that the account also authenticates at brokers.
+func kerberosOf(logins []jaas.Entry, own values, java JVM, connects bool) (*Kerberos, error) {
 	k, err := kerberosAccount(logins, java)
 	if err != nil {
 		return nil, err
 	}
-	k.Rules = own.list("sasl.kerberos.principal.to.local.rules")
+	k.Rules = append([]string{}, own.list(kerberosRules)...) // not nil, which means DEFAULT
 	k.Service = own.string(kerberosServiceName)
 	option, _ := jaas.Option(logins, "", "serviceName")
 	if k.Service != "" && option != "" && k.Service != option {
 		return nil, fmt.Errorf("%s is %s, but the login module has serviceName=%s; remove one of them", kerberosServiceName, k.Service, option)
 	}
-	if k.Service = cmp.Or(k.Service, option); k.Service == "" {
+	k.Service = cmp.Or(k.Service, option)
+	if _, given := own.text(kerberosServiceName); given && k.Service == "" && !connects {
+		// Kafka starts with an empty name, and accepts tickets for the service of its own principal.
+		if service, _, hasHost := strings.Cut(k.Principal, "/"); hasHost {
+			k.Service = service
+		}
+	}
+	if k.Service == "" {
 		return nil, fmt.Errorf("%s is missing; it is the part before the slash in the principals of all brokers, such as kafka", kerberosServiceName)
 	}
 	return k, nil

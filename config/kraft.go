@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/imageenv"
 )
 
 // This file lets containers start with settings for KRaft. There, controllers keep the state of the
@@ -22,7 +24,16 @@ const (
 )
 
 // forKRaft are all settings for KRaft. A name with a dot at the end means all with this prefix.
-var forKRaft = []string{"cluster.id", "enable.kraft", processRoles, "controller.", "kraft.", "metadata."}
+var forKRaft = []string{
+	"cluster.id", "enable.kraft", "skip.kraft.storage.init", "initial.controllers", processRoles, controllerNames,
+	"controller.quorum.", "kraft.", "metadata.log.", "metadata.max.idle.interval.ms", "metadata.max.retention.",
+}
+
+// kraftSettings are the settings of a container while those for KRaft are replaced.
+type kraftSettings struct {
+	*imageenv.Container
+	given map[string]string // its properties
+}
 
 // OnlyZooKeeper is the error of LoadEnvironment for a container that is a controller and not a broker.
 // The caller runs a ZooKeeper with these settings instead of a broker.
@@ -35,15 +46,21 @@ func (o *OnlyZooKeeper) Error() string {
 	return processRoles + "=controller: the container is no broker, and can only run a ZooKeeper for brokers"
 }
 
-// replaceKRaft removes the settings for KRaft. If there is no other ZooKeeper, it chooses the one of the
+// replace removes the settings for KRaft. If there is no other ZooKeeper, it chooses the one of the
 // first controller.
-func (c *container) replaceKRaft() error {
+func (c kraftSettings) replace(dirs []string) error {
 	own := c.dropControllers()
 	if strings.EqualFold(trim(c.given[processRoles]), "controller") {
 		if len(own) == 0 {
-			return wrongValue(c.shown("listeners"), c.given["listeners"], "also a listener that "+c.shown(controllerNames)+" names")
+			return wrongValue(c.Source("listeners"), c.given["listeners"], "also a listener that "+c.Source(controllerNames)+" names")
 		}
-		return &OnlyZooKeeper{own[0].Address(), splitNonEmpty(cmp.Or(c.given["log.dirs"], c.given["log.dir"], forContainers["log.dirs"]))[0]}
+		if len(dirs) == 0 {
+			return wrongValue(c.Source("log.dirs"), c.given["log.dirs"], "at least one directory")
+		}
+		if err := c.checkPlaintext(); err != nil {
+			return err
+		}
+		return &OnlyZooKeeper{own[0].Address(), dirs[0]}
 	}
 	if trim(c.given["zookeeper.connect"]) == "" {
 		if err := c.chooseZooKeeper(own); err != nil {
@@ -53,21 +70,18 @@ func (c *container) replaceKRaft() error {
 	var removed []string
 	for _, name := range slices.Sorted(maps.Keys(c.given)) {
 		if slices.ContainsFunc(forKRaft, func(k string) bool { return name == k || strings.HasSuffix(k, ".") && strings.HasPrefix(name, k) }) {
-			removed = append(removed, c.shown(name))
+			removed = append(removed, c.Source(name))
 			delete(c.given, name)
 		}
 	}
 	if len(removed) > 0 {
-		c.notes = append(c.notes, "these settings are for KRaft and have no effect, because Gracchus keeps the state of the cluster in ZooKeeper: "+strings.Join(removed, ", "))
+		c.Note("these settings are for KRaft and have no effect, because Gracchus keeps the state of the cluster in ZooKeeper: %s", strings.Join(removed, ", "))
 	}
 	return nil
 }
 
-// shown returns the name by which the user has set a property.
-func (c *container) shown(property string) string { return cmp.Or(c.variables[property], property) }
-
 // dropControllers removes the listeners for controllers, and returns those of this process.
-func (c *container) dropControllers() (own []Listener) {
+func (c kraftSettings) dropControllers() (own []Listener) {
 	names := splitNonEmpty(strings.ToUpper(c.given[controllerNames]))
 	for _, property := range []string{"listeners", "advertised.listeners"} {
 		var kept []string
@@ -89,7 +103,7 @@ func (c *container) dropControllers() (own []Listener) {
 
 // chooseZooKeeper decides which ZooKeeper the broker uses if none is configured. A broker without
 // controllers runs one for itself. own has the listeners of this process as a controller.
-func (c *container) chooseZooKeeper(own []Listener) error {
+func (c kraftSettings) chooseZooKeeper(own []Listener) error {
 	property, controllers := quorumVoters, splitNonEmpty(c.given[quorumVoters])
 	if len(controllers) == 0 {
 		property, controllers = quorumServers, splitNonEmpty(c.given[quorumServers])
@@ -101,33 +115,42 @@ func (c *container) chooseZooKeeper(own []Listener) error {
 	address := first[strings.Index(first, "@")+1:]
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
-		return wrongValue(c.shown(property), c.given[property], "addresses such as 1@kafka-1:9093, comma-separated")
+		return wrongValue(c.Source(property), c.given[property], "addresses such as 1@kafka-1:9093, comma-separated")
 	}
 	isThis := len(own) > 0 && c.isFirst(first, host)
 	if isThis && len(controllers) == 1 && (Listener{Host: host}).Loopback() {
 		return nil // no other broker can reach it
 	}
+	if err := c.checkPlaintext(); err != nil {
+		if isThis && len(controllers) == 1 {
+			return nil // the ZooKeeper stays closed
+		}
+		return err
+	}
+	if isThis {
+		c.given["gracchus.zookeeper.listen"] = own[0].Address()
+		c.Note("this broker runs the ZooKeeper of the cluster on port %d, because it is the first in %s", own[0].Port, c.Source(property))
+	} else {
+		c.given["zookeeper.connect"] = address
+		c.given["zookeeper.connection.timeout.ms"] = cmp.Or(c.given["zookeeper.connection.timeout.ms"], "60000") // containers start together
+		c.Note("the ZooKeeper of the cluster is at %s, the first address in %s", address, c.Source(property))
+	}
+	if len(controllers) > 1 {
+		c.Note("there is only one ZooKeeper for all brokers. For a cluster that survives the loss of any machine, set KAFKA_ZOOKEEPER_CONNECT to a ZooKeeper of your own")
+	}
+	return nil
+}
+
+// checkPlaintext returns an error if the controllers use TLS or SASL. The built-in ZooKeeper would let
+// everybody in at their port.
+func (c kraftSettings) checkPlaintext() error {
 	protocols, err := protocolMap(cmp.Or(c.given["listener.security.protocol.map"], "SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL"))
 	if err != nil {
 		return err
 	}
-	name := strings.ToUpper(cmp.Or(append(splitNonEmpty(c.given[controllerNames]), "")...))
+	name := strings.ToUpper(cmp.Or(splitNonEmpty(c.given[controllerNames])...))
 	if protocol := protocols[name]; protocol != "" && protocol != "PLAINTEXT" {
-		if isThis && len(controllers) == 1 {
-			return nil
-		}
 		return fmt.Errorf("the controllers use %s, and the built-in ZooKeeper does not: set KAFKA_ZOOKEEPER_CONNECT to a ZooKeeper of your own", protocol)
-	}
-	if isThis {
-		c.given["gracchus.zookeeper.listen"] = own[0].Address()
-		c.notes = append(c.notes, fmt.Sprintf("this broker runs the ZooKeeper of the cluster on port %d, because it is the first in %s", own[0].Port, c.shown(property)))
-	} else {
-		c.given["zookeeper.connect"] = address
-		c.given["zookeeper.connection.timeout.ms"] = cmp.Or(c.given["zookeeper.connection.timeout.ms"], "60000") // containers start together
-		c.notes = append(c.notes, fmt.Sprintf("the ZooKeeper of the cluster is at %s, the first address in %s", address, c.shown(property)))
-	}
-	if len(controllers) > 1 {
-		c.notes = append(c.notes, "there is only one ZooKeeper for all brokers. For a cluster that survives the loss of any machine, set KAFKA_ZOOKEEPER_CONNECT to a ZooKeeper of your own")
 	}
 	return nil
 }
@@ -141,9 +164,9 @@ func voterID(voter string) int {
 
 // isFirst reports whether this process is the first controller: by its id, or by its host if the list of
 // controllers has no ids.
-func (c *container) isFirst(first, host string) bool {
+func (c kraftSettings) isFirst(first, host string) bool {
 	if id, _, isVoter := strings.Cut(first, "@"); isVoter {
-		return id == trim(cmp.Or(c.given["node.id"], c.given["broker.id"], forContainers["broker.id"]))
+		return id == trim(cmp.Or(c.given["node.id"], c.given["broker.id"], "1"))
 	}
 	advertised := strings.ToLower(c.given["advertised.listeners"])
 	return Listener{Host: host}.Loopback() || strings.Contains(advertised, "://"+strings.ToLower(host)+":")

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/jvm"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/properties"
+	"github.com/gracchus-mq/gracchus/internal/service"
 )
 
 // withoutFile has the settings of a broker that is started without a file. It is reachable from
@@ -35,7 +35,7 @@ const embedded = "embedded"
 
 // Report is what the broker logs about its settings at start.
 type Report struct {
-	Unknown  []string // properties that Kafka 3.9 does not have, sorted
+	Unknown  []string // properties that the broker does not know, sorted
 	Ignored  []string // Kafka's properties that have no effect here yet, sorted
 	Assumed  []string // name=value of properties that were not given and got another default than Kafka's, sorted
 	Warnings []string // settings that probably do not do what the user expects
@@ -46,7 +46,7 @@ type Report struct {
 
 // Load reads a server.properties file and applies overrides ("name=value"). If file is "", the
 // broker listens on 127.0.0.1:9092, keeps its data in ./gracchus-data and runs the embedded
-// ZooKeeper, unless the overrides say otherwise.
+// ZooKeeper, unless the overrides say otherwise. While it listens only on loopback, its console allows actions.
 //
 // The error of a wrong or unsupported value is one line. It names the property, the value and what
 // is accepted.
@@ -61,7 +61,29 @@ func Load(file string, overrides []string) (*Settings, Report, error) {
 	if err := applyOverrides(given, overrides, file != ""); err != nil {
 		return nil, Report{}, err
 	}
-	return Parse(given)
+	if file == "" {
+		allowLocalActions(given)
+	}
+	return parseForProcess(given, readJVM)
+}
+
+// parseForProcess is Parse for settings that belong to this whole process. It refuses paths that a
+// systemd service would lose.
+func parseForProcess(given map[string]string, java func() (JVM, error)) (*Settings, Report, error) {
+	s, r, err := parse(given, java)
+	if err != nil {
+		return nil, r, err
+	}
+	b := s.Broker()
+	if err := service.CheckPrivateTmp("log.dirs", b.Storage.Dirs...); err != nil {
+		return nil, Report{}, err
+	}
+	if file := b.Authorizer.AuditFile; file != "" {
+		if err := service.CheckPrivateTmp("gracchus.audit.log.file", file); err != nil {
+			return nil, Report{}, err
+		}
+	}
+	return s, r, nil
 }
 
 // applyOverrides sets the properties that have the form name=value. hasDirs says that log.dirs, if set, is
@@ -83,7 +105,10 @@ func applyOverrides(given map[string]string, overrides []string, hasDirs bool) e
 
 // Parse is Load for properties in memory. It treats them as the content of a file, so
 // zookeeper.connect is required.
-func Parse(given map[string]string) (*Settings, Report, error) {
+func Parse(given map[string]string) (*Settings, Report, error) { return parse(given, readJVM) }
+
+// parse gets the options of Kafka's JVM from java.
+func parse(given map[string]string, java func() (JVM, error)) (*Settings, Report, error) {
 	resolved, warnings, err := resolve(given)
 	if err != nil {
 		return nil, Report{}, err
@@ -101,12 +126,15 @@ func Parse(given map[string]string) (*Settings, Report, error) {
 	if trim(given["zookeeper.connect"]) == embedded {
 		assumed = assume(given, withEmbedded)
 	}
+	assumed = append(assumed, assume(given, shareStateOfSmallCluster(given))...)
+	slices.Sort(assumed)
 	if err := checkGiven(given); err != nil {
 		return nil, Report{}, err
 	}
-	s := &Settings{}
+	warnings = append(warnings, acceptGeneratedID(given)...)
+	s := &Settings{checks: new([]func(current, next *Broker) error)}
 	state := &layers{static: given, effective: given, cluster: map[string]string{}, broker: map[string]string{}}
-	if state.java, err = readJVM(os.Getenv(jvm.Variable)); err != nil {
+	if state.java, err = java(); err != nil {
 		return nil, Report{}, err
 	}
 	if state.current, err = build(given, state.java); err != nil {
@@ -179,7 +207,7 @@ const hidden = "[hidden]"
 func report(given map[string]string, b *Broker, v values) Report {
 	r := Report{Warnings: b.saslWarnings(given)}
 	for _, name := range slices.Sorted(maps.Keys(given)) {
-		if withoutFile[name] == given[name] {
+		if builtIn, ok := withoutFile[name]; ok && builtIn == given[name] {
 			continue // the built-in value, not the user's
 		}
 		if name == providersProperty || strings.HasPrefix(name, providersProperty+".") {
@@ -202,6 +230,7 @@ func report(given map[string]string, b *Broker, v values) Report {
 		}
 	}
 	r.Warnings = append(r.Warnings, b.tlsWarnings()...)
+	r.Warnings = append(r.Warnings, groupconfig.NewBroker(b.GroupProperties).Warnings...)
 	if b.Log.Compact && !b.Cleaner.Enable {
 		r.Warnings = append(r.Warnings, "log.cleanup.policy contains compact, but log.cleaner.enable=false keeps logs from being compacted")
 	}

@@ -39,7 +39,8 @@ func TestWithoutAFile(t *testing.T) {
 	if !b.ZooKeeper.Embedded || !reflect.DeepEqual(b.Storage.Dirs, []string{"gracchus-data"}) || b.ID != 0 || b.InterBroker != "PLAINTEXT" {
 		t.Errorf("got %+v, want broker 0 with the embedded ZooKeeper, data in gracchus-data and PLAINTEXT between brokers", b)
 	}
-	forOne := []string{"offsets.topic.replication.factor=1", "transaction.state.log.min.isr=1", "transaction.state.log.replication.factor=1"}
+	forOne := []string{"offsets.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1", "share.coordinator.state.topic.replication.factor=1",
+		"transaction.state.log.min.isr=1", "transaction.state.log.replication.factor=1"}
 	if !reflect.DeepEqual(report, Report{Assumed: forOne}) {
 		t.Errorf("without a file: report %+v, want only %q assumed", report, forOne)
 	}
@@ -64,11 +65,11 @@ func TestFactorsOfCoordinatorsTopics(t *testing.T) {
 		minISR                int32
 		assumed               int
 	}{
-		{map[string]string{"zookeeper.connect": "embedded"}, 1, 1, 1, 3},
-		{map[string]string{"zookeeper.connect": " embedded "}, 1, 1, 1, 3},
+		{map[string]string{"zookeeper.connect": "embedded"}, 1, 1, 1, 5},
+		{map[string]string{"zookeeper.connect": " embedded "}, 1, 1, 1, 5},
 		{map[string]string{"zookeeper.connect": "embedded", "offsets.topic.replication.factor": "3", "transaction.state.log.min.isr": "2"}, 3, 1, 2, 1},
 		{map[string]string{"zookeeper.connect": "zk:2181"}, 3, 3, 2, 0},
-		{map[string]string{"zookeeper.connect": "zk:2181", "offsets.topic.replication.factor": "1"}, 1, 3, 2, 0},
+		{map[string]string{"zookeeper.connect": "zk:2181", "offsets.topic.replication.factor": "1"}, 1, 3, 2, 2},
 	} {
 		s, report, err := Parse(c.given)
 		if err != nil {

@@ -28,7 +28,7 @@ type OAuth struct {
 	SubjectClaim        string        // sasl.oauthbearer.sub.claim.name
 
 	// TokenURL is sasl.oauthbearer.token.endpoint.url: where the broker gets the tokens with which it
-	// logs in at other brokers. "" means that it makes tokens without a signature.
+	// authenticates at other brokers. "" means that it makes tokens without a signature.
 	TokenURL             string
 	LoginConnectTimeout  time.Duration // sasl.login.connect.timeout.ms; 0 means none
 	LoginReadTimeout     time.Duration // sasl.login.read.timeout.ms; 0 means none

@@ -18,10 +18,11 @@ func (s *Settings) setEncoders(v values) (err error) {
 	return err
 }
 
-// encoderWith returns an encoder, or nil if the property with its secret is not set.
+// encoderWith returns an encoder, or nil if the property with its secret is not set. As in Kafka, an
+// empty secret is a secret.
 func encoderWith(v values, secret string) (*passwords.Encoder, error) {
 	text, given := v.text(secret)
-	if !given || text == "" {
+	if !given {
 		return nil, nil
 	}
 	return passwords.New(passwords.Config{

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
@@ -56,7 +57,7 @@ func TestEntriesAreThoseOfKafka(t *testing.T) {
 		t.Run(c.file+" "+c.resource, func(t *testing.T) {
 			ours := map[string]recordedEntry{}
 			for _, e := range c.entries {
-				if p := brokerTable.byName[e.Name]; p != nil && p.own {
+				if p := brokerTable.byName[e.Name]; p != nil && p.own || ofKafka4(e.Name) {
 					continue
 				}
 				ours[e.Name] = recorded(c.resource, e)
@@ -66,7 +67,7 @@ func TestEntriesAreThoseOfKafka(t *testing.T) {
 			}
 			kafkas := 0
 			for _, want := range readRecorded[recordedEntry](t, c.file) {
-				if want.Resource != c.resource {
+				if want.Resource != c.resource || ofKafka4(want.Name) {
 					continue
 				}
 				kafkas++
@@ -86,6 +87,11 @@ func TestEntriesAreThoseOfKafka(t *testing.T) {
 			}
 		})
 	}
+}
+
+// ofKafka4 reports whether a property follows Kafka 4.3. compat-tests/differential compares these.
+func ofKafka4(name string) bool {
+	return slices.ContainsFunc(groupProperties, func(p property) bool { return p.name == name })
 }
 
 func TestTopicValuesAreJudgedAsByKafka(t *testing.T) {

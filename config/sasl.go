@@ -12,10 +12,10 @@ import (
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
-// SASL has the settings for logins on one listener.
+// SASL has the settings for authentication on one listener.
 type SASL struct {
 	Mechanisms    []Mechanism // sasl.enabled.mechanisms
-	MaxTokenBytes int32       // sasl.server.max.receive.size: the largest packet before the end of the login
+	MaxTokenBytes int32       // sasl.server.max.receive.size: the largest packet before the end of authentication
 }
 
 // Mechanism has the settings of one SASL mechanism on one listener.
@@ -36,8 +36,8 @@ func (s SASL) Mechanism(name string) (m Mechanism, ok bool) {
 	return s.Mechanisms[i], true
 }
 
-// OwnLogin returns how this broker logs in at the given listener of other brokers. ok is false if it
-// does not log in there.
+// OwnLogin returns how this broker authenticates at the given listener of other brokers. ok is false if it
+// does not authenticate there.
 func (b *Broker) OwnLogin(listener string) (m Mechanism, ok bool) {
 	return b.SASL[listener].Mechanism(b.InterBrokerMechanism)
 }
@@ -59,13 +59,13 @@ const (
 	jaasConfig            = "sasl.jaas.config"
 	enabledMechanisms     = "sasl.enabled.mechanisms"
 	interBrokerMechanism  = "sasl.mechanism.inter.broker.protocol"
-	failedLoginDelay      = "connection.failed.authentication.delay.ms"
+	failedAuthDelay       = "connection.failed.authentication.delay.ms"
 	clientCallbackHandler = "sasl.client.callback.handler.class"
 )
 
 // buildSASL sets the settings of all listeners with SASL.
 func buildSASL(b *Broker, v values, given map[string]string) error {
-	b.Network.FailedLoginDelay = v.millis(failedLoginDelay)
+	b.Network.FailedLoginDelay = v.millis(failedAuthDelay)
 	b.SASL = map[string]SASL{}
 	for _, l := range b.Listeners {
 		if l.uses()&saslListeners == 0 {
@@ -81,12 +81,12 @@ func buildSASL(b *Broker, v values, given map[string]string) error {
 		return nil
 	}
 	if b.Network.MaxIdle >= 0 && b.Network.FailedLoginDelay >= b.Network.MaxIdle {
-		return wrongValue(failedLoginDelay, v.string(failedLoginDelay), "less than connections.max.idle.ms, which is "+v.string("connections.max.idle.ms"))
+		return wrongValue(failedAuthDelay, v.string(failedAuthDelay), "less than connections.max.idle.ms, which is "+v.string("connections.max.idle.ms"))
 	}
 	b.InterBrokerMechanism = v.string(interBrokerMechanism)
 	for _, listener := range []string{b.InterBroker, b.ControlPlane} {
 		if _, ok := b.SASL[listener]; ok {
-			if err := checkOwnLogin(b, listener); err != nil {
+			if err := checkOwnAuthentication(b, listener); err != nil {
 				return err
 			}
 		}
@@ -135,12 +135,12 @@ func mechanismOf(b *Broker, l Listener, name string, own values, given map[strin
 	}
 	switch name {
 	case "GSSAPI":
-		m.Kerberos, err = kerberosOf(m.Logins, v, b.JVM)
+		m.Kerberos, err = kerberosOf(m.Logins, v, b.JVM, l.Name == b.InterBroker || l.Name == b.ControlPlane)
 	case "OAUTHBEARER":
 		m.OAuth, err = oauthOf(m.Logins, v, prefix, given, b.JVM)
 	}
 	if err != nil {
-		return m, fmt.Errorf("logins with %s on listener %s: %w", name, l.Name, err)
+		return m, fmt.Errorf("authentication with %s on listener %s: %w", name, l.Name, err)
 	}
 	return m, nil
 }
@@ -205,8 +205,8 @@ func checkClasses(mechanism, prefix string, own values, given map[string]string)
 	return nil
 }
 
-// checkOwnLogin checks whether this broker can log in at a listener of other brokers.
-func checkOwnLogin(b *Broker, listener string) error {
+// checkOwnAuthentication checks whether this broker can authenticate at a listener of other brokers.
+func checkOwnAuthentication(b *Broker, listener string) error {
 	m, ok := b.OwnLogin(listener)
 	if !ok {
 		var offered []string
@@ -220,13 +220,13 @@ func checkOwnLogin(b *Broker, listener string) error {
 	}
 	for _, option := range []string{"username", "password"} {
 		if value, _ := jaas.Option(m.Logins, "", option); value == "" {
-			return errors.New("the login module for " + m.Name + " of listener " + listener + " needs the options username and password: this broker logs in at other brokers with them")
+			return errors.New("the login module for " + m.Name + " of listener " + listener + " needs the options username and password: this broker authenticates at other brokers with them")
 		}
 	}
 	return nil
 }
 
-// saslWarnings returns warnings about logins that cannot work as the user expects.
+// saslWarnings returns warnings about authentication that cannot work as the user expects.
 func (b *Broker) saslWarnings(given map[string]string) (warnings []string) {
 	for _, l := range b.Listeners {
 		s, ok := b.SASL[l.Name]
@@ -234,7 +234,10 @@ func (b *Broker) saslWarnings(given map[string]string) (warnings []string) {
 			continue
 		}
 		if m, ok := s.Mechanism("PLAIN"); ok && !hasUsers(m) {
-			warnings = append(warnings, fmt.Sprintf("nobody can log in with PLAIN on listener %s: its login module %s has no option user_<name>", l.Name, jaas.Plain))
+			warnings = append(warnings, fmt.Sprintf("nobody can authenticate with PLAIN on listener %s: its login module %s has no option user_<name>", l.Name, jaas.Plain))
+		}
+		if m, ok := s.Mechanism("GSSAPI"); ok && len(m.Kerberos.Rules) == 0 {
+			warnings = append(warnings, fmt.Sprintf("nobody can authenticate with GSSAPI on listener %s, because %s is empty: remove it, or write DEFAULT", l.Name, kerberosRules))
 		}
 		for _, name := range []string{jaasConfig, l.ownProperty(jaasConfig)} {
 			if _, ok := given[name]; ok {

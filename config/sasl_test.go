@@ -166,7 +166,7 @@ func TestLoginsThatMeanNothing(t *testing.T) {
 	for setting, want := range map[string]string{
 		"sasl.jaas.config=x":                   "sasl.jaas.config has no effect on listener EXT; write listener.name.ext.<mechanism>.sasl.jaas.config",
 		"listener.name.int.sasl.jaas.config=x": "listener.name.int.sasl.jaas.config has no effect on listener INT",
-		"listener.name.ext.plain.sasl.jaas.config=" + jaas.Plain + " required;": "nobody can log in with PLAIN on listener EXT",
+		"listener.name.ext.plain.sasl.jaas.config=" + jaas.Plain + " required;": "nobody can authenticate with PLAIN on listener EXT",
 	} {
 		_, report, err := Load("", append(slices.Clone(withLogins), setting))
 		if err != nil || len(report.Warnings) == 0 || !strings.HasPrefix(report.Warnings[0], want) {

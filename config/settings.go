@@ -21,7 +21,8 @@ type Settings struct {
 	// change.
 	encoder, old *passwords.Encoder
 
-	checks []func(current, next *Broker) error // guarded by mu
+	// checks is a pointer, because a slice would make Settings incomparable. mu guards it.
+	checks *[]func(current, next *Broker) error
 }
 
 // layers is an immutable state of all layers and their result.

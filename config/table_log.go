@@ -17,8 +17,8 @@ var topicDefaultProperties = []property{
 		doc: "This Java class decides which configurations can be changed."},
 	{name: "alter.config.policy.kraft.compatibility.enable", kind: kindBool, value: "false", status: noEffect,
 		doc: "This says how the class in alter.config.policy.class.name is called."},
-	{name: "max.request.partition.size.limit", kind: kindInt, value: "2000", valid: atLeast(1), status: noEffect,
-		doc: "This is the largest number of partitions in a response to DescribeTopicPartitions."},
+	{name: "max.request.partition.size.limit", kind: kindInt, value: "2000", valid: atLeast(1), status: effective,
+		doc: "A response to DescribeTopicPartitions has at most this many partitions."},
 }
 
 var logProperties = []property{

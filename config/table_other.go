@@ -6,7 +6,6 @@ const (
 	tieredStorage    = "This is for tiered storage."
 	controllerQuorum = "This is for KRaft clusters: it is about the quorum of controllers."
 	metadataLog      = "This is for KRaft clusters: it is about the metadata log."
-	shareGroups      = "This is for share groups (KIP-932)."
 )
 
 var otherProperties = []property{
@@ -130,32 +129,4 @@ var otherProperties = []property{
 		doc: "This makes API versions available that are still in development."},
 	{name: "unstable.feature.versions.enable", kind: kindBool, value: "false", status: noEffect, internal: true,
 		doc: "This makes features available that are still in development."},
-	{name: "group.share.delivery.count.limit", kind: kindInt, value: "5", valid: between(2, 10), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.enable", kind: kindBool, value: "false", status: noEffect, internal: true,
-		doc: shareGroups},
-	{name: "group.share.heartbeat.interval.ms", kind: kindInt, value: "5000", valid: atLeast(1), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.max.groups", kind: kindShort, value: "10", valid: between(1, 100), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.max.heartbeat.interval.ms", kind: kindInt, value: "15000", valid: atLeast(1), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.max.record.lock.duration.ms", kind: kindInt, value: "60000", valid: between(30000, 3600000), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.max.session.timeout.ms", kind: kindInt, value: "60000", valid: atLeast(1), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.max.size", kind: kindShort, value: "200", valid: between(10, 1000), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.min.heartbeat.interval.ms", kind: kindInt, value: "5000", valid: atLeast(1), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.min.record.lock.duration.ms", kind: kindInt, value: "15000", valid: between(1000, 30000), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.min.session.timeout.ms", kind: kindInt, value: "45000", valid: atLeast(1), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.partition.max.record.locks", kind: kindInt, value: "200", valid: between(100, 10000), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.record.lock.duration.ms", kind: kindInt, value: "30000", valid: between(1000, 60000), status: noEffect,
-		doc: shareGroups},
-	{name: "group.share.session.timeout.ms", kind: kindInt, value: "45000", valid: atLeast(1), status: noEffect,
-		doc: shareGroups},
 }

@@ -1,6 +1,10 @@
 package config
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+)
 
 // topicProperties are the properties that can be set for a topic, in the order in which Kafka
 // checks them. broker names the property that gives the default. A row without doc has the text of that
@@ -52,6 +56,8 @@ var topicProperties = []property{
 		doc: "This stops copying to tiered storage."},
 	{name: "remote.log.delete.on.disable", kind: kindBool, value: "false", status: refused,
 		doc: "This deletes the topic's data in tiered storage when the topic stops using it."},
+	{name: groupconfig.TopicEnable, kind: kindBool, value: "false", internal: true,
+		doc: "If this is true, share groups can write their dead letters to this topic."},
 }
 
 const (

@@ -12,7 +12,7 @@ import (
 // that they connect to. There are further ones for connections to ZooKeeper.
 type TLS struct {
 	KeyStore   Store
-	TrustStore Store  // without one, the system's certificate authorities are trusted
+	TrustStore Store  // without one, the system's CAs are trusted
 	ClientAuth string // ssl.client.auth: none, requested or required
 
 	// MinVersion and MaxVersion are constants of package crypto/tls.
@@ -64,11 +64,34 @@ func buildTLS(b *Broker, v values, given map[string]string) error {
 			}
 			return property
 		}
-		if b.TLS[l.Name], err = tlsOf(l.Name, own, named); err != nil {
+		t, err := tlsOf(l.Name, own, named)
+		if err != nil {
 			return err
 		}
+		if !t.TrustStore.Exists() {
+			if t.TrustStore, err = defaultTrustStore(t, own, named, b.JVM); err != nil {
+				return err
+			}
+		}
+		b.TLS[l.Name] = t
 	}
 	return buildWebTLS(b, v)
+}
+
+// defaultTrustStore returns the trust store of a listener that has none: that of Kafka's JVM, if its
+// options name one.
+func defaultTrustStore(t TLS, v values, named func(string) string, java JVM) (Store, error) {
+	for _, property := range []string{"ssl.truststore.location", "ssl.truststore.certificates"} {
+		// The empty property of one listener switches off the general one on purpose.
+		if _, empty := v.text(property); empty && t.ClientAuth != "none" && named(property) == property {
+			return Store{}, wrongValue(property, "", "the CAs of the clients. Remove it to accept client certificates of all CAs that this machine trusts")
+		}
+	}
+	const property = "javax.net.ssl.trustStore"
+	if file := java.Properties[property]; file != "" {
+		return Store{Properties: t.TrustStore.Properties, Location: file, Password: Secret(java.Properties[property+"Password"])}, nil
+	}
+	return t.TrustStore, nil
 }
 
 const defaultEngineFactory = "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"
@@ -79,6 +102,12 @@ func tlsOf(listener string, v values, named func(string) string) (t TLS, err err
 		ClientAuth:     v.string("ssl.client.auth"),
 		MappingRules:   v.string("ssl.principal.mapping.rules"),
 		AllowDNChanges: v.bool("ssl.allow.dn.changes"), AllowSANChanges: v.bool("ssl.allow.san.changes"),
+	}
+	if t.MappingRules == "" {
+		t.MappingRules = "," // a list without rules, as in Kafka; "" would mean DEFAULT
+		if t.ClientAuth != "none" {
+			t.warnings = append(t.warnings, fmt.Sprintf("nobody can authenticate with a certificate on listener %s, because %s is empty: remove it, or write DEFAULT", listener, named("ssl.principal.mapping.rules")))
+		}
 	}
 	const engine, endpoint = "ssl.engine.factory.class", "ssl.endpoint.identification.algorithm"
 	if class := v.string(engine); class != "" && class != defaultEngineFactory {
@@ -114,12 +143,13 @@ func keyStoreOf(v values, named func(string) string) (Store, error) {
 	}
 	s.KeyPassword = Secret(v.string("ssl.key.password"))
 	s.Key, s.Certificates = Secret(v.string("ssl.keystore.key")), Secret(v.string("ssl.keystore.certificate.chain"))
+	_, hasPassword := v.text("ssl.keystore.password") // it may be empty
 	switch {
 	case s.Key != "" && s.Certificates == "":
 		return s, wrongValue(named("ssl.keystore.key"), hidden, "a key only together with ssl.keystore.certificate.chain")
 	case s.Certificates != "" && s.Key == "":
 		return s, wrongValue(named("ssl.keystore.certificate.chain"), hidden, "certificates only together with ssl.keystore.key")
-	case s.Location != "" && s.Type != "PEM" && s.Password == "":
+	case s.Location != "" && s.Type != "PEM" && !hasPassword:
 		return s, wrongValue(named("ssl.keystore.location"), s.Location, "a file only together with ssl.keystore.password, unless ssl.keystore.type=PEM")
 	}
 	return s, s.checkInline("ssl.keystore.key", named)
@@ -145,7 +175,7 @@ func storeOf(prefix string, v values, named func(string) string) (Store, error) 
 		if s.Password != "" {
 			return s, wrongValue(named(prefix+".password"), hidden, "nothing with "+property+"=PEM; the password of an encrypted key is ssl.key.password")
 		}
-	case "JKS", "PKCS12", "JCEKS":
+	case "", "JKS", "PKCS12", "JCEKS":
 		s.Type = "JKS"
 		if s.Password != "" && s.Location == "" {
 			return s, wrongValue(named(prefix+".password"), hidden, "a password only together with "+prefix+".location")
@@ -240,6 +270,12 @@ func cipherSuite(name string) *tls.CipherSuite {
 	return nil
 }
 
+// A key store for ZooKeeper as PEM text.
+const (
+	zooKeeperKey   = "gracchus.zookeeper.ssl.keystore.key"
+	zooKeeperChain = "gracchus.zookeeper.ssl.keystore.certificate.chain"
+)
+
 // zooKeeperTLSOf reads the settings for TLS to ZooKeeper. It returns nil if TLS is off.
 func zooKeeperTLSOf(v values) (*TLS, error) {
 	if !v.bool("zookeeper.ssl.client.enable") {
@@ -258,6 +294,12 @@ func zooKeeperTLSOf(v values) (*TLS, error) {
 	var err error
 	if t.KeyStore, err = store("zookeeper.ssl.keystore"); err != nil {
 		return nil, err
+	}
+	if key, chain := v.string(zooKeeperKey), v.string(zooKeeperChain); key != "" || chain != "" {
+		if key == "" || chain == "" || t.KeyStore.Location != "" {
+			return nil, wrongValue(zooKeeperKey, hidden, "a key only together with "+zooKeeperChain+", and without zookeeper.ssl.keystore.location")
+		}
+		t.KeyStore.Key, t.KeyStore.Certificates = Secret(key), Secret(chain)
 	}
 	if t.TrustStore, err = store("zookeeper.ssl.truststore"); err != nil {
 		return nil, err

@@ -90,7 +90,6 @@ func TestTLSVersionsAndCipherSuites(t *testing.T) {
 
 func TestTLSErrors(t *testing.T) {
 	for _, c := range []struct{ given, contains string }{
-		{"ssl.keystore.password=", `ssl.keystore.location: "/k"`},
 		{"ssl.keystore.location=", "ssl.keystore.password: "},
 		{"ssl.keystore.type=PEM", "ssl.key.password"},
 		{"ssl.keystore.type=BCFKS", "only JKS, PKCS12 and PEM"},

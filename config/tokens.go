@@ -1,9 +1,6 @@
 package config
 
-import (
-	"cmp"
-	"time"
-)
+import "time"
 
 // DelegationTokens has the settings of delegation tokens.
 type DelegationTokens struct {
@@ -14,8 +11,12 @@ type DelegationTokens struct {
 }
 
 func delegationTokensOf(v values) DelegationTokens {
+	secret, given := v.text("delegation.token.secret.key")
+	if !given {
+		secret = v.string("delegation.token.master.key")
+	}
 	return DelegationTokens{
-		Secret:      Secret(cmp.Or(v.string("delegation.token.secret.key"), v.string("delegation.token.master.key"))),
+		Secret:      Secret(secret),
 		MaxLifetime: v.millis("delegation.token.max.lifetime.ms"), Expiry: v.millis("delegation.token.expiry.time.ms"),
 		ExpiryCheck: v.millis("delegation.token.expiry.check.interval.ms"),
 	}

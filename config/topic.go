@@ -55,6 +55,8 @@ type Topic struct {
 
 	LeaderThrottledReplicas   []string // "*" or "partition:broker", as set
 	FollowerThrottledReplicas []string
+
+	Relay map[string]string // the settings gracchus.relay.* of a relay topic, as set; nil for other topics
 }
 
 // Milliseconds converts a time of a Topic to a duration. 2⁶³−1 and other times that a duration

@@ -1,6 +1,10 @@
 package config
 
-import "math"
+import (
+	"math"
+
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+)
 
 // DefaultTopic returns the configuration of a topic if neither the broker nor the topic has any
 // settings.
@@ -45,7 +49,7 @@ func (p *property) defaultFrom(broker values) string {
 }
 
 func topicFrom(broker values, overrides map[string]string) *Topic {
-	v := topicValues(broker, overrides)
+	v := topicValues(broker, withStoredRelayValues(overrides))
 	t := &Topic{
 		SegmentBytes: v.int32("segment.bytes"), SegmentMS: v.int64("segment.ms"), SegmentJitterMS: v.int64("segment.jitter.ms"),
 		SegmentIndexBytes: v.int32("segment.index.bytes"), IndexIntervalBytes: v.int32("index.interval.bytes"),
@@ -77,6 +81,9 @@ func topicFrom(broker values, overrides map[string]string) *Topic {
 	}
 	if t.TimestampAfterMaxMS == math.MaxInt64 {
 		t.TimestampAfterMaxMS = both
+	}
+	if relayconfig.Enabled(overrides) {
+		t.Relay = relayconfig.Own(overrides)
 	}
 	for _, policy := range v.list("cleanup.policy") {
 		t.Delete = t.Delete || policy == "delete"

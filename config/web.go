@@ -14,7 +14,11 @@ type Web struct {
 	// AnyPort says that the next free port will do, because no address is configured.
 	AnyPort bool
 	Hosts   []string // metrics.listener.hosts: further names of this broker, in lower case
-	Login   bool     // metrics.listener.login: metrics need a login
+	Login   bool     // metrics.listener.login: metrics need authentication
+	// OpenConsole is metrics.listener.console.open: the console treats other machines like this one.
+	OpenConsole bool
+	// ConsoleActions is metrics.listener.console.actions: users of the console can change the cluster.
+	ConsoleActions bool
 	// TotalsOnly is the opposite of metrics.partitions: there are no series for each partition.
 	TotalsOnly bool
 	TLS        string // the name of the port's settings in Broker.TLS; "" without a certificate
@@ -24,6 +28,8 @@ const (
 	metricsListener = "metrics.listener"
 	metricsHosts    = "metrics.listener.hosts"
 	metricsLogin    = "metrics.listener.login"
+	metricsConsole  = "metrics.listener.console.open"
+	consoleActions  = "metrics.listener.console.actions"
 	metricsOfEach   = "metrics.partitions"
 )
 
@@ -34,7 +40,7 @@ func (w Web) Address() string { return net.JoinHostPort(w.Host, strconv.Itoa(w.P
 func (w Web) Loopback() bool { return Listener{Host: w.Host}.Loopback() }
 
 func webOf(v values) (Web, error) {
-	w := Web{Login: v.bool(metricsLogin), TotalsOnly: !v.bool(metricsOfEach)}
+	w := Web{Login: v.bool(metricsLogin), OpenConsole: v.bool(metricsConsole), ConsoleActions: v.bool(consoleActions), TotalsOnly: !v.bool(metricsOfEach)}
 	for _, host := range v.list(metricsHosts) {
 		w.Hosts = append(w.Hosts, strings.ToLower(host))
 	}
@@ -56,8 +62,27 @@ func webOf(v values) (Web, error) {
 	return w, nil
 }
 
-// checkWebLogin returns an error if metrics need a login, and nobody has a password.
-func (b *Broker) checkWebLogin() error {
+// allowLocalActions turns the console's actions on for a broker without a file, if only this machine can reach its
+// listeners and its HTTP port. A further name of the port means that there is a proxy.
+func allowLocalActions(given map[string]string) {
+	if _, set := given[consoleActions]; set || trim(given[metricsHosts]) != "" {
+		return
+	}
+	addresses := strings.Split(given["listeners"], ",")
+	if address := trim(given[metricsListener]); address != "" {
+		addresses = append(addresses, address)
+	}
+	for _, address := range addresses {
+		host, _, err := net.SplitHostPort(trim(address[strings.LastIndex(address, "/")+1:]))
+		if err != nil || !(Listener{Host: host}).Loopback() {
+			return
+		}
+	}
+	given[consoleActions] = "true"
+}
+
+// checkWebAuthentication returns an error if metrics need authentication, and nobody has a password.
+func (b *Broker) checkWebAuthentication() error {
 	if !b.Web.Login || b.Web.Off {
 		return nil
 	}

@@ -1,6 +1,8 @@
 package config
 
 import (
+	"os"
+	"path/filepath"
 	"reflect"
 	"strings"
 	"testing"
@@ -8,10 +10,11 @@ import (
 
 func TestWeb(t *testing.T) {
 	for given, want := range map[string]Web{
-		"":                         {Host: "127.0.0.1", Port: 9644, AnyPort: true},
-		"metrics.listener=OFF":     {Off: true},
-		"metrics.listener=:9000":   {Port: 9000},
-		"metrics.listener=[::1]:0": {Host: "::1"},
+		"":                       {Host: "127.0.0.1", Port: 9644, AnyPort: true, ConsoleActions: true},
+		"metrics.listener=OFF":   {Off: true},
+		"metrics.listener=:9000": {Port: 9000},
+		"metrics.listener=:1&metrics.listener.console.open=true":                                        {Port: 1, OpenConsole: true},
+		"metrics.listener=[::1]:0":                                                                      {Host: "::1", ConsoleActions: true},
 		"metrics.listener=localhost:1&metrics.listener.hosts=A.example, b&metrics.listener.login=false": {Host: "localhost", Port: 1, Hosts: []string{"a.example", "b"}},
 	} {
 		s, _, err := Load("", strings.FieldsFunc(given, func(r rune) bool { return r == '&' }))
@@ -34,6 +37,35 @@ func TestWeb(t *testing.T) {
 	}
 	if _, _, err := Load("", []string{"metrics.listener.login=true"}); err == nil || !strings.Contains(err.Error(), "SCRAM") {
 		t.Errorf("a login without users: %v", err)
+	}
+}
+
+func TestConsoleActionsAreOnlyOnForALocalBrokerWithoutAFile(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "server.properties")
+	if err := os.WriteFile(file, []byte("zookeeper.connect=embedded\nlisteners=PLAINTEXT://127.0.0.1:9092\nlog.dirs=data\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, test := range []struct {
+		file, override string
+		want           bool
+	}{
+		{"", "broker.id=1", true},
+		{"", "listeners=PLAINTEXT://localhost:1", true},
+		{"", "metrics.listener=127.0.0.1:1", true},
+		{"", "metrics.listener.console.actions=false", false},
+		{"", "listeners=PLAINTEXT://:9092", false},
+		{"", "metrics.listener=:9644", false},
+		{"", "metrics.listener.hosts=proxy.example", false},
+		{file, "broker.id=1", false},
+		{file, "metrics.listener.console.actions=true", true},
+	} {
+		s, _, err := Load(test.file, []string{test.override})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := s.Broker().Web.ConsoleActions; got != test.want {
+			t.Errorf("%+v: %t", test, got)
+		}
 	}
 }
 

@@ -13,12 +13,12 @@ import (
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 
-// ZooKeeperLogin says how this broker logs in to ZooKeeper. Kafka takes it from the section Client
+// ZooKeeperLogin says how this broker authenticates to ZooKeeper. Kafka takes it from the section Client
 // of the login file.
 type ZooKeeperLogin struct {
-	User     string // for a login with DIGEST-MD5
+	User     string // for authentication with DIGEST-MD5
 	Password Secret
-	Kerberos *Kerberos // for a login with Kerberos instead
+	Kerberos *Kerberos // for authentication with Kerberos instead
 	// Principal is that of all servers. Its realm has no effect. "" means Kerberos.Service and the
 	// server's host name, which is the one in DNS if Canonicalize is set.
 	Principal    string
@@ -27,10 +27,13 @@ type ZooKeeperLogin struct {
 
 const setACL = "zookeeper.set.acl"
 
+// clientSectionProperty is the system property that names the section for authentication at ZooKeeper.
+const clientSectionProperty = "zookeeper.sasl.clientconfig"
+
 // digestModule is the login module for DIGEST-MD5, of clients and of servers.
 const digestModule = "org.apache.zookeeper.server.auth.DigestLoginModule"
 
-// setZooKeeperAccess sets how this broker logs in to ZooKeeper, who may use the embedded one, and
+// setZooKeeperAccess sets how this broker authenticates to ZooKeeper, who may use the embedded one, and
 // whether znodes get ACLs.
 func setZooKeeperAccess(b *Broker, v values) (err error) {
 	z := &b.ZooKeeper
@@ -61,7 +64,7 @@ func (z *ZooKeeper) checkACL() error {
 	if z.Embedded {
 		sections = "the sections Server and Client"
 	}
-	return wrongValue(setACL, "true", "false, unless this broker logs in to ZooKeeper: put "+sections+" with a login module into a file, and name the file in "+
+	return wrongValue(setACL, "true", "false, unless this broker authenticates to ZooKeeper: put "+sections+" with a login module into a file, and name the file in "+
 		jvm.Variable+" with -D"+jvm.LoginFile+"=FILE. A client certificate (zookeeper.ssl.keystore.location) serves as well")
 }
 
@@ -71,10 +74,10 @@ func sectionOf(java JVM, property, otherwise string) (name string, entries []jaa
 }
 
 func zooKeeperLoginOf(java JVM) (*ZooKeeperLogin, error) {
-	const named = "zookeeper.sasl.clientconfig"
+	const named = clientSectionProperty
 	section, logins := sectionOf(java, named, "Client")
 	fail := func(err error) (*ZooKeeperLogin, error) {
-		return nil, fmt.Errorf("login to ZooKeeper: section %s of %s: %w", section, java.Properties[jvm.LoginFile], err)
+		return nil, fmt.Errorf("authentication at ZooKeeper: section %s of %s: %w", section, java.Properties[jvm.LoginFile], err)
 	}
 	switch {
 	case len(logins) == 0 && java.Properties[named] != "":
@@ -82,18 +85,18 @@ func zooKeeperLoginOf(java JVM) (*ZooKeeperLogin, error) {
 	case len(logins) == 0:
 		return nil, nil
 	case strings.EqualFold(java.Properties["zookeeper.sasl.client"], "false"):
-		return fail(errors.New("the section is there, but -Dzookeeper.sasl.client=false switches logins off; remove one of them"))
+		return fail(errors.New("the section is there, but -Dzookeeper.sasl.client=false switches authentication off; remove one of them"))
 	}
 	l := &ZooKeeperLogin{
 		Principal:    java.Properties["zookeeper.server.principal"],
 		Canonicalize: !strings.EqualFold(java.Properties["zookeeper.sasl.client.canonicalize.hostname"], "false"),
 	}
 	switch logins[0].Class {
-	case digestModule:
-		l.User = logins[0].Options["username"]
-		l.Password = Secret(logins[0].Options["password"])
-		if l.User == "" || l.Password == "" {
-			return fail(errors.New("DigestLoginModule needs the options username and password"))
+	case digestModule, jaas.Plain, jaas.Scram: // for ZooKeeper's client, they all only hold a name and a password
+		password, hasPassword := logins[0].Options["password"]
+		l.User, l.Password = logins[0].Options["username"], Secret(password)
+		if l.User == "" || !hasPassword {
+			return fail(fmt.Errorf("%s needs the options username and password", logins[0].Class))
 		}
 	case jaas.Kerberos:
 		var err error
@@ -102,12 +105,12 @@ func zooKeeperLoginOf(java JVM) (*ZooKeeperLogin, error) {
 		}
 		l.Kerberos.Service = cmp.Or(java.Properties["zookeeper.sasl.client.username"], "zookeeper")
 	default:
-		return fail(fmt.Errorf("the login module %s is not supported; %s and %s are", logins[0].Class, digestModule, jaas.Kerberos))
+		return fail(fmt.Errorf("the login module %s is not supported; %s, %s, %s and %s are", logins[0].Class, digestModule, jaas.Plain, jaas.Scram, jaas.Kerberos))
 	}
 	return l, nil
 }
 
-// setEmbeddedUsers sets who can log in to the embedded ZooKeeper: those in the section Server, where
+// setEmbeddedUsers sets who can authenticate to the embedded ZooKeeper: those in the section Server, where
 // Apache ZooKeeper has them.
 func setEmbeddedUsers(z *ZooKeeper, java JVM) error {
 	const required = "zookeeper.sessionRequireClientSASLAuth"
@@ -119,8 +122,8 @@ func setEmbeddedUsers(z *ZooKeeper, java JVM) error {
 		}
 		return nil
 	}
-	if i := slices.IndexFunc(logins, func(e jaas.Entry) bool { return e.Class != digestModule }); i >= 0 {
-		return fmt.Errorf("embedded ZooKeeper: section %s of %s: the login module %s is not supported; only %s is", section, java.Properties[jvm.LoginFile], logins[i].Class, digestModule)
+	if i := slices.IndexFunc(logins, func(e jaas.Entry) bool { return e.Class != digestModule && e.Class != jaas.Plain }); i >= 0 {
+		return fmt.Errorf("embedded ZooKeeper: section %s of %s: the login module %s is not supported; %s and %s are", section, java.Properties[jvm.LoginFile], logins[i].Class, digestModule, jaas.Plain)
 	}
 	z.Users = map[string]Secret{}
 	for _, e := range logins {
@@ -133,7 +136,7 @@ func setEmbeddedUsers(z *ZooKeeper, java JVM) error {
 	return nil
 }
 
-// usersAreOpen reports whether clients must log in or need rights, and the embedded ZooKeeper, which
+// usersAreOpen reports whether clients must authenticate or need rights, and the embedded ZooKeeper, which
 // has the users and the ACLs, lets others in.
 func (b *Broker) usersAreOpen() bool {
 	z := &b.ZooKeeper

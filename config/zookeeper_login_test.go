@@ -57,7 +57,7 @@ func TestZooKeeperLogin(t *testing.T) {
 	for name, tt := range map[string]struct{ file, options, property, says string }{
 		"no login":       {`Other { a.B required; };`, "", "zookeeper.set.acl=true", "put a section Client"},
 		"missing":        {digestClient, "-Dzookeeper.sasl.clientconfig=Mine", "", "section Mine"},
-		"switched off":   {digestClient, "-Dzookeeper.sasl.client=false", "", "switches logins off"},
+		"switched off":   {digestClient, "-Dzookeeper.sasl.client=false", "", "switches authentication off"},
 		"unknown module": {`Client { com.sun.security.auth.module.LdapLoginModule required; };`, "", "", "LdapLoginModule is not supported"},
 		"no password":    {`Client { org.apache.zookeeper.server.auth.DigestLoginModule required username=a; };`, "", "", "username and password"},
 		"ticket cache":   {`Client { com.sun.security.auth.module.Krb5LoginModule required useTicketCache=true; };`, "", "", "useKeyTab=true"},
@@ -117,5 +117,39 @@ func TestOpenZooKeeperWithUsers(t *testing.T) {
 		if warns := strings.Contains(strings.Join(report.Warnings, "\n"), "can change users and ACLs"); warns != c.warns {
 			t.Errorf("%v: warnings %q", c.properties, report.Warnings)
 		}
+	}
+}
+
+// Bitnami's image writes this section. ZooKeeper's client takes the name and the password from any module.
+func TestClientSectionWithPlainLoginModule(t *testing.T) {
+	for _, module := range []string{"plain.PlainLoginModule", "scram.ScramLoginModule"} {
+		withLoginFile(t, `Client { org.apache.kafka.common.security.`+module+` required username="kafka" password="zk secret"; };`, "")
+		if z, err := parseZooKeeper(t); err != nil || z.Login == nil || z.Login.User != "kafka" || z.Login.Password != "zk secret" {
+			t.Errorf("%s: got %+v, error %v", module, z.Login, err)
+		}
+	}
+}
+
+func TestServerSectionWithPlainLoginModule(t *testing.T) {
+	withLoginFile(t, digestClient+`Server { org.apache.kafka.common.security.plain.PlainLoginModule required user_kafka="zk secret"; };`, "")
+	if z, err := parseZooKeeper(t, "zookeeper.connect=embedded", "gracchus.zookeeper.listen=127.0.0.1:0"); err != nil || z.Users["kafka"] != "zk secret" {
+		t.Errorf("users %v, error %v; want kafka", z.Users, err)
+	}
+}
+
+func TestLoginFileInOtherVariables(t *testing.T) {
+	for _, variable := range []string{"JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS", "_JAVA_OPTIONS", "KAFKA_HEAP_OPTS", "KAFKA_JMX_OPTS", "EXTRA_ARGS"} {
+		t.Run(variable, func(t *testing.T) {
+			withLoginFile(t, digestClient, "")
+			t.Setenv(variable, os.Getenv("KAFKA_OPTS"))
+			t.Setenv("KAFKA_OPTS", "")
+			if z, err := parseZooKeeper(t); err != nil || z.Login == nil {
+				t.Errorf("got %+v, error %v; want the user of the file", z.Login, err)
+			}
+			t.Setenv(variable, "-Djava.security.auth.login.config=/no/such/file")
+			if _, err := parseZooKeeper(t); err == nil || !strings.HasPrefix(err.Error(), variable+": ") {
+				t.Errorf("a missing file: error %v, want one that names the variable", err)
+			}
+		})
 	}
 }

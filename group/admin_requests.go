@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
 )
 
 // DeleteOffsets handles an OffsetDelete request. It removes offsets of a group and sets the Err
@@ -56,6 +58,7 @@ type DescribedGroup struct {
 	ProtocolType string
 	Protocol     string // only if the group is stable
 	Members      []DescribedMember
+	NotFound     error // why the group is Dead; wraps kerr.GroupIDNotFound
 }
 
 // DescribedMember is a member of a DescribedGroup. Metadata and Assignment are nil unless the
@@ -67,31 +70,23 @@ type DescribedMember struct {
 	Metadata, Assignment []byte
 }
 
-// Describe handles a DescribeGroups request for one group. A group that does not exist is Dead.
-// Errors are kerr.CoordinatorNotAvailable, CoordinatorLoadInProgress, NotCoordinator.
+// Describe handles a DescribeGroups request for one group. A group that does not exist or is not
+// classic is Dead. Errors are kerr.CoordinatorNotAvailable, CoordinatorLoadInProgress, NotCoordinator.
 func (c *Coordinator) Describe(group string) (DescribedGroup, error) {
 	e, err := c.groups.Get(group)
-	if e == nil || err != nil {
+	if err != nil {
 		return DescribedGroup{State: Dead}, err
 	}
-	defer e.Unlock()
-	return e.Lock().describe(), nil
-}
-
-func (g *classicGroup) describe() DescribedGroup {
-	d := DescribedGroup{State: g.state, ProtocolType: g.protocolType}
-	stable := g.state == Stable
-	if stable {
-		d.Protocol = g.protocol
-	}
-	for _, m := range g.members {
-		shown := DescribedMember{ID: m.id, InstanceID: m.instanceID, ClientID: m.clientID, ClientHost: m.clientHost}
-		if stable {
-			shown.Metadata, shown.Assignment = m.metadata(g.protocol), m.assignment
+	problem := "Group %s not found."
+	if e != nil {
+		defer e.Unlock()
+		if g := e.Lock(); g.status().kind != Classic {
+			problem = "Group %s is not a classic group."
+		} else if !g.dead {
+			return g.membership.describe(), nil
 		}
-		d.Members = append(d.Members, shown)
 	}
-	return d
+	return DescribedGroup{State: Dead, NotFound: apierror.New(kerr.GroupIDNotFound, problem, group)}, nil
 }
 
 // ListedGroup is a group in ListGroups.
@@ -99,6 +94,7 @@ type ListedGroup struct {
 	Group        string
 	ProtocolType string
 	State        State
+	Type         Type
 }
 
 // List handles a ListGroups request. It returns the groups that this broker coordinates, by name.
@@ -106,15 +102,16 @@ type ListedGroup struct {
 // kerr.CoordinatorLoadInProgress. Another error is kerr.CoordinatorNotAvailable.
 func (c *Coordinator) List() (list []ListedGroup, err error) {
 	if !c.groups.Running() {
-		return nil, errDead
+		return nil, errNotAvailable
 	}
 	for _, p := range c.groups.Partitions() {
 		if p.Loading() {
 			err = errLoading
 		}
 		for _, e := range p.Entries() {
-			if g := e.Lock(); g.state != Dead {
-				list = append(list, ListedGroup{g.id, g.protocolType, g.state})
+			if g := e.Lock(); !g.dead {
+				s := g.status()
+				list = append(list, ListedGroup{g.id, s.protocolType, s.state, s.kind})
 			}
 			e.Unlock()
 		}

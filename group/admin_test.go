@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -91,7 +91,7 @@ func TestAgeOfCommits(t *testing.T) {
 
 // An offset that waits for the end of its transaction makes its partition unstable, and no other.
 func TestUnstableByTransaction(t *testing.T) {
-	g := newClassicGroup("g", &Limits{}, epoch)
+	var g offsets
 	tp := protocol.TopicPartition{Topic: "t"}
 	g.transaction(7).offsets[tp] = storedOffset{}
 	if !g.unstable(tp) || g.unstable(protocol.TopicPartition{Topic: "t", Partition: 1}) {
@@ -109,8 +109,8 @@ func TestLoadOfOddGroup(t *testing.T) {
 			{id: "n", instanceID: pointer("i"), rebalanceTimeoutMS: -1, sessionTimeoutMS: 10_000},
 		},
 	}
-	g := restoreClassicGroup("g", &Limits{MaxSize: 10}, &storedGroup{meta: &value}, epoch)
-	if len(g.members) != 2 || g.leader != "m" || g.state != Stable || g.staticMembers["i"].id != "m" || g.byID["n"].rebalanceTimeout != 10*time.Second {
+	g := value.restore("g", &Limits{MaxSize: 10}, epoch).(*classicMembership)
+	if len(g.members.list) != 2 || g.members.leader != "m" || g.state != Stable || g.members.static["i"].id != "m" || g.members.byID["n"].rebalanceTimeout != 10*time.Second {
 		t.Errorf("the group was loaded as %+v", g)
 	}
 }

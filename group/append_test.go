@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -28,7 +28,7 @@ func TestCommitsShareAnAppend(t *testing.T) {
 		}
 		synctest.Wait()
 		if isDone(first) || log.Held() != 1 {
-			t.Fatalf("%d appends are in progress, the first commit has its reply: %v; want 1 and false", log.Held(), isDone(first))
+			t.Fatalf("%d appends are in progress, the first commit has its response: %v; want 1 and false", log.Held(), isDone(first))
 		}
 		l.expect(g, "")
 		if got, _ := l.c.FetchOffsets(nil, g, []protocol.TopicPartition{{Topic: "t"}}); !got[0].Unstable || got[0].Offset != -1 {
@@ -44,7 +44,7 @@ func TestCommitsShareAnAppend(t *testing.T) {
 		synctest.Wait()
 		for _, done := range others {
 			if !isDone(done) {
-				t.Error("a commit has no reply after its append")
+				t.Error("a commit has no response after its append")
 			}
 		}
 		l.expect(g, "t-0=11 t-1=1")
@@ -78,7 +78,7 @@ func TestBatchesHaveALimit(t *testing.T) {
 		synctest.Wait()
 		for _, done := range all {
 			if !isDone(done) {
-				t.Error("a commit has no reply after its append")
+				t.Error("a commit has no response after its append")
 			}
 		}
 		is(t, "a large commit", large.Offsets[0].Err, nil)

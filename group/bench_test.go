@@ -1,12 +1,11 @@
 package group
 
 import (
-	"context"
 	"fmt"
 	"runtime"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -17,7 +16,7 @@ func benchLab(tb testing.TB) (*lab, func()) {
 	l.leads(1, 1)
 	for {
 		if _, err := l.c.List(); err == nil {
-			return l, func() { l.c.Stop(context.Background()) }
+			return l, func() { l.c.Stop() }
 		}
 		runtime.Gosched() // until they are loaded
 	}

@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"time"
+	"sync"
+	"sync/atomic"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/replica"
 )
 
 // Config is what a Coordinator needs.
@@ -24,24 +24,29 @@ type Config struct {
 // Coordinator coordinates the groups whose partitions of __consumer_offsets this broker
 // leads. Safe for concurrent use.
 //
-// Replies are given when no lock is held: before the method returns, or by the goroutine that
+// Responses are given when no lock is held: before the method returns, or by the goroutine that
 // acknowledges a write. So they must not block.
 type Coordinator struct {
-	settings     Settings
-	groups       *coordinator.Runtime[*classicGroup, func()]
-	transactions openTransactions
-	stats        counters
+	coordinator.Service // groups, as the broker drives it
+
+	settings    Settings
+	groups      *coordinator.Runtime[*group, action]
+	stats       counters
+	rebalances  rebalanceLog
+	shares      *Shares       // nil until NewShares
+	effects     sync.Pool     // of *effects, so that the heartbeat of a consumer allocates nothing
+	matching    chan struct{} // has an element while a pattern is matched against topics
+	patternJobs atomic.Int32  // that are matching or wait for a turn
 }
 
-// What the coordinator's runtime has for groups. The actions of steps are replies to clients.
+// The generic types of package coordinator, for groups.
 type (
-	groupEntry = coordinator.Entry[*classicGroup, func()]
-	partition  = coordinator.Partition[*classicGroup, func()]
-	effects    = coordinator.Effects[func()]
+	groupEntry = coordinator.Entry[*group, action]
+	effects    = coordinator.Effects[action]
 )
 
-// New returns a Coordinator that coordinates nothing yet. Its RoleChanged must be subscribed
-// to replica.Replicas before this broker gets any role.
+// New returns a Coordinator that coordinates nothing yet. Its RoleChanged must get every change
+// from this broker's first role on.
 func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 	if cfg.Partitions == nil || log == nil {
 		return nil, errors.New("group: the number of partitions and the log of __consumer_offsets are required")
@@ -52,19 +57,28 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Coordinator{settings: cfg.Settings}
-	c.groups = coordinator.New(coordinator.Config[*classicGroup, func()]{
-		Topic: protocol.ConsumerOffsetsTopic,
-		Keys:  "groups",
-		New:   func(id string) *classicGroup { return newClassicGroup(id, &c.settings.Limits, time.Now()) },
-		NewLoader: func(p *partition) coordinator.Loader[*classicGroup] {
-			return newLoader(&c.settings.Limits, func(producerID int64, group string) { c.transactions.add(p, producerID, group) })
-		},
-		Do:       func(_ *groupEntry, reply func()) { reply() },
-		Resigned: c.transactions.removePartition,
-		Scans: []coordinator.Scan[*classicGroup, func()]{{
+	c := &Coordinator{settings: cfg.Settings, rebalances: rebalanceLog{logger: cfg.Logger}, matching: make(chan struct{}, 1)}
+	if env := cfg.Env; env != nil {
+		env.memory = memorySize(cfg.MemoryBytes)
+		env.maxBatchBytes = func(group string) (int, bool) {
+			p, err := c.groups.Partition(group)
+			if err != nil {
+				return 0, false
+			}
+			return log.MaxBatchBytes(p.Number), true
+		}
+	}
+	c.groups = coordinator.New(coordinator.Config[*group, action]{
+		Topic:        protocol.ConsumerOffsetsTopic,
+		Keys:         "groups",
+		New:          func(id string) *group { return newGroup(id, &c.settings.Limits) },
+		NewLoader:    func() coordinator.Loader[*group] { return newLoader(&c.settings.Limits) },
+		Do:           func(e *groupEntry, a action) { a.run(c, e.Key) },
+		OnMetadata:   c.metadataStep,
+		Transactions: &coordinator.Transactions[*group, action]{Open: (*group).openTransactions, End: (*group).endTransaction},
+		Scans: []coordinator.Scan[*group, action]{{
 			Interval: cfg.RetentionCheckInterval,
-			Step:     (*classicGroup).expireOffsets,
+			Step:     (*group).expireOffsets,
 			Done: func(expired int) {
 				if expired > 0 {
 					c.stats.expired.Add(uint64(expired))
@@ -72,6 +86,7 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 				}
 			},
 		}},
+		LogSuppressed:   c.rebalances.logSuppressed,
 		PartitionCount:  cfg.Partitions,
 		Log:             log,
 		Acks:            cfg.RequiredAcks,
@@ -83,51 +98,12 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 		MaxBytesSetting: "gracchus.group.memory.bytes",
 		Logger:          cfg.Logger,
 	})
+	c.Service = c.groups
 	return c, nil
 }
 
-// Start begins to answer requests, to load the partitions that this broker leads already, and
-// to look for expired offsets. Errors are those of Config.Partitions.
-func (c *Coordinator) Start(ctx context.Context) error { return c.groups.Start(ctx) }
-
-// Stop answers all waiting requests with kerr.NotCoordinator, and later ones with
-// kerr.CoordinatorNotAvailable.
-func (c *Coordinator) Stop(context.Context) error {
-	c.groups.Stop()
-	return nil
-}
-
-// RoleChanged is called for every change of this broker's role in a partition, in the order
-// of the changes. It does not wait for a partition to be loaded.
-func (c *Coordinator) RoleChanged(e replica.RoleEvent) { c.groups.RoleChanged(e) }
-
-// PartitionsDeleted removes the offsets of partitions that were deleted. It must be called on
-// every broker, because each removes them from the groups that it coordinates.
-func (c *Coordinator) PartitionsDeleted(partitions []protocol.TopicPartition) {
-	c.groups.PartitionsDeleted(partitions)
-	for _, p := range c.groups.Partitions() {
-		p.AfterLoad(func() {
-			for _, e := range p.Entries() {
-				var fx effects
-				g, now := e.Begin()
-				if known := g.withOffsets(partitions); len(known) > 0 && g.state != Dead {
-					g.removeOffsets(now, known, &fx)
-				}
-				e.End(&fx)
-			}
-		})
-	}
-}
-
-// PartitionFor returns the partition of __consumer_offsets that a group belongs to. Errors
-// are those of Config.Partitions, and kerr.CoordinatorNotAvailable if the topic does not
-// exist.
-func (c *Coordinator) PartitionFor(ctx context.Context, group string) (int32, error) {
-	return c.groups.PartitionFor(ctx, group)
-}
-
-// Confirm makes sure that this broker still coordinates groups. It is called before committed
-// offsets are told: a consumer that begins at an old offset processes records twice. See
+// ConfirmLeader makes sure that this broker still coordinates groups. It is called before committed
+// offsets are returned: a consumer that begins at an old offset processes records twice. See
 // [coordinator.Runtime.ConfirmLeader].
 func (c *Coordinator) ConfirmLeader(ctx context.Context, groups ...string) (unconfirmed map[string]error) {
 	return c.groups.ConfirmLeader(ctx, groups...)

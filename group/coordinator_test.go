@@ -10,10 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/replica"
 )
 
 // All requests fail with the same errors if this broker does not coordinate the group.
@@ -117,7 +116,7 @@ func TestResignation(t *testing.T) {
 
 		// Another epoch of the same leadership loads nothing anew.
 		log.Hold(true)
-		l.c.RoleChanged(role(1, replica.Leader, 6, replica.LeaderAndISR))
+		l.c.RoleChanged(role(1, leader, 6))
 		kept := commitOf(g, 2)
 		keptDone := l.commit(kept)
 		log.Acknowledge(nil, true)
@@ -132,7 +131,7 @@ func TestResignation(t *testing.T) {
 		}
 		inLine.Group = onWay.Group
 		first, second := l.commit(onWay), l.commit(inLine)
-		l.c.RoleChanged(role(1, replica.Follower, 4, replica.LeaderAndISR)) // old news
+		l.c.RoleChanged(role(1, notLeader, 4)) // old news
 		synctest.Wait()
 		if len(join) != 0 || isDone(first) {
 			t.Fatal("an outdated change of the leadership ended the requests")
@@ -169,12 +168,12 @@ func TestResignation(t *testing.T) {
 		l.leads(1, 12)
 		synctest.Wait()
 		l.expect(g, "t-0=2")
-		l.c.RoleChanged(role(1, replica.None, 12, replica.Deleted))
+		l.c.RoleChanged(deleted(1, 12))
 		l.expect(g, kerr.NotCoordinator.Error())
 		l.leads(1, 0)
 		synctest.Wait()
 		l.expect(g, "t-0=2")
-		l.c.RoleChanged(role(1, replica.None, 0, replica.FailedDirectory))
+		l.c.RoleChanged(role(1, notLeader, 0))
 		l.expect(g, kerr.NotCoordinator.Error())
 	})
 }
@@ -186,12 +185,12 @@ func TestLoadIsTriedAgain(t *testing.T) {
 		defer l.stop()
 		<-l.commit(commitOf(g, 1))
 		l.follows(1, 6)
-		log.Unread(kerr.KafkaStorageError)
+		log.FailReads(kerr.KafkaStorageError)
 		l.leads(1, 7)
 		l.leads(0, 7)
 		time.Sleep(10 * time.Second)
 		l.expect(g, kerr.CoordinatorLoadInProgress.Error())
-		log.Unread(nil)
+		log.FailReads(nil)
 		time.Sleep(30 * time.Second)
 		l.expect(g, "t-0=1")
 		l.expect(groupIn(0), "")
@@ -204,13 +203,13 @@ func TestTopicDeletion(t *testing.T) {
 		log, l, g := newLeader(t)
 		defer l.stop()
 		<-l.commit(commitOf(g, 1, 2, 3))
-		l.c.PartitionsDeleted([]protocol.TopicPartition{{Topic: "t", Partition: 1}})
+		l.c.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{{Topic: "t", Partition: 1}}})
 		l.expect(g, "t-0=1 t-2=3")
 		l.follows(1, 6)
 		log.Reads = make(chan struct{})
 		l.leads(1, 7)
 		synctest.Wait()
-		l.c.PartitionsDeleted([]protocol.TopicPartition{{Topic: "t", Partition: 2}, {Topic: "u"}})
+		l.c.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{{Topic: "t", Partition: 2}, {Topic: "u"}}})
 		close(log.Reads)
 		synctest.Wait()
 		l.expect(g, "t-0=1")
@@ -239,7 +238,7 @@ func TestTimers(t *testing.T) {
 		c.MemberID, c.Generation = j.MemberID, j.Generation
 		<-l.commit(c)
 		is(t, "commit", c.Offsets[0].Err, nil)
-		if list, err := l.c.List(); err != nil || len(list) != 1 || list[0] != (ListedGroup{g, "consumer", Stable}) {
+		if list, err := l.c.List(); err != nil || len(list) != 1 || list[0] != (ListedGroup{g, "consumer", Stable, Classic}) {
 			t.Errorf("groups %v, error %v; want %s as Stable", list, err, g)
 		}
 		d, _ := l.c.Describe(g)

@@ -9,7 +9,7 @@ import (
 // These are the plain errors of Kafka, without a text of ours: clients get them in normal
 // operation.
 var (
-	errDead               error = kerr.CoordinatorNotAvailable
+	errNotAvailable       error = kerr.CoordinatorNotAvailable
 	errFenced             error = kerr.FencedInstanceID
 	errIllegalGeneration  error = kerr.IllegalGeneration
 	errInconsistent       error = kerr.InconsistentGroupProtocol
@@ -27,6 +27,7 @@ var (
 // Kafka does.
 func offsetCommitError(err error) error {
 	switch {
+	case err == nil:
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
 		return kerr.CoordinatorNotAvailable
 	case errors.Is(err, kerr.NotLeaderForPartition), errors.Is(err, kerr.KafkaStorageError):

@@ -12,10 +12,9 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/replica"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -23,9 +22,10 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // lab is one coordinator of __consumer_offsets with two partitions, of which it leads
 // none at first.
 type lab struct {
-	t   testing.TB
-	log *coordinatortest.Log
-	c   *Coordinator
+	t     testing.TB
+	log   *coordinatortest.Log
+	c     *Coordinator
+	lines *coordinatortest.Lines
 }
 
 func settingsForTests() Settings {
@@ -52,31 +52,40 @@ func newLabOver(t testing.TB, log *coordinatortest.Log, over coordinator.Log, ch
 	for _, f := range change {
 		f(&s)
 	}
-	c, err := New(Config{Settings: s, Partitions: twoPartitions}, over)
+	lines := &coordinatortest.Lines{}
+	c, err := New(Config{Settings: s, Partitions: twoPartitions, Logger: lines.Logger()}, over)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := c.Start(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	return &lab{t, log, c}
+	return &lab{t, log, c, lines}
 }
 
-func (l *lab) stop() { l.c.Stop(context.Background()) }
+func (l *lab) stop() { l.c.Stop() }
 
-func role(n int32, r replica.Role, epoch int32, cause replica.Cause) replica.RoleEvent {
-	return replica.RoleEvent{Partition: protocol.TopicPartition{Topic: protocol.ConsumerOffsetsTopic, Partition: n}, Role: r, Epoch: epoch, Cause: cause}
+const leader, notLeader = true, false
+
+func role(n int32, leads bool, epoch int32) coordinator.RoleChange {
+	return coordinator.RoleChange{Partition: protocol.TopicPartition{Topic: protocol.ConsumerOffsetsTopic, Partition: n}, Leader: leads, Epoch: epoch}
+}
+
+func deleted(n, epoch int32) coordinator.RoleChange {
+	change := role(n, notLeader, epoch)
+	change.Deleted = true
+	return change
 }
 
 // leads has the coordinator lead a partition.
 func (l *lab) leads(n, epoch int32) {
 	l.log.Lead(n, epoch)
-	l.c.RoleChanged(role(n, replica.Leader, epoch, replica.LeaderAndISR))
+	l.c.RoleChanged(role(n, leader, epoch))
 }
 
 func (l *lab) follows(n, epoch int32) {
 	l.log.Lead(n, -1)
-	l.c.RoleChanged(role(n, replica.Follower, epoch, replica.LeaderAndISR))
+	l.c.RoleChanged(role(n, notLeader, epoch))
 }
 
 // newLeader is newLab with a log and the name of a group whose partition it leads, in

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -149,17 +149,16 @@ func loaded(t *testing.T, batches ...string) string {
 		}
 		l.add(batch)
 	}
-	l.Finish(epoch)
-	g := l.groups["g"]
+	g := l.Finish(epoch)["g"]
 	if g == nil {
 		return ""
 	}
 	var texts []string
-	for tp, o := range g.offsets.all() {
+	for tp, o := range g.offsets.committed.all() {
 		texts = append(texts, fmt.Sprintf("%v=%d", tp, o.Offset))
 	}
-	for id, pending := range g.transactions {
-		for tp, o := range pending {
+	for id, pending := range g.offsets.transactions {
+		for tp, o := range pending.offsets {
 			texts = append(texts, fmt.Sprintf("%d:%v=%d", id, tp, o.Offset))
 		}
 	}
@@ -204,7 +203,7 @@ func TestLoadOfStrangeRecords(t *testing.T) {
 	}
 	l := newLogLoader(&Limits{MaxSize: 10})
 	l.add(batch)
-	if g := l.groups["g"]; l.Skipped != 5 || g.offsets.len() != 2 || g.meta != nil || l.FirstSkipped == nil {
+	if g := l.groups["g"]; l.Skipped != 5 || g.offsets.len() != 2 || g.membership != nil || l.FirstSkipped == nil {
 		t.Errorf("%d records skipped, group %+v, first reason %v; want 5 skipped and two offsets", l.Skipped, g, l.FirstSkipped)
 	}
 	batch[len(batch)-10] ^= 1 // in the last offset

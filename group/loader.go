@@ -2,9 +2,11 @@ package group
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -12,8 +14,6 @@ import (
 // far have left: deleted groups and offsets are dropped at once.
 type loader struct {
 	limits *Limits
-	// opened is called for each group that has offsets in an open transaction.
-	opened func(producerID int64, group string)
 
 	groups map[string]*storedGroup
 	topics map[string]string // each topic's name once
@@ -22,15 +22,35 @@ type loader struct {
 	offsets          int
 }
 
+// storedGroup is a group as it is in the log.
+type storedGroup struct {
+	offsets    offsetTable
+	membership storedMembership // nil if the log has none
+	kind       Type             // of the membership
+	// leftovers are the keys of memberships that a later record of another kind has replaced. Kafka 3.9
+	// leaves them, because it does not know them.
+	leftovers map[string]struct{}
+}
+
+// storedMembership is a membership as it is in the log. Each kind has its own records.
+type storedMembership interface {
+	restore(groupID string, limits *Limits, now time.Time) membership
+}
+
+// replayFunc applies a record to what the log has said of a membership before, which is nil or of the
+// record's kind. value is nil in a tombstone, and before is not nil then. The result is nil if no
+// record is left. It must not alias key or value.
+type replayFunc func(before storedMembership, key recordKey, value []byte) (storedMembership, error)
+
 // groupPartition identifies a committed offset in a partition of __consumer_offsets.
 type groupPartition struct {
 	group string
 	protocol.TopicPartition
 }
 
-func newLoader(limits *Limits, opened func(producerID int64, group string)) *loader {
+func newLoader(limits *Limits) *loader {
 	return &loader{
-		limits: limits, opened: opened,
+		limits: limits,
 		groups: map[string]*storedGroup{}, topics: map[string]string{}, openTransactions: map[int64]map[groupPartition]storedOffset{},
 	}
 }
@@ -43,7 +63,11 @@ func (l *loader) Add(r coordinator.Record) error {
 	case k.isOffset():
 		return l.addOffset(r, k)
 	case k.isGroup():
-		return l.addGroup(k.group, r.Value)
+		return l.addMembership(r, k, Classic, replayClassic)
+	case k.version >= keyShareMember && k.version <= keySharePartitions:
+		return l.addMembership(r, k, Share, replayShare)
+	case k.isConsumer() && l.limits.Env != nil:
+		return l.addMembership(r, k, Consumer, replayConsumer)
 	}
 	return fmt.Errorf("key of version %d: %w", k.version, errRecord)
 }
@@ -97,20 +121,38 @@ func (l *loader) deleteOffset(group []byte, tp protocol.TopicPartition) {
 	l.removeIfEmpty(group, g)
 }
 
-func (l *loader) addGroup(id, value []byte) error {
-	if value == nil {
-		if g := l.groups[string(id)]; g != nil {
-			g.meta = nil
-			l.removeIfEmpty(id, g)
-		}
+// addMembership adds a record of a membership. The later record decides what kind a group is, but a
+// tombstone deletes only its own kind.
+func (l *loader) addMembership(r coordinator.Record, key recordKey, kind Type, replay replayFunc) error {
+	g := l.group(key.group)
+	defer l.removeIfEmpty(key.group, g)
+	before := g.membership
+	if kind != g.kind {
+		before = nil
+	}
+	if r.Value == nil && before == nil {
+		delete(g.leftovers, string(r.Key))
 		return nil
 	}
-	v, err := parseGroupMetadataValue(value)
+	next, err := replay(before, key, r.Value)
 	if err != nil {
 		return err
 	}
-	l.group(id).meta = &v
+	if before == nil && g.membership != nil {
+		g.addLeftovers(g.membership.restore(string(key.group), l.limits, time.Time{}).recordKeys())
+	}
+	delete(g.leftovers, string(r.Key))
+	g.kind, g.membership = kind, next
 	return nil
+}
+
+func (g *storedGroup) addLeftovers(keys [][]byte) {
+	if g.leftovers == nil {
+		g.leftovers = map[string]struct{}{}
+	}
+	for _, key := range keys {
+		g.leftovers[string(key)] = struct{}{}
+	}
 }
 
 // EndTransaction makes the offsets of a producer's transaction valid, or drops them.
@@ -135,7 +177,7 @@ func (l *loader) group(id []byte) *storedGroup {
 }
 
 func (l *loader) removeIfEmpty(id []byte, g *storedGroup) {
-	if g.meta == nil && g.offsets.len() == 0 {
+	if g.membership == nil && g.offsets.len() == 0 && len(g.leftovers) == 0 {
 		delete(l.groups, string(id))
 	}
 }
@@ -151,23 +193,26 @@ func (l *loader) topic(name []byte) string {
 }
 
 // Finish returns the groups, with the transactions that are still open.
-func (l *loader) Finish(now time.Time) map[string]*classicGroup {
-	for producerID, pending := range l.openTransactions {
-		for name, o := range pending {
-			g := l.group([]byte(name.group))
-			if g.transactions == nil {
-				g.transactions = map[int64]map[protocol.TopicPartition]storedOffset{}
-			}
-			if g.transactions[producerID] == nil {
-				g.transactions[producerID] = map[protocol.TopicPartition]storedOffset{}
-				l.opened(producerID, name.group)
-			}
-			g.transactions[producerID][name.TopicPartition] = o
+func (l *loader) Finish(now time.Time) map[string]*group {
+	groups := make(map[string]*group, len(l.groups))
+	for id, stored := range l.groups {
+		g := newGroup(id, l.limits)
+		g.offsets.committed = stored.offsets
+		if stored.membership != nil {
+			g.membership = stored.membership.restore(id, l.limits, now)
 		}
+		for _, key := range slices.SortedFunc(maps.Keys(stored.leftovers), compareForDeletion) {
+			g.leftovers = append(g.leftovers, []byte(key))
+		}
+		groups[id] = g
 	}
-	groups := make(map[string]*classicGroup, len(l.groups))
-	for id, g := range l.groups {
-		groups[id] = restoreClassicGroup(id, l.limits, g, now)
+	for producerID, pending := range l.openTransactions {
+		for key, o := range pending {
+			if groups[key.group] == nil {
+				groups[key.group] = newGroup(key.group, l.limits)
+			}
+			groups[key.group].offsets.storeInTransaction(producerID, key.TopicPartition, o)
+		}
 	}
 	return groups
 }

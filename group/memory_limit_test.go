@@ -8,7 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -123,7 +124,7 @@ func TestBudget(t *testing.T) {
 		more = l.commitAs("worker", member, 10, 11)
 		<-l.commit(more)
 		is(t, "a new partition", more.Offsets[0].Err, nil)
-		l.c.PartitionsDeleted([]protocol.TopicPartition{{Topic: "t"}, {Topic: "t", Partition: 1}})
+		l.c.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{{Topic: "t"}, {Topic: "t", Partition: 1}}})
 		is(t, "leave", l.c.Leave("worker", []LeavingMember{{MemberID: member.MemberID}}), nil)
 		is(t, "delete", l.c.DeleteGroup("worker"), nil)
 		if s := l.c.Stats(); s.Bytes != 0 {

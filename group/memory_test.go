@@ -17,7 +17,7 @@ func TestMemorySize(t *testing.T) {
 	race.Skip(t, "it measures memory, in one goroutine")
 	limits := settingsForTests().Limits
 	now := time.Now()
-	reply := func(JoinResult) {}
+	respond := func(JoinResult) {}
 	name := func(i int) string { return fmt.Sprintf("%s%06d", strings.Repeat("x", 10), i) }
 	for _, c := range []struct {
 		name string
@@ -26,44 +26,44 @@ func TestMemorySize(t *testing.T) {
 	}{
 		{"groups", 10_000, func(hosts []host, n int) []host {
 			for i := range n {
-				hosts = append(hosts, newHost(newClassicGroup(name(i), &limits, now)))
+				hosts = append(hosts, newHost(newGroup(name(i), &limits)))
 			}
 			return hosts
 		}},
 		{"groups of one member", 10_000, func(hosts []host, n int) []host {
 			for i := range n {
-				g := newClassicGroup(name(i), &limits, now)
+				g := newGroup(name(i), &limits)
 				var fx effects
 				r := JoinRequest{Group: name(i), ClientID: name(i), ClientHost: name(i), ProtocolType: "consumer", Protocols: []Protocol{{name(i), make([]byte, 100)}}, SessionTimeout: time.Minute}
-				g.join(now, &r, newMemberID(&r), reply, &fx)
+				g.join(now, &r, newMemberID(&r), respond, &fx)
 				hosts = append(hosts, newHost(g))
 			}
 			return hosts
 		}},
 		{"members of a group", 3_000, func(hosts []host, n int) []host {
-			g := newClassicGroup("g", &limits, now)
+			g := newGroup("g", &limits)
 			g.limits = &Limits{MaxSize: n}
 			for i := range n {
 				var fx effects
 				r := JoinRequest{Group: "g", InstanceID: pointer(name(i)), ClientID: name(i), ClientHost: name(i), ProtocolType: "consumer",
 					Protocols: []Protocol{{"range", make([]byte, 50)}, {"sticky", make([]byte, 50)}}, SessionTimeout: time.Minute}
-				g.join(now, &r, newMemberID(&r), reply, &fx)
+				g.join(now, &r, newMemberID(&r), respond, &fx)
 			}
 			return append(hosts, newHost(g))
 		}},
 		{"ids", maxPendingMembers, func(hosts []host, n int) []host {
-			g := newClassicGroup("g", &limits, now)
+			g := newGroup("g", &limits)
 			for i := range n {
 				var fx effects
 				r := JoinRequest{Group: "g", ClientID: name(i), ProtocolType: "consumer", Protocols: []Protocol{{Name: "range"}}, SessionTimeout: time.Minute, RequireKnownMemberID: true}
-				g.join(now, &r, newMemberID(&r), reply, &fx)
+				g.join(now, &r, newMemberID(&r), respond, &fx)
 			}
 			return append(hosts, newHost(g))
 		}},
 		{"offsets", 100_000, func(hosts []host, n int) []host {
-			g := newClassicGroup("g", &limits, now)
+			g := newGroup("g", &limits)
 			for i := range n {
-				g.storeOffset(protocol.TopicPartition{Topic: name(i), Partition: int32(i)}, storedOffset{OffsetValue{Offset: 1, Metadata: name(i)}, 1})
+				g.offsets.committed.put(protocol.TopicPartition{Topic: name(i), Partition: int32(i)}, storedOffset{OffsetValue{Offset: 1, Metadata: name(i)}, 1})
 			}
 			return append(hosts, newHost(g))
 		}},
@@ -73,7 +73,7 @@ func TestMemorySize(t *testing.T) {
 		takes := heapInUse() - before
 		counted := int64(0)
 		for _, h := range hosts {
-			counted += int64(h.g.memory)
+			counted += int64(h.g.size())
 		}
 		runtime.KeepAlive(hosts)
 		t.Logf("%s: %d bytes each, %d are counted", c.name, takes/int64(c.n), counted/int64(c.n))
@@ -83,13 +83,44 @@ func TestMemorySize(t *testing.T) {
 	}
 }
 
+// measureMemory computes from the state what g.size should return.
+func measureMemory(g *group) memorySize {
+	n := groupBytes + memorySize(len(g.id)) + g.offsets.committed.measureMemory()
+	for _, t := range g.offsets.transactions {
+		for tp, o := range t.offsets {
+			n += openOffsetSize(tp.Topic, o.Metadata)
+		}
+	}
+	if c, ok := g.membership.(*classicMembership); ok {
+		n += classicBytes + c.pendingAssignment.assignmentsSize()
+		for _, m := range c.members.list {
+			n += m.size()
+		}
+		for id := range c.members.pending {
+			n += pendingMemberSize(id)
+		}
+	}
+	return n
+}
+
+// measureMemory computes memory from the entries.
+func (t *offsetTable) measureMemory() (n memorySize) {
+	for topic, of := range t.topics {
+		n += topicSize(topic)
+		for i := range of.entries {
+			n += of.size(i)
+		}
+	}
+	return n
+}
+
 // host is a group with the entry that the coordinator has for it.
 type host struct {
 	e *groupEntry
-	g *classicGroup
+	g *group
 }
 
-func newHost(g *classicGroup) host { return host{&groupEntry{Key: g.id}, g} }
+func newHost(g *group) host { return host{&groupEntry{Key: g.id}, g} }
 
 // After a large commit, a group keeps no more memory than its offsets take.
 func TestLargeCommitLeavesItsOffsetsOnly(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 )
 
 // WriteMetrics writes the metrics of the groups that this broker coordinates.
@@ -14,14 +14,15 @@ func (c *Coordinator) WriteMetrics(w *metrics.Writer) {
 		members int
 	}
 	var sizes []size
-	var states [Dead + 1]int64
+	var counts [Share + 1][Dead + 1]int64
 	offsets := 0
 	for e := range c.groups.Entries() {
 		g := e.Lock()
-		states[g.state]++
-		offsets += g.offsets.len()
-		if g.state != Dead {
-			sizes = append(sizes, size{e.Key, len(g.members)})
+		s := g.status()
+		counts[s.kind][s.state]++
+		offsets += g.offsets.committed.len()
+		if !g.dead {
+			sizes = append(sizes, size{e.Key, s.members})
 		}
 		e.Unlock()
 	}
@@ -31,19 +32,39 @@ func (c *Coordinator) WriteMetrics(w *metrics.Writer) {
 		w.Family("kafka_coordinator_group_groupmetadatamanager_"+name, metrics.GaugeKind, help)
 		w.Int(value)
 	}
-	all := int64(0)
-	for _, n := range states {
-		all += n
-	}
-	gauge("numgroups", all, "Groups that this broker coordinates.")
+	states := &counts[Classic]
+	gauge("numgroups", sumOf(states), "Classic groups that this broker coordinates.")
 	gauge("numgroupsstable", states[Stable], "Groups in which all members have their assignments.")
 	gauge("numgroupspreparingrebalance", states[PreparingRebalance], "Groups that wait for members to join.")
 	gauge("numgroupscompletingrebalance", states[CompletingRebalance], "Groups that wait for the assignments.")
 	gauge("numgroupsempty", states[Empty], "Groups without members.")
 	gauge("numgroupsdead", states[Dead], "Groups that are being removed.")
-	gauge("numoffsets", int64(offsets), "Committed offsets of these groups.")
+	gauge("numoffsets", int64(offsets), "Committed offsets of all groups that this broker coordinates.")
+	c.writeProtocolMetrics(w, &counts)
 	w.Family("kafka_consumergroup_members", metrics.GaugeKind, "Members of the group.")
 	for _, s := range sizes {
 		w.Int(int64(s.members), "consumergroup", s.group)
 	}
+}
+
+// writeProtocolMetrics writes the metrics that Kafka 4 has for the types of groups.
+func (c *Coordinator) writeProtocolMetrics(w *metrics.Writer, counts *[Share + 1][Dead + 1]int64) {
+	const prefix = "kafka_server_group_coordinator_metrics_"
+	w.Family(prefix+"group_count", metrics.GaugeKind, "Groups that this broker coordinates, by protocol.")
+	for kind := Classic; kind <= Share; kind++ {
+		w.Int(sumOf(&counts[kind]), "protocol", kind.String())
+	}
+	w.Family(prefix+"consumer_group_count", metrics.GaugeKind, "Groups with the consumer protocol, by state.")
+	for _, state := range [...]State{Empty, Assigning, Reconciling, Stable} {
+		w.Int(counts[Consumer][state], "state", strings.ToLower(state.String()))
+	}
+	w.Family(prefix+"consumer_group_rebalance_total", metrics.CounterKind, "Rebalances of groups with the consumer protocol: each new group epoch is one.")
+	w.Int(int64(c.stats.consumerRebalances.Load()))
+}
+
+func sumOf(states *[Dead + 1]int64) (n int64) {
+	for _, count := range states {
+		n += count
+	}
+	return n
 }

@@ -14,6 +14,7 @@ import (
 //
 // Errors are those of [Coordinator.Heartbeat], but an empty group id is invalid only in a
 // transaction; kerr.CoordinatorLoadInProgress; OffsetMetadataTooLarge for single offsets;
+// StaleMemberEpoch and UnsupportedVersion for the consumer protocol; GroupIDNotFound for a share group;
 // RequestTimedOut, InvalidCommitOffsetSize, and other errors of the log. After RequestTimedOut
 // and CoordinatorNotAvailable the offsets may be in the log nevertheless.
 func (c *Coordinator) CommitOffsets(r *Commit, done func()) {
@@ -27,9 +28,6 @@ func (c *Coordinator) CommitOffsets(r *Commit, done func()) {
 	var fx effects
 	g, now := e.Begin()
 	g.commit(now, r, &fx)
-	if r.Producer != nil && g.transactions[r.Producer.ID] != nil {
-		c.transactions.add(e.Partition, r.Producer.ID, r.Group)
-	}
 	e.End(&fx)
 	c.stats.commits.Add(uint64(len(r.Offsets)))
 }
@@ -46,6 +44,7 @@ func (c *Coordinator) getForCommit(r *Commit) (*groupEntry, error) {
 	if r.Generation < 0 || r.Producer != nil {
 		return c.groups.GetOrCreate(r.Group)
 	}
+	// Kafka 4 says GROUP_ID_NOT_FOUND from version 9 on, but classic consumers do not rejoin at that.
 	return c.getOr(r.Group, errIllegalGeneration)
 }
 
@@ -65,6 +64,23 @@ type CommittedOffset struct {
 // noOffset stands for a partition without a committed offset.
 var noOffset = OffsetValue{Offset: -1, LeaderEpoch: -1, ExpireMS: NoExpiry}
 
+// CheckFetch checks the member that sends an OffsetFetch request. Only consumer groups check anything.
+// Errors are those of FetchOffsets, and kerr.UnknownMemberID, StaleMemberEpoch and IllegalGeneration.
+func (c *Coordinator) CheckFetch(group string, memberID *string, epoch int32) error {
+	if memberID == nil && epoch < 0 {
+		return nil
+	}
+	e, err := c.groups.Get(group)
+	if e == nil {
+		return err
+	}
+	defer e.Unlock()
+	if m, ok := e.Lock().membership.(*consumerMembership); ok {
+		return m.members.checkFetch(memberID, epoch)
+	}
+	return nil
+}
+
 // FetchOffsets appends the committed offsets of partitions to dst, −1 for a partition without
 // one. The offsets may be outdated unless ConfirmLeader was called before. Errors are
 // kerr.CoordinatorNotAvailable, CoordinatorLoadInProgress, NotCoordinator.
@@ -82,8 +98,8 @@ func (c *Coordinator) FetchOffsets(dst []CommittedOffset, group string, partitio
 	g := e.Lock()
 	defer e.Unlock()
 	for _, tp := range partitions {
-		o := CommittedOffset{TopicPartition: tp, OffsetValue: noOffset, Unstable: g.unstable(tp)}
-		if stored, ok := g.offsets.get(tp); ok && g.state != Dead {
+		o := CommittedOffset{TopicPartition: tp, OffsetValue: noOffset, Unstable: g.offsets.unstable(tp)}
+		if stored, ok := g.offsets.committed.get(tp); ok && !g.dead {
 			o.OffsetValue = stored.OffsetValue
 		}
 		dst = append(dst, o)
@@ -102,12 +118,12 @@ func (c *Coordinator) FetchAllOffsets(dst []CommittedOffset, group string) ([]Co
 	return e.Lock().appendOffsets(dst), nil
 }
 
-func (g *classicGroup) appendOffsets(dst []CommittedOffset) []CommittedOffset {
-	if g.state == Dead {
+func (g *group) appendOffsets(dst []CommittedOffset) []CommittedOffset {
+	if g.dead {
 		return dst
 	}
-	for tp, o := range g.offsets.all() {
-		dst = append(dst, CommittedOffset{tp, o.OffsetValue, g.unstable(tp)})
+	for tp, o := range g.offsets.committed.all() {
+		dst = append(dst, CommittedOffset{tp, o.OffsetValue, g.offsets.unstable(tp)})
 	}
 	return dst
 }

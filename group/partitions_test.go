@@ -10,7 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -53,7 +54,7 @@ func TestPartitionCount(t *testing.T) {
 		if err := c.Start(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		l := &lab{t, log, c}
+		l := &lab{t: t, log: log, c: c}
 		defer l.stop()
 		g := groupIn(1) // of two
 		fetch := func(want error) {
@@ -86,13 +87,13 @@ func TestPartitionCount(t *testing.T) {
 
 		topic.is(1, nil)
 		partitionFor(1, nil)
-		c.PartitionsDeleted([]protocol.TopicPartition{{Topic: "t"}})
+		c.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{{Topic: "t"}}})
 		partitionFor(1, nil)
 		fetch(nil)
 		if topic.asked > 0 {
 			t.Errorf("the number of partitions was read %d times again, want none", topic.asked)
 		}
-		c.PartitionsDeleted([]protocol.TopicPartition{offsetsPartition(0), offsetsPartition(1)})
+		c.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{offsetsPartition(0), offsetsPartition(1)}})
 		partitionFor(0, nil)
 		fetch(kerr.NotCoordinator)
 	})

@@ -1,9 +1,11 @@
 package group
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
@@ -16,6 +18,22 @@ const (
 	keyOffsetOld int16 = 0
 	keyOffset    int16 = 1
 	keyGroup     int16 = 2
+
+	keyConsumerGroup       int16 = 3
+	keyConsumerTopics      int16 = 4 // only Kafka before 4.1 writes it
+	keyConsumerMember      int16 = 5
+	keyConsumerTargetEpoch int16 = 6
+	keyConsumerTarget      int16 = 7
+	keyConsumerCurrent     int16 = 8
+	keyConsumerRegex       int16 = 16
+
+	keyUnused           int16 = 9
+	keyShareMember      int16 = 10
+	keyShareGroup       int16 = 11
+	keyShareTargetEpoch int16 = 12
+	keyShareTarget      int16 = 13
+	keyShareCurrent     int16 = 14
+	keySharePartitions  int16 = 15
 )
 
 // firstFlexibleValue is the first version of values in flexible encoding (KIP-482).
@@ -25,6 +43,7 @@ const firstFlexibleValue = 4
 type recordKey struct {
 	version   int16
 	group     []byte
+	member    []byte // or the regular expression; see hasMember
 	topic     []byte // of a committed offset
 	partition int32  // of a committed offset
 }
@@ -32,13 +51,29 @@ type recordKey struct {
 func (k *recordKey) isOffset() bool { return k.version == keyOffsetOld || k.version == keyOffset }
 func (k *recordKey) isGroup() bool  { return k.version == keyGroup }
 
-// parseRecordKey reads a key. Of versions that Kafka does not use with ZooKeeper, it reads only
-// the version. The error wraps errRecord.
+func (k *recordKey) isConsumer() bool {
+	return k.version >= keyConsumerGroup && k.version <= keyConsumerCurrent || k.version == keyConsumerRegex
+}
+
+// hasMember reports whether the key has a second string.
+func (k *recordKey) hasMember() bool {
+	switch k.version {
+	case keyConsumerMember, keyConsumerTarget, keyConsumerCurrent, keyConsumerRegex, keyShareMember, keyShareTarget, keyShareCurrent:
+		return true
+	}
+	return false
+}
+
+// parseRecordKey reads a key. Of versions that it does not know, it reads only the version. The
+// error wraps errRecord.
 func parseRecordKey(b []byte) (k recordKey, err error) {
 	f := wire.NewReader(b, false)
 	k.version = f.Int16()
-	if k.isOffset() || k.isGroup() {
+	if k.version >= 0 && k.version <= keyConsumerRegex && k.version != keyUnused {
 		k.group = f.String()
+	}
+	if k.hasMember() {
+		k.member = f.String()
 	}
 	if k.isOffset() {
 		k.topic = f.String()
@@ -63,4 +98,27 @@ func appendOffsetKey(dst []byte, group, topic string, partition int32) []byte {
 func appendGroupKey(dst []byte, group string) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, uint16(keyGroup))
 	return wire.AppendString(dst, group, false)
+}
+
+// groupKey returns a key that names only a group.
+func groupKey(version int16, group string) []byte {
+	return wire.AppendString(wire.AppendInt16(make([]byte, 0, 4+len(group)), version), group, false)
+}
+
+// memberKey returns a key that names a member of a group, or a regular expression.
+func memberKey(version int16, group, member string) []byte {
+	key := wire.AppendInt16(make([]byte, 0, 6+len(group)+len(member)), version)
+	return wire.AppendString(wire.AppendString(key, group, false), member, false)
+}
+
+// deletionOrder is the order in which Kafka 4 expects tombstones.
+var deletionOrder = []int16{
+	keyConsumerCurrent, keyConsumerTarget, keyConsumerTargetEpoch, keyConsumerMember, keyConsumerRegex, keyConsumerTopics, keyConsumerGroup,
+	keyShareCurrent, keyShareTarget, keyShareTargetEpoch, keyShareMember, keySharePartitions, keyShareGroup, keyGroup,
+}
+
+// compareForDeletion sorts the keys of memberships by deletionOrder.
+func compareForDeletion(a, b string) int {
+	rank := func(key string) int { return slices.Index(deletionOrder, wire.Int16([]byte(key[:2]))) }
+	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a, b))
 }

@@ -8,7 +8,7 @@ import (
 	"reflect"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -200,7 +200,7 @@ func TestBatchesAreKafkas(t *testing.T) {
 		{Topic: "orders", Partition: 1, Offset: 4, CommitMS: 1795749041708, ExpireMS: NoExpiry},
 		{Topic: "orders", Partition: 2, Offset: 3, CommitMS: 1795749041708, ExpireMS: NoExpiry},
 	}}
-	all := &tombstones{groupID: "gone", group: true, timeMS: 1795749064010}
+	all := &tombstones{groupID: "gone", membership: [][]byte{appendGroupKey(nil, "gone")}, timeMS: 1795749064010}
 	for i := range int32(3) {
 		all.offsets = append(all.offsets, protocol.TopicPartition{Topic: "orders", Partition: i})
 	}
@@ -231,6 +231,12 @@ func TestBatchesAreKafkas(t *testing.T) {
 func FuzzRecord(f *testing.F) {
 	eachRecord(f, kafkaSegment(f), func(_ record.Batch, r record.Record) { f.Add(r.Key, r.Value) })
 	f.Add([]byte{0, 2, 0, 0}, unhex(f, "000409636f6e73756d6572000000010672616e6765026d0000018bcfe56800ffffffff0f"))
+	mixed := newConsumerLab(f)
+	mixed.classicGroup()
+	mixed.ask(joining("x", "a").matching("b"))
+	for _, r := range mixed.records {
+		f.Add(r.Key, r.Value)
+	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		if k, err := parseRecordKey(key); err == nil && k.isOffset() && len(k.group) > coordinator.MaxString {
 			t.Errorf("a group id of %d bytes was accepted", len(k.group))
@@ -246,7 +252,10 @@ func FuzzRecord(f *testing.F) {
 			}
 		}
 		topicSet{}.addSubscription(value)
-		l := newLogLoader(&Limits{})
+		world := newConsumerWorld()
+		parseClassicSubscription(value, world.view.Snapshot())
+		parseClassicAssignment(value, world.view.Snapshot())
+		l := newLogLoader(&Limits{Env: world.environment()})
 		b := record.NewBuilder()
 		b.Append(1, key, value)
 		batch, err := b.Build()

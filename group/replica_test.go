@@ -8,11 +8,12 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func offsetsPartition(n int32) protocol.TopicPartition {
@@ -30,7 +31,7 @@ func TestOnReplicas(t *testing.T) {
 		topic := func(string) *config.Topic {
 			return settings.Topic(map[string]string{"cleanup.policy": "compact", "max.message.bytes": "2000"})
 		}
-		store, err := storage.Open(storage.Config{Storage: config.Storage{Dirs: []string{"/data"}}}, vfs.NewMem(), commitlog.NewFileCache(100), nil)
+		store, err := storage.Open(storage.Config{Storage: config.Storage{Dirs: []string{"/data"}}}, vfstest.NewMem(), commitlog.NewFileCache(100), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,12 +48,15 @@ func TestOnReplicas(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		replicas.Subscribe(c.RoleChanged)
+		replicas.Subscribe(func(e replica.RoleEvent) {
+			c.RoleChanged(coordinator.RoleChange{Partition: e.Partition, Epoch: e.Epoch, Leader: e.Role == replica.Leader})
+		})
 		if err := errors.Join(store.Start(ctx), replicas.Start(ctx), c.Start(ctx)); err != nil {
 			t.Fatal(err)
 		}
 		defer func() {
-			if err := errors.Join(c.Stop(ctx), replicas.Stop(ctx), store.Stop(ctx)); err != nil {
+			c.Stop()
+			if err := errors.Join(replicas.Stop(ctx), store.Stop(ctx)); err != nil {
 				t.Error(err)
 			}
 		}()

@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -61,7 +61,7 @@ func TestScenarios(t *testing.T) {
 var epoch = time.UnixMilli(1_700_000_000_000)
 
 type scenario struct {
-	g      *classicGroup
+	g      *group
 	limits Limits
 	now    time.Time
 	ids    int
@@ -88,13 +88,13 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) {
 			OffsetsRetention:       args.ms("retention", 7*24*3600*1000),
 		}}
 		s.log = newLogLoader(&s.limits)
-		s.g = newClassicGroup("g", &s.limits, s.now)
+		s.g = newGroup("g", &s.limits)
 	case "join":
 		r := args.join()
 		s.ids++
-		s.g.join(s.now, r, fmt.Sprintf("%s-%d", r.ClientID, s.ids), s.joinReply(args.text("as", "?")), &fx)
+		s.g.join(s.now, r, fmt.Sprintf("%s-%d", r.ClientID, s.ids), s.joinResponse(args.text("as", "?")), &fx)
 	case "sync":
-		s.g.sync(s.now, args.sync(), s.syncReply(args.text("as", "?")), &fx)
+		s.g.sync(s.now, args.sync(), s.syncResponse(args.text("as", "?")), &fx)
 	case "heartbeat":
 		err := s.g.heartbeat(s.now, &HeartbeatRequest{MemberID: args.text("id", ""), InstanceID: args.optional("instance"), Generation: int32(args.number("gen", -1))})
 		s.say("%s", name(err))
@@ -134,9 +134,9 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) {
 			s.say("  %v: %s", o.TopicPartition, name(o.Err))
 		}
 	case "topic-deleted":
-		s.g.removeOffsets(s.now, s.g.withOffsets(args.partitions()), &fx)
+		s.g.removeOffsets(s.now, s.g.offsets.among(args.partitions()), &fx)
 	case "transaction":
-		open := s.g.transaction(args.number("producer", 1))
+		open := s.g.offsets.transaction(args.number("producer", 1))
 		for _, o := range args.offsets() {
 			open.offsets[o.TopicPartition()] = storedOffset{o.value(s.now.UnixMilli()), s.base}
 		}
@@ -166,14 +166,14 @@ func (s *scenario) effects(fx *effects) {
 		s.say("write %s", describeWrite(w))
 	}
 	s.writes = append(s.writes, fx.Writes...)
-	reply(fx)
+	respond(fx)
 }
 
-func (s *scenario) joinReply(as string) func(JoinResult) {
+func (s *scenario) joinResponse(as string) func(JoinResult) {
 	return func(r JoinResult) { s.say("%s: %s", as, describeJoin(r)) }
 }
 
-func (s *scenario) syncReply(as string) func(SyncResult) {
+func (s *scenario) syncResponse(as string) func(SyncResult) {
 	return func(r SyncResult) {
 		if r.Err != nil {
 			s.say("%s: %s", as, name(r.Err))
@@ -204,17 +204,20 @@ func (s *scenario) stored(args scenarioArgs, fx *effects) {
 	s.g.Written(s.now, w, base, err, fx)
 }
 
-// reply sends the replies of a step.
-func reply(fx *effects) {
-	for _, reply := range fx.Actions {
-		reply()
+// respond sends the responses of a step.
+func respond(fx *effects) {
+	for _, a := range fx.Actions {
+		switch a.(type) {
+		case joinResponse, syncResponse, *commitResponse:
+			a.run(nil, "g")
+		}
 	}
 }
 
 func (s *scenario) wait(d time.Duration) {
 	until := s.now.Add(d)
-	for !s.g.nextTick.IsZero() && !s.g.nextTick.After(until) {
-		s.now = s.g.nextTick
+	for !s.g.NextTick().IsZero() && !s.g.NextTick().After(until) {
+		s.now = s.g.NextTick()
 		var fx effects
 		s.g.Tick(s.now, &fx)
 		s.effects(&fx)
@@ -223,31 +226,13 @@ func (s *scenario) wait(d time.Duration) {
 }
 
 func (s *scenario) show() {
-	g := s.g
-	s.say("%v type=%q gen=%d protocol=%q leader=%q since=%d", g.state, g.protocolType, g.generation, g.protocol, g.leader, g.stateMS-epoch.UnixMilli())
-	for _, m := range g.members {
-		text := ""
-		if m.instanceID != nil {
-			text += " instance=" + *m.instanceID
-		}
-		if m.joinReply != nil {
-			text += " joining"
-		}
-		if m.syncReply != nil {
-			text += " syncing"
-		}
-		if m.pendingSync {
-			text += " unsynced"
-		}
-		s.say("  %s%s client=%s rt=%v st=%v %q", m.id, text, m.clientID, m.rebalanceTimeout, m.sessionTimeout, m.assignment)
+	if c, ok := s.g.membership.(*classicMembership); ok && !s.g.dead {
+		s.showClassic(c)
+	} else {
+		s.say("%v", s.g.status().state)
 	}
-	for _, id := range sortedKeys(g.pendingMembers, strings.Compare) {
-		s.say("  pending %s", id)
-	}
-	if g.subscribedTopics != nil {
-		s.say("  topics %v", sortedKeys(g.subscribedTopics, strings.Compare))
-	}
-	offsets := maps.Collect(g.offsets.all())
+	g := &s.g.offsets
+	offsets := maps.Collect(g.committed.all())
 	for _, tp := range sortedKeys(offsets, protocol.TopicPartition.Compare) {
 		s.say("  %v: %s", tp, describeOffset(offsets[tp].OffsetValue))
 	}
@@ -256,6 +241,32 @@ func (s *scenario) show() {
 	}
 	for id, open := range g.transactions {
 		s.say("  producer %d: %v", id, sortedKeys(open.offsets, protocol.TopicPartition.Compare))
+	}
+}
+
+func (s *scenario) showClassic(g *classicMembership) {
+	s.say("%v type=%q gen=%d protocol=%q leader=%q since=%d", g.state, g.protocolType, g.generation, g.protocol, g.members.leader, g.stateMS-epoch.UnixMilli())
+	for _, m := range g.members.list {
+		text := ""
+		if m.instanceID != nil {
+			text += " instance=" + *m.instanceID
+		}
+		if m.respondJoin != nil {
+			text += " joining"
+		}
+		if m.respondSync != nil {
+			text += " syncing"
+		}
+		if m.pendingSync {
+			text += " unsynced"
+		}
+		s.say("  %s%s client=%s rt=%v st=%v %q", m.id, text, m.clientID, m.rebalanceTimeout, m.sessionTimeout, m.assignment)
+	}
+	for _, id := range sortedKeys(g.members.pending, strings.Compare) {
+		s.say("  pending %s", id)
+	}
+	if g.subscribedTopics != nil {
+		s.say("  topics %v", sortedKeys(g.subscribedTopics, strings.Compare))
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
@@ -199,7 +199,7 @@ func describeWrite(w coordinator.Write) string {
 		for _, tp := range slices.SortedFunc(slices.Values(w.offsets), protocol.TopicPartition.Compare) {
 			texts = append(texts, tp.String())
 		}
-		if w.group {
+		if len(w.membership) > 0 {
 			texts = append(texts, "the group")
 		}
 		return "tombstones " + strings.Join(texts, ", ")
@@ -245,12 +245,12 @@ func encodeWrite(w coordinator.Write, base int64) record.Batch {
 // logLoader is a loader that reads batches.
 type logLoader struct {
 	*loader
-	coordinator.Replay[*classicGroup]
+	coordinator.Replay[*group]
 }
 
 func newLogLoader(limits *Limits) *logLoader {
-	l := newLoader(limits, func(int64, string) {})
-	return &logLoader{l, coordinator.Replay[*classicGroup]{Loader: l}}
+	l := newLoader(limits)
+	return &logLoader{l, coordinator.Replay[*group]{Loader: l}}
 }
 
 // add reads a batch that must not be damaged.

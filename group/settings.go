@@ -16,6 +16,8 @@ type Limits struct {
 	MaxSize                int           // group.max.size
 	OffsetMetadataMaxBytes int           // offset.metadata.max.bytes, in UTF-16 code units
 	OffsetsRetention       time.Duration // offsets.retention.minutes
+
+	Env *Environment // nil if there are only classic groups
 }
 
 // Settings are the settings of a Coordinator. They do not change while the broker runs.

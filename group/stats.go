@@ -7,8 +7,9 @@ import (
 
 // counters count what has happened since New.
 type counters struct {
-	commits atomic.Uint64
-	expired atomic.Uint64
+	commits            atomic.Uint64
+	expired            atomic.Uint64
+	consumerRebalances atomic.Uint64 // raised epochs of consumer groups
 }
 
 // Stats are the figures of a coordinator, for metrics.
@@ -33,8 +34,8 @@ func (c *Coordinator) Stats() Stats {
 	s.Loads, s.LoadTime, s.LongestLoading = c.groups.LoadTimes()
 	for e := range c.groups.Entries() {
 		g := e.Lock()
-		s.Groups[g.state]++
-		s.Offsets += g.offsets.len()
+		s.Groups[g.status().state]++
+		s.Offsets += g.offsets.committed.len()
 		e.Unlock()
 	}
 	return s

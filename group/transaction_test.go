@@ -11,7 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -24,7 +25,7 @@ func inTransaction(producer int64, group string, offsets ...int64) *Commit {
 
 // mark writes the marker of a producer's transaction into partition n, and returns what
 // the coordinator is to be told when it is safe there.
-func mark(t testing.TB, log *coordinatortest.Log, n int32, producer int64, commit bool) TransactionEnd {
+func mark(t testing.TB, log *coordinatortest.Log, n int32, producer int64, commit bool) coordinator.Marker {
 	t.Helper()
 	_, end, err := log.Bounds(n)
 	if err != nil {
@@ -33,7 +34,7 @@ func mark(t testing.TB, log *coordinatortest.Log, n int32, producer int64, commi
 	m := record.EndTxnMarker(producer, 1, 1, commit, 1)
 	m.SetBaseOffset(end)
 	log.Put(n, m)
-	return TransactionEnd{ProducerID: producer, Commit: commit, At: end}
+	return coordinator.Marker{ProducerID: producer, Commit: commit, Offset: end}
 }
 
 // Offsets of a transaction are seen when it is committed, and by nobody if it is aborted.
@@ -44,19 +45,19 @@ func TestCommitInTransaction(t *testing.T) {
 		<-l.commit(commitOf(g, 1))
 		<-l.commit(inTransaction(7, g, 2, 3))
 		l.expect(g, "t-0=1?")
-		l.c.EndTransaction(1, mark(t, log, 1, 8, true)) // somebody else's
+		l.c.MarkerWritten(1, mark(t, log, 1, 8, true)) // somebody else's
 		l.expect(g, "t-0=1?")
-		l.c.EndTransaction(1, mark(t, log, 1, 7, false))
+		l.c.MarkerWritten(1, mark(t, log, 1, 7, false))
 		l.expect(g, "t-0=1")
 		<-l.commit(inTransaction(7, g, 4, 5))
 		<-l.commit(commitOf(g, 6)) // the later append counts
 		end := mark(t, log, 1, 7, true)
-		l.c.EndTransaction(1, end)
-		l.c.EndTransaction(1, end)
+		l.c.MarkerWritten(1, end)
+		l.c.MarkerWritten(1, end)
 		l.expect(g, "t-0=6 t-1=5")
 		h, _ := l.c.groups.Get(g)
-		if g := h.Lock(); g.memory != g.measureMemory() || len(g.transactions) != 0 || len(l.c.transactions.groups) != 0 {
-			t.Errorf("%d bytes are counted, %d measured; transactions %v, open %v; want the same and none", g.memory, g.measureMemory(), g.transactions, l.c.transactions.groups)
+		if g := h.Lock(); g.size() != measureMemory(g) || len(g.offsets.transactions) != 0 {
+			t.Errorf("%d bytes are counted, %d measured; transactions %v; want the same and none", g.size(), measureMemory(g), g.offsets.transactions)
 		}
 		h.Unlock()
 		for _, b := range log.Batches(1) {
@@ -75,13 +76,13 @@ func TestMarkerOvertakesCommit(t *testing.T) {
 		defer l.stop()
 		log.Hold(true)
 		before := l.commit(inTransaction(7, g, 1))
-		l.c.EndTransaction(1, mark(t, log, 1, 7, true))
+		l.c.MarkerWritten(1, mark(t, log, 1, 7, true))
 		log.Acknowledge(nil, true)
 		<-before
 		l.expect(g, "t-0=1")
 
 		aborted := l.commit(inTransaction(7, g, 2))
-		l.c.EndTransaction(1, mark(t, log, 1, 7, false))
+		l.c.MarkerWritten(1, mark(t, log, 1, 7, false))
 		after := l.commit(inTransaction(7, g, 3)) // in the next batch, behind the marker
 		log.Acknowledge(nil, true)
 		<-aborted
@@ -90,7 +91,7 @@ func TestMarkerOvertakesCommit(t *testing.T) {
 		log.Acknowledge(nil, false)
 		<-after
 		l.expect(g, "t-0=1?")
-		l.c.EndTransaction(1, mark(t, log, 1, 7, true))
+		l.c.MarkerWritten(1, mark(t, log, 1, 7, true))
 		l.expect(g, "t-0=3")
 	})
 }
@@ -109,8 +110,8 @@ func TestCommitInTransactionFails(t *testing.T) {
 		l.expect(g, "")
 		h, _ := l.c.groups.Get(g)
 		defer h.Unlock()
-		if g := h.Lock(); len(g.transactions) != 0 || g.memory != g.measureMemory() {
-			t.Errorf("transactions %v, %d bytes counted, %d measured; want none and the same", g.transactions, g.memory, g.measureMemory())
+		if g := h.Lock(); len(g.offsets.transactions) != 0 || g.size() != measureMemory(g) {
+			t.Errorf("transactions %v, %d bytes counted, %d measured; want none and the same", g.offsets.transactions, g.size(), measureMemory(g))
 		}
 	})
 }
@@ -150,22 +151,22 @@ func TestMarkerDuringLoad(t *testing.T) {
 		l.leads(1, 7)
 		synctest.Wait()
 		seven := mark1(t, log, 7, true, 2)
-		l.c.EndTransaction(1, seven) // and the load reads it, too
+		l.c.MarkerWritten(1, seven) // and the load reads it, too
 		close(log.Reads)
 		synctest.Wait()
 		l.expect(g, "t-0=1?")
-		l.c.EndTransaction(1, mark(t, log, 1, 8, true))
+		l.c.MarkerWritten(1, mark(t, log, 1, 8, true))
 		l.expect(g, "t-0=2 t-1=3")
 	})
 }
 
 // mark1 is mark in partition 1 at a known offset, while the log is not read.
-func mark1(t testing.TB, log *coordinatortest.Log, producer int64, commit bool, at int64) TransactionEnd {
+func mark1(t testing.TB, log *coordinatortest.Log, producer int64, commit bool, at int64) coordinator.Marker {
 	t.Helper()
 	m := record.EndTxnMarker(producer, 1, 1, commit, 1)
 	m.SetBaseOffset(at)
 	log.Put(1, m)
-	return TransactionEnd{ProducerID: producer, Commit: commit, At: at}
+	return coordinator.Marker{ProducerID: producer, Commit: commit, Offset: at}
 }
 
 // Whatever happens, the memory says what the log says.
@@ -175,8 +176,8 @@ func TestTransactionsAreWhatTheLogSays(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
 			log, l, g := newLeader(t)
 			defer l.stop()
-			var markers []TransactionEnd // that the coordinator was not told of yet
-			var queued [3]atomic.Int32   // records on their way to the log, by producer
+			var markers []coordinator.Marker // that the coordinator was not told of yet
+			var queued [3]atomic.Int32       // records on their way to the log, by producer
 			log.Appended = func(_ int32, b record.Batch) bool {
 				if b.IsTransactional() {
 					queued[b.ProducerID()].Add(-b.Count())
@@ -188,7 +189,7 @@ func TestTransactionsAreWhatTheLogSays(t *testing.T) {
 				switch rng.IntN(7) {
 				case 0, 1:
 					// The next transaction begins after the coordinator was told of the end of the last.
-					if !slices.ContainsFunc(markers, func(e TransactionEnd) bool { return e.ProducerID == producer }) {
+					if !slices.ContainsFunc(markers, func(e coordinator.Marker) bool { return e.ProducerID == producer }) {
 						queued[producer].Add(2)
 						l.commit(inTransaction(producer, g, rng.Int64N(1000), rng.Int64N(1000)))
 					}
@@ -205,7 +206,7 @@ func TestTransactionsAreWhatTheLogSays(t *testing.T) {
 					log.Acknowledge(nil, rng.IntN(2) == 0)
 				case 6:
 					if len(markers) > 0 {
-						l.c.EndTransaction(1, markers[0])
+						l.c.MarkerWritten(1, markers[0])
 						markers = markers[1:]
 					}
 				}
@@ -216,15 +217,15 @@ func TestTransactionsAreWhatTheLogSays(t *testing.T) {
 			log.Acknowledge(nil, false)
 			synctest.Wait()
 			for _, e := range markers {
-				l.c.EndTransaction(1, e)
+				l.c.MarkerWritten(1, e)
 			}
 			h, err := l.c.groups.Get(g)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if h != nil {
-				if g := h.Lock(); g.memory != g.measureMemory() {
-					t.Errorf("seed %d: %d bytes are counted, %d measured", seed, g.memory, g.measureMemory())
+				if g := h.Lock(); g.size() != measureMemory(g) {
+					t.Errorf("seed %d: %d bytes are counted, %d measured", seed, g.size(), measureMemory(g))
 				}
 				h.Unlock()
 			}

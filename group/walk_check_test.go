@@ -6,8 +6,16 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
+// classic returns the classic membership, or an empty one if nobody has joined yet.
+func (w *walk) classic() *classicMembership {
+	if c, ok := w.g.membership.(*classicMembership); ok {
+		return c
+	}
+	return newClassicMembership("g", &w.limits, w.now)
+}
+
 func (w *walk) check() {
-	g := w.g
+	g := w.classic()
 	if g.generation < w.generation {
 		w.t.Errorf("generation %d follows %d", g.generation, w.generation)
 	}
@@ -18,47 +26,47 @@ func (w *walk) check() {
 			delete(w.parked, r)
 		}
 	}
-	if got, _ := g.offsets.get(protocol.TopicPartition{Topic: "t"}); got.Offset < w.acknowledged {
+	if got, _ := w.g.offsets.committed.get(protocol.TopicPartition{Topic: "t"}); got.Offset < w.acknowledged {
 		w.t.Errorf("offset %d is committed, but %d was acknowledged", got.Offset, w.acknowledged)
 	}
-	if counted := g.measureMemory(); g.memory != counted {
-		w.t.Errorf("the group takes %d bytes, but counts %d", counted, g.memory)
+	if counted := measureMemory(w.g); w.g.size() != counted {
+		w.t.Errorf("the group takes %d bytes, but counts %d", counted, w.g.size())
 	}
 	joining, static := 0, 0
-	for _, m := range g.members {
-		if m.joinReply != nil {
+	for _, m := range g.members.list {
+		if m.respondJoin != nil {
 			joining++
 		}
 		if m.instanceID != nil {
 			static++
-			if g.staticMembers[*m.instanceID] != m {
+			if g.members.static[*m.instanceID] != m {
 				w.t.Errorf("%s is not the static member of its instance id", m.id)
 			}
 		}
-		if g.byID[m.id] != m {
+		if g.members.byID[m.id] != m {
 			w.t.Errorf("the index by id lacks %s", m.id)
 		}
-		if m.syncReply != nil && g.state != CompletingRebalance {
+		if m.respondSync != nil && g.state != CompletingRebalance {
 			w.t.Errorf("%s waits for an assignment in state %v", m.id, g.state)
 		}
-		if m.joinReply != nil && g.state != PreparingRebalance && (g.state != Stable || m.instanceID == nil) {
+		if m.respondJoin != nil && g.state != PreparingRebalance && (g.state != Stable || m.instanceID == nil) {
 			w.t.Errorf("%s waits for other members in state %v", m.id, g.state)
 		}
-		if m.joinReply == nil && m.syncReply == nil && m.sessionDeadline.IsZero() {
+		if m.respondJoin == nil && m.respondSync == nil && m.sessionDeadline.IsZero() {
 			w.t.Errorf("%s has no session deadline", m.id)
 		}
 		if !m.sessionDeadline.IsZero() && (g.nextTick.IsZero() || g.nextTick.After(m.sessionDeadline)) {
 			w.t.Errorf("the next tick, %v, is after the session deadline of %s", g.nextTick, m.id)
 		}
 	}
-	if joining != g.awaitingJoin || static != len(g.staticMembers) || len(g.byID) != len(g.members) {
-		w.t.Errorf("%d members are joining, but %d are counted; the indexes have %d of %d static and %d of %d members", joining, g.awaitingJoin, len(g.staticMembers), static, len(g.byID), len(g.members))
+	if joining != g.members.awaitingJoin || static != len(g.members.static) || len(g.members.byID) != len(g.members.list) {
+		w.t.Errorf("%d members are joining, but %d are counted; the indexes have %d of %d static and %d of %d members", joining, g.members.awaitingJoin, len(g.members.static), static, len(g.members.byID), len(g.members.list))
 	}
-	if len(g.members) == 0 && (g.leader != "" || g.state == Stable || g.state == CompletingRebalance) {
-		w.t.Errorf("a group without members is %v with leader %q", g.state, g.leader)
+	if len(g.members.list) == 0 && (g.members.leader != "" || g.state == Stable || g.state == CompletingRebalance) {
+		w.t.Errorf("a group without members is %v with leader %q", g.state, g.members.leader)
 	}
-	if len(g.members) > 0 && (g.byID[g.leader] == nil || g.state == Empty) {
-		w.t.Errorf("a group with members is %v with leader %q", g.state, g.leader)
+	if len(g.members.list) > 0 && (g.members.byID[g.members.leader] == nil || g.state == Empty) {
+		w.t.Errorf("a group with members is %v with leader %q", g.state, g.members.leader)
 	}
 	if g.state == PreparingRebalance && (g.nextTick.IsZero() || g.nextTick.After(g.joinPhase.deadline)) {
 		w.t.Errorf("the next tick, %v, is after the deadline of the rebalance, %v", g.nextTick, g.joinPhase.deadline)
@@ -71,9 +79,9 @@ func (w *walk) settleDown() {
 	w.pass(10 * time.Minute)
 	w.check()
 	for r := range w.parked {
-		w.t.Errorf("%s never got a reply", r.what)
+		w.t.Errorf("%s never got a response", r.what)
 	}
-	if w.g.state != Empty || len(w.g.pendingMembers) > 0 || !w.g.nextTick.IsZero() {
-		w.t.Errorf("after all members have left the group is %v, with %d pending member ids and the next tick at %v", w.g.state, len(w.g.pendingMembers), w.g.nextTick)
+	if g := w.classic(); g.state != Empty || len(g.members.pending) > 0 || !g.nextTick.IsZero() {
+		w.t.Errorf("after all members have left the group is %v, with %d pending member ids and the next tick at %v", g.state, len(g.members.pending), g.nextTick)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -56,7 +56,7 @@ func TestWalk(t *testing.T) {
 type walk struct {
 	t       *testing.T
 	r       *rand.Rand
-	g       *classicGroup
+	g       *group
 	limits  Limits
 	now     time.Time
 	ids     int
@@ -104,7 +104,7 @@ func newWalk(t *testing.T, seed uint64) *walk {
 		limits:  Limits{InitialRebalanceDelay: 3 * time.Second, MaxSize: 5, OffsetMetadataMaxBytes: 10, OffsetsRetention: time.Hour},
 		leaders: map[int32]string{}, owners: map[int32]map[int32]string{},
 	}
-	w.g = newClassicGroup("g", &w.limits, w.now)
+	w.g = newGroup("g", &w.limits)
 	for i := range 7 {
 		c := &walkClient{name: fmt.Sprint("c", i), gen: NoGeneration, twoSteps: i%3 != 0}
 		if i >= 5 {
@@ -151,7 +151,7 @@ func (w *walk) park(what string) *walkRequest {
 
 func (w *walk) answered(r *walkRequest) {
 	if !w.parked[r] {
-		w.t.Errorf("%s got two replies", r.what)
+		w.t.Errorf("%s got two responses", r.what)
 	}
 	delete(w.parked, r)
 }
@@ -297,7 +297,7 @@ func (w *walk) effects(fx *effects) {
 		w.base = b.NextOffset()
 		w.note("  write %s", describeWrite(wr))
 	}
-	reply(fx)
+	respond(fx)
 }
 
 // pass lets time pass, with all that is due.
@@ -305,8 +305,8 @@ func (w *walk) pass(d time.Duration) {
 	until := w.now.Add(d)
 	for {
 		next, due := until, func() {}
-		if !w.g.nextTick.IsZero() && w.g.nextTick.Before(next) {
-			next = w.g.nextTick
+		if !w.g.NextTick().IsZero() && w.g.NextTick().Before(next) {
+			next = w.g.NextTick()
 			due = func() {
 				var fx effects
 				w.g.Tick(w.now, &fx)
@@ -360,7 +360,7 @@ func (w *walk) failOver() {
 	w.writes = nil
 	if len(w.parked) > 0 {
 		for r := range w.parked {
-			w.t.Errorf("%s of %v got no reply from a coordinator that resigned", r.what, r.at.Sub(epoch))
+			w.t.Errorf("%s of %v got no response from a coordinator that resigned", r.what, r.at.Sub(epoch))
 		}
 	}
 	l := newLogLoader(&w.limits)
@@ -369,14 +369,14 @@ func (w *walk) failOver() {
 	}
 	fx = effects{}
 	if w.g = l.Finish(w.now)["g"]; w.g == nil {
-		w.g = newClassicGroup("g", &w.limits, w.now)
+		w.g = newGroup("g", &w.limits)
 	}
 	w.g.Loaded(w.now, &fx)
 	w.effects(&fx)
-	w.generation = w.g.generation
+	w.generation = w.classic().generation
 	// Generations that were not stored come again.
 	w.leaders, w.owners = map[int32]string{}, map[int32]map[int32]string{}
-	if got, _ := w.g.offsets.get(protocol.TopicPartition{Topic: "t"}); got.Offset < w.acknowledged {
+	if got, _ := w.g.offsets.committed.get(protocol.TopicPartition{Topic: "t"}); got.Offset < w.acknowledged {
 		w.t.Errorf("offset %d was loaded, but %d was acknowledged", got.Offset, w.acknowledged)
 	}
 }

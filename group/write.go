@@ -1,7 +1,7 @@
 package group
 
 import (
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -71,16 +71,19 @@ func (w *metadataWrite) AppendTo(b *coordinator.BatchBuilder) {
 	b.Add(w.timeMS)
 }
 
-// tombstones delete offsets, and a group.
+// tombstones delete offsets, and then the records of a membership.
 type tombstones struct {
-	groupID string
-	offsets []protocol.TopicPartition
-	group   bool // delete the group's metadata, too
-	timeMS  int64
+	groupID    string
+	offsets    []protocol.TopicPartition
+	membership [][]byte // keys
+	timeMS     int64
 }
 
 func (w *tombstones) Size() int {
-	n := recordOverhead + len(w.groupID)
+	n := 0
+	for _, key := range w.membership {
+		n += recordOverhead + len(key)
+	}
 	for _, tp := range w.offsets {
 		n += recordOverhead + len(w.groupID) + len(tp.Topic)
 	}
@@ -96,8 +99,8 @@ func (w *tombstones) AppendTo(b *coordinator.BatchBuilder) {
 		b.Key = appendOffsetKey(b.Key[:0], w.groupID, tp.Topic, tp.Partition)
 		b.AddTombstone(w.timeMS)
 	}
-	if w.group {
-		b.Key = appendGroupKey(b.Key[:0], w.groupID)
+	for _, key := range w.membership {
+		b.Key = append(b.Key[:0], key...)
 		b.AddTombstone(w.timeMS)
 	}
 }

@@ -59,7 +59,7 @@ func (e ends) written(offset int64) time.Time {
 // history has the ends of all partitions with a lag.
 type history map[protocol.TopicPartition]*ends
 
-// complete remembers the ends in lags. If the leader of a partition has not answered, its latest known
+// complete remembers the ends in lags. If the leader of a partition has not responded, its latest known
 // end counts. It returns for how long the next record of each lag has waited for the group.
 func (h history) complete(now time.Time, lags []Lag) (delays []time.Duration) {
 	delays = make([]time.Duration, len(lags))

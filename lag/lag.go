@@ -1,4 +1,4 @@
-// Package lag computes the lag of consumer groups.
+// Package lag computes the lag of consumer groups and share groups.
 package lag
 
 import (
@@ -17,7 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
-// Unknown is the value of End and Lag if the partition's leader has not answered.
+// Unknown is the value of End and Lag if the partition's leader has not responded.
 const Unknown = -1
 
 // Lag is the lag of a group in one partition.
@@ -27,7 +27,7 @@ type Lag struct {
 	Committed int64
 	// End is the high watermark of the partition. Lag is the number of offsets from
 	// Committed to End, and never below 0. Both are Unknown if the partition's leader has
-	// not answered.
+	// not responded.
 	End, Lag int64
 }
 
@@ -50,7 +50,7 @@ type Reporter struct {
 
 // Report returns the lag of every group in every partition with a committed offset, sorted
 // by group and partition. It sends one ListOffsets request to each other leader. If a leader does
-// not answer before ctx ends, the values for its partitions are Unknown.
+// not respond before ctx ends, the values for its partitions are Unknown.
 func (r *Reporter) Report(ctx context.Context) []Lag {
 	var lags []Lag
 	ends := map[protocol.TopicPartition]int64{}
@@ -58,7 +58,7 @@ func (r *Reporter) Report(ctx context.Context) []Lag {
 		lags = append(lags, Lag{Group: id, TopicPartition: o.TopicPartition, Committed: o.Offset, End: Unknown, Lag: Unknown})
 		ends[o.TopicPartition] = Unknown
 	}
-	r.fetchEnds(ctx, ends)
+	r.FetchEnds(ctx, ends)
 	for i := range lags {
 		l := &lags[i]
 		if end := ends[l.TopicPartition]; end != Unknown {
@@ -71,8 +71,9 @@ func (r *Reporter) Report(ctx context.Context) []Lag {
 	return lags
 }
 
-// fetchEnds gets the high watermarks from the leaders.
-func (r *Reporter) fetchEnds(ctx context.Context, ends map[protocol.TopicPartition]int64) {
+// FetchEnds gets the high watermarks of the partitions in ends from their leaders. It leaves the value
+// of a partition whose leader does not respond.
+func (r *Reporter) FetchEnds(ctx context.Context, ends map[protocol.TopicPartition]int64) {
 	led := map[int32]map[string][]int32{}
 	snapshot := r.View.Snapshot()
 	for tp := range ends {
@@ -130,12 +131,12 @@ func (r *Reporter) listOffsets(ctx context.Context, leader int32, topics map[str
 		}
 		req.Topics = append(req.Topics, t)
 	}
-	answer, err := r.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForReports}, req)
+	response, err := r.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForReports}, req)
 	if err != nil {
 		return nil
 	}
 	found := map[protocol.TopicPartition]int64{}
-	for _, t := range answer.(*kmsg.ListOffsetsResponse).Topics {
+	for _, t := range response.(*kmsg.ListOffsetsResponse).Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 {
 				found[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = p.Offset

@@ -4,12 +4,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// If a leader does not answer in time, its latest answer counts. Without one, there is no lag.
-func TestMetricsWithoutAnswer(t *testing.T) {
+// If a leader does not respond in time, its latest response counts. Without one, there is no lag.
+func TestMetricsWithoutResponse(t *testing.T) {
 	of := func(partition int32, committed, end int64) Lag {
 		l := Lag{Group: "g", TopicPartition: protocol.TopicPartition{Topic: "t", Partition: partition}, Committed: committed, End: Unknown, Lag: Unknown}
 		if end != Unknown {

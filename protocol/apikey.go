@@ -1,12 +1,16 @@
 package protocol
 
-import "strconv"
+import (
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // APIKey is the number of a request type.
 type APIKey int16
 
 // All keys that Kafka has given out. Which of them, and in which versions, a
-// broker answers is the business of its route table.
+// broker serves is the business of its route table.
 const (
 	Produce                               APIKey = 0
 	Fetch                                 APIKey = 1
@@ -104,107 +108,28 @@ const (
 	StreamsGroupTopologyDescriptionUpdate APIKey = 93
 )
 
-var apiKeyNames = [...]string{
-	Produce:                               "Produce",
-	Fetch:                                 "Fetch",
-	ListOffsets:                           "ListOffsets",
-	Metadata:                              "Metadata",
-	LeaderAndIsr:                          "LeaderAndIsr",
-	StopReplica:                           "StopReplica",
-	UpdateMetadata:                        "UpdateMetadata",
-	ControlledShutdown:                    "ControlledShutdown",
-	OffsetCommit:                          "OffsetCommit",
-	OffsetFetch:                           "OffsetFetch",
-	FindCoordinator:                       "FindCoordinator",
-	JoinGroup:                             "JoinGroup",
-	Heartbeat:                             "Heartbeat",
-	LeaveGroup:                            "LeaveGroup",
-	SyncGroup:                             "SyncGroup",
-	DescribeGroups:                        "DescribeGroups",
-	ListGroups:                            "ListGroups",
-	SaslHandshake:                         "SaslHandshake",
-	ApiVersions:                           "ApiVersions",
-	CreateTopics:                          "CreateTopics",
-	DeleteTopics:                          "DeleteTopics",
-	DeleteRecords:                         "DeleteRecords",
-	InitProducerId:                        "InitProducerId",
-	OffsetForLeaderEpoch:                  "OffsetForLeaderEpoch",
-	AddPartitionsToTxn:                    "AddPartitionsToTxn",
-	AddOffsetsToTxn:                       "AddOffsetsToTxn",
-	EndTxn:                                "EndTxn",
-	WriteTxnMarkers:                       "WriteTxnMarkers",
-	TxnOffsetCommit:                       "TxnOffsetCommit",
-	DescribeAcls:                          "DescribeAcls",
-	CreateAcls:                            "CreateAcls",
-	DeleteAcls:                            "DeleteAcls",
-	DescribeConfigs:                       "DescribeConfigs",
-	AlterConfigs:                          "AlterConfigs",
-	AlterReplicaLogDirs:                   "AlterReplicaLogDirs",
-	DescribeLogDirs:                       "DescribeLogDirs",
-	SaslAuthenticate:                      "SaslAuthenticate",
-	CreatePartitions:                      "CreatePartitions",
-	CreateDelegationToken:                 "CreateDelegationToken",
-	RenewDelegationToken:                  "RenewDelegationToken",
-	ExpireDelegationToken:                 "ExpireDelegationToken",
-	DescribeDelegationToken:               "DescribeDelegationToken",
-	DeleteGroups:                          "DeleteGroups",
-	ElectLeaders:                          "ElectLeaders",
-	IncrementalAlterConfigs:               "IncrementalAlterConfigs",
-	AlterPartitionReassignments:           "AlterPartitionReassignments",
-	ListPartitionReassignments:            "ListPartitionReassignments",
-	OffsetDelete:                          "OffsetDelete",
-	DescribeClientQuotas:                  "DescribeClientQuotas",
-	AlterClientQuotas:                     "AlterClientQuotas",
-	DescribeUserScramCredentials:          "DescribeUserScramCredentials",
-	AlterUserScramCredentials:             "AlterUserScramCredentials",
-	Vote:                                  "Vote",
-	BeginQuorumEpoch:                      "BeginQuorumEpoch",
-	EndQuorumEpoch:                        "EndQuorumEpoch",
-	DescribeQuorum:                        "DescribeQuorum",
-	AlterPartition:                        "AlterPartition",
-	UpdateFeatures:                        "UpdateFeatures",
-	Envelope:                              "Envelope",
-	FetchSnapshot:                         "FetchSnapshot",
-	DescribeCluster:                       "DescribeCluster",
-	DescribeProducers:                     "DescribeProducers",
-	BrokerRegistration:                    "BrokerRegistration",
-	BrokerHeartbeat:                       "BrokerHeartbeat",
-	UnregisterBroker:                      "UnregisterBroker",
-	DescribeTransactions:                  "DescribeTransactions",
-	ListTransactions:                      "ListTransactions",
-	AllocateProducerIds:                   "AllocateProducerIds",
-	ConsumerGroupHeartbeat:                "ConsumerGroupHeartbeat",
-	ConsumerGroupDescribe:                 "ConsumerGroupDescribe",
-	ControllerRegistration:                "ControllerRegistration",
-	GetTelemetrySubscriptions:             "GetTelemetrySubscriptions",
-	PushTelemetry:                         "PushTelemetry",
-	AssignReplicasToDirs:                  "AssignReplicasToDirs",
-	ListConfigResources:                   "ListConfigResources",
-	DescribeTopicPartitions:               "DescribeTopicPartitions",
-	ShareGroupHeartbeat:                   "ShareGroupHeartbeat",
-	ShareGroupDescribe:                    "ShareGroupDescribe",
-	ShareFetch:                            "ShareFetch",
-	ShareAcknowledge:                      "ShareAcknowledge",
-	AddRaftVoter:                          "AddRaftVoter",
-	RemoveRaftVoter:                       "RemoveRaftVoter",
-	UpdateRaftVoter:                       "UpdateRaftVoter",
-	InitializeShareGroupState:             "InitializeShareGroupState",
-	ReadShareGroupState:                   "ReadShareGroupState",
-	WriteShareGroupState:                  "WriteShareGroupState",
-	DeleteShareGroupState:                 "DeleteShareGroupState",
-	ReadShareGroupStateSummary:            "ReadShareGroupStateSummary",
-	StreamsGroupHeartbeat:                 "StreamsGroupHeartbeat",
-	StreamsGroupDescribe:                  "StreamsGroupDescribe",
-	DescribeShareGroupOffsets:             "DescribeShareGroupOffsets",
-	AlterShareGroupOffsets:                "AlterShareGroupOffsets",
-	DeleteShareGroupOffsets:               "DeleteShareGroupOffsets",
-	StreamsGroupTopologyDescriptionUpdate: "StreamsGroupTopologyDescriptionUpdate",
+// kafkaSpelling has the keys that kmsg spells differently than Kafka. The names are labels of metrics.
+var kafkaSpelling = map[APIKey]string{
+	LeaderAndIsr:                 "LeaderAndIsr",
+	SaslHandshake:                "SaslHandshake",
+	InitProducerId:               "InitProducerId",
+	DescribeAcls:                 "DescribeAcls",
+	CreateAcls:                   "CreateAcls",
+	DeleteAcls:                   "DeleteAcls",
+	SaslAuthenticate:             "SaslAuthenticate",
+	AlterPartitionReassignments:  "AlterPartitionReassignments",
+	DescribeUserScramCredentials: "DescribeUserScramCredentials",
+	AlterUserScramCredentials:    "AlterUserScramCredentials",
+	AllocateProducerIds:          "AllocateProducerIds",
 }
 
 // String returns Kafka's name for the key.
 func (k APIKey) String() string {
-	if k >= 0 && int(k) < len(apiKeyNames) {
-		return apiKeyNames[k]
+	if name, ok := kafkaSpelling[k]; ok {
+		return name
+	}
+	if name := kmsg.NameForKey(int16(k)); name != "Unknown" {
+		return name
 	}
 	return "APIKey(" + strconv.Itoa(int(k)) + ")"
 }

@@ -3,6 +3,9 @@ package protocol
 import (
 	"bytes"
 	"errors"
+	"os"
+	"regexp"
+	"strconv"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -117,8 +120,21 @@ func TestParseRequestHeaderReusesClientID(t *testing.T) {
 	}
 }
 
+// The constants have Kafka's spelling. A new version of kmsg must not change the labels of metrics.
 func TestAPIKeyNames(t *testing.T) {
-	for key, want := range map[APIKey]string{Produce: "Produce", ApiVersions: "ApiVersions", 93: "StreamsGroupTopologyDescriptionUpdate", 94: "APIKey(94)", -1: "APIKey(-1)"} {
+	source, err := os.ReadFile("apikey.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := map[APIKey]string{999: "APIKey(999)", -1: "APIKey(-1)"}
+	for _, constant := range regexp.MustCompile(`(\w+) +APIKey = (\d+)`).FindAllStringSubmatch(string(source), -1) {
+		key, _ := strconv.Atoi(constant[2])
+		names[APIKey(key)] = constant[1]
+	}
+	if names[Produce] != "Produce" || len(names) < 90 {
+		t.Fatalf("the constants were not found: %v", names)
+	}
+	for key, want := range names {
 		if got := key.String(); got != want {
 			t.Errorf("key %d is %q, want %q", int16(key), got, want)
 		}
@@ -133,7 +149,7 @@ func FuzzParseRequestHeader(f *testing.F) {
 	}
 	f.Add([]byte{0, 7, 0, 0, 0, 0, 0, 1})
 	for _, frame := range traffic.Kafka(f) {
-		if !frame.Reply {
+		if !frame.Response {
 			f.Add(frame.Bytes)
 		}
 	}

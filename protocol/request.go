@@ -59,7 +59,7 @@ func DecodeRequest(h RequestHeader, body []byte) (kmsg.Request, error) {
 // DecodeRequestWithin is DecodeRequest of a request whose arrays, nested ones
 // included, have at most that many elements in all; arrays of numbers do not
 // count. The smallest elements take a byte or two on the wire and a hundred times
-// as much when they are decoded, looked up and answered.
+// as much when they are decoded, looked up and given a response.
 //
 // Beside the errors of DecodeRequest there is ErrTooManyElements.
 func DecodeRequestWithin(h RequestHeader, body []byte, elements int) (kmsg.Request, error) {

@@ -106,8 +106,8 @@ func TestShapesOfAllZooKeeperModeKeys(t *testing.T) {
 			count++
 		}
 	}
-	if count != 62 { // what Kafka 3.9 advertises in that mode
-		t.Errorf("%d keys have shapes, want 62", count)
+	if count != 76 { // the 62 that Kafka 3.9 announces with ZooKeeper, and 14 of Kafka 4.3
+		t.Errorf("%d keys have shapes, want 76", count)
 	}
 }
 
@@ -168,7 +168,7 @@ func FuzzDecodeRequest(f *testing.F) {
 		}
 	}
 	for _, frame := range traffic.Kafka(f) {
-		if frame.Reply {
+		if frame.Response {
 			continue
 		}
 		_, body, err := ParseRequestHeader(frame.Bytes)

@@ -50,7 +50,7 @@ func TestResponseShapesAgainstKmsg(t *testing.T) {
 func TestDecodeResponseOfKafka(t *testing.T) {
 	decoded := 0
 	for _, frame := range traffic.Kafka(t) {
-		if !frame.Reply || int(frame.Key) >= len(responseShapes) || responseShapes[frame.Key].fields == nil {
+		if !frame.Response || int(frame.Key) >= len(responseShapes) || responseShapes[frame.Key].fields == nil {
 			continue
 		}
 		if frame.Version > responseShapes[frame.Key].last {

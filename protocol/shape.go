@@ -17,12 +17,13 @@ import (
 type kind uint8
 
 const (
-	kindFixed  kind = iota // width bytes
-	kindString             // i16 length; flexible: varint length + 1
-	kindBytes              // i32 length; flexible: varint length + 1
-	kindArray              // of one unstructured element; i32 count; flexible: varint count + 1
-	kindList               // array of structures
-	kindGroup              // one structure
+	kindFixed    kind = iota // width bytes
+	kindString               // i16 length; flexible: varint length + 1
+	kindBytes                // i32 length; flexible: varint length + 1
+	kindArray                // of one unstructured element; i32 count; flexible: varint count + 1
+	kindList                 // array of structures
+	kindGroup                // one structure
+	kindOptional             // i8 that is −1 for null; else one structure follows
 )
 
 // shape is one field. It is there in the versions from and to, and between them.
@@ -64,6 +65,10 @@ func list(fields ...shape) shape {
 
 func group(fields ...shape) shape {
 	return shape{kind: kindGroup, to: math.MaxInt16, tag: -1, parts: fields}
+}
+
+func optional(fields ...shape) shape {
+	return shape{kind: kindOptional, to: math.MaxInt16, tag: -1, parts: fields}
 }
 
 func (s shape) since(version int16) shape { s.from = version; return s }
@@ -133,6 +138,10 @@ func (w *shapeWalker) field(f *shape) {
 		w.r.NullableBytes()
 	case kindGroup:
 		w.structure(f.parts)
+	case kindOptional:
+		if w.r.Int8() != -1 {
+			w.structure(f.parts)
+		}
 	case kindArray, kindList:
 		w.elements(f)
 	}

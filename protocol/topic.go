@@ -17,6 +17,7 @@ const MaxTopicNameLength = 249
 const (
 	ConsumerOffsetsTopic  = "__consumer_offsets"
 	TransactionStateTopic = "__transaction_state"
+	ShareGroupStateTopic  = "__share_group_state"
 )
 
 // TopicPartition names one partition of one topic.
@@ -99,32 +100,4 @@ func ValidateTopicName(name string) error {
 
 func isTopicNameByte(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-'
-}
-
-// TopicsCollide reports whether two names cannot exist side by side. Kafka
-// replaces '.' by '_' in the names of its metrics and therefore refuses a topic
-// that differs from another in nothing else.
-func TopicsCollide(a, b string) bool {
-	if len(a) != len(b) {
-		return false
-	}
-	for i := range len(a) {
-		x, y := a[i], b[i]
-		if x == '.' {
-			x = '_'
-		}
-		if y == '.' {
-			y = '_'
-		}
-		if x != y {
-			return false
-		}
-	}
-	return true
-}
-
-// IsInternalTopic reports whether the broker itself owns the topic's content;
-// clients may read it but not produce to it.
-func IsInternalTopic(name string) bool {
-	return name == ConsumerOffsetsTopic || name == TransactionStateTopic
 }

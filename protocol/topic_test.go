@@ -51,27 +51,6 @@ func TestValidateTopicName(t *testing.T) {
 	}
 }
 
-func TestTopicsCollide(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want bool
-	}{
-		{"a.b", "a_b", true}, {"a_b.c", "a.b_c", true}, {"a", "a", true}, {"a.b", "a-b", false}, {"a.b", "a.bc", false}, {"", ".", false},
-	} {
-		if got := TopicsCollide(c.a, c.b); got != c.want || TopicsCollide(c.b, c.a) != c.want {
-			t.Errorf("%q and %q collide: %v, want %v both ways", c.a, c.b, got, c.want)
-		}
-	}
-}
-
-func TestIsInternalTopic(t *testing.T) {
-	for name, want := range map[string]bool{"__consumer_offsets": true, "__transaction_state": true, "__mine": false, "": false} {
-		if IsInternalTopic(name) != want {
-			t.Errorf("%q is internal: %v", name, !want)
-		}
-	}
-}
-
 func TestTopicID(t *testing.T) {
 	seen := map[TopicID]bool{}
 	for range 2000 {

@@ -39,6 +39,13 @@ type AppendRequest struct {
 	// Wakeups, if not nil, collects the fetches that waited for the records. The caller runs
 	// them after more urgent work.
 	Wakeups *Wakeups
+	// RelayCopy means that a relay sends the batch. A relay topic refuses it, so relays form no loops.
+	RelayCopy bool
+	// BuiltHere means that this broker has just built the batch, so its checksum and its records are right.
+	BuiltHere bool
+
+	relayState     bool // the records are control batches of the relay, and are not validated
+	version2Marker bool // the batch is the marker of a version 2 transaction
 }
 
 // AppendResult says where a batch is in the log.
@@ -63,7 +70,7 @@ type AppendResult struct {
 // depending on the role; InvalidRequiredAcks; InvalidTopicException for an internal topic;
 // NotEnoughReplicas if acks=all cannot be satisfied; or those of record.ValidateForLeader and
 // commitlog.Log.AppendAsLeader. After an error nothing was appended, except after
-// KafkaStorageError: then it is unknown, unless the disk is full (see vfs.NoRoom).
+// KafkaStorageError: then it is unknown, unless the disk is full (see vfs.IsNoSpace).
 func (p *Partition) Append(records []byte, req AppendRequest) (AppendResult, error) {
 	converted := isConverted(records) // before Append changes them
 	result, err := p.append(records, req)
@@ -75,7 +82,7 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 	if !ValidAcks(req.Acks) {
 		return AppendResult{}, fmt.Errorf("append to %v with acks=%d: %w", p.tp, req.Acks, kerr.InvalidRequiredAcks)
 	}
-	if req.Origin == record.Client && !req.InternalAllowed && protocol.IsInternalTopic(p.tp.Topic) {
+	if req.Origin == record.Client && !req.InternalAllowed && p.internal {
 		return AppendResult{}, fmt.Errorf("append to internal topic %s: %w", p.tp.Topic, kerr.InvalidTopicException)
 	}
 	r, err := p.roleForAppend(req)
@@ -84,7 +91,10 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 	}
 	// Validate before taking the lock: this is most of the work.
 	cfg := r.log.Config()
-	b, appendTime, err := record.ValidateForLeader(records, leaderRules(p.tp, cfg, req, time.Now().UnixMilli()))
+	b, appendTime := record.Batch(records), record.NoTimestamp
+	if !req.relayState {
+		b, appendTime, err = record.ValidateForLeader(records, leaderRules(p.tp, cfg, req, time.Now().UnixMilli()))
+	}
 	if err != nil {
 		return AppendResult{}, fmt.Errorf("append to %v: %w", p.tp, err)
 	}
@@ -92,6 +102,11 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 		return AppendResult{BaseOffset: -1, LastOffset: -1, AppendTimeMS: record.NoTimestamp, LogStart: r.log.StartOffset(), LeaderEpoch: r.leaderEpoch}, nil
 	}
 	if req.Origin == record.Client {
+		if cfg.Relay != nil {
+			if err := p.checkRelay(cfg, b, req); err != nil {
+				return AppendResult{}, fmt.Errorf("append to %v: %w", p.tp, err)
+			}
+		}
 		disk := r.log.Disk()
 		if err := disk.BeginAppend(len(b)); err != nil {
 			return AppendResult{}, fmt.Errorf("append to %v: %w", p.tp, err)
@@ -150,7 +165,15 @@ func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commit
 	if r, err = p.roleForAppend(req); err != nil {
 		return info, r, false, err
 	}
-	if info, err = r.log.AppendAsLeader(b, r.leaderEpoch, req.Origin); err != nil {
+	switch {
+	case req.version2Marker:
+		info, err = r.log.AppendVersion2Marker(b, r.leaderEpoch)
+	case req.relayState:
+		info, err = r.log.AppendOwn(b, r.leaderEpoch)
+	default:
+		info, err = r.log.AppendAsLeader(b, r.leaderEpoch, req.Origin)
+	}
+	if err != nil {
 		return info, r, false, p.partitionError(err)
 	}
 	if !r.leads() {
@@ -164,21 +187,21 @@ func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commit
 }
 
 // flush applies flush.messages: when that many records are not synced, they must be. For
-// acks=1, the fsync comes before the answer. Produces that wait for the high watermark do not
+// acks=1, the fsync comes before the response. Produces that wait for the high watermark do not
 // wait here, so that all of them share one fsync.
 //
 // cfg is the configuration before the append. If it has changed since, the high watermark may
 // already wait for the disk.
 func (p *Partition) flush(r *role, cfg *config.Topic, upTo int64, acks int16) error {
 	log := r.log
-	if log.EndOffset()-log.SyncedOffset() < min(cfg.FlushMessages, log.Config().FlushMessages) {
+	if log.EndOffset()-log.Flusher.SyncedOffset() < min(cfg.FlushMessages, log.Config().FlushMessages) {
 		return nil
 	}
 	if acks != AcksLeader {
 		p.shared.syncers.request(p)
 		return nil
 	}
-	if err := log.Sync(upTo); err != nil {
+	if err := log.Flusher.Sync(upTo); err != nil {
 		return p.partitionError(err)
 	}
 	if !p.role.Load().ledSince(r.leaderEpoch) { // an fsync can take long
@@ -204,6 +227,7 @@ func leaderRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendReques
 		TargetCodec:     record.CompressionProducer,
 		TargetLevel:     record.DefaultLevel,
 		Full:            cfg.FullValidation,
+		BuiltHere:       req.BuiltHere,
 	}
 	if codec, ok := record.ParseCodec(cfg.CompressionType); ok { // "producer" is not a codec
 		rules.TargetCodec = codec

@@ -20,10 +20,10 @@ const confirmRetryDelay = 50 * time.Millisecond
 // replica asks nobody. An unclean election can choose a replica that is not asked.
 //
 // Coordinators call it before they return committed offsets. A consumer that starts from an old
-// offset would process records twice. Kafka answers without this check. Here reading offsets
+// offset would process records twice. Kafka responds without this check. Here reading offsets
 // takes as long as committing them.
 //
-// If a replica does not answer, ConfirmLeader repeats the check, since the ISR may have
+// If a replica does not respond, ConfirmLeader repeats the check, since the ISR may have
 // changed. The error wraps kerr.NotLeaderForPartition if this broker has not led without
 // interruption since epoch, or if ctx ends before the check succeeds.
 func (p *Partition) ConfirmLeader(ctx context.Context, epoch int32) error {

@@ -13,7 +13,7 @@ import (
 const HighWatermark int64 = -1
 
 // SaveLogStarts makes the effect of DeleteRecords on these partitions durable. Call it before
-// the client is answered. It returns an error or nil for each partition. It costs one write for
+// the client gets its response. It returns an error or nil for each partition. It costs one write for
 // each log directory.
 func (r *Replicas) SaveLogStarts(partitions []protocol.TopicPartition) []error {
 	return r.store.SaveStartOffsets(partitions)
@@ -26,10 +26,13 @@ func (r *Replicas) SaveLogStarts(partitions []protocol.TopicPartition) []error {
 // AwaitLowWatermark.
 //
 // Errors wrap kerr.InvalidTopicException for an internal topic, PolicyViolation if the topic's
-// cleanup.policy does not include delete, OffsetOutOfRange if the offset is above the high
-// watermark, and those of a broker that does not lead.
+// cleanup.policy does not include delete or if it is a relay topic, OffsetOutOfRange if the offset
+// is above the high watermark, and those of a broker that does not lead.
 func (p *Partition) DeleteRecords(offset int64) (target, lowWatermark int64, err error) {
-	target, lowWatermark, err = p.deleteRecords(offset)
+	if p.internal {
+		return -1, -1, fmt.Errorf("delete records of internal topic %s: %w", p.tp.Topic, kerr.InvalidTopicException)
+	}
+	target, lowWatermark, err = p.deleteRecords(offset, NoEpoch)
 	if err != nil {
 		return -1, -1, err
 	}
@@ -37,10 +40,9 @@ func (p *Partition) DeleteRecords(offset int64) (target, lowWatermark int64, err
 	return target, lowWatermark, nil
 }
 
-func (p *Partition) deleteRecords(offset int64) (target, lowWatermark int64, err error) {
-	if protocol.IsInternalTopic(p.tp.Topic) {
-		return -1, -1, fmt.Errorf("delete records of internal topic %s: %w", p.tp.Topic, kerr.InvalidTopicException)
-	}
+// deleteRecords moves the log start offset. ledSince is NoEpoch for a client; for a coordinator, see
+// TopicLog.DeleteRecords.
+func (p *Partition) deleteRecords(offset int64, ledSince int32) (target, lowWatermark int64, err error) {
 	if log := p.role.Load().log; log != nil {
 		if err := p.checkDisk(log); err != nil {
 			return -1, -1, err
@@ -55,14 +57,23 @@ func (p *Partition) deleteRecords(offset int64) (target, lowWatermark int64, err
 	if !r.log.Config().Delete {
 		return -1, -1, fmt.Errorf("delete records of %v: cleanup.policy has no delete: %w", p.tp, kerr.PolicyViolation)
 	}
+	if ledSince == NoEpoch && r.log.Config().Relay != nil {
+		return -1, -1, fmt.Errorf("delete records of %v: only the broker deletes records of a relay topic: %w", p.tp, kerr.PolicyViolation)
+	}
 	hw := r.log.HighWatermark()
+	if ledSince != NoEpoch {
+		if !r.ledSince(ledSince) {
+			return -1, -1, fmt.Errorf("delete records of %v: the leadership that began in epoch %d has ended: %w", p.tp, ledSince, kerr.NotLeaderForPartition)
+		}
+		offset = min(offset, hw)
+	}
 	if offset == HighWatermark {
 		offset = hw
 	}
 	if offset < 0 || offset > hw {
 		return -1, -1, fmt.Errorf("delete records of %v below %d, the high watermark is %d: %w", p.tp, offset, hw, kerr.OffsetOutOfRange)
 	}
-	if err := r.log.AdvanceStartOffset(offset); err != nil {
+	if err := r.log.Retention.AdvanceStartOffset(offset); err != nil {
 		return -1, -1, p.partitionError(err)
 	}
 	return offset, p.lowWatermark(r), nil

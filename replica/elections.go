@@ -23,7 +23,7 @@ import (
 // still had.
 //
 // So this broker asks the other in-sync replicas for their log end offsets first. It leads if
-// none of them has more. Otherwise it answers the controller as if its log directory had
+// none of them has more. Otherwise it responds to the controller as if its log directory had
 // failed, and the controller elects another replica. That replica does the same. With each
 // election the elected replica has more records, or is the last one in sync. The controller
 // needs no support for this, so it works with Kafka's controller, too.
@@ -45,7 +45,7 @@ type elections struct {
 	loggedWaits map[*Partition]string // used by run: the replicas that the last log message named
 }
 
-// electionRetryDelay is the pause before replicas that have not answered are asked again. They
+// electionRetryDelay is the pause before replicas that have not responded are asked again. They
 // may be starting.
 const electionRetryDelay = 250 * time.Millisecond
 
@@ -95,7 +95,7 @@ func (e *elections) run(ctx context.Context) {
 // are left.
 func (e *elections) round(ctx context.Context) (more bool) {
 	elected := e.current()
-	answers := e.ask(ctx, elected)
+	ends := e.ask(ctx, elected)
 	if ctx.Err() != nil {
 		return false
 	}
@@ -104,7 +104,7 @@ func (e *elections) round(ctx context.Context) (more bool) {
 		if r.log.Disk().Hangs() {
 			continue // do not let the other partitions wait for this disk
 		}
-		others := e.candidates(r, answers[p.tp])
+		others := e.candidates(r, ends[p.tp])
 		own := endOf(r.log)
 		switch verdict, other := decideElection(own, others); verdict {
 		case electionWon:
@@ -146,7 +146,7 @@ func (e *elections) current() map[*Partition]*role {
 }
 
 // ask asks all live in-sync brokers in parallel.
-func (e *elections) ask(ctx context.Context, elected map[*Partition]*role) map[protocol.TopicPartition]map[int32]logend.Answer {
+func (e *elections) ask(ctx context.Context, elected map[*Partition]*role) map[protocol.TopicPartition]map[int32]logend.Response {
 	asked := map[int32][]protocol.TopicPartition{}
 	for p, r := range elected {
 		for _, id := range r.pendingElection.ISR {
@@ -159,19 +159,19 @@ func (e *elections) ask(ctx context.Context, elected map[*Partition]*role) map[p
 	defer cancel()
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	all := make(map[protocol.TopicPartition]map[int32]logend.Answer, len(elected))
+	all := make(map[protocol.TopicPartition]map[int32]logend.Response, len(elected))
 	for id, partitions := range asked {
 		asking.Go(func() {
-			answers, err := logend.Ask(ctx, e.peers, peer.Target{Broker: id, Purpose: peer.ForLeaderCheck}, partitions)
+			ends, err := logend.Ask(ctx, e.peers, peer.Target{Broker: id, Purpose: peer.ForLeaderCheck}, partitions)
 			if err != nil {
 				e.logger.Debug("an in-sync replica has not returned its log end offset", "err", err)
 				return
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			for tp, a := range answers {
+			for tp, a := range ends {
 				if all[tp] == nil {
-					all[tp] = map[int32]logend.Answer{}
+					all[tp] = map[int32]logend.Response{}
 				}
 				all[tp][id] = a
 			}
@@ -185,30 +185,30 @@ func (e *elections) ask(ctx context.Context, elected map[*Partition]*role) map[p
 type candidate struct {
 	broker int32
 	state  candidateState
-	end    logend.End // if state is answered
+	end    logend.End // if state is responded
 }
 
 type candidateState int8
 
 const (
-	noAnswer candidateState = iota // it has not answered yet, or is down
-	answered                       // it sent its log end offset
-	refused                        // it is alive but does not support or allow the request
+	noResponse candidateState = iota // it has not responded yet, or is down
+	responded                        // it sent its log end offset
+	refused                          // it is alive but does not support or allow the request
 )
 
 // candidates returns the other in-sync replicas that count. If unclean elections are allowed,
 // those that are down do not count.
-func (e *elections) candidates(r *role, answers map[int32]logend.Answer) (others []candidate) {
+func (e *elections) candidates(r *role, ends map[int32]logend.Response) (others []candidate) {
 	unclean := r.log.Config().UncleanLeaderElection
 	for _, id := range r.pendingElection.ISR {
 		if id == e.broker || unclean && !e.shared.alive(id) {
 			continue
 		}
 		c := candidate{broker: id}
-		if a, ok := answers[id]; ok {
+		if a, ok := ends[id]; ok {
 			switch a.Err {
 			case nil:
-				c.state, c.end = answered, a.End
+				c.state, c.end = responded, a.End
 			case kerr.TopicAuthorizationFailed, kerr.ClusterAuthorizationFailed, kerr.UnsupportedVersion:
 				c.state = refused
 			}
@@ -221,7 +221,7 @@ func (e *elections) candidates(r *role, answers map[int32]logend.Answer) (others
 type verdict int8
 
 const (
-	electionWaits    verdict = iota // wait for answers
+	electionWaits    verdict = iota // wait for responses
 	electionWon                     // no other replica has more
 	electionDeclined                // leave the leadership to another replica
 )
@@ -232,12 +232,12 @@ func decideElection(own logend.End, others []candidate) (v verdict, other candid
 	v, best := electionWon, own
 	for _, c := range others {
 		switch {
-		case c.state == answered && c.end.Above(best):
+		case c.state == responded && c.end.Above(best):
 			v, other, best = electionDeclined, c, c.end
 		case v == electionDeclined:
 		case c.state == refused:
 			v, other = electionDeclined, c
-		case c.state == noAnswer:
+		case c.state == noResponse:
 			v = electionWaits
 		}
 	}
@@ -265,7 +265,7 @@ func (e *elections) becomeLeader(p *Partition, elected *role) bool {
 }
 
 // decline leaves the leadership to another replica. When the controller repeats its request,
-// the answer is an error.
+// the response is an error.
 func (e *elections) decline(p *Partition, elected *role) bool {
 	p.changeMu.Lock()
 	defer p.changeMu.Unlock()
@@ -324,7 +324,7 @@ func (e *elections) removeSettled(view *cluster.Snapshot) (some bool) {
 func (e *elections) logWaiting(p *Partition, r *role, others []candidate) {
 	var names []string
 	for _, c := range others {
-		if c.state == noAnswer {
+		if c.state == noResponse {
 			names = append(names, fmt.Sprint(c.broker))
 		}
 	}
@@ -334,14 +334,14 @@ func (e *elections) logWaiting(p *Partition, r *role, others []candidate) {
 	}
 	e.loggedWaits[p] = whom
 	level := slog.LevelWarn
-	if !slices.ContainsFunc(others, func(c candidate) bool { return c.state == noAnswer && !e.shared.alive(c.broker) }) {
-		level = slog.LevelInfo // they are about to answer
+	if !slices.ContainsFunc(others, func(c candidate) bool { return c.state == noResponse && !e.shared.alive(c.broker) }) {
+		level = slog.LevelInfo // they are about to respond
 	}
 	e.logger.Log(context.Background(), level, "this replica lacks committed records and waits for the log end offsets of other in-sync replicas before it leads; if these brokers do not come back, run an unclean election, which chooses the replica that has most records",
 		"partition", p.tp.String(), "end", r.log.EndOffset(), "committedBelow", r.log.LostBelow(), "brokers", whom)
 }
 
-// electionError is the answer when the controller repeats the role in which this broker was
+// electionError is the response when the controller repeats the role in which this broker was
 // elected.
 func (r *role) electionError(tp protocol.TopicPartition) error {
 	if r.declined {

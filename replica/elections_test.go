@@ -11,7 +11,7 @@ import (
 func TestDecide(t *testing.T) {
 	own := logend.End{Epoch: 3, Offset: 10}
 	has := func(epoch int32, offset int64) candidate {
-		return candidate{state: answered, end: logend.End{Epoch: epoch, Offset: offset}}
+		return candidate{state: responded, end: logend.End{Epoch: epoch, Offset: offset}}
 	}
 	for _, c := range []struct {
 		name   string

@@ -71,7 +71,7 @@ func (f *fetcher) applyData(c *fetchedPartition, q *kmsg.FetchResponseTopicParti
 		}
 	}
 	if err == nil {
-		f.joins.count(c, len(q.RecordBatches), behind)
+		f.reassigned.count(c, len(q.RecordBatches), behind)
 	}
 	f.applied(c, err)
 }
@@ -170,8 +170,8 @@ func (f *fetcher) leaderOffset(ctx context.Context, c *fetchedPartition, timesta
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return -1, errors.New("the response to ListOffsets is not about the requested partition")
 	}
-	answer := resp.Topics[0].Partitions[0]
-	return answer.Offset, kerr.ErrorForCode(answer.ErrorCode)
+	listed := resp.Topics[0].Partitions[0]
+	return listed.Offset, kerr.ErrorForCode(listed.ErrorCode)
 }
 
 // applied decides how to go on with a partition.
@@ -228,7 +228,7 @@ func (f *fetcher) sync() {
 	errs := make([]error, len(f.unsynced))
 	forEach(len(f.unsynced), func(i int) {
 		log := f.unsynced[i].role.log
-		errs[i] = log.Sync(log.EndOffset())
+		errs[i] = log.Flusher.Sync(log.EndOffset())
 	})
 	for i, c := range f.unsynced {
 		if errs[i] != nil {

@@ -63,7 +63,7 @@ type fetchedPartition struct {
 	// inSession: the partition is in the leader's session. queued: it is in
 	// fetchSession.changed.
 	inSession, queued bool
-	joins             bool // it comes here by a reassignment and has not caught up
+	catchingUp        bool // it comes here by a reassignment and has not caught up
 	failures          int  // consecutive failures
 }
 
@@ -186,8 +186,8 @@ func (s *fetchSession) addForgotten() {
 	clear(s.forgotten)
 }
 
-// answered notes the session id of a response; 0 means that the leader keeps no session.
-func (s *fetchSession) answered(id int32) {
+// responded notes the session id of a response; 0 means that the leader keeps no session.
+func (s *fetchSession) responded(id int32) {
 	switch {
 	case id == 0:
 		s.id, s.epoch = 0, sessionInitial

@@ -66,9 +66,9 @@ func TestSessionRequestsOnlyChanges(t *testing.T) {
 		s.add(c)
 	}
 	expectNamed(t, &s, "first", []string{"t-0", "t-1", "t-2", "u-3"}, nil)
-	s.answered(77)
+	s.responded(77)
 	expectNamed(t, &s, "idle", nil, nil)
-	s.answered(77)
+	s.responded(77)
 	if s.empty() {
 		t.Error("a session with four partitions counts as empty")
 	}
@@ -76,13 +76,13 @@ func TestSessionRequestsOnlyChanges(t *testing.T) {
 	s.remove(c[2])
 	s.remove(c[3])
 	expectNamed(t, &s, "changed", []string{"t-1"}, []string{"t-2", "u-3"})
-	s.answered(77)
+	s.responded(77)
 
 	// Removed and added again between two requests.
 	s.remove(c[0])
 	s.add(c[0])
 	expectNamed(t, &s, "back", []string{"t-0"}, nil)
-	s.answered(77)
+	s.responded(77)
 	s.add(c[2])
 	s.remove(c[2])
 	expectNamed(t, &s, "wanted and not", nil, nil)
@@ -103,19 +103,19 @@ func TestSessionEpochs(t *testing.T) {
 		}
 	}
 	expect("first", 0, 0)
-	s.answered(0) // the leader has no room
+	s.responded(0) // the leader has no room
 	s.reset(slices.Values(c))
 	expect("again", 0, 0)
-	s.answered(77)
+	s.responded(77)
 	expect("second", 77, 1)
-	s.answered(77)
+	s.responded(77)
 	expect("third", 77, 2)
 	s.epoch = math.MaxInt32
-	s.answered(77)
+	s.responded(77)
 	expect("after the last", 77, 1)
 	s.reset(maps.Values(map[int]*fetchedPartition{0: c[0], 1: c[1]}))
 	expect("anew", 77, 0)
-	s.answered(78)
+	s.responded(78)
 	expect("the new one", 78, 1)
 	if s.size != 2 {
 		t.Errorf("the session has %d partitions, want 2", s.size)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -50,7 +50,7 @@ type fetcher struct {
 	startMoved     []protocol.TopicPartition // reused: partitions whose log start offset has moved
 	outOfRange     []*fetchedPartition       // reused: partitions whose logs end outside of the leader's log
 	failures       int                       // consecutive failures of connections or requests
-	joins          joins
+	reassigned     reassignedPartitions
 }
 
 func newFetcher(leader int32, number int, fs *fetchers) *fetcher {
@@ -65,7 +65,7 @@ func newFetcher(leader int32, number int, fs *fetchers) *fetcher {
 		byTarget:       map[fetchTarget]*fetchedPartition{},
 		delayed:        map[*fetchedPartition]time.Time{},
 		missingRecords: map[*fetchedPartition]time.Time{},
-		joins:          joins{current: map[*fetchedPartition]struct{}{}},
+		reassigned:     reassignedPartitions{active: map[*fetchedPartition]struct{}{}},
 		conn:           leaderConn{clientID: "broker-" + strconv.Itoa(int(fs.broker)) + "-fetcher-" + strconv.Itoa(number), timeout: fs.settings.SocketTimeout},
 	}
 }
@@ -89,7 +89,7 @@ func (f *fetcher) run(ctx context.Context) {
 		now := time.Now()
 		f.retryDelayed(now)
 		f.throttle(now)
-		f.continueJoins(now)
+		f.activateReassigned(now)
 		if f.session.empty() {
 			f.idle(ctx)
 			continue
@@ -139,7 +139,7 @@ func (f *fetcher) applyRoleChanges() {
 }
 
 func (f *fetcher) add(p *Partition, r *role) {
-	c := &fetchedPartition{p: p, role: r, id: r.log.TopicID(), joins: r.joining}
+	c := &fetchedPartition{p: p, role: r, id: r.log.Metadata.TopicID(), catchingUp: r.adding}
 	c.target = f.targetOf(c)
 	f.partitions[p] = c
 	f.byTarget[c.target] = c
@@ -156,10 +156,10 @@ func (f *fetcher) add(p *Partition, r *role) {
 	f.begin(c)
 }
 
-// begin adds a partition to the session, or lets it wait for its turn.
+// begin adds a partition to the session, or queues it if a reassignment adds it.
 func (f *fetcher) begin(c *fetchedPartition) {
-	if c.joins {
-		f.joins.waiting = append(f.joins.waiting, c)
+	if c.catchingUp {
+		f.reassigned.queued = append(f.reassigned.queued, c)
 	} else {
 		f.session.add(c)
 	}
@@ -188,18 +188,17 @@ func (f *fetcher) targetOf(c *fetchedPartition) fetchTarget {
 	return t
 }
 
-// leaveOut removes a partition from the session, and from the current joins.
+// leaveOut removes a partition from the session, and from the active reassigned ones.
 func (f *fetcher) leaveOut(c *fetchedPartition) {
 	f.session.remove(c)
-	delete(f.joins.current, c)
+	delete(f.reassigned.active, c)
 }
 
-// restartSession begins a new session with all partitions that neither are delayed nor wait for their
-// turn.
+// restartSession begins a new session with all partitions that are neither delayed nor queued.
 func (f *fetcher) restartSession() {
 	f.session.reset(func(yield func(*fetchedPartition) bool) {
 		for c := range maps.Values(f.partitions) {
-			if _, waits := f.delayed[c]; !waits && f.joins.allow(c) && !yield(c) {
+			if _, waits := f.delayed[c]; !waits && f.reassigned.allow(c) && !yield(c) {
 				return
 			}
 		}
@@ -238,7 +237,7 @@ func (f *fetcher) idle(ctx context.Context) {
 		f.conn.close()
 		f.restartSession()
 	}
-	if first := f.joins.restsUntil; len(f.delayed) > 0 || !first.IsZero() {
+	if first := f.reassigned.pausedUntil; len(f.delayed) > 0 || !first.IsZero() {
 		for _, at := range f.delayed {
 			if first.IsZero() || at.Before(first) {
 				first = at
@@ -270,7 +269,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	if err := f.connect(ctx); err != nil {
 		return err
 	}
-	if err := f.conn.renewLogin(ctx); err != nil {
+	if err := f.conn.reauthenticate(ctx); err != nil {
 		return err
 	}
 	if epoch := f.brokerEpoch(); epoch != f.epoch {
@@ -282,7 +281,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	req := f.session.request(f.broker, f.epoch, &f.settings)
 	begun := time.Now()
-	f.limitForJoins(req, begun)
+	f.limitForReassigned(req, begun)
 	f.response.Version = req.Version
 	if err := f.conn.roundTrip(ctx, req, &f.response, f.settings.FetchWait); err != nil {
 		return err
@@ -297,14 +296,14 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	default:
 		return err
 	}
-	f.session.answered(f.response.SessionID)
+	f.session.responded(f.response.SessionID)
 	if err := f.apply(ctx); err != nil {
 		return err
 	}
 	if f.session.epoch == sessionInitial {
 		f.restartSession() // the leader keeps no session
 	}
-	f.restAfter(begun)
+	f.pauseReassigned(begun)
 	return nil
 }
 

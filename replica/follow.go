@@ -31,7 +31,7 @@ type position struct {
 
 func (r *role) position() position {
 	at := position{offset: r.log.EndOffset(), start: r.log.StartOffset(), leaderEpoch: r.leaderEpoch, lastEpoch: NoEpoch}
-	if epoch, ok := r.log.LatestEpoch(); ok {
+	if epoch, ok := r.log.Metadata.LatestEpoch(); ok {
 		at.lastEpoch = epoch
 	}
 	return at
@@ -43,7 +43,7 @@ func (r *role) position() position {
 func (p *Partition) beginFollowing(r *role) error {
 	p.behind.Store(0)
 	p.copyFailing.Store(false)
-	if _, ok := r.log.LatestEpoch(); ok {
+	if _, ok := r.log.Metadata.LatestEpoch(); ok {
 		return nil
 	}
 	return p.inRole(r, func(log *commitlog.Log) error { return log.TruncateTo(log.HighWatermark()) })
@@ -81,7 +81,7 @@ func (p *Partition) applyFetched(r *role, offset int64, d fetchedData) error {
 		// replica.
 		if start := min(d.logStart, log.HighWatermark()); start > log.StartOffset() {
 			moved = true
-			return log.AdvanceStartOffset(start)
+			return log.Retention.AdvanceStartOffset(start)
 		}
 		return nil
 	})
@@ -95,8 +95,8 @@ func (p *Partition) applyFetched(r *role, offset int64, d fetchedData) error {
 // applyDivergence truncates the log to the point where it diverges from the leader's.
 func (p *Partition) applyDivergence(r *role, leader Divergence) error {
 	return p.truncate(r, func(log *commitlog.Log) error {
-		epoch, end := log.EndOffsetForEpoch(leader.Epoch)
-		return log.TruncateTo(truncation(leader, Divergence{epoch, end}, log.EndOffset()))
+		epoch, end := log.Metadata.EndOffsetForEpoch(leader.Epoch)
+		return p.truncateTo(log, r.leaderEpoch, truncation(leader, Divergence{epoch, end}, log.EndOffset()))
 	})
 }
 
@@ -106,7 +106,7 @@ func (p *Partition) applyOffsetReset(r *role, leaderStart, leaderEnd int64) erro
 		d := resetOffset(leaderStart, leaderEnd, log.EndOffset())
 		switch {
 		case d.truncate:
-			return log.TruncateTo(d.offset)
+			return p.truncateTo(log, r.leaderEpoch, d.offset)
 		case d.startOver:
 			return log.TruncateFullyAndStartAt(d.offset)
 		}
@@ -123,5 +123,5 @@ func (p *Partition) truncate(r *role, how func(*commitlog.Log) error) error {
 // unsynced reports whether flush.messages requires an fsync before the next fetch reports the
 // log's end.
 func (r *role) unsynced() bool {
-	return r.log.EndOffset()-r.log.SyncedOffset() >= r.log.Config().FlushMessages
+	return r.log.EndOffset()-r.log.Flusher.SyncedOffset() >= r.log.Config().FlushMessages
 }

@@ -62,7 +62,7 @@ func TestOldLeaderCannotChangeLog(t *testing.T) {
 				t.Errorf("divergence from an old leader: error %v, want errNotFollowing", err)
 			}
 			if log.EndOffset() != 3 {
-				t.Errorf("the log ends at %d after the old leader's reply, want 3", log.EndOffset())
+				t.Errorf("the log ends at %d after the old leader's response, want 3", log.EndOffset())
 			}
 		})
 	}

@@ -15,14 +15,17 @@ type follower struct {
 	id          int32
 	brokerEpoch int64 // broker epoch of its last fetch, −1 if unknown
 	start       int64 // log start offset
-	end         int64 // log end offset: the offset of its last fetch
+	// end is its log end offset: the offset of its last fetch, or noOffset. end and seenEnd are not
+	// above the leader's log end offset. The high watermark does not advance beyond the end of a
+	// member of the ISR, but end falls below it if the follower loses records.
+	end int64
 	// caughtUp is the last time at which it had all records of this leader; zero: never.
 	caughtUp time.Time
 	// fetched is the time of its last fetch, and seenEnd the leader's log end offset then.
 	fetched time.Time
 	seenEnd int64
-	// named is the last time at which this leader told a consumer to read from it; zero: never.
-	named time.Time
+	// preferredAt is the last time at which this leader told a consumer to read from it; zero: never.
+	preferredAt time.Time
 }
 
 // fetch notes that the follower has everything below end. leaderEnd is the leader's log end

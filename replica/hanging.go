@@ -27,7 +27,7 @@ import (
 // The partitions still exist here, unlike after a failure. So this broker first stores the
 // leader epoch that it gives up (resignedEpoch): an append that is under way in it is not
 // acknowledged. When the disk responds again, the broker asks for its roles once more and
-// answers without errors. The replicas then follow, and truncate what the new leaders do not
+// responds without errors. The replicas then follow, and truncate what the new leaders do not
 // have.
 //
 // If no other live replica of a partition is in sync, this broker keeps the leadership, and its
@@ -151,7 +151,7 @@ func (p *Partition) resign(epoch int32) {
 	p.watchers.notify(allChanges, nil)
 }
 
-// errStalled is the answer to the controller for a replica on a stalled disk that others can
+// errStalled is the response to the controller for a replica on a stalled disk that others can
 // replace.
 var errStalled = fmt.Errorf("the log directory completes no writes: %w", kerr.KafkaStorageError)
 

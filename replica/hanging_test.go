@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // within fails the test if do blocks. It uses real time; see the tests of disks that hang in
@@ -60,7 +60,7 @@ func TestDiskHangs(t *testing.T) {
 		}
 	}
 
-	w.faults.Hang(vfs.HangChanges("/a"))
+	w.faults.Hang(vfstest.HangChanges("/a"))
 	hung := make(chan error, 1)
 	go func() { hung <- produce(p) }()
 	until(t, "the append hangs", func() bool { return w.faults.Hung() > 0 })
@@ -140,7 +140,7 @@ func TestDeletionHangs(t *testing.T) {
 	elsewhere := protocol.TopicPartition{Topic: "t", Partition: 1}
 	w.leads(elsewhere, 1)
 	log, _ := w.store.Log(t0)
-	w.faults.Hang(vfs.HangChanges(log.Disk().Path()))
+	w.faults.Hang(vfstest.HangChanges(log.Disk().Path()))
 	remove := func() (errs []error) {
 		t.Helper()
 		within(t, "deletion", func() {

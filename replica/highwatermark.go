@@ -42,15 +42,15 @@ func (p *Partition) advanceHighWatermarkLocked(r *role) (moved bool) {
 // awaitStableOffset notifies readers of committed records later, if the last stable offset can
 // follow the high watermark only after an append that is under way has ended.
 func (p *Partition) awaitStableOffset(log *commitlog.Log) {
-	if !log.StableOffsetPending() || p.awaitingStableOffset.Swap(true) {
+	if !log.Producers.StableOffsetPending() || p.awaitingStableOffset.Swap(true) {
 		return
 	}
 	go func() {
 		for {
-			log.AwaitStableOffset()
+			log.Producers.AwaitStableOffset()
 			p.awaitingStableOffset.Store(false)
 			p.watchers.notify(Commits, nil)
-			if !log.StableOffsetPending() || p.awaitingStableOffset.Swap(true) {
+			if !log.Producers.StableOffsetPending() || p.awaitingStableOffset.Swap(true) {
 				return
 			}
 		}
@@ -61,7 +61,7 @@ func (p *Partition) awaitStableOffset(log *commitlog.Log) {
 // flush.messages=1 only synced records count.
 func (r *role) localEnd() int64 {
 	if r.log.Config().FlushMessages <= 1 {
-		return min(r.log.SyncedOffset(), r.log.EndOffset())
+		return min(r.log.Flusher.SyncedOffset(), r.log.EndOffset())
 	}
 	return r.log.EndOffset()
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 )
 
 // proposeISR proposes the ISR that decide returns; nil means no change. decide runs under
@@ -70,11 +70,11 @@ func (p *Partition) maybeExpandISR() {
 	}
 }
 
-// isrAnswer is the controller's answer to a proposal.
-type isrAnswer int8
+// isrResult is the controller's result to a proposal.
+type isrResult int8
 
 const (
-	isrDecided isrAnswer = iota // isr and partitionEpoch are the new state
+	isrDecided isrResult = iota // isr and partitionEpoch are the new state
 	// isrRefused: the ISR stays. A proposed member is not eligible; it can be proposed again.
 	isrRefused
 	// isrSuperseded: the controller knows a newer state and will send it with LeaderAndIsr.
@@ -82,35 +82,35 @@ const (
 	isrSuperseded
 )
 
-// isrCounters count the controller's answers.
+// isrCounters count the controller's results.
 type isrCounters struct{ shrinks, expands, failures metrics.Counter }
 
-func (c *isrCounters) count(asked *role, answer isrAnswer) {
+func (c *isrCounters) count(proposed *role, result isrResult) {
 	switch {
-	case answer != isrDecided:
+	case result != isrDecided:
 		c.failures.Inc()
-	case len(asked.pending) > len(asked.isr):
+	case len(proposed.pending) > len(proposed.isr):
 		c.expands.Inc()
 	default:
 		c.shrinks.Inc()
 	}
 }
 
-// isrAnswered applies the controller's answer to a proposal that was made in role asked. If the
-// role no longer holds this proposal, the answer is outdated.
-func (p *Partition) isrAnswered(asked *role, answer isrAnswer, isr []int32, partitionEpoch int32) {
-	if answer == isrSuperseded {
+// applyISRResult applies the controller's result to a proposal that was made in role proposed. If the
+// role no longer holds this proposal, the result is outdated.
+func (p *Partition) applyISRResult(proposed *role, result isrResult, isr []int32, partitionEpoch int32) {
+	if result == isrSuperseded {
 		return
 	}
 	p.roleMu.Lock()
 	r := p.role.Load()
-	if len(r.pending) == 0 || &r.pending[0] != &asked.pending[0] {
+	if len(r.pending) == 0 || &r.pending[0] != &proposed.pending[0] {
 		p.roleMu.Unlock()
 		return
 	}
 	next := *r
 	next.pending = nil
-	if answer == isrDecided && partitionEpoch >= r.partitionEpoch {
+	if result == isrDecided && partitionEpoch >= r.partitionEpoch {
 		next.isr, next.partitionEpoch = slices.Clone(isr), partitionEpoch
 	}
 	p.role.Store(&next)
@@ -120,7 +120,7 @@ func (p *Partition) isrAnswered(asked *role, answer isrAnswer, isr []int32, part
 		p.completeWaiters(&next)
 		p.watchers.notify(Commits, nil)
 	}
-	if answer == isrDecided {
+	if result == isrDecided {
 		p.maybeExpandISR() // other followers may have fetched meanwhile
 	}
 }

@@ -100,7 +100,7 @@ func (a *isrProposals) sendAll(ctx context.Context, partitions []*Partition) (ag
 		seen[p] = true
 		switch {
 		case again, r.pending == nil || r.gone != nil: // the role has changed
-		case r.log.TopicID().IsZero():
+		case r.log.Metadata.TopicID().IsZero():
 			byName = append(byName, proposal{p, r})
 		default:
 			byID = append(byID, proposal{p, r})
@@ -118,14 +118,14 @@ func (a *isrProposals) sendAll(ctx context.Context, partitions []*Partition) (ag
 func (a *isrProposals) send(ctx context.Context, proposals []proposal) (again []*Partition) {
 	req, index := a.buildRequest(proposals)
 	controller := a.view.Snapshot().ControllerID()
-	answer, err := a.sendToController(ctx, controller, req)
+	resp, err := a.sendToController(ctx, controller, req)
 	if err != nil {
-		a.logger.Debug("the controller has not answered the proposed in-sync replicas", "controller", controller, "partitions", len(proposals), "err", err)
-		answer = &kmsg.AlterPartitionResponse{}
+		a.logger.Debug("the controller has not responded to the proposed in-sync replicas", "controller", controller, "partitions", len(proposals), "err", err)
+		resp = &kmsg.AlterPartitionResponse{}
 	}
 	decided := make([]bool, len(proposals))
-	for i := range answer.Topics {
-		t := &answer.Topics[i]
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
 		for j := range t.Partitions {
 			q := &t.Partitions[j]
 			if n, ok := index[proposalKey{id: t.TopidID, topic: t.Topic, partition: q.Partition}]; ok {
@@ -133,16 +133,16 @@ func (a *isrProposals) send(ctx context.Context, proposals []proposal) (again []
 			}
 		}
 	}
-	for n, asked := range proposals {
+	for n, proposed := range proposals {
 		if !decided[n] {
-			again = append(again, asked.p)
+			again = append(again, proposed.p)
 		}
 	}
 	return again
 }
 
 // sendToController returns the controller's response. It gives up when another controller takes
-// over, since the old one may never answer.
+// over, since the old one may never respond.
 func (a *isrProposals) sendToController(ctx context.Context, controller int32, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
 	if controller < 0 {
 		return nil, errors.New("no controller is known")
@@ -159,8 +159,8 @@ func (a *isrProposals) sendToController(ctx context.Context, controller int32, r
 	if err != nil {
 		return nil, err
 	}
-	answer := resp.(*kmsg.AlterPartitionResponse)
-	return answer, kerr.ErrorForCode(answer.ErrorCode)
+	altered := resp.(*kmsg.AlterPartitionResponse)
+	return altered, kerr.ErrorForCode(altered.ErrorCode)
 }
 
 // proposalKey identifies a partition in a response: by topic id or by name, depending on the
@@ -178,16 +178,16 @@ func (a *isrProposals) buildRequest(proposals []proposal) (*kmsg.AlterPartitionR
 	req.BrokerID, req.BrokerEpoch = a.broker, a.brokerEpoch()
 	index := make(map[proposalKey]int, 2*len(proposals))
 	topics := map[string]int{}
-	for n, asked := range proposals {
-		tp, id := asked.p.tp, asked.role.log.TopicID()
+	for n, proposed := range proposals {
+		tp, id := proposed.p.tp, proposed.role.log.Metadata.TopicID()
 		t := protocol.TopicEntry(&req.Topics, topics, tp.Topic, func() kmsg.AlterPartitionRequestTopic {
 			return kmsg.AlterPartitionRequestTopic{Topic: tp.Topic, TopicID: id}
 		})
 		q := kmsg.NewAlterPartitionRequestTopicPartition()
-		q.Partition, q.LeaderEpoch, q.PartitionEpoch = tp.Partition, asked.role.leaderEpoch, asked.role.partitionEpoch
-		q.NewISR = asked.role.pending
-		for _, broker := range asked.role.pending {
-			epoch := asked.role.brokerEpochOf(broker, a.broker, req.BrokerEpoch)
+		q.Partition, q.LeaderEpoch, q.PartitionEpoch = tp.Partition, proposed.role.leaderEpoch, proposed.role.partitionEpoch
+		q.NewISR = proposed.role.pending
+		for _, broker := range proposed.role.pending {
+			epoch := proposed.role.brokerEpochOf(broker, a.broker, req.BrokerEpoch)
 			q.NewEpochISR = append(q.NewEpochISR, kmsg.AlterPartitionRequestTopicPartitionNewEpochISR{BrokerID: broker, BrokerEpoch: epoch})
 		}
 		t.Partitions = append(t.Partitions, q)
@@ -217,23 +217,26 @@ func (r *role) brokerEpochOf(id, self int32, own int64) int64 {
 
 // handleResult applies the controller's result to the partition. It returns false if there is
 // no decision and the proposal must be sent again.
-func (a *isrProposals) handleResult(asked proposal, q *kmsg.AlterPartitionResponseTopicPartition) (decided bool) {
+func (a *isrProposals) handleResult(proposed proposal, q *kmsg.AlterPartitionResponseTopicPartition) (decided bool) {
 	err := kerr.ErrorForCode(q.ErrorCode)
-	answer := isrDecided
+	result := isrDecided
 	switch {
-	case err == nil && q.LeaderEpoch != asked.role.leaderEpoch:
-		answer = isrSuperseded
+	case err == nil && q.LeaderEpoch != proposed.role.leaderEpoch:
+		result = isrSuperseded
 	case err == nil:
 	case errors.Is(err, kerr.IneligibleReplica), errors.Is(err, kerr.OperationNotAttempted):
-		answer = isrRefused
+		result = isrRefused
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidRequest), errors.Is(err, kerr.FencedLeaderEpoch),
 		errors.Is(err, kerr.InvalidUpdateVersion), errors.Is(err, kerr.UnknownTopicID):
-		answer = isrSuperseded
+		result = isrSuperseded
 	default:
 		return false
 	}
-	a.logger.Debug("in-sync replicas", "partition", asked.p.tp.String(), "proposed", asked.role.pending, "isr", q.ISR, "version", q.PartitionEpoch, "err", err)
-	asked.p.shared.isrs.count(asked.role, answer)
-	asked.p.isrAnswered(asked.role, answer, q.ISR, q.PartitionEpoch)
+	a.logger.Debug("in-sync replicas", "partition", proposed.p.tp.String(), "proposed", proposed.role.pending, "isr", q.ISR, "version", q.PartitionEpoch, "err", err)
+	proposed.p.shared.isrs.count(proposed.role, result)
+	if result == isrDecided {
+		proposed.p.shared.isrLog.changed(proposed.p, proposed.role, q.ISR)
+	}
+	proposed.p.applyISRResult(proposed.role, result, q.ISR, q.PartitionEpoch)
 	return true
 }

@@ -19,15 +19,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// askedController answers AlterPartition with the result of answer.
-type askedController struct {
+// fakeController answers AlterPartition with the result of answer.
+type fakeController struct {
 	mu       sync.Mutex
 	requests []*kmsg.AlterPartitionRequest
 	times    []time.Time
 	answer   func(ctx context.Context, n int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error)
 }
 
-func (c *askedController) SendToController(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
+func (c *fakeController) SendToController(ctx context.Context, _ int32, req kmsg.Request) (kmsg.Response, error) {
 	c.mu.Lock()
 	q := req.(*kmsg.AlterPartitionRequest)
 	c.requests, c.times = append(c.requests, q), append(c.times, time.Now())
@@ -40,9 +40,9 @@ func (c *askedController) SendToController(ctx context.Context, _ int32, req kms
 	return resp, nil
 }
 
-// answerWith returns the same result for every partition of a request: an error code, or
+// respondWith returns the same result for every partition of a request: an error code, or
 // success with the proposed ISR and the next partition epoch.
-func answerWith(req *kmsg.AlterPartitionRequest, code int16) *kmsg.AlterPartitionResponse {
+func respondWith(req *kmsg.AlterPartitionRequest, code int16) *kmsg.AlterPartitionResponse {
 	resp := kmsg.NewPtrAlterPartitionResponse()
 	for _, t := range req.Topics {
 		out := kmsg.AlterPartitionResponseTopic{TopidID: t.TopicID}
@@ -62,7 +62,7 @@ func answerWith(req *kmsg.AlterPartitionRequest, code int16) *kmsg.AlterPartitio
 }
 
 // asks connects the world to a controller.
-func (w *world) asks(c *askedController) {
+func (w *world) asks(c *fakeController) {
 	a := newISRProposals(self, func() int64 { return 70 }, c, w.view, slog.New(slog.DiscardHandler))
 	w.replicas.shared.isrProposals = a
 	a.start()
@@ -100,8 +100,8 @@ func TestProposalResults(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := newWorld(t)
-				controller := &askedController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
-					return answerWith(req, code), nil
+				controller := &fakeController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
+					return respondWith(req, code), nil
 				}}
 				w.asks(controller)
 				p := w.leads(t0, 4, 1, 2)
@@ -134,9 +134,9 @@ func TestProposalResults(t *testing.T) {
 func TestProposalsShareRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		controller := &askedController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
+		controller := &fakeController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
 			time.Sleep(time.Second)
-			return answerWith(req, 0), nil
+			return respondWith(req, 0), nil
 		}}
 		w.asks(controller)
 		var all []*Partition
@@ -181,9 +181,9 @@ func TestProposalsShareRequest(t *testing.T) {
 func TestLateAnswerIsIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		w.asks(&askedController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
+		w.asks(&fakeController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
 			time.Sleep(time.Second)
-			return answerWith(req, 0), nil
+			return respondWith(req, 0), nil
 		}})
 		p := w.leads(t0, 4, 1, 2)
 		propose(p, 1)
@@ -201,12 +201,12 @@ func TestLateAnswerIsIgnored(t *testing.T) {
 func TestNextControllerIsAsked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		controller := &askedController{answer: func(ctx context.Context, n int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
+		controller := &fakeController{answer: func(ctx context.Context, n int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
 			if n == 1 {
 				<-ctx.Done()
 				return nil, ctx.Err()
 			}
-			return answerWith(req, 0), nil
+			return respondWith(req, 0), nil
 		}}
 		w.asks(controller)
 		p := w.leads(t0, 4, 1, 2)
@@ -227,7 +227,7 @@ func TestPendingMembersCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		lost := errors.New("the answer is lost")
-		w.asks(&askedController{answer: func(context.Context, int, *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
+		w.asks(&fakeController{answer: func(context.Context, int, *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
 			return nil, lost
 		}})
 		w.apply(RoleChange{Partition: t0, TopicID: tID, Leader: self, Replicas: []int32{1, 2}, ISR: []int32{1}, IsNew: true})
@@ -261,16 +261,16 @@ func TestFollowersThatCannotJoinAtOnce(t *testing.T) {
 				w.replicas.shared.lagMax = time.Minute
 				w.view.Apply(cluster.Update{ControllerID: self, Brokers: []cluster.Broker{{ID: self}, {ID: 2}, {ID: 3}}})
 				refusals := 0
-				w.asks(&askedController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
+				w.asks(&fakeController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
 					time.Sleep(time.Second)
 					joining := req.Topics[0].Partitions[0].NewEpochISR
 					if last := joining[len(joining)-1]; last.BrokerID == 3 && last.BrokerEpoch != 30 {
 						t.Errorf("broker 3 is proposed with broker epoch %d, want 30", last.BrokerEpoch)
 					} else if refused && last.BrokerID == 3 && refusals == 0 {
 						refusals++
-						return answerWith(req, kerr.IneligibleReplica.Code), nil
+						return respondWith(req, kerr.IneligibleReplica.Code), nil
 					}
-					return answerWith(req, 0), nil
+					return respondWith(req, 0), nil
 				}})
 				p := w.leads(t0, 4, 1, 2, 3)
 				propose(p, 1)
@@ -345,8 +345,8 @@ func TestLaggingFollowerStaysOutOfISR(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
 		w.configure("t", func(cfg *config.Topic) { cfg.MinInsyncReplicas = 2 }) // nothing is committed without it
-		w.asks(&askedController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
-			return answerWith(req, 0), nil
+		w.asks(&fakeController{answer: func(_ context.Context, _ int, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
+			return respondWith(req, 0), nil
 		}})
 		p := w.leads(t0, 4, 1, 2)
 		mustAppend(t, p, produce, batch(t, 1000, 3))

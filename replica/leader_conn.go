@@ -11,7 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/nowait"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security/login"
+	"github.com/gracchus-mq/gracchus/security/authn"
 )
 
 const (
@@ -29,24 +29,24 @@ type leaderConn struct {
 	timeout  time.Duration // replica.socket.timeout.ms
 
 	netConn net.Conn    // nil if not connected
-	login   *login.Conn // the login on this connection, nil if the leader wants none
+	auth    *authn.Conn // the authentication of this connection, nil if the leader wants none
 	id      int32
 	out, in []byte
 }
 
 func (l *leaderConn) open(conn net.Conn) {
-	if l.login, _ = conn.(*login.Conn); l.login != nil {
-		conn = l.login.Conn
+	if l.auth, _ = conn.(*authn.Conn); l.auth != nil {
+		conn = l.auth.Conn
 	}
 	l.netConn = nowait.Wrap(conn)
 }
 
-// renewLogin logs in again if the login ends soon.
-func (l *leaderConn) renewLogin(ctx context.Context) error {
-	if l.login == nil || !l.login.Due(time.Now()) {
+// reauthenticate authenticates again if the session ends soon.
+func (l *leaderConn) reauthenticate(ctx context.Context) error {
+	if l.auth == nil || !l.auth.Due(time.Now()) {
 		return nil
 	}
-	return l.login.Renew(ctx, func(req kmsg.Request) (kmsg.Response, error) {
+	return l.auth.Reauthenticate(ctx, func(req kmsg.Request) (kmsg.Response, error) {
 		resp := req.ResponseKind()
 		resp.SetVersion(req.GetVersion())
 		return resp, l.roundTrip(ctx, req, resp, 0)

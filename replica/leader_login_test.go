@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security/login"
+	"github.com/gracchus-mq/gracchus/security/authn"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -49,7 +49,7 @@ func TestFollowerRenewsItsLogin(t *testing.T) {
 				server.Write(out)
 			}
 		}()
-		conn, err := login.LogIn(t.Context(), client, "1", func(context.Context) (sasl.Client, error) { return sasl.NewPlainClient("a", "b"), nil })
+		conn, err := authn.Authenticate(t.Context(), client, "1", func(context.Context) (sasl.Client, error) { return sasl.NewPlainClient("a", "b"), nil })
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +57,7 @@ func TestFollowerRenewsItsLogin(t *testing.T) {
 		leader.open(conn)
 		defer leader.close()
 		for range 2 {
-			if err := leader.renewLogin(t.Context()); err != nil {
+			if err := leader.reauthenticate(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(9 * time.Second)

@@ -39,7 +39,7 @@ type leadershipCheck struct {
 	result chan error // buffered
 }
 
-// leadershipCheckTimeout is how long a broker may take to answer before the next request is
+// leadershipCheckTimeout is how long a broker may take to respond before the next request is
 // sent.
 const leadershipCheckTimeout = 2 * time.Second
 
@@ -109,26 +109,26 @@ func (q *leadershipChecks) send(broker int32, list []leadershipCheck) {
 	ctx, cancel := context.WithTimeout(q.ctx, leadershipCheckTimeout)
 	defer cancel()
 	resp, err := q.peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForLeaderCheck}, leadershipCheckRequest(q.broker, epochs))
-	answers := map[protocol.TopicPartition]error{}
+	results := map[protocol.TopicPartition]error{}
 	if err == nil {
-		answers = leadershipCheckResults(resp.(*kmsg.OffsetForLeaderEpochResponse))
+		results = leadershipCheckResults(resp.(*kmsg.OffsetForLeaderEpochResponse))
 	}
 	for _, i := range list {
-		answer, said := answers[i.tp]
+		result, found := results[i.tp]
 		switch {
 		case err != nil:
-			answer = fmt.Errorf("ask in-sync broker %d: %w", broker, err)
-		case !said:
-			answer = fmt.Errorf("the answer of in-sync broker %d lacks %v", broker, i.tp)
+			result = fmt.Errorf("ask in-sync broker %d: %w", broker, err)
+		case !found:
+			result = fmt.Errorf("the response of in-sync broker %d lacks %v", broker, i.tp)
 		}
-		i.result <- answer
+		i.result <- result
 	}
 }
 
 // leadershipCheckRequest returns a request that names the epoch after the given one as the
-// current leader epoch. A broker that knows only the given epoch or an earlier one then answers
+// current leader epoch. A broker that knows only the given epoch or an earlier one then responds with
 // UNKNOWN_LEADER_EPOCH. A broker that has forgotten, in a restart, that it led a later epoch
-// cannot give this answer.
+// cannot give this response.
 func leadershipCheckRequest(self int32, epochs map[protocol.TopicPartition]int32) *kmsg.OffsetForLeaderEpochRequest {
 	req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 	req.ReplicaID = self
@@ -146,19 +146,19 @@ func leadershipCheckRequest(self int32, epochs map[protocol.TopicPartition]int32
 
 // leadershipCheckResults returns the result for each partition.
 func leadershipCheckResults(resp *kmsg.OffsetForLeaderEpochResponse) map[protocol.TopicPartition]error {
-	answers := map[protocol.TopicPartition]error{}
+	results := map[protocol.TopicPartition]error{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			var answer error
+			var result error
 			switch err := kerr.ErrorForCode(p.ErrorCode); err {
 			case kerr.UnknownLeaderEpoch:
 			case nil, kerr.FencedLeaderEpoch: // it leads in the next epoch, or knows a later one
-				answer = errNewerLeader
+				result = errNewerLeader
 			default:
-				answer = fmt.Errorf("an in-sync replica does not know the leader: %w", err)
+				result = fmt.Errorf("an in-sync replica does not know the leader: %w", err)
 			}
-			answers[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = answer
+			results[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = result
 		}
 	}
-	return answers
+	return results
 }

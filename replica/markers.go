@@ -15,6 +15,8 @@ type TxnMarker struct {
 	Epoch            int16
 	CoordinatorEpoch int32
 	Commit           bool
+	// Version2 means that Epoch is that of the producer's next transaction (KIP-890).
+	Version2 bool
 }
 
 // AppendMarker appends a transaction marker to the partition. It calls done once: with the
@@ -32,5 +34,6 @@ func (p *Partition) AppendMarker(m TxnMarker, done func(offset int64, err error)
 		return
 	}
 	epoch, _ := p.Leads()
-	p.appendForCoordinator(record.EndTxnMarker(m.ProducerID, m.Epoch, m.CoordinatorEpoch, m.Commit, time.Now().UnixMilli()), epoch, AcksAll, done)
+	marker := record.EndTxnMarker(m.ProducerID, m.Epoch, m.CoordinatorEpoch, m.Commit, time.Now().UnixMilli())
+	p.appendForCoordinator(marker, AppendRequest{Acks: AcksAll, LedSince: epoch, version2Marker: m.Version2}, done)
 }

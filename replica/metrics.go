@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 )
 
 // trafficFamilies are the names of a topic's counters.
@@ -20,7 +20,7 @@ var trafficFamilies = [counts]struct{ name, help string }{
 	bytesRejected:         {"bytesrejected", "Bytes that were refused because a batch was too large."},
 	producedConversions:   {"producemessageconversions", "Records that were converted from an older format."},
 	bytesOut:              {"bytesout", "Bytes that consumers fetched, without replication."},
-	fetchRequests:         {"totalfetchrequests", "Answers to Fetch requests of consumers and followers."},
+	fetchRequests:         {"totalfetchrequests", "Responses to Fetch requests of consumers and followers."},
 	failedFetchRequests:   {"failedfetchrequests", "Fetch requests that failed, without those that went to the wrong broker or asked for a wrong offset."},
 	fetchedConversions:    {"fetchmessageconversions", "Records that were converted to an older format."},
 }
@@ -110,7 +110,7 @@ func (r *Replicas) writeSums(w *metrics.Writer, rows []row) {
 			offline++
 			continue
 		}
-		producers += p.log.ProducerCount()
+		producers += p.log.Producers.Count()
 		if !p.leads {
 			continue
 		}
@@ -119,7 +119,7 @@ func (r *Replicas) writeSums(w *metrics.Writer, rows []row) {
 		underMin += toInt(p.spare() < 0)
 		atMin += toInt(p.spare() == 0)
 		reassigned += toInt(p.reassigned)
-		if since, open := p.log.OpenSince(); open {
+		if since, open := p.log.Producers.OpenSince(); open {
 			oldest = max(oldest, now-since)
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func (w *world) metrics() string {
@@ -79,7 +79,7 @@ func TestMetricsDoNotWaitForAppends(t *testing.T) {
 	defer w.faults.Resume()
 	p := w.leads(t0, 0)
 	mustAppend(t, p, produce, batch(t, 1000, 1, producer(7, 0, 0), transactional))
-	w.faults.Hang(vfs.HangChanges("/data"))
+	w.faults.Hang(vfstest.HangChanges("/data"))
 	hung := make(chan error, 1)
 	go func() {
 		_, err := p.Append(batch(t, 1000, 1), produce)

@@ -114,7 +114,7 @@ func (p *Partition) replaceLogLocked(move *storage.Move) (*role, error) {
 	} else if !done {
 		return nil, errNotCopied
 	}
-	if old.SyncedOffset() > synced {
+	if old.Flusher.SyncedOffset() > synced {
 		// With flush.messages, clients may know that these records survive a power loss.
 		if err := move.Sync(); err != nil {
 			return nil, err

@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/quota"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/security/quota"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // dirOf returns the log directory of a partition.
@@ -136,7 +136,7 @@ func (b *syncBuilder) String() string {
 // A move that does not end can be cancelled, redirected, interrupted by a restart, and ends with the
 // partition.
 func TestMoveEndsEarly(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	w := newWorldOn(t, mem, "/a", "/b", "/c")
 	w.replicas.mover.rate = quota.NewReplication(quota.Window{Samples: 11, Size: time.Second})
 	w.replicas.mover.rate.SetLimit(1)

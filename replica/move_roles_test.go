@@ -12,8 +12,9 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/quota"
+	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // otherLeader is broker 2 while it leads. Each of its records has a timestamp of its own.
@@ -42,7 +43,7 @@ func (w *world) checkLog(p *Partition, want []int64) {
 		w.t.Fatalf("the log ends at %d, error %v; want %d", log.EndOffset(), err, len(want))
 	}
 	for at := log.StartOffset(); at < log.EndOffset(); {
-		r, err := log.Read(at, 1, log.EndOffset(), true)
+		r, err := log.Reader.Read(at, 1, log.EndOffset(), true)
 		if err != nil {
 			w.t.Fatalf("read at %d: %v", at, err)
 		}
@@ -130,7 +131,7 @@ func TestLeadershipChangesDuringMove(t *testing.T) {
 	appendOwn(20)
 	w.checkLog(p, leader.log)
 	for epoch, end := range map[int32]int64{1: 20, 2: 90, 3: 130} {
-		if at, got := p.role.Load().log.EndOffsetForEpoch(epoch); at != epoch || got != end {
+		if at, got := p.role.Load().log.Metadata.EndOffsetForEpoch(epoch); at != epoch || got != end {
 			t.Errorf("epoch %d ends at %d (epoch %d), want %d", epoch, got, at, end)
 		}
 	}
@@ -138,14 +139,14 @@ func TestLeadershipChangesDuringMove(t *testing.T) {
 
 // full makes everything fail that takes room below a directory, from the first operation on for which
 // begins returns true.
-func full(dir string, begins func(vfs.Call) bool) func(vfs.Call) error {
+func full(dir string, begins func(vfstest.Call) bool) func(vfstest.Call) error {
 	begun := false
-	return func(c vfs.Call) error {
+	return func(c vfstest.Call) error {
 		if !strings.HasPrefix(c.Name, dir+"/") {
 			return nil
 		}
 		begun = begun || begins(c)
-		if begun && (c.Op == vfs.OpMkdir || c.Op == vfs.OpWrite || c.Op == vfs.OpAllocate || c.Op == vfs.OpOpen && c.Creates) {
+		if begun && (c.Op == vfstest.OpMkdir || c.Op == vfstest.OpWrite || c.Op == vfstest.OpAllocate || c.Op == vfstest.OpOpen && c.Creates) {
 			return vfs.ErrNoSpace
 		}
 		return nil
@@ -163,8 +164,8 @@ func TestMoveToDirThatBecomesFull(t *testing.T) {
 		mustAppend(t, p, produce, batch(t, 1, 1000))
 	}
 	from, to, segments := w.dirOf(t0), w.otherDir(t0), 0
-	w.faults.Inject(full(to, func(c vfs.Call) bool {
-		if c.Op == vfs.OpOpen && c.Creates && strings.HasSuffix(c.Name, ".log") {
+	w.faults.Inject(full(to, func(c vfstest.Call) bool {
+		if c.Op == vfstest.OpOpen && c.Creates && strings.HasSuffix(c.Name, ".log") {
 			segments++
 		}
 		return segments == 5
@@ -214,11 +215,11 @@ func TestTargetIsFullWhenMoveCompletes(t *testing.T) {
 			p := w.leads(t0, 1)
 			mustAppend(t, p, produce, batch(t, 1, 1000))
 			from, to := w.dirOf(t0), w.otherDir(t0)
-			w.faults.Inject(full(to, func(c vfs.Call) bool { return c.Op == vfs.OpRename && strings.HasSuffix(c.Name, "-future") }))
+			w.faults.Inject(full(to, func(c vfstest.Call) bool { return c.Op == vfstest.OpRename && strings.HasSuffix(c.Name, "-future") }))
 			w.move(t0)
 			until(t, "the partition is in "+to, func() bool { return w.dirOf(t0) == to })
 			until(t, "the old copy is deleted", func() bool { _, err := w.faults.Stat(from + "/t-0"); return err != nil })
-			if _, err := p.Append(batch(t, 1, 1), produce); !vfs.NoRoom(err) || !errors.Is(err, kerr.KafkaStorageError) {
+			if _, err := p.Append(batch(t, 1, 1), produce); !vfs.IsNoSpace(err) || !errors.Is(err, kerr.KafkaStorageError) {
 				t.Errorf("append to a full directory: %v", err)
 			}
 			then(t, w, p, from)
@@ -238,8 +239,8 @@ func TestMoveAwayFromFullDir(t *testing.T) {
 	p := w.leads(t0, 1)
 	mustAppend(t, p, produce, batch(t, 1, 1000))
 	from := w.dirOf(t0)
-	w.faults.Inject(full(from, func(vfs.Call) bool { return true }))
-	if _, err := p.Append(batch(t, 1, 1), produce); !vfs.NoRoom(err) {
+	w.faults.Inject(full(from, func(vfstest.Call) bool { return true }))
+	if _, err := p.Append(batch(t, 1, 1), produce); !vfs.IsNoSpace(err) {
 		t.Errorf("append to a full directory: %v", err)
 	}
 	to := w.move(t0)

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/quota"
+	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -123,7 +123,7 @@ func (m *mover) run(ctx context.Context, dir string) {
 			return
 		}
 		if others := m.took(dir, move, again); again && !others {
-			pause(ctx, moveRetryDelay)
+			sleep(ctx, moveRetryDelay)
 		}
 		if !again {
 			m.ended(move, err, time.Since(begun))
@@ -142,7 +142,7 @@ func (m *mover) ended(move *storage.Move, err error, took time.Duration) {
 		// The error only says that files were closed meanwhile, and Kafka calls that a disk error.
 		logger.Info("the move of a partition has ended early: it was cancelled, or the partition was deleted, or a log directory has failed")
 		return
-	case vfs.NoRoom(err):
+	case vfs.IsNoSpace(err):
 		logger.Error("a partition does not fit into the log directory to which it was to move; it stays where it is", "err", err)
 	default:
 		logger.Error("a partition cannot be moved; it stays where it is", "err", err)
@@ -157,7 +157,7 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 	target, unsynced := move.From().EndOffset(), 0
 	var c chunk
 	for ctx.Err() == nil {
-		most := int64(restChunk)
+		most := int64(chunkBytes)
 		if m.rate.Limited() {
 			most = copyChunk
 		}
@@ -166,7 +166,7 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 			if !move.Active() {
 				break
 			}
-			pause(ctx, wait)
+			sleep(ctx, wait)
 			continue
 		}
 		begun, at, lag := time.Now(), move.EndOffset(), move.Lag()
@@ -186,7 +186,7 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 		}
 		c.add(n, move.EndOffset()-at, lag-move.Lag(), time.Since(begun))
 		if !m.rate.Limited() {
-			pause(ctx, c.rest())
+			sleep(ctx, c.pause())
 		}
 	}
 	return errors.Join(move.Sync(), move.SaveOffsets())

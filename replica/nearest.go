@@ -48,7 +48,7 @@ func (fs *followers) forConsumer(offset int64, near func(id int32) bool) int32 {
 	if best == nil {
 		return NoReplica
 	}
-	best.named = time.Now()
+	best.preferredAt = time.Now()
 	fs.anyNamed.Store(true)
 	return best.id
 }
@@ -61,5 +61,5 @@ func (fs *followers) servesConsumers(id int32) bool {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	f := fs.find(id)
-	return f != nil && time.Since(f.named) < servesFor
+	return f != nil && time.Since(f.preferredAt) < servesFor
 }

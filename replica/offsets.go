@@ -13,11 +13,12 @@ import (
 
 // Special timestamps in ListOffsets.
 const (
-	Latest        int64 = -1
-	Earliest      int64 = -2
-	MaxTimestamp  int64 = -3 // the record with the greatest timestamp (KIP-734)
-	EarliestLocal int64 = -4 // the same as Earliest, because there is no tiered storage (KIP-405)
-	LatestTiered  int64 = -5 // no offset, because there is no tiered storage (KIP-1005)
+	Latest                int64 = -1
+	Earliest              int64 = -2
+	MaxTimestamp          int64 = -3 // the record with the greatest timestamp (KIP-734)
+	EarliestLocal         int64 = -4 // the same as Earliest, because there is no tiered storage (KIP-405)
+	LatestTiered          int64 = -5 // no offset, because there is no tiered storage (KIP-1005)
+	EarliestPendingUpload int64 = -6 // no offset, for the same reason (KIP-1023)
 )
 
 // ListOffsetsRequest is one partition of a ListOffsets request.
@@ -27,11 +28,11 @@ type ListOffsetsRequest struct {
 	// Client is true for consumers, which see only committed records, and false for brokers.
 	Client        bool
 	ReadCommitted bool // clients only
-	// FollowerAllowed also allows an answer if this broker does not lead.
+	// FollowerAllowed also allows a response if this broker does not lead.
 	FollowerAllowed bool
 }
 
-// ListedOffset is the answer. Offset and timestamp are −1 if there is no such record. The epoch
+// ListedOffset is the response. Offset and timestamp are −1 if there is no such record. The epoch
 // is −1 if it is unknown.
 type ListedOffset struct {
 	Offset, Timestamp int64
@@ -71,19 +72,19 @@ func (p *Partition) ListOffsets(req ListOffsetsRequest) (ListedOffset, error) {
 		return ListedOffset{Offset: bound, Timestamp: -1, LeaderEpoch: r.leaderEpoch}, nil
 	case Earliest, EarliestLocal:
 		start := log.StartOffset()
-		return ListedOffset{Offset: start, Timestamp: -1, LeaderEpoch: log.EpochAt(start)}, nil
-	case LatestTiered:
+		return ListedOffset{Offset: start, Timestamp: -1, LeaderEpoch: log.Metadata.EpochAt(start)}, nil
+	case LatestTiered, EarliestPendingUpload:
 		return noListedOffset, nil
 	case MaxTimestamp:
 		if err := p.checkDisk(log); err != nil {
 			return noListedOffset, err
 		}
-		found.Offset, found.Timestamp, found.LeaderEpoch, err = log.MaxTimestampOffset()
+		found.Offset, found.Timestamp, found.LeaderEpoch, err = log.Reader.MaxTimestampOffset()
 	default:
 		if err := p.checkDisk(log); err != nil {
 			return noListedOffset, err
 		}
-		found.Offset, found.Timestamp, found.LeaderEpoch, err = log.OffsetForTimestamp(req.Timestamp, bound)
+		found.Offset, found.Timestamp, found.LeaderEpoch, err = log.Reader.OffsetForTimestamp(req.Timestamp, bound)
 	}
 	switch {
 	case err != nil:
@@ -94,7 +95,7 @@ func (p *Partition) ListOffsets(req ListOffsetsRequest) (ListedOffset, error) {
 	return noListedOffset, lagging
 }
 
-// OffsetsBefore answers ListOffsets version 0. It returns the offsets that the log had reached
+// OffsetsBefore serves ListOffsets version 0. It returns the offsets that the log had reached
 // at the requested time, newest first and at most limit. For a client, the high watermark
 // replaces higher offsets. Errors are those of ListOffsets, but this version has no
 // kerr.OffsetNotAvailable.
@@ -112,7 +113,7 @@ func (p *Partition) OffsetsBefore(req ListOffsetsRequest, limit int) ([]int64, e
 		if by == Latest {
 			by = math.MaxInt64
 		}
-		offsets, err = log.OffsetsBefore(by, limit)
+		offsets, err = log.Reader.OffsetsBefore(by, limit)
 	case limit > 0:
 		offsets = []int64{log.StartOffset()}
 	}
@@ -131,14 +132,14 @@ func (p *Partition) OffsetsBefore(req ListOffsetsRequest, limit int) ([]int64, e
 	return offsets[above-1:], nil
 }
 
-// EndOffsetForEpoch answers OffsetForLeaderEpoch (KIP-101): where the records of an epoch end
+// EndOffsetForEpoch serves OffsetForLeaderEpoch (KIP-101): where the records of an epoch end
 // in this log. Epoch and end are −1 if that is unknown.
 func (p *Partition) EndOffsetForEpoch(currentLeaderEpoch, epoch int32, followerAllowed bool) (foundEpoch int32, end int64, err error) {
 	r := p.role.Load()
 	if err := r.checkRequest(p.tp, !followerAllowed, currentLeaderEpoch); err != nil {
 		return -1, -1, err
 	}
-	foundEpoch, end = r.log.EndOffsetForEpoch(epoch)
+	foundEpoch, end = r.log.Metadata.EndOffsetForEpoch(epoch)
 	return foundEpoch, end, nil
 }
 
@@ -162,5 +163,5 @@ func (r *Replicas) LogEnd(tp protocol.TopicPartition) (logend.End, error) {
 // log can be later, if its leader has appended nothing.
 func endOf(log *commitlog.Log) logend.End {
 	end := log.EndOffset()
-	return logend.End{Epoch: log.EpochAt(end - 1), Offset: end}
+	return logend.End{Epoch: log.Metadata.EpochAt(end - 1), Offset: end}
 }

@@ -36,7 +36,7 @@ func (r *Replicas) configsOfNew(ctx context.Context, changes []RoleChange) map[s
 // openLog returns the partition's log and creates it if necessary.
 func (r *Replicas) openLog(c *RoleChange, configs map[string]topicConfig) (*commitlog.Log, error) {
 	if log, ok := r.store.Log(c.Partition); ok {
-		return log, log.SetTopicID(c.TopicID)
+		return log, log.Metadata.SetTopicID(c.TopicID)
 	}
 	tc, ok := configs[c.Partition.Topic]
 	if !ok { // there were two controllers, and the newer one deleted the partition

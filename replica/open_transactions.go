@@ -17,15 +17,14 @@ type OldTransaction struct {
 
 // OldTransactions returns the oldest open transaction of each partition that this broker leads,
 // in no order. A transaction that is much older than transaction.max.timeout.ms hangs.
-// DescribeProducers and Kafka's kafka-transactions.sh show more about it, and the latter can
-// abort it.
+// `gracchus txn` shows more about it, and can abort it.
 func (r *Replicas) OldTransactions() (list []OldTransaction) {
 	for p := range r.All() {
 		role := p.role.Load()
 		if !role.leads() {
 			continue
 		}
-		if t, open := role.log.OldestTransaction(); open {
+		if t, open := role.log.Producers.OldestTransaction(); open {
 			list = append(list, OldTransaction{p.tp, t.ProducerID, t.FirstOffset, time.UnixMilli(t.Timestamp)})
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -11,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -30,9 +31,10 @@ const NoEpoch int32 = -1
 // Appends wait for the disk while they hold mu. Work on several partitions together, such as
 // followers' fetches and ISR changes, must not wait for mu.
 type Partition struct {
-	tp      protocol.TopicPartition
-	shared  *shared
-	traffic *traffic // of the topic
+	tp       protocol.TopicPartition
+	shared   *shared
+	traffic  *traffic // of the topic
+	internal bool     // the topic belongs to a coordinator
 
 	changeMu sync.Mutex   // held for a whole role change and its consequences; taken before mu
 	mu       sync.RWMutex // see above; taken before roleMu
@@ -61,17 +63,21 @@ type Partition struct {
 type shared struct {
 	broker           int32
 	lagMax           time.Duration // replica.lag.time.max.ms
+	internalTopics   []string
 	view             *cluster.View
 	syncers          *syncers
 	isrProposals     *isrProposals
 	throttles        Throttles
+	guards           guards
 	leadershipChecks *leadershipChecks // nil without peers
+	relayCheck       RelayCheck        // nil without a relay
 
 	// What has happened since the start.
 	topics                      topics
 	refusals                    refusals
 	replicatedIn, replicatedOut metrics.Counter // bytes
 	isrs                        isrCounters
+	isrLog                      isrLog
 }
 
 // alive reports whether a broker is registered, as far as this one knows.
@@ -80,33 +86,39 @@ func (s *shared) alive(id int32) bool {
 	return ok
 }
 
-// role is this broker's role in a partition.
+// role is this broker's role in a partition. invariants_test.go checks what the fields promise.
 type role struct {
 	// gone is the reason why the partition is not served here: it was deleted, or its directory
 	// failed. The other fields have no meaning then.
 	gone error
-	log  *commitlog.Log // nil before the first role
+	// log is nil before the first role. In every role its offsets are in this order:
+	//
+	//	log start offset ≤ last stable offset ≤ high watermark ≤ log end offset
+	//
+	// On a leader they only grow. A follower may lower them, when it truncates or gets a new leader.
+	log *commitlog.Log
 
-	leading        bool
+	leading        bool // if so, pendingElection is nil; if not, isr, pending and followers are
 	leader         int32
 	leaderEpoch    int32 // −1 before the first role
 	partitionEpoch int32 // version of the partition's state in ZooKeeper
 	// leadingSince is the first epoch of this broker's uninterrupted leadership. Everything
-	// that it has appended since then is still in the log.
+	// that it has appended since then is still in the log. leadingSince ≤ leaderEpoch.
 	leadingSince int32
 	// epochStart is where the log ended when this broker became leader; 0 on a follower.
+	// epochStart ≤ log end offset. The high watermark is below it until the ISR has fetched.
 	epochStart int64
 	replicas   []int32
 	reassigned bool // replicas are being moved to other brokers
-	joining    bool // this broker gets the partition by a reassignment, and is not in sync when the role begins
+	adding     bool // this broker gets the partition by a reassignment, and is not in sync when the role begins
 	stopped    bool // a follower that must not fetch any more
 	// pendingElection is the decision that elected this broker, while it does not lead because
 	// its log lacks committed records; otherwise nil. declined means that it leaves the
 	// leadership to other replicas.
 	pendingElection *RoleChange
 	declined        bool
-	isr             []int32       // leader only: the last ISR from the controller
-	pending         []int32       // the proposed ISR; nil without a proposal
+	isr             []int32       // leader only: the last ISR from the controller; it has this broker
+	pending         []int32       // the proposed ISR, which has this broker, too; nil without a proposal
 	followers       *followers    // leader only
 	resignedEpoch   *atomic.Int32 // leader only: points to the partition's
 }
@@ -136,7 +148,7 @@ func goneAfter(current *role, reason error) *role {
 }
 
 func newPartition(tp protocol.TopicPartition, s *shared) *Partition {
-	p := &Partition{tp: tp, shared: s, traffic: s.topics.join(tp.Topic)}
+	p := &Partition{tp: tp, shared: s, internal: slices.Contains(s.internalTopics, tp.Topic), traffic: s.topics.join(tp.Topic)}
 	p.role.Store(&role{leader: -1, leaderEpoch: -1, partitionEpoch: -1})
 	p.resignedEpoch.Store(-1)
 	return p
@@ -148,7 +160,7 @@ func (p *Partition) TopicPartition() protocol.TopicPartition { return p.tp }
 // TopicID returns the topic's id, or zero if it is not known.
 func (p *Partition) TopicID() protocol.TopicID {
 	if log := p.role.Load().log; log != nil {
-		return log.TopicID()
+		return log.Metadata.TopicID()
 	}
 	return protocol.TopicID{}
 }

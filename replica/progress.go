@@ -63,13 +63,13 @@ func (p *Partition) followerMoved(fs *followers, id int32, woken *Wakeups) {
 		return
 	}
 	moved := p.advanceHighWatermarkLocked(r)
-	joins := p.shouldJoinISR(r, id) // compared with the current high watermark
+	inSync := p.shouldJoinISR(r, id) // compared with the current high watermark
 	p.roleMu.Unlock()
 	if moved {
 		p.completeWaiters(r)
 		p.watchers.notify(Commits, woken)
 	}
-	if joins {
+	if inSync {
 		p.proposeISR(func(r *role) []int32 {
 			if !p.shouldJoinISR(r, id) {
 				return nil

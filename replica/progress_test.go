@@ -133,7 +133,7 @@ func TestHighWatermarkWaitsForTheDisk(t *testing.T) {
 		t.Errorf("high watermark %d before the fsync, want 0", res.HighWatermark)
 	}
 	log, _ := p.Log()
-	if err := log.Sync(4); err != nil {
+	if err := log.Flusher.Sync(4); err != nil {
 		t.Fatal(err)
 	}
 	p.updateHighWatermark()

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -68,6 +69,9 @@ type Divergence struct {
 	Epoch     int32
 	EndOffset int64
 }
+
+// ErrPastEnd is part of the error of a read that begins after the end of the log.
+var ErrPastEnd = errors.New("the offset is past the end of the log")
 
 var noReadResult = ReadResult{
 	HighWatermark: -1, LastStableOffset: -1, LogStart: -1, LogEnd: -1, End: -1,
@@ -140,16 +144,19 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		result.End = result.LastStableOffset
 		result.Aborted = []commitlog.AbortedTxn{}
 	}
-	read := log.ReadRecords
+	read := log.Reader.ReadRecords
 	if fromFollower {
-		read = log.Read // replicas copy every batch
+		read = log.Reader.Read // replicas copy every batch
 	}
 	var err error
 	if result.Range, err = read(req.Offset, req.MaxBytes, result.End, req.MinOne); err != nil {
+		if req.Offset > result.LogEnd {
+			err = fmt.Errorf("%w: %w", ErrPastEnd, err)
+		}
 		return noReadResult, p.readError(err)
 	}
 	if result.Range.Len > 0 && !fromFollower && req.ReadCommitted {
-		aborted, err := log.AbortedTransactions(req.Offset, log.UpperBound(result.Range))
+		aborted, err := log.Reader.AbortedTransactions(req.Offset, log.Reader.UpperBound(result.Range))
 		if err != nil {
 			result.Range.Release()
 			return noReadResult, p.readError(err)
@@ -172,13 +179,13 @@ func (p *Partition) readError(err error) error {
 // records of one segment only.
 func (p *Partition) Continues(r commitlog.Range, end int64) bool {
 	log, err := p.Log()
-	return err == nil && log.UpperBound(r) < end
+	return err == nil && log.Reader.UpperBound(r) < end
 }
 
 // compareHistories compares the requester's log with this one. The requester's last record
 // below req.Offset has the epoch LastFetchedEpoch.
 func (p *Partition) compareHistories(log *commitlog.Log, req ReadRequest, seen ReadResult) (Divergence, error) {
-	epoch, end := log.EndOffsetForEpoch(req.LastFetchedEpoch)
+	epoch, end := log.Metadata.EndOffsetForEpoch(req.LastFetchedEpoch)
 	if epoch < 0 || end < 0 {
 		return Divergence{}, fmt.Errorf("%v: the end offset of epoch %d is unknown: %w", p.tp, req.LastFetchedEpoch, kerr.OffsetOutOfRange)
 	}

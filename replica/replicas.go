@@ -15,7 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/quota"
+	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage"
 )
 
@@ -25,6 +25,9 @@ type Config struct {
 	// TopicConfig reads a topic's configuration from ZooKeeper. It is called when the topic
 	// gets its first log here. It may block.
 	TopicConfig func(ctx context.Context, topic string) (*config.Topic, error)
+	// InternalTopics are the topics of the coordinators. Clients cannot append to them or delete
+	// their records.
+	InternalTopics []string
 	// RefreshTopicConfig has a topic's configuration read again and passed to the store. It
 	// returns at once. Optional.
 	RefreshTopicConfig func(topic string)
@@ -41,7 +44,11 @@ type Config struct {
 	// ResendRoles asks the controller to send this broker all its roles again, as after the
 	// failure of a log directory. Optional.
 	ResendRoles func()
-	Logger      *slog.Logger // nil discards all messages
+	// IsTiered reports whether a topic uses tiered storage. This broker takes no role in its partitions. It is
+	// called after TopicConfig, and must return at once. Optional.
+	IsTiered func(topic string) bool
+	Restore  RestoreGuard // optional
+	Logger   *slog.Logger // nil discards all messages
 }
 
 // Replicas are the partitions that this broker hosts.
@@ -94,8 +101,10 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		resendRoles:        cfg.ResendRoles,
 		rolesReceived:      make(chan struct{}),
 		table:              newTable(),
-		shared:             &shared{broker: cfg.BrokerID, lagMax: cfg.Replication.LagTimeMax, view: view, syncers: newSyncers(cfg.Logger), throttles: cfg.Throttles.orUnlimited()},
+		shared:             &shared{broker: cfg.BrokerID, internalTopics: cfg.InternalTopics, lagMax: cfg.Replication.LagTimeMax, view: view, syncers: newSyncers(cfg.Logger), throttles: cfg.Throttles.orUnlimited()},
 	}
+	r.shared.isrLog.logger = cfg.Logger
+	r.shared.guards = guards{restore: cfg.Restore, isTiered: cfg.IsTiered}
 	if cfg.MoveRate == nil {
 		cfg.MoveRate = quota.NewReplication(quota.Window{Samples: 1, Size: time.Second})
 	}
@@ -139,6 +148,7 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case now := <-ticker.C:
+			r.shared.isrLog.flush()
 			handOver := false
 			for p := range r.table.all() {
 				p.maybeShrinkISR(now)

@@ -39,7 +39,7 @@ type RoleChange struct {
 // known state of the partition. Errors wrap, as in Kafka:
 //
 //   - kerr.KafkaStorageError: the partition's log directory has failed or has no room for a new
-//     log, or this broker was elected and another replica has more records;
+//     log, the log is withheld (see guards), or this broker was elected and another replica has more records;
 //   - LeaderNotAvailable: this broker was elected, lacks committed records and asks the other
 //     replicas first (see elections);
 //   - InconsistentTopicID: the log here belongs to an earlier topic of the same name;
@@ -67,7 +67,7 @@ func (r *Replicas) ApplyRoles(ctx context.Context, controllerEpoch int32, change
 	return errs, nil
 }
 
-// deferRole returns the answer for a partition whose disk hangs. The change itself is made when
+// deferRole returns the response for a partition whose disk hangs. The change itself is made when
 // the disk responds again, as if the request had come late. But if another broker leads now,
 // this one stops leading at once.
 func (r *Replicas) deferRole(c *RoleChange) error {
@@ -107,6 +107,9 @@ func (r *Replicas) checkController(epoch int32) error {
 }
 
 func (r *Replicas) applyRole(c *RoleChange, configs map[string]topicConfig) error {
+	if err := r.shared.guards.checkRole(c.Partition); err != nil {
+		return err
+	}
 	p := r.table.get(c.Partition)
 	if p == nil {
 		// Check these before the epochs: a new partition has no epochs yet.
@@ -186,7 +189,7 @@ func (r *Replicas) nextRole(c *RoleChange, current *role, configs map[string]top
 		}
 		return nil, fmt.Errorf("%v: leader epoch %d, the newest seen is %d: %w", c.Partition, c.LeaderEpoch, current.leaderEpoch, kerr.StaleControllerEpoch)
 	case c.LeaderEpoch == current.leaderEpoch:
-		return nil, current.log.SetTopicID(c.TopicID)
+		return nil, current.log.Metadata.SetTopicID(c.TopicID)
 	case !slices.Contains(c.Replicas, r.broker):
 		return nil, notReplica(c)
 	case c.PartitionEpoch < current.partitionEpoch:
@@ -194,7 +197,7 @@ func (r *Replicas) nextRole(c *RoleChange, current *role, configs map[string]top
 		return nil, nil
 	}
 	log, err := r.openLog(c, configs)
-	if vfs.NoRoom(err) {
+	if vfs.IsNoSpace(err) {
 		return nil, err // a later request can succeed
 	} else if errors.Is(err, kerr.KafkaStorageError) {
 		return goneAfter(current, kerr.KafkaStorageError), err
@@ -208,7 +211,7 @@ func (r *Replicas) nextRole(c *RoleChange, current *role, configs map[string]top
 		partitionEpoch: c.PartitionEpoch,
 		replicas:       slices.Clone(c.Replicas),
 		reassigned:     c.Reassigned,
-		joining:        slices.Contains(c.Adding, r.broker) && !slices.Contains(c.ISR, r.broker),
+		adding:         slices.Contains(c.Adding, r.broker) && !slices.Contains(c.ISR, r.broker),
 	}
 	if c.Leader != r.broker {
 		return r.follow(next, current), nil
@@ -235,7 +238,7 @@ func (r *Replicas) lead(next, current *role, c *RoleChange) (*role, error) {
 	}
 	// Store the epoch before any data is written in it: a follower may ask where an older epoch
 	// ended.
-	if err := next.log.AssignLeaderEpoch(next.leaderEpoch); err != nil {
+	if err := next.log.Metadata.AssignLeaderEpoch(next.leaderEpoch); err != nil {
 		return goneAfter(current, kerr.KafkaStorageError), err
 	}
 	if lost := next.log.LostBelow(); lost > next.epochStart {
@@ -276,7 +279,7 @@ func (r *Replicas) checkTopicID(c *RoleChange) error {
 	if !ok {
 		return nil
 	}
-	if own := log.TopicID(); !own.IsZero() && own != c.TopicID {
+	if own := log.Metadata.TopicID(); !own.IsZero() && own != c.TopicID {
 		return fmt.Errorf("%v has topic id %v in %s and not %v: %w", c.Partition, own, log.Dir(), c.TopicID, kerr.InconsistentTopicID)
 	}
 	return nil
@@ -285,7 +288,7 @@ func (r *Replicas) checkTopicID(c *RoleChange) error {
 // bringsTopicID reports whether the change only adds the topic's id. An upgraded controller
 // sends ids without new epochs.
 func (r *Replicas) bringsTopicID(c *RoleChange, current *role) bool {
-	return !c.TopicID.IsZero() && current.log != nil && current.log.TopicID().IsZero()
+	return !c.TopicID.IsZero() && current.log != nil && current.log.Metadata.TopicID().IsZero()
 }
 
 // forEach calls f for 0 to n−1, several at a time, since most of the work waits for a disk.

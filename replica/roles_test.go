@@ -12,7 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func change(mutate ...func(*RoleChange)) RoleChange {
@@ -240,7 +240,7 @@ func TestUnreadableConfig(t *testing.T) {
 
 func TestCreationFailsWithTheDisk(t *testing.T) {
 	w := newWorld(t)
-	w.faults.Inject(vfs.FailOp(vfs.OpMkdir, "", errors.New("disk on fire")))
+	w.faults.Inject(vfstest.FailOp(vfstest.OpMkdir, "", errors.New("disk on fire")))
 	errs, err := w.replicas.ApplyRoles(t.Context(), 1, []RoleChange{change()})
 	w.faults.Inject(nil)
 	if err != nil || !errors.Is(errs[0], kerr.KafkaStorageError) {

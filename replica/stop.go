@@ -32,7 +32,7 @@ type StopChange struct {
 // than the role, or KafkaStorageError.
 //
 // Without deletion the role stays, as in Kafka. The replica only stops fetching from its
-// leader.
+// leader. A stray log is not deleted, see RestoreGuard.
 func (r *Replicas) StopReplicas(controllerEpoch int32, changes []StopChange) (errs []error, err error) {
 	defer r.events.deliver()
 	r.changes.Lock()
@@ -44,7 +44,7 @@ func (r *Replicas) StopReplicas(controllerEpoch int32, changes []StopChange) (er
 	var stops []int
 	deletions := map[string]*deletion{} // by log directory
 	for i, c := range changes {
-		if !c.Delete {
+		if !c.Delete || r.shared.guards.isStray(c.Partition) { // the controller does not know the records of a stray log
 			stops = append(stops, i)
 			continue
 		}
@@ -81,7 +81,7 @@ func (r *Replicas) stop(changes []StopChange, indexes []int, errs []error) {
 	}
 }
 
-// errNotDeleted is the answer while the disk hangs. The deletion continues. When it has
+// errNotDeleted is the response while the disk hangs. The deletion continues. When it has
 // finished, the broker asks the controller to repeat its requests. The repeated request finds
 // nothing to delete.
 var errNotDeleted = fmt.Errorf("not deleted yet: %w", errStalled)
@@ -195,7 +195,7 @@ func (r *Replicas) stopReplica(c StopChange) error {
 	return err
 }
 
-// dirFailed takes the partitions of a failed log directory out of service. They answer
+// dirFailed takes the partitions of a failed log directory out of service. They respond with
 // kerr.KafkaStorageError until the broker restarts.
 func (r *Replicas) dirFailed(partitions []protocol.TopicPartition) {
 	defer r.events.deliver()

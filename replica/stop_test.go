@@ -11,7 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func TestStopReplicas(t *testing.T) {
@@ -104,8 +104,8 @@ func TestDeletedMeanwhile(t *testing.T) {
 	if errs, err := w.replicas.StopReplicas(1, []StopChange{{t0, epochDuringDelete, true}}); err != nil || errs[0] != nil {
 		t.Fatal(errs, err)
 	}
-	_, read := before.log.Read(0, 1000, 1, true)
-	_, _, _, find := before.log.OffsetForTimestamp(1, 1)
+	_, read := before.log.Reader.Read(0, 1000, 1, true)
+	_, _, _, find := before.log.Reader.OffsetForTimestamp(1, 1)
 	_, appendErr := before.log.AppendAsLeader(batch(t, 1, 1), 5, record.Client)
 	for name, err := range map[string]error{"read": read, "lookup by time": find, "append": appendErr} {
 		if err == nil {
@@ -141,7 +141,7 @@ func TestDeletionThatFails(t *testing.T) {
 	w.leads(t0, 1)
 	w.leads(t1, 1)
 	bad, _ := w.store.Log(t1)
-	w.faults.Inject(vfs.FailOp(vfs.OpRename, bad.Dir(), errors.New("disk on fire")))
+	w.faults.Inject(vfstest.FailOp(vfstest.OpRename, bad.Dir(), errors.New("disk on fire")))
 	errs, err := w.replicas.StopReplicas(1, []StopChange{{t0, 1, true}, {t1, 1, true}})
 	w.faults.Inject(nil)
 	if err != nil || errs[0] != nil || !errors.Is(errs[1], kerr.KafkaStorageError) {
@@ -166,7 +166,7 @@ func TestFailedDirectory(t *testing.T) {
 		bad.NotifyAt(1, 5, func(err error) { heard <- err })
 
 		log, _ := bad.Log()
-		w.faults.Inject(vfs.FailOp(vfs.OpWrite, log.Dir(), fs.ErrInvalid))
+		w.faults.Inject(vfstest.FailOp(vfstest.OpWrite, log.Dir(), fs.ErrInvalid))
 		if _, err := bad.Append(batch(t, 1, 1), produce); !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("append: error %v, want KafkaStorageError", err)
 		}

@@ -142,7 +142,7 @@ func (s *syncer) sync(p *Partition) {
 	if err != nil {
 		return // the partition is gone, and its produces have failed
 	}
-	if err := log.Sync(log.EndOffset()); err != nil {
+	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
 		// The log directory goes offline, which fails everything that waits.
 		s.logger.Error("records could not be made durable", "partition", p.tp.String(), "err", err)
 		return

@@ -14,7 +14,7 @@ import (
 // allocates nothing. Changes are rare and copy one of the shards.
 type table struct {
 	seed   maphash.Seed
-	shards [64]shard
+	shards [1024]shard // so many that a copy stays small with 100,000 partitions
 }
 
 type shard struct {
@@ -24,8 +24,9 @@ type shard struct {
 
 func newTable() *table {
 	t := &table{seed: maphash.MakeSeed()}
+	empty := &map[protocol.TopicPartition]*Partition{}
 	for i := range t.shards {
-		t.shards[i].partitions.Store(&map[protocol.TopicPartition]*Partition{})
+		t.shards[i].partitions.Store(empty)
 	}
 	return t
 }

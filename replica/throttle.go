@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/quota"
+	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
 // Throttles limit replication while replicas are moved (KIP-73). A throttle applies to the replicas that

@@ -33,23 +33,38 @@ func (l TopicLog) Append(partition, epoch int32, batch record.Batch, acks int16,
 		done(-1, err)
 		return
 	}
-	p.appendForCoordinator(batch, epoch, acks, done)
+	p.appendForCoordinator(batch, AppendRequest{Acks: acks, LedSince: epoch}, done)
 }
 
 // appendForCoordinator appends a coordinator's batch, see TopicLog.Append.
-func (p *Partition) appendForCoordinator(batch record.Batch, ledSince int32, acks int16, done func(base int64, err error)) {
-	r, err := p.Append(batch, AppendRequest{Origin: record.Coordinator, Acks: acks, LedSince: ledSince})
+func (p *Partition) appendForCoordinator(batch record.Batch, req AppendRequest, done func(base int64, err error)) {
+	req.Origin = record.Coordinator
+	r, err := p.Append(batch, req)
 	if err != nil {
 		done(-1, err)
 		return
 	}
-	if acks == AcksAll {
+	if req.Acks == AcksAll {
 		_, there := p.NotifyAt(r.LastOffset+1, r.LeaderEpoch, func(err error) { done(r.BaseOffset, err) })
 		if !there {
 			return
 		}
 	}
 	done(r.BaseOffset, nil)
+}
+
+// DeleteRecords moves the log start offset to offset, or to the high watermark if that is lower.
+// epoch is as in Append. Errors are those of Partition.DeleteRecords for a topic that is not internal.
+func (l TopicLog) DeleteRecords(partition, epoch int32, offset int64) error {
+	p, err := l.partition(partition)
+	if err != nil {
+		return err
+	}
+	if _, _, err := p.deleteRecords(offset, epoch); err != nil {
+		return err
+	}
+	p.watchers.notify(allChanges, nil)
+	return nil
 }
 
 // Hangs reports whether the partition's disk is known to hang. Append may block for long then.
@@ -114,13 +129,13 @@ func (l TopicLog) Bounds(partition int32) (start, end int64, err error) {
 // Read appends whole batches of a partition to dst, committed or not. It begins with the batch
 // that has the first record at or after from, and stops before end. It reads about maxBytes,
 // but at least one batch. At the end of the log it appends nothing. Errors are those of
-// Partition.Log and commitlog.Log.Read.
+// Partition.Log and commitlog.Reader.Read.
 func (l TopicLog) Read(dst []byte, partition int32, from, end int64, maxBytes int32) ([]byte, error) {
 	log, p, err := l.log(partition)
 	if err != nil {
 		return dst, err
 	}
-	r, err := log.Read(from, maxBytes, end, true)
+	r, err := log.Reader.Read(from, maxBytes, end, true)
 	if err != nil {
 		return dst, p.partitionError(err)
 	}

@@ -151,3 +151,30 @@ func TestTopicLogMaxBatch(t *testing.T) {
 		}
 	}
 }
+
+// A coordinator can move the log start of its topic, but not beyond the high watermark, and not
+// after its leadership has ended.
+func TestTopicLogDeleteRecords(t *testing.T) {
+	w := newWorld(t)
+	l := w.replicas.TopicLog(protocol.ConsumerOffsetsTopic)
+	expect := func(epoch int32, offset, wantStart int64, want error) {
+		t.Helper()
+		err := l.DeleteRecords(0, epoch, offset)
+		if start, _, _ := l.Bounds(0); !errors.Is(err, want) || start != wantStart {
+			t.Errorf("delete below %d in epoch %d: the log starts at %d, error %v; want %d, %v", offset, epoch, start, err, wantStart, want)
+		}
+	}
+	write := func() { l.Append(0, 5, batch(t, 1, 3), AcksLeader, func(int64, error) {}) }
+	w.leads(offsets0, 5)
+	write()
+	write()
+	w.leads(offsets0, 6, 1, 2)
+	write() // broker 2 does not have these records
+	expect(5, 3, 3, nil)
+	expect(5, 0, 3, nil)
+	expect(4, 6, 3, kerr.NotLeaderForPartition)
+	w.configure(protocol.ConsumerOffsetsTopic, func(cfg *config.Topic) { cfg.Delete = false })
+	expect(5, 6, 3, kerr.PolicyViolation)
+	w.configure(protocol.ConsumerOffsetsTopic, func(*config.Topic) {})
+	expect(5, 9, 6, nil)
+}

@@ -8,8 +8,8 @@ import (
 )
 
 // Verification is a pending question to a transaction coordinator: is this transaction open in
-// the partition? It has to be answered before the transaction's first batch is appended; see
-// producerstate.Verification. The zero value needs no answer.
+// the partition? It has to be settled before the transaction's first batch is appended; see
+// producerstate.Verification. The zero value needs no check.
 type Verification struct {
 	log        *commitlog.Log
 	producerID int64
@@ -17,7 +17,7 @@ type Verification struct {
 }
 
 // BeginVerification reports whether the coordinator must be asked before a batch of a
-// producer's transaction is appended. If so, call End with the answer, and then Append.
+// producer's transaction is appended. If so, call End with the result, and then Append.
 // sequence is the batch's first sequence number, or record.NoSequence. Errors are those of
 // Append by role.
 func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence int32) (v Verification, needed bool, err error) {
@@ -25,9 +25,23 @@ func (p *Partition) BeginVerification(producerID int64, epoch int16, sequence in
 	if err := r.checkRequest(p.tp, true, NoEpoch); err != nil {
 		return Verification{}, false, err
 	}
-	v = Verification{r.log, producerID, r.log.BeginVerification(producerID, epoch, sequence, time.Now())}
+	v = Verification{r.log, producerID, r.log.Producers.BeginVerification(producerID, epoch, sequence, time.Now())}
 	return v, v.pending != nil, nil
 }
 
-// End stores whether the transaction is open.
-func (v Verification) End(open bool) { v.log.EndVerification(v.producerID, v.pending, open) }
+// BeginAdd is BeginVerification for a version 2 transaction, to which the coordinator must add the
+// partition. An outdated epoch is an error, too: kerr.InvalidProducerEpoch.
+func (p *Partition) BeginAdd(producerID int64, epoch int16, sequence int32, period producerstate.Period) (v Verification, needed bool, err error) {
+	r := p.role.Load()
+	if err := r.checkRequest(p.tp, true, NoEpoch); err != nil {
+		return Verification{}, false, err
+	}
+	pending, err := r.log.Producers.BeginAdd(producerID, epoch, sequence, period, time.Now())
+	return Verification{r.log, producerID, pending}, pending != nil, err
+}
+
+// End stores whether the transaction is open. It returns false if the response is outdated, for
+// example because a marker has arrived meanwhile.
+func (v Verification) End(open bool) (current bool) {
+	return v.log.Producers.EndVerification(v.producerID, v.pending, open)
+}

@@ -16,7 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/race"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // outcome collects the results of waiting produces.
@@ -344,8 +344,8 @@ func TestWatchersGetAwaitedChanges(t *testing.T) {
 // countSyncs counts the fsyncs of a log's first segment.
 func (w *world) countSyncs() *atomic.Int64 {
 	var n atomic.Int64
-	w.faults.Inject(func(c vfs.Call) error {
-		if c.Op == vfs.OpSync && c.Name[len(c.Name)-4:] == ".log" {
+	w.faults.Inject(func(c vfstest.Call) error {
+		if c.Op == vfstest.OpSync && c.Name[len(c.Name)-4:] == ".log" {
 			n.Add(1)
 		}
 		return nil
@@ -389,8 +389,8 @@ func TestFlushBeforeAcknowledgement(t *testing.T) {
 		}
 		// With acks=1 the records are synced when Append returns.
 		mustAppend(t, p, produce, batch(t, 1, 1))
-		if syncs.Load() != 3 || log.SyncedOffset() != 12 || log.HighWatermark() != 12 {
-			t.Errorf("%d fsyncs, synced to %d, high watermark %d; want 3, 12 and 12", syncs.Load(), log.SyncedOffset(), log.HighWatermark())
+		if syncs.Load() != 3 || log.Flusher.SyncedOffset() != 12 || log.HighWatermark() != 12 {
+			t.Errorf("%d fsyncs, synced to %d, high watermark %d; want 3, 12 and 12", syncs.Load(), log.Flusher.SyncedOffset(), log.HighWatermark())
 		}
 		w.faults.Inject(nil)
 	})
@@ -408,8 +408,8 @@ func TestFlushSetMeanwhile(t *testing.T) {
 			p := w.leads(t0, 5)
 			w.start()
 			changed := false
-			w.faults.Inject(func(c vfs.Call) error {
-				if c.Op == vfs.OpWrite && strings.HasSuffix(c.Name, ".log") && !changed {
+			w.faults.Inject(func(c vfstest.Call) error {
+				if c.Op == vfstest.OpWrite && strings.HasSuffix(c.Name, ".log") && !changed {
 					changed = true
 					w.configure("t", func(c *config.Topic) {
 						if comes {
@@ -441,8 +441,8 @@ func TestFlushEveryFew(t *testing.T) {
 		for i, wantSynced := range []int64{0, 0, 3, 3, 3, 6} {
 			mustAppend(t, p, produce, batch(t, 1, 1))
 			synctest.Wait()
-			if log.SyncedOffset() != wantSynced || log.HighWatermark() != int64(i+1) {
-				t.Errorf("after %d records the log is synced to %d with high watermark %d, want %d and %d", i+1, log.SyncedOffset(), log.HighWatermark(), wantSynced, i+1)
+			if log.Flusher.SyncedOffset() != wantSynced || log.HighWatermark() != int64(i+1) {
+				t.Errorf("after %d records the log is synced to %d with high watermark %d, want %d and %d", i+1, log.Flusher.SyncedOffset(), log.HighWatermark(), wantSynced, i+1)
 			}
 		}
 	})
@@ -456,7 +456,7 @@ func TestFailedFsyncAcknowledgesNothing(t *testing.T) {
 		p := w.leads(t0, 5)
 		w.start()
 		synctest.Wait()
-		w.faults.Inject(vfs.FailOp(vfs.OpSync, ".log", errors.New("disk on fire")))
+		w.faults.Inject(vfstest.FailOp(vfstest.OpSync, ".log", errors.New("disk on fire")))
 		var o outcome
 		r := mustAppend(t, p, produceAll(), batch(t, 1, 1))
 		p.NotifyAt(r.LastOffset+1, 5, o.of("a"))
@@ -480,7 +480,7 @@ func TestFailedFsyncBeforeAnswer(t *testing.T) {
 	w := newWorld(t)
 	w.configure("t", flushEach)
 	p := w.leads(t0, 5)
-	w.faults.Inject(vfs.FailOp(vfs.OpSync, ".log", errors.New("disk on fire")))
+	w.faults.Inject(vfstest.FailOp(vfstest.OpSync, ".log", errors.New("disk on fire")))
 	_, err := p.Append(batch(t, 1, 1), produce)
 	w.faults.Inject(nil)
 	if !errors.Is(err, kerr.KafkaStorageError) {
@@ -501,8 +501,8 @@ func TestTakingOverSyncs(t *testing.T) {
 		w.apply(change(epoch(6), version(6), leader(2)))
 		w.apply(change(epoch(7), version(7)))
 		synctest.Wait()
-		if log.SyncedOffset() != 3 || log.HighWatermark() != 3 {
-			t.Errorf("synced to %d, high watermark %d; want 3 for both", log.SyncedOffset(), log.HighWatermark())
+		if log.Flusher.SyncedOffset() != 3 || log.HighWatermark() != 3 {
+			t.Errorf("synced to %d, high watermark %d; want 3 for both", log.Flusher.SyncedOffset(), log.HighWatermark())
 		}
 	})
 }

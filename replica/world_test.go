@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -34,7 +35,7 @@ const stallTimeout = 2 * time.Second
 // world is a broker's storage in memory with Replicas.
 type world struct {
 	t        testing.TB
-	faults   *vfs.Faults
+	faults   *vfstest.Faults
 	store    *storage.Store
 	view     *cluster.View
 	replicas *Replicas
@@ -53,12 +54,12 @@ func newWorld(t testing.TB, dirs ...string) *world {
 	if dirs == nil {
 		dirs = []string{"/data"}
 	}
-	return newWorldOn(t, vfs.NewMem(), dirs...)
+	return newWorldOn(t, vfstest.NewMem(), dirs...)
 }
 
 func newWorldOn(t testing.TB, fsys vfs.FS, dirs ...string) *world {
 	t.Helper()
-	w := &world{t: t, faults: vfs.NewFaults(fsys), view: cluster.NewView(), topics: map[string]*config.Topic{}}
+	w := &world{t: t, faults: vfstest.NewFaults(fsys), view: cluster.NewView(), topics: map[string]*config.Topic{}}
 	w.view.Apply(cluster.Update{ControllerID: self, Brokers: []cluster.Broker{{ID: self}, {ID: 2}}})
 	var err error
 	w.store, err = storage.Open(storage.Config{Storage: config.Storage{Dirs: dirs, StallTimeout: stallTimeout}}, w.faults, commitlog.NewFileCache(100), nil)
@@ -72,7 +73,7 @@ func newWorldOn(t testing.TB, fsys vfs.FS, dirs ...string) *world {
 	if err := w.store.Load(context.Background(), func(string) *config.Topic { return defaultTopic() }); err != nil {
 		t.Fatal(err)
 	}
-	w.replicas, err = New(Config{BrokerID: self, TopicConfig: w.topicConfig, RefreshTopicConfig: func(topic string) {
+	w.replicas, err = New(Config{BrokerID: self, InternalTopics: []string{protocol.ConsumerOffsetsTopic}, TopicConfig: w.topicConfig, RefreshTopicConfig: func(topic string) {
 		if cfg, err := w.replicas.topicConfig(context.Background(), topic); err == nil {
 			w.store.SetTopicConfig(topic, cfg)
 		}
@@ -84,6 +85,7 @@ func newWorldOn(t testing.TB, fsys vfs.FS, dirs ...string) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(w.checkInvariants)
 	w.replicas.Subscribe(func(e RoleEvent) { w.events = append(w.events, e) })
 	return w
 }
@@ -147,6 +149,18 @@ func (w *world) apply(changes ...RoleChange) {
 	if err := errors.Join(append(errs, err)...); err != nil {
 		w.t.Fatal(err)
 	}
+	for _, c := range changes {
+		if p := w.replicas.table.get(c.Partition); p != nil {
+			checkInvariants(w.t, p)
+		}
+	}
+}
+
+func (w *world) checkInvariants() {
+	w.t.Helper()
+	for p := range w.replicas.All() {
+		checkInvariants(w.t, p)
+	}
 }
 
 func (w *world) takeEvents() []RoleEvent {
@@ -193,6 +207,7 @@ func mustAppend(t testing.TB, p *Partition, req AppendRequest, records []byte) A
 	if err != nil {
 		t.Fatal(err)
 	}
+	checkInvariants(t, p)
 	return r
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // kafkaIntervals are the defaults of Kafka 3.9.
@@ -56,17 +57,17 @@ func started(t *testing.T, cfg Config, fsys vfs.FS, prepare ...func(*Store)) *St
 
 func TestCheckpointsAreWrittenInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s := started(t, kafkaIntervals("/a"), mem)
 		defer stop(t, s)
 		name := tp("t", 0)
 		log := mustCreate(t, s, name)
 		fill(t, log, 20)
 		log.AdvanceHighWatermark(30)
-		if err := log.Sync(log.EndOffset()); err != nil {
+		if err := log.Flusher.Sync(log.EndOffset()); err != nil {
 			t.Fatal(err)
 		}
-		if err := log.AdvanceStartOffset(5); err != nil {
+		if err := log.Retention.AdvanceStartOffset(5); err != nil {
 			t.Fatal(err)
 		}
 		if got := checkpoint(t, mem, "/a", highWatermarks); len(got) != 0 {
@@ -82,8 +83,8 @@ func TestCheckpointsAreWrittenInTime(t *testing.T) {
 		}
 		time.Sleep(90 * time.Second)
 		synctest.Wait()
-		if got := checkpoint(t, mem, "/a", recoveryPoints); got[name] != log.RecoveryPoint() || got[name] == 0 {
-			t.Errorf("recovery points after 95 s: %v, want %d", got, log.RecoveryPoint())
+		if got := checkpoint(t, mem, "/a", recoveryPoints); got[name] != log.Flusher.RecoveryPoint() || got[name] == 0 {
+			t.Errorf("recovery points after 95 s: %v, want %d", got, log.Flusher.RecoveryPoint())
 		}
 		if got := checkpoint(t, mem, "/a", logStarts); got[name] != 5 {
 			t.Errorf("start offsets after 95 s: %v, want 5 for %v", got, name)
@@ -95,13 +96,13 @@ func TestCheckpointsAreWrittenInTime(t *testing.T) {
 // never synced.
 func TestDeletedRecordsStayDeletedAfterAKill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s := started(t, kafkaIntervals("/a"), mem)
 		defer stop(t, s)
 		log := mustCreate(t, s, tp("t", 0))
 		fill(t, log, 2)
 		log.AdvanceHighWatermark(4)
-		if err := log.AdvanceStartOffset(3); err != nil {
+		if err := log.Retention.AdvanceStartOffset(3); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(2 * time.Minute)
@@ -117,8 +118,8 @@ func TestDeletedRecordsStayDeletedAfterAKill(t *testing.T) {
 // An idle minute causes no file operations, however many partitions there are.
 func TestIdlePartitionsCostNoIO(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
-		faults := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		faults := vfstest.NewFaults(mem)
 		cfg := kafkaIntervals("/a")
 		cfg.HWCheckpointInterval = time.Second
 		s := started(t, cfg, faults)
@@ -151,7 +152,7 @@ func TestIdlePartitionsCostNoIO(t *testing.T) {
 
 func TestDeletedPartitionsAreRemovedInTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		cfg := kafkaIntervals("/a")
 		delay := 20 * time.Second
 		cfg.FileDeleteDelay = func() time.Duration { return delay }
@@ -191,7 +192,7 @@ func TestDeletedPartitionsAreRemovedInTime(t *testing.T) {
 
 func TestRetentionRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s := started(t, kafkaIntervals("/a"), mem)
 		defer stop(t, s)
 		cfg := smallTopic()
@@ -232,7 +233,7 @@ func TestRetentionRuns(t *testing.T) {
 // Many goroutines use a running Store, and it leaves intact logs.
 func TestConcurrentUse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		cfg := kafkaIntervals("/a", "/b")
 		cfg.HWCheckpointInterval, cfg.RecoveryCheckpointInterval, cfg.StartCheckpointInterval = 10*time.Millisecond, 15*time.Millisecond, 20*time.Millisecond
 		cfg.RetentionCheck, cfg.InitialTaskDelay = 25*time.Millisecond, time.Millisecond
@@ -286,7 +287,7 @@ func TestConcurrentUse(t *testing.T) {
 }
 
 func TestStartOnlyOnce(t *testing.T) {
-	s := started(t, kafkaIntervals("/a"), vfs.NewMem())
+	s := started(t, kafkaIntervals("/a"), vfstest.NewMem())
 	if err := s.Start(context.Background()); err == nil {
 		t.Error("the second Start succeeded, want an error")
 	}

@@ -147,7 +147,7 @@ func (c *checkpoints) updateAll() error {
 }
 
 // update rewrites those of the given files whose entries are outdated. After an error the
-// directory is offline, unless the disk is full (see vfs.NoRoom). In that case the files that
+// directory is offline, unless the disk is full (see vfs.IsNoSpace). In that case the files that
 // were not rewritten still have the old entries.
 //
 // A log may call update while it holds its own lock (see OnTruncate in commitlog). So update

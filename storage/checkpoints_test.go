@@ -6,6 +6,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // checkpoint reads a checkpoint file.
@@ -25,7 +26,7 @@ func checkpoint(t *testing.T, fsys vfs.FS, dir string, kind checkpointKind) map[
 // The cleaner's entries stay unchanged, except those of partitions that are gone or end below
 // the entry.
 func TestCleanerCheckpointIsPreserved(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	for i := range int32(3) {
 		fill(t, mustCreate(t, s, tp("t", i)), 10)
@@ -54,7 +55,7 @@ func TestCleanerCheckpointIsPreserved(t *testing.T) {
 }
 
 func TestCheckpointIsWrittenOnceForAChange(t *testing.T) {
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfstest.NewMem())
 	s := loaded(t, faults, "/a")
 	defer stop(t, s)
 	for i := range int32(3) {
@@ -81,16 +82,16 @@ func TestCheckpointIsWrittenOnceForAChange(t *testing.T) {
 // A lowered start offset must be lowered in its checkpoint before anything is appended. The
 // next start empties a log that ends below its start offset.
 func TestTruncationBelowTheStartOutlivesAKill(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	defer stop(t, s)
 	log := mustCreate(t, s, tp("t", 0))
 	fill(t, log, 5)
 	log.AdvanceHighWatermark(10)
-	if err := log.AdvanceStartOffset(7); err != nil {
+	if err := log.Retention.AdvanceStartOffset(7); err != nil {
 		t.Fatal(err)
 	}
-	if err := log.Sync(log.EndOffset()); err != nil {
+	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.dirs[0].checkpoints.update(logStarts); err != nil {

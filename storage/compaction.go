@@ -1,9 +1,6 @@
 package storage
 
 import (
-	"time"
-
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/cleaner"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -22,13 +19,3 @@ func (s *Store) checkpoint(log *commitlog.Log, kind checkpointKind) error {
 
 // Compaction returns the status of log compaction.
 func (s *Store) Compaction() cleaner.Status { return s.cleaner.Status() }
-
-// LastCompacted returns when a partition's log was last compacted, or zero if it was not since
-// the start.
-func (s *Store) LastCompacted(tp protocol.TopicPartition) time.Time {
-	log, ok := s.Log(tp)
-	if !ok {
-		return time.Time{}
-	}
-	return s.cleaner.LastCleaned(log)
-}

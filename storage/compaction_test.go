@@ -12,13 +12,13 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // A Store compacts logs by itself and stores the cleaned offsets.
 func TestLogsAreCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		cfg := kafkaIntervals("/a")
 		cfg.Compaction = func() config.Cleaner {
 			return config.Cleaner{Enable: true, Threads: 2, DedupeBytes: 4 << 20, DedupeLoadFactor: 0.9, IOBytes: 1 << 19, BytesPerSecond: math.MaxFloat64, Backoff: 15 * time.Second}
@@ -30,15 +30,15 @@ func TestLogsAreCompacted(t *testing.T) {
 			t.Fatal(err)
 		}
 		writeKeys(t, log, 50)
-		if !s.LastCompacted(tp).IsZero() || !s.LastCompacted(protocol.TopicPartition{Topic: "u"}).IsZero() {
+		if !s.cleaner.LastCleaned(log).IsZero() {
 			t.Error("a log was compacted before its time")
 		}
 		size := log.Size()
 		time.Sleep(16 * time.Second)
 		synctest.Wait()
-		cleaned := log.CleanedOffset()
-		if cleaned <= 0 || log.Size() >= size/2 || time.Since(s.LastCompacted(tp)) > 16*time.Second || s.Compaction().LastRun.IsZero() {
-			t.Errorf("cleaned offset %d, %d of %d bytes, compacted at %v, status %+v; want at most half of the bytes", cleaned, log.Size(), size, s.LastCompacted(tp), s.Compaction())
+		cleaned := log.Compactor.CleanedOffset()
+		if cleaned <= 0 || log.Size() >= size/2 || time.Since(s.cleaner.LastCleaned(log)) > 16*time.Second || s.Compaction().LastRun.IsZero() {
+			t.Errorf("cleaned offset %d, %d of %d bytes, compacted at %v, status %+v; want at most half of the bytes", cleaned, log.Size(), size, s.cleaner.LastCleaned(log), s.Compaction())
 		}
 		if got, want := get(t, mem, "/a/"+cleanerFile), fmt.Sprintf("0\n1\nt 0 %d\n", cleaned); got != want {
 			t.Errorf("%s:\n%s\nwant\n%s", cleanerFile, got, want)
@@ -55,7 +55,7 @@ func TestLogsAreCompacted(t *testing.T) {
 		stop(t, s)
 		s = started(t, cfg, mem)
 		log, _ = s.Log(tp)
-		if got := log.CleanedOffset(); got != log.EndOffset() {
+		if got := log.Compactor.CleanedOffset(); got != log.EndOffset() {
 			t.Errorf("cleaned offset %d after a restart, want %d", got, log.EndOffset())
 		}
 		must(t, s.Delete(tp))

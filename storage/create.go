@@ -43,7 +43,7 @@ func (s *Store) Create(tp protocol.TopicPartition, id protocol.TopicID, cfg *con
 		return nil, fmt.Errorf("create partition %v: %w", tp, h.dir.err())
 	}
 	if !id.IsZero() {
-		if err := h.log.SetTopicID(id); err != nil {
+		if err := h.log.Metadata.SetTopicID(id); err != nil {
 			return nil, fmt.Errorf("partition %v: %w", tp, err)
 		}
 	}
@@ -97,7 +97,7 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, isNew bool
 			s.attachFuture(h)
 			return h, nil
 		}
-		if vfs.NoRoom(err) {
+		if vfs.IsNoSpace(err) {
 			noRoom = err
 		} else if d.online() {
 			return nil, err
@@ -127,7 +127,7 @@ func (s *Store) createIn(d *directory, tp protocol.TopicPartition, cfg *config.T
 	}
 	path := d.join(tp.String())
 	log, err := commitlog.Open(s.options(d, path, tp, cfg, commitlog.Options{CleanedOffset: noEntry, HighWatermark: committed}))
-	if vfs.NoRoom(err) {
+	if vfs.IsNoSpace(err) {
 		return nil, errors.Join(err, d.fs.RemoveAll(path))
 	}
 	if err != nil {

@@ -12,10 +12,11 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func TestCreateBalancesDirectories(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a", "/b", "/c")
 	defer stop(t, s)
 	for i := range int32(7) {
@@ -37,7 +38,7 @@ func TestCreateBalancesDirectories(t *testing.T) {
 }
 
 func TestCreateIsIdempotentAndGuardsTheID(t *testing.T) {
-	s := loaded(t, vfs.NewMem(), "/a")
+	s := loaded(t, vfstest.NewMem(), "/a")
 	defer stop(t, s)
 	name, id := tp("t", 0), protocol.TopicID{9}
 	first, err := s.Create(name, protocol.TopicID{}, smallTopic(), true)
@@ -45,8 +46,8 @@ func TestCreateIsIdempotentAndGuardsTheID(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, err := s.Create(name, id, smallTopic(), false)
-	if err != nil || again != first || first.TopicID() != id {
-		t.Errorf("the second creation returned log %p with id %v, error %v; want %p with %v", again, first.TopicID(), err, first, id)
+	if err != nil || again != first || first.Metadata.TopicID() != id {
+		t.Errorf("the second creation returned log %p with id %v, error %v; want %p with %v", again, first.Metadata.TopicID(), err, first, id)
 	}
 	if _, err := s.Create(name, protocol.TopicID{8}, smallTopic(), false); !errors.Is(err, kerr.InconsistentTopicID) {
 		t.Errorf("creation with another topic id: error %v, want InconsistentTopicID", err)
@@ -57,7 +58,7 @@ func TestCreateIsIdempotentAndGuardsTheID(t *testing.T) {
 }
 
 func TestDeleteMovesAside(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	name := tp("t", 0)
 	log := mustCreate(t, s, name)
@@ -68,7 +69,7 @@ func TestDeleteMovesAside(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r, err := log.Read(0, 1<<20, 10, true)
+	r, err := log.Reader.Read(0, 1<<20, 10, true)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,7 +6,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // damagedForms returns what a power failure can leave of a small file: nothing, zeros, or a
@@ -24,7 +24,7 @@ func TestDamagedTopicID(t *testing.T) {
 	}
 	for form, content := range damagedForms("version: 0\ntopic_id: 29XTU895SFuQWf5mmUxilg") {
 		for _, killed := range []bool{false, true} {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			s := loaded(t, mem, "/a")
 			for i := range int32(2) {
 				log, err := s.Create(tp("t", i), id, smallTopic(), true)
@@ -41,12 +41,12 @@ func TestDamagedTopicID(t *testing.T) {
 			s = loaded(t, mem, "/a")
 			for i, want := range []protocol.TopicID{{}, id} {
 				log, ok := s.Log(tp("t", int32(i)))
-				if !ok || log.EndOffset() != 4 || log.TopicID() != want {
+				if !ok || log.EndOffset() != 4 || log.Metadata.TopicID() != want {
 					t.Fatalf("%s: partition %d exists %v, want it with all records and topic id %v", form, i, ok, want)
 				}
 			}
 			log, err := s.Create(tp("t", 0), id, smallTopic(), false)
-			if err != nil || log.TopicID() != id {
+			if err != nil || log.Metadata.TopicID() != id {
 				t.Errorf("%s: creation with the right topic id: error %v", form, err)
 			}
 			stop(t, s)
@@ -61,16 +61,16 @@ func TestDamagedTopicID(t *testing.T) {
 // intact, and the file is written again.
 func TestDamagedCheckpoints(t *testing.T) {
 	for kind := range checkpointKinds {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s := loaded(t, mem, "/a")
 		for i := range int32(3) {
 			log := mustCreate(t, s, tp("t", i))
 			fill(t, log, 5)
 			log.AdvanceHighWatermark(10)
-			if err := log.AdvanceStartOffset(3); err != nil {
+			if err := log.Retention.AdvanceStartOffset(3); err != nil {
 				t.Fatal(err)
 			}
-			log.ResetCleanedOffset(5)
+			log.Compactor.ResetCleanedOffset(5)
 		}
 		stop(t, s)
 		file := "/a/" + checkpointFiles[kind]
@@ -105,7 +105,7 @@ func TestDamagedCheckpoints(t *testing.T) {
 // meta.properties only says whose the directory is, so a damaged one can be written again.
 func TestDamagedMetaProperties(t *testing.T) {
 	for form, content := range map[string]string{"empty": "", "zeros": string(make([]byte, 80))} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s := loaded(t, mem, "/a")
 		fill(t, mustCreate(t, s, tp("t", 0)), 2)
 		stop(t, s)

@@ -54,7 +54,7 @@ var errMayBeOffline = fmt.Errorf("its log may be in an offline log directory: %w
 func (s *Store) isLeftOffline(tp protocol.TopicPartition) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.ContainsFunc(s.dirs, func(d *directory) bool { return slices.Contains(d.left, tp) })
+	return slices.ContainsFunc(s.dirs, func(d *directory) bool { return slices.Contains(d.movedAway, tp) })
 }
 
 // delete returns the directory whose names have changed, also with an error.
@@ -101,7 +101,7 @@ func (s *Store) delete(tp protocol.TopicPartition) (*directory, error) {
 // has no room for the longer name, the directory is removed at once.
 func (d *directory) renameForDeletion(name string, tp protocol.TopicPartition) error {
 	path := d.join(deletedDirName(tp))
-	if err := d.fs.Rename(d.join(name), path); vfs.NoRoom(err) {
+	if err := d.fs.Rename(d.join(name), path); vfs.IsNoSpace(err) {
 		return d.removePartition(d.join(name))
 	} else if err != nil {
 		return err

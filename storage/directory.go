@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -50,9 +50,9 @@ type directory struct {
 	lock           io.Closer    // nil if the lock could not be taken
 	partitionCount atomic.Int32 // including those that are being created; decides where new ones go
 
-	// left are partitions that have moved away, and whose old log could not be deleted. Guarded by
+	// movedAway are partitions that have moved away, and whose old log could not be deleted. Guarded by
 	// the Store's mu.
-	left []protocol.TopicPartition
+	movedAway []protocol.TopicPartition
 
 	running sync.WaitGroup // the directory's periodic work
 
@@ -101,7 +101,7 @@ func (d *directory) fail(err error) {
 // failUnlessFull takes the directory offline because of err, unless err only says that the disk
 // is full.
 func (d *directory) failUnlessFull(err error) {
-	if !vfs.NoRoom(err) {
+	if !vfs.IsNoSpace(err) {
 		d.fail(err)
 	}
 }

@@ -55,7 +55,7 @@ type diskSpace struct {
 
 func (r *diskSpace) reservePath() string { return r.dir.join(reserveFile) }
 
-// check returns nil unless the directory is full. Then the error satisfies vfs.NoRoom.
+// check returns nil unless the directory is full. Then the error satisfies vfs.IsNoSpace.
 func (r *diskSpace) check() error {
 	if !r.full.Load() {
 		return nil
@@ -115,7 +115,7 @@ func (r *diskSpace) allocateReserve() error {
 	r.mu.Lock()
 	err := r.resizeReserve(0)
 	r.mu.Unlock()
-	if vfs.NoRoom(err) {
+	if vfs.IsNoSpace(err) {
 		r.markFull(err)
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // reserving returns kafkaIntervals with a reserve of 2 MiB.
@@ -63,7 +64,7 @@ func fillUp(t *testing.T, log *commitlog.Log) {
 		if err == nil {
 			continue
 		}
-		if !vfs.NoRoom(err) || !errors.Is(err, kerr.KafkaStorageError) {
+		if !vfs.IsNoSpace(err) || !errors.Is(err, kerr.KafkaStorageError) {
 			t.Fatalf("append to a full disk: error %v, want KafkaStorageError because there is no room", err)
 		}
 		return
@@ -71,7 +72,7 @@ func fillUp(t *testing.T, log *commitlog.Log) {
 	t.Fatal("all appends succeeded, want a full disk")
 }
 
-func reserveSize(t *testing.T, mem *vfs.Mem, dir string) int64 {
+func reserveSize(t *testing.T, mem *vfstest.Mem, dir string) int64 {
 	t.Helper()
 	info, err := mem.Stat(dir + "/" + reserveFile)
 	if err != nil {
@@ -84,7 +85,7 @@ func reserveSize(t *testing.T, mem *vfs.Mem, dir string) int64 {
 // was freed, and logs that once.
 func TestFullDirectoryRecovers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem, j := vfs.NewMem(), &journal{}
+		mem, j := vfstest.NewMem(), &journal{}
 		s := startedWith(t, reserving("/a"), mem, j)
 		defer stop(t, s)
 		log, doomed := mustCreate(t, s, tp("t", 0)), mustCreate(t, s, tp("doomed", 0))
@@ -94,7 +95,7 @@ func TestFullDirectoryRecovers(t *testing.T) {
 		fillUp(t, log)
 		end := log.EndOffset()
 		for range 5 {
-			if err := appendOne(doomed); !vfs.NoRoom(err) {
+			if err := appendOne(doomed); !vfs.IsNoSpace(err) {
 				t.Fatalf("append to another log of a full directory: error %v, want no room", err)
 			}
 		}
@@ -107,15 +108,15 @@ func TestFullDirectoryRecovers(t *testing.T) {
 		if got := checkpoint(t, mem, "/a", highWatermarks)[tp("t", 0)]; got != end {
 			t.Errorf("the checkpoint on the full disk has the high watermark %d, want %d", got, end)
 		}
-		if err := log.Sync(end); err != nil {
+		if err := log.Flusher.Sync(end); err != nil {
 			t.Errorf("sync: %v", err)
 		}
-		if err := log.AdvanceStartOffset(10); err != nil {
+		if err := log.Retention.AdvanceStartOffset(10); err != nil {
 			t.Errorf("delete records: %v", err)
 		}
 		if log, err := s.Create(tp("new", 0), protocol.TopicID{1}, smallTopic(), true); err != nil {
 			t.Errorf("create: %v", err)
-		} else if err := appendOne(log); !vfs.NoRoom(err) {
+		} else if err := appendOne(log); !vfs.IsNoSpace(err) {
 			t.Errorf("append to a new log: error %v, want no room", err)
 		}
 		if _, there := s.Log(tp("t", 0)); !there {
@@ -127,7 +128,7 @@ func TestFullDirectoryRecovers(t *testing.T) {
 		// It needs space for the reserve and as much again.
 		mem.SetCapacity(mem.Used() + 1<<20)
 		time.Sleep(5 * time.Second)
-		if err := appendOne(log); !vfs.NoRoom(err) {
+		if err := appendOne(log); !vfs.IsNoSpace(err) {
 			t.Errorf("append with too little room: error %v, want no room", err)
 		}
 		mem.SetCapacity(mem.Used() + 5<<20)
@@ -155,13 +156,13 @@ func TestDeletionMakesRoom(t *testing.T) {
 				}
 			},
 			"records": func(t *testing.T, s *Store, doomed *commitlog.Log) {
-				if err := doomed.AdvanceStartOffset(doomed.EndOffset()); err != nil {
+				if err := doomed.Retention.AdvanceStartOffset(doomed.EndOffset()); err != nil {
 					t.Errorf("delete records: %v", err)
 				}
 				s.cleaner.RetainSoon() // at the latest log.retention.check.interval.ms later
 			},
 		} {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			s := started(t, reserving("/a"), mem)
 			log, doomed := mustCreate(t, s, tp("t", 0)), mustCreate(t, s, tp("doomed", 0))
 			mem.SetCapacity(mem.Used() + 12<<20)
@@ -183,7 +184,7 @@ func TestDeletionMakesRoom(t *testing.T) {
 // Retention starts at once when the disk is full.
 func TestFullDiskStartsRetention(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s := started(t, reserving("/a"), mem)
 		defer stop(t, s)
 		time.Sleep(31 * time.Second) // the first pass has been
@@ -207,7 +208,7 @@ func TestFullDiskStartsRetention(t *testing.T) {
 // A broker can stop cleanly and start on a full disk.
 func TestStopAndStartOnFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem, j := vfs.NewMem(), &journal{}
+		mem, j := vfstest.NewMem(), &journal{}
 		s := started(t, reserving("/a"), mem)
 		log := mustCreate(t, s, tp("t", 0))
 		for i := range int32(20) {
@@ -228,7 +229,7 @@ func TestStopAndStartOnFullDisk(t *testing.T) {
 		if n := j.count("is full"); n != 1 {
 			t.Errorf("%d log lines say that the directory is full, want 1", n)
 		}
-		if err := appendOne(log); !vfs.NoRoom(err) {
+		if err := appendOne(log); !vfs.IsNoSpace(err) {
 			t.Errorf("append to a full disk: error %v, want no room", err)
 		}
 		mem.SetCapacity(plenty)
@@ -249,7 +250,7 @@ func TestStopAndStartOnFullDisk(t *testing.T) {
 
 // Without a reserve a stop may not be clean, but nothing is lost.
 func TestStopOnFullDiskWithoutReserve(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	log := mustCreate(t, s, tp("t", 0))
 	mem.SetCapacity(mem.Used() + 100<<10)
@@ -257,7 +258,7 @@ func TestStopOnFullDiskWithoutReserve(t *testing.T) {
 	mem.SetCapacity(mem.Used())
 	end := log.EndOffset()
 	err := s.Stop(t.Context())
-	if !vfs.NoRoom(err) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "the next start recovers it") {
+	if !vfs.IsNoSpace(err) || strings.Contains(err.Error(), "\n") || !strings.Contains(err.Error(), "the next start recovers it") {
 		t.Errorf("Stop on a full disk: error %v, want one line that says that the next start recovers the log", err)
 	}
 	if n := mem.OpenFiles(); n != 0 {
@@ -270,7 +271,7 @@ func TestStopOnFullDiskWithoutReserve(t *testing.T) {
 	if err := s.Identify(1, "c"); err != nil {
 		t.Fatal(err)
 	}
-	if err := load(s); err != nil && (!vfs.NoRoom(err) || !strings.Contains(err.Error(), "make some room and start again")) {
+	if err := load(s); err != nil && (!vfs.IsNoSpace(err) || !strings.Contains(err.Error(), "make some room and start again")) {
 		t.Errorf("start on a full disk: error %v, want one that asks for room", err)
 	}
 	s.Stop(t.Context())
@@ -286,13 +287,13 @@ func TestStopOnFullDiskWithoutReserve(t *testing.T) {
 // New partitions go to a directory with free space, even if the full one has fewer partitions.
 func TestFullDirectoryGetsNoPartitions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		faults := vfs.NewFaults(vfs.NewMem())
+		faults := vfstest.NewFaults(vfstest.NewMem())
 		s := started(t, kafkaIntervals("/a", "/b"), faults)
 		defer stop(t, s)
 		log := mustCreate(t, s, tp("t", 0)) // in /a
 		mustCreate(t, s, tp("t", 1))
-		faults.Inject(vfs.FailOp(vfs.OpWrite, "/a/t-0/", vfs.ErrNoSpace))
-		if err := appendOne(log); !vfs.NoRoom(err) {
+		faults.Inject(vfstest.FailOp(vfstest.OpWrite, "/a/t-0/", vfs.ErrNoSpace))
+		if err := appendOne(log); !vfs.IsNoSpace(err) {
 			t.Fatalf("append to a full disk: error %v, want no room", err)
 		}
 		for i := range int32(3) {
@@ -307,13 +308,13 @@ func TestFullDirectoryGetsNoPartitions(t *testing.T) {
 // Subscribers are notified when partitions can be created that the disk had no space for.
 func TestFailedCreationsAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		told := make(chan struct{}, 10)
 		s := started(t, kafkaIntervals("/a"), mem, func(s *Store) { s.OnSpaceAvailable(func() { told <- struct{}{} }) })
 		defer stop(t, s)
 		mem.SetCapacity(mem.Used())
 		_, err := s.Create(tp("t", 0), protocol.TopicID{1}, smallTopic(), true)
-		if !vfs.NoRoom(err) || !errors.Is(err, kerr.KafkaStorageError) {
+		if !vfs.IsNoSpace(err) || !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("Create on a full disk: error %v, want KafkaStorageError because there is no room", err)
 		}
 		if exists(t, mem, "/a/t-0") {

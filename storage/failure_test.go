@@ -10,12 +10,12 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func TestDirectoryFailsAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		faults := vfs.NewFaults(vfs.NewMem())
+		faults := vfstest.NewFaults(vfstest.NewMem())
 		type failure struct {
 			dir        string
 			partitions []protocol.TopicPartition
@@ -33,8 +33,8 @@ func TestDirectoryFailsAlone(t *testing.T) {
 			fill(t, log, 2)
 			logs = append(logs, log)
 		}
-		faults.Inject(vfs.FailOp(vfs.OpSync, "/a/t-2", vfs.ErrInjected))
-		if err := logs[2].Sync(logs[2].EndOffset()); !errors.Is(err, kerr.KafkaStorageError) {
+		faults.Inject(vfstest.FailOp(vfstest.OpSync, "/a/t-2", vfstest.ErrInjected))
+		if err := logs[2].Flusher.Sync(logs[2].EndOffset()); !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("sync on a failing disk: error %v, want KafkaStorageError", err)
 		}
 		synctest.Wait()
@@ -71,12 +71,12 @@ func TestDirectoryFailsAlone(t *testing.T) {
 			t.Errorf("the failure of one directory was fatal: %v", <-fatal)
 		}
 
-		faults.Inject(vfs.FailOp(vfs.OpWrite, "/b/t-1", vfs.ErrInjected))
+		faults.Inject(vfstest.FailOp(vfstest.OpWrite, "/b/t-1", vfstest.ErrInjected))
 		if err := appendOne(logs[1]); !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("append to a failing disk: error %v, want KafkaStorageError", err)
 		}
 		synctest.Wait()
-		if err := <-fatal; !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, vfs.ErrInjected) {
+		if err := <-fatal; !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, vfstest.ErrInjected) {
 			t.Errorf("failure of the last directory: error %v, want KafkaStorageError with the injected error", err)
 		}
 		if _, err := s.Create(tp("new", 1), protocol.TopicID{1}, smallTopic(), true); !errors.Is(err, kerr.KafkaStorageError) {
@@ -88,23 +88,23 @@ func TestDirectoryFailsAlone(t *testing.T) {
 // A failure during Load is reported after Start.
 func TestDirectoryFailsAtLoad(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s := loaded(t, mem, "/a", "/b")
 		for i := range int32(4) {
 			fill(t, mustCreate(t, s, tp("t", i)), 2)
 		}
 		stop(t, s)
-		faults := vfs.NewFaults(mem)
+		faults := vfstest.NewFaults(mem)
 		told := make(chan string, 10)
 		s, err := Open(kafkaIntervals("/a", "/b"), faults, commitlog.NewFileCache(50), nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		s.OnDirFailure(func(dir string, partitions []protocol.TopicPartition) { told <- dir })
-		faults.Inject(vfs.FailOp(vfs.OpOpen, "/b/t-3", vfs.ErrInjected))
-		faults.Inject(func(c vfs.Call) error {
+		faults.Inject(vfstest.FailOp(vfstest.OpOpen, "/b/t-3", vfstest.ErrInjected))
+		faults.Inject(func(c vfstest.Call) error {
 			if len(c.Name) >= 6 && c.Name[:6] == "/b/t-3" {
-				return vfs.ErrInjected
+				return vfstest.ErrInjected
 			}
 			return nil
 		})

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/seeds"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // TestDiskFaults runs random operations on a Store and makes one file operation fail: with an
@@ -34,16 +34,16 @@ func (w *world) runWithFault() error {
 	}
 	var faulty string // the file whose operation failed
 	n := 1 + w.rng.IntN(1<<(3+w.rng.IntN(9)))
-	w.fault = func(c vfs.Call) error {
+	w.fault = func(c vfstest.Call) error {
 		if n--; n != 0 {
 			return nil
 		}
-		faulty, w.faulted, w.lossy = c.Name, true, c.Op == vfs.OpSync
+		faulty, w.faulted, w.lossy = c.Name, true, c.Op == vfstest.OpSync
 		w.note("FAULT at %s %s", c.Op, c.Name)
-		if c.Op == vfs.OpWrite {
-			return &vfs.ShortWrite{N: w.odds.IntN(c.Len + 1), Err: vfs.ErrInjected}
+		if c.Op == vfstest.OpWrite {
+			return &vfstest.ShortWrite{N: w.odds.IntN(c.Len + 1), Err: vfstest.ErrInjected}
 		}
-		return vfs.ErrInjected
+		return vfstest.ErrInjected
 	}
 	w.left, w.odds = 1<<30, rand.New(rand.NewPCG(w.rng.Uint64(), 0))
 	for step, after := 0, 0; step < 2000 && after < 30; step++ {

@@ -73,7 +73,7 @@ func (s *Store) flush(ctx context.Context, d *directory) {
 				next = max(every/4, minFlushTick)
 			}
 			// If the disk is full, the next round tries again.
-			if err := s.flushLog(h, last, now); err != nil && !vfs.NoRoom(err) && d.online() && s.isCurrent(h) {
+			if err := s.flushLog(h, last, now); err != nil && !vfs.IsNoSpace(err) && d.online() && s.isCurrent(h) {
 				if errors.Is(err, kerr.KafkaStorageError) {
 					d.fail(err)
 					return
@@ -96,7 +96,7 @@ func needsFrequentFlush(h *partitionLog) bool { return flushEvery(h) < 4*sealInt
 // flushLog syncs a log if flush.ms has passed for some of its records. last is the time of the
 // flusher's previous check.
 func (s *Store) flushLog(h *partitionLog, last, now time.Time) error {
-	synced, end := h.log.SyncedOffset(), h.log.EndOffset()
+	synced, end := h.log.Flusher.SyncedOffset(), h.log.EndOffset()
 	if synced >= end {
 		h.unsyncedSince = time.Time{}
 	} else {
@@ -104,7 +104,7 @@ func (s *Store) flushLog(h *partitionLog, last, now time.Time) error {
 			h.unsyncedSince = last
 		}
 		if every := flushEvery(h); every < math.MaxInt64 && now.Sub(h.unsyncedSince) >= every {
-			if err := h.log.Sync(end); err != nil {
+			if err := h.log.Flusher.Sync(end); err != nil {
 				return err
 			}
 			h.unsyncedSince = time.Time{}
@@ -114,16 +114,16 @@ func (s *Store) flushLog(h *partitionLog, last, now time.Time) error {
 			return nil
 		}
 	}
-	if h.log.SealedUnsynced() {
-		return h.log.Sync(synced + 1)
+	if h.log.Flusher.SealedUnsynced() {
+		return h.log.Flusher.Sync(synced + 1)
 	}
 	// Do this as often as recovery points are written.
-	if every := s.cfg.RecoveryCheckpointInterval; every > 0 && end != h.smallUntil && now.Sub(h.lastCheckpoint) >= every {
-		if h.log.UncheckedBytes() >= uncheckedBytes {
+	if every := s.cfg.RecoveryCheckpointInterval; every > 0 && end != h.skippedAtEnd && now.Sub(h.lastCheckpoint) >= every {
+		if h.log.Flusher.UncheckedBytes() >= uncheckedBytes {
 			h.lastCheckpoint = now
-			return h.log.Checkpoint()
+			return h.log.Flusher.Checkpoint()
 		}
-		h.smallUntil = end
+		h.skippedAtEnd = end
 	}
 	return nil
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func TestFlushByTime(t *testing.T) {
@@ -18,7 +18,7 @@ func TestFlushByTime(t *testing.T) {
 			limit := time.Duration(ms) * time.Millisecond
 			var mu sync.Mutex
 			told := map[protocol.TopicPartition]int{}
-			s := started(t, kafkaIntervals("/a"), vfs.NewMem(), func(s *Store) {
+			s := started(t, kafkaIntervals("/a"), vfstest.NewMem(), func(s *Store) {
 				s.OnFlush(func(tp protocol.TopicPartition) {
 					mu.Lock()
 					defer mu.Unlock()
@@ -38,8 +38,8 @@ func TestFlushByTime(t *testing.T) {
 				fill(t, other, 1)
 				time.Sleep(limit + time.Microsecond)
 				synctest.Wait()
-				if log.SyncedOffset() != log.EndOffset() {
-					t.Fatalf("after %v the log is synced to %d, want %d", limit, log.SyncedOffset(), log.EndOffset())
+				if log.Flusher.SyncedOffset() != log.EndOffset() {
+					t.Fatalf("after %v the log is synced to %d, want %d", limit, log.Flusher.SyncedOffset(), log.EndOffset())
 				}
 			}
 			mu.Lock()
@@ -54,7 +54,7 @@ func TestFlushByTime(t *testing.T) {
 // A flush.ms that is set later takes effect at once.
 func TestFlushByTimeSetLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := started(t, kafkaIntervals("/a"), vfs.NewMem())
+		s := started(t, kafkaIntervals("/a"), vfstest.NewMem())
 		defer stop(t, s)
 		log := mustCreate(t, s, tp("t", 0))
 		time.Sleep(time.Minute)
@@ -64,8 +64,8 @@ func TestFlushByTimeSetLater(t *testing.T) {
 		fill(t, log, 1)
 		time.Sleep(20 * time.Millisecond)
 		synctest.Wait()
-		if log.SyncedOffset() != log.EndOffset() {
-			t.Errorf("the log is synced to %d, want %d", log.SyncedOffset(), log.EndOffset())
+		if log.Flusher.SyncedOffset() != log.EndOffset() {
+			t.Errorf("the log is synced to %d, want %d", log.Flusher.SyncedOffset(), log.EndOffset())
 		}
 	})
 }
@@ -75,20 +75,20 @@ func TestFlushByTimeSetLater(t *testing.T) {
 func TestFlusherIsWokenOnlyForShortFlushMS(t *testing.T) {
 	for _, c := range []struct {
 		ms    int64
-		hurry bool
+		force bool
 	}{{math.MaxInt64, false}, {4000, false}, {3999, true}} {
-		s := loaded(t, vfs.NewMem(), "/a") // its flusher does not run yet
+		s := loaded(t, vfstest.NewMem(), "/a") // its flusher does not run yet
 		cfg := smallTopic()
 		cfg.FlushMS = c.ms
 		woken := func(how string) {
 			t.Helper()
 			select {
 			case <-s.dirs[0].flushRequest:
-				if !c.hurry {
+				if !c.force {
 					t.Errorf("flush.ms=%d, %s: the flusher was woken", c.ms, how)
 				}
 			default:
-				if c.hurry {
+				if c.force {
 					t.Errorf("flush.ms=%d, %s: the flusher was not woken", c.ms, how)
 				}
 			}
@@ -106,18 +106,18 @@ func TestFlusherIsWokenOnlyForShortFlushMS(t *testing.T) {
 // Sealed segments are synced in the background.
 func TestRolledSegmentsAreSynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := started(t, kafkaIntervals("/a"), vfs.NewMem())
+		s := started(t, kafkaIntervals("/a"), vfstest.NewMem())
 		defer stop(t, s)
 		log := mustCreate(t, s, tp("t", 0))
 		synctest.Wait() // the flusher has seen the new log
 		fill(t, log, 20)
-		if log.RecoveryPoint() != 0 {
-			t.Fatalf("recovery point %d before the segment was synced, want 0", log.RecoveryPoint())
+		if log.Flusher.RecoveryPoint() != 0 {
+			t.Fatalf("recovery point %d before the segment was synced, want 0", log.Flusher.RecoveryPoint())
 		}
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if log.RecoveryPoint() == 0 {
-			t.Errorf("recovery point %d of %d after the sync, want more than 0", log.RecoveryPoint(), log.EndOffset())
+		if log.Flusher.RecoveryPoint() == 0 {
+			t.Errorf("recovery point %d of %d after the sync, want more than 0", log.Flusher.RecoveryPoint(), log.EndOffset())
 		}
 	})
 }
@@ -125,7 +125,7 @@ func TestRolledSegmentsAreSynced(t *testing.T) {
 // Logs that have grown much are synced in the background, so that recovery has little to check.
 func TestGrowingLogsAreCheckpointed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s := started(t, kafkaIntervals("/a"), mem)
 		defer stop(t, s)
 		cfg := smallTopic()
@@ -150,8 +150,8 @@ func TestGrowingLogsAreCheckpointed(t *testing.T) {
 		}
 		time.Sleep(5 * time.Minute)
 		synctest.Wait()
-		if log.RecoveryPoint() != 0 {
-			t.Errorf("recovery point %d after 60 MB, want 0", log.RecoveryPoint())
+		if log.Flusher.RecoveryPoint() != 0 {
+			t.Errorf("recovery point %d after 60 MB, want 0", log.Flusher.RecoveryPoint())
 		}
 		for range 10 {
 			big()

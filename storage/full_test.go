@@ -58,7 +58,7 @@ func (w *world) tighten() {
 
 // noRoom reports whether err says that the disk is full.
 func (w *world) noRoom(err error) bool {
-	if !w.scarce || !vfs.NoRoom(err) {
+	if !w.scarce || !vfs.IsNoSpace(err) {
 		return false
 	}
 	w.refused++

@@ -20,7 +20,7 @@ func (s *Store) createFuture(h *partitionLog, d *directory) (_ *Move, err error)
 		// There could be another future log in it.
 		return nil, fmt.Errorf("a log directory is offline: %w", kerr.KafkaStorageError)
 	}
-	if err := s.checkRoom(h, d); err != nil {
+	if err := s.checkSpace(h, d); err != nil {
 		return nil, err
 	}
 	d.partitionCount.Add(1)
@@ -35,9 +35,9 @@ func (s *Store) createFuture(h *partitionLog, d *directory) (_ *Move, err error)
 	path := d.join(futureDirName(h.tp))
 	log, err := commitlog.Open(s.options(d, path, h.tp, h.log.Config(), commitlog.Options{CleanedOffset: noEntry}))
 	if err == nil {
-		err = log.SetTopicID(h.log.TopicID())
+		err = log.Metadata.SetTopicID(h.log.Metadata.TopicID())
 	}
-	if vfs.NoRoom(err) {
+	if vfs.IsNoSpace(err) {
 		return nil, errors.Join(err, d.fs.RemoveAll(path))
 	}
 	if err != nil {
@@ -51,9 +51,9 @@ func (s *Store) createFuture(h *partitionLog, d *directory) (_ *Move, err error)
 	return s.attach(future, h)
 }
 
-// checkRoom returns an error if the partition would not fit into d, together with all others that
+// checkSpace returns an error if the partition would not fit into d, together with all others that
 // move there. A full disk would stop the partitions that are there already.
-func (s *Store) checkRoom(h *partitionLog, d *directory) error {
+func (s *Store) checkSpace(h *partitionLog, d *directory) error {
 	usable, _, err := d.fs.Space(d.path)
 	if err != nil {
 		return nil // unknown
@@ -76,13 +76,13 @@ func (s *Store) checkRoom(h *partitionLog, d *directory) error {
 // anything is appended to that one, see commitlog.Log.BeginCopy. If it fails, the future log is
 // deleted.
 func (s *Store) attach(future, current *partitionLog) (*Move, error) {
-	current.log.PauseCompaction()
-	future.log.PauseCompaction()
+	current.log.Compactor.Pause()
+	future.log.Compactor.Pause()
 	m := &Move{store: s, to: future, from: current}
 	var err error
 	m.copying, err = current.log.BeginCopy(future.log)
 	if err != nil {
-		current.log.ResumeCompaction()
+		current.log.Compactor.Resume()
 		m.from = nil
 		return nil, errors.Join(err, s.dropFuture(m))
 	}
@@ -100,15 +100,15 @@ func (s *Store) attachFuture(h *partitionLog) {
 		return
 	}
 	if m.to.dir == h.dir { // there is nothing to move
-		s.logDropped(m, s.dropFuture(m))
+		s.logEndedMove(m, s.dropFuture(m))
 		return
 	}
 	if _, err := s.attach(m.to, h); err != nil {
-		s.logDropped(m, err)
+		s.logEndedMove(m, err)
 	}
 }
 
-func (s *Store) logDropped(m *Move, err error) {
+func (s *Store) logEndedMove(m *Move, err error) {
 	s.logger.Warn("the move of a partition to another log directory has ended", "partition", m.to.tp.String(), "to", m.to.dir.path, "err", err)
 }
 

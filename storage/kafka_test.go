@@ -7,14 +7,14 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // kafkaDirs creates the directories of a Kafka broker: Kafka's own text files, and our logs
 // with the same end offsets.
-func kafkaDirs(t *testing.T, state string) *vfs.Mem {
+func kafkaDirs(t *testing.T, state string) *vfstest.Mem {
 	t.Helper()
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	for _, dir := range []string{"d1", "d2"} {
 		from := "testdata/kafka-3.9.2/" + state + "/" + dir
 		s := loaded(t, mem, "/"+dir)

@@ -247,7 +247,7 @@ func (s *Store) openFound(f *foundDir, l *checkpointOffsets, cfg *config.Topic) 
 	}))
 	if err != nil {
 		d.tainted.Store(true)
-		if vfs.NoRoom(err) {
+		if vfs.IsNoSpace(err) {
 			err = fmt.Errorf("the disk is too full for its recovery, %d bytes are free; make some room and start again: %w", d.space.free(), err)
 		}
 		if errors.Is(err, kerr.KafkaStorageError) || !d.online() {
@@ -282,7 +282,7 @@ func (s *Store) options(d *directory, path string, tp protocol.TopicPartition, c
 	o.Files, o.ProducerIDExpiration, o.VerifyTransactions = s.files, s.cfg.ProducerExpiration(), s.cfg.VerifyTransactions
 	o.Logger = s.logger
 	o.OnTruncate = d.lowerOffsets
-	o.HasRoom = d.space.check
+	o.CheckSpace = d.space.check
 	o.Disk = d
 	return o
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func TestLoadRefuses(t *testing.T) {
@@ -29,7 +29,7 @@ func TestLoadRefuses(t *testing.T) {
 		"a bad suffix":         {[]string{"/a/t-0-delete"}, "t-0-delete"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			for _, dir := range c.dirs {
 				put(t, mem, dir+"/00000000000000000000.log", "records")
 			}
@@ -51,7 +51,7 @@ func TestLoadRefuses(t *testing.T) {
 // elsewhere.
 func TestLoadRemovesUnfinishedCreation(t *testing.T) {
 	for _, dirs := range [][]string{{"/a", "/b"}, {"/b", "/a"}} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		s := loaded(t, mem, "/b")
 		fill(t, mustCreate(t, s, tp("t", 0)), 2)
 		stop(t, s)
@@ -71,7 +71,7 @@ func TestLoadRemovesUnfinishedCreation(t *testing.T) {
 // An empty log that was in service is not such a remainder. The broker must not guess which of
 // two topics counts.
 func TestLoadRejectsPartitionInTwoDirectories(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	for dir, id := range map[string]string{"/a": "29XTU895SFuQWf5mmUxilg", "/b": "19XTU895SFuQWf5mmUxilg"} {
 		put(t, mem, dir+"/t-0/00000000000000000000.log", "")
 		put(t, mem, dir+"/t-0/partition.metadata", "version: 0\ntopic_id: "+id)
@@ -84,7 +84,7 @@ func TestLoadRejectsPartitionInTwoDirectories(t *testing.T) {
 }
 
 func TestLoadPassesOver(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	for _, dir := range []string{
 		"/a/remote-log-index-cache", "/a/__cluster_metadata-0", "/a/t-0.x-stray", "/a/t-1.x-delete",
 	} {
@@ -105,7 +105,7 @@ func TestLoadPassesOver(t *testing.T) {
 }
 
 func TestFutureLogIsKeptWithItsLines(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a", "/b")
 	fill(t, mustCreate(t, s, tp("t", 0)), 3)
 	fill(t, mustCreate(t, s, tp("t", 1)), 3)
@@ -143,7 +143,7 @@ func TestFutureLogIsKeptWithItsLines(t *testing.T) {
 
 func TestMalformedCheckpointTakesTheDirectoryOffline(t *testing.T) {
 	for kind := range checkpointKinds {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		put(t, mem, "/a/"+checkpointFiles[kind], "1\n0\n")
 		s := mustOpen(t, mem, "/a", "/b")
 		if err := load(s); err != nil {
@@ -165,7 +165,7 @@ func TestMalformedCheckpointTakesTheDirectoryOffline(t *testing.T) {
 
 // An interrupted load does not change the logs that it has not opened.
 func TestInterruptedLoad(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	for i := range int32(4) {
 		fill(t, mustCreate(t, s, tp("t", i)), 2)
@@ -194,7 +194,7 @@ func TestInterruptedLoad(t *testing.T) {
 }
 
 func TestLoadsLargestFirst(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	for i, n := range []int{1, 9, 4, 0} {
 		fill(t, mustCreate(t, s, tp("t", int32(i))), n)
@@ -219,7 +219,7 @@ func TestLoadsLargestFirst(t *testing.T) {
 }
 
 func TestLoadLogsWhatItDid(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	mustCreate(t, s, tp("t", 0))
 	stop(t, s)
@@ -240,7 +240,7 @@ func TestLoadLogsWhatItDid(t *testing.T) {
 // A configuration change during Load also reaches logs that are opened after it with the old
 // configuration.
 func TestSetTopicConfigWhileLoading(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	mustCreate(t, s, tp("t", 0))
 	stop(t, s)

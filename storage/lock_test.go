@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // lockHelperEnv makes this test binary lock a directory instead of running tests: "ours:DIR"
@@ -116,7 +117,7 @@ func TestLockAgainstAnotherProcess(t *testing.T) {
 
 // One locked directory prevents the start, and the others are unlocked again.
 func TestLockConflictReleasesTheRest(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	holder, err := openDirs(mem, "/b")
 	if err != nil {
 		t.Fatal(err)

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // smallTopic begins a new segment every few batches.
@@ -84,7 +85,7 @@ func appendOne(log *commitlog.Log) error {
 }
 
 func TestStopAndLoad(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a", "/b")
 	for i := range int32(5) {
 		log := mustCreate(t, s, tp("t", i))
@@ -92,7 +93,7 @@ func TestStopAndLoad(t *testing.T) {
 		log.AdvanceHighWatermark(log.EndOffset() / 2)
 	}
 	log, _ := s.Log(tp("t", 4))
-	if err := log.AdvanceStartOffset(5); err != nil {
+	if err := log.Retention.AdvanceStartOffset(5); err != nil {
 		t.Fatal(err)
 	}
 	stop(t, s)
@@ -136,7 +137,7 @@ func TestStopAndLoad(t *testing.T) {
 // If there is no time to close the logs, no marker is written, and the next start recovers
 // them.
 func TestStopWithoutTime(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	fill(t, mustCreate(t, s, tp("t", 0)), 5)
 	ctx, cancel := context.WithCancel(t.Context())
@@ -155,7 +156,7 @@ func TestStopWithoutTime(t *testing.T) {
 }
 
 func TestDirsDescribesSizes(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	mem.SetSpace(17, 42)
 	s := loaded(t, mem, "/a")
 	defer stop(t, s)
@@ -172,7 +173,7 @@ func TestDirsDescribesSizes(t *testing.T) {
 }
 
 func TestSetTopicConfig(t *testing.T) {
-	s := loaded(t, vfs.NewMem(), "/a")
+	s := loaded(t, vfstest.NewMem(), "/a")
 	defer stop(t, s)
 	a, b, other := mustCreate(t, s, tp("t", 0)), mustCreate(t, s, tp("t", 1)), mustCreate(t, s, tp("u", 0))
 	cfg := smallTopic()
@@ -185,7 +186,7 @@ func TestSetTopicConfig(t *testing.T) {
 
 // Many partitions share few file descriptors.
 func TestFewDescriptorsForManyPartitions(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s, err := Open(Config{Storage: config.Storage{Dirs: []string{"/a"}}}, mem, commitlog.NewFileCache(20), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -215,7 +216,7 @@ func TestRealFiles(t *testing.T) {
 		fill(t, mustCreate(t, s, tp("t", i)), 10)
 	}
 	log, _ := s.Log(tp("t", 3))
-	if err := log.Sync(log.EndOffset()); err != nil {
+	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.Delete(tp("t", 0)); err != nil {
@@ -240,7 +241,7 @@ func TestRealFiles(t *testing.T) {
 // Lost committed records are remembered over several crashes, until the log has followed a
 // leader.
 func TestLostRecordsAreRemembered(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	put(t, mem, "/a/t-0/00000000000000000000.log", "")
 	put(t, mem, "/a/"+highWatermarkFile, "0\n1\nt 0 8\n")
 	for range 2 {
@@ -257,7 +258,7 @@ func TestLostRecordsAreRemembered(t *testing.T) {
 // log then knows that it lacks records. A new topic of the same name does not lack any.
 func TestMissingPartitionLacksRecords(t *testing.T) {
 	for _, isNew := range []bool{false, true} {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		put(t, mem, "/a/"+highWatermarkFile, "0\n1\nt 0 8\n")
 		s := loaded(t, mem, "/a")
 		for round := range 2 { // the second one comes after a deletion

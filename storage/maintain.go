@@ -117,7 +117,7 @@ func (s *Store) maintain(ctx context.Context, d *directory) {
 				if !d.online() {
 					return // handleFailure logs it
 				}
-				if vfs.NoRoom(err) {
+				if vfs.IsNoSpace(err) {
 					continue // logged when the directory became full
 				}
 				s.logger.Error("maintenance of a log directory failed", "dir", d.path, "err", err)
@@ -184,11 +184,11 @@ func (s *Store) freeSpace(d *directory, now time.Time) error {
 	return nil
 }
 
-// purge removes the files of deleted segments whose delay is over, or all of them if hurry is
+// purge removes the files of deleted segments whose delay is over, or all of them if force is
 // set.
-func (s *Store) purge(d *directory, now time.Time, hurry bool) error {
+func (s *Store) purge(d *directory, now time.Time, force bool) error {
 	for _, h := range s.snapshot(nil, d) {
-		if _, err := h.log.PurgeDeleted(now, hurry); err != nil && s.isCurrent(h) {
+		if _, err := h.log.Retention.PurgeDeleted(now, force); err != nil && s.isCurrent(h) {
 			return fmt.Errorf("remove dropped segments of %v: %w", h.tp, err)
 		}
 	}
@@ -197,7 +197,7 @@ func (s *Store) purge(d *directory, now time.Time, hurry bool) error {
 
 func (s *Store) expireProducers(d *directory, now time.Time) error {
 	for _, h := range s.snapshot(nil, d) {
-		h.log.ExpireProducers(now, s.cfg.ProducerExpiration())
+		h.log.Producers.Expire(now, s.cfg.ProducerExpiration())
 	}
 	return nil
 }

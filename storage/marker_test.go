@@ -8,13 +8,14 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // The first start removes the clean-shutdown marker and ends before this is durable. After the second one, a
 // power loss must not bring the marker back: the logs may be damaged.
 func TestRemovedMarkerStaysAway(t *testing.T) {
-	mem := vfs.NewMem()
-	faults := vfs.NewFaults(mem)
+	mem := vfstest.NewMem()
+	faults := vfstest.NewFaults(mem)
 	start := func() (*directory, bool, error) {
 		d := newDirectory("/data", faults, 0, make(chan *directory, 1), slog.New(slog.DiscardHandler))
 		if err := d.prepare(); err != nil {
@@ -31,13 +32,13 @@ func TestRemovedMarkerStaysAway(t *testing.T) {
 	if err := errors.Join(vfs.WriteFileAtomic(mem, d.join(metaFile), []byte("version=0\nbroker.id=1\n")), d.writeMarker()); err != nil {
 		t.Fatal(err)
 	}
-	faults.Inject(func(c vfs.Call) error {
-		if c.Op == vfs.OpSyncDir {
-			return vfs.ErrInjected
+	faults.Inject(func(c vfstest.Call) error {
+		if c.Op == vfstest.OpSyncDir {
+			return vfstest.ErrInjected
 		}
 		return nil
 	})
-	if _, _, err := start(); !errors.Is(err, vfs.ErrInjected) {
+	if _, _, err := start(); !errors.Is(err, vfstest.ErrInjected) {
 		t.Fatalf("a start that cannot sync the directory: %v", err)
 	}
 	faults.Inject(nil)

@@ -37,9 +37,9 @@ type Move struct {
 	from    *partitionLog
 	copying *commitlog.Copy
 
-	release func() // ends the claim that Switch has taken
-	settled bool   // settle has done its work
-	oldErr  error  // why the old log could not be deleted; set by settle
+	release         func() // ends the claim that Switch has taken
+	switchCommitted bool   // commitSwitch has done its work
+	oldErr          error  // why the old log could not be deleted; set by commitSwitch
 }
 
 // CheckDir returns nil if path is an online log directory. Otherwise the error wraps
@@ -139,7 +139,7 @@ func (m *Move) Cancel() error {
 func (m *Move) endCopy() {
 	if m.from != nil {
 		m.copying.End()
-		m.from.log.ResumeCompaction()
+		m.from.log.Compactor.Resume()
 	}
 }
 
@@ -167,10 +167,10 @@ func (m *Move) Next(maxBytes int32) (copied int, done bool, err error) {
 func (m *Move) EndOffset() int64 { return m.to.log.EndOffset() }
 
 // SyncedOffset returns the offset below which the future log is durable.
-func (m *Move) SyncedOffset() int64 { return m.to.log.SyncedOffset() }
+func (m *Move) SyncedOffset() int64 { return m.to.log.Flusher.SyncedOffset() }
 
 // Sync makes everything that has been copied durable.
-func (m *Move) Sync() error { return m.to.log.Sync(m.to.log.EndOffset()) }
+func (m *Move) Sync() error { return m.to.log.Flusher.Sync(m.to.log.EndOffset()) }
 
 // SaveOffsets makes the log start offset of the future log durable.
 func (m *Move) SaveOffsets() error { return m.to.dir.checkpoints.update(logStarts) }
@@ -198,7 +198,7 @@ func (m *Move) Switch() (*commitlog.Log, error) {
 		if err := m.to.log.Rename(m.to.dir.join(tp.String())); err != nil {
 			return err
 		}
-		if err := m.copying.Finish(m.settle); err != nil {
+		if err := m.copying.Finish(m.commitSwitch); err != nil {
 			return errors.Join(err, m.to.log.Rename(future))
 		}
 		return nil
@@ -207,7 +207,7 @@ func (m *Move) Switch() (*commitlog.Log, error) {
 		release()
 		return nil, err
 	}
-	m.to.log.ResumeCompaction()
+	m.to.log.Compactor.Resume()
 	s.mu.Lock()
 	delete(s.moves, tp)
 	s.removeLog(h)
@@ -227,13 +227,13 @@ func (m *Move) Complete() error {
 	}
 	from.partitionCount.Add(-1)
 	from.checkpoints.remove(m.from)
-	err := m.to.log.Sync(m.to.log.EndOffset())
-	if vfs.NoRoom(err) && m.settled {
+	err := m.to.log.Flusher.Sync(m.to.log.EndOffset())
+	if vfs.IsNoSpace(err) && m.switchCommitted {
 		err = nil // the log writes its small files when there is room
 	}
 	if err == nil && m.oldErr != nil {
 		// The next start finds both logs. The recovery point shows which one is durable.
-		err = errors.Join(m.oldErr, m.to.log.Checkpoint(), to.checkpoints.update(recoveryPoints))
+		err = errors.Join(m.oldErr, m.to.log.Flusher.Checkpoint(), to.checkpoints.update(recoveryPoints))
 	}
 	to.checkpointSoon()
 	if err == nil {
@@ -243,22 +243,22 @@ func (m *Move) Complete() error {
 	m.from.log.Abandon()
 	m.store.mu.Lock()
 	defer m.store.mu.Unlock()
-	from.left = append(from.left, m.to.tp)
+	from.movedAway = append(from.movedAway, m.to.tp)
 	return storageError(err)
 }
 
-// settle does the last steps of the move, when all records of the new log are durable. An error is
+// commitSwitch does the last steps of the move, when all records of the new log are durable. An error is
 // about the new log directory.
-func (m *Move) settle() error {
+func (m *Move) commitSwitch() error {
 	to := m.to.dir
 	// Deleted records must not come back.
-	if err := to.checkpoints.update(logStarts); err != nil && !vfs.NoRoom(err) {
+	if err := to.checkpoints.update(logStarts); err != nil && !vfs.IsNoSpace(err) {
 		return err
 	}
 	if err := to.fs.SyncDir(to.path); err != nil {
 		return err
 	}
-	m.oldErr, m.settled = m.deleteOld(), true
+	m.oldErr, m.switchCommitted = m.deleteOld(), true
 	return nil
 }
 
@@ -267,7 +267,7 @@ func (m *Move) deleteOld() error {
 	d := m.from.dir
 	path := d.join(deletedDirName(m.to.tp))
 	switch err := m.from.log.Rename(path); {
-	case vfs.NoRoom(err): // for the longer name
+	case vfs.IsNoSpace(err): // for the longer name
 		m.from.log.Abandon()
 		if err := d.removePartition(d.join(m.to.tp.String())); err != nil {
 			return err

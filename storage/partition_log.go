@@ -20,7 +20,7 @@ type partitionLog struct {
 	// Only the flusher of dir uses these.
 	unsyncedSince  time.Time // not after the oldest unsynced append; zero: everything is synced
 	lastCheckpoint time.Time // when the flusher last called Checkpoint, or when the log was opened
-	smallUntil     int64     // up to this end offset, the log had too few new records for a Checkpoint
+	skippedAtEnd   int64     // at this end offset, the log had too few new records for a Checkpoint
 }
 
 func newPartitionLog(tp protocol.TopicPartition, d *directory, log *commitlog.Log) *partitionLog {
@@ -35,11 +35,11 @@ func newPartitionLog(tp protocol.TopicPartition, d *directory, log *commitlog.Lo
 func (h *partitionLog) checkpointOffset(kind checkpointKind) int64 {
 	switch kind {
 	case recoveryPoints:
-		return h.log.RecoveryPoint()
+		return h.log.Flusher.RecoveryPoint()
 	case highWatermarks:
 		return max(h.log.HighWatermark(), h.log.LostBelow()) // keep it if a second crash follows
 	case cleanerOffsets:
-		return h.log.CleanedOffset()
+		return h.log.Compactor.CleanedOffset()
 	}
 	// The log start offset needs no entry if it is at the beginning of a segment. It may be
 	// above the durable end of the log: if a power loss takes the end, so that the log ends

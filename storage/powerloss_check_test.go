@@ -155,15 +155,15 @@ func (p *part) check(log *commitlog.Log) error {
 	if err := checkProducers(log, h, p.start); err != nil {
 		return err
 	}
-	if epoch, ok := log.LatestEpoch(); ok && epoch > p.epoch {
+	if epoch, ok := log.Metadata.LatestEpoch(); ok && epoch > p.epoch {
 		return fmt.Errorf("leader epoch %d was never assigned", epoch)
 	}
-	if id := log.TopicID(); !id.IsZero() && id != p.id {
+	if id := log.Metadata.TopicID(); !id.IsZero() && id != p.id {
 		return fmt.Errorf("topic id %v instead of %v", id, p.id)
 	} else if id.IsZero() && p.synced > p.current().from {
 		return errors.New("synced records without a topic id")
 	}
-	if err := log.SetTopicID(p.id); err != nil { // as the controller will have it
+	if err := log.Metadata.SetTopicID(p.id); err != nil { // as the controller will have it
 		return err
 	}
 	p.lost = false
@@ -171,7 +171,7 @@ func (p *part) check(log *commitlog.Log) error {
 	p.start = start
 	p.synced = min(p.synced, end)
 	clear(p.next)
-	for _, producer := range log.Producers() {
+	for _, producer := range log.Producers.All() {
 		p.next[producer.ID] = producer.LastSequence() + 1
 	}
 	return nil
@@ -204,7 +204,7 @@ func readAll(log *commitlog.Log) ([]record.Batch, error) {
 	var all []record.Batch
 	offset, end := log.StartOffset(), log.EndOffset()
 	for offset < end {
-		r, err := log.Read(offset, 1<<20, end, true)
+		r, err := log.Reader.Read(offset, 1<<20, end, true)
 		if err != nil {
 			return nil, fmt.Errorf("read at %d: %w", offset, err)
 		}
@@ -250,7 +250,7 @@ func checkLookups(log *commitlog.Log, batches []record.Batch) error {
 	start, end := log.StartOffset(), log.EndOffset()
 	for _, b := range batches {
 		for _, offset := range []int64{max(b.BaseOffset(), start), b.LastOffset()} {
-			r, err := log.Read(offset, 1, end, true)
+			r, err := log.Reader.Read(offset, 1, end, true)
 			if err != nil {
 				return fmt.Errorf("look up %d: %w", offset, err)
 			}
@@ -261,7 +261,7 @@ func checkLookups(log *commitlog.Log, batches []record.Batch) error {
 			}
 		}
 		want := firstAt(batches, b.MaxTimestamp(), start)
-		offset, _, _, err := log.OffsetForTimestamp(b.MaxTimestamp(), end)
+		offset, _, _, err := log.Reader.OffsetForTimestamp(b.MaxTimestamp(), end)
 		if err != nil || offset != want {
 			return fmt.Errorf("look up timestamp %d: got %d, want %d, %v", b.MaxTimestamp(), offset, want, err)
 		}
@@ -301,7 +301,7 @@ func checkProducers(log *commitlog.Log, h history, start int64) error {
 			required[b.ProducerID()] = required[b.ProducerID()] || b.LastOffset() >= start
 		}
 	}
-	for _, p := range log.Producers() {
+	for _, p := range log.Producers.All() {
 		if last, known := want[p.ID]; !known || last != p.LastSequence() {
 			return fmt.Errorf("producer %d has last sequence %d, want %d (known %v)", p.ID, p.LastSequence(), last, known)
 		}

@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/seeds"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // TestPowerLossWhileMoving is TestPowerLoss with partitions that move between log directories all the
@@ -95,7 +95,7 @@ func (w *world) move(name protocol.TopicPartition, p *part) error {
 	if err := m.Complete(); err != nil {
 		return fmt.Errorf("complete the move: %w", err)
 	}
-	if _, err := readAll(old); err != nil && !errors.Is(err, kerr.KafkaStorageError) && !errors.Is(err, vfs.ErrInjected) {
+	if _, err := readAll(old); err != nil && !errors.Is(err, kerr.KafkaStorageError) && !errors.Is(err, vfstest.ErrInjected) {
 		return fmt.Errorf("the old log cannot be read: %w", err)
 	}
 	if _, err := log.AppendAsFollower(nil, 0); errors.Is(err, commitlog.ErrClosed) {

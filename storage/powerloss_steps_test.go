@@ -10,11 +10,24 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/commitlog/commitlogtest"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// step does one random operation.
+// step does one random operation, and then checks the order of the offsets in all logs.
 func (w *world) step() error {
+	if err := w.operate(); err != nil || w.image != nil {
+		return err
+	}
+	for _, log := range w.store.Logs() {
+		if err := commitlogtest.CheckOffsets(log); err != nil && log.Err() == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (w *world) operate() error {
 	name := protocol.TopicPartition{Topic: "t", Partition: int32(w.rng.IntN(4))}
 	p := w.parts[name]
 	if p == nil || p.gone {
@@ -37,7 +50,7 @@ func (w *world) step() error {
 		return w.sync(name, p, log, log.EndOffset())
 	case n < 70:
 		w.note("%v: checkpoint of the log", name)
-		if err := log.Checkpoint(); err != nil {
+		if err := log.Flusher.Checkpoint(); err != nil {
 			return fmt.Errorf("checkpoint of %v: %w", name, err)
 		}
 		return w.sync(name, p, log, log.EndOffset())
@@ -66,10 +79,10 @@ func (w *world) step() error {
 	case n < 97:
 		return w.kill()
 	default:
-		if !log.SealedUnsynced() {
+		if !log.Flusher.SealedUnsynced() {
 			return nil
 		}
-		return w.sync(name, p, log, log.SyncedOffset()+1)
+		return w.sync(name, p, log, log.Flusher.SyncedOffset()+1)
 	}
 }
 
@@ -86,11 +99,11 @@ func (w *world) create(name protocol.TopicPartition) error {
 	w.note("create %v", name)
 	log, err := w.store.Create(name, id, w.topic, true)
 	if err != nil {
-		p.gone = vfs.NoRoom(err) && w.image == nil // else part of it may be there, in a directory before
+		p.gone = vfs.IsNoSpace(err) && w.image == nil // else part of it may be there, in a directory before
 		return err
 	}
-	if log.EndOffset() != 0 || log.TopicID() != id {
-		return fmt.Errorf("new log of %v ends at %d and has id %v", name, log.EndOffset(), log.TopicID())
+	if log.EndOffset() != 0 || log.Metadata.TopicID() != id {
+		return fmt.Errorf("new log of %v ends at %d and has id %v", name, log.EndOffset(), log.Metadata.TopicID())
 	}
 	return nil
 }
@@ -117,7 +130,7 @@ func (w *world) append(name protocol.TopicPartition, p *part, log *commitlog.Log
 	sent.SetLeaderEpoch(p.epoch)
 	h.batches = append(h.batches, sent)
 	info, err := log.AppendAsLeader(batch, p.epoch, record.Client)
-	if vfs.NoRoom(err) { // then nothing is left
+	if vfs.IsNoSpace(err) { // then nothing is left
 		h.batches = h.batches[:len(h.batches)-1]
 	}
 	if err != nil {
@@ -137,14 +150,14 @@ func (w *world) append(name protocol.TopicPartition, p *part, log *commitlog.Log
 
 func (w *world) sync(name protocol.TopicPartition, p *part, log *commitlog.Log, upTo int64) error {
 	w.note("%v: sync up to %d", name, upTo)
-	if err := log.Sync(upTo); err != nil {
+	if err := log.Flusher.Sync(upTo); err != nil {
 		return fmt.Errorf("sync %v: %w", name, err)
 	}
-	if log.SyncedOffset() < min(upTo, log.EndOffset()) {
-		return fmt.Errorf("%v synced up to %d, not %d", name, log.SyncedOffset(), upTo)
+	if log.Flusher.SyncedOffset() < min(upTo, log.EndOffset()) {
+		return fmt.Errorf("%v synced up to %d, not %d", name, log.Flusher.SyncedOffset(), upTo)
 	}
 	if len(p.current().batches) > 0 { // else nothing was promised
-		p.synced = max(p.synced, log.SyncedOffset())
+		p.synced = max(p.synced, log.Flusher.SyncedOffset())
 		p.unsure, p.restarted = false, false
 	}
 	return nil
@@ -154,7 +167,7 @@ func (w *world) advanceStart(name protocol.TopicPartition, p *part, log *commitl
 	to := log.StartOffset() + w.rng.Int64N(log.HighWatermark()-log.StartOffset()+1)
 	w.note("%v: delete records before %d", name, to)
 	p.start = max(p.start, to)
-	return log.AdvanceStartOffset(to)
+	return log.Retention.AdvanceStartOffset(to)
 }
 
 // retain applies retention.
@@ -163,7 +176,7 @@ func (w *world) retain() error {
 		p := w.parts[h.tp]
 		before := p.start
 		p.start = max(p.start, h.log.HighWatermark())
-		n, err := h.log.DeleteExpired(time.Now())
+		n, err := h.log.Retention.DeleteExpired(time.Now())
 		if err != nil {
 			return fmt.Errorf("retention of %v: %w", h.tp, err)
 		}
@@ -176,7 +189,7 @@ func (w *world) retain() error {
 func (w *world) newEpoch(name protocol.TopicPartition, p *part, log *commitlog.Log) error {
 	p.epoch++
 	w.note("%v: epoch %d", name, p.epoch)
-	return log.AssignLeaderEpoch(p.epoch)
+	return log.Metadata.AssignLeaderEpoch(p.epoch)
 }
 
 func (w *world) truncate(name protocol.TopicPartition, p *part, log *commitlog.Log) error {
@@ -258,7 +271,7 @@ func (w *world) maintain() error {
 	}
 	w.note("purge %s", d.path)
 	for _, h := range w.logs() {
-		if _, err := h.log.PurgeDeleted(time.Now().Add(time.Hour), false); err != nil {
+		if _, err := h.log.Retention.PurgeDeleted(time.Now().Add(time.Hour), false); err != nil {
 			return err
 		}
 	}
@@ -324,7 +337,7 @@ func (w *world) reopen() error {
 		if log.EndOffset() != p.current().end() {
 			return fmt.Errorf("%v ends at %d instead of %d", name, log.EndOffset(), p.current().end())
 		}
-		if err := log.SetTopicID(p.id); err != nil { // as the controller will have it
+		if err := log.Metadata.SetTopicID(p.id); err != nil { // as the controller will have it
 			return err
 		}
 	}
@@ -335,7 +348,7 @@ func (w *world) reopen() error {
 // the partition was then created and deleted elsewhere. It is harmless: it is empty and has no
 // id, so it is used when the partition is created again.
 func (w *world) leftover(p *part, log *commitlog.Log) bool {
-	return w.faulted && p.gone && log != nil && log.EndOffset() == 0 && log.TopicID().IsZero()
+	return w.faulted && p.gone && log != nil && log.EndOffset() == 0 && log.Metadata.TopicID().IsZero()
 }
 
 // logs returns the logs in the order of their names.

@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // world is a Store on a file system that can lose its power, and a model of its possible
@@ -21,8 +22,8 @@ import (
 // operations.
 type world struct {
 	rng   *rand.Rand
-	mem   *vfs.Mem
-	image *vfs.Mem // what is left, once the power is gone
+	mem   *vfstest.Mem
+	image *vfstest.Mem // what is left, once the power is gone
 	dirs  []string
 	topic *config.Topic
 	store *Store
@@ -43,7 +44,7 @@ type world struct {
 	reserve int64
 
 	// fault, if set, is called before every file operation and can make it fail.
-	fault   func(vfs.Call) error
+	fault   func(vfstest.Call) error
 	faulted bool
 	// lossy: an fsync has failed. The page cache still has data that will never reach the disk.
 	// The next process, too, takes it for written. No broker that reads its log through the
@@ -104,7 +105,7 @@ func (p *part) current() *history { return &p.history[len(p.history)-1] }
 func newWorld(seed uint64) *world {
 	w := &world{
 		rng:   rand.New(rand.NewPCG(seed, 0x67726163)),
-		mem:   vfs.NewMem(),
+		mem:   vfstest.NewMem(),
 		parts: map[protocol.TopicPartition]*part{},
 		clock: 1_700_000_000_000,
 		left:  -1,
@@ -137,7 +138,7 @@ func (w *world) note(format string, args ...any) {
 // open opens the Store on w.mem.
 func (w *world) open() error {
 	for {
-		faults := vfs.NewFaults(w.mem)
+		faults := vfstest.NewFaults(w.mem)
 		faults.Inject(w.inject)
 		store, err := w.openOn(faults)
 		w.store = store
@@ -152,7 +153,7 @@ func (w *world) open() error {
 
 // inject is called before every file operation. At a power loss, it stores the disk's state in
 // w.image, and everything fails from then on.
-func (w *world) inject(c vfs.Call) error {
+func (w *world) inject(c vfstest.Call) error {
 	if w.left != 0 {
 		w.left--
 		if w.fault != nil {
@@ -164,7 +165,7 @@ func (w *world) inject(c vfs.Call) error {
 		w.note("power goes before %s %s", c.Op, c.Name)
 		w.image = w.mem.Crash(w.odds)
 	}
-	return vfs.ErrInjected
+	return vfstest.ErrInjected
 }
 
 func (w *world) openOn(fsys vfs.FS) (*Store, error) {

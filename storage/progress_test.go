@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // openingFS calls a function whenever the file of a log is opened.
@@ -24,7 +25,7 @@ func (f openingFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, 
 // Others see how far a load is while it lasts, and nothing before and after it.
 func TestLoadProgress(t *testing.T) {
 	const logs = 5
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	for i := range int32(logs) {
 		fill(t, mustCreate(t, s, tp("t", i)), 2)

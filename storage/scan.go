@@ -62,7 +62,7 @@ func (s *Store) scan() ([]*foundDir, error) {
 				first[key{tp, kind}] = f
 				continue
 			}
-			superfluous := needless(other, f)
+			superfluous := obsoleteOf(other, f)
 			if superfluous == nil {
 				return nil, fmt.Errorf("partition %v is in both %s and %s: a move between log directories was probably interrupted; "+
 					"remove the one that is on the disk that failed", tp, other.dir.join(other.name), d.join(name))
@@ -76,9 +76,9 @@ func (s *Store) scan() ([]*foundDir, error) {
 	return all, nil
 }
 
-// needless returns that one of two directories of a partition that can be removed, or nil if both may
+// obsoleteOf returns the one of two directories of a partition that can be removed, or nil if both may
 // be needed.
-func needless(a, b *foundDir) *foundDir {
+func obsoleteOf(a, b *foundDir) *foundDir {
 	switch {
 	case a.kind == futureDir: // both are only copies
 		return b

@@ -10,25 +10,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // Deleted records stay deleted once SaveStartOffsets has returned, even if nothing in the log
 // is durable yet.
 func TestSavedStartOffsetOutlivesACrash(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := loaded(t, mem, "/a")
 	defer stop(t, s)
 	log := mustCreate(t, s, tp("t", 0))
 	fill(t, log, 5)
 	log.AdvanceHighWatermark(10)
-	if err := log.AdvanceStartOffset(3); err != nil {
+	if err := log.Retention.AdvanceStartOffset(3); err != nil {
 		t.Fatal(err)
 	}
 	if errs := s.SaveStartOffsets([]protocol.TopicPartition{tp("t", 0), tp("elsewhere", 0)}); errs[0] != nil || errs[1] != nil {
 		t.Fatal(errs)
 	}
-	check := func(what string, after *vfs.Mem, leastEnd int64) {
+	check := func(what string, after *vfstest.Mem, leastEnd int64) {
 		t.Helper()
 		again := loaded(t, after, "/a")
 		defer stop(t, again)
@@ -48,14 +48,14 @@ func TestStartOffsetsShareAWrite(t *testing.T) {
 	const partitions, requests = 200, 40
 	var writes atomic.Int64
 	begun, goOn := make(chan struct{}), make(chan struct{})
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfstest.NewMem())
 	s := loaded(t, faults, "/a")
 	defer stop(t, s)
 	var all []protocol.TopicPartition
 	advance := func(to int64) {
 		for _, name := range all {
 			log, _ := s.Log(name)
-			if err := log.AdvanceStartOffset(to); err != nil {
+			if err := log.Retention.AdvanceStartOffset(to); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -66,8 +66,8 @@ func TestStartOffsetsShareAWrite(t *testing.T) {
 		fill(t, log, 3)
 		log.AdvanceHighWatermark(6)
 	}
-	faults.Inject(func(c vfs.Call) error {
-		if c.Op == vfs.OpRename && c.Name == "/a/"+logStartFile+".tmp" {
+	faults.Inject(func(c vfstest.Call) error {
+		if c.Op == vfstest.OpRename && c.Name == "/a/"+logStartFile+".tmp" {
 			if writes.Add(1) == 2 {
 				close(begun)
 				<-goOn
@@ -99,9 +99,9 @@ func TestStartOffsetsShareAWrite(t *testing.T) {
 	if writes.Load() != 3 {
 		t.Errorf("%d writes, want one, and one for all requests during another", writes.Load())
 	}
-	faults.Inject(func(c vfs.Call) error {
-		if c.Op == vfs.OpRename {
-			return vfs.ErrInjected
+	faults.Inject(func(c vfstest.Call) error {
+		if c.Op == vfstest.OpRename {
+			return vfstest.ErrInjected
 		}
 		return nil
 	})

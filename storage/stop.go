@@ -203,7 +203,7 @@ func (d *directory) unclean(err error) error {
 		return nil
 	}
 	again := d.tainted.Swap(true)
-	if !vfs.NoRoom(err) {
+	if !vfs.IsNoSpace(err) {
 		return err
 	}
 	if again {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // stepFS records when logs are written, synced and written back together.
@@ -52,7 +53,7 @@ func (f stepFile) Sync() error {
 // then they are synced one by one. This is not done for a few logs or for logs without new
 // records.
 func TestStopWritesAllBeforeItWaits(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	steps := make(chan string, 10000)
 	open := func() *Store { return loaded(t, stepFS{mem, steps}, "/a") }
 	stopped := func(s *Store) (seals, writeBacks, syncs int) {

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/cleaner"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -127,7 +127,7 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 			return nil, fmt.Errorf("log.dirs names %s twice", path)
 		}
 		seen[path] = true
-		s.dirs = append(s.dirs, newDirectory(path, fsys, cfg.ReserveBytes, s.failed, logger))
+		s.dirs = append(s.dirs, newDirectory(path, files.Retrying(fsys), cfg.ReserveBytes, s.failed, logger))
 	}
 	if err := s.prepare(); err != nil {
 		s.releaseAll()
@@ -142,6 +142,9 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	}, s.allLogs, logger)
 	return s, nil
 }
+
+// Files returns the cache of open files that all logs share.
+func (s *Store) Files() *commitlog.FileCache { return s.files }
 
 func (s *Store) prepare() error {
 	for _, d := range s.dirs {

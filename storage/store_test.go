@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func openDirs(fsys vfs.FS, dirs ...string) (*Store, error) {
@@ -65,7 +66,7 @@ func exists(t *testing.T, fsys vfs.FS, name string) bool {
 }
 
 func TestNewDirectoriesAreIdentified(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	s := mustOpen(t, mem, "/data/a", "/data/b")
 	if m := s.Meta(); m != noMeta {
 		t.Errorf("new directories belong to %+v, want nobody", m)
@@ -87,7 +88,7 @@ func TestNewDirectoriesAreIdentified(t *testing.T) {
 }
 
 func TestIdentifyKeepsWhatItDoesNotOwn(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	whole := "#\n#then\nversion=0\nbroker.id=1\ncluster.id=c\ndirectory.id=d1\n"
 	put(t, mem, "/a/"+metaFile, whole)
 	put(t, mem, "/b/"+metaFile, "broker.id=1\ndirectory.id=d2\n") // as Kafka 0.10.0 wrote it, and an id
@@ -105,7 +106,7 @@ func TestIdentifyKeepsWhatItDoesNotOwn(t *testing.T) {
 }
 
 func TestIdentifyRefusesForeignDirectories(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	put(t, mem, "/a/"+metaFile, "broker.id=1\ncluster.id=ours\n")
 	put(t, mem, "/a/"+cleanShutdownFile, "")
 	s := mustOpen(t, mem, "/a")
@@ -147,7 +148,7 @@ func TestOpenRefuses(t *testing.T) {
 		"a bad broker id": {"broker.id=x\n", "", "broker id"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
+			mem := vfstest.NewMem()
 			put(t, mem, "/a/"+metaFile, c.a)
 			put(t, mem, "/b/"+metaFile, c.b)
 			s, err := openDirs(mem, "/a", "/b")
@@ -168,31 +169,31 @@ func TestOpenRefuses(t *testing.T) {
 			}
 		})
 	}
-	if _, err := openDirs(vfs.NewMem()); err == nil {
+	if _, err := openDirs(vfstest.NewMem()); err == nil {
 		t.Error("an empty list of directories was accepted")
 	}
-	if _, err := openDirs(vfs.NewMem(), "/a", "/b/../a"); err == nil || !strings.Contains(err.Error(), "twice") {
+	if _, err := openDirs(vfstest.NewMem(), "/a", "/b/../a"); err == nil || !strings.Contains(err.Error(), "twice") {
 		t.Errorf("one directory given twice: error %v, want one that says so", err)
 	}
 }
 
 func TestOpenLeavesOutWhatFails(t *testing.T) {
-	for _, op := range []vfs.Op{vfs.OpMkdir, vfs.OpStat, vfs.OpSyncDir, vfs.OpLock} {
+	for _, op := range []vfstest.Op{vfstest.OpMkdir, vfstest.OpStat, vfstest.OpSyncDir, vfstest.OpLock} {
 		t.Run(string(op), func(t *testing.T) {
-			faults := vfs.NewFaults(vfs.NewMem())
+			faults := vfstest.NewFaults(vfstest.NewMem())
 			name := "/b"
-			if op == vfs.OpSyncDir {
+			if op == vfstest.OpSyncDir {
 				name = "/" // where the new directory's name is
 			}
 			broken := "/b"
-			faults.Inject(func(c vfs.Call) error {
+			faults.Inject(func(c vfstest.Call) error {
 				if c.Op == op && (c.Name == name || c.Name == "/b/"+lockFile) {
-					return vfs.ErrInjected
+					return vfstest.ErrInjected
 				}
 				return nil
 			})
 			dirs := []string{"/x/a", "/b"}
-			if op == vfs.OpSyncDir {
+			if op == vfstest.OpSyncDir {
 				put(t, faults, "/x/a/file", "") // so that only /b needs the root synced
 			}
 			s := mustOpen(t, faults, dirs...)
@@ -208,14 +209,14 @@ func TestOpenLeavesOutWhatFails(t *testing.T) {
 		})
 	}
 	t.Run("all", func(t *testing.T) {
-		faults := vfs.NewFaults(vfs.NewMem())
-		faults.Inject(vfs.FailOp(vfs.OpMkdir, "/", vfs.ErrInjected))
-		if _, err := openDirs(faults, "/a", "/b"); !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, vfs.ErrInjected) {
+		faults := vfstest.NewFaults(vfstest.NewMem())
+		faults.Inject(vfstest.FailOp(vfstest.OpMkdir, "/", vfstest.ErrInjected))
+		if _, err := openDirs(faults, "/a", "/b"); !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, vfstest.ErrInjected) {
 			t.Errorf("all directories fail: error %v, want KafkaStorageError with the injected error", err)
 		}
 	})
 	t.Run("a file in its place", func(t *testing.T) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		put(t, mem, "/a", "")
 		if _, err := openDirs(mem, "/a"); err == nil || !strings.Contains(err.Error(), "not a directory") {
 			t.Errorf("a file as log directory: error %v, want one that says so", err)

@@ -97,7 +97,7 @@ func (w *watchedFS) track(op func() error) error {
 func (w *watchedFS) withReserve(op func() error) error {
 	defer w.dir.writes.end(w.dir.writes.begin())
 	err := op()
-	for vfs.NoRoom(err) && w.dir.space.shrinkReserve(err) {
+	for vfs.IsNoSpace(err) && w.dir.space.shrinkReserve(err) {
 		err = op()
 	}
 	return err
@@ -106,7 +106,7 @@ func (w *watchedFS) withReserve(op func() error) error {
 // checkFull is check for operations that may fail on a full disk. An fsync is not one of them:
 // the data was accepted before and is lost.
 func (w *watchedFS) checkFull(err error, tolerated ...error) error {
-	if vfs.NoRoom(err) {
+	if vfs.IsNoSpace(err) {
 		w.dir.space.markFull(err)
 		return err
 	}
@@ -263,7 +263,7 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	begun := f.fs.dir.writes.begin()
 	n, err := f.File.WriteAt(p, off)
 	f.fs.dir.writeTimes.Observe(int64(f.fs.dir.writes.end(begun)))
-	if vfs.NoRoom(err) && !f.records {
+	if vfs.IsNoSpace(err) && !f.records {
 		err = f.fs.withReserve(func() error {
 			n, err = f.File.WriteAt(p, off)
 			return err

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // use runs every operation of a log in a directory with the file /d/t-0/x, and returns the
@@ -46,17 +47,17 @@ func use(fsys vfs.FS) map[string]error {
 	return errs
 }
 
-func watched(t *testing.T) (*vfs.Faults, *directory, chan *directory) {
-	faults := vfs.NewFaults(vfs.NewMem())
+func watched(t *testing.T) (*vfstest.Faults, *directory, chan *directory) {
+	faults := vfstest.NewFaults(vfstest.NewMem())
 	put(t, faults, "/d/t-0/x", "abc")
 	failed := make(chan *directory, 1)
 	return faults, newDirectory("/d", faults, 0, failed, slog.New(slog.DiscardHandler)), failed
 }
 
 func TestEveryIOErrorTakesTheDirectoryOffline(t *testing.T) {
-	for _, op := range []vfs.Op{
-		vfs.OpOpen, vfs.OpRead, vfs.OpWrite, vfs.OpTruncate, vfs.OpSync, vfs.OpMkdir, vfs.OpRename,
-		vfs.OpRemove, vfs.OpModTime, vfs.OpReadDir, vfs.OpStat, vfs.OpSyncDir, vfs.OpSpace,
+	for _, op := range []vfstest.Op{
+		vfstest.OpOpen, vfstest.OpRead, vfstest.OpWrite, vfstest.OpTruncate, vfstest.OpSync, vfstest.OpMkdir, vfstest.OpRename,
+		vfstest.OpRemove, vfstest.OpModTime, vfstest.OpReadDir, vfstest.OpStat, vfstest.OpSyncDir, vfstest.OpSpace,
 	} {
 		t.Run(string(op), func(t *testing.T) {
 			faults, d, failed := watched(t)
@@ -65,9 +66,9 @@ func TestEveryIOErrorTakesTheDirectoryOffline(t *testing.T) {
 					t.Fatalf("%s without a fault: %v", name, err)
 				}
 			}
-			faults.Inject(vfs.FailOp(op, "", vfs.ErrInjected))
+			faults.Inject(vfstest.FailOp(op, "", vfstest.ErrInjected))
 			use(d.fs)
-			if d.online() || !errors.Is(d.cause(), vfs.ErrInjected) {
+			if d.online() || !errors.Is(d.cause(), vfstest.ErrInjected) {
 				t.Fatalf("online %v, cause %v; want offline because of the injected error", d.online(), d.cause())
 			}
 			select {
@@ -92,7 +93,7 @@ func TestEveryIOErrorTakesTheDirectoryOffline(t *testing.T) {
 func TestTooManyOpenFilesIsNoFailure(t *testing.T) {
 	for _, lack := range []error{syscall.EMFILE, syscall.ENFILE} {
 		faults, d, _ := watched(t)
-		faults.Inject(vfs.FailOp(vfs.OpOpen, "", &fs.PathError{Op: "open", Path: "x", Err: lack}))
+		faults.Inject(vfstest.FailOp(vfstest.OpOpen, "", &fs.PathError{Op: "open", Path: "x", Err: lack}))
 		if errs := use(d.fs); !errors.Is(errs["open"], lack) || !errors.Is(errs["create"], lack) {
 			t.Errorf("errors %v, want the lack of file descriptors for open and create", errs)
 		}
@@ -108,7 +109,7 @@ func TestOpenFilesOfAnOfflineDirectoryAnswerErrors(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.fail(vfs.ErrInjected)
+	d.fail(vfstest.ErrInjected)
 	_, werr := f.WriteAt([]byte("x"), 0)
 	_, rerr := f.ReadAt(make([]byte, 1), 0)
 	_, zerr := f.Size()
@@ -156,9 +157,9 @@ func TestOrdinaryAnswersAreNoFailure(t *testing.T) {
 }
 
 // durableDirectory returns an empty log directory /d that survives a power loss.
-func durableDirectory(t *testing.T) (*vfs.Mem, *directory) {
+func durableDirectory(t *testing.T) (*vfstest.Mem, *directory) {
 	t.Helper()
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	if err := mem.MkdirAll("/d", 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -206,8 +207,8 @@ func TestSyncedNamesAreReachable(t *testing.T) {
 func TestNamesAreSyncedTogether(t *testing.T) {
 	faults, d, _ := watched(t)
 	syncs := 0
-	faults.Inject(func(c vfs.Call) error {
-		if c.Op == vfs.OpSyncDir && c.Name == "/d" {
+	faults.Inject(func(c vfstest.Call) error {
+		if c.Op == vfstest.OpSyncDir && c.Name == "/d" {
 			syncs++
 		}
 		return nil

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func TestProgress(t *testing.T) {
@@ -57,7 +57,7 @@ func until(t *testing.T, what string, holds func() bool) {
 // A disk that hangs delays only its own writes. After a while other brokers should lead, until
 // it responds again.
 func TestHungDirectoryDelaysOnlyItself(t *testing.T) {
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfstest.NewMem())
 	defer faults.Resume()
 	type stall struct {
 		dir        string
@@ -82,7 +82,7 @@ func TestHungDirectoryDelaysOnlyItself(t *testing.T) {
 		logs = append(logs, log)
 	}
 
-	faults.Hang(vfs.HangChanges("/a"))
+	faults.Hang(vfstest.HangChanges("/a"))
 	hung := make(chan error, 1)
 	go func() { hung <- appendOne(logs[0]) }()
 	until(t, "one write hangs", func() bool { return faults.Hung() > 0 })
@@ -95,9 +95,9 @@ func TestHungDirectoryDelaysOnlyItself(t *testing.T) {
 		}
 		// Requests for several partitions can still use the offsets of the log that hangs.
 		logs[0].AdvanceHighWatermark(1)
-		logs[0].EndOffsetForEpoch(0)
-		if logs[0].HighWatermark() != 1 || logs[0].TopicID().IsZero() {
-			t.Errorf("the log that hangs has high watermark %d and topic id %v, want 1 and its id", logs[0].HighWatermark(), logs[0].TopicID())
+		logs[0].Metadata.EndOffsetForEpoch(0)
+		if logs[0].HighWatermark() != 1 || logs[0].Metadata.TopicID().IsZero() {
+			t.Errorf("the log that hangs has high watermark %d and topic id %v, want 1 and its id", logs[0].HighWatermark(), logs[0].Metadata.TopicID())
 		}
 		until(t, "it is known", logs[0].Disk().Hangs)
 		if log, err := s.Create(tp("new", 0), protocol.TopicID{1}, smallTopic(), true); err != nil || log.Dir() != "/b/new-0" {
@@ -140,14 +140,14 @@ func TestHungDirectoryDelaysOnlyItself(t *testing.T) {
 // A stop ends within a bounded time, returns an error for the directory that hangs, and closes
 // the others cleanly.
 func TestStopDoesNotWaitForHungDirectory(t *testing.T) {
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfstest.NewMem())
 	defer faults.Resume() // end the operations that still hang
 	s := started(t, kafkaIntervals("/a", "/b"), faults)
 	s.hungTimeout = 100 * time.Millisecond
 	for i := range int32(2) {
 		fill(t, mustCreate(t, s, tp("t", i)), 2)
 	}
-	faults.Hang(vfs.HangChanges("/a"))
+	faults.Hang(vfstest.HangChanges("/a"))
 	stopped := make(chan error, 1)
 	go func() { stopped <- s.Stop(context.Background()) }()
 	select {
@@ -165,7 +165,7 @@ func TestStopDoesNotWaitForHungDirectory(t *testing.T) {
 
 // Records that wait for a disk take memory that all clients share.
 func TestWaitingRecordsAreBounded(t *testing.T) {
-	d := newDirectory("/a", vfs.NewMem(), 0, nil, nil)
+	d := newDirectory("/a", vfstest.NewMem(), 0, nil, nil)
 	if err := d.BeginAppend(2 * maxWaitingBytes); err != nil {
 		t.Errorf("one that is large, alone: %v", err)
 	}

@@ -14,16 +14,17 @@ func (t *transaction) add(now time.Time, r *request, fx *effects) {
 	err := t.checkProducer(r.producerID, r.epoch)
 	switch {
 	case err != nil:
-		answer(fx, r, err)
+		respond(fx, r, err)
 	case t.busy():
 		t.waitForTransition(now, r, fx)
 	case t.state == Ongoing && t.contains(r.partitions...):
-		answer(fx, r, nil)
+		respond(fx, r, nil)
 	case !t.mayGrow(r.partitions, fx):
-		answer(fx, r, kerr.CoordinatorNotAvailable)
+		respond(fx, r, kerr.CoordinatorNotAvailable)
 	default:
 		to := t.logValue
 		to.state = Ongoing
+		to.setVersion(r.version2)
 		to.partitions = sorted(slices.Concat(t.partitions, r.partitions))
 		if t.state != Ongoing {
 			to.startMS = now.UnixMilli()
@@ -34,7 +35,7 @@ func (t *transaction) add(now time.Time, r *request, fx *effects) {
 
 // verify sets the Err of each partition that is not in the transaction (KIP-890). An error is
 // about all partitions. Partitions whose record is not durable yet do not count: their producer
-// may not write to them before it has its answer.
+// may not write to them before it has its response.
 func (t *transaction) verify(producerID int64, epoch int16, partitions []Verified) error {
 	if t.state == Dead {
 		return errIDMapping
@@ -53,7 +54,7 @@ func (t *transaction) verify(producerID int64, epoch int16, partitions []Verifie
 	return nil
 }
 
-// Verified is a partition that may be in a transaction, and the answer.
+// Verified is a partition that may be in a transaction, and the result.
 type Verified struct {
 	protocol.TopicPartition
 	Err error // kerr.TransactionAbortable if it is not in the transaction

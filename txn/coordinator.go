@@ -7,9 +7,8 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/replica"
 )
 
 // Config is what a Coordinator needs.
@@ -28,14 +27,18 @@ type Config struct {
 // Coordinator coordinates the transactional ids whose partitions of __transaction_state this
 // broker leads. Safe for concurrent use.
 //
-// Each request is answered once, at the latest when the leadership ends. Replies are given
+// Each request gets one response, at the latest when the leadership ends. Responses are given
 // when no lock is held: before the method returns, or by the goroutine that acknowledges a
 // write. So they must not block.
 type Coordinator struct {
+	coordinator.Service // ids, as the broker drives it
+
 	settings       Settings
 	nextProducerID func(ctx context.Context) (int64, error)
 	ids            *coordinator.Runtime[*transaction, action]
 	markers        *markerSender
+	adds           *addSender
+	timeouts       timeoutLog
 	timedOut       atomic.Uint64 // transactions
 }
 
@@ -47,10 +50,9 @@ type (
 	scan      = coordinator.Scan[*transaction, action]
 )
 
-// New returns a Coordinator that coordinates nothing yet. Its RoleChanged must be subscribed
-// to replica.Replicas before this broker gets any role. Markers are sent to the leaders that
-// the view knows.
-func New(cfg Config, log coordinator.Log, view *cluster.View, sender Sender) (*Coordinator, error) {
+// New returns a Coordinator that coordinates nothing yet. Its RoleChanged must get every change
+// from this broker's first role on. Markers are sent to the leaders that the view knows.
+func New(cfg Config, log coordinator.Log, view *cluster.View, sender coordinator.Sender) (*Coordinator, error) {
 	if cfg.PartitionsOf == nil || cfg.NextProducerID == nil || log == nil || view == nil || sender == nil {
 		return nil, errors.New("txn: numbers of partitions, producer ids, the log of __transaction_state, the view and the sender are required")
 	}
@@ -61,14 +63,17 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender Sender) (*C
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	c := &Coordinator{settings: cfg.Settings, nextProducerID: cfg.NextProducerID, markers: newMarkerSender(cfg, view, sender)}
+	c.adds = newAddSender(sender, cfg.RequestTimeout)
+	c.timeouts.logger = cfg.Logger
 	c.ids = coordinator.New(coordinator.Config[*transaction, action]{
 		Topic:           protocol.TransactionStateTopic,
 		Keys:            "transactional ids",
 		New:             func(id string) *transaction { return newTransaction(id, &c.settings.Limits) },
-		NewLoader:       func(*partition) coordinator.Loader[*transaction] { return newLoader(&c.settings.Limits) },
+		NewLoader:       func() coordinator.Loader[*transaction] { return newLoader(&c.settings.Limits) },
 		Do:              c.do,
 		Resigned:        c.markers.drop,
 		Scans:           c.scans(cfg.Logger),
+		LogSuppressed:   c.logSuppressed,
 		PartitionCount:  func(ctx context.Context) (int32, error) { return cfg.PartitionsOf(ctx, protocol.TransactionStateTopic) },
 		Log:             log,
 		Acks:            -1,
@@ -78,6 +83,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender Sender) (*C
 		MaxBytesSetting: "gracchus.transaction.memory.bytes",
 		Logger:          cfg.Logger,
 	})
+	c.Service = c.ids
 	return c, nil
 }
 
@@ -87,13 +93,7 @@ func (c *Coordinator) scans(logger *slog.Logger) []scan {
 	return []scan{{
 		Interval: c.settings.AbortInterval,
 		Step:     (*transaction).abortIfTimedOut,
-		Done: func(aborted int) {
-			if aborted > 0 {
-				c.timedOut.Add(uint64(aborted))
-				logger.Info("aborting transactions that exceed their timeouts", "transactions", aborted)
-			}
-			c.markers.logSuppressed()
-		},
+		Done:     func(aborted int) { c.timedOut.Add(uint64(aborted)) },
 	}, {
 		Interval: c.settings.ExpirationInterval,
 		Step:     (*transaction).expire,
@@ -105,33 +105,17 @@ func (c *Coordinator) scans(logger *slog.Logger) []scan {
 	}}
 }
 
-// Start begins to answer requests, to load the partitions that this broker leads already, and
-// to look for transactions and transactional ids whose time has run out. The context limits
-// only the start. Errors are those of Config.PartitionsOf.
-func (c *Coordinator) Start(ctx context.Context) error { return c.ids.Start(ctx) }
+func (c *Coordinator) logSuppressed() {
+	c.timeouts.logSuppressed()
+	c.markers.logSuppressed()
+}
 
-// Stop answers all waiting requests with kerr.NotCoordinator, and later ones with
+// Stop responds to all waiting requests with kerr.NotCoordinator, and to later ones with
 // kerr.CoordinatorNotAvailable. Markers that were sent may still arrive.
-func (c *Coordinator) Stop(context.Context) error {
+func (c *Coordinator) Stop() {
+	c.adds.stop()
 	c.markers.stop()
 	c.ids.Stop()
-	return nil
-}
-
-// RoleChanged is called for every change of this broker's role in a partition, in the order
-// of the changes. It does not wait for a partition to be loaded.
-func (c *Coordinator) RoleChanged(e replica.RoleEvent) { c.ids.RoleChanged(e) }
-
-// PartitionsDeleted is called for partitions that were deleted.
-func (c *Coordinator) PartitionsDeleted(partitions []protocol.TopicPartition) {
-	c.ids.PartitionsDeleted(partitions)
-}
-
-// PartitionFor returns the partition of __transaction_state that a transactional id belongs
-// to. Errors are those of Config.PartitionsOf, and kerr.CoordinatorNotAvailable if the topic
-// does not exist.
-func (c *Coordinator) PartitionFor(ctx context.Context, id string) (int32, error) {
-	return c.ids.PartitionFor(ctx, id)
 }
 
 // do does what a step of a transactional id has asked for.
@@ -141,6 +125,8 @@ func (c *Coordinator) do(e *txnEntry, a action) {
 		c.markers.add(e, a.writeMarkers)
 	case a.needsProducerID != nil:
 		c.withNewProducerID(e.Partition, a.needsProducerID)
+	case a.timedOut != nil:
+		c.timeouts.log(e.Key, a.timedOut)
 	case a.again != nil:
 		// The goroutine that acknowledges a write must not append.
 		r := a.again
@@ -148,6 +134,6 @@ func (c *Coordinator) do(e *txnEntry, a action) {
 			r.refuse(err)
 		}
 	default:
-		a.reply(a.result)
+		a.respond(a.result)
 	}
 }

@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/replica"
 )
 
 // Two transactions, from the first request to the markers.
@@ -111,13 +111,13 @@ func TestNothingIsSaidBeforeItIsDurable(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			if answered() {
-				t.Errorf("%s got its reply before the record was durable", what)
+				t.Errorf("%s got its response before the record was durable", what)
 			}
 			l.expect(x, before)
 			l.log.Acknowledge(nil, true)
 			synctest.Wait()
 			if !answered() {
-				t.Errorf("%s got no reply after the record was durable", what)
+				t.Errorf("%s got no response after the record was durable", what)
 			}
 			l.expect(x, after)
 		}
@@ -148,8 +148,8 @@ func TestResignation(t *testing.T) {
 		onWay := l.end(x, pid, epoch, true)
 		waits := l.init(fromNothing(x))
 		synctest.Wait()
-		l.c.RoleChanged(role(1, replica.Follower, 4, replica.LeaderAndISR)) // old news
-		l.c.RoleChanged(role(1, replica.Leader, 6, replica.LeaderAndISR))   // the same leadership goes on
+		l.c.RoleChanged(role(1, notLeader, 4)) // old news
+		l.c.RoleChanged(role(1, leader, 6))    // the same leadership goes on
 		synctest.Wait()
 		if len(onWay) != 0 || len(waits) != 0 {
 			t.Fatal("an outdated change of the leadership ended the requests")
@@ -167,8 +167,8 @@ func TestResignation(t *testing.T) {
 
 		// A deleted topic begins with epoch 0 again.
 		l.log.Lead(1, -1)
-		l.c.RoleChanged(role(1, replica.None, 8, replica.Deleted))
-		l.c.PartitionsDeleted([]protocol.TopicPartition{{Topic: protocol.TransactionStateTopic, Partition: 1}})
+		l.c.RoleChanged(deleted(1, 8))
+		l.c.MetadataChanged(coordinator.MetadataChange{Deleted: []protocol.TopicPartition{{Topic: protocol.TransactionStateTopic, Partition: 1}}})
 		l.expect(x, "NOT_COORDINATOR")
 		l.leads(1, 0)
 		synctest.Wait()

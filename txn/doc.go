@@ -1,26 +1,10 @@
 // Package txn is the transaction coordinator. It gives each transactional id a producer id and
 // epoch, keeps the partitions of each transaction, and commits or aborts the transaction, as
-// Kafka 3.9 does. docs/transactions.md lists the improvements over Kafka.
+// Kafka does, in versions 1 and 2 at once. docs/transactions.md lists the improvements over Kafka.
 //
-// # Files
-//
-// The state machine of one transactional id, which is pure:
-//
-//	transaction.go     the state, and transitions that are being written to the log
-//	state_machine.go   what the coordinator's runtime calls, and the memory that the id takes
-//	state.go           the names of the states
-//	request.go         requests, and waiting for a transition
-//	init.go            InitProducerId
-//	add.go             AddPartitionsToTxn and AddOffsetsToTxn, and verification
-//	end.go             EndTxn, timeouts, completion, and expiry of the id
-//	record.go          records of __transaction_state
-//
-// The coordinator, on top of package coordinator:
-//
-//	coordinator.go     configuration, start and stop
-//	requests.go, list.go   the requests
-//	marker_sender.go   writing the markers of prepared transactions (phase two)
-//	marker_queue.go    requests to one broker
-//	verify.go          asking a coordinator, on any broker, about a transaction (KIP-890)
-//	errors.go, settings.go
+// Each transactional id is a pure state machine (transaction.go). Its state changes only when the
+// record of the change is in __transaction_state (record.go). [Coordinator] runs the state machines
+// on the runtime of package coordinator. When a transaction is prepared, markerSender writes its
+// markers to the partitions. [Verifier] asks the coordinator of an id, on any broker, whether a
+// partition is in its transaction (version 1), or to add it (version 2).
 package txn

@@ -2,27 +2,33 @@ package txn
 
 import "time"
 
-// end handles an EndTxn request: it writes that the transaction will be committed or aborted.
+// end handles an EndTxn request before version 5: it writes that the transaction will be committed or aborted.
 func (t *transaction) end(now time.Time, r *request, fx *effects) {
 	err := t.checkProducer(r.producerID, r.epoch)
-	prepared, complete := PrepareAbort, CompleteAbort
-	if r.commit {
-		prepared, complete = PrepareCommit, CompleteCommit
-	}
+	prepared, complete := r.endStates()
 	switch {
 	case err != nil:
-		answer(fx, r, err)
-	case t.pendingTransition != nil || t.state == prepared: // a request that is sent again is answered when the first one is
+		respond(fx, r, err)
+	case t.pendingTransition != nil || t.state == prepared: // a request that is sent again gets its response with the first one
 		t.waitForTransition(now, r, fx)
 	case t.state == Ongoing:
 		to := t.logValue
 		to.state = prepared
+		to.setVersion(false)
 		t.transitionTo(now, to, r, fx)
 	case t.state == complete:
-		answer(fx, r, nil)
+		respond(fx, r, nil)
 	default:
-		answer(fx, r, errTxnState)
+		respond(fx, r, errTxnState)
 	}
+}
+
+// endStates returns the states that an EndTxn request asks for.
+func (r *request) endStates() (prepared, complete State) {
+	if r.commit {
+		return PrepareCommit, CompleteCommit
+	}
+	return PrepareAbort, CompleteAbort
 }
 
 // markersWritten continues when every partition of the transaction has its marker or was deleted.
@@ -36,7 +42,11 @@ func (t *transaction) markersWritten(now time.Time, fx *effects) {
 	if t.state == PrepareCommit {
 		to.state = CompleteCommit
 	}
-	t.transitionTo(now, to, nil, fx)
+	to.producerID, to.epoch = t.nextProducer()
+	to.setVersion(t.version2)
+	if c := t.transitionTo(now, to, nil, fx); t.version2 {
+		c.previousProducerID = t.producerID
+	}
 }
 
 // abortIfTimedOut aborts the transaction if it is open for longer than its producer allowed.
@@ -45,6 +55,7 @@ func (t *transaction) abortIfTimedOut(now time.Time, fx *effects) int {
 	if t.state != Ongoing || t.pendingTransition != nil || t.startMS+int64(t.timeoutMS) >= now.UnixMilli() {
 		return 0
 	}
+	fx.Do(action{timedOut: &timedOutTransaction{t.logValue, now}})
 	t.fenceAndAbort(now, nil, fx)
 	return 1
 }

@@ -9,7 +9,7 @@ func (t *transaction) init(now time.Time, r *request, fx *effects) {
 	case t.pendingTransition != nil:
 		t.waitForTransition(now, r, fx)
 	case !t.mayContinue(r):
-		answer(fx, r, errFenced)
+		respond(fx, r, errFenced)
 	case t.state.prepared():
 		t.waitForTransition(now, r, fx)
 	case t.state == Ongoing:
@@ -27,28 +27,29 @@ func (t *transaction) init(now time.Time, r *request, fx *effects) {
 
 // mayContinue reports whether a request may continue with the producer id that it sends
 // (KIP-360). It may if it sends none, or the present one. It may also send the previous one,
-// whose epochs were used up: then it repeats a request whose answer was lost.
+// whose epochs were used up: then it repeats a request whose response was lost.
 func (t *transaction) mayContinue(r *request) bool {
-	return r.producerID == NoProducerID || !t.inLog || r.producerID == t.producerID ||
+	return r.producerID == NoProducerID || !t.inLog || r.producerID == t.producerID || t.isNextProducer(r.producerID, r.epoch) ||
 		r.producerID == t.previousProducerID && r.epoch >= lastEpoch
 }
 
 // needsNewProducerID reports whether the id needs a new producer id: it has none yet, or the
 // epochs of the present one are used up.
 func (t *transaction) needsNewProducerID(r *request) bool {
-	return !t.inLog || t.epoch >= lastEpoch && (r.producerID == NoProducerID || r.epoch == t.epoch)
+	return !t.inLog || t.epoch >= lastEpoch && (r.producerID == NoProducerID || r.epoch == t.epoch) ||
+		t.epoch > lastEpoch && r.epoch == t.previousEpoch
 }
 
 // startNewProducer gives the transactional id a new producer id, in epoch 0.
 func (t *transaction) startNewProducer(now time.Time, r *request, fx *effects) {
 	previous := NoEpoch
-	if r.producerID != NoProducerID {
-		previous = t.epoch
+	if r.producerID != NoProducerID && t.inLog {
+		previous = r.epoch
 	}
 	t.setProducer(now, r, r.newProducerID, 0, previous, fx)
 }
 
-// bumpEpoch gives the producer its next epoch. A request that is repeated gets the same answer
+// bumpEpoch gives the producer its next epoch. A request that is repeated gets the same response
 // again.
 func (t *transaction) bumpEpoch(now time.Time, r *request, fx *effects) {
 	switch {
@@ -60,7 +61,7 @@ func (t *transaction) bumpEpoch(now time.Time, r *request, fx *effects) {
 		// No other producer has come since: previousEpoch would be NoEpoch.
 		t.setProducer(now, r, t.producerID, t.epoch, t.previousEpoch, fx)
 	default:
-		answer(fx, r, errFenced)
+		respond(fx, r, errFenced)
 	}
 }
 
@@ -70,7 +71,8 @@ func (t *transaction) setProducer(now time.Time, r *request, producerID int64, e
 }
 
 // fenceAndAbort aborts the open transaction and fences its producer. The record has the next
-// epoch, which no producer ever gets.
+// epoch. In version 1 no producer ever gets it. In version 2 the producer may continue with it, as
+// after an abort of its own, unless a new producer has come.
 func (t *transaction) fenceAndAbort(now time.Time, by *request, fx *effects) {
 	to := t.logValue
 	to.state = PrepareAbort
@@ -79,4 +81,7 @@ func (t *transaction) fenceAndAbort(now time.Time, by *request, fx *effects) {
 	}
 	c := t.transitionTo(now, to, by, fx)
 	c.previousEpoch = NoEpoch
+	if t.version2 {
+		c.previousEpoch = to.epoch - 1
+	}
 }

@@ -17,10 +17,9 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
-	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/replica"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -143,6 +142,8 @@ func (b *brokers) write(broker int32, req *kmsg.WriteTxnMarkersRequest) (*kmsg.W
 	defer b.mu.Unlock()
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	ok := true
+	req.Version = 1 // as the pool sends it
+	ReadMarkerVersions(req)
 	for _, m := range req.Markers {
 		of := kmsg.NewWriteTxnMarkersResponseMarker()
 		of.ProducerID = m.ProducerID
@@ -183,6 +184,9 @@ func (b *brokers) writeOne(broker int32, tp protocol.TopicPartition, m *kmsg.Wri
 		what = "commit"
 	}
 	marker := fmt.Sprintf("%s %d/%d", what, m.ProducerID, m.ProducerEpoch)
+	if m.TransactionVersion == Version2 {
+		marker += " v2"
+	}
 	if b.written != nil && !b.written(tp, marker) {
 		return nil, false
 	}
@@ -253,27 +257,33 @@ func newLab(t testing.TB, log *coordinatortest.Log, b *brokers, change ...func(*
 }
 
 func (l *lab) stop() {
-	if err := l.c.Stop(context.Background()); err != nil {
-		l.t.Error(err)
-	}
+	l.c.Stop()
 	if used := l.c.ids.Usage(); used != (coordinator.Usage{}) {
 		l.t.Errorf("after the stop %+v is still in use", used)
 	}
 }
 
-func role(n int32, r replica.Role, epoch int32, cause replica.Cause) replica.RoleEvent {
-	return replica.RoleEvent{Partition: protocol.TopicPartition{Topic: protocol.TransactionStateTopic, Partition: n}, Role: r, Epoch: epoch, Cause: cause}
+const leader, notLeader = true, false
+
+func role(n int32, leads bool, epoch int32) coordinator.RoleChange {
+	return coordinator.RoleChange{Partition: protocol.TopicPartition{Topic: protocol.TransactionStateTopic, Partition: n}, Leader: leads, Epoch: epoch}
+}
+
+func deleted(n, epoch int32) coordinator.RoleChange {
+	change := role(n, notLeader, epoch)
+	change.Deleted = true
+	return change
 }
 
 // leads has the coordinator lead a partition.
 func (l *lab) leads(n, epoch int32) {
 	l.log.Lead(n, epoch)
-	l.c.RoleChanged(role(n, replica.Leader, epoch, replica.LeaderAndISR))
+	l.c.RoleChanged(role(n, leader, epoch))
 }
 
 func (l *lab) follows(n, epoch int32) {
 	l.log.Lead(n, -1)
-	l.c.RoleChanged(role(n, replica.Follower, epoch, replica.LeaderAndISR))
+	l.c.RoleChanged(role(n, notLeader, epoch))
 }
 
 // newLeader is newLab in a cluster of two brokers, with an id whose partition it leads,

@@ -27,7 +27,7 @@ func markerSize(tp protocol.TopicPartition) int {
 }
 
 // markerQueue holds the markers for one broker. Requests are sent one at a time. Markers that are
-// added while a request is being answered share the next one. markerSender.mu guards the queue.
+// added while a request is in flight share the next one. markerSender.mu guards the queue.
 type markerQueue struct {
 	txns []*pendingCompleteTxn // in the order in which they were added
 	// the partitions of each of txns
@@ -114,8 +114,8 @@ func (m *markerSender) handleResponse(broker int32, list []queuedMarkers, codes 
 	defer m.mu.Unlock()
 	for _, k := range list {
 		for _, tp := range k.partitions {
-			code, answered := codes[markerKey{k.producerID, tp}]
-			if !answered {
+			code, ok := codes[markerKey{k.producerID, tp}]
+			if !ok {
 				m.retry(k.pendingCompleteTxn, tp)
 				continue
 			}
@@ -164,6 +164,7 @@ func (m *markerSender) sendRequest(broker int32, list []queuedMarkers) (markerCo
 	for _, k := range list {
 		req.Markers = append(req.Markers, k.requestMarker())
 	}
+	tagMarkerVersions(req, list)
 	ctx, cancel := context.WithTimeout(m.ctx, m.timeout)
 	defer cancel()
 	resp, err := m.sender.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForTransactions}, req)

@@ -6,21 +6,14 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // markerRetry is how long a marker that could not be written waits for the next attempt.
 const markerRetry = 100 * time.Millisecond
-
-// Sender is the part of peer.Pool that this package needs.
-type Sender interface {
-	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
-}
 
 // markerSender writes the markers that end transactions (phase two). It sends them to the leaders
 // of the partitions, and repeats that until each marker is written or its partition was deleted.
@@ -32,7 +25,7 @@ type Sender interface {
 // started: one for each queue, and one while there are retries.
 type markerSender struct {
 	view         *cluster.View
-	sender       Sender
+	sender       coordinator.Sender
 	partitionsOf func(ctx context.Context, topic string) (int32, error)
 	timeout      time.Duration
 	logger       *slog.Logger
@@ -58,7 +51,7 @@ type pendingCompleteTxn struct {
 	done             bool // removed: complete, or no longer coordinated here
 }
 
-func newMarkerSender(cfg Config, view *cluster.View, sender Sender) *markerSender {
+func newMarkerSender(cfg Config, view *cluster.View, sender coordinator.Sender) *markerSender {
 	m := &markerSender{
 		view: view, sender: sender, partitionsOf: cfg.PartitionsOf, timeout: cfg.RequestTimeout, logger: cfg.Logger,
 		pending: map[*pendingCompleteTxn]struct{}{}, queues: map[int32]*markerQueue{}, retries: map[*pendingCompleteTxn][]protocol.TopicPartition{},
@@ -228,7 +221,7 @@ func (m *markerSender) countUnknownTopics() map[string]int32 {
 }
 
 func (m *markerSender) warn(message string, args ...any) {
-	if m.ctx.Err() == nil && m.refusals.Say() {
+	if m.ctx.Err() == nil && m.refusals.Allow() {
 		m.logger.Warn(message, args...)
 	}
 }
@@ -242,7 +235,7 @@ func markersWritten(e *txnEntry) {
 }
 
 func (m *markerSender) logSuppressed() {
-	if n := m.refusals.Unsaid(); n > 0 {
+	if n := m.refusals.Suppressed(); n > 0 {
 		m.logger.Warn("some transaction markers could not be written at the first attempt", "times", n)
 	}
 }

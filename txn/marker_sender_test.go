@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 )
 
 func idPartition(id string) int32 { return coordinator.PartitionFor(id, 2) }
@@ -284,13 +284,13 @@ func TestLoad(t *testing.T) {
 		b := encoded(t, &transition{id: idIn(1) + "?", to: logValue{producerID: 7, state: Dead}, timeMS: 1})
 		b.SetBaseOffset(1)
 		log.Put(1, b)
-		log.Unread(errors.New("unreadable"))
+		log.FailReads(errors.New("unreadable"))
 		l := newLab(t, log, newBrokers())
 		defer l.stop()
 		l.leads(1, 1)
 		time.Sleep(time.Minute)
 		l.expect(idIn(1), "COORDINATOR_LOAD_IN_PROGRESS")
-		log.Unread(nil)
+		log.FailReads(nil)
 		time.Sleep(time.Minute)
 		l.expect(idIn(1), "Empty 7/3")
 		if n := l.c.Stats().Loads; n != 1 {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
@@ -16,11 +16,19 @@ import (
 var errRecord = errors.New("record of __transaction_state is malformed")
 
 // Versions of keys and values. Kafka 3.9 writes version 0 of both with ZooKeeper. Version 1 of a
-// value has the same fields and tagged fields, which are ignored.
+// value has the same fields, and tagged fields for version 2 transactions. Kafka 3.9 reads it and
+// skips the tags.
 const (
-	keyVersion   int16 = 0
-	valueVersion int16 = 0
-	valueNewest  int16 = 1
+	keyVersion  int16 = 0
+	valuePlain  int16 = 0
+	valueTagged int16 = 1
+)
+
+// The tagged fields of a value.
+const (
+	tagPreviousProducerID = 0
+	tagNextProducerID     = 1
+	tagTransactionVersion = 2
 )
 
 // logValue is Kafka's TransactionLogValue: the state of a transactional id in the log. The slice
@@ -33,6 +41,28 @@ type logValue struct {
 	partitions []protocol.TopicPartition // sorted; empty if there is no open transaction
 	updateMS   int64                     // when the id came into this state, in ms since 1970
 	startMS    int64                     // when the transaction began, in ms since 1970; −1 if Empty
+
+	// version2 means that the transaction follows version 2 (KIP-890): its Prepare* record has the
+	// next epoch. The two ids below count only then. They may be NoProducerID.
+	version2   bool
+	previousID int64 // the producer id of the record before this one
+	nextID     int64 // of Prepare*: the producer id that follows, because the epochs are used up
+}
+
+// setVersion sets the version of a transaction that is about to be written.
+func (v *logValue) setVersion(version2 bool) {
+	v.version2, v.previousID, v.nextID = version2, 0, 0
+	if version2 {
+		v.previousID, v.nextID = NoProducerID, NoProducerID
+	}
+}
+
+// nextProducer returns the producer id and epoch of the transaction after a prepared or complete one.
+func (v *logValue) nextProducer() (int64, int16) {
+	if v.version2 && v.nextID != NoProducerID {
+		return v.nextID, 0
+	}
+	return v.producerID, v.epoch
 }
 
 // parseKey returns the transactional id. It aliases b. The error wraps errRecord.
@@ -56,8 +86,8 @@ func appendKey(dst []byte, id string) []byte {
 
 // parseValue reads a value. The result does not alias b. The error wraps errRecord.
 func parseValue(b []byte) (v logValue, err error) {
-	version, f := coordinator.ReadValue(b, 1)
-	if version < 0 || version > valueNewest {
+	version, f := coordinator.ReadValue(b, valueTagged)
+	if version < 0 || version > valueTagged {
 		return logValue{}, fmt.Errorf("value of version %d: %w", version, errRecord)
 	}
 	v.producerID = f.Int64()
@@ -74,7 +104,7 @@ func parseValue(b []byte) (v logValue, err error) {
 	}
 	v.updateMS = f.Int64()
 	v.startMS = f.Int64()
-	f.Tags(nil)
+	parseTags(&f, &v)
 	switch {
 	case f.Failed():
 		return logValue{}, fmt.Errorf("value of version %d, %d bytes: %w", version, len(b), errRecord)
@@ -90,54 +120,104 @@ func parseValue(b []byte) (v logValue, err error) {
 	return v, nil
 }
 
+// parseTags reads the tagged fields at the end of a value.
+func parseTags(f *wire.Reader, v *logValue) {
+	previousID, nextID, version := NoProducerID, NoProducerID, int16(0)
+	f.Tags(func(tag int, field []byte) bool {
+		r := wire.NewReader(field, true)
+		switch tag {
+		case tagPreviousProducerID:
+			previousID = max(r.Int64(), NoProducerID)
+		case tagNextProducerID:
+			nextID = max(r.Int64(), NoProducerID)
+		case tagTransactionVersion:
+			version = r.Int16()
+		}
+		return !r.Failed()
+	})
+	if version < Version2 {
+		return
+	}
+	if !v.state.prepared() {
+		nextID = NoProducerID
+	}
+	v.version2, v.previousID, v.nextID = true, previousID, nextID
+}
+
 // sorted sorts partitions in place and removes duplicates.
 func sorted(partitions []protocol.TopicPartition) []protocol.TopicPartition {
 	slices.SortFunc(partitions, protocol.TopicPartition.Compare)
 	return slices.Compact(partitions)
 }
 
-// appendValue writes the value as Kafka 3.9 does, but for the order of topics, which Kafka does
-// not define.
+// appendValue writes the value as Kafka does, but for the order of topics, which Kafka does not
+// define. Only version 2 transactions need the version with tags.
 func appendValue(dst []byte, v *logValue) []byte {
-	dst = binary.BigEndian.AppendUint16(dst, uint16(valueVersion))
-	dst = binary.BigEndian.AppendUint64(dst, uint64(v.producerID))
-	dst = binary.BigEndian.AppendUint16(dst, uint16(v.epoch))
-	dst = binary.BigEndian.AppendUint32(dst, uint32(v.timeoutMS))
+	version, flexible := valuePlain, v.version2
+	if flexible {
+		version = valueTagged
+	}
+	dst = wire.AppendInt16(dst, version)
+	dst = wire.AppendInt64(dst, v.producerID)
+	dst = wire.AppendInt16(dst, v.epoch)
+	dst = wire.AppendInt32(dst, v.timeoutMS)
 	dst = append(dst, byte(v.state))
 	if v.state == Empty {
-		dst = binary.BigEndian.AppendUint32(dst, 0xffffffff)
+		dst = wire.AppendArrayLen(dst, -1, flexible)
 	} else {
-		dst = appendPartitions(dst, v.partitions)
+		dst = appendPartitions(dst, v.partitions, flexible)
 	}
-	dst = binary.BigEndian.AppendUint64(dst, uint64(v.updateMS))
-	return binary.BigEndian.AppendUint64(dst, uint64(v.startMS))
+	dst = wire.AppendInt64(dst, v.updateMS)
+	dst = wire.AppendInt64(dst, v.startMS)
+	if flexible {
+		dst = appendTags(dst, v)
+	}
+	return dst
 }
 
-func appendPartitions(dst []byte, partitions []protocol.TopicPartition) []byte {
+func appendPartitions(dst []byte, partitions []protocol.TopicPartition, flexible bool) []byte {
 	topics := 0
-	at := len(dst)
-	dst = append(dst, 0, 0, 0, 0)
-	for rest := partitions; len(rest) > 0; topics++ {
+	for i := range partitions {
+		if i == 0 || partitions[i].Topic != partitions[i-1].Topic {
+			topics++
+		}
+	}
+	dst = wire.AppendArrayLen(dst, topics, flexible)
+	for rest := partitions; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && rest[n].Topic == rest[0].Topic {
 			n++
 		}
-		dst = wire.AppendString(dst, rest[0].Topic, false)
-		dst = binary.BigEndian.AppendUint32(dst, uint32(n))
+		dst = wire.AppendString(dst, rest[0].Topic, flexible)
+		dst = wire.AppendArrayLen(dst, n, flexible)
 		for _, tp := range rest[:n] {
-			dst = binary.BigEndian.AppendUint32(dst, uint32(tp.Partition))
+			dst = wire.AppendInt32(dst, tp.Partition)
 		}
+		dst = wire.AppendNoTags(dst, flexible)
 		rest = rest[n:]
 	}
-	binary.BigEndian.PutUint32(dst[at:], uint32(topics))
 	return dst
+}
+
+// appendTags writes the tagged fields of a version 2 transaction.
+func appendTags(dst []byte, v *logValue) []byte {
+	count := len(dst)
+	dst = append(dst, 1)
+	for tag, id := range [...]int64{tagPreviousProducerID: v.previousID, tagNextProducerID: v.nextID} {
+		if id != NoProducerID {
+			dst[count]++
+			dst = wire.AppendInt64(append(dst, byte(tag), 8), id)
+		}
+	}
+	return wire.AppendInt16(append(dst, tagTransactionVersion, 2), Version2)
 }
 
 // logValueSize is at least what appendValue appends, in bytes.
 func logValueSize(v *logValue) int {
-	n := 2 + 8 + 2 + 4 + 1 + 4 + 8 + 8
+	const tags = 1 + 2*(2+8) + 2 + 2
+	n := 2 + 8 + 2 + 4 + 1 + 4 + 8 + 8 + tags
 	for _, tp := range v.partitions {
-		n += 2 + len(tp.Topic) + 4 + 4
+		n += 3 + len(tp.Topic) + 4 + 4 + 1
 	}
 	return n
 }
@@ -185,8 +265,18 @@ func (l *loader) Add(r coordinator.Record) error {
 	if err != nil {
 		return err
 	}
+	if before := l.ids[string(id)]; before.version2 && !v.version2 && v.completes(&before) {
+		// A broker without version 2 has dropped the tags. The producer may still repeat its EndTxn.
+		v.setVersion(true)
+	}
 	l.ids[string(id)] = v
 	return nil
+}
+
+// completes reports whether v is the record that completes a prepared transaction in the same epoch.
+func (v *logValue) completes(prepared *logValue) bool {
+	return prepared.state.prepared() && (v.state == CompleteCommit || v.state == CompleteAbort) &&
+		v.producerID == prepared.producerID && v.epoch == prepared.epoch
 }
 
 func (l *loader) Finish(time.Time) map[string]*transaction {

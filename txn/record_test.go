@@ -9,8 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
-	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -73,6 +73,37 @@ func TestFlexibleValue(t *testing.T) {
 			if _, err := parseValue(b[:n]); !errors.Is(err, errRecord) {
 				t.Errorf("%x: error %v, want errRecord", b[:n], err)
 			}
+		}
+	}
+}
+
+// The first expected bytes come from the classes of Kafka 4.3.1.
+func TestVersion2Records(t *testing.T) {
+	const head, times = "000100000000000003e8", "0000018bcfe568000000018bcfe56800"
+	for _, c := range []struct {
+		epoch              int16
+		state              State
+		previousID, nextID int64
+		bytes              string
+	}{
+		{3, PrepareCommit, 1000, NoProducerID, head + "00030000ea600202027402" + "0000000000" + times + "02" + "000800000000000003e8" + "02020002"},
+		{32767, PrepareAbort, 1000, 0, head + "7fff0000ea600302027402" + "0000000000" + times + "03" + "000800000000000003e8" + "01080000000000000000" + "02020002"},
+		{0, CompleteCommit, 7, NoProducerID, head + "00000000ea600401" + times + "02" + "00080000000000000007" + "02020002"},
+	} {
+		v := logValue{producerID: 1000, epoch: c.epoch, timeoutMS: 60000, state: c.state, updateMS: goldenMS, startMS: goldenMS, version2: true, previousID: c.previousID, nextID: c.nextID}
+		if c.state.open() {
+			v.partitions = partitionsNamed("t-0")
+		}
+		want := unhex(t, c.bytes)
+		if got := appendValue(nil, &v); !bytes.Equal(got, want) {
+			t.Errorf("%+v: %x, want %x", v, got, want)
+		}
+		if got, err := parseValue(want); err != nil || !reflect.DeepEqual(got, v) {
+			t.Errorf("%x: %+v, %v, want %+v", want, got, err, v)
+		}
+		short := append(want[:len(want)-3:len(want)-3], 1, 0) // the version has one byte
+		if got, err := parseValue(short); !errors.Is(err, errRecord) {
+			t.Errorf("%x: %+v, error %v; want errRecord", short, got, err)
 		}
 	}
 }

@@ -8,8 +8,11 @@ import (
 
 const (
 	// maxWait is how long a request waits for markers, or for a transition that is being written.
-	// Kafka answers CONCURRENT_TRANSACTIONS at once, after which clients sleep and try again.
+	// Kafka responds with CONCURRENT_TRANSACTIONS at once, after which clients sleep and try again.
 	maxWait = time.Second
+	// maxBatchedWait replaces maxWait for requests of other brokers. They share a connection and a
+	// response with those of other transactions, which must not be held up for long.
+	maxBatchedWait = 50 * time.Millisecond
 	// maxWaiting is how many requests may wait for one transactional id, and maxWaitingAll for
 	// all ids together.
 	maxWaiting    = 16
@@ -31,12 +34,14 @@ type request struct {
 	producerID    int64 // of opInit: the producer id to continue with, or NoProducerID
 	epoch         int16
 	timeoutMS     int32                     // of opInit
-	newProducerID int64                     // of opInit: a producer id that was never used, or NoProducerID
+	newProducerID int64                     // of opInit and opEnd: a producer id that was never used, or NoProducerID
 	partitions    []protocol.TopicPartition // of opAdd; sorted
 	commit        bool                      // of opEnd
-	reply         func(InitResult)
+	version2      bool                      // of opAdd and opEnd
+	batched       bool                      // it waits for maxBatchedWait
+	respond       func(InitResult)
 
-	deadline time.Time // when the request has waited for maxWait; zero before it waits
+	deadline time.Time // when the request has waited long enough; zero before it waits
 }
 
 // handle handles a request.
@@ -48,20 +53,23 @@ func (t *transaction) handle(now time.Time, r *request, fx *effects) {
 		t.init(now, r, fx)
 	case r.op == opAdd:
 		t.add(now, r, fx)
+	case r.version2:
+		t.endVersion2(now, r, fx)
 	default:
 		t.end(now, r, fx)
 	}
 }
 
-// answer replies to a request that has failed, or whose only result is success.
-func answer(fx *effects, r *request, err error) {
-	fx.Do(action{reply: r.reply, result: InitResult{ProducerID: NoProducerID, Epoch: NoEpoch, Err: err}})
+// respond responds to a request that has failed, or whose only result is success.
+func respond(fx *effects, r *request, err error) {
+	fx.Do(action{respond: r.respond, result: InitResult{ProducerID: NoProducerID, Epoch: NoEpoch, Err: err}})
 }
 
 // checkProducer returns an error if the request is not from the id's present producer:
 // kerr.InvalidProducerIDMapping or ProducerFenced.
 func (t *transaction) checkProducer(producerID int64, epoch int16) error {
 	switch {
+	case t.isNextProducer(producerID, epoch):
 	case !t.inLog || producerID != t.producerID:
 		return errIDMapping
 	case epoch != t.epoch:
@@ -70,14 +78,23 @@ func (t *transaction) checkProducer(producerID int64, epoch int16) error {
 	return nil
 }
 
+// isNextProducer reports whether EndTxn has given out this new producer id, which becomes the present
+// one when the markers are written.
+func (t *transaction) isNextProducer(producerID int64, epoch int16) bool {
+	return t.state.prepared() && t.version2 && t.nextID != NoProducerID && producerID == t.nextID && epoch == 0
+}
+
 // waitForTransition keeps a request until the id is not busy. It refuses the request if it has
 // waited too long, or if too many others wait.
 func (t *transaction) waitForTransition(now time.Time, r *request, fx *effects) {
 	if r.deadline.IsZero() {
 		r.deadline = now.Add(maxWait)
+		if r.batched {
+			r.deadline = now.Add(maxBatchedWait)
+		}
 	}
 	if len(t.waiting) >= maxWaiting || t.room.Requests <= 0 || !r.deadline.After(now) {
-		answer(fx, r, errConcurrent)
+		respond(fx, r, errConcurrent)
 		return
 	}
 	t.room.Requests--
@@ -95,14 +112,14 @@ func (t *transaction) retryWaiting(now time.Time, fx *effects) {
 	}
 }
 
-// refuseExpired refuses the requests that have waited for maxWait.
+// refuseExpired refuses the requests that have waited long enough.
 func (t *transaction) refuseExpired(now time.Time, fx *effects) {
 	left := t.waiting[:0]
 	for _, r := range t.waiting {
 		if r.deadline.After(now) {
 			left = append(left, r)
 		} else {
-			answer(fx, r, errConcurrent)
+			respond(fx, r, errConcurrent)
 		}
 	}
 	clear(t.waiting[len(left):])

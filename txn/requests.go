@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -22,7 +22,7 @@ type InitRequest struct {
 	Epoch      int16
 }
 
-// InitResult answers an InitRequest.
+// InitResult is the result of an InitRequest, and of EndVersion2.
 type InitResult struct {
 	ProducerID int64 // NoProducerID if there is an error
 	Epoch      int16
@@ -33,8 +33,8 @@ type InitResult struct {
 // InvalidTransactionTimeout, ProducerFenced (INVALID_PRODUCER_EPOCH before version 4),
 // ConcurrentTransactions, CoordinatorNotAvailable, CoordinatorLoadInProgress, NotCoordinator,
 // UnknownServerError, and those of Config.NextProducerID.
-func (c *Coordinator) InitProducerID(q InitRequest, reply func(InitResult)) {
-	r := &request{op: opInit, id: q.ID, producerID: q.ProducerID, epoch: q.Epoch, timeoutMS: q.TimeoutMS, newProducerID: NoProducerID, reply: reply}
+func (c *Coordinator) InitProducerID(q InitRequest, respond func(InitResult)) {
+	r := &request{op: opInit, id: q.ID, producerID: q.ProducerID, epoch: q.Epoch, timeoutMS: q.TimeoutMS, newProducerID: NoProducerID, respond: respond}
 	err := checkID(q.ID)
 	switch {
 	case (q.ProducerID == NoProducerID) != (q.Epoch == NoEpoch):
@@ -42,7 +42,11 @@ func (c *Coordinator) InitProducerID(q InitRequest, reply func(InitResult)) {
 	case err == nil && (q.TimeoutMS <= 0 || time.Duration(q.TimeoutMS)*time.Millisecond > c.settings.MaxTimeout):
 		err = kerr.InvalidTransactionTimeout
 	}
-	c.dispatchIf(err, r)
+	if err != nil {
+		r.refuse(err)
+		return
+	}
+	c.dispatch(r)
 }
 
 // AddPartitions handles an AddPartitionsToTxn request for one transaction. It also handles
@@ -51,14 +55,29 @@ func (c *Coordinator) InitProducerID(q InitRequest, reply func(InitResult)) {
 // kerr.InvalidRequest, InvalidProducerIDMapping, ProducerFenced (INVALID_PRODUCER_EPOCH before
 // version 2), ConcurrentTransactions, CoordinatorNotAvailable, CoordinatorLoadInProgress,
 // NotCoordinator, UnknownServerError.
-func (c *Coordinator) AddPartitions(id string, producerID int64, epoch int16, partitions []protocol.TopicPartition, reply func(error)) {
-	r := &request{op: opAdd, id: id, producerID: producerID, epoch: epoch, partitions: sorted(partitions), reply: onlyError(reply)}
+func (c *Coordinator) AddPartitions(id string, producerID int64, epoch int16, partitions []protocol.TopicPartition, respond func(error)) {
+	c.add(&request{op: opAdd, id: id, producerID: producerID, epoch: epoch, partitions: sorted(partitions), respond: onlyError(respond)})
+}
+
+// AddPartitionsForBroker is AddPartitions for a version 2 transaction, in a request from the leader of
+// the partitions. Other transactions share that request, so it waits only briefly.
+func (c *Coordinator) AddPartitionsForBroker(id string, producerID int64, epoch int16, partitions []protocol.TopicPartition, respond func(error)) {
+	c.add(&request{
+		op: opAdd, id: id, producerID: producerID, epoch: epoch, partitions: sorted(partitions), version2: true, batched: true, respond: onlyError(respond),
+	})
+}
+
+func (c *Coordinator) add(r *request) {
 	tooLong := func(tp protocol.TopicPartition) bool { return len(tp.Topic) > protocol.MaxTopicNameLength }
-	err := checkID(id)
-	if err == nil && slices.ContainsFunc(partitions, tooLong) {
+	err := checkID(r.id)
+	if err == nil && slices.ContainsFunc(r.partitions, tooLong) {
 		err = fmt.Errorf("a topic's name has at most %d characters: %w", protocol.MaxTopicNameLength, kerr.InvalidRequest)
 	}
-	c.dispatchIf(err, r)
+	if err != nil {
+		r.refuse(err)
+		return
+	}
+	c.dispatch(r)
 }
 
 // Verify handles an AddPartitionsToTxn request that only verifies partitions (KIP-890). It sets
@@ -79,17 +98,33 @@ func (c *Coordinator) Verify(id string, producerID int64, epoch int16, partition
 	return e.Lock().verify(producerID, epoch, partitions)
 }
 
-// End handles an EndTxn request. It replies when the decision to commit or abort is in the log,
+// End handles an EndTxn request before version 5. It responds when the decision is in the log,
 // before the markers are written. Errors are those of AddPartitions, and kerr.InvalidTxnState.
-func (c *Coordinator) End(id string, producerID int64, epoch int16, commit bool, reply func(error)) {
-	r := &request{op: opEnd, id: id, producerID: producerID, epoch: epoch, commit: commit, reply: onlyError(reply)}
-	c.dispatchIf(checkID(id), r)
+func (c *Coordinator) End(id string, producerID int64, epoch int16, commit bool, respond func(error)) {
+	r := &request{op: opEnd, id: id, producerID: producerID, epoch: epoch, commit: commit, respond: onlyError(respond)}
+	if err := checkID(id); err != nil {
+		r.refuse(err)
+		return
+	}
+	c.dispatch(r)
 }
 
-func onlyError(reply func(error)) func(InitResult) { return func(r InitResult) { reply(r.Err) } }
+// EndVersion2 is End since version 5. The result has the producer id and epoch of the next
+// transaction. Errors are also those of Config.NextProducerID. A request that is repeated gets its
+// response when the markers are written.
+func (c *Coordinator) EndVersion2(id string, producerID int64, epoch int16, commit bool, respond func(InitResult)) {
+	r := &request{op: opEnd, id: id, producerID: producerID, epoch: epoch, commit: commit, version2: true, newProducerID: NoProducerID, respond: respond}
+	if err := checkID(id); err != nil {
+		r.refuse(err)
+		return
+	}
+	c.dispatch(r)
+}
+
+func onlyError(respond func(error)) func(InitResult) { return func(r InitResult) { respond(r.Err) } }
 
 func (r *request) refuse(err error) {
-	r.reply(InitResult{ProducerID: NoProducerID, Epoch: NoEpoch, Err: err})
+	r.respond(InitResult{ProducerID: NoProducerID, Epoch: NoEpoch, Err: err})
 }
 
 // checkID returns kerr.InvalidRequest for an id that cannot exist.
@@ -101,15 +136,6 @@ func checkID(id string) error {
 		return fmt.Errorf("a transactional id of %d bytes cannot be stored: at most %d: %w", len(id), coordinator.MaxString, kerr.InvalidRequest)
 	}
 	return nil
-}
-
-// dispatchIf refuses a request with err, or dispatches it if err is nil.
-func (c *Coordinator) dispatchIf(err error, r *request) {
-	if err != nil {
-		r.refuse(err)
-		return
-	}
-	c.dispatch(r)
 }
 
 // dispatch finds the transactional id of a request, or creates it, and has it handle the

@@ -1,13 +1,12 @@
 package txn
 
 import (
-	"context"
 	"testing"
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 )
 
 // Events that come after the end of a leadership change nothing.
@@ -43,13 +42,13 @@ func TestResigned(t *testing.T) {
 
 		// A request has to get a new producer id.
 		var got error
-		l.c.withNewProducerID(p, &request{reply: func(r InitResult) { got = r.Err }})
+		l.c.withNewProducerID(p, &request{respond: func(r InitResult) { got = r.Err }})
 		is(t, "a request", got, kerr.NotCoordinator)
 
 		// A request found its id just before.
 		var fx effects
 		id, now := h.Begin()
-		id.handle(now, &request{op: opEnd, id: x, producerID: pid, epoch: epoch, reply: func(r InitResult) { got = r.Err }}, &fx)
+		id.handle(now, &request{op: opEnd, id: x, producerID: pid, epoch: epoch, respond: func(r InitResult) { got = r.Err }}, &fx)
 		got = nil
 		h.End(&fx)
 		is(t, "a request", got, kerr.NotCoordinator)
@@ -69,9 +68,7 @@ func TestResigned(t *testing.T) {
 		if n := l.c.Stats().PendingCompletion; n != 0 {
 			t.Errorf("after a stop %d transactions still wait for their markers", n)
 		}
-		if err := l.c.Stop(context.Background()); err != nil {
-			t.Fatal(err)
-		}
+		l.c.Stop()
 		nothing("a stop")
 	})
 }

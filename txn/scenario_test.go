@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -26,14 +26,15 @@ import (
 //	        says nothing; or, with epoch, that producer 1000 has it in that epoch
 //	init as=R [timeout=MS] [pid=N epoch=N] [fresh=N]   R names the request where it is
 //	        answered; fresh is a producer id that nobody has
-//	add as=R pid=N epoch=N partitions=(t-0,…)
+//	add as=R pid=N epoch=N partitions=(t-0,…) [v2] [batched]
 //	verify pid=N epoch=N partitions=(t-0,…)
-//	commit | abort as=R pid=N epoch=N
+//	commit | abort as=R pid=N epoch=N [v2] [fresh=N]
 //	stored [error=NAME]           the change is in the log, or the append ended so
 //	marked                        every partition has its marker
 //	wait ms=N                     time passes
 //	time-out | expire
-//	load                          another coordinator takes over what is in the log
+//	load [untagged]               another coordinator takes over what is in the log; untagged
+//	        is one that skips the tags, like Kafka 3.9
 //	resign
 //	show                          the state, and what it is about to be
 func TestScenarios(t *testing.T) {
@@ -101,8 +102,8 @@ func (s *scenario) request(t *testing.T, d *datadriven.TestData, o op) *request 
 	return &request{
 		op: o, id: "x", producerID: number(t, d, "pid", NoProducerID), epoch: int16(number(t, d, "epoch", int64(NoEpoch))),
 		timeoutMS: int32(number(t, d, "timeout", 60000)), newProducerID: number(t, d, "fresh", NoProducerID),
-		partitions: sorted(partitionsArg(t, d)), commit: d.Cmd == "commit",
-		reply: func(r InitResult) { s.say("%s: %s", as, describeResult(r)) },
+		partitions: sorted(partitionsArg(t, d)), commit: d.Cmd == "commit", version2: d.HasArg("v2"), batched: d.HasArg("batched"),
+		respond: func(r InitResult) { s.say("%s: %s", as, describeResult(r)) },
 	}
 }
 
@@ -169,6 +170,9 @@ func (s *scenario) run(t *testing.T, d *datadriven.TestData) {
 			s.t = newTransaction("x", &s.limits)
 			return
 		}
+		if d.HasArg("untagged") {
+			v.setVersion(false)
+		}
 		s.onWay = nil
 		s.t = loadedTransaction("x", &s.limits, v)
 		s.t.Loaded(s.now, &fx)
@@ -206,10 +210,12 @@ func (s *scenario) effects(fx *effects) {
 			s.say("markers %s", describeValue(&a.writeMarkers.logValue))
 		case a.needsProducerID != nil:
 			s.say("needs a producer id")
+		case a.timedOut != nil:
+			s.say("timed out")
 		case a.again != nil:
 			s.say("again")
 		default:
-			a.reply(a.result)
+			a.respond(a.result)
 		}
 	}
 	if fx.NoRoom {
@@ -310,6 +316,12 @@ func describeValue(v *logValue) string {
 	text := fmt.Sprintf("%v pid=%d epoch=%d start=%d", v.state, v.producerID, v.epoch, began)
 	if len(v.partitions) > 0 {
 		text += fmt.Sprintf(" %v", v.partitions)
+	}
+	if v.version2 {
+		text += " v2"
+	}
+	if v.version2 && v.nextID != NoProducerID {
+		text += fmt.Sprintf(" next=%d", v.nextID)
 	}
 	return text
 }

@@ -3,21 +3,23 @@ package txn
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // action is what a step of a transactional id asks for besides writes. One of its fields is set.
 type action struct {
-	// reply answers a request with result.
-	reply  func(InitResult)
-	result InitResult
+	// respond responds to a request with result.
+	respond func(InitResult)
+	result  InitResult
 	// writeMarkers is a transaction whose markers have to be written.
 	writeMarkers *preparedTransaction
 	// needsProducerID is a request that has to be handled again with a new producer id.
 	needsProducerID *request
 	// again is a request that found a dead entry. Its id has to be looked up again.
 	again *request
+	// timedOut is a transaction that is being aborted because of its timeout.
+	timedOut *timedOutTransaction
 }
 
 // preparedTransaction is a transaction in the state PrepareCommit or PrepareAbort, which is in
@@ -37,13 +39,13 @@ func (t *transaction) Loaded(_ time.Time, fx *effects) {
 	}
 }
 
-// Resign answers all waiting requests with kerr.NotCoordinator.
+// Resign responds to all waiting requests with kerr.NotCoordinator.
 func (t *transaction) Resign(_ time.Time, fx *effects) {
 	if c := t.pendingTransition; c != nil && c.request != nil {
-		answer(fx, c.request, errNotCoordinator)
+		respond(fx, c.request, errNotCoordinator)
 	}
 	for _, r := range t.waiting {
-		answer(fx, r, errNotCoordinator)
+		respond(fx, r, errNotCoordinator)
 	}
 	t.pendingTransition, t.waiting = nil, nil
 	t.state = Dead

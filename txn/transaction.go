@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -14,6 +14,10 @@ const (
 	NoProducerID int64 = -1
 	NoEpoch      int16 = -1
 )
+
+// Version2 is the level of transaction.version at which each transaction has its own epoch, and
+// leaders add partitions to it (KIP-890, part two).
+const Version2 = 2
 
 // lastEpoch is the highest epoch that a producer gets. The next one is kept to fence it.
 const lastEpoch int16 = math.MaxInt16 - 1
@@ -26,7 +30,7 @@ const transitionRetry = 500 * time.Millisecond
 //
 // It is a pure state machine, see coordinator.StateMachine. Its state is always what the log says:
 // a step only writes a transition. When that record is durable, the state changes and the request
-// is answered. There is at most one transition at a time. Timers are deadlines in the state;
+// gets its response. There is at most one transition at a time. Timers are deadlines in the state;
 // nextTick is when Tick is due.
 type transaction struct {
 	id     string
@@ -35,7 +39,8 @@ type transaction struct {
 	logValue      // the state in the log
 	inLog    bool // the log has a record of the id
 	// The previous producer id and epoch. A producer sends them when it repeats an InitProducerId
-	// whose answer was lost (KIP-360). They are not in the log.
+	// (KIP-360) or a version 2 EndTxn whose response was lost. Only for the latter do they follow
+	// from the log.
 	previousProducerID int64
 	previousEpoch      int16
 
@@ -54,8 +59,8 @@ type transition struct {
 	previousProducerID int64
 	previousEpoch      int16
 	timeMS             int64 // the record's timestamp, in ms since 1970
-	// request is answered when the transition is written. An InitProducerId that fences another
-	// producer then waits for the markers. Nil if no request waits, or if it was answered
+	// request gets its response when the transition is written. An InitProducerId that fences another
+	// producer then waits for the markers. Nil if no request waits, or if it has its response
 	// already.
 	request *request
 	// mayBeWritten says that the record may be in the log although an append has failed.
@@ -78,12 +83,21 @@ func newTransaction(id string, limits *Limits) *transaction {
 func loadedTransaction(id string, limits *Limits, v logValue) *transaction {
 	t := newTransaction(id, limits)
 	t.logValue, t.inLog = v, true
+	if v.version2 && v.state != Empty && v.state != Ongoing {
+		t.previousEpoch = v.epoch - 1
+		if v.epoch == 0 {
+			t.previousProducerID, t.previousEpoch = v.previousID, lastEpoch
+		}
+	}
 	return t
 }
 
 // transitionTo writes a new state. The request may be nil.
 func (t *transaction) transitionTo(now time.Time, to logValue, by *request, fx *effects) *transition {
 	to.updateMS = max(now.UnixMilli(), t.updateMS)
+	if to.version2 {
+		to.previousID = t.producerID
+	}
 	t.pendingTransition = &transition{id: t.id, to: to, previousProducerID: t.previousProducerID, previousEpoch: t.previousEpoch, timeMS: now.UnixMilli(), request: by}
 	fx.Write(t.pendingTransition)
 	return t.pendingTransition
@@ -107,13 +121,13 @@ func (t *transaction) Written(now time.Time, w coordinator.Write, _ int64, err e
 		c.retryAt = now.Add(transitionRetry)
 		t.tickAt(c.retryAt)
 		if by != nil {
-			answer(fx, by, appendError(err))
+			respond(fx, by, appendError(err))
 		}
 		return
 	default:
 		t.pendingTransition = nil
 		if by != nil {
-			answer(fx, by, appendError(err))
+			respond(fx, by, appendError(err))
 		}
 		if !t.inLog {
 			t.state = Dead
@@ -127,7 +141,7 @@ func (c *transition) mustSucceed() bool {
 	return c.to.state == CompleteCommit || c.to.state == CompleteAbort
 }
 
-// applyTransition makes the transition the state, and answers its request.
+// applyTransition makes the transition the state, and responds to its request.
 func (t *transaction) applyTransition(now time.Time, c *transition, by *request, fx *effects) {
 	t.pendingTransition = nil
 	if c.tombstone {
@@ -142,11 +156,13 @@ func (t *transaction) applyTransition(now time.Time, c *transition, by *request,
 	switch {
 	case by == nil:
 	case by.op == opInit && t.state == Empty:
-		fx.Do(action{reply: by.reply, result: InitResult{ProducerID: t.producerID, Epoch: t.epoch}})
+		fx.Do(action{respond: by.respond, result: InitResult{ProducerID: t.producerID, Epoch: t.epoch}})
 	case by.op == opInit:
 		t.waitForTransition(now, by, fx)
+	case by.op == opEnd && by.version2:
+		t.respondEnded(by, fx)
 	default:
-		answer(fx, by, nil)
+		respond(fx, by, nil)
 	}
 }
 

@@ -2,26 +2,41 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Verifier asks the coordinator of a transactional id, which may be another broker, whether
-// partitions are in its transaction (KIP-890, part one).
+// partitions are in its transaction (KIP-890, part one), or to add them (part two).
 type Verifier struct {
-	BrokerID    int32
-	View        *cluster.View
-	Coordinator *Coordinator // on this broker
-	Sender      Sender
-	Timeout     time.Duration // of a request to another broker
+	brokerID int32
+	local    *Coordinator
+	client   coordinator.Client
+	retry    AddRetry
+}
+
+// AddRetry says how Add tries again while the previous transaction is being completed.
+type AddRetry struct {
+	Backoff time.Duration // add.partitions.to.txn.retry.backoff.ms: from one attempt to the next
+	// Max (add.partitions.to.txn.retry.backoff.max.ms) is the time for all attempts. It is at least
+	// the second for which requests wait at the coordinator.
+	Max time.Duration
+}
+
+// NewVerifier returns the verifier of the broker with this id and this coordinator.
+func NewVerifier(brokerID int32, local *Coordinator, retry AddRetry) *Verifier {
+	retry = AddRetry{Backoff: max(retry.Backoff, time.Millisecond), Max: max(retry.Max, maxWait)}
+	return &Verifier{brokerID: brokerID, local: local, retry: retry, client: coordinator.Client{
+		Topic: protocol.TransactionStateTopic, View: local.markers.view, Sender: local.markers.sender, Purpose: peer.ForTransactions, Timeout: local.settings.RequestTimeout,
+	}}
 }
 
 // maxVerified is the number of partitions in one request.
@@ -29,7 +44,7 @@ const maxVerified = 1000
 
 // Verify sets the Err of each partition that is not in the transaction, or of which that is
 // not known: kerr.TransactionAbortable, those of Coordinator.Verify, and kerr.NetworkException
-// if the coordinator does not answer.
+// if the coordinator does not respond.
 func (v *Verifier) Verify(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) {
 	for chunk := range slices.Chunk(partitions, maxVerified) {
 		if err := v.verify(ctx, id, producerID, epoch, chunk); err != nil {
@@ -41,29 +56,81 @@ func (v *Verifier) Verify(ctx context.Context, id string, producerID int64, epoc
 }
 
 func (v *Verifier) verify(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) error {
-	topic, known := v.View.Snapshot().Topic(protocol.TransactionStateTopic)
-	if !known {
-		return kerr.CoordinatorNotAvailable
+	if broker, err := v.client.Find(id); err == nil && broker == v.brokerID {
+		return v.local.Verify(id, producerID, epoch, partitions)
 	}
-	p, known := topic.Partition(coordinator.PartitionFor(id, int32(len(topic.Partitions))))
-	switch {
-	case !known || p.Leader < 0:
-		return kerr.CoordinatorNotAvailable
-	case p.Leader == v.BrokerID:
-		return v.Coordinator.Verify(id, producerID, epoch, partitions)
-	}
-	ctx, cancel := context.WithTimeout(ctx, v.Timeout)
-	defer cancel()
-	resp, err := v.Sender.Send(ctx, peer.Target{Broker: p.Leader, Purpose: peer.ForTransactions}, verifyRequest(id, producerID, epoch, partitions))
+	req := kmsg.NewPtrAddPartitionsToTxnRequest()
+	req.Transactions = append(req.Transactions, requestTransaction(id, producerID, epoch, partitions))
+	req.Transactions[0].VerifyOnly = true
+	resp, err := v.client.Send(ctx, id, req)
 	if err != nil {
-		return kerr.NetworkException
+		return err
 	}
 	return readVerified(resp.(*kmsg.AddPartitionsToTxnResponse), id, partitions)
 }
 
-func verifyRequest(id string, producerID int64, epoch int16, partitions []Verified) *kmsg.AddPartitionsToTxnRequest {
+// Add adds partitions to a version 2 transaction, and begins one if none is open. It sets the Err of
+// each partition that may not have been added: those of Coordinator.AddPartitions,
+// kerr.UnknownTopicOrPartition or OperationNotAttempted if the coordinator does not know a partition,
+// and kerr.NetworkException if it does not respond.
+func (v *Verifier) Add(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) {
+	deadline := time.Now().Add(v.retry.Max)
+	for chunk := range slices.Chunk(partitions, maxVerified) {
+		for {
+			next := time.Now().Add(v.retry.Backoff)
+			if err := v.add(ctx, id, producerID, epoch, chunk); err != nil {
+				for i := range chunk {
+					chunk[i].Err = err
+				}
+			}
+			if !errors.Is(chunk[0].Err, errConcurrent) || !time.Now().Before(deadline) || next.After(deadline) || !sleepUntil(ctx, next) {
+				break
+			}
+		}
+	}
+}
+
+// sleepUntil returns false if ctx ends first.
+func sleepUntil(ctx context.Context, at time.Time) bool {
+	select {
+	case <-time.After(time.Until(at)):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// add makes one attempt. Unless it returns an error, it sets the Err of all partitions.
+func (v *Verifier) add(ctx context.Context, id string, producerID int64, epoch int16, partitions []Verified) error {
+	if err := checkID(id); err != nil {
+		return err
+	}
+	broker, err := v.client.Find(id)
+	switch {
+	case err != nil:
+		return err
+	case broker != v.brokerID:
+		return v.local.adds.add(ctx, broker, id, producerID, epoch, partitions)
+	}
+	list := make([]protocol.TopicPartition, len(partitions))
+	for i := range partitions {
+		list[i], partitions[i].Err = partitions[i].TopicPartition, nil
+	}
+	result := make(chan error, 1)
+	v.local.add(&request{
+		op: opAdd, id: id, producerID: producerID, epoch: epoch, partitions: sorted(list), version2: true, respond: func(r InitResult) { result <- r.Err },
+	})
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return kerr.NetworkException
+	}
+}
+
+func requestTransaction(id string, producerID int64, epoch int16, partitions []Verified) kmsg.AddPartitionsToTxnRequestTransaction {
 	t := kmsg.NewAddPartitionsToTxnRequestTransaction()
-	t.TransactionalID, t.ProducerID, t.ProducerEpoch, t.VerifyOnly = id, producerID, epoch, true
+	t.TransactionalID, t.ProducerID, t.ProducerEpoch = id, producerID, epoch
 	for _, p := range partitions {
 		if n := len(t.Topics); n == 0 || t.Topics[n-1].Topic != p.Topic {
 			topic := kmsg.NewAddPartitionsToTxnRequestTransactionTopic()
@@ -73,9 +140,7 @@ func verifyRequest(id string, producerID int64, epoch int16, partitions []Verifi
 		topic := &t.Topics[len(t.Topics)-1]
 		topic.Partitions = append(topic.Partitions, p.Partition)
 	}
-	req := kmsg.NewPtrAddPartitionsToTxnRequest()
-	req.Transactions = append(req.Transactions, t)
-	return req
+	return t
 }
 
 // readVerified reads the response of another coordinator. A partition that is missing there is
@@ -86,11 +151,12 @@ func readVerified(resp *kmsg.AddPartitionsToTxnResponse, id string, partitions [
 	}
 	codes := map[protocol.TopicPartition]int16{}
 	for _, t := range resp.Transactions {
+		if t.TransactionalID != id {
+			continue
+		}
 		for _, topic := range t.Topics {
 			for _, p := range topic.Partitions {
-				if t.TransactionalID == id {
-					codes[protocol.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = p.ErrorCode
-				}
+				codes[protocol.TopicPartition{Topic: topic.Topic, Partition: p.Partition}] = p.ErrorCode
 			}
 		}
 	}

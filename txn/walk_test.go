@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,11 +11,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
+
+var walks = flag.Uint64("walks", 480, "the number of seeds of TestWalk")
 
 // TestWalk has two producers of one id and a newcomer do what they may do, in any order,
 // while time passes, appends end late, badly or never, markers arrive when they like, and
@@ -27,9 +30,12 @@ import (
 //   - the epochs of a producer never go back, in the log, in markers, and in answers, and
 //     no two answers give the same;
 //   - a producer is told that it may write to a partition only while its transaction is
-//     open and in that partition.
+//     open and in that partition;
+//   - an epoch that version 2 has ended is never used again.
+//
+// Of four seeds, one uses version 1, two use version 2, and one mixes the requests of both.
 func TestWalk(t *testing.T) {
-	seeds := uint64(300)
+	seeds := *walks
 	if testing.Short() {
 		seeds = 30
 	}
@@ -50,13 +56,14 @@ func TestWalk(t *testing.T) {
 }
 
 type walk struct {
-	t       *testing.T
-	r       *rand.Rand
-	x       *transaction
-	limits  Limits
-	now     time.Time
-	history []string
-	nextID  int64
+	t        *testing.T
+	r        *rand.Rand
+	x        *transaction
+	limits   Limits
+	now      time.Time
+	history  []string
+	nextID   int64
+	version2 func() bool // of the next request
 
 	clients []*walkClient
 	parked  map[*walkRequest]bool
@@ -70,6 +77,7 @@ type walk struct {
 	told    map[producer]bool                             // what producers were promised, by epoch
 	given   map[producer]bool                             // answers of InitProducerId
 	highest map[int64]int16                               // epochs of answers
+	closed  map[producer]bool                             // epochs that version 2 has ended
 }
 
 type producer struct {
@@ -100,8 +108,9 @@ func newWalk(t *testing.T, seed uint64) *walk {
 		t: t, r: rand.New(rand.NewPCG(seed, 1)), now: epoch0, nextID: 1000,
 		limits: Limits{Expiration: 10 * time.Minute}, parked: map[*walkRequest]bool{},
 		ended: map[producer]map[protocol.TopicPartition]bool{}, told: map[producer]bool{},
-		given: map[producer]bool{}, highest: map[int64]int16{},
+		given: map[producer]bool{}, highest: map[int64]int16{}, closed: map[producer]bool{},
 	}
+	w.version2 = func() bool { return seed%4 > 1 || seed%4 == 1 && w.r.IntN(2) == 0 }
 	w.x = newTransaction("x", &w.limits)
 	for i := range 3 {
 		w.clients = append(w.clients, &walkClient{name: fmt.Sprint("c", i), id: NoProducerID, epoch: NoEpoch})
@@ -157,9 +166,9 @@ func (w *walk) handle(c *walkClient, r *request, what string, answered func(Init
 	w.parked[request] = true
 	w.note("%s as %d/%d", request.what, c.id, c.epoch)
 	r.id = "x"
-	r.reply = func(res InitResult) {
+	r.respond = func(res InitResult) {
 		if !w.parked[request] {
-			w.t.Errorf("%s got two replies", request.what)
+			w.t.Errorf("%s got two responses", request.what)
 		}
 		delete(w.parked, request)
 		w.note("  %s: %s", request.what, describeResult(res))
@@ -191,17 +200,25 @@ func (w *walk) init(c *walkClient) {
 		w.promisedRecord(func(v logValue) bool {
 			return v.state == Empty && v.producerID == res.ProducerID && v.epoch == res.Epoch
 		}, "it was given an epoch")
-		p := producer{id: res.ProducerID, epoch: res.Epoch}
-		if w.given[p] && before == NoEpoch {
-			w.t.Errorf("%d/%d was assigned twice", p.id, p.epoch)
+		if w.given[producer{id: res.ProducerID, epoch: res.Epoch}] && before == NoEpoch {
+			w.t.Errorf("%d/%d was assigned twice", res.ProducerID, res.Epoch)
 		}
-		w.given[p] = true
-		if highest, known := w.highest[p.id]; known && p.epoch < highest {
-			w.t.Errorf("epoch %d of producer %d follows %d", p.epoch, p.id, highest)
-		}
-		w.highest[p.id] = p.epoch
+		w.noteGiven(res)
 		c.id, c.epoch = res.ProducerID, res.Epoch
 	})
+}
+
+// noteGiven checks the producer id and epoch of a response.
+func (w *walk) noteGiven(res InitResult) {
+	p := producer{id: res.ProducerID, epoch: res.Epoch}
+	if p.id < 0 || p.epoch < 0 || p.epoch > lastEpoch || w.closed[p] {
+		w.t.Errorf("a producer got %d/%d, which it must not use", p.id, p.epoch)
+	}
+	w.given[p] = true
+	if highest, known := w.highest[p.id]; known && p.epoch < highest {
+		w.t.Errorf("epoch %d of producer %d follows %d", p.epoch, p.id, highest)
+	}
+	w.highest[p.id] = p.epoch
 }
 
 // promisedRecord fails unless there is a durable record that says so, after which nothing
@@ -215,9 +232,12 @@ func (w *walk) promisedRecord(says func(logValue) bool, what string) {
 func (w *walk) add(c *walkClient) {
 	partitions := sorted([]protocol.TopicPartition{{Topic: "t", Partition: w.r.Int32N(3)}, {Topic: "u", Partition: w.r.Int32N(2)}})
 	pid, epoch := c.id, c.epoch
-	w.handle(c, &request{op: opAdd, producerID: pid, epoch: epoch, partitions: partitions}, fmt.Sprint("add ", partitions), func(res InitResult) {
+	w.handle(c, &request{op: opAdd, producerID: pid, epoch: epoch, partitions: partitions, version2: w.version2()}, fmt.Sprint("add ", partitions), func(res InitResult) {
 		if res.Err != nil {
 			return
+		}
+		if w.closed[producer{id: pid, epoch: epoch}] {
+			w.t.Errorf("%s may write as %d/%d, whose transaction has ended", c.name, pid, epoch)
 		}
 		v := w.records[w.durable-1]
 		if v.state != Ongoing || v.producerID != pid || v.epoch != epoch {
@@ -254,6 +274,10 @@ func (w *walk) end(c *walkClient) {
 	commit := w.r.IntN(3) > 0
 	pid, epoch := c.id, c.epoch
 	what := map[bool]string{true: "commit", false: "abort"}[commit]
+	if w.version2() {
+		w.endVersion2(c, commit, what+" v2")
+		return
+	}
 	w.handle(c, &request{op: opEnd, producerID: pid, epoch: epoch, commit: commit}, what, func(res InitResult) {
 		if res.Err != nil {
 			return
@@ -267,6 +291,31 @@ func (w *walk) end(c *walkClient) {
 			w.t.Errorf("the client was told %s, but the log has %s", what, describeValue(&v))
 		}
 		w.promise(producer{pid, epoch, v.startMS}, commit)
+	})
+}
+
+// endVersion2 ends a transaction with a new epoch. Some responses are lost, so that the client sends
+// late and repeated requests.
+func (w *walk) endVersion2(c *walkClient, commit bool, what string) {
+	r := &request{op: opEnd, producerID: c.id, epoch: c.epoch, commit: commit, version2: true, newProducerID: NoProducerID}
+	w.handle(c, r, what, func(res InitResult) {
+		if res.Err != nil {
+			return
+		}
+		v := w.lastDurable()
+		prepared, complete := r.endStates()
+		if id, epoch := v.nextProducer(); v.state != prepared && v.state != complete || id != res.ProducerID || epoch != res.Epoch {
+			w.t.Errorf("the client was told %s and %s, but the log has %s", what, describeResult(res), describeValue(&v))
+		}
+		if exhausted := r.epoch == lastEpoch; exhausted == (res.ProducerID == r.producerID) || !exhausted && res.Epoch != r.epoch+1 {
+			w.t.Errorf("%s follows %d/%d", describeResult(res), r.producerID, r.epoch)
+		}
+		w.promise(producer{r.producerID, r.epoch + 1, v.startMS}, commit)
+		w.closed[producer{id: r.producerID, epoch: r.epoch}] = true
+		w.noteGiven(res)
+		if w.r.IntN(4) > 0 {
+			c.id, c.epoch = res.ProducerID, res.Epoch
+		}
 	})
 }
 
@@ -332,10 +381,11 @@ func (w *walk) effects(fx *effects) {
 			w.nextID++
 			a.needsProducerID.newProducerID = w.nextID
 			w.dispatch(a.needsProducerID)
+		case a.timedOut != nil: // only for the broker's log
 		case a.again != nil:
 			w.dispatch(a.again)
 		default:
-			a.reply(a.result)
+			a.respond(a.result)
 		}
 	}
 }
@@ -419,7 +469,7 @@ func (w *walk) failOver() {
 	w.effects(&fx)
 	w.check()
 	for r := range w.parked {
-		w.t.Errorf("%s got no reply from a coordinator that resigned", r.what)
+		w.t.Errorf("%s got no response from a coordinator that resigned", r.what)
 	}
 	w.durable += w.r.IntN(len(w.records) - w.durable + 1)
 	w.batches, w.records = w.batches[:w.durable], w.records[:w.durable]
@@ -485,7 +535,7 @@ func (w *walk) settleDown() {
 		w.effects(&fx)
 	}
 	for r := range w.parked {
-		w.t.Errorf("%s never got a reply", r.what)
+		w.t.Errorf("%s never got a response", r.what)
 	}
 	if w.x.state.open() || w.x.pendingTransition != nil || w.marking != nil {
 		w.t.Errorf("at the end the transaction is %s, want it complete", describeValue(&w.x.logValue))

@@ -13,13 +13,19 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// EnsureACLPaths creates the nodes that every broker with an authorizer creates at start.
-func (c *Client) EnsureACLPaths(ctx context.Context) error {
+// ACLs reads and writes the ACLs of Kafka's authorizer.
+type ACLs struct{ tree }
+
+// Changes returns a reader of the notifications of changed literal or prefixed ACLs.
+func (s *ACLs) Changes(kind acl.PatternKind) *Changes { return s.changes(ACLChanges(kind)) }
+
+// EnsurePaths creates the nodes that every broker with an authorizer creates at start.
+func (s *ACLs) EnsurePaths(ctx context.Context) error {
 	paths := []string{literalACLChanges.Path, prefixedACLChanges.Path}
 	for _, t := range acl.ResourceTypes {
 		paths = append(paths, aclTypePath(acl.Literal, t), aclTypePath(acl.Prefixed, t))
 	}
-	if err := c.ensurePaths(ctx, paths); err != nil {
+	if err := s.ensurePaths(ctx, paths); err != nil {
 		return fmt.Errorf("create the nodes for ACLs: %w", err)
 	}
 	return nil
@@ -32,14 +38,14 @@ type PatternACLs struct {
 	Err     error       // a *MalformedError if the node cannot be read
 }
 
-// AllACLs reads the literal or the prefixed ACLs.
-func (c *Client) AllACLs(ctx context.Context, kind acl.PatternKind) ([]PatternACLs, error) {
+// All reads the literal or the prefixed ACLs.
+func (s *ACLs) All(ctx context.Context, kind acl.PatternKind) ([]PatternACLs, error) {
 	ops := make([]session.Op, len(acl.ResourceTypes))
 	for i, t := range acl.ResourceTypes {
 		ops[i] = session.Children(aclTypePath(kind, t), nil)
 	}
 	var patterns []acl.Pattern
-	for i, r := range c.zk.Do(ctx, c.session, ops...) {
+	for i, r := range s.zk.Do(ctx, s.session, ops...) {
 		if r.Err != nil && !errors.Is(r.Err, session.ErrNoNode) {
 			return nil, fmt.Errorf("list the ACLs: %w", r.Err)
 		}
@@ -47,17 +53,17 @@ func (c *Client) AllACLs(ctx context.Context, kind acl.PatternKind) ([]PatternAC
 			patterns = append(patterns, acl.Pattern{Type: acl.ResourceTypes[i], Kind: kind, Name: name})
 		}
 	}
-	return c.ACLs(ctx, patterns)
+	return s.Get(ctx, patterns)
 }
 
-// ACLs reads the ACLs of patterns. Results are in the order of the patterns.
-func (c *Client) ACLs(ctx context.Context, patterns []acl.Pattern) ([]PatternACLs, error) {
+// Get reads the ACLs of patterns. Results are in the order of the patterns.
+func (s *ACLs) Get(ctx context.Context, patterns []acl.Pattern) ([]PatternACLs, error) {
 	paths := make([]string, len(patterns))
 	for i, p := range patterns {
 		paths[i] = aclPath(p)
 	}
 	read := make([]PatternACLs, len(patterns))
-	for i, r := range c.getAll(ctx, paths, nil) {
+	for i, r := range s.getAll(ctx, paths, nil) {
 		read[i].Pattern = patterns[i]
 		switch {
 		case errors.Is(r.Err, session.ErrNoNode):
@@ -81,12 +87,12 @@ type ACLEdit struct {
 // aclTries is how often a write is tried while other brokers change the same ACLs.
 const aclTries = 11
 
-// EditACLs changes ACLs and notifies the brokers, pipelined. Results are in the order of edits. Each
+// Edit changes ACLs and notifies the brokers, pipelined. Results are in the order of edits. Each
 // has the new ACLs, or an error.
 //
 // A change and its notification are one transaction. In Kafka they are not, and brokers may never
 // learn of a change.
-func (c *Client) EditACLs(ctx context.Context, edits []ACLEdit) []PatternACLs {
+func (s *ACLs) Edit(ctx context.Context, edits []ACLEdit) []PatternACLs {
 	results := make([]PatternACLs, len(edits))
 	pending := make([]int, len(edits))
 	for i := range edits {
@@ -101,7 +107,7 @@ func (c *Client) EditACLs(ctx context.Context, edits []ACLEdit) []PatternACLs {
 				break
 			}
 		}
-		pending = c.tryEdits(ctx, edits, results, pending)
+		pending = s.tryEdits(ctx, edits, results, pending)
 	}
 	return results
 }
@@ -120,14 +126,14 @@ func pauseACLEdit(ctx context.Context) error {
 
 // tryEdits reads the pending patterns and writes the changed ones. It returns those that were
 // changed by others in between.
-func (c *Client) tryEdits(ctx context.Context, edits []ACLEdit, results []PatternACLs, pending []int) (again []int) {
+func (s *ACLs) tryEdits(ctx context.Context, edits []ACLEdit, results []PatternACLs, pending []int) (again []int) {
 	paths := make([]string, len(pending))
 	for n, i := range pending {
 		paths[n] = aclPath(edits[i].Pattern)
 	}
 	var writes []session.Op
 	var writing []int
-	for n, r := range c.getAll(ctx, paths, nil) {
+	for n, r := range s.getAll(ctx, paths, nil) {
 		i := pending[n]
 		missing := errors.Is(r.Err, session.ErrNoNode)
 		if r.Err != nil && !missing {
@@ -154,12 +160,12 @@ func (c *Client) tryEdits(ctx context.Context, edits []ACLEdit, results []Patter
 		return nil
 	}
 	parentMissing := false
-	for n, r := range c.zk.Do(ctx, c.session, writes...) {
+	for n, r := range s.zk.Do(ctx, s.session, writes...) {
 		i := writing[n]
 		switch {
 		case r.Err == nil:
 		case errors.Is(r.Err, session.ErrBadVersion), errors.Is(r.Err, session.ErrNodeExists), errors.Is(r.Err, session.ErrNoNode):
-			// Another broker has written, or our own write succeeded and its reply was lost. In the
+			// Another broker has written, or our own write succeeded and its response was lost. In the
 			// second case the edit changes nothing next time.
 			again = append(again, i)
 			parentMissing = parentMissing || errors.Is(r.Err, session.ErrNoNode)
@@ -168,7 +174,7 @@ func (c *Client) tryEdits(ctx context.Context, edits []ACLEdit, results []Patter
 		}
 	}
 	if parentMissing {
-		c.EnsureACLPaths(ctx) // after an error, the next try fails again
+		s.EnsurePaths(ctx) // after an error, the next try fails again
 	}
 	return again
 }

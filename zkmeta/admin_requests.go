@@ -9,19 +9,23 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
+// Requests reads what tools and brokers ask of the controller through ZooKeeper. The controller
+// deletes a request with [Fenced].
+type Requests struct{ tree }
+
 // Reassignment reads the partition reassignment that a tool before Kafka 2.4 has requested.
 // ok is false if there is none. w fires when the request is created, changed or deleted. If
 // the request cannot be read, the error is a *MalformedError, and Kafka's controller
 // deletes the request.
-func (c *Client) Reassignment(ctx context.Context, w *session.Watch) (targets map[protocol.TopicPartition][]int32, ok bool, err error) {
-	targets, _, ok, err = c.ChangedReassignment(ctx, 0, w)
+func (s *Requests) Reassignment(ctx context.Context, w *session.Watch) (targets map[protocol.TopicPartition][]int32, ok bool, err error) {
+	targets, _, ok, err = s.ChangedReassignment(ctx, 0, w)
 	return targets, ok, err
 }
 
 // ChangedReassignment is Reassignment for a caller that knows the request which the transaction
 // known has written. If the request is still the same, unchanged is set, and targets is nil.
-func (c *Client) ChangedReassignment(ctx context.Context, known int64, w *session.Watch) (targets map[protocol.TopicPartition][]int32, unchanged, ok bool, err error) {
-	r, ok, err := c.getOrWatch(ctx, ReassignPartitionsPath, w)
+func (s *Requests) ChangedReassignment(ctx context.Context, known int64, w *session.Watch) (targets map[protocol.TopicPartition][]int32, unchanged, ok bool, err error) {
+	r, ok, err := s.getOrWatch(ctx, ReassignPartitionsPath, w)
 	if !ok || err != nil {
 		return nil, false, false, err
 	}
@@ -34,14 +38,14 @@ func (c *Client) ChangedReassignment(ctx context.Context, known int64, w *sessio
 
 // SetReassignment writes, as the controller, the reassignments that are not finished yet.
 // If there are none, it deletes the node. It returns the transaction for ChangedReassignment.
-func (c *Client) SetReassignment(ctx context.Context, claim Claim, targets map[protocol.TopicPartition][]int32) (written int64, err error) {
+func (f *Fenced) SetReassignment(ctx context.Context, targets map[protocol.TopicPartition][]int32) (written int64, err error) {
 	if len(targets) == 0 {
-		err = c.fencedDelete(ctx, claim, []string{ReassignPartitionsPath})
+		err = f.deleteAll(ctx, []string{ReassignPartitionsPath})
 	} else if data, encodeErr := EncodeReassignment(targets); encodeErr != nil {
 		err = encodeErr
 	} else {
 		var r session.Result
-		r, err = c.fenced1(ctx, claim, session.Set(ReassignPartitionsPath, data, session.AnyVersion))
+		r, err = f.write1(ctx, session.Set(ReassignPartitionsPath, data, session.AnyVersion))
 		written = r.Stat.Mzxid
 	}
 	if err != nil && !errors.Is(err, session.ErrNoNode) { // somebody has withdrawn the request
@@ -53,8 +57,8 @@ func (c *Client) SetReassignment(ctx context.Context, claim Claim, targets map[p
 // PreferredElection reads the partitions for which a tool before Kafka 2.4 has requested a
 // preferred leader election. ok is false if there is no request. w fires when the request
 // is created, changed or deleted.
-func (c *Client) PreferredElection(ctx context.Context, w *session.Watch) (partitions []protocol.TopicPartition, ok bool, err error) {
-	r, ok, err := c.getOrWatch(ctx, PreferredElectionPath, w)
+func (s *Requests) PreferredElection(ctx context.Context, w *session.Watch) (partitions []protocol.TopicPartition, ok bool, err error) {
+	r, ok, err := s.getOrWatch(ctx, PreferredElectionPath, w)
 	if !ok || err != nil {
 		return nil, false, err
 	}
@@ -63,8 +67,8 @@ func (c *Client) PreferredElection(ctx context.Context, w *session.Watch) (parti
 }
 
 // DeletePreferredElection deletes the request, as the controller.
-func (c *Client) DeletePreferredElection(ctx context.Context, claim Claim) error {
-	if err := c.fencedDelete(ctx, claim, []string{PreferredElectionPath}); err != nil {
+func (f *Fenced) DeletePreferredElection(ctx context.Context) error {
+	if err := f.deleteAll(ctx, []string{PreferredElectionPath}); err != nil {
 		return fmt.Errorf("delete the preferred election: %w", err)
 	}
 	return nil

@@ -24,12 +24,13 @@ const registrationVersion = 5
 type BrokerRegistration struct {
 	ID        int32
 	Endpoints []Endpoint
-	Rack      string // "" if the broker has no rack
+	Rack      string // "" if the broker has no rack, unless EmptyRack is set
+	EmptyRack bool   // the broker is in a rack with the name ""
 	// JMXPort is -1 if there is none. Kafka's reader requires the field.
 	JMXPort     int32
 	TimestampMS int64 // time of writing; not used by any reader
-	// Features are the ranges of finalized features that the broker supports. Brokers in
-	// ZooKeeper mode write none.
+	// Features are the ranges of finalized features that the broker supports. Kafka's
+	// brokers write none.
 	Features map[string]FeatureRange
 }
 
@@ -110,7 +111,7 @@ func (r BrokerRegistration) Encode() ([]byte, error) {
 		Timestamp string                  `json:"timestamp"`
 		Endpoints []string                `json:"endpoints"`
 		Protocols map[string]string       `json:"listener_security_protocol_map"`
-		Rack      string                  `json:"rack,omitempty"`
+		Rack      *string                 `json:"rack,omitempty"`
 		Features  map[string]featureRange `json:"features"`
 	}{
 		Version:   registrationVersion,
@@ -118,8 +119,10 @@ func (r BrokerRegistration) Encode() ([]byte, error) {
 		JMXPort:   r.JMXPort,
 		Timestamp: strconv.FormatInt(r.TimestampMS, 10),
 		Protocols: map[string]string{},
-		Rack:      r.Rack,
 		Features:  map[string]featureRange{},
+	}
+	if r.Rack != "" || r.EmptyRack {
+		node.Rack = &r.Rack
 	}
 	for _, e := range r.Endpoints {
 		// Readers of version 1 know only one plaintext address.
@@ -166,6 +169,7 @@ func decodeRegistration(id int32, data []byte) (r BrokerRegistration, err error)
 	if r.Rack, err = fieldOr(o, "rack", ""); err != nil {
 		return r, err
 	}
+	r.EmptyRack = r.Rack == "" && o.has("rack")
 	if r.Features, err = decodeFeatureRanges(o); err != nil {
 		return r, err
 	}

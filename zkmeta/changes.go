@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
+	"slices"
+	"sort"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -21,13 +22,13 @@ type ChangesNode struct {
 	Prefix string // of the children's names, such as "config_change_"
 }
 
-// notify creates a notification. If the reply is lost there may be two, which is harmless.
-func (c *Client) notify(ctx context.Context, node ChangesNode, data []byte) error {
+// notify creates a notification. If the response is lost there may be two, which is harmless.
+func (z tree) notify(ctx context.Context, node ChangesNode, data []byte) error {
 	create := session.Create(node.Path+"/"+node.Prefix, data, session.PersistentSequential)
-	_, err := c.do1(ctx, create)
+	_, err := z.do1(ctx, create)
 	if errors.Is(err, session.ErrNoNode) {
-		if err = c.ensurePath(ctx, node.Path); err == nil {
-			_, err = c.do1(ctx, create)
+		if err = z.ensurePath(ctx, node.Path); err == nil {
+			_, err = z.do1(ctx, create)
 		}
 	}
 	return err
@@ -39,17 +40,25 @@ func (c *Client) notify(ctx context.Context, node ChangesNode, data []byte) erro
 // the highest sequence number. But sequence numbers start again at 0 when the parent node
 // is created again, and become negative after 2^31-1. All later changes would then be
 // missed.
+//
+// Notifications stay for 15 minutes, so there can be many. Then Changes does not list them. It counts
+// the new ones, and reads them by their sequence numbers.
 type Changes struct {
-	c       *Client
-	node    ChangesNode
-	parent  int64            // czxid of the node, 0 before the first Next
-	created int32            // twice the number of children that were ever created
-	seen    map[string]int64 // creation time in ms, by name
+	tree   tree
+	node   ChangesNode
+	count  childCount      // at the last Next
+	seen   map[string]bool // names of children
+	expiry []expiring      // the notifications in seen, sorted by their time
 }
 
-// Changes returns a reader whose first Next returns all existing notifications.
-func (c *Client) Changes(node ChangesNode) *Changes {
-	return &Changes{c: c, node: node, seen: map[string]int64{}}
+type expiring struct {
+	name      string
+	createdMS int64
+}
+
+// changes returns a reader whose first Next returns all existing notifications.
+func (z tree) changes(node ChangesNode) *Changes {
+	return &Changes{tree: z, node: node, seen: map[string]bool{}}
 }
 
 // NewChanges is what a call of [Changes.Next] has found.
@@ -67,72 +76,115 @@ type NewChanges struct {
 // Next reads the notifications that it has not returned before, and deletes expired ones. w
 // fires when there are more. Next may be called again after an error.
 func (n *Changes) Next(ctx context.Context, w *session.Watch) (NewChanges, error) {
-	fail := func(err error) (NewChanges, error) {
-		return NewChanges{}, fmt.Errorf("read the notifications in %s: %w", n.node.Path, err)
-	}
-	r, err := n.c.do1(ctx, session.Children(n.node.Path, w))
-	if errors.Is(err, session.ErrNoNode) {
-		if err = n.c.ensurePath(ctx, n.node.Path); err == nil {
-			r, err = n.c.do1(ctx, session.Children(n.node.Path, w))
+	found, ok := n.readByNumber(ctx, w)
+	if !ok {
+		var err error
+		if found, err = n.readByList(ctx, w); err != nil {
+			return NewChanges{}, fmt.Errorf("read the notifications in %s: %w", n.node.Path, err)
 		}
-	}
-	if err != nil {
-		return fail(err)
-	}
-	found := NewChanges{Missed: r.Stat.Czxid != n.parent}
-	if found.Missed {
-		n.seen = map[string]int64{}
-	}
-	var unseen, junk []string
-	for _, name := range r.Children {
-		_, seen := n.seen[name]
-		if _, err := sequenceNumber(name, n.node.Prefix); err != nil {
-			// It keeps Kafka brokers from reading later notifications, but not this broker.
-			found.Malformed = append(found.Malformed, fmt.Errorf("in %s: %w", n.node.Path, err))
-			if !seen {
-				junk = append(junk, name)
-			}
-		} else if !seen {
-			unseen = append(unseen, name)
-		}
-	}
-	if found.Notifications, err = n.c.readNotifications(ctx, n.node.Path, unseen); err != nil {
-		return fail(err)
-	}
-	// The version of the children counts creations and deletions, so this sum counts each
-	// creation twice, and deletions not at all.
-	created := r.Stat.Cversion + r.Stat.NumChildren
-	if created-n.created != 2*int32(len(found.Notifications)+len(junk)) {
-		found.Missed = true
-	}
-	n.parent, n.created = r.Stat.Czxid, created
-	for _, name := range junk {
-		n.seen[name] = math.MaxInt64 // never expires
 	}
 	for _, f := range found.Notifications {
-		n.seen[f.Name] = f.stat.Ctime
+		n.seen[f.Name] = true
+		at := sort.Search(len(n.expiry), func(i int) bool { return n.expiry[i].createdMS > f.stat.Ctime })
+		n.expiry = slices.Insert(n.expiry, at, expiring{f.Name, f.stat.Ctime})
 	}
-	n.prune(ctx, r.Children)
+	n.deleteExpired(ctx)
 	return found, nil
 }
 
-// prune deletes expired notifications and forgets deleted ones. Every broker does so. A
-// failed delete is ignored: another broker has deleted the node, or the next call will.
-func (n *Changes) prune(ctx context.Context, names []string) {
-	current := make(map[string]bool, len(names))
-	for _, name := range names {
-		current[name] = true
+// readByNumber reads the new notifications without a list. A sequence number is the number of
+// children that were created before. ok is false if the list is short, after an error, and if
+// any new child is gone or has another name.
+func (n *Changes) readByNumber(ctx context.Context, w *session.Watch) (found NewChanges, ok bool) {
+	if len(n.seen) <= shortList {
+		return found, false
 	}
-	oldest := time.Now().Add(-changeExpiration).UnixMilli()
-	var deletes []session.Op
-	for name, ctime := range n.seen {
-		if !current[name] {
-			delete(n.seen, name)
-		} else if ctime < oldest {
-			deletes = append(deletes, session.Delete(n.node.Path+"/"+name, session.AnyVersion))
+	stat, err := n.tree.zk.ChildStat(ctx, n.tree.session, n.node.Path, w)
+	count := countChildren(stat)
+	created, _ := count.since(n.count)
+	if err != nil || count.node != n.count.node || created > int(stat.NumChildren) {
+		return found, false
+	}
+	names := make([]string, created)
+	for i := range names {
+		names[i] = fmt.Sprintf("%s%010d", n.node.Prefix, int64(n.count.created)+int64(i))
+	}
+	read, err := n.tree.readNotifications(ctx, n.node.Path, names)
+	if err != nil || len(read) != created || slices.ContainsFunc(read, func(f Notification) bool { return !count.createdSince(n.count, f.stat) }) {
+		return found, false
+	}
+	n.count = count
+	return NewChanges{Notifications: read}, true
+}
+
+// readByList lists the children, reads the new notifications, and forgets the deleted ones.
+func (n *Changes) readByList(ctx context.Context, w *session.Watch) (NewChanges, error) {
+	r, err := n.tree.do1(ctx, session.Children(n.node.Path, w))
+	if errors.Is(err, session.ErrNoNode) {
+		if err = n.tree.ensurePath(ctx, n.node.Path); err == nil {
+			r, err = n.tree.do1(ctx, session.Children(n.node.Path, w))
 		}
 	}
-	if len(deletes) > 0 {
-		n.c.zk.Do(ctx, n.c.session, deletes...)
+	if err != nil {
+		return NewChanges{}, err
 	}
+	count := countChildren(r.Stat)
+	found := NewChanges{Missed: count.node != n.count.node}
+	if found.Missed {
+		n.seen, n.expiry = nil, nil
+	}
+	seen := make(map[string]bool, len(r.Children))
+	var unseen []string
+	malformed := 0 // new children that are no notifications
+	for _, name := range r.Children {
+		_, err := sequenceNumber(name, n.node.Prefix)
+		if err != nil {
+			// It keeps Kafka brokers from reading later notifications, but not this broker.
+			found.Malformed = append(found.Malformed, fmt.Errorf("in %s: %w", n.node.Path, err))
+		}
+		switch {
+		case n.seen[name]:
+			seen[name] = true
+		case err != nil:
+			seen[name] = true
+			malformed++
+		default:
+			unseen = append(unseen, name)
+		}
+	}
+	if found.Notifications, err = n.tree.readNotifications(ctx, n.node.Path, unseen); err != nil {
+		return NewChanges{}, err
+	}
+	if created, _ := count.since(n.count); created != len(found.Notifications)+malformed {
+		found.Missed = true
+	}
+	n.count, n.seen = count, seen
+	n.expiry = slices.DeleteFunc(n.expiry, func(e expiring) bool { return !seen[e.name] })
+	return found, nil
+}
+
+// deleteExpired deletes expired notifications, and forgets them. Every broker does so. If a deletion
+// fails, the next call tries again.
+func (n *Changes) deleteExpired(ctx context.Context) {
+	oldest := time.Now().Add(-changeExpiration).UnixMilli()
+	var deletes []session.Op
+	for _, e := range n.expiry {
+		if e.createdMS >= oldest {
+			break
+		}
+		deletes = append(deletes, session.Delete(n.node.Path+"/"+e.name, session.AnyVersion))
+	}
+	if len(deletes) == 0 {
+		return
+	}
+	gone := len(deletes) // those that remain move to the end of the expired ones
+	for i, r := range slices.Backward(n.tree.zk.Do(ctx, n.tree.session, deletes...)) {
+		if r.Err == nil || errors.Is(r.Err, session.ErrNoNode) {
+			delete(n.seen, n.expiry[i].name)
+		} else {
+			gone--
+			n.expiry[gone] = n.expiry[i]
+		}
+	}
+	n.expiry = n.expiry[gone:]
 }

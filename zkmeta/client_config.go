@@ -38,20 +38,20 @@ func (e ConfigEntity) Parts() ([]EntityPart, error) {
 	return parts, nil
 }
 
-// ClientConfigEntities lists the users, pairs of a user and a client id, client ids and addresses
+// ClientEntities lists the users, pairs of a user and a client id, client ids and addresses
 // that have a node, with the defaults.
-func (c *Client) ClientConfigEntities(ctx context.Context) ([]ConfigEntity, error) {
-	all, err := c.ConfigEntities(ctx, UserEntities)
+func (s *Configs) ClientEntities(ctx context.Context) ([]ConfigEntity, error) {
+	all, err := s.Entities(ctx, UserEntities)
 	if err != nil {
 		return nil, err
 	}
-	pairs, err := c.userClients(ctx, all)
+	pairs, err := s.userClients(ctx, all)
 	if err != nil {
 		return nil, err
 	}
 	all = append(all, pairs...)
 	for _, kind := range []EntityType{ClientEntities, IPEntities} {
-		entities, err := c.ConfigEntities(ctx, kind)
+		entities, err := s.Entities(ctx, kind)
 		if err != nil {
 			return nil, err
 		}
@@ -61,7 +61,7 @@ func (c *Client) ClientConfigEntities(ctx context.Context) ([]ConfigEntity, erro
 }
 
 // userClients lists the client ids that users have configurations for, pipelined.
-func (c *Client) userClients(ctx context.Context, users []ConfigEntity) ([]ConfigEntity, error) {
+func (s *Configs) userClients(ctx context.Context, users []ConfigEntity) ([]ConfigEntity, error) {
 	if len(users) == 0 {
 		return nil, nil
 	}
@@ -70,7 +70,7 @@ func (c *Client) userClients(ctx context.Context, users []ConfigEntity) ([]Confi
 		ops[i] = session.Children(user.clientsPath(), nil)
 	}
 	var pairs []ConfigEntity
-	for i, r := range c.zk.Do(ctx, c.session, ops...) {
+	for i, r := range s.zk.Do(ctx, s.session, ops...) {
 		if errors.Is(r.Err, session.ErrNoNode) {
 			continue
 		}
@@ -87,12 +87,12 @@ func (c *Client) userClients(ctx context.Context, users []ConfigEntity) ([]Confi
 // clientsPath returns the parent of the client ids of a user.
 func (e ConfigEntity) clientsPath() string { return e.Path() + "/" + string(ClientEntities) }
 
-// PruneConfig deletes the node of a user, client id or address if it has neither a configuration nor
+// Prune deletes the node of a user, client id or address if it has neither a configuration nor
 // children. If it was the last client id of a user, the user's node follows. As in Kafka, quotas and
 // credentials that were removed leave no empty nodes.
-func (c *Client) PruneConfig(ctx context.Context, entity ConfigEntity) error {
+func (s *Configs) Prune(ctx context.Context, entity ConfigEntity) error {
 	for path := entity.Path(); path != EntityTypePath(entity.kind); path = parent(path) {
-		r, exists, err := c.getOrWatch(ctx, path, nil)
+		r, exists, err := s.getOrWatch(ctx, path, nil)
 		if err != nil {
 			return fmt.Errorf("prune the configuration of %v: %w", entity, err)
 		}
@@ -102,7 +102,7 @@ func (c *Client) PruneConfig(ctx context.Context, entity ConfigEntity) error {
 		if values, err := decodeConfig(r.Data); err != nil || len(values) > 0 {
 			return nil
 		}
-		_, err = c.do1(ctx, session.Delete(path, r.Stat.Version))
+		_, err = s.do1(ctx, session.Delete(path, r.Stat.Version))
 		switch {
 		case err == nil, errors.Is(err, session.ErrNoNode):
 		case errors.Is(err, session.ErrNotEmpty), errors.Is(err, session.ErrBadVersion):

@@ -27,7 +27,7 @@ func TestEntityParts(t *testing.T) {
 // What has no configuration and no children goes, and nothing else.
 func TestPruneConfig(t *testing.T) {
 	f := newFixture(t)
-	f.ok(f.admin.EnsurePaths(f.ctx))
+	f.ok(f.admin.Cluster.EnsurePaths(f.ctx))
 	user := UserConfig("u")
 	f.put(user.Path(), nil)
 	f.put(user.clientsPath(), nil)
@@ -36,16 +36,16 @@ func TestPruneConfig(t *testing.T) {
 	f.put(ClientConfig("c").Path(), []byte(`{"version":1,"config":{}}`))
 	expect := func(want ...ConfigEntity) {
 		t.Helper()
-		left, err := f.c.ClientConfigEntities(f.ctx)
+		left, err := f.c.Configs.ClientEntities(f.ctx)
 		if err != nil || !slices.Equal(left, want) {
 			t.Errorf("%v is left, %v; want %v", left, err, want)
 		}
 	}
 	for _, e := range []ConfigEntity{user.WithClient("a"), user.WithClient("b"), ClientConfig("c"), ClientConfig("never")} {
-		f.ok(f.c.PruneConfig(f.ctx, e))
+		f.ok(f.c.Configs.Prune(f.ctx, e))
 	}
 	expect(user, user.WithClient("b"))
 	f.put(user.WithClient("b").Path(), []byte(`{"version":1,"config":{}}`))
-	f.ok(f.c.PruneConfig(f.ctx, user.WithClient("b")))
+	f.ok(f.c.Configs.Prune(f.ctx, user.WithClient("b")))
 	expect()
 }

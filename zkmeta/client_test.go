@@ -71,7 +71,7 @@ func (f *fixture) id() session.ID { return f.c.Session().SessionID() }
 // node reads a node that must exist.
 func (f *fixture) node(path string) session.Result {
 	f.Helper()
-	r, err := f.admin.do1(f.ctx, session.Get(path, nil))
+	r, err := f.admin.tree.do1(f.ctx, session.Get(path, nil))
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -81,7 +81,7 @@ func (f *fixture) node(path string) session.Result {
 // absent checks that a node does not exist.
 func (f *fixture) absent(path string) {
 	f.Helper()
-	if _, err := f.admin.do1(f.ctx, session.Exists(path, nil)); !errors.Is(err, session.ErrNoNode) {
+	if _, err := f.admin.tree.do1(f.ctx, session.Exists(path, nil)); !errors.Is(err, session.ErrNoNode) {
 		f.Errorf("%s: %v, want no node", path, err)
 	}
 }
@@ -89,9 +89,9 @@ func (f *fixture) absent(path string) {
 // put creates or overwrites a node without any of zkmeta's checks.
 func (f *fixture) put(path string, data []byte) {
 	f.Helper()
-	err := f.admin.createRecursive(f.ctx, path, data)
+	err := f.admin.tree.createRecursive(f.ctx, path, data)
 	if errors.Is(err, session.ErrNodeExists) {
-		_, err = f.admin.do1(f.ctx, session.Set(path, data, session.AnyVersion))
+		_, err = f.admin.tree.do1(f.ctx, session.Set(path, data, session.AnyVersion))
 	}
 	f.ok(err)
 }
@@ -109,8 +109,8 @@ func (f *fixture) holds(path, want string, version int32) session.Result {
 // elected makes the client under test the controller.
 func (f *fixture) elected() Claim {
 	f.Helper()
-	f.ok(f.admin.EnsurePaths(f.ctx))
-	claim, won, err := f.c.ClaimController(f.ctx, f.id(), 1)
+	f.ok(f.admin.Cluster.EnsurePaths(f.ctx))
+	claim, won, err := f.c.Election.Claim(f.ctx, f.id(), 1)
 	f.ok(err)
 	if !won {
 		f.Fatal("the broker did not become the controller")
@@ -135,7 +135,7 @@ func broker(id int32) BrokerRegistration {
 const brokerJSON = `{"version":5,"host":"h","port":9092,"jmx_port":-1,"timestamp":"5","endpoints":["PLAINTEXT://h:9092"],"listener_security_protocol_map":{"PLAINTEXT":"PLAINTEXT"},"features":{}}`
 
 // TestLossyWrites runs each protocol many times, and loses another write each time: the
-// reply to the first write, the reply to the second, and so on, and then the same with the
+// response to the first write, the response to the second, and so on, and then the same with the
 // requests. The result must be the same as without a loss.
 func TestLossyWrites(t *testing.T) {
 	for _, p := range protocols {
@@ -145,7 +145,7 @@ func TestLossyWrites(t *testing.T) {
 				for _, side := range []string{"reply", "request"} {
 					t.Run(side, func(t *testing.T) {
 						f := newFixture(t)
-						f.ok(f.admin.EnsurePaths(f.ctx))
+						f.ok(f.admin.Cluster.EnsurePaths(f.ctx))
 						run := func(f *fixture) { p.run(f) }
 						if p.asController != nil {
 							claim := f.elected()
@@ -156,7 +156,7 @@ func TestLossyWrites(t *testing.T) {
 						}
 						rule, came := zkmetatest.Nth(n)
 						if side == "reply" {
-							f.relay.LoseReply(rule)
+							f.relay.LoseResponse(rule)
 						} else {
 							f.relay.LoseRequest(rule)
 						}
@@ -186,7 +186,7 @@ var protocols = []struct {
 		for _, path := range PersistentPaths() {
 			f.ok(f.admin.ensureGone(f.ctx, path))
 		}
-		f.ok(f.c.EnsurePaths(f.ctx))
+		f.ok(f.c.Cluster.EnsurePaths(f.ctx))
 		for _, path := range PersistentPaths() {
 			if r := f.node(path); r.Data != nil || r.Stat.Version != 0 {
 				f.Errorf("%s has data %#v with version %d, want null with version 0", path, r.Data, r.Stat.Version)
@@ -194,20 +194,20 @@ var protocols = []struct {
 		}
 	}},
 	{name: "ClusterID", run: func(f *fixture) {
-		if id, err := f.c.ClusterID(f.ctx, false); id != "" || err != nil {
+		if id, err := f.c.Cluster.ID(f.ctx, false); id != "" || err != nil {
 			f.Errorf("cluster id before there is one: %q, error %v; want none", id, err)
 		}
-		id, err := f.c.ClusterID(f.ctx, true)
+		id, err := f.c.Cluster.ID(f.ctx, true)
 		f.ok(err)
 		f.holds(ClusterIDPath, `{"version":"1","id":"`+id+`"}`, 0)
-		if again, err := f.admin.ClusterID(f.ctx, true); again != id || err != nil || len(id) != 22 {
+		if again, err := f.admin.Cluster.ID(f.ctx, true); again != id || err != nil || len(id) != 22 {
 			f.Errorf("cluster id %q, error %v; want %q with 22 characters again", again, err, id)
 		}
 	}},
 	{name: "BrokerSequenceID", run: func(f *fixture) {
-		first, err := f.c.BrokerSequenceID(f.ctx)
+		first, err := f.c.Brokers.NextSequenceID(f.ctx)
 		f.ok(err)
-		second, err := f.admin.BrokerSequenceID(f.ctx)
+		second, err := f.admin.Brokers.NextSequenceID(f.ctx)
 		f.ok(err)
 		if first < 1 || first > 2 || second <= first {
 			f.Errorf("generated broker ids %d and %d, want 1 or 2, and then a larger one", first, second)
@@ -218,7 +218,7 @@ var protocols = []struct {
 	}},
 	{name: "SetConsumerOffsets", run: func(f *fixture) {
 		list := []ConsumerOffset{{TopicPartition: tp("t", 0), Offset: 5}, {TopicPartition: tp("t", 1), Offset: -1}, {TopicPartition: tp("t", 0), Offset: 7}}
-		f.c.SetConsumerOffsets(f.ctx, "g", list)
+		f.c.Offsets.SetConsumerOffsets(f.ctx, "g", list)
 		for _, o := range list {
 			f.ok(o.Err)
 		}
@@ -227,7 +227,7 @@ var protocols = []struct {
 		}
 	}},
 	{name: "RegisterBroker", run: func(f *fixture) {
-		epoch, err := f.c.RegisterBroker(f.ctx, f.id(), broker(7))
+		epoch, err := f.c.Brokers.Register(f.ctx, f.id(), broker(7))
 		f.ok(err)
 		r := f.holds("/brokers/ids/7", brokerJSON, 1)
 		if r.Stat.Czxid != epoch || r.Stat.EphemeralOwner != int64(f.id()) {
@@ -235,7 +235,7 @@ var protocols = []struct {
 		}
 	}},
 	{name: "ClaimController", run: func(f *fixture) {
-		claim, won, err := f.c.ClaimController(f.ctx, f.id(), 7)
+		claim, won, err := f.c.Election.Claim(f.ctx, f.id(), 7)
 		f.ok(err)
 		r := f.node(ControllerEpochPath)
 		if !won || claim != (Claim{f.id(), 7, 1, 1}) || string(r.Data) != "1" || r.Stat.Version != 1 {
@@ -244,26 +244,26 @@ var protocols = []struct {
 		if r := f.node(ControllerPath); r.Stat.EphemeralOwner != int64(f.id()) {
 			f.Errorf("session %v owns the controller's node, want %v", session.ID(r.Stat.EphemeralOwner), f.id())
 		}
-		if _, won, err := f.admin.ClaimController(f.ctx, f.admin.Session().SessionID(), 8); won || err != nil {
+		if _, won, err := f.admin.Election.Claim(f.ctx, f.admin.Session().SessionID(), 8); won || err != nil {
 			f.Errorf("another broker's claim: won %v, error %v; want it to lose", won, err)
 		}
 	}},
 	{name: "ResignController", asController: func(f *fixture, claim Claim) {
-		f.ok(f.c.ResignController(f.ctx, claim))
+		f.ok(f.c.Fenced(claim).Resign(f.ctx))
 		f.absent(ControllerPath)
 		f.holds(ControllerEpochPath, "1", 1)
 	}},
 	{name: "SetFeature", run: func(f *fixture) {
-		_, err := f.c.SetFeature(f.ctx, Feature{Version: 2, Enabled: true})
+		_, err := f.c.Cluster.SetFeature(f.ctx, Feature{Version: 2, Enabled: true})
 		f.ok(err)
-		zkVersion, err := f.c.SetFeature(f.ctx, Feature{Version: 2, Enabled: true})
+		zkVersion, err := f.c.Cluster.SetFeature(f.ctx, Feature{Version: 2, Enabled: true})
 		f.ok(err)
 		f.holds(FeaturePath, `{"version":2,"status":1,"features":{}}`, zkVersion)
 	}},
 	{name: "NextProducerIDBlock", run: func(f *fixture) {
-		first, err := f.c.NextProducerIDBlock(f.ctx, 1)
+		first, err := f.c.Cluster.NextProducerIDBlock(f.ctx, 1)
 		f.ok(err)
-		second, err := f.c.NextProducerIDBlock(f.ctx, 2)
+		second, err := f.c.Cluster.NextProducerIDBlock(f.ctx, 2)
 		f.ok(err)
 		if first.Last-first.First != 999 || second.Last-second.First != 999 || second.First <= first.Last || second.Last > 2999 || second.BrokerID != 2 {
 			f.Errorf("blocks of producer ids %+v and %+v, want two of 1000 ids, the second for broker 2", first, second)
@@ -271,27 +271,27 @@ var protocols = []struct {
 	}},
 	{name: "CreateTopic", asController: func(f *fixture, _ Claim) {
 		topic := NewTopicAssignment(testID, [][]int32{{1, 2}})
-		f.ok(f.c.CreateTopic(f.ctx, "t", topic, map[string]string{"retention.ms": "1"}))
+		f.ok(f.c.Topics.Create(f.ctx, "t", topic, map[string]string{"retention.ms": "1"}))
 		f.holds("/brokers/topics/t", `{"version":3,"topic_id":"AQIDAAAAAAAAAAAAAAAAAA","partitions":{"0":[1,2]},"adding_replicas":{},"removing_replicas":{}}`, 0)
 		if r := f.node("/config/topics/t"); string(r.Data) != `{"version":1,"config":{"retention.ms":"1"}}` {
 			f.Errorf("configuration %s, want retention.ms=1", r.Data)
 		}
 	}},
 	{name: "UpdateTopic", setup: createTopic, asController: func(f *fixture, _ Claim) {
-		f.ok(f.c.UpdateTopic(f.ctx, "t", func(a *TopicAssignment) error {
+		f.ok(f.c.Topics.Update(f.ctx, "t", func(a *TopicAssignment) error {
 			a.Partitions[3] = ReplicaAssignment{Replicas: []int32{2}}
 			return nil
 		}))
 		f.holds("/brokers/topics/t", `{"version":3,"topic_id":"AQIDAAAAAAAAAAAAAAAAAA","partitions":{"0":[1],"1":[1],"2":[1],"3":[2]},"adding_replicas":{},"removing_replicas":{}}`, 1)
 	}},
 	{name: "SetTopicAssignment", setup: createTopic, asController: func(f *fixture, claim Claim) {
-		f.ok(f.c.SetTopicAssignment(f.ctx, claim, "t", NewTopicAssignment(testID, [][]int32{{2}})))
+		f.ok(f.c.Fenced(claim).SetTopicAssignment(f.ctx, "t", NewTopicAssignment(testID, [][]int32{{2}})))
 		if r := f.node("/brokers/topics/t"); string(r.Data) != `{"version":3,"topic_id":"AQIDAAAAAAAAAAAAAAAAAA","partitions":{"0":[2]},"adding_replicas":{},"removing_replicas":{}}` {
 			f.Errorf("the topic's node has %s, want topic id and one partition on broker 2", r.Data)
 		}
 	}},
 	{name: "CreatePartitionStates", setup: createTopic, asController: func(f *fixture, claim Claim) {
-		results, err := f.c.CreatePartitionStates(f.ctx, claim, []PartitionEntry{
+		results, err := f.c.Fenced(claim).CreatePartitionStates(f.ctx, []PartitionEntry{
 			{TopicPartition: tp("t", 0), State: state(claim, 1, 1)}, {TopicPartition: tp("t", 1), State: state(claim, 2, 2, 1)}, {TopicPartition: tp("t", 2), State: state(claim, 1, 1)},
 		})
 		f.ok(err)
@@ -306,7 +306,7 @@ var protocols = []struct {
 		}
 	}},
 	{name: "UpdatePartitionStates", setup: createStates, asController: func(f *fixture, claim Claim) {
-		results, err := f.c.UpdatePartitionStates(f.ctx, claim, []PartitionEntry{
+		results, err := f.c.Fenced(claim).UpdatePartitionStates(f.ctx, []PartitionEntry{
 			{TopicPartition: tp("t", 0), State: state(claim, 2, 2)}, {TopicPartition: tp("t", 1), State: state(claim, NoLeader)},
 		})
 		f.ok(err)
@@ -320,29 +320,29 @@ var protocols = []struct {
 	}},
 	{name: "FinishTopicDeletion", setup: func(f *fixture, claim Claim) {
 		createStates(f, claim)
-		f.ok(f.admin.RequestTopicDeletion(f.ctx, "t"))
+		f.ok(f.admin.Topics.RequestDeletion(f.ctx, "t"))
 	}, asController: func(f *fixture, claim Claim) {
-		f.ok(f.c.FinishTopicDeletion(f.ctx, claim, "t"))
+		f.ok(f.c.Fenced(claim).FinishTopicDeletion(f.ctx, "t"))
 		for _, path := range []string{"/brokers/topics/t", "/config/topics/t", "/admin/delete_topics/t"} {
 			f.absent(path)
 		}
-		f.ok(f.c.FinishTopicDeletion(f.ctx, claim, "t"))
+		f.ok(f.c.Fenced(claim).FinishTopicDeletion(f.ctx, "t"))
 	}},
 	{name: "RequestTopicDeletion", setup: createTopic, asController: func(f *fixture, claim Claim) {
-		f.ok(f.c.RequestTopicDeletion(f.ctx, "t"))
+		f.ok(f.c.Topics.RequestDeletion(f.ctx, "t"))
 		if r := f.node("/admin/delete_topics/t"); r.Data != nil {
 			f.Errorf("the deletion request has data %q, want null", r.Data)
 		}
-		topics, err := f.c.DeleteTopicRequests(f.ctx, nil)
+		topics, err := f.c.Topics.DeletionRequests(f.ctx, nil)
 		if err != nil || len(topics) != 1 || topics[0] != "t" {
 			f.Errorf("deletion requests %v, error %v; want t", topics, err)
 		}
-		f.ok(f.c.DropDeleteTopicRequests(f.ctx, claim, topics))
+		f.ok(f.c.Fenced(claim).DropDeletionRequests(f.ctx, topics))
 		f.absent("/admin/delete_topics/t")
 	}},
 	{name: "SetConfig", asController: func(f *fixture, _ Claim) {
-		f.ok(f.c.SetConfig(f.ctx, UserConfig("a b").WithClient("c"), map[string]string{"x": "1"}))
-		f.ok(f.c.SetConfig(f.ctx, UserConfig("a b").WithClient("c"), map[string]string{"x": "2"}))
+		f.ok(f.c.Configs.Set(f.ctx, UserConfig("a b").WithClient("c"), map[string]string{"x": "1"}))
+		f.ok(f.c.Configs.Set(f.ctx, UserConfig("a b").WithClient("c"), map[string]string{"x": "2"}))
 		if r := f.node("/config/users/a%20b/clients/c"); string(r.Data) != `{"version":1,"config":{"x":"2"}}` {
 			f.Errorf("configuration %s, want x=2", r.Data)
 		}
@@ -354,26 +354,26 @@ var protocols = []struct {
 		add := func(name string) func(map[string]string) error {
 			return func(values map[string]string) error { values[name] = "1"; return nil }
 		}
-		f.ok(f.c.UpdateConfig(f.ctx, BrokerConfig(1), add("a")))
-		f.ok(f.c.UpdateConfig(f.ctx, BrokerConfig(1), add("b")))
+		f.ok(f.c.Configs.Update(f.ctx, BrokerConfig(1), add("a")))
+		f.ok(f.c.Configs.Update(f.ctx, BrokerConfig(1), add("b")))
 		f.holds("/config/brokers/1", `{"version":1,"config":{"a":"1","b":"1"}}`, 1)
-		f.ok(f.c.UpdateConfig(f.ctx, BrokerConfig(1), add("b"))) // changes nothing, but is written
+		f.ok(f.c.Configs.Update(f.ctx, BrokerConfig(1), add("b"))) // changes nothing, but is written
 		f.holds("/config/brokers/1", `{"version":1,"config":{"a":"1","b":"1"}}`, 2)
 	}},
 	{name: "NotifyConfigChange", run: func(f *fixture) {
-		f.ok(f.c.NotifyConfigChange(f.ctx, TopicConfig("t")))
-		found, err := f.admin.Changes(ConfigChanges).Next(f.ctx, nil)
+		f.ok(f.c.Configs.Notify(f.ctx, TopicConfig("t")))
+		found, err := f.admin.Configs.Changes().Next(f.ctx, nil)
 		if changed, malformed := ChangedConfigs(found.Notifications); err != nil || len(malformed) != 0 || len(changed) != 1 || changed[0] != TopicConfig("t") {
 			f.Errorf("changed configurations %v, malformed %v, error %v; want topic t", changed, malformed, err)
 		}
 	}},
 	{name: "EditACLs", run: func(f *fixture) {
-		f.ok(f.c.EnsureACLPaths(f.ctx))
+		f.ok(f.c.ACLs.EnsurePaths(f.ctx))
 		p := acl.Pattern{Type: acl.TransactionalID, Kind: acl.Prefixed, Name: "t"}
 		a, b := acl.Entry{Principal: acl.Everyone, Host: acl.Any, Operation: acl.Write, Permission: acl.Allow}, acl.Entry{Principal: security.User("b"), Host: "h", Operation: acl.All, Permission: acl.Deny}
 		edit := func(entries ...acl.Entry) {
 			f.Helper()
-			got := f.c.EditACLs(f.ctx, []ACLEdit{{Pattern: p, Edit: func([]acl.Entry) []acl.Entry { return entries }}})[0]
+			got := f.c.ACLs.Edit(f.ctx, []ACLEdit{{Pattern: p, Edit: func([]acl.Entry) []acl.Entry { return entries }}})[0]
 			if got.Err != nil || !slices.Equal(got.Entries, entries) {
 				f.Errorf("ACLs %v, %v, want %v", got.Entries, got.Err, entries)
 			}
@@ -381,14 +381,14 @@ var protocols = []struct {
 		edit(a)
 		edit(a, b)
 		edit(a, b) // no change, so no notification
-		all, err := f.admin.AllACLs(f.ctx, acl.Prefixed)
+		all, err := f.admin.ACLs.All(f.ctx, acl.Prefixed)
 		f.ok(err)
 		if len(all) != 1 || all[0].Pattern != p || !slices.Equal(all[0].Entries, []acl.Entry{a, b}) {
 			f.Errorf("ACLs %+v", all)
 		}
 		edit()
 		f.absent(aclPath(p))
-		names, err := f.admin.children(f.ctx, prefixedACLChanges.Path, nil)
+		names, err := f.admin.tree.children(f.ctx, prefixedACLChanges.Path, nil)
 		f.ok(err)
 		if len(names) != 3 {
 			f.Errorf("%d notifications of 3 changes", len(names))
@@ -396,23 +396,23 @@ var protocols = []struct {
 		f.holds(prefixedACLChanges.Path+"/acl_changes_0000000000", `{"version":1,"resourceType":"TRANSACTIONAL_ID","name":"t","patternType":"PREFIXED"}`, 0)
 	}},
 	{name: "LogDirEvents", asController: func(f *fixture, claim Claim) {
-		f.ok(f.c.NotifyLogDirFailure(f.ctx, 3))
-		brokers, names, err := f.admin.LogDirEvents(f.ctx, nil)
+		f.ok(f.c.Brokers.NotifyLogDirFailure(f.ctx, 3))
+		brokers, names, err := f.admin.Requests.LogDirEvents(f.ctx, nil)
 		if err != nil || len(brokers) != 1 || brokers[0] != 3 {
 			f.Errorf("log directory events of brokers %v, error %v; want 3", brokers, err)
 		}
 		f.holds(LogDirEventsPath+"/log_dir_event_0000000000", `{"version":1,"broker":3,"event":1}`, 0)
-		f.ok(f.c.DeleteLogDirEvents(f.ctx, claim, names))
-		if _, names, err := f.admin.LogDirEvents(f.ctx, nil); err != nil || len(names) != 0 {
+		f.ok(f.c.Fenced(claim).DeleteLogDirEvents(f.ctx, names))
+		if _, names, err := f.admin.Requests.LogDirEvents(f.ctx, nil); err != nil || len(names) != 0 {
 			f.Errorf("after their deletion there are events %v, error %v; want none", names, err)
 		}
 	}},
 	{name: "EditTopics", setup: createTopic, asController: func(f *fixture, claim Claim) {
 		calls := 0
-		results, err := f.c.EditTopics(f.ctx, claim, []TopicEntry{{Name: "t"}, {Name: "missing"}}, func(name string, a *TopicAssignment) bool {
+		results, err := f.c.Fenced(claim).EditTopics(f.ctx, []TopicEntry{{Name: "t"}, {Name: "missing"}}, func(name string, a *TopicAssignment) bool {
 			if calls++; calls == 1 {
 				// A tool adds a partition at the same time.
-				f.ok(f.admin.UpdateTopic(f.ctx, name, func(a *TopicAssignment) error {
+				f.ok(f.admin.Topics.Update(f.ctx, name, func(a *TopicAssignment) error {
 					a.Partitions[3] = ReplicaAssignment{Replicas: []int32{3}}
 					return nil
 				}))
@@ -428,18 +428,18 @@ var protocols = []struct {
 		if results[0].Err != nil || !errors.Is(results[1].Err, kerr.UnknownTopicOrPartition) {
 			f.Errorf("errors %v and %v, want none and an unknown topic", results[0].Err, results[1].Err)
 		}
-		found, err := f.admin.TopicAssignments(f.ctx, []string{"t"}, nil)
+		found, err := f.admin.Topics.Assignments(f.ctx, []string{"t"}, nil)
 		f.ok(err)
 		if p := found[0].Partitions; len(p) != 4 || !p[0].Equal(ReplicaAssignment{Replicas: []int32{2, 1}, Adding: []int32{2}, Removing: []int32{1}}) {
 			f.Errorf("partitions %v, want four, and 0 moves from 1 to 2", p)
 		}
 		// The client knows the assignment, and need not read it.
-		results, err = f.c.EditTopics(f.ctx, claim, found, func(_ string, a *TopicAssignment) bool {
+		results, err = f.c.Fenced(claim).EditTopics(f.ctx, found, func(_ string, a *TopicAssignment) bool {
 			a.Partitions[0] = ReplicaAssignment{Replicas: []int32{2}}
 			return true
 		})
 		f.ok(err)
-		again, err := f.admin.ChangedTopics(f.ctx, []string{"t"}, func(string) int64 { return results[0].Mzxid }, nil)
+		again, err := f.admin.Topics.ChangedAssignments(f.ctx, []string{"t"}, func(string) int64 { return results[0].Mzxid }, nil)
 		f.ok(err)
 		if results[0].Mzxid != 0 && !again[0].Unchanged {
 			f.Errorf("the assignment of %+v has changed: %+v", results[0], again[0])
@@ -449,20 +449,20 @@ var protocols = []struct {
 		data, err := EncodeReassignment(map[protocol.TopicPartition][]int32{tp("t", 0): {1}, tp("t", 1): {2}})
 		f.ok(err)
 		f.put(ReassignPartitionsPath, data)
-		targets, ok, err := f.c.Reassignment(f.ctx, nil)
+		targets, ok, err := f.c.Requests.Reassignment(f.ctx, nil)
 		if err != nil || !ok || len(targets) != 2 {
 			f.Errorf("reassignments %v, exist %v, error %v; want two", targets, ok, err)
 		}
 		delete(targets, tp("t", 0))
-		written, err := f.c.SetReassignment(f.ctx, claim, targets)
+		written, err := f.c.Fenced(claim).SetReassignment(f.ctx, targets)
 		f.ok(err)
-		if targets, unchanged, ok, err := f.c.ChangedReassignment(f.ctx, written, nil); targets != nil || !unchanged || !ok || err != nil {
+		if targets, unchanged, ok, err := f.c.Requests.ChangedReassignment(f.ctx, written, nil); targets != nil || !unchanged || !ok || err != nil {
 			f.Errorf("after its own write: reassignments %v, unchanged %v, exist %v, error %v; want an unchanged request", targets, unchanged, ok, err)
 		}
 		if r := f.node(ReassignPartitionsPath); string(r.Data) != `{"version":1,"partitions":[{"topic":"t","partition":1,"replicas":[2]}]}` {
 			f.Errorf("remaining reassignments %s, want partition 1 on broker 2", r.Data)
 		}
-		_, err = f.c.SetReassignment(f.ctx, claim, nil)
+		_, err = f.c.Fenced(claim).SetReassignment(f.ctx, nil)
 		f.ok(err)
 		f.absent(ReassignPartitionsPath)
 	}},
@@ -470,7 +470,7 @@ var protocols = []struct {
 
 // ensureGone deletes a node and all nodes below it.
 func (c *Client) ensureGone(ctx context.Context, path string) error {
-	names, err := c.children(ctx, path, nil)
+	names, err := c.tree.children(ctx, path, nil)
 	for _, name := range names {
 		if err == nil {
 			err = c.ensureGone(ctx, path+"/"+name)
@@ -479,20 +479,20 @@ func (c *Client) ensureGone(ctx context.Context, path string) error {
 	if err != nil {
 		return err
 	}
-	if _, err := c.do1(ctx, session.Delete(path, session.AnyVersion)); !errors.Is(err, session.ErrNoNode) {
+	if _, err := c.tree.do1(ctx, session.Delete(path, session.AnyVersion)); !errors.Is(err, session.ErrNoNode) {
 		return err
 	}
 	return nil
 }
 
 func createTopic(f *fixture, _ Claim) {
-	f.ok(f.admin.CreateTopic(f.ctx, "t", NewTopicAssignment(testID, [][]int32{{1}, {1}, {1}}), nil))
+	f.ok(f.admin.Topics.Create(f.ctx, "t", NewTopicAssignment(testID, [][]int32{{1}, {1}, {1}}), nil))
 }
 
 func createStates(f *fixture, claim Claim) {
 	createTopic(f, claim)
 	// The client under test must write it, because the claim is its own.
-	_, err := f.c.CreatePartitionStates(f.ctx, claim, []PartitionEntry{
+	_, err := f.c.Fenced(claim).CreatePartitionStates(f.ctx, []PartitionEntry{
 		{TopicPartition: tp("t", 0), State: state(claim, 1, 1)}, {TopicPartition: tp("t", 1), State: state(claim, 1, 1)}, {TopicPartition: tp("t", 2), State: state(claim, 1, 1)},
 	})
 	f.ok(err)

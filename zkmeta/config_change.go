@@ -13,11 +13,11 @@ const ConfigChangesPath = "/config/changes"
 // ConfigChanges has the notifications of changed configurations.
 var ConfigChanges = ChangesNode{Path: ConfigChangesPath, Prefix: "config_change_"}
 
-// NotifyConfigChange tells all brokers to read the configuration of an entity again.
-func (c *Client) NotifyConfigChange(ctx context.Context, entity ConfigEntity) error {
+// Notify tells all brokers to read the configuration of an entity again.
+func (s *Configs) Notify(ctx context.Context, entity ConfigEntity) error {
 	data, err := EncodeConfigChange(entity)
 	if err == nil {
-		err = c.notify(ctx, ConfigChanges, data)
+		err = s.notify(ctx, ConfigChanges, data)
 	}
 	if err != nil {
 		return fmt.Errorf("notify the brokers of the configuration of %v: %w", entity, err)

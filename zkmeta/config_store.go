@@ -10,9 +10,22 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Config reads the configuration of one entity. It is empty if the entity has no node.
-func (c *Client) Config(ctx context.Context, entity ConfigEntity) (map[string]string, error) {
-	configs, err := c.Configs(ctx, []ConfigEntity{entity})
+// Configs reads and writes the dynamic configurations of topics, brokers, users, clients, addresses and groups.
+type Configs struct {
+	tree
+	offline bool // see Offline
+}
+
+// Offline returns Configs that also write while the cluster has no controller. Commands use them
+// before the first broker starts.
+func (s *Configs) Offline() *Configs { return &Configs{tree: s.tree, offline: true} }
+
+// Changes returns a reader of the notifications of changed configurations.
+func (s *Configs) Changes() *Changes { return s.changes(ConfigChanges) }
+
+// Get reads the configuration of one entity. It is empty if the entity has no node.
+func (s *Configs) Get(ctx context.Context, entity ConfigEntity) (map[string]string, error) {
+	configs, err := s.GetAll(ctx, []ConfigEntity{entity})
 	if err != nil {
 		return nil, err
 	}
@@ -27,15 +40,19 @@ type ConfigEntry struct {
 	Err error
 }
 
-// Configs reads the configurations of many entities, pipelined. Results are in the order of
+// GetAll reads the configurations of many entities, pipelined. Results are in the order of
 // entities.
-func (c *Client) Configs(ctx context.Context, entities []ConfigEntity) ([]ConfigEntry, error) {
+func (s *Configs) GetAll(ctx context.Context, entities []ConfigEntity) ([]ConfigEntry, error) {
+	return s.getEntries(ctx, entities, nil)
+}
+
+func (s *Configs) getEntries(ctx context.Context, entities []ConfigEntity, w *session.Watch) ([]ConfigEntry, error) {
 	paths := make([]string, len(entities))
 	for i, e := range entities {
 		paths[i] = e.Path()
 	}
 	entries := make([]ConfigEntry, len(entities))
-	for i, r := range c.getAll(ctx, paths, nil) {
+	for i, r := range s.getAll(ctx, paths, w) {
 		entries[i].Entity = entities[i]
 		switch {
 		case errors.Is(r.Err, session.ErrNoNode):
@@ -49,10 +66,10 @@ func (c *Client) Configs(ctx context.Context, entities []ConfigEntity) ([]Config
 	return entries, nil
 }
 
-// ConfigEntities lists the entities of a type that have a node, sorted. Users are listed
+// Entities lists the entities of a type that have a node, sorted. Users are listed
 // without their clients.
-func (c *Client) ConfigEntities(ctx context.Context, kind EntityType) ([]ConfigEntity, error) {
-	names, err := c.children(ctx, EntityTypePath(kind), nil)
+func (s *Configs) Entities(ctx context.Context, kind EntityType) ([]ConfigEntity, error) {
+	names, err := s.children(ctx, EntityTypePath(kind), nil)
 	if err != nil {
 		return nil, fmt.Errorf("list the configured %s: %w", kind, err)
 	}
@@ -64,19 +81,19 @@ func (c *Client) ConfigEntities(ctx context.Context, kind EntityType) ([]ConfigE
 	return entities, nil
 }
 
-// SetConfig replaces the configuration of an entity. The last writer wins. It returns
+// Set replaces the configuration of an entity. The last writer wins. It returns
 // ErrNoController while no broker is the controller. Kafka rejects the change then too,
-// because a KRaft quorum may be taking over and would miss it. SetConfig does not notify
-// the brokers; see NotifyConfigChange.
-func (c *Client) SetConfig(ctx context.Context, entity ConfigEntity, values map[string]string) error {
+// because a KRaft quorum may be taking over and would miss it. Set does not notify
+// the brokers; see Notify.
+func (s *Configs) Set(ctx context.Context, entity ConfigEntity, values map[string]string) error {
 	data, err := EncodeConfig(values)
 	if err != nil {
 		return fmt.Errorf("write the configuration of %v: %w", entity, err)
 	}
 	for {
-		err := c.writeConfig(ctx, entity, data, session.AnyVersion)
+		err := s.write(ctx, entity, data, session.AnyVersion)
 		if errors.Is(err, session.ErrNoNode) {
-			err = c.createRecursive(ctx, entity.Path(), data)
+			err = s.createRecursive(ctx, entity.Path(), data)
 			if errors.Is(err, session.ErrNodeExists) {
 				continue
 			}
@@ -88,14 +105,14 @@ func (c *Client) SetConfig(ctx context.Context, entity ConfigEntity, values map[
 	}
 }
 
-// UpdateConfig changes the configuration of an entity: edit gets the stored values and
+// Update changes the configuration of an entity: edit gets the stored values and
 // changes them in place. As in Kafka, the node is written even if edit changes nothing, so
-// its version increases. If another client writes at the same time, UpdateConfig starts
-// again, so edit may be called more than once. If edit returns an error, UpdateConfig
-// returns it and writes nothing. See SetConfig for ErrNoController.
-func (c *Client) UpdateConfig(ctx context.Context, entity ConfigEntity, edit func(map[string]string) error) error {
+// its version increases. If another client writes at the same time, Update starts
+// again, so edit may be called more than once. If edit returns an error, Update
+// returns it and writes nothing. See [Configs.Set] for ErrNoController.
+func (s *Configs) Update(ctx context.Context, entity ConfigEntity, edit func(map[string]string) error) error {
 	for again := false; ; again = true {
-		r, exists, err := c.getOrWatch(ctx, entity.Path(), nil)
+		r, exists, err := s.getOrWatch(ctx, entity.Path(), nil)
 		if err != nil {
 			return fmt.Errorf("read the configuration of %v: %w", entity, err)
 		}
@@ -115,15 +132,15 @@ func (c *Client) UpdateConfig(ctx context.Context, entity ConfigEntity, edit fun
 			return fmt.Errorf("write the configuration of %v: %w", entity, err)
 		}
 		if exists {
-			err = c.writeConfig(ctx, entity, data, r.Stat.Version)
-		} else if _, err = c.controllerZkVersion(ctx); err == nil {
-			err = c.createRecursive(ctx, entity.Path(), data)
+			err = s.write(ctx, entity, data, r.Stat.Version)
+		} else if _, err = s.controllerZkVersion(ctx, s.offline); err == nil {
+			err = s.createRecursive(ctx, entity.Path(), data)
 		}
 		switch {
 		case err == nil:
 			return nil
 		case errors.Is(err, session.ErrBadVersion), errors.Is(err, session.ErrNoNode), errors.Is(err, session.ErrNodeExists):
-			// Another client wrote, or our own write succeeded and its reply was lost. Read
+			// Another client wrote, or our own write succeeded and its response was lost. Read
 			// again: in the second case edit changes nothing.
 		default:
 			return fmt.Errorf("write the configuration of %v: %w", entity, err)
@@ -131,19 +148,19 @@ func (c *Client) UpdateConfig(ctx context.Context, entity ConfigEntity, edit fun
 	}
 }
 
-// writeConfig overwrites the data of an existing node, provided that the controller does
+// write overwrites the data of an existing node, provided that the controller does
 // not change in the meantime.
-func (c *Client) writeConfig(ctx context.Context, entity ConfigEntity, data []byte, version int32) error {
+func (s *Configs) write(ctx context.Context, entity ConfigEntity, data []byte, version int32) error {
 	for {
-		controllerVersion, err := c.controllerZkVersion(ctx)
+		controllerVersion, err := s.controllerZkVersion(ctx, s.offline)
 		if err == nil && controllerVersion == noController {
-			_, err = c.do1(ctx, session.Set(entity.Path(), data, version))
+			_, err = s.do1(ctx, session.Set(entity.Path(), data, version))
 			return err
 		}
 		if err != nil {
 			return err
 		}
-		r, err := c.do1(ctx, session.Multi(
+		r, err := s.do1(ctx, session.Multi(
 			session.Check(ControllerPath, controllerVersion),
 			session.Set(entity.Path(), data, version),
 		))
@@ -161,13 +178,13 @@ func (c *Client) writeConfig(ctx context.Context, entity ConfigEntity, data []by
 const noController = -1
 
 // controllerZkVersion returns the version of /controller. If there is none, it returns
-// ErrNoController, or noController in an Offline client.
-func (c *Client) controllerZkVersion(ctx context.Context) (zkVersion int32, err error) {
-	r, ok, err := c.getOrWatch(ctx, ControllerPath, nil)
+// ErrNoController, or noController if the controller is optional.
+func (z tree) controllerZkVersion(ctx context.Context, optional bool) (zkVersion int32, err error) {
+	r, ok, err := z.getOrWatch(ctx, ControllerPath, nil)
 	if err != nil {
 		return 0, err
 	}
-	if !ok && c.offline {
+	if !ok && optional {
 		return noController, nil
 	}
 	if !ok {

@@ -34,20 +34,23 @@ type ConsumerOffset struct {
 // requests to ZooKeeper.
 const maxPipelinedOffsets = 1000
 
+// Offsets reads and writes the offsets that groups keep in ZooKeeper.
+type Offsets struct{ tree }
+
 // ConsumerOffsets reads a group's committed offsets, pipelined. It sets Offset, Exists and
 // Err of each element of list.
-func (c *Client) ConsumerOffsets(ctx context.Context, group string, list []ConsumerOffset) {
+func (s *Offsets) ConsumerOffsets(ctx context.Context, group string, list []ConsumerOffset) {
 	for chunk := range slices.Chunk(list, maxPipelinedOffsets) {
-		c.consumerOffsets(ctx, group, chunk)
+		s.consumerOffsets(ctx, group, chunk)
 	}
 }
 
-func (c *Client) consumerOffsets(ctx context.Context, group string, list []ConsumerOffset) {
+func (s *Offsets) consumerOffsets(ctx context.Context, group string, list []ConsumerOffset) {
 	paths := make([]string, len(list))
 	for i := range list {
 		paths[i] = ConsumerOffsetPath(group, list[i].TopicPartition)
 	}
-	for i, r := range c.getAll(ctx, paths, nil) {
+	for i, r := range s.getAll(ctx, paths, nil) {
 		o := &list[i]
 		o.Offset, o.Exists, o.Err = 0, false, nil
 		switch {
@@ -71,21 +74,21 @@ func decodeConsumerOffset(path string, data []byte) (int64, error) {
 
 // SetConsumerOffsets writes offsets of a group, pipelined, and sets the Err of each. If
 // list contains a partition twice, the last offset is stored.
-func (c *Client) SetConsumerOffsets(ctx context.Context, group string, list []ConsumerOffset) {
+func (s *Offsets) SetConsumerOffsets(ctx context.Context, group string, list []ConsumerOffset) {
 	for chunk := range slices.Chunk(list, maxPipelinedOffsets) {
-		c.setConsumerOffsets(ctx, group, chunk)
+		s.setConsumerOffsets(ctx, group, chunk)
 	}
 }
 
-func (c *Client) setConsumerOffsets(ctx context.Context, group string, list []ConsumerOffset) {
+func (s *Offsets) setConsumerOffsets(ctx context.Context, group string, list []ConsumerOffset) {
 	ops := make([]session.Op, len(list))
 	for i := range list {
 		ops[i] = setConsumerOffset(group, &list[i])
 	}
-	for i, r := range c.zk.Do(ctx, c.session, ops...) {
+	for i, r := range s.zk.Do(ctx, s.session, ops...) {
 		o := &list[i]
 		if o.Err = r.Err; errors.Is(r.Err, session.ErrNoNode) {
-			o.Err = c.createConsumerOffset(ctx, group, o)
+			o.Err = s.createConsumerOffset(ctx, group, o)
 		}
 		if o.Err != nil {
 			o.Err = fmt.Errorf("write an offset of group %s: %w", group, o.Err)
@@ -97,10 +100,10 @@ func setConsumerOffset(group string, o *ConsumerOffset) session.Op {
 	return session.Set(ConsumerOffsetPath(group, o.TopicPartition), strconv.AppendInt(nil, o.Offset, 10), session.AnyVersion)
 }
 
-func (c *Client) createConsumerOffset(ctx context.Context, group string, o *ConsumerOffset) error {
-	err := c.createRecursive(ctx, ConsumerOffsetPath(group, o.TopicPartition), strconv.AppendInt(nil, o.Offset, 10))
+func (s *Offsets) createConsumerOffset(ctx context.Context, group string, o *ConsumerOffset) error {
+	err := s.createRecursive(ctx, ConsumerOffsetPath(group, o.TopicPartition), strconv.AppendInt(nil, o.Offset, 10))
 	if errors.Is(err, session.ErrNodeExists) {
-		_, err = c.do1(ctx, setConsumerOffset(group, o))
+		_, err = s.do1(ctx, setConsumerOffset(group, o))
 	}
 	return err
 }

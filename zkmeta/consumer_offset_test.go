@@ -11,14 +11,14 @@ import (
 // version 0.
 func TestConsumerOffsets(t *testing.T) {
 	f := newFixture(t)
-	f.ok(f.admin.EnsurePaths(f.ctx))
+	f.ok(f.admin.Cluster.EnsurePaths(f.ctx))
 	f.put("/consumers/g/offsets/t/1", []byte("17"))
 	f.put("/consumers/g/offsets/t/2", []byte("nonsense"))
 	f.put("/consumers/g/offsets/t/3", nil)
 	f.put("/consumers/g/offsets/t/4", []byte{})
 	set := func(group string, offset int64) error {
 		list := []ConsumerOffset{{TopicPartition: tp("t", 0), Offset: offset}}
-		f.c.SetConsumerOffsets(f.ctx, group, list)
+		f.c.Offsets.SetConsumerOffsets(f.ctx, group, list)
 		return list[0].Err
 	}
 	f.ok(set("g", 1))
@@ -35,7 +35,7 @@ func TestConsumerOffsets(t *testing.T) {
 	for i := range list {
 		list[i].TopicPartition = tp("t", int32(i))
 	}
-	f.c.ConsumerOffsets(f.ctx, "g", list)
+	f.c.Offsets.ConsumerOffsets(f.ctx, "g", list)
 	for i, want := range []string{"-9223372036854775808", "17", "malformed", "none", "malformed", "none"} {
 		o := &list[i]
 		var bad *MalformedError
@@ -50,7 +50,7 @@ func TestConsumerOffsets(t *testing.T) {
 			t.Errorf("%v: %s, %v; want %s", o.TopicPartition, got, o.Err, want)
 		}
 	}
-	f.c.ConsumerOffsets(f.ctx, "..", list[:1])
+	f.c.Offsets.ConsumerOffsets(f.ctx, "..", list[:1])
 	if list[0].Err == nil || list[0].Exists {
 		t.Errorf("read %+v, want an error", list[0])
 	}

@@ -26,6 +26,14 @@ type ControllerRegistration struct {
 // ByKRaft reports whether a KRaft controller has taken over the cluster.
 func (c ControllerRegistration) ByKRaft() bool { return c.KRaftEpoch > 0 }
 
+// KRaftError says that a KRaft controller has taken over the cluster, and what to do.
+type KRaftError struct{ ControllerID int32 }
+
+func (e *KRaftError) Error() string {
+	return fmt.Sprintf("the KRaft controller %d has taken over this cluster (see the znode %s), and Gracchus cannot work with it: "+
+		"run Kafka on this broker, or return the cluster to ZooKeeper as Kafka's documentation for the migration to KRaft describes", e.ControllerID, ControllerPath)
+}
+
 // Encode returns the node's data in version 2.
 func (c ControllerRegistration) Encode() ([]byte, error) {
 	if c.BrokerID < 0 {

@@ -50,7 +50,7 @@ func TestDecodeOlder(t *testing.T) {
 	eq("state", s, err, PartitionState{Leader: 2, LeaderEpoch: 4, ISR: []int32{2}, ControllerEpoch: 9, Recovering: true})
 
 	f, err := DecodeFeature([]byte(`{"version":1,"status":1,"features":{"f":{"min_version_level":1,"max_version_level":3}}}`))
-	eq("feature 1", f, err, Feature{1, true, map[string]int16{"f": 3}})
+	eq("feature 1", f, err, Feature{Version: 1, Enabled: true, Features: map[string]int16{"f": 3}})
 
 	e, err := DecodeConfigChange([]byte(`{"version":1,"entity_type":"topics","entity_name":"t"}`))
 	eq("config change 1", e, err, TopicConfig("t"))

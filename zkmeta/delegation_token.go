@@ -17,7 +17,7 @@ const delegationTokensPath = "/delegation_token/tokens"
 var DelegationTokenChanges = ChangesNode{Path: "/delegation_token/token_changes", Prefix: "token_change_"}
 
 // DelegationToken is what ZooKeeper has about a delegation token. The secret with which
-// clients log in is not there: brokers compute it from the id.
+// clients authenticate is not there: brokers compute it from the id.
 type DelegationToken struct {
 	ID        string
 	Owner     security.Principal
@@ -135,23 +135,29 @@ type StoredToken struct {
 	Err error
 }
 
-// DelegationTokenIDs lists the ids of all delegation tokens.
-func (c *Client) DelegationTokenIDs(ctx context.Context) ([]string, error) {
-	ids, err := c.children(ctx, delegationTokensPath, nil)
+// Tokens reads and writes delegation tokens.
+type Tokens struct{ tree }
+
+// Changes returns a reader of the notifications of changed tokens.
+func (s *Tokens) Changes() *Changes { return s.changes(DelegationTokenChanges) }
+
+// IDs lists the ids of all delegation tokens.
+func (s *Tokens) IDs(ctx context.Context) ([]string, error) {
+	ids, err := s.children(ctx, delegationTokensPath, nil)
 	if err != nil {
 		return nil, fmt.Errorf("list the delegation tokens: %w", err)
 	}
 	return ids, nil
 }
 
-// DelegationTokens reads delegation tokens. Results are in the order of ids.
-func (c *Client) DelegationTokens(ctx context.Context, ids []string) ([]StoredToken, error) {
+// Get reads delegation tokens. Results are in the order of ids.
+func (s *Tokens) Get(ctx context.Context, ids []string) ([]StoredToken, error) {
 	paths := make([]string, len(ids))
 	for i, id := range ids {
 		paths[i] = delegationTokensPath + "/" + id
 	}
 	tokens := make([]StoredToken, len(ids))
-	for i, r := range c.getAll(ctx, paths, nil) {
+	for i, r := range s.getAll(ctx, paths, nil) {
 		t := &tokens[i]
 		t.Changed, t.version, t.Err = r.Stat.Mzxid, r.Stat.Version, r.Err
 		if r.Err == nil {
@@ -164,28 +170,28 @@ func (c *Client) DelegationTokens(ctx context.Context, ids []string) ([]StoredTo
 	return tokens, nil
 }
 
-// CreateDelegationToken stores a new token and notifies all brokers.
-func (c *Client) CreateDelegationToken(ctx context.Context, t DelegationToken) error {
+// Create stores a new token and notifies all brokers.
+func (s *Tokens) Create(ctx context.Context, t DelegationToken) error {
 	data, err := t.Encode()
 	if err == nil {
-		err = c.createRecursive(ctx, delegationTokensPath+"/"+t.ID, data)
+		err = s.createRecursive(ctx, delegationTokensPath+"/"+t.ID, data)
 	}
-	if err != nil && !errors.Is(err, session.ErrNodeExists) { // it exists if a reply was lost: ids are random
+	if err != nil && !errors.Is(err, session.ErrNodeExists) { // it exists if a response was lost: ids are random
 		return fmt.Errorf("create a delegation token: %w", err)
 	}
-	return c.notifyDelegationToken(ctx, t.ID)
+	return s.notifyChange(ctx, t.ID)
 }
 
-// UpdateDelegationToken changes a token and notifies all brokers. edit gets the stored token, and may
+// Update changes a token and notifies all brokers. edit gets the stored token, and may
 // be called more than once. If it returns an error, nothing is written. The error wraps
 // session.ErrNoNode if there is no such token.
-func (c *Client) UpdateDelegationToken(ctx context.Context, id string, edit func(*DelegationToken) error) (StoredToken, error) {
+func (s *Tokens) Update(ctx context.Context, id string, edit func(*DelegationToken) error) (StoredToken, error) {
 	path := delegationTokensPath + "/" + id
 	fail := func(err error) (StoredToken, error) {
 		return StoredToken{}, fmt.Errorf("change a delegation token: %w", err)
 	}
 	for {
-		r, err := c.do1(ctx, session.Get(path, nil))
+		r, err := s.do1(ctx, session.Get(path, nil))
 		if err != nil {
 			return fail(err)
 		}
@@ -200,42 +206,42 @@ func (c *Client) UpdateDelegationToken(ctx context.Context, id string, edit func
 		if err != nil {
 			return fail(err)
 		}
-		written, err := c.do1(ctx, session.Set(path, data, r.Stat.Version))
+		written, err := s.do1(ctx, session.Set(path, data, r.Stat.Version))
 		if errors.Is(err, session.ErrBadVersion) {
-			continue // another broker has changed it, or our reply was lost
+			continue // another broker has changed it, or our response was lost
 		}
 		if err != nil {
 			return fail(err)
 		}
-		return StoredToken{DelegationToken: t, Changed: written.Stat.Mzxid, version: written.Stat.Version}, c.notifyDelegationToken(ctx, id)
+		return StoredToken{DelegationToken: t, Changed: written.Stat.Mzxid, version: written.Stat.Version}, s.notifyChange(ctx, id)
 	}
 }
 
-// DeleteDelegationToken deletes a token and notifies all brokers. A missing token is no error.
-func (c *Client) DeleteDelegationToken(ctx context.Context, id string) error {
-	_, err := c.deleteDelegationToken(ctx, id, session.AnyVersion)
+// Delete deletes a token and notifies all brokers. A missing token is no error.
+func (s *Tokens) Delete(ctx context.Context, id string) error {
+	_, err := s.deleteVersion(ctx, id, session.AnyVersion)
 	return err
 }
 
-// DeleteUnchangedDelegationToken is DeleteDelegationToken for a token as it was read. If the token was
+// DeleteUnchanged is Delete for a token as it was read. If the token was
 // changed after that, it stays, and the result is false.
-func (c *Client) DeleteUnchangedDelegationToken(ctx context.Context, t StoredToken) (deleted bool, err error) {
-	return c.deleteDelegationToken(ctx, t.ID, t.version)
+func (s *Tokens) DeleteUnchanged(ctx context.Context, t StoredToken) (deleted bool, err error) {
+	return s.deleteVersion(ctx, t.ID, t.version)
 }
 
-func (c *Client) deleteDelegationToken(ctx context.Context, id string, version int32) (deleted bool, err error) {
-	_, err = c.do1(ctx, session.Delete(delegationTokensPath+"/"+id, version))
+func (s *Tokens) deleteVersion(ctx context.Context, id string, version int32) (deleted bool, err error) {
+	_, err = s.do1(ctx, session.Delete(delegationTokensPath+"/"+id, version))
 	if errors.Is(err, session.ErrBadVersion) {
 		return false, nil
 	}
 	if err != nil && !errors.Is(err, session.ErrNoNode) {
 		return false, fmt.Errorf("delete a delegation token: %w", err)
 	}
-	return true, c.notifyDelegationToken(ctx, id)
+	return true, s.notifyChange(ctx, id)
 }
 
-func (c *Client) notifyDelegationToken(ctx context.Context, id string) error {
-	if err := c.notify(ctx, DelegationTokenChanges, []byte(id)); err != nil {
+func (s *Tokens) notifyChange(ctx context.Context, id string) error {
+	if err := s.notify(ctx, DelegationTokenChanges, []byte(id)); err != nil {
 		return fmt.Errorf("notify the brokers of a changed delegation token: %w", err)
 	}
 	return nil

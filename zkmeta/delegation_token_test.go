@@ -54,29 +54,29 @@ func FuzzDelegationToken(f *testing.F) {
 
 func TestDelegationTokens(t *testing.T) {
 	f := newFixture(t)
-	f.ok(f.c.CreateDelegationToken(f.ctx, exampleToken))
-	ids, err := f.admin.DelegationTokenIDs(f.ctx)
+	f.ok(f.c.Tokens.Create(f.ctx, exampleToken))
+	ids, err := f.admin.Tokens.IDs(f.ctx)
 	if err != nil || len(ids) != 1 || ids[0] != exampleToken.ID {
 		t.Fatalf("%v, %v", ids, err)
 	}
-	changed, err := f.c.UpdateDelegationToken(f.ctx, exampleToken.ID, func(t *DelegationToken) error {
+	changed, err := f.c.Tokens.Update(f.ctx, exampleToken.ID, func(t *DelegationToken) error {
 		t.ExpiresMS++
 		return nil
 	})
 	f.ok(err)
-	read, err := f.admin.DelegationTokens(f.ctx, []string{exampleToken.ID, "other"})
+	read, err := f.admin.Tokens.Get(f.ctx, []string{exampleToken.ID, "other"})
 	if err != nil || len(read) != 2 || !reflect.DeepEqual(read[0], changed) || changed.ExpiresMS != exampleToken.ExpiresMS+1 || !errors.Is(read[1].Err, session.ErrNoNode) || read[1].ID != "other" {
 		t.Errorf("%+v, %v; the update returned %+v", read, err, changed)
 	}
 	refusal := errors.New("no")
-	if _, err := f.c.UpdateDelegationToken(f.ctx, exampleToken.ID, func(*DelegationToken) error { return refusal }); !errors.Is(err, refusal) {
+	if _, err := f.c.Tokens.Update(f.ctx, exampleToken.ID, func(*DelegationToken) error { return refusal }); !errors.Is(err, refusal) {
 		t.Error(err)
 	}
-	f.ok(f.c.DeleteDelegationToken(f.ctx, exampleToken.ID))
-	if _, err := f.c.UpdateDelegationToken(f.ctx, exampleToken.ID, func(*DelegationToken) error { return nil }); !errors.Is(err, session.ErrNoNode) {
+	f.ok(f.c.Tokens.Delete(f.ctx, exampleToken.ID))
+	if _, err := f.c.Tokens.Update(f.ctx, exampleToken.ID, func(*DelegationToken) error { return nil }); !errors.Is(err, session.ErrNoNode) {
 		t.Errorf("a deleted token is changed: %v", err)
 	}
-	found, err := f.admin.Changes(DelegationTokenChanges).Next(f.ctx, session.NewWatch(func(session.WatchEvent) {}))
+	found, err := f.admin.Tokens.Changes().Next(f.ctx, session.NewWatch(func(session.WatchEvent) {}))
 	f.ok(err)
 	if len(found.Notifications) != 3 {
 		t.Errorf("%d notifications instead of 3", len(found.Notifications))

@@ -9,7 +9,7 @@
 // unknown keys (one legacy node is an exception, and says so), match keys exactly, and
 // never panic on invalid data.
 //
-// Client adds the protocols that need more than one operation: registration, controller
+// The parts of [Client] add the protocols that need more than one operation: registration, controller
 // election, fenced writes. It does not decide what to write, or when; packages controller
 // and topics do.
 //

@@ -18,6 +18,32 @@ type Feature struct {
 	// Features are the finalized levels. A Kafka broker that does not know one of them
 	// shuts down at once, so this broker never writes any.
 	Features map[string]int16
+	// Gracchus has the levels of the features that all registered brokers support. Kafka 3.9
+	// and older releases of Gracchus ignore this member.
+	Gracchus map[string]int16
+}
+
+// Extensible reports whether the node has today's format and no finalized features of Kafka.
+// Only then does a broker write the member Gracchus.
+func (f Feature) Extensible() bool { return f.Version == 2 && f.Enabled && len(f.Features) == 0 }
+
+// CommonLevels returns the highest level of each feature that all brokers support. It leaves out
+// features without such a level above 0.
+func CommonLevels(brokers []LiveBroker) map[string]int16 {
+	if len(brokers) == 0 {
+		return nil
+	}
+	levels := map[string]int16{}
+	for name, common := range brokers[0].Features {
+		for _, b := range brokers[1:] {
+			r := b.Features[name]
+			common = FeatureRange{Min: max(common.Min, r.Min), Max: min(common.Max, r.Max)}
+		}
+		if common.Max >= max(common.Min, 1) {
+			levels[name] = common.Max
+		}
+	}
+	return levels
 }
 
 // Encode returns the node's data. It rejects finalized features.
@@ -33,10 +59,11 @@ func (f Feature) Encode() ([]byte, error) {
 		status = 1
 	}
 	return encodeJSON(struct {
-		Version  int32    `json:"version"`
-		Status   int      `json:"status"`
-		Features struct{} `json:"features"`
-	}{Version: f.Version, Status: status})
+		Version  int32            `json:"version"`
+		Status   int              `json:"status"`
+		Features struct{}         `json:"features"`
+		Gracchus map[string]int16 `json:"gracchus,omitempty"`
+	}{Version: f.Version, Status: status, Gracchus: f.Gracchus})
 }
 
 // DecodeFeature reads the node's data and makes the same checks as Kafka. The error is a
@@ -83,6 +110,10 @@ func decodeFeature(data []byte) (f Feature, err error) {
 			return f, fmt.Errorf("feature %q needs a min_version_level between 1 and %d", name, highest)
 		}
 		f.Features[name] = highest
+	}
+	// Kafka accepts anything in this member, so what cannot be read means no features.
+	if own, err := fieldOr[map[string]int16](o, "gracchus", nil); err == nil && len(own) > 0 {
+		f.Gracchus = own
 	}
 	return f, nil
 }

@@ -20,45 +20,50 @@ type Claim struct {
 	EpochZkVersion int32
 }
 
+// Fenced does the writes of one controller term. Each write fails with ErrNotController after another
+// broker has been elected, and with session.ErrExpired after the claim's session has ended.
+type Fenced struct {
+	tree   // in the claim's session
+	claim  Claim
+	maxOps int    // of one multi
+	topics Topics // reads what a write has found changed
+}
+
 // Limits of the writes that share a multi, and with it a transaction of ZooKeeper.
 const (
 	maxFencedOps   = 64
 	maxFencedBytes = 64 << 10
 )
 
-// fenced does ops after a check of the claim. Many of them share a multi: ZooKeeper writes it down
+// write does ops after a check of the claim. Many of them share a multi: ZooKeeper writes it down
 // once, and zookeeper.max.in.flight.requests counts it once. If one of them fails, the multi has done
 // nothing, and each of its ops is tried in a multi of its own.
 //
 // The results are those of ops. An error applies to all of them: ErrNotController, or the end of the
 // session or of ctx. In that case some of ops may have been done.
-func (c *Client) fenced(ctx context.Context, claim Claim, ops []session.Op) ([]session.Result, error) {
-	return c.fencedGroups(ctx, claim, c.groups(ops))
+func (f *Fenced) write(ctx context.Context, ops []session.Op) ([]session.Result, error) {
+	return f.writeGroups(ctx, f.groups(ops))
 }
 
 // groups splits ops into those that share a multi.
-func (c *Client) groups(ops []session.Op) (groups [][]session.Op) {
-	most := maxFencedOps
-	if c.state.separate.Load() {
-		most = 1
-	}
+func (f *Fenced) groups(ops []session.Op) (groups [][]session.Op) {
 	for len(ops) > 0 {
-		n := fencedGroup(ops, most)
+		n := fencedGroup(ops, f.maxOps)
 		groups, ops = append(groups, ops[:n]), ops[n:]
 	}
 	return groups
 }
 
-// fencedGroups does the work of fenced with one multi for each group. It sends them all without waiting
-// for answers, and ZooKeeper does them in this order.
-func (c *Client) fencedGroups(ctx context.Context, claim Claim, groups [][]session.Op) ([]session.Result, error) {
+// writeGroups does the work of write with one multi for each group. It sends them all without waiting
+// for responses, and ZooKeeper does them in this order.
+func (f *Fenced) writeGroups(ctx context.Context, groups [][]session.Op) ([]session.Result, error) {
 	multis := make([]session.Op, len(groups))
 	for i, group := range groups {
-		check := session.Check(ControllerEpochPath, claim.EpochZkVersion)
+		check := session.Check(ControllerEpochPath, f.claim.EpochZkVersion)
 		multis[i] = session.Multi(append([]session.Op{check}, group...)...)
 	}
 	var results []session.Result
-	for i, r := range c.zk.Do(ctx, claim.Session, multis...) {
+	for i, r := range f.zk.Do(ctx, f.session, multis...) {
 		group := groups[i]
 		if errors.Is(r.Err, session.ErrTooLarge) && len(group) == 1 {
 			results = append(results, r) // only this write has failed
@@ -68,14 +73,14 @@ func (c *Client) fencedGroups(ctx context.Context, claim Claim, groups [][]sessi
 			return nil, r.Err
 		}
 		if err := r.Multi[0].Err; errors.Is(err, session.ErrBadVersion) || errors.Is(err, session.ErrNoNode) {
-			return nil, fmt.Errorf("epoch %d of controller %d: %w", claim.Epoch, claim.BrokerID, ErrNotController)
+			return nil, fmt.Errorf("epoch %d of controller %d: %w", f.claim.Epoch, f.claim.BrokerID, ErrNotController)
 		} else if err != nil && !errors.Is(err, session.ErrRolledBack) {
 			return nil, err
 		}
 		own := r.Multi[1:]
 		if r.Err != nil && len(group) > 1 {
 			var err error
-			if own, err = c.fencedGroups(ctx, claim, slices.Collect(slices.Chunk(group, 1))); err != nil {
+			if own, err = f.writeGroups(ctx, slices.Collect(slices.Chunk(group, 1))); err != nil {
 				return nil, err
 			}
 		}
@@ -98,22 +103,22 @@ func fencedGroup(ops []session.Op, most int) int {
 	return min(len(ops), most)
 }
 
-// fenced1 does one fenced operation.
-func (c *Client) fenced1(ctx context.Context, claim Claim, op session.Op) (session.Result, error) {
-	results, err := c.fenced(ctx, claim, []session.Op{op})
+// write1 does one fenced operation.
+func (f *Fenced) write1(ctx context.Context, op session.Op) (session.Result, error) {
+	results, err := f.write(ctx, []session.Op{op})
 	if err != nil {
 		return session.Result{}, err
 	}
 	return results[0], results[0].Err
 }
 
-// fencedDelete deletes nodes. A missing node is not an error.
-func (c *Client) fencedDelete(ctx context.Context, claim Claim, paths []string) error {
+// deleteAll deletes nodes. A missing node is not an error.
+func (f *Fenced) deleteAll(ctx context.Context, paths []string) error {
 	ops := make([]session.Op, len(paths))
 	for i, path := range paths {
 		ops[i] = session.Delete(path, session.AnyVersion)
 	}
-	results, err := c.fenced(ctx, claim, ops)
+	results, err := f.write(ctx, ops)
 	if err != nil {
 		return err
 	}

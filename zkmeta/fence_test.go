@@ -13,10 +13,10 @@ func TestFencedWritesShareTransactions(t *testing.T) {
 		replicas[i] = []int32{1}
 		entries[i] = PartitionEntry{TopicPartition: tp("t", int32(i)), State: state(claim, 1, 1)}
 	}
-	f.ok(f.admin.CreateTopic(f.ctx, "t", NewTopicAssignment(testID, replicas), nil))
-	entries, err := f.c.CreatePartitionStates(f.ctx, claim, entries)
+	f.ok(f.admin.Topics.Create(f.ctx, "t", NewTopicAssignment(testID, replicas), nil))
+	entries, err := f.c.Fenced(claim).CreatePartitionStates(f.ctx, entries)
 	f.ok(err)
-	entries, err = f.c.UpdatePartitionStates(f.ctx, claim, entries)
+	entries, err = f.c.Fenced(claim).UpdatePartitionStates(f.ctx, entries)
 	f.ok(err)
 	transactions := map[int64]int{}
 	for _, e := range entries {

@@ -12,10 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// FollowerConfig says what a Follower follows. Its callbacks run on one goroutine; during
+// FollowerConfig has the callbacks of a Follower. They run on one goroutine; during
 // Start, on that of its caller. After an error they are called again.
 type FollowerConfig struct {
-	Changes ChangesNode
 	// Load reads everything that the notifications are about. Start calls it once. It is
 	// called again if notifications were deleted before this broker has read them.
 	Load func(ctx context.Context) error
@@ -51,10 +50,10 @@ type Follower struct {
 // retryAfter is the pause after an error that is not an expired session.
 const retryAfter = time.Second
 
-// NewFollower returns a follower that reads with zk. The caller must pass the events of its
+// NewFollower returns a follower that owns changes. The caller must pass the events of its
 // session to OnSession.
-func NewFollower(zk *Client, cfg FollowerConfig) *Follower {
-	f := &Follower{cfg: cfg, changes: zk.Changes(cfg.Changes), wake: make(chan struct{}, 1), progress: make(chan struct{})}
+func NewFollower(changes *Changes, cfg FollowerConfig) *Follower {
+	f := &Follower{cfg: cfg, changes: changes, wake: make(chan struct{}, 1), progress: make(chan struct{})}
 	f.watch = session.NewWatch(func(session.WatchEvent) { f.signal() })
 	return f
 }
@@ -97,7 +96,7 @@ func (f *Follower) CatchUp(ctx context.Context) error {
 		select {
 		case <-progress:
 		case <-ctx.Done():
-			return fmt.Errorf("apply the notifications in %s: %w", f.cfg.Changes.Path, ctx.Err())
+			return fmt.Errorf("apply the notifications in %s: %w", f.changes.node.Path, ctx.Err())
 		}
 	}
 }
@@ -129,7 +128,7 @@ func (f *Follower) Stop(ctx context.Context) error {
 	case <-f.ended:
 		return nil
 	case <-ctx.Done():
-		return fmt.Errorf("stop following %s: %w", f.cfg.Changes.Path, ctx.Err())
+		return fmt.Errorf("stop following %s: %w", f.changes.node.Path, ctx.Err())
 	}
 }
 
@@ -144,7 +143,7 @@ func (f *Follower) run(ctx context.Context) {
 		if err == nil || ctx.Err() != nil || errors.Is(err, session.ErrExpired) {
 			continue // a new session wakes it again
 		}
-		f.cfg.Log.Error("cannot follow changes in ZooKeeper", "path", f.cfg.Changes.Path, "error", err, "retry_in", retryAfter)
+		f.cfg.Log.Error("cannot follow changes in ZooKeeper", "path", f.changes.node.Path, "err", err, "retry_in", retryAfter)
 		select {
 		case <-time.After(retryAfter):
 			f.signal()
@@ -165,7 +164,7 @@ func (f *Follower) read(ctx context.Context) error {
 		return err
 	}
 	for _, err := range found.Malformed {
-		f.cfg.Log.Warn("a change notification cannot be read", "error", err)
+		f.cfg.Log.Warn("a change notification cannot be read", "err", err)
 	}
 	f.reload = f.reload || found.Missed
 	f.pending = append(f.pending, found.Notifications...)

@@ -22,7 +22,7 @@ func TestFollower(t *testing.T) {
 		f := fixtureOn(t, server)
 		f.ctx = context.Background()
 		node := ChangesNode{Path: "/things/changes", Prefix: "change_"}
-		notify := func(text string) { t.Helper(); f.ok(f.admin.notify(f.ctx, node, []byte(text))) }
+		notify := func(text string) { t.Helper(); f.ok(f.admin.tree.notify(f.ctx, node, []byte(text))) }
 		notify("before")
 
 		var mu sync.Mutex
@@ -48,9 +48,8 @@ func TestFollower(t *testing.T) {
 		}
 		zk, err := session.New(session.Config{Servers: []string{"zk:1"}, SessionTimeout: 6 * time.Second, Dial: f.relay.Dial})
 		f.ok(err)
-		follower := NewFollower(New(zk), FollowerConfig{
-			Changes: node,
-			Load:    func(context.Context) error { return do("load") },
+		follower := NewFollower(New(zk).tree.changes(node), FollowerConfig{
+			Load: func(context.Context) error { return do("load") },
 			Apply: func(_ context.Context, notifications []Notification) error {
 				if len(notifications) == 0 {
 					return do("apply")

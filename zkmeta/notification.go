@@ -20,13 +20,13 @@ type Notification struct {
 
 // readNotifications reads children of parent. Results are in the order of their creation.
 // Nodes that were deleted in the meantime are left out.
-func (c *Client) readNotifications(ctx context.Context, parent string, names []string) ([]Notification, error) {
+func (z tree) readNotifications(ctx context.Context, parent string, names []string) ([]Notification, error) {
 	paths := make([]string, len(names))
 	for i, name := range names {
 		paths[i] = parent + "/" + name
 	}
 	var read []Notification
-	for i, r := range c.getAll(ctx, paths, nil) {
+	for i, r := range z.getAll(ctx, paths, nil) {
 		if errors.Is(r.Err, session.ErrNoNode) {
 			continue
 		}
@@ -40,10 +40,10 @@ func (c *Client) readNotifications(ctx context.Context, parent string, names []s
 }
 
 // NotifyLogDirFailure tells the controller that a log directory of a broker has failed.
-func (c *Client) NotifyLogDirFailure(ctx context.Context, brokerID int32) error {
+func (s *Brokers) NotifyLogDirFailure(ctx context.Context, brokerID int32) error {
 	data, err := EncodeLogDirEvent(brokerID)
 	if err == nil {
-		_, err = c.do1(ctx, session.Create(LogDirEventsPath+"/"+logDirEventPrefix, data, session.PersistentSequential))
+		_, err = s.do1(ctx, session.Create(LogDirEventsPath+"/"+logDirEventPrefix, data, session.PersistentSequential))
 	}
 	if err != nil {
 		return fmt.Errorf("notify the controller of a failed log directory: %w", err)
@@ -54,12 +54,12 @@ func (c *Client) NotifyLogDirFailure(ctx context.Context, brokerID int32) error 
 // LogDirEvents reads which brokers have reported a failed log directory. names are all
 // notifications, to be passed to DeleteLogDirEvents. They include those that cannot be
 // read, so that they are deleted too. w fires when there is a new notification.
-func (c *Client) LogDirEvents(ctx context.Context, w *session.Watch) (brokers []int32, names []string, err error) {
-	names, err = c.children(ctx, LogDirEventsPath, w)
+func (s *Requests) LogDirEvents(ctx context.Context, w *session.Watch) (brokers []int32, names []string, err error) {
+	names, err = s.children(ctx, LogDirEventsPath, w)
 	if err != nil {
 		return nil, nil, fmt.Errorf("list the log directory events: %w", err)
 	}
-	read, err := c.readNotifications(ctx, LogDirEventsPath, names)
+	read, err := s.readNotifications(ctx, LogDirEventsPath, names)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -72,19 +72,19 @@ func (c *Client) LogDirEvents(ctx context.Context, w *session.Watch) (brokers []
 }
 
 // DeleteLogDirEvents deletes notifications, as the controller.
-func (c *Client) DeleteLogDirEvents(ctx context.Context, claim Claim, names []string) error {
-	return c.deleteNotifications(ctx, claim, LogDirEventsPath, names)
+func (f *Fenced) DeleteLogDirEvents(ctx context.Context, names []string) error {
+	return f.deleteNotifications(ctx, LogDirEventsPath, names)
 }
 
 // ISRChanges reads for which partitions a leader of an older release has changed the ISR.
 // names are all notifications, to be passed to DeleteISRChanges. w fires when there is a
 // new notification.
-func (c *Client) ISRChanges(ctx context.Context, w *session.Watch) (partitions []protocol.TopicPartition, names []string, err error) {
-	names, err = c.children(ctx, ISRChangesPath, w)
+func (s *Requests) ISRChanges(ctx context.Context, w *session.Watch) (partitions []protocol.TopicPartition, names []string, err error) {
+	names, err = s.children(ctx, ISRChangesPath, w)
 	if err != nil {
 		return nil, nil, fmt.Errorf("list the ISR changes: %w", err)
 	}
-	read, err := c.readNotifications(ctx, ISRChangesPath, names)
+	read, err := s.readNotifications(ctx, ISRChangesPath, names)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -102,16 +102,16 @@ func (c *Client) ISRChanges(ctx context.Context, w *session.Watch) (partitions [
 }
 
 // DeleteISRChanges deletes notifications, as the controller.
-func (c *Client) DeleteISRChanges(ctx context.Context, claim Claim, names []string) error {
-	return c.deleteNotifications(ctx, claim, ISRChangesPath, names)
+func (f *Fenced) DeleteISRChanges(ctx context.Context, names []string) error {
+	return f.deleteNotifications(ctx, ISRChangesPath, names)
 }
 
-func (c *Client) deleteNotifications(ctx context.Context, claim Claim, parent string, names []string) error {
+func (f *Fenced) deleteNotifications(ctx context.Context, parent string, names []string) error {
 	paths := make([]string, len(names))
 	for i, name := range names {
 		paths[i] = parent + "/" + name
 	}
-	if err := c.fencedDelete(ctx, claim, paths); err != nil {
+	if err := f.deleteAll(ctx, paths); err != nil {
 		return fmt.Errorf("delete notifications in %s: %w", parent, err)
 	}
 	return nil

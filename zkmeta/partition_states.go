@@ -35,13 +35,13 @@ type PartitionEntry struct {
 
 // PartitionStates reads the states of partitions, pipelined. Results are in the order of
 // partitions.
-func (c *Client) PartitionStates(ctx context.Context, partitions []protocol.TopicPartition) ([]PartitionEntry, error) {
+func (s *Topics) PartitionStates(ctx context.Context, partitions []protocol.TopicPartition) ([]PartitionEntry, error) {
 	paths := make([]string, len(partitions))
 	for i, tp := range partitions {
 		paths[i] = PartitionStatePath(tp)
 	}
 	entries := make([]PartitionEntry, len(partitions))
-	for i, r := range c.getAll(ctx, paths, nil) {
+	for i, r := range s.getAll(ctx, paths, nil) {
 		e := &entries[i]
 		e.TopicPartition = partitions[i]
 		switch {
@@ -60,7 +60,7 @@ func (c *Client) PartitionStates(ctx context.Context, partitions []protocol.Topi
 // CreatePartitionStates creates the nodes of new partitions, as the controller: level by level
 // (partitions, P, state), all pipelined. Results are in the order of entries. The error is
 // ErrNotController, or the end of the session or of ctx.
-func (c *Client) CreatePartitionStates(ctx context.Context, claim Claim, entries []PartitionEntry) ([]PartitionEntry, error) {
+func (f *Fenced) CreatePartitionStates(ctx context.Context, entries []PartitionEntry) ([]PartitionEntry, error) {
 	var levels [][]session.Op
 	var partitions []session.Op
 	seen := map[string]bool{}
@@ -73,8 +73,8 @@ func (c *Client) CreatePartitionStates(ctx context.Context, claim Claim, entries
 		partitions = append(partitions, session.Create(PartitionPath(e.TopicPartition), nil, session.Persistent))
 	}
 	// An existing node is fine. If a node cannot be created, creating its state below fails.
-	levels = append(levels, c.groups(partitions)...)
-	results, err := c.writeStates(ctx, claim, levels, entries, func(e PartitionEntry, data []byte) session.Op {
+	levels = append(levels, f.groups(partitions)...)
+	results, err := f.writeStates(ctx, levels, entries, func(e PartitionEntry, data []byte) session.Op {
 		return session.Create(PartitionStatePath(e.TopicPartition), data, session.Persistent)
 	})
 	if err != nil {
@@ -87,11 +87,11 @@ func (c *Client) CreatePartitionStates(ctx context.Context, claim Claim, entries
 // still has ZkVersion. Results are in the order of entries, with the new versions. The
 // error is ErrNotController, or the end of the session or of ctx.
 //
-// If a write succeeded but its reply was lost, the state is read again to find out. No
+// If a write succeeded but its response was lost, the state is read again to find out. No
 // other controller can have written an equal state, because the state contains the
 // controller epoch.
-func (c *Client) UpdatePartitionStates(ctx context.Context, claim Claim, entries []PartitionEntry) ([]PartitionEntry, error) {
-	results, err := c.writeStates(ctx, claim, nil, entries, func(e PartitionEntry, data []byte) session.Op {
+func (f *Fenced) UpdatePartitionStates(ctx context.Context, entries []PartitionEntry) ([]PartitionEntry, error) {
+	results, err := f.writeStates(ctx, nil, entries, func(e PartitionEntry, data []byte) session.Op {
 		return session.Set(PartitionStatePath(e.TopicPartition), data, e.ZkVersion)
 	})
 	if err != nil {
@@ -102,13 +102,13 @@ func (c *Client) UpdatePartitionStates(ctx context.Context, claim Claim, entries
 
 // writeStates writes each state with one operation, and reads those again whose write was
 // rejected because of the version. Before the states it does what has to be done first.
-func (c *Client) writeStates(ctx context.Context, claim Claim, first [][]session.Op, entries []PartitionEntry, write func(PartitionEntry, []byte) session.Op) ([]PartitionEntry, error) {
+func (f *Fenced) writeStates(ctx context.Context, first [][]session.Op, entries []PartitionEntry, write func(PartitionEntry, []byte) session.Op) ([]PartitionEntry, error) {
 	results := make([]PartitionEntry, len(entries))
 	var ops []session.Op
 	var sent []int // indexes of entries
 	for i, e := range entries {
-		if e.State.ControllerEpoch != claim.Epoch {
-			return nil, fmt.Errorf("partition %v: state of controller epoch %d written in epoch %d", e.TopicPartition, e.State.ControllerEpoch, claim.Epoch)
+		if e.State.ControllerEpoch != f.claim.Epoch {
+			return nil, fmt.Errorf("partition %v: state of controller epoch %d written in epoch %d", e.TopicPartition, e.State.ControllerEpoch, f.claim.Epoch)
 		}
 		results[i] = PartitionEntry{TopicPartition: e.TopicPartition, State: e.State}
 		data, err := e.State.Encode()
@@ -120,13 +120,13 @@ func (c *Client) writeStates(ctx context.Context, claim Claim, first [][]session
 		}
 		ops, sent = append(ops, write(e, data)), append(sent, i)
 	}
-	answers, err := c.fencedGroups(ctx, claim, append(first, c.groups(ops)...))
+	written, err := f.writeGroups(ctx, append(first, f.groups(ops)...))
 	if err != nil {
 		return nil, err
 	}
-	answers = answers[len(answers)-len(ops):]
+	written = written[len(written)-len(ops):]
 	var unclear []int
-	for at, r := range answers {
+	for at, r := range written {
 		i := sent[at]
 		results[i].Err = r.Err
 		switch {
@@ -139,17 +139,17 @@ func (c *Client) writeStates(ctx context.Context, claim Claim, first [][]session
 	if len(unclear) == 0 {
 		return results, nil
 	}
-	return results, c.resolveRefused(ctx, claim, entries, results, unclear)
+	return results, f.resolveRejected(ctx, entries, results, unclear)
 }
 
-// resolveRefused reads the states whose write was rejected. If a stored state equals ours,
+// resolveRejected reads the states whose write was rejected. If a stored state equals ours,
 // our write succeeded.
-func (c *Client) resolveRefused(ctx context.Context, claim Claim, wanted, results []PartitionEntry, unclear []int) error {
+func (f *Fenced) resolveRejected(ctx context.Context, wanted, results []PartitionEntry, unclear []int) error {
 	partitions := make([]protocol.TopicPartition, len(unclear))
 	for i, at := range unclear {
 		partitions[i] = results[at].TopicPartition
 	}
-	stored, err := c.InSession(claim.Session).PartitionStates(ctx, partitions)
+	stored, err := f.topics.PartitionStates(ctx, partitions)
 	if err != nil {
 		return err
 	}
@@ -157,7 +157,7 @@ func (c *Client) resolveRefused(ctx context.Context, claim Claim, wanted, result
 		switch s := stored[i]; {
 		case s.Err != nil:
 			results[at].Err = fmt.Errorf("read the stored state: %w", s.Err)
-		case s.State.ControllerEpoch > claim.Epoch:
+		case s.State.ControllerEpoch > f.claim.Epoch:
 			return fmt.Errorf("partition %v was written in epoch %d: %w", s.TopicPartition, s.State.ControllerEpoch, ErrNotController)
 		case s.State.Equal(wanted[at].State):
 			results[at] = s

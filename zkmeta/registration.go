@@ -7,11 +7,12 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// ErrBrokerIDInUse is returned by RegisterBroker if another process has registered the id.
+// ErrBrokerIDInUse is returned by Register if another process has registered the id.
 var ErrBrokerIDInUse = errors.New("zkmeta: the broker id is registered by another process")
 
 // LiveBroker is a registered broker.
@@ -22,39 +23,47 @@ type LiveBroker struct {
 	Epoch int64
 }
 
-// RegisterBroker registers a broker in session id and returns its broker epoch.
+// Brokers registers this broker, and reads the registrations of all brokers.
+type Brokers struct {
+	tree
+	// registered is the last session in which this process registered its broker. If a later session
+	// still finds that registration, it may replace it. InSession shares it.
+	registered *atomic.Int64
+}
+
+// Register registers a broker in session id and returns its broker epoch.
 //
 // One multi creates the node without data and then writes the data. As in Kafka, the node's
 // version is 1 after that. If the node exists already, the session that owns it decides:
 //
-//   - This session: an earlier copy of the multi succeeded and its reply was lost. The
+//   - This session: an earlier copy of the multi succeeded and its response was lost. The
 //     broker is registered.
 //   - The previous session of this process: ZooKeeper has not expired it yet. The node is
 //     replaced.
 //   - Any other session: another process is using the id. The error wraps ErrBrokerIDInUse.
-func (c *Client) RegisterBroker(ctx context.Context, id session.ID, reg BrokerRegistration) (epoch int64, err error) {
+func (s *Brokers) Register(ctx context.Context, id session.ID, reg BrokerRegistration) (epoch int64, err error) {
 	data, err := reg.Encode()
 	if err != nil {
 		return 0, err
 	}
-	c = c.InSession(id)
+	z := s.inSession(id)
 	path := BrokerIDPath(reg.ID)
 	fail := func(err error) (int64, error) {
 		return 0, fmt.Errorf("register broker %d: %w", reg.ID, err)
 	}
 	for {
-		r, err := c.do1(ctx, session.Multi(
+		r, err := z.do1(ctx, session.Multi(
 			session.Create(path, nil, session.Ephemeral),
 			session.Set(path, data, 0),
 		))
 		if err == nil {
-			c.state.registered.Store(int64(id))
+			s.registered.Store(int64(id))
 			return r.Multi[1].Stat.Czxid, nil
 		}
 		if !errors.Is(err, session.ErrNodeExists) {
 			return fail(err)
 		}
-		r, err = c.do1(ctx, session.Exists(path, nil))
+		r, err = z.do1(ctx, session.Exists(path, nil))
 		if errors.Is(err, session.ErrNoNode) {
 			continue
 		}
@@ -63,10 +72,10 @@ func (c *Client) RegisterBroker(ctx context.Context, id session.ID, reg BrokerRe
 		}
 		switch owner := r.Stat.EphemeralOwner; {
 		case owner == int64(id):
-			c.state.registered.Store(int64(id))
+			s.registered.Store(int64(id))
 			return r.Stat.Czxid, nil
-		case owner != 0 && owner == c.state.registered.Load():
-			_, err := c.do1(ctx, session.Delete(path, r.Stat.Version))
+		case owner != 0 && owner == s.registered.Load():
+			_, err := z.do1(ctx, session.Delete(path, r.Stat.Version))
 			if err != nil && !errors.Is(err, session.ErrNoNode) && !errors.Is(err, session.ErrBadVersion) {
 				return fail(err)
 			}
@@ -76,23 +85,41 @@ func (c *Client) RegisterBroker(ctx context.Context, id session.ID, reg BrokerRe
 	}
 }
 
-// UpdateBroker replaces the data of the registration. The broker epoch does not change.
-func (c *Client) UpdateBroker(ctx context.Context, id session.ID, reg BrokerRegistration) error {
+// Update replaces the data of the registration. The broker epoch does not change.
+func (s *Brokers) Update(ctx context.Context, id session.ID, reg BrokerRegistration) error {
 	data, err := reg.Encode()
 	if err != nil {
 		return err
 	}
-	if _, err := c.InSession(id).do1(ctx, session.Set(BrokerIDPath(reg.ID), data, session.AnyVersion)); err != nil {
+	if _, err := s.inSession(id).do1(ctx, session.Set(BrokerIDPath(reg.ID), data, session.AnyVersion)); err != nil {
 		return fmt.Errorf("update the registration of broker %d: %w", reg.ID, err)
 	}
 	return nil
 }
 
-// Brokers reads all registrations, ordered by id. list fires when a broker registers or
+// Unregister deletes a broker's registration if it belongs to the current session, and reports whether
+// it did.
+func (s *Brokers) Unregister(ctx context.Context, brokerID int32) (was bool, err error) {
+	id := s.zk.SessionID()
+	if id == 0 {
+		return false, nil
+	}
+	z, path := s.inSession(id), BrokerIDPath(brokerID)
+	r, err := z.do1(ctx, session.Exists(path, nil))
+	if was = err == nil && r.Stat.EphemeralOwner == int64(id); was {
+		_, err = z.do1(ctx, session.Delete(path, r.Stat.Version))
+	}
+	if err != nil && !errors.Is(err, session.ErrNoNode) {
+		return false, fmt.Errorf("unregister broker %d: %w", brokerID, err)
+	}
+	return was, nil
+}
+
+// List reads all registrations, ordered by id. list fires when a broker registers or
 // leaves. each fires when the data of a registration changes, or it is deleted.
 // Registrations that cannot be read are left out, and their errors returned as malformed.
-func (c *Client) Brokers(ctx context.Context, list, each *session.Watch) (live []LiveBroker, malformed []error, err error) {
-	names, err := c.children(ctx, BrokerIDsPath, list)
+func (s *Brokers) List(ctx context.Context, list, each *session.Watch) (live []LiveBroker, malformed []error, err error) {
+	names, err := s.children(ctx, BrokerIDsPath, list)
 	if err != nil {
 		return nil, nil, fmt.Errorf("list the brokers: %w", err)
 	}
@@ -110,7 +137,7 @@ func (c *Client) Brokers(ctx context.Context, list, each *session.Watch) (live [
 	for i, id := range ids {
 		paths[i] = BrokerIDPath(id)
 	}
-	for i, r := range c.getAll(ctx, paths, each) {
+	for i, r := range s.getAll(ctx, paths, each) {
 		if errors.Is(r.Err, session.ErrNoNode) {
 			continue
 		}
@@ -128,17 +155,19 @@ func (c *Client) Brokers(ctx context.Context, list, each *session.Watch) (live [
 	return live, malformed, nil
 }
 
-// getAll reads many nodes. Results are in the order of paths. w may be nil, which is faster.
-func (c *Client) getAll(ctx context.Context, paths []string, w *session.Watch) []session.Result {
-	switch {
-	case len(paths) == 0:
-		return nil
-	case w == nil:
-		return c.zk.GetAll(ctx, c.session, paths)
+// NextSequenceID returns a number from 1 up that no other call returns. Kafka adds
+// reserved.broker.max.id to it to get a broker id.
+func (s *Brokers) NextSequenceID(ctx context.Context) (int32, error) {
+	for {
+		r, err := s.do1(ctx, session.Set(BrokerSequencePath, []byte{}, session.AnyVersion))
+		if errors.Is(err, session.ErrNoNode) {
+			if err = s.ensurePath(ctx, BrokerSequencePath); err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			return 0, fmt.Errorf("generate a broker id: %w", err)
+		}
+		return r.Stat.Version, nil
 	}
-	ops := make([]session.Op, len(paths))
-	for i, path := range paths {
-		ops[i] = session.Get(path, w)
-	}
-	return c.zk.Do(ctx, c.session, ops...)
 }

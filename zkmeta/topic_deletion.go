@@ -11,15 +11,15 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// RequestTopicDeletion asks the controller to delete a topic. A second request is not an
+// RequestDeletion asks the controller to delete a topic. A second request is not an
 // error. The error wraps kerr.UnknownTopicOrPartition if the topic does not exist.
-func (c *Client) RequestTopicDeletion(ctx context.Context, topic string) error {
-	_, err := c.do1(ctx, session.Exists(TopicPath(topic), nil))
+func (s *Topics) RequestDeletion(ctx context.Context, topic string) error {
+	_, err := s.do1(ctx, session.Exists(TopicPath(topic), nil))
 	if errors.Is(err, session.ErrNoNode) {
 		return fmt.Errorf("delete topic %s: %w", topic, kerr.UnknownTopicOrPartition)
 	}
 	if err == nil {
-		err = c.ensurePath(ctx, DeleteTopicPath(topic))
+		err = s.ensurePath(ctx, DeleteTopicPath(topic))
 	}
 	if err != nil {
 		return fmt.Errorf("delete topic %s: %w", topic, err)
@@ -27,10 +27,19 @@ func (c *Client) RequestTopicDeletion(ctx context.Context, topic string) error {
 	return nil
 }
 
-// DeleteTopicRequests lists the topics that are to be deleted, sorted. w fires when a
+// DeletionRequested reports whether a topic is to be deleted.
+func (s *Topics) DeletionRequested(ctx context.Context, topic string) (bool, error) {
+	_, err := s.do1(ctx, session.Exists(DeleteTopicPath(topic), nil))
+	if err != nil && !errors.Is(err, session.ErrNoNode) {
+		return false, fmt.Errorf("look for a request to delete topic %s: %w", topic, err)
+	}
+	return err == nil, nil
+}
+
+// DeletionRequests lists the topics that are to be deleted, sorted. w fires when a
 // request is added or finished.
-func (c *Client) DeleteTopicRequests(ctx context.Context, w *session.Watch) ([]string, error) {
-	topics, err := c.children(ctx, DeleteTopicsPath, w)
+func (s *Topics) DeletionRequests(ctx context.Context, w *session.Watch) ([]string, error) {
+	topics, err := s.children(ctx, DeleteTopicsPath, w)
 	if err != nil {
 		return nil, fmt.Errorf("list the topics to delete: %w", err)
 	}
@@ -38,14 +47,14 @@ func (c *Client) DeleteTopicRequests(ctx context.Context, w *session.Watch) ([]s
 	return topics, nil
 }
 
-// DropDeleteTopicRequests removes requests without deleting the topics, as the controller.
+// DropDeletionRequests removes requests without deleting the topics, as the controller.
 // It is for topics that do not exist, and for all topics if deletion is disabled.
-func (c *Client) DropDeleteTopicRequests(ctx context.Context, claim Claim, topics []string) error {
+func (f *Fenced) DropDeletionRequests(ctx context.Context, topics []string) error {
 	paths := make([]string, len(topics))
 	for i, topic := range topics {
 		paths[i] = DeleteTopicPath(topic)
 	}
-	if err := c.fencedDelete(ctx, claim, paths); err != nil {
+	if err := f.deleteAll(ctx, paths); err != nil {
 		return fmt.Errorf("drop requests to delete topics: %w", err)
 	}
 	return nil
@@ -55,10 +64,11 @@ func (c *Client) DropDeleteTopicRequests(ctx context.Context, claim Claim, topic
 // replicas have been deleted. It deletes the topic's tree, then its configuration, and
 // finally the request. So if the controller changes in between, the next one still finds
 // the request and continues. A second call is not an error.
-func (c *Client) FinishTopicDeletion(ctx context.Context, claim Claim, topic string) error {
-	err := c.deleteTree(ctx, claim, TopicPath(topic))
+func (f *Fenced) FinishTopicDeletion(ctx context.Context, topic string) error {
+	err := f.deleteTree(ctx, TopicPath(topic))
+	f.topics.journal.wrote(topic)
 	if err == nil {
-		err = c.fencedDelete(ctx, claim, []string{TopicConfig(topic).Path(), DeleteTopicPath(topic)})
+		err = f.deleteAll(ctx, []string{TopicConfig(topic).Path(), DeleteTopicPath(topic)})
 	}
 	if err != nil {
 		return fmt.Errorf("finish the deletion of topic %s: %w", topic, err)
@@ -68,41 +78,22 @@ func (c *Client) FinishTopicDeletion(ctx context.Context, claim Claim, topic str
 
 // deleteTree deletes a node and all nodes below it. It lists the nodes level by level, and
 // deletes them from the lowest level up. Each step is pipelined.
-func (c *Client) deleteTree(ctx context.Context, claim Claim, root string) error {
-	reader := c.InSession(claim.Session)
+func (f *Fenced) deleteTree(ctx context.Context, root string) error {
 	for {
 		var all []string
 		for level := []string{root}; len(level) > 0; {
 			all = append(all, level...)
-			next, err := reader.childPaths(ctx, level)
+			next, err := f.childPaths(ctx, level)
 			if err != nil {
 				return err
 			}
 			level = next
 		}
 		slices.Reverse(all)
-		err := c.fencedDelete(ctx, claim, all)
+		err := f.deleteAll(ctx, all)
 		if errors.Is(err, session.ErrNotEmpty) {
 			continue // a node was created below in the meantime
 		}
 		return err
 	}
-}
-
-// childPaths returns the paths of the children of all parents.
-func (c *Client) childPaths(ctx context.Context, parents []string) ([]string, error) {
-	ops := make([]session.Op, len(parents))
-	for i, path := range parents {
-		ops[i] = session.Children(path, nil)
-	}
-	var paths []string
-	for i, r := range c.zk.Do(ctx, c.session, ops...) {
-		if r.Err != nil && !errors.Is(r.Err, session.ErrNoNode) {
-			return nil, r.Err
-		}
-		for _, name := range r.Children {
-			paths = append(paths, parents[i]+"/"+name)
-		}
-	}
-	return paths, nil
 }

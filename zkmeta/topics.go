@@ -13,9 +13,16 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Topics lists the topics, sorted. w fires when a topic is created or deleted.
-func (c *Client) Topics(ctx context.Context, w *session.Watch) ([]string, error) {
-	names, err := c.children(ctx, TopicsPath, w)
+// Topics reads and writes topics, and reads the states of their partitions. Only the controller
+// writes those, with [Fenced].
+type Topics struct {
+	tree
+	journal *topicJournal // InSession shares it
+}
+
+// List lists the topics, sorted. w fires when a topic is created or deleted.
+func (s *Topics) List(ctx context.Context, w *session.Watch) ([]string, error) {
+	names, err := s.children(ctx, TopicsPath, w)
 	if err != nil {
 		return nil, fmt.Errorf("list the topics: %w", err)
 	}
@@ -30,7 +37,7 @@ type TopicEntry struct {
 	ZkVersion int32
 	// Mzxid is the transaction that wrote the assignment.
 	Mzxid int64
-	// Unchanged is set if the caller of ChangedTopics knows the assignment. TopicAssignment is
+	// Unchanged is set if the caller of ChangedAssignments knows the assignment. TopicAssignment is
 	// not set then.
 	Unchanged bool
 	// Err is a *MalformedError, or wraps kerr.UnknownTopicOrPartition if the topic does not
@@ -38,23 +45,23 @@ type TopicEntry struct {
 	Err error
 }
 
-// TopicAssignments reads the assignments of topics, pipelined. Results are in the order of
+// Assignments reads the assignments of topics, pipelined. Results are in the order of
 // names. If w is not nil, it is set on each existing topic and fires when its assignment
 // changes.
-func (c *Client) TopicAssignments(ctx context.Context, names []string, w *session.Watch) ([]TopicEntry, error) {
-	return c.ChangedTopics(ctx, names, func(string) int64 { return 0 }, w)
+func (s *Topics) Assignments(ctx context.Context, names []string, w *session.Watch) ([]TopicEntry, error) {
+	return s.ChangedAssignments(ctx, names, func(string) int64 { return 0 }, w)
 }
 
-// ChangedTopics is TopicAssignments for a caller that knows some of the assignments. known
+// ChangedAssignments is Assignments for a caller that knows some of the assignments. known
 // returns their Mzxid, or 0. Those that have not changed are not decoded, which takes most of
 // the time.
-func (c *Client) ChangedTopics(ctx context.Context, names []string, known func(name string) int64, w *session.Watch) ([]TopicEntry, error) {
+func (s *Topics) ChangedAssignments(ctx context.Context, names []string, known func(name string) int64, w *session.Watch) ([]TopicEntry, error) {
 	paths := make([]string, len(names))
 	for i, name := range names {
 		paths[i] = TopicPath(name)
 	}
 	entries := make([]TopicEntry, len(names))
-	for i, r := range c.getAll(ctx, paths, w) {
+	for i, r := range s.getAll(ctx, paths, w) {
 		e := &entries[i]
 		e.Name = names[i]
 		switch {
@@ -72,12 +79,12 @@ func (c *Client) ChangedTopics(ctx context.Context, names []string, known func(n
 	return entries, nil
 }
 
-// CreateTopic writes a topic's configuration and its assignment in one multi. The
+// Create writes a topic's configuration and its assignment in one multi. The
 // controller and the replicas read the configuration as soon as they see the topic. If two
 // clients create the same topic at the same time, only the winner's configuration is
-// stored. The error wraps kerr.TopicAlreadyExists if the topic exists. See SetConfig for
+// stored. The error wraps kerr.TopicAlreadyExists if the topic exists. See [Configs.Set] for
 // ErrNoController.
-func (c *Client) CreateTopic(ctx context.Context, name string, assignment TopicAssignment, config map[string]string) error {
+func (s *Topics) Create(ctx context.Context, name string, assignment TopicAssignment, config map[string]string) error {
 	if err := protocol.ValidateTopicName(name); err != nil {
 		return err
 	}
@@ -89,12 +96,12 @@ func (c *Client) CreateTopic(ctx context.Context, name string, assignment TopicA
 	if err != nil {
 		return fmt.Errorf("create topic %s: %w", name, err)
 	}
-	_, err = c.do1(ctx, session.Exists(TopicPath(name), nil))
+	_, err = s.do1(ctx, session.Exists(TopicPath(name), nil))
 	if err == nil {
 		return fmt.Errorf("create topic %s: %w", name, kerr.TopicAlreadyExists)
 	}
 	if errors.Is(err, session.ErrNoNode) {
-		err = c.createTopic(ctx, name, data, values)
+		err = s.create(ctx, name, data, values)
 	}
 	if !errors.Is(err, session.ErrNodeExists) {
 		if err != nil {
@@ -105,7 +112,7 @@ func (c *Client) CreateTopic(ctx context.Context, name string, assignment TopicA
 	// Either another client has created the topic, or the request was sent twice and the
 	// first copy succeeded. The random topic id shows which. Without an id, compare the
 	// data.
-	r, err := c.do1(ctx, session.Get(TopicPath(name), nil))
+	r, err := s.do1(ctx, session.Get(TopicPath(name), nil))
 	if err == nil {
 		stored, _ := DecodeTopicAssignment(name, r.Data)
 		if bytes.Equal(r.Data, data) || !assignment.ID.IsZero() && stored.ID == assignment.ID {
@@ -118,17 +125,18 @@ func (c *Client) CreateTopic(ctx context.Context, name string, assignment TopicA
 	return fmt.Errorf("create topic %s: %w", name, kerr.TopicAlreadyExists)
 }
 
-// createTopic sends the multi of CreateTopic. The error wraps session.ErrNodeExists if the
+// create sends the multi of Create. The error wraps session.ErrNodeExists if the
 // topic exists.
-func (c *Client) createTopic(ctx context.Context, name string, data, config []byte) error {
+func (s *Topics) create(ctx context.Context, name string, data, config []byte) error {
+	defer s.journal.creating(name)()
 	path := TopicConfig(name).Path()
 	configure := session.Create(path, config, session.Persistent)
 	for {
-		controllerVersion, err := c.controllerZkVersion(ctx)
+		controllerVersion, err := s.controllerZkVersion(ctx, false)
 		if err != nil {
 			return err
 		}
-		r, err := c.do1(ctx, session.Multi(
+		r, err := s.do1(ctx, session.Multi(
 			session.Check(ControllerPath, controllerVersion),
 			configure,
 			session.Create(TopicPath(name), data, session.Persistent),
@@ -147,9 +155,9 @@ func (c *Client) createTopic(ctx context.Context, name string, data, config []by
 			continue
 		case errors.Is(configured, session.ErrNoNode):
 			configure = session.Create(path, config, session.Persistent)
-			err = c.ensurePath(ctx, parent(path))
+			err = s.ensurePath(ctx, parent(path))
 		case errors.Is(err, session.ErrNoNode):
-			err = c.ensurePath(ctx, TopicsPath)
+			err = s.ensurePath(ctx, TopicsPath)
 		}
 		if err != nil {
 			return err
@@ -157,14 +165,14 @@ func (c *Client) createTopic(ctx context.Context, name string, data, config []by
 	}
 }
 
-// UpdateTopic changes a topic's assignment: edit gets the stored assignment and changes it
+// Update changes a topic's assignment: edit gets the stored assignment and changes it
 // in place. The write requires that the node's version has not changed. If another client
-// wrote in between, UpdateTopic starts again, so edit may be called more than once.
-// (Kafka's brokers overwrite without a check.) If edit returns an error, UpdateTopic
+// wrote in between, Update starts again, so edit may be called more than once.
+// (Kafka's brokers overwrite without a check.) If edit returns an error, Update
 // returns it and writes nothing.
-func (c *Client) UpdateTopic(ctx context.Context, name string, edit func(*TopicAssignment) error) error {
+func (s *Topics) Update(ctx context.Context, name string, edit func(*TopicAssignment) error) error {
 	for {
-		entries, err := c.TopicAssignments(ctx, []string{name}, nil)
+		entries, err := s.Assignments(ctx, []string{name}, nil)
 		if err != nil {
 			return err
 		}
@@ -179,13 +187,13 @@ func (c *Client) UpdateTopic(ctx context.Context, name string, edit func(*TopicA
 		if err != nil {
 			return fmt.Errorf("topic %s: %w", name, err)
 		}
-		r, err := c.do1(ctx, session.Set(TopicPath(name), data, e.ZkVersion))
+		r, err := s.do1(ctx, session.Set(TopicPath(name), data, e.ZkVersion))
 		if errors.Is(err, session.ErrBadVersion) {
 			if !r.Resent {
 				continue
 			}
 			// Our own write may have succeeded before the connection was lost.
-			if now, err := c.do1(ctx, session.Get(TopicPath(name), nil)); err != nil || !bytes.Equal(now.Data, data) {
+			if now, err := s.do1(ctx, session.Get(TopicPath(name), nil)); err != nil || !bytes.Equal(now.Data, data) {
 				continue
 			}
 			return nil
@@ -203,8 +211,8 @@ func (c *Client) UpdateTopic(ctx context.Context, name string, edit func(*TopicA
 // SetTopicAssignment overwrites a topic's assignment, as the controller. It does not
 // validate it: the controller writes back what it has read, and must not fail because of,
 // say, a topic without partitions.
-func (c *Client) SetTopicAssignment(ctx context.Context, claim Claim, name string, assignment TopicAssignment) error {
-	_, err := c.fenced1(ctx, claim, session.Set(TopicPath(name), assignment.encode(), session.AnyVersion))
+func (f *Fenced) SetTopicAssignment(ctx context.Context, name string, assignment TopicAssignment) error {
+	_, err := f.write1(ctx, session.Set(TopicPath(name), assignment.encode(), session.AnyVersion))
 	if err != nil {
 		return fmt.Errorf("write the assignment of topic %s: %w", name, err)
 	}
@@ -222,14 +230,14 @@ func (c *Client) SetTopicAssignment(ctx context.Context, claim Claim, name strin
 // The results are in the order of topics, with the new ZkVersion and Mzxid. Mzxid is 0 if
 // another client has changed the assignment. Err is that of TopicEntry, or wraps
 // session.ErrTooLarge. The error is ErrNotController, or the end of the session or of ctx.
-func (c *Client) EditTopics(ctx context.Context, claim Claim, topics []TopicEntry, edit func(name string, a *TopicAssignment) bool) ([]TopicEntry, error) {
+func (f *Fenced) EditTopics(ctx context.Context, topics []TopicEntry, edit func(name string, a *TopicAssignment) bool) ([]TopicEntry, error) {
 	results := slices.Clone(topics)
 	left := make([]int, len(topics)) // indexes of topics
 	for i := range left {
 		left[i] = i
 	}
 	for len(left) > 0 {
-		if err := c.readUnknown(ctx, claim, results, left); err != nil {
+		if err := f.readUnknown(ctx, results, left); err != nil {
 			return nil, err
 		}
 		var ops []session.Op
@@ -241,7 +249,7 @@ func (c *Client) EditTopics(ctx context.Context, claim Claim, topics []TopicEntr
 			}
 			ops, sent = append(ops, session.Set(TopicPath(e.Name), e.TopicAssignment.encode(), e.ZkVersion)), append(sent, i)
 		}
-		written, err := c.fenced(ctx, claim, ops)
+		written, err := f.write(ctx, ops)
 		if err != nil {
 			return nil, fmt.Errorf("write the assignments of topics: %w", err)
 		}
@@ -251,7 +259,7 @@ func (c *Client) EditTopics(ctx context.Context, claim Claim, topics []TopicEntr
 			switch {
 			case errors.Is(r.Err, session.ErrBadVersion):
 				*e = TopicEntry{Name: e.Name}
-				left = append(left, sent[k]) // after a lost reply, edit finds its own change
+				left = append(left, sent[k]) // after a lost response, edit finds its own change
 			case r.Err != nil:
 				e.Err = fmt.Errorf("write the assignment of topic %s: %w", e.Name, r.Err)
 			default:
@@ -268,7 +276,7 @@ func (c *Client) EditTopics(ctx context.Context, claim Claim, topics []TopicEntr
 }
 
 // readUnknown reads those of the topics that have no Mzxid. indexes selects the topics.
-func (c *Client) readUnknown(ctx context.Context, claim Claim, topics []TopicEntry, indexes []int) error {
+func (f *Fenced) readUnknown(ctx context.Context, topics []TopicEntry, indexes []int) error {
 	var names []string
 	var unknown []int
 	for _, i := range indexes {
@@ -276,7 +284,7 @@ func (c *Client) readUnknown(ctx context.Context, claim Claim, topics []TopicEnt
 			names, unknown = append(names, topics[i].Name), append(unknown, i)
 		}
 	}
-	found, err := c.InSession(claim.Session).TopicAssignments(ctx, names, nil)
+	found, err := f.topics.Assignments(ctx, names, nil)
 	if err != nil {
 		return err
 	}

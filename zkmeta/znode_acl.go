@@ -34,7 +34,7 @@ func OwnerACL(path string) []session.ACL {
 
 // CheckAccess returns an error if this client may not register a broker, because the nodes of the
 // cluster belong to others. It changes nothing.
-func (c *Client) CheckAccess(ctx context.Context) error {
+func (c *Cluster) CheckAccess(ctx context.Context) error {
 	// The second operation always fails, so the node is never created.
 	r, err := c.do1(ctx, session.Multi(
 		session.Create(BrokerIDsPath+"/access", nil, session.Ephemeral),
@@ -51,7 +51,7 @@ func (c *Client) CheckAccess(ctx context.Context) error {
 }
 
 // owners says to whom a node belongs.
-func (c *Client) owners(ctx context.Context, path string) string {
+func (c *Cluster) owners(ctx context.Context, path string) string {
 	r, err := c.do1(ctx, session.GetACL(path))
 	if err != nil {
 		return path + " belongs to another user, and this broker may not see to whom"

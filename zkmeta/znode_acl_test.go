@@ -34,7 +34,7 @@ func TestCheckAccess(t *testing.T) {
 		t.Helper()
 		cfg := session.Config{Servers: []string{"zk:2181"}, Chroot: "/cluster", SessionTimeout: 6 * time.Second, Dial: s.Dial, ACL: acl}
 		if user != "" {
-			cfg.Login = zkmetatest.LogIn(user, user)
+			cfg.SASL = zkmetatest.SASLClient(user, user)
 		}
 		zk, err := session.New(cfg)
 		if err != nil {
@@ -49,13 +49,13 @@ func TestCheckAccess(t *testing.T) {
 			}
 		})
 		c := zkmeta.New(zk)
-		return c, c.CheckAccess(t.Context())
+		return c, c.Cluster.CheckAccess(t.Context())
 	}
 	c, err := check("kafka", zkmeta.OwnerACL)
 	if err != nil {
 		t.Errorf("a new cluster: %v", err)
 	}
-	if err := c.EnsurePaths(t.Context()); err != nil {
+	if err := c.Cluster.EnsurePaths(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := check("kafka", nil); err != nil {
@@ -66,7 +66,7 @@ func TestCheckAccess(t *testing.T) {
 			t.Errorf("user %q: %v", user, err)
 		}
 	}
-	if live, _, err := c.Brokers(t.Context(), nil, nil); err != nil || len(live) > 0 {
+	if live, _, err := c.Brokers.List(t.Context(), nil, nil); err != nil || len(live) > 0 {
 		t.Errorf("the check has left %v, %v", live, err)
 	}
 }

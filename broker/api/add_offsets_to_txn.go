@@ -41,16 +41,17 @@ func (h *addOffsetsToTxn) add(ctx context.Context, r *server.Request, req *kmsg.
 		return kerr.GroupAuthorizationFailed, nil
 	}
 	n, err := h.groups.PartitionFor(ctx, req.Group)
-	if err != nil {
+	if errors.Is(err, kerr.CoordinatorNotAvailable) {
 		// __consumer_offsets does not exist yet. FindCoordinator would create it, but producers
 		// look for the group's coordinator only after this request.
-		if errors.Is(err, kerr.CoordinatorNotAvailable) {
-			h.find.create(ctx, protocol.ConsumerOffsetsTopic)
-		}
+		h.find.create(ctx, r, protocol.ConsumerOffsetsTopic, h.groups.AwaitLoaded)
+		n, err = h.groups.PartitionFor(ctx, req.Group)
+	}
+	if err != nil {
 		return err, nil
 	}
 	partition := []protocol.TopicPartition{{Topic: protocol.ConsumerOffsetsTopic, Partition: n}}
-	return awaitError(ctx, r, func(reply func(error)) {
-		h.txns.AddPartitions(req.TransactionalID, req.ProducerID, req.ProducerEpoch, partition, reply)
+	return awaitError(ctx, r, func(respond func(error)) {
+		h.txns.AddPartitions(req.TransactionalID, req.ProducerID, req.ProducerEpoch, partition, respond)
 	})
 }

@@ -2,10 +2,12 @@ package api
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -14,8 +16,8 @@ import (
 )
 
 // addPartitionsToTxn adds partitions to transactions. Producers send one transaction. Since version
-// 4 brokers can send several, and can also ask only to verify that the partitions are in the
-// transaction (KIP-890).
+// 4 brokers can send several (KIP-890). For version 1 transactions they only verify that the
+// partitions are in the transaction, and for version 2 they add them.
 type addPartitionsToTxn struct {
 	txns  *txn.Coordinator
 	view  *cluster.View
@@ -33,20 +35,19 @@ func (h *addPartitionsToTxn) handle(ctx context.Context, r *server.Request, req 
 			resp.ErrorCode = h.codes.of(err)
 			return resp, nil
 		}
-		for i := range req.Transactions {
-			t, err := h.transaction(ctx, r, version, &req.Transactions[i])
-			if err != nil {
-				return nil, err
-			}
-			resp.Transactions = append(resp.Transactions, t)
-		}
-		return resp, nil
+		var err error
+		resp.Transactions, err = h.transactions(ctx, r, req.Transactions)
+		return resp, err
 	}
 	one := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
 	for i := range req.Topics {
 		one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(req.Topics[i]))
 	}
-	t, err := h.transaction(ctx, r, version, &one)
+	results, err := h.transactions(ctx, r, []kmsg.AddPartitionsToTxnRequestTransaction{one})
+	if err != nil {
+		return nil, err
+	}
+	t := &results[0]
 	for i := range t.Topics {
 		topic := kmsg.AddPartitionsToTxnResponseTopic{Topic: t.Topics[i].Topic}
 		for _, p := range t.Topics[i].Partitions {
@@ -54,36 +55,103 @@ func (h *addPartitionsToTxn) handle(ctx context.Context, r *server.Request, req 
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	return resp, err
+	return resp, nil
 }
 
-// transaction handles one transaction. If one partition does not exist, none is added, and the
-// others get OPERATION_NOT_ATTEMPTED.
-func (h *addPartitionsToTxn) transaction(ctx context.Context, r *server.Request, version int16, t *kmsg.AddPartitionsToTxnRequestTransaction) (out kmsg.AddPartitionsToTxnResponseTransaction, err error) {
-	out.TransactionalID = t.TransactionalID
+// transactions handles the transactions of a request. All of them wait for the log at the same time.
+func (h *addPartitionsToTxn) transactions(ctx context.Context, r *server.Request, list []kmsg.AddPartitionsToTxnRequestTransaction) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
+	type added struct {
+		transaction int
+		err         error
+	}
+	asked := make([][]txn.Verified, len(list))
+	results := make(chan added, len(list))
+	var adding []int
+	for i := range list {
+		t := &list[i]
+		var valid bool
+		switch asked[i], valid = h.check(r, t); {
+		case !valid:
+		case t.VerifyOnly:
+			setErrors(asked[i], nil)
+			if err := h.txns.Verify(t.TransactionalID, t.ProducerID, t.ProducerEpoch, asked[i]); err != nil {
+				setErrors(asked[i], err)
+			}
+		default:
+			setErrors(asked[i], kerr.NotCoordinator) // if the broker stops before there is a result
+			adding = append(adding, i)
+		}
+	}
+	if len(adding) > 0 {
+		_, err := awaitError(ctx, r, func(respond func(error)) {
+			var done atomic.Int32
+			for _, i := range adding {
+				h.add(r.Header.Version, &list[i], asked[i], func(err error) {
+					if results <- (added{i, err}); int(done.Add(1)) == len(adding) {
+						respond(nil)
+					}
+				})
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	for range len(results) {
+		result := <-results
+		setErrors(asked[result.transaction], result.err)
+	}
+	out := make([]kmsg.AddPartitionsToTxnResponseTransaction, len(list))
+	for i := range list {
+		out[i] = h.response(r.Header.Version, &list[i], asked[i])
+	}
+	return out, nil
+}
+
+// check returns the partitions of a transaction. If one is not allowed or does not exist, it has that
+// error, the others have OPERATION_NOT_ATTEMPTED, and valid is false.
+func (h *addPartitionsToTxn) check(r *server.Request, t *kmsg.AddPartitionsToTxnRequestTransaction) (asked []txn.Verified, valid bool) {
 	view := h.view.Snapshot()
-	var asked []txn.Verified
-	missing := false
-	mayWrite, refusal := h.authorize(r, version, t)
+	valid = true
+	mayWrite, refusal := h.authorize(r, r.Header.Version, t)
 	for i := range t.Topics {
 		topic := &t.Topics[i]
 		for _, n := range topic.Partitions {
 			v := txn.Verified{TopicPartition: protocol.TopicPartition{Topic: topic.Topic, Partition: n}, Err: kerr.OperationNotAttempted}
 			if refusal != nil {
-				missing, v.Err = true, refusal
+				valid, v.Err = false, refusal
 			} else if !mayWrite[i] {
-				missing, v.Err = true, kerr.TopicAuthorizationFailed
+				valid, v.Err = false, kerr.TopicAuthorizationFailed
 			} else if _, exists := view.Partition(v.TopicPartition); !exists {
-				missing, v.Err = true, kerr.UnknownTopicOrPartition
+				valid, v.Err = false, kerr.UnknownTopicOrPartition
 			}
 			asked = append(asked, v)
 		}
 	}
-	if !missing {
-		if err := h.ask(ctx, r, t, asked); err != nil {
-			return out, err
-		}
+	return asked, valid && refusal == nil
+}
+
+// add passes existing partitions to the coordinator.
+func (h *addPartitionsToTxn) add(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction, asked []txn.Verified, respond func(error)) {
+	partitions := make([]protocol.TopicPartition, len(asked))
+	for i := range asked {
+		partitions[i] = asked[i].TopicPartition
 	}
+	if version >= firstBatched {
+		h.txns.AddPartitionsForBroker(t.TransactionalID, t.ProducerID, t.ProducerEpoch, partitions, respond)
+	} else {
+		h.txns.AddPartitions(t.TransactionalID, t.ProducerID, t.ProducerEpoch, partitions, respond)
+	}
+}
+
+func setErrors(asked []txn.Verified, err error) {
+	for i := range asked {
+		asked[i].Err = err
+	}
+}
+
+func (h *addPartitionsToTxn) response(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction, asked []txn.Verified) kmsg.AddPartitionsToTxnResponseTransaction {
+	out := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
 	for i := range t.Topics {
 		topic := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topics[i].Topic}
 		for _, n := range t.Topics[i].Partitions {
@@ -94,7 +162,7 @@ func (h *addPartitionsToTxn) transaction(ctx context.Context, r *server.Request,
 		}
 		out.Topics = append(out.Topics, topic)
 	}
-	return out, nil
+	return out
 }
 
 // authorize decides to which topics of the transaction the producer may write. refusal is the error
@@ -113,39 +181,17 @@ func (h *addPartitionsToTxn) authorize(r *server.Request, version int16, t *kmsg
 	}
 	var names []string
 	for i := range t.Topics {
-		if !protocol.IsInternalTopic(t.Topics[i].Topic) {
+		if !coordinators.IsInternalTopic(t.Topics[i].Topic) {
 			names = append(names, t.Topics[i].Topic)
 		}
 	}
 	allowed := r.Authorize(acl.Write, acl.Topic, names...)
 	n := 0
 	for i := range t.Topics {
-		if !protocol.IsInternalTopic(t.Topics[i].Topic) {
+		if !coordinators.IsInternalTopic(t.Topics[i].Topic) {
 			mayWrite[i] = allowed.Allows(n)
 			n++
 		}
 	}
 	return mayWrite, nil
-}
-
-// ask passes existing partitions to the coordinator, and sets their errors.
-func (h *addPartitionsToTxn) ask(ctx context.Context, r *server.Request, t *kmsg.AddPartitionsToTxnRequestTransaction, asked []txn.Verified) error {
-	partitions := make([]protocol.TopicPartition, len(asked))
-	for i := range asked {
-		partitions[i], asked[i].Err = asked[i].TopicPartition, nil
-	}
-	var failed, err error
-	if t.VerifyOnly {
-		failed = h.txns.Verify(t.TransactionalID, t.ProducerID, t.ProducerEpoch, asked)
-	} else {
-		failed, err = awaitError(ctx, r, func(reply func(error)) {
-			h.txns.AddPartitions(t.TransactionalID, t.ProducerID, t.ProducerEpoch, partitions, reply)
-		})
-	}
-	for i := range asked {
-		if failed != nil {
-			asked[i].Err = failed
-		}
-	}
-	return err
 }

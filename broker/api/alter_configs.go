@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/topics"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 )
 
 // alterConfigs replaces the whole configuration of a resource. KIP-339 replaced it by
@@ -25,10 +25,13 @@ func (h *alterConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.
 		}
 	}
 	errs := h.change(ctx, r, changes, req.ValidateOnly, func(c *resourceChange) error {
-		if c.kind == kmsg.ConfigResourceTypeBroker {
+		switch c.kind {
+		case kmsg.ConfigResourceTypeBroker:
 			return h.brokers.Alter(ctx, c.name == "", c.ops, req.ValidateOnly)
+		case kmsg.ConfigResourceTypeGroupConfig:
+			return h.groups.Alter(ctx, c.name, c.ops, deadLetterRights(r), req.ValidateOnly)
 		}
-		return h.topics.AlterConfigs(ctx, c.name, c.ops, req.ValidateOnly)
+		return h.topics.AlterConfigs(ctx, c.name, c.ops, relayRights(r), req.ValidateOnly)
 	})
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	for i, c := range changes {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/controller"
+	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -55,7 +55,7 @@ func (h *alterPartition) handle(ctx context.Context, r *server.Request, req *kms
 		out := kmsg.NewAlterPartitionResponseTopic()
 		out.Topic, out.TopidID = in.Topic, in.TopicID
 		for j := range in.Partitions {
-			out.Partitions = append(out.Partitions, h.answer(r.Header.Version, in.Partitions[j].Partition, &results[0]))
+			out.Partitions = append(out.Partitions, h.partitionResponse(r.Header.Version, in.Partitions[j].Partition, &results[0]))
 			results = results[1:]
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -86,7 +86,7 @@ func isrChanges(req *kmsg.AlterPartitionRequest) []controller.ISRChange {
 	return changes
 }
 
-func (h *alterPartition) answer(version int16, partition int32, result *controller.ISRResult) kmsg.AlterPartitionResponseTopicPartition {
+func (h *alterPartition) partitionResponse(version int16, partition int32, result *controller.ISRResult) kmsg.AlterPartitionResponseTopicPartition {
 	out := kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition = partition
 	switch {

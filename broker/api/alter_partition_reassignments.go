@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/controller"
+	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -34,7 +34,8 @@ func (h *alterPartitionReassignments) handle(ctx context.Context, r *server.Requ
 		}
 		return resp, nil
 	}
-	requests := reassignments(req.Topics)
+	resp.AllowReplicationFactorChange = r.Header.Version == 0 || req.AllowReplicationFactorChange
+	requests := reassignments(req.Topics, !resp.AllowReplicationFactorChange)
 	errs, err := h.controller.Reassign(ctx, requests)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
@@ -55,12 +56,12 @@ func (h *alterPartitionReassignments) handle(ctx context.Context, r *server.Requ
 
 // reassignments returns the requests for partitions. If a partition occurs twice, the last request
 // counts, as in Kafka.
-func reassignments(topics []kmsg.AlterPartitionAssignmentsRequestTopic) []controller.Reassignment {
+func reassignments(topics []kmsg.AlterPartitionAssignmentsRequestTopic, keepFactor bool) []controller.Reassignment {
 	var requests []controller.Reassignment
 	at := map[protocol.TopicPartition]int{}
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			r := controller.Reassignment{TopicPartition: protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Replicas: p.Replicas}
+			r := controller.Reassignment{TopicPartition: protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}, Replicas: p.Replicas, KeepFactor: keepFactor}
 			if i, twice := at[r.TopicPartition]; twice {
 				requests[i] = r
 				continue

@@ -15,8 +15,8 @@ type dirMover interface {
 	MoveToDir(tp protocol.TopicPartition, dir string) error
 }
 
-// alterReplicaLogDirs moves partitions of this broker to other log directories (KIP-113). The answer
-// says whether the moves have begun.
+// alterReplicaLogDirs moves partitions of this broker to other log directories (KIP-113). The
+// response says whether the moves have begun.
 type alterReplicaLogDirs struct {
 	replicas dirMover
 	codes    codes

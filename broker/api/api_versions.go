@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/feature"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -17,12 +18,10 @@ const maxApiVersions = 4
 // softwareName matches the client names and versions that KIP-511 allows.
 var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9])?$`)
 
-// apiVersions announces the API keys and versions of the routes.
+// apiVersions announces the API keys and versions of the routes, and the features.
 type apiVersions struct {
-	keys []kmsg.ApiVersionsResponseApiKey // ascending
-	// featureEpoch returns the version of the cluster's finalized features: the data version of
-	// /feature, or −1 if it is unknown.
-	featureEpoch func() int64
+	keys     []kmsg.ApiVersionsResponseApiKey // ascending
+	features func() feature.Finalized
 }
 
 // announce stores the routes. It is called once, before the first request.
@@ -55,9 +54,23 @@ func (h *apiVersions) handle(_ context.Context, r *server.Request) error {
 			return nil
 		}
 		r.SetClientSoftware(req.ClientSoftwareName, req.ClientSoftwareVersion)
-		resp.FinalizedFeaturesEpoch = h.featureEpoch()
+		h.addFeatures(resp, r.Header.Version)
 	}
 	resp.ApiKeys = h.keys
 	r.Respond(resp)
 	return nil
+}
+
+// addFeatures adds the features of this broker, and the levels of those that are on in the cluster.
+func (h *apiVersions) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
+	finalized := h.features()
+	resp.FinalizedFeaturesEpoch = finalized.Epoch
+	for _, f := range feature.Supported() {
+		if f.Min > 0 || version >= 4 { // older Java clients fail on a minimum of 0
+			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max})
+		}
+		if level := min(finalized.Levels[f.Name], f.Max); level > 0 {
+			resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
+		}
+	}
 }

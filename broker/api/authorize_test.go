@@ -65,10 +65,10 @@ func (w *aclWorld) allow(list ...string) {
 }
 
 // withoutRights are the keys that need no rights. Owners and renewers may change their tokens. The last
-// three are refused in any case, because they need KRaft.
+// one is refused in any case, because it needs KRaft.
 var withoutRights = []protocol.APIKey{
 	protocol.ApiVersions, protocol.SaslHandshake, protocol.SaslAuthenticate, protocol.RenewDelegationToken, protocol.ExpireDelegationToken,
-	protocol.Envelope, protocol.ConsumerGroupHeartbeat, protocol.ConsumerGroupDescribe,
+	protocol.Envelope,
 }
 
 // TestRights sends every request in every version: without rights, and with those that its route
@@ -144,6 +144,12 @@ func fillTransactional(req kmsg.Request) {
 	switch r := req.(type) {
 	case *kmsg.FindCoordinatorRequest:
 		r.CoordinatorKey, r.CoordinatorKeys = "g", []string{"g"}
+	case *kmsg.ConsumerGroupDescribeRequest:
+		r.Groups = []string{"g"}
+	case *kmsg.ShareFetchRequest:
+		r.GroupID, r.MemberID = new("g"), new("m")
+	case *kmsg.ShareAcknowledgeRequest:
+		r.GroupID, r.MemberID = new("g"), new("m")
 	case *kmsg.AlterReplicaLogDirsRequest:
 		r.Dirs = []kmsg.AlterReplicaLogDirsRequestDir{{Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: name, Partitions: []int32{0}}}}}
 	case *kmsg.AddPartitionsToTxnRequest:

@@ -79,17 +79,17 @@ func produceDecode(tb testing.TB, partitions, size int) (func(), int) {
 
 func produceEncode(testing.TB) (func(), int) {
 	name := []byte("a-topic-name")
-	pool := server.NewReplyPool()
+	pool := server.NewResponsePool()
 	return func() {
-		reply := pool.NewReply()
-		w := newProduceResponse(reply, 11, 1)
+		response := pool.NewResponse()
+		w := newProduceResponse(response, 11, 1)
 		w.beginTopic(name, 100)
 		for i := range int32(100) {
 			w.partition(&producePartition{partition: i, baseOffset: 7, appendTimeMS: -1, currentLeader: noHint})
 		}
 		w.endTopic()
 		w.end(nil)
-		reply.Discard()
+		response.Discard()
 	}, 0
 }
 
@@ -120,19 +120,19 @@ func fetchDecode(tb testing.TB) (func(), int) {
 func fetchEncode(tb testing.TB) (func(), int) {
 	records := make([]byte, 1000)
 	results := make([]fetchResult, 100)
-	pool := server.NewReplyPool()
+	pool := server.NewResponsePool()
 	src := bytes.NewReader(records)
 	return func() {
 		for i := range results {
 			results[i] = fetchResult{topicID: topicID("t"), partition: int32(i), diverging: replica.Divergence{Epoch: -1}, currentLeader: noHint, records: server.Range{File: src, Len: len(records)}}
 		}
-		reply := pool.NewReply()
-		appendFetchResponse(reply, 17, 0, 5, results, nil, nil)
-		reply.Discard()
+		response := pool.NewResponse()
+		appendFetchResponse(response, 17, 0, 5, results, nil, nil)
+		response.Discard()
 	}, 100 * len(records)
 }
 
-// roundTrip returns a function that sends one request over the connection and reads the reply.
+// roundTrip returns a function that sends one request over the connection and reads the response.
 // The broker's log is on disk. The client's side allocates nothing.
 func roundTrip(tb testing.TB, req kmsg.Request, version int16) func() {
 	w := newWorld(tb, "log.dirs="+tb.TempDir())
@@ -140,15 +140,15 @@ func roundTrip(tb testing.TB, req kmsg.Request, version int16) func() {
 	w.produce("t", 0, batch(16, 1000))
 	req.SetVersion(version)
 	frame := protocol.EncodeRequest(nil, 1, "client", req)
-	reply := make([]byte, 1<<20)
+	response := make([]byte, 1<<20)
 	return func() {
 		if _, err := w.conn.Write(frame); err != nil {
 			tb.Fatal(err)
 		}
-		if _, err := io.ReadFull(w.conn, reply[:4]); err != nil {
+		if _, err := io.ReadFull(w.conn, response[:4]); err != nil {
 			tb.Fatal(err)
 		}
-		if _, err := io.ReadFull(w.conn, reply[:binary.BigEndian.Uint32(reply)]); err != nil {
+		if _, err := io.ReadFull(w.conn, response[:binary.BigEndian.Uint32(response)]); err != nil {
 			tb.Fatal(err)
 		}
 	}
@@ -195,6 +195,11 @@ func TestRoundTripAllocations(t *testing.T) {
 		if n := bytesPerRun(300, run); n > 16<<10 {
 			t.Errorf("produce of %s allocates %d bytes, want at most %d", size.name, n, 16<<10)
 		}
+	}
+	byID := roundTrip(t, produceOne("t", 0, -1, batch(1, 100)), 13)
+	byID()
+	if n := testing.AllocsPerRun(30, byID); n > 3 {
+		t.Errorf("produce by topic id: %.0f allocations, want at most 3", n)
 	}
 	run := roundTrip(t, fetchOne("t", 0, 0), 12)
 	run()

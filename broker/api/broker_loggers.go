@@ -7,9 +7,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
 	"github.com/gracchus-mq/gracchus/internal/loglevel"
-	"github.com/gracchus-mq/gracchus/topics"
 )
 
 // This file is about the levels of this broker's loggers (KIP-412). They last until the broker stops.
@@ -46,7 +47,7 @@ func alterLoggers(levels *loglevel.Levels, ops []topics.ConfigOp, validateOnly b
 			return invalidRequest("%s operation is not allowed for the BROKER_LOGGER resource", o.Op)
 		}
 		if !known[o.Name] {
-			return withText("Logger "+o.Name+" does not exist!", kerr.InvalidConfig)
+			return apierror.New(kerr.InvalidConfig, "Logger %s does not exist!", o.Name)
 		}
 		if o.Op == kmsg.IncrementalAlterConfigOpDelete {
 			if o.Name == loglevel.Root {
@@ -56,8 +57,8 @@ func alterLoggers(levels *loglevel.Levels, ops []topics.ConfigOp, validateOnly b
 		}
 		level, ok := loglevel.Parse(*o.Value) // checkOps has refused null
 		if !ok {
-			return withText("Cannot set the log level of "+o.Name+" to "+*o.Value+
-				" as it is not a supported log level. Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN", kerr.InvalidConfig)
+			return apierror.New(kerr.InvalidConfig, "Cannot set the log level of %s to %s as it is not a supported log level. "+
+				"Valid log levels are DEBUG, ERROR, FATAL, INFO, TRACE, WARN", o.Name, *o.Value)
 		}
 		wanted[i] = level
 	}
@@ -70,6 +71,7 @@ func alterLoggers(levels *loglevel.Levels, ops []topics.ConfigOp, validateOnly b
 		} else {
 			levels.Set(o.Name, wanted[i])
 		}
+		levels.LogChange(o.Name)
 	}
 	return nil
 }

@@ -8,9 +8,10 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
 	"github.com/gracchus-mq/gracchus/internal/loglevel"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/topics"
 )
 
 // resourceChange is one resource of AlterConfigs or IncrementalAlterConfigs. They differ only in
@@ -23,12 +24,13 @@ type resourceChange struct {
 	replaces bool // the whole configuration, by AlterConfigs
 }
 
-// configChanger changes configurations of topics and of this broker.
+// configChanger changes configurations of topics, of groups and of this broker.
 type configChanger struct {
 	brokerID int32
 	view     *cluster.View
 	topics   Topics
 	brokers  BrokerConfigs
+	groups   GroupConfigs
 	catchUp  func(context.Context)
 	levels   *loglevel.Levels
 }
@@ -43,6 +45,9 @@ func (h *configChanger) change(ctx context.Context, r *server.Request, changes [
 		if errs[i] == nil {
 			if refusal := configError(r, acl.AlterConfigs, c.kind, c.name); refusal != nil {
 				errs[i] = refusal
+				if c.kind == kmsg.ConfigResourceTypeGroupConfig { // Kafka 4 has a text, where Kafka 3.9 has none
+					errs[i] = apierror.New(refusal, "%s", errorText(refusal.Code))
+				}
 			}
 		}
 		if errs[i] == nil {
@@ -108,12 +113,14 @@ func (h *configChanger) checkResource(c *resourceChange) error {
 	switch c.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if c.name == "" {
-			return withText("Default topic resources are not allowed.", kerr.InvalidRequest)
+			return apierror.New(kerr.InvalidRequest, "Default topic resources are not allowed.")
 		}
 		if _, ok := h.view.Snapshot().Topic(c.name); !ok {
-			return withText("The topic '"+c.name+"' does not exist.", kerr.UnknownTopicOrPartition)
+			return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", c.name)
 		}
 		return nil
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return nil // the group need not exist
 	case kmsg.ConfigResourceTypeBroker:
 		if c.name == "" {
 			return nil
@@ -138,14 +145,3 @@ func (h *configChanger) checkResource(c *resourceChange) error {
 	}
 	return invalidRequest("Unknown resource type %d", c.kind)
 }
-
-// textError is an error whose text is sent to the client unchanged.
-type textError struct {
-	text string
-	err  error
-}
-
-func withText(text string, err error) error { return &textError{text, err} }
-
-func (e *textError) Error() string { return e.text }
-func (e *textError) Unwrap() error { return e.err }

@@ -31,7 +31,7 @@ func (c codes) of(err error) int16 {
 	case errors.Is(err, context.Canceled), errors.Is(err, peer.ErrStopped):
 		return kerr.BrokerNotAvailable.Code // the broker stops, and the client looks for another one
 	}
-	c.log.Error("request failed", "error", err)
+	c.log.Error("request failed", "err", err)
 	return kerr.UnknownServerError.Code
 }
 

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
 )
 
 func TestCodes(t *testing.T) {
@@ -24,7 +26,7 @@ func TestCodes(t *testing.T) {
 		{kerr.InvalidTopicException, 17, "", false},
 		{fmt.Errorf("topic x: %w", kerr.InvalidTopicException), 17, "topic x", false},
 		{fmt.Errorf("a: %w", fmt.Errorf("b: %w", kerr.UnknownTopicOrPartition)), 3, "a: b", false},
-		{withText("as it is", kerr.InvalidConfig), 40, "as it is", false},
+		{apierror.New(kerr.InvalidConfig, "as it is"), 40, "as it is", false},
 		{fmt.Errorf("waiting: %w", context.DeadlineExceeded), 7, "", false},
 		{context.Canceled, 8, "", false},
 		{errors.New("disk on fire"), -1, "", true},

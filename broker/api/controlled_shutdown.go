@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/controller"
+	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -53,18 +54,20 @@ func (h *createACLs) handle(ctx context.Context, r *server.Request, req *kmsg.Cr
 
 // aclRefusal returns the error for all elements of a request that changes ACLs, or nil.
 func aclRefusal(r *server.Request, acls ACLs) error {
-	if err := clusterError(r, acl.Alter); err != nil {
-		return withText(errorText(kerr.ClusterAuthorizationFailed.Code), err)
+	if !r.AuthorizeCluster(acl.Alter) {
+		return apierror.New(kerr.ClusterAuthorizationFailed, "%s", errorText(kerr.ClusterAuthorizationFailed.Code))
 	}
 	if acls == nil {
-		return withText("No Authorizer is configured.", kerr.SecurityDisabled)
+		return apierror.New(kerr.SecurityDisabled, "No Authorizer is configured.")
 	}
 	return nil
 }
 
 // aclBinding checks an ACL that is to be created.
 func aclBinding(c *kmsg.CreateACLsRequestCreation) (acl.Binding, error) {
-	refuse := func(text string) (acl.Binding, error) { return acl.Binding{}, withText(text, kerr.InvalidRequest) }
+	refuse := func(text string) (acl.Binding, error) {
+		return acl.Binding{}, apierror.New(kerr.InvalidRequest, "%s", text)
+	}
 	b := acl.Binding{
 		Pattern: acl.Pattern{Type: acl.ResourceType(c.ResourceType), Kind: acl.PatternKind(c.ResourcePatternType), Name: c.ResourceName},
 		Entry:   acl.Entry{Host: c.Host, Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType)},

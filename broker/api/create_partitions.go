@@ -8,8 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/topics"
 )
 
 type createPartitions struct {
@@ -34,7 +34,7 @@ func (h *createPartitions) handle(ctx context.Context, r *server.Request, req *k
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		if times[t.Topic] == 0 {
-			continue // a repeated topic is answered once
+			continue // a repeated topic is in the response once
 		}
 		out := kmsg.NewCreatePartitionsResponseTopic()
 		out.Topic = t.Topic

@@ -8,9 +8,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/topics"
 )
 
 // clusterMetadataTopic is KRaft's metadata log. The name is reserved.
@@ -51,6 +51,7 @@ func (h *createTopics) handle(ctx context.Context, r *server.Request, req *kmsg.
 		visible = filterAll(r, acl.DescribeConfigs, acl.Topic, req.Topics, name)
 	}
 	var wanted []topics.CreateRequest
+	rights := relayRights(r)
 	var places []int // indexes in the response
 	for i := range req.Topics {
 		t, out := &req.Topics[i], &resp.Topics[i]
@@ -74,7 +75,7 @@ func (h *createTopics) handle(ctx context.Context, r *server.Request, req *kmsg.
 			out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 			out.ConfigErrorCode = hiddenConfig(visible.Allows(i))
 		default:
-			wanted = append(wanted, createRequest(t))
+			wanted = append(wanted, createRequest(t, rights))
 			places = append(places, i)
 		}
 	}
@@ -130,8 +131,8 @@ func hiddenConfig(visible bool) int16 {
 	return kerr.TopicAuthorizationFailed.Code
 }
 
-func createRequest(t *kmsg.CreateTopicsRequestTopic) topics.CreateRequest {
-	c := topics.CreateRequest{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor}
+func createRequest(t *kmsg.CreateTopicsRequestTopic, rights topics.RelayRights) topics.CreateRequest {
+	c := topics.CreateRequest{Name: t.Topic, Partitions: t.NumPartitions, ReplicationFactor: t.ReplicationFactor, Rights: rights}
 	if len(t.ReplicaAssignment) > 0 {
 		c.Assignment = make(map[int32][]int32, len(t.ReplicaAssignment))
 		for _, a := range t.ReplicaAssignment {

@@ -27,7 +27,7 @@ func mayUseTokens(r *server.Request) bool {
 	}
 }
 
-// createDelegationToken makes a token with which others log in as its owner.
+// createDelegationToken makes a token with which others authenticate as its owner.
 type createDelegationToken struct {
 	tokens *tokens.Manager
 	codes  codes
@@ -113,7 +113,7 @@ func (h *describeDelegationToken) handle(_ context.Context, r *server.Request, r
 	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
 	found, err := []tokens.Token(nil), error(kerr.DelegationTokenRequestNotAllowed)
 	if mayUseTokens(r) {
-		found, err = h.tokens.Tokens(func(t tokens.Token) bool { return wanted(req, t) && h.visible(r, t) })
+		found, err = h.tokens.Tokens(func(t tokens.Token) bool { return isRequested(req, t) && h.visible(r, t) })
 	}
 	resp.ErrorCode = h.codes.of(err)
 	for _, t := range found {
@@ -130,8 +130,8 @@ func (h *describeDelegationToken) handle(_ context.Context, r *server.Request, r
 	return resp, nil
 }
 
-// wanted reports whether a request asks for a token: null asks for all, an empty list for none.
-func wanted(req *kmsg.DescribeDelegationTokenRequest, t tokens.Token) bool {
+// isRequested reports whether a request asks for a token: null asks for all, an empty list for none.
+func isRequested(req *kmsg.DescribeDelegationTokenRequest, t tokens.Token) bool {
 	return req.Owners == nil || slices.ContainsFunc(req.Owners, func(o kmsg.DescribeDelegationTokenRequestOwner) bool {
 		return t.Concerns(security.Principal{Type: o.PrincipalType, Name: o.PrincipalName})
 	})

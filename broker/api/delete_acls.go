@@ -32,7 +32,7 @@ func (h *deleteACLs) handle(ctx context.Context, r *server.Request, req *kmsg.De
 		deleted, err := h.acls.Delete(ctx, filters)
 		for i := range deleted {
 			for _, d := range deleted[i] {
-				resp.Results[i].MatchingACLs = append(resp.Results[i].MatchingACLs, h.answer(&d.Binding, d.Err))
+				resp.Results[i].MatchingACLs = append(resp.Results[i].MatchingACLs, h.matchingACL(&d.Binding, d.Err))
 			}
 		}
 		refusal = err
@@ -45,7 +45,7 @@ func (h *deleteACLs) handle(ctx context.Context, r *server.Request, req *kmsg.De
 	return resp, nil
 }
 
-func (h *deleteACLs) answer(b *acl.Binding, err error) kmsg.DeleteACLsResponseResultMatchingACL {
+func (h *deleteACLs) matchingACL(b *acl.Binding, err error) kmsg.DeleteACLsResponseResultMatchingACL {
 	out := kmsg.NewDeleteACLsResponseResultMatchingACL()
 	out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err)
 	out.ResourceType, out.ResourceName, out.ResourcePatternType = kmsg.ACLResourceType(b.Type), b.Name, kmsg.ACLResourcePatternType(b.Kind)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -13,23 +14,36 @@ import (
 
 type deleteGroups struct {
 	groups *group.Coordinator
+	shares *group.Shares
 	codes  codes
 }
 
-func (h *deleteGroups) handle(_ context.Context, r *server.Request, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
+func (h *deleteGroups) handle(ctx context.Context, r *server.Request, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	seen := make(map[string]bool, len(req.Groups))
 	allowed := r.Authorize(acl.Delete, acl.Group, req.Groups...)
 	for i, name := range req.Groups {
 		if seen[name] {
-			continue // a repeated group is deleted and answered once
+			continue // a repeated group is deleted once, and is in the response once
 		}
 		seen[name] = true
 		err := error(kerr.GroupAuthorizationFailed)
 		if allowed.Allows(i) {
 			err = h.groups.DeleteGroup(name)
 		}
+		if errors.Is(err, group.ErrShareGroup) {
+			err = h.deleteShareGroup(ctx, r, name)
+		}
 		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: h.codes.of(err)})
 	}
 	return resp, nil
+}
+
+// deleteShareGroup waits until the share coordinators have deleted the group's states.
+func (h *deleteGroups) deleteShareGroup(ctx context.Context, r *server.Request, name string) error {
+	ctx, cancel := untilDraining(ctx, r)
+	defer cancel()
+	r.Pause()
+	defer r.Resume()
+	return h.shares.Delete(ctx, name)
 }

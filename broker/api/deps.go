@@ -4,16 +4,14 @@ import (
 	"context"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/cluster/acls"
-	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/cluster/controller"
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/cluster/users"
-	"github.com/gracchus-mq/gracchus/controller"
-	"github.com/gracchus-mq/gracchus/dynconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/relay/status"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/topics"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -26,14 +24,27 @@ type Topics interface {
 	Delete(ctx context.Context, names []string, timeout time.Duration) []error
 	CreatePartitions(ctx context.Context, requests []topics.CreatePartitionsRequest, timeout time.Duration, validateOnly bool) []error
 	Configs(ctx context.Context, topics []string) ([]zkmeta.ConfigEntry, error)
-	AlterConfigs(ctx context.Context, topic string, values []topics.ConfigOp, validateOnly bool) error
-	IncrementalAlterConfigs(ctx context.Context, topic string, ops []topics.ConfigOp, validateOnly bool) error
+	AlterConfigs(ctx context.Context, topic string, values []topics.ConfigOp, rights topics.RelayRights, validateOnly bool) error
+	IncrementalAlterConfigs(ctx context.Context, topic string, ops []topics.ConfigOp, rights topics.RelayRights, validateOnly bool) error
+}
+
+// Relay reports on the partitions of relay topics: *relay.Relay.
+type Relay interface {
+	Status(ctx context.Context, topic string) []status.Partition
 }
 
 // BrokerConfigs changes the dynamic configurations of brokers: *dynconfig.BrokerConfigs.
 type BrokerConfigs interface {
 	Alter(ctx context.Context, forAll bool, values []dynconfig.Op, validateOnly bool) error
 	IncrementalAlter(ctx context.Context, forAll bool, ops []dynconfig.Op, validateOnly bool) error
+}
+
+// GroupConfigs reads and changes the settings of groups: *dynconfig.GroupConfigs.
+type GroupConfigs interface {
+	Groups(ctx context.Context) ([]string, error)
+	Own(ctx context.Context, groups []string) ([]zkmeta.ConfigEntry, error)
+	Alter(ctx context.Context, group string, values []dynconfig.Op, rights dynconfig.DeadLetterRights, validateOnly bool) error
+	IncrementalAlter(ctx context.Context, group string, ops []dynconfig.Op, rights dynconfig.DeadLetterRights, validateOnly bool) error
 }
 
 // ClientQuotas reads and changes the quotas of clients: *dynconfig.ClientQuotas.
@@ -60,7 +71,7 @@ type Users interface {
 	Alter(ctx context.Context, changes []users.Change) []users.Result
 }
 
-// ZooKeeperOffsets stores the offsets that old consumers keep in ZooKeeper: *zkmeta.Client.
+// ZooKeeperOffsets stores the offsets that old consumers keep in ZooKeeper: *zkmeta.Offsets.
 type ZooKeeperOffsets interface {
 	ConsumerOffsets(ctx context.Context, group string, list []zkmeta.ConsumerOffset)
 	SetConsumerOffsets(ctx context.Context, group string, list []zkmeta.ConsumerOffset)
@@ -71,11 +82,6 @@ type ACLs interface {
 	Snapshot() *acl.Snapshot
 	Create(ctx context.Context, bindings []acl.Binding) []error
 	Delete(ctx context.Context, filters []acl.Filter) ([][]acls.Deleted, error)
-}
-
-// Peers sends requests to brokers: *peer.Pool.
-type Peers interface {
-	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
 }
 
 // ProducerIDs hands out producer ids: *producerid.Allocator.

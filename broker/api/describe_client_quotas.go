@@ -7,7 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/dynconfig"
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -79,7 +80,7 @@ func quotaFilter(req *kmsg.DescribeClientQuotasRequest) (*dynconfig.QuotaFilter,
 		case "":
 			return nil, invalidRequest("Unexpected empty filter component entity type")
 		default:
-			return nil, withText("Custom entity type '"+c.EntityType+"' not supported", kerr.UnsupportedVersion)
+			return nil, apierror.New(kerr.UnsupportedVersion, "Custom entity type '%s' not supported", c.EntityType)
 		}
 		if *component != nil {
 			return nil, invalidRequest("Duplicate %s filter component entity type", name)

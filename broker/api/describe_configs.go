@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -13,10 +14,15 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/loglevel"
+	"github.com/gracchus-mq/gracchus/internal/release"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/topics"
+	"github.com/gracchus-mq/gracchus/share"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -25,13 +31,21 @@ type describeConfigs struct {
 	view     *cluster.View
 	settings *config.Settings
 	topics   Topics
+	relay    Relay
+	shares   *share.Manager // may be nil
 	levels   *loglevel.Levels
+	restore  func() []diagnose.Problem // may be nil
+	reporter Reporter                  // may be nil
 	codes    codes
+
+	groups      GroupConfigs
+	groupLimits *groupconfig.Broker
 }
 
 func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	overrides := sync.OnceValues(func() (map[string]zkmeta.ConfigEntry, error) { return h.overrides(ctx, req) })
+	groups := groupDescriber{configs: h.groups, limits: h.groupLimits, settings: h.settings}
 	seen := make(map[describedResource]bool, len(req.Resources))
 	described := 0
 	for i := range req.Resources {
@@ -42,12 +56,22 @@ func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *km
 		resource := describedResource{q.ResourceType, strings.TrimSpace(q.ResourceName)}
 		var entries []config.Entry
 		err := error(nil)
-		if refusal := configError(r, acl.DescribeConfigs, q.ResourceType, q.ResourceName); refusal != nil {
-			err = withText(errorText(refusal.Code), refusal)
+		if query, isReport := h.reportQuery(req); isReport {
+			entries, err = h.report(r, q, query)
+		} else if refusal := configError(r, acl.DescribeConfigs, q.ResourceType, q.ResourceName); refusal != nil {
+			err = apierror.New(refusal, "%s", errorText(refusal.Code))
 		} else if seen[resource] && described > maxRepeatedConfigs {
 			err = invalidRequest("Resource %s is named too often", resource.name)
+		} else if q.ResourceType == kmsg.ConfigResourceTypeGroupConfig {
+			entries, err = groups.entries(ctx, r, req, q.ResourceName)
+			if err == nil && !seen[resource] {
+				entries = append(entries, h.shareStatus(r, q)...)
+			}
 		} else {
 			entries, err = h.entries(q, overrides)
+			if err == nil && !seen[resource] {
+				entries = append(entries, h.relayStatus(ctx, q, overrides)...)
+			}
 		}
 		seen[resource] = true
 		described += len(entries)
@@ -74,6 +98,10 @@ func configError(r *server.Request, op acl.Operation, kind kmsg.ConfigResourceTy
 	case kmsg.ConfigResourceTypeTopic:
 		if !r.Authorize(op, acl.Topic, name).Allows(0) {
 			return kerr.TopicAuthorizationFailed
+		}
+	case kmsg.ConfigResourceTypeGroupConfig:
+		if !r.Authorize(op, acl.Group, name).Allows(0) {
+			return kerr.GroupAuthorizationFailed
 		}
 	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger, configResourceClientMetrics:
 		if !r.AuthorizeCluster(op) {
@@ -142,20 +170,34 @@ func (h *describeConfigs) entries(q *kmsg.DescribeConfigsRequestResource, overri
 		if q.ResourceName == "" {
 			return h.settings.DescribeClusterDefaults(), nil
 		}
-		id, err := brokerResource(q.ResourceName, "Broker")
-		if err != nil {
+		if err := h.checkBrokerID(q.ResourceName); err != nil {
 			return nil, err
 		}
-		if id != h.brokerID {
-			return nil, invalidRequest("Unexpected broker id, expected %d or empty string, but received %s", h.brokerID, q.ResourceName)
+		entries := h.settings.DescribeBroker()
+		if slices.Contains(q.ConfigNames, release.ConfigName) {
+			entries = append(entries, config.Entry{Name: release.ConfigName, Value: release.Version(), Source: kmsg.ConfigSourceDefaultConfig, ReadOnly: true, Type: kmsg.ConfigTypeString})
 		}
-		return h.settings.DescribeBroker(), nil
+		if h.restore == nil || !slices.Contains(q.ConfigNames, diagnose.RestoreConfig) {
+			return entries, nil
+		}
+		problems, err := json.Marshal(h.restore())
+		restore := config.Entry{Name: diagnose.RestoreConfig, Value: string(problems), Source: kmsg.ConfigSourceDefaultConfig, ReadOnly: true, Type: kmsg.ConfigTypeString}
+		return append(entries, restore), err
 	case kmsg.ConfigResourceTypeBrokerLogger:
 		return h.loggers(q.ResourceName)
 	case configResourceClientMetrics:
 		return nil, invalidRequest("Config type client-metrics is only supported on KRaft clusters")
 	}
-	return nil, withText(malformed, kerr.InvalidRequest)
+	return nil, apierror.New(kerr.InvalidRequest, "%s", malformed)
+}
+
+// checkBrokerID returns an error unless a resource is this broker.
+func (h *describeConfigs) checkBrokerID(resource string) error {
+	id, err := brokerResource(resource, "Broker")
+	if err == nil && id != h.brokerID {
+		return invalidRequest("Unexpected broker id, expected %d or empty string, but received %s", h.brokerID, resource)
+	}
+	return err
 }
 
 // malformed is Kafka's message for an invalid request.

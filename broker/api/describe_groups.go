@@ -21,6 +21,9 @@ type describeGroups struct {
 // request.
 const maxRepeatedGroupBytes = 1 << 20
 
+// firstGroupNotFound is the first version with an error for a group that does not exist or is not classic.
+const firstGroupNotFound = 6
+
 func (h *describeGroups) handle(_ context.Context, r *server.Request, req *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, 0, len(req.Groups))
@@ -40,9 +43,14 @@ func (h *describeGroups) handle(_ context.Context, r *server.Request, req *kmsg.
 			d, err = h.groups.Describe(name)
 		}
 		seen[name] = true
-		if out.ErrorCode = h.codes.of(err); err == nil {
+		if d.NotFound != nil && r.Header.Version >= firstGroupNotFound {
+			out.State, err = d.State.String(), d.NotFound
+		}
+		if out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err); err == nil {
 			size += describeGroup(&out, &d)
-			if req.IncludeAuthorizedOperations {
+			if req.IncludeAuthorizedOperations && r.Header.Version >= firstGroupNotFound {
+				out.AuthorizedOperations = r.GroupOperations(name)
+			} else if req.IncludeAuthorizedOperations {
 				out.AuthorizedOperations = r.Operations(acl.Group, name)
 			}
 		}

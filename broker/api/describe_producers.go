@@ -65,7 +65,7 @@ func (h *describeProducers) producers(tp protocol.TopicPartition) ([]producersta
 	if err != nil {
 		return nil, err
 	}
-	list := log.Producers()
+	list := log.Producers.All()
 	slices.SortFunc(list, func(a, b producerstate.Producer) int { return cmp.Compare(a.ID, b.ID) })
 	return list, nil
 }

@@ -10,12 +10,12 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/controller"
+	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// electLeaders elects leaders. Only the controller serves this request. It answers when this broker
+// electLeaders elects leaders. Only the controller serves this request. It responds when this broker
 // knows the new leaders.
 type electLeaders struct {
 	controller Controller
@@ -78,7 +78,7 @@ func addElected(resp *kmsg.ElectLeadersResponse, places map[string]int, topic st
 	resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, p)
 }
 
-// refuseElections answers a request that is refused as a whole.
+// refuseElections responds to a request that is refused as a whole.
 func refuseElections(resp *kmsg.ElectLeadersResponse, req *kmsg.ElectLeadersRequest, code int16) {
 	resp.ErrorCode = code
 	for _, t := range req.Topics {

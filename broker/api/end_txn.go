@@ -2,20 +2,23 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/feature"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/txn"
 )
 
-// endTxn commits or aborts transactions. It answers when the coordinator has stored the decision. The
+// endTxn commits or aborts transactions. It responds when the coordinator has stored the decision. The
 // markers are written to the partitions afterwards.
 type endTxn struct {
-	txns  *txn.Coordinator
-	codes codes
+	txns     *txn.Coordinator
+	features func() feature.Finalized
+	codes    codes
 }
 
 func (h *endTxn) handle(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
@@ -24,13 +27,41 @@ func (h *endTxn) handle(ctx context.Context, r *server.Request, req *kmsg.EndTxn
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
 		return resp, nil
 	}
-	failed, err := awaitError(ctx, r, func(reply func(error)) {
-		h.txns.End(req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit, reply)
+	if r.Header.Version >= firstVersion2End {
+		return h.endVersion2(ctx, r, req)
+	}
+	failed, err := awaitError(ctx, r, func(respond func(error)) {
+		h.txns.End(req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit, respond)
 	})
 	if err != nil {
 		return nil, err
 	}
 	resp := kmsg.NewPtrEndTxnResponse()
 	resp.ErrorCode = h.codes.transactionCode(r.Header.Version, failed)
+	return resp, nil
+}
+
+// endVersion2 ends a version 2 transaction, and responds with the producer id and epoch of the next.
+//
+// While the cluster has a broker without version 2, the response waits for the markers. Such a broker
+// would take a batch of the next transaction as a part of the one that is still open there.
+func (h *endTxn) endVersion2(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
+	stopped := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: kerr.NotCoordinator}
+	end := func(respond func(txn.InitResult)) {
+		h.txns.EndVersion2(req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit, respond)
+	}
+	result, err := await(ctx, r, stopped, end)
+	if err == nil && result.Err == nil && h.features().Levels[feature.Transaction] < txn.Version2 {
+		var again txn.InitResult
+		again, err = await(ctx, r, stopped, end) // the repeated request waits
+		if kerr.IsRetriable(again.Err) || errors.Is(again.Err, kerr.ConcurrentTransactions) {
+			result = again // other errors mean that a new producer has come, after the markers
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	resp := kmsg.NewPtrEndTxnResponse()
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = h.codes.of(result.Err), result.ProducerID, result.Epoch
 	return resp, nil
 }

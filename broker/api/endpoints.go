@@ -21,7 +21,7 @@ func operationsOnCluster(r *server.Request) int32 {
 
 // rackPtr returns the rack for a response, nil if there is none.
 func rackPtr(b cluster.Broker) *string {
-	if b.Rack == "" {
+	if b.Rack == "" && !b.EmptyRack {
 		return nil
 	}
 	return &b.Rack

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -73,19 +74,32 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	if r.Restricted() && !req.Reader.IsFollower() {
 		auditFetch(r, req, &resp)
 	}
-	answer := fetchAnswer{h, q.version, req.Reader.IsFollower(), r.Listener.Name}
+	encoder := fetchEncoder{h, q.version, req.Reader.IsFollower(), r.Listener.Name}
 	if delayed == nil {
-		reply := r.NewReply()
-		answer.encode(reply, &resp)
+		if !req.Reader.IsFollower() {
+			h.confirmEnds(ctx, resp.Results)
+		}
+		response := r.NewResponse()
+		encoder.encode(response, &resp)
 		r.Throttle(resp.Throttled)
-		r.Send(reply)
-		wakeups.RunInBackground() // this goroutine sends the reply first
+		r.Send(response)
+		wakeups.RunInBackground() // this goroutine sends the response first
 		return nil
 	}
 	r.ReleaseBody()
 	later := r.Delay(func() { delayed.End(ctx.Err() != nil) })
-	delayed.Start(func(resp fetch.Response) { answer.send(later, resp) }, later.Protect)
+	delayed.Start(func(resp fetch.Response) { encoder.send(later, resp) }, later.Protect)
 	return nil
+}
+
+// confirmEnds replaces the errors of reads past the end of a log if the partition may have a newer leader.
+func (h *fetchRecords) confirmEnds(ctx context.Context, results []fetch.Result) {
+	ends := logEnds{replicas: h.replicas}
+	for i := range results {
+		if p := &results[i]; p.Err != nil && errors.Is(p.Err, replica.ErrPastEnd) {
+			p.Err = cmp.Or(ends.confirm(ctx, protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}), p.Err)
+		}
+	}
 }
 
 // auditFetch adds the topics that the client may not read to the audit log, and the others if the
@@ -111,27 +125,27 @@ func auditFetch(r *server.Request, req *fetch.Request, resp *fetch.Response) {
 	}
 }
 
-// fetchAnswer encodes the response to a request. It does not keep the whole request, because a fetch
+// fetchEncoder encodes the response to a request. It does not keep the whole request, because a fetch
 // may wait for long.
-type fetchAnswer struct {
+type fetchEncoder struct {
 	*fetchRecords
 	version  int16
 	follower bool
 	listener string
 }
 
-// send answers a delayed fetch. It runs in the goroutine that has continued the fetch.
-func (h *fetchAnswer) send(later *server.DelayedReply, resp fetch.Response) {
+// send responds to a delayed fetch. It runs in the goroutine that has continued the fetch.
+func (h *fetchEncoder) send(later *server.DelayedResponse, resp fetch.Response) {
 	if later.Context().Err() != nil { // the client has disconnected
 		resp.Release()
 		later.Drop()
 		return
 	}
 	send := func() {
-		reply := later.NewReply()
-		h.encode(reply, &resp)
+		response := later.NewResponse()
+		h.encode(response, &resp)
 		later.Throttle(resp.Throttled)
-		later.Send(reply)
+		later.Send(response)
 	}
 	if _, old := messageFormat(h.version); old {
 		go later.Protect(send)() // converting takes long and may block
@@ -141,15 +155,15 @@ func (h *fetchAnswer) send(later *server.DelayedReply, resp fetch.Response) {
 }
 
 // encode encodes the response, and releases its ranges when they have been sent.
-func (h *fetchAnswer) encode(reply *server.Reply, resp *fetch.Response) {
+func (h *fetchEncoder) encode(response *server.Response, resp *fetch.Response) {
 	hints := hints{snapshot: h.view.Snapshot(), listener: h.listener}
 	results := make([]fetchResult, len(resp.Results))
 	for i := range resp.Results {
 		results[i] = h.result(&resp.Results[i], &hints)
 	}
-	appendFetchResponse(reply, h.version, h.codes.of(resp.Err), resp.SessionID, results, hints.nodes,
+	appendFetchResponse(response, h.version, h.codes.of(resp.Err), resp.SessionID, results, hints.nodes,
 		func(_ *fetchResult, err error) int16 {
-			h.codes.log.Error("cannot read records for a fetch", "error", err)
+			h.codes.log.Error("cannot read records for a fetch", "err", err)
 			return h.code(h.version, kerr.KafkaStorageError)
 		})
 }
@@ -174,11 +188,11 @@ func (h *fetchRecords) request(r *server.Request, q *fetchRequest) *fetch.Reques
 		settings := h.settings.Broker()
 		req.MaxBytes = min(req.MaxBytes, settings.Fetch.MaxBytes)
 		if settings.Fetch.NearestReplica && len(q.rack) > 0 {
-			req.Reader.Rack, req.Reader.Listener = nameRack(s, q.rack), r.Listener.Name
+			req.Reader.Rack, req.Reader.Listener = knownRack(s, q.rack), r.Listener.Name
 		}
 	}
 	for q.nextTopic() {
-		topic, id := nameTopic(s, byID, q)
+		topic, id := resolveTopic(s, byID, q)
 		for q.nextPartition() {
 			p := &q.partition
 			req.Partitions = append(req.Partitions, fetch.PartitionRequest{
@@ -191,7 +205,7 @@ func (h *fetchRecords) request(r *server.Request, q *fetchRequest) *fetch.Reques
 		}
 	}
 	for q.nextForgottenTopic() {
-		topic, id := nameTopic(s, byID, q)
+		topic, id := resolveTopic(s, byID, q)
 		for q.nextForgotten() {
 			req.Forgotten = append(req.Forgotten, fetch.Key{Topic: topic, ID: id, Partition: q.partition.partition})
 		}
@@ -199,9 +213,9 @@ func (h *fetchRecords) request(r *server.Request, q *fetchRequest) *fetch.Reques
 	return req
 }
 
-// nameRack returns the rack's name if a broker is in it, else "". It copies nothing from the request,
+// knownRack returns the rack's name if a broker is in it, else "". It copies nothing from the request,
 // because a rack can be as long as the client likes.
-func nameRack(s *cluster.Snapshot, rack []byte) string {
+func knownRack(s *cluster.Snapshot, rack []byte) string {
 	for _, b := range s.Brokers() {
 		if b.Rack == string(rack) {
 			return b.Rack
@@ -210,8 +224,8 @@ func nameRack(s *cluster.Snapshot, rack []byte) string {
 	return ""
 }
 
-// nameTopic returns the name and id of the request's current topic, as far as they are known.
-func nameTopic(s *cluster.Snapshot, byID bool, q *fetchRequest) (string, protocol.TopicID) {
+// resolveTopic returns the name and id of the request's current topic, as far as they are known.
+func resolveTopic(s *cluster.Snapshot, byID bool, q *fetchRequest) (string, protocol.TopicID) {
 	if byID {
 		if t, ok := s.TopicByID(q.topicID); ok {
 			return t.Name, q.topicID
@@ -225,7 +239,7 @@ func nameTopic(s *cluster.Snapshot, byID bool, q *fetchRequest) (string, protoco
 }
 
 // result converts a result. The returned one owns the range of p.
-func (h *fetchAnswer) result(p *fetch.Result, hints *hints) fetchResult {
+func (h *fetchEncoder) result(p *fetch.Result, hints *hints) fetchResult {
 	version := h.version
 	if err := h.refusal(p); err != nil {
 		return h.refused(p, err)

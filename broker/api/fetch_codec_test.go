@@ -190,9 +190,9 @@ func TestFetchResponseAgainstKmsg(t *testing.T) {
 	for version := int16(0); version <= maxFetch; version++ {
 		for range 50 {
 			want, results, nodes := randomFetchResponse(r, version)
-			reply := server.NewReplyPool().NewReply()
-			appendFetchResponse(reply, version, want.ErrorCode, want.SessionID, results, nodes, nil)
-			if got, want := encoded(t, reply), want.AppendTo(nil); !bytes.Equal(got, want) {
+			response := server.NewResponsePool().NewResponse()
+			appendFetchResponse(response, version, want.ErrorCode, want.SessionID, results, nodes, nil)
+			if got, want := encoded(t, response), want.AppendTo(nil); !bytes.Equal(got, want) {
 				t.Fatalf("v%d:\n got %x\nwant %x", version, got, want)
 			}
 		}
@@ -261,11 +261,11 @@ func TestFetchResponseWithUnreadableRange(t *testing.T) {
 	ok := fetchResult{topic: "t", partition: 1, diverging: replica.Divergence{Epoch: -1}, currentLeader: noHint, records: server.Range{File: strings.NewReader("ok"), Len: 2}}
 	bad := ok
 	bad.partition, bad.records = 2, server.Range{File: strings.NewReader(""), Len: 10}
-	reply := server.NewReplyPool().NewReply()
-	appendFetchResponse(reply, 12, 0, 0, []fetchResult{ok, bad, ok}, nil, func(r *fetchResult, err error) int16 { return 56 })
+	response := server.NewResponsePool().NewResponse()
+	appendFetchResponse(response, 12, 0, 0, []fetchResult{ok, bad, ok}, nil, func(r *fetchResult, err error) int16 { return 56 })
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = 12
-	if err := resp.ReadFrom(encoded(t, reply)); err != nil {
+	if err := resp.ReadFrom(encoded(t, response)); err != nil {
 		t.Fatal(err)
 	}
 	p := resp.Topics[0].Partitions

@@ -37,7 +37,7 @@ const firstZstdFetch = 10
 
 // refusal returns an error if the topic's configuration does not allow this version to read the
 // records.
-func (h *fetchAnswer) refusal(p *fetch.Result) error {
+func (h *fetchEncoder) refusal(p *fetch.Result) error {
 	if h.version >= firstZstdFetch {
 		return nil
 	}
@@ -83,7 +83,7 @@ func newConversionSlots() conversionSlots { return make(conversionSlots, runtime
 // Old clients cannot use markers, batches that compaction has emptied, and records before the
 // requested offset. If stored has nothing else, convert reads on. Otherwise the client would
 // request the same offset for ever.
-func (h *fetchAnswer) convert(p *fetch.Result, stored server.Range, magic int8) (server.Range, error) {
+func (h *fetchEncoder) convert(p *fetch.Result, stored server.Range, magic int8) (server.Range, error) {
 	var count func(records int)
 	if part, err := h.replicas.Partition(protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}); err == nil {
 		count = part.CountConverted
@@ -97,7 +97,7 @@ func (h *fetchAnswer) convert(p *fetch.Result, stored server.Range, magic int8) 
 		if err != nil || next < 0 || next >= p.End {
 			return converted, err
 		}
-		more, err := h.readOn(p, next, limit, minOne)
+		more, err := h.readFrom(p, next, limit, minOne)
 		if err == nil && more.Len == 0 {
 			return converted, nil
 		}
@@ -109,8 +109,8 @@ func (h *fetchAnswer) convert(p *fetch.Result, stored server.Range, magic int8) 
 	}
 }
 
-// readOn reads the records of a partition from offset on.
-func (h *fetchAnswer) readOn(p *fetch.Result, offset int64, limit int32, minOne bool) (server.Range, error) {
+// readFrom reads the records of a partition from offset on.
+func (h *fetchEncoder) readFrom(p *fetch.Result, offset int64, limit int32, minOne bool) (server.Range, error) {
 	part, err := h.replicas.Partition(protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition})
 	if err != nil {
 		return server.Range{}, err
@@ -177,11 +177,11 @@ type conversion struct {
 	ready      []byte // converted bytes that were not read yet
 }
 
-// maxReady bounds the converted bytes that a partition keeps while other partitions are sent.
-const maxReady = 16 << 10
+// maxConvertedBytes bounds the converted bytes that a partition keeps while other partitions are sent.
+const maxConvertedBytes = 16 << 10
 
 // first converts batches until there are records, and returns their size. If they are larger than
-// maxReady, they are dropped and converted again later.
+// maxConvertedBytes, they are dropped and converted again later.
 func (c *conversion) first() (int64, error) {
 	for {
 		at := c.stored.Offset
@@ -189,7 +189,7 @@ func (c *conversion) first() (int64, error) {
 		if err != nil || !more {
 			return 0, err
 		}
-		if size := len(c.ready); size > maxReady {
+		if size := len(c.ready); size > maxConvertedBytes {
 			c.ready, c.stored.Offset = nil, at
 			return int64(size), nil
 		} else if size > 0 {

@@ -37,50 +37,50 @@ func (r *fetchResult) sameTopic(o *fetchResult) bool {
 }
 
 // appendFetchResponse writes a Fetch response. Successive results of the same topic share a topic
-// entry, as in Kafka. The reply owns the ranges from then on. If a range cannot be read, failed
+// entry, as in Kafka. The response owns the ranges from then on. If a range cannot be read, failed
 // returns the partition's error code, and the partition has no records.
-func appendFetchResponse(reply *server.Reply, version, code int16, sessionID int32, results []fetchResult, nodes []nodeEndpoint,
+func appendFetchResponse(response *server.Response, version, code int16, sessionID int32, results []fetchResult, nodes []nodeEndpoint,
 	failed func(r *fetchResult, err error) (errorCode int16)) {
 	flexible := version >= 12
-	b := reply.Buf
+	b := response.Buf
 	if version >= 1 {
-		reply.ThrottleAt = len(b)
+		response.ThrottleAt = len(b)
 		b = wire.AppendInt32(b, 0)
 	}
 	if version >= 7 {
 		b = wire.AppendInt16(b, code)
 		b = wire.AppendInt32(b, sessionID)
 	}
-	reply.ErrorCode = code
-	reply.Buf = wire.AppendArrayLen(b, countTopics(results), flexible)
+	response.ErrorCode = code
+	response.Buf = wire.AppendArrayLen(b, countTopics(results), flexible)
 	for i := 0; i < len(results); {
 		n := 1
 		for i+n < len(results) && results[i].sameTopic(&results[i+n]) {
 			n++
 		}
 		if version >= 13 {
-			reply.Buf = append(reply.Buf, results[i].topicID[:]...)
+			response.Buf = append(response.Buf, results[i].topicID[:]...)
 		} else {
-			reply.Buf = wire.AppendString(reply.Buf, results[i].topic, flexible)
+			response.Buf = wire.AppendString(response.Buf, results[i].topic, flexible)
 		}
-		reply.Buf = wire.AppendArrayLen(reply.Buf, n, flexible)
+		response.Buf = wire.AppendArrayLen(response.Buf, n, flexible)
 		for j := range results[i : i+n] {
 			r := &results[i+j]
-			start := len(reply.Buf)
-			if err := appendFetchPartition(reply, version, r); err != nil {
-				reply.TruncateTo(start)
+			start := len(response.Buf)
+			if err := appendFetchPartition(response, version, r); err != nil {
+				response.TruncateTo(start)
 				r.code = failed(r, err)
 				r.records = server.Range{}
-				appendFetchPartition(reply, version, r) // cannot fail without a range
+				appendFetchPartition(response, version, r) // cannot fail without a range
 			}
 		}
-		reply.Buf = wire.AppendNoTags(reply.Buf, flexible)
+		response.Buf = wire.AppendNoTags(response.Buf, flexible)
 		i += n
 	}
 	if version >= 16 {
-		reply.Buf = appendNodeEndpoints(reply.Buf, nodes)
+		response.Buf = appendNodeEndpoints(response.Buf, nodes)
 	} else {
-		reply.Buf = wire.AppendNoTags(reply.Buf, flexible)
+		response.Buf = wire.AppendNoTags(response.Buf, flexible)
 	}
 }
 
@@ -94,12 +94,12 @@ func countTopics(results []fetchResult) int {
 	return n
 }
 
-func appendFetchPartition(reply *server.Reply, version int16, r *fetchResult) error {
+func appendFetchPartition(response *server.Response, version int16, r *fetchResult) error {
 	flexible := version >= 12
-	if reply.ErrorCode == 0 {
-		reply.ErrorCode = r.code
+	if response.ErrorCode == 0 {
+		response.ErrorCode = r.code
 	}
-	b := wire.AppendInt32(reply.Buf, r.partition)
+	b := wire.AppendInt32(response.Buf, r.partition)
 	b = wire.AppendInt16(b, r.code)
 	b = wire.AppendInt64(b, r.highWatermark)
 	if version >= 4 {
@@ -124,14 +124,14 @@ func appendFetchPartition(reply *server.Reply, version int16, r *fetchResult) er
 	default:
 		b = wire.AppendInt32(b, int32(r.records.Len))
 	}
-	reply.Buf = b
+	response.Buf = b
 	if r.records.Len > 0 {
-		if err := reply.AppendRange(r.records); err != nil {
+		if err := response.AppendRange(r.records); err != nil {
 			return err
 		}
 	}
 	if flexible {
-		reply.Buf = appendFetchTags(reply.Buf, r)
+		response.Buf = appendFetchTags(response.Buf, r)
 	}
 	return nil
 }

@@ -8,46 +8,44 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/txn"
+	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// The types of coordinators.
-const (
-	groupCoordinator       int8 = 0
-	transactionCoordinator int8 = 1
-	shareCoordinator       int8 = 2 // since version 6, and only in KRaft clusters
-)
+// shareCoordinator is the key type of share-partitions, which version 6 has.
+const shareCoordinator int8 = 2
 
-// findCoordinator returns the coordinator of a group or transactional id: the leader of its
-// partition of __consumer_offsets or __transaction_state. The first request creates the topic.
+// findCoordinator returns the coordinator of a key, such as a group: the leader of the key's
+// partition of an internal topic. The first request creates the topic.
 type findCoordinator struct {
-	view     *cluster.View
-	groups   *group.Coordinator
-	txns     *txn.Coordinator
-	topics   Topics
-	log      *slog.Logger
-	failures loglimit.Limit // for log lines about missing coordinators
+	view         *cluster.View
+	coordinators *coordinators.Set
+	creator      *autoCreator
+	log          *slog.Logger
+	failures     loglimit.Limit // for log lines about missing coordinators
 }
 
 func (h *findCoordinator) handle(ctx context.Context, r *server.Request, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	ctx = r.Quota().Changes(false).Context(ctx) // the quota counts a new topic, but never refuses it
-	q := coordinatorQuery{h: h, snapshot: h.view.Snapshot(), listener: r.Listener.Name, version: r.Header.Version}
+	q := coordinatorQuery{h: h, request: r, snapshot: h.view.Snapshot(), listener: r.Listener.Name, version: r.Header.Version}
 	if r.Header.Version >= 1 {
-		q.kind = req.CoordinatorType
+		q.keyType = req.CoordinatorType
+	}
+	if q.keyType != shareCoordinator || q.version >= 6 {
+		q.coordinator, q.served = h.coordinators.ByKeyType(q.keyType)
 	}
 	if r.Header.Version >= 4 {
 		resp.Coordinators = make([]kmsg.FindCoordinatorResponseCoordinator, len(req.CoordinatorKeys))
 		allowed, refusal := q.authorize(r, req.CoordinatorKeys)
 		for i, key := range req.CoordinatorKeys {
 			if allowed.Allows(i) {
-				resp.Coordinators[i] = q.answer(ctx, key)
+				resp.Coordinators[i] = q.find(ctx, key)
 			} else {
 				resp.Coordinators[i] = noCoordinator(key, refusal.Code)
 			}
@@ -56,7 +54,7 @@ func (h *findCoordinator) handle(ctx context.Context, r *server.Request, req *km
 	}
 	c := noCoordinator(req.CoordinatorKey, 0)
 	if allowed, refusal := q.authorize(r, []string{req.CoordinatorKey}); allowed.Allows(0) {
-		c = q.answer(ctx, req.CoordinatorKey)
+		c = q.find(ctx, req.CoordinatorKey)
 	} else {
 		c.ErrorCode = refusal.Code
 	}
@@ -80,48 +78,55 @@ func errorText(code int16) string {
 
 // coordinatorQuery finds the coordinators for one request.
 type coordinatorQuery struct {
-	h        *findCoordinator
-	snapshot *cluster.Snapshot
-	listener string
-	version  int16
-	kind     int8
-	created  bool // this request has already tried to create the topic
+	h           *findCoordinator
+	request     *server.Request
+	snapshot    *cluster.Snapshot
+	listener    string
+	version     int16
+	keyType     int8
+	coordinator coordinators.Coordinator // of keyType, if served
+	served      bool
+	created     bool // this request has already tried to create the topic
+}
+
+// keyRefusals are the errors for keys that the sender may not describe.
+var keyRefusals = map[acl.ResourceType]*kerr.Error{
+	acl.Group:           kerr.GroupAuthorizationFailed,
+	acl.TransactionalID: kerr.TransactionalIDAuthorizationFailed,
 }
 
 // authorize decides for which keys the sender may know the coordinator. refusal is the error for the
 // others.
 func (q *coordinatorQuery) authorize(r *server.Request, keys []string) (allowed server.Verdict, refusal *kerr.Error) {
 	switch {
-	case q.kind == groupCoordinator:
-		return r.Authorize(acl.Describe, acl.Group, keys...), kerr.GroupAuthorizationFailed
-	case q.kind == transactionCoordinator:
-		return r.Authorize(acl.Describe, acl.TransactionalID, keys...), kerr.TransactionalIDAuthorizationFailed
-	case q.kind == shareCoordinator && q.version >= 6 && !r.AuthorizeCluster(acl.ClusterAction):
+	case q.served && q.coordinator.KeyResource != acl.Cluster:
+		return r.Authorize(acl.Describe, q.coordinator.KeyResource, keys...), keyRefusals[q.coordinator.KeyResource]
+	case q.served && !r.AuthorizeCluster(acl.ClusterAction):
 		return make(server.Verdict, len(keys)), kerr.ClusterAuthorizationFailed
 	}
 	return nil, nil
 }
 
-// noCoordinator returns the answer for a key without a coordinator.
+func isShareKey(key string) bool {
+	_, ok := state.ParseKey(key)
+	return ok
+}
+
+// noCoordinator returns the result for a key without a coordinator.
 func noCoordinator(key string, code int16) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.NewFindCoordinatorResponseCoordinator()
 	c.Key, c.NodeID, c.Port, c.ErrorMessage, c.ErrorCode = key, -1, -1, stringPtr(""), code
 	return c
 }
 
-func (q *coordinatorQuery) answer(ctx context.Context, key string) kmsg.FindCoordinatorResponseCoordinator {
-	c := noCoordinator(key, 0)
-	switch q.kind {
-	case groupCoordinator, transactionCoordinator:
-		if leader, e, found := q.leader(ctx, key); found {
-			c.NodeID, c.Host, c.Port = leader, e.Host, e.Port
-		} else {
-			c.ErrorCode = kerr.CoordinatorNotAvailable.Code
-		}
-	case shareCoordinator:
+func (q *coordinatorQuery) find(ctx context.Context, key string) kmsg.FindCoordinatorResponseCoordinator {
+	c := noCoordinator(key, kerr.CoordinatorNotAvailable.Code)
+	switch {
+	case q.keyType == shareCoordinator && (!q.served || !isShareKey(key)):
 		c.ErrorCode = kerr.InvalidRequest.Code
-		if q.version >= 6 {
-			c.ErrorCode = kerr.CoordinatorNotAvailable.Code // as in Kafka, which has no share coordinator with ZooKeeper
+	case q.served:
+		if leader, e, found := q.leader(ctx, key); found {
+			c.ErrorCode, c.NodeID, c.Host, c.Port = 0, leader, e.Host, e.Port
 		}
 	default:
 		c.ErrorCode, c.ErrorMessage = kerr.InvalidRequest.Code, stringPtr(errorText(kerr.InvalidRequest.Code))
@@ -129,23 +134,18 @@ func (q *coordinatorQuery) answer(ctx context.Context, key string) kmsg.FindCoor
 	return c
 }
 
-// leader returns the broker that coordinates a group or transactional id, and its endpoint on the
-// request's listener.
+// leader returns the broker that coordinates a key, and its endpoint on the request's listener.
 func (q *coordinatorQuery) leader(ctx context.Context, key string) (id int32, e cluster.Endpoint, found bool) {
-	tp := protocol.TopicPartition{Topic: protocol.ConsumerOffsetsTopic}
-	partitionFor := q.h.groups.PartitionFor
-	if q.kind == transactionCoordinator {
-		tp.Topic, partitionFor = protocol.TransactionStateTopic, q.h.txns.PartitionFor
+	tp := protocol.TopicPartition{Topic: q.coordinator.Topic}
+	if _, exists := q.snapshot.Topic(tp.Topic); !exists && !q.created {
+		q.created = true
+		q.snapshot = q.h.create(ctx, q.request, tp.Topic, q.coordinator.AwaitLoaded)
 	}
 	if _, exists := q.snapshot.Topic(tp.Topic); !exists {
-		if !q.created {
-			q.created = true
-			q.h.create(ctx, tp.Topic)
-		}
 		return -1, e, false
 	}
 	var err error
-	if tp.Partition, err = partitionFor(ctx, key); err != nil {
+	if tp.Partition, err = q.coordinator.PartitionFor(ctx, key); err != nil {
 		q.h.logFailure("a coordinator cannot be found", tp.Topic, err)
 		return -1, e, false
 	}
@@ -157,17 +157,21 @@ func (q *coordinatorQuery) leader(ctx context.Context, key string) (id int32, e 
 	return p.Leader, e, found
 }
 
-// create creates a coordinator's topic. It does not wait for the topic, because clients retry.
-func (h *findCoordinator) create(ctx context.Context, topic string) {
-	err := h.topics.AutoCreate(ctx, topic)
+// create creates a coordinator's topic. It waits a moment until the topic has leaders and this
+// broker has loaded its share, because the client's next request would fail before that. It returns
+// the newest snapshot.
+func (h *findCoordinator) create(ctx context.Context, r *server.Request, topic string, awaitLoaded func(context.Context)) *cluster.Snapshot {
+	var created newTopics
+	err := h.creator.create(ctx, topic, &created)
 	// The topic may exist already without being known here, or be in creation.
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 		h.logFailure("cannot create a coordinator topic; clients cannot use this coordinator until the topic exists", topic, err)
 	}
+	return h.creator.await(ctx, r, created, awaitLoaded)
 }
 
 func (h *findCoordinator) logFailure(what, topic string, err error) {
-	if h.failures.Say() {
-		h.log.Warn(what, "topic", topic, "error", err)
+	if h.failures.Allow() {
+		h.log.Warn(what, "topic", topic, "err", err)
 	}
 }

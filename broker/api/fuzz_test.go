@@ -30,7 +30,7 @@ func FuzzRequest(f *testing.F) {
 		}
 	}
 	for _, frame := range traffic.Kafka(f) {
-		if frame.Reply {
+		if frame.Response {
 			continue
 		}
 		_, body, err := protocol.ParseRequestHeader(frame.Bytes)

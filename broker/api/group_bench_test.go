@@ -14,7 +14,7 @@ import (
 )
 
 // groupPaths are the frequent requests of groups, with the largest number of allocations for
-// each, from the connection to the reply. The number must not grow with the number of
+// each, from the connection to the response. The number must not grow with the number of
 // partitions. A group does not keep the memory of a large commit.
 var groupPaths = []struct {
 	name   string
@@ -57,15 +57,15 @@ func groupRoundTrip(tb testing.TB, make func(string, *kmsg.JoinGroupResponse) (k
 	}
 	w.conn.SetReadDeadline(time.Time{})
 	frame := protocol.EncodeRequest(nil, 1, "client", req)
-	reply := [1 << 16]byte{}
+	response := [1 << 16]byte{}
 	return func() {
 		if _, err := w.conn.Write(frame); err != nil {
 			tb.Fatal(err)
 		}
-		if _, err := io.ReadFull(w.conn, reply[:4]); err != nil {
+		if _, err := io.ReadFull(w.conn, response[:4]); err != nil {
 			tb.Fatal(err)
 		}
-		if _, err := io.ReadFull(w.conn, reply[:binary.BigEndian.Uint32(reply[:])]); err != nil {
+		if _, err := io.ReadFull(w.conn, response[:binary.BigEndian.Uint32(response[:])]); err != nil {
 			tb.Fatal(err)
 		}
 	}

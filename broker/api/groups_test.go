@@ -102,6 +102,21 @@ func leaving(group string, version int16, members ...string) *kmsg.LeaveGroupReq
 }
 
 // A member joins, syncs, sends heartbeats, and leaves, in every version of every request.
+// The log has the reasons that clients give for joining and leaving (KIP-800).
+func TestReasonsOfClientsAreLogged(t *testing.T) {
+	w := newGroupWorld(t)
+	join := joining("g", "")
+	join.InstanceID, join.Reason = new("i"), new("started")
+	leave := leaving("g", 5, call[*kmsg.JoinGroupResponse](w, 8, join).MemberID)
+	leave.Members[0].Reason = new("closed")
+	call[*kmsg.LeaveGroupResponse](w, 5, leave)
+	for _, want := range []string{`reason="a new member joined" client_reason=started`, `reason="a member left" client_reason=closed`} {
+		if log := w.coordinatorLogs.String(); !strings.Contains(log, want) {
+			t.Errorf("the log lacks %s:\n%s", want, log)
+		}
+	}
+}
+
 func TestOneMember(t *testing.T) {
 	w := newGroupWorld(t)
 	for v := range int16(10) {
@@ -403,11 +418,11 @@ func TestBrokerStopsWhileMembersWait(t *testing.T) {
 				case "resigned":
 					w.assign(protocol.ConsumerOffsetsTopic, 2, 2, 1, []int32{1, 2})
 				default:
-					w.groups.Stop(context.Background())
+					w.groups.Stop()
 				}
 				j, s := w.receive(join, joinReq).(*kmsg.JoinGroupResponse), w.receive(sync, syncReq).(*kmsg.SyncGroupResponse)
 				if d := time.Since(begun); d != 0 {
-					t.Errorf("the members got their replies after %v, want at once", d)
+					t.Errorf("the members got their responses after %v, want at once", d)
 				}
 				w.expect("join", j.ErrorCode, kerr.NotCoordinator)
 				w.expect("sync", s.ErrorCode, kerr.NotCoordinator)
@@ -434,7 +449,7 @@ func TestConnectionEndsWhileMembersWait(t *testing.T) {
 	})
 }
 
-// If the broker closes an idle connection, it does not wait for the reply.
+// If the broker closes an idle connection, it does not wait for the response.
 func TestWaitingConnectionIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		limits := server.Config{MaxIdle: 5 * time.Second, Limits: server.Limits{MaxConnections: 3}}

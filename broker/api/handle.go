@@ -11,7 +11,7 @@ import (
 )
 
 // maxElements is how many elements the arrays of a client's request may always have: topics,
-// partitions, names. To decode, look up and answer one takes some hundreds of bytes, and a frame of
+// partitions, names. To decode, look up and encode one takes some hundreds of bytes, and a frame of
 // 1 MiB has room for half a million of the smallest. Larger requests may have more elements, if
 // these have a realistic size.
 const maxElements = 50_000
@@ -50,25 +50,25 @@ func tooManyElements(n, body int) error {
 // decoded makes a server.Handler of a function from request to response. If the request cannot be
 // decoded, the connection is closed, as in Kafka. The same happens if it has more elements than
 // maxElementsIn allows.
-func decoded[Q kmsg.Request, S kmsg.Response](answer func(context.Context, *server.Request, Q) (S, error)) server.Handler {
-	return decodedWithin(maxElementsIn, answer)
+func decoded[Q kmsg.Request, S kmsg.Response](handle func(context.Context, *server.Request, Q) (S, error)) server.Handler {
+	return decodedWithin(maxElementsIn, handle)
 }
 
 // decodedFromController is decoded for requests of the controller. They can have every partition of
 // the cluster, and may have as many more elements as fit their bytes in reality.
-func decodedFromController[Q kmsg.Request, S kmsg.Response](answer func(context.Context, *server.Request, Q) (S, error)) server.Handler {
-	return decodedWithin(func(body int) int { return maxElements + body/minControllerElementBytes }, answer)
+func decodedFromController[Q kmsg.Request, S kmsg.Response](handle func(context.Context, *server.Request, Q) (S, error)) server.Handler {
+	return decodedWithin(func(body int) int { return maxElements + body/minControllerElementBytes }, handle)
 }
 
 // decodedWithin is decoded with another limit: elements returns how many elements a request may
 // have whose body has this many bytes.
-func decodedWithin[Q kmsg.Request, S kmsg.Response](elements func(body int) int, answer func(context.Context, *server.Request, Q) (S, error)) server.Handler {
+func decodedWithin[Q kmsg.Request, S kmsg.Response](elements func(body int) int, handle func(context.Context, *server.Request, Q) (S, error)) server.Handler {
 	return func(ctx context.Context, r *server.Request) error {
 		m, err := decode(ctx, r, elements(len(r.Body)))
 		if err != nil {
 			return err
 		}
-		resp, err := answer(ctx, r, m.(Q))
+		resp, err := handle(ctx, r, m.(Q))
 		if err != nil {
 			return err
 		}

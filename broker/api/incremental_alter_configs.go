@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/topics"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 )
 
 // incrementalAlterConfigs sets, deletes, appends to and subtracts from single configurations
@@ -28,10 +28,12 @@ func (h *incrementalAlterConfigs) handle(ctx context.Context, r *server.Request,
 		switch c.kind {
 		case kmsg.ConfigResourceTypeBroker:
 			return h.brokers.IncrementalAlter(ctx, c.name == "", c.ops, req.ValidateOnly)
+		case kmsg.ConfigResourceTypeGroupConfig:
+			return h.groups.IncrementalAlter(ctx, c.name, c.ops, deadLetterRights(r), req.ValidateOnly)
 		case kmsg.ConfigResourceTypeBrokerLogger:
 			return alterLoggers(h.levels, c.ops, req.ValidateOnly)
 		}
-		return h.topics.IncrementalAlterConfigs(ctx, c.name, c.ops, req.ValidateOnly)
+		return h.topics.IncrementalAlterConfigs(ctx, c.name, c.ops, relayRights(r), req.ValidateOnly)
 	})
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for i, c := range changes {

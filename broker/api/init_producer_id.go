@@ -17,14 +17,14 @@ type initProducerID struct {
 	ids   ProducerIDs
 	txns  *txn.Coordinator
 	codes codes
-	turns chan struct{} // one element for each request that waits for the controller
+	slots chan struct{} // one element for each request that waits for the controller
 }
 
 // newInitProducerID returns the handler. The handler itself limits the requests that wait for the
 // controller. With MaxConcurrent, the route would also count requests that wait for the end of a
 // transaction.
-func newInitProducerID(ids ProducerIDs, txns *txn.Coordinator, codes codes, turns int) *initProducerID {
-	return &initProducerID{ids: ids, txns: txns, codes: codes, turns: make(chan struct{}, turns)}
+func newInitProducerID(ids ProducerIDs, txns *txn.Coordinator, codes codes, slots int) *initProducerID {
+	return &initProducerID{ids: ids, txns: txns, codes: codes, slots: make(chan struct{}, slots)}
 }
 
 func (h *initProducerID) handle(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
@@ -66,8 +66,8 @@ func refuseProducer(r *server.Request, transactionalID *string) error {
 // (KIP-360) gets a new one, too: its sequence numbers start again, and there is nothing to fence.
 func (h *initProducerID) idempotent(ctx context.Context) (txn.InitResult, error) {
 	select {
-	case h.turns <- struct{}{}:
-		defer func() { <-h.turns }()
+	case h.slots <- struct{}{}:
+		defer func() { <-h.slots }()
 	case <-ctx.Done():
 		return txn.InitResult{}, ctx.Err()
 	}
@@ -81,5 +81,5 @@ func (h *initProducerID) idempotent(ctx context.Context) (txn.InitResult, error)
 func (h *initProducerID) transactional(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest) (txn.InitResult, error) {
 	q := txn.InitRequest{ID: *req.TransactionalID, TimeoutMS: req.TransactionTimeoutMillis, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch}
 	stopped := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: kerr.NotCoordinator}
-	return await(ctx, r, stopped, func(reply func(txn.InitResult)) { h.txns.InitProducerID(q, reply) })
+	return await(ctx, r, stopped, func(respond func(txn.InitResult)) { h.txns.InitProducerID(q, respond) })
 }

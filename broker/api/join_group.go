@@ -25,7 +25,7 @@ func (h *joinGroup) handle(ctx context.Context, r *server.Request, req *kmsg.Joi
 	}
 	q := joinRequest(r, req)
 	stopped := group.JoinResult{Err: kerr.NotCoordinator, MemberID: q.MemberID, Generation: group.NoGeneration}
-	j, err := await(ctx, r, stopped, func(reply func(group.JoinResult)) { h.groups.Join(q, reply) })
+	j, err := await(ctx, r, stopped, func(respond func(group.JoinResult)) { h.groups.Join(q, respond) })
 	if err != nil {
 		return nil, err
 	}
@@ -61,6 +61,9 @@ func joinRequest(r *server.Request, req *kmsg.JoinGroupRequest) *group.JoinReque
 		Protocols:                 make([]group.Protocol, len(req.Protocols)),
 		RequireKnownMemberID:      version >= 4,
 		SupportSkippingAssignment: version >= 9,
+	}
+	if req.Reason != nil {
+		q.Reason = *req.Reason
 	}
 	if version == 0 {
 		q.RebalanceTimeout = q.SessionTimeout

@@ -28,6 +28,9 @@ func (h *leaveGroup) handle(_ context.Context, r *server.Request, req *kmsg.Leav
 		leaving = make([]group.LeavingMember, len(req.Members))
 		for i, m := range req.Members {
 			leaving[i] = group.LeavingMember{MemberID: m.MemberID, InstanceID: m.InstanceID}
+			if m.Reason != nil {
+				leaving[i].Reason = *m.Reason
+			}
 		}
 	}
 	err := h.groups.Leave(req.Group, leaving)

@@ -17,15 +17,13 @@ type listGroups struct {
 	codes  codes
 }
 
-// classicType is the type of all groups here. KIP-848 adds another type.
-const classicType = "classic"
-
 func (h *listGroups) handle(_ context.Context, r *server.Request, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	list, err := h.groups.List()
 	resp.ErrorCode = h.codes.of(err) // an error while some groups are being loaded; the others are listed anyway
-	if !matchesFilter(req.TypesFilter, classicType) {
-		return resp, nil
+	types := map[group.Type]bool{}
+	for kind := group.Classic; kind <= group.Share; kind++ {
+		types[kind] = matchesFilter(req.TypesFilter, kind.String())
 	}
 	wanted := map[group.State]bool{}
 	for state := group.Empty; state <= group.Dead; state++ {
@@ -33,8 +31,8 @@ func (h *listGroups) handle(_ context.Context, r *server.Request, req *kmsg.List
 	}
 	all := r.FilterCluster(acl.Describe)
 	for _, g := range list {
-		if wanted[g.State] && (all || r.Allows(acl.Describe, acl.Group, g.Group)) {
-			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State.String(), GroupType: classicType})
+		if types[g.Type] && wanted[g.State] && (all || r.Allows(acl.Describe, acl.Group, g.Group)) {
+			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State.String(), GroupType: g.Type.String()})
 		}
 	}
 	return resp, nil

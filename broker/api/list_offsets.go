@@ -65,7 +65,7 @@ func (h *listOffsets) handle(_ context.Context, r *server.Request, req *kmsg.Lis
 
 // list handles one partition. After an error, out is unchanged.
 func (h *listOffsets) list(version int16, req *kmsg.ListOffsetsRequest, tp protocol.TopicPartition, q *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) error {
-	if !knowsTimestamp(version, q.Timestamp) {
+	if !supportsTimestamp(version, q.Timestamp) {
 		return kerr.UnsupportedVersion
 	}
 	p, err := h.replicas.Partition(tp)
@@ -96,8 +96,8 @@ func (h *listOffsets) list(version int16, req *kmsg.ListOffsetsRequest, tp proto
 	return err
 }
 
-// knowsTimestamp reports whether the version of the request supports this special timestamp.
-func knowsTimestamp(version int16, ts int64) bool {
+// supportsTimestamp reports whether the version of the request supports this special timestamp.
+func supportsTimestamp(version int16, ts int64) bool {
 	switch ts {
 	case replica.MaxTimestamp:
 		return version >= 7
@@ -105,6 +105,8 @@ func knowsTimestamp(version int16, ts int64) bool {
 		return version >= 8
 	case replica.LatestTiered:
 		return version >= 9
+	case replica.EarliestPendingUpload:
+		return version >= 11
 	}
 	return ts >= replica.Earliest
 }

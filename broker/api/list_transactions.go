@@ -3,9 +3,11 @@ package api
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/namepattern"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/txn"
 )
@@ -16,7 +18,7 @@ type listTransactions struct {
 	codes codes
 }
 
-func (h *listTransactions) handle(_ context.Context, r *server.Request, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
+func (h *listTransactions) handle(ctx context.Context, r *server.Request, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	filter := txn.ListFilter{ProducerIDs: req.ProducerIDFilters, AnyState: len(req.StateFilters) == 0, LongerMS: -1}
 	if r.Header.Version >= 1 {
@@ -29,13 +31,36 @@ func (h *listTransactions) handle(_ context.Context, r *server.Request, req *kms
 			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
 		}
 	}
+	matches, err := compileIDPattern(req.TransactionalIDPattern)
+	if err != nil {
+		return &kmsg.ListTransactionsResponse{ErrorCode: h.codes.of(err)}, nil
+	}
 	list, err := h.txns.List(filter)
 	resp.ErrorCode = h.codes.of(err)
 	visible := authorizeAll(r, acl.Describe, acl.TransactionalID, list, func(t *txn.ListedTransaction) string { return t.ID })
 	for _, t := range allowedOf(list, visible) {
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if !matches(t.ID) {
+			continue
+		}
 		resp.TransactionStates = append(resp.TransactionStates, kmsg.ListTransactionsResponseTransactionState{
 			TransactionalID: t.ID, ProducerID: t.ProducerID, TransactionState: t.State.String(),
 		})
 	}
 	return resp, nil
+}
+
+// compileIDPattern returns a function that reports whether a whole id matches an RE2 pattern. All ids
+// match a pattern that is null or empty. The error is kerr.InvalidRegularExpression.
+func compileIDPattern(pattern *string) (func(id string) bool, error) {
+	if pattern == nil || *pattern == "" {
+		return func(string) bool { return true }, nil
+	}
+	whole, err := namepattern.Compile(*pattern)
+	if err != nil {
+		return nil, kerr.InvalidRegularExpression
+	}
+	return whole.MatchString, nil
 }

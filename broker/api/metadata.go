@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
@@ -22,7 +24,7 @@ type metadata struct {
 	clusterID string
 	view      *cluster.View
 	settings  *config.Settings
-	topics    Topics
+	creator   *autoCreator
 	codes     codes
 	bodies    metadataCache
 }
@@ -35,15 +37,15 @@ func (h *metadata) handle(ctx context.Context, r *server.Request) error {
 	req := m.(*kmsg.MetadataRequest)
 	w := metadataWriter{snapshot: h.view.Snapshot(), listener: r.Listener.Name, version: r.Header.Version, flexible: r.Header.Version >= 9,
 		clusterOperations: noOperations}
-	reply := r.NewReply()
+	response := r.NewResponse()
 	if w.version >= 3 {
-		reply.ThrottleAt = len(reply.Buf)
-		reply.Buf = wire.AppendInt32(reply.Buf, 0)
+		response.ThrottleAt = len(response.Buf)
+		response.Buf = wire.AppendInt32(response.Buf, 0)
 	}
 	if code := checkMetadataTopics(w.version, req.Topics); code != 0 {
-		reply.Buf = w.refusal(reply.Buf, req.Topics, code)
-		reply.ErrorCode = code
-		r.Send(reply)
+		response.Buf = w.refusal(response.Buf, req.Topics, code)
+		response.ErrorCode = code
+		r.Send(response)
 		return nil
 	}
 	w.topicOperations = w.version >= 8 && req.IncludeTopicAuthorizedOperations
@@ -59,29 +61,29 @@ func (h *metadata) handle(ctx context.Context, r *server.Request) error {
 			w.sender = nil // the response is the same for others
 		}
 		if w.sender != nil {
-			reply.Buf = w.visible(w.head(reply.Buf, h.clusterID))
+			response.Buf = w.visible(w.head(response.Buf, h.clusterID))
 			break
 		}
-		err = appendShared(reply, h.bodies.all(&w, h.clusterID))
+		err = appendShared(response, h.bodies.all(&w, h.clusterID))
 	case slices.ContainsFunc(req.Topics, func(t kmsg.MetadataRequestTopic) bool { return t.TopicID != [16]byte{} }):
-		reply.Buf = w.byID(r, w.head(reply.Buf, h.clusterID), req.Topics)
+		response.Buf = w.byID(r, w.head(response.Buf, h.clusterID), req.Topics)
 	default:
 		ctx = r.Quota().Changes(false).Context(ctx) // new topics count, and are never refused
 		mayCreate := h.settings.Broker().Topics.AutoCreate && (w.version < 4 || req.AllowAutoTopicCreation)
-		reply.Buf = h.byName(ctx, r, &w, w.head(reply.Buf, h.clusterID), req.Topics, mayCreate)
+		response.Buf = h.byName(ctx, r, &w, response.Buf, req.Topics, mayCreate)
 	}
 	if err != nil {
-		reply.Discard()
+		response.Discard()
 		return err
 	}
-	reply.ErrorCode = w.failed
-	r.Send(reply)
+	response.ErrorCode = w.failed
+	r.Send(response)
 	return nil
 }
 
-// appendShared appends bytes to the reply that other replies share.
-func appendShared(reply *server.Reply, b []byte) error {
-	return reply.AppendRange(server.Range{File: bytes.NewReader(b), Len: len(b)})
+// appendShared appends bytes to the response that other responses share.
+func appendShared(response *server.Response, b []byte) error {
+	return response.AppendRange(server.Range{File: bytes.NewReader(b), Len: len(b)})
 }
 
 // checkMetadataTopics refuses topic ids and topics without names in versions 10 and 11. These
@@ -98,7 +100,8 @@ func checkMetadataTopics(version int16, topics []kmsg.MetadataRequestTopic) int1
 	return 0
 }
 
-// byName describes topics in the order of the request, each of them once.
+// byName describes topics in the order of the request, each of them once. It creates those that do
+// not exist if that is allowed, and waits a moment for their leaders.
 func (h *metadata) byName(ctx context.Context, r *server.Request, w *metadataWriter, b []byte, topics []kmsg.MetadataRequestTopic, mayCreate bool) []byte {
 	names := make([]string, 0, len(topics))
 	seen := make(map[string]bool, len(topics))
@@ -108,29 +111,24 @@ func (h *metadata) byName(ctx context.Context, r *server.Request, w *metadataWri
 			names = append(names, *t.Topic)
 		}
 	}
-	b = wire.AppendArrayLen(b, len(names), w.flexible)
 	described := r.Authorize(acl.Describe, acl.Topic, names...)
-	mayCreateAll := r.FilterCluster(acl.Create)
-	created := 0
+	missing, created := h.createMissing(ctx, r, w.snapshot, names, described, mayCreate)
+	if len(created.names) > 0 {
+		w.snapshot = h.creator.await(ctx, r, created, nil)
+	}
+	b = wire.AppendArrayLen(w.head(b, h.clusterID), len(names), w.flexible)
 	for i, name := range names {
-		if !described.Allows(i) { // the sender may not know whether the topic exists
+		known, exists := w.snapshot.Topic(name)
+		switch code := missing[name]; {
+		case !described.Allows(i): // the sender may not know whether the topic exists
 			b = w.deniedTopic(b, &name, protocol.TopicID{}, false)
-			continue
-		}
-		if known, ok := w.snapshot.Topic(name); ok {
+		case exists:
 			b = w.topic(b, known)
-			continue
+		case code == kerr.TopicAuthorizationFailed.Code:
+			b = w.deniedTopic(b, &name, protocol.TopicID{}, coordinators.IsInternalTopic(name))
+		default: // without a code, it was deleted during the wait
+			b = w.missingTopic(b, cmp.Or(code, kerr.UnknownTopicOrPartition.Code), &name, protocol.TopicID{})
 		}
-		if mayCreate && !mayCreateAll && !r.Authorize(acl.Create, acl.Topic, name).Allows(0) {
-			b = w.deniedTopic(b, &name, protocol.TopicID{}, protocol.IsInternalTopic(name))
-			continue
-		}
-		code := kerr.LeaderNotAvailable.Code // as if the topic was being created: the client asks again
-		if created < maxAutoCreated || !mayCreate {
-			code = h.missing(ctx, name, mayCreate)
-			created++
-		}
-		b = w.missingTopic(b, code, &name, protocol.TopicID{})
 	}
 	return w.end(b)
 }
@@ -138,18 +136,34 @@ func (h *metadata) byName(ctx context.Context, r *server.Request, w *metadataWri
 // maxAutoCreated bounds how many topics one request creates.
 const maxAutoCreated = 1000
 
-// missing returns the error code for a topic that does not exist. It creates the topic if that is
-// allowed, and the client asks again.
-func (h *metadata) missing(ctx context.Context, name string, mayCreate bool) int16 {
-	if protocol.ValidateTopicName(name) != nil {
-		return kerr.InvalidTopicException.Code
+// createMissing creates the topics that do not exist, if that is allowed. It returns the error code
+// for each missing topic, and the topics that are being created.
+func (h *metadata) createMissing(ctx context.Context, r *server.Request, s *cluster.Snapshot, names []string, described server.Verdict, mayCreate bool) (missing map[string]int16, created newTopics) {
+	mayCreateAll := r.FilterCluster(acl.Create)
+	attempts := 0
+	for i, name := range names {
+		if _, exists := s.Topic(name); exists || !described.Allows(i) {
+			continue
+		}
+		code := kerr.LeaderNotAvailable.Code // the topic is being created, and the client asks again
+		switch {
+		case mayCreate && !mayCreateAll && !r.Authorize(acl.Create, acl.Topic, name).Allows(0):
+			code = kerr.TopicAuthorizationFailed.Code
+		case protocol.ValidateTopicName(name) != nil:
+			code = kerr.InvalidTopicException.Code
+		case !mayCreate:
+			code = kerr.UnknownTopicOrPartition.Code
+		case attempts < maxAutoCreated:
+			attempts++
+			err := h.creator.create(ctx, name, &created)
+			if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) && !errors.Is(err, kerr.RequestTimedOut) {
+				code = h.codes.of(err)
+			}
+		}
+		if missing == nil {
+			missing = map[string]int16{}
+		}
+		missing[name] = code
 	}
-	if !mayCreate {
-		return kerr.UnknownTopicOrPartition.Code
-	}
-	err := h.topics.AutoCreate(ctx, name)
-	if err == nil || errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, kerr.RequestTimedOut) {
-		return kerr.LeaderNotAvailable.Code
-	}
-	return h.codes.of(err)
+	return missing, created
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -22,6 +23,7 @@ type metadataWriter struct {
 	clusterOperations int32           // noOperations if the client does not ask
 	sender            *server.Request // nil if it may do everything
 	failed            int16           // the first error code of a topic that is not 0
+	refused           int16           // the error code of the whole request
 }
 
 // head writes the fields between the throttle time and the topics.
@@ -66,6 +68,9 @@ func (w *metadataWriter) end(b []byte) []byte {
 	if w.version >= 8 && w.version <= 10 {
 		b = wire.AppendInt32(b, w.clusterOperations)
 	}
+	if w.version >= 13 {
+		b = wire.AppendInt16(b, w.refused)
+	}
 	return wire.AppendNoTags(b, w.flexible)
 }
 
@@ -98,9 +103,10 @@ func (w *metadataWriter) visible(b []byte) []byte {
 	return w.end(b)
 }
 
-// refusal answers a request that is refused as a whole. The response has the topics of the request
+// refusal responds to a request that is refused as a whole. The response has the topics of the request
 // and no brokers.
 func (w *metadataWriter) refusal(b []byte, topics []kmsg.MetadataRequestTopic, code int16) []byte {
+	w.refused = code
 	b = wire.AppendArrayLen(b, 0, w.flexible)
 	b = w.controller(b, nil, -1)
 	b = wire.AppendArrayLen(b, len(topics), w.flexible)
@@ -141,7 +147,7 @@ func (w *metadataWriter) byID(r *server.Request, b []byte, topics []kmsg.Metadat
 
 // missingTopic writes a topic that does not exist. name is nil if the request has only its id.
 func (w *metadataWriter) missingTopic(b []byte, code int16, name *string, id protocol.TopicID) []byte {
-	internal := name != nil && protocol.IsInternalTopic(*name)
+	internal := name != nil && coordinators.IsInternalTopic(*name)
 	b = w.topicHead(b, code, name, id, internal, 0)
 	if name == nil { // Kafka sends no authorized operations then
 		return w.topicEnd(b, noOperations)
@@ -155,7 +161,7 @@ func (w *metadataWriter) deniedTopic(b []byte, name *string, id protocol.TopicID
 }
 
 func (w *metadataWriter) topic(b []byte, t *cluster.Topic) []byte {
-	b = w.topicHead(b, 0, &t.Name, t.ID, protocol.IsInternalTopic(t.Name), len(t.Partitions))
+	b = w.topicHead(b, 0, &t.Name, t.ID, coordinators.IsInternalTopic(t.Name), len(t.Partitions))
 	for i := range t.Partitions {
 		b = w.partition(b, &t.Partitions[i])
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -85,43 +86,45 @@ func TestMetadataByID(t *testing.T) {
 }
 
 func TestMetadataCreatesTopics(t *testing.T) {
-	w := newWorld(t)
-	ask := func(version int16, allow bool, name string) int16 {
-		req := metadataFor(name)
-		req.AllowAutoTopicCreation = allow
-		topic := call[*kmsg.MetadataResponse](w, version, req).Topics[0]
-		if *topic.Topic != name || len(topic.Partitions) != 0 {
-			t.Errorf("got %+v, want topic %s without partitions", topic, name)
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		ask := func(version int16, allow bool, name string) int16 {
+			req := metadataFor(name)
+			req.AllowAutoTopicCreation = allow
+			topic := call[*kmsg.MetadataResponse](w, version, req).Topics[0]
+			if *topic.Topic != name || len(topic.Partitions) != 0 {
+				t.Errorf("got %+v, want topic %s without partitions", topic, name)
+			}
+			return topic.ErrorCode
 		}
-		return topic.ErrorCode
-	}
-	for _, tt := range []struct {
-		version int16
-		allow   bool
-		name    string
-		fail    error
-		want    *kerr.Error
-		created bool
-	}{
-		{12, false, "n", nil, kerr.UnknownTopicOrPartition, false},
-		{12, true, "n", nil, kerr.LeaderNotAvailable, true},
-		{3, false, "n", nil, kerr.LeaderNotAvailable, true}, // older clients cannot forbid the creation
-		{12, true, "bad name", nil, kerr.InvalidTopicException, false},
-		{12, false, "bad name", nil, kerr.InvalidTopicException, false},
-		{12, true, "n", fmt.Errorf("n: %w", kerr.TopicAlreadyExists), kerr.LeaderNotAvailable, true},
-		{12, true, "n", fmt.Errorf("n: %w", kerr.InvalidReplicationFactor), kerr.InvalidReplicationFactor, true},
-	} {
-		w.topics.auto, w.topics.err = nil, tt.fail
-		if got := ask(tt.version, tt.allow, tt.name); got != tt.want.Code || (len(w.topics.auto) == 1) != tt.created {
-			t.Errorf("v%d, creation allowed %v, %q: error code %d, created %v; want %d, %v", tt.version, tt.allow, tt.name, got, w.topics.auto, tt.want.Code, tt.created)
+		for _, tt := range []struct {
+			version int16
+			allow   bool
+			name    string
+			fail    error
+			want    *kerr.Error
+			created bool
+		}{
+			{12, false, "n", nil, kerr.UnknownTopicOrPartition, false},
+			{12, true, "n", nil, kerr.LeaderNotAvailable, true},
+			{3, false, "n", nil, kerr.LeaderNotAvailable, true}, // older clients cannot forbid the creation
+			{12, true, "bad name", nil, kerr.InvalidTopicException, false},
+			{12, false, "bad name", nil, kerr.InvalidTopicException, false},
+			{12, true, "n", fmt.Errorf("n: %w", kerr.TopicAlreadyExists), kerr.LeaderNotAvailable, true},
+			{12, true, "n", fmt.Errorf("n: %w", kerr.InvalidReplicationFactor), kerr.InvalidReplicationFactor, true},
+		} {
+			w.topics.auto, w.topics.err = nil, tt.fail
+			if got := ask(tt.version, tt.allow, tt.name); got != tt.want.Code || (len(w.topics.auto) == 1) != tt.created {
+				t.Errorf("v%d, creation allowed %v, %q: error code %d, created %v; want %d, %v", tt.version, tt.allow, tt.name, got, w.topics.auto, tt.want.Code, tt.created)
+			}
 		}
-	}
-	off := newWorld(t, "auto.create.topics.enable=false")
-	req := metadataFor("n")
-	req.AllowAutoTopicCreation = true
-	if got := call[*kmsg.MetadataResponse](off, 12, req).Topics[0].ErrorCode; got != kerr.UnknownTopicOrPartition.Code {
-		t.Errorf("with auto.create.topics.enable=false: error code %d, want UnknownTopicOrPartition", got)
-	}
+		off := newWorld(t, "auto.create.topics.enable=false")
+		req := metadataFor("n")
+		req.AllowAutoTopicCreation = true
+		if got := call[*kmsg.MetadataResponse](off, 12, req).Topics[0].ErrorCode; got != kerr.UnknownTopicOrPartition.Code {
+			t.Errorf("with auto.create.topics.enable=false: error code %d, want UnknownTopicOrPartition", got)
+		}
+	})
 }
 
 // Clients cannot reach the leaders of these partitions.

@@ -25,12 +25,14 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/feature"
 	"github.com/gracchus-mq/gracchus/internal/inproc"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // nodes are brokers that replicate to each other. Each has its own in-memory storage, handlers,
@@ -39,7 +41,7 @@ type nodes struct {
 	t        testing.TB
 	settings *config.Settings
 	brokers  map[int32]*node // running brokers
-	disks    map[int32]*vfs.Mem
+	disks    map[int32]*vfstest.Mem
 	network  faultyNetwork
 	// real is a directory on disk. If it is set, the brokers use it, and sockets. This does not
 	// work in a synctest bubble.
@@ -158,14 +160,14 @@ func newNodes(t testing.TB, n int, properties ...string) *nodes {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ns := &nodes{t: t, settings: settings, brokers: map[int32]*node{}, disks: map[int32]*vfs.Mem{}, partitions: map[protocol.TopicPartition]*decided{}, epochs: 100}
+	ns := &nodes{t: t, settings: settings, brokers: map[int32]*node{}, disks: map[int32]*vfstest.Mem{}, partitions: map[protocol.TopicPartition]*decided{}, epochs: 100}
 	ns.startAll(n)
 	return ns
 }
 
 func (ns *nodes) startAll(n int) {
 	for id := int32(1); id <= int32(n); id++ {
-		ns.disks[id] = vfs.NewMem()
+		ns.disks[id] = vfstest.NewMem()
 		ns.start(id)
 	}
 	ns.t.Cleanup(func() {
@@ -262,15 +264,15 @@ func (ns *nodes) start(id int32) *node {
 	}, n.store, n.view)
 	check("replicas")
 	ctx := context.Background()
-	n.groups = newGroups(ns.t, ns.settings, n.replicas)
+	set := newCoordinators(ns.t, ns.settings, n.replicas, n.view, n.pool, &fakeIDs{}, io.Discard)
+	n.groups = set.Groups
 	err = errors.Join(n.pool.Start(ctx), n.store.Start(ctx), n.replicas.Start(ctx), n.groups.Start(ctx))
 	check("start")
 	routes, err := Routes(Deps{
-		BrokerID: id, ClusterID: clusterID, BrokerEpoch: n.epoch.Load, FeatureEpoch: func() int64 { return 0 },
+		BrokerID: id, ClusterID: clusterID, BrokerEpoch: n.epoch.Load, Features: func() feature.Finalized { return feature.Finalized{} },
 		Settings: ns.settings, View: n.view, Store: n.store, Replicas: n.replicas,
-		Topics: &fakeTopics{}, Controller: &fakeController{}, ProducerIDs: &fakeIDs{}, Groups: n.groups,
-		Transactions: newTransactions(ns.t, ns.settings, n.replicas, n.view, n.pool, &fakeIDs{}), Peers: n.pool, ZooKeeperOffsets: &fakeOffsets{},
-		Users: &fakeUsers{}, BrokerConfigs: fakeBrokerConfigs{}, ClientQuotas: fakeQuotas{}, Logger: log,
+		Topics: &fakeTopics{}, Controller: &fakeController{}, ProducerIDs: &fakeIDs{}, Coordinators: set, ZooKeeperOffsets: &fakeOffsets{},
+		Users: &fakeUsers{}, BrokerConfigs: fakeBrokerConfigs{}, ClientQuotas: fakeQuotas{}, GroupConfigs: fakeGroupConfigs{}, Logger: log,
 	})
 	check("routes")
 	n.server, err = server.New(server.Config{Log: log}, routes, []server.Listener{{Listener: n.listener, Name: "PLAINTEXT", InterBroker: true}})
@@ -309,7 +311,8 @@ func (ns *nodes) stop(id int32) {
 	delete(ns.brokers, id)
 	ns.mu.Unlock()
 	ctx := context.Background()
-	if err := errors.Join(n.groups.Stop(ctx), n.server.Stop(ctx), n.replicas.Stop(ctx), n.pool.Stop(ctx), n.store.Stop(ctx)); err != nil {
+	n.groups.Stop()
+	if err := errors.Join(n.server.Stop(ctx), n.replicas.Stop(ctx), n.pool.Stop(ctx), n.store.Stop(ctx)); err != nil {
 		ns.t.Errorf("stop broker %d: %v", id, err)
 	}
 }
@@ -317,7 +320,7 @@ func (ns *nodes) stop(id int32) {
 // kill ends a broker like kill -9. With an rng it simulates a power loss.
 func (ns *nodes) kill(id int32, rng *rand.Rand) {
 	ns.t.Helper()
-	var after *vfs.Mem
+	var after *vfstest.Mem
 	if rng != nil {
 		after = ns.disks[id].Crash(rng)
 	} else {
@@ -505,7 +508,7 @@ func (ns *nodes) bytes(id int32, tp protocol.TopicPartition, from, below int64) 
 	log := ns.log(id, tp)
 	var all []byte
 	for from < below {
-		r, err := log.Read(from, 1<<20, below, true)
+		r, err := log.Reader.Read(from, 1<<20, below, true)
 		if err != nil {
 			ns.t.Fatalf("broker %d: %v", id, err)
 		}

@@ -29,8 +29,14 @@ func (h *offsetCommit) handle(ctx context.Context, r *server.Request, req *kmsg.
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
 		return h.response(req, &group.Commit{}, nil, kerr.GroupAuthorizationFailed), nil
 	}
-	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.OffsetCommitRequestTopic) string { return t.Topic })
-	c := h.commit(req, allowed)
+	s := h.view.Snapshot()
+	if req.Version >= firstOffsetsByID {
+		for i := range req.Topics {
+			req.Topics[i].Topic = nameOfTopic(s, req.Topics[i].TopicID)
+		}
+	}
+	allowed := authorizeOffsets(r, acl.Read, req.Topics, func(t *kmsg.OffsetCommitRequestTopic) string { return t.Topic })
+	c := h.commit(s, req, allowed)
 	if len(c.Offsets) > 0 {
 		if r.Header.Version == 0 {
 			h.zookeeper.commit(ctx, c)
@@ -43,8 +49,8 @@ func (h *offsetCommit) handle(ctx context.Context, r *server.Request, req *kmsg.
 
 // commit returns the offsets of existing partitions in a request. Like Kafka, it checks the
 // partitions before the group.
-func (h *offsetCommit) commit(req *kmsg.OffsetCommitRequest, allowed server.Verdict) *group.Commit {
-	c := &group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation}
+func (h *offsetCommit) commit(s *cluster.Snapshot, req *kmsg.OffsetCommitRequest, allowed server.Verdict) *group.Commit {
+	c := &group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, Version: req.Version}
 	expireMS := group.NoExpiry
 	if req.RetentionTimeMillis != noRetention {
 		expireMS = time.Now().UnixMilli() + req.RetentionTimeMillis
@@ -54,7 +60,6 @@ func (h *offsetCommit) commit(req *kmsg.OffsetCommitRequest, allowed server.Verd
 		n += len(req.Topics[i].Partitions)
 	}
 	c.Offsets = make([]group.CommitOffset, 0, n)
-	s := h.view.Snapshot()
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic, known := s.Topic(t.Topic)
@@ -129,11 +134,15 @@ func (h *offsetCommit) response(req *kmsg.OffsetCommitRequest, c *group.Commit, 
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		out := &resp.Topics[i]
-		out.Topic = t.Topic
+		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for j := range t.Partitions {
 			p := &out.Partitions[j]
 			p.Partition = t.Partitions[j].Partition
+			if refusal == nil && req.Version >= firstOffsetsByID && t.Topic == "" {
+				p.ErrorCode = kerr.UnknownTopicID.Code
+				continue
+			}
 			p.ErrorCode = h.codes.of(outcomes.next(t.Topic, p.Partition, allowed.Allows(i)))
 		}
 	}

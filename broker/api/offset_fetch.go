@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -19,22 +20,26 @@ import (
 // offsetFetch returns committed offsets: those of the coordinator, or in version 0 those in
 // ZooKeeper.
 type offsetFetch struct {
+	view      *cluster.View
 	groups    *group.Coordinator
 	zookeeper zookeeperOffsets
 	codes     codes
-	turns     chan struct{} // one element for each request that is being answered
+	slots     chan struct{} // one element for each request that is being handled
 }
 
 // newOffsetFetch returns the handler. It leaves one processor to produce and fetch requests.
 // MaxConcurrent of the route cannot do this, because it would count requests that wait for
 // ZooKeeper.
-func newOffsetFetch(groups *group.Coordinator, zookeeper zookeeperOffsets, codes codes) *offsetFetch {
-	return &offsetFetch{groups: groups, zookeeper: zookeeper, codes: codes, turns: make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))}
+func newOffsetFetch(view *cluster.View, groups *group.Coordinator, zookeeper zookeeperOffsets, codes codes) *offsetFetch {
+	return &offsetFetch{view: view, groups: groups, zookeeper: zookeeper, codes: codes, slots: make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))}
 }
 
 // maxRepeatedOffsets is how many offsets a response may have before requests for all offsets of a
 // repeated group are refused.
 const maxRepeatedOffsets = 50_000
+
+// firstFetchWithMember is the first version in which a member of a consumer group says who it is.
+const firstFetchWithMember = 9
 
 // noCommitted is the value for a partition without a committed offset or with an error.
 var noCommitted = group.OffsetValue{Offset: -1, LeaderEpoch: -1}
@@ -53,8 +58,8 @@ func (h *offsetFetch) handle(ctx context.Context, r *server.Request, req *kmsg.O
 	}
 	unconfirmed := h.groups.ConfirmLeader(ctx, described.Allowed(groups)...)
 	select {
-	case h.turns <- struct{}{}:
-		defer func() { <-h.turns }()
+	case h.slots <- struct{}{}:
+		defer func() { <-h.slots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -63,8 +68,8 @@ func (h *offsetFetch) handle(ctx context.Context, r *server.Request, req *kmsg.O
 		r.Expect(smallBody + offsetSize*countOffsets(&g))
 		return oldResponse(g), nil
 	}
-	resp, told := h.fetchGroups(r, req, described, unconfirmed)
-	r.Expect(smallBody + offsetSize*told)
+	resp, offsets := h.fetchGroups(r, req, described, unconfirmed)
+	r.Expect(smallBody + offsetSize*offsets)
 	return resp, nil
 }
 
@@ -78,8 +83,8 @@ func countOffsets(g *kmsg.OffsetFetchResponseGroup) (n int) {
 	return n
 }
 
-// fetchGroups answers for several groups, and returns the number of offsets in the response.
-func (h *offsetFetch) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequest, described server.Verdict, unconfirmed map[string]error) (resp *kmsg.OffsetFetchResponse, told int) {
+// fetchGroups returns the response for several groups, and the number of offsets in it.
+func (h *offsetFetch) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequest, described server.Verdict, unconfirmed map[string]error) (resp *kmsg.OffsetFetchResponse, offsets int) {
 	resp = kmsg.NewPtrOffsetFetchResponse()
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
 	seen := make(map[string]bool, len(req.Groups))
@@ -90,24 +95,34 @@ func (h *offsetFetch) fetchGroups(r *server.Request, req *kmsg.OffsetFetchReques
 			out.Group, out.ErrorCode = q.Group, kerr.GroupAuthorizationFailed.Code
 			continue
 		}
-		if q.Topics == nil && seen[q.Group] && told > maxRepeatedOffsets {
+		if q.Topics == nil && seen[q.Group] && offsets > maxRepeatedOffsets {
 			out.Group, out.ErrorCode = q.Group, kerr.InvalidRequest.Code
 			continue
 		}
 		seen[q.Group] = true
-		*out = h.fetchGroup(r, q, unconfirmed[q.Group], req.RequireStable)
-		told += countOffsets(out)
+		err := unconfirmed[q.Group]
+		if err == nil && r.Header.Version >= firstFetchWithMember {
+			err = h.groups.CheckFetch(q.Group, q.MemberID, q.MemberEpoch)
+		}
+		s, byID := h.view.Snapshot(), r.Header.Version >= firstOffsetsByID
+		if byID {
+			nameFetchedTopics(s, q)
+		}
+		if *out = h.fetchGroup(r, q, err, req.RequireStable); byID {
+			identifyFetchedTopics(s, q, out)
+		}
+		offsets += countOffsets(out)
 	}
-	return resp, told
+	return resp, offsets
 }
 
-// fetchGroup answers for one group. unconfirmed is the error if the in-sync replicas have not
-// confirmed that this broker coordinates the group.
-func (h *offsetFetch) fetchGroup(r *server.Request, q *kmsg.OffsetFetchRequestGroup, unconfirmed error, stable bool) kmsg.OffsetFetchResponseGroup {
+// fetchGroup returns the response for one group. refusal is the error if the in-sync replicas have not
+// confirmed that this broker coordinates the group, or if the member may not fetch.
+func (h *offsetFetch) fetchGroup(r *server.Request, q *kmsg.OffsetFetchRequestGroup, refusal error, stable bool) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group = q.Group
-	if unconfirmed != nil {
-		out.ErrorCode = h.codes.of(unconfirmed)
+	if refusal != nil {
+		out.ErrorCode = h.codes.of(refusal)
 		return out
 	}
 	if q.Topics == nil {
@@ -130,7 +145,7 @@ func (h *offsetFetch) fetchGroup(r *server.Request, q *kmsg.OffsetFetchRequestGr
 // hideOffsets removes the offsets of topics that the sender may not describe. Topics that the
 // request names get an error.
 func hideOffsets(r *server.Request, q *kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) {
-	allowed := authorizeAll(r, acl.Describe, acl.Topic, out.Topics, func(t *kmsg.OffsetFetchResponseGroupTopic) string { return t.Topic })
+	allowed := authorizeOffsets(r, acl.Describe, out.Topics, func(t *kmsg.OffsetFetchResponseGroupTopic) string { return t.Topic })
 	if allowed == nil {
 		return
 	}
@@ -141,17 +156,14 @@ func hideOffsets(r *server.Request, q *kmsg.OffsetFetchRequestGroup, out *kmsg.O
 		case q.Topics == nil:
 			continue
 		default:
-			for j := range t.Partitions {
-				t.Partitions[j] = committed(t.Partitions[j].Partition, &group.CommittedOffset{OffsetValue: noCommitted}, false)
-				t.Partitions[j].ErrorCode = kerr.TopicAuthorizationFailed.Code
-			}
+			refuseOffsets(&t, kerr.TopicAuthorizationFailed.Code)
 		}
 		left = append(left, t)
 	}
 	out.Topics = left
 }
 
-// refusedGroup answers versions before 8 for a group that the sender may not describe. Versions 0 and
+// refusedGroup responds, before version 8, for a group that the sender may not describe. Versions 0 and
 // 1 have error codes only for partitions.
 func refusedGroup(version int16, q *kmsg.OffsetFetchRequestGroup) (out kmsg.OffsetFetchResponseGroup) {
 	if version < 2 {

@@ -21,12 +21,13 @@ type offsetForLeaderEpoch struct {
 	codes    codes
 }
 
-func (h *offsetForLeaderEpoch) handle(_ context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
+func (h *offsetForLeaderEpoch) handle(ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	var described server.Verdict
 	if !r.FilterCluster(acl.ClusterAction) { // consumers need this right for each topic, brokers the other one
 		described = authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.OffsetForLeaderEpochRequestTopic) string { return t.Topic })
 	}
+	ends := logEnds{replicas: h.replicas}
 	for i, t := range req.Topics {
 		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		out.Topic = t.Topic
@@ -47,6 +48,9 @@ func (h *offsetForLeaderEpoch) handle(_ context.Context, r *server.Request, req 
 				epoch, end = found.Epoch, found.Offset
 			} else {
 				epoch, end, err = h.find(tp, current, q.LeaderEpoch)
+				if err == nil && end < 0 && q.LeaderEpoch >= 0 && req.ReplicaID == consumerID {
+					err = ends.confirm(ctx, tp) // a newer leader may have this epoch
+				}
 			}
 			if p.LeaderEpoch, p.EndOffset = epoch, end; err != nil {
 				p.LeaderEpoch, p.EndOffset = -1, -1

@@ -203,7 +203,7 @@ func TestDeleteRecords(t *testing.T) {
 		t.Errorf("got %+v, want low watermark 3", p)
 	}
 	if saved, err := os.ReadFile(filepath.Join(dir, "log-start-offset-checkpoint")); string(saved) != "0\n1\nt 0 3\n" {
-		t.Errorf("the start offset was not stored before the reply: checkpoint %q, error %v", saved, err)
+		t.Errorf("the start offset was not stored before the response: checkpoint %q, error %v", saved, err)
 	}
 	if p := ask("t", 11); p.ErrorCode != kerr.OffsetOutOfRange.Code || p.LowWatermark != -1 {
 		t.Errorf("got %+v, want OffsetOutOfRange", p)

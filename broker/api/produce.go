@@ -12,10 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/quota"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/txn"
+	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
 // adminClientID is the client id that may produce to internal topics.
@@ -27,7 +26,7 @@ const adminClientID = "__admin_client"
 type produce struct {
 	view     *cluster.View
 	replicas *replica.Replicas
-	verifier *txn.Verifier
+	guard    *txnGuard
 	codes    codes
 }
 
@@ -64,6 +63,7 @@ func (h *produce) handle(ctx context.Context, r *server.Request) error {
 		Acks:            p.req.acks,
 		InternalAllowed: r.Header.ClientID == adminClientID && r.FilterCluster(acl.ClusterAction), // Kafka trusts the client id
 		Wakeups:         &p.wakeups,
+		RelayCopy:       r.IsRelayCopy(),
 	}
 	defer p.wakeups.Run() // after all appends, so that a fetch gets all records of the request
 	transactional, err := p.req.transactional()
@@ -77,7 +77,7 @@ func (h *produce) handle(ctx context.Context, r *server.Request) error {
 		p.verify(ctx)
 		r.Resume()
 	}
-	p.response = newProduceResponse(r.NewReply(), r.Header.Version, p.req.topics)
+	p.response = newProduceResponse(r.NewResponse(), r.Header.Version, p.req.topics)
 	for p.req.nextTopic() {
 		if p.req.partitions > 0 {
 			p.topic()
@@ -90,16 +90,16 @@ func (h *produce) handle(ctx context.Context, r *server.Request) error {
 	}
 	switch {
 	case p.req.acks == replica.AcksNone && p.failed != nil:
-		// The producer expects no reply. Closing the connection makes it look for the new leaders.
-		p.response.reply.Discard()
+		// The producer expects no response. Closing the connection makes it look for the new leaders.
+		p.response.response.Discard()
 		return fmt.Errorf("produce with acks=0: %w", p.failed)
 	case p.req.acks == replica.AcksNone:
-		p.response.reply.Discard()
-		r.NoReply()
+		p.response.response.Discard()
+		r.NoResponse()
 	case p.wait != nil:
-		p.wait.begin(r.Queue(p.response.reply), time.Duration(p.req.timeoutMS)*time.Millisecond)
+		p.wait.begin(r.Queue(p.response.response), time.Duration(p.req.timeoutMS)*time.Millisecond)
 	default:
-		r.Send(p.response.reply)
+		r.Send(p.response.response)
 	}
 	return nil
 }
@@ -131,8 +131,9 @@ func isTransactional(records []byte) bool {
 }
 
 func (p *produceCall) topic() {
-	topic, known := p.hints.snapshot.Topic(string(p.req.topic))
-	denied := p.refuse == nil && !p.mayWrite(topic)
+	topic, known := p.req.findTopic(p.hints.snapshot)
+	unknownID := !known && p.req.version >= firstProduceByID // without a name, nothing can be authorized
+	denied := p.refuse == nil && !p.append.RelayCopy && !unknownID && !p.mayWrite(topic)
 	p.response.beginTopic(p.req.topic, p.req.partitions)
 	for p.req.nextPartition() {
 		out := producePartition{partition: p.req.partition, baseOffset: -1, appendTimeMS: -1, logStart: -1, currentLeader: noHint}
@@ -144,6 +145,11 @@ func (p *produceCall) topic() {
 		}
 		if denied {
 			p.fail(&out, kerr.TopicAuthorizationFailed)
+			p.response.partition(&out)
+			continue
+		}
+		if unknownID {
+			p.fail(&out, kerr.UnknownTopicID)
 			p.response.partition(&out)
 			continue
 		}
@@ -175,12 +181,13 @@ func (p *produceCall) partition(topic *cluster.Topic, out *producePartition) {
 		return
 	}
 	if err := p.unverified[tp]; err != nil {
+		err = unverifiedRecords(err, p.req.version)
 		p.fail(out, err)
 		out.message = message(err)
 		p.response.partition(out)
 		return
 	}
-	part, result, err := p.appendTo(tp)
+	part, result, err := p.appendTo(tp, topic.ID)
 	if err != nil {
 		p.fail(out, err)
 		p.describe(out, tp, part, err)
@@ -194,10 +201,15 @@ func (p *produceCall) partition(topic *cluster.Topic, out *producePartition) {
 	}
 }
 
-func (p *produceCall) appendTo(tp protocol.TopicPartition) (*replica.Partition, replica.AppendResult, error) {
+func (p *produceCall) appendTo(tp protocol.TopicPartition, id protocol.TopicID) (*replica.Partition, replica.AppendResult, error) {
 	part, err := p.replicas.Partition(tp)
 	if err != nil {
 		return nil, replica.AppendResult{}, err
+	}
+	if p.req.version >= firstProduceByID {
+		if stored := part.TopicID(); stored != id && !stored.IsZero() { // the topic was deleted and created again
+			return nil, replica.AppendResult{}, kerr.UnknownTopicID
+		}
 	}
 	result, err := part.Append(p.req.records, p.append)
 	return part, result, err
@@ -207,7 +219,7 @@ func (p *produceCall) fail(out *producePartition, err error) {
 	out.code = p.codes.of(err)
 	if p.failed == nil {
 		p.failed = err
-		p.response.reply.ErrorCode = out.code
+		p.response.response.ErrorCode = out.code
 	}
 }
 
@@ -234,6 +246,9 @@ func (p *produceCall) describe(out *producePartition, tp protocol.TopicPartition
 		out.recordErrors = invalid.RecordErrors[:min(len(invalid.RecordErrors), maxDescribed-p.described)]
 		p.described += len(out.recordErrors)
 		out.message = stringPtr(invalid.Text())
+	}
+	if errors.Is(err, kerr.PolicyViolation) { // a limit of a relay topic
+		out.message = message(err)
 	}
 	if part == nil || !isOneBatch(p.req.records) {
 		return

@@ -18,8 +18,8 @@ import (
 
 // The highest versions that the hand-written codecs support.
 const (
-	maxProduce = 11
-	maxFetch   = 17
+	maxProduce = 13
+	maxFetch   = 18
 )
 
 func randomName(r *rand.Rand) string {
@@ -36,7 +36,7 @@ func randomProduce(r *rand.Rand, version int16) *kmsg.ProduceRequest {
 	req.TimeoutMillis = r.Int32()
 	for range r.IntN(4) {
 		t := kmsg.NewProduceRequestTopic()
-		t.Topic = randomName(r)
+		t.Topic, t.TopicID = randomName(r), [16]byte{0: byte(r.IntN(256)), 15: byte(r.IntN(256))}
 		for range r.IntN(4) {
 			p := kmsg.NewProduceRequestTopicPartition()
 			p.Partition = r.Int32()
@@ -59,7 +59,11 @@ func readProduce(p *produceRequest) *kmsg.ProduceRequest {
 	}
 	for p.nextTopic() {
 		t := kmsg.NewProduceRequestTopic()
-		t.Topic = string(p.topic)
+		if p.version >= 13 {
+			t.TopicID = [16]byte(p.topic)
+		} else {
+			t.Topic = string(p.topic)
+		}
 		for p.nextPartition() {
 			q := kmsg.NewProduceRequestTopicPartition()
 			q.Partition, q.Records = p.partition, p.records
@@ -156,11 +160,11 @@ func withoutTags(req *kmsg.ProduceRequest) *kmsg.ProduceRequest {
 	return req
 }
 
-// encoded returns the bytes of a reply after its size.
-func encoded(t testing.TB, reply *server.Reply) []byte {
+// encoded returns the bytes of a response after its size.
+func encoded(t testing.TB, response *server.Response) []byte {
 	t.Helper()
 	var b bytes.Buffer
-	if _, err := reply.WriteTo(&b); err != nil {
+	if _, err := response.WriteTo(&b); err != nil {
 		t.Fatal(err)
 	}
 	return b.Bytes()[4:]
@@ -172,19 +176,24 @@ func TestProduceResponseAgainstKmsg(t *testing.T) {
 		for range 200 {
 			want := kmsg.NewPtrProduceResponse()
 			want.Version = version
-			reply := server.NewReplyPool().NewReply()
+			response := server.NewResponsePool().NewResponse()
 			n := r.IntN(4)
-			w := newProduceResponse(reply, version, n)
+			w := newProduceResponse(response, version, n)
 			for range n {
 				topic := kmsg.NewProduceResponseTopic()
 				topic.Topic = randomName(r)
 				m := r.IntN(4)
-				w.beginTopic([]byte(topic.Topic), m)
+				if version >= 13 {
+					topic.TopicID = [16]byte{0: byte(r.IntN(256)), 15: 1}
+					w.beginTopic(topic.TopicID[:], m)
+				} else {
+					w.beginTopic([]byte(topic.Topic), m)
+				}
 				for range m {
 					q, p := randomProduceResult(r, version)
 					topic.Partitions = append(topic.Partitions, q)
 					at := w.partition(&p)
-					wire.PutInt16(reply.Buf[at:], q.ErrorCode) // a failed wait does the same
+					wire.PutInt16(response.Buf[at:], q.ErrorCode) // a failed wait does the same
 				}
 				w.endTopic()
 				want.Topics = append(want.Topics, topic)
@@ -199,10 +208,10 @@ func TestProduceResponseAgainstKmsg(t *testing.T) {
 				want.Brokers = append(want.Brokers, kmsg.ProduceResponseBroker{NodeID: int32(i), Host: "::1", Port: 9092, Rack: &rack})
 			}
 			w.end(nodes)
-			if version >= 1 && reply.ThrottleAt == 0 {
-				t.Errorf("v%d: the reply has no position for the throttle time", version)
+			if version >= 1 && response.ThrottleAt == 0 {
+				t.Errorf("v%d: the response has no position for the throttle time", version)
 			}
-			if got, want := encoded(t, reply), want.AppendTo(nil); !bytes.Equal(got, want) {
+			if got, want := encoded(t, response), want.AppendTo(nil); !bytes.Equal(got, want) {
 				t.Fatalf("v%d:\n got %x\nwant %x", version, got, want)
 			}
 		}

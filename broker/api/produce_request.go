@@ -1,6 +1,13 @@
 package api
 
-import "github.com/gracchus-mq/gracchus/protocol/wire"
+import (
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// firstProduceByID is the first version of Produce that names topics by their ids.
+const firstProduceByID = 13
 
 // produceRequest reads a Produce request in place. decode checks the whole request first, so that a
 // malformed request has no effect. Iterations after it cannot fail.
@@ -20,8 +27,8 @@ type produceRequest struct {
 	recordBytes     int // in all partitions
 
 	// The current topic and partition. topic and records are slices of the request.
-	topic      []byte
-	partitions int // number of partitions of topic
+	topic      []byte // the name, or the 16 bytes of the id
+	partitions int    // number of partitions of topic
 	partition  int32
 	records    []byte // nil if null
 
@@ -71,13 +78,25 @@ func (p *produceRequest) nextTopic() bool {
 		return false
 	}
 	p.topicsLeft--
-	p.topic = p.r.String()
+	if p.version >= firstProduceByID {
+		p.topic = p.r.Take(len(protocol.TopicID{}))
+	} else {
+		p.topic = p.r.String()
+	}
 	p.partitions = p.r.ArrayLen(minProducePartition)
 	p.partitionsLeft = p.partitions
 	if p.partitions == 0 {
 		p.r.Tags(nil)
 	}
 	return !p.r.Failed()
+}
+
+// findTopic returns the current topic.
+func (p *produceRequest) findTopic(s *cluster.Snapshot) (topic *cluster.Topic, known bool) {
+	if p.version >= firstProduceByID {
+		return s.TopicByID(protocol.TopicID(p.topic))
+	}
+	return s.Topic(string(p.topic))
 }
 
 // nextPartition moves to the next partition of the topic.

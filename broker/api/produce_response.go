@@ -26,29 +26,34 @@ var noHint = leaderHint{-1, -1}
 // produceResponse encodes a Produce response while the request is being read. Both have the same
 // topics and partitions in the same order.
 type produceResponse struct {
-	reply    *server.Reply
+	response *server.Response
 	version  int16
 	flexible bool
 }
 
-func newProduceResponse(reply *server.Reply, version int16, topics int) produceResponse {
-	w := produceResponse{reply: reply, version: version, flexible: version >= 9}
-	reply.Buf = wire.AppendArrayLen(reply.Buf, topics, w.flexible)
+func newProduceResponse(response *server.Response, version int16, topics int) produceResponse {
+	w := produceResponse{response: response, version: version, flexible: version >= 9}
+	response.Buf = wire.AppendArrayLen(response.Buf, topics, w.flexible)
 	return w
 }
 
-func (w *produceResponse) beginTopic(name []byte, partitions int) {
-	b := wire.AppendString(w.reply.Buf, name, w.flexible)
-	w.reply.Buf = wire.AppendArrayLen(b, partitions, w.flexible)
+// beginTopic writes the topic as the request has it: its name or its id.
+func (w *produceResponse) beginTopic(topic []byte, partitions int) {
+	b := w.response.Buf
+	if w.version >= firstProduceByID {
+		b = append(b, topic...)
+	} else {
+		b = wire.AppendString(b, topic, w.flexible)
+	}
+	w.response.Buf = wire.AppendArrayLen(b, partitions, w.flexible)
 }
 
-// end writes the fields after the topics. nodes are the leaders in the hints.
-func (w *produceResponse) endTopic() { w.reply.Buf = wire.AppendNoTags(w.reply.Buf, w.flexible) }
+func (w *produceResponse) endTopic() { w.response.Buf = wire.AppendNoTags(w.response.Buf, w.flexible) }
 
-// partition writes one partition. It returns the position of the error code in the reply, for
+// partition writes one partition. It returns the position of the error code in the response, for
 // setError.
 func (w *produceResponse) partition(p *producePartition) (codeAt int) {
-	b := wire.AppendInt32(w.reply.Buf, p.partition)
+	b := wire.AppendInt32(w.response.Buf, p.partition)
 	codeAt = len(b)
 	b = wire.AppendInt16(b, p.code)
 	b = wire.AppendInt64(b, p.baseOffset)
@@ -76,20 +81,20 @@ func (w *produceResponse) partition(p *producePartition) (codeAt int) {
 	} else {
 		b = wire.AppendNoTags(b, w.flexible)
 	}
-	w.reply.Buf = b
+	w.response.Buf = b
 	return codeAt
 }
 
 // end writes what follows the topics. nodes are the leaders that hints name.
 func (w *produceResponse) end(nodes []nodeEndpoint) {
 	if w.version >= 1 {
-		w.reply.ThrottleAt = len(w.reply.Buf)
-		w.reply.Buf = wire.AppendInt32(w.reply.Buf, 0)
+		w.response.ThrottleAt = len(w.response.Buf)
+		w.response.Buf = wire.AppendInt32(w.response.Buf, 0)
 	}
 	if w.version >= 10 {
-		w.reply.Buf = appendNodeEndpoints(w.reply.Buf, nodes)
+		w.response.Buf = appendNodeEndpoints(w.response.Buf, nodes)
 	} else {
-		w.reply.Buf = wire.AppendNoTags(w.reply.Buf, w.flexible)
+		w.response.Buf = wire.AppendNoTags(w.response.Buf, w.flexible)
 	}
 }
 

@@ -28,11 +28,11 @@ func TestProduceAndFetchInEveryVersion(t *testing.T) {
 	w := newWorld(t)
 	w.lead("t", 2, 0)
 	next := int64(0)
-	for version := int16(0); version <= 11; version++ {
+	for version := int16(0); version <= maxProduce; version++ {
 		for _, acks := range []int16{1, -1} {
 			resp := call[*kmsg.ProduceResponse](w, version, produceOne("t", 1, acks, batch(3, 10)))
 			p := resp.Topics[0].Partitions[0]
-			if resp.Topics[0].Topic != "t" || p.Partition != 1 || p.ErrorCode != 0 || p.BaseOffset != next || p.LogAppendTime != -1 {
+			if version < 13 && resp.Topics[0].Topic != "t" || version >= 13 && resp.Topics[0].TopicID != topicID("t") || p.Partition != 1 || p.ErrorCode != 0 || p.BaseOffset != next || p.LogAppendTime != -1 {
 				t.Fatalf("v%d: %+v, want offset %d of t-1", version, resp, next)
 			}
 			next += 3

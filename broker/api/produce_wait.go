@@ -13,20 +13,20 @@ import (
 
 // produceWait is a Produce response that waits for replicas. It is encoded already, and only the
 // error codes can still change. The goroutine that completes the last partition, or the timer,
-// writes the codes and releases the reply. It does not block on the socket.
+// writes the codes and releases the response. It does not block on the socket.
 type produceWait struct {
 	codes codes
 
 	mu         sync.Mutex
 	partitions []partitionWait
 	left       int // number of partitions without a result
-	queued     *server.QueuedReply
+	queued     *server.QueuedResponse
 	timer      *time.Timer
 	released   bool
 }
 
 type partitionWait struct {
-	codeAt int // position of the error code in the reply
+	codeAt int // position of the error code in the response
 	code   int16
 	done   bool
 	cancel func() bool
@@ -52,9 +52,9 @@ func (w *produceWait) add(p *replica.Partition, offset int64, epoch int32, codeA
 	return true
 }
 
-// begin starts the time-out. If all partitions are complete by now, the reply is released before
+// begin starts the time-out. If all partitions are complete by now, the response is released before
 // begin returns.
-func (w *produceWait) begin(queued *server.QueuedReply, timeout time.Duration) {
+func (w *produceWait) begin(queued *server.QueuedResponse, timeout time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.queued = queued
@@ -81,7 +81,7 @@ func (w *produceWait) complete(i int, err error) {
 	}
 }
 
-// expire answers REQUEST_TIMED_OUT for incomplete partitions. Their records are in the log and may
+// expire responds with REQUEST_TIMED_OUT for incomplete partitions. Their records are in the log and may
 // still be replicated.
 func (w *produceWait) expire() {
 	var cancels []func() bool
@@ -101,17 +101,17 @@ func (w *produceWait) expire() {
 	}
 }
 
-// release writes the error codes into the reply and releases it. The caller holds mu.
+// release writes the error codes into the response and releases it. The caller holds mu.
 func (w *produceWait) release() {
 	w.released = true
 	if w.timer != nil {
 		w.timer.Stop()
 	}
-	reply := w.queued.Reply()
+	response := w.queued.Response()
 	for i := range w.partitions {
 		if p := &w.partitions[i]; p.code != 0 {
-			wire.PutInt16(reply.Buf[p.codeAt:], p.code)
-			reply.ErrorCode = p.code
+			wire.PutInt16(response.Buf[p.codeAt:], p.code)
+			response.ErrorCode = p.code
 		}
 	}
 	w.queued.Release()

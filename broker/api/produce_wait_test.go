@@ -18,7 +18,7 @@ func TestProduceWithoutAcknowledgement(t *testing.T) {
 	c := w.dial(w.brokers)
 	defer c.Close()
 	w.send(c, produceOne("t", 0, 0, batch(2, 1)), 9)
-	req := produceOne("t", 0, 1, batch(2, 1)) // the first request has no reply, so this one gets the first reply
+	req := produceOne("t", 0, 1, batch(2, 1)) // the first request has no response, so this one gets the first response
 	w.send(c, req, 9)
 	if p := w.receive(c, req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]; p.BaseOffset != 2 {
 		t.Errorf("got %+v, want offset 2", p)
@@ -104,7 +104,7 @@ func TestMemoryOfWaitingProduce(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			read, err := log.Read(p.BaseOffset, 1<<20, p.BaseOffset+1, true)
+			read, err := log.Reader.Read(p.BaseOffset, 1<<20, p.BaseOffset+1, true)
 			if err != nil {
 				t.Fatal(err)
 			}

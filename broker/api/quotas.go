@@ -5,7 +5,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/fetch"
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/quota"
+	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
 // limitFetch applies the quota consumer_byte_rate. If the response would exceed it, the client gets an
@@ -14,7 +14,7 @@ func limitFetch(client *quota.Client, req *fetch.Request) {
 	if !client.Limited(quota.Fetch) {
 		return
 	}
-	most, limited := client.Most(quota.Fetch)
+	most, limited := client.MaxBurst(quota.Fetch)
 	if !limited {
 		return
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/controller"
+	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -59,6 +59,13 @@ func TestAlterPartitionReassignments(t *testing.T) {
 	if len(resp.Topics) != 2 || len(resp.Topics[0].Partitions) != 2 || resp.Topics[0].Partitions[1].ErrorCode != 0 ||
 		resp.Topics[1].Partitions[0].ErrorCode != 3 || *resp.Topics[1].Partitions[0].ErrorMessage != "The partition does not exist." {
 		t.Errorf("answer %+v, want an unknown b-0, and no other error", resp)
+	}
+	for _, allow := range []bool{true, false} {
+		req.AllowReplicationFactorChange = allow
+		resp = call[*kmsg.AlterPartitionAssignmentsResponse](w, 1, req)
+		if w.control.moves[0].KeepFactor == allow || resp.AllowReplicationFactorChange != allow {
+			t.Errorf("a change of the replication factor is allowed: %v; asked for %+v, response %+v", allow, w.control.moves[0], resp)
+		}
 	}
 	w.control.err = kerr.NotController
 	resp = call[*kmsg.AlterPartitionAssignmentsResponse](w, 0, req)

@@ -10,37 +10,42 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// announced are the lowest and highest versions of each key in ApiVersions. Kafka 3.9 has the
-// same ones, except that its Fetch begins at 0.
+// announced are the lowest and highest versions of each key in ApiVersions, in the order of the keys. The
+// lowest are those of Kafka 3.9, and the highest those of Kafka 4.3.
 var announced = map[protocol.APIKey][2]int16{
-	protocol.Produce: {0, 11}, protocol.Fetch: {0, 17}, protocol.ListOffsets: {0, 9}, protocol.Metadata: {0, 12},
-	protocol.LeaderAndIsr: {0, 7}, protocol.StopReplica: {0, 4}, protocol.UpdateMetadata: {0, 8},
-	protocol.ApiVersions: {0, 4}, protocol.SaslHandshake: {0, 1}, protocol.SaslAuthenticate: {0, 2}, protocol.CreateTopics: {0, 7}, protocol.DeleteTopics: {0, 6}, protocol.DeleteRecords: {0, 2},
-	protocol.InitProducerId: {0, 5}, protocol.OffsetForLeaderEpoch: {0, 4}, protocol.DescribeConfigs: {0, 4},
-	protocol.AlterConfigs: {0, 2}, protocol.AlterReplicaLogDirs: {0, 2}, protocol.DescribeLogDirs: {0, 4}, protocol.CreatePartitions: {0, 3},
-	protocol.IncrementalAlterConfigs: {0, 1}, protocol.DescribeCluster: {0, 1}, protocol.AllocateProducerIds: {0, 0},
-	protocol.OffsetCommit: {0, 9}, protocol.OffsetFetch: {0, 9}, protocol.JoinGroup: {0, 9}, protocol.Heartbeat: {0, 4}, protocol.LeaveGroup: {0, 5},
-	protocol.SyncGroup: {0, 5}, protocol.DescribeGroups: {0, 5}, protocol.ListGroups: {0, 5}, protocol.DeleteGroups: {0, 2}, protocol.OffsetDelete: {0, 0},
-	protocol.ElectLeaders: {0, 2}, protocol.AlterPartition: {0, 3}, protocol.ControlledShutdown: {0, 3},
-	protocol.FindCoordinator:       {0, 6},
-	protocol.CreateDelegationToken: {0, 3}, protocol.RenewDelegationToken: {0, 2}, protocol.ExpireDelegationToken: {0, 2}, protocol.DescribeDelegationToken: {0, 3},
-	protocol.DescribeUserScramCredentials: {0, 0}, protocol.AlterUserScramCredentials: {0, 0},
-	protocol.AddPartitionsToTxn: {0, 5}, protocol.AddOffsetsToTxn: {0, 4}, protocol.EndTxn: {0, 4}, protocol.TxnOffsetCommit: {0, 4},
-	protocol.DescribeAcls: {0, 3}, protocol.CreateAcls: {0, 3}, protocol.DeleteAcls: {0, 3},
-	protocol.WriteTxnMarkers: {0, 1}, protocol.DescribeProducers: {0, 0}, protocol.DescribeTransactions: {0, 0}, protocol.ListTransactions: {0, 1},
-	protocol.DescribeClientQuotas: {0, 1}, protocol.AlterClientQuotas: {0, 1},
-	protocol.AlterPartitionReassignments: {0, 0}, protocol.ListPartitionReassignments: {0, 0},
-	protocol.UpdateFeatures: {0, 1}, protocol.Envelope: {0, 0}, protocol.ConsumerGroupHeartbeat: {0, 0}, protocol.ConsumerGroupDescribe: {0, 0},
+	protocol.Produce: {0, 13}, protocol.Fetch: {0, 18}, protocol.ListOffsets: {0, 11}, protocol.Metadata: {0, 13},
+	protocol.LeaderAndIsr: {0, 7}, protocol.StopReplica: {0, 4}, protocol.UpdateMetadata: {0, 8}, protocol.ControlledShutdown: {0, 3},
+	protocol.OffsetCommit: {0, 10}, protocol.OffsetFetch: {0, 10}, protocol.FindCoordinator: {0, 6}, protocol.JoinGroup: {0, 9},
+	protocol.Heartbeat: {0, 4}, protocol.LeaveGroup: {0, 5}, protocol.SyncGroup: {0, 5}, protocol.DescribeGroups: {0, 6},
+	protocol.ListGroups: {0, 5}, protocol.SaslHandshake: {0, 1}, protocol.ApiVersions: {0, 4}, protocol.CreateTopics: {0, 7},
+	protocol.DeleteTopics: {0, 6}, protocol.DeleteRecords: {0, 2}, protocol.InitProducerId: {0, 5}, protocol.OffsetForLeaderEpoch: {0, 4},
+	protocol.AddPartitionsToTxn: {0, 5}, protocol.AddOffsetsToTxn: {0, 4}, protocol.EndTxn: {0, 5}, protocol.WriteTxnMarkers: {0, 2},
+	protocol.TxnOffsetCommit: {0, 5}, protocol.DescribeAcls: {0, 3}, protocol.CreateAcls: {0, 3}, protocol.DeleteAcls: {0, 3},
+	protocol.DescribeConfigs: {0, 4}, protocol.AlterConfigs: {0, 2}, protocol.AlterReplicaLogDirs: {0, 2}, protocol.DescribeLogDirs: {0, 5},
+	protocol.SaslAuthenticate: {0, 2}, protocol.CreatePartitions: {0, 3}, protocol.CreateDelegationToken: {0, 3}, protocol.RenewDelegationToken: {0, 2},
+	protocol.ExpireDelegationToken: {0, 2}, protocol.DescribeDelegationToken: {0, 3}, protocol.DeleteGroups: {0, 2}, protocol.ElectLeaders: {0, 2},
+	protocol.IncrementalAlterConfigs: {0, 1}, protocol.AlterPartitionReassignments: {0, 1}, protocol.ListPartitionReassignments: {0, 0}, protocol.OffsetDelete: {0, 0},
+	protocol.DescribeClientQuotas: {0, 1}, protocol.AlterClientQuotas: {0, 1}, protocol.DescribeUserScramCredentials: {0, 0}, protocol.AlterUserScramCredentials: {0, 0},
+	protocol.AlterPartition: {0, 3}, protocol.UpdateFeatures: {0, 2}, protocol.Envelope: {0, 0}, protocol.DescribeCluster: {0, 2},
+	protocol.DescribeProducers: {0, 0}, protocol.DescribeTransactions: {0, 0}, protocol.ListTransactions: {0, 2}, protocol.AllocateProducerIds: {0, 0},
+	protocol.ConsumerGroupHeartbeat: {0, 1}, protocol.ConsumerGroupDescribe: {0, 1}, protocol.ListConfigResources: {0, 1}, protocol.DescribeTopicPartitions: {0, 0},
+	protocol.ShareGroupHeartbeat: {1, 1}, protocol.ShareGroupDescribe: {1, 1}, protocol.ShareFetch: {1, 2}, protocol.ShareAcknowledge: {1, 2},
+	protocol.InitializeShareGroupState: {0, 0}, protocol.ReadShareGroupState: {0, 0}, protocol.WriteShareGroupState: {0, 1}, protocol.DeleteShareGroupState: {0, 0},
+	protocol.ReadShareGroupStateSummary: {0, 1}, protocol.DescribeShareGroupOffsets: {0, 1}, protocol.AlterShareGroupOffsets: {0, 0}, protocol.DeleteShareGroupOffsets: {0, 0},
 }
 
 // Clients tell the release from the keys and versions together.
-func TestClientsTakeUsForKafka39(t *testing.T) {
+func TestClientsTakeUsForKafka43(t *testing.T) {
 	versions := &kversion.Versions{}
 	for _, r := range newWorld(t).routes {
 		versions.SetMaxKeyVersion(int16(r.Key), r.Max)
 	}
-	if got := versions.VersionGuess(); got != "v3.9" {
-		t.Errorf("clients take this broker for %s, want v3.9", got)
+	// The keys of KRaft, of the metrics of clients, and of streams groups.
+	if got := versions.VersionGuess(kversion.SkipKeys(55, 58, 64, 80, 81, 71, 72, 88, 89)); got != "v4.3" {
+		t.Errorf("clients take this broker for %s, want v4.3", got)
+	}
+	if got := versions.VersionGuess(); got != "at least v3.9" {
+		t.Errorf("franz-go takes this broker for %s, want at least v3.9", got)
 	}
 }
 
@@ -83,12 +88,12 @@ func TestApiVersionsOfTheFuture(t *testing.T) {
 		if _, err := w.conn.Write(frame); err != nil {
 			t.Fatal(err)
 		}
-		reply, err := protocol.ReadFrame(w.conn, 1<<20, nil)
+		response, err := protocol.ReadFrame(w.conn, 1<<20, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		resp := kmsg.NewPtrApiVersionsResponse()
-		if err := resp.ReadFrom(reply[4:]); err != nil {
+		if err := resp.ReadFrom(response[4:]); err != nil {
 			t.Fatal(err)
 		}
 		if resp.ErrorCode != kerr.UnsupportedVersion.Code || len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != int16(protocol.ApiVersions) || resp.ApiKeys[0].MaxVersion != 4 {
@@ -138,6 +143,7 @@ func TestEveryVersionIsAnswered(t *testing.T) {
 
 // fillRequest adds elements to a request's arrays.
 func fillRequest(req kmsg.Request) {
+	fillShareGroupRequest(req)
 	name := "t"
 	switch r := req.(type) {
 	case *kmsg.DescribeClientQuotasRequest:
@@ -164,6 +170,8 @@ func fillRequest(req kmsg.Request) {
 		r.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: name, Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{p}}}
 	case *kmsg.MetadataRequest:
 		r.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+	case *kmsg.DescribeTopicPartitionsRequest:
+		r.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: name}}
 	case *kmsg.CreateTopicsRequest:
 		t := kmsg.NewCreateTopicsRequestTopic()
 		t.Topic, t.NumPartitions, t.ReplicationFactor = "new", 1, 1

@@ -9,8 +9,8 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 )
 
-// Logins end before any handler runs. These handlers get the requests of clients that are logged in
-// already, that try again too soon, or that need not log in.
+// Authentication ends before any handler runs. These handlers get the requests of clients that are
+// authenticated already, that try again too soon, or that need no authentication.
 
 func saslHandshake(_ context.Context, _ *server.Request, _ *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
 	resp := kmsg.NewPtrSASLHandshakeResponse()

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
 
-// describeUserScramCredentials tells by which SCRAM mechanisms users can log in.
+// describeUserScramCredentials returns the SCRAM mechanisms for which users have credentials.
 type describeUserScramCredentials struct {
 	users Users
 	codes codes
@@ -89,7 +89,7 @@ func (h *alterUserScramCredentials) handle(ctx context.Context, r *server.Reques
 	return resp, nil
 }
 
-// refuse answers with one error for all users.
+// refuse responds with one error for all users.
 func (h *alterUserScramCredentials) refuse(changes []users.Change, err error) *kmsg.AlterUserSCRAMCredentialsResponse {
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	seen := map[string]bool{}

@@ -34,7 +34,7 @@ func (h *syncGroup) handle(ctx context.Context, r *server.Request, req *kmsg.Syn
 	for i, a := range req.GroupAssignment {
 		q.Assignments[i] = group.Assignment{MemberID: a.MemberID, Assignment: a.MemberAssignment}
 	}
-	s, err := await(ctx, r, group.SyncResult{Err: kerr.NotCoordinator}, func(reply func(group.SyncResult)) { h.groups.Sync(q, reply) })
+	s, err := await(ctx, r, group.SyncResult{Err: kerr.NotCoordinator}, func(respond func(group.SyncResult)) { h.groups.Sync(q, respond) })
 	if err != nil {
 		return nil, err
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/controller"
+	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -75,7 +76,7 @@ func (p *producer) add(version int16, partitions ...int32) []int16 {
 func (p *producer) send(version int16, partition int32, value string) kmsg.ProduceResponseTopicPartition {
 	p.w.t.Helper()
 	b := record.NewBuilder().SetProducer(p.id, p.epoch, p.sequence[partition]).SetTransactional(true)
-	b.Append(1, nil, []byte(value))
+	b.Append(time.Now().UnixMilli(), nil, []byte(value)) // with an old timestamp, a marker would begin a segment
 	records, err := b.Build()
 	if err != nil {
 		p.w.t.Fatal(err)

@@ -14,7 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/txn"
 )
 
 // txnOffsetCommit commits offsets as part of a transaction. They become valid when the transaction
@@ -23,7 +22,7 @@ type txnOffsetCommit struct {
 	view     *cluster.View
 	groups   *group.Coordinator
 	replicas *replica.Replicas
-	verifier *txn.Verifier
+	guard    *txnGuard
 	codes    codes
 }
 
@@ -71,9 +70,9 @@ func (h *txnOffsetCommit) commit(req *kmsg.TxnOffsetCommitRequest, allowed serve
 	return c
 }
 
-// verify checks that the group's partition is in the transaction. It asks the transaction
-// coordinator only if the partition has no records of this transaction yet. If the group has no
-// name or is coordinated by another broker, the group coordinator returns the error later.
+// verify checks that the group's partition is in the transaction, or adds it since version 5. If the
+// group has no name or is coordinated by another broker, the group coordinator returns the error
+// later.
 func (h *txnOffsetCommit) verify(ctx context.Context, version int16, req *kmsg.TxnOffsetCommitRequest) error {
 	switch {
 	case req.Group == "":
@@ -92,17 +91,13 @@ func (h *txnOffsetCommit) verify(ctx context.Context, version int16, req *kmsg.T
 	if err != nil {
 		return nil
 	}
-	v, needed, err := part.BeginVerification(req.ProducerID, req.ProducerEpoch, record.NoSequence)
-	if err != nil || !needed {
-		return nil
-	}
-	asked := []txn.Verified{{TopicPartition: tp}}
-	h.verifier.Verify(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch, asked)
-	v.End(asked[0].Err == nil)
-	if errors.Is(asked[0].Err, kerr.NetworkException) {
+	check := txnCheck{guard: h.guard, version2: version >= firstVersion2Commit, producerID: req.ProducerID, epoch: req.ProducerEpoch}
+	check.begin(tp, part, record.NoSequence)
+	check.finish(ctx, req.TransactionalID)
+	if errors.Is(check.failed[tp], kerr.NetworkException) {
 		return kerr.CoordinatorLoadInProgress
 	}
-	return unverified(asked[0].Err, version >= firstAbortableCommit)
+	return unverified(check.failed[tp], version >= firstAbortableCommit)
 }
 
 // response returns the result for each partition of the request. If the whole request is refused,

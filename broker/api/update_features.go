@@ -10,11 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/feature"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// updateFeatures changes the finalized features of the cluster (KIP-584). Brokers of Kafka 3.9 with
-// ZooKeeper support none, so every change is refused. Only the controller answers.
+// updateFeatures changes the finalized features of the cluster (KIP-584). Ours follow from the
+// registered brokers, so every change is refused. Only the controller serves it.
 type updateFeatures struct {
 	controller Controller
 	codes      codes
@@ -49,10 +50,16 @@ func (h *updateFeatures) handle(_ context.Context, r *server.Request, req *kmsg.
 		resp.Results = append(resp.Results, out)
 	}
 	slices.SortFunc(resp.Results, func(a, b kmsg.UpdateFeaturesResponseResult) int { return cmp.Compare(a.Feature, b.Feature) })
+	if r.Header.Version >= 2 && len(resp.Results) > 0 { // one error stands for all features
+		first := resp.Results[0]
+		resp.ErrorCode, resp.Results = kerr.InvalidUpdateVersion.Code, nil
+		resp.ErrorMessage = stringPtr(fmt.Sprintf("The update failed for all features since the following feature had an error: Invalid update version %d for feature %s. %s",
+			updates[first.Feature].MaxVersionLevel, first.Feature, *first.ErrorMessage))
+	}
 	return resp, nil
 }
 
-// refuseFeature returns why a feature cannot be changed, in Kafka's words.
+// refuseFeature returns why a feature cannot be changed. For unknown features it uses Kafka's words.
 func refuseFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) string {
 	upgrade := !u.AllowDowngrade
 	if version >= 1 {
@@ -63,6 +70,8 @@ func refuseFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, version int16) st
 		return "Feature name can not be empty."
 	case version >= 1 && (u.UpgradeType < featureUpgrade || u.UpgradeType > featureUnsafeDowngrade):
 		return "Received unknown upgrade type."
+	case feature.IsSupported(u.Feature):
+		return "The level of this feature cannot be set. It is the highest level that all registered brokers support."
 	case u.MaxVersionLevel < 1 && upgrade:
 		return fmt.Sprintf("Can not provide versionLevel: %d less than 1 without setting the SAFE downgradeType in the request.", u.MaxVersionLevel)
 	case u.MaxVersionLevel < 1:

@@ -2,6 +2,7 @@ package api
 
 import (
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -61,4 +62,25 @@ func TestUpdateMetadataDeletesOffsets(t *testing.T) {
 	expect("an earlier one was deleted", "again", 5)
 	tell("again", topicID("a later one"), 1)
 	expect("another has its name", "again", -1)
+}
+
+// Coordinators hear of new topics and partitions, and not of new leaders.
+func TestCreatedTopics(t *testing.T) {
+	view := cluster.NewView()
+	topic := func(name, id string, leader int32, partitions ...int32) cluster.TopicUpdate {
+		u := cluster.TopicUpdate{Name: name, ID: topicID(id)}
+		for _, n := range partitions {
+			u.Partitions = append(u.Partitions, cluster.Partition{ID: n, Leader: leader})
+		}
+		return u
+	}
+	view.Apply(cluster.Update{Topics: []cluster.TopicUpdate{topic("moved", "a", 1, 0), topic("grown", "b", 1, 0), topic("replaced", "c", 1, 0), topic("deleted", "d", 1, 0)}})
+	before := view.Snapshot()
+	update := []cluster.TopicUpdate{
+		topic("moved", "a", 2, 0), topic("grown", "b", 1, 1), topic("replaced", "e", 1, 0), topic("deleted", "d", cluster.LeaderDuringDelete, 0), topic("new", "f", 1, 0),
+	}
+	view.Apply(cluster.Update{Topics: update})
+	if got, want := createdTopics(before, view.Snapshot(), update), []string{"grown", "replaced", "new"}; !slices.Equal(got, want) {
+		t.Errorf("created %q, want %q", got, want)
+	}
 }

@@ -5,22 +5,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
-	"github.com/gracchus-mq/gracchus/txn"
 )
 
 // updateMetadata updates this broker's view of the cluster.
 type updateMetadata struct {
-	from     *fromController
-	view     *cluster.View
-	replicas *replica.Replicas
-	groups   *group.Coordinator
-	txns     *txn.Coordinator
-	codes    codes
+	from         *fromController
+	view         *cluster.View
+	replicas     *replica.Replicas
+	coordinators *coordinators.Set
+	codes        codes
 }
 
 func (h *updateMetadata) handle(_ context.Context, r *server.Request, req *kmsg.UpdateMetadataRequest) (*kmsg.UpdateMetadataResponse, error) {
@@ -40,6 +39,7 @@ func (h *updateMetadata) handle(_ context.Context, r *server.Request, req *kmsg.
 		return resp, nil
 	}
 	topics := topicUpdates(req)
+	before := h.view.Snapshot()
 	gone := h.view.Apply(cluster.Update{
 		ControllerID:    req.ControllerID,
 		ControllerEpoch: req.ControllerEpoch,
@@ -47,11 +47,24 @@ func (h *updateMetadata) handle(_ context.Context, r *server.Request, req *kmsg.
 		Topics:          topics,
 	})
 	// Delete the offsets before the next request, which may create a topic of the same name.
-	if gone = append(gone, h.unknown(topics)...); len(gone) > 0 {
-		h.groups.PartitionsDeleted(gone)
-		h.txns.PartitionsDeleted(gone)
+	after := h.view.Snapshot()
+	change := coordinator.MetadataChange{Snapshot: after, Created: createdTopics(before, after, topics), Deleted: append(gone, h.unknown(topics)...)}
+	if len(change.Created)+len(change.Deleted) > 0 {
+		h.coordinators.MetadataChanged(change)
 	}
 	return resp, nil
+}
+
+// createdTopics returns the topics of an update that are new or have new partitions.
+func createdTopics(before, after *cluster.Snapshot, topics []cluster.TopicUpdate) (names []string) {
+	for _, t := range topics {
+		now, exists := after.Topic(t.Name)
+		old, existed := before.Topic(t.Name)
+		if exists && (!existed || old.ID != now.ID || len(now.Partitions) > len(old.Partitions)) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
 }
 
 // unknown returns deleted partitions that this broker has not known, as after a start during the
@@ -86,7 +99,7 @@ func liveBrokers(version int16, in []kmsg.UpdateMetadataRequestLiveBroker) []clu
 	for _, b := range in {
 		broker := cluster.Broker{ID: b.ID}
 		if b.Rack != nil {
-			broker.Rack = *b.Rack
+			broker.Rack, broker.EmptyRack = *b.Rack, *b.Rack == ""
 		}
 		if version == 0 {
 			broker.Endpoints = []cluster.Endpoint{{Listener: "PLAINTEXT", Host: b.Host, Port: b.Port, SecurityProtocol: "PLAINTEXT"}}

@@ -3,11 +3,123 @@ package api
 //lint:file-ignore ST1005 the texts of errors are Kafka's
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+	"github.com/gracchus-mq/gracchus/txn"
 )
+
+// The first versions that have TRANSACTION_ABORTABLE, and the first ones of version 2 transactions.
+const (
+	firstAbortableProduce = 11
+	firstAbortableCommit  = 4
+
+	firstVersion2Produce = 12
+	firstVersion2Commit  = 5
+	firstVersion2End     = 5
+)
+
+// version2Period returns the period since all brokers have version 2 transactions, or NoPeriod.
+func version2Period(f feature.Finalized) producerstate.Period {
+	if f.Levels[feature.Transaction] < txn.Version2 {
+		return producerstate.NoPeriod
+	}
+	return producerstate.Period(f.Epoch + 1)
+}
+
+// txnGuard makes sure that a partition is in a transaction before the transaction's first batch is
+// appended there (KIP-890). In version 1 the producer has added the partition, and the guard verifies
+// that. In version 2 the guard adds it.
+type txnGuard struct {
+	verifier *txn.Verifier
+	features func() feature.Finalized
+}
+
+// txnCheck is the work of txnGuard for one request: call begin for each batch, and then finish.
+type txnCheck struct {
+	guard      *txnGuard
+	version2   bool
+	producerID int64
+	epoch      int16
+
+	pending []pendingCheck
+	failed  map[protocol.TopicPartition]error // the errors of txn.Verifier; nil if there is none
+}
+
+// pendingCheck is a partition about which the coordinator must be asked.
+type pendingCheck struct {
+	tp       protocol.TopicPartition
+	part     *replica.Partition
+	sequence int32
+	replica.Verification
+}
+
+// begin notes the partition if the coordinator must be asked about it. If this broker does not lead
+// the partition, the append returns that error later.
+func (c *txnCheck) begin(tp protocol.TopicPartition, part *replica.Partition, sequence int32) {
+	var v replica.Verification
+	var needed bool
+	var err error
+	if c.version2 {
+		v, needed, err = part.BeginAdd(c.producerID, c.epoch, sequence, version2Period(c.guard.features()))
+	} else {
+		v, needed, err = part.BeginVerification(c.producerID, c.epoch, sequence)
+	}
+	switch {
+	case errors.Is(err, kerr.InvalidProducerEpoch):
+		c.fail(tp, kerr.InvalidProducerEpoch)
+	case needed:
+		c.pending = append(c.pending, pendingCheck{tp, part, sequence, v})
+	}
+}
+
+// maxAddRounds is how often a partition is added whose response was outdated by a marker.
+const maxAddRounds = 3
+
+// finish asks the coordinator about all partitions at once, and stores the errors in failed.
+//
+// In version 2, a marker that arrives meanwhile is usually that of the previous transaction. If the
+// marker does not say so, because its coordinator lacks version 2, finish asks again.
+func (c *txnCheck) finish(ctx context.Context, id string) {
+	for round := 1; len(c.pending) > 0; round++ {
+		list := c.pending
+		c.pending = nil
+		asked := make([]txn.Verified, len(list))
+		for i := range list {
+			asked[i].TopicPartition = list[i].tp
+		}
+		if c.version2 {
+			c.guard.verifier.Add(ctx, id, c.producerID, c.epoch, asked)
+		} else {
+			c.guard.verifier.Verify(ctx, id, c.producerID, c.epoch, asked)
+		}
+		for i, p := range list {
+			switch current := p.End(asked[i].Err == nil); {
+			case asked[i].Err != nil:
+				c.fail(p.tp, asked[i].Err)
+			case current || !c.version2:
+			case round < maxAddRounds:
+				c.begin(p.tp, p.part, p.sequence)
+			default:
+				c.fail(p.tp, kerr.ConcurrentTransactions)
+			}
+		}
+	}
+}
+
+func (c *txnCheck) fail(tp protocol.TopicPartition, err error) {
+	if c.failed == nil {
+		c.failed = map[protocol.TopicPartition]error{}
+	}
+	c.failed[tp] = err
+}
 
 // unverified translates an error of txn.Verifier for a producer. Versions that do not have
 // TRANSACTION_ABORTABLE get INVALID_TXN_STATE.
@@ -26,10 +138,14 @@ func unverified(err error, abortable bool) error {
 // not look for another leader.
 var retriable = []*kerr.Error{
 	kerr.ConcurrentTransactions, kerr.NetworkException, kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator,
+	kerr.OperationNotAttempted, // the coordinator does not know another partition of the request yet
 }
 
 // unverifiedRecords is unverified for Produce, with Kafka's error messages.
 func unverifiedRecords(err error, version int16) error {
+	if version >= firstVersion2Produce && errors.Is(err, kerr.ConcurrentTransactions) {
+		return kerr.ConcurrentTransactions
+	}
 	for _, e := range retriable {
 		if errors.Is(err, e) {
 			return fmt.Errorf("Unable to verify the partition has been added to the transaction. Underlying error: %s: %w", e.Message, kerr.NotEnoughReplicas)
@@ -40,10 +156,3 @@ func unverifiedRecords(err error, version int16) error {
 	}
 	return err
 }
-
-// firstAbortableProduce is the first version of Produce that has TRANSACTION_ABORTABLE,
-// firstAbortableCommit that of TxnOffsetCommit.
-const (
-	firstAbortableProduce = 11
-	firstAbortableCommit  = 4
-)

@@ -19,13 +19,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/controller"
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/controller"
-	"github.com/gracchus-mq/gracchus/dynconfig"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/feature"
 	"github.com/gracchus-mq/gracchus/internal/inproc"
 	"github.com/gracchus-mq/gracchus/internal/loglevel"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -34,7 +37,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
-	"github.com/gracchus-mq/gracchus/topics"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/txn"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -44,26 +47,28 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // world is a broker with storage in memory and everything that its handlers need, except ZooKeeper:
 // topics, controller and producer ids are fakes. Requests use connections, like those of clients.
 type world struct {
-	t        testing.TB
-	settings *config.Settings
-	view     *cluster.View
-	store    *storage.Store
-	replicas *replica.Replicas
-	groups   *group.Coordinator
-	txns     *txn.Coordinator
-	peers    *peer.Pool
-	old      *fakeOffsets
-	users    fakeUsers
-	topics   *fakeTopics
-	control  *fakeController
-	routes   []server.Route
-	server   *server.Server
-	brokers  *inproc.Listener // listener PLAINTEXT, for brokers and clients
-	clients  *inproc.Listener // listener CLIENT, for clients only
-	conn     net.Conn         // connected to the listener brokers; see call
-	next     int32
-	logs     logBuffer
-	catchUps atomic.Int32 // how often a handler waited for its changes in ZooKeeper
+	finalized       atomic.Pointer[feature.Finalized] // nil: no feature is on
+	t               testing.TB
+	settings        *config.Settings
+	view            *cluster.View
+	store           *storage.Store
+	replicas        *replica.Replicas
+	groups          *group.Coordinator
+	txns            *txn.Coordinator
+	peers           *peer.Pool
+	old             *fakeOffsets
+	users           fakeUsers
+	topics          *fakeTopics
+	control         *fakeController
+	routes          []server.Route
+	server          *server.Server
+	brokers         *inproc.Listener // listener PLAINTEXT, for brokers and clients
+	clients         *inproc.Listener // listener CLIENT, for clients only
+	conn            net.Conn         // connected to the listener brokers; see call
+	next            int32
+	logs            logBuffer
+	coordinatorLogs logBuffer
+	catchUps        atomic.Int32 // how often a handler waited for its changes in ZooKeeper
 }
 
 const (
@@ -97,7 +102,7 @@ func newWorldWithin(t testing.TB, limits server.Config, properties ...string) *w
 	w.settings, _, err = config.Parse(given)
 	check("settings")
 	w.topics = &fakeTopics{w: w, own: map[string]map[string]string{}}
-	var fsys vfs.FS = vfs.NewMem()
+	var fsys vfs.FS = vfstest.NewMem()
 	if given["log.dirs"] != "/data" {
 		fsys = vfs.OS()
 	}
@@ -108,7 +113,7 @@ func newWorldWithin(t testing.TB, limits server.Config, properties ...string) *w
 	check("open")
 	err = errors.Join(w.store.Identify(self, clusterID), w.store.Load(context.Background(), w.topicConfig))
 	check("load")
-	w.replicas, err = replica.New(replica.Config{BrokerID: self, TopicConfig: func(_ context.Context, topic string) (*config.Topic, error) { return w.topicConfig(topic), nil }}, w.store, w.view)
+	w.replicas, err = replica.New(replica.Config{BrokerID: self, InternalTopics: coordinators.InternalTopics(), TopicConfig: func(_ context.Context, topic string) (*config.Topic, error) { return w.topicConfig(topic), nil }}, w.store, w.view)
 	check("replicas")
 	w.brokers, w.clients = inproc.Listen("brokers"), inproc.Listen("clients")
 	w.peers, err = peer.New(peer.Config{BrokerID: self, Listener: "PLAINTEXT", DialSelf: w.brokers.Dial,
@@ -118,18 +123,18 @@ func newWorldWithin(t testing.TB, limits server.Config, properties ...string) *w
 	}, w.view)
 	check("peers")
 	ids := &fakeIDs{}
-	w.groups = newGroups(t, w.settings, w.replicas)
-	w.txns = newTransactions(t, w.settings, w.replicas, w.view, w.peers, ids)
+	set := newCoordinators(t, w.settings, w.replicas, w.view, w.peers, ids, &w.coordinatorLogs)
+	w.groups, w.txns = set.Groups, set.Transactions
 	w.old = &fakeOffsets{at: map[string]int64{}}
-	err = errors.Join(w.store.Start(context.Background()), w.replicas.Start(context.Background()), w.groups.Start(context.Background()), w.peers.Start(context.Background()), w.txns.Start(context.Background()))
+	err = errors.Join(w.store.Start(context.Background()), w.replicas.Start(context.Background()), w.peers.Start(context.Background()), set.Start(context.Background()))
 	check("start")
 	log := slog.New(slog.NewTextHandler(&w.logs, nil))
 	w.routes, err = Routes(Deps{
 		BrokerID: self, ClusterID: clusterID,
-		BrokerEpoch: func() int64 { return 30 }, FeatureEpoch: func() int64 { return 5 },
+		BrokerEpoch: func() int64 { return 30 }, Features: w.features,
 		Settings: w.settings, View: w.view, Store: w.store, Replicas: w.replicas,
-		Topics: w.topics, Controller: w.control, ProducerIDs: ids, Groups: w.groups, Transactions: w.txns, Peers: w.peers, ZooKeeperOffsets: w.old,
-		Users: &w.users, BrokerConfigs: fakeBrokerConfigs{}, ClientQuotas: fakeQuotas{}, Logger: log,
+		Topics: w.topics, Controller: w.control, ProducerIDs: ids, Coordinators: set, ZooKeeperOffsets: w.old,
+		Users: &w.users, BrokerConfigs: fakeBrokerConfigs{}, ClientQuotas: fakeQuotas{}, GroupConfigs: fakeGroupConfigs{}, Logger: log,
 		Levels: loglevel.New(log.Handler()), CatchUp: func(context.Context) { w.catchUps.Add(1) },
 	})
 	check("routes")
@@ -147,7 +152,7 @@ func newWorldWithin(t testing.TB, limits server.Config, properties ...string) *w
 		ctx, cancel := context.WithTimeout(context.Background(), testWait)
 		defer cancel()
 		w.conn.Close()
-		if err := errors.Join(w.txns.Stop(ctx), w.groups.Stop(ctx), w.peers.Stop(ctx), srv.Stop(ctx), w.replicas.Stop(ctx), w.store.Stop(ctx)); err != nil {
+		if err := errors.Join(set.Stop(ctx), w.peers.Stop(ctx), srv.Stop(ctx), w.replicas.Stop(ctx), w.store.Stop(ctx)); err != nil {
 			t.Error(err)
 		}
 	})
@@ -155,38 +160,27 @@ func newWorldWithin(t testing.TB, limits server.Config, properties ...string) *w
 	return w
 }
 
-// newGroups returns a broker's group coordinator. It is not started.
-func newGroups(t testing.TB, settings *config.Settings, replicas *replica.Replicas) *group.Coordinator {
+// newCoordinators returns a broker's coordinators. They are not started.
+func newCoordinators(t testing.TB, settings *config.Settings, replicas *replica.Replicas, view *cluster.View, peers *peer.Pool, ids *fakeIDs, log io.Writer) *coordinators.Set {
 	t.Helper()
-	c, err := group.New(group.Config{
-		Settings:   group.SettingsOf(settings.Broker(), 1<<28),
-		Partitions: func(context.Context) (int32, error) { return settings.Broker().Offsets.Partitions, nil },
-	}, replicas.TopicLog(protocol.ConsumerOffsetsTopic))
-	if err != nil {
-		t.Fatal(err)
-	}
-	replicas.Subscribe(c.RoleChanged)
-	return c
-}
-
-// newTransactions returns a broker's transaction coordinator. It is not started.
-func newTransactions(t testing.TB, settings *config.Settings, replicas *replica.Replicas, view *cluster.View, peers *peer.Pool, ids *fakeIDs) *txn.Coordinator {
-	t.Helper()
-	c, err := txn.New(txn.Config{
-		Settings: txn.SettingsOf(settings.Broker(), 1<<28),
-		PartitionsOf: func(_ context.Context, topic string) (int32, error) {
-			if topic == protocol.TransactionStateTopic {
-				return settings.Broker().Transactions.Partitions, nil
-			}
-			return 0, nil
+	set, err := coordinators.New(coordinators.Deps{
+		Config: settings.Broker(), HeapBytes: 4 << 30, Replicas: replicas, View: view, Peers: peers, NextProducerID: ids.Next,
+		Features: func() feature.Finalized {
+			return feature.Finalized{Levels: map[string]int16{feature.Group: 1, feature.Share: 1}}
 		},
-		NextProducerID: ids.Next,
-	}, replicas.TopicLog(protocol.TransactionStateTopic), view, peers)
+		BrokerID:    settings.Broker().ID,
+		TopicIDs:    func(context.Context) (map[protocol.TopicID]bool, error) { return nil, errors.ErrUnsupported },
+		CreateTopic: func(context.Context, string) error { return errors.ErrUnsupported },
+		PartitionsOf: func(_ context.Context, topic string) (int32, error) {
+			internal, _ := coordinators.InternalTopic(settings.Broker(), topic)
+			return internal.Partitions, nil
+		},
+		Logger: func(string) *slog.Logger { return slog.New(slog.NewTextHandler(log, nil)) },
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	replicas.Subscribe(c.RoleChanged)
-	return c
+	return set
 }
 
 // logBuffer stores the log.
@@ -247,7 +241,7 @@ func (w *world) dial(l *inproc.Listener) net.Conn {
 	return c
 }
 
-// send writes a request without waiting for the reply.
+// send writes a request without waiting for the response.
 func (w *world) send(c net.Conn, req kmsg.Request, version int16) {
 	req.SetVersion(version)
 	w.next++
@@ -256,7 +250,7 @@ func (w *world) send(c net.Conn, req kmsg.Request, version int16) {
 	}
 }
 
-// receive reads the reply to req. It checks that the reply is the same as kmsg's encoding.
+// receive reads the response to req. It checks that the response is the same as kmsg's encoding.
 func (w *world) receive(c net.Conn, req kmsg.Request) kmsg.Response {
 	w.t.Helper()
 	c.SetReadDeadline(time.Now().Add(testWait))
@@ -366,7 +360,7 @@ func batch(n, size int) []byte {
 func produceOne(topic string, partition int32, acks int16, records []byte) *kmsg.ProduceRequest {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = acks, 1000
-	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: records}}}}
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: topic, TopicID: topicID(topic), Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: records}}}}
 	return req
 }
 
@@ -464,11 +458,11 @@ func (f *fakeTopics) Configs(_ context.Context, topics []string) ([]zkmeta.Confi
 	return entries, f.err
 }
 
-func (f *fakeTopics) AlterConfigs(_ context.Context, topic string, values []topics.ConfigOp, validateOnly bool) error {
+func (f *fakeTopics) AlterConfigs(_ context.Context, topic string, values []topics.ConfigOp, _ topics.RelayRights, validateOnly bool) error {
 	return f.note("replace "+topic, values, validateOnly)
 }
 
-func (f *fakeTopics) IncrementalAlterConfigs(_ context.Context, topic string, ops []topics.ConfigOp, validateOnly bool) error {
+func (f *fakeTopics) IncrementalAlterConfigs(_ context.Context, topic string, ops []topics.ConfigOp, _ topics.RelayRights, validateOnly bool) error {
 	return f.note("change "+topic, ops, validateOnly)
 }
 
@@ -538,4 +532,11 @@ type fakeIDs struct{ last int64 }
 func (f *fakeIDs) Next(context.Context) (int64, error) {
 	f.last++
 	return f.last, nil
+}
+
+func (w *world) features() feature.Finalized {
+	if f := w.finalized.Load(); f != nil {
+		return *f
+	}
+	return feature.Finalized{Epoch: 5}
 }

@@ -9,24 +9,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/growstack"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/txn"
 )
 
 // writeTxnMarkers ends transactions in partitions that this broker leads. Transaction coordinators
 // send the request, and operators who abort a hanging transaction.
 type writeTxnMarkers struct {
-	replicas *replica.Replicas
-	groups   *group.Coordinator
-	timeout  time.Duration
-	codes    codes
+	replicas     *replica.Replicas
+	coordinators *coordinators.Set
+	timeout      time.Duration
+	codes        codes
 }
 
 func (h *writeTxnMarkers) handle(ctx context.Context, r *server.Request, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
+	txn.ReadMarkerVersions(req)
 	w := newMarkersWait(req)
 	if !r.FilterCluster(acl.Alter) { // operators need this right, and brokers the other one
 		if err := clusterError(r, acl.ClusterAction); err != nil {
@@ -46,7 +49,10 @@ func (h *writeTxnMarkers) writeAll(req *kmsg.WriteTxnMarkersRequest, w *markersW
 	i := 0
 	for j := range req.Markers {
 		m := &req.Markers[j]
-		marker := replica.TxnMarker{ProducerID: m.ProducerID, Epoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed}
+		marker := replica.TxnMarker{
+			ProducerID: m.ProducerID, Epoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Commit: m.Committed,
+			Version2: m.TransactionVersion >= txn.Version2,
+		}
 		for _, topic := range m.Topics {
 			for _, n := range topic.Partitions {
 				at, tp := i, protocol.TopicPartition{Topic: topic.Topic, Partition: n}
@@ -71,8 +77,8 @@ func (h *writeTxnMarkers) write(tp protocol.TopicPartition, m replica.TxnMarker,
 		return
 	}
 	part.AppendMarker(m, func(offset int64, err error) {
-		if err == nil && tp.Topic == protocol.ConsumerOffsetsTopic {
-			h.groups.EndTransaction(tp.Partition, group.TransactionEnd{ProducerID: m.ProducerID, Commit: m.Commit, At: offset})
+		if err == nil {
+			h.coordinators.MarkerWritten(tp, coordinator.Marker{ProducerID: m.ProducerID, Commit: m.Commit, Offset: offset})
 		}
 		done(err)
 	})

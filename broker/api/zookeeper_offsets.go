@@ -13,7 +13,7 @@ import (
 )
 
 // zookeeperOffsets stores committed offsets in ZooKeeper, for version 0 of OffsetCommit and
-// OffsetFetch. As in Kafka, the group coordinator is not involved, and any broker answers.
+// OffsetFetch. As in Kafka, the group coordinator is not involved, and any broker responds.
 type zookeeperOffsets struct {
 	store  ZooKeeperOffsets
 	view   *cluster.View
@@ -39,7 +39,7 @@ func (z *zookeeperOffsets) commit(ctx context.Context, c *group.Commit) {
 	}
 }
 
-// fetch answers for one group. A partition without a committed offset is unknown.
+// fetch returns the response for one group. A partition without a committed offset is unknown.
 func (z *zookeeperOffsets) fetch(ctx context.Context, q *kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
 	s := z.view.Snapshot()
 	var list []zkmeta.ConsumerOffset // of existing topics

@@ -32,7 +32,7 @@ type collector struct {
 	throttled          []uint32 // partitions whose records a follower does not get yet
 }
 
-// run reads the partitions. It reports whether the fetch can be answered: there are enough bytes,
+// run reads the partitions. It reports whether the fetch can get its response: there are enough bytes,
 // or the request does not wait.
 func (c *collector) run() (done bool) {
 	if c.req.Refuse != nil {
@@ -57,7 +57,7 @@ func (c *collector) run() (done bool) {
 	return false
 }
 
-// readChanged reads the partitions that have changed. It reports whether the fetch can be answered.
+// readChanged reads the partitions that have changed. It reports whether the fetch can get its response.
 func (c *collector) readChanged() (done bool) {
 	c.readAll(c.set.takeQueue(c.tokens))
 	if c.bytes == 0 && !c.urgent {
@@ -80,7 +80,7 @@ func (c *collector) refuse() {
 	}
 }
 
-// done reports whether the results are enough for an answer.
+// done reports whether the results are enough for a response.
 func (c *collector) done() bool {
 	return c.urgent || c.bytes >= c.minBytes || c.bytes > 0 && c.atSegmentEnd()
 }
@@ -129,7 +129,7 @@ func (c *collector) readAgain() {
 }
 
 // postpone drops the results, which are not enough yet, and remembers their partitions. They are
-// read again for the answer.
+// read again for the response.
 func (c *collector) postpone() {
 	for _, t := range c.resultTokens {
 		if c.set.entries[t].partition != nil && c.set.watch(t) {
@@ -161,7 +161,8 @@ func (c *collector) release() {
 
 // maxOpenFiles is how many files one response keeps open, so that a fetch of ten thousand
 // partitions does not need ten thousand descriptors. The records of further partitions are read
-// into memory, within the byte limit of the response.
+// into memory, within the byte limit of the response. So are all records while the broker is short of
+// descriptors, because a client may be slow to read its response.
 const maxOpenFiles = 64
 
 // load reads the records into memory and releases their file.
@@ -179,7 +180,7 @@ func (c *collector) readPartition(token uint32) {
 	res, err := c.read(token)
 	result := Result{Key: e.key(), Offset: e.data.Offset, MaxBytes: e.data.MaxBytes, Err: err, ReadResult: res}
 	if res.Range.File != nil {
-		if c.openFiles < maxOpenFiles {
+		if c.openFiles < maxOpenFiles && !res.Range.FilesScarce() {
 			c.openFiles++
 		} else if err = result.load(); err != nil {
 			result.Err = err

@@ -8,26 +8,26 @@ import "time"
 type Delayed struct {
 	collector collector
 	respond   func([]Result, time.Duration) Response // releases the set or session, and returns the response
-	answer    func(Response)
+	deliver   func(Response)
 	resume    func() // continues the fetch
 	timer     *time.Timer
 
-	ended        bool // guarded by set.mu: answer with what there is
-	disconnected bool // guarded by set.mu: the client does not read the answer
+	ended        bool // guarded by set.mu: respond with what there is
+	disconnected bool // guarded by set.mu: the client does not read the response
 }
 
 // fewPartitions is how many partitions a fetch may read in the goroutine that has changed one.
 const fewPartitions = 32
 
-// Start starts to wait. answer is called once, before Start returns or later, and possibly in
+// Start starts to wait. deliver is called once, before Start returns or later, and possibly in
 // another goroutine. It must not block. protect, if not nil, wraps the functions that run in
 // goroutines of others, to which a panic must not spread.
-func (d *Delayed) Start(answer func(Response), protect func(func()) func()) {
+func (d *Delayed) Start(deliver func(Response), protect func(func()) func()) {
 	run := d.run
 	if protect != nil {
 		run = protect(run)
 	}
-	d.answer, d.resume = answer, run
+	d.deliver, d.resume = deliver, run
 	if d.collector.full && d.collector.set.size() > fewPartitions {
 		d.resume = func() { go run() } // a full response reads every partition
 	}
@@ -35,7 +35,7 @@ func (d *Delayed) Start(answer func(Response), protect func(func()) func()) {
 	run()
 }
 
-// End ends the wait: the fetch is answered with what there is, or with an empty response if the
+// End ends the wait: the response has what there is, or is empty if the
 // client has disconnected. End may be called at any time, also before Start, and repeatedly.
 func (d *Delayed) End(disconnected bool) {
 	s := d.collector.set
@@ -56,10 +56,10 @@ func (d *Delayed) End(disconnected bool) {
 type step int
 
 const (
-	stepWait   step = iota // the set has the fetch again, and another goroutine may continue it
-	stepRead               // read the partitions that have changed
-	stepAnswer             // answer with what there is
-	stepDrop               // the client has disconnected
+	stepWait    step = iota // the set has the fetch again, and another goroutine may continue it
+	stepRead                // read the partitions that have changed
+	stepRespond             // respond with what there is
+	stepDrop                // the client has disconnected
 )
 
 // next returns the next step. If that is stepWait it puts the fetch back into its set.
@@ -71,7 +71,7 @@ func (d *Delayed) next() step {
 	case d.disconnected:
 		return stepDrop
 	case d.ended:
-		return stepAnswer
+		return stepRespond
 	case s.changed:
 		return stepRead
 	}
@@ -95,7 +95,7 @@ func (d *Delayed) run() {
 				return
 			}
 			c.postpone()
-		case stepAnswer:
+		case stepRespond:
 			c.readAgain()
 			d.finish(d.response())
 			return
@@ -109,7 +109,7 @@ func (d *Delayed) run() {
 
 func (d *Delayed) finish(resp Response) {
 	d.timer.Stop()
-	d.answer(resp)
+	d.deliver(resp)
 }
 
 // response returns the response with the collected results, or without them if the client is

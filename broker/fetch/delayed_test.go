@@ -386,12 +386,12 @@ func TestAnsweredByWhoMoves(t *testing.T) {
 		}
 		c.partitions["t"][2].append(1)
 		if expect(t, got, "t-0:0 t-1:3 t-2:1 "); answered != 1 {
-			t.Errorf("%d replies, want 1", answered)
+			t.Errorf("%d responses, want 1", answered)
 		}
 		wait.End(false)
 		c.partitions["t"][2].append(1)
 		if answered != 1 {
-			t.Errorf("%d replies, want 1", answered)
+			t.Errorf("%d responses, want 1", answered)
 		}
 	}
 }
@@ -433,7 +433,7 @@ func TestEndOfWait(t *testing.T) {
 			}
 			wait.End(gone)
 			if len(answers) != 1 {
-				t.Fatalf("%d replies, want 1", len(answers))
+				t.Fatalf("%d responses, want 1", len(answers))
 			}
 			// The client has not read the records. They are still in the queue.
 			want, next := "t-0:2 ", ""
@@ -472,7 +472,7 @@ func TestOneAnswer(t *testing.T) {
 		wait.Start(func(Response) { answers.Add(1); all.Done() }, nil)
 		all.Wait()
 		if n := answers.Load(); n != 1 {
-			t.Fatalf("%d replies, want 1", n)
+			t.Fatalf("%d responses, want 1", n)
 		}
 	}
 }

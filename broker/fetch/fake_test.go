@@ -36,6 +36,8 @@ type fakePartition struct {
 	preferred     int32 // the replica that consumers should read from; 0: this one
 	awaitsCommits bool
 	throttled     bool // followers get no records
+
+	log *commitlog.Log // if set, the records come from its files
 }
 
 type watch struct {
@@ -71,6 +73,11 @@ func (p *fakePartition) Read(r replica.ReadRequest) (replica.ReadResult, error) 
 	if p.throttled && res.End > r.Offset {
 		res.Throttled = true
 		return res, nil
+	}
+	if p.log != nil {
+		var err error
+		res.Range, err = p.log.Reader.Read(r.Offset, r.MaxBytes, res.End, r.MinOne)
+		return res, err
 	}
 	n := int(min(res.End-r.Offset, int64(r.MaxBytes)))
 	if n < max(p.batch, 1) && res.End > r.Offset {

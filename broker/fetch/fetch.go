@@ -90,7 +90,7 @@ type Reader struct {
 // IsFollower reports whether a follower fetches.
 func (r *Reader) IsFollower() bool { return r.ReplicaID >= 0 }
 
-// Response is the answer to a Request. The caller releases the ranges in Results.
+// Response is the result of a Request. The caller releases the ranges in Results.
 type Response struct {
 	// Err is an error of the whole request: kerr.FetchSessionIDNotFound,
 	// InvalidFetchSessionEpoch or FetchSessionTopicIDError.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -74,7 +74,7 @@ func newManager(slots int, lookup lookup) (*Manager, error) {
 	return &Manager{slots: slots, maxPartitions: maxPartitions, lookup: lookup, sessions: map[int32]*session{}}, nil
 }
 
-// Fetch answers a request. If the request has to wait, Fetch returns a Delayed instead, which the
+// Fetch serves a request. If the request has to wait, Fetch returns a Delayed instead, which the
 // caller starts. ctx is the context of the client's connection. When it ends, the caller ends the
 // delayed fetch.
 //
@@ -110,7 +110,7 @@ func (m *Manager) Fetch(ctx context.Context, req *Request) (Response, *Delayed) 
 	})
 }
 
-// full answers a request that names all its partitions. With keep, it creates a session if there is
+// full serves a request that names all its partitions. With keep, it creates a session if there is
 // room.
 func (m *Manager) full(ctx context.Context, req *Request, keep bool) (Response, *Delayed) {
 	set := newSet(req.ByID, len(req.Partitions))

@@ -3,11 +3,11 @@ package server
 import "golang.org/x/sys/unix"
 
 // acked returns how many bytes the peer has acknowledged, or 0 if this is unknown.
-func (c *conn) acked() (n uint64) {
-	if c.sender.raw == nil {
+func (s *sender) acked() (n uint64) {
+	if s.raw == nil {
 		return 0
 	}
-	c.sender.raw.Control(func(fd uintptr) {
+	s.raw.Control(func(fd uintptr) {
 		if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
 			n = info.Bytes_acked
 		}

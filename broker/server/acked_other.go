@@ -2,5 +2,5 @@
 
 package server
 
-// acked is unknown on this system. A reply then counts as stalled until all of it has been sent.
-func (c *conn) acked() uint64 { return 0 }
+// acked is unknown on this system. A response then counts as stalled until all of it has been sent.
+func (s *sender) acked() uint64 { return 0 }

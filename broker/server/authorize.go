@@ -98,6 +98,13 @@ func (r *Request) Operations(t acl.ResourceType, name string) int32 {
 	return int32(r.conn.rights.Allowed(t, name).Supported(t))
 }
 
+// GroupOperations is Operations for a group in the responses that Kafka 3.9 lacks. They also have the
+// operations on the group's settings.
+func (r *Request) GroupOperations(name string) int32 {
+	allowed := r.conn.rights.Allowed(acl.Group, name)
+	return int32(allowed.Supported(acl.Group) | allowed&acl.SetOf(acl.DescribeConfigs, acl.AlterConfigs))
+}
+
 // Restricted reports whether ACLs decide what the sender may do.
 func (r *Request) Restricted() bool { return r.conn.srv.cfg.ACLs != nil && !r.Listener.Internal }
 

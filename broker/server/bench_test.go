@@ -17,15 +17,15 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// sink answers with four bytes, like a produce.
+// sink responds with four bytes, like a produce.
 func sink(_ context.Context, r *Request) error {
-	p := r.NewReply()
+	p := r.NewResponse()
 	p.Buf = append(p.Buf, 0, 0, 0, 0)
 	r.Send(p)
 	return nil
 }
 
-// BenchmarkRequest measures one request and its reply over loopback. TestAllocationsPerRequest
+// BenchmarkRequest measures one request and its response over loopback. TestAllocationsPerRequest
 // checks that allocations do not grow with the request.
 func BenchmarkRequest(b *testing.B) {
 	for _, size := range []int{100, 16 << 10, 1 << 20} {
@@ -50,7 +50,7 @@ func byteName(n int) string {
 	return fmt.Sprintf("%dB", n)
 }
 
-// BenchmarkFetchSend measures a reply with one file range over loopback, once read into memory and
+// BenchmarkFetchSend measures a response with one file range over loopback, once read into memory and
 // once sent by the kernel. sendfileThreshold should be the size at which both take the same time.
 func BenchmarkFetchSend(b *testing.B) {
 	f, err := os.Create(filepath.Join(b.TempDir(), "log"))
@@ -65,15 +65,15 @@ func BenchmarkFetchSend(b *testing.B) {
 		b.Fatal(err)
 	}
 	for size := 1 << 10; size <= 1<<20; size *= 4 {
-		send := map[string]func(*Reply) error{
-			"copied": func(p *Reply) error {
+		send := map[string]func(*Response) error{
+			"copied": func(p *Response) error {
 				p.Grow(size)
 				n := len(p.Buf)
 				p.Buf = p.Buf[:n+size]
 				_, err := f.ReadAt(p.Buf[n:], 0)
 				return err
 			},
-			"sendfile": func(p *Reply) error {
+			"sendfile": func(p *Response) error {
 				p.files = append(p.files, filePart{Range{File: diskFile{f}, Len: size}, len(p.Buf)})
 				p.fileBytes += int64(size)
 				return nil
@@ -82,7 +82,7 @@ func BenchmarkFetchSend(b *testing.B) {
 		for _, way := range []string{"copied", "sendfile"} {
 			b.Run(byteName(size)+"/"+way, func(b *testing.B) {
 				fetch := func(_ context.Context, r *Request) error {
-					p := r.NewReply()
+					p := r.NewResponse()
 					p.Buf = append(p.Buf, make([]byte, 60)...) // what a response has beside the records
 					if err := send[way](p); err != nil {
 						return err
@@ -91,11 +91,11 @@ func BenchmarkFetchSend(b *testing.B) {
 					return nil
 				}
 				c := benchConn(b, Route{Key: protocol.Fetch, Max: 4, Handle: fetch})
-				request, reply := frame(protocol.Fetch, 4, 1, ""), make([]byte, 8+60+size)
+				request, response := frame(protocol.Fetch, 4, 1, ""), make([]byte, 8+60+size)
 				b.SetBytes(int64(size))
 				b.ReportAllocs()
 				for b.Loop() {
-					ask(b, c, request, reply)
+					ask(b, c, request, response)
 				}
 			})
 		}
@@ -117,8 +117,8 @@ func TestAllocationsPerRequest(t *testing.T) {
 func benchServer(tb testing.TB, size int) (net.Conn, func(net.Conn)) {
 	c := benchConn(tb, Route{Key: protocol.Produce, Max: 8, Handle: sink})
 	request := frame(protocol.Produce, 3, 1, strings.Repeat("x", size))
-	var reply [12]byte
-	return c, func(c net.Conn) { ask(tb, c, request, reply[:]) }
+	var response [12]byte
+	return c, func(c net.Conn) { ask(tb, c, request, response[:]) }
 }
 
 // benchConn starts a server with one route and connects to it.
@@ -141,15 +141,15 @@ func benchConn(tb testing.TB, route Route) net.Conn {
 	return c
 }
 
-// ask sends a request and reads a reply of known size.
-func ask(tb testing.TB, c net.Conn, request, reply []byte) {
+// ask sends a request and reads a response of known size.
+func ask(tb testing.TB, c net.Conn, request, response []byte) {
 	if _, err := c.Write(request); err != nil {
 		tb.Fatal(err)
 	}
-	if _, err := io.ReadFull(c, reply); err != nil {
+	if _, err := io.ReadFull(c, response); err != nil {
 		tb.Fatal(err)
 	}
-	if int(binary.BigEndian.Uint32(reply)) != len(reply)-4 {
-		tb.Fatalf("a reply of %d bytes says that it has %d", len(reply)-4, binary.BigEndian.Uint32(reply))
+	if int(binary.BigEndian.Uint32(response)) != len(response)-4 {
+		tb.Fatalf("a response of %d bytes says that it has %d", len(response)-4, binary.BigEndian.Uint32(response))
 	}
 }

@@ -17,57 +17,57 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/quota"
 	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
 // conn is one connection. Its reader goroutine owns every field without another comment.
 type conn struct {
-	srv      *Server
-	number   uint64 // see Request.Connection
-	listener *Listener
-	net      net.Conn
-	tls      *tlsSocket      // nil without TLS
-	host     string          // the peer's address without port
-	ctx      context.Context // ends when the connection is closed
-	cancel   context.CancelFunc
-	frames   frameReader
-	sender   sender // used by one writing goroutine at a time
-	replies  replyQueue
-	request  Request // reused: handlers must not keep it
-	handled  uint64  // number of requests so far
+	srv       *Server
+	number    uint64 // see Request.Connection
+	listener  *Listener
+	net       net.Conn
+	tls       *tlsSocket      // nil without TLS
+	host      string          // the peer's address without port
+	ctx       context.Context // ends when the connection is closed
+	cancel    context.CancelFunc
+	frames    frameReader
+	sender    sender // used by one writing goroutine at a time
+	responses responseQueue
+	request   Request // reused: handlers must not keep it
+	handled   uint64  // number of requests so far
 
 	principal security.Principal // who the client is
-	login     *login             // nil if no login is under way
-	session   *session           // of the last login, nil without one
+	auth      *saslExchange      // nil unless the client is authenticating
+	session   *session           // of the last authentication, nil without one
 	aclHost   string             // host in the spelling of ACLs; "" if nothing is decided by ACLs
 	rights    acl.Cache          // see updateRights
 
 	throttledUntil atomic.Int64 // the end of a quota's pause in Unix nanoseconds, 0 if there is none
 
 	closeOnce sync.Once
-	answered  atomic.Bool // a reply has been written
+	responded atomic.Bool // a response has been written
 	software  atomic.Pointer[clientSoftware]
 	// lastActive is when bytes were last read or written. frameDeadline is when the current large
-	// frame must be complete, and newcomerDeadline when the TLS handshake and the login must be. They
+	// frame must be complete, and handshakeDeadline when the TLS handshake and SASL authentication must be. They
 	// are 0 if there is nothing to complete. All are in Unix nanoseconds. Server.sweep reads them.
-	lastActive       atomic.Int64
-	frameDeadline    atomic.Int64
-	newcomerDeadline atomic.Int64
-	largeFrame       largeFrame // the large frame that is being read
-	holds            bool       // the kernel holds back the last reply; see mayHold
-	single           [1]*Reply
-	closeReason      atomic.Pointer[string] // why the server has closed the connection
+	lastActive        atomic.Int64
+	frameDeadline     atomic.Int64
+	handshakeDeadline atomic.Int64
+	largeFrame        largeFrame // the large frame that is being read
+	holds             bool       // the kernel holds back the last response; see mayHold
+	single            [1]*Response
+	closeReason       atomic.Pointer[string] // why the server has closed the connection
 
 	broker            bool // see Request.FromBroker
 	follower          bool // see FromFollower
 	quotaClient       *quota.Client
 	transfer          transferTime
-	budgets           *budgets     // used by the current request
-	reserved, waiting int64        // bytes taken by Reserve and TryReserveForWait
-	countedRoute      *Route       // the route whose MaxConcurrent counts the current request
-	replyBudget       *replyBudget // counts the reply while the handler makes it
+	budgets           *budgets        // used by the current request
+	reserved, waiting int64           // bytes taken by Reserve and TryReserveForWait
+	countedRoute      *Route          // the route whose MaxConcurrent counts the current request
+	responseBudget    *responseBudget // counts the response while the handler makes it
 }
 
 func newConn(s *Server, l *Listener, nc net.Conn) *conn {
@@ -77,9 +77,9 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 		c.aclHost, c.rights = acl.Host(c.host), acl.Cache{}
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.frames = frameReader{conn: nc, waitTurn: c.waitTurn, pool: s.pool, max: int(s.cfg.MaxFrameBytes), limit: c.frameLimit, touch: c.touch, deadline: &c.frameDeadline, largeFrame: &c.largeFrame}
+	c.frames = frameReader{conn: nc, waitPipeline: c.waitPipeline, pool: s.pool, max: int(s.cfg.MaxFrameBytes), limit: c.frameLimit, touch: c.touch, deadline: &c.frameDeadline, largeFrame: &c.largeFrame}
 	c.frames.transfer = &c.transfer
-	c.sender = sender{conn: nc, touch: c.touch, transfer: &c.transfer}
+	c.sender = sender{conn: nc, pool: s.pool, touch: c.touch, transfer: &c.transfer}
 	if !l.Internal {
 		c.frames.budgets = c.budgetsFor
 		c.frames.wideChunks = s.clients.frames
@@ -97,10 +97,10 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	}
 	c.frames.init()
 	c.sender.init()
-	c.replies.init(c.write, c.writeNow, s.spawn)
+	c.responses.init(c.write, c.writeNow, s.spawn)
 	c.touch()
 	if l.TLS != nil || l.SASL != nil {
-		c.newcomerDeadline.Store(c.lastActive.Load() + int64(newcomerLimit))
+		c.handshakeDeadline.Store(c.lastActive.Load() + int64(handshakeTimeout))
 	}
 	return c
 }
@@ -132,32 +132,32 @@ func (c *conn) frameLimit(key, _ int16) int32 {
 // serve reads and handles requests until the connection ends.
 func (c *conn) serve() {
 	if c.tls != nil {
-		if err := c.handshake(); err != nil {
-			c.reportHandshake(err)
+		if err := c.tls.handshake(); err != nil {
+			c.tls.reportHandshake(err)
 			if !c.ending() {
-				c.linger()
+				c.tls.linger()
 			}
 			c.close()
 			return
 		}
 	}
-	err := c.logIn(nil)
-	c.newcomerDeadline.Store(0)
+	err := c.authenticate(nil)
+	c.handshakeDeadline.Store(0)
 	if err == nil {
 		err = c.loop()
 		c.sendHeld() // the kernel discards it if the socket is closed with unread requests
 	}
 	if err == nil {
-		// The server drains or the client has closed its side. Answer the outstanding requests now,
+		// The server drains or the client has closed its side. Respond to the outstanding requests now,
 		// without waiting for more data.
-		c.replies.endDelayed()
-		err = c.replies.waitEmpty()
+		c.responses.endDelayed()
+		err = c.responses.waitEmpty()
 	}
 	if c.ctx.Err() != nil {
 		err = errClosed // closed by another goroutine: later errors say nothing new
 	}
 	c.close()
-	c.replies.waitDelayed()
+	c.responses.waitDelayed()
 	c.frames.close()
 	c.releaseBudgets()
 	if why := c.closeReason.Load(); why != nil {
@@ -182,14 +182,14 @@ func (c *conn) loop() error {
 		default:
 			var violation *frameError
 			if errors.As(err, &violation) {
-				c.waitReplies()
+				c.waitResponses()
 			}
 			return err
 		}
 		if err := c.handleFrame(frame); err != nil {
 			var crash *panicError
-			if !errors.As(err, &crash) { // after a panic, a queued reply may never be released
-				c.waitReplies()
+			if !errors.As(err, &crash) { // after a panic, a queued response may never be released
+				c.waitResponses()
 			}
 			return err
 		}
@@ -201,21 +201,21 @@ func (c *conn) loop() error {
 	}
 }
 
-// waitReplies waits until the replies to earlier requests have been sent, before the connection is
+// waitResponses waits until the responses to earlier requests have been sent, before the connection is
 // closed because of a refused request. Kafka does not read the refused request before, so clients
 // see the same.
-func (c *conn) waitReplies() {
+func (c *conn) waitResponses() {
 	c.frames.release()
-	c.replies.waitEmpty()
+	c.responses.waitEmpty()
 }
 
 // waitBeforeRead waits before the next request is read: for the end of a quota's pause, and for
-// room if too many replies are outstanding.
+// room if too many responses are outstanding.
 func (c *conn) waitBeforeRead() error {
 	if err := c.waitThrottled(); err != nil {
 		return err
 	}
-	return c.replies.waitRoom(c.srv.cfg.ConnectionInFlightBytes)
+	return c.responses.waitRoom(c.srv.cfg.ConnectionInFlightBytes)
 }
 
 // waitThrottled waits for the end of a quota's pause.
@@ -235,20 +235,20 @@ func (c *conn) waitThrottled() error {
 	return nil
 }
 
-// waitTurn waits until a request with this key can be handled. A large frame is read only then.
+// waitPipeline waits until a request with this key can be handled. A large frame is read only then.
 // Otherwise it would take memory that other connections need, while this connection waits for a
-// reply.
-func (c *conn) waitTurn(key int16) error {
-	if c.replies.empty() || c.overlaps(c.srv.routes.find(key)) {
+// response.
+func (c *conn) waitPipeline(key int16) error {
+	if c.responses.empty() || c.overlaps(c.srv.routes.find(key)) {
 		return nil
 	}
-	if err := c.replies.waitEmpty(); err != nil {
+	if err := c.responses.waitEmpty(); err != nil {
 		return err
 	}
-	return c.waitThrottled() // the reply may have started a pause
+	return c.waitThrottled() // the response may have started a pause
 }
 
-// overlaps reports whether a request can be handled while replies to earlier ones are outstanding.
+// overlaps reports whether a request can be handled while responses to earlier ones are outstanding.
 func (c *conn) overlaps(route *Route) bool {
 	return route != nil && route.Overlap && c.request.Header.Key == route.Key
 }
@@ -261,13 +261,13 @@ func (c *conn) handleFrame(frame []byte) error {
 	}
 	if c.session.ends() {
 		switch c.session.request(h.Key, time.Now()) {
-		case logInAgain:
-			if err := c.replies.waitEmpty(); err != nil {
+		case reauthenticate:
+			if err := c.responses.waitEmpty(); err != nil {
 				return err
 			}
-			return c.logIn(frame)
+			return c.authenticate(frame)
 		case sessionEnded:
-			c.srv.log.Debug("the client has not logged in again in time", "client", c.net.RemoteAddr().String(), "listener", c.listener.Name)
+			c.srv.log.Debug("the client has not re-authenticated in time", "client", c.net.RemoteAddr().String(), "listener", c.listener.Name)
 			return errClosed
 		}
 	}
@@ -280,29 +280,29 @@ func (c *conn) handleFrame(frame []byte) error {
 	case route.InterBroker && !c.servesBrokers():
 		return &frameError{fmt.Sprintf("%s is for brokers and not served on listener %s", h.Key, c.listener.Name)}
 	}
-	alone := c.replies.empty()
+	alone := c.responses.empty()
 	if !alone && !c.overlaps(route) {
-		if err := c.replies.waitEmpty(); err != nil {
+		if err := c.responses.waitEmpty(); err != nil {
 			return err
 		}
 		alone = true
 	}
-	if err := c.waitThrottled(); err != nil { // again: replies sent since the read may have started a pause
+	if err := c.waitThrottled(); err != nil { // again: responses sent since the read may have started a pause
 		return err
 	}
 	if !c.listener.Internal {
-		if err := c.waitForTurn(route); err != nil {
+		if err := c.acquireSlot(route); err != nil {
 			return err
 		}
 		if err := route.budget.waitRoom(c); err != nil {
 			return err
 		}
-		c.replyBudget = route.budget
+		c.responseBudget = route.budget
 	}
 	c.budgets = c.budgetsFor(int16(h.Key))
 	c.request = Request{Header: h, Body: body, Listener: c.listener, ClientHost: c.host, Principal: c.principal, conn: c, route: route, size: len(frame)}
+	c.updateRights() // first, because the rights decide whether a relay's copy counts against a quota
 	c.request.usage = c.usageOf(&c.request)
-	c.updateRights()
 	c.request.begin()
 	if c.srv.logsRequests() {
 		defer c.logRequest(time.Now(), h, len(frame))
@@ -310,10 +310,10 @@ func (c *conn) handleFrame(frame []byte) error {
 	if err := c.handle(&c.request); err != nil {
 		return err
 	}
-	if c.login != nil {
-		c.login.versionsAnswered(c.request.response)
+	if c.auth != nil {
+		c.auth.state.versionsSent(c.request.response)
 	}
-	return c.answer(&c.request, alone)
+	return c.respond(&c.request, alone)
 }
 
 // handle runs the handler. A panic in it ends only this connection.
@@ -334,10 +334,10 @@ type panicError struct {
 
 func (e *panicError) Error() string { return fmt.Sprintf("panic: %v", e.value) }
 
-// answer sends or queues what the handler has decided. Quotas apply to all replies: here, in
-// Request.Queue and in DelayedReply.Send.
-func (c *conn) answer(r *Request, alone bool) error {
-	var p *Reply
+// respond sends or queues what the handler has decided. Quotas apply to all responses: here, in
+// Request.Queue and in DelayedResponse.Send.
+func (c *conn) respond(r *Request, alone bool) error {
+	var p *Response
 	if r.outcome != send || !alone {
 		c.sendHeld()
 	}
@@ -352,18 +352,18 @@ func (c *conn) answer(r *Request, alone bool) error {
 		c.releaseBudgets()
 		return nil
 	case send:
-		p = r.reply
+		p = r.encoded
 		c.throttle(&r.usage, p)
 	case respond:
 		p = c.encode(r)
 	default:
 		return errUndecided
 	}
-	r.reply, r.response = nil, nil
+	r.encoded, r.response = nil, nil
 	t := r.end()
 	if !alone {
 		c.releaseBudgets()
-		c.replies.push(p, int64(len(r.Body)), nil, t).Release()
+		c.responses.push(p, int64(len(r.Body)), nil, t).Release()
 		return nil
 	}
 	c.single[0] = p
@@ -376,7 +376,7 @@ func (c *conn) answer(r *Request, alone bool) error {
 		err = c.writeHeld(p)
 	} else {
 		c.holds = false // the kernel sends all of it now
-		err = c.writeReplies(c.single[:])
+		err = c.writeResponses(c.single[:])
 	}
 	t.count(t.handled, c.lastActive.Load(), p.ErrorCode)
 	p.recycle()
@@ -386,11 +386,11 @@ func (c *conn) answer(r *Request, alone bool) error {
 	return err
 }
 
-// mayHold reports whether the kernel may hold back the reply until the next one. That is so if a
+// mayHold reports whether the kernel may hold back the response until the next one. That is so if a
 // producer has sent its next request already, and this broker has read it. One packet then has both
-// replies, which saves much of their cost. If the next request takes long after all, the kernel sends
-// the reply after 200 ms.
-func (c *conn) mayHold(r *Request, p *Reply) bool {
+// responses, which saves much of their cost. If the next request takes long after all, the kernel sends
+// the response after 200 ms.
+func (c *conn) mayHold(r *Request, p *Response) bool {
 	if c.sender.raw == nil || c.sender.tls != nil || !r.route.Overlap || len(p.files) > 0 || c.throttledUntil.Load() != 0 {
 		return false
 	}
@@ -398,8 +398,8 @@ func (c *conn) mayHold(r *Request, p *Reply) bool {
 	return complete && key == int16(r.Header.Key)
 }
 
-func (c *conn) encode(r *Request) *Reply {
-	p := r.NewReply()
+func (c *conn) encode(r *Request) *Response {
+	p := r.NewResponse()
 	p.Grow(r.expected)
 	start := len(p.Buf)
 	r.response.SetVersion(r.version)
@@ -423,17 +423,17 @@ func (c *conn) close() {
 		first = true
 		c.cancel()
 		switch {
-		case c.ending() && !c.answered.Load():
+		case c.ending() && !c.responded.Load():
 			c.reset()
 		case c.tls != nil:
 			c.tls.Close()
 		default:
 			c.net.Close()
 		}
-		c.replies.close()
+		c.responses.close()
 	})
 	if first {
-		c.replies.endDelayed()
+		c.responses.endDelayed()
 	}
 }
 

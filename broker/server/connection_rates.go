@@ -29,7 +29,7 @@ func (s *Server) mayConnect(l *Listener, nc net.Conn) bool {
 	s.failures.add(nc.RemoteAddr().String(), failure{
 		what: "connection refused", host: remoteHost(nc), listener: l.Name, reason: "too many connections per second from this address",
 	})
-	s.refused.closeAfter(nc, d)
+	s.refused.closeAfter(&refusedConn{Conn: nc, descriptors: s.descriptorsOf(l)}, d)
 	return false
 }
 

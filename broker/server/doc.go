@@ -1,26 +1,26 @@
 // Package server owns the broker's sockets: it accepts connections, reads
 // bounded frames, hands each request to the route of its API key, and writes
-// the replies in the order of the requests.
+// the responses in the order of the requests.
 //
 // # Goroutines
 //
 // Each connection has one reader goroutine. It reads a frame, finds the route and runs the
 // handler. It reads the next frame only after the handler has returned. As in Kafka, a
-// connection has one request at a time, and replies are sent in the order of the requests.
+// connection has one request at a time, and responses are sent in the order of the requests.
 //
 // There is one exception, which clients do not notice. After its append, a Produce with
-// acks=all only has to wait for replicas. Its handler puts the finished reply into the
-// connection's reply queue with [Request.Queue] and returns. The reader then handles further
+// acks=all only has to wait for replicas. Its handler puts the finished response into the
+// connection's response queue with [Request.Queue] and returns. The reader then handles further
 // requests of the same key, if its route has Overlap. Requests of other keys wait until the
 // queue is empty. Pipelined produce requests therefore do not wait for each other.
 //
-// A Fetch without enough records has no reply yet. Its handler reserves a place in the queue
+// A Fetch without enough records has no response yet. Its handler reserves a place in the queue
 // with [Request.Delay] and returns. The reader waits for the next frame, and notices at once
-// if the client disconnects. The goroutine that completes the fetch sends the reply.
+// if the client disconnects. The goroutine that completes the fetch sends the response.
 //
-// If the queue is empty, the reader writes the reply itself. The goroutine that releases the
-// only queued reply also writes it, but only as much as the socket takes without blocking.
-// In all other cases a flusher goroutine writes all replies that are ready with one writev,
+// If the queue is empty, the reader writes the response itself. The goroutine that releases the
+// only queued response also writes it, but only as much as the socket takes without blocking.
+// In all other cases a flusher goroutine writes all responses that are ready with one writev,
 // and ends when there are none.
 //
 // Before the broker is ready, it serves only brokers, see [Server.Open].
@@ -32,15 +32,15 @@
 //     It starts with the size of the largest frame that the connection has sent so far;
 //   - all frames together: InFlightBytes. While others wait for memory, connections whose
 //     frames arrive too slowly are closed;
-//   - outstanding replies of one connection: ConnectionInFlightBytes;
+//   - outstanding responses of one connection: ConnectionInFlightBytes;
 //   - memory that handlers need for large requests: WorkBytes, see [Request.Reserve]. Requests
 //     that wait have a second budget of the same size, see [Request.TryReserveForWait]. A
 //     request that needs more than WorkBytes is handled alone, up to MaxWorkBytes;
 //   - requests of brokers: they have separate budgets of the same sizes. Otherwise clients could
 //     stop the whole cluster;
-//   - all packets of connections that are not logged in: loginBytes;
-//   - replies that are being sent: ReplyBytes. Above it, connections of clients that do not
-//     read their replies are closed.
+//   - all packets of connections that are not authenticated: unauthenticatedBytes;
+//   - responses that are being sent: ResponseBytes. Above it, connections of clients that do not
+//     read their responses are closed.
 //
 // A decoded request can need a hundred times as much memory as its frame. Requests are therefore
 // checked and counted before they are decoded. When a limit is reached, the reader stops reading, and TCP slows

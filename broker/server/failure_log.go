@@ -13,12 +13,12 @@ import (
 )
 
 const (
-	// fullLines is how many times the log says that a client fails in the same way. After that, the
+	// maxRepeatedLines is how many equal failures of a client are logged. After that, the
 	// failures are only counted.
-	fullLines = 5
-	// countEvery is how often one line then has their number. A client that has not failed for so long
+	maxRepeatedLines = 5
+	// summaryInterval is how often their count is logged then. A client that has not failed for so long
 	// gets full lines again.
-	countEvery = 10 * time.Minute
+	summaryInterval = 10 * time.Minute
 	// maxFailures bounds how many kinds of failures are counted.
 	maxFailures = 1000
 	// maxLoggedName is how many bytes of a name that a client has given the log shows.
@@ -38,8 +38,8 @@ type failure struct {
 // failureLog logs failures. Clients can cause them as often as they like, and some try again every
 // second for ever. It is safe for concurrent use.
 type failureLog struct {
-	log  *slog.Logger
-	most loglimit.Limit // of all clients together
+	log   *slog.Logger
+	limit loglimit.Limit // of all clients together
 
 	mu    sync.Mutex
 	known map[failure]*failures // by failures whose reasons have no numbers
@@ -49,7 +49,7 @@ type failureLog struct {
 type failures struct {
 	last   failure
 	lines  int
-	more   int       // that are not in the log yet
+	more   int       // failures that are not in the log yet
 	logged time.Time // when the last line was logged
 }
 
@@ -60,7 +60,7 @@ func newFailureLog(log *slog.Logger) *failureLog {
 // add logs or counts that a client at an address has failed. details are more attributes for the log.
 func (l *failureLog) add(address string, f failure, details ...any) {
 	f.mechanism, f.user, f.reason = shortened(f.mechanism), shortened(f.user), fmt.Sprintf("%.*s", maxLoggedReason, f.reason)
-	if l.isNew(&f) && l.most.Say() {
+	if l.isNew(&f) && l.limit.Allow() {
 		l.log.Warn(f.what, append(f.attributes(address), details...)...)
 	}
 }
@@ -85,7 +85,7 @@ func (l *failureLog) isNew(f *failure) bool {
 		l.known[kind] = same
 	}
 	same.last = *f
-	if same.lines < fullLines {
+	if same.lines < maxRepeatedLines {
 		same.lines++
 		same.logged = time.Now()
 		return true
@@ -100,20 +100,20 @@ func (l *failureLog) logCounts(all bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for kind, same := range l.known {
-		if !all && now.Sub(same.logged) < countEvery {
+		if !all && now.Sub(same.logged) < summaryInterval {
 			continue
 		}
 		if same.more == 0 {
 			delete(l.known, kind)
 			continue
 		}
-		if l.most.Say() {
+		if l.limit.Allow() {
 			f := &same.last
 			l.log.Warn(f.what+" again", append(f.attributes(f.host), "times", same.more)...)
 		}
 		same.more, same.logged = 0, now
 	}
-	if n := l.most.Unsaid(); n > 0 {
+	if n := l.limit.Suppressed(); n > 0 {
 		l.log.Warn("further connections were refused or closed, which are not logged one by one", "number", n)
 	}
 }

@@ -29,8 +29,8 @@ func TestClientThatTriesAgain(t *testing.T) {
 		}
 		const full, counted = `request refused" client`, `request refused again" client`
 		log := h.logs.String()
-		if lines, counts := strings.Count(log, full), strings.Count(log, counted); lines != fullLines || counts != 5 {
-			t.Errorf("the log has %d full lines and %d with numbers, want %d and 5:\n%s", lines, counts, fullLines, log)
+		if lines, counts := strings.Count(log, full), strings.Count(log, counted); lines != maxRepeatedLines || counts != 5 {
+			t.Errorf("the log has %d full lines and %d with numbers, want %d and 5:\n%s", lines, counts, maxRepeatedLines, log)
 		}
 		if want := "times=600"; !strings.Contains(log, want) {
 			t.Errorf("the log does not say %s:\n%s", want, log)
@@ -42,7 +42,7 @@ func TestClientThatTriesAgain(t *testing.T) {
 		if log := h.logs.String(); !strings.Contains(log, "speaks HTTP") {
 			t.Errorf("another failure is missing:\n%s", log)
 		}
-		time.Sleep(3 * countEvery) // the client is corrected, and fails again later
+		time.Sleep(3 * summaryInterval) // the client is corrected, and fails again later
 		before := strings.Count(h.logs.String(), full)
 		fail(0)
 		if after := strings.Count(h.logs.String(), full); after != before+1 {
@@ -57,10 +57,10 @@ func TestFloodOfFailures(t *testing.T) {
 		h := start(t, "pipe", Config{}, Listener{}, echoRoute())
 		const all = 2 * maxFailures
 		for i := range all {
-			h.srv.failures.add("10.0.0.1:5", failure{what: "login failed", host: "10.0.0.1", user: fmt.Sprint("user ", i), reason: "unknown"})
+			h.srv.failures.add("10.0.0.1:5", failure{what: "authentication failed", host: "10.0.0.1", user: fmt.Sprint("user ", i), reason: "unknown"})
 		}
-		if n := strings.Count(h.logs.String(), "login failed"); n != loglimit.Lines {
-			t.Errorf("%d lines for %d logins, want %d", n, all, loglimit.Lines)
+		if n := strings.Count(h.logs.String(), "authentication failed"); n != loglimit.Lines {
+			t.Errorf("%d lines for %d failures, want %d", n, all, loglimit.Lines)
 		}
 		if n := remembered(h.srv.failures); n > maxFailures {
 			t.Errorf("%d failures are remembered, want at most %d", n, maxFailures)
@@ -70,7 +70,7 @@ func TestFloodOfFailures(t *testing.T) {
 		if want := fmt.Sprintf("number=%d", all-loglimit.Lines); !strings.Contains(h.logs.String(), want) {
 			t.Errorf("the log does not say %s", want)
 		}
-		time.Sleep(2 * countEvery)
+		time.Sleep(2 * summaryInterval)
 		synctest.Wait()
 		if n := remembered(h.srv.failures); n != 0 {
 			t.Errorf("%d failures are still remembered", n)

@@ -51,17 +51,17 @@ func (e *frameError) Error() string { return e.msg }
 // idle connection has no buffer: on a TCP socket, the reader takes a chunk only when bytes are
 // ready. Only the reader goroutine of the connection uses it.
 type frameReader struct {
-	conn       net.Conn
-	raw        syscall.RawConn // nil if conn is not a TCP socket
-	pool       *bufferPool
-	budgets    func(key int16) *budgets                   // the budgets for a large frame, nil if frames are not counted
-	max        int                                        // size limit of all frames
-	limit      func(key, version int16) (maxBytes int32)  // size limit by key, at most max
-	mayRead    func(ctx context.Context, key int16) error // waits until requests of the key may be read, nil if they all may
-	waitTurn   func(key int16) error                      // waits before a large frame is read
-	touch      func()                                     // called after each read
-	deadline   *atomic.Int64                              // for the current large frame, in Unix nanoseconds
-	largeFrame *largeFrame                                // the current large frame, for closeSlowFrames
+	conn         net.Conn
+	raw          syscall.RawConn // nil if conn is not a TCP socket
+	pool         *bufferPool
+	budgets      func(key int16) *budgets                   // the budgets for a large frame, nil if frames are not counted
+	max          int                                        // size limit of all frames
+	limit        func(key, version int16) (maxBytes int32)  // size limit by key, at most max
+	mayRead      func(ctx context.Context, key int16) error // waits until requests of the key may be read, nil if they all may
+	waitPipeline func(key int16) error                      // waits before a large frame is read
+	touch        func()                                     // called after each read
+	deadline     *atomic.Int64                              // for the current large frame, in Unix nanoseconds
+	largeFrame   *largeFrame                                // the current large frame, for closeSlowFrames
 
 	transfer   *transferTime
 	wideChunks *budget // for chunks larger than chunkSize, nil if there are none
@@ -232,7 +232,7 @@ func (f *frameReader) next(ctx context.Context) ([]byte, error) {
 		}
 	}
 	if 4+size > len(f.chunk.b) {
-		if err := f.waitTurn(key); err != nil {
+		if err := f.waitPipeline(key); err != nil {
 			return nil, err
 		}
 		f.r += 4
@@ -259,20 +259,20 @@ func tooLarge(what string, size, limit int, when string) string {
 	return fmt.Sprintf("a %s of %d bytes is over the limit of %d%s", what, uint32(size), limit, when)
 }
 
-// packet returns the next packet of a login. It is valid until release. Its size is at most most, and
+// packet returns the next packet of a SASL exchange. It is valid until release. Its size is at most limit, and
 // it can have any content: tokens are no requests.
-func (f *frameReader) packet(ctx context.Context, most int) ([]byte, error) {
+func (f *frameReader) packet(ctx context.Context, limit int) ([]byte, error) {
 	if err := f.need(4); err != nil {
 		return nil, err
 	}
 	size := int(int32(binary.BigEndian.Uint32(f.chunk.b[f.r:])))
-	if size < 0 || size > most {
-		return nil, &frameError{tooLarge("packet", size, most, " before the end of a login")}
+	if size < 0 || size > limit {
+		return nil, &frameError{tooLarge("packet", size, limit, " before the client is authenticated")}
 	}
 	if 4+size > len(f.chunk.b) {
 		f.r += 4
 		packet, err := f.large(ctx, 0, size)
-		f.largest = 0 // only clients that are logged in get larger chunks
+		f.largest = 0 // only clients that are authenticated get larger chunks
 		return packet, err
 	}
 	if err := f.need(4 + size); err != nil {

@@ -131,7 +131,7 @@ func write(t *testing.T, c net.Conn, b []byte) {
 	}
 }
 
-// read returns the correlation id and body of the next reply.
+// read returns the correlation id and body of the next response.
 func read(t *testing.T, c net.Conn) (int32, string) {
 	t.Helper()
 	c.SetReadDeadline(time.Now().Add(testWait))
@@ -145,11 +145,11 @@ func read(t *testing.T, c net.Conn) (int32, string) {
 func expect(t *testing.T, c net.Conn, correlation int32, body string) {
 	t.Helper()
 	if gotID, got := read(t, c); gotID != correlation || got != body {
-		t.Fatalf("reply %d %.80q, want %d %.80q", gotID, got, correlation, body)
+		t.Fatalf("response %d %.80q, want %d %.80q", gotID, got, correlation, body)
 	}
 }
 
-// expectClosed fails unless the server closes the connection without a reply.
+// expectClosed fails unless the server closes the connection without a response.
 func expectClosed(t *testing.T, c net.Conn) {
 	t.Helper()
 	c.SetReadDeadline(time.Now().Add(testWait))
@@ -176,9 +176,9 @@ func (h *harness) expectOneLine(words ...string) {
 	}
 }
 
-// echo answers with the body.
+// echo responds with the body.
 func echo(_ context.Context, r *Request) error {
-	p := r.NewReply()
+	p := r.NewResponse()
 	p.Buf = append(p.Buf, r.Body...)
 	r.Send(p)
 	return nil
@@ -187,21 +187,21 @@ func echo(_ context.Context, r *Request) error {
 // The keys that tests use, in low versions whose headers have no tags.
 func echoRoute() Route { return Route{Key: protocol.Metadata, Max: 4, Handle: echo} }
 
-// holder is a handler like that of Produce: it queues every reply, and passes the queued replies to
+// holder is a handler like that of Produce: it queues every response, and passes the queued responses to
 // the test.
 type holder struct {
-	queued chan *QueuedReply
+	queued chan *QueuedResponse
 }
 
 func (h holder) handle(_ context.Context, r *Request) error {
-	p := r.NewReply()
+	p := r.NewResponse()
 	p.Buf = append(p.Buf, r.Body...)
 	h.queued <- r.Queue(p)
 	return nil
 }
 
-func holdRoute() (Route, chan *QueuedReply) {
-	h := holder{queued: make(chan *QueuedReply, 2000)}
+func holdRoute() (Route, chan *QueuedResponse) {
+	h := holder{queued: make(chan *QueuedResponse, 2000)}
 	return Route{Key: protocol.Produce, Max: 8, Overlap: true, Handle: h.handle}, h.queued
 }
 

@@ -3,7 +3,7 @@ package server
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -19,19 +19,19 @@ func (s *Server) Latency() *Latency { return &Latency{server: s} }
 // Read returns the median and the 99% quantile of the time that produce requests took since the previous
 // call, and the 99% quantile of the work for a fetch. Fetches also wait for data, which says nothing about
 // the broker. The values are negative if there was no such request.
-func (l *Latency) Read() (produce, slowProduce, slowFetch time.Duration) {
-	produce, slowProduce, slowFetch = -1, -1, -1
+func (l *Latency) Read() (produceP50, produceP99, fetchP99 time.Duration) {
+	produceP50, produceP99, fetchP99 = -1, -1, -1
 	if h := l.server.clientTimes(protocol.Produce, totalTime); h != nil {
 		if d := l.produce.Next(h); d.Count > 0 {
-			produce, slowProduce = time.Duration(d.Quantile(0.5)), time.Duration(d.Quantile(0.99))
+			produceP50, produceP99 = time.Duration(d.Quantile(0.5)), time.Duration(d.Quantile(0.99))
 		}
 	}
 	if h := l.server.clientTimes(protocol.Fetch, localTime); h != nil {
 		if d := l.fetch.Next(h); d.Count > 0 {
-			slowFetch = time.Duration(d.Quantile(0.99))
+			fetchP99 = time.Duration(d.Quantile(0.99))
 		}
 	}
-	return produce, slowProduce, slowFetch
+	return produceP50, produceP99, fetchP99
 }
 
 // clientTimes returns what was measured of the clients' requests with an API key, or nil if there were

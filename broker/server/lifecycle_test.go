@@ -18,7 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-func TestDrainAnswersWhatWasRead(t *testing.T) {
+func TestDrainRespondsToWhatWasRead(t *testing.T) {
 	onEach(t, func(t *testing.T, network string) {
 		hold, queued := holdRoute()
 		h := start(t, network, Config{}, Listener{}, hold, echoRoute())
@@ -33,7 +33,7 @@ func TestDrainAnswersWhatWasRead(t *testing.T) {
 		expectClosed(t, idle)
 		select {
 		case err := <-drained:
-			t.Fatalf("Drain returned %v before the last reply was sent", err)
+			t.Fatalf("Drain returned %v before the last response was sent", err)
 		default:
 		}
 		s.Release()
@@ -45,7 +45,7 @@ func TestDrainAnswersWhatWasRead(t *testing.T) {
 	})
 }
 
-// A client that has not got any reply when the server stops sees a reset, not a normal end.
+// A client that has not got any response when the server stops sees a reset, not a normal end.
 func TestStopResetsNewConnections(t *testing.T) {
 	for network, first := range map[string][]byte{
 		"tcp": {},
@@ -89,7 +89,7 @@ func TestDrainEndsWithItsContext(t *testing.T) {
 	if err := h.srv.Drain(ctx); !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "1 connections") {
 		t.Errorf("Drain returned %v, want context.Canceled and one connection", err)
 	}
-	h.stop() // gives the held reply up
+	h.stop() // gives the held response up
 	s.Release()
 }
 
@@ -221,7 +221,7 @@ type diskFile struct{ *os.File }
 
 func (f diskFile) OSFile() *os.File { return f.File }
 
-func TestRepliesWithFileRanges(t *testing.T) {
+func TestResponsesWithFileRanges(t *testing.T) {
 	content := make([]byte, 3<<20)
 	for i := range content {
 		content[i] = byte(i * 7 >> 3)
@@ -244,7 +244,7 @@ func TestRepliesWithFileRanges(t *testing.T) {
 			if string(r.Body) == "disk" {
 				src = diskFile{f}
 			}
-			p := r.NewReply()
+			p := r.NewResponse()
 			for _, rg := range ranges {
 				p.Buf = append(p.Buf, '<')
 				if err := p.AppendRange(Range{File: src, Offset: int64(rg.off), Len: rg.n, Owner: onRelease(func() { released <- struct{}{} })}); err != nil {
@@ -270,7 +270,7 @@ func TestRepliesWithFileRanges(t *testing.T) {
 	})
 }
 
-// If a file has become shorter, the connection is closed. Otherwise all later replies would be
+// If a file has become shorter, the connection is closed. Otherwise all later responses would be
 // shifted.
 func TestTruncatedFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
@@ -284,7 +284,7 @@ func TestTruncatedFile(t *testing.T) {
 	defer f.Close()
 	onEach(t, func(t *testing.T, network string) {
 		h := start(t, network, Config{}, Listener{}, Route{Key: protocol.Fetch, Max: 4, Handle: func(_ context.Context, r *Request) error {
-			p := r.NewReply()
+			p := r.NewResponse()
 			before := len(p.Buf)
 			if err := p.AppendRange(Range{File: f, Offset: 100<<10 - 5, Len: 10}); err == nil || len(p.Buf) != before {
 				t.Errorf("a read behind the end of the file: error %v and %d bytes, want an error and none", err, len(p.Buf)-before)
@@ -299,13 +299,13 @@ func TestTruncatedFile(t *testing.T) {
 		write(t, c, frame(protocol.Fetch, 4, 1, ""))
 		c.SetReadDeadline(time.Now().Add(testWait))
 		if _, err := protocol.ReadFrame(c, 1<<20, nil); !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Errorf("the read of an incomplete reply ended with %v, want io.ErrUnexpectedEOF", err)
+			t.Errorf("the read of an incomplete response ended with %v, want io.ErrUnexpectedEOF", err)
 		}
 	})
 }
 
-func TestTruncateReply(t *testing.T) {
-	p := newReply(new(bufferPool))
+func TestTruncateResponse(t *testing.T) {
+	p := newResponse(new(bufferPool))
 	p.Buf = append(p.Buf, "keep"...)
 	mark := len(p.Buf)
 	p.Buf = append(p.Buf, "drop"...)
@@ -319,8 +319,8 @@ func TestTruncateReply(t *testing.T) {
 	}
 }
 
-// A client that does not read its replies does not prevent a clean stop.
-func TestDrainDoesNotWaitForUnreadReplies(t *testing.T) {
+// A client that does not read its responses does not prevent a clean stop.
+func TestDrainDoesNotWaitForUnreadResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := start(t, "pipe", Config{}, Listener{}, echoRoute())
 		c := h.dial()

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// If a client sends requests and never reads replies, the server stops reading at the limit of the
+// If a client sends requests and never reads responses, the server stops reading at the limit of the
 // connection.
 func TestSlowReaderIsHeldBack(t *testing.T) {
 	hold, queued := holdRoute()
@@ -30,13 +30,13 @@ func TestSlowReaderIsHeldBack(t *testing.T) {
 		}
 		wrote <- err
 	}()
-	held := []*QueuedReply{}
+	held := []*QueuedResponse{}
 	for range 10 {
 		held = append(held, <-queued)
 	}
 	select {
 	case <-queued:
-		t.Fatal("another request was handled, although the client has not read 100 KiB of replies")
+		t.Fatal("another request was handled, although the client has not read 100 KiB of responses")
 	case <-time.After(50 * time.Millisecond): // what must not happen has no event to wait for
 	}
 	for _, s := range held {
@@ -49,10 +49,10 @@ func TestSlowReaderIsHeldBack(t *testing.T) {
 	expect(t, c, 10, body)
 	c.Close()
 	if err := <-wrote; err == nil {
-		t.Error("the server read 20 MB from a client that does not read its replies")
+		t.Error("the server read 20 MB from a client that does not read its responses")
 	}
 	h.stop()
-	for { // replies of a closed connection can be released, to no effect
+	for { // responses of a closed connection can be released, to no effect
 		select {
 		case s := <-queued:
 			s.Release()

@@ -23,8 +23,8 @@ type Listener struct {
 	// Internal listeners are for the broker's requests to itself. Their connections have no limits
 	// or idle time-out, use no budgets, and stay open until Stop.
 	Internal bool
-	// SASL has the mechanisms by which clients must log in, nil if they need not.
-	SASL Logins
+	// SASL has the mechanisms by which clients must authenticate, nil if they need not.
+	SASL SASLMechanisms
 
 	removed chan struct{} // closed by Server.Remove
 }
@@ -79,8 +79,8 @@ func (s *Server) Add(l Listener) error {
 	return nil
 }
 
-// Remove closes a listener, and ends its connections as Drain does: requests that have been read are
-// answered. It does not wait for that.
+// Remove closes a listener, and ends its connections as Drain does: requests that have been read get
+// their responses. It does not wait for that.
 func (s *Server) Remove(socket net.Listener) {
 	s.mu.Lock()
 	i := slices.IndexFunc(s.listeners, func(l *Listener) bool { return l.Listener == socket })
@@ -98,7 +98,7 @@ func (s *Server) Remove(socket net.Listener) {
 	ofListener := func(c *conn) bool { return c.listener == l }
 	unread := time.Now().Add(maxDrainWrite)
 	for _, c := range s.conns.all(ofListener) {
-		c.replies.endDelayed()
+		c.responses.endDelayed()
 		c.drain(unread)
 	}
 	go func() {
@@ -121,13 +121,13 @@ func (c *conn) ending() bool {
 	return !c.listener.Internal && c.srv.isDraining() || c.listener.isRemoved()
 }
 
-// drain ends the wait for the next request, and gives the client until then to read its replies.
+// drain ends the wait for the next request, and gives the client until then to read its responses.
 func (c *conn) drain(unread time.Time) {
 	c.net.SetReadDeadline(time.Unix(1, 0))
 	c.net.SetWriteDeadline(unread)
 }
 
-// reset closes the socket of a client that has not got any reply when the server stops. Clients try
+// reset closes the socket of a client that has not got any response when the server stops. Clients try
 // again after a reset. At a normal end, some conclude that the broker uses another security protocol,
 // and give up.
 func (c *conn) reset() {

@@ -9,7 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Listeners come and go while others serve. A client of a removed one gets the answer to the request that
+// Listeners come and go while others serve. A client of a removed one gets the response to the request that
 // was read.
 func TestListenersChange(t *testing.T) {
 	onEach(t, func(t *testing.T, network string) {

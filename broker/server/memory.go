@@ -7,7 +7,7 @@ import (
 )
 
 // budgets are the memory budgets of all clients, of all brokers, or of all connections that are not
-// logged in.
+// authenticated.
 type budgets struct {
 	frames  *budget // for frames that do not fit a chunk
 	work    *budget // for requests that are being handled
@@ -22,7 +22,7 @@ func newBudgets(cfg *Config) budgets {
 // memory that clients use: the cluster would stop.
 func (c *conn) budgetsFor(key int16) *budgets {
 	if c.listener.SASL != nil && c.session == nil {
-		return &c.srv.logins
+		return &c.srv.unauthenticated
 	}
 	if route := c.srv.routes.find(key); c.follower || route != nil && route.InterBroker && c.isBroker() {
 		return &c.srv.brokers
@@ -54,7 +54,7 @@ func (s *Server) closeSlowFrames(readers []*conn) {
 		*conn
 		held int64
 	}
-	for _, m := range []*budgets{&s.clients, &s.brokers, &s.logins} {
+	for _, m := range []*budgets{&s.clients, &s.brokers, &s.unauthenticated} {
 		var found []slow
 		for _, c := range readers {
 			f := &c.largeFrame

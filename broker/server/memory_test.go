@@ -14,28 +14,28 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// If the replies exceed the limit, the server closes connections that do not read theirs, the
-// oldest first, until half of the budget is free. The requests of others are then answered.
-func TestUnreadRepliesAreShed(t *testing.T) {
+// If the responses exceed the limit, the server closes connections that do not read theirs, the
+// oldest first, until half of the budget is free. The requests of others are then served.
+func TestUnreadResponsesAreShed(t *testing.T) {
 	large := Route{Key: protocol.Metadata, Max: 4, Handle: func(_ context.Context, r *Request) error {
-		p := r.NewReply()
+		p := r.NewResponse()
 		p.Buf = append(p.Buf, make([]byte, 60<<10)...)
 		r.Send(p)
 		return nil
 	}}
 	synctest.Test(t, func(t *testing.T) {
 		own := large
-		own.Key, own.OwnReplyBudget = protocol.ListOffsets, true
-		h := start(t, "pipe", Config{ReplyBytes: 300 << 10}, Listener{}, large, own)
-		expectReply := func(c net.Conn) {
+		own.Key, own.OwnResponseBudget = protocol.ListOffsets, true
+		h := start(t, "pipe", Config{ResponseBytes: 300 << 10}, Listener{}, large, own)
+		expectResponse := func(c net.Conn) {
 			t.Helper()
 			if _, body := read(t, c); len(body) != 60<<10 {
-				t.Errorf("a reply of %d bytes, want %d", len(body), 60<<10)
+				t.Errorf("a response of %d bytes, want %d", len(body), 60<<10)
 			}
 		}
 		known := h.dial()
 		write(t, known, frame(protocol.Metadata, 1, 1, ""))
-		expectReply(known)
+		expectResponse(known)
 		var unread [3]net.Conn
 		for i := range unread {
 			unread[i] = h.dial()
@@ -45,42 +45,42 @@ func TestUnreadRepliesAreShed(t *testing.T) {
 		}
 		begin := time.Now()
 		write(t, known, frame(protocol.Metadata, 1, 1, ""))
-		expectReply(known)
+		expectResponse(known)
 		if took := time.Since(begin); took > 0 {
-			t.Errorf("a client that reads its replies waited %v", took)
+			t.Errorf("a client that reads its responses waited %v", took)
 		}
 		other := h.dial()
 		write(t, other, frame(protocol.ListOffsets, 1, 1, ""))
-		expectReply(other)
+		expectResponse(other)
 		if took := time.Since(begin); took > 0 {
 			t.Errorf("a request of another key waited %v", took)
 		}
 		other = h.dial()
 		write(t, other, frame(protocol.Metadata, 1, 1, "")) // has to wait
-		expectReply(other)
-		if took := time.Since(begin); took < stalledAfter || took > stalledAfter+2*replyPoll {
+		expectResponse(other)
+		if took := time.Since(begin); took < stalledAfter || took > stalledAfter+2*responsePoll {
 			t.Errorf("the request waited %v, want about %v", took, stalledAfter)
 		}
 		expectClosed(t, unread[0])
 		expectClosed(t, unread[1])
-		expectReply(unread[2])
+		expectResponse(unread[2])
 		synctest.Wait()
-		if n := strings.Count(h.logs.String(), "replies are not read"); n != 2 {
-			t.Errorf("%d log lines about unread replies, want 2:\n%s", n, h.logs)
+		if n := strings.Count(h.logs.String(), "responses are not read"); n != 2 {
+			t.Errorf("%d log lines about unread responses, want 2:\n%s", n, h.logs)
 		}
 	})
 }
 
-// A slow client that reads its reply stays connected.
-func TestSlowRepliesAreNotShed(t *testing.T) {
+// A slow client that reads its response stays connected.
+func TestSlowResponsesAreNotShed(t *testing.T) {
 	const size = 16 << 20 // more than sockets hold
 	large := Route{Key: protocol.Metadata, Max: 4, Handle: func(_ context.Context, r *Request) error {
-		p := r.NewReply()
+		p := r.NewResponse()
 		p.Buf = append(p.Buf, make([]byte, size)...)
 		r.Send(p)
 		return nil
 	}}
-	h := start(t, "tcp", Config{ReplyBytes: 3 * size}, Listener{}, large)
+	h := start(t, "tcp", Config{ResponseBytes: 3 * size}, Listener{}, large)
 	slow, stopped, other := h.dial(), h.dial(), h.dial()
 	write(t, slow, frame(protocol.Metadata, 1, 1, ""))
 	budget := h.srv.routes.find(int16(protocol.Metadata)).budget
@@ -92,14 +92,14 @@ func TestSlowRepliesAreNotShed(t *testing.T) {
 		runtime.Gosched()
 	}
 	write(t, other, frame(protocol.Metadata, 1, 1, "")) // has to wait
-	answered := make(chan struct{})
+	responded := make(chan struct{})
 	go func() {
-		defer close(answered)
+		defer close(responded)
 		read(t, other)
 	}()
 	for got := 0; got < size; { // the oldest, but it reads
 		select {
-		case <-answered:
+		case <-responded:
 		case <-time.After(10 * time.Millisecond): // slow as it is
 		}
 		n, err := slow.Read(make([]byte, 128<<10))
@@ -107,20 +107,20 @@ func TestSlowRepliesAreNotShed(t *testing.T) {
 			t.Fatalf("the slow one was closed after %d bytes: %v", got, err)
 		}
 	}
-	<-answered
+	<-responded
 	if n, _ := io.Copy(io.Discard, stopped); n >= size {
-		t.Error("the connection of a client that does not read its replies was not closed")
+		t.Error("the connection of a client that does not read its responses was not closed")
 	}
 }
 
-// Large replies count while they are made, so that not every connection can make one at the same
+// Large responses count while they are made, so that not every connection can make one at the same
 // time. If that takes long, others do not wait for it.
-func TestLargeRepliesAreMadeInTurn(t *testing.T) {
+func TestLargeResponsesAreMadeInTurn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const room = 8 * largeReplyCost // for newcomers, who have half of it
-		const atOnce, all = room/largeReplyCost + 1, 3 * room / largeReplyCost
+		const room = 8 * largeResponseCost // for new connections, which have half of it
+		const atOnce, all = room/largeResponseCost + 1, 3 * room / largeResponseCost
 		begun, gate := make(chan struct{}, all), make(chan struct{})
-		h := start(t, "pipe", Config{ReplyBytes: 2 * room}, Listener{}, Route{Key: protocol.Metadata, Max: 4, OwnReplyBudget: true, LargeReplies: true,
+		h := start(t, "pipe", Config{ResponseBytes: 2 * room}, Listener{}, Route{Key: protocol.Metadata, Max: 4, OwnResponseBudget: true, LargeResponses: true,
 			Handle: func(ctx context.Context, r *Request) error {
 				begun <- struct{}{}
 				<-gate
@@ -130,7 +130,7 @@ func TestLargeRepliesAreMadeInTurn(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			if len(begun) != want {
-				t.Errorf("%d replies have been begun, want %d", len(begun), want)
+				t.Errorf("%d responses have been begun, want %d", len(begun), want)
 			}
 		}
 		var conns [all]net.Conn
@@ -141,20 +141,20 @@ func TestLargeRepliesAreMadeInTurn(t *testing.T) {
 		expectBegun(atOnce)
 		gate <- struct{}{} // one is made
 		expectBegun(atOnce + 1)
-		time.Sleep(stalledAfter + replyPoll)
+		time.Sleep(stalledAfter + responsePoll)
 		expectBegun(2*atOnce + 1)
 		close(gate)
 		for _, c := range conns {
 			expect(t, c, 1, "a")
 		}
 		if n := h.srv.routes.find(int16(protocol.Metadata)).budget.making.Load(); n != 0 {
-			t.Errorf("%d bytes are counted for replies in preparation, want none", n)
+			t.Errorf("%d bytes are counted for responses in preparation, want none", n)
 		}
 	})
 }
 
-// number returns how many connections are sending replies that count.
-func (u *replyBudget) number() int {
+// number returns how many connections are sending responses that count.
+func (u *responseBudget) number() int {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	return len(u.conns)
@@ -241,7 +241,7 @@ func TestSlots(t *testing.T) {
 }
 
 // TryReserveForWait refuses at once if there is no memory. Otherwise the request keeps its bytes
-// until the reply.
+// until the response.
 func TestMayWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})

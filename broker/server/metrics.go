@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/internal/sysmon"
-	"github.com/gracchus-mq/gracchus/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -43,8 +43,8 @@ func viewsOf(key protocol.APIKey) []*statsView {
 	return views
 }
 
-// seen is what the metrics show of a view now.
-type seen struct {
+// viewSnapshot is what the metrics show of a view now.
+type viewSnapshot struct {
 	*statsView
 	stats    []*requestStats
 	measures [measures]*metrics.Distribution
@@ -52,7 +52,7 @@ type seen struct {
 
 // WriteMetrics writes the metrics of requests and connections.
 func (s *Server) WriteMetrics(w *metrics.Writer) {
-	var all []seen
+	var all []viewSnapshot
 	busy := 0.0 // seconds that handlers have worked
 	for _, route := range s.routes {
 		if route == nil {
@@ -65,7 +65,7 @@ func (s *Server) WriteMetrics(w *metrics.Writer) {
 			}
 		}
 		for _, view := range route.stats.views {
-			v := seen{statsView: view}
+			v := viewSnapshot{statsView: view}
 			if view.clients && clients != nil {
 				v.stats = append(v.stats, clients)
 			}
@@ -85,7 +85,7 @@ func (s *Server) WriteMetrics(w *metrics.Writer) {
 	s.writeConnections(w)
 }
 
-func (v *seen) read() {
+func (v *viewSnapshot) read() {
 	now := time.Now()
 	for m := range measures {
 		var from []*metrics.Histogram
@@ -100,7 +100,7 @@ func (v *seen) read() {
 }
 
 // count returns the number of requests so far.
-func (v *seen) count() (n int64) {
+func (v *viewSnapshot) count() (n int64) {
 	for _, stats := range v.stats {
 		for i := range stats.versions {
 			n += stats.versions[i].Value()
@@ -109,8 +109,8 @@ func (v *seen) count() (n int64) {
 	return n
 }
 
-func writeCounts(w *metrics.Writer, all []seen) {
-	w.Family("kafka_network_requestmetrics_requests_total", metrics.CounterKind, "requests answered, by version")
+func writeCounts(w *metrics.Writer, all []viewSnapshot) {
+	w.Family("kafka_network_requestmetrics_requests_total", metrics.CounterKind, "completed requests, by version")
 	for _, v := range all {
 		for version := range v.stats[0].versions {
 			n := int64(0)
@@ -122,7 +122,7 @@ func writeCounts(w *metrics.Writer, all []seen) {
 			}
 		}
 	}
-	w.Family("kafka_network_requestmetrics_errors_total", metrics.CounterKind, "answers by their first error; NONE are those without one")
+	w.Family("kafka_network_requestmetrics_errors_total", metrics.CounterKind, "responses by their first error; NONE are those without one")
 	for _, v := range all {
 		good := v.count()
 		var codes [highestErrorCode + 2]int64
@@ -161,17 +161,17 @@ var measureFamilies = []struct {
 	name, help string
 	unit       float64
 }{
-	{totalTime, "totaltimems", "time from the arrival of a request until its answer was sent, in milliseconds", 1e6},
+	{totalTime, "totaltimems", "time from the arrival of a request until its response was sent, in milliseconds", 1e6},
 	{queueTime, "requestqueuetimems", "time that a request waits for its turn, in milliseconds", 1e6},
 	{localTime, "localtimems", "time that this broker works on a request, in milliseconds", 1e6},
 	{remoteTime, "remotetimems", "time that a request waits for other brokers, for ZooKeeper or for data, in milliseconds", 1e6},
-	{replyQueueTime, "responsequeuetimems", "time that an answer waits for earlier ones, in milliseconds", 1e6},
-	{sendTime, "responsesendtimems", "time that it takes to send an answer, in milliseconds", 1e6},
+	{responseQueueTime, "responsequeuetimems", "time that a response waits for earlier ones, in milliseconds", 1e6},
+	{sendTime, "responsesendtimems", "time that it takes to send a response, in milliseconds", 1e6},
 	{pauseTime, "throttletimems", "pause of a client by quotas, in milliseconds", 1e6},
 	{requestSize, "requestbytes", "size of a request in bytes", 1},
 }
 
-func writeMeasures(w *metrics.Writer, all []seen) {
+func writeMeasures(w *metrics.Writer, all []viewSnapshot) {
 	for _, f := range measureFamilies {
 		name := "kafka_network_requestmetrics_" + f.name
 		w.Family(name, metrics.GaugeKind, f.help)
@@ -185,10 +185,10 @@ func writeMeasures(w *metrics.Writer, all []seen) {
 	}
 }
 
-// writeQueues writes how many requests and replies wait, and for what.
+// writeQueues writes how many requests and responses wait, and for what.
 func (s *Server) writeQueues(w *metrics.Writer) {
 	waiting := s.waiting.Load()
-	budgets := map[*replyBudget]bool{}
+	budgets := map[*responseBudget]bool{}
 	delayed := map[protocol.APIKey]int64{protocol.Produce: 0, protocol.Fetch: 0}
 	for _, route := range s.routes {
 		if route != nil && !budgets[route.budget] {
@@ -198,11 +198,11 @@ func (s *Server) writeQueues(w *metrics.Writer) {
 	}
 	ready := int64(0)
 	for _, c := range s.conns.all(nil) {
-		ready += c.replies.count(delayed)
+		ready += c.responses.count(delayed)
 	}
 	w.Family("kafka_network_requestchannel_requestqueuesize", metrics.GaugeKind, "requests that wait for their turn")
 	w.Int(waiting)
-	w.Family("kafka_network_requestchannel_responsequeuesize", metrics.GaugeKind, "answers that wait to be sent")
+	w.Family("kafka_network_requestchannel_responsequeuesize", metrics.GaugeKind, "responses that wait to be sent")
 	w.Int(ready, "processor", "0")
 	w.Family("kafka_server_delayedoperationpurgatory_purgatorysize", metrics.GaugeKind, "requests that wait for replicas or for data")
 	for _, key := range []protocol.APIKey{protocol.Produce, protocol.Fetch} {
@@ -210,12 +210,12 @@ func (s *Server) writeQueues(w *metrics.Writer) {
 	}
 }
 
-// count adds the replies that wait for replicas or for data to delayed, and returns the number of the
+// count adds the responses that wait for replicas or for data to delayed, and returns the number of the
 // others.
-func (q *replyQueue) count(delayed map[protocol.APIKey]int64) (ready int64) {
+func (q *responseQueue) count(delayed map[protocol.APIKey]int64) (ready int64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, r := range q.replies {
+	for _, r := range q.responses {
 		if r.ready {
 			ready++
 		} else {

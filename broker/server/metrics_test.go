@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -44,12 +44,12 @@ func (h *harness) samples() map[string]float64 {
 	return all
 }
 
-// Each part of a request's time is in the metric for it, however the reply is sent.
+// Each part of a request's time is in the metric for it, however the response is sent.
 func TestTimesOfRequests(t *testing.T) {
 	const work, wait, later = 10 * time.Millisecond, 40 * time.Millisecond, 70 * time.Millisecond
 	synctest.Test(t, func(t *testing.T) {
-		reply := func(r *Request) *Reply {
-			p := r.NewReply()
+		response := func(r *Request) *Response {
+			p := r.NewResponse()
 			p.ErrorCode = kerr.NotLeaderForPartition.Code
 			return p
 		}
@@ -58,19 +58,19 @@ func TestTimesOfRequests(t *testing.T) {
 			r.Pause()
 			time.Sleep(wait)
 			r.Resume()
-			r.Send(reply(r))
+			r.Send(response(r))
 			return nil
 		}
 		queued := func(_ context.Context, r *Request) error {
 			time.Sleep(work)
-			q := r.Queue(reply(r))
+			q := r.Queue(response(r))
 			time.AfterFunc(later, q.Release)
 			return nil
 		}
 		delayed := func(_ context.Context, r *Request) error {
 			time.Sleep(work)
 			d := r.Delay(func() {})
-			time.AfterFunc(later, func() { d.Send(d.NewReply()) })
+			time.AfterFunc(later, func() { d.Send(d.NewResponse()) })
 			return nil
 		}
 		h := start(t, "pipe", Config{}, Listener{}, Route{Key: protocol.Metadata, Max: 4, Handle: direct},
@@ -130,17 +130,17 @@ func TestTimesOfRequests(t *testing.T) {
 }
 
 // What waits is counted while it waits.
-func TestWaitingReplies(t *testing.T) {
+func TestWaitingResponses(t *testing.T) {
 	route, queued := holdRoute()
 	h := start(t, "tcp", Config{}, Listener{}, route)
 	c := h.dial()
 	const waiting = `kafka_server_delayedoperationpurgatory_purgatorysize{delayedOperation="Produce"}`
 	write(t, c, frame(protocol.Produce, 3, 1, ""))
-	reply := <-queued
+	response := <-queued
 	if got := h.samples()[waiting]; got != 1 {
 		t.Errorf("%s is %v, want 1", waiting, got)
 	}
-	reply.Release()
+	response.Release()
 	expect(t, c, 1, "")
 }
 

@@ -6,7 +6,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// A starting broker must answer other brokers before it can answer clients. The controller tells it
+// A starting broker must serve other brokers before it can serve clients. The controller tells it
 // which topics there are. Clients that come earlier would be told that their topics do not exist.
 //
 // With [Config.BrokersOnly], a server therefore handles only requests of brokers until [Server.Open]

@@ -28,12 +28,12 @@ func startBrokersOnly(t *testing.T) (s *Server, brokers, clients *inproc.Listene
 	return s, brokers, clients
 }
 
-// Before Open, brokers are answered, and clients wait on both listeners. After it, clients get
-// their replies.
-func TestHeldServerAnswersBrokersOnly(t *testing.T) {
+// Before Open, brokers are served, and clients wait on both listeners. After it, clients get
+// their responses.
+func TestServesOnlyBrokersBeforeOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, brokers, clients := startBrokersOnly(t)
-		asks := func(l *inproc.Listener, f []byte) (answer func() string, waits func() bool) {
+		asks := func(l *inproc.Listener, f []byte) (response func() string, waits func() bool) {
 			got := make(chan string, 1)
 			go func() {
 				defer close(got)
@@ -57,15 +57,15 @@ func TestHeldServerAnswersBrokersOnly(t *testing.T) {
 			}
 		}
 		for _, key := range []protocol.APIKey{protocol.UpdateMetadata, protocol.ApiVersions} {
-			answer, waits := asks(brokers, frame(key, 1, 1, "now"))
-			if waits() || answer() != "now" {
-				t.Errorf("%s of a broker got no reply before Open", key)
+			response, waits := asks(brokers, frame(key, 1, 1, "now"))
+			if waits() || response() != "now" {
+				t.Errorf("%s of a broker got no response before Open", key)
 			}
 		}
 		early, earlyWaits := asks(brokers, frame(protocol.Metadata, 1, 1, "early"))
 		late, lateWaits := asks(clients, frame(protocol.ApiVersions, 1, 1, "late"))
 		if !earlyWaits() || !lateWaits() {
-			t.Error("a client got a reply before Open")
+			t.Error("a client got a response before Open")
 		}
 		s.Open()
 		s.Open()

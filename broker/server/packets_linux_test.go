@@ -31,7 +31,7 @@ func TestResponseWithFileLeavesTogether(t *testing.T) {
 	}
 	defer f.Close()
 	h := start(t, "tcp", Config{}, Listener{}, Route{Key: protocol.Fetch, Max: 4, Handle: func(_ context.Context, r *Request) error {
-		p := r.NewReply()
+		p := r.NewResponse()
 		p.Buf = append(p.Buf, "before"...)
 		if err := p.AppendRange(Range{File: diskFile{f}, Len: size, Owner: onRelease(func() {})}); err != nil {
 			t.Error(err)
@@ -58,9 +58,9 @@ func TestResponseWithFileLeavesTogether(t *testing.T) {
 	}
 }
 
-// If a producer has sent two requests, one packet has both replies. But the first reply does not wait
+// If a producer has sent two requests, one packet has both responses. But the first response does not wait
 // for a second one that takes long.
-func TestRepliesLeaveTogether(t *testing.T) {
+func TestResponsesLeaveTogether(t *testing.T) {
 	if race.Enabled || !nowait.Supported {
 		t.Skip("here the kernel is not told that more follows")
 	}
@@ -69,7 +69,7 @@ func TestRepliesLeaveTogether(t *testing.T) {
 		if r.Header.CorrelationID == 100 {
 			<-gate
 		}
-		r.Send(r.NewReply())
+		r.Send(r.NewResponse())
 		return nil
 	}})
 	c := h.dial()
@@ -82,13 +82,13 @@ func TestRepliesLeaveTogether(t *testing.T) {
 		fewest = min(fewest, tcpInfo(t, c).Data_segs_in-before)
 	}
 	if fewest != 1 {
-		t.Errorf("two replies took at least %d packets, want 1", fewest)
+		t.Errorf("two responses took at least %d packets, want 1", fewest)
 	}
 	write(t, c, append(frame(protocol.Produce, 4, 99, ""), frame(protocol.Produce, 4, 100, "")...))
 	expect(t, c, 99, "")
 	close(gate)
 	expect(t, c, 100, "")
-	// The broker closes the connection because of a frame after a held reply.
+	// The broker closes the connection because of a frame after a held response.
 	write(t, c, append(frame(protocol.Produce, 4, 101, ""), frame(protocol.Produce, 9, 102, "")...))
 	expect(t, c, 101, "")
 	expectClosed(t, c)

@@ -15,7 +15,7 @@ type Request struct {
 	Header protocol.RequestHeader
 	// Body is the request after its header. The server owns it.
 	Body []byte
-	// Listener is the one that received the request. Replies give the endpoints of brokers on this
+	// Listener is the one that received the request. Responses give the endpoints of brokers on this
 	// listener.
 	Listener   *Listener
 	ClientHost string // address without port
@@ -30,7 +30,7 @@ type Request struct {
 	response kmsg.Response
 	version  int16 // of response
 	expected int   // size of response in bytes, 0 if unknown
-	reply    *Reply
+	encoded  *Response
 
 	weight         uint64 // see timing
 	arrived, begun int64
@@ -41,13 +41,13 @@ type outcome int8
 const (
 	undecided outcome = iota
 	respond           // response is to be encoded and sent
-	send              // reply is to be sent
-	queued            // the reply is in the reply queue
+	send              // encoded is to be sent
+	queued            // the response is in the response queue
 	silent            // nothing is to be sent
 )
 
 // errUndecided is a bug in a handler.
-var errUndecided = errors.New("handler returned without an answer")
+var errUndecided = errors.New("handler returned without a response")
 
 // Connection returns the number of the connection. Later connections of this server have higher
 // numbers.
@@ -56,16 +56,16 @@ func (r *Request) Connection() uint64 { return r.conn.number }
 // Size returns the number of bytes of the request with its header.
 func (r *Request) Size() int { return r.size }
 
-// NewReply returns a reply that has its header already.
-func (r *Request) NewReply() *Reply {
-	h := r.replyHeader()
-	return h.newReply()
+// NewResponse returns a response that has its header already.
+func (r *Request) NewResponse() *Response {
+	h := r.responseHeader()
+	return h.newResponse()
 }
 
-// Respond answers with resp in the version of the request.
+// Respond sends resp in the version of the request.
 func (r *Request) Respond(resp kmsg.Response) { r.RespondVersion(resp, r.Header.Version) }
 
-// RespondVersion answers with resp in another version. ApiVersions does this for versions that it
+// RespondVersion sends resp in another version. ApiVersions does this for versions that it
 // does not know.
 func (r *Request) RespondVersion(resp kmsg.Response, version int16) {
 	r.outcome, r.response, r.version = respond, resp, version
@@ -74,22 +74,22 @@ func (r *Request) RespondVersion(resp kmsg.Response, version int16) {
 // Expect sets the approximate size of a large response, so that encoding allocates only once.
 func (r *Request) Expect(bytes int) { r.expected = bytes }
 
-// Send answers with an encoded reply. The server owns the reply from then on.
-func (r *Request) Send(p *Reply) { r.outcome, r.reply = send, p }
+// Send sends an encoded response. The server owns the response from then on.
+func (r *Request) Send(p *Response) { r.outcome, r.encoded = send, p }
 
-// NoReply ends a request without an answer (Produce with acks=0).
-func (r *Request) NoReply() { r.outcome = silent }
+// NoResponse ends a request without a response (Produce with acks=0).
+func (r *Request) NoResponse() { r.outcome = silent }
 
-// Queue adds a reply to the connection's reply queue. It is sent after [QueuedReply.Release]. The
-// goroutine that releases the reply may change its bytes before.
-func (r *Request) Queue(p *Reply) *QueuedReply {
+// Queue adds a response to the connection's response queue. It is sent after [QueuedResponse.Release]. The
+// goroutine that releases the response may change its bytes before.
+func (r *Request) Queue(p *Response) *QueuedResponse {
 	r.outcome = queued
 	r.conn.throttle(&r.usage, p)
-	return r.conn.replies.push(p, int64(len(r.Body)), nil, r.end())
+	return r.conn.responses.push(p, int64(len(r.Body)), nil, r.end())
 }
 
 // More reports whether bytes of the next request have already arrived. The client then does not
-// wait for this reply, and the reader goroutine has more to do.
+// wait for this response, and the reader goroutine has more to do.
 func (r *Request) More() bool { return r.conn.frames.more() }
 
 // ReleaseBody frees the memory of the frame before the handler returns, for handlers that wait.
@@ -115,5 +115,5 @@ func (r *Request) ClientSoftware() (name, version string) {
 type clientSoftware struct{ name, version string }
 
 // Draining returns a channel that is closed when the broker starts to stop. Handlers that wait for
-// data answer then.
+// data respond then.
 func (r *Request) Draining() <-chan struct{} { return r.conn.srv.draining }

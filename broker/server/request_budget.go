@@ -27,7 +27,7 @@ func (r *Request) Reserve(ctx context.Context, n int) error {
 		return nil
 	}
 	if most := r.conn.srv.cfg.MaxWorkBytes; int64(n) > most {
-		return &frameError{fmt.Sprintf("%s takes about %d MiB to answer, and the broker has %d MiB for one request: send smaller requests, or give the broker more memory",
+		return &frameError{fmt.Sprintf("%s takes about %d MiB to handle, and the broker has %d MiB for one request: send smaller requests, or give the broker more memory",
 			r.Header.Key, n>>20, most>>20)}
 	}
 	bounded, cancel := context.WithTimeout(ctx, maxReserveWait)
@@ -48,7 +48,7 @@ func (r *Request) ReleaseReserved() {
 }
 
 // TryReserveForWait reports whether the handler may use n bytes while it waits for data, which can
-// take long. If not, it must answer with the data that there is, as after a time-out. The bytes are
+// take long. If not, it must respond with the data that there is, as after a time-out. The bytes are
 // released when the response has been encoded.
 func (r *Request) TryReserveForWait(n int) bool {
 	if r.Listener.Internal {
@@ -61,8 +61,8 @@ func (r *Request) TryReserveForWait(n int) bool {
 	return true
 }
 
-// waitForTurn waits until the route's MaxConcurrent allows another request.
-func (c *conn) waitForTurn(route *Route) error {
+// acquireSlot waits until the route's MaxConcurrent allows another request.
+func (c *conn) acquireSlot(route *Route) error {
 	if route.handling == nil {
 		return nil
 	}
@@ -84,15 +84,29 @@ func (c *conn) waitForTurn(route *Route) error {
 	return errClosed
 }
 
+// Yield calls wait, which must end after a short time. Meanwhile the request does not count for the
+// route's MaxConcurrent, nor for the quota request_percentage. Afterwards it waits for a slot
+// again.
+func (r *Request) Yield(wait func()) {
+	r.Pause()
+	defer r.Resume()
+	if route := r.conn.countedRoute; route != nil {
+		<-route.handling
+		r.conn.countedRoute = nil
+		defer r.conn.acquireSlot(route) // if it fails, the connection is closing and gets no further request
+	}
+	wait()
+}
+
 // releaseBudgets releases everything that was counted for the current request.
 func (c *conn) releaseBudgets() {
 	if c.countedRoute != nil {
 		<-c.countedRoute.handling
 		c.countedRoute = nil
 	}
-	if c.replyBudget != nil {
-		c.replyBudget.made()
-		c.replyBudget = nil
+	if c.responseBudget != nil {
+		c.responseBudget.made()
+		c.responseBudget = nil
 	}
 	if c.budgets == nil {
 		return // no request has been handled

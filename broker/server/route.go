@@ -7,10 +7,10 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// Handler answers one request. Before it returns nil, it calls exactly one of the methods Respond,
-// Send, Queue, Delay and NoReply of the Request. An error closes the connection and is logged. It
+// Handler handles one request. Before it returns nil, it calls exactly one of the methods Respond,
+// Send, Queue, Delay and NoResponse of the Request. An error closes the connection and is logged. It
 // is for cases in which Kafka closes the connection: a body that cannot be decoded, or a failed
-// produce with acks=0. All errors with an error code are sent as replies.
+// produce with acks=0. All errors with an error code are sent as responses.
 //
 // The handler runs in the reader goroutine of the connection. ctx ends when the connection is
 // closed. The Request and its Body must not be used after the handler has returned.
@@ -21,7 +21,7 @@ type Route struct {
 	Key      protocol.APIKey
 	Min, Max int16 // supported versions, inclusive
 
-	// Overlap lets requests of this key be handled while replies to earlier requests of the same
+	// Overlap lets requests of this key be handled while responses to earlier requests of the same
 	// key are outstanding.
 	Overlap bool
 	// Rights are what requests of this key may ask for with Request.Authorize.
@@ -30,7 +30,7 @@ type Route struct {
 	// listeners, and from addresses where brokers run. Any other client could exhaust the broker or
 	// change the cluster with them.
 	InterBroker bool
-	// AnyVersion routes also get requests of unsupported versions. ApiVersions answers them with an
+	// AnyVersion routes also get requests of unsupported versions. ApiVersions responds to them with an
 	// error code.
 	AnyVersion bool
 
@@ -43,17 +43,17 @@ type Route struct {
 	// for the quota request_percentage.
 	Waits bool
 
-	// OwnReplyBudget gives the key a budget of its own for replies, see Config.ReplyBytes. Clients
-	// that do not read their replies to other requests then do not delay requests of this key.
-	OwnReplyBudget bool
-	// LargeReplies counts replies, with their largest possible size, already while they are made.
-	// Otherwise many large ones could be made before the first one counts. It needs OwnReplyBudget.
-	LargeReplies bool
+	// OwnResponseBudget gives the key a budget of its own for responses, see Config.ResponseBytes. Clients
+	// that do not read their responses to other requests then do not delay requests of this key.
+	OwnResponseBudget bool
+	// LargeResponses counts responses, with their largest possible size, already while they are made.
+	// Otherwise many large ones could be made before the first one counts. It needs OwnResponseBudget.
+	LargeResponses bool
 
 	Handle Handler
 
-	handling chan struct{} // has one element for each request that is being handled
-	budget   *replyBudget  // counts the replies
+	handling chan struct{}   // has one element for each request that is being handled
+	budget   *responseBudget // counts the responses
 	stats    *keyStats
 }
 
@@ -63,9 +63,9 @@ type routeTable []*Route
 // maxAPIKey bounds the table. Kafka's keys are below 100.
 const maxAPIKey = 255
 
-func newRouteTable(routes []Route, replyBytes int64) (routeTable, error) {
+func newRouteTable(routes []Route, responseBytes int64) (routeTable, error) {
 	var t routeTable
-	shared := newReplyBudget(replyBytes, 0)
+	shared := newResponseBudget(responseBytes, 0)
 	for i := range routes {
 		r := &routes[i]
 		if r.Key < 0 || r.Key > maxAPIKey || r.Min < 0 || r.Max < r.Min || r.Handle == nil {
@@ -81,12 +81,12 @@ func newRouteTable(routes []Route, replyBytes int64) (routeTable, error) {
 			r.handling = make(chan struct{}, r.MaxConcurrent)
 		}
 		r.stats = &keyStats{versions: int(r.Max) + 1, views: viewsOf(r.Key)}
-		if r.budget = shared; r.OwnReplyBudget {
+		if r.budget = shared; r.OwnResponseBudget {
 			each := int64(0)
-			if r.LargeReplies {
-				each = largeReplyCost
+			if r.LargeResponses {
+				each = largeResponseCost
 			}
-			r.budget = newReplyBudget(replyBytes, each)
+			r.budget = newResponseBudget(responseBytes, each)
 		}
 		t[r.Key] = r
 	}

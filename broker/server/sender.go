@@ -14,6 +14,7 @@ import (
 type sender struct {
 	conn     net.Conn
 	raw      syscall.RawConn // nil if conn is not a TCP socket
+	pool     *bufferPool     // for file ranges that the kernel cannot send
 	touch    func()          // called after each write
 	transfer *transferTime
 
@@ -56,7 +57,7 @@ func (s *sender) init() {
 // send a small packet now.
 func (s *sender) send(b []byte, more bool) error {
 	if s.tls != nil {
-		return s.sendSealed(b, more)
+		return s.sendEncrypted(b, more)
 	}
 	if len(b) == 0 {
 		return nil
@@ -88,7 +89,7 @@ func (s *sender) sendNow(b []byte) (n int, all bool, err error) {
 		n, err = s.sendRawNow(b)
 		return n, n == len(b), err
 	}
-	if err := s.tls.seal(b); err != nil {
+	if err := s.tls.encrypt(b); err != nil {
 		return 0, false, err
 	}
 	all, err = s.flush(false)

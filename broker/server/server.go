@@ -10,24 +10,27 @@ import (
 	"net"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/quota"
+	"github.com/gracchus-mq/gracchus/internal/loglimit"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/audit"
+	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
 // Config configures a server. Byte limits of 0 stand for the defaults given here.
 type Config struct {
 	MaxFrameBytes           int32         // socket.request.max.bytes; default 100 MiB
 	InFlightBytes           int64         // for all frames larger than 8 KiB; default 112 MiB
-	ConnectionInFlightBytes int64         // for requests of one connection that wait for their reply; default 64 MiB
+	ConnectionInFlightBytes int64         // for requests of one connection that wait for their response; default 64 MiB
 	WorkBytes               int64         // for Request.Reserve, and as much again for TryReserveForWait; default 64 MiB
 	MaxWorkBytes            int64         // for one request, which is handled alone if it needs more than WorkBytes; default 1 GiB
-	ReplyBytes              int64         // for replies that are being sent: for each key with OwnReplyBudget, and for all others together; default 64 MiB
+	ResponseBytes           int64         // for responses that are being sent: for each key with OwnResponseBudget, and for all others together; default 64 MiB
 	MaxIdle                 time.Duration // connections.max.idle.ms; ≤ 0 means no limit
-	FailedLoginDelay        time.Duration // connection.failed.authentication.delay.ms
+	FailedAuthDelay         time.Duration // connection.failed.authentication.delay.ms
 	Limits                  Limits
+	Descriptors             Descriptors // nil: connections may take all descriptors of the process
 
 	// BrokersOnly serves only brokers until Open is called.
 	BrokersOnly bool
@@ -54,17 +57,19 @@ const (
 // Server accepts connections on listeners and handles their requests. It is safe for concurrent
 // use.
 type Server struct {
-	cfg       Config
-	log       *slog.Logger
-	routes    routeTable
-	pool      *bufferPool
-	clients   budgets
-	brokers   budgets // separate, so that clients cannot use them up
-	logins    budgets // separate, so that only those who are logged in can use up the others
-	conns     *connSet
-	refused   refusedConns
-	failures  *failureLog
-	newcomers newcomers
+	cfg               Config
+	log               *slog.Logger
+	routes            routeTable
+	pool              *bufferPool
+	clients           budgets
+	brokers           budgets // separate, so that clients cannot use them up
+	unauthenticated   budgets // separate, so that only those who are authenticated can use up the others
+	conns             *connSet
+	refused           refusedConns
+	failures          *failureLog
+	pendingHandshakes pendingHandshakes
+
+	descriptorLog loglimit.Limit // for connections that wait for a descriptor
 
 	connections atomic.Uint64 // number of connections so far
 	waiting     atomic.Int64  // number of requests that wait for their turn, see Route.MaxConcurrent
@@ -104,8 +109,8 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 	cfg.ConnectionInFlightBytes = cmp.Or(cfg.ConnectionInFlightBytes, 64<<20)
 	cfg.WorkBytes = cmp.Or(cfg.WorkBytes, 64<<20)
 	cfg.MaxWorkBytes = max(cmp.Or(cfg.MaxWorkBytes, 1<<30), cfg.WorkBytes)
-	cfg.ReplyBytes = cmp.Or(cfg.ReplyBytes, 64<<20)
-	table, err := newRouteTable(routes, cfg.ReplyBytes)
+	cfg.ResponseBytes = cmp.Or(cfg.ResponseBytes, 64<<20)
+	table, err := newRouteTable(routes, cfg.ResponseBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -114,11 +119,12 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 		log = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{
-		cfg: cfg, log: log, routes: table, listeners: opened,
-		pool: new(bufferPool), clients: newBudgets(&cfg), brokers: newBudgets(&cfg), logins: newBudgets(&Config{InFlightBytes: loginBytes, WorkBytes: loginBytes}), conns: newConnSet(cfg.Limits, opened), failures: newFailureLog(log),
+		descriptorLog: loglimit.Limit{Max: 1},
+		cfg:           cfg, log: log, routes: table, listeners: opened,
+		pool: new(bufferPool), clients: newBudgets(&cfg), brokers: newBudgets(&cfg), unauthenticated: newBudgets(&Config{InFlightBytes: unauthenticatedBytes, WorkBytes: unauthenticatedBytes}), conns: newConnSet(cfg.Limits, opened), failures: newFailureLog(log),
 		ended: make(chan struct{}), opened: make(chan struct{}), draining: make(chan struct{}), drainExpired: make(chan struct{}), stopped: make(chan struct{}),
 	}
-	s.newcomers.init()
+	s.pendingHandshakes.init()
 	if !cfg.BrokersOnly {
 		s.Open()
 	}
@@ -179,7 +185,7 @@ func (s *Server) accept(l *Listener) {
 	if !s.mayAccept(l) {
 		return
 	}
-	backoff := time.Duration(0)
+	backoff, descriptors := time.Duration(0), s.descriptorsOf(l)
 	for s.conns.waitRoom(l) {
 		nc, err := l.Accept()
 		if err != nil {
@@ -187,8 +193,11 @@ func (s *Server) accept(l *Listener) {
 				return
 			}
 			// The process most often has too many open files. The next attempt may succeed.
+			if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+				descriptors.CloseIdle()
+			}
 			backoff = min(max(2*backoff, 5*time.Millisecond), time.Second)
-			s.log.Warn("cannot accept a connection", "listener", l.Name, "error", err)
+			s.log.Warn("cannot accept a connection", "listener", l.Name, "err", err)
 			select {
 			case <-time.After(backoff):
 			case <-s.stopped:
@@ -197,6 +206,10 @@ func (s *Server) accept(l *Listener) {
 			continue
 		}
 		backoff = 0
+		if !s.awaitDescriptor(l) {
+			nc.Close()
+			return
+		}
 		if !s.mayConnect(l, nc) {
 			continue
 		}
@@ -206,6 +219,7 @@ func (s *Server) accept(l *Listener) {
 			c.failed("connection refused", why)
 			c.cancel()
 			nc.Close()
+			descriptors.Return()
 			continue
 		}
 		if evict != nil {
@@ -213,6 +227,7 @@ func (s *Server) accept(l *Listener) {
 		}
 		s.spawn(func() {
 			defer s.conns.remove(c)
+			defer descriptors.Return()
 			if c.ending() {
 				c.close()
 				return
@@ -223,7 +238,7 @@ func (s *Server) accept(l *Listener) {
 }
 
 // sweep closes connections that are idle, whose large frames arrive too slowly, or whose clients do
-// not complete the TLS handshake and the login.
+// not complete the TLS handshake and authentication.
 func (s *Server) sweep() {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
@@ -269,20 +284,20 @@ func (c *conn) overdue(at time.Time) (late bool, reason string) {
 	if due := c.frameDeadline.Load(); due != 0 && now > due {
 		return true, "its large frame took too long to arrive"
 	}
-	if due := c.newcomerDeadline.Load(); due != 0 && now > due {
-		if c.lastActive.Load() == due-int64(newcomerLimit) {
+	if due := c.handshakeDeadline.Load(); due != 0 && now > due {
+		if c.lastActive.Load() == due-int64(handshakeTimeout) {
 			return true, "" // the client has sent nothing, like the health check of a load balancer
 		}
-		return true, "the TLS handshake and the login took too long"
+		return true, "the TLS handshake and authentication took too long"
 	}
 	return false, ""
 }
 
-// maxDrainWrite is how long clients may take to read their last replies when the broker stops.
+// maxDrainWrite is how long clients may take to read their last responses when the broker stops.
 const maxDrainWrite = 3 * time.Second
 
-// Drain ends the connections of clients. It closes all listeners that are not Internal, answers the
-// requests that have been read, and closes each connection after its last reply was written, or
+// Drain ends the connections of clients. It closes all listeners that are not Internal, responds
+// to the requests that have been read, and closes each connection after its last response was written, or
 // could not be written in time. It returns when all connections have ended. If ctx ends first, the
 // error has the number of remaining connections.
 func (s *Server) Drain(ctx context.Context) error {
@@ -295,7 +310,7 @@ func (s *Server) Drain(ctx context.Context) error {
 		}
 	})
 	for _, c := range s.conns.all(nil) {
-		c.replies.endDelayed()
+		c.responses.endDelayed()
 	}
 	external := func(c *conn) bool { return !c.listener.Internal }
 	unread := time.Now().Add(maxDrainWrite)

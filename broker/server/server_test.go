@@ -48,7 +48,7 @@ func TestPipelinedInPieces(t *testing.T) {
 	}
 }
 
-func TestRepliesKeepTheOrderOfRequests(t *testing.T) {
+func TestResponsesKeepTheOrderOfRequests(t *testing.T) {
 	onEach(t, func(t *testing.T, network string) {
 		hold, queued := holdRoute()
 		h := start(t, network, Config{}, Listener{}, hold, echoRoute())
@@ -60,8 +60,8 @@ func TestRepliesKeepTheOrderOfRequests(t *testing.T) {
 			}
 			c.Write(frame(protocol.Metadata, 1, n, "after"))
 		}()
-		// All of them are handled although none has been answered, because Produce has Overlap.
-		var held []*QueuedReply
+		// All of them are handled although none has its response yet, because Produce has Overlap.
+		var held []*QueuedResponse
 		for range n {
 			held = append(held, <-queued)
 		}
@@ -77,8 +77,8 @@ func TestRepliesKeepTheOrderOfRequests(t *testing.T) {
 	})
 }
 
-// Requests of other keys are handled only when all queued replies were written.
-func TestOtherKeysWaitForHeldReplies(t *testing.T) {
+// Requests of other keys are handled only when all queued responses were written.
+func TestOtherKeysWaitForHeldResponses(t *testing.T) {
 	hold, queued := holdRoute()
 	var handled = make(chan struct{}, 1)
 	other := Route{Key: protocol.Metadata, Max: 4, Handle: func(ctx context.Context, r *Request) error {
@@ -89,13 +89,13 @@ func TestOtherKeysWaitForHeldReplies(t *testing.T) {
 	c, probe := h.dial(), h.dial()
 	write(t, c, append(frame(protocol.Produce, 3, 1, "a"), frame(protocol.Metadata, 1, 2, "b")...))
 	s := <-queued
-	// A request on another connection gives the first one time for a wrong reply.
+	// A request on another connection gives the first one time for a wrong response.
 	write(t, probe, frame(protocol.Metadata, 1, 3, "probe"))
 	<-handled
 	expect(t, probe, 3, "probe")
 	select {
 	case <-handled:
-		t.Fatal("Metadata was handled before the reply to Produce")
+		t.Fatal("Metadata was handled before the response to Produce")
 	default:
 	}
 	s.Release()
@@ -141,7 +141,7 @@ func TestViolationsCloseTheConnection(t *testing.T) {
 	}
 }
 
-// A refused request closes the connection, but only after earlier requests have their replies.
+// A refused request closes the connection, but only after earlier requests have their responses.
 func TestRefusalWaitsForItsTurn(t *testing.T) {
 	fails := func(context.Context, *Request) error { return errors.New("cannot be decoded") }
 	tests := map[string][]byte{
@@ -203,18 +203,18 @@ func TestHandlerError(t *testing.T) {
 	h.expectOneLine("acks=0 failed")
 }
 
-func TestHandlerWithoutAnswer(t *testing.T) {
+func TestHandlerWithoutResponse(t *testing.T) {
 	h := start(t, "tcp", Config{}, Listener{},
 		Route{Key: protocol.Produce, Max: 4, Handle: func(context.Context, *Request) error { return nil }})
 	c := h.dial()
 	write(t, c, frame(protocol.Produce, 3, 1, ""))
 	expectClosed(t, c)
-	h.expectOneLine("without an answer")
+	h.expectOneLine("without a response")
 }
 
-func TestNoReply(t *testing.T) {
+func TestNoResponse(t *testing.T) {
 	h := start(t, "tcp", Config{}, Listener{}, echoRoute(),
-		Route{Key: protocol.Produce, Max: 4, Handle: func(_ context.Context, r *Request) error { r.NoReply(); return nil }})
+		Route{Key: protocol.Produce, Max: 4, Handle: func(_ context.Context, r *Request) error { r.NoResponse(); return nil }})
 	c := h.dial()
 	write(t, c, append(frame(protocol.Produce, 3, 1, "silent"), frame(protocol.Metadata, 1, 2, "next")...))
 	expect(t, c, 2, "next")

@@ -7,16 +7,16 @@ import (
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
-// session is what a login has established. It does not change, except for renewed.
+// session is what authentication has established. It does not change, except for reauthenticated.
 type session struct {
-	mechanism string
-	identity  sasl.Identity
-	lifetime  time.Duration // what the client is told; 0 if the session does not end
-	end       time.Time     // zero if the session does not end
-	renewed   time.Time     // when the client last began to log in again, zero if it never did
+	mechanism       string
+	identity        sasl.Identity
+	lifetime        time.Duration // what the client is told; 0 if the session does not end
+	end             time.Time     // zero if the session does not end
+	reauthenticated time.Time     // when the client last began to re-authenticate, zero if it never did
 }
 
-// ByToken reports whether the client has logged in by delegation token.
+// ByToken reports whether the client has authenticated by delegation token.
 func (r *Request) ByToken() bool { return r.conn.session != nil && r.conn.session.identity.ByToken }
 
 // limit sets the end of the session: that of the credential, but at most after longest, if that is
@@ -35,28 +35,28 @@ func (s *session) limit(longest time.Duration, now time.Time) {
 	s.end = now.Add(s.lifetime)
 }
 
-// sessionStep says what to do about a request of a client that is logged in.
+// sessionStep says what to do about a request of a client that is authenticated.
 type sessionStep int8
 
 const (
-	serveRequest sessionStep = iota
-	logInAgain               // the request begins a login on the open connection
-	sessionEnded             // the connection is closed
+	serveRequest   sessionStep = iota
+	reauthenticate             // the request begins a re-authentication on the open connection
+	sessionEnded               // the connection is closed
 )
 
-// renewPause is the shortest time between two logins on one connection.
-const renewPause = time.Second
+// minReauthInterval is the shortest time between two re-authentications on one connection.
+const minReauthInterval = time.Second
 
 // ends reports whether there is a session that has an end.
 func (s *session) ends() bool { return s != nil && !s.end.IsZero() }
 
 // request decides about a request in a session that has an end. A handshake that comes too early is
-// served: its handler answers with an error.
+// served: its handler responds with an error.
 func (s *session) request(key protocol.APIKey, now time.Time) sessionStep {
 	switch {
-	case key == protocol.SaslHandshake && (s.renewed.IsZero() || now.Sub(s.renewed) >= renewPause):
-		s.renewed = now
-		return logInAgain
+	case key == protocol.SaslHandshake && (s.reauthenticated.IsZero() || now.Sub(s.reauthenticated) >= minReauthInterval):
+		s.reauthenticated = now
+		return reauthenticate
 	case now.After(s.end):
 		return sessionEnded
 	}

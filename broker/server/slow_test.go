@@ -26,7 +26,7 @@ func TestSlowFrameMakesRoom(t *testing.T) {
 		go other.Write(frame(protocol.Metadata, 1, 2, body))
 		expect(t, other, 2, body)
 		if took := time.Since(begin); took < maxFrameWait || took > maxFrameWait+2*sweepEvery {
-			t.Errorf("the other client got its reply after %v, want about %v", took, maxFrameWait)
+			t.Errorf("the other client got its response after %v, want about %v", took, maxFrameWait)
 		}
 		expectClosed(t, slow)
 		h.expectOneLine("arrives too slowly")
@@ -67,7 +67,7 @@ func TestBrokersHaveTheirOwnMemory(t *testing.T) {
 		go follower.Write(frame(protocol.Fetch, 4, 3, body))
 		expect(t, follower, 3, body)
 		if took := time.Since(begin); took > 0 {
-			t.Errorf("the other broker got its reply after %v, want at once", took)
+			t.Errorf("the other broker got its response after %v, want at once", took)
 		}
 		close(gate)
 		expect(t, client, 1, body)

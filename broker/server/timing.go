@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/metrics"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -13,24 +13,24 @@ type measure int
 
 const (
 	requestSize measure = iota
-	totalTime           // from the arrival of the request until its reply was sent
+	totalTime           // from the arrival of the request until its response was sent
 	localTime           // the work of the handler
-	sendTime            // writing the reply to the socket
+	sendTime            // writing the response to the socket
 	// The following times are nearly always 0, and are counted only from a microsecond on.
-	queueTime      // from the arrival of the request until its handler begins
-	remoteTime     // waiting for other brokers, for ZooKeeper or for data
-	replyQueueTime // from the end of the work until the reply is being sent
-	pauseTime      // the pause by quotas
+	queueTime         // from the arrival of the request until its handler begins
+	remoteTime        // waiting for other brokers, for ZooKeeper or for data
+	responseQueueTime // from the end of the work until the response is being sent
+	pauseTime         // the pause by quotas
 	measures
 )
 
 // highestErrorCode is above all error codes of Kafka. They begin at −1.
 const highestErrorCode = 150
 
-// requestStats counts requests. Each request costs a few atomic adds when its reply has been sent.
+// requestStats counts requests. Each request costs a few atomic adds when its response has been sent.
 type requestStats struct {
 	versions []metrics.Counter                     // by version
-	errors   [highestErrorCode + 2]metrics.Counter // replies with an error, by its code + 1
+	errors   [highestErrorCode + 2]metrics.Counter // responses with an error, by its code + 1
 	measures [measures]metrics.Histogram
 }
 
@@ -62,7 +62,7 @@ const (
 	sampleEvery    = 7
 )
 
-// timing follows a request until its reply has been sent. Moments are in Unix nanoseconds.
+// timing follows a request until its response has been sent. Moments are in Unix nanoseconds.
 type timing struct {
 	stats     *requestStats
 	key       protocol.APIKey
@@ -72,14 +72,14 @@ type timing struct {
 	arrived   int64 // the last byte was read
 	begun     int64 // the handler began
 	handled   int64 // the handler has returned, or goes on in the background
-	ready     int64 // the reply can be sent
+	ready     int64 // the response can be sent
 	waited    time.Duration
 	throttled time.Duration
 }
 
 func unixNano() int64 { return time.Now().UnixNano() }
 
-// begin notes that the handler of a request begins. The last byte that was read is that of the request.
+// begin records that the handler of a request begins. The last byte that was read is that of the request.
 func (r *Request) begin() {
 	c := r.conn
 	switch c.handled++; {
@@ -106,7 +106,7 @@ func (r *Request) end() timing {
 	return t
 }
 
-// count counts a request. Its reply was written from writing to sent.
+// count counts a request. Its response was written from writing to sent.
 func (t *timing) count(writing, sent int64, errorCode int16) {
 	t.stats.versions[t.version].Inc()
 	if errorCode != 0 {
@@ -121,7 +121,7 @@ func (t *timing) count(writing, sent int64, errorCode int16) {
 	t.observe(sendTime, sent-writing)
 	t.observe(queueTime, t.begun-t.arrived)
 	t.observe(remoteTime, t.ready-t.handled+int64(t.waited))
-	t.observe(replyQueueTime, writing-t.ready)
+	t.observe(responseQueueTime, writing-t.ready)
 	t.observe(pauseTime, int64(t.throttled))
 }
 

@@ -25,7 +25,7 @@ func BenchmarkNewTLSConnections(b *testing.B) {
 	defer srv.Stop(b.Context())
 	settings := endpoint.Client("localhost")
 	settings.CurvePreferences = []tls.CurveID{tls.X25519} // like Java's clients
-	request, reply := frame(3, 1, 1, "hello"), make([]byte, 13)
+	request, response := frame(3, 1, 1, "hello"), make([]byte, 13)
 	b.ReportAllocs()
 	for b.Loop() {
 		c, err := tls.Dial("tcp", l.Addr().String(), settings)
@@ -33,7 +33,7 @@ func BenchmarkNewTLSConnections(b *testing.B) {
 			_, err = c.Write(request)
 		}
 		if err == nil {
-			_, err = io.ReadFull(c, reply)
+			_, err = io.ReadFull(c, response)
 		}
 		if err != nil {
 			b.Fatal(err)

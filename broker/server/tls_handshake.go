@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/nowait"
+	"github.com/gracchus-mq/gracchus/security/tlsconf"
 )
 
 // recordTypeHandshake is the first byte of every TLS client.
@@ -27,32 +28,32 @@ type handshakeError struct {
 func (e *handshakeError) Error() string { return e.reason }
 
 // handshake makes the connection a TLS connection, and finds out who the client is.
-func (c *conn) handshake() (err error) {
+func (s *tlsSocket) handshake() (err error) {
 	defer func() { // a panic ends only this connection: anybody can send a handshake
 		if p := recover(); p != nil {
 			err = &panicError{value: p, stack: debug.Stack()}
 		}
 	}()
-	s := c.tls
-	if err := c.readFirst(); err != nil {
+	c := s.conn
+	if err := s.readFirst(); err != nil {
 		return &handshakeError{reason: "the client has sent nothing: " + err.Error(), silent: true}
 	}
 	c.touch()
 	if s.first[0] != recordTypeHandshake {
 		return &handshakeError{reason: "the client does not use TLS: set its security.protocol to " + c.listener.Protocol}
 	}
-	if err := c.srv.newcomers.compute(c); err != nil {
+	if err := c.srv.pendingHandshakes.acquireProcessor(c); err != nil {
 		return err
 	}
-	s.computing = true
+	s.hasProcessor = true
 	defer func() {
-		if s.computing {
-			c.srv.newcomers.rest()
+		if s.hasProcessor {
+			c.srv.pendingHandshakes.releaseProcessor()
 		}
 	}()
 	s.layer = tls.Server(s, c.listener.TLS.Server())
 	if err = s.layer.Handshake(); err == nil {
-		err = c.identify(s.layer.ConnectionState())
+		err = s.identify(s.layer.ConnectionState())
 	}
 	if err != nil {
 		return &handshakeError{reason: explain(err)}
@@ -72,8 +73,9 @@ func hasWholeMessage(b []byte) bool {
 	return len(b) >= 4 && len(b)-4 >= int(binary.BigEndian.Uint16(b[2:]))
 }
 
-// identify sets the principal. With SASL, the certificate names nobody: the login does.
-func (c *conn) identify(state tls.ConnectionState) (err error) {
+// identify sets the principal. On a SASL listener, SASL sets it instead of the certificate.
+func (s *tlsSocket) identify(state tls.ConnectionState) (err error) {
+	c := s.conn
 	if !strings.HasPrefix(c.listener.Protocol, "SASL_") {
 		c.principal, err = c.listener.TLS.Principal(state)
 	}
@@ -81,8 +83,8 @@ func (c *conn) identify(state tls.ConnectionState) (err error) {
 }
 
 // readFirst waits for the client's first byte. Until then, the connection needs no TLS layer.
-func (c *conn) readFirst() error {
-	s := c.tls
+func (s *tlsSocket) readFirst() error {
+	c := s.conn
 	s.hasFirst = true
 	if c.frames.raw == nil {
 		_, err := io.ReadFull(c.net, s.first[:])
@@ -106,25 +108,25 @@ func (c *conn) readFirst() error {
 // wait reads from the client or writes to it during the handshake. Meanwhile, others can use the
 // processor: a client may not send, or not read.
 func (s *tlsSocket) wait(move func(p []byte) (int, error), p []byte) (int, error) {
-	if !s.computing {
+	if !s.hasProcessor {
 		return 0, errClosed
 	}
-	n := &s.conn.srv.newcomers
-	n.rest()
-	s.computing = false
+	n := &s.conn.srv.pendingHandshakes
+	n.releaseProcessor()
+	s.hasProcessor = false
 	waiting := n.wait(s.conn)
 	got, err := move(p)
 	n.resume(waiting)
-	if err := n.compute(s.conn); err != nil {
+	if err := n.acquireProcessor(s.conn); err != nil {
 		return 0, err
 	}
-	s.computing = true
+	s.hasProcessor = true
 	return got, err
 }
 
 // explain returns the reason for a failed handshake in words that help.
 func explain(err error) string {
-	const trust = ": its trust store needs the authority, and the certificate the host name that the client uses"
+	const trust = ": its trust store needs the CA, and the certificate needs the host name that the client uses"
 	var remote *net.OpError
 	switch {
 	case errors.As(err, &remote) && remote.Op == "local error" && strings.Contains(remote.Err.Error(), "bad record MAC"):
@@ -141,7 +143,7 @@ func explain(err error) string {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return "the broker stops"
 	}
-	return strings.TrimPrefix(err.Error(), "tls: ")
+	return strings.TrimPrefix(tlsconf.Explain(err).Error(), "tls: ")
 }
 
 // lingerTime and lingerBytes bound how much the server reads from a client after a failed handshake.
@@ -152,9 +154,9 @@ const (
 
 // linger ends the connection after a failed handshake so that the client learns the reason. If the
 // socket were closed with unread bytes, the kernel would discard the server's last message.
-func (c *conn) linger() {
-	tcp, ok := c.net.(*net.TCPConn)
-	if !ok || c.ctx.Err() != nil || tcp.CloseWrite() != nil {
+func (s *tlsSocket) linger() {
+	tcp, ok := s.Conn.(*net.TCPConn)
+	if !ok || s.conn.ctx.Err() != nil || tcp.CloseWrite() != nil {
 		return
 	}
 	tcp.SetReadDeadline(time.Now().Add(lingerTime))
@@ -162,7 +164,8 @@ func (c *conn) linger() {
 }
 
 // reportHandshake logs why a TLS handshake has failed.
-func (c *conn) reportHandshake(err error) {
+func (s *tlsSocket) reportHandshake(err error) {
+	c := s.conn
 	var failed *handshakeError
 	why := c.closeReason.Load()
 	switch {

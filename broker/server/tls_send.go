@@ -35,11 +35,11 @@ func (s *sender) flush(wait bool) (all bool, err error) {
 	}
 }
 
-// sendSealed encrypts b and sends it. With more, the last bytes may wait for further ones.
-func (s *sender) sendSealed(b []byte, more bool) error {
+// sendEncrypted encrypts b and sends it. With more, the last bytes may wait for further ones.
+func (s *sender) sendEncrypted(b []byte, more bool) error {
 	for {
 		n := min(len(b), s.tls.room())
-		if err := s.tls.seal(b[:n]); err != nil {
+		if err := s.tls.encrypt(b[:n]); err != nil {
 			return err
 		}
 		b = b[n:]
@@ -52,10 +52,9 @@ func (s *sender) sendSealed(b []byte, more bool) error {
 	}
 }
 
-// sealRange reads a file range in large pieces and sends it encrypted. While it waits for the
+// encryptRange reads a file range in large pieces and sends it encrypted. While it waits for the
 // client, it has no memory besides the encrypted bytes.
-func (c *conn) sealRange(f *Range, more bool) error {
-	s := &c.sender
+func (s *sender) encryptRange(f *Range, more bool) error {
 	for done := 0; done < f.Len; {
 		size := min(f.Len-done, s.tls.room())
 		if size == 0 {
@@ -64,18 +63,18 @@ func (c *conn) sealRange(f *Range, more bool) error {
 			}
 			continue
 		}
-		b := c.srv.pool.get(size)
+		b := s.pool.get(size)
 		n, err := f.File.ReadAt(b.b[:size], f.Offset+int64(done))
 		if n < size {
 			err = truncated(f.Len, done+n, err)
 		} else {
-			err = s.tls.seal(b.b[:size])
+			err = s.tls.encrypt(b.b[:size])
 		}
-		c.srv.pool.put(b)
+		s.pool.put(b)
 		if err != nil {
 			return err
 		}
 		done += size
 	}
-	return s.sendSealed(nil, more)
+	return s.sendEncrypted(nil, more)
 }

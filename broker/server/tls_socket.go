@@ -18,12 +18,12 @@ const (
 	maxRecord    = maxPlaintext + 2048 + 5
 	// recordOverhead is the most that encryption adds to a record that the server sends.
 	recordOverhead = 128
-	// sealSize is how many bytes are encrypted and then sent with one system call. With the overhead of
+	// encryptSize is how many bytes are encrypted and then sent with one system call. With the overhead of
 	// their records they fit a pooled buffer of 128 KiB.
-	sealSize = 7 * maxPlaintext
-	// maxSealed bounds the encrypted bytes that wait to be sent. crypto/tls answers some messages of
-	// the client by itself, and a client could send many of them without reading the answers.
-	maxSealed = 4 * sealSize
+	encryptSize = 7 * maxPlaintext
+	// maxEncrypted bounds the encrypted bytes that wait to be sent. crypto/tls responds to some messages of
+	// the client by itself, and a client could send many of them without reading the responses.
+	maxEncrypted = 4 * encryptSize
 )
 
 // tlsSocket is the socket below the TLS layer of a connection: crypto/tls reads from it and writes
@@ -40,19 +40,19 @@ type tlsSocket struct {
 	ready atomic.Bool // the handshake is complete
 
 	// Owned by the reader.
-	first     [1]byte // the client's first byte
-	hasFirst  bool    // first is to be read again
-	begun     bool    // more than first has been read
-	computing bool    // see newcomers
-	receiver  tlsReceiver
+	first        [1]byte // the client's first byte
+	hasFirst     bool    // first is to be read again
+	begun        bool    // more than first has been read
+	hasProcessor bool    // see pendingHandshakes
+	receiver     tlsReceiver
 
-	mu     sync.Mutex
-	sealed *buffer // encrypted records to be sent, nil if there are none
-	length int     // of the records in sealed
-	taken  bool    // somebody is sending earlier records
+	mu        sync.Mutex
+	encrypted *buffer // encrypted records to be sent, nil if there are none
+	length    int     // of the records in encrypted
+	taken     bool    // somebody is sending earlier records
 }
 
-var errUnreadAnswers = errors.New("the client sends TLS messages and does not read the answers")
+var errUnreadTLSResponses = errors.New("the client sends TLS messages and does not read the responses")
 
 func (s *tlsSocket) Read(p []byte) (int, error) {
 	switch {
@@ -78,11 +78,11 @@ func (s *tlsSocket) Write(p []byte) (int, error) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.length+len(p) > maxSealed {
-		return 0, errUnreadAnswers
+	if s.length+len(p) > maxEncrypted {
+		return 0, errUnreadTLSResponses
 	}
 	s.reserve(len(p))
-	s.length += copy(s.sealed.b[s.length:], p)
+	s.length += copy(s.encrypted.b[s.length:], p)
 	return len(p), nil
 }
 
@@ -92,20 +92,20 @@ func (s *tlsSocket) SetWriteDeadline(time.Time) error { return nil }
 
 // reserve makes room for n more encrypted bytes. The caller holds mu.
 func (s *tlsSocket) reserve(n int) {
-	if s.sealed != nil && s.length+n <= len(s.sealed.b) {
+	if s.encrypted != nil && s.length+n <= len(s.encrypted.b) {
 		return
 	}
 	pool := s.conn.srv.pool
 	larger := pool.get(s.length + n)
-	if s.sealed != nil {
-		copy(larger.b, s.sealed.b[:s.length])
-		pool.put(s.sealed)
+	if s.encrypted != nil {
+		copy(larger.b, s.encrypted.b[:s.length])
+		pool.put(s.encrypted)
 	}
-	s.sealed = larger
+	s.encrypted = larger
 }
 
-// seal encrypts at most sealSize bytes. The sender sends them.
-func (s *tlsSocket) seal(b []byte) error {
+// encrypt encrypts at most encryptSize bytes. The sender sends them.
+func (s *tlsSocket) encrypt(b []byte) error {
 	if len(b) == 0 {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (s *tlsSocket) seal(b []byte) error {
 func (s *tlsSocket) room() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return max(0, sealSize-s.length)
+	return max(0, encryptSize-s.length)
 }
 
 // take returns the encrypted records for sending, or nil if there are none. The caller calls
@@ -130,11 +130,11 @@ func (s *tlsSocket) room() int {
 func (s *tlsSocket) take() (records *buffer, length int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.sealed == nil || s.taken {
+	if s.encrypted == nil || s.taken {
 		return nil, 0
 	}
-	records, length = s.sealed, s.length
-	s.sealed, s.length, s.taken = nil, 0, true
+	records, length = s.encrypted, s.length
+	s.encrypted, s.length, s.taken = nil, 0, true
 	return records, length
 }
 

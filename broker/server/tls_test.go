@@ -22,9 +22,9 @@ import (
 // encrypted returns a TLS configuration with new certificates. change may change its settings.
 func encrypted(t testing.TB, change func(*config.TLS)) *tlsconf.Endpoint {
 	t.Helper()
-	authority := tlsconftest.NewAuthority(t, "authority")
+	ca := tlsconftest.NewCA(t, "CA")
 	settings := config.TLS{
-		KeyStore: authority.Issue(t, "broker", nil), TrustStore: authority.TrustStore(),
+		KeyStore: ca.Issue(t, "broker", nil), TrustStore: ca.TrustStore(),
 		MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13, CheckHostname: true,
 	}
 	if change != nil {
@@ -64,7 +64,7 @@ func (c refusesPlainly) Write(record []byte) (int, error) {
 
 // A client whose handshake fails learns why, and so does the log, in one line.
 func TestFailedHandshakes(t *testing.T) {
-	other := tlsconftest.NewAuthority(t, "other")
+	other := tlsconftest.NewCA(t, "other")
 	required := func(s *config.TLS) { s.ClientAuth = "required" }
 	for _, c := range []struct {
 		name    string
@@ -75,8 +75,8 @@ func TestFailedHandshakes(t *testing.T) {
 		plainly []byte
 		openSSL bool
 	}{
-		{name: "no certificate", server: required, client: func(c *tls.Config) { c.Certificates = nil }, learns: "certificate", logged: []string{"didn't provide a certificate"}},
-		{name: "certificate of another authority", server: func(s *config.TLS) {
+		{name: "no certificate", server: required, client: func(c *tls.Config) { c.Certificates, c.GetClientCertificate = nil, nil }, learns: "certificate", logged: []string{"didn't provide a certificate"}},
+		{name: "certificate of another CA", server: func(s *config.TLS) {
 			s.ClientAuth, s.TrustStore = "required", other.TrustStore()
 		}, client: func(c *tls.Config) {
 			presented := c.Certificates[0]
@@ -168,9 +168,9 @@ func TestHalfOpenHandshakes(t *testing.T) {
 	h := start(t, "tcp", Config{}, Listener{Protocol: "SSL", TLS: endpoint}, echoRoute())
 	hello := clientHello(t, endpoint.Client("localhost"))
 	const most = 20
-	h.srv.newcomers.mu.Lock()
-	h.srv.newcomers.most = most
-	h.srv.newcomers.mu.Unlock()
+	h.srv.pendingHandshakes.mu.Lock()
+	h.srv.pendingHandshakes.limit = most
+	h.srv.pendingHandshakes.mu.Unlock()
 	for i := range 3 * most {
 		write(t, h.dial(), hello[:len(hello)-i%2]) // half of them lack a byte
 	}
@@ -192,7 +192,7 @@ func TestUnreadHandshakes(t *testing.T) {
 		endpoint := encrypted(t, nil)
 		h := start(t, "pipe", Config{}, Listener{Protocol: "SSL", TLS: endpoint}, echoRoute())
 		hello := clientHello(t, endpoint.Client("localhost"))
-		for range cap(h.srv.newcomers.processors) {
+		for range cap(h.srv.pendingHandshakes.processors) {
 			write(t, h.dial(), hello)
 		}
 		begin := time.Now()
@@ -215,7 +215,7 @@ func TestHandshakesHaveATimeLimit(t *testing.T) {
 		write(t, slow, []byte{recordTypeHandshake, 3, 1})
 		write(t, good, frame(protocol.Metadata, 1, 1, "x"))
 		expect(t, good, 1, "x")
-		time.Sleep(newcomerLimit + sweepEvery + time.Second)
+		time.Sleep(handshakeTimeout + sweepEvery + time.Second)
 		expectClosed(t, silent)
 		expectClosed(t, slow)
 		write(t, good, frame(protocol.Metadata, 1, 2, "y"))
@@ -227,8 +227,8 @@ func TestHandshakesHaveATimeLimit(t *testing.T) {
 
 // Existing connections go on after a renewal, and new ones get the new certificate.
 func TestRenewal(t *testing.T) {
-	authority := tlsconftest.NewAuthority(t, "authority")
-	settings := config.TLS{KeyStore: authority.Issue(t, "broker", nil), TrustStore: authority.TrustStore(), MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13}
+	ca := tlsconftest.NewCA(t, "CA")
+	settings := config.TLS{KeyStore: ca.Issue(t, "broker", nil), TrustStore: ca.TrustStore(), MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13}
 	endpoint, err := tlsconf.New(settings, true)
 	if err != nil {
 		t.Fatal(err)
@@ -238,7 +238,7 @@ func TestRenewal(t *testing.T) {
 		return c.(*tls.Conn).ConnectionState().PeerCertificates[0].SerialNumber.String()
 	}
 	before := h.dial()
-	settings.KeyStore = authority.Issue(t, "broker", func(c *x509.Certificate) { c.DNSNames = append(c.DNSNames, "more.example") })
+	settings.KeyStore = ca.Issue(t, "broker", func(c *x509.Certificate) { c.DNSNames = append(c.DNSNames, "more.example") })
 	if changed, err := endpoint.Reload(settings); !changed || err != nil {
 		t.Fatalf("changed %v, %v", changed, err)
 	}
@@ -252,7 +252,7 @@ func TestRenewal(t *testing.T) {
 	}
 }
 
-// BenchmarkTLS measures requests and replies over loopback with TLS. BenchmarkRequest and
+// BenchmarkTLS measures requests and responses over loopback with TLS. BenchmarkRequest and
 // BenchmarkFetchSend measure the same without.
 func BenchmarkTLS(b *testing.B) {
 	f, err := os.Create(filepath.Join(b.TempDir(), "log"))
@@ -265,7 +265,7 @@ func BenchmarkTLS(b *testing.B) {
 		b.Fatal(err)
 	}
 	fetch := Route{Key: protocol.Fetch, Max: 4, Handle: func(_ context.Context, r *Request) error {
-		p := r.NewReply()
+		p := r.NewResponse()
 		if err := p.AppendRange(Range{File: diskFile{f}, Len: size}); err != nil {
 			return err
 		}
@@ -273,9 +273,9 @@ func BenchmarkTLS(b *testing.B) {
 		return nil
 	}}
 	for _, c := range []struct {
-		name           string
-		route          Route
-		request, reply int
+		name              string
+		route             Route
+		request, response int
 	}{
 		{"small", Route{Key: protocol.Produce, Max: 8, Handle: sink}, 100, 4},
 		{"produce 1 MiB", Route{Key: protocol.Produce, Max: 8, Handle: sink}, size, 4},
@@ -298,11 +298,11 @@ func BenchmarkTLS(b *testing.B) {
 				b.Fatal(err)
 			}
 			defer conn.Close()
-			request, reply := frame(c.route.Key, 3, 1, strings.Repeat("x", c.request)), make([]byte, 8+c.reply)
-			b.SetBytes(int64(c.request + c.reply))
+			request, response := frame(c.route.Key, 3, 1, strings.Repeat("x", c.request)), make([]byte, 8+c.response)
+			b.SetBytes(int64(c.request + c.response))
 			b.ReportAllocs()
 			for b.Loop() {
-				ask(b, conn, request, reply)
+				ask(b, conn, request, response)
 			}
 		})
 	}

@@ -5,15 +5,16 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/quota"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
-// As in Kafka, the request of a client that exceeds a quota is answered at once. The reply has the
+// As in Kafka, a client that exceeds a quota gets its response at once. The response has the
 // throttle time, and the connection is not read for so long (KIP-219). Only the goroutine of this
 // connection waits. It has no memory for a request then, so other clients do not notice.
 
 // usage is what one request uses of its client's quotas. Handlers call its methods through Request and
-// DelayedReply.
+// DelayedResponse.
 type usage struct {
 	client    *quota.Client // nil if no quota applies
 	throttled time.Duration
@@ -28,7 +29,7 @@ type usage struct {
 // brokers.
 func (u *usage) Quota() *quota.Client { return u.client }
 
-// Throttle throttles the client for at least d after the reply.
+// Throttle throttles the client for at least d after the response.
 func (u *usage) Throttle(d time.Duration) { u.throttled = max(u.throttled, d) }
 
 // Pause stops counting the time that the request takes. Handlers call it before they wait, and Resume
@@ -83,15 +84,20 @@ func (c *conn) usageOf(r *Request) (u usage) {
 // betweenBrokers reports whether only brokers send such requests.
 func betweenBrokers(r *Request) bool {
 	return r.Listener.Internal || r.route.InterBroker || r.Header.Key == protocol.WriteTxnMarkers ||
-		r.Header.Key == protocol.AddPartitionsToTxn && r.Header.Version >= 4
+		r.Header.Key == protocol.AddPartitionsToTxn && r.Header.Version >= 4 || r.IsRelayCopy()
 }
 
-// throttle makes the reader wait after a reply, if the client has exceeded a quota. It writes the
-// throttle time into the reply, which is nil if the client gets none.
-func (c *conn) throttle(u *usage, p *Reply) time.Duration {
+// IsRelayCopy reports whether a broker produces the copies of a relay topic with this request.
+func (r *Request) IsRelayCopy() bool {
+	return r.Header.Key == protocol.Produce && r.Header.ClientID == protocol.RelayClientID && r.FilterCluster(acl.ClusterAction)
+}
+
+// throttle makes the reader wait after a response, if the client has exceeded a quota. It writes the
+// throttle time into the response, which is nil if the client gets none.
+func (c *conn) throttle(u *usage, p *Response) time.Duration {
 	if u.timed {
 		u.stopClock()
-		// The transfer of the reply counts for the next request.
+		// The transfer of the response counts for the next request.
 		spent := u.spent + time.Duration(c.transfer.spent.Swap(0))
 		u.Throttle(u.client.Count(quota.Request, 100*spent.Seconds()))
 	}
@@ -105,7 +111,7 @@ func (c *conn) throttle(u *usage, p *Reply) time.Duration {
 	return u.throttled
 }
 
-// transferTime measures the time that it takes to copy the requests and replies of a connection, and to
+// transferTime measures the time that it takes to copy the requests and responses of a connection, and to
 // encrypt and decrypt them.
 type transferTime struct {
 	timed atomic.Bool

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/quota"
+	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
 // quotas returns the quota of the user that all clients in these tests are.
@@ -26,70 +26,70 @@ func quotas(t *testing.T, property, value string) *quota.Clients {
 	return q
 }
 
-// throttledReply appends a reply with a throttle time only.
-func throttledReply(p *Reply) *Reply {
+// throttledResponse appends a response with a throttle time only.
+func throttledResponse(p *Response) *Response {
 	p.ThrottleAt = len(p.Buf)
 	p.Buf = append(p.Buf, 0, 0, 0, 0)
 	return p
 }
 
-// throttleTime reads the reply of throttledReply.
+// throttleTime reads the response of throttledResponse.
 func throttleTime(t *testing.T, c net.Conn) time.Duration {
 	t.Helper()
 	_, body := read(t, c)
 	return time.Duration(binary.BigEndian.Uint32([]byte(body))) * time.Millisecond
 }
 
-// A client over its quota gets its reply at once. Its next request waits, whether the reply was sent at
+// A client over its quota gets its response at once. Its next request waits, whether the response was sent at
 // once, from the queue, or later. Other clients do not wait.
 func TestThrottle(t *testing.T) {
 	const pause = 60 * time.Millisecond
-	answers := map[string]func(context.Context, *Request) error{
+	handlers := map[string]func(context.Context, *Request) error{
 		"send": func(_ context.Context, r *Request) error {
 			r.Throttle(pause)
-			r.Send(throttledReply(r.NewReply()))
+			r.Send(throttledResponse(r.NewResponse()))
 			return nil
 		},
 		"queue": func(_ context.Context, r *Request) error {
 			r.Throttle(pause)
-			r.Queue(throttledReply(r.NewReply())).Release()
+			r.Queue(throttledResponse(r.NewResponse())).Release()
 			return nil
 		},
 		"delay": func(_ context.Context, r *Request) error {
 			l := r.Delay(func() {})
 			go func() {
 				l.Throttle(pause)
-				l.Send(throttledReply(l.NewReply()))
+				l.Send(throttledResponse(l.NewResponse()))
 			}()
 			return nil
 		},
 	}
-	for name, answer := range answers {
+	for name, handler := range handlers {
 		t.Run(name, func(t *testing.T) {
-			h := start(t, "tcp", Config{}, Listener{}, Route{Key: protocol.Produce, Max: 4, Overlap: name != "delay", Handle: answer}, echoRoute())
+			h := start(t, "tcp", Config{}, Listener{}, Route{Key: protocol.Produce, Max: 4, Overlap: name != "delay", Handle: handler}, echoRoute())
 			c, other := h.dial(), h.dial()
 			large := frame(protocol.Produce, 3, 2, strings.Repeat("x", 100<<10))
 			begin := time.Now()
 			go c.Write(append(frame(protocol.Produce, 3, 1, ""), large...))
 			if d := throttleTime(t, c); d != pause {
-				t.Errorf("the first reply says %v", d)
+				t.Errorf("the first response says %v", d)
 			}
 			write(t, other, frame(protocol.Metadata, 3, 1, "x"))
 			expect(t, other, 1, "x")
 			throttleTime(t, c)
 			if d := time.Since(begin); d < pause {
-				t.Errorf("the second request was answered %v after the first", d)
+				t.Errorf("the second request was served %v after the first", d)
 			}
 		})
 	}
 }
 
-// Produce with acks=0 has no reply, but its client is throttled too.
-func TestThrottleWithoutReply(t *testing.T) {
+// Produce with acks=0 has no response, but its client is throttled too.
+func TestThrottleWithoutResponse(t *testing.T) {
 	const pause = 60 * time.Millisecond
 	h := start(t, "tcp", Config{}, Listener{}, echoRoute(), Route{Key: protocol.Produce, Max: 4, Handle: func(_ context.Context, r *Request) error {
 		r.Throttle(pause)
-		r.NoReply()
+		r.NoResponse()
 		return nil
 	}})
 	c := h.dial()
@@ -97,7 +97,7 @@ func TestThrottleWithoutReply(t *testing.T) {
 	write(t, c, append(frame(protocol.Produce, 3, 1, ""), frame(protocol.Metadata, 3, 2, "x")...))
 	expect(t, c, 2, "x")
 	if d := time.Since(begin); d < pause {
-		t.Errorf("the next request was answered after %v", d)
+		t.Errorf("the next request was served after %v", d)
 	}
 }
 
@@ -125,7 +125,7 @@ func TestRequestTime(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			h := start(t, "pipe", aMillisecond(t), c.listener, Route{Key: protocol.Metadata, Max: 4, Handle: func(_ context.Context, r *Request) error {
 				c.work(r)
-				r.Send(throttledReply(r.NewReply()))
+				r.Send(throttledResponse(r.NewResponse()))
 				return nil
 			}})
 			client := h.dial()
@@ -137,7 +137,7 @@ func TestRequestTime(t *testing.T) {
 	}
 }
 
-// The time to copy replies to the socket counts, too.
+// The time to copy responses to the socket counts, too.
 func TestTransferTime(t *testing.T) {
 	const size = 64 << 20
 	file, err := os.CreateTemp(t.TempDir(), "")
@@ -150,11 +150,11 @@ func TestTransferTime(t *testing.T) {
 	}
 	h := start(t, "tcp", aMillisecond(t), Listener{},
 		Route{Key: protocol.Metadata, Max: 4, Handle: func(_ context.Context, r *Request) error {
-			r.Send(throttledReply(r.NewReply()))
+			r.Send(throttledResponse(r.NewResponse()))
 			return nil
 		}},
 		Route{Key: protocol.Fetch, Max: 4, Handle: func(_ context.Context, r *Request) error {
-			p := r.NewReply()
+			p := r.NewResponse()
 			if err := p.AppendRange(Range{File: osRange{file}, Len: size}); err != nil {
 				return err
 			}
@@ -168,7 +168,7 @@ func TestTransferTime(t *testing.T) {
 	}
 	write(t, c, frame(protocol.Metadata, 3, 2, ""))
 	if d := throttleTime(t, c); d == 0 {
-		t.Error("a reply of 64 MiB takes no time")
+		t.Error("a response of 64 MiB takes no time")
 	}
 }
 

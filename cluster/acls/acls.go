@@ -18,9 +18,9 @@ import (
 // Start.
 //
 // Only one goroutine at a time reads or writes ACLs in ZooKeeper and then updates the copy, so that
-// a late reply does not replace a newer one. Decisions do not wait for it.
+// a late response does not replace a newer one. Decisions do not wait for it.
 type Store struct {
-	zk        *zkmeta.Client
+	zk        *zkmeta.ACLs
 	log       *slog.Logger
 	current   atomic.Pointer[acl.Snapshot]
 	turn      chan struct{}            // has an element while a goroutine reads or writes ACLs
@@ -29,15 +29,14 @@ type Store struct {
 }
 
 // New returns a store without ACLs. The caller must pass session events to OnSession.
-func New(zk *zkmeta.Client, policy acl.Policy, log *slog.Logger) *Store {
+func New(zk *zkmeta.ACLs, policy acl.Policy, log *slog.Logger) *Store {
 	s := &Store{zk: zk, log: log, turn: make(chan struct{}, 1), loaded: map[acl.PatternKind]bool{}}
 	s.current.Store(acl.NewSnapshot(policy))
 	for i, kind := range []acl.PatternKind{acl.Literal, acl.Prefixed} {
-		s.followers[i] = zkmeta.NewFollower(zk, zkmeta.FollowerConfig{
-			Changes: zkmeta.ACLChanges(kind),
-			Load:    func(ctx context.Context) error { return s.load(ctx, kind) },
-			Apply:   func(ctx context.Context, changes []zkmeta.Notification) error { return s.apply(ctx, kind, changes) },
-			Log:     log,
+		s.followers[i] = zkmeta.NewFollower(zk.Changes(kind), zkmeta.FollowerConfig{
+			Load:  func(ctx context.Context) error { return s.load(ctx, kind) },
+			Apply: func(ctx context.Context, changes []zkmeta.Notification) error { return s.apply(ctx, kind, changes) },
+			Log:   log,
 		})
 	}
 	return s
@@ -53,7 +52,7 @@ func (s *Store) OnSession(e session.Event) {
 // Start reads all ACLs and then follows their changes. If an ACL cannot be read it returns an error,
 // because a missing Deny would allow what is forbidden.
 func (s *Store) Start(ctx context.Context) error {
-	err := s.zk.EnsureACLPaths(ctx)
+	err := s.zk.EnsurePaths(ctx)
 	for _, f := range s.followers {
 		if err == nil {
 			err = f.Start(ctx)
@@ -89,7 +88,7 @@ func (s *Store) load(ctx context.Context, kind acl.PatternKind) error {
 		return err
 	}
 	defer s.done()
-	read, err := s.zk.AllACLs(ctx, kind)
+	read, err := s.zk.All(ctx, kind)
 	if err != nil {
 		return err
 	}
@@ -110,7 +109,7 @@ func (s *Store) apply(ctx context.Context, kind acl.PatternKind, notifications [
 	for _, n := range notifications {
 		p, err := zkmeta.DecodeACLChange(kind, n.Data)
 		if err != nil {
-			s.log.Warn("a change of ACLs cannot be read; all ACLs are read again", "error", err)
+			s.log.Warn("a change of ACLs cannot be read; all ACLs are read again", "err", err)
 			return s.load(ctx, kind)
 		}
 		if !named[p] {
@@ -122,7 +121,7 @@ func (s *Store) apply(ctx context.Context, kind acl.PatternKind, notifications [
 		return err
 	}
 	defer s.done()
-	read, err := s.zk.ACLs(ctx, patterns)
+	read, err := s.zk.Get(ctx, patterns)
 	if err == nil {
 		s.update(read, nil)
 	}
@@ -138,7 +137,7 @@ func (s *Store) update(read []zkmeta.PatternACLs, former []acl.Pattern) {
 	}
 	for _, p := range read {
 		if p.Err != nil {
-			s.log.Error("ACLs cannot be read; the previous ones stay in effect", "error", p.Err)
+			s.log.Error("ACLs cannot be read; the previous ones stay in effect", "err", p.Err)
 			delete(changed, p.Pattern)
 			continue
 		}

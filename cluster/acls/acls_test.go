@@ -35,7 +35,7 @@ func open(t *testing.T, server *zkmetatest.Server) *store {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := &store{New(zkmeta.New(zk), acl.Policy{}, slog.New(slog.DiscardHandler)), t, zk}
+	s := &store{New(zkmeta.New(zk).ACLs, acl.Policy{}, slog.New(slog.DiscardHandler)), t, zk}
 	zk.OnSession(s.OnSession)
 	if err := zk.Start(context.Background()); err != nil {
 		t.Fatal(err)

@@ -8,8 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
 // Create stores ACLs. It returns an error for each of them, in their order. It is no error if an ACL
@@ -66,8 +68,15 @@ func (s *Store) edit(ctx context.Context, edits []zkmeta.ACLEdit) ([]zkmeta.Patt
 		return nil, err
 	}
 	defer s.done()
-	results := s.zk.EditACLs(ctx, edits)
+	results := s.zk.Edit(ctx, edits)
 	s.update(slices.DeleteFunc(slices.Clone(results), func(r zkmeta.PatternACLs) bool { return r.Err != nil }), nil)
+	for i := range results {
+		r := &results[i]
+		if tooLarge, ok := errors.AsType[*session.TooLargeError](r.Err); ok {
+			r.Err = apierror.New(kerr.InvalidRequest, "The resource %q would have %d ACLs, and they must fit into one znode: %v. "+
+				"Use fewer ACLs on this resource, or raise -Djute.maxbuffer for the brokers and for ZooKeeper.", r.Name, len(r.Entries), tooLarge)
+		}
+	}
 	return results, nil
 }
 
@@ -120,7 +129,7 @@ type matches struct {
 }
 
 // remove returns the ACLs that no filter matches. It may be called again, because another broker
-// has changed the ACLs, or because they are deleted and the reply was lost. So it also remembers the
+// has changed the ACLs, or because they are deleted and the response was lost. So it also remembers the
 // ACLs that earlier calls have found.
 func (m *matches) remove(old []acl.Entry) (left []acl.Entry) {
 	for _, e := range old {

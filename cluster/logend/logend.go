@@ -48,7 +48,7 @@ func Best(ends []End) int {
 	return best
 }
 
-// AnyReplica is a replica id with which followers answer, too. Kafka calls it the debugging
+// AnyReplica is a replica id with which followers respond, too. Kafka calls it the debugging
 // replica id.
 const AnyReplica int32 = -2
 
@@ -61,9 +61,9 @@ type Sender interface {
 	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
 }
 
-// Answer is a broker's answer for one replica. Err is a Kafka error. For example, a broker
+// Response is a broker's response for one replica. Err is a Kafka error. For example, a broker
 // that is starting does not know its replicas yet.
-type Answer struct {
+type Response struct {
 	End End
 	Err error
 }
@@ -76,29 +76,29 @@ const chunk = 1000
 //
 // For a follower, Kafka and older versions of Gracchus return only the offset, not the
 // epoch.
-func Ask(ctx context.Context, s Sender, to peer.Target, partitions []protocol.TopicPartition) (map[protocol.TopicPartition]Answer, error) {
-	answers := make(map[protocol.TopicPartition]Answer, len(partitions))
+func Ask(ctx context.Context, s Sender, to peer.Target, partitions []protocol.TopicPartition) (map[protocol.TopicPartition]Response, error) {
+	responses := make(map[protocol.TopicPartition]Response, len(partitions))
 	for some := range slices.Chunk(partitions, chunk) {
 		resp, err := s.Send(ctx, to, epochRequest(some))
 		if err != nil {
 			return nil, fmt.Errorf("ask broker %d where its logs end: %w", to.Broker, err)
 		}
-		readEpochs(resp.(*kmsg.OffsetForLeaderEpochResponse), answers)
-		left := slices.DeleteFunc(slices.Clone(some), func(tp protocol.TopicPartition) bool { _, answered := answers[tp]; return answered })
+		readEpochs(resp.(*kmsg.OffsetForLeaderEpochResponse), responses)
+		left := slices.DeleteFunc(slices.Clone(some), func(tp protocol.TopicPartition) bool { _, responded := responses[tp]; return responded })
 		if len(left) == 0 {
 			continue
 		}
-		if resp, err = s.Send(ctx, to, offsetRequest(left)); err != nil {
+		if resp, err = s.Send(ctx, to, offsetRequest(left, latest)); err != nil {
 			return nil, fmt.Errorf("ask broker %d where its logs end: %w", to.Broker, err)
 		}
-		readOffsets(resp.(*kmsg.ListOffsetsResponse), answers)
+		readOffsets(resp.(*kmsg.ListOffsetsResponse), responses)
 		for _, tp := range left {
-			if _, answered := answers[tp]; !answered {
-				answers[tp] = Answer{Err: kerr.UnknownTopicOrPartition}
+			if _, responded := responses[tp]; !responded {
+				responses[tp] = Response{Err: kerr.UnknownTopicOrPartition}
 			}
 		}
 	}
-	return answers, nil
+	return responses, nil
 }
 
 func epochRequest(partitions []protocol.TopicPartition) *kmsg.OffsetForLeaderEpochRequest {
@@ -116,22 +116,45 @@ func epochRequest(partitions []protocol.TopicPartition) *kmsg.OffsetForLeaderEpo
 	return req
 }
 
-// readEpochs stores the successful answers. Kafka's leaders answer that the epoch is
+// readEpochs stores the successful responses. Kafka's leaders respond that the epoch is
 // unknown, and its followers that they are not the leader.
-func readEpochs(resp *kmsg.OffsetForLeaderEpochResponse, answers map[protocol.TopicPartition]Answer) {
+func readEpochs(resp *kmsg.OffsetForLeaderEpochResponse, responses map[protocol.TopicPartition]Response) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if p.ErrorCode == 0 && p.EndOffset >= 0 {
-				answers[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = Answer{End: End{p.LeaderEpoch, p.EndOffset}}
+				responses[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = Response{End: End{p.LeaderEpoch, p.EndOffset}}
 			}
 		}
 	}
 }
 
-// latest is the timestamp with which ListOffsets returns the log end offset.
-const latest = -1
+// Starts asks a broker for the log start offsets of its replicas. The result lacks those that the
+// broker does not tell.
+func Starts(ctx context.Context, s Sender, to peer.Target, partitions []protocol.TopicPartition) (map[protocol.TopicPartition]int64, error) {
+	responses := make(map[protocol.TopicPartition]Response, len(partitions))
+	for some := range slices.Chunk(partitions, chunk) {
+		resp, err := s.Send(ctx, to, offsetRequest(some, earliest))
+		if err != nil {
+			return nil, fmt.Errorf("ask broker %d where its logs start: %w", to.Broker, err)
+		}
+		readOffsets(resp.(*kmsg.ListOffsetsResponse), responses)
+	}
+	starts := make(map[protocol.TopicPartition]int64, len(responses))
+	for tp, a := range responses {
+		if a.Err == nil {
+			starts[tp] = a.End.Offset
+		}
+	}
+	return starts, nil
+}
 
-func offsetRequest(partitions []protocol.TopicPartition) *kmsg.ListOffsetsRequest {
+// The timestamps with which ListOffsets returns the log end offset and the log start offset.
+const (
+	latest   = -1
+	earliest = -2
+)
+
+func offsetRequest(partitions []protocol.TopicPartition, timestamp int64) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = AnyReplica
 	topics := map[string]int{}
@@ -140,18 +163,18 @@ func offsetRequest(partitions []protocol.TopicPartition) *kmsg.ListOffsetsReques
 			return kmsg.ListOffsetsRequestTopic{Topic: tp.Topic}
 		})
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = tp.Partition, -1, latest
+		p.Partition, p.CurrentLeaderEpoch, p.Timestamp = tp.Partition, -1, timestamp
 		t.Partitions = append(t.Partitions, p)
 	}
 	return req
 }
 
-// readOffsets stores the answers. Their epoch is the current leader epoch, not that of the
+// readOffsets stores the responses. Their epoch is the current leader epoch, not that of the
 // last record, so it is not used.
-func readOffsets(resp *kmsg.ListOffsetsResponse, answers map[protocol.TopicPartition]Answer) {
+func readOffsets(resp *kmsg.ListOffsetsResponse, responses map[protocol.TopicPartition]Response) {
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			answers[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = Answer{End{UnknownEpoch, p.Offset}, kerr.ErrorForCode(p.ErrorCode)}
+			responses[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] = Response{End{UnknownEpoch, p.Offset}, kerr.ErrorForCode(p.ErrorCode)}
 		}
 	}
 }

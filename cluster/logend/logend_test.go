@@ -101,7 +101,7 @@ func TestAskBrokersOfAllKinds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for p, want := range []Answer{
+	for p, want := range []Response{
 		{End: End{4, 17}},
 		{End: End{UnknownEpoch, 0}},
 		{End: End{UnknownEpoch, 8}},

@@ -178,7 +178,7 @@ func decode(frame []byte, f inFlightCall) (kmsg.Response, error) {
 	resp := f.req.ResponseKind()
 	resp.SetVersion(f.req.GetVersion())
 	if f.req.Key() == int16(kmsg.ApiVersions) && len(body) >= 2 && wire.Int16(body) == kerr.UnsupportedVersion.Code {
-		resp.SetVersion(0) // brokers answer an unsupported version in version 0 (KIP-511)
+		resp.SetVersion(0) // brokers respond to an unsupported version in version 0 (KIP-511)
 	}
 	if err := protocol.DecodeResponse(resp, body); err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ func FuzzResponse(f *testing.F) {
 	}
 	f.Add(int16(kmsg.ApiVersions), int16(3), []byte{0, 0, 0, id, 0, 35, 0, 0, 0, 0}) // no such version
 	for _, frame := range traffic.Kafka(f) {
-		if frame.Reply {
+		if frame.Response {
 			binary.BigEndian.PutUint32(frame.Bytes, id)
 			f.Add(frame.Key, frame.Version, frame.Bytes)
 		}

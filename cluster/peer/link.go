@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/security/login"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/authn"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -85,7 +86,7 @@ func (l *link) handle(ctx context.Context, c *call) {
 		c.complete(nil, err)
 		return
 	}
-	if err := l.renewLogin(ctx); err != nil {
+	if err := l.reauthenticate(ctx); err != nil {
 		l.conn.fail(err)
 		c.complete(nil, err)
 		return
@@ -107,7 +108,7 @@ func (l *link) handle(ctx context.Context, c *call) {
 func (l *link) write(ctx context.Context, c *call) {
 	select {
 	case l.conn.slots <- struct{}{}:
-		l.conn.write(c, l.pool.cfg.ClientID)
+		l.conn.write(c, l.clientID())
 	case <-l.conn.dead:
 		c.complete(nil, l.conn.err)
 	case <-l.brokerGone:
@@ -116,6 +117,13 @@ func (l *link) write(ctx context.Context, c *call) {
 	case <-ctx.Done():
 		c.complete(nil, ErrStopped)
 	}
+}
+
+func (l *link) clientID() string {
+	if l.key.purpose == ForRelay || l.key.purpose == ForRelayRetries {
+		return protocol.RelayClientID
+	}
+	return l.pool.cfg.ClientID
 }
 
 // connect ensures that there is a connection to the endpoint. After a failed dial it waits
@@ -153,17 +161,17 @@ func (l *link) connect(ctx context.Context, e cluster.Endpoint) error {
 	return nil
 }
 
-// renewLogin logs in again if the login ends soon.
-func (l *link) renewLogin(ctx context.Context) error {
-	c, ok := l.conn.nc.(*login.Conn)
+// reauthenticate authenticates again if the session ends soon.
+func (l *link) reauthenticate(ctx context.Context) error {
+	c, ok := l.conn.nc.(*authn.Conn)
 	if !ok || !c.Due(time.Now()) {
 		return nil
 	}
-	return c.Renew(ctx, func(req kmsg.Request) (kmsg.Response, error) { return l.roundTrip(ctx, req) })
+	return c.Reauthenticate(ctx, func(req kmsg.Request) (kmsg.Response, error) { return l.roundTrip(ctx, req) })
 }
 
 // negotiate asks the broker once per connection which API versions it supports. Later
-// requests wait for the answer, so they stay in order.
+// requests wait for the response, so they stay in order.
 func (l *link) negotiate(ctx context.Context) error {
 	for _, version := range []int16{3, 0} {
 		req := kmsg.NewPtrApiVersionsRequest()
@@ -173,18 +181,18 @@ func (l *link) negotiate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		answer := resp.(*kmsg.ApiVersionsResponse)
-		switch answer.ErrorCode {
+		versions := resp.(*kmsg.ApiVersionsResponse)
+		switch versions.ErrorCode {
 		case 0:
-			l.conn.brokerVersions = make(map[int16]versionRange, len(answer.ApiKeys))
-			for _, k := range answer.ApiKeys {
+			l.conn.brokerVersions = make(map[int16]versionRange, len(versions.ApiKeys))
+			for _, k := range versions.ApiKeys {
 				l.conn.brokerVersions[k.ApiKey] = versionRange{k.MinVersion, k.MaxVersion}
 			}
 			return nil
 		case kerr.UnsupportedVersion.Code:
 			continue
 		default:
-			return fmt.Errorf("ApiVersions of broker %d: %w", l.key.broker, kerr.ErrorForCode(answer.ErrorCode))
+			return fmt.Errorf("ApiVersions of broker %d: %w", l.key.broker, kerr.ErrorForCode(versions.ErrorCode))
 		}
 	}
 	return fmt.Errorf("ApiVersions of broker %d: %w", l.key.broker, ErrUnsupportedVersion)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security/login"
+	"github.com/gracchus-mq/gracchus/security/authn"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
@@ -31,7 +31,7 @@ func TestLoginIsRenewed(t *testing.T) {
 			if err != nil {
 				return nil, err
 			}
-			return login.LogIn(ctx, nc, "1", func(context.Context) (sasl.Client, error) { return sasl.NewPlainClient("a", "b"), nil })
+			return authn.Authenticate(ctx, nc, "1", func(context.Context) (sasl.Client, error) { return sasl.NewPlainClient("a", "b"), nil })
 		}})
 		for _, pause := range []time.Duration{0, 8 * time.Second, time.Second, time.Minute} {
 			time.Sleep(pause)

@@ -24,7 +24,7 @@ var (
 	// ErrDisconnected means that the connection failed after the request was written. It is
 	// unknown whether the broker has executed the request.
 	ErrDisconnected = errors.New("peer: connection was lost")
-	// ErrGone means that the broker left the cluster before it answered. It is unknown
+	// ErrGone means that the broker left the cluster before it responded. It is unknown
 	// whether it has executed the request.
 	ErrGone = errors.New("peer: broker has left the cluster")
 	// ErrUnsupportedVersion means that the two brokers have no common version of the
@@ -51,7 +51,20 @@ const (
 	ForLeaderCheck
 	// ForReports is for requests that only reports for operators need.
 	ForReports
+	// ForRelay is for the copies of relay topics.
+	ForRelay
+	// ForRelayRetries is for copies whose last attempt has failed. They must not hold up the others.
+	ForRelayRetries
+	// ForShareState is for requests to share coordinators.
+	ForShareState
 )
+
+// ForAddPartitions is the first of AddPartitionsConnections purposes with which a leader adds its
+// partitions to transactions. These requests may wait for markers.
+const ForAddPartitions Purpose = 128
+
+// AddPartitionsConnections is the number of connections for ForAddPartitions to each broker.
+const AddPartitionsConnections = 4
 
 // Target is the broker that gets a request, and the connection to use.
 type Target struct {

@@ -97,14 +97,14 @@ func (p *Pool) Stop(ctx context.Context) error {
 // 3.9). They use ApiVersions only before AlterPartition, AllocateProducerIds and
 // AddPartitionsToTxn. A caller that needs an older version sets it before the call.
 //
-// Requests to the same target are sent, and answered, in the order of the calls. If ctx
+// Requests to the same target are sent, and get their responses, in the order of the calls. If ctx
 // ends, the response is dropped, but the connection stays open. Send does not retry. After
 // an error it is unknown whether the broker has executed the request, except for
 // ErrQueueFull, ErrUnknownBroker and errors of dialing. The caller checks error codes in
 // the response. After an error req may still be in use, and must not be changed.
 //
 // Send gives up when the broker leaves the cluster. A machine that is down or a stopped
-// process does not answer, although its connections may stay open.
+// process does not respond, although its connections may stay open.
 func (p *Pool) Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Response, error) {
 	endpoint, err := p.resolve(to)
 	if err != nil {

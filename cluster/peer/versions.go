@@ -18,6 +18,8 @@ type version struct {
 // versionOf returns false for requests that brokers do not send to each other.
 func versionOf(key int16) (version, bool) {
 	switch kmsg.Key(key) {
+	case kmsg.Produce: // copies of relay topics
+		return version{max: 8}, true
 	case kmsg.Fetch:
 		return version{max: 17}, true
 	case kmsg.ListOffsets:
@@ -34,11 +36,15 @@ func versionOf(key int16) (version, bool) {
 		return version{max: 4}, true
 	case kmsg.AddPartitionsToTxn:
 		return version{min: 4, max: 5, negotiate: true}, true
+	case kmsg.DescribeConfigs: // the reports about share groups
+		return version{max: 4}, true
 	case kmsg.WriteTxnMarkers:
 		return version{max: 1}, true
 	case kmsg.AlterPartition:
 		return version{min: 0, max: 3, negotiate: true}, true
-	case kmsg.AllocateProducerIDs:
+	case kmsg.ReadShareGroupStateSummary, kmsg.WriteShareGroupState: // Kafka 3.9 has no share coordinator
+		return version{min: 1, max: 1, negotiate: true}, true
+	case kmsg.AllocateProducerIDs, kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.DeleteShareGroupState:
 		return version{min: 0, max: 0, negotiate: true}, true
 	}
 	return version{}, false

@@ -169,7 +169,7 @@ func (a *Allocator) run(ctx context.Context) {
 			if ctx.Err() != nil {
 				return
 			}
-			a.cfg.Logger.Debug("no block of producer ids from the controller, trying again", "error", err)
+			a.cfg.Logger.Debug("no block of producer ids from the controller, trying again", "err", err)
 			select {
 			case <-time.After(a.cfg.Backoff):
 			case <-ctx.Done():
@@ -201,11 +201,11 @@ func (a *Allocator) fetch(ctx context.Context) (block, error) {
 	}
 	req := kmsg.NewPtrAllocateProducerIDsRequest()
 	req.BrokerID, req.BrokerEpoch = a.cfg.BrokerID, a.cfg.BrokerEpoch()
-	answer, err := a.sender.SendToController(ctx, controller, req)
+	response, err := a.sender.SendToController(ctx, controller, req)
 	if err != nil {
 		return block{}, fmt.Errorf("asking controller %d for producer ids: %w", controller, err)
 	}
-	resp := answer.(*kmsg.AllocateProducerIDsResponse)
+	resp := response.(*kmsg.AllocateProducerIDsResponse)
 	if resp.ErrorCode != 0 {
 		return block{}, fmt.Errorf("controller %d did not allocate producer ids: %w", controller, kerr.ErrorForCode(resp.ErrorCode))
 	}

@@ -1,5 +1,5 @@
-// Package tokens has the delegation tokens of a cluster (KIP-48). A client that is logged in gets one
-// from any broker and passes it to others, such as the workers of a job. They log in with it as the
+// Package tokens has the delegation tokens of a cluster (KIP-48). A client that has authenticated gets one
+// from any broker and passes it to others, such as the workers of a job. They authenticate with it as the
 // client, without its password, until the token expires.
 //
 // ZooKeeper has the tokens. [Manager] keeps a copy of them. Their secrets are nowhere: all brokers

@@ -21,11 +21,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
-// Manager creates, changes and deletes delegation tokens, and finds them when clients log in. It is
+// Manager creates, changes and deletes delegation tokens, and finds them when clients authenticate. It is
 // safe for concurrent use. A nil Manager means that there are no tokens in this cluster.
 type Manager struct {
 	cfg      config.DelegationTokens
-	zk       *zkmeta.Client
+	zk       *zkmeta.Tokens
 	logger   *slog.Logger
 	tokens   *store
 	follower *zkmeta.Follower
@@ -34,14 +34,14 @@ type Manager struct {
 	ended    sync.WaitGroup
 }
 
-// maxTokens is how many tokens there can be. All brokers list them in one answer of ZooKeeper, which has
-// at most 1 MiB by default. With more tokens no broker could start.
+// maxTokens is how many tokens there can be. All brokers list them in one response of ZooKeeper, and
+// ZooKeeper's Java client reads at most 1 MiB by default.
 const maxTokens = 35_000
 
 // New returns a manager for tokens with a secret. The caller must pass session events to OnSession.
-func New(cfg config.DelegationTokens, zk *zkmeta.Client, logger *slog.Logger) *Manager {
+func New(cfg config.DelegationTokens, zk *zkmeta.Tokens, logger *slog.Logger) *Manager {
 	m := &Manager{cfg: cfg, zk: zk, logger: logger, tokens: newStore(string(cfg.Secret))}
-	m.follower = zkmeta.NewFollower(zk, zkmeta.FollowerConfig{Changes: zkmeta.DelegationTokenChanges, Load: m.load, Apply: m.apply, Log: logger})
+	m.follower = zkmeta.NewFollower(zk.Changes(), zkmeta.FollowerConfig{Load: m.load, Apply: m.apply, Log: logger})
 	return m
 }
 
@@ -82,7 +82,7 @@ func (m *Manager) Stop(ctx context.Context) error {
 }
 
 func (m *Manager) load(ctx context.Context) error {
-	ids, err := m.zk.DelegationTokenIDs(ctx)
+	ids, err := m.zk.IDs(ctx)
 	if err != nil {
 		return err
 	}
@@ -119,7 +119,7 @@ func validID(id string) bool {
 
 // read copies tokens from ZooKeeper.
 func (m *Manager) read(ctx context.Context, ids []string) error {
-	read, err := m.zk.DelegationTokens(ctx, ids)
+	read, err := m.zk.Get(ctx, ids)
 	if err != nil {
 		return err
 	}
@@ -137,14 +137,14 @@ func (m *Manager) copy(t zkmeta.StoredToken, put func(t zkmeta.DelegationToken, 
 	}
 	m.tokens.remove(t.ID)
 	if !errors.Is(t.Err, session.ErrNoNode) {
-		m.logger.Error("nobody can log in with a delegation token that cannot be read", "error", t.Err)
+		m.logger.Error("nobody can authenticate with a delegation token that cannot be read", "err", t.Err)
 	}
 }
 
 // log logs what a client has done.
 func (m *Manager) log(what string, t zkmeta.DelegationToken) {
-	if m.changes.Say() {
-		m.logger.Info(what, "id", t.ID, "owner", t.Owner, "not_logged_before", m.changes.Unsaid())
+	if m.changes.Allow() {
+		m.logger.Info(what, "id", t.ID, "owner", t.Owner, "not_logged_before", m.changes.Suppressed())
 	}
 }
 
@@ -157,7 +157,7 @@ func (m *Manager) Create(ctx context.Context, owner, requester security.Principa
 		return Token{}, fmt.Errorf("there are %d delegation tokens, and ZooKeeper cannot list more: %w", maxTokens, kerr.PolicyViolation)
 	}
 	t := create(m.cfg, time.Now(), owner, requester, renewers, lifetimeMS)
-	if err := m.zk.CreateDelegationToken(ctx, t); err != nil {
+	if err := m.zk.Create(ctx, t); err != nil {
 		return Token{}, err
 	}
 	m.tokens.put(t, 0)
@@ -207,7 +207,7 @@ func (m *Manager) change(ctx context.Context, by security.Principal, hmac []byte
 	if !found {
 		return -1, kerr.DelegationTokenNotFound
 	}
-	t, err := m.zk.UpdateDelegationToken(ctx, id, func(t *zkmeta.DelegationToken) error { return change(t, time.Now(), by, periodMS) })
+	t, err := m.zk.Update(ctx, id, func(t *zkmeta.DelegationToken) error { return change(t, time.Now(), by, periodMS) })
 	if errors.Is(err, session.ErrNoNode) {
 		return -1, kerr.DelegationTokenNotFound
 	}
@@ -219,7 +219,7 @@ func (m *Manager) change(ctx context.Context, by security.Principal, hmac []byte
 }
 
 func (m *Manager) delete(ctx context.Context, id string) error {
-	if err := m.zk.DeleteDelegationToken(ctx, id); err != nil {
+	if err := m.zk.Delete(ctx, id); err != nil {
 		return err
 	}
 	m.tokens.remove(id)
@@ -241,8 +241,8 @@ func (m *Manager) Tokens(show func(Token) bool) ([]Token, error) {
 	return list, nil
 }
 
-// Login returns the credential of a token that has not expired, for SCRAM.
-func (m *Manager) Login(mechanism scram.Mechanism, id string) (scram.Token, bool) {
+// Credential returns the credential of a token that has not expired, for SCRAM.
+func (m *Manager) Credential(mechanism scram.Mechanism, id string) (scram.Token, bool) {
 	if m == nil {
 		return scram.Token{}, false
 	}
@@ -252,7 +252,7 @@ func (m *Manager) Login(mechanism scram.Mechanism, id string) (scram.Token, bool
 	}
 	c, err := e.credential(mechanism)
 	if err != nil {
-		m.logger.Error("nobody can log in with a delegation token", "id", id, "error", err)
+		m.logger.Error("nobody can authenticate with a delegation token", "id", id, "err", err)
 		return scram.Token{}, false
 	}
 	return scram.Token{Credential: c, Owner: e.Owner, Expires: time.UnixMilli(e.ExpiresMS)}, true
@@ -267,7 +267,7 @@ func (m *Manager) deleteExpired(ctx context.Context) {
 			ids = append(ids, e.ID)
 		}
 	}
-	read, err := m.zk.DelegationTokens(ctx, ids)
+	read, err := m.zk.Get(ctx, ids)
 	deleted := 0
 	for _, t := range read {
 		m.copy(t, m.tokens.update)
@@ -275,13 +275,13 @@ func (m *Manager) deleteExpired(ctx context.Context) {
 			continue
 		}
 		var gone bool
-		if gone, err = m.zk.DeleteUnchangedDelegationToken(ctx, t); gone {
+		if gone, err = m.zk.DeleteUnchanged(ctx, t); gone {
 			m.tokens.remove(t.ID)
 			deleted++
 		}
 	}
 	if err != nil && ctx.Err() == nil {
-		m.logger.Warn("cannot delete expired delegation tokens; the next check tries again", "error", err)
+		m.logger.Warn("cannot delete expired delegation tokens; the next check tries again", "err", err)
 	} else if deleted > 0 {
 		m.logger.Info("deleted expired delegation tokens", "number", deleted)
 	}

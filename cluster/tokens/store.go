@@ -27,7 +27,7 @@ type entry struct {
 	credentials *credentials
 }
 
-// credentials are made at the first login with each mechanism, because that takes a while.
+// credentials are made at the first authentication with each mechanism, because that takes a while.
 type credentials [len(scram.Mechanisms)]struct {
 	once       sync.Once
 	credential scram.Credential

@@ -3,7 +3,6 @@ package tokens
 import (
 	"crypto/hmac"
 	"crypto/sha512"
-	"encoding/base64"
 	"slices"
 	"time"
 
@@ -41,11 +40,8 @@ func expired(t *zkmeta.DelegationToken, now time.Time) bool {
 	return min(t.MaxMS, t.ExpiresMS) < now.UnixMilli()
 }
 
-// newID returns a random id, in the form of Kafka's.
-func newID() string {
-	id := protocol.NewUUID()
-	return base64.RawURLEncoding.EncodeToString(id[:])
-}
+// newID returns a random id, in the form of Kafka's. It does not begin with a hyphen, which would look like a flag.
+func newID() string { return protocol.NewTopicID().String() }
 
 // hmacOf returns the secret of a token.
 func hmacOf(id, secret string) []byte {

@@ -48,7 +48,7 @@ func startManagersWith(t *testing.T, dials ...zkmetatest.Dial) (managers [2]*Man
 		if err != nil {
 			t.Fatal(err)
 		}
-		m := New(cfg, zkmeta.New(zk), slog.New(slog.DiscardHandler))
+		m := New(cfg, zkmeta.New(zk).Tokens, slog.New(slog.DiscardHandler))
 		zk.OnSession(m.OnSession)
 		if err := zk.Start(t.Context()); err != nil {
 			t.Fatal(err)
@@ -66,9 +66,9 @@ func startManagersWith(t *testing.T, dials ...zkmetatest.Dial) (managers [2]*Man
 	return managers, active
 }
 
-func logIn(m *Manager, id string, hmac []byte) (sasl.Identity, error) {
+func authenticate(m *Manager, id string, hmac []byte) (sasl.Identity, error) {
 	client := scram.NewClient(scram.ClientConfig{Mechanism: scram.SHA512, User: id, Password: base64.StdEncoding.EncodeToString(hmac), Token: true})
-	server := scram.NewServer(scram.ServerConfig{Mechanism: scram.SHA512, Users: scram.NewUsers(""), Token: m.Login})
+	server := scram.NewServer(scram.ServerConfig{Mechanism: scram.SHA512, Users: scram.NewUsers(""), Token: m.Credential})
 	var answer []byte
 	for {
 		token, _, err := client.Step(answer)
@@ -116,7 +116,7 @@ func TestLifeOfAToken(t *testing.T) {
 		if got := count(t, managers); got != "[1 1]" {
 			t.Fatalf("the brokers have %s tokens", got)
 		}
-		identity, err := logIn(second, token.ID, token.HMAC)
+		identity, err := authenticate(second, token.ID, token.HMAC)
 		if want := (sasl.Identity{Principal: alice, Expires: time.UnixMilli(token.ExpiresMS), ByToken: true}); err != nil || identity != want {
 			t.Errorf("logged in as %+v, %v; want %+v", identity, err, want)
 		}
@@ -141,7 +141,7 @@ func TestLifeOfAToken(t *testing.T) {
 
 		// An expired token is useless, and the controller deletes it.
 		time.Sleep(time.Minute + time.Millisecond)
-		if _, err := logIn(first, token.ID, token.HMAC); !errors.Is(err, sasl.ErrInvalidCredentials) {
+		if _, err := authenticate(first, token.ID, token.HMAC); !errors.Is(err, sasl.ErrInvalidCredentials) {
 			t.Errorf("login with an expired token: %v", err)
 		}
 		if _, err := first.Renew(ctx, alice, token.HMAC, 1000); !errors.Is(err, kerr.DelegationTokenExpired) {
@@ -198,7 +198,7 @@ func TestRenewedWhileItExpires(t *testing.T) {
 		relay.LoseRequest(func(op zkproto.Op) bool {
 			if op == zkproto.OpDelete && times == 0 {
 				times++
-				_, err := managers[1].zk.UpdateDelegationToken(context.Background(), token.ID, func(t *zkmeta.DelegationToken) error {
+				_, err := managers[1].zk.Update(context.Background(), token.ID, func(t *zkmeta.DelegationToken) error {
 					t.MaxMS, t.ExpiresMS = renewed, renewed
 					return nil
 				})
@@ -213,7 +213,7 @@ func TestRenewedWhileItExpires(t *testing.T) {
 			t.Errorf("the brokers have %s tokens, after %d attempts to delete one", got, times)
 		}
 		for i, m := range managers {
-			if _, err := logIn(m, token.ID, token.HMAC); err != nil {
+			if _, err := authenticate(m, token.ID, token.HMAC); err != nil {
 				t.Errorf("broker %d: %v", i, err)
 			}
 		}
@@ -251,7 +251,7 @@ func TestNoTokens(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if _, found := m.Login(scram.SHA256, "x"); found {
+	if _, found := m.Credential(scram.SHA256, "x"); found {
 		t.Error("a login without tokens")
 	}
 }

@@ -120,7 +120,7 @@ func (m *Manager) Set(ctx context.Context, user string, mechanism scram.Mechanis
 	}
 	err = m.update(ctx, user, func(config map[string]string) error {
 		value, found := config[mechanism.String()]
-		replaced = found && value != c.Encode() // equal if the reply to our first write was lost
+		replaced = found && value != c.Encode() // equal if the response to our first write was lost
 		config[mechanism.String()] = c.Encode()
 		return nil
 	})
@@ -151,12 +151,12 @@ func (m *Manager) Delete(ctx context.Context, user string, mechanisms []scram.Me
 // update changes the configuration of a user and tells all brokers.
 func (m *Manager) update(ctx context.Context, user string, edit func(config map[string]string) error) error {
 	entity := zkmeta.UserConfig(user)
-	err := m.zk.UpdateConfig(ctx, entity, edit)
+	err := m.zk.Update(ctx, entity, edit)
 	if errors.Is(err, zkmeta.ErrNoController) {
 		return fmt.Errorf("%w: %w", err, kerr.NotController)
 	}
 	if err != nil {
 		return err
 	}
-	return m.zk.NotifyConfigChange(ctx, entity)
+	return m.zk.Notify(ctx, entity)
 }

@@ -18,11 +18,11 @@ import (
 // Manager reads and changes credentials in ZooKeeper. It is safe for concurrent use. Errors wrap
 // those of Kafka.
 type Manager struct {
-	zk *zkmeta.Client
+	zk *zkmeta.Configs
 }
 
 // New returns a manager that uses zk.
-func New(zk *zkmeta.Client) *Manager { return &Manager{zk: zk} }
+func New(zk *zkmeta.Configs) *Manager { return &Manager{zk: zk} }
 
 // User is a user with its credentials, without their keys.
 type User struct {
@@ -31,7 +31,7 @@ type User struct {
 	Err         error
 }
 
-// Credential says how a user can log in.
+// Credential says how a user can authenticate.
 type Credential struct {
 	Mechanism  scram.Mechanism
 	Iterations int
@@ -39,11 +39,11 @@ type Credential struct {
 
 // All returns the users that have credentials, sorted by name.
 func (m *Manager) All(ctx context.Context) ([]User, error) {
-	entities, err := m.zk.ConfigEntities(ctx, zkmeta.UserEntities)
+	entities, err := m.zk.Entities(ctx, zkmeta.UserEntities)
 	if err != nil {
 		return nil, err
 	}
-	entries, err := m.zk.Configs(ctx, entities)
+	entries, err := m.zk.GetAll(ctx, entities)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (m *Manager) Describe(ctx context.Context, names []string) ([]User, error) 
 			entities, asked = append(entities, zkmeta.UserConfig(u.Name)), append(asked, u)
 		}
 	}
-	entries, err := m.zk.Configs(ctx, entities)
+	entries, err := m.zk.GetAll(ctx, entities)
 	if err != nil {
 		return nil, err
 	}

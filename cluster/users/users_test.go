@@ -20,7 +20,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func newManager(t *testing.T) *Manager {
+func newManager(t *testing.T) *Manager { return New(connect(t).Offline()) }
+
+func connect(t *testing.T) *zkmeta.Configs {
 	t.Helper()
 	server := zkmetatest.Start(t)
 	zk, err := session.New(session.Config{Servers: []string{"zk:1"}, Chroot: server.Chroot, SessionTimeout: 6 * time.Second, Dial: server.Dial})
@@ -35,13 +37,13 @@ func newManager(t *testing.T) *Manager {
 			t.Error(err)
 		}
 	})
-	return New(zkmeta.New(zk).Offline())
+	return zkmeta.New(zk).Configs
 }
 
-// logIn reports whether a user can log in with a password.
-func logIn(t *testing.T, m *Manager, user string, mechanism scram.Mechanism, password string) bool {
+// authenticate reports whether a user can log in with a password.
+func authenticate(t *testing.T, m *Manager, user string, mechanism scram.Mechanism, password string) bool {
 	t.Helper()
-	config, err := m.zk.Config(t.Context(), zkmeta.UserConfig(user))
+	config, err := m.zk.Get(t.Context(), zkmeta.UserConfig(user))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,10 +75,10 @@ func TestSetAndDelete(t *testing.T) {
 			t.Errorf("%s: %v, %v", password, replaced, err)
 		}
 	}
-	if !logIn(t, m, user, scram.SHA512, "second") || logIn(t, m, user, scram.SHA512, "first") || logIn(t, m, user, scram.SHA256, "second") {
+	if !authenticate(t, m, user, scram.SHA512, "second") || authenticate(t, m, user, scram.SHA512, "first") || authenticate(t, m, user, scram.SHA256, "second") {
 		t.Error("not only the last password works")
 	}
-	if err := m.zk.UpdateConfig(ctx, zkmeta.UserConfig(user), func(config map[string]string) error {
+	if err := m.zk.Update(ctx, zkmeta.UserConfig(user), func(config map[string]string) error {
 		config["producer_byte_rate"] = "9"
 		return nil
 	}); err != nil {
@@ -85,13 +87,13 @@ func TestSetAndDelete(t *testing.T) {
 	if deleted, err := m.Delete(ctx, user, scram.Mechanisms[:]); err != nil || len(deleted) != 1 || deleted[0] != scram.SHA512 {
 		t.Errorf("deleted %v, %v", deleted, err)
 	}
-	if config, err := m.zk.Config(ctx, zkmeta.UserConfig(user)); err != nil || !reflect.DeepEqual(config, map[string]string{"producer_byte_rate": "9"}) {
+	if config, err := m.zk.Get(ctx, zkmeta.UserConfig(user)); err != nil || !reflect.DeepEqual(config, map[string]string{"producer_byte_rate": "9"}) {
 		t.Errorf("left: %v, %v", config, err)
 	}
 	if _, err := m.Delete(ctx, user, scram.Mechanisms[:]); !errors.Is(err, kerr.ResourceNotFound) {
 		t.Errorf("deleted twice: %v", err)
 	}
-	found, err := m.zk.Changes(zkmeta.ConfigChanges).Next(ctx, session.NewWatch(func(session.WatchEvent) {}))
+	found, err := m.zk.Changes().Next(ctx, session.NewWatch(func(session.WatchEvent) {}))
 	if changed, _ := zkmeta.ChangedConfigs(found.Notifications); err != nil || len(changed) != 1 || changed[0] != zkmeta.UserConfig(user) {
 		t.Errorf("notifications of %v, %v", changed, err)
 	}
@@ -146,7 +148,7 @@ func TestDescribe(t *testing.T) {
 		t.Fatal(err)
 	}
 	for user, config := range map[string]map[string]string{"quota": {"producer_byte_rate": "1"}, "damaged": {"SCRAM-SHA-256": "secret"}} {
-		if err := m.zk.SetConfig(ctx, zkmeta.UserConfig(user), config); err != nil {
+		if err := m.zk.Set(ctx, zkmeta.UserConfig(user), config); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -172,8 +174,7 @@ func TestDescribe(t *testing.T) {
 
 // Only a command may change users while there is no controller.
 func TestNoController(t *testing.T) {
-	m := newManager(t)
-	online := New(zkmeta.New(m.zk.Session()))
+	online := New(connect(t))
 	if _, err := online.Set(t.Context(), "a", scram.SHA256, "p", 4096); !errors.Is(err, kerr.NotController) {
 		t.Error(err)
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"slices"
 )
 
 // aim is a performance target of the broker. limit is the largest allowed value, or the
@@ -43,7 +44,7 @@ func aims() []aim {
 	oneAtATime := func(c Cell) bool { return c.Is["fetch"] == sizeName(batchAtATime) }
 	manyAtATime := func(c Cell) bool { return small(c) && !oneAtATime(c) }
 	compressed := func(c Cell) bool { return c.Is["codec"] != "" && !uncompressed(c) }
-	return []aim{
+	return append([]aim{
 		{"produce, large batches: CPU time above the floor, relative to Kafka's", 0.3, "", worst("produce", large, overFloor, cpuPerGB), false},
 		{"produce, batches of 16 KiB: CPU time relative to Kafka's", 0.4, "", worst("produce", small, Cell.ratio, cpuPerGB), false},
 		{"produce, compressed: CPU time relative to Kafka's", 0.4, "", worst("produce", compressed, Cell.ratio, cpuPerGB), false},
@@ -81,7 +82,7 @@ func aims() []aim {
 		{"three brokers: producer to consumer, p99 during moves, relative to without", 2, "", slowerDuringMoves, false},
 		speed("three brokers: transactions of eight producers", "cluster-transactions", 8, clusterTransactionAims[8]),
 		{"three brokers: resident memory of all, at most", clusterMemoryAim, "MB", worstOfOurs("cluster-memory", peakOfAll), false},
-	}
+	}, slices.Concat(assignmentAims(), queueAims(), relayAims())...)
 }
 
 // worst is the largest ratio of a value in some cells.

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -69,9 +70,24 @@ func (c cluster) stop(b *bench) {
 	}
 }
 
+// destroy kills all brokers and deletes their files.
+func (c cluster) destroy() {
+	for _, broker := range c {
+		broker.Kill()
+		for _, dir := range broker.Options.Dirs {
+			os.RemoveAll(dir)
+		}
+	}
+}
+
+// options are those of a measured broker with more properties.
+func (b *bench) options(more ...string) harness.Options {
+	return harness.Options{Properties: slices.Concat(properties, more), Measured: true}
+}
+
 // start starts a broker with an empty directory.
 func (b *bench) start(subject string, more ...string) *harness.Broker {
-	o := harness.Options{Properties: slices.Concat(properties, more), Measured: true}
+	o := b.options(more...)
 	if subject == kafka {
 		o.ZooKeeper = harness.ZooKeeper(b)
 	}
@@ -89,6 +105,8 @@ func (b *bench) launch(subject string, o harness.Options) *harness.Broker {
 	switch subject {
 	case kafka:
 		return harness.StartKafka(b, o)
+	case kafka4:
+		return harness.StartKafka4(b, o)
 	case oursACLs:
 		o.Properties = slices.Concat(o.Properties, withACLs)
 	case earlier:

@@ -17,7 +17,7 @@ type certificates struct {
 }
 
 func newCertificates(t harness.TB) *certificates {
-	authority := harness.NewAuthority(t, "authority")
+	authority := harness.NewCA(t, "authority")
 	c := &certificates{config: authority.Client(""), stores: map[string]string{
 		keyRSA: authority.IssueRSA("rsa", 24*time.Hour), keyECDSA: authority.Issue("ecdsa", 24*time.Hour),
 	}}

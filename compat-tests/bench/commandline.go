@@ -26,7 +26,7 @@ type command struct {
 }
 
 // families are name prefixes. Each stands for all scenarios whose names begin with it.
-var families = []string{"group", "cluster"}
+var families = []string{"group", "relay", "cluster"}
 
 // parse reads a command line. The results of a full run are saved, because a full run is made
 // for the docs.
@@ -106,9 +106,9 @@ func names(all []scenario) []string {
 	return names
 }
 
-const usage = `bench [quick|full] [--save] [--without-kafka] [--against BINARY] [--only PATTERN] [SCENARIO|group|cluster...]
+const usage = `bench [quick|full] [--save] [--without-kafka] [--against BINARY] [--only PATTERN] [SCENARIO|group|relay|cluster...]
 bench list
-bench tables [SCENARIO|group|cluster...]
+bench tables [SCENARIO|group|relay|cluster...]
 bench report
 `
 
@@ -132,7 +132,7 @@ func run(args []string, out *os.File) error {
 			return err
 		}
 		if c.name == "tables" {
-			_, err := fmt.Fprint(out, tables(r, c.scenarios))
+			_, err := fmt.Fprint(out, summary(r, c.scenarios), "\n", runsOf(r))
 			return err
 		}
 		return writeReport(docs, r)

@@ -135,13 +135,3 @@ func consumeTables(r *Results) string {
 	return "Processor seconds per GB of values, before compression:\n\n" +
 		table("llllrrrrrr", []string{"Records", "Batches", "Codec", "A fetch", "Gracchus", "Kafka", "Floor", "Of Kafka's", "Over the floor", "MB/s"}, rows)
 }
-
-func consumeCharts(r *Results) []chart {
-	all := chart{title: "Consuming", axis: "CPU seconds per GB"}
-	for _, c := range r.of("consume").Cells {
-		if c.Is["codec"] != "" {
-			all.groups = append(all.groups, c.group(c.Name, cpuPerGB))
-		}
-	}
-	return []chart{all}
-}

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -23,18 +24,20 @@ import (
 //
 // A conversation begins with one of these lines:
 //   - "write": Frames follow, each with its size in the first four bytes. The floor writes them to
-//     the file, beginning at its start, and answers each frame with floorReply bytes.
+//     the file, beginning at its start, and answers each frame with floorResponse bytes.
 //   - "serve TOPIC FOLDER": The floor answers with a line. Consumers then find the partition in
 //     this folder at the second address.
 //   - "relay TOPIC": The same for an empty partition, to which clients can produce.
+//   - "routes TOPIC TARGET,...": The same for a topic whose records are copied to targets; see floorRoutes.
+//   - "queue TOPIC": The same for a topic with a queue; see floorQueue.
 //   - "greet FILE" and "decrypt FILE": The floor answers with the address of a new listener for TLS; see
 //     tlsFloor.
 
 // floorCommand is the argument that makes this program the floor.
 const floorCommand = "serve-floor"
 
-// floorReply is the size of the answer to a Produce request with one partition, in bytes.
-const floorReply = 60
+// floorResponse is the size of the answer to a Produce request with one partition, in bytes.
+const floorResponse = 60
 
 // Like Gracchus, the floor allocates blocks ahead of large writes. Both sizes are in bytes.
 const (
@@ -65,7 +68,7 @@ func serveFloor(args []string) error {
 		return err
 	}
 	fmt.Println(listener.Addr(), forClients.Addr())
-	s := &floorServer{listener: forClients}
+	s := &floorServer{listener: forClients, folder: filepath.Dir(args[0])}
 	go func() {
 		fmt.Fprintln(os.Stderr, "floor:", s.accept())
 		os.Exit(1)
@@ -120,6 +123,20 @@ func converse(conn net.Conn, file int, buffer []byte, s *floorServer) error {
 		}
 		s.put(words[1], p)
 		return send(socket, []byte("serving\n"), 0)
+	case words[0] == "queue" && len(words) == 2:
+		q, err := newFloorQueue(s.folder)
+		if err != nil {
+			return err
+		}
+		s.put(words[1], q)
+		return send(socket, []byte("serving\n"), 0)
+	case words[0] == "routes" && len(words) == 3:
+		p, err := newFloorRoutes(s.folder, append(words[1:2], strings.Split(words[2], ",")...))
+		if err != nil {
+			return err
+		}
+		s.put(words[1], p)
+		return send(socket, []byte("serving\n"), 0)
 	case len(words) > 1 && (words[0] == "greet" || words[0] == "decrypt"):
 		serve := greetTLS
 		if words[0] == "decrypt" {
@@ -156,15 +173,15 @@ func blocking(conn net.Conn) (*os.File, error) {
 }
 
 func floorWrites(conn io.ReadWriter, file int, buffer []byte) error {
-	reply := make([]byte, 4+floorReply)
-	binary.BigEndian.PutUint32(reply, floorReply)
+	response := make([]byte, 4+floorResponse)
+	binary.BigEndian.PutUint32(response, floorResponse)
 	var end, allocated int64
 	for {
 		frame, err := readFrame(conn, buffer)
 		if err != nil {
 			return err
 		}
-		binary.BigEndian.PutUint32(reply[4:], crc32.Checksum(frame, castagnoli))
+		binary.BigEndian.PutUint32(response[4:], crc32.Checksum(frame, castagnoli))
 		if len(frame) >= floorLargeFrame && end+int64(len(frame)) > allocated {
 			allocated = end + floorAhead
 			allocateAhead(file, end, floorAhead)
@@ -173,7 +190,7 @@ func floorWrites(conn io.ReadWriter, file int, buffer []byte) error {
 			return err
 		}
 		end += int64(len(frame))
-		if _, err := conn.Write(reply); err != nil {
+		if _, err := conn.Write(response); err != nil {
 			return err
 		}
 	}

@@ -77,7 +77,7 @@ const floorInFlight = 5
 // deletion of a broker's topic.
 func (f *floor) empty() error { return os.Truncate(f.file, 0) }
 
-// write sends n frames of a size and waits for their replies.
+// write sends n frames of a size and waits for their responses.
 func (f *floor) write(n, size int64) error {
 	conn, err := f.dial("write")
 	if err != nil {
@@ -99,9 +99,9 @@ func sendFrames(conn net.Conn, n, size int64) error {
 	window := make(chan struct{}, floorInFlight)
 	read := make(chan error, 1)
 	go func() {
-		reply := make([]byte, 4+floorReply)
+		response := make([]byte, 4+floorResponse)
 		for range n {
-			if _, err := io.ReadFull(conn, reply); err != nil {
+			if _, err := io.ReadFull(conn, response); err != nil {
 				conn.Close() // ends the writer
 				read <- err
 				return
@@ -132,6 +132,12 @@ func (f *floor) serve(topic, folder string) error {
 // relay makes the floor serve an empty partition that clients can produce to.
 func (f *floor) relay(topic string) error {
 	_, err := f.put("relay " + topic)
+	return err
+}
+
+// routes makes the floor copy what clients produce to a topic. It closes the files of the call before.
+func (f *floor) routes(topics relayTopics) error {
+	_, err := f.put(fmt.Sprintf("routes %s %s", topics.in, strings.Join(topics.targets, ",")))
 	return err
 }
 

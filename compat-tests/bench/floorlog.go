@@ -51,7 +51,7 @@ func openFloorLog(folder string) (*floorLog, error) {
 			return nil, err
 		}
 		l.files = append(l.files, file)
-		const upToLength, upToLastDelta = 12, 27
+		const upToLength = 12
 		header := make([]byte, upToLastDelta)
 		for at := int64(0); ; {
 			if _, err := file.ReadAt(header, at); err == io.EOF {
@@ -117,6 +117,6 @@ func (l *floorLog) fetch(r floorRequest, req *kmsg.FetchRequest) error {
 	return sendFile(r.socket, int(file.Fd()), at, n)
 }
 
-func (l *floorLog) produce([]byte) (int64, error) {
+func (l *floorLog) produce(int32, []byte) (int64, error) {
 	return 0, errors.New("segments of a broker are only read")
 }

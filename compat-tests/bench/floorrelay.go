@@ -53,13 +53,22 @@ func (p *floorRelay) next() int64 {
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (p *floorRelay) produce(batch []byte) (base int64, err error) {
-	const upToCRC, upToAttributes, upToLastDelta = 17, 21, 27
+// Positions in the header of a batch.
+const upToCRC, upToAttributes, upToLastDelta = 17, 21, 27
+
+func checkFloorBatch(batch []byte) error {
 	if len(batch) < upToLastDelta {
-		return 0, errors.New("a batch without a header")
+		return errors.New("a batch has no header")
 	}
 	if crc32.Checksum(batch[upToAttributes:], castagnoli) != binary.BigEndian.Uint32(batch[upToCRC:]) {
-		return 0, errors.New("the checksum of a batch is another one")
+		return errors.New("the checksum of a batch is wrong")
+	}
+	return nil
+}
+
+func (p *floorRelay) produce(_ int32, batch []byte) (base int64, err error) {
+	if err := checkFloorBatch(batch); err != nil {
+		return 0, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

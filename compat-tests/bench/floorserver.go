@@ -24,7 +24,7 @@ type floorPartition interface {
 	// fetch sends the records for a request of this one partition, now or later.
 	fetch(r floorRequest, req *kmsg.FetchRequest) error
 	// produce stores a batch and returns the batch's first offset. It may change the batch.
-	produce(batch []byte) (int64, error)
+	produce(partition int32, batch []byte) (int64, error)
 	close()
 }
 
@@ -37,6 +37,7 @@ type servedPartition struct {
 // floorServer serves one partition to all clients.
 type floorServer struct {
 	listener  net.Listener
+	folder    string // for files
 	partition atomic.Pointer[servedPartition]
 	tls       *tlsFloor // for new TLS connections; nil before the first
 }
@@ -103,7 +104,7 @@ func gone(err error) bool {
 }
 
 func (s *floorServer) serve(socket int) error {
-	buffer := make([]byte, 64<<10)
+	buffer := make([]byte, 256<<10)
 	var conn io.Reader = rawConn{socket: socket} // allocated once: there is no garbage collection
 	for {
 		frame, err := readFrame(conn, buffer)
@@ -120,6 +121,8 @@ func (s *floorServer) serve(socket int) error {
 				return errors.New("a fetch of other than one partition")
 			}
 			err = s.partition.Load().fetch(r, fetch)
+		} else if key := kmsg.Key(req.Key()); key == kmsg.ShareFetch || key == kmsg.ShareAcknowledge {
+			err = s.partition.Load().floorPartition.(*floorQueue).share(r, req)
 		} else {
 			err = s.answer(r, req)
 		}
@@ -154,7 +157,7 @@ func parseRequest(frame []byte) (kmsg.Request, uint32, error) {
 // served lists the requests that clients need, with the highest version that the floor
 // supports. In these versions, a Fetch response ends with the records.
 var served = map[kmsg.Key]int16{
-	kmsg.Produce: 7, kmsg.Fetch: 11, kmsg.ListOffsets: 5, kmsg.Metadata: 8, kmsg.ApiVersions: 2, kmsg.InitProducerID: 1,
+	kmsg.Produce: 7, kmsg.Fetch: 11, kmsg.ListOffsets: 5, kmsg.Metadata: 8, kmsg.ApiVersions: 4, kmsg.InitProducerID: 1,
 }
 
 func listServed(r *kmsg.ApiVersionsResponse) {
@@ -178,7 +181,20 @@ func (s *floorServer) answer(to floorRequest, req kmsg.Request) error {
 		at := s.listener.Addr().(*net.TCPAddr)
 		r.Brokers = []kmsg.MetadataResponseBroker{{NodeID: 1, Host: at.IP.String(), Port: int32(at.Port)}}
 		r.ControllerID = 1
-		r.Topics = []kmsg.MetadataResponseTopic{{Topic: &partition.topic, Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}}}}
+		asked := req.(*kmsg.MetadataRequest).Topics
+		if len(asked) == 0 {
+			asked = []kmsg.MetadataRequestTopic{{Topic: &partition.topic}}
+		}
+		partitions := make([]kmsg.MetadataResponseTopicPartition, 1)
+		if _, isQueue := partition.floorPartition.(*floorQueue); isQueue {
+			partitions = make([]kmsg.MetadataResponseTopicPartition, queuePartitions)
+		}
+		for i := range partitions {
+			partitions[i] = kmsg.MetadataResponseTopicPartition{Partition: int32(i), Leader: 1, Replicas: []int32{1}, ISR: []int32{1}}
+		}
+		for _, t := range asked {
+			r.Topics = append(r.Topics, kmsg.MetadataResponseTopic{Topic: t.Topic, Partitions: partitions})
+		}
 	case *kmsg.ListOffsetsResponse:
 		for _, t := range req.(*kmsg.ListOffsetsRequest).Topics {
 			of := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
@@ -200,8 +216,9 @@ func (s *floorServer) answer(to floorRequest, req kmsg.Request) error {
 			return errors.New("a produce to other than one partition")
 		}
 		one := kmsg.NewProduceResponseTopicPartition()
+		one.Partition = of[0].Partitions[0].Partition
 		var err error
-		if one.BaseOffset, err = partition.produce(of[0].Partitions[0].Records); err != nil {
+		if one.BaseOffset, err = partition.produce(one.Partition, of[0].Partitions[0].Records); err != nil {
 			return err
 		}
 		r.Topics = []kmsg.ProduceResponseTopic{{Topic: of[0].Topic, Partitions: []kmsg.ProduceResponseTopicPartition{one}}}

@@ -51,11 +51,58 @@ func headlines() []headline {
 	}
 }
 
+// peerHeadline is a row about something that Kafka 3.9 lacks. Its peer is "" if it has none.
+type peerHeadline struct {
+	headline
+	peer string
+}
+
+func peerHeadlines() []peerHeadline {
+	return []peerHeadline{
+		{headline{"100 members form a group: CPU ms (Kafka 4.3)", "group-assignment", formingCell, cpuMS}, kafka4},
+		{headline{"100 members form a group: until it is stable, ms (Kafka 4.3)", "group-assignment", formingCell, untilStable}, kafka4},
+		{headline{"one more member joins 1,000: CPU ms (Kafka 4.3)", "group-assignment", oneMoreCell, cpuAddedMS}, kafka4},
+		{headline{"the longest commit of another group meanwhile, ms (Kafka 4.3)", "group-assignment", oneMoreCell, longestCommit}, kafka4},
+		{headline{"queue, batches of 100: CPU s (Kafka 4.3)", "queues", queueBatchCell, cpuPer100k}, kafka4},
+		{headline{"the same (RabbitMQ, classic queue)", "queues", queueBatchCell, cpuPer100k}, rabbitClassic},
+		{headline{"the same (RabbitMQ, quorum queue)", "queues", queueBatchCell, cpuPer100k}, rabbitQuorum},
+		{headline{"queue, single messages: CPU s (Kafka 4.3)", "queues", queueSingleCell, cpuPer100k}, kafka4},
+		{headline{"the same (RabbitMQ, classic queue)", "queues", queueSingleCell, cpuPer100k}, rabbitClassic},
+		{headline{"the same (RabbitMQ, quorum queue)", "queues", queueSingleCell, cpuPer100k}, rabbitQuorum},
+		{headline{"queue, single messages, a backlog of 5,000: CPU s (Kafka 4.3)", "queues", queueBacklogCell, cpuPer100k}, kafka4},
+		{headline{"the same (our queue with a backlog of a million)", "queues", queueBacklogCell, cpuPer100k}, oursLong},
+		{headline{"queue, producer to a waiting worker: p99, ms (Kafka 4.3)", "queues", queueLatencyCell, p99}, kafka4},
+		{headline{"idle queue, 8 waiting workers: CPU ms a minute (Kafka 4.3)", "queues", queueIdleCell, cpuPerMinute}, kafka4},
+		{headline{"routes to three targets, batches of 100: CPU s (RabbitMQ)", "relay-routes", routesCell, cpuPer100k}, rabbitMQ},
+		{headline{"the same (the floor)", "relay-routes", routesCell, cpuPer100k}, theFloor},
+		{headline{"the same (our plain produce and consume)", "relay-routes", routesCell, cpuPer100k}, plainPath},
+		{headline{"half message and commit, one at a time: CPU s (RocketMQ)", "relay-half", halfAloneCell, cpuPer100k}, rocketMQ},
+		{headline{"half message and commit, batches of 100: CPU s (RocketMQ)", "relay-half", halfBatchCell, cpuPer100k}, rocketMQ},
+		{headline{"timers, batches of 100: CPU s (RocketMQ)", "relay-timers", timersCell, cpuPer100k}, rocketMQ},
+		{headline{"timers, 2,000 a second: late at p99, ms (RocketMQ)", "relay-timers", latenessCell, lateP99}, rocketMQ},
+		{headline{"10 million waiting timers: bytes of live heap for each", "relay-waiting", manyTimers, heapPerTimer}, ""},
+		{headline{"10 million waiting timers: resident bytes for each", "relay-waiting", manyTimers, residentPerTimer}, ""},
+		{headline{"10 million waiting timers: until a new leader works, s", "relay-waiting", manyTimers, leaderWorks}, ""},
+		{headline{"1 million waiting timers: until a new leader works, s", "relay-waiting", fewTimers, leaderWorks}, ""},
+	}
+}
+
+// row compares Gracchus with a peer, if there is one.
+func (h headline) row(r *Results, peer string) []string {
+	c := r.of(h.scenario).cell(h.cell)
+	if peer == "" {
+		return []string{h.what, number(c.median(ours, h.value)), "", ""}
+	}
+	return []string{h.what, number(c.median(ours, h.value)), number(c.median(peer, h.value)), spread(c.ratios(ours, peer, h.value))}
+}
+
 func resultsTable(r *Results) string {
 	var rows [][]string
 	for _, h := range headlines() {
-		c := r.of(h.scenario).cell(h.cell)
-		rows = append(rows, []string{h.what, number(c.median(ours, h.value)), number(c.median(kafka, h.value)), spread(c.ratios(ours, kafka, h.value))})
+		rows = append(rows, h.row(r, kafka))
 	}
-	return table("lrrr", []string{"", "Gracchus", "Kafka", "Of Kafka's"}, rows)
+	for _, h := range peerHeadlines() {
+		rows = append(rows, h.row(r, h.peer))
+	}
+	return table("lrrr", []string{"", "Gracchus", "Peer", "Of the peer"}, rows)
 }

@@ -190,11 +190,3 @@ func latencyTables(r *Results) string {
 	}
 	return table("lrrrrr", []string{"", "Gracchus", "Kafka", "Floor", "Of Kafka's", "Floor, of Kafka's"}, rows)
 }
-
-func latencyCharts(r *Results) []chart {
-	c := r.of("latency").cell(latencyCell)
-	return []chart{{
-		title: "From the schedule to the consumer, 2,000 records a second", axis: "ms, logarithmic", log: true,
-		groups: []group{c.group("median", p50), c.group("99 of 100", p99), c.group("999 of 1,000", p999)},
-	}}
-}

@@ -96,6 +96,11 @@ func (c cluster) untilAll(limit time.Duration, topics []string, is func(topic st
 	return err
 }
 
+// untilLed waits until all brokers know a leader for each partition of the topics.
+func (c cluster) untilLed(topics ...string) error {
+	return c.untilAll(settleLimit, topics, func(_ string, p kmsg.MetadataResponseTopicPartition) bool { return p.Leader > 0 })
+}
+
 // untilComplete waits until each broker knows all brokers.
 func (c cluster) untilComplete() error {
 	witnesses, err := c.witnesses()

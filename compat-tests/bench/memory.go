@@ -138,11 +138,3 @@ func memoryTables(r *Results) string {
 	}
 	return table("lrrr", []string{"", "Gracchus", "Kafka", "Of Kafka's"}, rows)
 }
-
-func memoryCharts(r *Results) []chart {
-	m := r.of("memory")
-	return []chart{{
-		title: "Resident memory", axis: "MB",
-		groups: []group{m.cell(afterStart).group("after start", resident), m.cell(underLoad).group("at the most, under load", peak)},
-	}}
-}

@@ -9,7 +9,7 @@ import (
 // scale sets how much is measured.
 type scale struct {
 	name         string
-	only         *regexp.Regexp // produce and consume measure only loads whose names match; nil means all
+	only         *regexp.Regexp // measure only the loads or cells whose names match, where a scenario has many; nil means all
 	rounds       int
 	warmUps      int           // upper limit, for each subject in each cell
 	every        int           // produce and consume measure every n-th load; 1 means all
@@ -39,6 +39,15 @@ type scale struct {
 	handshakeHeat   int           // new TLS connections that each broker gets before they are measured
 	transactionHeat int64         // transactions that each broker gets before the measurements
 	transactions    time.Duration // duration of a turn of transactions
+
+	batchedMessages int           // in a turn of a relay topic with batches
+	singleMessages  int           // in a turn without batches, and in each turn of a peer
+	jvmHeat         time.Duration // how long RocketMQ or Kafka 4 gets a load before the measurements
+	timerDelay      time.Duration // the shortest delay of a timer
+	waitingTimers   int           // in one partition
+
+	queuedMessages int // in a turn of a queue without batches, and in its short backlog
+	longBacklog    int // messages
 }
 
 // scales returns the scales by name. tiny only checks that the benchmark works.
@@ -50,6 +59,8 @@ func scales() map[string]scale {
 			session: 6 * time.Second, handedOver: 1000,
 			commitHeat: 20000, commits: 800 * time.Millisecond, joining: 100, heartbeating: 1000, offsets: 1e6,
 			handshakeHeat: 15000, transactionHeat: 2000, transactions: 2 * time.Second,
+			batchedMessages: 100000, singleMessages: 20000, jvmHeat: 35 * time.Second, timerDelay: time.Second, waitingTimers: 10e6,
+			queuedMessages: 5000, longBacklog: 1e6,
 		},
 		"full": {
 			name: "full", rounds: 5, warmUps: 4, every: 1, heat: 200e6, smallBatches: 60e6, largeBatches: 250e6, writing: 17, reading: 25, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
@@ -57,6 +68,8 @@ func scales() map[string]scale {
 			session: 6 * time.Second, handedOver: 1000,
 			commitHeat: 40000, commits: 2 * time.Second, joining: 100, heartbeating: 1000, offsets: 1e6,
 			handshakeHeat: 15000, transactionHeat: 2000, transactions: 4 * time.Second,
+			batchedMessages: 200000, singleMessages: 50000, jvmHeat: 2 * time.Minute, timerDelay: time.Second, waitingTimers: 10e6,
+			queuedMessages: 5000, longBacklog: 1e6,
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, warmUps: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, writing: 1, reading: 1, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
@@ -64,6 +77,8 @@ func scales() map[string]scale {
 			session: time.Second, handedOver: 10,
 			commitHeat: 1000, commits: 50 * time.Millisecond, joining: 10, heartbeating: 20, offsets: 10000,
 			handshakeHeat: 5, transactionHeat: 20, transactions: 50 * time.Millisecond,
+			batchedMessages: 1000, singleMessages: 100, timerDelay: 50 * time.Millisecond, waitingTimers: 10000,
+			queuedMessages: 50, longBacklog: 2000,
 		},
 	}
 }
@@ -100,22 +115,21 @@ type scenario struct {
 	quick, full time.Duration // expected duration on two idle cores
 	run         func(b *bench) error
 	tables      func(r *Results) string // in Markdown
-	charts      func(r *Results) []chart
 }
 
 func scenarios() []scenario {
 	return []scenario{
 		{
 			name: "produce", about: "processor time of producing, over size of records and batches, codec, acks",
-			quick: 180 * time.Second, full: 17 * time.Minute, run: produceScenario, tables: produceTables, charts: produceCharts,
+			quick: 180 * time.Second, full: 17 * time.Minute, run: produceScenario, tables: produceTables,
 		},
 		{
 			name: "consume", about: "processor time of consuming, over size of records and batches, codec",
-			quick: 140 * time.Second, full: 7 * time.Minute, run: consumeScenario, tables: consumeTables, charts: consumeCharts,
+			quick: 140 * time.Second, full: 7 * time.Minute, run: consumeScenario, tables: consumeTables,
 		},
 		{
 			name: "latency", about: "from the producer's schedule to the consumer, at 2,000 records a second",
-			quick: 80 * time.Second, full: 230 * time.Second, run: latencyScenario, tables: latencyTables, charts: latencyCharts,
+			quick: 80 * time.Second, full: 230 * time.Second, run: latencyScenario, tables: latencyTables,
 		},
 		{
 			name: "tls", about: "TLS 1.3: processor time of producing, consuming and of new connections",
@@ -143,7 +157,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "memory", about: "resident when idle and under load",
-			quick: 35 * time.Second, full: 80 * time.Second, run: memoryScenario, tables: memoryTables, charts: memoryCharts,
+			quick: 35 * time.Second, full: 80 * time.Second, run: memoryScenario, tables: memoryTables,
 		},
 		{
 			name: "group-commits", about: "processor time of committing offsets, with 8 and 500 groups",
@@ -158,8 +172,32 @@ func scenarios() []scenario {
 			quick: 45 * time.Second, full: 65 * time.Second, run: groupLoadScenario, tables: groupLoadTables,
 		},
 		{
+			name: "group-assignment", about: "Kafka 4's consumer groups: 100 members form a group, one more joins 1,000; beside Kafka 4.3.1",
+			quick: 3 * time.Minute, full: 5 * time.Minute, run: assignmentScenario, tables: assignmentTables,
+		},
+		{
+			name: "queues", about: "share groups: processor time and latency, beside Kafka 4.3.1 and RabbitMQ",
+			quick: 5 * time.Minute, full: 9 * time.Minute, run: queuesScenario, tables: queuesTables,
+		},
+		{
 			name: "transactions", about: "transactions of ten records, of one producer and of eight",
 			quick: 60 * time.Second, full: 130 * time.Second, run: transactionsScenario, tables: transactionsTables,
+		},
+		{
+			name: "relay-routes", about: "processor time of routes to three targets, beside RabbitMQ",
+			quick: 50 * time.Second, full: 3 * time.Minute, run: routesScenario, tables: routesTables,
+		},
+		{
+			name: "relay-half", about: "processor time of half messages with their commits, beside RocketMQ",
+			quick: 90 * time.Second, full: 4 * time.Minute, run: halfScenario, tables: halfTables,
+		},
+		{
+			name: "relay-timers", about: "processor time and lateness of timers, beside RocketMQ",
+			quick: 130 * time.Second, full: 6 * time.Minute, run: timersScenario, tables: timersTables,
+		},
+		{
+			name: "relay-waiting", about: "1 and 10 million waiting timers on three brokers: memory, and a new leader",
+			quick: 80 * time.Second, full: 2 * time.Minute, run: waitingScenario, tables: waitingTables,
 		},
 		{
 			name: "cluster-produce", about: "three brokers: processor time of producing to three replicas",

@@ -156,18 +156,3 @@ func produceTables(r *Results) string {
 		"\nCompressed, records of 1 KiB, acks=all. `header` and `full` are the values of `record.validation`:\n\n" +
 		table("llrrrrrrr", []string{"Batches", "Codec", "as sent, kB", "header", "full", "Kafka", "Floor", "header, of Kafka's", "full, of Kafka's"}, compressed)
 }
-
-func produceCharts(r *Results) []chart {
-	plain := chart{title: "Producing, not compressed", axis: "CPU seconds per GB"}
-	compressed := chart{title: "Producing, compressed, records of 1 KiB", axis: "CPU seconds per GB"}
-	for _, c := range r.of("produce").Cells {
-		switch c.Is["codec"] {
-		case "":
-		case "none":
-			plain.groups = append(plain.groups, c.group(fmt.Sprintf("%s records, %s batches, acks=%s", c.Is["record"], c.Is["batch"], c.Is["acks"]), cpuPerGB))
-		default:
-			compressed.groups = append(compressed.groups, c.group(fmt.Sprintf("%s batches, %s", c.Is["batch"], c.Is["codec"]), cpuPerGB))
-		}
-	}
-	return []chart{plain, compressed}
-}

@@ -10,53 +10,20 @@ import (
 
 func resultsFile(docs string) string { return filepath.Join(docs, "performance", "results.json") }
 
-// writeReport writes the generated parts of performance.md in the folder docs. It writes the
-// charts to the subfolder performance.
+// writeReport writes the generated parts of performance.md in the folder docs.
 func writeReport(docs string, r *Results) error {
 	file := filepath.Join(docs, "performance.md")
 	content, err := os.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	charts, err := writeCharts(docs, r)
-	if err != nil {
-		return err
-	}
 	text := string(content)
-	for _, part := range [][2]string{{"aims", aimsTable(r)}, {"results", resultsTable(r)}, {"charts", charts}, {"runs", runsOf(r)}} {
+	for _, part := range [][2]string{{"results", resultsTable(r)}, {"machines", machinesOf(r)}} {
 		if text, err = between(text, part[0], part[1]); err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
 	}
 	return os.WriteFile(file, []byte(text), 0o644)
-}
-
-// writeCharts writes each chart to a file and returns the Markdown that shows them. The first
-// chart's file has the name of the scenario. The second one's name ends in -2.
-func writeCharts(docs string, r *Results) (string, error) {
-	if err := os.MkdirAll(filepath.Join(docs, "performance"), 0o755); err != nil {
-		return "", err
-	}
-	var out strings.Builder
-	for _, s := range scenarios() {
-		if s.charts == nil || len(r.of(s.name).Cells) == 0 {
-			continue
-		}
-		for i, c := range s.charts(r) {
-			if out.Len() > 0 {
-				out.WriteString("\n")
-			}
-			name := s.name + ".svg"
-			if i > 0 {
-				name = fmt.Sprintf("%s-%d.svg", s.name, i+1)
-			}
-			if err := os.WriteFile(filepath.Join(docs, "performance", name), []byte(c.svg()), 0o644); err != nil {
-				return "", err
-			}
-			fmt.Fprintf(&out, "![%s](performance/%s)\n", c.title, name)
-		}
-	}
-	return out.String(), nil
 }
 
 // between replaces the text between two markers of a page.
@@ -69,6 +36,26 @@ func between(text, name, content string) (string, error) {
 		return "", fmt.Errorf("there are no lines %q and %q to write between", strings.TrimSpace(begin), strings.TrimSpace(end))
 	}
 	return before + begin + "\n" + content + "\n" + end + after, nil
+}
+
+// machinesOf names the machines and programs behind the table of results.
+func machinesOf(r *Results) string {
+	var lines []string
+	all := headlines()
+	for _, h := range peerHeadlines() {
+		all = append(all, h.headline)
+	}
+	for _, h := range all {
+		m := r.of(h.scenario)
+		if len(m.Cells) == 0 {
+			continue
+		}
+		line := fmt.Sprintf("- %d cores of %s, %d GB; Go %s; Kafka %s on Java %s\n", m.Run.Cores, m.Run.CPU, m.Run.MemoryGB, m.Run.Go, m.Run.Kafka, m.Run.Java)
+		if !slices.Contains(lines, line) {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines, "")
 }
 
 // runsOf lists the runs and the scenarios that each one measured.

@@ -2,9 +2,6 @@ package main
 
 import (
 	"bytes"
-	"encoding/xml"
-	"errors"
-	"io"
 	"io/fs"
 	"math"
 	"os"
@@ -118,7 +115,7 @@ func TestAims(t *testing.T) {
 func TestReport(t *testing.T) {
 	docs := t.TempDir()
 	page := "# Performance\n"
-	for _, name := range []string{"aims", "results", "charts", "runs"} {
+	for _, name := range []string{"results", "machines"} {
 		page += "<!-- " + name + ": written by scripts/bench report -->\n<!-- end of " + name + " -->\n"
 	}
 	if err := os.WriteFile(filepath.Join(docs, "performance.md"), []byte(page), 0o644); err != nil {
@@ -132,12 +129,9 @@ func TestReport(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"- produce: 2026-01-02, `scripts/bench full`",
-		"busy with other things (load 3.0)",
-		"the host took up to 7 % of the processors' time",
-		"![Producing, not compressed](performance/produce.svg)",
-		"| commit of an offset, 8 groups: CPU µs                            |     20.0 |   100 |       0.20 |",
-		"| start in an empty directory to the first acknowledged record: ms |        – |     – |          – |",
+		" cores of ",
+		"| commit of an offset, 8 groups: CPU µs                            |     20.0 |  100 |        0.20 |",
+		"| start in an empty directory to the first acknowledged record: ms |        – |    – |           – |",
 	} {
 		if !strings.Contains(string(content), want) {
 			t.Errorf("the page has no %q:\n%s", want, content)
@@ -151,29 +145,18 @@ func TestReport(t *testing.T) {
 			t.Errorf("the tables have no %q:\n%s", want, got)
 		}
 	}
-	for _, name := range []string{"produce.svg", "produce-2.svg", "latency.svg"} {
-		svg, err := os.ReadFile(filepath.Join(docs, "performance", name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		wellFormed(t, string(svg))
-	}
-}
-
-func wellFormed(t *testing.T, svg string) {
-	t.Helper()
-	for decoder := xml.NewDecoder(strings.NewReader(svg)); ; {
-		_, err := decoder.Token()
-		if errors.Is(err, io.EOF) {
-			return
-		}
-		if err != nil {
-			t.Fatalf("the chart is no valid XML: %v\n%s", err, svg)
+	for _, want := range []string{
+		"- produce: 2026-01-02, `scripts/bench full`",
+		"busy with other things (load 3.0)",
+		"the host took up to 7 % of the processors' time",
+	} {
+		if got := runsOf(measuredOnce()); !strings.Contains(got, want) {
+			t.Errorf("the runs have no %q:\n%s", want, got)
 		}
 	}
 }
 
-// TestPageIsWhatReportWrites fails if somebody edited the page in docs or a chart by hand, or
+// TestPageIsWhatReportWrites fails if somebody edited the page in docs by hand, or
 // did not generate them again after a change of the code.
 func TestPageIsWhatReportWrites(t *testing.T) {
 	docs := filepath.Join(harness.Repository(), "docs")

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
 const (
@@ -20,6 +22,10 @@ const (
 	statesEach          = "states/transaction"   // records of __transaction_state
 	markersEach         = "markers/transaction"
 )
+
+// oursVersion1 is a second turn of Gracchus in each round, with producers that keep to version 1 of
+// transactions. In all other turns they use version 2 if the broker has it.
+const oursVersion1 = ours + ", version 1"
 
 // A transaction writes some records to one partition of a topic with several.
 const (
@@ -73,6 +79,9 @@ func (b *bench) transactions() error {
 		turns := b.turns(func(c cluster) (Values, error) {
 			return b.transactionsOnce(c, producers, math.MaxInt64, b.scale.transactions)
 		})
+		turns = append(turns, turn{oursVersion1, func() (Values, error) {
+			return b.transactionsOnce(b.running[ours], producers, math.MaxInt64, b.scale.transactions, kgo.MaxVersions(harness.Version1Transactions()))
+		}})
 		if err := b.warmUp(name, cpuPerTransaction, turns); err != nil {
 			return err
 		}
@@ -86,7 +95,7 @@ func (b *bench) transactions() error {
 }
 
 // transactionsOnce lets producers run transactions, limited by number and time.
-func (b *bench) transactionsOnce(c cluster, producers int, most int64, limit time.Duration) (Values, error) {
+func (b *bench) transactionsOnce(c cluster, producers int, most int64, limit time.Duration, opts ...kgo.Opt) (Values, error) {
 	topic := b.topic()
 	if err := createTopics(c.addr(), transactionPartitions, topic); err != nil {
 		return nil, err
@@ -94,7 +103,7 @@ func (b *bench) transactionsOnce(c cluster, producers int, most int64, limit tim
 	all := &transactors{topic: topic, value: b.payload.values(transactionValue)[0]}
 	defer all.close()
 	for range producers {
-		if err := all.open(c.addr(), b.group()); err != nil {
+		if err := all.open(c.addr(), b.group(), opts); err != nil {
 			return nil, err
 		}
 	}
@@ -163,11 +172,11 @@ func (a *transactors) OnBrokerWrite(kgo.BrokerMetadata, int16, int, time.Duratio
 	a.requests.Add(1)
 }
 
-func (a *transactors) open(addr, id string) error {
-	client, err := kgo.NewClient(
+func (a *transactors) open(addr, id string, opts []kgo.Opt) error {
+	client, err := kgo.NewClient(append(slices.Clip(opts),
 		kgo.SeedBrokers(addr), kgo.TransactionalID(id), kgo.DefaultProduceTopic(a.topic), kgo.WithHooks(a),
 		kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
-	)
+	)...)
 	if err == nil {
 		a.clients = append(a.clients, client)
 	}
@@ -227,7 +236,7 @@ func clusterTransactionsTables(r *Results) string {
 }
 
 func transactionsTable(r *Results, scenario string, aims map[int]float64) string {
-	var rows [][]string
+	var rows, versions [][]string
 	for _, n := range transactingProducers {
 		c := r.of(scenario).cell(transactionsCell(n))
 		aim := ""
@@ -238,8 +247,17 @@ func transactionsTable(r *Results, scenario string, aims map[int]float64) string
 			fmt.Sprint(n), aim, number(c.median(ours, transactionsASecond)), number(c.median(kafka, transactionsASecond)), c.pair(p50), c.pair(p99),
 			c.pair(cpuPerTransaction), spread(c.ratios(ours, kafka, cpuPerTransaction)), c.pair(requestsEach), c.pair(statesEach), c.pair(markersEach),
 		})
+		both := func(value string) string {
+			return number(c.median(ours, value)) + " / " + number(c.median(oursVersion1, value))
+		}
+		versions = append(versions, []string{
+			fmt.Sprint(n), both(transactionsASecond), spread(c.ratios(ours, oursVersion1, transactionsASecond)),
+			both(cpuPerTransaction), spread(c.ratios(ours, oursVersion1, cpuPerTransaction)), both(requestsEach),
+		})
 	}
 	return fmt.Sprintf("Transactions a second, of %d records of %d bytes in one partition each; how long a commit takes; and what a transaction costs: "+
 		"processor time, requests of the client, records of its states and markers:\n\n", transactionRecords, transactionValue) +
-		table("rrrrrrrrrrr", []string{"Producers", "Aim", "Gracchus", "Kafka", "commit p50, ms", "p99, ms", "CPU, µs", "Of Kafka's", "requests", "states", "markers"}, rows)
+		table("rrrrrrrrrrr", []string{"Producers", "Aim", "Gracchus", "Kafka", "commit p50, ms", "p99, ms", "CPU, µs", "Of Kafka's", "requests", "states", "markers"}, rows) +
+		"\nGracchus with version 2 of transactions, and with version 1:\n\n" +
+		table("rrrrrr", []string{"Producers", "Transactions a second", "2 of 1", "CPU, µs", "2 of 1", "requests"}, versions)
 }

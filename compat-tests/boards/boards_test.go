@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -37,12 +38,12 @@ const (
 // TestBoards evaluates all panels in testdata/panels.txt while clients use a cluster. To check other
 // boards, too, export them from Grafana as JSON into a folder, and set GRAFANA_BOARDS to it.
 func TestBoards(t *testing.T) {
-	panels := ownPanels(t)
+	panels := append(ownPanels(t), queueAlerts(t)...)
 	if folder := os.Getenv("GRAFANA_BOARDS"); folder != "" {
 		panels = append(panels, grafanaPanels(t, folder)...)
 	}
 	cluster := harness.StartCluster(t, harness.ClusterOptions{Embedded: true, Metrics: true, Properties: []string{
-		"offsets.topic.num.partitions=3", "offsets.topic.replication.factor=3",
+		"offsets.topic.num.partitions=3", "offsets.topic.replication.factor=3", "share.coordinator.state.topic.num.partitions=3",
 	}})
 	var targets []string
 	for _, m := range cluster.Members {
@@ -76,6 +77,26 @@ func TestBoards(t *testing.T) {
 		t.Errorf("this panel is empty: %v", p)
 	}
 	t.Logf("%d panels have data", checked-len(left))
+	awaitQueuePlot(t, targets)
+}
+
+// awaitQueuePlot waits until the console of the idle queue's coordinator plots the records of all leaders.
+func awaitQueuePlot(t *testing.T, consoles []string) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(500 * time.Millisecond) {
+		for _, address := range consoles {
+			resp, err := http.Get("http://" + address + "/queue?id=idle")
+			if err != nil {
+				t.Fatal(err)
+			}
+			page, _ := io.ReadAll(resp.Body)
+			resp.Body.Close()
+			if strings.Contains(string(page), "Ready <b>7</b>") {
+				return
+			}
+		}
+	}
+	t.Error("no console plots the 7 ready records of the idle queue")
 }
 
 // use produces and consumes until the returned function is called.
@@ -90,6 +111,7 @@ func use(t *testing.T, ctx context.Context, cluster *harness.Cluster) (stop func
 	if _, err := kadm.NewClient(client).CreateTopic(ctx, 3, 3, map[string]*string{"min.insync.replicas": kadm.StringPtr("2")}, topic); err != nil {
 		t.Fatal(err)
 	}
+	useQueue(t, ctx, cluster)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -108,6 +130,50 @@ func use(t *testing.T, ctx context.Context, cluster *harness.Cluster) (stop func
 		<-ended
 		client.Close()
 	}
+}
+
+// useQueue starts a queue whose worker rejects all records until ctx ends, and a queue without workers
+// that has 7 records left.
+func useQueue(t *testing.T, ctx context.Context, cluster *harness.Cluster) {
+	t.Helper()
+	run := func(input, command string) {
+		cmd := exec.Command(harness.Binary(t), append(strings.Fields(command), "-b", cluster.Addrs()[0])...)
+		cmd.Stdin = strings.NewReader(input)
+		harness.Run(t, time.Minute, cmd)
+	}
+	run("", "group create-queue workers --dead-letters --topic "+topic)
+	run("", "group create-queue idle --topic backlog --partitions 3")
+	for _, partition := range []string{"0", "1", "2"} { // each has another leader
+		run("a\nb\nc\n", "produce backlog --partition "+partition)
+	}
+	run("", "consume backlog --queue idle --max-messages 2")
+	worker, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addrs()...), kgo.ShareGroup("workers"), kgo.ConsumeTopics(topic))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(worker.Close)
+	go func() {
+		for ctx.Err() == nil {
+			worker.PollFetches(ctx).EachRecord(func(r *kgo.Record) { r.Ack(kgo.AckReject) })
+		}
+	}()
+}
+
+// queueAlerts returns the expressions of the alerts in docs/monitoring.md. Two of them fire in this test.
+// The others must at least find their series.
+func queueAlerts(t *testing.T) (alerts []panel) {
+	t.Helper()
+	text, err := os.ReadFile("../../docs/monitoring.md")
+	for _, rule := range regexp.MustCompile(`alert: (\w+)\s+expr: (.+)`).FindAllStringSubmatch(string(text), -1) {
+		if rule[1] != "QueueWithoutWorkers" && rule[1] != "RecordsGivenUp" {
+			rule[2] = strings.Replace(rule[2], "> 0", "== 0", 1)
+		}
+		alerts = append(alerts, panel{"docs/monitoring.md", rule[1], rule[2]})
+	}
+	if len(alerts) == 0 {
+		t.Fatal("docs/monitoring.md has no alerts:", err)
+	}
+	return alerts
 }
 
 // prometheus is a running Prometheus.

@@ -34,8 +34,14 @@ type tab struct {
 // openBrowser starts Chromium and returns its first tab.
 func openBrowser(t *testing.T, console string) *tab {
 	t.Helper()
+	profile := t.TempDir()
+	t.Cleanup(func() { // Chromium's child processes may still write there after it has ended
+		for deadline := time.Now().Add(time.Minute); os.RemoveAll(profile) != nil && time.Now().Before(deadline); {
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
 	options := []chromedp.ExecAllocatorOption{
-		chromedp.ExecPath(harness.Fetch(t, "chromium")), chromedp.UserDataDir(t.TempDir()), chromedp.NoFirstRun,
+		chromedp.ExecPath(harness.Fetch(t, "chromium")), chromedp.UserDataDir(profile), chromedp.NoFirstRun,
 		chromedp.Flag("headless", true), chromedp.Flag("disable-gpu", true), chromedp.Flag("disable-quic", true),
 		chromedp.Flag("disable-background-networking", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-sync", true),
 	}

@@ -11,6 +11,7 @@ import (
 func TestConsole(t *testing.T) {
 	console := startBroker(t)
 	b := openBrowser(t, console)
+	t.Run("queue", func(t *testing.T) { b.testQueue(t) }) // it waits for the plots, which the pictures should have
 	for _, look := range looks {
 		b.resize(t, look)
 		for _, p := range []struct{ name, path, text string }{
@@ -24,8 +25,15 @@ func TestConsole(t *testing.T) {
 			{"message-evil", "/message?topic=orders&partition=0&offset=70", evil},
 			{"message-json", "/message?topic=orders&partition=1&offset=3", `"customer": {`},
 			{"message-long", "/message?topic=orders&partition=0&offset=73", "All work and no play."},
+			{"relays", "/relays", "shop.in"},
+			{"relay", "/relay?name=shop.in", evil},
+			{"relay-messages", "/messages?topic=shop.in", "relay.delay.ms"},
 			{"groups", "/groups", evil},
 			{"group", query("/group", "id", evil), evil},
+			{"group-consumer", "/group?id=billing", "Assignment epoch"},
+			{"queues", "/queues", evil},
+			{"queue", "/queue?id=mailers", evil},
+			{"queue-idle", query("/queue", "id", "auditors "+evil), "1 queue has no workers"},
 			{"configuration", "/configuration", "log.dirs"},
 			{"activity", "/activity", "Throughput"},
 			{"problems", "/problems", "Checked"},
@@ -46,6 +54,7 @@ func TestConsole(t *testing.T) {
 			})
 		}
 	}
+	t.Run("lag", func(t *testing.T) { b.testLagInSight(t) })
 	b.resize(t, looks[0])
 	t.Run("keyboard", func(t *testing.T) { b.testKeyboard(t) })
 	t.Run("search", func(t *testing.T) { b.testSearch(t) })
@@ -71,6 +80,21 @@ func (b *tab) testKeyboard(t *testing.T) {
 	}
 	b.run(t, chromedp.KeyEvent("order-7"), chromedp.KeyEvent(kb.Enter))
 	b.waitFor(t, `document.body.innerText.includes("Everything was searched") && document.querySelectorAll("#messages tbody tr").length > 0`)
+	b.check(t)
+}
+
+// The list leads to the page of a queue. Its plots have the same numbers, and the keyboard reads them.
+func (b *tab) testQueue(t *testing.T) {
+	b.open(t, "/queues")
+	b.open(t, evaluate[string](t, b, `[...document.links].find(a => a.innerText == "mailers").getAttribute("href")`)+"&refresh=2")
+	b.waitFor(t, `!!document.querySelector(".legend")?.textContent.includes("Waiting 8")`)
+	b.open(t, "/queue?id=mailers")
+	if got := evaluate[string](t, b, `[...document.querySelector(".facts").children].map(d => d.textContent).join()`); got != "Ready0,Unacknowledged0,Waiting8,Dead4,Workers1,StateRunning" {
+		t.Errorf("the queue has %s", got)
+	}
+	evaluate[bool](t, b, `document.querySelector(".drawing svg").focus(), true`)
+	b.run(t, chromedp.KeyEvent(kb.End))
+	b.waitFor(t, `document.querySelector("output").textContent.endsWith("Ready 0 · Unacknowledged 0 · Waiting 8")`)
 	b.check(t)
 }
 

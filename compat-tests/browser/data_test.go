@@ -1,8 +1,10 @@
 package browser
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -25,6 +27,8 @@ func startBroker(t *testing.T) (console string) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	fill(ctx, t, b.Addr)
+	fillRelay(ctx, t, b.Addr)
+	fillQueue(ctx, t, b.Addr)
 	return "http://" + address
 }
 
@@ -72,4 +76,74 @@ func fill(ctx context.Context, t *testing.T, broker string) {
 		offsets.AddOffset("orders", partition, 10, -1)
 	}
 	must(admin.CommitAllOffsets(ctx, evil, offsets))
+}
+
+// fillRelay adds a relay topic with a timer, a half message, and a record that has failed.
+func fillRelay(ctx context.Context, t *testing.T, broker string) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic("shop.in"), kgo.ConsumeTopics("shop.failed"), kgo.MetadataMinAge(100*time.Millisecond))
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(client, err)
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	for _, name := range []string{"shop.failed", "shop.checks", "shop.eu"} {
+		must(admin.CreateTopic(ctx, 1, 1, nil, name))
+	}
+	settings := map[string]*string{}
+	for name, value := range map[string]string{
+		"enable": "true", "failed.topic": "shop.failed", "check.topic": "shop.checks",
+		"route.shop.eu": "order.*.eu | order.# & region:eu", "route.empty": evil,
+	} {
+		settings["gracchus.relay."+name] = &value
+	}
+	must(admin.CreateTopic(ctx, 2, 1, settings, "shop.in"))
+	must(nil, client.ProduceSync(ctx,
+		&kgo.Record{Key: []byte("order.new.eu"), Headers: []kgo.RecordHeader{{Key: "relay.delay.ms", Value: []byte("3600000")}}},
+		&kgo.Record{Key: []byte("order.paid.eu"), Headers: []kgo.RecordHeader{{Key: "relay.action", Value: []byte("half")}, {Key: "relay.id", Value: []byte(evil)}}},
+		&kgo.Record{Key: []byte("other." + evil), Value: []byte(evil)},
+	).FirstErr())
+	client.ForceMetadataRefresh()
+	must(nil, client.PollRecords(ctx, 1).Err())
+}
+
+// fillQueue adds a queue whose worker has accepted, rejected and released records, a queue without
+// workers, and a group with the protocol consumer.
+func fillQueue(ctx context.Context, t *testing.T, broker string) {
+	t.Helper()
+	for _, args := range [][]string{
+		{"mailers", "--topic", "mails", "--retry", "1h,2h", "--lock", "1m", "--dead-letters"},
+		{"auditors " + evil, "--topic", "orders"},
+	} {
+		harness.Run(t, time.Minute, exec.Command(harness.Binary(t), append([]string{"group", "create-queue", "-b", broker}, args...)...))
+	}
+	connect := func(opts ...kgo.Opt) *kgo.Client {
+		client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(broker), kgo.ClientID(evil))...)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(client.Close)
+		return client
+	}
+	worker := connect(kgo.ShareGroup("mailers"), kgo.ConsumeTopics("mails"), kgo.DefaultProduceTopic("mails"))
+	for i := range 20 {
+		worker.Produce(ctx, kgo.KeyStringRecord(fmt.Sprint("mail-", i), evil), nil)
+	}
+	if err := worker.Flush(ctx); err != nil {
+		t.Fatal(err)
+	}
+	for left := 20; left > 0 && ctx.Err() == nil; {
+		for mail := range worker.PollFetches(ctx).RecordsAll() {
+			mail.Ack([]kgo.AckStatus{kgo.AckAccept, kgo.AckAccept, kgo.AckRelease, kgo.AckReject, kgo.AckRelease}[mail.Offset%5])
+			left--
+		}
+	}
+	member := connect(kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.ServerSideBalancer())
+	if err := cmp.Or(worker.FlushAcks(ctx), member.PollFetches(ctx).Err()); err != nil {
+		t.Fatal(err)
+	}
 }

@@ -11,26 +11,30 @@ import org.apache.kafka.common.utils.Exit;
  */
 public class KafkaTools {
     static class Ended extends Error {
-        final int code;
-
-        Ended(int code) {
+        Ended() {
             super(null, null, false, false);
-            this.code = code;
         }
     }
 
+    /** The code of the tool's first exit. Some tools catch Ended, and exit again with 1. */
+    static volatile Integer exit;
+
     public static void main(String[] args) throws Exception {
         System.setErr(System.out); // before a tool keeps it
-        Exit.setExitProcedure((code, message) -> { throw new Ended(code); });
+        Exit.setExitProcedure((code, message) -> {
+            if (exit == null) exit = code;
+            throw new Ended();
+        });
         BufferedReader in = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
         for (String line; (line = in.readLine()) != null; ) {
             String[] words = line.split("\t", -1);
             int code = 0;
+            exit = null;
             try {
                 Class.forName(words[0]).getMethod("main", String[].class).invoke(null, (Object) Arrays.copyOfRange(words, 1, words.length));
             } catch (InvocationTargetException e) {
                 if (e.getCause() instanceof Ended) {
-                    code = ((Ended) e.getCause()).code;
+                    code = exit;
                 } else {
                     e.getCause().printStackTrace();
                     code = 1;

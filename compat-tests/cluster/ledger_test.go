@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
@@ -61,7 +62,7 @@ const notLeading = -1
 func newLedger(t *testing.T, c *harness.Cluster) *ledger {
 	l := &ledger{t: t, doomed: map[int64]entry{}, newest: notLeading}
 	for _, addr := range c.Addrs() {
-		l.brokers = append(l.brokers, client(t, []string{addr}, kgo.RequestTimeoutOverhead(time.Second)))
+		l.brokers = append(l.brokers, client(t, []string{addr}, kgo.RequestTimeoutOverhead(time.Second), kgo.MaxVersions(kversion.V3_9_0()))) // with the names of topics
 		l.posts = append(l.posts, post{epoch: notLeading, since: time.Now()})
 	}
 	return l

@@ -23,8 +23,14 @@ func TestMain(m *testing.M) {
 		runWorker(role)
 		return
 	}
+	if os.Getenv(franzProgram) != "" {
+		runFranzProgram(os.Args[1], os.Args[2])
+		return
+	}
 	code := m.Run()
+	os.RemoveAll(javaClasses.folder)
 	harness.StopShared()
+	harness.RemoveEarlier()
 	os.Exit(code)
 }
 

@@ -58,6 +58,8 @@ type replacements struct {
 	ids    map[string]string // the id of each topic
 	groups []*consumers
 	opened int // transactions that were open during a replacement
+	// keepWorkers leaves the workers running when Kafka joins. Then it must not coordinate their transactions.
+	keepWorkers bool
 }
 
 func newReplacements(t *testing.T, seed int, o harness.ClusterOptions, properties ...string) *replacements {
@@ -120,6 +122,9 @@ func (w *replacements) restart(m *harness.Member, kill bool, change func()) {
 	}
 	m.Start()
 	ready := time.Since(began)
+	if m.Kind() != "Gracchus" && !w.keepWorkers {
+		w.leaveVersion2()
+	}
 	eventually(t, w.patience, "all replicas are in sync again", w.allInSync)
 	synced := time.Since(began)
 	mixed := mixed{t: t, cluster: w.cluster, client: w.client, admin: kadm.NewClient(w.client)}
@@ -128,6 +133,17 @@ func (w *replacements) restart(m *harness.Member, kill bool, change func()) {
 	w.awaitProgress()
 	t.Logf("broker %d, %s instead of %s (killed: %v): it ended after %v, was ready after %v, in sync after %v, and transactions went on after %v",
 		m.ID, m.Kind(), from, kill, ended.Round(time.Millisecond), ready.Round(time.Millisecond), synced.Round(time.Millisecond), time.Since(began).Round(time.Millisecond))
+}
+
+// leaveVersion2 restarts the workers that may use version 2 of transactions, as docs/migrate.md asks, before
+// Kafka leads anything. As both their coordinator and their leader, it could mix two transactions.
+func (w *replacements) leaveVersion2() {
+	for _, worker := range w.workers {
+		if !worker.version1 {
+			worker.retire(w.t)
+			worker.start(w.t)
+		}
+	}
 }
 
 // checkIDs checks that all brokers know the topics by their ids.
@@ -146,7 +162,8 @@ func (w *replacements) open() (commit func()) {
 	t.Helper()
 	w.opened++
 	name := fmt.Sprint("open-", w.opened)
-	c := client(t, w.cluster.Addrs(), kgo.TransactionalID(name), kgo.TransactionTimeout(5*time.Minute))
+	c := client(t, w.cluster.Addrs(), kgo.TransactionalID(name), kgo.TransactionTimeout(5*time.Minute),
+		kgo.MaxVersions(harness.Version1Transactions())) // a leader on Kafka 3.9 would not add a partition in version 2
 	transfer := func(account int32, amount string) {
 		t.Helper()
 		r := &kgo.Record{Topic: accountsTopic, Partition: account, Key: []byte(name), Value: []byte(amount)}

@@ -36,6 +36,7 @@ func TestScript(t *testing.T) {
 		for id := 1; id <= 3; id++ { // only needed if the test fails early
 			command("kill", fmt.Sprint(id)).Run()
 		}
+		command("stop").Run() // ZooKeeper
 	})
 	p.WaitFor("^bootstrap servers +"+address(first), 30*time.Second)
 	c := client(t, []string{address(first + 2)})
@@ -45,12 +46,13 @@ func TestScript(t *testing.T) {
 		return m != nil && len(m.Topics[0].Partitions) == 6 && len(m.Brokers) == 3
 	})
 
-	ask("kill", "2")
-	p.WaitFor("broker 2 has ended without stopping", 10*time.Second)
+	ask("kill", "1") // the controller fails over
+	p.WaitFor("broker 1 has ended without stopping", 10*time.Second)
+	p.WaitFor("broker [23] is the controller", 30*time.Second)
 	if status := ask("status"); strings.Count(status, "running, process") != 2 || strings.Count(status, ", controller") != 1 || !strings.Contains(status, "not running") {
-		t.Errorf("status with broker 2 killed, want two running brokers and one controller:\n%s", status)
+		t.Errorf("status with broker 1 killed, want two running brokers and one controller:\n%s", status)
 	}
-	ask("start", "2")
+	ask("start", "1")
 	produce(t, c, "t", 6, 1)
 	ask("stop", "3")
 	p.WaitFor("broker 3 has stopped", 10*time.Second)
@@ -64,7 +66,7 @@ func TestScript(t *testing.T) {
 	if status := ask("status"); strings.Count(status, "not running") != 3 {
 		t.Errorf("status after Ctrl-C, want no running broker:\n%s", status)
 	}
-	if said := p.Output(); !strings.Contains(said, "broker 1 has stopped") || strings.Contains(said, "broker 1 has ended without") {
+	if said := p.Output(); !strings.Contains(said, "broker 1 has stopped") || strings.Count(said, "has ended without") != 1 {
 		t.Errorf("the brokers did not stop cleanly:\n%s", said)
 	}
 }

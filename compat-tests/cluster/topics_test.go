@@ -20,7 +20,7 @@ import (
 
 // Errors that Kafka may return for a new topic, because a broker does not know the topic or its
 // leader yet. Kafka clients retry them without telling the user.
-var young = []int16{kerr.UnknownTopicOrPartition.Code, kerr.LeaderNotAvailable.Code, kerr.NotLeaderForPartition.Code}
+var young = []int16{kerr.UnknownTopicOrPartition.Code, kerr.UnknownTopicID.Code, kerr.LeaderNotAvailable.Code, kerr.NotLeaderForPartition.Code}
 
 // TestThousandTopics creates a thousand topics, produces to each, and asks for its end offset.
 // Each request goes to a random broker. Every tenth topic has three replicas. Only errors that

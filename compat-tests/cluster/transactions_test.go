@@ -25,8 +25,8 @@ const transactionsTopic = "__transaction_state"
 
 // TestTransactions runs transactional producers, and kills them and brokers. Some workers
 // consume, transform, and produce records, and commit their offsets in the transaction. Others
-// transfer amounts between accounts. Each worker aborts every third transaction. The test
-// checks at the end, and for the accounts also after each broker fault:
+// transfer amounts between accounts. Each worker aborts every third transaction. Half of the
+// workers keep to version 1 of transactions. The test checks at the end, and for the accounts also after each broker fault:
 //
 //   - The output has each input record exactly once, and nothing from aborted transactions.
 //   - The group's committed offsets are at the end of the input.
@@ -170,7 +170,7 @@ func newTransactionWorld(t *testing.T, seed int, o harness.ClusterOptions, prope
 	}
 	w.reader = newCommittedReader(t, w.cluster.Addrs(), accountsTopic)
 	for i, role := range []string{processing, transferring, processing, transferring} {
-		w.workers = append(w.workers, &workerProcess{role: role, id: fmt.Sprint(role, i), brokers: w.cluster.Addrs(), book: &w.book})
+		w.workers = append(w.workers, &workerProcess{role: role, id: fmt.Sprint(role, i), version1: i >= 2, brokers: w.cluster.Addrs(), book: &w.book})
 	}
 	return w
 }
@@ -270,6 +270,9 @@ func (w *transactionWorld) committed() map[int32]int64 {
 // workerProcess is a worker as its parent process sees it.
 type workerProcess struct {
 	role, id string
+	version1 bool // it keeps to version 1 of transactions
+	java     bool // it is Transfers.java
+	perID    int  // see workerPerID
 	brokers  []string
 	book     *book
 	lives    int
@@ -294,8 +297,13 @@ func (p *workerProcess) start(t *testing.T) {
 	}
 	p.lives++
 	cmd := exec.Command(self)
+	if p.java {
+		cmd = java(t, "clients-4", "Transfers")
+		cmd.Args = append(cmd.Args, strconv.Itoa(faultPartitions))
+	}
 	cmd.Stdin, cmd.ExtraFiles = input, []*os.File{says}
-	cmd.Env = append(os.Environ(), workerRole+"="+p.role, workerID+"="+p.id, workerLife+"="+strconv.Itoa(p.lives), workerBrokers+"="+strings.Join(p.brokers, ","))
+	cmd.Env = append(os.Environ(), workerRole+"="+p.role, workerID+"="+p.id, workerLife+"="+strconv.Itoa(p.lives), workerBrokers+"="+strings.Join(p.brokers, ","),
+		workerVersion1+"="+strconv.FormatBool(p.version1), workerPerID+"="+strconv.Itoa(p.perID))
 	p.process = harness.StartProcess(t, fmt.Sprintf("worker %s.%d", p.id, p.lives), cmd)
 	input.Close()
 	says.Close()

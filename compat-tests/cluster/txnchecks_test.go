@@ -24,7 +24,7 @@ type outcome struct {
 type book struct {
 	mu       sync.Mutex
 	outcomes map[string]outcome
-	commits  map[string]int // number of committed transactions by role
+	commits  map[string]int // number of committed transactions by role, and by worker
 }
 
 // note parses a line of a worker: committed or aborted, the transaction's name, and the number
@@ -43,14 +43,16 @@ func (b *book) note(role, line string) {
 		if b.commits == nil {
 			b.commits = map[string]int{}
 		}
+		worker, _, _ := strings.Cut(fields[1], ".")
 		b.commits[role]++
+		b.commits[worker]++
 	}
 }
 
-func (b *book) committed(role string) int {
+func (b *book) committed(roleOrWorker string) int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.commits[role]
+	return b.commits[roleOrWorker]
 }
 
 func (b *book) ended() int {

@@ -7,20 +7,28 @@ import (
 	"io"
 	"math/rand/v2"
 	"os"
+	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
 // The workers of TestTransactions are separate processes, so the test can kill them. Each one
 // runs this test program. Environment variables describe its task.
 const (
-	workerRole    = "CLUSTER_WORKER_ROLE"
-	workerID      = "CLUSTER_WORKER_ID"      // transactional id
-	workerLife    = "CLUSTER_WORKER_LIFE"    // number of this process among those with the same transactional id
-	workerBrokers = "CLUSTER_WORKER_BROKERS" // addresses, separated by commas
+	workerRole     = "CLUSTER_WORKER_ROLE"
+	workerID       = "CLUSTER_WORKER_ID"       // transactional id
+	workerLife     = "CLUSTER_WORKER_LIFE"     // number of this process among those with the same transactional id
+	workerBrokers  = "CLUSTER_WORKER_BROKERS"  // addresses, separated by commas
+	workerVersion1 = "CLUSTER_WORKER_VERSION1" // true keeps it to version 1 of transactions
+	// After so many transactions it takes the next transactional id: ID-0, ID-1, and so on. With 0 it keeps ID.
+	workerPerID = "CLUSTER_WORKER_PER_ID"
 )
 
 // Roles of workers.
@@ -46,6 +54,7 @@ type worker struct {
 	brokers  []string
 	id       string
 	life     string
+	perID    int
 	attempts int
 	done     atomic.Bool
 	says     io.Writer
@@ -57,6 +66,7 @@ func runWorker(role string) {
 		brokers: strings.Split(os.Getenv(workerBrokers), ","), id: os.Getenv(workerID), life: os.Getenv(workerLife),
 		says: os.NewFile(3, "outcomes"),
 	}
+	w.perID, _ = strconv.Atoi(os.Getenv(workerPerID))
 	go func() {
 		io.Copy(io.Discard, os.Stdin)
 		w.done.Store(true)
@@ -79,6 +89,13 @@ func (w *worker) attempt() (name string, commit bool) {
 	return fmt.Sprintf("%s.%s.%d", w.id, w.life, w.attempts), w.attempts%3 != 0
 }
 
+func (w *worker) transactionalID() string {
+	if w.perID == 0 {
+		return w.id
+	}
+	return fmt.Sprint(w.id, "-", w.attempts/w.perID)
+}
+
 func (w *worker) say(committed bool, attempt string, records int) {
 	outcome := "aborted"
 	if committed {
@@ -93,8 +110,13 @@ func (w *worker) say(committed bool, attempt string, records int) {
 // cluster, and nothing else requests metadata while the client adds partitions to a
 // transaction.
 func (w *worker) options() []kgo.Opt {
+	versions := kversion.Stable()
+	if os.Getenv(workerVersion1) == "true" {
+		versions = harness.Version1Transactions()
+	}
 	return []kgo.Opt{
-		kgo.SeedBrokers(w.brokers...), kgo.TransactionalID(w.id), kgo.TransactionTimeout(transactionTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.MaxVersions(versions),
+		kgo.SeedBrokers(w.brokers...), kgo.TransactionalID(w.transactionalID()), kgo.TransactionTimeout(transactionTimeout), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProduceRequestTimeout(5 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.DialTimeout(2 * time.Second),
 		kgo.MetadataMinAge(50 * time.Millisecond), kgo.MetadataMaxAge(time.Second), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }), kgo.AlwaysRetryEOF(),
 	}
@@ -150,6 +172,15 @@ func (w *worker) processSome(s *kgo.GroupTransactSession) error {
 		return fmt.Errorf("end of %s: %w", attempt, err)
 	}
 	w.say(committed, attempt, len(records))
+	return needsNewClient(promise.Err())
+}
+
+// needsNewClient returns the error of a record if it may come again and again. A client that has begun with
+// version 2 of transactions keeps to it, also when Kafka 3.9 has joined the cluster and refuses its records.
+func needsNewClient(err error) error {
+	if errors.Is(err, kerr.TransactionAbortable) {
+		return err
+	}
 	return nil
 }
 
@@ -161,7 +192,7 @@ func (w *worker) transfer() error {
 		return err
 	}
 	defer client.Close()
-	for !w.done.Load() {
+	for id := w.transactionalID(); !w.done.Load() && id == w.transactionalID(); {
 		if err := w.transferOnce(client); err != nil {
 			return err
 		}
@@ -187,5 +218,5 @@ func (w *worker) transferOnce(client *kgo.Client) error {
 		return fmt.Errorf("end of %s: %w", attempt, errors.Join(failed, err))
 	}
 	w.say(commit && failed == nil, attempt, 2)
-	return nil
+	return needsNewClient(failed)
 }

@@ -2,7 +2,7 @@ package differential
 
 import "github.com/twmb/franz-go/pkg/kmsg"
 
-// aclRequest has the requests of one key. They must give the same replies when they are repeated. So
+// aclRequest has the requests of one key. They must give the same responses when they are repeated. So
 // those that change something are only validated, or fail after the rights were checked.
 type aclRequest struct {
 	rights string // the rights that the key needs, each of which is a profile
@@ -62,16 +62,6 @@ func init() { // apis refers to it
 			c.ask(&kmsg.UpdateFeaturesRequest{TimeoutMillis: 10000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{u}})
 		}},
 		58: {"Cluster ClusterAction", func(c *conversation) { c.ask(kmsg.NewPtrEnvelopeRequest()) }},
-		68: {"Group Read", func(c *conversation) {
-			req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-			req.Group = "acl-group"
-			c.ask(req)
-		}},
-		69: {"Group Describe", func(c *conversation) {
-			req := kmsg.NewPtrConsumerGroupDescribeRequest()
-			req.Groups = []string{"acl-group", "zzz-group"}
-			c.ask(req)
-		}},
 		6: {"Cluster ClusterAction", func(c *conversation) {
 			req := kmsg.NewPtrUpdateMetadataRequest()
 			req.ControllerEpoch, req.BrokerEpoch = 0, -1
@@ -458,7 +448,7 @@ func newACL(kind kmsg.ACLResourceType, name string, pattern kmsg.ACLResourcePatt
 func aclCreateACLs(c *conversation) {
 	c.ask(&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{newACL(2, "acl-created", 3), newACL(4, "another", 3), newACL(2, "", 3), newACL(2, "a/b", 3)}})
 	c.ask(&kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{newACL(2, "acl-created", 3), newACL(2, "acl-created", 3)}})
-	c.target.admin(c.t, func(a *conversation) { c.note(true, c.norm.reply(a.quietly(aclsNamed("acl-created")))) })
+	c.target.admin(c.t, func(a *conversation) { c.note(true, c.norm.response(a.quietly(aclsNamed("acl-created")))) })
 	c.target.admin(c.t, func(a *conversation) {
 		a.quietly(&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: 2, ResourceName: ptr("acl-created"), ResourcePatternType: 3, Operation: 1, PermissionType: 1}}})
 	})
@@ -472,7 +462,7 @@ func aclDeleteACLs(c *conversation) {
 		return kmsg.DeleteACLsRequestFilter{ResourceType: 2, ResourceName: &name, ResourcePatternType: 3, Operation: o, PermissionType: 1}
 	}
 	c.ask(&kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{filter("acl-deleted", 4), filter("acl-deleted", 3), filter("acl-deleted", 1)}})
-	c.target.admin(c.t, func(a *conversation) { c.note(true, c.norm.reply(a.quietly(aclsNamed("acl-deleted")))) })
+	c.target.admin(c.t, func(a *conversation) { c.note(true, c.norm.response(a.quietly(aclsNamed("acl-deleted")))) })
 }
 
 // The cases of the APIs for ACLs on a broker without an authorizer.

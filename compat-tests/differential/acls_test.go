@@ -19,7 +19,7 @@ import (
 
 var everyVersion = flag.Bool("every-version", false, "TestACLs: try every version, not only the first and the last")
 
-// TestACLs sends requests of clients that have different rights, and compares the replies with those
+// TestACLs sends requests of clients that have different rights, and compares the responses with those
 // of Kafka's AclAuthorizer. Most clients are User:ANONYMOUS, and the ACLs distinguish them by host: each
 // profile has its own address. The others log in, and the ACLs are for their names.
 func TestACLs(t *testing.T) {
@@ -35,7 +35,7 @@ func TestACLs(t *testing.T) {
 	}
 	o := oursWithACLs(t)
 	o.prepareACLs(t)
-	versions := advertised(t, o)
+	versions := until39(t, advertised(t, o))
 	t.Run("every key has a case", func(t *testing.T) {
 		for key := range versions {
 			if _, ok := aclRequests[key]; !ok && key != 18 && key != 17 && key != 36 {
@@ -64,8 +64,8 @@ func (b *target) some(t *testing.T, a api, versions map[int16][2]int16, run stri
 		return b.all(t, a, versions, run)
 	}
 	out := b.all(t, a, map[int16][2]int16{a.key: {first, first}}, run)
-	for name, replies := range b.all(t, a, map[int16][2]int16{a.key: {last, last}}, run) {
-		out[name][last] = replies[last]
+	for name, responses := range b.all(t, a, map[int16][2]int16{a.key: {last, last}}, run) {
+		out[name][last] = responses[last]
 	}
 	return out
 }
@@ -203,12 +203,12 @@ func (p *profile) grant(principal string, kind kmsg.ACLResourceType, name string
 
 // relevant reports whether a key's cases include a profile. Rights that a request never needs are left
 // out.
-func (p *profile) relevant(key int16) bool {
+func (p *profile) relevant(requests aclRequest) bool {
 	kind, _, alone := strings.Cut(p.name, " ")
 	if !alone || !slices.Contains(slices.Collect(maps.Values(typeNames)), kind) {
 		return true
 	}
-	return strings.Contains(aclRequests[key].rights+",", p.name+",")
+	return strings.Contains(requests.rights+",", p.name+",")
 }
 
 func aclAPIs() (list []api) {
@@ -219,7 +219,7 @@ func aclAPIs() (list []api) {
 		}
 		withACLs := api{key: a.key, name: "acls_" + a.name}
 		for _, p := range profiles() {
-			if p.relevant(a.key) {
+			if p.relevant(requests) {
 				withACLs.cases = append(withACLs.cases, spec{name: p.name, run: func(c *conversation) {
 					c.as(p)
 					requests.ask(c)
@@ -276,16 +276,18 @@ func (b *target) prepareACLs(t *testing.T) {
 				t.Fatalf("%s: an ACL is refused with %d", b.name, r.ErrorCode)
 			}
 		}
-		super := b.converse(t, -1, 0, "")
-		super.user = superUser
-		defer super.close()
-		owned := kmsg.NewPtrCreateDelegationTokenRequest()
-		owned.OwnerPrincipalType, owned.OwnerPrincipalName, owned.MaxLifetimeMillis = ptr("User"), ptr(tokenOwner), -1
-		try("a delegation token", func() int16 {
-			resp := super.quietly(owned).(*kmsg.CreateDelegationTokenResponse)
-			b.token = resp.HMAC
-			return resp.ErrorCode
-		})
+		if b.login != "" {
+			super := b.converse(t, -1, 0, "")
+			super.user = superUser
+			defer super.close()
+			owned := kmsg.NewPtrCreateDelegationTokenRequest()
+			owned.OwnerPrincipalType, owned.OwnerPrincipalName, owned.MaxLifetimeMillis = ptr("User"), ptr(tokenOwner), -1
+			try("a delegation token", func() int16 {
+				resp := super.quietly(owned).(*kmsg.CreateDelegationTokenResponse)
+				b.token = resp.HMAC
+				return resp.ErrorCode
+			})
+		}
 		c.create("read", 1)
 		c.fill("acl-read", 0, 2)
 		c.prefix = "zzz-"

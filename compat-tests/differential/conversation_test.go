@@ -20,22 +20,23 @@ type target struct {
 	addr  string
 	login string // the address where users log in, "" if there is none
 	token []byte // the secret of a delegation token that the test has prepared
+	kraft bool   // it is Kafka 4, see conversation.await
 }
 
-// A conversation is one case in one version with one broker. It stores the replies in a
+// A conversation is one case in one version with one broker. It stores the responses in a
 // comparable form.
 type conversation struct {
-	t       *testing.T
-	target  *target
-	key     int16
-	version int16
-	prefix  string   // prefix of this conversation's topic names; removed from the recorded replies
-	from    net.Addr // the address of the client; nil means any
-	user    string   // who logs in; "" means nobody
-	conn    net.Conn
-	correl  int32
-	norm    *normaliser
-	replies []any
+	t         *testing.T
+	target    *target
+	key       int16
+	version   int16
+	prefix    string   // prefix of this conversation's topic names; removed from the recorded responses
+	from      net.Addr // the address of the client; nil means any
+	user      string   // who logs in; "" means nobody
+	conn      net.Conn
+	correl    int32
+	norm      *normaliser
+	responses []any
 }
 
 const (
@@ -76,7 +77,7 @@ func (c *conversation) dial() net.Conn {
 // topic returns a topic name that no other conversation uses.
 func (c *conversation) topic(name string) string { return c.prefix + name }
 
-// ask sends a request and records the reply. It uses the version under test if the request has
+// ask sends a request and records the response. It uses the version under test if the request has
 // the key under test.
 func (c *conversation) ask(req kmsg.Request) kmsg.Response {
 	c.t.Helper()
@@ -87,7 +88,7 @@ func (c *conversation) ask(req kmsg.Request) kmsg.Response {
 }
 
 // quietly sends a request that prepares the state, in the newest version of Kafka 3.9. It fails
-// the test if there is no answer. It does not record the reply.
+// the test if there is no answer. It does not record the response.
 func (c *conversation) quietly(req kmsg.Request) kmsg.Response {
 	c.t.Helper()
 	req.SetVersion(newest[req.Key()])
@@ -120,7 +121,7 @@ func (c *conversation) send(req kmsg.Request) error {
 	return err
 }
 
-// receive reads the reply to an earlier request.
+// receive reads the response to an earlier request.
 func (c *conversation) receive(req kmsg.Request, record bool) kmsg.Response {
 	c.t.Helper()
 	body, err := c.frame()
@@ -139,7 +140,7 @@ func (c *conversation) receive(req kmsg.Request, record bool) kmsg.Response {
 		resp.SetVersion(0) // a broker answers unknown versions in version 0
 	}
 	if err := resp.ReadFrom(body); err != nil {
-		c.t.Errorf("%s: the reply to key %d version %d cannot be decoded: %v", c.target.name, req.Key(), req.GetVersion(), err)
+		c.t.Errorf("%s: the response to key %d version %d cannot be decoded: %v", c.target.name, req.Key(), req.GetVersion(), err)
 		c.note(record, map[string]any{"undecodable": fmt.Sprintf("%x", body)})
 		return nil
 	}
@@ -147,14 +148,14 @@ func (c *conversation) receive(req kmsg.Request, record bool) kmsg.Response {
 		c.note(record, map[string]any{"surplus": len(body) - len(again)})
 	}
 	if record {
-		c.note(true, c.norm.reply(resp))
+		c.note(true, c.norm.response(resp))
 	} else {
 		c.norm.learn(resp)
 	}
 	return resp
 }
 
-// frame reads one reply and removes its size and correlation id.
+// frame reads one response and removes its size and correlation id.
 func (c *conversation) frame() ([]byte, error) {
 	var head [8]byte
 	if _, err := io.ReadFull(c.conn, head[:]); err != nil {
@@ -184,11 +185,11 @@ func (c *conversation) ended(err error, record bool) kmsg.Response {
 
 func (c *conversation) note(record bool, what any) {
 	if record {
-		c.replies = append(c.replies, what)
+		c.responses = append(c.responses, what)
 	}
 }
 
-// raw sends any bytes with their size in front. It reads the reply as if they were a request of
+// raw sends any bytes with their size in front. It reads the response as if they were a request of
 // the same type as req.
 func (c *conversation) raw(req kmsg.Request, frame []byte) kmsg.Response {
 	c.t.Helper()

@@ -44,7 +44,7 @@ func (c *conversation) coordinated(kind int8) {
 }
 
 // askIn sends a request with another key than the one under test, in the given version, and
-// records the reply.
+// records the response.
 func (c *conversation) askIn(version int16, req kmsg.Request) {
 	c.t.Helper()
 	req.SetVersion(version)
@@ -156,7 +156,7 @@ func findCoordinatorCases() []spec {
 				wait()
 				made = c.quietly(create).(*kmsg.CreateTopicsResponse)
 			}
-			c.note(true, c.norm.reply(made))
+			c.note(true, c.norm.response(made))
 			c.withoutOffsets()
 		}},
 		{"topic of offsets: delete records", 6, 0, func(c *conversation) {

@@ -21,11 +21,11 @@ import (
 )
 
 var (
-	record  = flag.Bool("record", false, "start a Kafka 3.9.2 and record its replies in testdata, instead of comparing")
-	live    = flag.Bool("live", false, "compare with a Kafka 3.9.2 that is started, instead of with recorded replies")
+	record  = flag.Bool("record", false, "start Kafka and record its responses in testdata, instead of comparing")
+	live    = flag.Bool("live", false, "compare with a Kafka that is started, instead of with recorded responses")
 	oursAt  = flag.String("gracchus", "", "host:port of a broker of ours that runs already, and began with the old segments")
-	kafkaAt = flag.String("kafka", "", "host:port of a Kafka 3.9.2 that runs already, for -record and -live; it began with the old segments")
-	verbose = flag.Bool("show", false, "show every reply")
+	kafkaAt = flag.String("kafka", "", "host:port of a Kafka that runs already, for -record and -live; a Kafka 3.9.2 began with the old segments")
+	verbose = flag.Bool("show", false, "show every response")
 )
 
 // An api has the cases of one API key.
@@ -43,11 +43,11 @@ type spec struct {
 	run      func(c *conversation)
 }
 
-// A transcript has the replies of one case, for all versions with the same replies.
+// A transcript has the responses of one case, for all versions with the same responses.
 type transcript struct {
-	Case     string            `json:"case"`
-	Versions []int16           `json:"versions"`
-	Replies  []json.RawMessage `json:"replies"`
+	Case      string            `json:"case"`
+	Versions  []int16           `json:"versions"`
+	Responses []json.RawMessage `json:"replies"`
 }
 
 func TestMain(m *testing.M) {
@@ -79,7 +79,7 @@ func kafka(t *testing.T) *target {
 	return &target{name: "Kafka", addr: b.Addr}
 }
 
-// warm makes a broker allocate its first producer id. This is 0, which recorded replies would
+// warm makes a broker allocate its first producer id. This is 0, which recorded responses would
 // omit as the default.
 func (b *target) warm(t *testing.T) {
 	t.Helper()
@@ -90,8 +90,8 @@ func (b *target) warm(t *testing.T) {
 	}
 }
 
-// TestReplies sends the recorded requests and compares the replies with Kafka's.
-func TestReplies(t *testing.T) {
+// TestResponses sends the recorded requests and compares the responses with Kafka's.
+func TestResponses(t *testing.T) {
 	run := fmt.Sprintf("%06x", rand.Uint32()&0xffffff)
 	if *record {
 		k := kafka(t)
@@ -104,7 +104,7 @@ func TestReplies(t *testing.T) {
 	}
 	o := ours(t)
 	o.warm(t)
-	versions := advertised(t, o)
+	versions := until39(t, advertised(t, o))
 	var k *target
 	if *live {
 		k = kafka(t)
@@ -156,7 +156,7 @@ func advertised(t *testing.T, b *target) map[int16][2]int16 {
 func missing(versions map[int16][2]int16, all []api) []string {
 	cases := map[int16][]spec{}
 	for _, a := range all {
-		cases[a.key] = a.cases
+		cases[a.key] = append(cases[a.key], a.cases...)
 	}
 	var out []string
 	for key, r := range versions {
@@ -199,7 +199,7 @@ func (b *target) all(t *testing.T, a api, versions map[int16][2]int16, run strin
 			s.run(c)
 			c.close()
 			lines := []json.RawMessage{}
-			for _, r := range c.replies {
+			for _, r := range c.responses {
 				lines = append(lines, json.RawMessage(text(r)))
 			}
 			if *verbose {
@@ -245,7 +245,7 @@ func compare(t *testing.T, a api, want, got map[string]map[int16][]json.RawMessa
 		for v, lines := range got[s.name] {
 			expected, ok := want[s.name][v]
 			if !ok {
-				say(v, "%s: Kafka's replies are not recorded", s.name)
+				say(v, "%s: Kafka's responses are not recorded", s.name)
 				continue
 			}
 			for i := range max(len(lines), len(expected)) {
@@ -256,7 +256,7 @@ func compare(t *testing.T, a api, want, got map[string]map[int16][]json.RawMessa
 				if i < len(lines) {
 					flatten("", lines[i], g)
 				}
-				if (w["{}"] == "") != (g["{}"] == "") { // only one of the two brokers has replied
+				if (w["{}"] == "") != (g["{}"] == "") { // only one of the two brokers has responded
 					was, is := "nothing", "nothing"
 					if i < len(expected) {
 						was = string(expected[i])
@@ -268,14 +268,14 @@ func compare(t *testing.T, a api, want, got map[string]map[int16][]json.RawMessa
 				}
 				for _, path := range keys(w, g) {
 					if w[path] != g[path] && !excused(a, s, v, i+1, path) {
-						say(v, "%s, reply %d: %s is %s, with Kafka %s", s.name, i+1, path, or(g[path]), or(w[path]))
+						say(v, "%s, response %d: %s is %s, with Kafka %s", s.name, i+1, path, or(g[path]), or(w[path]))
 					}
 				}
 			}
 		}
 	}
-	for name, replies := range want { // otherwise a renamed case would have nothing to compare with
-		if !slices.ContainsFunc(a.cases, func(s spec) bool { return s.name == name }) && len(replies) > 0 {
+	for name, responses := range want { // otherwise a renamed case would have nothing to compare with
+		if !slices.ContainsFunc(a.cases, func(s spec) bool { return s.name == name }) && len(responses) > 0 {
 			t.Errorf("%s is recorded, but there is no such case", name)
 		}
 	}
@@ -347,7 +347,7 @@ func flatten(path string, raw json.RawMessage, into map[string]string) {
 
 func file(a api) string { return filepath.Join("testdata", a.name+".json") }
 
-// write stores the replies. It groups versions with equal replies.
+// write stores the responses. It groups versions with equal responses.
 func write(t *testing.T, a api, all map[string]map[int16][]json.RawMessage) {
 	var b bytes.Buffer
 	for _, s := range a.cases {
@@ -357,16 +357,16 @@ func write(t *testing.T, a api, all map[string]map[int16][]json.RawMessage) {
 			if !ok {
 				continue
 			}
-			i := slices.IndexFunc(groups, func(g *transcript) bool { return join(g.Replies) == join(lines) })
+			i := slices.IndexFunc(groups, func(g *transcript) bool { return join(g.Responses) == join(lines) })
 			if i < 0 {
 				i = len(groups)
-				groups = append(groups, &transcript{Case: s.name, Replies: lines})
+				groups = append(groups, &transcript{Case: s.name, Responses: lines})
 			}
 			groups[i].Versions = append(groups[i].Versions, v)
 		}
 		for _, g := range groups {
 			fmt.Fprintf(&b, "{\"case\":%s,\"versions\":%s,\"replies\":[", text(g.Case), text(g.Versions))
-			for i, r := range g.Replies {
+			for i, r := range g.Responses {
 				if i > 0 {
 					b.WriteByte(',')
 				}
@@ -388,7 +388,7 @@ func read(t *testing.T, a api) map[string]map[int16][]json.RawMessage {
 	t.Helper()
 	raw, err := os.ReadFile(file(a))
 	if err != nil {
-		t.Fatalf("Kafka's replies are not recorded: %v", err)
+		t.Fatalf("Kafka's responses are not recorded: %v", err)
 	}
 	out := map[string]map[int16][]json.RawMessage{}
 	for d := json.NewDecoder(bytes.NewReader(raw)); d.More(); {
@@ -400,7 +400,7 @@ func read(t *testing.T, a api) map[string]map[int16][]json.RawMessage {
 			out[s.Case] = map[int16][]json.RawMessage{}
 		}
 		for _, v := range s.Versions {
-			out[s.Case][v] = s.Replies
+			out[s.Case][v] = s.Responses
 		}
 	}
 	return out

@@ -72,8 +72,6 @@ func apis() []api {
 
 		{57, "update_features", updateFeaturesCases()},
 		{58, "envelope", envelopeCases()},
-		{68, "consumer_group_heartbeat", consumerGroupHeartbeatCases()},
-		{69, "consumer_group_describe", consumerGroupDescribeCases()},
 	}
 }
 
@@ -252,6 +250,7 @@ func (c *conversation) remove(topic string) {
 	if code := resp.Topics[0].ErrorCode; code != 0 {
 		c.t.Fatalf("%s: deletion of the topic: error code %d", c.target.name, code)
 	}
+	c.await("the deletion of "+topic, func() bool { return c.endOffsetCode(topic, 0) == 3 })
 }
 
 func describeClusterCases() []spec {

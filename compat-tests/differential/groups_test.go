@@ -33,14 +33,14 @@ func (c *conversation) awaitGroup(group string) {
 }
 
 // beside returns the same conversation on another connection. The caller must append its
-// recorded replies to this conversation's replies.
+// recorded responses to this conversation's responses.
 func (c *conversation) beside() *conversation {
 	o := *c
-	o.conn, o.replies = nil, nil
+	o.conn, o.responses = nil, nil
 	return &o
 }
 
-// begin sends a request without reading the reply. It uses the version under test if the
+// begin sends a request without reading the response. It uses the version under test if the
 // request has the key under test.
 func (c *conversation) begin(req kmsg.Request) {
 	c.t.Helper()
@@ -74,7 +74,7 @@ func static(req *kmsg.JoinGroupRequest, instance string) *kmsg.JoinGroupRequest 
 	return req
 }
 
-// joined adds a new member without recording the replies.
+// joined adds a new member without recording the responses.
 func (c *conversation) joined(group string, change ...func(*kmsg.JoinGroupRequest)) *kmsg.JoinGroupResponse {
 	c.t.Helper()
 	req := joining(group, "")
@@ -193,7 +193,7 @@ func joinGroupCases() []spec {
 			c.rebalancing(g, first)
 			c.ask(joining(g, first.MemberID))
 			o.receive(req, true)
-			c.replies = append(c.replies, o.replies...)
+			c.responses = append(c.responses, o.responses...)
 		}},
 		{"the leader goes while another one joins", 0, 0, func(c *conversation) {
 			g := c.group("g")
@@ -208,7 +208,7 @@ func joinGroupCases() []spec {
 			c.rebalancing(g, first)
 			c.quietly(leaving(g, 5, first.MemberID))
 			o.receive(req, true)
-			c.replies = append(c.replies, o.replies...)
+			c.responses = append(c.responses, o.responses...)
 		}},
 		{"protocols of two members", 0, 0, func(c *conversation) {
 			g := c.group("g")
@@ -224,7 +224,7 @@ func joinGroupCases() []spec {
 			c.rebalancing(g, first)
 			c.ask(joining(g, first.MemberID))
 			o.receive(req, true)
-			c.replies = append(c.replies, o.replies...)
+			c.responses = append(c.responses, o.responses...)
 		}},
 		{"a static member", 5, 0, func(c *conversation) {
 			g := c.group("g")
@@ -258,7 +258,7 @@ func joinGroupCases() []spec {
 			}
 			p.begin(static(joining(g, ""), "i"))
 			o.receive(first, true)
-			c.replies = append(c.replies, o.replies...)
+			c.responses = append(c.responses, o.responses...)
 		}},
 		{"an id that was given out, and an instance id", 5, 0, func(c *conversation) {
 			g := c.group("g")
@@ -329,7 +329,7 @@ func syncGroupCases() []spec {
 			c.ask(syncing(g, a, a.MemberID, b.MemberID))
 			o.receive(sync, true)
 			o.ask(syncing(g, b, b.MemberID)) // the assignment of a follower is ignored
-			c.replies = append(c.replies, o.replies...)
+			c.responses = append(c.responses, o.responses...)
 		}},
 		{"a rebalance instead", 0, 0, func(c *conversation) {
 			g := c.group("g")
@@ -346,7 +346,7 @@ func syncGroupCases() []spec {
 			wait() // the answer is the same if the other request comes later or not at all
 			c.quietly(leaving(g, 5, a.MemberID))
 			o.receive(sync, true)
-			c.replies = append(c.replies, o.replies...)
+			c.responses = append(c.responses, o.responses...)
 		}},
 		{"a static member", 3, 0, func(c *conversation) {
 			g := c.group("g")

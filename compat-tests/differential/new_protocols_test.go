@@ -6,8 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Requests that a broker with ZooKeeper knows and does not serve: those of KRaft's controller, and of the
-// consumer protocol of Kafka 4.
+// Requests that a broker with ZooKeeper knows and does not serve: those of KRaft's controller.
 
 func updateFeaturesCases() []spec {
 	update := func(name string, level int16, down bool, kind int8) kmsg.UpdateFeaturesRequestFeatureUpdate {
@@ -48,25 +47,5 @@ func envelopeCases() []spec {
 		req.RequestData, req.ClientHostAddress = []byte{0, 18, 0, 0, 0, 0, 0, 1, 0xff, 0xff}, net.IPv4(127, 0, 0, 1).To4()
 		c.ask(req)
 		c.ask(kmsg.NewPtrEnvelopeRequest())
-	}}}
-}
-
-func consumerGroupHeartbeatCases() []spec {
-	return []spec{{"a new member", 0, 0, func(c *conversation) {
-		for _, group := range []string{"g", ""} {
-			req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
-			req.Group, req.RebalanceTimeoutMillis, req.SubscribedTopicNames = group, 1000, []string{"t"}
-			c.ask(req)
-		}
-	}}}
-}
-
-func consumerGroupDescribeCases() []spec {
-	return []spec{{"groups", 0, 0, func(c *conversation) {
-		for _, groups := range [][]string{nil, {"a"}, {"b", "a", "a", ""}} {
-			req := kmsg.NewPtrConsumerGroupDescribeRequest()
-			req.Groups, req.IncludeAuthorizedOperations = groups, true
-			c.ask(req)
-		}
 	}}}
 }

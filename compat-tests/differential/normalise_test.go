@@ -1,6 +1,7 @@
 package differential
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"reflect"
@@ -13,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A normaliser converts replies to a form that must be the same for both brokers. It replaces
+// A normaliser converts responses to a form that must be the same for both brokers. It replaces
 // values that always differ with names. So the test can still compare whether such a value
-// exists, and whether it equals one in an earlier reply.
+// exists, and whether it equals one in an earlier response.
 type normaliser struct {
 	prefix string
 	port   int32
@@ -78,10 +79,37 @@ var unordered = map[string]bool{
 	"65.TransactionStates.Topics":            true,
 	"65.TransactionStates.Topics.Partitions": true,
 	"66.TransactionStates":                   true,
+
+	"68.Assignment.Topics":                         true,
+	"68.Assignment.Topics.Partitions":              true,
+	"69.Groups":                                    true, // Kafka puts refused groups first
+	"77.Groups":                                    true,
+	"69.Groups.Members":                            true,
+	"69.Groups.Members.SubscribedTopics":           true,
+	"69.Groups.Members.Assignment.TopicPartitions": true,
+	"69.Groups.Members.Assignment.TopicPartitions.Partitions":       true,
+	"69.Groups.Members.TargetAssignment.TopicPartitions":            true,
+	"69.Groups.Members.TargetAssignment.TopicPartitions.Partitions": true,
+	"76.Assignment.TopicPartitions":                                 true,
+	"76.Assignment.TopicPartitions.Partitions":                      true,
+	"77.Groups.Members":                                       true,
+	"77.Groups.Members.SubscribedTopicNames":                  true,
+	"77.Groups.Members.Assignment.TopicPartitions":            true,
+	"77.Groups.Members.Assignment.TopicPartitions.Partitions": true,
+	"83.Topics.Partitions":                                    true,
+	"84.Topics.Partitions":                                    true,
+	"85.Topics.Partitions":                                    true,
+	"86.Topics.Partitions":                                    true,
+	"87.Topics.Partitions":                                    true,
+	"90.Groups.Topics":                                        true,
+	"90.Groups.Topics.Partitions":                             true,
+	"91.Topics":                                               true,
+	"91.Topics.Partitions":                                    true,
+	"92.Topics":                                               true,
 }
 
-// randomUUID matches the end of generated member ids.
-var randomUUID = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
+// randomUUID matches the end of generated member ids. In the new protocol, the whole id is a UUID in base64.
+var randomUUID = regexp.MustCompile(`^[\w-]{22}$|[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`)
 
 // wholeRequest matches the message in which Kafka repeats a request and its session.
 var wholeRequest = regexp.MustCompile(`^Request Request\(.*\) is not authorized\.$`)
@@ -98,11 +126,11 @@ func (n *normaliser) call(kind string, v any) string {
 	return name
 }
 
-// learn processes a reply that is not recorded, so that ids are numbered in the order of their
+// learn processes a response that is not recorded, so that ids are numbered in the order of their
 // first appearance.
-func (n *normaliser) learn(resp kmsg.Response) { n.reply(resp) }
+func (n *normaliser) learn(resp kmsg.Response) { n.response(resp) }
 
-func (n *normaliser) reply(resp kmsg.Response) any {
+func (n *normaliser) response(resp kmsg.Response) any {
 	return n.value(resp.Key(), "", reflect.ValueOf(resp).Elem(), reflect.Value{})
 }
 
@@ -297,8 +325,8 @@ func (n *normaliser) blob(field string, v reflect.Value) any {
 	if v.IsNil() {
 		return nil
 	}
-	if field != "RecordBatches" {
-		return "hex " + hex.EncodeToString(b)
+	if field != "RecordBatches" && field != "Records" {
+		return "hex " + hex.EncodeToString(bytes.ReplaceAll(b, []byte(n.prefix), nil))
 	}
 	return records(b)
 }

@@ -60,7 +60,7 @@ func (c *conversation) described(req *kmsg.DescribeClientQuotasRequest) {
 	req.SetVersion(1)
 	resp, ok := c.quietly(req).(*kmsg.DescribeClientQuotasResponse)
 	if !ok {
-		c.note(true, "no reply")
+		c.note(true, "no response")
 		return
 	}
 	var found []string

@@ -483,7 +483,7 @@ func fetchCases() []spec {
 	})
 }
 
-// fillQuietly adds one batch to a partition without recording the reply.
+// fillQuietly adds one batch to a partition without recording the response.
 func (c *conversation) fillQuietly(topic string, partition int32) {
 	c.quietly(produceTo(topic, partition, newBatch("x", "y").bytes()))
 }

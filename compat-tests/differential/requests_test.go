@@ -32,6 +32,9 @@ func (c *conversation) create(name string, partitions int32, configs ...[2]strin
 	if code := resp.Topics[0].ErrorCode; code != 0 {
 		c.t.Fatalf("%s: creation of %s: error code %d", c.target.name, name, code)
 	}
+	for p := range partitions {
+		c.await("a leader of "+name, func() bool { return c.endOffsetCode(c.topic(name), p) == 0 })
+	}
 	return c.topic(name)
 }
 

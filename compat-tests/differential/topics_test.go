@@ -8,7 +8,7 @@ import (
 )
 
 func (c *conversation) createTopics(change func(*kmsg.CreateTopicsRequest), topics ...kmsg.CreateTopicsRequestTopic) {
-	if len(c.replies) > 0 { // the first reply shows all of them
+	if len(c.responses) > 0 { // the first response shows all of them
 		c.norm.strip = map[string]bool{"Configs": true}
 	}
 	req := kmsg.NewPtrCreateTopicsRequest()

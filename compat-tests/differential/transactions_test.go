@@ -59,7 +59,7 @@ func (p *txnProducer) adding(version int16, partitions ...any) *kmsg.AddPartitio
 }
 
 // add adds partitions to a transaction, and begins one if necessary. It does not record the
-// reply.
+// response.
 func (p *txnProducer) add(topic string, partitions ...int32) {
 	p.c.t.Helper()
 	resp := p.c.quietly(p.adding(3, topic, partitions)).(*kmsg.AddPartitionsToTxnResponse)

@@ -152,17 +152,21 @@ func launchKafka(t TB, o Options) *Broker {
 	if err := os.WriteFile(file, []byte(content), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	command := "broker"
-	if o.Measured {
-		command = "measured-broker"
-	}
-	cmd := Kafka(t, command, file)
+	cmd := Kafka(t, o.kafkaCommand(), file)
 	cmd.Env = append(os.Environ(), "KAFKA_OPTS="+o.JavaOpts)
 	if o.Release != "" {
 		Fetch(t, "kafka-"+o.Release)
 		cmd.Env = append(cmd.Env, "KAFKA_RELEASE="+o.Release)
 	}
 	return &Broker{Process: start(t, "Kafka", cmd), Options: o}
+}
+
+// kafkaCommand is the command of scripts/kafka that starts the broker.
+func (o Options) kafkaCommand() string {
+	if o.Measured {
+		return "measured-broker"
+	}
+	return "broker"
 }
 
 // untilKafkaIsReady waits until a Kafka broker serves clients.

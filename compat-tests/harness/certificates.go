@@ -17,9 +17,9 @@ import (
 	"time"
 )
 
-// Authority issues certificates for 127.0.0.1 and localhost. They are PEM files in a folder of the
+// CA issues certificates for 127.0.0.1 and localhost. They are PEM files in a folder of the
 // test.
-type Authority struct {
+type CA struct {
 	File string // its own certificate
 
 	t           TB
@@ -28,10 +28,10 @@ type Authority struct {
 	key         crypto.Signer
 }
 
-// NewAuthority returns an authority with a new key.
-func NewAuthority(t TB, name string) *Authority {
+// NewCA returns a CA with a new key.
+func NewCA(t TB, name string) *CA {
 	t.Helper()
-	a := &Authority{t: t, dir: t.TempDir()}
+	a := &CA{t: t, dir: t.TempDir()}
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, NotBefore: time.Now().Add(-24 * time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
@@ -43,18 +43,18 @@ func NewAuthority(t TB, name string) *Authority {
 
 // Issue writes a new key and its certificate, and returns the file. A second certificate for the same
 // name replaces the first one. A negative time means that the certificate has expired.
-func (a *Authority) Issue(name string, valid time.Duration) string {
+func (a *CA) Issue(name string, valid time.Duration) string {
 	a.t.Helper()
 	return a.issue(name, valid, a.newKey(false))
 }
 
 // IssueRSA is Issue with an RSA key of 2048 bits. Issue uses ECDSA with P-256.
-func (a *Authority) IssueRSA(name string, valid time.Duration) string {
+func (a *CA) IssueRSA(name string, valid time.Duration) string {
 	a.t.Helper()
 	return a.issue(name, valid, a.newKey(true))
 }
 
-func (a *Authority) issue(name string, valid time.Duration, key crypto.Signer) string {
+func (a *CA) issue(name string, valid time.Duration, key crypto.Signer) string {
 	a.t.Helper()
 	file := filepath.Join(a.dir, name+".pem")
 	a.create(file, key, &x509.Certificate{
@@ -64,7 +64,7 @@ func (a *Authority) issue(name string, valid time.Duration, key crypto.Signer) s
 	return file
 }
 
-func (a *Authority) newKey(rsaKey bool) (key crypto.Signer) {
+func (a *CA) newKey(rsaKey bool) (key crypto.Signer) {
 	a.t.Helper()
 	var err error
 	if rsaKey {
@@ -79,8 +79,8 @@ func (a *Authority) newKey(rsaKey bool) (key crypto.Signer) {
 }
 
 // create writes a file with a key and a certificate that parent has signed; nil means that it is the
-// authority's own.
-func (a *Authority) create(file string, key crypto.Signer, template, parent *x509.Certificate) (*x509.Certificate, crypto.Signer) {
+// CA's own.
+func (a *CA) create(file string, key crypto.Signer, template, parent *x509.Certificate) (*x509.Certificate, crypto.Signer) {
 	a.t.Helper()
 	must := func(err error) {
 		a.t.Helper()
@@ -113,7 +113,7 @@ func (a *Authority) create(file string, key crypto.Signer, template, parent *x50
 
 // Properties returns the properties of a broker or a Java client that uses a file of Issue. An empty
 // file means no certificate.
-func (a *Authority) Properties(file string) []string {
+func (a *CA) Properties(file string) []string {
 	all := []string{"ssl.truststore.type=PEM", "ssl.truststore.location=" + a.File}
 	if file != "" {
 		all = append(all, "ssl.keystore.type=PEM", "ssl.keystore.location="+file)
@@ -122,7 +122,7 @@ func (a *Authority) Properties(file string) []string {
 }
 
 // Client returns the settings of a Go client. An empty file means no certificate.
-func (a *Authority) Client(file string) *tls.Config {
+func (a *CA) Client(file string) *tls.Config {
 	a.t.Helper()
 	c := &tls.Config{RootCAs: x509.NewCertPool(), MinVersion: tls.VersionTLS12}
 	c.RootCAs.AddCert(a.certificate)

@@ -189,6 +189,9 @@ func (m *Member) Launch() {
 // from the next start on.
 func (m *Member) Replace() { m.kafka = !m.kafka }
 
+// UseBinary makes another build of Gracchus run here from the next start on. See [Earlier].
+func (m *Member) UseBinary(binary string) { m.options.Binary = binary }
+
 // Upgrade makes Kafka 3.9.2 run here from the next start on, in place of an older release.
 func (m *Member) Upgrade() { m.options.Release = "" }
 

@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -8,13 +9,15 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"unsafe"
 )
 
-// Disk is a separate file system. A test can make its writes hang.
+// Disk is a separate file system. A test can make its writes hang, and cut its power.
 type Disk struct {
 	Dir string // mount point
 
-	t TB
+	t     TB
+	image string
 }
 
 // guardDisk thaws and unmounts a disk when its standard input is closed. This happens when the
@@ -69,7 +72,7 @@ truncate -s %dM "$1" && mkfs.ext4 -q -F "$1" && mount -o loop "$1" "$2"`, filepa
 		alive.(io.Closer).Close()
 		guard.Wait()
 	})
-	return &Disk{Dir: dir, t: t}
+	return &Disk{Dir: dir, t: t, image: image}
 }
 
 // Hang makes all writes hang until GoOn, or until the test ends.
@@ -92,4 +95,40 @@ func (d *Disk) freeze(how string) {
 	if said, err := exec.Command("fsfreeze", how, d.Dir).CombinedOutput(); err != nil {
 		d.t.Fatalf("fsfreeze %s: %v: %s", how, err, said)
 	}
+}
+
+// LosePower drops all that has not reached the disk, and mounts the file system again. End the
+// processes that use it first.
+func (d *Disk) LosePower() {
+	d.t.Helper()
+	if err := d.shutDown(); err != nil {
+		d.t.Fatalf("shut down the file system at %s: %v", d.Dir, err)
+	}
+	const remount = `for try in $(seq 100); do umount "$2" && break; sleep 0.1; done
+! mountpoint -q "$2" && mount -o loop "$1" "$2"`
+	if said, err := exec.Command("bash", "-c", remount, "disk", d.image, d.Dir).CombinedOutput(); err != nil {
+		d.t.Fatalf("mount %s again: %v: %s", d.Dir, err, said)
+	}
+}
+
+// shutDown makes ext4 stop all writes, without flushing its data or its journal.
+func (d *Disk) shutDown() error {
+	const ext4Shutdown, noLogFlush = 0x8004587d, 2
+	dir, err := os.Open(d.Dir)
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	var own, parent syscall.Stat_t
+	if err := errors.Join(syscall.Fstat(int(dir.Fd()), &own), syscall.Stat(filepath.Dir(d.Dir), &parent)); err != nil {
+		return err
+	}
+	if own.Dev == parent.Dev { // the call would stop the machine's own file system
+		return errors.New("it is not mounted")
+	}
+	flags := uint32(noLogFlush)
+	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, dir.Fd(), ext4Shutdown, uintptr(unsafe.Pointer(&flags))); errno != 0 {
+		return errno
+	}
+	return nil
 }

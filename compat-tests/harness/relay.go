@@ -12,10 +12,10 @@ import (
 const maxRelayed = 100 << 20
 
 // A Watcher sees the frames of one connection, without their sizes, before Relay forwards them.
-// Two goroutines call Request and Reply. The Watcher must not keep a frame.
+// Two goroutines call Request and Response. The Watcher must not keep a frame.
 type Watcher interface {
-	Request(frame []byte) // sent by the client
-	Reply(frame []byte)   // sent by the server
+	Request(frame []byte)  // sent by the client
+	Response(frame []byte) // sent by the server
 }
 
 // Relay forwards the frames between a server and its clients. It works for Kafka and ZooKeeper,
@@ -66,7 +66,7 @@ func (r *Relay) accept(l net.Listener) {
 		}
 		w := r.watch()
 		r.running.Go(func() { r.pass(server, client, w.Request) })
-		r.running.Go(func() { r.pass(client, server, w.Reply) })
+		r.running.Go(func() { r.pass(client, server, w.Response) })
 	}
 }
 

@@ -118,8 +118,8 @@ func answers(address string) bool {
 	if _, err := conn.Write([]byte("srvr")); err != nil {
 		return false
 	}
-	reply, err := io.ReadAll(conn)
-	return err == nil && bytes.Contains(reply, []byte("Mode: "))
+	response, err := io.ReadAll(conn)
+	return err == nil && bytes.Contains(response, []byte("Mode: "))
 }
 
 // outliving ignores cleanups, so processes that get it as their TB outlive the test.

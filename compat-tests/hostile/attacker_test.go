@@ -29,7 +29,7 @@ var attacks = map[string]func(v *target) func(){
 	"announced frames":       announcedAndDripped,
 	"frames behind fetches":  framesBehindFetches,
 	"bombs":                  manyBombs,
-	"unread replies":         unreadReplies,
+	"unread responses":       unreadResponses,
 	"half requests":          halfRequests,
 	"random bytes":           randomBytes,
 }

@@ -96,7 +96,7 @@ func floodOfConnections(v *target) func() {
 	}
 }
 
-// Clients fetch much data from many files and never read the replies. Each reply keeps files
+// Clients fetch much data from many files and never read the responses. Each response keeps files
 // open, and the number of open files is limited.
 func TestUnreadFetches(t *testing.T) {
 	v := start(t, fmt.Sprintf("gracchus.log.max.open.files=%d", cachedFiles))
@@ -109,10 +109,10 @@ func TestUnreadFetches(t *testing.T) {
 const (
 	segments    = 40 // in each partition; each segment has one batch
 	partitions  = 60
-	batchSize   = 60_000 // the largest size that is read into a reply, up to a MiB in all; the rest is sent from files
+	batchSize   = 60_000 // the largest size that is read into a response, up to a MiB in all; the rest is sent from files
 	cachedFiles = 300
 	// openFiles is the limit of open files. It is the sum of the cached files, the files held
-	// for replies in transit, and a reserve. Replies in transit count 64 KiB for each file, with
+	// for responses in transit, and a reserve. Responses in transit count 64 KiB for each file, with
 	// a limit of 64 MiB. Without this limit, the broker would keep 1,720 more files open.
 	openFiles = cachedFiles + 1024 + 100
 )

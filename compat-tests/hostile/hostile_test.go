@@ -57,14 +57,14 @@ type victim struct {
 func start(t *testing.T, properties ...string) *victim {
 	t.Helper()
 	o := harness.Options{Dirs: []string{filepath.Join(t.TempDir(), "data")}, Properties: append([]string{"auto.create.topics.enable=false"}, properties...)}
-	var entrance string
+	var securedAddress string
 	if secured {
 		var more []string
-		entrance, more = securedListener(t)
+		securedAddress, more = securedListener(t)
 		o.Properties = append(o.Properties, more...)
 	}
 	broker := harness.StartGracchus(t, o)
-	v := &victim{Broker: broker, t: t, target: target{t: t, addr: cmp.Or(entrance, broker.Addr), pid: broker.Pid()}}
+	v := &victim{Broker: broker, t: t, target: target{t: t, addr: cmp.Or(securedAddress, broker.Addr), pid: broker.Pid()}}
 	v.create("t", "retention.ms=-1") // the records have old timestamps
 	c := v.dial()
 	defer c.Close()
@@ -120,15 +120,15 @@ func (v *target) dialFrom(i int) net.Conn {
 	return v.enter(c)
 }
 
-// ask sends a frame and returns the reply, without its size and correlation id.
+// ask sends a frame and returns the response, without its size and correlation id.
 func ask(c net.Conn, frame []byte) ([]byte, error) {
 	sent := make(chan error, 1)
 	go func() {
 		_, err := c.Write(frame)
 		sent <- err
 	}()
-	reply, err := receive(c)
-	return reply, errors.Join(err, <-sent)
+	response, err := receive(c)
+	return response, errors.Join(err, <-sent)
 }
 
 func receive(c net.Conn) ([]byte, error) {
@@ -136,27 +136,27 @@ func receive(c net.Conn) ([]byte, error) {
 	if _, err := io.ReadFull(c, size[:]); err != nil {
 		return nil, err
 	}
-	reply := make([]byte, binary.BigEndian.Uint32(size[:]))
-	if _, err := io.ReadFull(c, reply); err != nil {
+	response := make([]byte, binary.BigEndian.Uint32(size[:]))
+	if _, err := io.ReadFull(c, response); err != nil {
 		return nil, err
 	}
-	return reply[4:], nil
+	return response[4:], nil
 }
 
 // request sends a request and decodes the response.
 func (v *target) request(c net.Conn, req kmsg.Request, version int16) kmsg.Response {
 	v.t.Helper()
 	req.SetVersion(version)
-	reply, err := ask(c, frame(req))
+	response, err := ask(c, frame(req))
 	if err != nil {
 		v.t.Fatalf("%s: %v", kmsg.NameForKey(req.Key()), err)
 	}
 	if req.IsFlexible() && req.Key() != 18 {
-		reply = reply[1:]
+		response = response[1:]
 	}
 	resp := req.ResponseKind()
 	resp.SetVersion(version)
-	if err := resp.ReadFrom(reply); err != nil {
+	if err := resp.ReadFrom(response); err != nil {
 		v.t.Fatalf("%s: %v", kmsg.NameForKey(req.Key()), err)
 	}
 	return resp

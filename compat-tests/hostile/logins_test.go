@@ -18,7 +18,7 @@ import (
 // without TLS. Others begin a TLS handshake and do not go on. They use little memory, and others can log
 // in. (CVE-2022-34917: the announced size of a packet was allocated.)
 func TestUnfinishedLogins(t *testing.T) {
-	authority := harness.NewAuthority(t, "authority")
+	authority := harness.NewCA(t, "authority")
 	addrs := map[string]string{}
 	listeners := "listeners=PLAINTEXT://127.0.0.1:0"
 	properties := append(authority.Properties(authority.Issue("broker", time.Hour)), "sasl.enabled.mechanisms=PLAIN",

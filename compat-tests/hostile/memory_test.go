@@ -278,16 +278,16 @@ func manyBombs(v *target) func() {
 	}
 }
 
-// Clients send requests and never read the replies. The memory for replies must have a limit,
+// Clients send requests and never read the responses. The memory for responses must have a limit,
 // and the broker must stop without waiting for these clients.
-func TestUnreadReplies(t *testing.T) {
+func TestUnreadResponses(t *testing.T) {
 	v := start(t)
-	v.while("unread replies")
+	v.while("unread responses")
 	v.expectGrowth(manyClients)
 	v.expectStop()
 }
 
-func unreadReplies(v *target) func() {
+func unreadResponses(v *target) func() {
 	describe := kmsg.NewPtrDescribeConfigsRequest()
 	describe.SetVersion(4)
 	describe.IncludeDocumentation, describe.IncludeSynonyms = true, true

@@ -27,7 +27,7 @@ const pace = 10 * time.Millisecond
 // before the attack. The last value is the limit of a single round. On two cores with up to
 // eight times their load, the measured values were 4, 55 and 1,860 ms. An earlier broker let
 // computations use all processors, and one limit blocked all clients that waited for memory for
-// replies. With it, the median was 8 to 19 ms and the 95th percentile 100 to 350 ms.
+// responses. With it, the median was 8 to 19 ms and the 95th percentile 100 to 350 ms.
 const (
 	noticedHalf = 10 * time.Millisecond
 	noticed     = 150 * time.Millisecond
@@ -61,13 +61,13 @@ func (v *victim) neighbour() *neighbour {
 func (n *neighbour) once(c net.Conn) error {
 	produce := produceTo("t", batch(0, []byte("neighbour")))
 	produce.SetVersion(9)
-	reply, err := ask(c, frame(produce))
+	response, err := ask(c, frame(produce))
 	if err != nil {
 		return fmt.Errorf("produce: %w", err)
 	}
 	answer := kmsg.NewPtrProduceResponse()
 	answer.SetVersion(9)
-	if err := answer.ReadFrom(reply[1:]); err != nil {
+	if err := answer.ReadFrom(response[1:]); err != nil {
 		return err
 	}
 	p := answer.Topics[0].Partitions[0]
@@ -80,12 +80,12 @@ func (n *neighbour) once(c net.Conn) error {
 	part := kmsg.NewFetchRequestTopicPartition()
 	part.FetchOffset, part.PartitionMaxBytes = p.BaseOffset, 1<<20
 	fetch.Topics = []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{part}}}
-	if reply, err = ask(c, frame(fetch)); err != nil {
+	if response, err = ask(c, frame(fetch)); err != nil {
 		return fmt.Errorf("fetch: %w", err)
 	}
 	fetched := kmsg.NewPtrFetchResponse()
 	fetched.SetVersion(11)
-	if err := fetched.ReadFrom(reply); err != nil {
+	if err := fetched.ReadFrom(response); err != nil {
 		return err
 	}
 	if len(fetched.Topics[0].Partitions[0].RecordBatches) == 0 {

@@ -34,7 +34,7 @@ func TestSecured(t *testing.T) {
 // securedListener returns the address and the settings of a listener where users log in.
 func securedListener(t *testing.T) (addr string, properties []string) {
 	t.Helper()
-	authority := harness.NewAuthority(t, "authority")
+	authority := harness.NewCA(t, "authority")
 	addr = fmt.Sprintf("127.0.0.1:%d", harness.FreePort(t))
 	return addr, append(authority.Properties(authority.Issue("broker", time.Hour)),
 		"listeners=PLAINTEXT://127.0.0.1:0,LOGIN://"+addr, "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,LOGIN:SASL_SSL",

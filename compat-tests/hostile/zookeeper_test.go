@@ -95,7 +95,7 @@ func zookeeperPort(v *target) func() {
 		for len(question) < 1<<20 {
 			question = append(question, question...)
 		}
-		together(50, func(c net.Conn, _ int) { // replies that the client requests but does not read
+		together(50, func(c net.Conn, _ int) { // responses that the client requests but does not read
 			c.Write(connect)
 			c.SetWriteDeadline(time.Now().Add(time.Second))
 			c.Write(question)

@@ -82,7 +82,7 @@ func TestDebianPackage(t *testing.T) {
 // who has taken over the broker.
 func TestService(t *testing.T) {
 	unit := filepath.Join(t.TempDir(), "gracchus.service")
-	content, err := os.ReadFile(filepath.Join(harness.Repository(), "packaging", "gracchus.service"))
+	content, err := os.ReadFile(filepath.Join(harness.Repository(), "scripts", "packaging", "gracchus.service"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +109,8 @@ func TestImage(t *testing.T) {
 	harness.Run(t, 5*time.Minute, build)
 	harness.Run(t, 2*time.Minute, exec.Command(filepath.Join(harness.Repository(), "scripts", "lib", "image-files"), runtime.GOARCH, program, context))
 	harness.Run(t, time.Minute, exec.Command("cp", "-a", context+"/system/.", root))
-	harness.Run(t, time.Minute, exec.Command("sh", "-ec", `chown -R 1000:0 "$1/user" && cp -a "$1/user/." "$2" && chown 0 "$2" "$2/etc" "$2/home" "$2/var" "$2/var/lib"`, "sh", context, root))
+	harness.Run(t, time.Minute, exec.Command("sh", "-ec", `chown -R 1000:0 "$1/user" && cp -a "$1/user/." "$2" && chown 0 "$2" "$2/etc" "$2/home" "$2/var" "$2/var/lib" &&
+		chmod 1777 "$2/tmp" && install -d -o 1001 -m 755 "$2/of-bitnami"`, "sh", context, root))
 	if err := os.Symlink("/tmp/testcontainers_start.sh", filepath.Join(root, "usr", "sbin", "testcontainers_start.sh")); err != nil {
 		t.Fatal(err)
 	}

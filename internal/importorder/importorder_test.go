@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -17,19 +18,32 @@ const module = "github.com/gracchus-mq/gracchus"
 // layers lists the packages from top to bottom. A package may import packages
 // of lower layers only; packages of one layer do not import each other.
 var layers = [][]string{
-	{""},
+	{"", "examples/worker"},
 	{"cli"},
-	{"doctor"},
-	{"broker", "client"},
-	{"console", "web"},
-	{"console/history", "console/search"},
+	{"cli/moves"},
+	{"cli/moves/plan"},
+	{"cli/doctor", "cli/local", "cli/logdump"},
+	{"broker", "cli/client"},
+	{"broker/internal/consoleclient", "broker/internal/control", "broker/internal/health", "broker/internal/offline", "broker/internal/reporter", "broker/internal/startup"},
+	{"broker/internal/configs", "broker/internal/listener", "broker/internal/shutdown"},
+	{"broker/internal/zookeeper"},
+	{"broker/internal/fanout", "broker/internal/heap", "broker/internal/machine", "broker/internal/openfiles"},
+	{"broker/console", "broker/web"},
+	{"broker/console/history", "broker/console/search"},
+	{"internal/recordjson"},
+	{"internal/schemas"},
 	{"broker/api"},
+	{"broker/internal/coordinators"},
 	{"broker/fetch"},
 	{"broker/server"},
-	{"cruisecontrol", "lag"},
-	{"backup", "controller", "group", "txn", "topics"},
-	{"coordinator"},
-	{"replica"},
+	{"broker/cruisecontrol", "lag"},
+	{"broker/backup", "cluster/controller", "group", "relay", "txn", "cluster/topics"},
+	{"share"},
+	{"share/internal/queue"},
+	{"broker/backup/review", "group/internal/assignor"},
+	{"relay/internal/machine", "share/state"},
+	{"relay/header", "relay/internal/state", "replica/produce"},
+	{"internal/coordinator", "replica"},
 	{"cluster/logend"},
 	{"cluster/acls", "cluster/peer", "cluster/producerid", "cluster/tokens", "cluster/users"},
 	{"cluster"},
@@ -37,22 +51,23 @@ var layers = [][]string{
 	{"storage/cleaner"},
 	{"storage/commitlog"},
 	{"storage/producerstate"},
-	{"dynconfig"},
+	{"cluster/dynconfig"},
 	{"zkmeta"},
 	{"zkmeta/session", "zkmeta/zkserver"},
 	{"zkmeta/zkproto"},
-	{"quota", "security/audit", "security/login", "security/tlsconf"},
+	{"security/quota", "security/audit", "security/authn", "security/tlsconf"},
 	{"security/acl"},
 	{"security/digestmd5", "security/kerberos", "security/keystore", "security/oauth", "security/scram"},
-	{"security/sasl"},
-	{"config", "storage/vfs"},
-	{"security/jaas", "security/passwords"},
+	{"security/internal/pki", "security/sasl"},
+	{"config", "internal/diagnose/facts", "storage/vfs"},
+	{"internal/groupconfig", "internal/relayconfig", "internal/deadletters", "security/jaas", "security/passwords"},
 	{"security"},
 	{"protocol/record"},
 	{"protocol"},
 	{"protocol/wire"},
-	{"diagnose/facts"},
-	{"diagnose", "metrics"},
+	{"internal/report"},
+	{"internal/diagnose", "internal/metrics"},
+	{"relay/status", "share/status"},
 }
 
 type goPackage struct {
@@ -95,11 +110,12 @@ func TestImportsPointOneWay(t *testing.T) {
 	}
 }
 
-// relative removes the module path. Every layer may use internal packages. Its tests may also use
-// the test helpers of other packages: footest of foo.
+// relative removes the module path. A helper is a package below internal/ that has no layer, or
+// the test helpers of a package (footest for foo). Every layer may use helpers.
 func relative(path string) (rel string, helper bool) {
 	rel = strings.TrimPrefix(strings.TrimPrefix(path, module), "/")
-	return rel, strings.HasPrefix(rel, "internal/") || strings.HasSuffix(rel, "test")
+	layered := slices.ContainsFunc(layers, func(layer []string) bool { return slices.Contains(layer, rel) })
+	return rel, strings.HasPrefix(rel, "internal/") && !layered || strings.HasSuffix(rel, "test")
 }
 
 func listPackages(t *testing.T) []goPackage {

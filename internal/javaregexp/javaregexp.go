@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"unicode/utf8"
 )
 
 // Compile compiles a pattern. Go has no look-around and no back-references, so it returns an error
@@ -27,7 +28,12 @@ func CompileWhole(pattern string) (*regexp.Regexp, error) {
 
 // Template is the text that replaces a match. As in Java, $1 is a group, and a backslash takes the
 // meaning from the next character.
-type Template struct{ parts []part }
+type Template struct {
+	parts []part
+	// afterOne matches one character, and then the regular expression. The character gives ^ and \b
+	// their context.
+	afterOne *regexp.Regexp
+}
 
 // part is a text, and the group that follows it, or -1.
 type part struct {
@@ -38,7 +44,11 @@ type part struct {
 // ParseTemplate parses a replacement for matches of re. A number takes as many digits as there are
 // groups for: with one group, $12 is the first group and a 2.
 func ParseTemplate(re *regexp.Regexp, text string) (Template, error) {
-	var t Template
+	afterOne, err := Compile(`\A(?s:.)(?:` + re.String() + `)`)
+	if err != nil {
+		return Template{}, err
+	}
+	t := Template{afterOne: afterOne}
 	var b strings.Builder
 	for i := 0; i < len(text); i++ {
 		switch {
@@ -71,7 +81,7 @@ func ParseTemplate(re *regexp.Regexp, text string) (Template, error) {
 
 func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// Replace replaces the first match in text, or all.
+// Replace replaces the first match in text, or all. re is the expression that ParseTemplate got.
 func (t Template) Replace(re *regexp.Regexp, text string, all bool) string {
 	limit := 1
 	if all {
@@ -81,13 +91,27 @@ func (t Template) Replace(re *regexp.Regexp, text string, all bool) string {
 	end := 0
 	for _, match := range re.FindAllStringSubmatchIndex(text, limit) {
 		b.WriteString(text[end:match[0]])
-		for _, p := range t.parts {
-			b.WriteString(p.text)
-			if p.group >= 0 && match[2*p.group] >= 0 {
-				b.WriteString(text[match[2*p.group]:match[2*p.group+1]])
+		t.expand(&b, text, match)
+		end = match[1]
+		if all && match[0] < end {
+			// Java also replaces an empty match right after another match, and Go skips it. So .* matches twice.
+			_, size := utf8.DecodeLastRuneInString(text[:end])
+			rest := text[end-size:]
+			if empty := t.afterOne.FindStringSubmatchIndex(rest); empty != nil && empty[1] == size {
+				empty[0] = size
+				t.expand(&b, rest, empty)
 			}
 		}
-		end = match[1]
 	}
 	return b.String() + text[end:]
+}
+
+// expand writes the replacement for a match. Groups that have not matched are empty.
+func (t Template) expand(b *strings.Builder, text string, match []int) {
+	for _, p := range t.parts {
+		b.WriteString(p.text)
+		if p.group >= 0 && match[2*p.group] >= 0 {
+			b.WriteString(text[match[2*p.group]:match[2*p.group+1]])
+		}
+	}
 }

@@ -50,3 +50,23 @@ func TestUnsupported(t *testing.T) {
 		}
 	}
 }
+
+// Java's replaceAll also replaces an empty match that follows another match.
+func TestEmptyMatchAfterAMatch(t *testing.T) {
+	for _, c := range []struct{ pattern, text, want string }{
+		{`.*`, "aé", "<aé><>"},
+		{`a*`, "baac", "<>b<aa><>c<>"},
+		{`^.*`, "ab", "<ab>"},
+		{`a`, "aa", "<a><a>"},
+		{`a|\b`, "ab a", "<a>b<> <a><>"},
+	} {
+		re, err := Compile(c.pattern)
+		if err != nil {
+			t.Fatal(err)
+		}
+		template, err := ParseTemplate(re, "<$0>")
+		if got := template.Replace(re, c.text, true); err != nil || got != c.want {
+			t.Errorf("%s in %q: got %q and error %v, want %q", c.pattern, c.text, got, err, c.want)
+		}
+	}
+}

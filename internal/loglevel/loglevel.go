@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+
+	"github.com/gracchus-mq/gracchus/internal/loglimit"
 )
 
 // Root is the name of the logger whose level all others have that have none of their own.
@@ -41,7 +43,8 @@ const inherited = math.MinInt64
 
 // Levels has the loggers of a program. It is safe for concurrent use.
 type Levels struct {
-	base slog.Handler
+	base    slog.Handler
+	changes loglimit.Limit // of LogChange
 
 	mu      sync.Mutex
 	loggers map[string]*own
@@ -87,6 +90,20 @@ func (l *Levels) Unset(name string) bool {
 		o.Store(inherited)
 	}
 	return o != nil
+}
+
+// LogChange logs, at a bounded rate, that the level of a logger was set or unset. The line does not
+// depend on the changed levels, so that the log shows why it has become quiet.
+func (l *Levels) LogChange(name string) {
+	o := l.find(name, false)
+	if o == nil || !l.changes.Allow() {
+		return
+	}
+	attributes := []any{"logger", name, "new_level", handler{l.base, o, l.find(Root, true)}.lowest()}
+	if n := l.changes.Suppressed(); n > 0 {
+		attributes = append(attributes, "not_logged_before", n)
+	}
+	slog.New(l.base).Info("a log level has changed", attributes...)
 }
 
 // Own returns the level that was set for a logger itself.

@@ -52,3 +52,13 @@ func TestLevels(t *testing.T) {
 		t.Errorf("without a log: %v", got)
 	}
 }
+
+func TestLogChange(t *testing.T) {
+	var out strings.Builder
+	levels := New(slog.NewTextHandler(&out, nil))
+	levels.Set(Root, slog.LevelError)
+	levels.LogChange(Root)
+	if want := `level=INFO msg="a log level has changed" logger=root new_level=ERROR`; !strings.Contains(out.String(), want) {
+		t.Errorf("logged %q, want %q", out.String(), want)
+	}
+}

@@ -17,36 +17,36 @@ const (
 // Limit decides which lines of one kind are logged. The zero value is ready for use. It is safe for
 // concurrent use.
 type Limit struct {
-	Most int // lines in each Window; 0 means Lines
+	Max int // lines in each Window; 0 means Lines
 
-	mu     sync.Mutex
-	begin  time.Time // start of the window
-	lines  int       // logged in the window
-	unsaid int       // not logged since the last call of Unsaid
+	mu         sync.Mutex
+	begin      time.Time // start of the window
+	lines      int       // logged in the window
+	suppressed int       // not logged since the last call of Suppressed
 }
 
-// Say reports whether to log a line. If not, it counts the line.
-func (l *Limit) Say() bool {
+// Allow reports whether to log a line. If not, it counts the line.
+func (l *Limit) Allow() bool {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if now.Sub(l.begin) >= Window {
 		l.begin, l.lines = now, 0
 	}
-	if l.lines >= cmp.Or(l.Most, Lines) {
-		l.unsaid++
+	if l.lines >= cmp.Or(l.Max, Lines) {
+		l.suppressed++
 		return false
 	}
 	l.lines++
 	return true
 }
 
-// Unsaid returns the number of lines that were not logged since the last call. Users of a Limit
+// Suppressed returns the number of lines that were not logged since the last call. Users of a Limit
 // call it regularly and log the number.
-func (l *Limit) Unsaid() int {
+func (l *Limit) Suppressed() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := l.unsaid
-	l.unsaid = 0
+	n := l.suppressed
+	l.suppressed = 0
 	return n
 }

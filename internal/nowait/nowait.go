@@ -2,7 +2,7 @@
 //
 // The runtime tracks every system call, so that other goroutines can use the processor of a
 // blocked one. A monitoring thread checks after 20 µs, and again until everything is idle. A
-// broker that answers a request and is idle until the next one wakes this thread each time,
+// broker that responds to a request and is idle until the next one wakes this thread each time,
 // which then wakes several times more. That was a quarter of the processor time for consuming.
 // A call that only copies memory needs none of this, such as one to a non-blocking socket or
 // for file data in the page cache.

@@ -2,11 +2,13 @@ package properties
 
 import (
 	"bytes"
-	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/gracchus-mq/gracchus/internal/bom"
 )
 
 // encoding is the encoding of a file without a byte order mark.
@@ -18,9 +20,6 @@ const (
 )
 
 var (
-	markUTF8    = []byte{0xef, 0xbb, 0xbf}
-	markUTF16LE = []byte{0xff, 0xfe}
-	markUTF16BE = []byte{0xfe, 0xff}
 	markUTF32LE = []byte{0xff, 0xfe, 0, 0}
 	markUTF32BE = []byte{0, 0, 0xfe, 0xff}
 )
@@ -28,21 +27,19 @@ var (
 var errNUL = errors.New("the file has NUL bytes: it is damaged, or UTF-16 without a byte order mark; save it as UTF-8 or as plain text")
 
 // Marked reports whether a file begins with a byte order mark, which names its encoding.
-func Marked(data []byte) bool {
-	return bytes.HasPrefix(data, markUTF8) || bytes.HasPrefix(data, markUTF16LE) || bytes.HasPrefix(data, markUTF16BE)
-}
+func Marked(data []byte) bool { return bom.Present(data) }
 
 // decode returns the text of a file as UTF-16 units.
 func decode(data []byte, unmarked encoding) ([]uint16, error) {
 	switch {
 	case bytes.HasPrefix(data, markUTF32LE), bytes.HasPrefix(data, markUTF32BE):
 		return nil, errors.New("the file is UTF-32: save it as UTF-8 with a byte order mark, or as plain text")
-	case bytes.HasPrefix(data, markUTF16LE):
-		return decodeUTF16(data[2:], binary.LittleEndian)
-	case bytes.HasPrefix(data, markUTF16BE):
-		return decodeUTF16(data[2:], binary.BigEndian)
-	case bytes.HasPrefix(data, markUTF8):
-		return decodeUTF8(data[3:])
+	case Marked(data):
+		text, err := io.ReadAll(bom.NewReader(bytes.NewReader(data), 4096))
+		if err != nil {
+			return nil, fmt.Errorf("%w: save the file again, as UTF-8 or as plain text", err)
+		}
+		return decodeUTF8(text)
 	case bytes.IndexByte(data, 0) >= 0:
 		return nil, errNUL
 	case unmarked == utf8Text:
@@ -51,17 +48,6 @@ func decode(data []byte, unmarked encoding) ([]uint16, error) {
 	text := make([]uint16, len(data))
 	for i, b := range data {
 		text[i] = uint16(b)
-	}
-	return text, nil
-}
-
-func decodeUTF16(data []byte, order binary.ByteOrder) ([]uint16, error) {
-	if len(data)%2 != 0 {
-		return nil, errors.New("the file is UTF-16 and ends within a character: save it again, as UTF-8 or as plain text")
-	}
-	text := make([]uint16, len(data)/2)
-	for i := range text {
-		text[i] = order.Uint16(data[2*i:])
 	}
 	return text, nil
 }

@@ -6,6 +6,10 @@ import (
 	"runtime/debug"
 )
 
+// ConfigName is the read-only configuration in which a broker reports its version. DescribeConfigs returns it only if
+// the request names it.
+const ConfigName = "gracchus.version"
+
 // version is set by scripts/release. Other builds have none.
 var version string
 

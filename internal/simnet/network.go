@@ -186,7 +186,7 @@ func (n *Network) dial(ctx context.Context, p *Process, address string) (*Conn, 
 	rnd := n.random(there, nth, true)
 	n.mu.Unlock()
 
-	// The first message and its reply.
+	// The first message and its response.
 	for _, w := range []way{there, back} {
 		if err := n.cross(ctx, p, w, rnd); err != nil {
 			return nil, fail(err)

@@ -112,7 +112,7 @@ func (s *stream) close() {
 	s.signal()
 }
 
-// refuse answers everything with a reset: bytes that are in the queue, and those that are sent
+// refuse responds to everything with a reset: bytes that are in the queue, and those that are sent
 // later. back is the other direction.
 func (s *stream) refuse(back *stream) {
 	s.refused = true

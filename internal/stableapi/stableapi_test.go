@@ -1,206 +1,82 @@
-// Package stableapi holds the test of the Go API that docs/compatibility.md promises.
+// Package stableapi tests the Go API that docs/compatibility.md promises.
+//
+// The files in testdata list that API. A file with the name of a commit has the whole API of that
+// commit. later.txt has what was added since. Nobody removes a line from these files.
 package stableapi
 
 import (
-	"bytes"
 	"flag"
-	"fmt"
-	"go/importer"
-	"go/token"
-	"go/types"
-	"io"
-	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 )
 
-const module = "github.com/gracchus-mq/gracchus/"
+const (
+	module    = "github.com/gracchus-mq/gracchus/"
+	laterFile = "testdata/later.txt"
+)
 
 // promised are the packages that other programs may import.
 var promised = []string{module + "broker", module + "brokertest", module + "config"}
 
-var update = flag.Bool("update", false, "write the present API to testdata/new.txt; rename that file after the commit")
+// broken lists the promises that cannot be kept, because a later promise contradicts them.
+var broken = []string{
+	// c830785 promises the field Create, which is a slice.
+	"comparable config.Topics",
+}
 
-// TestPromisedAPI fails if something that broker or config exported at an earlier commit, or a
-// type in their signatures, is gone or has changed. Each file in testdata lists the API of the
-// commit that it is named after.
+var update = flag.Bool("update", false, "promise the exports that no file lists: add them to "+laterFile)
+
+// TestPromisedAPI fails if a promised export is gone or has changed. It also fails for an export
+// that nobody has listed, so that nothing is promised by accident.
 func TestPromisedAPI(t *testing.T) {
 	present := describe(t, promised)
-	if *update {
-		if err := os.WriteFile("testdata/new.txt", []byte(strings.Join(present, "\n")+"\n"), 0o644); err != nil {
-			t.Fatal(err)
+	listed := readLists(t)
+	for line, file := range listed {
+		if !slices.Contains(present, line) && !slices.Contains(broken, line) {
+			t.Errorf("%s promises this, but the program no longer has it:\n%s", file, line)
 		}
 	}
+	unlisted := slices.DeleteFunc(present, func(line string) bool { return listed[line] != "" })
+	switch {
+	case len(unlisted) == 0:
+	case *update:
+		appendLines(t, laterFile, unlisted)
+	default:
+		t.Errorf("These exports are new. Hide them, or promise them for ever with go test ./internal/stableapi -update:\n%s",
+			strings.Join(unlisted, "\n"))
+	}
+}
+
+// readLists returns each promised line with the name of a file that has it.
+func readLists(t *testing.T) map[string]string {
+	t.Helper()
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("%d files with an earlier API, error %v; want at least one", len(files), err)
 	}
+	listed := map[string]string{}
 	for _, file := range files {
 		content, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for line := range strings.Lines(string(content)) {
-			if line = strings.TrimSpace(line); !slices.Contains(present, line) {
-				t.Errorf("%s promises this, but the program no longer has it:\n%s", filepath.Base(file), line)
-			}
+			listed[strings.TrimSpace(line)] = filepath.Base(file)
 		}
 	}
+	return listed
 }
 
-// describe lists what the packages export, and the module's types that this refers to, one
-// declaration, field or method a line. An interface takes one line: whoever implements it needs
-// exactly its methods.
-func describe(t *testing.T, packages []string) []string {
-	imported := importPackages(t, packages)
-	d := description{seen: map[*types.TypeName]bool{}}
-	for _, path := range packages {
-		p, err := imported.Import(path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, name := range p.Scope().Names() {
-			d.object(p.Scope().Lookup(name))
-		}
-	}
-	slices.Sort(d.lines)
-	return slices.Compact(d.lines)
-}
-
-// importPackages reads what the compiler has written about the packages.
-func importPackages(t *testing.T, packages []string) types.Importer {
-	// The test cache does not know what go list reads. It drops its result when a folder that
-	// the test has read changes.
-	if err := filepath.WalkDir("../..", func(string, fs.DirEntry, error) error { return nil }); err != nil {
+func appendLines(t *testing.T, file string, lines []string) {
+	t.Helper()
+	content, err := os.ReadFile(file)
+	if err != nil && !os.IsNotExist(err) {
 		t.Fatal(err)
 	}
-	out, err := exec.Command("go", append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}}\t{{.Export}}"}, packages...)...).Output()
-	if err != nil {
-		t.Fatalf("go list: %v", err)
+	if err := os.WriteFile(file, append(content, strings.Join(lines, "\n")+"\n"...), 0o644); err != nil {
+		t.Fatal(err)
 	}
-	files := map[string]string{}
-	for line := range strings.Lines(string(bytes.TrimSpace(out))) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), "\t")
-		files[path] = file
-	}
-	return importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
-}
-
-type description struct {
-	lines []string
-	seen  map[*types.TypeName]bool
-}
-
-func (d *description) add(format string, args ...any) {
-	d.lines = append(d.lines, fmt.Sprintf(format, args...))
-}
-
-// object describes an exported declaration.
-func (d *description) object(o types.Object) {
-	if !o.Exported() {
-		return
-	}
-	name := strings.TrimPrefix(o.Pkg().Path(), module) + "." + o.Name()
-	switch o := o.(type) {
-	case *types.Const:
-		d.add("const %s %s = %v", name, d.text(o.Type()), o.Val())
-	case *types.Var:
-		d.add("var %s %s", name, d.text(o.Type()))
-	case *types.Func:
-		d.add("func %s%s", name, strings.TrimPrefix(d.text(o.Type()), "func"))
-	case *types.TypeName:
-		d.typeName(name, o)
-	}
-}
-
-func (d *description) typeName(name string, o *types.TypeName) {
-	if d.seen[o] {
-		return
-	}
-	d.seen[o] = true
-	underlying := o.Type().Underlying()
-	if fields, isStruct := underlying.(*types.Struct); isStruct {
-		d.add("type %s struct", name)
-		for field := range fields.Fields() {
-			if field.Exported() {
-				d.add("field %s.%s %s", name, field.Name(), d.text(field.Type()))
-			}
-		}
-	} else {
-		d.add("type %s %s", name, d.text(underlying))
-	}
-	if types.IsInterface(underlying) {
-		return
-	}
-	for method := range types.NewMethodSet(types.NewPointer(o.Type())).Methods() {
-		if method.Obj().Exported() {
-			d.add("method %s.%s%s", name, method.Obj().Name(), strings.TrimPrefix(d.text(method.Type()), "func"))
-		}
-	}
-}
-
-// text is a type without the names of parameters. It describes the module's types in it, too.
-func (d *description) text(t types.Type) string {
-	text := types.TypeString(withoutNames(t), func(p *types.Package) string { return strings.TrimPrefix(p.Path(), module) })
-	d.visit(t)
-	return text
-}
-
-// visit describes the named types of this module inside t.
-func (d *description) visit(t types.Type) {
-	switch t := types.Unalias(t).(type) {
-	case *types.Named:
-		if o := t.Obj(); o.Pkg() != nil && strings.HasPrefix(o.Pkg().Path(), module) {
-			d.object(o)
-		}
-	case *types.Pointer:
-		d.visit(t.Elem())
-	case *types.Slice:
-		d.visit(t.Elem())
-	case *types.Array:
-		d.visit(t.Elem())
-	case *types.Chan:
-		d.visit(t.Elem())
-	case *types.Map:
-		d.visit(t.Key())
-		d.visit(t.Elem())
-	case *types.Signature:
-		for v := range t.Params().Variables() {
-			d.visit(v.Type())
-		}
-		for v := range t.Results().Variables() {
-			d.visit(v.Type())
-		}
-	case *types.Interface:
-		for method := range t.Methods() {
-			d.visit(method.Type())
-		}
-	}
-}
-
-// withoutNames drops the names of parameters and results, which callers do not see.
-func withoutNames(t types.Type) types.Type {
-	switch t := t.(type) {
-	case *types.Signature:
-		return types.NewSignatureType(nil, nil, nil, unnamed(t.Params()), unnamed(t.Results()), t.Variadic())
-	case *types.Interface:
-		var methods []*types.Func
-		for m := range t.Methods() {
-			methods = append(methods, types.NewFunc(token.NoPos, m.Pkg(), m.Name(), withoutNames(m.Type()).(*types.Signature)))
-		}
-		return types.NewInterfaceType(methods, nil).Complete()
-	}
-	return t
-}
-
-func unnamed(tuple *types.Tuple) *types.Tuple {
-	var all []*types.Var
-	for v := range tuple.Variables() {
-		all = append(all, types.NewParam(token.NoPos, v.Pkg(), "", withoutNames(v.Type())))
-	}
-	return types.NewTuple(all...)
 }

@@ -22,8 +22,8 @@ var files embed.FS
 // Frame is a frame between a client and a broker.
 type Frame struct {
 	Origin       string // file and kind, for the messages of failed tests
-	Reply        bool   // from the broker
-	Key, Version int16  // of the request; the bytes of a reply do not have them
+	Response     bool   // from the broker
+	Key, Version int16  // of the request; the bytes of a response do not have them
 	Bytes        []byte // without the size before it
 }
 
@@ -39,7 +39,7 @@ func Kafka(t testing.TB) []Frame {
 		if _, err := fmt.Sscanf(kind, "%s %d v%d", &direction, &f.Key, &f.Version); err != nil {
 			return err
 		}
-		f.Reply = direction == "reply"
+		f.Response = direction == "reply"
 		frames = append(frames, f)
 		return nil
 	})
@@ -49,13 +49,13 @@ func Kafka(t testing.TB) []Frame {
 // Requests returns the recorded requests with an API key.
 func Requests(t testing.TB, key int16) []Frame {
 	t.Helper()
-	return some(Kafka(t), func(f Frame) bool { return !f.Reply && f.Key == key })
+	return some(Kafka(t), func(f Frame) bool { return !f.Response && f.Key == key })
 }
 
-// Replies returns the recorded replies to requests with an API key.
-func Replies(t testing.TB, key int16) []Frame {
+// Responses returns the recorded responses to requests with an API key.
+func Responses(t testing.TB, key int16) []Frame {
 	t.Helper()
-	return some(Kafka(t), func(f Frame) bool { return f.Reply && f.Key == key })
+	return some(Kafka(t), func(f Frame) bool { return f.Response && f.Key == key })
 }
 
 func some(frames []Frame, wanted func(Frame) bool) []Frame {
@@ -70,11 +70,11 @@ func some(frames []Frame, wanted func(Frame) bool) []Frame {
 
 // ZooKeeperFrame is a frame between a broker and a ZooKeeper server.
 type ZooKeeperFrame struct {
-	Origin string // file and kind, for the messages of failed tests
-	Reply  bool   // from the server
-	Op     int32  // of the request, also in its reply; -1 for the connect request and its reply
-	Event  bool   // a watch event, which answers no request; Op is 0
-	Bytes  []byte // without the size before it
+	Origin   string // file and kind, for the messages of failed tests
+	Response bool   // from the server
+	Op       int32  // of the request, also in its response; -1 for the connect request and its response
+	Event    bool   // a watch event, which responds to no request; Op is 0
+	Bytes    []byte // without the size before it
 }
 
 // ZooKeeper returns the frames between brokers and ZooKeeper servers. The caller may change their
@@ -86,7 +86,7 @@ func ZooKeeper(t testing.TB) []ZooKeeperFrame {
 		_, kind, _ := strings.Cut(origin, ": ")
 		direction, of, _ := strings.Cut(kind, " ")
 		of, _, _ = strings.Cut(of, ",")
-		f := ZooKeeperFrame{Origin: origin, Reply: direction == "reply", Bytes: frame}
+		f := ZooKeeperFrame{Origin: origin, Response: direction == "reply", Bytes: frame}
 		switch of {
 		case "connect":
 			f.Op = -1

@@ -9,14 +9,14 @@ import (
 // the repository's history larger.
 const maxRecorded = 300 << 10
 
-// TestRecorded checks that there are requests and replies of the most important kinds.
+// TestRecorded checks that there are requests and responses of the most important kinds.
 func TestRecorded(t *testing.T) {
 	for name, key := range map[string]int16{
 		"Produce": 0, "Fetch": 1, "LeaderAndIsr": 4, "UpdateMetadata": 6, "ApiVersions": 18,
 		"OffsetCommit": 8, "OffsetFetch": 9, "JoinGroup": 11, "Heartbeat": 12, "LeaveGroup": 13, "SyncGroup": 14, "DescribeGroups": 15, "ListGroups": 16, "DeleteGroups": 42, "OffsetDelete": 47,
 	} {
-		if len(Requests(t, key)) == 0 || len(Replies(t, key)) == 0 {
-			t.Errorf("no request or no reply of %s is recorded", name)
+		if len(Requests(t, key)) == 0 || len(Responses(t, key)) == 0 {
+			t.Errorf("no request or no response of %s is recorded", name)
 		}
 	}
 	size := int64(0)
@@ -33,18 +33,18 @@ func TestRecorded(t *testing.T) {
 	if err != nil || size > maxRecorded {
 		t.Errorf("the recordings have %d bytes, error %v; want at most %d", size, err, maxRecorded)
 	}
-	requests, replies, events := 0, 0, 0
+	requests, responses, events := 0, 0, 0
 	for _, f := range ZooKeeper(t) {
 		switch {
 		case f.Event:
 			events++
-		case f.Reply:
-			replies++
+		case f.Response:
+			responses++
 		default:
 			requests++
 		}
 	}
-	if requests == 0 || replies == 0 || events == 0 {
-		t.Errorf("ZooKeeper: %d requests, %d replies and %d events are recorded, want some of each", requests, replies, events)
+	if requests == 0 || responses == 0 || events == 0 {
+		t.Errorf("ZooKeeper: %d requests, %d responses and %d events are recorded, want some of each", requests, responses, events)
 	}
 }

@@ -15,6 +15,7 @@ type Builder struct {
 	header  [HeaderSize]byte
 	level   int
 	records []byte // uncompressed
+	lent    []byte // the memory that Use has lent; records begins after its header
 
 	count      int32
 	first      int64 // the first record's timestamp
@@ -81,6 +82,17 @@ func (b *Builder) setAttribute(bits int16, on bool) *Builder {
 	return b
 }
 
+// ReplaceProducer replaces producer id, epoch and first sequence number of a finished batch.
+func (b Batch) ReplaceProducer(id int64, epoch int16, sequence int32) {
+	if id == b.ProducerID() && epoch == b.ProducerEpoch() && sequence == b.BaseSequence() {
+		return
+	}
+	wire.PutInt64(b[posProducerID:], id)
+	wire.PutInt16(b[posProducerEpoch:], epoch)
+	wire.PutInt32(b[posBaseSequence:], sequence)
+	b.updateCRC()
+}
+
 // Append adds a record at the next offset. Key, value and headers are copied;
 // nil means absent.
 func (b *Builder) Append(timestampMS int64, key, value []byte, headers ...Header) {
@@ -136,21 +148,52 @@ func (b *Builder) Size() int { return HeaderSize + len(b.records) }
 
 // Build returns the batch, which shares no memory with the Builder. A batch without records has no
 // timestamps.
-func (b *Builder) Build() (Batch, error) {
-	codec := Batch(b.header[:]).Codec()
-	out := make([]byte, HeaderSize, HeaderSize+len(b.records))
-	copy(out, b.header[:])
-	if codec == None || b.count == 0 {
-		out = append(out, b.records...)
-	} else {
-		payload, err := Compress(nil, b.records, codec, b.level)
-		if err != nil {
+func (b *Builder) Build() (Batch, error) { return b.AppendTo(make([]byte, 0, b.Size())) }
+
+// AppendTo appends the batch to dst.
+func (b *Builder) AppendTo(dst []byte) ([]byte, error) {
+	payload := b.records
+	if codec := Batch(b.header[:]).Codec(); codec != None && b.count > 0 {
+		var err error
+		if payload, err = Compress(nil, b.records, codec, b.level); err != nil {
 			return nil, fmt.Errorf("build a batch of %d records: %w", b.count, err)
 		}
-		out = append(out, payload...)
 	}
+	out := append(append(dst, b.header[:]...), payload...)
+	if err := b.finish(out[len(dst):]); err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// Use resets the Builder, and lets it collect the next records in the memory of buf. Take then needs
+// no copy of them.
+func (b *Builder) Use(buf []byte) *Builder {
+	b.Reset()
+	b.lent = append(buf[:0], b.header[:]...)
+	b.records = b.lent[HeaderSize:]
+	return b
+}
+
+// Take returns the batch, and resets the Builder. The batch is in the memory that Use has lent, if it
+// fits. The Builder does not use that memory any more.
+func (b *Builder) Take() (batch Batch, err error) {
+	if Batch(b.header[:]).Codec() == None && b.Size() <= cap(b.lent) {
+		batch = b.lent[:b.Size()]
+		copy(batch, b.header[:])
+		err = b.finish(batch)
+	} else {
+		batch, err = b.AppendTo(b.lent[:0])
+	}
+	b.lent, b.records = nil, nil
+	b.Reset()
+	return batch, err
+}
+
+// finish completes the header of a batch.
+func (b *Builder) finish(out []byte) error {
 	if int64(len(out)-LogOverhead) > math.MaxInt32 {
-		return nil, fmt.Errorf("build a batch of %d bytes: %w", len(out), kerr.MessageTooLarge)
+		return fmt.Errorf("build a batch of %d bytes: %w", len(out), kerr.MessageTooLarge)
 	}
 	maxTimestamp := b.max
 	if Batch(out).TimestampType() == LogAppendTime {
@@ -162,7 +205,7 @@ func (b *Builder) Build() (Batch, error) {
 	wire.PutInt64(out[posMaxTimestamp:], maxTimestamp)
 	wire.PutInt32(out[posCount:], b.count)
 	Batch(out).updateCRC()
-	return out, nil
+	return nil
 }
 
 // Reset removes the records and keeps the settings.

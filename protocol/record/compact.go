@@ -70,7 +70,7 @@ func (c *Compactor) messageOutlines(m Message, limit int, visit func(Outline) bo
 func (c *Compactor) open(b Batch, limit int, use func(payload []byte) error) error {
 	var err error
 	if codec := b.Codec(); codec == None {
-		err = inTurn(b.Payload(), use)
+		err = withProcessor(b.Payload(), use)
 	} else {
 		err = openPayload(&c.payload, b.Payload(), codec, limit, use)
 	}
@@ -108,7 +108,7 @@ func (c *Compactor) Retain(dst []byte, entry Batch, maxDecompressed int, horizon
 	out := dst
 	var kept Retained
 	err := c.open(entry, maxDecompressed, func(payload []byte) error {
-		s, err := c.sift(entry, payload, keep)
+		s, err := c.filter(entry, payload, keep)
 		if err != nil || s.records == 0 {
 			return err
 		}
@@ -130,8 +130,8 @@ func (c *Compactor) Retain(dst []byte, entry Batch, maxDecompressed int, horizon
 	return out, kept, nil
 }
 
-// sifted is the result of sift.
-type sifted struct {
+// filterResult is the result of filter.
+type filterResult struct {
 	bytes        []byte // the records that stay
 	records      int32
 	whole        bool // all records stay
@@ -139,10 +139,10 @@ type sifted struct {
 	maxTimestamp int64
 }
 
-// sift selects the records of a batch that stay. It copies nothing until it finds the first record
+// filter selects the records of a batch that stay. It copies nothing until it finds the first record
 // to remove.
-func (c *Compactor) sift(b Batch, payload []byte, keep func(Outline) bool) (sifted, error) {
-	s := sifted{whole: true, maxTimestamp: NoTimestamp}
+func (c *Compactor) filter(b Batch, payload []byte, keep func(Outline) bool) (filterResult, error) {
+	s := filterResult{whole: true, maxTimestamp: NoTimestamp}
 	c.kept = c.kept[:0]
 	w := walker{rest: payload, left: b.Count()}
 	run := 0 // start of the records that stay and are not copied yet
@@ -163,7 +163,7 @@ func (c *Compactor) sift(b Batch, payload []byte, keep func(Outline) bool) (sift
 		s.maxTimestamp = max(s.maxTimestamp, b.Timestamp(r))
 	}
 	if err := w.err(); err != nil {
-		return sifted{}, err
+		return filterResult{}, err
 	}
 	if s.bytes = payload; !s.whole {
 		c.kept = append(c.kept, payload[run:]...)
@@ -173,7 +173,7 @@ func (c *Compactor) sift(b Batch, payload []byte, keep func(Outline) bool) (sift
 }
 
 // shift rewrites the records that stay, with timestamp deltas from base.
-func (c *Compactor) shift(b Batch, s sifted, base int64) []byte {
+func (c *Compactor) shift(b Batch, s filterResult, base int64) []byte {
 	c.shifted = c.shifted[:0]
 	w := walker{rest: s.bytes, left: s.records}
 	var r Record
@@ -198,7 +198,7 @@ func appendRecord(dst []byte, timestampDelta int64, offsetDelta int32, key, valu
 }
 
 // rebuild appends a batch with b's header and other records.
-func rebuild(dst []byte, b Batch, s sifted, setHorizon bool, horizonMS int64) ([]byte, error) {
+func rebuild(dst []byte, b Batch, s filterResult, setHorizon bool, horizonMS int64) ([]byte, error) {
 	start := len(dst)
 	out := append(dst, b[:HeaderSize]...)
 	out, err := Compress(out, s.bytes, b.Codec(), DefaultLevel)

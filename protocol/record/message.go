@@ -209,12 +209,14 @@ func (m Message) inside(set []byte) (messageWalker, error) {
 	if last == nil {
 		return messageWalker{}, fmt.Errorf("compressed message without messages inside: %w", kerr.InvalidRecord)
 	}
-	// Inside of a wrapper of format 1 offsets begin with 0. Some versions of librdkafka always send
-	// wrappers with offset 0.
+	// Inside a wrapper of format 1, offsets are relative. Producers may send any: some versions of
+	// librdkafka give every wrapper offset 0, and pykafka sets all offsets to -1. Kafka only refuses a
+	// wrapper whose offset is neither 0 nor at least that of its last message.
 	if m.Magic() > 0 && m.Offset() != 0 {
-		if w.base = m.Offset() - last.Offset(); w.base < 0 || last.Offset() < 0 {
+		if m.Offset() < last.Offset() {
 			return messageWalker{}, fmt.Errorf("the last message inside has offset %d: %w", last.Offset(), kerr.InvalidRecord)
 		}
+		w.base = m.Offset() - last.Offset()
 	}
 	return w, nil
 }

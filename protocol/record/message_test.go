@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"strings"
 	"testing"
 
@@ -136,6 +137,8 @@ func TestOffsetsInsideOfAWrapper(t *testing.T) {
 		"relative":                 {wrapped(t, Gzip, 12, inner(1, 0), inner(1, 1), inner(1, 2)), []int64{10, 11, 12}},
 		"relative, with a gap":     {wrapped(t, Gzip, 19, inner(1, 3), inner(1, 9)), []int64{13, 19}},
 		"wrapper at 0":             {wrapped(t, Gzip, 0, inner(1, 0), inner(1, 1)), []int64{0, 1}},
+		"all -1, as from pykafka":  {wrapped(t, Gzip, -1, inner(1, -1), inner(1, -1)), []int64{-1, -1}},
+		"negative inside":          {wrapped(t, Gzip, 12, inner(1, -3), inner(1, -2)), []int64{11, 12}},
 		"absolute, as in format 0": {wrapped(t, Gzip, 12, inner(1, 11), inner(1, 12)), []int64{11, 12}},
 		"the wrapper is of format 0": {resummed(wrapped(t, Gzip, 12, inner(0, 3), inner(0, 4)), func(m Message) {
 			copy(m[posMessageContent0:], m[posMessageContent1:])
@@ -199,7 +202,8 @@ func badMessages(t testing.TB) map[string]Message {
 		"LZ4 of format 0 cut off": testMessage(0, byte(LZ4), 0, goldenTime, nil, []byte{4, 0x22, 0x4d, 0x18, 0x68, 0x40, 1, 2, 3}),
 		"wrapper inside":          wrapped(t, Gzip, 5, wrapped(t, Gzip, 0, one)),
 		"offset of the wrapper":   wrapped(t, Gzip, 1, testMessage(1, 0, 2, goldenTime, nil, nil)),
-		"negative offset inside":  wrapped(t, Gzip, 1, testMessage(1, 0, -2, goldenTime, nil, nil)),
+		"wrapper at -1":           wrapped(t, Gzip, -1, one),
+		"lowest offset":           wrapped(t, Gzip, math.MinInt64, testMessage(1, 0, 1, goldenTime, nil, nil)),
 	}
 }
 

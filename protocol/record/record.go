@@ -82,6 +82,13 @@ func (r Record) Headers() iter.Seq[Header] {
 	}
 }
 
+// Cut reads the first record of an uncompressed payload, and returns the rest. ok is false if the
+// record is malformed.
+func Cut(payload []byte) (r Record, rest []byte, ok bool) {
+	rest, ok = nextRecord(payload, &r)
+	return r, rest, ok
+}
+
 // walker reads the records of an uncompressed payload one by one.
 type walker struct {
 	rest []byte

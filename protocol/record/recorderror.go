@@ -51,8 +51,8 @@ func (e *InvalidRecordError) Text() string {
 // thousand records without keys would get a response larger than itself.
 const maxRecordErrors = 1000
 
-// recordFaults collects the errors in a batch's records.
-type recordFaults struct {
+// errorList collects the errors in a batch's records.
+type errorList struct {
 	errors       []RecordError
 	total        int
 	keysMissing  int
@@ -61,27 +61,27 @@ type recordFaults struct {
 
 // The texts are Kafka's.
 
-func (f *recordFaults) keyMissing(index int32, r *LeaderRules) {
+func (f *errorList) keyMissing(index int32, r *LeaderRules) {
 	f.keysMissing++
 	f.add(index, func() string {
 		return fmt.Sprintf("Compacted topic cannot accept message without key in topic partition %v", r.Partition)
 	})
 }
 
-func (f *recordFaults) otherFormat(index int32, inner, outer int8, r *LeaderRules) {
+func (f *errorList) otherFormat(index int32, inner, outer int8, r *LeaderRules) {
 	f.add(index, func() string {
 		return fmt.Sprintf("Record's magic %d does not match outer magic %d in topic partition %v", inner, outer, r.Partition)
 	})
 }
 
-func (f *recordFaults) logAppendTime(index int32) {
+func (f *errorList) logAppendTime(index int32) {
 	f.anyTimestamp = true
 	f.add(index, func() string {
 		return "Invalid timestamp type in message. Producer should not set timestamp type to LogAppendTime."
 	})
 }
 
-func (f *recordFaults) timestampOutOfRange(index int32, timestamp, offset int64, r *LeaderRules) {
+func (f *errorList) timestampOutOfRange(index int32, timestamp, offset int64, r *LeaderRules) {
 	f.anyTimestamp = true
 	f.add(index, func() string {
 		return fmt.Sprintf("Timestamp %d of message with offset %d is out of range. The timestamp should be within [%d, %d]",
@@ -90,13 +90,13 @@ func (f *recordFaults) timestampOutOfRange(index int32, timestamp, offset int64,
 }
 
 // add counts an error, and describes it unless there are too many.
-func (f *recordFaults) add(index int32, describe func() string) {
+func (f *errorList) add(index int32, describe func() string) {
 	if f.total++; len(f.errors) < maxRecordErrors {
 		f.errors = append(f.errors, RecordError{index, describe()})
 	}
 }
 
-func (f *recordFaults) err() error {
+func (f *errorList) err() error {
 	if f.total == 0 {
 		return nil
 	}

@@ -30,7 +30,7 @@ func recordedSets(t testing.TB) [][]byte {
 			}
 		}
 	}
-	for _, frame := range traffic.Replies(t, int16(protocol.Fetch)) {
+	for _, frame := range traffic.Responses(t, int16(protocol.Fetch)) {
 		resp := kmsg.NewPtrFetchResponse()
 		resp.Version = frame.Version
 		header := 4

@@ -124,29 +124,29 @@ func (r *LeaderRules) convertMessage(to *Builder, m Message) error {
 }
 
 func (r *LeaderRules) convertRecords(to *Builder, m Message, w *messageWalker) error {
-	var faults recordFaults
+	var errs errorList
 	for i := int32(0); ; i++ {
 		rec, more, err := w.next()
 		if err != nil {
 			return err
 		}
 		if !more {
-			return faults.err()
+			return errs.err()
 		}
 		if w.wrapper != nil {
 			if inner := rec.message.Magic(); inner != m.Magic() {
-				faults.otherFormat(i, inner, m.Magic(), r)
+				errs.otherFormat(i, inner, m.Magic(), r)
 				continue
 			}
 			if err := rec.message.CheckCRC(); err != nil {
 				return err
 			}
 		}
-		r.checkRecord(&faults, i, rec.Key, rec.Timestamp, rec.Offset, m.TimestampType())
+		r.checkRecord(&errs, i, rec.Key, rec.Timestamp, rec.Offset, m.TimestampType())
 		if rec.Timestamp < NoTimestamp {
 			return fmt.Errorf("timestamp %d: %w", rec.Timestamp, kerr.InvalidTimestamp)
 		}
-		if faults.total == 0 { // otherwise the batch is refused anyway
+		if errs.total == 0 { // otherwise the batch is refused anyway
 			to.Append(rec.Timestamp, rec.Key, rec.Value)
 		}
 	}

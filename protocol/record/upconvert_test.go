@@ -55,6 +55,25 @@ func TestValidateConvertsSets(t *testing.T) {
 	}
 }
 
+// The broker assigns the offsets, so those of the producer do not matter. pykafka sets all to -1.
+func TestValidateIgnoresOffsetsOfMessages(t *testing.T) {
+	for _, codec := range []Codec{Gzip, Snappy, LZ4} {
+		for _, offsets := range [][3]int64{{-1, -1, -1}, {0, -1, -1}, {1, -1, -1}, {-1, -3, -2}, {7, 7, 7}} {
+			set := wrapped(t, codec, offsets[0],
+				testMessage(1, 0, offsets[1], goldenTime, nil, []byte("a")), testMessage(1, 0, offsets[2], goldenTime, nil, []byte("b")))
+			b, _, err := ValidateForLeader(set, rules(produceVersion(2)))
+			if err != nil {
+				t.Errorf("%v with the offsets %v: %v", codec, offsets, err)
+				continue
+			}
+			want := fmt.Sprintf("0@%d:%s=%s 1@%[1]d:%[2]s=%[4]s ", goldenTime, quoted(nil), quoted([]byte("a")), quoted([]byte("b")))
+			if got := batchContent(t, b); got != want {
+				t.Errorf("%v with the offsets %v: %s\nwant %s", codec, offsets, got, want)
+			}
+		}
+	}
+}
+
 func TestValidateConvertsToTheTopicsRules(t *testing.T) {
 	for _, g := range goldenSets {
 		for _, codec := range []Codec{None, Gzip, Zstd} {

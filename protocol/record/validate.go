@@ -54,6 +54,10 @@ type LeaderRules struct {
 	// decompressed only if the result depends on its records.
 	Full            bool
 	MaxDecompressed int // bytes; 0 means what MaxDecompressed gives
+
+	// BuiltHere means that this process has just built the batch. Its checksum is not verified, and its
+	// records are read only if a rule needs them.
+	BuiltHere bool
 }
 
 // ValidateForLeader checks the bytes of one partition in a Produce request, and returns the batch
@@ -137,8 +141,10 @@ func (r *LeaderRules) checkBytes(b Batch) error {
 	if err := r.checkSize(b); err != nil {
 		return err
 	}
-	if err := b.CheckCRC(); err != nil {
-		return err
+	if !r.BuiltHere {
+		if err := b.CheckCRC(); err != nil {
+			return err
+		}
 	}
 	if b.Codec() > Zstd {
 		return fmt.Errorf("%v: %w", b.Codec(), kerr.UnsupportedCompressionType)
@@ -185,7 +191,7 @@ func (r *LeaderRules) checkRecords(b Batch) (Batch, error) {
 	if r.mustOpen(b, target) {
 		rebuilt := Batch(nil)
 		err := r.open(b, target, func(payload []byte) error {
-			seen, err := r.survey(b, payload)
+			seen, err := r.scanRecords(b, payload)
 			if err != nil {
 				return err
 			}
@@ -211,7 +217,7 @@ func (r *LeaderRules) checkRecords(b Batch) (Batch, error) {
 // header does not tell enough.
 func (r *LeaderRules) mustOpen(b Batch, target Codec) bool {
 	switch {
-	case b.Codec() == None, r.Full:
+	case !r.BuiltHere && (b.Codec() == None || r.Full):
 		return true
 	case target != b.Codec():
 		return true // the records must be compressed again
@@ -250,47 +256,47 @@ func (r *LeaderRules) maxDecompressed() int {
 	return r.MaxDecompressed
 }
 
-// survey reads the records, and returns an error if some are invalid.
-func (r *LeaderRules) survey(b Batch, payload []byte) (survey, error) {
-	seen, err := surveyRecords(payload, b.Count(), b.BaseTimestamp())
+// scanRecords reads the records, and returns an error if some are invalid.
+func (r *LeaderRules) scanRecords(b Batch, payload []byte) (recordStats, error) {
+	seen, err := readStats(payload, b.Count(), b.BaseTimestamp())
 	if b.TimestampType() == LogAppendTime { // then all records have the batch's timestamp
 		seen.minTimestamp, seen.maxTimestamp = b.MaxTimestamp(), b.MaxTimestamp()
 	}
-	if err == nil && r.mayHaveFaults(b.TimestampType(), seen) {
-		err = r.findFaults(b, payload)
+	if err == nil && r.mayHaveErrors(b.TimestampType(), seen) {
+		err = r.findErrors(b, payload)
 	}
 	return seen, err
 }
 
-// mayHaveFaults reports whether checkRecord can find an error, given the survey of the batch.
-func (r *LeaderRules) mayHaveFaults(batchType TimestampType, seen survey) bool {
+// mayHaveErrors reports whether checkRecord can find an error, given the statistics of the batch.
+func (r *LeaderRules) mayHaveErrors(batchType TimestampType, seen recordStats) bool {
 	return r.Compacted && !seen.keyed || batchType == LogAppendTime ||
 		r.TimestampType == CreateTime && (r.outOfRange(seen.minTimestamp) || r.outOfRange(seen.maxTimestamp))
 }
 
-// findFaults returns the errors of all invalid records.
-func (r *LeaderRules) findFaults(b Batch, payload []byte) error {
-	var faults recordFaults
+// findErrors returns the errors of all invalid records.
+func (r *LeaderRules) findErrors(b Batch, payload []byte) error {
+	var errs errorList
 	w := walker{rest: payload, left: b.Count()}
 	var rec Record
 	for i := int32(0); w.next(&rec); i++ {
-		r.checkRecord(&faults, i, rec.Key, b.Timestamp(rec), b.Offset(rec), b.TimestampType())
+		r.checkRecord(&errs, i, rec.Key, b.Timestamp(rec), b.Offset(rec), b.TimestampType())
 	}
-	return faults.err() // the survey has checked that all records are there
+	return errs.err() // scanRecords has checked that all records are there
 }
 
-// checkRecord adds the error of record i to faults, if it has one. batchType is the timestamp type
+// checkRecord adds the error of record i to errs, if it has one. batchType is the timestamp type
 // of its batch or message.
-func (r *LeaderRules) checkRecord(faults *recordFaults, i int32, key []byte, timestamp, offset int64, batchType TimestampType) {
+func (r *LeaderRules) checkRecord(errs *errorList, i int32, key []byte, timestamp, offset int64, batchType TimestampType) {
 	switch {
 	case r.Compacted && key == nil:
-		faults.keyMissing(i, r)
+		errs.keyMissing(i, r)
 	case r.TimestampType == CreateTime && timestamp != NoTimestamp:
 		if r.outOfRange(timestamp) {
-			faults.timestampOutOfRange(i, timestamp, offset, r)
+			errs.timestampOutOfRange(i, timestamp, offset, r)
 		}
 	case batchType == LogAppendTime:
-		faults.logAppendTime(i)
+		errs.logAppendTime(i)
 	}
 }
 

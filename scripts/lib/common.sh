@@ -73,7 +73,7 @@ class_archive() {
 }
 
 # java_run JVM LEVEL HEAP CLASS ARG... runs a class of Kafka or ZooKeeper. JVM is the name of one of
-# the arrays above. KAFKA_RELEASE is an older release of Kafka than 3.9.2, see fetch. KAFKA_OPTS has
+# the arrays above. KAFKA_RELEASE is another release of Kafka than 3.9.2, see fetch. KAFKA_OPTS has
 # more options of Java, as in Kafka's own scripts, and MORE_CLASSES a folder with further classes.
 # With ARCHIVE_CLASSES=FILE, the JVM writes an archive of its loaded classes to this file when it ends.
 java_run() {
@@ -87,7 +87,9 @@ java_run() {
   elif [ "$kind" = jvm_for_tests ] && [ -e "$archive" ]; then
     classes=("-XX:SharedArchiveFile=$archive")
   fi
+  # Kafka 4 also starts Log4j 2, which logs nothing here but would complain about the file of Log4j 1.
   # shellcheck disable=SC2086 # these are several words
   exec java "${jvm[@]}" "${classes[@]}" ${KAFKA_OPTS:-} "-Xmx$heap" -Djava.awt.headless=true "-Dgracchus.log.level=$level" \
+    -Dlog4j2.statusLoggerLevel=OFF \
     "-Dlog4j.configuration=file:$scripts/lib/log4j.properties" -cp "$jars/*${MORE_CLASSES:+:$MORE_CLASSES}" "$@"
 }

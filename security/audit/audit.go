@@ -48,7 +48,7 @@ func Open(cfg Config) (*Log, error) {
 	if l.file, err = openFile(cfg.File, cfg.Broker); err != nil {
 		return nil, err
 	}
-	l.out, l.limit.Most = slog.New(slog.NewTextHandler(l.file, nil)), maxLines
+	l.out, l.limit.Max = slog.New(slog.NewTextHandler(l.file, nil)), maxLines
 	return l, nil
 }
 
@@ -87,7 +87,7 @@ func (l *Log) Wants(allowed bool) bool {
 
 // Record writes an event, unless there are too many. The next line then has their number.
 func (l *Log) Record(e *Event) {
-	if !l.Wants(e.Allowed) || !l.limit.Say() {
+	if !l.Wants(e.Allowed) || !l.limit.Allow() {
 		return
 	}
 	what := "denied"
@@ -99,7 +99,7 @@ func (l *Log) Record(e *Event) {
 		slog.String("resource", e.Type.String()+":"+short(e.Name)), slog.String("api", e.API.String()),
 		slog.String("client", short(e.ClientID)), slog.String("listener", e.Listener),
 	}
-	missing := l.limit.Unsaid()
+	missing := l.limit.Suppressed()
 	if l.file != nil {
 		missing += l.file.takeDropped()
 	}

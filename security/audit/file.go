@@ -107,8 +107,8 @@ func (f *file) write(open *os.File, line []byte) *os.File {
 	}
 	if err != nil {
 		f.dropped.Add(1)
-		if f.failures.Say() {
-			f.log.Error("the audit log cannot be written", "error", err)
+		if f.failures.Allow() {
+			f.log.Error("the audit log cannot be written", "err", err)
 		}
 	}
 	return open

@@ -10,13 +10,13 @@ import (
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
-// Account is who logs in, and where.
+// Account is who authenticates, and to which server.
 type Account struct {
 	User, Password string
 	Service, Host  string // as both sides have agreed; for ZooKeeper zookeeper and zk-sasl-md5
 }
 
-// NewClient returns the client's side of one login. The first token is empty, because the server
+// NewClient returns the client's side of one exchange. The first token is empty, because the server
 // speaks first.
 func NewClient(a Account) sasl.Client {
 	return &client{exchange: exchange{user: a.User, password: a.Password, uri: a.Service + "/" + a.Host, cnonce: rand.Text()}}
@@ -29,24 +29,24 @@ type client struct {
 
 func (*client) Mechanism() string { return Mechanism }
 
-func (c *client) Step(answer []byte) (token []byte, done bool, err error) {
+func (c *client) Step(response []byte) (token []byte, done bool, err error) {
 	c.step++
 	switch c.step {
 	case 1:
 		return []byte{}, false, nil
 	case 2:
-		token, err = c.respond(answer)
+		token, err = c.respond(response)
 		return token, false, err
 	case 3:
-		return nil, true, c.check(answer)
+		return nil, true, c.check(response)
 	}
-	return nil, false, errors.New("the DIGEST-MD5 login is over")
+	return nil, false, errors.New("the DIGEST-MD5 exchange is over")
 }
 
-// respond answers the server's challenge.
+// respond computes the response to the server's challenge.
 func (c *client) respond(challenge []byte) ([]byte, error) {
 	if len(challenge) == 0 {
-		return nil, errors.New("the server has not begun a DIGEST-MD5 login: it has no users with passwords")
+		return nil, errors.New("the server has not begun a DIGEST-MD5 exchange: it has no users with passwords")
 	}
 	given, err := parse(challenge)
 	if err != nil {
@@ -73,8 +73,8 @@ func hasAuth(qops string) bool {
 }
 
 // check makes sure that the server knows the password, too.
-func (c *client) check(answer []byte) error {
-	given, err := parse(answer)
+func (c *client) check(response []byte) error {
+	given, err := parse(response)
 	if err != nil {
 		return err
 	}

@@ -24,18 +24,18 @@ func TestExample(t *testing.T) {
 
 var users = Users{Service: "zookeeper", Host: "zk-sasl-md5", Passwords: map[string]string{"kafka": "secret", `o"d\d`: "ключ", "é": "é"}}
 
-// login lets both sides talk to each other. change may alter what the client sends.
-func login(c sasl.Client, s sasl.Server, change func(string) string) error {
-	var answer []byte
+// authenticate lets both sides talk to each other. change may alter what the client sends.
+func authenticate(c sasl.Client, s sasl.Server, change func(string) string) error {
+	var response []byte
 	for {
-		token, finished, err := c.Step(answer)
+		token, finished, err := c.Step(response)
 		if err != nil {
 			return err
 		}
 		if finished {
 			return nil
 		}
-		if answer, _, err = s.Step([]byte(change(string(token)))); err != nil {
+		if response, _, err = s.Step([]byte(change(string(token)))); err != nil {
 			return err
 		}
 	}
@@ -43,17 +43,17 @@ func login(c sasl.Client, s sasl.Server, change func(string) string) error {
 
 func unchanged(token string) string { return token }
 
-func TestLogin(t *testing.T) {
+func TestExchange(t *testing.T) {
 	for user, password := range users.Passwords {
 		s := users.NewServer()
-		err := login(NewClient(Account{user, password, "zookeeper", "zk-sasl-md5"}), s, unchanged)
+		err := authenticate(NewClient(Account{user, password, "zookeeper", "zk-sasl-md5"}), s, unchanged)
 		if err != nil || s.Identity().Principal != security.User(user) {
 			t.Errorf("%s: %v, %v", user, s.Identity(), err)
 		}
 	}
 }
 
-func TestRefusedLogins(t *testing.T) {
+func TestRefusedExchanges(t *testing.T) {
 	replace := func(old, with string) func(string) string {
 		return func(token string) string { return strings.Replace(token, old, with, 1) }
 	}
@@ -72,7 +72,7 @@ func TestRefusedLogins(t *testing.T) {
 		"no closing quote":  {Account{"kafka", "secret", "zookeeper", "zk-sasl-md5"}, replace(`",nc`, ",nc"), errMalformed},
 		"a directive twice": {Account{"kafka", "secret", "zookeeper", "zk-sasl-md5"}, replace("nc=", `username="x",nc=`), errMalformed},
 	} {
-		if err := login(NewClient(tt.account), users.NewServer(), tt.change); !errors.Is(err, tt.want) {
+		if err := authenticate(NewClient(tt.account), users.NewServer(), tt.change); !errors.Is(err, tt.want) {
 			t.Errorf("%s: %v, want %v", name, err, tt.want)
 		}
 	}

@@ -1,6 +1,6 @@
 // Package digestmd5 implements the SASL mechanism DIGEST-MD5 (RFC 2831) as ZooKeeper uses it: the
-// broker logs in to a ZooKeeper with a name and a password, and the embedded ZooKeeper checks such
-// logins. Kafka's own listeners do not have this mechanism.
+// broker authenticates to a ZooKeeper with a name and a password, and the embedded ZooKeeper checks such
+// passwords. Kafka's own listeners do not have this mechanism.
 //
 // MD5 protects the password badly on a network that others can read. Use TLS there.
 package digestmd5
@@ -14,14 +14,14 @@ import (
 // Mechanism is the name of the mechanism.
 const Mechanism = "DIGEST-MD5"
 
-// exchange has the values of one login that both sides hash.
+// exchange has the values of one authentication that both sides hash.
 type exchange struct {
 	user, password, authzid string
 	realm, nonce, cnonce    string
 	uri                     string // service/host
 }
 
-// count is the only request counter: each login has a nonce of its own.
+// count is the only request counter: each exchange has a nonce of its own.
 const count = "00000001"
 
 // proof returns what the client sends to prove that it knows the password.

@@ -17,7 +17,7 @@ type Users struct {
 	Service, Host string            // see Account
 }
 
-// NewServer returns the server's side of one login.
+// NewServer returns the server's side of one exchange.
 func (u Users) NewServer() sasl.Server {
 	return &server{users: u, exchange: exchange{realm: u.Host, uri: u.Service + "/" + u.Host, nonce: rand.Text()}}
 }
@@ -28,7 +28,7 @@ type server struct {
 	step int
 }
 
-func (s *server) Step(token []byte) (answer []byte, done bool, err error) {
+func (s *server) Step(token []byte) (response []byte, done bool, err error) {
 	s.step++
 	switch {
 	case s.step == 1 && len(token) == 0:
@@ -39,7 +39,7 @@ func (s *server) Step(token []byte) (answer []byte, done bool, err error) {
 		}
 		return []byte("rspauth=" + s.serverProof()), true, nil
 	}
-	return nil, false, errors.New("a DIGEST-MD5 login begins with an empty token, and has two")
+	return nil, false, errors.New("a DIGEST-MD5 exchange begins with an empty token, and has two")
 }
 
 // check checks the client's response.
@@ -52,7 +52,7 @@ func (s *server) check(response []byte) error {
 		return fmt.Errorf("%w: only the qop auth was offered", errMalformed)
 	}
 	if given["nonce"] != s.nonce || given["nc"] != count || given["cnonce"] == "" || !strings.EqualFold(given["digest-uri"], s.uri) || given["realm"] != s.realm {
-		return fmt.Errorf("%w: the response does not belong to this login", errMalformed)
+		return fmt.Errorf("%w: the response does not belong to this exchange", errMalformed)
 	}
 	s.user, s.cnonce, s.authzid, s.uri = given["username"], given["cnonce"], given["authzid"], given["digest-uri"]
 	var known bool

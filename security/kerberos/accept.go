@@ -23,8 +23,8 @@ import (
 
 // accepted is the result of a client's first token.
 type accepted struct {
-	client principal
-	reply  []byte // nil if the client does not want one
+	client   principal
+	response []byte // nil if the client does not want one
 	wrapping
 }
 
@@ -35,7 +35,7 @@ func refuse(format string, args ...any) error {
 
 // accept checks the ticket of a client, and its proof that the ticket is its own.
 func (a *Account) accept(token []byte, now time.Time) (*accepted, error) {
-	message, err := unframe(token, tokenRequest)
+	message, err := unframe(token, tokenAPReq)
 	if err != nil {
 		return nil, refuse("%w", err)
 	}
@@ -71,7 +71,7 @@ func (a *Account) accept(token []byte, now time.Time) (*accepted, error) {
 		return nil, err
 	}
 	if !a.replays.isNew(request.EncryptedAuthenticator.Cipher, made, now, 2*a.conf.clockSkew) {
-		return nil, fmt.Errorf("%w: the login of %s was there already", sasl.ErrTryAgain, client)
+		return nil, fmt.Errorf("%w: the authenticator of %s is a replay", sasl.ErrTryAgain, client)
 	}
 	result := &accepted{client: client, wrapping: wrapping{key: part.Key, acceptor: true, sequence: uint64(uint32(proof.SeqNumber))}}
 	if len(proof.SubKey.KeyValue) > 0 {
@@ -81,7 +81,7 @@ func (a *Account) accept(token []byte, now time.Time) (*accepted, error) {
 		return nil, refuse("%w", err)
 	}
 	if flags&gssapi.ContextFlagMutual != 0 {
-		err = result.answer(part.Key, proof)
+		err = result.respond(part.Key, proof)
 	}
 	return result, err
 }
@@ -90,14 +90,9 @@ func (a *Account) accept(token []byte, now time.Time) (*accepted, error) {
 // for another name of the service, if the key is the same.
 func (a *Account) openTicket(t messages.Ticket, now time.Time) (part messages.EncTicketPart, err error) {
 	if err := a.keys.refresh(); err != nil {
-		a.logger.Warn("the keytab cannot be read again; the keys that are known are used", "error", err)
+		a.logger.Warn("the keytab cannot be read again; the keys that are known are used", "err", err)
 	}
-	k, ok := a.keys.find(t.EncPart.EType, t.EncPart.KVNO)
-	if !ok {
-		return part, refuse("the ticket for %s needs a key of encryption type %d and version %d, which keytab %s does not have for %s",
-			serviceOf(t), t.EncPart.EType, t.EncPart.KVNO, a.keys.path, a.name)
-	}
-	secret, err := a.conf.accepted.decrypt(t.EncPart, k, keyusage.KDC_REP_TICKET)
+	secret, err := a.keys.decrypt(t.EncPart, keyusage.KDC_REP_TICKET)
 	if err != nil {
 		return part, refuse("the ticket for %s is not for %s, or the keytab is out of date: %w", serviceOf(t), a.name, err)
 	}
@@ -136,13 +131,13 @@ func contextFlags(c types.Checksum) (int, error) {
 	return int(binary.LittleEndian.Uint32(c.Checksum[20:])), nil
 }
 
-// answer makes the reply that proves to the client that this account has the service's key. It has
+// respond makes the response that proves to the client that this account has the service's key. It has
 // a new key for the messages that follow, if they can say that they use it.
-func (r *accepted) answer(session types.EncryptionKey, proof types.Authenticator) error {
+func (r *accepted) respond(session types.EncryptionKey, proof types.Authenticator) error {
 	var first [4]byte
 	_, _ = rand.Read(first[:])                                  // never fails
 	r.sequence = uint64(binary.BigEndian.Uint32(first[:]) >> 2) // below 2^30: some read it as signed
-	part := apReplyPart{Time: proof.CTime.UTC(), Microseconds: proof.Cusec, Sequence: int64(r.sequence)}
+	part := encAPRepPart{Time: proof.CTime.UTC(), Microseconds: proof.Cusec, Sequence: int64(r.sequence)}
 	if !isOld(r.key) {
 		var err error
 		if r.key, err = newKey(session); err != nil {
@@ -158,18 +153,18 @@ func (r *accepted) answer(session types.EncryptionKey, proof types.Authenticator
 	if err != nil {
 		return err
 	}
-	message, err := asn1.MarshalWithParams(apReply{iana.PVNO, msgtype.KRB_AP_REP, encrypted}, "application,explicit,tag:15")
+	message, err := asn1.MarshalWithParams(apRep{iana.PVNO, msgtype.KRB_AP_REP, encrypted}, "application,explicit,tag:15")
 	if err != nil {
 		return err
 	}
-	r.reply, err = frame(tokenReply, message)
+	r.response, err = frame(tokenAPRep, message)
 	return err
 }
 
 // The layers that SASL can put around all later messages. Kafka uses none: TLS does this.
 const noLayer = 1
 
-// server is the server's side of one login.
+// server is the server's side of one exchange.
 type server struct {
 	account *Account
 
@@ -181,26 +176,26 @@ type server struct {
 // offer is what the server supports: no layer. Java's server sends the same size of messages.
 var offer = []byte{noLayer, 1, 0, 0}
 
-func (s *server) Step(token []byte) (answer []byte, done bool, err error) {
+func (s *server) Step(token []byte) (response []byte, done bool, err error) {
 	switch {
 	case s.accepted == nil:
 		if s.accepted, err = s.account.accept(token, time.Now()); err != nil {
 			return nil, false, err
 		}
-		if s.accepted.reply != nil {
-			return s.accepted.reply, false, nil
+		if s.accepted.response != nil {
+			return s.accepted.response, false, nil
 		}
 	case !s.offered:
 		if len(token) > 0 {
-			return nil, false, refuse("the client has answered the reply with more than an empty token")
+			return nil, false, refuse("the client has responded to the AP-REP with more than an empty token")
 		}
 	default:
 		err = s.finish(token)
 		return nil, err == nil, err
 	}
 	s.offered = true
-	answer, err = s.accepted.wrap(offer)
-	return answer, false, err
+	response, err = s.accepted.wrap(offer)
+	return response, false, err
 }
 
 // finish checks the layer that the client has chosen. A name may follow it, as whom the client wants

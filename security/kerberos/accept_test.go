@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,7 +26,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
-// TestBothSides lets our client log in at our server with each encryption type.
+// TestBothSides lets our client authenticate to our server with each encryption type.
 func TestBothSides(t *testing.T) {
 	all := testConf()
 	all.accepted = slices.Concat(strong, weak)
@@ -42,22 +43,22 @@ func TestBothSides(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := account.NewServer()
-		var answer []byte
+		var response []byte
 		for {
-			token, sent, err := c.Step(answer)
+			token, sent, err := c.Step(response)
 			if err != nil {
 				t.Fatal(err)
 			}
 			var done bool
-			if answer, done, err = s.Step(token); err != nil || done != sent {
+			if response, done, err = s.Step(token); err != nil || done != sent {
 				t.Fatalf("encryption type %d: done %v, %v", encryption, done, err)
 			}
 			if done {
 				break
 			}
 		}
-		if got := s.Identity().Principal; got != security.User("alice") || len(answer) != 0 {
-			t.Errorf("%v is logged in, answer %x", got, answer)
+		if got := s.Identity().Principal; got != security.User("alice") || len(response) != 0 {
+			t.Errorf("%v is authenticated, response %x", got, response)
 		}
 	}
 }
@@ -94,33 +95,33 @@ func (r *request) token(t testing.TB) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := frame(tokenRequest, message)
+	token, err := frame(tokenAPReq, message)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return token
 }
 
-// TestMutual checks the reply to a client that wants one, as librdkafka does. gokrb5 decodes it.
+// TestMutual checks the response to a client that wants one, as librdkafka does. gokrb5 decodes it.
 func TestMutual(t *testing.T) {
 	table := principals(t, aes256, 1, map[string]string{brokerName: "secret"})
 	account := openAccount(t, brokerName, table, Env{})
 	now := time.Now()
 	r := newRequest(t, ticketFor(t, "alice", brokerName, table, aes256, now, now.Add(time.Hour)), gssapi.ContextFlagMutual)
 	s := account.NewServer()
-	answer, done, err := s.Step(r.token(t))
+	response, done, err := s.Step(r.token(t))
 	if err != nil || done {
 		t.Fatal(done, err)
 	}
-	message, err := unframe(answer, tokenReply)
+	message, err := unframe(response, tokenAPRep)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var reply messages.APRep
-	if err := reply.Unmarshal(message); err != nil {
+	var rep messages.APRep
+	if err := rep.Unmarshal(message); err != nil {
 		t.Fatal(err)
 	}
-	secret, err := crypto.DecryptEncPart(reply.EncPart, r.ticket.key, keyusage.AP_REP_ENCPART)
+	secret, err := crypto.DecryptEncPart(rep.EncPart, r.ticket.key, keyusage.AP_REP_ENCPART)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -129,13 +130,13 @@ func TestMutual(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !part.CTime.Equal(r.proof.CTime.Truncate(time.Second)) || part.Cusec != r.proof.Cusec || len(part.Subkey.KeyValue) != 32 {
-		t.Errorf("reply %+v to the proof of %v and %d µs", part, r.proof.CTime, r.proof.Cusec)
+		t.Errorf("response %+v to the proof of %v and %d µs", part, r.proof.CTime, r.proof.Cusec)
 	}
-	if answer, _, err = s.Step(nil); err != nil {
+	if response, _, err = s.Step(nil); err != nil {
 		t.Fatal(err)
 	}
 	var wrapped gssapi.WrapToken
-	if err := wrapped.Unmarshal(answer, true); err != nil {
+	if err := wrapped.Unmarshal(response, true); err != nil {
 		t.Fatal(err)
 	}
 	if ok, err := wrapped.Verify(part.Subkey, keyusage.GSSAPI_ACCEPTOR_SEAL); !ok {
@@ -200,9 +201,9 @@ func TestRefusedTickets(t *testing.T) {
 	}
 }
 
-// TestReplayedLogin checks that a recorded token does not work again, and that the client hears
+// TestReplayedToken checks that a recorded token does not work again, and that the client hears
 // nothing that stops it from trying again with a new one.
-func TestReplayedLogin(t *testing.T) {
+func TestReplayedToken(t *testing.T) {
 	table := principals(t, aes256, 1, map[string]string{brokerName: "secret"})
 	account := openAccount(t, brokerName, table, Env{})
 	now := time.Now()
@@ -235,7 +236,7 @@ func TestReplayCache(t *testing.T) {
 	is(false, "a", 0, 2*period-1)
 	is(true, "c", 2*period, 2*period) // a is dropped, and too old anyway
 	is(false, "b", period, 2*period)
-	// More logins than fit: those that were dropped cannot come back.
+	// More authenticators than fit: those that were dropped cannot come back.
 	is(true, "d", 2*period+1, 2*period+1)
 	is(true, "e", 2*period+2, 2*period+2)
 	is(true, "f", 2*period+3, 2*period+3)
@@ -245,7 +246,7 @@ func TestReplayCache(t *testing.T) {
 	is(false, "h", 2*period+1, 2*period+5) // as old as one that was dropped
 	is(true, "i", 2*period+5, 2*period+5)
 	if n := len(c.newer.seen) + len(c.older.seen); n > 4 {
-		t.Errorf("%d logins are remembered", n)
+		t.Errorf("%d authenticators are remembered", n)
 	}
 }
 
@@ -307,5 +308,50 @@ func TestWrongKeytabs(t *testing.T) {
 	}
 	if _, err := parseKeytab(content[:len(content)-9], principal{}, strong); err == nil || len(err.Error()) > 100 {
 		t.Errorf("cut off: %v", err)
+	}
+}
+
+// ktutil addent -k 1 writes the right key under a version that the KDC does not have.
+func TestKeyWithAnotherVersion(t *testing.T) {
+	kdc := &fakeKDC{t: t, table: principals(t, aes256, 1, everybody), lifetime: time.Hour}
+	for what, versions := range map[string]map[uint8]string{
+		"the only key":                    {7: "secret"},
+		"a wrong key with the version":    {1: "wrong", 7: "secret"},
+		"a wrong key with a later number": {2: "secret", 7: "wrong"},
+	} {
+		table := principals(t, aes256, 1, nil)
+		for version, password := range versions {
+			table.Entries = append(table.Entries, principals(t, aes256, version, map[string]string{brokerName: password}).Entries...)
+		}
+		account := openAccount(t, brokerName, table, Env{Dial: kdc.dial})
+		now := time.Now()
+		if _, _, err := account.NewServer().Step(newRequest(t, ticketFor(t, "alice", brokerName, kdc.table, aes256, now, now.Add(time.Hour)), 0).token(t)); err != nil {
+			t.Errorf("%s, as a server: %v", what, err)
+		}
+		if _, err := account.NewClient(t.Context(), "kafka", "other.example.com"); err != nil {
+			t.Errorf("%s, as a client: %v", what, err)
+		}
+		// The KDC may lock the account after some wrong keys, so the right one is tried first from now on.
+		kdc.requests()
+		if _, err := account.requestTGT(t.Context()); err != nil || len(kdc.requests()) != 2 {
+			t.Errorf("%s: the second ticket has failed, or took several attempts: %v", what, err)
+		}
+	}
+}
+
+func TestKeytabWithOldModificationTime(t *testing.T) {
+	account := openAccount(t, brokerName, principals(t, aes256, 1, map[string]string{brokerName: "old"}), Env{})
+	info, err := os.Stat(account.keys.path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	table := principals(t, aes256, 1, map[string]string{brokerName: "new"})
+	writeKeytab(t, account.keys.path, table)
+	if err := os.Chtimes(account.keys.path, info.ModTime(), info.ModTime()); err != nil {
+		t.Fatal(err)
+	}
+	now := time.Now()
+	if _, _, err := account.NewServer().Step(newRequest(t, ticketFor(t, "alice", brokerName, table, aes256, now, now.Add(time.Hour)), 0).token(t)); err != nil {
+		t.Error(err)
 	}
 }

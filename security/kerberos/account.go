@@ -21,7 +21,7 @@ type Env struct {
 	HostNames func(ctx context.Context, address string) ([]string, error)
 	// Replays is shared by accounts that may have the same keys. Default: a new one.
 	Replays *ReplayCache
-	// Logger is for problems that do not stop a login. Default: none.
+	// Logger is for problems that do not stop authentication. Default: none.
 	Logger *slog.Logger
 }
 
@@ -38,7 +38,7 @@ type Account struct {
 
 	mu       sync.Mutex // not held during requests
 	tgt      ticket
-	services map[principal]ticket // for the time when no KDC answers
+	services map[principal]ticket // for the time when no KDC responds
 }
 
 // Open reads krb5.conf and the keytab of an account. It asks no KDC.
@@ -98,7 +98,7 @@ func keytabPath(path string) string {
 	return path
 }
 
-// NewClient returns the client's side of a login at a service on a host. host is the name or the
+// NewClient returns the client's side of an exchange with a service on a host. host is the name or the
 // address that the connection was made to.
 func (a *Account) NewClient(ctx context.Context, service, host string) (sasl.Client, error) {
 	host = a.fullName(ctx, host)
@@ -138,5 +138,5 @@ func (a *Account) fullName(ctx context.Context, host string) string {
 	return host
 }
 
-// NewServer returns the server's side of a login.
+// NewServer returns the server's side of an exchange.
 func (a *Account) NewServer() sasl.Server { return &server{account: a} }

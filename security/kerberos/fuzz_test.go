@@ -12,35 +12,35 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/traffic"
 )
 
-// recordedLogin is the first token of a real client, with a ticket from a real KDC.
-type recordedLogin struct {
+// recordedToken is the first token of a real client, with a ticket from a real KDC.
+type recordedToken struct {
 	client string
 	token  []byte
 	at     time.Time
 }
 
-// recordedLogins returns the logins, and the account of the service that the tickets are for.
-func recordedLogins(f *testing.F) (*Account, []recordedLogin) {
+// recordedTokens returns the tokens, and the account of the service that the tickets are for.
+func recordedTokens(f *testing.F) (*Account, []recordedToken) {
 	f.Helper()
 	account, err := open(config.Kerberos{Principal: "kafka/localhost@GRACCHUS.TEST", KeyTab: "testdata/kafka.keytab"}, testConf(), Env{})
 	if err != nil {
 		f.Fatal(err)
 	}
-	var logins []recordedLogin
+	var logins []recordedToken
 	for _, line := range traffic.Lines(f, "testdata/logins.txt") {
 		at, err := time.Parse(time.RFC3339, line[2])
 		if err != nil {
 			f.Fatal(err)
 		}
-		logins = append(logins, recordedLogin{line[0], []byte(line[1]), at})
+		logins = append(logins, recordedToken{line[0], []byte(line[1]), at})
 	}
 	return account, logins
 }
 
 // request decodes the token.
-func (l recordedLogin) request(f *testing.F) (r messages.APReq) {
+func (l recordedToken) request(f *testing.F) (r messages.APReq) {
 	f.Helper()
-	message, err := unframe(l.token, tokenRequest)
+	message, err := unframe(l.token, tokenAPReq)
 	if err == nil {
 		err = r.Unmarshal(message)
 	}
@@ -56,15 +56,15 @@ func tokenOf(t testing.TB, r messages.APReq) []byte {
 	if err != nil {
 		t.Fatal(err)
 	}
-	token, err := frame(tokenRequest, message)
+	token, err := frame(tokenAPReq, message)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return token
 }
 
-// tryLogin sends a first token, and then the same one as the last token. Nobody may log in so.
-func tryLogin(t *testing.T, account *Account, token []byte, at time.Time) {
+// tryToken sends a first token, and then the same one as the last token. Nobody may authenticate so.
+func tryToken(t *testing.T, account *Account, token []byte, at time.Time) {
 	t.Helper()
 	account.replays = NewReplayCache() // so that a changed token with the same proof gets as far as the first one
 	first, err := account.accept(token, at)
@@ -75,13 +75,13 @@ func tryLogin(t *testing.T, account *Account, token []byte, at time.Time) {
 		t.Errorf("%v has the ticket of alice", first.client)
 	}
 	if _, done, _ := (&server{account: account, accepted: first, offered: true}).Step(token); done {
-		t.Error("logged in with a wrong last token")
+		t.Error("authenticated with a wrong last token")
 	}
 }
 
 // FuzzServer sends anything as the first token, and as the parts that gokrb5 decodes.
 func FuzzServer(f *testing.F) {
-	account, logins := recordedLogins(f)
+	account, logins := recordedTokens(f)
 	at := logins[0].at // the tickets are valid for a day
 	for _, login := range logins {
 		if _, err := account.accept(login.token, at); err != nil {
@@ -99,12 +99,12 @@ func FuzzServer(f *testing.F) {
 			f.Add(tokenOf(f, r))
 		}
 	}
-	f.Fuzz(func(t *testing.T, token []byte) { tryLogin(t, account, token, at) })
+	f.Fuzz(func(t *testing.T, token []byte) { tryToken(t, account, token, at) })
 }
 
 // FuzzAuthenticator is a client with a valid ticket that encrypts anything as its proof.
 func FuzzAuthenticator(f *testing.F) {
-	account, logins := recordedLogins(f)
+	account, logins := recordedTokens(f)
 	r, at := logins[0].request(f), logins[0].at
 	for _, login := range logins {
 		r := login.request(f)
@@ -129,6 +129,6 @@ func FuzzAuthenticator(f *testing.F) {
 		if r.EncryptedAuthenticator, err = crypto.GetEncryptedData(proof, part.Key, keyusage.AP_REQ_AUTHENTICATOR, 0); err != nil {
 			t.Fatal(err)
 		}
-		tryLogin(t, account, tokenOf(t, r), at)
+		tryToken(t, account, tokenOf(t, r), at)
 	})
 }

@@ -92,7 +92,7 @@ func ticketFor(t testing.TB, client, service string, table *keytab.Keytab, encry
 	return ticket{Ticket: made, key: session, from: from, until: until}
 }
 
-// fakeKDC answers requests with tickets, or as the test says.
+// fakeKDC responds to requests with tickets, or as the test says.
 type fakeKDC struct {
 	t     *testing.T
 	table *keytab.Keytab    // all principals
@@ -136,12 +136,12 @@ func (k *fakeKDC) dial(context.Context, string) (net.Conn, error) {
 		if _, err := io.ReadFull(server, request); err != nil {
 			return
 		}
-		reply, err := k.answer(request)
+		response, err := k.respond(request)
 		if err != nil {
 			k.t.Errorf("KDC: %v", err)
 			return
 		}
-		_, _ = server.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(reply))), reply...))
+		_, _ = server.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...))
 	}()
 	return client, nil
 }
@@ -154,7 +154,7 @@ func (k *fakeKDC) refuse(code int32, data []byte) ([]byte, error) {
 	return e.Marshal()
 }
 
-func (k *fakeKDC) answer(request []byte) ([]byte, error) {
+func (k *fakeKDC) respond(request []byte) ([]byte, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	var as messages.ASReq
@@ -217,7 +217,7 @@ func (k *fakeKDC) answer(request []byte) ([]byte, error) {
 	return (&messages.TGSRep{KDCRepFields: fields}).Marshal()
 }
 
-// issue makes a ticket and the reply that has it. The caller holds mu.
+// issue makes a ticket and the response that has it. The caller holds mu.
 func (k *fakeKDC) issue(body messages.KDCReqBody, client string, own types.EncryptionKey, usage uint32, kind int) (messages.KDCRepFields, error) {
 	now := time.Now().UTC().Truncate(time.Second)
 	until := now.Add(k.lifetime)

@@ -12,14 +12,14 @@ import (
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// initiator is the client's side of one login.
+// initiator is the client's side of one exchange.
 type initiator struct {
 	first []byte
 	wrapping
 	step int
 }
 
-// newInitiator makes the first token for a ticket. Like Java, it does not ask for a reply: the
+// newInitiator makes the first token for a ticket. Like Java, it does not ask for a response: the
 // signature of the server's offer proves that the server has the key.
 func newInitiator(client principal, t ticket) (*initiator, error) {
 	proof, err := types.NewAuthenticator(client.Realm, client.wire(nametype.KRB_NT_PRINCIPAL))
@@ -41,24 +41,24 @@ func newInitiator(client principal, t ticket) (*initiator, error) {
 	if err != nil {
 		return nil, err
 	}
-	first, err := frame(tokenRequest, message)
+	first, err := frame(tokenAPReq, message)
 	return &initiator{first: first, wrapping: wrapping{key: proof.SubKey, sequence: uint64(proof.SeqNumber)}}, err
 }
 
 func (*initiator) Mechanism() string { return Mechanism }
 
-func (i *initiator) Step(answer []byte) (token []byte, done bool, err error) {
+func (i *initiator) Step(response []byte) (token []byte, done bool, err error) {
 	i.step++
 	switch i.step {
 	case 1:
 		return i.first, false, nil
 	case 2:
-		if len(answer) == 0 {
-			return nil, false, errors.New("the server has not answered the Kerberos ticket: it has no logins with Kerberos")
+		if len(response) == 0 {
+			return nil, false, errors.New("the server has not responded to the Kerberos ticket: it does not use Kerberos")
 		}
-		offered, err := i.unwrap(answer)
+		offered, err := i.unwrap(response)
 		if err != nil {
-			return nil, false, fmt.Errorf("the server's answer to the Kerberos ticket: %w", err)
+			return nil, false, fmt.Errorf("the server's response to the Kerberos ticket: %w", err)
 		}
 		if len(offered) < 4 || offered[0]&noLayer == 0 {
 			return nil, false, errors.New("the server wants to sign or encrypt all messages, which is not supported")
@@ -66,5 +66,5 @@ func (i *initiator) Step(answer []byte) (token []byte, done bool, err error) {
 		token, err = i.wrap([]byte{noLayer, 0, 0, 0})
 		return token, true, err
 	}
-	return nil, false, errors.New("the GSSAPI login is over")
+	return nil, false, errors.New("the GSSAPI exchange is over")
 }

@@ -17,20 +17,20 @@ import (
 )
 
 const (
-	kdcTimeout = 5 * time.Second // for one KDC
-	maxReply   = 4 << 20         // bytes of a KDC's reply; tickets with many groups are large
+	kdcTimeout  = 5 * time.Second // for one KDC
+	maxResponse = 4 << 20         // bytes of a KDC's response; tickets with many groups are large
 )
 
 // kdcs sends requests to the KDCs of a realm. It is safe for concurrent use.
 type kdcs struct {
 	conf *conf
 	dial func(ctx context.Context, address string) (net.Conn, error)
-	skip atomic.Int32 // how many KDCs of the list to try last, because they have not answered
+	skip atomic.Int32 // how many KDCs of the list to try last, because they have not responded
 }
 
-// ask returns the reply of the first KDC that answers. It returns a messages.KRBError if the KDC
+// send returns the response of the first KDC that responds. It returns a messages.KRBError if the KDC
 // refuses.
-func (k *kdcs) ask(ctx context.Context, realm string, request []byte) ([]byte, error) {
+func (k *kdcs) send(ctx context.Context, realm string, request []byte) ([]byte, error) {
 	addresses, err := k.addresses(ctx, realm)
 	if err != nil {
 		return nil, err
@@ -42,21 +42,21 @@ func (k *kdcs) ask(ctx context.Context, realm string, request []byte) ([]byte, e
 		if deadline, ok := ctx.Deadline(); ok { // leave time for the others
 			limit = min(limit, time.Until(deadline)/time.Duration(len(addresses)-i))
 		}
-		reply, err := k.askOne(ctx, address, limit, request)
+		response, err := k.sendTo(ctx, address, limit, request)
 		if err == nil {
 			var refusal messages.KRBError
-			if refusal.Unmarshal(reply) == nil {
+			if refusal.Unmarshal(response) == nil {
 				return nil, refusal
 			}
-			return reply, nil
+			return response, nil
 		}
 		k.skip.Store((k.skip.Load() + 1) % int32(len(addresses)))
 		if ctx.Err() != nil {
-			return nil, fmt.Errorf("no answer from the KDC %s: %w", address, context.Cause(ctx))
+			return nil, fmt.Errorf("no response from the KDC %s: %w", address, context.Cause(ctx))
 		}
 		failures = append(failures, fmt.Sprintf("%s: %v", address, err))
 	}
-	return nil, fmt.Errorf("no KDC of the realm %s answers: %s", realm, strings.Join(failures, "; "))
+	return nil, fmt.Errorf("no KDC of the realm %s responds: %s", realm, strings.Join(failures, "; "))
 }
 
 // addresses returns the KDCs in krb5.conf, or those in DNS.
@@ -79,8 +79,8 @@ func (k *kdcs) addresses(ctx context.Context, realm string) ([]string, error) {
 	return found, nil
 }
 
-// askOne sends a request over TCP. A length precedes each message.
-func (k *kdcs) askOne(ctx context.Context, address string, limit time.Duration, request []byte) ([]byte, error) {
+// sendTo sends a request over TCP. A length precedes each message.
+func (k *kdcs) sendTo(ctx context.Context, address string, limit time.Duration, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	conn, err := k.dial(ctx, address)
@@ -98,12 +98,12 @@ func (k *kdcs) askOne(ctx context.Context, address string, limit time.Duration, 
 		return nil, err
 	}
 	length := binary.BigEndian.Uint32(size[:])
-	if length == 0 || length > maxReply {
-		return nil, fmt.Errorf("a reply of %d bytes", length)
+	if length == 0 || length > maxResponse {
+		return nil, fmt.Errorf("a response of %d bytes", length)
 	}
-	var reply bytes.Buffer // it grows with the bytes that arrive
-	if _, err := io.CopyN(&reply, conn, int64(length)); err != nil {
-		return nil, errors.Join(errors.New("the reply is not complete"), err)
+	var response bytes.Buffer // it grows with the bytes that arrive
+	if _, err := io.CopyN(&response, conn, int64(length)); err != nil {
+		return nil, errors.Join(errors.New("the response is not complete"), err)
 	}
-	return reply.Bytes(), nil
+	return response.Bytes(), nil
 }

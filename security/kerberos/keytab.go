@@ -1,6 +1,9 @@
 package kerberos
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -8,7 +11,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/jcmturner/gokrb5/v8/keytab"
 	"github.com/jcmturner/gokrb5/v8/types"
@@ -32,14 +34,8 @@ type keys struct {
 	accepted encryptions
 
 	mu      sync.Mutex
-	version fileVersion
+	content [sha256.Size]byte // the digest of the file that known is from
 	known   []key
-}
-
-// fileVersion changes when a file is written or replaced.
-type fileVersion struct {
-	modified time.Time
-	size     int64
 }
 
 // openKeys reads a keytab. It returns an error if the file has no key of the owner that can be used.
@@ -51,17 +47,14 @@ func openKeys(path string, owner principal, accepted encryptions) (*keys, error)
 	return k, nil
 }
 
-// refresh reads the file if it has changed. After an error the known keys are kept.
+// refresh reads the file again. Size and modification time do not show every change. After an error
+// the known keys are kept.
 func (k *keys) refresh() error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	info, err := os.Stat(k.path)
 	if err != nil {
 		return k.failed(err)
-	}
-	version := fileVersion{info.ModTime(), info.Size()}
-	if version == k.version {
-		return nil
 	}
 	if !info.Mode().IsRegular() || info.Size() > maxKeytab {
 		return fmt.Errorf("keytab %s is not a file of less than %d bytes", k.path, maxKeytab)
@@ -70,11 +63,15 @@ func (k *keys) refresh() error {
 	if err != nil {
 		return k.failed(err)
 	}
+	digest := sha256.Sum256(content)
+	if subtle.ConstantTimeCompare(digest[:], k.content[:]) == 1 {
+		return nil
+	}
 	known, err := parseKeytab(content, k.owner, k.accepted)
 	if err != nil {
 		return fmt.Errorf("keytab %s: %w", k.path, err)
 	}
-	k.known, k.version = known, version
+	k.known, k.content = known, digest
 	return nil
 }
 
@@ -121,17 +118,47 @@ func parseKeytab(content []byte, owner principal, accepted encryptions) ([]key, 
 	return nil, fmt.Errorf("there is no key of %s", owner)
 }
 
-// find returns the key of an encryption type and a version. Version 0 is the newest one.
-func (k *keys) find(encryption int32, version int) (types.EncryptionKey, bool) {
+// candidates returns all keys of an encryption type, beginning with those of the given version. The
+// version is only a hint: a keytab that was written by hand has the right key under any number.
+func (k *keys) candidates(encryption int32, version int) []types.EncryptionKey {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	var same, others []types.EncryptionKey
 	for _, known := range k.known {
-		same := version == 0 || known.version == uint32(version) || known.short && known.version == uint32(version)&0xff
-		if known.KeyType == encryption && same {
-			return known.EncryptionKey, true
+		switch {
+		case known.KeyType != encryption:
+		case version != 0 && (known.version == uint32(version) || known.short && known.version == uint32(version)&0xff):
+			same = append(same, known.EncryptionKey)
+		default:
+			others = append(others, known.EncryptionKey)
 		}
 	}
-	return types.EncryptionKey{}, false
+	return append(same, others...)
+}
+
+// decrypt decrypts a part of a message with the key that fits.
+func (k *keys) decrypt(part types.EncryptedData, usage uint32) (plain []byte, err error) {
+	candidates := k.candidates(part.EType, part.KVNO)
+	if len(candidates) == 0 {
+		return nil, fmt.Errorf("keytab %s has no key of encryption type %d for %s", k.path, part.EType, k.owner)
+	}
+	for _, candidate := range candidates {
+		if plain, err = k.accepted.decrypt(part, candidate, usage); err == nil {
+			return plain, nil
+		}
+	}
+	return nil, fmt.Errorf("no key of %s in keytab %s fits (encryption type %d, version %d): %w", k.owner, k.path, part.EType, part.KVNO, err)
+}
+
+// prefer makes a key the first candidate, until the file changes.
+func (k *keys) prefer(good types.EncryptionKey) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if i := slices.IndexFunc(k.known, func(known key) bool { return bytes.Equal(known.KeyValue, good.KeyValue) }); i > 0 {
+		first := k.known[i]
+		copy(k.known[1:], k.known[:i])
+		k.known[0] = first
+	}
 }
 
 // encryptions returns the encryption types of the known keys.

@@ -6,25 +6,25 @@ import (
 	"time"
 )
 
-// maxReplays is how many logins a replay cache remembers: 10 minutes with 800 logins each second.
+// maxReplays is how many authenticators a replay cache remembers: 10 minutes with 800 each second.
 // They take at most 20 MB.
 const maxReplays = 1 << 19
 
-// ReplayCache remembers the logins of the last minutes, so that nobody can repeat one that was
+// ReplayCache remembers the authenticators of the last minutes, so that nobody can repeat one that was
 // recorded on the network. After that time their age gives them away. It is safe for concurrent use.
 //
-// The logins are in two halves. When the newer half is full or old enough, the older one is dropped.
-// If it was not old enough, later logins must be newer than all that were dropped. Clients whose
-// clocks are behind then have to wait a little, but no login can be repeated.
+// The authenticators are in two generations. When the newer generation is full or old enough, the older one is dropped.
+// If it was not old enough, later ones must be newer than all that were dropped. Clients whose
+// clocks are behind then have to wait a little, but none can be repeated.
 type ReplayCache struct {
-	most int // in each half
+	most int // in each generation
 
 	mu           sync.Mutex
-	newer, older half
-	dropped      time.Time // of the newest login that was dropped too early
+	newer, older generation
+	dropped      time.Time // of the newest authenticator that was dropped too early
 }
 
-type half struct {
+type generation struct {
 	begun  time.Time
 	newest time.Time // by the clients' clocks
 	seen   map[[16]byte]struct{}
@@ -35,7 +35,7 @@ func NewReplayCache() *ReplayCache { return newReplayCache(maxReplays) }
 
 func newReplayCache(most int) *ReplayCache { return &ReplayCache{most: most / 2} }
 
-// isNew records a login. It returns false if the login was there already, or may have been. made is
+// isNew records an authenticator. It returns false if it was there already, or may have been. made is
 // when the client made the proof, and period how long such a proof is accepted.
 func (c *ReplayCache) isNew(proof []byte, made, now time.Time, period time.Duration) bool {
 	sum := sha256.Sum256(proof)
@@ -55,7 +55,7 @@ func (c *ReplayCache) isNew(proof []byte, made, now time.Time, period time.Durat
 		if now.Sub(c.newer.begun) < period && c.older.newest.After(c.dropped) {
 			c.dropped = c.older.newest
 		}
-		c.older, c.newer = c.newer, half{begun: now, seen: map[[16]byte]struct{}{}}
+		c.older, c.newer = c.newer, generation{begun: now, seen: map[[16]byte]struct{}{}}
 	}
 	if made.After(c.newer.newest) {
 		c.newer.newest = made

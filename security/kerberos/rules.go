@@ -31,9 +31,9 @@ type rule struct {
 
 var ruleSyntax = regexp.MustCompile(`^(?:(DEFAULT)|RULE:\[(\d*):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?(L|U)?)$`)
 
-// parseRules parses rules. No rules mean DEFAULT.
+// parseRules parses rules. nil means DEFAULT. As in Kafka, an empty list matches no principal.
 func parseRules(defaultRealm string, texts []string) (rules, error) {
-	if len(texts) == 0 {
+	if texts == nil {
 		texts = []string{"DEFAULT"}
 	}
 	all := rules{defaultRealm: defaultRealm}

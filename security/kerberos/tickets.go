@@ -33,7 +33,7 @@ func (t ticket) due(now time.Time) bool { return now.After(t.from.Add(t.until.Su
 const maxRealms = 10
 
 // serviceTicket returns a ticket for a service. It asks for a new one each time, because the service
-// may have changed its key. If no KDC answers, it returns the last one.
+// may have changed its key. If no KDC responds, it returns the last one.
 func (a *Account) serviceTicket(ctx context.Context, service principal) (ticket, error) {
 	t, err := a.requestService(ctx, service)
 	a.mu.Lock()
@@ -43,7 +43,7 @@ func (a *Account) serviceTicket(ctx context.Context, service principal) (ticket,
 		return t, nil
 	}
 	if last := a.services[service]; last.valid(time.Now()) && !Refused(err) {
-		a.logger.Warn("no KDC answers; a ticket from earlier is used", "service", service.String(), "expires", last.until, "error", err)
+		a.logger.Warn("no KDC responds; a ticket from earlier is used", "service", service.String(), "expires", last.until, "err", err)
 		return last, nil
 	}
 	delete(a.services, service)
@@ -63,7 +63,7 @@ func (a *Account) requestService(ctx context.Context, service principal) (ticket
 		if realm == service.Realm {
 			t, err = a.requestTicket(ctx, realm, tgt, service, nametype.KRB_NT_SRV_HST)
 		} else {
-			t, err = a.towards(ctx, realm, tgt, service.Realm)
+			t, err = a.crossRealmTicket(ctx, realm, tgt, service.Realm)
 		}
 		if err != nil {
 			return ticket{}, err
@@ -92,9 +92,9 @@ func (t ticket) leadsTo() (realm string, leads bool) {
 	return name[1], true
 }
 
-// towards returns a ticket for another realm, or for one on the way to it. Most KDCs know the way. If
+// crossRealmTicket returns a ticket for another realm, or for one on the way to it. Most KDCs know the way. If
 // one does not, it is asked for the realms that krb5.conf names, and the last ones first.
-func (a *Account) towards(ctx context.Context, realm string, tgt ticket, target string) (ticket, error) {
+func (a *Account) crossRealmTicket(ctx context.Context, realm string, tgt ticket, target string) (ticket, error) {
 	t, err := a.requestTicket(ctx, realm, tgt, principal{ticketGranting, target, realm}, nametype.KRB_NT_SRV_INST)
 	between := a.conf.between(a.name.Realm, target)
 	passed := slices.Index(between, realm) + 1
@@ -143,28 +143,23 @@ func (a *Account) requestTGT(ctx context.Context) (ticket, error) {
 	if err != nil {
 		return ticket{}, err
 	}
-	reply, err := a.send(ctx, a.name.Realm, &request)
+	response, err := a.send(ctx, a.name.Realm, &request)
 	var refusal messages.KRBError
 	if errors.As(err, &refusal) && refusal.ErrorCode == errorcode.KDC_ERR_PREAUTH_REQUIRED {
-		proof, failure := a.proof(refusal, known)
-		if failure != nil {
-			return ticket{}, failure
-		}
-		request.PAData = types.PADataSequence{proof}
-		reply, err = a.send(ctx, a.name.Realm, &request)
+		response, err = a.preauthenticate(ctx, &request, preauthEncryption(refusal, known))
 	}
 	if err != nil {
 		return ticket{}, explain(err, a.name, a.name)
 	}
-	var answer messages.ASRep
-	if err := answer.Unmarshal(reply); err != nil {
-		return ticket{}, fmt.Errorf("the KDC's reply: %w", err)
+	var rep messages.ASRep
+	if err := rep.Unmarshal(response); err != nil {
+		return ticket{}, fmt.Errorf("the KDC's response: %w", err)
 	}
-	k, ok := a.keys.find(answer.EncPart.EType, answer.EncPart.KVNO)
-	if !ok {
-		return ticket{}, fmt.Errorf("keytab %s has no key of version %d, which the KDC has: write the keytab again", a.keys.path, answer.EncPart.KVNO)
+	plain, err := a.keys.decrypt(rep.EncPart, keyusage.AS_REP_ENCPART)
+	if err != nil {
+		return ticket{}, fmt.Errorf("the keytab does not have the current key of %s: %w", a.name, err)
 	}
-	return a.openReply(answer.KDCRepFields, k, keyusage.AS_REP_ENCPART, request.ReqBody.Nonce)
+	return a.ticketOf(rep.Ticket, plain, request.ReqBody.Nonce)
 }
 
 // requestTicket asks the KDC of a realm for a ticket for a service.
@@ -176,15 +171,19 @@ func (a *Account) requestTicket(ctx context.Context, realm string, tgt ticket, s
 	if err != nil {
 		return ticket{}, err
 	}
-	reply, err := a.send(ctx, realm, &request)
+	response, err := a.send(ctx, realm, &request)
 	if err != nil {
 		return ticket{}, explain(err, a.name, service)
 	}
-	var answer messages.TGSRep
-	if err := answer.Unmarshal(reply); err != nil {
-		return ticket{}, fmt.Errorf("the KDC's reply: %w", err)
+	var rep messages.TGSRep
+	if err := rep.Unmarshal(response); err != nil {
+		return ticket{}, fmt.Errorf("the KDC's response: %w", err)
 	}
-	return a.openReply(answer.KDCRepFields, tgt.key, keyusage.TGS_REP_ENCPART_SESSION_KEY, request.ReqBody.Nonce)
+	plain, err := a.conf.accepted.decrypt(rep.EncPart, tgt.key, keyusage.TGS_REP_ENCPART_SESSION_KEY)
+	if err != nil {
+		return ticket{}, fmt.Errorf("the KDC's response cannot be decrypted: %w", err)
+	}
+	return a.ticketOf(rep.Ticket, plain, request.ReqBody.Nonce)
 }
 
 // sign proves to the KDC that the ticket is the account's own. gokrb5 does so, too, but it takes the realm
@@ -220,7 +219,7 @@ func (a *Account) send(ctx context.Context, realm string, request interface{ Mar
 	if err != nil {
 		return nil, err
 	}
-	return a.kdcs.ask(ctx, realm, message)
+	return a.kdcs.send(ctx, realm, message)
 }
 
 // settings returns the settings of gokrb5 for a request.
@@ -232,8 +231,32 @@ func (a *Account) settings(accepted encryptions, canonicalize bool) *config.Conf
 	return c
 }
 
-// proof returns the time, encrypted with the account's key.
-func (a *Account) proof(refusal messages.KRBError, known []int32) (types.PAData, error) {
+// maxPreauthKeys is how many keys are tried. A KDC can lock an account after a few wrong ones.
+const maxPreauthKeys = 3
+
+// preauthenticate sends a request with the proof that the account has its key. The newest key in the
+// keytab need not be the current one, so it tries others if the KDC refuses it.
+func (a *Account) preauthenticate(ctx context.Context, request *messages.ASReq, encryption int32) (response []byte, err error) {
+	candidates := a.keys.candidates(encryption, 0)
+	err = errors.New("the keytab has changed meanwhile")
+	for _, k := range candidates[:min(len(candidates), maxPreauthKeys)] {
+		var proof types.PAData
+		if proof, err = encryptedTime(k); err != nil {
+			return nil, err
+		}
+		request.PAData = types.PADataSequence{proof}
+		if response, err = a.send(ctx, a.name.Realm, request); err == nil {
+			a.keys.prefer(k)
+		}
+		if refusal, ok := errors.AsType[messages.KRBError](err); !ok || refusal.ErrorCode != errorcode.KDC_ERR_PREAUTH_FAILED {
+			break
+		}
+	}
+	return response, err
+}
+
+// preauthEncryption returns the encryption type that the KDC wants, among the known ones.
+func preauthEncryption(refusal messages.KRBError, known []int32) int32 {
 	encryption := known[0]
 	var hints types.PADataSequence
 	if hints.Unmarshal(refusal.EData) == nil {
@@ -250,7 +273,11 @@ func (a *Account) proof(refusal messages.KRBError, known []int32) (types.PAData,
 			}
 		}
 	}
-	k, _ := a.keys.find(encryption, 0)
+	return encryption
+}
+
+// encryptedTime returns the present time, encrypted with a key.
+func encryptedTime(k types.EncryptionKey) (types.PAData, error) {
 	now, err := types.GetPAEncTSEncAsnMarshalled()
 	if err != nil {
 		return types.PAData{}, err
@@ -263,20 +290,16 @@ func (a *Account) proof(refusal messages.KRBError, known []int32) (types.PAData,
 	return types.PAData{PADataType: patype.PA_ENC_TIMESTAMP, PADataValue: value}, err
 }
 
-// openReply decrypts the reply of a KDC and checks that it belongs to the request.
-func (a *Account) openReply(reply messages.KDCRepFields, k types.EncryptionKey, usage uint32, nonce int) (ticket, error) {
-	secret, err := a.conf.accepted.decrypt(reply.EncPart, k, usage)
-	if err != nil {
-		return ticket{}, fmt.Errorf("the KDC's reply cannot be decrypted: %w", err)
-	}
+// ticketOf checks that the decrypted part of a KDC's response belongs to the request.
+func (a *Account) ticketOf(issued messages.Ticket, plain []byte, nonce int) (ticket, error) {
 	var part messages.EncKDCRepPart
-	if err := part.Unmarshal(secret); err != nil {
-		return ticket{}, fmt.Errorf("the KDC's reply: %w", err)
+	if err := part.Unmarshal(plain); err != nil {
+		return ticket{}, fmt.Errorf("the KDC's response: %w", err)
 	}
-	if part.Nonce != nonce || !part.SName.Equal(reply.Ticket.SName) {
-		return ticket{}, errors.New("the KDC's reply does not belong to the request")
+	if part.Nonce != nonce || !part.SName.Equal(issued.SName) {
+		return ticket{}, errors.New("the KDC's response does not belong to the request")
 	}
-	t := ticket{Ticket: reply.Ticket, key: part.Key, from: part.StartTime, until: part.EndTime}
+	t := ticket{Ticket: issued, key: part.Key, from: part.StartTime, until: part.EndTime}
 	if t.from.IsZero() {
 		t.from = part.AuthTime
 	}

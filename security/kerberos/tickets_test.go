@@ -24,7 +24,7 @@ func (k *fakeKDC) account(name string) *Account {
 	}})
 }
 
-// TestTickets lets a broker log in at another one, with tickets of a KDC.
+// TestTickets lets a broker authenticate to another one, with tickets of a KDC.
 func TestTickets(t *testing.T) {
 	kdc := &fakeKDC{t: t, table: principals(t, aes256, 1, everybody), lifetime: time.Hour}
 	c, err := kdc.account(brokerName).NewClient(t.Context(), "kafka", "10.0.0.1")
@@ -32,18 +32,18 @@ func TestTickets(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := kdc.account("kafka/other.example.com").NewServer()
-	var answer []byte
+	var response []byte
 	for done := false; !done; {
-		token, _, err := c.Step(answer)
+		token, _, err := c.Step(response)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if answer, done, err = s.Step(token); err != nil {
+		if response, done, err = s.Step(token); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if got := s.Identity().Principal; got != security.User("kafka") {
-		t.Errorf("%v is logged in", got)
+		t.Errorf("%v is authenticated", got)
 	}
 	want := []string{"AS without proof", "AS krbtgt/" + realm, "TGS kafka/other.example.com"}
 	if got := kdc.requests(); !slices.Equal(got, want) {
@@ -52,7 +52,7 @@ func TestTickets(t *testing.T) {
 }
 
 // TestRenewal checks that tickets are renewed in time, and that old ones are used while no KDC
-// answers.
+// responds.
 func TestRenewal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kdc := &fakeKDC{t: t, table: principals(t, aes256, 1, everybody), lifetime: 10 * time.Hour}
@@ -84,7 +84,7 @@ func TestRenewal(t *testing.T) {
 			t.Errorf("without a KDC: %v", err)
 		}
 		time.Sleep(time.Hour)
-		if err := login(); err == nil || !strings.Contains(err.Error(), "no KDC of the realm EXAMPLE.COM answers") {
+		if err := login(); err == nil || !strings.Contains(err.Error(), "no KDC of the realm EXAMPLE.COM responds") {
 			t.Errorf("after the tickets have expired: %v", err)
 		}
 		kdc.set(func() { kdc.down = false })
@@ -94,8 +94,8 @@ func TestRenewal(t *testing.T) {
 	})
 }
 
-// TestDeadKDC checks that a KDC that does not answer costs a login only a part of its time, and later
-// logins none.
+// TestDeadKDC checks that a KDC that does not respond costs a client only a part of its time, and later
+// clients none.
 func TestDeadKDC(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		kdc := &fakeKDC{t: t, table: principals(t, aes256, 1, everybody), lifetime: time.Hour}

@@ -13,8 +13,8 @@ var oid = asn1.ObjectIdentifier{1, 2, 840, 113554, 1, 2, 2}
 
 // The kinds of tokens that set up a context (RFC 4121, section 4.1).
 const (
-	tokenRequest = "\x01\x00"
-	tokenReply   = "\x02\x00"
+	tokenAPReq = "\x01\x00"
+	tokenAPRep = "\x02\x00"
 )
 
 // frame puts the header of GSS-API before a message (RFC 2743, section 3.1).
@@ -45,15 +45,15 @@ func unframe(token []byte, kind string) ([]byte, error) {
 	return message[2:], nil
 }
 
-// apReply is the message AP-REP (RFC 4120, section 5.5.2).
-type apReply struct {
+// apRep is the message AP-REP (RFC 4120, section 5.5.2).
+type apRep struct {
 	Version   int                 `asn1:"explicit,tag:0"`
 	Type      int                 `asn1:"explicit,tag:1"`
 	Encrypted types.EncryptedData `asn1:"explicit,tag:2"`
 }
 
-// apReplyPart is EncAPRepPart, the encrypted part of AP-REP.
-type apReplyPart struct {
+// encAPRepPart is the encrypted part of AP-REP.
+type encAPRepPart struct {
 	Time         time.Time           `asn1:"generalized,explicit,tag:0"` // those of the client
 	Microseconds int                 `asn1:"explicit,tag:1"`
 	Subkey       types.EncryptionKey `asn1:"optional,explicit,tag:2"`

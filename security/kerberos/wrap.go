@@ -10,7 +10,7 @@ import (
 )
 
 // wrapping signs messages after a context is set up, and checks those of the other side (RFC 4121,
-// section 4.2.6.2). It does not encrypt: the mechanism is used only for the login.
+// section 4.2.6.2). It does not encrypt: the mechanism is used only for authentication.
 type wrapping struct {
 	key            types.EncryptionKey
 	acceptor       bool // this is the server's side

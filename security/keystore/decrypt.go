@@ -10,7 +10,6 @@ import (
 	"crypto/sha256"
 	"crypto/sha512"
 	"crypto/x509/pkix"
-	"encoding/asn1"
 	"fmt"
 	"hash"
 )
@@ -152,8 +151,8 @@ func decryptPBES2(parameters, data []byte, password string) ([]byte, error) {
 		return nil, err
 	}
 	var iv []byte
-	if _, err := asn1.Unmarshal(p.Encryption.Parameters.FullBytes, &iv); err != nil {
-		return nil, fmt.Errorf("the file is damaged: %w", err)
+	if err := unmarshal(p.Encryption.Parameters.FullBytes, &iv); err != nil {
+		return nil, err
 	}
 	return decryptCBC(c, key, iv, data)
 }

@@ -3,7 +3,6 @@ package keystore
 import (
 	"crypto/sha1"
 	"crypto/subtle"
-	"crypto/x509"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -42,76 +41,102 @@ func (r *jksReader) text() string {
 	return ""
 }
 
-// certificate reads a certificate. Version 1 of the format has no types.
-func (r *jksReader) certificate(version uint32) (*x509.Certificate, error) {
+// certificate reads a certificate in DER format. Version 1 of the format has no types.
+func (r *jksReader) certificate(version uint32) ([]byte, error) {
 	if version > 1 {
 		if kind := r.text(); r.err == nil && kind != "X.509" {
 			return nil, fmt.Errorf("it has a certificate of the type %q, which is not supported", kind)
 		}
 	}
 	der := r.bytes(r.uint32())
-	if r.err != nil {
-		return nil, r.err
-	}
-	return parseCertificate(der)
+	return der, r.err
 }
 
 // parseJKS reads Java's own format. A file has a magic number, its version, the number of entries,
 // the entries, and a digest.
-func parseJKS(content []byte, passwords Passwords, keys bool) ([]Entry, error) {
+func (r *reader) parseJKS(content []byte) ([]Entry, error) {
 	body := len(content) - sha1.Size
 	if body < 12 {
 		return nil, errDamaged
 	}
-	if passwords.Store != "" && subtle.ConstantTimeCompare(jksDigest(passwords.Store, content[:body]), content[body:]) != 1 {
+	if password := r.passwords.Store; password != "" && subtle.ConstantTimeCompare(jksDigest(password, content[:body]), content[body:]) != 1 {
 		return nil, ErrPassword
 	}
-	r := jksReader{rest: content[4:body]}
-	version := r.uint32()
+	in := jksReader{rest: content[4:body]}
+	version := in.uint32()
 	if version != 1 && version != 2 {
 		return nil, fmt.Errorf("it has version %d of the JKS format, which is not supported", version)
 	}
 	var entries []Entry
-	for left := r.uint32(); left > 0; left-- {
-		e, err := r.entry(version, passwords.key(), keys)
+	for left := in.uint32(); left > 0; left-- {
+		stored, err := in.entry(version)
 		if err != nil {
 			return nil, err
 		}
-		entries = append(entries, e)
+		e, err := r.decodeJKS(stored)
+		if err != nil {
+			return nil, err
+		}
+		if len(e.Chain) > 0 {
+			entries = append(entries, e)
+		}
 	}
 	return entries, nil
 }
 
-func (r *jksReader) entry(version uint32, keyPassword string, keys bool) (e Entry, err error) {
+// jksEntry is an entry as it is in the file.
+type jksEntry struct {
+	alias        string
+	key          []byte // encrypted; nil for a trusted certificate
+	certificates [][]byte
+}
+
+func (r *jksReader) entry(version uint32) (e jksEntry, err error) {
 	const privateKey, trustedCertificate = 1, 2
 	kind := r.uint32()
-	e.Alias = r.text()
+	e.alias = r.text()
 	r.bytes(8) // the date
 	count := uint32(1)
-	var key []byte
 	switch {
 	case r.err != nil:
 		return e, r.err
 	case kind == privateKey:
-		key = r.bytes(r.uint32())
+		e.key = r.bytes(r.uint32())
 		count = r.uint32()
 	case kind != trustedCertificate:
 		return e, fmt.Errorf("the file is damaged: there is no entry of the type %d", kind)
 	}
 	for ; count > 0 && r.err == nil; count-- {
-		c, err := r.certificate(version)
+		der, err := r.certificate(version)
 		if err != nil {
-			return e, fmt.Errorf("entry %q: %w", e.Alias, err)
+			return e, fmt.Errorf("entry %q: %w", e.alias, err)
+		}
+		e.certificates = append(e.certificates, der)
+	}
+	if r.err != nil || len(e.certificates) == 0 {
+		return e, errDamaged
+	}
+	return e, nil
+}
+
+// decodeJKS parses the certificates of an entry and decrypts its key. The chain ends before the first
+// certificate that is skipped.
+func (r *reader) decodeJKS(stored jksEntry) (e Entry, err error) {
+	e.Alias = stored.alias
+	for _, der := range stored.certificates {
+		c := r.certificate(e.Alias, der)
+		if c == nil {
+			break
 		}
 		e.Chain = append(e.Chain, c)
 	}
-	if r.err != nil || len(e.Chain) == 0 {
-		return e, errDamaged
-	}
-	if kind != privateKey || !keys {
+	if stored.key == nil || !r.withKeys {
 		return e, nil
 	}
-	if e.Key, err = decryptKey(key, keyPassword); err != nil {
+	if len(e.Chain) == 0 {
+		return e, r.skipped[len(r.skipped)-1]
+	}
+	if e.Key, err = r.passwords.decryptKey(stored.key); err != nil {
 		return e, fmt.Errorf("entry %q: %w", e.Alias, err)
 	}
 	if !belongs(e.Chain[0], e.Key) {

@@ -7,6 +7,8 @@ import (
 	"encoding/asn1"
 	"errors"
 	"fmt"
+
+	"github.com/gracchus-mq/gracchus/security/internal/pki"
 )
 
 // encryptedKey is PKCS #8's EncryptedPrivateKeyInfo. All formats use it.
@@ -18,31 +20,41 @@ type encryptedKey struct {
 // decryptKey returns an encrypted private key. The error says if the password is wrong.
 func decryptKey(der []byte, password string) (crypto.Signer, error) {
 	var e encryptedKey
-	if _, err := asn1.Unmarshal(der, &e); err != nil {
-		return nil, fmt.Errorf("the private key is damaged: %w", err)
+	if err := unmarshal(der, &e); err != nil {
+		return nil, errKeyDamaged
+	}
+	plain, err := decrypt(e.Algorithm, e.Data, password)
+	if err != nil && !errors.Is(err, ErrPassword) {
+		return nil, fmt.Errorf("the private key cannot be decrypted: %w", err)
+	}
+	if err == nil {
+		// One wrong password in 256 passes the check of the padding, and the key then looks damaged.
+		if key, err := parseKey(plain); !errors.Is(err, errKeyDamaged) {
+			return key, err
+		}
 	}
 	if password == "" {
 		return nil, errors.New("the private key is encrypted, and its password is not set")
 	}
-	plain, err := decrypt(e.Algorithm, e.Data, password)
-	if errors.Is(err, ErrPassword) {
-		return nil, errKeyPassword
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the private key cannot be decrypted: %w", err)
-	}
-	key, err := parseKey(plain)
-	if errors.As(err, new(asn1.StructuralError)) || errors.As(err, new(asn1.SyntaxError)) {
-		return nil, errKeyPassword // one wrong password in 256 passes the first check
-	}
-	return key, err
+	return nil, errors.New("the password of the private key is wrong")
 }
 
-var errKeyPassword = errors.New("the password of the private key is wrong")
+var errKeyDamaged = errors.New("the private key is damaged")
 
 // parseKey returns the private key of a PKCS #8 structure, if TLS can use it.
-func parseKey(der []byte) (crypto.Signer, error) {
-	key, err := x509.ParsePKCS8PrivateKey(der)
+func parseKey(ber []byte) (crypto.Signer, error) {
+	var info struct {
+		Raw       asn1.RawContent
+		Version   int
+		Algorithm pkix.AlgorithmIdentifier
+	}
+	if unmarshal(ber, &info) != nil {
+		return nil, errKeyDamaged
+	}
+	if info.Algorithm.Algorithm.Equal(pki.OIDRSAPSS) {
+		return nil, errors.New("the private key is an RSA-PSS key, which Go's TLS cannot use: make a certificate for an RSA or EC key (its CA may still sign with RSA-PSS)")
+	}
+	key, err := x509.ParsePKCS8PrivateKey(info.Raw)
 	if err != nil {
 		return nil, fmt.Errorf("the private key cannot be used: %w", err)
 	}

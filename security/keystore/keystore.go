@@ -12,6 +12,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"github.com/gracchus-mq/gracchus/security/internal/pki"
 )
 
 // Entry is a private key with its certificates, or one trusted certificate.
@@ -33,45 +35,71 @@ const (
 	Binary // JKS or PKCS12
 )
 
-// Passwords protect a store. "" means that a password is not known.
+// Passwords protect a store. "" means that a password is empty or not known.
 type Passwords struct {
 	Store string
-	Key   string // of the private keys; "" means that of the store
+	Key   string // of the private keys; "" means that of the store, or an empty one
 }
 
-func (p Passwords) key() string { return cmp.Or(p.Key, p.Store) }
+// decryptKey decrypts a private key. The settings do not tell an empty key password from a missing one,
+// so it tries both meanings.
+func (p Passwords) decryptKey(der []byte) (crypto.Signer, error) {
+	key, err := decryptKey(der, cmp.Or(p.Key, p.Store))
+	if err != nil && p.Key == "" && p.Store != "" {
+		if key, err := decryptKey(der, ""); err == nil {
+			return key, nil
+		}
+	}
+	return key, err
+}
 
 // ErrPassword means that the password of the store is wrong.
 var ErrPassword = errors.New("the password is wrong, or the file is damaged")
 
-// Keys reads a key store. Every private key must be readable, and there must be at least one. The
-// entries are in the order of their aliases.
-func Keys(content []byte, format Format, passwords Passwords) ([]Entry, error) {
-	entries, err := parse(content, format, passwords, true)
-	if err != nil {
-		return nil, err
+// Store is the content of a key store or a trust store.
+type Store struct {
+	// Entries are in the order of their aliases.
+	Entries []Entry
+	// Skipped has one error for each certificate that Go cannot parse. Java can parse more, and one
+	// unusual CA in a company's trust store must not make the others useless.
+	Skipped []error
+}
+
+// Keys reads a key store. Every private key must be readable, and there must be at least one.
+func Keys(content []byte, format Format, passwords Passwords) (Store, error) {
+	r := reader{passwords: passwords, withKeys: true}
+	store, err := r.read(content, format)
+	if err == nil && !slices.ContainsFunc(store.Entries, func(e Entry) bool { return e.Key != nil }) {
+		return Store{}, errors.New("it has no private key")
 	}
-	if !slices.ContainsFunc(entries, func(e Entry) bool { return e.Key != nil }) {
-		return nil, errors.New("it has no private key")
-	}
-	return entries, nil
+	return store, err
 }
 
 // Trusted reads a trust store. As in Java, the trusted certificates are those that are stored as
 // such, and the first one of each private key. Without a password, the content is not checked for
-// changes. The entries are in the order of their aliases.
-func Trusted(content []byte, format Format, password string) ([]Entry, error) {
-	entries, err := parse(content, format, Passwords{Store: password}, false)
-	if err != nil {
-		return nil, err
+// changes. The file can also be one certificate in DER format.
+func Trusted(content []byte, format Format, password string) (Store, error) {
+	r := reader{passwords: Passwords{Store: password}}
+	store, err := r.read(content, format)
+	switch {
+	case err != nil:
+		return Store{}, err
+	case len(store.Entries) == 0 && len(r.skipped) > 0:
+		return Store{}, r.withSkipped("it has no usable certificate")
+	case len(store.Entries) == 0:
+		return Store{}, errors.New("it has no trusted certificate (keytool -importcert stores one, and so does openssl pkcs12 -jdktrust anyExtendedKeyUsage)")
 	}
-	if len(entries) == 0 {
-		return nil, errors.New("it has no trusted certificate (keytool -importcert stores one, and so does openssl pkcs12 -jdktrust anyExtendedKeyUsage)")
+	for i := range store.Entries {
+		store.Entries[i].Chain = store.Entries[i].Chain[:1]
 	}
-	for i := range entries {
-		entries[i].Chain = entries[i].Chain[:1]
-	}
-	return entries, nil
+	return store, nil
+}
+
+// reader reads one store.
+type reader struct {
+	passwords Passwords
+	withKeys  bool // false for a trust store
+	skipped   []error
 }
 
 var (
@@ -79,47 +107,87 @@ var (
 	magicJCEKS = []byte{0xce, 0xce, 0xce, 0xce}
 )
 
-func parse(content []byte, format Format, passwords Passwords, keys bool) (entries []Entry, err error) {
-	binary := "JKS"
+func (r *reader) read(content []byte, format Format) (Store, error) {
+	entries, err := r.parse(content, format)
+	if err != nil {
+		return Store{}, err
+	}
+	return Store{Entries: entries, Skipped: r.skipped}, nil
+}
+
+func (r *reader) parse(content []byte, format Format) (entries []Entry, err error) {
+	name, parse := "PKCS12", r.parsePKCS12
 	switch {
 	case len(content) == 0:
 		return nil, errors.New("the file is empty")
 	case bytes.HasPrefix(content, magicJCEKS):
-		return nil, errors.New("it is a JCEKS store, which is not supported: convert it with keytool -importkeystore -deststoretype PKCS12")
+		return nil, errors.New("it is a JCEKS store, which is not supported: use PEM files instead, or convert it with keytool -importkeystore -deststoretype PKCS12")
 	case bytes.HasPrefix(content, magicJKS):
-		if format != PEM {
-			entries, err = parseJKS(content, passwords, keys)
-		}
-	case content[0] == 0x30: // an ASN.1 sequence
-		binary = "PKCS12"
-		if format != PEM {
-			entries, err = parsePKCS12(content, passwords, keys)
-		}
-	default:
-		if format == Binary {
-			return nil, errors.New("it is neither a JKS nor a PKCS12 file; for a PEM file set the store's type to PEM")
-		}
-		return parsePEM(content, passwords.key(), keys)
+		name, parse = "JKS", r.parseJKS
+	case !isASN1(content) && format == Binary:
+		return nil, errors.New("it is neither a JKS nor a PKCS12 file; for a PEM file set the store's type to PEM")
+	case !isASN1(content):
+		return r.parsePEM(content)
+	case !isPKCS12(content):
+		return r.parseDER(content)
 	}
 	if format == PEM {
-		return nil, fmt.Errorf("it is not a PEM file: set the store's type to %s", binary)
+		return nil, fmt.Errorf("it is not a PEM file: set the store's type to %s", name)
 	}
+	entries, err = parse(content)
 	slices.SortStableFunc(entries, func(a, b Entry) int { return cmp.Compare(a.Alias, b.Alias) })
 	return entries, err
 }
 
-// parseCertificate ignores bytes after the certificate, like Java. OpenSSL's TRUSTED CERTIFICATE
-// has some.
-func parseCertificate(der []byte) (*x509.Certificate, error) {
-	var first asn1.RawValue
-	if _, err := asn1.Unmarshal(der, &first); err != nil {
-		return nil, fmt.Errorf("a certificate is damaged: %w", err)
+// isASN1 reports whether a file begins with an ASN.1 sequence. Its tag is also the digit 0, with which
+// the text before a PEM block can begin.
+func isASN1(content []byte) bool {
+	return len(content) > 1 && content[0] == tagSequence && (content[1] >= 0x80 || !bytes.Contains(content, []byte("-----BEGIN ")))
+}
+
+// parseDER reads an ASN.1 file that is not PKCS12.
+func (r *reader) parseDER(content []byte) ([]Entry, error) {
+	var signed contentInfo
+	switch {
+	case unmarshal(content, &signed) == nil && signed.Type.Equal(oidSignedData):
+		return nil, errors.New("it is a PKCS #7 file: convert it with openssl pkcs7 -inform DER -print_certs, and set the store's type to PEM")
+	case !pki.IsCertificate(content):
+		return nil, errors.New("it is neither a PKCS12 file nor a certificate: it is damaged, or it is a private key in DER format, which openssl pkey -inform DER converts to PEM")
+	case r.withKeys:
+		return nil, errors.New("it is a certificate in DER format, without a private key: convert it with openssl x509 -inform DER, put it into one file with the key, and set the store's type to PEM")
 	}
-	c, err := x509.ParseCertificate(first.FullBytes)
+	var certificates []*x509.Certificate
+	for len(content) > 0 { // like Java, it also reads several in a row
+		var one asn1.RawValue
+		var err error
+		if content, err = asn1.Unmarshal(content, &one); err != nil {
+			break // such as a line end after the last one
+		}
+		if c := r.certificate("", one.FullBytes); c != nil {
+			certificates = append(certificates, c)
+		}
+	}
+	return numbered(certificates), nil
+}
+
+// certificate parses a certificate. It returns nil if the certificate must be skipped.
+func (r *reader) certificate(alias string, der []byte) *x509.Certificate {
+	c, err := pki.Parse(der)
 	if err != nil {
-		return nil, fmt.Errorf("a certificate cannot be used: %w", err)
+		if alias != "" {
+			err = fmt.Errorf("entry %q: %w", alias, err)
+		}
+		r.skipped = append(r.skipped, err)
 	}
-	return c, nil
+	return c
+}
+
+// withSkipped returns an error about a missing certificate. A skipped one is the likely cause.
+func (r *reader) withSkipped(text string) error {
+	if len(r.skipped) == 0 {
+		return errors.New(text)
+	}
+	return fmt.Errorf("%s; %w", text, r.skipped[0])
 }
 
 // belongs reports whether a certificate is for a private key.
@@ -138,16 +206,22 @@ func chainOf(key crypto.Signer, all []*x509.Certificate) []*x509.Certificate {
 	return withIssuers(all[i], all)
 }
 
+// isRoot reports whether a certificate is self-signed. A CA that changes its key also signs a
+// certificate with its own name, but with the old key.
+func isRoot(c *x509.Certificate) bool {
+	return pki.SameName(c.RawIssuer, c.RawSubject) && c.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+}
+
 // withIssuers returns a certificate with those of its issuers, as far as they are in all.
 func withIssuers(c *x509.Certificate, all []*x509.Certificate) []*x509.Certificate {
 	chain := []*x509.Certificate{c}
-	for !bytes.Equal(c.RawIssuer, c.RawSubject) {
+	for !isRoot(c) {
 		var issuer *x509.Certificate
 		for _, other := range all {
-			if !bytes.Equal(other.RawSubject, c.RawIssuer) || slices.Contains(chain, other) {
+			if !pki.SameName(other.RawSubject, c.RawIssuer) || slices.Contains(chain, other) {
 				continue
 			}
-			// There may be several with this name, such as an authority's old and new certificate.
+			// There may be several with this name, such as a CA's old and new certificate.
 			if issuer == nil || c.CheckSignatureFrom(other) == nil {
 				issuer = other
 			}

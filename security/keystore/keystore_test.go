@@ -23,9 +23,9 @@ func file(tb testing.TB, name string) []byte {
 }
 
 // describe returns the entries as "alias key: certificate < issuer".
-func describe(entries []keystore.Entry) string {
+func describe(store keystore.Store) string {
 	var all []string
-	for _, e := range entries {
+	for _, e := range store.Entries {
 		kind := "trusted"
 		if e.Key != nil {
 			kind = "key"
@@ -58,16 +58,20 @@ func TestKeyStores(t *testing.T) {
 		{"plain.pem", keystore.Any, onlyOne, "kafka key: broker < authority"},
 		{"encrypted.pem", keystore.PEM, onlyKey, "kafka key: broker < authority"},
 		{"encrypted-md5.pem", keystore.PEM, onlyKey, "kafka key: broker"},
+		{"empty-password.pem", keystore.PEM, onlyOne, "kafka key: broker < authority"},
 		{"ec.pem", keystore.PEM, onlyKey, "kafka key: broker"},
 		{"openssl.p12", keystore.Binary, onlyOne, "broker key: broker < authority"},
 		{"openssl-legacy.p12", keystore.Binary, onlyOne, "broker key: broker < authority"},
+		{"bouncycastle.p12", keystore.Binary, onlyOne, "broker key: broker < authority"}, // in BER
+		{"empty-password.p12", keystore.Binary, keystore.Passwords{}, "broker key: broker < authority"},
+		{"empty-password-legacy.p12", keystore.Binary, keystore.Passwords{}, "broker key: broker < authority"},
 		{"java.p12", keystore.Binary, onlyOne, "authority trusted: authority, broker key: broker < authority"},
 		{"java8.p12", keystore.Binary, onlyOne, "authority trusted: authority, broker key: broker < authority"},
 		{"java.jks", keystore.Binary, both, "authority trusted: authority, broker key: broker < authority"},
 		{"java.jks", keystore.Any, onlyKey, "authority trusted: authority, broker key: broker < authority"},
 	} {
-		entries, err := keystore.Keys(file(t, c.name), c.format, c.passwords)
-		if got := describe(entries); err != nil || got != c.want {
+		store, err := keystore.Keys(file(t, c.name), c.format, c.passwords)
+		if got := describe(store); err != nil || got != c.want {
 			t.Errorf("%s: %q, %v; want %q", c.name, got, err, c.want)
 		}
 	}
@@ -84,6 +88,9 @@ func TestTrustStores(t *testing.T) {
 		{"ca.pem", keystore.PEM, "", "kafka0 trusted: authority"},
 		{"encrypted.pem", keystore.PEM, "", "kafka0 trusted: broker, kafka1 trusted: authority"},
 		{"negative.pem", keystore.PEM, "", "kafka0 trusted: old"}, // its serial number is -5
+		{"ca.der", keystore.PEM, "", "kafka0 trusted: authority"},
+		{"ca.der", keystore.Binary, "storepass", "kafka0 trusted: authority"},
+		{"bouncycastle.p12", keystore.Binary, "storepass", "broker trusted: broker"},
 		{"trust.p12", keystore.Binary, "storepass", "authority trusted: authority"},
 		{"trust.jks", keystore.Binary, "storepass", "authority trusted: authority"},
 		{"trust.jks", keystore.Binary, "", "authority trusted: authority"},
@@ -91,8 +98,8 @@ func TestTrustStores(t *testing.T) {
 		{"java.p12", keystore.Binary, "storepass", "authority trusted: authority, broker trusted: broker"},
 		{"java8.p12", keystore.Binary, "storepass", "authority trusted: authority, broker trusted: broker"},
 	} {
-		entries, err := keystore.Trusted(file(t, c.name), c.format, c.password)
-		if got := describe(entries); err != nil || got != c.want {
+		store, err := keystore.Trusted(file(t, c.name), c.format, c.password)
+		if got := describe(store); err != nil || got != c.want {
 			t.Errorf("%s: %q, %v; want %q", c.name, got, err, c.want)
 		}
 	}
@@ -117,6 +124,13 @@ func TestErrors(t *testing.T) {
 		{"encrypted.pem", nil, keystore.PEM, wrong, "the password of the private key is wrong"},
 		{"encrypted.pem", nil, keystore.PEM, keystore.Passwords{}, "its password is not set"},
 		{"openssl.p12", nil, keystore.Binary, keystore.Passwords{}, "its password is not set"},
+		{"bouncycastle.p12", nil, keystore.Binary, wrong, keystore.ErrPassword.Error()},
+		{"cut BER", file(t, "bouncycastle.p12")[:1100], keystore.Binary, onlyOne, "damaged"},
+		{"nested BER", bytes.Repeat([]byte{0x30, 0x80}, 1<<20), keystore.Binary, onlyOne, "damaged"},
+		{"ca.der", nil, keystore.PEM, onlyOne, "a certificate in DER format, without a private key"},
+		{"ca.der", nil, keystore.Binary, onlyOne, "a certificate in DER format, without a private key"},
+		{"ca.p7b", nil, keystore.PEM, onlyOne, "openssl pkcs7"},
+		{"key.der", nil, keystore.Binary, onlyOne, "neither a PKCS12 file nor a certificate"},
 		{"java.jceks", nil, keystore.Binary, both, "JCEKS"},
 		{"trust.p12", nil, keystore.Binary, onlyOne, "it has no private key"},
 		{"trust.jks", nil, keystore.Binary, onlyOne, "it has no private key"},
@@ -137,7 +151,7 @@ func TestErrors(t *testing.T) {
 			c.content = file(t, c.name)
 		}
 		_, err := keystore.Keys(c.content, c.format, c.passwords)
-		if err == nil || !strings.Contains(err.Error(), c.contains) || strings.Contains(err.Error(), "verywrong") {
+		if err == nil || !strings.Contains(err.Error(), c.contains) || strings.Contains(err.Error(), "verywrong") || strings.Contains(err.Error(), "asn1:") {
 			t.Errorf("%s: %v, want …%s…", c.name, err, c.contains)
 		}
 	}
@@ -159,14 +173,15 @@ func TestPEMAsPeopleHaveIt(t *testing.T) {
 	}
 	for name, content := range map[string][]byte{
 		"one line":        []byte(strings.ReplaceAll(plain, "\n", " ")),
+		"a digit first":   []byte("0 s:CN=broker\n" + plain),
 		"CRLF":            []byte(strings.ReplaceAll(plain, "\n", "\r\n")),
 		"UTF-8 with mark": append([]byte{0xef, 0xbb, 0xbf}, plain...),
 		"UTF-16":          wide,
 		"headers":         []byte(strings.ReplaceAll(plain, "-----BEGIN CERTIFICATE-----\n", "-----BEGIN CERTIFICATE-----\nComment: x\n\n")),
 		"inline":          keystore.Inline(plain[strings.Index(plain, "-----BEGIN PRIVATE"):], string(file(t, "ca.pem"))),
 	} {
-		entries, err := keystore.Keys(content, keystore.PEM, keystore.Passwords{})
-		if got := describe(entries); err != nil || got != "kafka key: broker < authority" {
+		store, err := keystore.Keys(content, keystore.PEM, keystore.Passwords{})
+		if got := describe(store); err != nil || got != "kafka key: broker < authority" {
 			t.Errorf("%s: %q, %v", name, got, err)
 		}
 	}
@@ -184,14 +199,14 @@ func FuzzParse(f *testing.F) {
 	keystore.SetMaxIterations(10_000) // keytool's number
 	f.Fuzz(func(t *testing.T, content []byte) {
 		keys, err := keystore.Keys(content, keystore.Any, both)
-		if err == nil && !slices.ContainsFunc(keys, func(e keystore.Entry) bool { return e.Key != nil }) {
+		if err == nil && !slices.ContainsFunc(keys.Entries, func(e keystore.Entry) bool { return e.Key != nil }) {
 			t.Error("a key store without a key")
 		}
 		trusted, err := keystore.Trusted(content, keystore.Any, "")
-		if err == nil && len(trusted) == 0 {
+		if err == nil && len(trusted.Entries) == 0 {
 			t.Error("a trust store without a certificate")
 		}
-		for _, e := range slices.Concat(keys, trusted) {
+		for _, e := range slices.Concat(keys.Entries, trusted.Entries) {
 			if len(e.Chain) == 0 || !bytes.Contains(content, e.Chain[0].Raw) && len(content) < len(e.Chain[0].Raw) {
 				t.Errorf("entry %q has a certificate that is not in the file", e.Alias)
 			}

@@ -64,7 +64,7 @@ func withoutHeaders(body string) string {
 
 // parsePEM returns the private key with its certificates. For a trust store it returns each
 // certificate.
-func parsePEM(content []byte, keyPassword string, keys bool) ([]Entry, error) {
+func (r *reader) parsePEM(content []byte) ([]Entry, error) {
 	text := string(content)
 	if properties.Marked(content) { // for example UTF-16 from Windows
 		var err error
@@ -81,45 +81,48 @@ func parsePEM(content []byte, keyPassword string, keys bool) ([]Entry, error) {
 	for i, b := range found {
 		switch {
 		case strings.HasSuffix(b.label, "CERTIFICATE"):
-			c, err := parseCertificate(b.der)
-			if err != nil {
-				return nil, err
+			if c := r.certificate("", b.der); c != nil {
+				certificates = append(certificates, c)
 			}
-			certificates = append(certificates, c)
 		case strings.HasSuffix(b.label, "PRIVATE KEY"):
-			if key != nil && keys {
+			if key != nil && r.withKeys {
 				return nil, errors.New("it has more than one private key")
 			}
 			key = &found[i]
 		}
 	}
 	if len(certificates) == 0 {
-		return nil, errors.New("it has no certificate in PEM format")
+		return nil, r.withSkipped("it has no certificate in PEM format that can be used")
 	}
-	if !keys {
-		entries := make([]Entry, len(certificates))
-		for i, c := range certificates {
-			entries[i] = Entry{Alias: fmt.Sprint("kafka", i), Chain: []*x509.Certificate{c}}
-		}
-		return entries, nil
+	if !r.withKeys {
+		return numbered(certificates), nil
 	}
 	if key == nil {
 		return nil, errors.New("it has no private key")
 	}
 	e := Entry{Alias: "kafka"} // Kafka's name for it
-	if e.Key, err = pemKey(*key, keyPassword); err != nil {
+	if e.Key, err = pemKey(*key, r.passwords); err != nil {
 		return nil, err
 	}
 	if e.Chain = chainOf(e.Key, certificates); e.Chain == nil {
-		return nil, errors.New("none of its certificates belongs to the private key")
+		return nil, r.withSkipped("none of its certificates belongs to the private key")
 	}
 	return []Entry{e}, nil
 }
 
-func pemKey(b block, password string) (crypto.Signer, error) {
+// numbered returns entries for trusted certificates, with the aliases that Kafka gives them.
+func numbered(certificates []*x509.Certificate) []Entry {
+	entries := make([]Entry, len(certificates))
+	for i, c := range certificates {
+		entries[i] = Entry{Alias: fmt.Sprint("kafka", i), Chain: []*x509.Certificate{c}}
+	}
+	return entries
+}
+
+func pemKey(b block, passwords Passwords) (crypto.Signer, error) {
 	switch b.label {
 	case "ENCRYPTED PRIVATE KEY":
-		return decryptKey(b.der, password)
+		return passwords.decryptKey(b.der)
 	case "RSA PRIVATE KEY":
 		return x509.ParsePKCS1PrivateKey(b.der)
 	case "EC PRIVATE KEY":

@@ -1,6 +1,7 @@
 package keystore
 
 import (
+	"bytes"
 	"crypto/hmac"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -37,7 +38,7 @@ type (
 		Content struct {
 			Type      asn1.ObjectIdentifier
 			Algorithm pkix.AlgorithmIdentifier
-			Data      []byte `asn1:"tag:0,optional"`
+			Data      asn1.RawValue `asn1:"tag:0,optional"` // in BER it can have several parts
 		}
 	}
 	safeBag struct {
@@ -57,6 +58,7 @@ type (
 
 var (
 	oidData          = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 1}
+	oidSignedData    = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 2}
 	oidEncryptedData = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 7, 6}
 
 	oidKeyBag          = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 10, 1, 1}
@@ -71,19 +73,28 @@ var (
 	oidX509Certificate = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 22, 1}
 )
 
-// unmarshal parses all of der.
-func unmarshal(der []byte, into any) error {
-	rest, err := asn1.Unmarshal(der, into)
-	if err == nil && len(rest) > 0 {
-		err = errors.New("there is something after the end")
-	}
+// unmarshal parses one value in BER format, which includes DER. Like Java, it ignores what follows.
+func unmarshal(ber []byte, into any) error {
+	der, _, err := toDER(ber, 0)
 	if err != nil {
-		return fmt.Errorf("the PKCS12 file is damaged, or is not in DER format: %w", err)
+		return err
+	}
+	if _, err := asn1.Unmarshal(der, into); err != nil {
+		return errStructure // the error of encoding/asn1 is a dump of its state
 	}
 	return nil
 }
 
-func parsePKCS12(content []byte, passwords Passwords, keys bool) ([]Entry, error) {
+// isPKCS12 reports whether an ASN.1 sequence begins with the version of PKCS #12.
+func isPKCS12(content []byte) bool {
+	header := 2
+	if content[1] > 0x80 {
+		header += int(content[1] & 0x7f)
+	}
+	return len(content) > header && bytes.HasPrefix(content[header:], []byte{asn1.TagInteger, 1, 3})
+}
+
+func (r *reader) parsePKCS12(content []byte) ([]Entry, error) {
 	var file pfx
 	if err := unmarshal(content, &file); err != nil {
 		return nil, err
@@ -95,21 +106,21 @@ func parsePKCS12(content []byte, passwords Passwords, keys bool) ([]Entry, error
 	if err := unmarshal(file.AuthSafe.Content.Bytes, &authenticated); err != nil {
 		return nil, err
 	}
-	if err := file.MAC.check(authenticated, passwords.Store); err != nil {
+	if err := file.MAC.check(authenticated, r.passwords.Store); err != nil {
 		return nil, err
 	}
 	var safes []contentInfo
 	if err := unmarshal(authenticated, &safes); err != nil {
 		return nil, err
 	}
-	var c pkcs12Content
+	c := pkcs12Content{reader: r}
 	for _, s := range safes {
-		bags, err := s.bags(passwords.Store)
+		bags, err := s.bags(r.passwords.Store)
 		if err != nil {
 			return nil, err
 		}
 		for _, b := range bags {
-			if err := c.add(b, passwords.key(), keys); err != nil {
+			if err := c.add(b); err != nil {
 				return nil, err
 			}
 		}
@@ -151,10 +162,17 @@ func (s contentInfo) bags(password string) (bags []safeBag, err error) {
 		if err := unmarshal(s.Content.Bytes, &e); err != nil {
 			return nil, err
 		}
-		if password == "" {
+		data := e.Content.Data.Bytes
+		if e.Content.Data.IsCompound {
+			if data, err = joinParts(data); err != nil {
+				return nil, err
+			}
+		}
+		plain, err = decrypt(e.Content.Algorithm, data, password)
+		if password == "" && (errors.Is(err, ErrPassword) || err == nil && unmarshal(plain, &bags) != nil) {
 			return nil, errors.New("its certificates are encrypted, and its password is not set")
 		}
-		if plain, err = decrypt(e.Content.Algorithm, e.Content.Data, password); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	default:
@@ -165,6 +183,7 @@ func (s contentInfo) bags(password string) (bags []safeBag, err error) {
 
 // pkcs12Content is what was found in the bags so far.
 type pkcs12Content struct {
+	*reader
 	keys         []pkcs12Key
 	certificates []*x509.Certificate
 	ids          []string // the local key ids of certificates
@@ -177,7 +196,7 @@ type pkcs12Key struct {
 	id string // connects the key with its certificate
 }
 
-func (c *pkcs12Content) add(b safeBag, keyPassword string, keys bool) (err error) {
+func (c *pkcs12Content) add(b safeBag) (err error) {
 	alias, id, trusted := b.attributes()
 	switch {
 	case b.Type.Equal(oidCertificateBag):
@@ -188,9 +207,9 @@ func (c *pkcs12Content) add(b safeBag, keyPassword string, keys bool) (err error
 		if !bag.Type.Equal(oidX509Certificate) {
 			return nil
 		}
-		certificate, err := parseCertificate(bag.Data)
-		if err != nil {
-			return fmt.Errorf("entry %q: %w", alias, err)
+		certificate := c.certificate(alias, bag.Data)
+		if certificate == nil {
+			return nil
 		}
 		if trusted {
 			c.trusted = append(c.trusted, Entry{Alias: alias, Chain: []*x509.Certificate{certificate}})
@@ -199,11 +218,11 @@ func (c *pkcs12Content) add(b safeBag, keyPassword string, keys bool) (err error
 		c.ids = append(c.ids, id)
 	case b.Type.Equal(oidEncryptedKeyBag), b.Type.Equal(oidKeyBag):
 		k := pkcs12Key{Entry: Entry{Alias: alias}, id: id}
-		if keys {
+		if c.withKeys {
 			if b.Type.Equal(oidKeyBag) {
 				k.Key, err = parseKey(b.Value.Bytes)
 			} else {
-				k.Key, err = decryptKey(b.Value.Bytes, keyPassword)
+				k.Key, err = c.passwords.decryptKey(b.Value.Bytes)
 			}
 			if err != nil {
 				return fmt.Errorf("entry %q: %w", alias, err)
@@ -242,7 +261,7 @@ func (c *pkcs12Content) entries() ([]Entry, error) {
 			k.Chain = c.certificates[i : i+1]
 		}
 		if k.Chain == nil && k.Key != nil {
-			return nil, fmt.Errorf("entry %q: there is no certificate for the private key", k.Alias)
+			return nil, c.withSkipped(fmt.Sprintf("entry %q: there is no certificate for the private key", k.Alias))
 		}
 		if k.Chain != nil {
 			entries = append(entries, k.Entry)

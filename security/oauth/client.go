@@ -18,20 +18,20 @@ func NewClient(t Token) sasl.Client { return &client{token: t} }
 
 func (c *client) Mechanism() string { return Mechanism }
 
-func (c *client) Step(answer []byte) (token []byte, done bool, err error) {
+func (c *client) Step(response []byte) (token []byte, done bool, err error) {
 	switch {
 	case !c.sent:
 		c.sent = true
 		return initial{token: c.token.Text, extensions: c.token.Extensions}.encode(), false, nil
 	case c.refused != nil:
 		return nil, false, c.refused
-	case len(answer) == 0:
+	case len(response) == 0:
 		return nil, true, nil
 	}
 	const most = 200
-	c.refused = fmt.Errorf("the server does not accept the token: %.*q", most, answer)
-	if len(answer) > 1<<16 {
-		return nil, false, errors.New("the server's answer to the token is too long")
+	c.refused = fmt.Errorf("the server does not accept the token: %.*q", most, response)
+	if len(response) > 1<<16 {
+		return nil, false, errors.New("the server's response to the token is too long")
 	}
 	return []byte(separator), false, nil // it asks the server for the end
 }

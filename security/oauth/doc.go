@@ -3,8 +3,8 @@
 //
 // A [Validator] of brokers checks tokens: [Signed] with the public keys of the issuer, [Unsecured]
 // believes everything that a token says, as Kafka does without a callback handler. A [Source] gets the
-// tokens with which a broker logs in at other brokers.
+// tokens with which a broker authenticates to other brokers.
 //
-// go-jose checks the signatures. Tokens and what servers answer never become part of an error, because
+// go-jose checks the signatures. Tokens and the responses of servers never become part of an error, because
 // errors end up in logs.
 package oauth

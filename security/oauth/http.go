@@ -62,13 +62,13 @@ func (c Client) get(address string) func(ctx context.Context) ([]byte, error) {
 		request.Header.Set("Accept", "application/json")
 		status, body, err := do(client, request)
 		if err == nil && status != http.StatusOK {
-			err = fmt.Errorf("%s answers with the status %d", shown(address), status)
+			err = fmt.Errorf("%s responds with the status %d", redacted(address), status)
 		}
 		return body, err
 	}
 }
 
-// do sends a request and reads the answer. Errors do not have its content.
+// do sends a request and reads the response. Errors do not have its content.
 func do(client *http.Client, request *http.Request) (status int, body []byte, err error) {
 	response, err := client.Do(request)
 	if err != nil {
@@ -77,16 +77,16 @@ func do(client *http.Client, request *http.Request) (status int, body []byte, er
 	defer response.Body.Close()
 	body, err = io.ReadAll(io.LimitReader(response.Body, maxDocument+1))
 	if err != nil {
-		return 0, nil, fmt.Errorf("read the answer of %s: %w", request.URL.Redacted(), err)
+		return 0, nil, fmt.Errorf("read the response of %s: %w", request.URL.Redacted(), err)
 	}
 	if len(body) > maxDocument {
-		return 0, nil, fmt.Errorf("the answer of %s is larger than %d bytes", request.URL.Redacted(), maxDocument)
+		return 0, nil, fmt.Errorf("the response of %s is larger than %d bytes", request.URL.Redacted(), maxDocument)
 	}
 	return response.StatusCode, body, nil
 }
 
-// shown returns a URL for logs and errors. It may have a password.
-func shown(address string) string {
+// redacted returns a URL for logs and errors. It may have a password.
+func redacted(address string) string {
 	u, err := url.Parse(address)
 	if err != nil {
 		return "[a URL that is not valid]"

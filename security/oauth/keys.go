@@ -2,39 +2,38 @@ package oauth
 
 import (
 	"context"
-	"crypto/rsa"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/properties"
 )
 
 const (
-	// readTimeout limits one attempt to read the keys, and the wait of a login for keys.
-	readTimeout = 10 * time.Second
-	// staleWait is how long a login waits for newer keys if it has old ones.
-	staleWait = time.Second
-	// askAgain is how long after an unknown key id the same id causes no further request.
-	askAgain = time.Minute
+	// readTimeout limits one attempt to read the keys.
+	readTimeout = 40 * time.Second
+	// firstWait is how long the start, or a client, waits for keys if there are none.
+	firstWait = 10 * time.Second
+	// lookupWait is how long a client waits for a key that is not among the known ones.
+	lookupWait = time.Second
+	// lookupPause is how long after an unknown key id the same id causes no further request.
+	lookupPause = time.Minute
 	// minPause is the time between two requests, whatever ids clients make up.
 	minPause = time.Second
-	// maxAsked is how many unknown key ids are remembered.
-	maxAsked = 1000
+	// maxUnknownIDs is how many unknown key ids are remembered.
+	maxUnknownIDs = 1000
 	// maxKeyID is the length of a key id that is looked up. Longer ones are made up.
 	maxKeyID = 1000
-	// minRSABits is the smallest RSA key that Kafka accepts, too.
-	minRSABits = 2048
+	// maxLoggedKeys is how many skipped keys of one set get a line in the log.
+	maxLoggedKeys = 20
 )
 
-// keySet has the public keys of an issuer of tokens. It reads them again when a login needs them: if
-// they are old, or if a token names a key that is not there. So it needs no goroutine of its own.
+// keySet has the public keys of an issuer of tokens. Between start and stop a timer reads them again,
+// so that withdrawn keys stop working. A token that names an unknown key also causes a read.
 type keySet struct {
 	cfg    config.OAuth
 	read   func(ctx context.Context) ([]byte, error)
@@ -42,53 +41,85 @@ type keySet struct {
 
 	mu      sync.Mutex
 	keys    []jose.JSONWebKey
+	skipped []skippedKey
+	loaded  bool                 // an attempt has succeeded
 	err     error                // why the last attempt has failed, nil after a success
-	stale   time.Time            // when the keys must be read again; zero if there are none
 	next    time.Time            // no attempt begins earlier
 	pause   time.Duration        // after the last attempt, if it has failed
 	reading chan struct{}        // closed when the present attempt ends; nil if there is none
-	asked   map[string]time.Time // unknown key ids, with the time until which they are not looked up
+	cancel  context.CancelFunc   // ends the present attempt
+	unknown map[string]time.Time // unknown key ids, with the time until which they are not looked up
+	timer   *time.Timer          // begins the next attempt; nil before start
+	stopped bool
 }
 
 func newKeySet(cfg config.OAuth, read func(context.Context) ([]byte, error), logger *slog.Logger) *keySet {
-	return &keySet{cfg: cfg, read: read, logger: logger, asked: map[string]time.Time{}}
+	return &keySet{cfg: cfg, read: read, logger: logger, unknown: map[string]time.Time{}}
 }
 
+// start starts the timer, and waits for the first keys.
 func (k *keySet) start(ctx context.Context) error {
 	k.mu.Lock()
+	k.timer = time.AfterFunc(k.interval(), func() {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.refresh()
+	})
 	done := k.refresh()
 	k.mu.Unlock()
 	if done != nil {
-		await(ctx, done, readTimeout)
+		await(ctx, done, firstWait)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if len(k.keys) == 0 && k.err == nil {
-		return fmt.Errorf("%s does not answer within %v", shown(k.cfg.KeysURL), readTimeout)
+	if !k.loaded && k.err == nil {
+		return fmt.Errorf("%s does not respond within %v", redacted(k.cfg.KeysURL), firstWait)
 	}
 	return k.err
 }
+
+// stop stops the timer and ends the present attempt.
+func (k *keySet) stop() {
+	k.mu.Lock()
+	k.stopped = true
+	if k.timer != nil {
+		k.timer.Stop()
+	}
+	done, cancel := k.reading, k.cancel
+	k.mu.Unlock()
+	if done != nil {
+		cancel()
+		<-done
+	}
+}
+
+// interval is the time from a successful attempt to the next one.
+func (k *keySet) interval() time.Duration { return max(k.cfg.KeysRefresh, minPause) }
 
 // find returns the keys with an id, or all keys if the token names none.
 func (k *keySet) find(id string) ([]jose.JSONWebKey, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !time.Now().Before(k.stale) {
+	if len(k.keys) == 0 {
 		k.awaitRefresh()
+	} else if len(k.withID(id)) == 0 && k.mayLookUp(id) && k.awaitRefresh() && len(k.withID(id)) == 0 {
+		k.unknown[id] = time.Now().Add(lookupPause)
 	}
-	found := k.withID(id)
-	if len(found) == 0 && k.mayAsk(id) && k.awaitRefresh() {
-		if found = k.withID(id); len(found) == 0 {
-			k.asked[id] = time.Now().Add(askAgain)
-		}
-	}
-	if len(found) > 0 {
+	if found := k.withID(id); len(found) > 0 {
 		return found, nil
 	}
-	if len(k.keys) == 0 && k.err != nil {
-		return nil, fmt.Errorf("the keys of the issuer cannot be read: %w", k.err)
+	if i := slices.IndexFunc(k.skipped, func(s skippedKey) bool { return s.id == id }); i >= 0 && id != "" {
+		return nil, fmt.Errorf("the token names the key %.100q, which cannot be used: %s", id, k.skipped[i].reason)
 	}
-	return nil, fmt.Errorf("the token names the key %.100q, which the issuer does not have", id)
+	switch {
+	case len(k.keys) > 0:
+		return nil, fmt.Errorf("the token names the key %.100q, which the issuer does not have", id)
+	case k.err != nil:
+		return nil, fmt.Errorf("the keys of the issuer cannot be read: %w", k.err)
+	case !k.loaded:
+		return nil, fmt.Errorf("the keys of the issuer cannot be read: %s does not respond", redacted(k.cfg.KeysURL))
+	}
+	return nil, fmt.Errorf("%s has no usable key", redacted(k.cfg.KeysURL))
 }
 
 func (k *keySet) withID(id string) []jose.JSONWebKey {
@@ -104,20 +135,20 @@ func (k *keySet) withID(id string) []jose.JSONWebKey {
 	return found
 }
 
-// mayAsk reports whether to look for an unknown key id.
-func (k *keySet) mayAsk(id string) bool {
+// mayLookUp reports whether to look for an unknown key id.
+func (k *keySet) mayLookUp(id string) bool {
 	now := time.Now()
-	if until, asked := k.asked[id]; asked && now.Before(until) || id == "" || len(id) > maxKeyID {
+	if until, seen := k.unknown[id]; seen && now.Before(until) || id == "" || len(id) > maxKeyID {
 		return false
 	}
-	if len(k.asked) >= maxAsked {
-		for other, until := range k.asked {
+	if len(k.unknown) >= maxUnknownIDs {
+		for other, until := range k.unknown {
 			if !now.Before(until) {
-				delete(k.asked, other)
+				delete(k.unknown, other)
 			}
 		}
 	}
-	return len(k.asked) < maxAsked
+	return len(k.unknown) < maxUnknownIDs
 }
 
 // awaitRefresh reads the keys again and waits for them. It returns false if it is too early for that.
@@ -127,9 +158,9 @@ func (k *keySet) awaitRefresh() bool {
 	if done == nil {
 		return false
 	}
-	wait := readTimeout
+	wait := firstWait
 	if len(k.keys) > 0 {
-		wait = staleWait
+		wait = lookupWait
 	}
 	k.mu.Unlock()
 	defer k.mu.Lock()
@@ -149,86 +180,75 @@ func await(ctx context.Context, done <-chan struct{}, limit time.Duration) bool 
 }
 
 // refresh begins to read the keys, unless that is going on already. It returns a channel that is closed
-// at the end, or nil if it is too early for another attempt. The caller holds mu.
+// at the end, or nil if it is too early or too late for another attempt. The caller holds mu.
 func (k *keySet) refresh() <-chan struct{} {
 	if k.reading != nil {
 		return k.reading
 	}
-	if time.Now().Before(k.next) {
+	if k.stopped || time.Now().Before(k.next) {
 		return nil
 	}
 	done := make(chan struct{})
-	k.reading = done
+	ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
+	k.reading, k.cancel = done, cancel
 	go func() {
 		defer close(done)
-		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()
 		data, err := k.read(ctx)
-		var keys []jose.JSONWebKey
+		var set parsedKeys
 		if err == nil {
-			keys, err = parseKeys(data)
+			set, err = parseKeys(data)
 		}
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		k.reading = nil
-		k.finish(keys, err)
+		if !k.stopped {
+			k.finish(set, err)
+		}
 	}()
 	return done
 }
 
-// finish takes the result of an attempt. After a failure the old keys stay.
-func (k *keySet) finish(keys []jose.JSONWebKey, err error) {
-	now := time.Now()
+// finish takes the result of an attempt, and schedules the next one. After a failure the old keys
+// stay. A set without keys is no failure: the issuer has withdrawn them all.
+func (k *keySet) finish(set parsedKeys, err error) {
 	if err != nil {
-		if k.err == nil && len(k.keys) > 0 { // otherwise start has returned the error
-			k.logger.Warn("the keys for OAUTHBEARER cannot be read; the old ones stay in use", "url", shown(k.cfg.KeysURL), "keys", len(k.keys), "error", err)
+		if k.err == nil && len(k.keys) > 0 { // otherwise start or find returns the error
+			k.logger.Warn("the keys for OAUTHBEARER cannot be read; the old ones stay in use", "url", redacted(k.cfg.KeysURL), "keys", len(k.keys), "err", err)
 		}
 		k.pause = min(max(2*k.pause, k.cfg.KeysRetryBackoff, time.Millisecond), max(k.cfg.KeysRetryBackoffMax, time.Second))
-		k.err, k.next = err, now.Add(k.pause)
+		k.err = err
+		k.schedule(k.pause, k.pause)
 		return
 	}
-	if k.err != nil {
-		k.logger.Info("the keys for OAUTHBEARER can be read again", "url", shown(k.cfg.KeysURL), "keys", len(keys))
+	k.logChanges(set)
+	k.keys, k.skipped, k.loaded, k.err, k.pause = set.keys, set.skipped, true, nil, 0
+	for _, key := range set.keys {
+		delete(k.unknown, key.KeyID)
 	}
-	k.keys, k.err, k.pause = keys, nil, 0
-	k.stale, k.next = now.Add(max(k.cfg.KeysRefresh, minPause)), now.Add(minPause)
-	for _, key := range keys {
-		delete(k.asked, key.KeyID)
+	k.schedule(minPause, k.interval())
+}
+
+// schedule sets the earliest time of the next attempt, and the time at which the timer begins it.
+func (k *keySet) schedule(earliest, latest time.Duration) {
+	k.next = time.Now().Add(earliest)
+	if k.timer != nil {
+		k.timer.Reset(latest)
 	}
 }
 
-// parseKeys reads a JSON web key set (RFC 7517). It leaves out keys that are not for signatures, and
-// those of unknown kinds. Its errors do not have the content.
-func parseKeys(data []byte) ([]jose.JSONWebKey, error) {
-	text, err := properties.Text(data)
-	if err != nil {
-		return nil, fmt.Errorf("no JSON web key set: %w", err)
+// logChanges logs what is new in a set, compared with the present keys.
+func (k *keySet) logChanges(set parsedKeys) {
+	url := redacted(k.cfg.KeysURL)
+	if k.err != nil {
+		k.logger.Info("the keys for OAUTHBEARER can be read again", "url", url, "keys", len(set.keys))
 	}
-	var set struct {
-		Keys []json.RawMessage `json:"keys"`
-	}
-	if json.Unmarshal([]byte(text), &set) != nil || set.Keys == nil {
-		return nil, errors.New(`no JSON web key set: it must be a JSON object with a list of "keys"`)
-	}
-	var keys []jose.JSONWebKey
-	for _, raw := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || key.Use != "" && key.Use != "sig" {
-			continue
+	for _, s := range set.skipped[:min(len(set.skipped), maxLoggedKeys)] {
+		if s.reason != errNotForSignatures.Error() && !slices.Contains(k.skipped, s) { // many issuers also publish keys for encryption
+			k.logger.Warn("a key for OAUTHBEARER is skipped", "url", url, "kid", fmt.Sprintf("%.100s", s.id), "reason", s.reason)
 		}
-		if _, secret := key.Key.([]byte); secret {
-			continue
-		}
-		if key = key.Public(); !key.Valid() {
-			continue
-		}
-		if r, ok := key.Key.(*rsa.PublicKey); ok && r.N.BitLen() < minRSABits {
-			continue
-		}
-		keys = append(keys, key)
 	}
-	if len(keys) == 0 {
-		return nil, fmt.Errorf("the JSON web key set has %d keys, and none for signatures that are accepted (RSA from %d bits, elliptic curves, Ed25519)", len(set.Keys), minRSABits)
+	if len(set.keys) == 0 && (len(k.keys) > 0 || !k.loaded) {
+		k.logger.Warn("the issuer has no usable key, so all tokens for OAUTHBEARER are refused", "url", url, "skipped", len(set.skipped))
 	}
-	return keys, nil
 }

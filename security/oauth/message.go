@@ -88,7 +88,7 @@ func checkExtension(name, value string) error {
 	return nil
 }
 
-// refusal is what a server answers to a token that it does not accept.
+// refusal is a server's response to a token that it does not accept.
 func refusal(err error) string {
 	var scope *scopeError
 	if errors.As(err, &scope) {

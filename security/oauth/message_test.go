@@ -50,7 +50,7 @@ func (b believer) Validate(token string) (string, time.Time, error) {
 	return "", time.Time{}, errors.New("a reason for the log")
 }
 
-func TestLogin(t *testing.T) {
+func TestExchange(t *testing.T) {
 	for token, refused := range map[string]string{
 		"right": "", "wrong": `{"status":"invalid_token"}`, "narrow": `{"status":"insufficient_scope", "scope":"[read, write]"}`,
 	} {
@@ -59,24 +59,24 @@ func TestLogin(t *testing.T) {
 		if err != nil || done {
 			t.Fatal(done, err)
 		}
-		answer, done, err := s.Step(message)
-		if err != nil || done != (refused == "") || string(answer) != refused {
-			t.Fatalf("%s: the server answers %q, %v, %v", token, answer, done, err)
+		response, done, err := s.Step(message)
+		if err != nil || done != (refused == "") || string(response) != refused {
+			t.Fatalf("%s: the server responds %q, %v, %v", token, response, done, err)
 		}
 		if done {
 			if want := (sasl.Identity{Principal: security.User("alice"), Expires: time.UnixMilli(1e12)}); s.Identity() != want {
 				t.Errorf("identity %v, want %v", s.Identity(), want)
 			}
-			if message, done, err := c.Step(answer); err != nil || !done || message != nil {
+			if message, done, err := c.Step(response); err != nil || !done || message != nil {
 				t.Errorf("the client ends with %q, %v, %v", message, done, err)
 			}
 			if _, _, err := s.Step(message); err == nil {
-				t.Error("the login goes on after its end")
+				t.Error("the exchange goes on after its end")
 			}
 			continue
 		}
-		if message, done, err = c.Step(answer); err != nil || done || string(message) != separator {
-			t.Fatalf("%s: the client answers %q, %v, %v", token, message, done, err)
+		if message, done, err = c.Step(response); err != nil || done || string(message) != separator {
+			t.Fatalf("%s: the client responds %q, %v, %v", token, message, done, err)
 		}
 		_, done, err = s.Step(message)
 		var auth *sasl.AuthError
@@ -84,7 +84,7 @@ func TestLogin(t *testing.T) {
 			t.Errorf("%s: the server ends with %v, %v", token, done, err)
 		}
 		if _, done, err := c.Step(nil); done || err == nil {
-			t.Errorf("%s: the client believes that it is logged in", token)
+			t.Errorf("%s: the client believes that it is authenticated", token)
 		}
 	}
 }
@@ -122,8 +122,8 @@ func FuzzInitialMessage(f *testing.F) {
 func TestReasonIsOnlyForThoseWhoAsk(t *testing.T) {
 	for question, told := range map[string]bool{separator: true, `\x01`: false, "": false} {
 		s := NewServer(believer("t"))
-		if answer, done, err := s.Step([]byte("n,," + separator + "auth=Bearer wrong" + separator + separator)); err != nil || done || len(answer) == 0 {
-			t.Fatalf("a wrong token: got %q, %v, %v", answer, done, err)
+		if response, done, err := s.Step([]byte("n,," + separator + "auth=Bearer wrong" + separator + separator)); err != nil || done || len(response) == 0 {
+			t.Fatalf("a wrong token: got %q, %v, %v", response, done, err)
 		}
 		_, _, err := s.Step([]byte(question))
 		var failed *sasl.AuthError

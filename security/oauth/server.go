@@ -12,7 +12,7 @@ import (
 // Validator checks the tokens of clients. It is safe for concurrent use.
 type Validator interface {
 	// Validate returns who owns a token, and when the token expires. The caller does not log the error,
-	// because many clients close the connection before the login fails.
+	// because many clients close the connection before authentication fails.
 	Validate(token string) (user string, expires time.Time, err error)
 }
 
@@ -27,7 +27,7 @@ func NewServer(v Validator) sasl.Server { return &server{validator: v} }
 
 func (s *server) Identity() sasl.Identity { return s.identity }
 
-func (s *server) Step(message []byte) (answer []byte, done bool, err error) {
+func (s *server) Step(message []byte) (response []byte, done bool, err error) {
 	if s.refused != nil {
 		if string(message) == separator { // the client asks for the reason
 			return nil, false, s.refused

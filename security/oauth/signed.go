@@ -30,13 +30,17 @@ func NewSigned(cfg config.OAuth, client Client, logger *slog.Logger) *Signed {
 	return &Signed{cfg: cfg, keys: newKeySet(cfg, client.get(cfg.KeysURL), logger)}
 }
 
-// Start reads the issuer's keys for the first time. After an error the first login reads them.
+// Start reads the issuer's keys, and goes on reading them at intervals. After an error it goes on
+// trying. Stop must be called in both cases.
 func (s *Signed) Start(ctx context.Context) error {
 	if err := s.keys.start(ctx); err != nil {
-		return fmt.Errorf("nobody can log in with %s until the keys of the issuer can be read: %w", Mechanism, err)
+		return fmt.Errorf("nobody can authenticate with %s until the keys of the issuer can be read: %w", Mechanism, err)
 	}
 	return nil
 }
+
+// Stop ends the reading of keys. Validate goes on with the last ones.
+func (s *Signed) Stop() { s.keys.stop() }
 
 // Validate implements [Validator].
 func (s *Signed) Validate(token string) (user string, expires time.Time, err error) {
@@ -69,6 +73,9 @@ func (s *Signed) verify(signed *jose.JSONWebSignature) ([]byte, error) {
 	keys, err := s.keys.find(header.KeyID)
 	if err != nil {
 		return nil, err
+	}
+	if k := keys[0]; len(keys) == 1 && k.Algorithm != "" && k.Algorithm != header.Algorithm {
+		return nil, fmt.Errorf("the token is signed with %s, but the issuer's key is for %s", header.Algorithm, k.Algorithm)
 	}
 	for _, k := range keys {
 		if k.Algorithm != "" && k.Algorithm != header.Algorithm {

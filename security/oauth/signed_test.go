@@ -124,6 +124,7 @@ func TestAlgorithms(t *testing.T) {
 	ec := ecKey(t, "ec")
 	i := newIssuer(t, named("rsa", r), ec, named("ed", ed), secret)
 	v := NewSigned(settings(i.URL), Client{}, slog.New(slog.DiscardHandler))
+	t.Cleanup(v.Stop)
 	if err := v.Start(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +148,7 @@ func TestAlgorithms(t *testing.T) {
 		"nothing":                      "",
 	} {
 		if user, _, err := v.Validate(token); err == nil {
-			t.Errorf("%s: logs in as %q", name, user)
+			t.Errorf("%s: authenticates as %q", name, user)
 		}
 	}
 }
@@ -210,6 +211,7 @@ func TestKeysInAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	v = NewSigned(settings("file://"+file), Client{}, slog.New(slog.DiscardHandler))
+	t.Cleanup(v.Stop)
 	if err := v.Start(t.Context()); err == nil || strings.Contains(err.Error(), secret) {
 		t.Errorf("a file without keys: %v", err)
 	}
@@ -245,18 +247,15 @@ func TestNewKeys(t *testing.T) {
 		published = []jose.JSONWebKey{second}
 		time.Sleep(minPause)
 		try("second key, asked for just now", second, false, 0)
-		time.Sleep(askAgain)
+		time.Sleep(lookupPause)
 		try("second key", second, true, 1)
 		try("first key, which is gone", first, false, 0)
-		time.Sleep(time.Hour)
+		time.Sleep(minPause)
 		failure = errors.New("down")
-		try("an old key while the issuer is down", second, true, 1)
-		try("at once again", second, true, 0)
-		time.Sleep(time.Second)
-		try("later", second, true, 1)
+		try("an unknown key while the issuer is down", ecKey(t, "3"), false, 1)
+		try("an old key while the issuer is down", second, true, 0)
 		failure = nil
-		time.Sleep(10 * time.Second)
-		try("the issuer is back", second, true, 1)
+		time.Sleep(minPause)
 		try("made-up id", ecKey(t, strings.Repeat("x", maxKeyID+1)), false, 0)
 	})
 }
@@ -265,12 +264,12 @@ func TestNewKeys(t *testing.T) {
 func TestLogOfFailedReads(t *testing.T) {
 	var log strings.Builder
 	k := newKeySet(settings("http://127.0.0.1/keys"), nil, slog.New(slog.NewTextHandler(&log, nil)))
-	k.finish(nil, errors.New("refused"))
+	k.finish(parsedKeys{}, errors.New("refused"))
 	if log.Len() > 0 {
 		t.Errorf("without keys: %s", log.String())
 	}
-	k.finish([]jose.JSONWebKey{{KeyID: "a"}}, nil)
-	k.finish(nil, errors.New("refused"))
+	k.finish(parsedKeys{keys: []jose.JSONWebKey{{KeyID: "a"}}}, nil)
+	k.finish(parsedKeys{}, errors.New("refused"))
 	if !strings.Contains(log.String(), "the old ones stay in use") {
 		t.Errorf("with a key: %s", log.String())
 	}

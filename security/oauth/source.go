@@ -16,7 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/properties"
 )
 
-// Token is a token with which this broker logs in at other brokers.
+// Token is a token with which this broker authenticates to other brokers.
 type Token struct {
 	Text       string
 	Extensions map[string]string // sent with it
@@ -42,7 +42,7 @@ type Source struct {
 	renew time.Time // when to get a new token
 }
 
-// NewSource takes the settings of the listener at which the broker logs in, and the options of its
+// NewSource takes the settings of the listener on which the broker authenticates, and the options of its
 // OAuthBearerLoginModule. It gets no token yet.
 func NewSource(cfg config.OAuth, options map[string]string, client Client, logger *slog.Logger) (*Source, error) {
 	s := &Source{cfg: cfg, options: options, logger: logger, busy: make(chan struct{}, 1)}
@@ -64,18 +64,18 @@ func NewSource(cfg config.OAuth, options map[string]string, client Client, logge
 	if _, file := filePath(cfg.TokenURL); !file {
 		for _, name := range []string{"clientId", "clientSecret"} {
 			if strings.TrimSpace(options[name]) == "" {
-				return nil, fmt.Errorf("the option %s is missing: it is needed to get tokens from %s", name, shown(cfg.TokenURL))
+				return nil, fmt.Errorf("the option %s is missing: it is needed to get tokens from %s", name, redacted(cfg.TokenURL))
 			}
 		}
 		client.ConnectTimeout, client.ReadTimeout = cfg.LoginConnectTimeout, cfg.LoginReadTimeout
-		get = s.ask(client.http())
+		get = s.request(client.http())
 	}
 	s.read = func(ctx context.Context) (Token, error) {
-		answer, err := get(ctx)
+		response, err := get(ctx)
 		if err != nil {
 			return Token{}, err
 		}
-		t, err := s.parse(answer)
+		t, err := s.parse(response)
 		t.Extensions = extensions
 		return t, err
 	}
@@ -97,9 +97,9 @@ func (s *Source) Token(ctx context.Context) (Token, error) {
 	t, err := s.read(ctx)
 	if err != nil {
 		if !now.Before(s.token.Expires) {
-			return Token{}, fmt.Errorf("get a token to log in: %w", err)
+			return Token{}, fmt.Errorf("get a token to authenticate: %w", err)
 		}
-		s.logger.Warn("cannot renew the token for the broker's own logins; the old one stays in use", "expires", s.token.Expires, "error", err)
+		s.logger.Warn("cannot renew the token for the broker's own authentication; the old one stays in use", "expires", s.token.Expires, "err", err)
 		s.renew = now.Add(min(s.token.Expires.Sub(now)/2, time.Minute))
 		return s.token, nil
 	}
@@ -120,9 +120,9 @@ func renewal(cfg config.OAuth, now, expires time.Time, jitter float64) time.Time
 // errFinal marks errors that another attempt does not change.
 var errFinal = errors.New("the server refuses")
 
-// ask returns a function that asks a server for a token, with the broker's id and secret as its client.
+// request returns a function that asks a server for a token, with the broker's id and secret as its client.
 // It tries again until sasl.login.retry.backoff.max.ms have passed.
-func (s *Source) ask(client *http.Client) func(ctx context.Context) ([]byte, error) {
+func (s *Source) request(client *http.Client) func(ctx context.Context) ([]byte, error) {
 	form := url.Values{"grant_type": {"client_credentials"}}
 	if scope := strings.TrimSpace(s.options["scope"]); scope != "" {
 		form.Set("scope", scope)
@@ -130,10 +130,10 @@ func (s *Source) ask(client *http.Client) func(ctx context.Context) ([]byte, err
 	return func(ctx context.Context) ([]byte, error) {
 		end := time.Now().Add(s.cfg.LoginRetryBackoffMax)
 		for pause := max(s.cfg.LoginRetryBackoff, time.Millisecond); ; pause *= 2 {
-			answer, err := s.askOnce(ctx, client, form)
+			response, err := s.requestOnce(ctx, client, form)
 			left := time.Until(end)
 			if err == nil || errors.Is(err, errFinal) || left <= 0 {
-				return answer, err
+				return response, err
 			}
 			select {
 			case <-time.After(min(pause, left)):
@@ -144,7 +144,7 @@ func (s *Source) ask(client *http.Client) func(ctx context.Context) ([]byte, err
 	}
 }
 
-func (s *Source) askOnce(ctx context.Context, client *http.Client, form url.Values) ([]byte, error) {
+func (s *Source) requestOnce(ctx context.Context, client *http.Client, form url.Values) ([]byte, error) {
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.cfg.TokenURL, strings.NewReader(form.Encode()))
 	if err != nil {
 		return nil, err
@@ -160,41 +160,41 @@ func (s *Source) askOnce(ctx context.Context, client *http.Client, form url.Valu
 	case status == http.StatusOK || status == http.StatusCreated:
 		return body, nil
 	case status/100 == 5 || status == http.StatusRequestTimeout || status == http.StatusTooManyRequests:
-		return nil, fmt.Errorf("%s answers with the status %d%s", shown(s.cfg.TokenURL), status, oauthError(body))
+		return nil, fmt.Errorf("%s responds with the status %d%s", redacted(s.cfg.TokenURL), status, oauthError(body))
 	}
-	return nil, fmt.Errorf("%w: %s answers with the status %d%s", errFinal, shown(s.cfg.TokenURL), status, oauthError(body))
+	return nil, fmt.Errorf("%w: %s responds with the status %d%s", errFinal, redacted(s.cfg.TokenURL), status, oauthError(body))
 }
 
-// oauthError returns the code of an error that a server has answered, such as invalid_client.
+// oauthError returns the code of an error that a server has sent, such as invalid_client.
 func oauthError(body []byte) string {
-	var answer struct {
+	var response struct {
 		Error string `json:"error"`
 	}
-	if json.Unmarshal(body, &answer) != nil || answer.Error == "" || len(answer.Error) > 100 {
+	if json.Unmarshal(body, &response) != nil || response.Error == "" || len(response.Error) > 100 {
 		return ""
 	}
-	return fmt.Sprintf(" and the error %q", answer.Error)
+	return fmt.Sprintf(" and the error %q", response.Error)
 }
 
-// parse reads a token from a server's answer, or from a file.
-func (s *Source) parse(answer []byte) (Token, error) {
-	text, err := properties.Text(answer)
+// parse reads a token from a server's response, or from a file.
+func (s *Source) parse(response []byte) (Token, error) {
+	text, err := properties.Text(response)
 	if err != nil {
-		return Token{}, fmt.Errorf("the token of %s cannot be read: %w", shown(s.cfg.TokenURL), err)
+		return Token{}, fmt.Errorf("the token of %s cannot be read: %w", redacted(s.cfg.TokenURL), err)
 	}
 	if _, file := filePath(s.cfg.TokenURL); !file {
 		var document struct {
 			Token string `json:"access_token"`
 		}
 		if json.Unmarshal([]byte(text), &document) != nil || document.Token == "" {
-			return Token{}, fmt.Errorf("the answer of %s has no access_token", shown(s.cfg.TokenURL))
+			return Token{}, fmt.Errorf("the response of %s has no access_token", redacted(s.cfg.TokenURL))
 		}
 		text = document.Token
 	}
 	text = strings.TrimSpace(text)
 	expires, err := s.lifetime(text)
 	if err != nil {
-		return Token{}, fmt.Errorf("the token of %s cannot be used: %w", shown(s.cfg.TokenURL), err)
+		return Token{}, fmt.Errorf("the token of %s cannot be used: %w", redacted(s.cfg.TokenURL), err)
 	}
 	return Token{Text: text, Expires: expires}, nil
 }

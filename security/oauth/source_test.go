@@ -29,7 +29,7 @@ func opaque(user string, expires time.Time) string {
 
 func TestTokenFromServer(t *testing.T) {
 	token := opaque("broker", time.Now().Add(time.Hour))
-	var answers []string // "" is a valid one
+	var responses []string // "" is a valid one
 	var asked int
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked++
@@ -38,11 +38,11 @@ func TestTokenFromServer(t *testing.T) {
 		if r.Method != http.MethodPost || id != "me" || secret != "pass:word" || string(body) != "grant_type=client_credentials&scope=a+b" || err != nil {
 			t.Errorf("%s by %s: %s, %v", r.Method, id, body, err)
 		}
-		answer := answers[0]
-		answers = answers[1:]
-		if answer != "" {
+		response := responses[0]
+		responses = responses[1:]
+		if response != "" {
 			var status int
-			fmt.Sscan(answer, &status)
+			fmt.Sscan(response, &status)
 			w.WriteHeader(status)
 			fmt.Fprintf(w, `{"error":"invalid_client","note":"pass:word"}`)
 			return
@@ -52,9 +52,9 @@ func TestTokenFromServer(t *testing.T) {
 	defer server.Close()
 	options := map[string]string{"clientId": " me ", "clientSecret": "pass:word", "scope": "a b", "extension_cluster": "c1"}
 	for _, c := range []struct {
-		answers []string
-		asks    int
-		err     string
+		responses []string
+		asks      int
+		err       string
 	}{
 		{[]string{""}, 1, ""},
 		{[]string{"503", "429", ""}, 3, ""},
@@ -65,17 +65,17 @@ func TestTokenFromServer(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		answers, asked = c.answers, 0
+		responses, asked = c.responses, 0
 		got, err := s.Token(t.Context())
 		if asked != c.asks || (err != nil) != (c.err != "") || err != nil && (!strings.Contains(err.Error(), c.err) || strings.Contains(err.Error(), "pass:word")) {
-			t.Errorf("%q: %v after %d requests", c.answers, err, asked)
+			t.Errorf("%q: %v after %d requests", c.responses, err, asked)
 		}
 		if err == nil && (got.Text != token || got.Extensions["cluster"] != "c1") {
 			t.Errorf("token %s, extensions %v", got.Text, got.Extensions)
 		}
 		if err == nil {
 			if _, err := s.Token(t.Context()); err != nil || asked != c.asks {
-				t.Errorf("%q: another login asks again: %v", c.answers, err)
+				t.Errorf("%q: another client asks again: %v", c.responses, err)
 			}
 		}
 		if printed := fmt.Sprintf("%v %+v %#v", got, got, got); strings.Contains(printed, "ey") {

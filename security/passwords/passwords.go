@@ -56,8 +56,6 @@ func New(cfg Config) (*Encoder, error) {
 		cfg.KeyFactory = "PBKDF2WithHmacSHA512"
 	}
 	switch {
-	case cfg.Secret == "":
-		return nil, errors.New("password.encoder.secret is empty")
 	case hashes[cfg.KeyFactory] == nil:
 		return nil, fmt.Errorf("password.encoder.keyfactory.algorithm: %q is not accepted; it takes PBKDF2WithHmacSHA1, SHA224, SHA256, SHA384 or SHA512", cfg.KeyFactory)
 	case cfg.Cipher != cbc && cfg.Cipher != gcm:

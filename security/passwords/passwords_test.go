@@ -75,7 +75,6 @@ func TestEncode(t *testing.T) {
 
 func TestErrors(t *testing.T) {
 	for property, cfg := range map[string]passwords.Config{
-		"password.encoder.secret":               {Cipher: "AES/CBC/PKCS5Padding", KeyLength: 128},
 		"password.encoder.cipher.algorithm":     {Secret: "s", Cipher: "AES/ECB/PKCS5Padding", KeyLength: 128},
 		"password.encoder.key.length":           {Secret: "s", Cipher: "AES/CBC/PKCS5Padding", KeyLength: 56},
 		"password.encoder.keyfactory.algorithm": {Secret: "s", Cipher: "AES/CBC/PKCS5Padding", KeyLength: 128, KeyFactory: "DES"},

@@ -23,13 +23,13 @@ func NewPlainServer(password func(user string) (string, bool)) Server {
 	return &plainServer{password: password}
 }
 
-func (s *plainServer) Step(token []byte) (answer []byte, done bool, err error) {
+func (s *plainServer) Step(token []byte) (response []byte, done bool, err error) {
 	parts := strings.SplitN(string(token), "\x00", 4)
 	if len(parts) != 3 {
 		return nil, false, &AuthError{Message: fmt.Sprintf("Invalid SASL/PLAIN response: expected 3 tokens, got %d", len(parts))}
 	}
 	authorizationID, user, password := parts[0], parts[1], parts[2]
-	failed := func(why string) (answer []byte, done bool, err error) {
+	failed := func(why string) (response []byte, done bool, err error) {
 		return nil, false, &AuthError{Message: "Authentication failed: " + why, User: user}
 	}
 	if user == "" {

@@ -34,10 +34,10 @@ func TestPlainServer(t *testing.T) {
 		"\x00alice\x00sec\x00r\x00t": "Invalid SASL/PLAIN response: expected 3 tokens, got 4",
 	} {
 		s := NewPlainServer(passwordOf)
-		answer, done, err := s.Step([]byte(token))
+		response, done, err := s.Step([]byte(token))
 		if want == "" {
-			if err != nil || !done || answer == nil || len(answer) != 0 {
-				t.Errorf("%q: %q, %v, %v", token, answer, done, err)
+			if err != nil || !done || response == nil || len(response) != 0 {
+				t.Errorf("%q: %q, %v, %v", token, response, done, err)
 			}
 			if got := s.Identity().Principal; got.Type != security.UserType || !strings.Contains(token, "\x00"+got.Name+"\x00") {
 				t.Errorf("%q: the client is %v", token, got)

@@ -12,11 +12,11 @@ import (
 
 // Server is the broker's side of one authentication. One goroutine uses it.
 type Server interface {
-	// Step takes the next token of the client and returns the answer to it. done is true when the
-	// client is authenticated. A nil answer then means that the mechanism has no last token. Very old
+	// Step takes the next token of the client and returns the response to it. done is true when the
+	// client is authenticated. A nil response then means that the mechanism has no last token. Very old
 	// clients notice the difference to an empty one. An error ends the authentication. If it is an
 	// *AuthError, the client gets its message.
-	Step(token []byte) (answer []byte, done bool, err error)
+	Step(token []byte) (response []byte, done bool, err error)
 	// Identity returns who the client is. It is valid after Step has returned done.
 	Identity() Identity
 }
@@ -32,9 +32,9 @@ type Identity struct {
 type Client interface {
 	// Mechanism returns the name of the mechanism, such as "SCRAM-SHA-512".
 	Mechanism() string
-	// Step takes the server's last answer, which is nil at first, and returns the next token. done is
-	// true when the client expects no further answer. A nil token is then not sent.
-	Step(answer []byte) (token []byte, done bool, err error)
+	// Step takes the server's last response, which is nil at first, and returns the next token. done is
+	// true when the client expects no further response. A nil token is then not sent.
+	Step(response []byte) (token []byte, done bool, err error)
 }
 
 // AuthError is a failed authentication.
@@ -60,7 +60,7 @@ func (e *AuthError) Unwrap() error { return e.Cause }
 // ErrInvalidCredentials is a wrong name, password or proof. The client is not told which.
 var ErrInvalidCredentials = errors.New("invalid credentials")
 
-// ErrTryAgain is a failed login that may succeed if the client makes a new one, such as a Kerberos
-// ticket that is not valid yet. The connection is closed without an answer, because clients do not
+// ErrTryAgain is a failed authentication that may succeed if the client tries again, such as a Kerberos
+// ticket that is not valid yet. The connection is closed without a response, because clients do not
 // try again after a refusal.
 var ErrTryAgain = errors.New("try again")

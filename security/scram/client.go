@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
 
-// ClientConfig has what a client logs in with.
+// ClientConfig has what a client authenticates with.
 type ClientConfig struct {
 	Mechanism Mechanism
 	User      string
@@ -35,7 +35,7 @@ func NewClient(cfg ClientConfig) sasl.Client { return &client{cfg: cfg, nonce: r
 
 func (c *client) Mechanism() string { return c.cfg.Mechanism.String() }
 
-func (c *client) Step(answer []byte) (token []byte, done bool, err error) {
+func (c *client) Step(response []byte) (token []byte, done bool, err error) {
 	c.step++
 	switch c.step {
 	case 1:
@@ -45,10 +45,10 @@ func (c *client) Step(answer []byte) (token []byte, done bool, err error) {
 		}
 		return []byte("n,," + c.bare), false, nil
 	case 2:
-		token, err = c.prove(string(answer))
+		token, err = c.prove(string(response))
 		return token, false, err
 	case 3:
-		return nil, true, c.checkServer(string(answer))
+		return nil, true, c.checkServer(string(response))
 	}
 	return nil, false, errors.New("the SCRAM server goes on after the last message")
 }
@@ -59,7 +59,7 @@ func (c *client) prove(challenge string) ([]byte, error) {
 		return nil, err
 	}
 	if !strings.HasPrefix(m.nonce, c.nonce) || len(m.nonce) == len(c.nonce) {
-		return nil, errors.New("the server answers another login: its nonce does not begin with the client's")
+		return nil, errors.New("the server responds to another exchange: its nonce does not begin with the client's")
 	}
 	if m.iterations < MinIterations || m.iterations > maxClientIterations {
 		return nil, fmt.Errorf("the server wants %d iterations: %d to %d are accepted", m.iterations, MinIterations, maxClientIterations)

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// Credential is what a server knows of a password. Who has it cannot log in with it, but can try
+// Credential is what a server knows of a password. Who has it cannot authenticate with it, but can try
 // passwords, and can pretend to be a server. So it is a secret, and is not printed.
 type Credential struct {
 	Salt       []byte

@@ -3,9 +3,9 @@
 // SASLprep.
 //
 // The library xdg-go/scram does not do what a broker needs. Its client cannot send the extension
-// tokenauth, with which clients log in by delegation token. Its server does not tell which extensions
+// tokenauth, with which clients authenticate by delegation token. Its server does not tell which extensions
 // a client has sent. And it tells clients whether a user exists.
 //
-// This server answers for an unknown user as for a known one, with a salt that it makes up. Only the
+// This server responds for an unknown user as for a known one, with a salt that it makes up. Only the
 // proof fails, so nobody can find out user names by trying them.
 package scram

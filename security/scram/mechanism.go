@@ -25,7 +25,7 @@ const (
 var Mechanisms = [...]Mechanism{SHA256, SHA512}
 
 const (
-	// MinIterations is the smallest number of iterations with which clients and servers log in.
+	// MinIterations is the smallest number of iterations with which clients and servers authenticate.
 	MinIterations = 4096
 	// MaxIterations is the largest number that AlterUserScramCredentials accepts. Kafka's tools for
 	// ZooKeeper store larger ones.
@@ -83,7 +83,7 @@ func (m Mechanism) hash(data []byte) []byte {
 	return h.Sum(nil)
 }
 
-// saltedPassword takes most of the time of a login: about a millisecond for 4096 iterations.
+// saltedPassword takes most of the time of an exchange: about a millisecond for 4096 iterations.
 func (m Mechanism) saltedPassword(password string, salt []byte, iterations int) ([]byte, error) {
 	return pbkdf2.Key(m.newHash, password, salt, iterations, m.size())
 }

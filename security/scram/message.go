@@ -63,7 +63,7 @@ func parseClientFirst(message []byte) (m clientFirst, err error) {
 	return m, nil
 }
 
-// serverFirst is the server's answer to it: r=nonce,s=salt,i=iterations
+// serverFirst is the server's response to it: r=nonce,s=salt,i=iterations
 type serverFirst struct {
 	nonce      string
 	salt       []byte

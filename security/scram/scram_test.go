@@ -38,39 +38,39 @@ func TestExampleOfRFC7677(t *testing.T) {
 	}
 	s := &server{cfg: ServerConfig{Mechanism: SHA256, Users: users}, nonce: func() string { return exampleServer }}
 	c := &client{cfg: ClientConfig{Mechanism: SHA256, User: "user", Password: "pencil"}, nonce: exampleClient}
-	var answer []byte
+	var response []byte
 	for i, want := range []struct{ client, server string }{
 		{"n,,n=user,r=" + exampleClient, exampleChallenge},
 		{exampleClientFinal, exampleServerFinal},
 	} {
-		token, _, err := c.Step(answer)
+		token, _, err := c.Step(response)
 		if err != nil || string(token) != want.client {
 			t.Fatalf("client's message %d: %q, %v; want %q", i, token, err, want.client)
 		}
-		if answer, _, err = s.Step(token); err != nil || string(answer) != want.server {
-			t.Fatalf("server's message %d: %q, %v; want %q", i, answer, err, want.server)
+		if response, _, err = s.Step(token); err != nil || string(response) != want.server {
+			t.Fatalf("server's message %d: %q, %v; want %q", i, response, err, want.server)
 		}
 	}
-	if token, done, err := c.Step(answer); err != nil || !done || token != nil {
+	if token, done, err := c.Step(response); err != nil || !done || token != nil {
 		t.Errorf("the client ends with %q, %v, %v", token, done, err)
 	}
 }
 
-// login lets a client and a server talk until the end.
-func login(t *testing.T, c ClientConfig, s ServerConfig) (sasl.Identity, error) {
+// authenticate lets a client and a server talk until the end.
+func authenticate(t *testing.T, c ClientConfig, s ServerConfig) (sasl.Identity, error) {
 	t.Helper()
 	client, server := NewClient(c), NewServer(s)
-	var answer []byte
+	var response []byte
 	for range 2 {
-		token, _, err := client.Step(answer)
+		token, _, err := client.Step(response)
 		if err != nil {
 			t.Fatal("client:", err)
 		}
 		var done bool
-		if answer, done, err = server.Step(token); err != nil {
+		if response, done, err = server.Step(token); err != nil {
 			return sasl.Identity{}, err
 		} else if done {
-			_, _, err = client.Step(answer)
+			_, _, err = client.Step(response)
 			return server.Identity(), err
 		}
 	}
@@ -87,7 +87,7 @@ func credential(t *testing.T, m Mechanism, password string, iterations int) Cred
 	return c
 }
 
-func TestLogin(t *testing.T) {
+func TestExchange(t *testing.T) {
 	users := NewUsers("seed")
 	names := []string{"alice", "a=b,c=2C", "CN=müller,O=x y", "=", ","}
 	for i, name := range names {
@@ -102,7 +102,7 @@ func TestLogin(t *testing.T) {
 	for _, m := range Mechanisms {
 		server := ServerConfig{Mechanism: m, Users: users}
 		for i, name := range names {
-			got, err := login(t, ClientConfig{Mechanism: m, User: name, Password: fmt.Sprint("pässword ", i)}, server)
+			got, err := authenticate(t, ClientConfig{Mechanism: m, User: name, Password: fmt.Sprint("pässword ", i)}, server)
 			if err != nil || got != (sasl.Identity{Principal: security.User(name)}) {
 				t.Errorf("%v, %q: %v, %v", m, name, got, err)
 			}
@@ -110,7 +110,7 @@ func TestLogin(t *testing.T) {
 		for _, c := range []ClientConfig{{User: "alice", Password: "pässword 1"}, {User: "alice"}, {User: "nobody", Password: "pässword 0"},
 			{User: "alice", Password: "pässword 0", Token: true}} {
 			c.Mechanism = m
-			if got, err := login(t, c, server); !errors.Is(err, sasl.ErrInvalidCredentials) {
+			if got, err := authenticate(t, c, server); !errors.Is(err, sasl.ErrInvalidCredentials) {
 				t.Errorf("%v, %+v: %v, %v", m, c, got, err)
 			}
 		}
@@ -121,7 +121,7 @@ func TestDeletedAndDamagedCredentials(t *testing.T) {
 	users := NewUsers("")
 	right := map[string]string{"SCRAM-SHA-256": credential(t, SHA256, "p", 4096).Encode()}
 	try := func() error {
-		_, err := login(t, ClientConfig{Mechanism: SHA256, User: "a", Password: "p"}, ServerConfig{Mechanism: SHA256, Users: users})
+		_, err := authenticate(t, ClientConfig{Mechanism: SHA256, User: "a", Password: "p"}, ServerConfig{Mechanism: SHA256, Users: users})
 		return err
 	}
 	for _, config := range []map[string]string{{}, {"SCRAM-SHA-256": "salt=x"}, {"SCRAM-SHA-256": credential(t, SHA512, "p", 4096).Encode()}} {
@@ -156,11 +156,11 @@ func TestUnknownUser(t *testing.T) {
 		}
 	}
 	challenge := func(users *Users, name string) serverFirst {
-		answer, done, err := NewServer(ServerConfig{Mechanism: SHA512, Users: users}).Step([]byte("n,,n=" + name + ",r=x"))
+		response, done, err := NewServer(ServerConfig{Mechanism: SHA512, Users: users}).Step([]byte("n,,n=" + name + ",r=x"))
 		if err != nil || done {
 			t.Fatal(done, err)
 		}
-		m, err := parseServerFirst(string(answer))
+		m, err := parseServerFirst(string(response))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -181,20 +181,20 @@ func TestUnknownUser(t *testing.T) {
 func TestTokens(t *testing.T) {
 	token := Token{Credential: credential(t, SHA256, "hmac", 4096), Owner: security.User("alice"), Expires: time.UnixMilli(1e12)}
 	server := ServerConfig{Mechanism: SHA256, Users: NewUsers(""), Token: func(m Mechanism, id string) (Token, bool) { return token, id == "id" && m == SHA256 }}
-	got, err := login(t, ClientConfig{Mechanism: SHA256, User: "id", Password: "hmac", Token: true}, server)
+	got, err := authenticate(t, ClientConfig{Mechanism: SHA256, User: "id", Password: "hmac", Token: true}, server)
 	if want := (sasl.Identity{Principal: token.Owner, Expires: token.Expires, ByToken: true}); err != nil || got != want {
 		t.Errorf("%v, %v; want %v", got, err, want)
 	}
 	for _, c := range []ClientConfig{{User: "id", Password: "hmac"}, {User: "id", Password: "x", Token: true}, {User: "other", Password: "hmac", Token: true}} {
 		c.Mechanism = SHA256
-		if got, err := login(t, c, server); !errors.Is(err, sasl.ErrInvalidCredentials) {
+		if got, err := authenticate(t, c, server); !errors.Is(err, sasl.ErrInvalidCredentials) {
 			t.Errorf("%+v: %v, %v", c, got, err)
 		}
 	}
 }
 
-// The final message of one login must not end another one (CVE-2024-56128).
-func TestFinalMessageOfAnotherLogin(t *testing.T) {
+// The final message of one exchange must not end another one (CVE-2024-56128).
+func TestFinalMessageOfAnotherExchange(t *testing.T) {
 	users := NewUsers("")
 	if err := users.Set("a", map[string]string{"SCRAM-SHA-256": credential(t, SHA256, "p", 4096).Encode()}); err != nil {
 		t.Fatal(err)
@@ -206,22 +206,22 @@ func TestFinalMessageOfAnotherLogin(t *testing.T) {
 		t.Fatal(err)
 	}
 	listened, attacked := NewServer(cfg), NewServer(cfg)
-	answer, _, err := listened.Step(first)
+	response, _, err := listened.Step(first)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := attacked.Step(first); err != nil {
 		t.Fatal(err)
 	}
-	final, _, err := c.Step(answer)
+	final, _, err := c.Step(response)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, _, err := attacked.Step(final); !errors.Is(err, sasl.ErrInvalidCredentials) {
-		t.Errorf("another login accepts it: %v", err)
+		t.Errorf("another exchange accepts it: %v", err)
 	}
 	if _, done, err := listened.Step(final); !done || err != nil {
-		t.Errorf("its own login: %v, %v", done, err)
+		t.Errorf("its own exchange: %v, %v", done, err)
 	}
 }
 
@@ -234,11 +234,11 @@ func TestRepeatedNonce(t *testing.T) {
 	}
 	for front, accepted := range map[string]bool{"": true, "mine": true, "other": false, "min": false, "minemine": false} {
 		s := NewServer(ServerConfig{Mechanism: SHA256, Users: users})
-		answer, _, err := s.Step([]byte("n,,n=a,r=mine"))
+		response, _, err := s.Step([]byte("n,,n=a,r=mine"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		challenge, err := parseServerFirst(string(answer))
+		challenge, err := parseServerFirst(string(response))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -248,7 +248,7 @@ func TestRepeatedNonce(t *testing.T) {
 		}
 		withoutProof := "c=biws,r=" + front + challenge.nonce
 		key := SHA256.hmac(salted, "Client Key")
-		proof := xor(key, SHA256.hmac(SHA256.hash(key), "n=a,r=mine,"+string(answer)+","+withoutProof))
+		proof := xor(key, SHA256.hmac(SHA256.hash(key), "n=a,r=mine,"+string(response)+","+withoutProof))
 		if _, done, err := s.Step([]byte(withoutProof + ",p=" + base64.StdEncoding.EncodeToString(proof))); done != accepted {
 			t.Errorf("%q in front of the nonce: %v, %v", front, done, err)
 		}
@@ -285,16 +285,16 @@ func TestMessagesOfClients(t *testing.T) {
 	}
 	for _, final := range []string{"", "c=biws", "c=biws,r=%s", "c=biws,r=%s,p=", "c=biws,r=%s,p=AAAA", "c=biws,r=%s,p=?", ",p=AAAA", "r=%s,c=biws,p=AAAA", "c=biws,r=x%s,p=AAAA"} {
 		s := NewServer(ServerConfig{Mechanism: SHA256, Users: NewUsers("")})
-		answer, _, err := s.Step([]byte("n,,n=a,r=x"))
+		response, _, err := s.Step([]byte("n,,n=a,r=x"))
 		if err != nil {
 			t.Fatal(err)
 		}
-		nonce, _, _ := strings.Cut(strings.TrimPrefix(string(answer), "r="), ",")
+		nonce, _, _ := strings.Cut(strings.TrimPrefix(string(response), "r="), ",")
 		if _, done, err := s.Step([]byte(strings.ReplaceAll(final, "%s", nonce))); done || err == nil {
-			t.Errorf("%q ends the login: %v", final, err)
+			t.Errorf("%q ends the exchange: %v", final, err)
 		}
 		if _, _, err := s.Step(nil); err == nil {
-			t.Error("the login goes on after its end")
+			t.Error("the exchange goes on after its end")
 		}
 	}
 }
@@ -368,12 +368,12 @@ func FuzzServer(f *testing.F) {
 			t.Fatal("done after the first message", err)
 		}
 		if _, done, err := s.Step(final); done || err == nil {
-			t.Fatal("a client without a password has logged in")
+			t.Fatal("a client without a password has authenticated")
 		}
 	})
 }
 
-// The log says why a login fails. The client does not learn whether there is such a user.
+// The log says why authentication fails. The client does not learn whether there is such a user.
 func TestReasonsForTheLog(t *testing.T) {
 	users := NewUsers("seed")
 	if err := users.Set("alice", map[string]string{"SCRAM-SHA-256": credential(t, SHA256, "p", 4096).Encode()}); err != nil {
@@ -388,7 +388,7 @@ func TestReasonsForTheLog(t *testing.T) {
 		{ClientConfig{Mechanism: SHA512, User: "alice", Password: "p"}, "a password for SCRAM-SHA-512"},
 		{ClientConfig{Mechanism: SHA256, User: "alice", Password: "p", Token: true}, "no such delegation token"},
 	} {
-		_, err := login(t, c.client, ServerConfig{Mechanism: c.client.Mechanism, Users: users})
+		_, err := authenticate(t, c.client, ServerConfig{Mechanism: c.client.Mechanism, Users: users})
 		var failed *sasl.AuthError
 		if !errors.As(err, &failed) || !strings.Contains(failed.Error(), c.want) || failed.Message != "" {
 			t.Errorf("%v: got %v, want %s, and no message for the client", c.client.User, err, c.want)

@@ -20,14 +20,14 @@ type ServerConfig struct {
 	Token func(m Mechanism, id string) (Token, bool)
 }
 
-// Token is a delegation token, with which its owner logs in.
+// Token is a delegation token, with which its owner authenticates.
 type Token struct {
 	Credential Credential
 	Owner      security.Principal
 	Expires    time.Time
 }
 
-// tokenAuth is the extension with the value true of clients that log in by delegation token.
+// tokenAuth is the extension with the value true of clients that authenticate by delegation token.
 const tokenAuth = "tokenauth"
 
 type server struct {
@@ -36,7 +36,7 @@ type server struct {
 	step        int
 	user        string
 	credential  Credential
-	refusal     error // why this login fails, whatever the client proves; nil if it does not
+	refusal     error // why this exchange fails, whatever the client proves; nil if it does not
 	identity    sasl.Identity
 	challenge   serverFirst
 	clientNonce int    // the length of the client's part of the nonce
@@ -48,15 +48,15 @@ func NewServer(cfg ServerConfig) sasl.Server { return &server{cfg: cfg, nonce: r
 
 func (s *server) Identity() sasl.Identity { return s.identity }
 
-func (s *server) Step(token []byte) (answer []byte, done bool, err error) {
+func (s *server) Step(token []byte) (response []byte, done bool, err error) {
 	s.step++
 	switch s.step {
 	case 1:
-		answer, err = s.first(token)
-		return answer, false, err
+		response, err = s.first(token)
+		return response, false, err
 	case 2:
-		answer, err = s.final(token)
-		return answer, err == nil, err
+		response, err = s.final(token)
+		return response, err == nil, err
 	}
 	return nil, false, errors.New("the SCRAM client goes on after the last message")
 }
@@ -78,7 +78,7 @@ func (s *server) first(token []byte) ([]byte, error) {
 		s.credential, known = s.cfg.Users.find(s.cfg.Mechanism, m.user)
 		s.identity = sasl.Identity{Principal: security.User(m.user)}
 	}
-	// An early answer would tell that the user is known, or not.
+	// An early response would tell that the user is known, or not.
 	switch n := s.credential.Iterations; {
 	case !known:
 		s.refusal = fmt.Errorf("%w: there is no user of this name with a password for %s", sasl.ErrInvalidCredentials, s.cfg.Mechanism)
@@ -87,13 +87,13 @@ func (s *server) first(token []byte) ([]byte, error) {
 		}
 	case n < MinIterations:
 		s.refusal = fmt.Errorf("the stored password has %d iterations, and at least %d are needed: set it again", n, MinIterations)
-		s.credential = s.cfg.Users.makeUp(s.cfg.Mechanism, m.user)
+		s.credential = s.cfg.Users.fakeCredential(s.cfg.Mechanism, m.user)
 	}
 	s.clientNonce = len(m.nonce)
 	s.challenge = serverFirst{nonce: m.nonce + s.nonce(), salt: s.credential.Salt, iterations: s.credential.Iterations}
-	answer := s.challenge.encode()
-	s.signed = m.bare + "," + answer
-	return []byte(answer), nil
+	response := s.challenge.encode()
+	s.signed = m.bare + "," + response
+	return []byte(response), nil
 }
 
 // findToken sets credential and identity to those of a token.
@@ -105,11 +105,11 @@ func (s *server) findToken(id string) (known bool) {
 			return true
 		}
 	}
-	s.credential = s.cfg.Users.makeUp(s.cfg.Mechanism, id)
+	s.credential = s.cfg.Users.fakeCredential(s.cfg.Mechanism, id)
 	return false
 }
 
-// isNonce reports whether a final message has the nonce of this login. librdkafka puts its own part in
+// isNonce reports whether a final message has the nonce of this exchange. librdkafka puts its own part in
 // front of it once more, and Kafka allows that.
 func (s *server) isNonce(nonce string) bool {
 	own := s.challenge.nonce[:s.clientNonce]
@@ -127,7 +127,7 @@ func (s *server) final(token []byte) ([]byte, error) {
 	mechanism, signed := s.cfg.Mechanism, s.signed+","+m.withoutProof
 	switch {
 	case !s.isNonce(m.nonce):
-		err = fmt.Errorf("%w: the final message belongs to another login", sasl.ErrInvalidCredentials)
+		err = fmt.Errorf("%w: the final message belongs to another exchange", sasl.ErrInvalidCredentials)
 	case len(m.proof) != mechanism.size():
 		err = fmt.Errorf("%w: the proof has a wrong length", sasl.ErrInvalidCredentials)
 	default:

@@ -20,7 +20,7 @@ type Users struct {
 type credentials [len(Mechanisms)]*Credential
 
 // NewUsers returns an empty set of users. Brokers with the same seed make up the same salts for
-// users that do not exist. The seed should be unknown to those who cannot log in.
+// users that do not exist. The seed should be unknown to those who cannot authenticate.
 func NewUsers(seed string) *Users {
 	u := &Users{seed: []byte(seed), byName: map[string]credentials{}}
 	for i := range u.counts {
@@ -30,7 +30,7 @@ func NewUsers(seed string) *Users {
 }
 
 // Set replaces the credentials of a user with those in the user's configuration, which may have none.
-// A credential that cannot be read is left out, so that the user cannot log in with an old password.
+// A credential that cannot be read is left out, so that the user cannot authenticate with an old password.
 // The error names these.
 func (u *Users) Set(name string, config map[string]string) error {
 	var now credentials
@@ -67,9 +67,9 @@ func (u *Users) Set(name string, config map[string]string) error {
 }
 
 // find returns the credential of a user. If there is none, it returns a made-up one, with which
-// nobody can log in.
+// nobody can authenticate.
 func (u *Users) find(m Mechanism, name string) (c Credential, known bool) {
-	madeUp := u.makeUp(m, name) // in both cases, so that they take the same time
+	madeUp := u.fakeCredential(m, name) // in both cases, so that they take the same time
 	u.mu.RLock()
 	defer u.mu.RUnlock()
 	if found := u.byName[name][m-1]; found != nil {
@@ -78,9 +78,9 @@ func (u *Users) find(m Mechanism, name string) (c Credential, known bool) {
 	return madeUp, false
 }
 
-// makeUp returns a credential without a password. Its salt is always the same for a name, and it has
+// fakeCredential returns a credential without a password. Its salt is always the same for a name, and it has
 // as many iterations as most users have.
-func (u *Users) makeUp(m Mechanism, name string) Credential {
+func (u *Users) fakeCredential(m Mechanism, name string) Credential {
 	h := hmac.New(sha256.New, u.seed)
 	h.Write([]byte{byte(m)})
 	h.Write([]byte(name))

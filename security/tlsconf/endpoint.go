@@ -7,11 +7,13 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io/fs"
 	"sync"
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/security"
+	"github.com/gracchus-mq/gracchus/security/internal/pki"
 )
 
 // Endpoint has the current TLS configuration of a listener. It is safe for concurrent use. New
@@ -34,7 +36,11 @@ func New(settings config.TLS, betweenBrokers bool) (*Endpoint, error) {
 			return nil, fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 		}
 	}
-	s, err := load(settings)
+	content, err := readStores(settings)
+	if err != nil {
+		return nil, err
+	}
+	s, err := newState(settings, content)
 	if err != nil {
 		return nil, err
 	}
@@ -59,14 +65,14 @@ func (e *Endpoint) Server() *tls.Config { return e.current.Load().server }
 func (e *Endpoint) Client(names ...string) *tls.Config { return e.current.Load().client(names) }
 
 // Warnings returns what is wrong with the certificates without keeping them from being used.
-func (e *Endpoint) Warnings() []string { return e.current.Load().warnings }
+func (e *Endpoint) Warnings() []string { return e.current.Load().warnings() }
 
 // Principal returns who the client of an accepted connection is.
 func (e *Endpoint) Principal(c tls.ConnectionState) (security.Principal, error) {
 	if len(c.PeerCertificates) == 0 {
 		return security.Anonymous, nil
 	}
-	subject, err := subjectName(c.PeerCertificates[0].RawSubject)
+	subject, err := pki.Name(c.PeerCertificates[0].RawSubject)
 	if err != nil {
 		return security.Principal{}, fmt.Errorf("the subject of the client's certificate cannot be read: %w", err)
 	}
@@ -77,17 +83,20 @@ func (e *Endpoint) Principal(c tls.ConnectionState) (security.Principal, error) 
 	return security.User(name), nil
 }
 
-// Check returns why Reload would refuse the settings, or nil.
+// Check returns why Reload would refuse the settings, or nil. If they name the same stores as before,
+// a missing file is no error: it must not block changes of other settings.
 func (e *Endpoint) Check(settings config.TLS) error {
 	e.reloading.Lock()
 	defer e.reloading.Unlock()
 	_, err := e.next(settings)
+	if errors.Is(err, fs.ErrNotExist) && e.current.Load().hasStoresOf(settings) {
+		return nil
+	}
 	return err
 }
 
-// Reload uses the stores of other settings from now on. It also reads the present files again if
-// they have changed. After an error, the old stores stay in use. changed reports whether there was
-// anything new.
+// Reload uses the stores of other settings from now on. It always reads the files again. After an
+// error, the old stores stay in use. changed reports whether settings or content were new.
 func (e *Endpoint) Reload(settings config.TLS) (changed bool, err error) {
 	e.reloading.Lock()
 	defer e.reloading.Unlock()
@@ -105,9 +114,6 @@ func (e *Endpoint) next(settings config.TLS) (*state, error) {
 	old := e.current.Load()
 	wanted := old.settings
 	wanted.KeyStore, wanted.TrustStore = settings.KeyStore, settings.TrustStore
-	if wanted.KeyStore == old.settings.KeyStore && wanted.TrustStore == old.settings.TrustStore && !old.filesChanged() {
-		return nil, nil
-	}
 	switch had, has := old.settings.KeyStore.Exists(), wanted.KeyStore.Exists(); {
 	case has && !had:
 		return nil, errors.New("a running listener without a key store cannot get one")
@@ -116,9 +122,19 @@ func (e *Endpoint) next(settings config.TLS) (*state, error) {
 	case wanted.TrustStore.Exists() && !old.settings.TrustStore.Exists():
 		return nil, errors.New("a running listener without a trust store cannot get one")
 	}
-	s, err := load(wanted)
+	content, err := readStores(wanted)
 	if err != nil {
 		return nil, err
+	}
+	if old.hasStoresOf(wanted) && old.content == content.digests() {
+		return nil, nil
+	}
+	s, err := newState(wanted, content)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkNewDates(old, s); err != nil {
+		return nil, fmt.Errorf("%s: %w", wanted.KeyStore.Properties, err)
 	}
 	if err := checkRenewal(old.keys, s.keys, wanted.AllowDNChanges, wanted.AllowSANChanges); err != nil {
 		return nil, fmt.Errorf("%s: %w", wanted.KeyStore.Properties, err)

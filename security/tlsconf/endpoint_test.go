@@ -3,11 +3,13 @@ package tlsconf_test
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
@@ -62,7 +64,7 @@ func connect(t *testing.T, server *tls.Config, client *tls.Config) (seen tls.Con
 }
 
 func TestHostNames(t *testing.T) {
-	authority := tlsconftest.NewAuthority(t, "authority")
+	ca := tlsconftest.NewCA(t, "ca")
 	only := func(names []string, ips []net.IP) func(*x509.Certificate) {
 		return func(c *x509.Certificate) { c.DNSNames, c.IPAddresses = names, ips }
 	}
@@ -84,7 +86,7 @@ func TestHostNames(t *testing.T) {
 		{"x", only(nil, []net.IP{{127, 0, 0, 1}}), []string{"b.example", "127.0.0.1"}, true},
 		{"x", only(nil, nil), nil, true},
 	} {
-		s := settings(authority.Issue(t, c.name, c.change), authority.TrustStore())
+		s := settings(ca.Issue(t, c.name, c.change), ca.TrustStore())
 		e := endpoint(t, s)
 		if _, err := connect(t, e.Server(), e.Client(c.hosts...)); (err == nil) != c.ok {
 			t.Errorf("certificate for %s, host %v: %v", c.name, c.hosts, err)
@@ -98,8 +100,8 @@ func TestHostNames(t *testing.T) {
 }
 
 func TestWhoIsTrusted(t *testing.T) {
-	authority, other := tlsconftest.NewAuthority(t, "authority"), tlsconftest.NewAuthority(t, "other")
-	good := endpoint(t, settings(authority.Issue(t, "broker", nil), authority.TrustStore()))
+	ca, other := tlsconftest.NewCA(t, "ca"), tlsconftest.NewCA(t, "other")
+	good := endpoint(t, settings(ca.Issue(t, "broker", nil), ca.TrustStore()))
 	if seen, err := connect(t, good.Server(), good.Client("localhost")); err != nil {
 		t.Error(err)
 	} else if p, err := good.Principal(seen); err != nil || p.String() != "User:CN=broker" {
@@ -107,11 +109,11 @@ func TestWhoIsTrusted(t *testing.T) {
 	}
 	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
 	for name, keys := range map[string]config.Store{
-		"another authority": other.Issue(t, "broker", nil),
-		"expired":           authority.Issue(t, "broker", expired),
-		"not for clients":   authority.Issue(t, "broker", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }),
+		"another CA":      other.Issue(t, "broker", nil),
+		"expired":         ca.Issue(t, "broker", expired),
+		"not for clients": ca.Issue(t, "broker", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }),
 	} {
-		bad := endpoint(t, settings(keys, authority.TrustStore()))
+		bad := endpoint(t, settings(keys, ca.TrustStore()))
 		client := bad.Client("localhost")
 		client.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &client.Certificates[0], nil }
 		if _, err := connect(t, good.Server(), client); err == nil {
@@ -121,18 +123,18 @@ func TestWhoIsTrusted(t *testing.T) {
 			t.Errorf("%s: as a server %v", name, err)
 		}
 	}
-	// Java accepts a certificate that is in the trust store itself, whatever its dates, and authorities
+	// Java accepts a certificate that is in the trust store itself, whatever its dates, and CAs
 	// that have expired.
-	former := tlsconftest.NewExpiredAuthority(t, "former")
+	former := tlsconftest.NewExpiredCA(t, "former")
 	itself := endpoint(t, settings(former.KeyStore(t), former.TrustStore()))
 	if _, err := connect(t, itself.Server(), itself.Client("former")); err != nil {
 		t.Errorf("an expired certificate that is trusted itself: %v", err)
 	}
 	outlived := endpoint(t, settings(former.Issue(t, "broker", nil), former.TrustStore()))
 	if _, err := connect(t, outlived.Server(), outlived.Client("localhost")); err != nil {
-		t.Errorf("an expired authority: %v", err)
+		t.Errorf("an expired CA: %v", err)
 	}
-	warned := endpoint(t, settings(authority.Issue(t, "broker", expired), authority.TrustStore())).Warnings()
+	warned := endpoint(t, settings(ca.Issue(t, "broker", expired), ca.TrustStore())).Warnings()
 	if len(warned) != 1 || !strings.Contains(warned[0], "CN=broker expired on ") {
 		t.Errorf("warnings %q", warned)
 	}
@@ -149,27 +151,27 @@ func TestAnonymousWithoutCertificate(t *testing.T) {
 
 // A broker must be able to connect to one with its own settings.
 func TestBrokersMustTrustThemselves(t *testing.T) {
-	authority, other := tlsconftest.NewAuthority(t, "authority"), tlsconftest.NewAuthority(t, "other")
-	keys := authority.Issue(t, "broker", nil)
-	if _, err := tlsconf.New(settings(keys, authority.TrustStore()), true); err != nil {
+	ca, other := tlsconftest.NewCA(t, "ca"), tlsconftest.NewCA(t, "other")
+	keys := ca.Issue(t, "broker", nil)
+	if _, err := tlsconf.New(settings(keys, ca.TrustStore()), true); err != nil {
 		t.Error(err)
 	}
 	if _, err := tlsconf.New(settings(keys, other.TrustStore()), true); err == nil || !strings.Contains(err.Error(), "unknown authority") {
 		t.Errorf("a broker that does not trust itself: %v", err)
 	}
-	if _, err := tlsconf.New(settings(config.Store{}, authority.TrustStore()), true); err == nil {
+	if _, err := tlsconf.New(settings(config.Store{}, ca.TrustStore()), true); err == nil {
 		t.Error("a broker without a certificate")
 	}
-	onlyServer := authority.Issue(t, "broker", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} })
-	if _, err := tlsconf.New(settings(onlyServer, authority.TrustStore()), true); err == nil || !strings.Contains(err.Error(), "extended key usage") {
+	onlyServer := ca.Issue(t, "broker", func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} })
+	if _, err := tlsconf.New(settings(onlyServer, ca.TrustStore()), true); err == nil || !strings.Contains(err.Error(), "extended key usage") {
 		t.Errorf("a certificate that is not for clients: %v", err)
 	}
 }
 
 // These are Kafka's rules for new stores of a running listener.
 func TestRenewalRules(t *testing.T) {
-	authority, other := tlsconftest.NewAuthority(t, "authority"), tlsconftest.NewAuthority(t, "other")
-	old := settings(authority.Issue(t, "Broker", nil), authority.TrustStore())
+	ca, other := tlsconftest.NewCA(t, "ca"), tlsconftest.NewCA(t, "other")
+	old := settings(ca.Issue(t, "Broker", nil), ca.TrustStore())
 	more := func(c *x509.Certificate) { c.DNSNames = append(c.DNSNames, "more.example") }
 	fewer := func(c *x509.Certificate) { c.IPAddresses = nil }
 	for _, c := range []struct {
@@ -178,13 +180,13 @@ func TestRenewalRules(t *testing.T) {
 		dn, san      bool
 		errorMessage string
 	}{
-		{"another key", authority.Issue(t, "broker", more), old.TrustStore, false, false, ""},
-		{"another subject", authority.Issue(t, "x", nil), old.TrustStore, false, false, "ssl.allow.dn.changes"},
-		{"another subject, allowed", authority.Issue(t, "x", nil), old.TrustStore, true, false, ""},
-		{"a name less", authority.Issue(t, "Broker", fewer), old.TrustStore, false, false, "ssl.allow.san.changes"},
-		{"a name less, allowed", authority.Issue(t, "Broker", fewer), old.TrustStore, false, true, ""},
+		{"another key", ca.Issue(t, "broker", more), old.TrustStore, false, false, ""},
+		{"another subject", ca.Issue(t, "x", nil), old.TrustStore, false, false, "ssl.allow.dn.changes"},
+		{"another subject, allowed", ca.Issue(t, "x", nil), old.TrustStore, true, false, ""},
+		{"a name less", ca.Issue(t, "Broker", fewer), old.TrustStore, false, false, "ssl.allow.san.changes"},
+		{"a name less, allowed", ca.Issue(t, "Broker", fewer), old.TrustStore, false, true, ""},
 		{"no key store", config.Store{}, old.TrustStore, true, true, "cannot lose its key store"},
-		{"another authority", other.Issue(t, "Broker", nil), other.TrustStore(), true, true, "could not connect to each other"},
+		{"another CA", other.Issue(t, "Broker", nil), other.TrustStore(), true, true, "could not connect to each other"},
 		{"damaged", config.Store{Properties: "ssl.keystore", Type: "PEM", Certificates: "x", Key: "y"}, old.TrustStore, true, true, "ssl.keystore: the PEM text cannot be used"},
 	} {
 		before := old
@@ -211,38 +213,60 @@ func TestRenewalRules(t *testing.T) {
 	}
 }
 
-// The files are read again if their modification times have changed.
+// A reload compares the content of the files. Tools such as cp -p and rsync keep the modification time.
 func TestRenewedFiles(t *testing.T) {
-	authority := tlsconftest.NewAuthority(t, "authority")
+	ca := tlsconftest.NewCA(t, "ca")
 	file := filepath.Join(t.TempDir(), "broker.pem")
-	write := func(name string) {
-		s := authority.Issue(t, name, nil)
-		if err := os.WriteFile(file, []byte(string(s.Key)+string(s.Certificates)), 0o600); err != nil {
+	write := func(name string, change func(*x509.Certificate)) {
+		s := ca.Issue(t, name, change)
+		then := time.Unix(1e9, 0)
+		if err := errors.Join(os.WriteFile(file, []byte(string(s.Key)+string(s.Certificates)), 0o600), os.Chtimes(file, then, then)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	write("broker")
-	s := settings(config.Store{Properties: "ssl.keystore", Type: "PEM", Location: file}, authority.TrustStore())
+	write("broker", nil)
+	s := settings(config.Store{Properties: "ssl.keystore", Type: "PEM", Location: file}, ca.TrustStore())
 	e := endpoint(t, s)
-	if changed, err := e.Reload(s); changed || err != nil {
-		t.Errorf("nothing has changed: %v, %v", changed, err)
+	reload := func(what string, wantChange bool, wantErr string) {
+		t.Helper()
+		before := e.Server()
+		changed, err := e.Reload(s)
+		expect(t, what, err, wantErr)
+		if changed != wantChange || (e.Server() != before) != wantChange {
+			t.Errorf("%s: changed %v", what, changed)
+		}
 	}
-	later := time.Now().Add(time.Second)
-	write("other")
-	if err := os.Chtimes(file, later, later); err != nil {
+	expired := func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }
+	reload("nothing has changed", false, "")
+	write("other", nil)
+	reload("a new subject", false, "ssl.allow.dn.changes")
+	write("broker", nil)
+	reload("a new certificate", true, "")
+	write("broker", expired)
+	reload("an expired certificate", false, "CN=broker expired on")
+	write("broker", func(c *x509.Certificate) { c.NotBefore = time.Now().Add(30 * time.Minute) })
+	reload("a future certificate", false, "CN=broker is not valid before")
+	if err := os.Remove(file); err != nil {
 		t.Fatal(err)
 	}
-	if changed, err := e.Reload(s); changed || err == nil {
-		t.Errorf("a new subject: %v, %v", changed, err)
-	}
-	write("broker")
-	if err := os.Chtimes(file, later, later); err != nil {
-		t.Fatal(err)
-	}
-	before := e.Server()
-	if changed, err := e.Reload(s); !changed || err != nil || e.Server() == before {
-		t.Errorf("a new certificate: %v, %v", changed, err)
-	}
+	reload("a missing file", false, "no such file")
+	expect(t, "other settings while the file is missing", e.Check(s), "")
+
+	write("broker", expired)
+	e = endpoint(t, s)
+	s.TrustStore = tlsconftest.NewCA(t, "other").TrustStore()
+	reload("a new trust store beside an expired certificate", true, "")
+}
+
+func TestWarningAboutCertificateThatExpiresLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := tlsconftest.NewCA(t, "ca")
+		e := endpoint(t, settings(ca.Issue(t, "broker", nil), config.Store{}))
+		time.Sleep(2 * time.Hour)
+		if w := e.Warnings(); len(w) != 1 || !strings.Contains(w[0], "CN=broker expired on") {
+			t.Errorf("warnings %q", w)
+		}
+	})
 }
 
 func TestUnusableFiles(t *testing.T) {

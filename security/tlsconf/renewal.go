@@ -1,8 +1,8 @@
 package tlsconf
 
 import (
+	"bytes"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/asn1"
 	"errors"
 	"fmt"
@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/security/internal/pki"
 	"github.com/gracchus-mq/gracchus/security/keystore"
 )
 
@@ -27,14 +28,14 @@ func checkRenewal(before, after []keystore.Entry, allowSubjects, allowHosts bool
 	}
 	for i := range before {
 		was, is := before[i].Chain[0], after[i].Chain[0]
-		if !allowSubjects && !sameSubject(was, is) {
-			return fmt.Errorf("the new certificate is for %s, and the old one for %s (ssl.allow.dn.changes=true allows it)", displayName(is), displayName(was))
+		if !allowSubjects && !pki.SameName(was.RawSubject, is.RawSubject) {
+			return fmt.Errorf("the new certificate is for %s, and the old one for %s (ssl.allow.dn.changes=true allows it)", pki.DisplayName(is), pki.DisplayName(was))
 		}
 		if !allowHosts {
-			for _, name := range alternativeNames(was) {
-				if !slices.Contains(alternativeNames(is), name) {
+			for _, name := range pki.AlternativeNames(was) {
+				if !slices.ContainsFunc(pki.AlternativeNames(is), func(n asn1.RawValue) bool { return bytes.Equal(n.FullBytes, name.FullBytes) }) {
 					return fmt.Errorf("the new certificate of %s lacks an alternative name of the old one, which is for %s (ssl.allow.san.changes=true allows it)",
-						displayName(is), strings.Join(hostNames(was), ", "))
+						pki.DisplayName(is), strings.Join(hostNames(was), ", "))
 				}
 			}
 		}
@@ -42,38 +43,30 @@ func checkRenewal(before, after []keystore.Entry, allowSubjects, allowHosts bool
 	return nil
 }
 
-// sameSubject compares subjects without regard to case and to repeated spaces.
-func sameSubject(a, b *x509.Certificate) bool {
-	plain := func(c *x509.Certificate) string { return strings.Join(strings.Fields(displayName(c)), " ") }
-	return strings.EqualFold(plain(a), plain(b))
-}
-
-var oidAlternativeNames = asn1.ObjectIdentifier{2, 5, 29, 17}
-
-// alternativeNames returns all alternative names of a certificate in their DER form.
-func alternativeNames(c *x509.Certificate) []string {
-	var names []string
-	for _, e := range c.Extensions {
-		if !e.Id.Equal(oidAlternativeNames) {
-			continue
-		}
-		var list []asn1.RawValue
-		if _, err := asn1.Unmarshal(e.Value, &list); err != nil {
-			return nil // x509 has parsed it already
-		}
-		for _, name := range list {
-			names = append(names, string(name.FullBytes))
+// checkNewDates returns an error if the new key store brings a certificate that is not valid now.
+// Clients would refuse it. They do not look at the dates of a root CA.
+func checkNewDates(before, after *state) error {
+	inUse := before.ownCertificates()
+	for _, e := range after.keys {
+		for i, c := range e.Chain {
+			isRoot := i > 0 && pki.SameName(c.RawSubject, c.RawIssuer)
+			if e.Key == nil || isRoot || slices.ContainsFunc(inUse, c.Equal) {
+				continue
+			}
+			if err := checkDates(c); err != nil {
+				return err
+			}
 		}
 	}
-	return names
+	return nil
 }
 
 // connectTimeout bounds a handshake inside the process.
 const connectTimeout = 10 * time.Second
 
-// eager is an end of a pipe whose writes do not wait for the other end. If both ends refuse each
+// bufferedConn is an end of a pipe whose writes do not wait for the other end. If both ends refuse each
 // other, they write at the same time.
-type eager struct {
+type bufferedConn struct {
 	net.Conn
 	out chan []byte
 }
@@ -81,8 +74,8 @@ type eager struct {
 // maxWrites is more than the number of writes in a handshake.
 const maxWrites = 100
 
-func newEager(end net.Conn) eager {
-	e := eager{end, make(chan []byte, maxWrites)}
+func newBufferedConn(end net.Conn) bufferedConn {
+	e := bufferedConn{end, make(chan []byte, maxWrites)}
 	e.SetDeadline(time.Now().Add(connectTimeout))
 	go func() {
 		for b := range e.out {
@@ -93,7 +86,7 @@ func newEager(end net.Conn) eager {
 	return e
 }
 
-func (e eager) Write(p []byte) (int, error) {
+func (e bufferedConn) Write(p []byte) (int, error) {
 	e.out <- slices.Clone(p)
 	return len(p), nil
 }
@@ -102,7 +95,7 @@ func (e eager) Write(p []byte) (int, error) {
 // this process. It does not check host names.
 func connect(server, client *state) error {
 	near, far := net.Pipe()
-	accepting, dialing := newEager(near), newEager(far)
+	accepting, dialing := newBufferedConn(near), newBufferedConn(far)
 	defer near.Close()
 	dialed := make(chan error, 1)
 	go func() {
@@ -113,14 +106,14 @@ func connect(server, client *state) error {
 	close(accepting.out)
 	clientError := <-dialed
 	// The side that refuses tells the other one, whose error says less.
-	if isOwn(accepted) || clientError == nil {
-		return accepted
+	if isLocal(accepted) || clientError == nil {
+		return Explain(accepted)
 	}
-	return clientError
+	return Explain(clientError)
 }
 
-// isOwn reports whether an error of a handshake comes from this side, and not from the other one.
-func isOwn(err error) bool {
+// isLocal reports whether an error of a handshake comes from this side, and not from the other one.
+func isLocal(err error) bool {
 	var remote *net.OpError
 	return err != nil && !errors.Is(err, io.EOF) && !errors.Is(err, io.ErrClosedPipe) && !errors.Is(err, os.ErrDeadlineExceeded) &&
 		!(errors.As(err, &remote) && remote.Op == "remote error")

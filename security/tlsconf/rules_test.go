@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// RecordNames.java recorded testdata/rules.txt from Kafka 3.9.2: rules, a subject, and the name or the
+// RecordNames.java of package pki recorded testdata/rules.txt from Kafka 3.9.2: rules, a subject, and the name or the
 // exception.
 func TestRulesAreThoseOfKafka(t *testing.T) {
 	content, err := os.ReadFile("testdata/rules.txt")
@@ -44,8 +44,16 @@ func TestRulesAreThoseOfKafka(t *testing.T) {
 
 func TestRulesThatGoCannotMatch(t *testing.T) {
 	for _, text := range []string{`RULE:CN=(?!x).*/y/`, `RULE:(a)\1/y/`, `RULE:a++/y/`} {
-		if _, err := parseRules(text); err == nil || !strings.Contains(err.Error(), "look-around and back-references") {
+		if _, err := parseRules(text); err == nil || !strings.Contains(err.Error(), "look-around or a back-reference") {
 			t.Errorf("%s: %v", text, err)
 		}
+	}
+}
+
+// With an empty ssl.principal.mapping.rules, config passes a list without rules.
+func TestListWithoutRules(t *testing.T) {
+	rules, err := parseRules(",")
+	if name, ok := rules.apply("CN=alice"); err != nil || ok {
+		t.Errorf("got %q and error %v, want no match", name, err)
 	}
 }

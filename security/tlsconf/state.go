@@ -1,6 +1,7 @@
 package tlsconf
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -8,72 +9,109 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/security/internal/pki"
 	"github.com/gracchus-mq/gracchus/security/keystore"
 )
 
 // state is what was read from the stores of some settings. It is immutable.
 type state struct {
 	settings     config.TLS
+	content      [2][sha256.Size]byte // digests of the key store and of the trust store
 	keys         []keystore.Entry
 	certificates []tls.Certificate
-	authorities  *x509.CertPool  // nil: those of the system
-	trusted      map[string]bool // the certificates in authorities, by their DER form
+	trusted      []*x509.Certificate // nil: the CAs of the system
+	verifier     *pki.Verifier
 	server       *tls.Config
-	warnings     []string
-	modified     map[string]time.Time // by file
+	unusable     []string // warnings about certificates that were skipped, or that Go's TLS cannot receive
 }
 
-func load(settings config.TLS) (*state, error) {
-	s := &state{settings: settings, modified: map[string]time.Time{}}
-	if k := settings.KeyStore; k.Exists() {
-		content, err := s.read(k)
-		if err == nil {
-			s.keys, err = keystore.Keys(content, format(k), keystore.Passwords{Store: string(k.Password), Key: string(k.KeyPassword)})
-		}
-		if err != nil {
-			return nil, storeError(k, err)
-		}
-		for _, e := range s.keys {
-			if e.Key == nil {
-				continue
-			}
-			c := tls.Certificate{PrivateKey: e.Key, Leaf: e.Chain[0]}
-			for _, one := range e.Chain {
-				c.Certificate = append(c.Certificate, one.Raw)
-				s.checkDates(k, one)
-			}
-			s.certificates = append(s.certificates, c)
-		}
+// stores is the content of a key store and of a trust store.
+type stores struct{ keys, trusted []byte }
+
+func readStores(settings config.TLS) (s stores, err error) {
+	if s.keys, err = read(settings.KeyStore); err != nil {
+		return s, storeError(settings.KeyStore, err)
 	}
-	if t := settings.TrustStore; t.Exists() {
-		content, err := s.read(t)
-		var entries []keystore.Entry
-		if err == nil {
-			entries, err = keystore.Trusted(content, format(t), string(t.Password))
-		}
-		if err != nil {
-			return nil, storeError(t, err)
-		}
-		s.authorities, s.trusted = x509.NewCertPool(), map[string]bool{}
-		for _, e := range entries {
-			s.checkDates(t, e.Chain[0])
-			s.authorities.AddCert(withoutEnd(e.Chain[0]))
-			s.trusted[string(e.Chain[0].Raw)] = true
-		}
+	if s.trusted, err = read(settings.TrustStore); err != nil {
+		return s, storeError(settings.TrustStore, err)
 	}
+	return s, nil
+}
+
+func (s stores) digests() [2][sha256.Size]byte {
+	return [2][sha256.Size]byte{sha256.Sum256(s.keys), sha256.Sum256(s.trusted)}
+}
+
+func newState(settings config.TLS, content stores) (*state, error) {
+	s := &state{settings: settings, content: content.digests()}
+	if err := s.parseKeyStore(content.keys); err != nil {
+		return nil, storeError(settings.KeyStore, err)
+	}
+	if err := s.parseTrustStore(content.trusted); err != nil {
+		return nil, storeError(settings.TrustStore, err)
+	}
+	s.verifier = pki.NewVerifier(s.trusted)
 	s.server = s.serverConfig()
 	return s, nil
 }
 
-// withoutEnd returns a trusted certificate that never expires. Java does not look at the dates of
-// trusted certificates either.
-func withoutEnd(c *x509.Certificate) *x509.Certificate {
-	forever := *c
-	forever.NotBefore, forever.NotAfter = time.Time{}, time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
-	return &forever
+// hasStoresOf reports whether the settings name the stores of this state.
+func (s *state) hasStoresOf(settings config.TLS) bool {
+	return s.settings.KeyStore == settings.KeyStore && s.settings.TrustStore == settings.TrustStore
+}
+
+func (s *state) parseKeyStore(content []byte) error {
+	settings := s.settings.KeyStore
+	if !settings.Exists() {
+		return nil
+	}
+	store, err := keystore.Keys(content, format(settings), keystore.Passwords{Store: string(settings.Password), Key: string(settings.KeyPassword)})
+	if err != nil {
+		return err
+	}
+	s.keys = store.Entries
+	s.warnAboutSkipped(settings, store)
+	for _, e := range s.keys {
+		if e.Key == nil {
+			continue
+		}
+		c := tls.Certificate{PrivateKey: e.Key, Leaf: e.Chain[0]}
+		for _, one := range e.Chain {
+			c.Certificate = append(c.Certificate, one.Raw)
+			if _, err := x509.ParseCertificate(one.Raw); err != nil {
+				s.unusable = append(s.unusable, fmt.Sprintf("%s: other Gracchus brokers, the gracchus command and clients in Go refuse the certificate of %s: %v",
+					settings.Properties, pki.DisplayName(one), Explain(err)))
+			}
+		}
+		s.certificates = append(s.certificates, c)
+	}
+	return nil
+}
+
+func (s *state) parseTrustStore(content []byte) error {
+	settings := s.settings.TrustStore
+	if !settings.Exists() {
+		return nil
+	}
+	store, err := keystore.Trusted(content, format(settings), string(settings.Password))
+	if err != nil {
+		return err
+	}
+	s.warnAboutSkipped(settings, store)
+	for _, e := range store.Entries {
+		s.trusted = append(s.trusted, e.Chain[0])
+	}
+	return nil
+}
+
+func (s *state) warnAboutSkipped(settings config.Store, store keystore.Store) {
+	for _, err := range store.Skipped {
+		s.unusable = append(s.unusable, fmt.Sprintf("%s: a certificate is skipped: %v", settings.Properties, err))
+	}
 }
 
 func format(s config.Store) keystore.Format {
@@ -103,7 +141,10 @@ func storeError(s config.Store, err error) error {
 // certificates.
 const maxStoreBytes = 16 << 20
 
-func (s *state) read(store config.Store) ([]byte, error) {
+func read(store config.Store) ([]byte, error) {
+	if !store.Exists() {
+		return nil, nil
+	}
 	if store.Location == "" {
 		return keystore.Inline(string(store.Key), string(store.Certificates)), nil
 	}
@@ -114,7 +155,6 @@ func (s *state) read(store config.Store) ([]byte, error) {
 	if !info.Mode().IsRegular() {
 		return nil, errors.New("it is not a file")
 	}
-	s.modified[store.Location] = info.ModTime() // before the content, so that a later change is noticed
 	f, err := os.Open(store.Location)
 	if err != nil {
 		return nil, err
@@ -127,34 +167,39 @@ func (s *state) read(store config.Store) ([]byte, error) {
 	return content, err
 }
 
-// filesChanged reports whether a file has another modification time than when it was read.
-func (s *state) filesChanged() bool {
-	for file, then := range s.modified {
-		if info, err := os.Stat(file); err == nil && !info.ModTime().Equal(then) {
-			return true
+// warnings returns what is wrong with the certificates now.
+func (s *state) warnings() []string {
+	warnings := slices.Clone(s.unusable)
+	check := func(store config.Store, certificates []*x509.Certificate) {
+		for _, c := range certificates {
+			if err := checkDates(c); err != nil {
+				warnings = append(warnings, fmt.Sprintf("%s: %v", store.Properties, err))
+			}
 		}
 	}
-	return false
+	check(s.settings.KeyStore, s.ownCertificates())
+	check(s.settings.TrustStore, s.trusted)
+	return warnings
 }
 
-// checkDates adds a warning if a certificate is not valid now.
-func (s *state) checkDates(store config.Store, c *x509.Certificate) {
-	what := ""
+// ownCertificates returns the chains of all private keys.
+func (s *state) ownCertificates() (all []*x509.Certificate) {
+	for _, e := range s.keys {
+		if e.Key != nil {
+			all = append(all, e.Chain...)
+		}
+	}
+	return all
+}
+
+// checkDates returns an error if a certificate is not valid now.
+func checkDates(c *x509.Certificate) error {
+	const layout = "2006-01-02 15:04:05 MST"
 	switch now := time.Now(); {
 	case now.After(c.NotAfter):
-		what = "expired on " + c.NotAfter.Format(time.DateOnly)
+		return fmt.Errorf("the certificate of %s expired on %s", pki.DisplayName(c), c.NotAfter.Format(layout))
 	case now.Before(c.NotBefore):
-		what = "is not valid before " + c.NotBefore.Format(time.DateOnly)
-	default:
-		return
+		return fmt.Errorf("the certificate of %s is not valid before %s", pki.DisplayName(c), c.NotBefore.Format(layout))
 	}
-	s.warnings = append(s.warnings, fmt.Sprintf("%s: the certificate of %s %s", store.Properties, displayName(c), what))
-}
-
-// displayName returns the name of a certificate for logs.
-func displayName(c *x509.Certificate) string {
-	if name, err := subjectName(c.RawSubject); err == nil && name != "" {
-		return name
-	}
-	return fmt.Sprintf("serial number %x", c.SerialNumber)
+	return nil
 }

@@ -8,10 +8,12 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/security/internal/pki"
 )
 
 // crypto/tls has rules of its own for certificates, and Java accepts more: certificates without a host
-// name among their alternative names, expired authorities, and every certificate that is in the trust
+// name among their alternative names, expired CAs, and every certificate that is in the trust
 // store itself. Clusters have them. So VerifyConnection does the whole check on both sides. It also runs
 // when a client continues an earlier session.
 
@@ -22,12 +24,17 @@ var clientAuth = map[string]tls.ClientAuthType{"required": tls.RequireAnyClientC
 func (s *state) serverConfig() *tls.Config {
 	c := s.config()
 	c.ClientAuth = clientAuth[s.settings.ClientAuth]
-	c.ClientCAs = s.authorities // clients choose their certificate by it
+	if s.trusted != nil {
+		c.ClientCAs = x509.NewCertPool() // clients choose their certificate by these names
+		for _, ca := range s.trusted {
+			c.ClientCAs.AddCert(ca)
+		}
+	}
 	c.VerifyConnection = func(c tls.ConnectionState) error {
 		if len(c.PeerCertificates) == 0 {
 			return nil // ClientAuth allows it
 		}
-		return s.verify(c.PeerCertificates, x509.ExtKeyUsageClientAuth)
+		return s.verify(c.PeerCertificates, pki.Client)
 	}
 	return c
 }
@@ -36,8 +43,9 @@ func (s *state) serverConfig() *tls.Config {
 func (s *state) client(names []string) *tls.Config {
 	c := s.config()
 	c.InsecureSkipVerify = true
+	c.GetClientCertificate = s.clientCertificate
 	c.VerifyConnection = func(c tls.ConnectionState) error {
-		if err := s.verify(c.PeerCertificates, x509.ExtKeyUsageServerAuth); err != nil {
+		if err := s.verify(c.PeerCertificates, serverRole(c.CipherSuite)); err != nil {
 			return err
 		}
 		return s.verifyHost(c.PeerCertificates[0], names)
@@ -59,28 +67,38 @@ func (s *state) config() *tls.Config {
 	}
 }
 
+// clientCertificate chooses a certificate that the server accepts. crypto/tls would compare the names
+// of CAs byte by byte.
+func (s *state) clientCertificate(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	anyCA := *request
+	anyCA.AcceptableCAs = nil
+	hasAcceptedIssuer := func(c *x509.Certificate) bool {
+		return len(request.AcceptableCAs) == 0 || slices.ContainsFunc(request.AcceptableCAs, func(ca []byte) bool { return pki.SameName(ca, c.RawIssuer) })
+	}
+	for _, e := range s.keys {
+		i := slices.IndexFunc(s.certificates, func(c tls.Certificate) bool { return c.Leaf == e.Chain[0] })
+		if e.Key != nil && anyCA.SupportsCertificate(&s.certificates[i]) == nil && slices.ContainsFunc(e.Chain, hasAcceptedIssuer) {
+			return &s.certificates[i], nil
+		}
+	}
+	return &tls.Certificate{}, nil // no certificate
+}
+
+// serverRole returns what the key of a server does in a handshake with this cipher suite.
+func serverRole(suite uint16) pki.Role {
+	if strings.HasPrefix(tls.CipherSuiteName(suite), "TLS_RSA_") {
+		return pki.DecryptingServer
+	}
+	return pki.Server
+}
+
 // verify checks the certificates of the other side.
-func (s *state) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
+func (s *state) verify(chain []*x509.Certificate, role pki.Role) error {
 	if len(chain) == 0 {
 		return errors.New("the server has no certificate")
 	}
-	own := chain[0]
-	if s.trusted[string(own.Raw)] {
-		return nil
-	}
-	options := x509.VerifyOptions{Roots: s.authorities, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
-	for _, c := range chain[1:] {
-		options.Intermediates.AddCert(c)
-	}
-	if _, err := own.Verify(options); err != nil {
-		return fmt.Errorf("the certificate of %s is not accepted: %w", displayName(own), err)
-	}
-	if uses := own.ExtKeyUsage; len(uses)+len(own.UnknownExtKeyUsage) > 0 && !slices.Contains(uses, usage) && !slices.Contains(uses, x509.ExtKeyUsageAny) {
-		side := "servers"
-		if usage == x509.ExtKeyUsageClientAuth {
-			side = "clients"
-		}
-		return fmt.Errorf("the certificate of %s is not accepted: its extended key usage does not include TLS %s", displayName(own), side)
+	if err := s.verifier.Verify(chain, role); err != nil {
+		return fmt.Errorf("the certificate of %s is not accepted: %w", pki.DisplayName(chain[0]), err)
 	}
 	return nil
 }
@@ -91,7 +109,7 @@ func (s *state) verifyHost(c *x509.Certificate, names []string) error {
 		return nil
 	}
 	return fmt.Errorf("the certificate of %s is not for the host %s, but for %s (an empty %s accepts it)",
-		displayName(c), strings.Join(names, " or "), strings.Join(hostNames(c), ", "), endpointProperty(s))
+		pki.DisplayName(c), strings.Join(names, " or "), strings.Join(hostNames(c), ", "), endpointProperty(s))
 }
 
 func endpointProperty(s *state) string {

@@ -68,7 +68,7 @@ func benchmark(b *testing.B, codec record.Codec) {
 		b.StartTimer()
 		stats, err := newPass(c, limits, &throttle{}, time.Now()).run(context.Background(), nil)
 		b.StopTimer()
-		if err != nil || stats.RecordsLeft == 0 || stats.RecordsLeft > records/5 {
+		if err != nil || stats.RecordsRetained == 0 || stats.RecordsRetained > records/5 {
 			b.Fatalf("compaction returned %+v, error %v; want 1 to %d records left", stats, err, records/5)
 		}
 		log.Abandon()

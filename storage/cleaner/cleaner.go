@@ -181,7 +181,7 @@ func (c *Cleaner) retain(ctx context.Context, logs []*commitlog.Log) (segments i
 		if ctx.Err() != nil {
 			break
 		}
-		n, err := log.DeleteExpired(time.Now())
+		n, err := log.Retention.DeleteExpired(time.Now())
 		segments += n
 		// A storage error means that the disk has failed or the log was deleted meanwhile. Both
 		// are handled elsewhere.

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -79,11 +80,11 @@ func all(logs ...*commitlog.Log) func() iter.Seq[*commitlog.Log] {
 
 func TestRetain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		byTime := newLog(t, fsys, "by-time", topic(func(c *config.Topic) { c.Delete, c.RetentionMS = true, 1000 }))
 		bySize := newLog(t, fsys, "by-size", topic(func(c *config.Topic) { c.Delete, c.RetentionBytes = true, 300 }))
 		compacted := newLog(t, fsys, "compacted", topic(func(c *config.Topic) { c.Compact, c.RetentionMS, c.RetentionBytes = true, 1000, 300 }))
-		if err := compacted.AdvanceStartOffset(5); err != nil {
+		if err := compacted.Retention.AdvanceStartOffset(5); err != nil {
 			t.Fatal(err)
 		}
 		deleted := newLog(t, fsys, "deleted", topic(func(c *config.Topic) { c.Delete, c.RetentionMS = true, 1000 }))
@@ -148,7 +149,7 @@ func TestPassesComeInTime(t *testing.T) {
 
 func TestStopEndsAPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := newLog(t, vfs.NewMem(), "t", topic(func(*config.Topic) {}))
+		log := newLog(t, vfstest.NewMem(), "t", topic(func(*config.Topic) {}))
 		seen := 0
 		c := New(Config{CheckInterval: time.Hour}, func() iter.Seq[*commitlog.Log] {
 			return func(yield func(*commitlog.Log) bool) {

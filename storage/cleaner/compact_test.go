@@ -20,6 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 const hour = 3_600_000 // ms
@@ -137,7 +138,7 @@ func compactOnce(t testing.TB, c *Cleaner) {
 }
 
 func TestCompaction(t *testing.T) {
-	log := openLog(t, vfs.NewMem(), "t", compacted(nil))
+	log := openLog(t, vfstest.NewMem(), "t", compacted(nil))
 	for _, kv := range []string{"a1", "b1", "a2", "c1", "b2", "a3"} {
 		put(t, log, one(t, kv[:1], kv))
 	}
@@ -145,7 +146,7 @@ func TestCompaction(t *testing.T) {
 	put(t, log, one(t, "a", "a4")) // in the active segment
 	end := log.Sealed()[len(log.Sealed())-1].NextOffset
 	var told []int64
-	c := newCleaner(Config{Cleaned: func(l *commitlog.Log) error { told = append(told, l.CleanedOffset()); return nil }}, nil, log)
+	c := newCleaner(Config{Cleaned: func(l *commitlog.Log) error { told = append(told, l.Compactor.CleanedOffset()); return nil }}, nil, log)
 	if got := c.LastCleaned(log); !got.IsZero() {
 		t.Errorf("a new log was compacted at %v, want never", got)
 	}
@@ -153,8 +154,8 @@ func TestCompaction(t *testing.T) {
 	if got, want := shown(t, log), fmt.Sprintf("3:c=c1 4:b=b2 5:a=a3 %d:a=a4", log.EndOffset()-1); got != want {
 		t.Errorf("%s\nwant %s", got, want)
 	}
-	if !slices.Equal(told, []int64{end}) || log.CleanedOffset() != end {
-		t.Errorf("cleaned up to %v, %d; want %d", told, log.CleanedOffset(), end)
+	if !slices.Equal(told, []int64{end}) || log.Compactor.CleanedOffset() != end {
+		t.Errorf("cleaned up to %v, %d; want %d", told, log.Compactor.CleanedOffset(), end)
 	}
 	if c.LastCleaned(log).IsZero() || c.Status().LastRun.IsZero() || c.Status().DirtiestRatio != 1 {
 		t.Errorf("status %+v, last compaction at %v; want both times and a ratio of 1", c.Status(), c.LastCleaned(log))
@@ -174,7 +175,7 @@ func TestCompaction(t *testing.T) {
 // Compaction excludes the active segment, unstable records, and records that are too young.
 func TestLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := openLog(t, vfs.NewMem(), "t", compacted(nil))
+		log := openLog(t, vfstest.NewMem(), "t", compacted(nil))
 		limit := func() int64 {
 			t.Helper()
 			c, err := examine(log, time.Now(), slog.New(slog.DiscardHandler))
@@ -217,7 +218,7 @@ func TestLimits(t *testing.T) {
 
 func TestWhenALogIsCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := openLog(t, vfs.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0.5 }))
+		log := openLog(t, vfstest.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0.5 }))
 		c := newCleaner(Config{}, nil, log)
 		for range 3 {
 			fill(t, log)
@@ -240,7 +241,7 @@ func TestWhenALogIsCompacted(t *testing.T) {
 		time.Sleep(time.Hour + time.Second)
 		compactOnce(t, c)
 
-		plain := openLog(t, vfs.NewMem(), "plain", topic(func(c *config.Topic) { c.Delete = true }))
+		plain := openLog(t, vfstest.NewMem(), "plain", topic(func(c *config.Topic) { c.Delete = true }))
 		fill(t, plain)
 		fill(t, plain)
 		if newCleaner(Config{}, nil, plain).CompactNext(t.Context()) {
@@ -252,7 +253,7 @@ func TestWhenALogIsCompacted(t *testing.T) {
 func TestTheDirtiestLogComesFirst(t *testing.T) {
 	logs := map[string]*commitlog.Log{}
 	for name, clean := range map[string]int{"some": 3, "more": 2, "most": 1} {
-		logs[name] = openLog(t, vfs.NewMem(), name, compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
+		logs[name] = openLog(t, vfstest.NewMem(), name, compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
 		for range clean {
 			fill(t, logs[name])
 		}
@@ -272,7 +273,7 @@ func TestTheDirtiestLogComesFirst(t *testing.T) {
 // cleaned offset in the checkpoint cannot be right, compaction starts from the beginning.
 func TestTombstones(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := openLog(t, vfs.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
+		log := openLog(t, vfstest.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
 		c := newCleaner(Config{}, nil, log)
 		put(t, log, one(t, "a", "a1"))
 		put(t, log, one(t, "a", ""))
@@ -312,7 +313,7 @@ func TestTombstones(t *testing.T) {
 // delete.retention.ms.
 func TestTransactionsAreCompacted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := openLog(t, vfs.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
+		log := openLog(t, vfstest.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
 		c := newCleaner(Config{}, nil, log)
 		sequence := map[int64]int32{}
 		send := func(producer int64, key, value string) {
@@ -347,7 +348,7 @@ func TestTransactionsAreCompacted(t *testing.T) {
 		}
 		aborted := func() int {
 			t.Helper()
-			txns, err := log.AbortedTransactions(0, log.EndOffset())
+			txns, err := log.Reader.AbortedTransactions(0, log.EndOffset())
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -391,7 +392,7 @@ func TestTransactionsAreCompacted(t *testing.T) {
 // one from before it exists.
 func TestNoSnapshotOutlivesAMarker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		log := openLog(t, fsys, "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio, c.DeleteRetentionMS = 0, 0 }))
 		producer := func(sequence int32) *record.Builder { return record.NewBuilder().SetProducer(1, 0, sequence) }
 		put(t, log, build(t, producer(0).SetTransactional(true), "a", "a1"))
@@ -423,7 +424,7 @@ func TestNoSnapshotOutlivesAMarker(t *testing.T) {
 		}
 		again, err := commitlog.Open(commitlog.Options{
 			FS: disk, Dir: "/data/t-0", Partition: log.Partition(), Config: log.Config(), Files: commitlog.NewFileCache(20),
-			ProducerIDExpiration: time.Hour, RecoveryPoint: log.RecoveryPoint(), HighWatermark: log.EndOffset(), CleanedOffset: log.CleanedOffset(),
+			ProducerIDExpiration: time.Hour, RecoveryPoint: log.Flusher.RecoveryPoint(), HighWatermark: log.EndOffset(), CleanedOffset: log.Compactor.CleanedOffset(),
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -437,7 +438,7 @@ func TestNoSnapshotOutlivesAMarker(t *testing.T) {
 
 // Memory for a single key is enough, with more passes.
 func TestManyPasses(t *testing.T) {
-	log := openLog(t, vfs.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
+	log := openLog(t, vfstest.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
 	b := record.NewBuilder()
 	for i := range 12 { // one batch has more keys than fit
 		b.Append(1, fmt.Appendf(nil, "k%d", i%6), fmt.Appendf(nil, "%d", i))
@@ -458,14 +459,14 @@ func TestManyPasses(t *testing.T) {
 	if got := shown(t, log); got != "6:k0=6 7:k1=7 8:k2=8 9:k3=9 10:k4=10 11:k5=11" || passes < 6 {
 		t.Errorf("after %d passes the log has %s, want the last record of each key after at least 6 passes", passes, got)
 	}
-	if at := log.Sealed(); log.CleanedOffset() != at[len(at)-1].NextOffset {
-		t.Errorf("cleaned offset %d, want %d", log.CleanedOffset(), at[len(at)-1].NextOffset)
+	if at := log.Sealed(); log.Compactor.CleanedOffset() != at[len(at)-1].NextOffset {
+		t.Errorf("cleaned offset %d, want %d", log.Compactor.CleanedOffset(), at[len(at)-1].NextOffset)
 	}
 }
 
 // A batch larger than the buffer can be read.
 func TestBatchesLargerThanTheBuffer(t *testing.T) {
-	log := openLog(t, vfs.NewMem(), "t", compacted(func(c *config.Topic) { c.SegmentBytes = 1 << 20 }))
+	log := openLog(t, vfstest.NewMem(), "t", compacted(func(c *config.Topic) { c.SegmentBytes = 1 << 20 }))
 	for range 3 {
 		put(t, log, one(t, "large", strings.Repeat("x", 300_000)))
 	}
@@ -477,7 +478,7 @@ func TestBatchesLargerThanTheBuffer(t *testing.T) {
 }
 
 func TestASegmentThatLosesNothingIsLeftAlone(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	log := openLog(t, fsys, "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
 	for range 3 {
 		fill(t, log)
@@ -493,7 +494,7 @@ func TestASegmentThatLosesNothingIsLeftAlone(t *testing.T) {
 
 // A log that cannot be compacted is logged once and then skipped. Others are compacted.
 func TestUncleanable(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	var logs []*commitlog.Log
 	for i := range 3 {
 		log := openLog(t, fsys, fmt.Sprintf("t%d", i), compacted(nil))
@@ -517,8 +518,8 @@ func TestUncleanable(t *testing.T) {
 			compactions++
 		}
 	}
-	if compactions != 2 || logs[0].CleanedOffset() <= 0 || logs[2].CleanedOffset() <= 0 || logs[1].CleanedOffset() != -1 {
-		t.Errorf("%d compactions, cleaned offsets %d, %d and %d; want 2 and no compaction of the second log", compactions, logs[0].CleanedOffset(), logs[1].CleanedOffset(), logs[2].CleanedOffset())
+	if compactions != 2 || logs[0].Compactor.CleanedOffset() <= 0 || logs[2].Compactor.CleanedOffset() <= 0 || logs[1].Compactor.CleanedOffset() != -1 {
+		t.Errorf("%d compactions, cleaned offsets %d, %d and %d; want 2 and no compaction of the second log", compactions, logs[0].Compactor.CleanedOffset(), logs[1].Compactor.CleanedOffset(), logs[2].Compactor.CleanedOffset())
 	}
 	status := c.Status()
 	if len(status.Uncleanable) != 1 || status.Uncleanable[0].Partition.Topic != "t1" || !strings.Contains(status.Uncleanable[0].Err.Error(), "stored checksum") || status.Uncleanable[0].Since.IsZero() {
@@ -541,7 +542,7 @@ func TestUncleanable(t *testing.T) {
 // After a failure that has nothing to do with the log's content, compaction is tried again.
 func TestCompactionIsRetriedAfterFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		fsys := vfs.NewMem()
+		fsys := vfstest.NewMem()
 		log := openLog(t, fsys, "t", compacted(nil))
 		put(t, log, one(t, "a", "a1"))
 		put(t, log, one(t, "a", "a2"))
@@ -566,23 +567,23 @@ func TestCompactionIsRetriedAfterFullDisk(t *testing.T) {
 
 // A log is compacted from its start if its cleaned offset is below the start or above the end.
 func TestFirstDirty(t *testing.T) {
-	log := openLog(t, vfs.NewMem(), "t", compacted(nil))
+	log := openLog(t, vfstest.NewMem(), "t", compacted(nil))
 	fill(t, log)
 	fill(t, log)
 	first := func(cleaned int64) int64 {
-		log.ResetCleanedOffset(cleaned)
+		log.Compactor.ResetCleanedOffset(cleaned)
 		c, err := examine(log, time.Now(), slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return c.firstDirty
 	}
-	if err := log.AdvanceStartOffset(3); err != nil {
+	if err := log.Retention.AdvanceStartOffset(3); err != nil {
 		t.Fatal(err)
 	}
 	for cleaned, want := range map[int64]int64{-1: 3, 0: 3, 2: 3, 3: 3, 5: 5, log.EndOffset(): log.EndOffset(), log.EndOffset() + 1: 3} {
-		if got := first(cleaned); got != want || cleaned >= 0 && log.CleanedOffset() != want {
-			t.Errorf("cleaned up to %d: dirty from %d on, cleaned then up to %d; want %d", cleaned, got, log.CleanedOffset(), want)
+		if got := first(cleaned); got != want || cleaned >= 0 && log.Compactor.CleanedOffset() != want {
+			t.Errorf("cleaned up to %d: dirty from %d on, cleaned then up to %d; want %d", cleaned, got, log.Compactor.CleanedOffset(), want)
 		}
 	}
 }
@@ -620,7 +621,7 @@ func TestThreadsComeAndGo(t *testing.T) {
 
 func TestNothingIsCompactedUnlessEnabled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := openLog(t, vfs.NewMem(), "t", compacted(nil))
+		log := openLog(t, vfstest.NewMem(), "t", compacted(nil))
 		fill(t, log)
 		fill(t, log)
 		c := newCleaner(Config{Compaction: settings(func(c *config.Cleaner) { c.Enable = false })}, nil, log)
@@ -628,8 +629,8 @@ func TestNothingIsCompactedUnlessEnabled(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(time.Hour)
-		if err := c.Stop(context.Background()); err != nil || log.CleanedOffset() != -1 {
-			t.Errorf("cleaned offset %d, error %v; want no compaction", log.CleanedOffset(), err)
+		if err := c.Stop(context.Background()); err != nil || log.Compactor.CleanedOffset() != -1 {
+			t.Errorf("cleaned offset %d, error %v; want no compaction", log.Compactor.CleanedOffset(), err)
 		}
 	})
 }
@@ -639,16 +640,16 @@ func TestThrottle(t *testing.T) {
 		var th throttle
 		begun := time.Now()
 		for range 100 {
-			th.spend(t.Context(), 1000, 10_000)
+			th.account(t.Context(), 1000, 10_000)
 		}
 		if took := time.Since(begun); took < 9*time.Second || took > 11*time.Second {
 			t.Errorf("100,000 bytes at 10,000 per second took %v, want about 10s", took)
 		}
 		begun = time.Now()
-		th.spend(t.Context(), 1<<30, math.MaxFloat64)
+		th.account(t.Context(), 1<<30, math.MaxFloat64)
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		th.spend(ctx, 1<<30, 1)
+		th.account(ctx, 1<<30, 1)
 		if took := time.Since(begun); took > time.Second {
 			t.Errorf("the throttle waited %v without a limit", took)
 		}
@@ -657,7 +658,7 @@ func TestThrottle(t *testing.T) {
 
 func TestStopEndsACompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := openLog(t, vfs.NewMem(), "t", compacted(nil))
+		log := openLog(t, vfstest.NewMem(), "t", compacted(nil))
 		put(t, log, one(t, "a", "a1"))
 		put(t, log, one(t, "a", "a2"))
 		fill(t, log)
@@ -674,8 +675,8 @@ func TestStopEndsACompaction(t *testing.T) {
 		if err := c.Stop(context.Background()); err != nil || time.Since(begun) > 2*time.Second {
 			t.Errorf("Stop took %v, error %v; want at most 2s", time.Since(begun), err)
 		}
-		if len(c.Status().Uncleanable) != 0 || log.CleanedOffset() != -1 {
-			t.Errorf("status %+v, cleaned offset %d; want nothing uncleanable and no compaction", c.Status(), log.CleanedOffset())
+		if len(c.Status().Uncleanable) != 0 || log.Compactor.CleanedOffset() != -1 {
+			t.Errorf("status %+v, cleaned offset %d; want nothing uncleanable and no compaction", c.Status(), log.Compactor.CleanedOffset())
 		}
 	})
 }
@@ -683,7 +684,7 @@ func TestStopEndsACompaction(t *testing.T) {
 // If compact is removed from a topic's policy, a running compaction stops.
 func TestAChangeOfPolicyEndsACompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		log := openLog(t, vfs.NewMem(), "t", compacted(nil))
+		log := openLog(t, vfstest.NewMem(), "t", compacted(nil))
 		for range 100 {
 			put(t, log, one(t, "a", strings.Repeat("x", 100)))
 		}
@@ -693,8 +694,8 @@ func TestAChangeOfPolicyEndsACompaction(t *testing.T) {
 			time.Sleep(time.Second)
 			log.SetConfig(topic(func(c *config.Topic) { c.Delete = true }))
 		}()
-		if c.CompactNext(t.Context()) || shown(t, log) != want || log.CleanedOffset() != -1 {
-			t.Errorf("cleaned offset %d after the policy has changed, want an unchanged log", log.CleanedOffset())
+		if c.CompactNext(t.Context()) || shown(t, log) != want || log.Compactor.CleanedOffset() != -1 {
+			t.Errorf("cleaned offset %d after the policy has changed, want an unchanged log", log.Compactor.CleanedOffset())
 		}
 		log.SetConfig(compacted(nil))
 		time.Sleep(15 * time.Second) // log.cleaner.backoff.ms
@@ -707,15 +708,15 @@ func TestAChangeOfPolicyEndsACompaction(t *testing.T) {
 
 // Status does not wait for a disk.
 func TestNoLockIsHeldWhileALogIsRead(t *testing.T) {
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	log := openLog(t, fsys, "t", compacted(func(c *config.Topic) { c.MaxCompactionLagMS = hour }))
 	put(t, log, one(t, "a", "a1"))
 	put(t, log, one(t, "a", "a2"))
 	fill(t, log)
 	c := newCleaner(Config{}, nil, log)
 	reads := 0
-	fsys.Inject(func(op vfs.Call) error {
-		if op.Op == vfs.OpRead {
+	fsys.Inject(func(op vfstest.Call) error {
+		if op.Op == vfstest.OpRead {
 			reads++
 		}
 		if !c.compactor.mu.TryLock() {
@@ -735,7 +736,7 @@ func TestNoLockIsHeldWhileALogIsRead(t *testing.T) {
 // Groups are limited by segment.bytes, by the size of an index, and by the largest relative
 // offset.
 func TestGroups(t *testing.T) {
-	log := openLog(t, vfs.NewMem(), "t", compacted(nil))
+	log := openLog(t, vfstest.NewMem(), "t", compacted(nil))
 	for range 6 {
 		fill(t, log)
 	}
@@ -785,7 +786,7 @@ func TestGroups(t *testing.T) {
 var errTest = errors.New("for a test")
 
 func TestACheckpointThatFails(t *testing.T) {
-	log := openLog(t, vfs.NewMem(), "t", compacted(nil))
+	log := openLog(t, vfstest.NewMem(), "t", compacted(nil))
 	fill(t, log)
 	fill(t, log)
 	c := newCleaner(Config{Begin: func(*commitlog.Log) error { return errTest }}, nil, log)

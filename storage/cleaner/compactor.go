@@ -15,12 +15,12 @@ import (
 
 // compactor is the state that all compaction threads share.
 //
-// Concurrency: choosing is held by the thread that looks for a log, so that two threads never
+// Concurrency: chooseMu is held by the thread that looks for a log, so that two threads never
 // take the same one. mu guards the fields below it. It is not held while a log is read, because
 // Status must not wait for a disk.
 type compactor struct {
 	throttle throttle
-	choosing sync.Mutex
+	chooseMu sync.Mutex
 
 	mu      sync.Mutex
 	threads int // number of running threads, without the first one
@@ -129,15 +129,15 @@ func (c *Cleaner) compact(ctx context.Context, next candidate, limits config.Cle
 // choose returns the log that needs compaction most, and marks it as busy.
 func (c *Cleaner) choose(ctx context.Context, now time.Time) (best candidate, found bool) {
 	k := &c.compactor
-	k.choosing.Lock()
-	defer k.choosing.Unlock()
+	k.chooseMu.Lock()
+	defer k.chooseMu.Unlock()
 	k.beginScan()
 	ratio := 0.0
 	for log := range c.logs() {
 		if ctx.Err() != nil {
 			return candidate{}, false
 		}
-		if !k.available(log, now) || !log.Config().Compact || log.CompactionPaused() || log.Disk().Hangs() {
+		if !k.available(log, now) || !log.Config().Compact || log.Compactor.Paused() || log.Disk().Hangs() {
 			continue
 		}
 		next, err := examine(log, now, c.logger)
@@ -224,7 +224,7 @@ func (c *Cleaner) fail(log *commitlog.Log, err error, now time.Time, limits conf
 	switch {
 	case errors.Is(err, commitlog.ErrReplaced), errors.Is(err, errPolicyChanged):
 		c.logger.Debug("a compaction was abandoned", "partition", partition, "err", err)
-	case vfs.NoRoom(err):
+	case vfs.IsNoSpace(err):
 		c.logger.Warn("the disk is too full to compact a log", "partition", partition, "err", err)
 	case errors.Is(err, kerr.KafkaStorageError):
 		// The disk has failed or the log was deleted meanwhile. Both are handled elsewhere.

@@ -48,7 +48,7 @@ func (c *copier) run(ctx context.Context, compaction *commitlog.Compaction, segm
 			return err
 		}
 		c.retainLegacy = modified.After(c.legacyHorizon)
-		aborted, err := c.log.AbortedTransactions(s.BaseOffset, s.NextOffset)
+		aborted, err := c.log.Reader.AbortedTransactions(s.BaseOffset, s.NextOffset)
 		if err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func (c *copier) run(ctx context.Context, compaction *commitlog.Compaction, segm
 	}
 	c.stats.Segments += len(segments)
 	c.stats.BytesRead += size
-	c.stats.BytesLeft += c.to.Size()
+	c.stats.BytesRetained += c.to.Size()
 	if len(segments) == 1 && !c.changed {
 		return nil // the copy is the same as the original
 	}
@@ -119,7 +119,7 @@ func (c *copier) copy(b record.Batch, last int64) error {
 	if err != nil {
 		return err
 	}
-	c.stats.RecordsLeft += int64(kept.Records)
+	c.stats.RecordsRetained += int64(kept.Records)
 	c.changed = c.changed || c.hasDropped // there is a batch after the removed one
 	c.hasDropped = false
 	switch {
@@ -213,5 +213,5 @@ func (c *copier) flush(ctx context.Context) error {
 	if c.out = c.out[:0]; cap(c.out) > 4*c.chunk() {
 		c.out = nil
 	}
-	return c.spend(ctx, n)
+	return c.account(ctx, n)
 }

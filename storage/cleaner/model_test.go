@@ -16,17 +16,18 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/commitlog/commitlogtest"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // world is a compacted log on a file system that can lose its power, and a model of everything
 // that was ever appended. It has its own clock, so that a seed repeats the same operations.
 type world struct {
 	rng    *rand.Rand
-	mem    *vfs.Mem
-	image  *vfs.Mem   // what is left, once the power is gone
-	left   int        // file operations until the power goes; < 0: it stays
-	odds   *rand.Rand // of what is left then
+	mem    *vfstest.Mem
+	image  *vfstest.Mem // what is left, once the power is gone
+	left   int          // file operations until the power goes; < 0: it stays
+	odds   *rand.Rand   // of what is left then
 	cfg    *config.Topic
 	limits config.Cleaner
 	files  *commitlog.FileCache
@@ -70,7 +71,7 @@ type batch struct {
 func newWorld(seed uint64) *world {
 	w := &world{
 		rng:     rand.New(rand.NewPCG(seed, 0x636c65616e)),
-		mem:     vfs.NewMem(),
+		mem:     vfstest.NewMem(),
 		left:    -1,
 		files:   commitlog.NewFileCache(3),
 		clock:   1_700_000_000_000,
@@ -111,8 +112,8 @@ func (w *world) end() int64 { return int64(len(w.records)) }
 
 // openLog opens the log in w.mem.
 func (w *world) openLog() error {
-	faults := vfs.NewFaults(w.mem)
-	faults.Inject(func(c vfs.Call) error {
+	faults := vfstest.NewFaults(w.mem)
+	faults.Inject(func(c vfstest.Call) error {
 		if w.left != 0 {
 			w.left--
 			return nil
@@ -121,7 +122,7 @@ func (w *world) openLog() error {
 			w.note("power goes before %s %s", c.Op, c.Name)
 			w.image = w.mem.Crash(w.odds)
 		}
-		return vfs.ErrInjected
+		return vfstest.ErrInjected
 	})
 	if err := errors.Join(faults.MkdirAll("/d/t-0", 0o755), faults.SyncDir("/d"), faults.SyncDir("/")); err != nil {
 		return err
@@ -137,7 +138,15 @@ func (w *world) openLog() error {
 	return nil
 }
 
+// step does one random operation, and then checks the order of the log's offsets.
 func (w *world) step() error {
+	if err := w.operate(); err != nil || w.image != nil {
+		return err
+	}
+	return commitlogtest.CheckOffsets(w.log)
+}
+
+func (w *world) operate() error {
 	switch n := w.rng.IntN(100); {
 	case n < 55:
 		return w.append()
@@ -145,12 +154,12 @@ func (w *world) step() error {
 		return w.endTransaction()
 	case n < 68:
 		w.note("sync at %d", w.end())
-		if err := w.log.Sync(w.end()); err != nil {
+		if err := w.log.Flusher.Sync(w.end()); err != nil {
 			return err
 		}
 		w.synced = w.end()
 		if w.rng.IntN(2) == 0 {
-			w.point = w.log.RecoveryPoint()
+			w.point = w.log.Flusher.RecoveryPoint()
 		}
 		return nil
 	case n < 75:
@@ -162,7 +171,7 @@ func (w *world) step() error {
 		return nil
 	case n < 82:
 		w.note("purge")
-		_, err := w.log.PurgeDeleted(time.Now(), true)
+		_, err := w.log.Retention.PurgeDeleted(time.Now(), true)
 		return err
 	case n < 84:
 		return w.check()
@@ -263,7 +272,7 @@ func (w *world) compact() error {
 	}
 	w.passes = append(w.passes, passAt{w.end(), w.clock})
 	stats, err := newPass(c, w.limits, &throttle{}, time.UnixMilli(w.clock)).run(context.Background(), nil)
-	w.note("compact %d to %d: now to %d, %d of %d records left, %v", c.firstDirty, c.limit, stats.To, stats.RecordsLeft, stats.RecordsRead, err)
+	w.note("compact %d to %d: now to %d, %d of %d records left, %v", c.firstDirty, c.limit, stats.To, stats.RecordsRetained, stats.RecordsRead, err)
 	if err != nil {
 		return err
 	}
@@ -271,7 +280,7 @@ func (w *world) compact() error {
 		return fmt.Errorf("no progress from %d with %d bytes to compact", c.firstDirty, c.dirty)
 	}
 	if w.rng.IntN(4) > 0 { // else the process ends before it is written down
-		w.cleaned = w.log.CleanedOffset()
+		w.cleaned = w.log.Compactor.CleanedOffset()
 	}
 	w.synced = w.end()
 	return w.check()
@@ -289,7 +298,7 @@ type stored struct {
 // readAll reads the log from its start, and checks that its batches are complete and ascend.
 func readAll(log *commitlog.Log) (batches []record.Batch, records []stored, err error) {
 	for at := log.StartOffset(); at < log.EndOffset(); {
-		r, err := log.Read(at, 300, log.EndOffset(), true)
+		r, err := log.Reader.Read(at, 300, log.EndOffset(), true)
 		if err != nil {
 			return nil, nil, fmt.Errorf("read at %d: %w", at, err)
 		}
@@ -350,7 +359,7 @@ func (w *world) check() error {
 	if err := w.checkBatches(batches, left); err != nil {
 		return err
 	}
-	cleaned := w.log.CleanedOffset()
+	cleaned := w.log.Compactor.CleanedOffset()
 	newest := map[string]int64{}
 	for i, e := range w.records {
 		if !e.control && !e.aborted {
@@ -435,17 +444,17 @@ func (w *world) checkState(batches []record.Batch, left map[int64]bool) error {
 				break
 			}
 		}
-		got, _, _, err := w.log.OffsetForTimestamp(ts, w.end())
+		got, _, _, err := w.log.Reader.OffsetForTimestamp(ts, w.end())
 		if err != nil || got != want {
 			return fmt.Errorf("the first record from time %d on is at %d instead of %d, %v", ts, got, want, err)
 		}
 	}
-	for _, p := range w.log.Producers() {
+	for _, p := range w.log.Producers.All() {
 		if p.LastSequence()+1 != w.next[p.ID] {
 			return fmt.Errorf("producer %d has sequence number %d next instead of %d", p.ID, p.LastSequence()+1, w.next[p.ID])
 		}
 	}
-	if got := len(w.log.Producers()); got != len(w.next) {
+	if got := len(w.log.Producers.All()); got != len(w.next) {
 		return fmt.Errorf("%d producers instead of %d", got, len(w.next))
 	}
 	stable := w.log.HighWatermark()

@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // putOld appends records in an old format, as in the log of a leader that has taken over the
@@ -42,7 +42,7 @@ func shownOld(t *testing.T, log *commitlog.Log) string {
 	var text []string
 	var c record.Compactor
 	for at := log.StartOffset(); at < log.EndOffset(); {
-		r, err := log.Read(at, 1<<20, log.EndOffset(), true)
+		r, err := log.Reader.Read(at, 1<<20, log.EndOffset(), true)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -82,7 +82,7 @@ func TestOldFormats(t *testing.T) {
 		for _, codec := range []record.Codec{record.None, record.Gzip, record.LZ4} {
 			t.Run(fmt.Sprintf("format %d, %v", magic, codec), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					log := openLog(t, vfs.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
+					log := openLog(t, vfstest.NewMem(), "t", compacted(func(c *config.Topic) { c.MinCleanableDirtyRatio = 0 }))
 					c := newCleaner(Config{}, nil, log)
 					next := func() {
 						for n := len(log.Sealed()); len(log.Sealed()) == n; {

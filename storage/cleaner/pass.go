@@ -47,19 +47,19 @@ type pass struct {
 
 // Stats describes one compaction of a log.
 type Stats struct {
-	From, To             int64 // offsets of the part that was dirty
-	BytesRead, BytesLeft int64 // without indexes
-	RecordsRead          int64
-	RecordsLeft          int64
-	Segments, Replaced   int // number of segments read, and of segments replaced
-	Took                 time.Duration
+	From, To                 int64 // offsets of the part that was dirty
+	BytesRead, BytesRetained int64 // without indexes
+	RecordsRead              int64
+	RecordsRetained          int64
+	Segments, Replaced       int // number of segments read, and of segments replaced
+	Took                     time.Duration
 }
 
 func (s Stats) attrs() []any {
 	return []any{
 		slog.Int64("from", s.From), slog.Int64("to", s.To),
-		slog.Int64("bytes", s.BytesRead), slog.Int64("bytes left", s.BytesLeft),
-		slog.Int64("records", s.RecordsRead), slog.Int64("records left", s.RecordsLeft),
+		slog.Int64("bytes", s.BytesRead), slog.Int64("bytes left", s.BytesRetained),
+		slog.Int64("records", s.RecordsRead), slog.Int64("records left", s.RecordsRetained),
 		slog.Int("segments", s.Segments), slog.Int("replaced", s.Replaced), slog.Duration("took", s.Took.Round(time.Millisecond)),
 	}
 }
@@ -74,7 +74,7 @@ func newPass(c candidate, limits config.Cleaner, t *throttle, now time.Time) *pa
 // content.
 func (p *pass) run(ctx context.Context, begin func(*commitlog.Log) error) (Stats, error) {
 	begun := time.Now()
-	compaction, err := p.log.BeginCompaction()
+	compaction, err := p.log.Compactor.Begin()
 	if err == nil && begin != nil {
 		err = begin(p.log)
 	}
@@ -114,7 +114,7 @@ func (p *pass) buildKeyMap(ctx context.Context) error {
 	p.keys = newKeyMap(p.limits.DedupeBytes/int64(max(p.limits.Threads, 1)), p.limits.DedupeLoadFactor, p.limit-p.firstDirty)
 	p.keys.extendTo(p.firstDirty - 1)
 	txns := newTransactions()
-	aborted, err := p.log.AbortedTransactions(p.firstDirty, p.limit)
+	aborted, err := p.log.Reader.AbortedTransactions(p.firstDirty, p.limit)
 	if err != nil {
 		return err
 	}
@@ -188,7 +188,7 @@ func (p *pass) each(ctx context.Context, s commitlog.Sealed, offset int64, visit
 		if err != nil {
 			return fmt.Errorf("segment %d: %w", s.BaseOffset, err)
 		}
-		if err := p.spend(ctx, len(b)); err != nil {
+		if err := p.account(ctx, len(b)); err != nil {
 			return err
 		}
 		if more, err := visit(b, last); err != nil || !more {
@@ -202,11 +202,11 @@ func (p *pass) chunk() int {
 	return max(p.limits.IOBytes/max(p.limits.Threads, 1)/2, minChunk)
 }
 
-// spend reports bytes that were read or written to the throttle. Now and then it checks whether
+// account reports bytes that were read or written to the throttle. Now and then it checks whether
 // the topic is still compacted.
-func (p *pass) spend(ctx context.Context, bytes int) error {
+func (p *pass) account(ctx context.Context, bytes int) error {
 	if p.unthrottled += bytes; p.unthrottled >= p.chunk() {
-		p.throttle.spend(ctx, p.unthrottled, p.limits.BytesPerSecond)
+		p.throttle.account(ctx, p.unthrottled, p.limits.BytesPerSecond)
 		p.unthrottled = 0
 		if !p.log.Config().Compact {
 			return errPolicyChanged

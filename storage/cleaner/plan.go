@@ -73,7 +73,7 @@ func examine(log *commitlog.Log, now time.Time, logger *slog.Logger) (candidate,
 
 // firstDirty returns the log's cleaned offset, unless that cannot be right.
 func firstDirty(log *commitlog.Log, cfg *config.Topic, logger *slog.Logger) int64 {
-	cleaned, start, end := log.CleanedOffset(), log.StartOffset(), log.EndOffset()
+	cleaned, start, end := log.Compactor.CleanedOffset(), log.StartOffset(), log.EndOffset()
 	switch {
 	case cleaned < 0:
 		return start
@@ -84,7 +84,7 @@ func firstDirty(log *commitlog.Log, cfg *config.Topic, logger *slog.Logger) int6
 		logger.Warn("a log is compacted again from its start, because its cleaned offset is outside of the log",
 			"partition", log.Partition().String(), "cleaned", cleaned, "start", start, "end", end)
 	}
-	log.ResetCleanedOffset(start)
+	log.Compactor.ResetCleanedOffset(start)
 	return start
 }
 

@@ -71,8 +71,8 @@ func (w *world) adopt() error {
 	if end < w.synced || end > w.end() {
 		return fmt.Errorf("the log ends at %d; it was appended to up to %d, and synced up to %d", end, w.end(), w.synced)
 	}
-	if end < w.log.CleanedOffset() {
-		return fmt.Errorf("the log ends at %d and was compacted to %d", end, w.log.CleanedOffset())
+	if end < w.log.Compactor.CleanedOffset() {
+		return fmt.Errorf("the log ends at %d and was compacted to %d", end, w.log.Compactor.CleanedOffset())
 	}
 	if end > 0 && end < w.end() && w.records[end-1].batch == w.records[end].batch {
 		return fmt.Errorf("the log ends at %d, in the middle of a batch", end)

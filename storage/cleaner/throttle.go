@@ -16,9 +16,9 @@ type throttle struct {
 // minWait is the shortest wait. Shorter ones are added to a later one.
 const minWait = 10 * time.Millisecond
 
-// spend counts bytes that were read or written, and waits until the rate allows them or ctx
+// account counts bytes that were read or written, and waits until the rate allows them or ctx
 // ends.
-func (t *throttle) spend(ctx context.Context, bytes int, rate float64) {
+func (t *throttle) account(ctx context.Context, bytes int, rate float64) {
 	if rate <= 0 || bytes == 0 {
 		return
 	}

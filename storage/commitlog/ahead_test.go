@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // aheadFS notes which blocks its files allocate ahead.
@@ -36,7 +37,7 @@ func (f aheadFile) FreeAhead() { delete(f.fs.ends, f.Name()) }
 
 func openWithAheadFS(t *testing.T, segmentBytes int32) (*Log, *aheadFS) {
 	t.Helper()
-	fsys := &aheadFS{FS: vfs.NewMem(), ends: map[string]int64{}}
+	fsys := &aheadFS{FS: vfstest.NewMem(), ends: map[string]int64{}}
 	o := testOptions(fsys)
 	o.Config.SegmentBytes = segmentBytes
 	return mustOpen(t, o), fsys
@@ -45,8 +46,8 @@ func openWithAheadFS(t *testing.T, segmentBytes int32) (*Log, *aheadFS) {
 func TestLargeAppendsAllocateAhead(t *testing.T) {
 	const segmentBytes = 56 << 20
 	l, fsys := openWithAheadFS(t, segmentBytes)
-	first, batch := l.active(), batchOfSize(t, 512<<10)
-	for l.active() == first {
+	first, batch := l.segments.active(), batchOfSize(t, 512<<10)
+	for l.segments.active() == first {
 		size, end := first.size.Load(), fsys.ends[first.file.path()]
 		switch {
 		case size < 8<<20 && end > 0:

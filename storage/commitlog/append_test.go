@@ -13,6 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func idempotent(t testing.TB, n int, ts, pid int64, epoch int16, seq int32) record.Batch {
@@ -27,7 +28,7 @@ func idempotent(t testing.TB, n int, ts, pid int64, epoch int16, seq int32) reco
 }
 
 func TestDuplicates(t *testing.T) {
-	l := mustOpen(t, testOptions(vfs.NewMem()))
+	l := mustOpen(t, testOptions(vfstest.NewMem()))
 	now := time.Now().UnixMilli()
 	first := idempotent(t, 3, now, 7, 0, 0)
 	appendTo(t, l, bytes.Clone(first), 4)
@@ -37,7 +38,7 @@ func TestDuplicates(t *testing.T) {
 	if info != want || l.EndOffset() != 5 {
 		t.Errorf("a repetition gives %+v, the end is %d; want %+v and 5", info, l.EndOffset(), want)
 	}
-	if e, _ := l.LatestEpoch(); e != 4 {
+	if e, _ := l.Metadata.LatestEpoch(); e != 4 {
 		t.Errorf("a duplicate started epoch %d, want 4", e)
 	}
 	_, err := l.AppendAsLeader(idempotent(t, 1, now, 7, 0, 9), 4, record.Client)
@@ -51,7 +52,7 @@ func TestDuplicates(t *testing.T) {
 }
 
 func TestFollowerAppends(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := testOptions(mem)
 	l := mustOpen(t, o)
 	at := func(offset int64, epoch int32) record.Batch {
@@ -67,7 +68,7 @@ func TestFollowerAppends(t *testing.T) {
 	if err != nil || info.FirstOffset != 0 || info.LastOffset != 3 || l.EndOffset() != 4 {
 		t.Errorf("append returned %+v, error %v; want offsets 0 to 3", info, err)
 	}
-	if e, o := l.EndOffsetForEpoch(1); e != 1 || o != 2 {
+	if e, o := l.Metadata.EndOffsetForEpoch(1); e != 1 || o != 2 {
 		t.Errorf("epoch 1 ends at %d in epoch %d, want 2 in epoch 1", o, e)
 	}
 	written, err := vfs.ReadFile(mem, filepath.Join(o.Dir, epochsFile), 1000)
@@ -101,7 +102,7 @@ func TestFollowerAppends(t *testing.T) {
 
 // Kafka's segments may still have messages of old formats.
 func TestOldFormats(t *testing.T) {
-	l := mustOpen(t, testOptions(vfs.NewMem()))
+	l := mustOpen(t, testOptions(vfstest.NewMem()))
 	v1 := func(offset int64, ts int64) []byte {
 		b := make([]byte, 12+22+3)
 		copy(b[34:], "old")
@@ -123,7 +124,7 @@ func TestOldFormats(t *testing.T) {
 	if _, err := l.AppendAsFollower(old, 0); err != nil {
 		t.Fatal(err)
 	}
-	if offset, ts, epoch, err := l.OffsetForTimestamp(1001, 2); offset != 1 || ts != 1001 || epoch != -1 || err != nil {
+	if offset, ts, epoch, err := l.Reader.OffsetForTimestamp(1001, 2); offset != 1 || ts != 1001 || epoch != -1 || err != nil {
 		t.Errorf("timestamp 1001 is at offset %d (%d), epoch %d, error %v; want offset 1", offset, ts, epoch, err)
 	}
 	damaged := v1(2, 1002)
@@ -176,14 +177,14 @@ func TestRollRules(t *testing.T) {
 		}, []int64{0, math.MaxInt32 + 1, 3 << 31}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			o := testOptions(vfs.NewMem())
+			o := testOptions(vfstest.NewMem())
 			if c.set != nil {
 				c.set(&o)
 			}
 			l := mustOpen(t, o)
 			c.write(l)
 			var bases []int64
-			for _, s := range l.list() {
+			for _, s := range l.segments.list() {
 				bases = append(bases, s.base)
 			}
 			if !slices.Equal(bases, c.bases) {
@@ -197,7 +198,7 @@ func TestRollRules(t *testing.T) {
 }
 
 func TestLastStableOffset(t *testing.T) {
-	l := mustOpen(t, testOptions(vfs.NewMem()))
+	l := mustOpen(t, testOptions(vfstest.NewMem()))
 	now := time.Now().UnixMilli()
 	txn := func(pid int64, seq int32) {
 		b := record.NewBuilder().SetProducer(pid, 0, seq).SetTransactional(true)
@@ -228,25 +229,25 @@ func TestLastStableOffset(t *testing.T) {
 	end(2, true) // 4
 	check(4, 2)
 	check(5, 5)
-	txns, err := l.AbortedTransactions(0, 5)
+	txns, err := l.Reader.AbortedTransactions(0, 5)
 	must(t, err)
 	if want := []AbortedTxn{{ProducerID: 1, FirstOffset: 1, LastOffset: 3, LastStableOffset: 2}}; !slices.Equal(txns, want) {
 		t.Errorf("aborted: %+v, want %+v", txns, want)
 	}
-	if l.HasOpenTransaction(1) {
+	if l.Producers.HasOpenTransaction(1) {
 		t.Error("the aborted transaction is still open")
 	}
 }
 
 func TestReadErrors(t *testing.T) {
-	l := mustOpen(t, testOptions(vfs.NewMem()))
+	l := mustOpen(t, testOptions(vfstest.NewMem()))
 	for range 5 {
 		appendTo(t, l, batchOf(t, 2, 1), 0)
 	}
 	l.AdvanceHighWatermark(10)
-	must(t, l.AdvanceStartOffset(3))
+	must(t, l.Retention.AdvanceStartOffset(3))
 	for _, from := range []int64{-1, 2, 11} {
-		if _, err := l.Read(from, 100, 10, true); !errors.Is(err, kerr.OffsetOutOfRange) {
+		if _, err := l.Reader.Read(from, 100, 10, true); !errors.Is(err, kerr.OffsetOutOfRange) {
 			t.Errorf("read at %d: error %v, want OffsetOutOfRange", from, err)
 		}
 	}
@@ -259,7 +260,7 @@ func TestReadErrors(t *testing.T) {
 		{10, 10, 100, true, true}, {5, 5, 100, true, true}, {8, 5, 100, true, true}, {4, 5, 100, true, true},
 		{3, 10, 0, false, true}, {3, 10, 0, true, false}, {4, 6, 1, false, true}, {4, 6, 1000, false, false},
 	} {
-		r, err := l.Read(c.from, c.max, c.upTo, c.minOne)
+		r, err := l.Reader.Read(c.from, c.max, c.upTo, c.minOne)
 		must(t, err)
 		if (r.Len == 0) != c.empty || (r.File == nil) != c.empty {
 			t.Errorf("%+v: the range has %d bytes and file %v", c, r.Len, r.File)
@@ -270,7 +271,7 @@ func TestReadErrors(t *testing.T) {
 		r.Release()
 		r.Release()
 	}
-	if err := l.AdvanceStartOffset(11); !errors.Is(err, kerr.OffsetOutOfRange) {
+	if err := l.Retention.AdvanceStartOffset(11); !errors.Is(err, kerr.OffsetOutOfRange) {
 		t.Errorf("a start offset above the high watermark: error %v, want OffsetOutOfRange", err)
 	}
 }

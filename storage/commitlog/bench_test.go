@@ -54,16 +54,16 @@ func BenchmarkAppend(b *testing.B) {
 				if _, err := l.AppendAsLeader(batch, 0, record.Client); err != nil {
 					b.Fatal(err)
 				}
-				if n := len(l.list()); n > segments {
+				if n := len(l.segments.list()); n > segments {
 					b.StopTimer()
 					l.AdvanceHighWatermark(l.EndOffset())
-					if _, err := l.DeleteExpired(time.Now()); err != nil {
+					if _, err := l.Retention.DeleteExpired(time.Now()); err != nil {
 						b.Fatal(err)
 					}
-					if _, err := l.PurgeDeleted(time.Now().Add(time.Hour), false); err != nil {
+					if _, err := l.Retention.PurgeDeleted(time.Now().Add(time.Hour), false); err != nil {
 						b.Fatal(err)
 					}
-					segments = len(l.list())
+					segments = len(l.segments.list())
 					b.StartTimer()
 				}
 			}
@@ -83,7 +83,7 @@ func BenchmarkRead(b *testing.B) {
 		i := int64(0)
 		for b.Loop() {
 			i++
-			r, err := l.Read(from(i), 1<<20, upTo, true)
+			r, err := l.Reader.Read(from(i), 1<<20, upTo, true)
 			if err != nil || r.Len == 0 {
 				b.Fatal(r.Len, err)
 			}
@@ -112,7 +112,7 @@ func BenchmarkFollowerApply(b *testing.B) {
 		if offset%4096 == 0 {
 			b.StopTimer()
 			must(b, l.TruncateFullyAndStartAt(offset))
-			_, err := l.PurgeDeleted(time.Now().Add(time.Hour), false)
+			_, err := l.Retention.PurgeDeleted(time.Now().Add(time.Hour), false)
 			must(b, err)
 			b.StartTimer()
 		}
@@ -151,7 +151,7 @@ func TestAllocations(t *testing.T) {
 		}
 		l.AdvanceHighWatermark(l.EndOffset())
 		if n := testing.AllocsPerRun(50, func() {
-			r, err := l.Read(l.EndOffset()-1, 1<<20, l.EndOffset(), true)
+			r, err := l.Reader.Read(l.EndOffset()-1, 1<<20, l.EndOffset(), true)
 			if err != nil || r.Len != len(batch) {
 				t.Error(r.Len, err)
 			}

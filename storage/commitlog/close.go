@@ -1,9 +1,6 @@
 package commitlog
 
-import (
-	"context"
-	"path/filepath"
-)
+import "context"
 
 // Close closes the log so that the next start needs no recovery. Everything is made durable,
 // the active segment's indexes get their final size, and the producers' state is written at the
@@ -14,7 +11,7 @@ import (
 //
 // The clean-shutdown marker of a directory may be written only after all its logs were closed
 // without error. Closing a log that has failed or was abandoned is an error. Closing it twice
-// is not. On a full disk (see vfs.NoRoom) the log stays open and must be closed again or
+// is not. On a full disk (see vfs.IsNoSpace) the log stays open and must be closed again or
 // abandoned.
 //
 // Afterwards all methods return ErrClosed, except those that return offsets. Ranges that are
@@ -28,11 +25,11 @@ func (l *Log) Close(ctx context.Context) error {
 	if _, err := l.Finish(); err != nil || l.closedCleanly {
 		return err
 	}
-	if err := l.syncRound(); err != nil {
+	if err := l.Flusher.syncRound(); err != nil {
 		return err
 	}
 	l.closedCleanly = true
-	l.discard()
+	l.segments.discard()
 	return nil
 }
 
@@ -45,36 +42,36 @@ func (l *Log) Finish() (unsynced bool, err error) {
 	if err := l.Err(); err != nil {
 		return false, err
 	}
-	if l.closed {
-		if l.abandoned {
+	if l.status.closed {
+		if l.status.abandoned {
 			return false, ErrClosed
 		}
 		return false, nil
 	}
-	s := l.active()
+	s := l.segments.active()
 	defer func() {
 		if err != nil {
 			s.sealed = false
 		}
 	}()
-	l.dirChanged = l.dirChanged || s.txns.hasUnwritten()
+	l.dir.changed = l.dir.changed || s.txns.hasUnwritten()
 	if !s.synced {
 		if err := s.seal(); err != nil {
-			return false, l.failUnlessFull("sealing a segment", err)
+			return false, l.status.failUnlessFull("sealing a segment", err)
 		}
 	}
-	if l.unchangedEmpty {
-		s.synced, l.dirChanged, l.closed = true, false, true // there is nothing to lose
+	if l.appender.unchangedEmpty {
+		s.synced, l.dir.changed, l.status.closed = true, false, true // there is nothing to lose
 		return false, nil
 	}
-	if err := l.takeSnapshot(l.end.Load()); err != nil {
-		return false, l.failUnlessFull("writing a producer snapshot", err)
+	if err := l.Producers.takeSnapshot(l.offsets.end.Load()); err != nil {
+		return false, l.status.failUnlessFull("writing a producer snapshot", err)
 	}
-	if err := l.writeMetadata(); err != nil {
-		return false, l.failUnlessFull("writing the metadata", err)
+	if err := l.Metadata.write(); err != nil {
+		return false, l.status.failUnlessFull("writing the metadata", err)
 	}
-	l.closed = true
-	return !s.synced || l.dirChanged, nil
+	l.status.closed = true
+	return !s.synced || l.dir.changed, nil
 }
 
 // Abandon closes the file descriptors without writing anything. It is for a directory that has
@@ -85,19 +82,11 @@ func (l *Log) Abandon() {
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
 	l.mu.Lock()
-	l.abandoned = !l.closedCleanly
-	l.closed = true
+	l.status.abandoned = !l.closedCleanly
+	l.status.closed = true
 	l.mu.Unlock()
-	l.dir.mu.Lock()
-	l.dir.abandoned = true
-	l.dir.mu.Unlock()
-	l.discard()
-}
-
-func (l *Log) discard() {
-	for _, s := range l.list() {
-		s.discard()
-	}
+	l.dir.abandon()
+	l.segments.discard()
 }
 
 // Rename renames the log's directory, for example before its deletion. Reads and appends go on.
@@ -108,11 +97,8 @@ func (l *Log) Rename(dir string) error {
 	defer l.syncMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.dir.mu.Lock()
-	defer l.dir.mu.Unlock()
-	if err := l.dir.fs.Rename(l.dir.path, dir); err != nil {
-		return storageError("renaming the directory", l.partition, err)
+	if err := l.dir.rename(dir); err != nil {
+		return l.status.storageError("renaming the directory", err)
 	}
-	l.dir.path = filepath.Clean(dir)
 	return nil
 }

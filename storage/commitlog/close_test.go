@@ -7,6 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // A log that never had a record leaves no small files when it is closed, whatever its leader
@@ -15,12 +16,12 @@ func TestCloseWithoutRecords(t *testing.T) {
 	small := func(fsys vfs.FS, dir string) []string {
 		return slices.DeleteFunc(dirNames(t, fsys, dir), func(name string) bool { return name != epochsFile && name != metadataFile })
 	}
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	o := testOptions(fsys)
 	l := mustOpen(t, o)
 	for epoch := range int32(3) {
-		must(t, l.SetTopicID(protocol.TopicID{1}))
-		must(t, l.AssignLeaderEpoch(epoch))
+		must(t, l.Metadata.SetTopicID(protocol.TopicID{1}))
+		must(t, l.Metadata.AssignLeaderEpoch(epoch))
 		unsynced, err := l.Finish()
 		must(t, err)
 		if unsynced {
@@ -31,8 +32,8 @@ func TestCloseWithoutRecords(t *testing.T) {
 			t.Errorf("after close %d of an empty log these small files exist: %v, want none", epoch+1, names)
 		}
 	}
-	must(t, l.SetTopicID(protocol.TopicID{1}))
-	must(t, l.AssignLeaderEpoch(3))
+	must(t, l.Metadata.SetTopicID(protocol.TopicID{1}))
+	must(t, l.Metadata.AssignLeaderEpoch(3))
 	appendTo(t, l, batchOf(t, 1, 1700000000000), 3)
 	must(t, l.TruncateTo(0))
 	must(t, l.Close(context.Background()))

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // Helpers that all tests of the package use.
@@ -55,7 +56,7 @@ func mustOpen(t testing.TB, o Options) *Log {
 func reopen(t testing.TB, l *Log, o Options) *Log {
 	t.Helper()
 	must(t, l.Close(context.Background()))
-	o.Clean, o.RecoveryPoint, o.StartOffset, o.HighWatermark = true, l.RecoveryPoint(), l.StartOffset(), l.HighWatermark()
+	o.Clean, o.RecoveryPoint, o.StartOffset, o.HighWatermark = true, l.Flusher.RecoveryPoint(), l.StartOffset(), l.HighWatermark()
 	return mustOpen(t, o)
 }
 
@@ -84,7 +85,7 @@ func readAll(t testing.TB, l *Log, from, upTo int64) []string {
 	t.Helper()
 	var lines []string
 	for from < upTo {
-		r, err := l.Read(from, 1000, upTo, true)
+		r, err := l.Reader.Read(from, 1000, upTo, true)
 		must(t, err)
 		raw, err := r.AppendTo(nil)
 		r.Release()
@@ -131,7 +132,7 @@ func dirNames(t testing.TB, fsys vfs.FS, dir string) []string {
 }
 
 func TestAppendReadReopen(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	o := testOptions(fsys)
 	l := mustOpen(t, o)
 	var want []string
@@ -147,8 +148,8 @@ func TestAppendReadReopen(t *testing.T) {
 		}
 		ts += 10
 	}
-	if len(l.list()) < 3 {
-		t.Fatalf("the log has %d segments, want at least 3", len(l.list()))
+	if len(l.segments.list()) < 3 {
+		t.Fatalf("the log has %d segments, want at least 3", len(l.segments.list()))
 	}
 	equalLines(t, readAll(t, l, 0, l.EndOffset()), want)
 	for from := range int64(len(want)) {

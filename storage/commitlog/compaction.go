@@ -4,7 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
+	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
@@ -20,23 +23,49 @@ const notCleaned = -1
 // truncated, or segments that it had read were removed.
 var ErrReplaced = errors.New("the log has changed during its compaction")
 
-// CleanedOffset returns the offset below which the log has been compacted: it has at most the
-// newest record of each key there. It is −1 if the log was never compacted.
-func (l *Log) CleanedOffset() int64 { return l.cleaned.Load() }
+// Compactor is the part of a log that replaces sealed segments with compacted ones, and knows how
+// far the log is compacted.
+type Compactor struct {
+	syncMu    *sync.Mutex
+	mu        *appenderMutex
+	cfg       *atomic.Pointer[config.Topic]
+	status    *status
+	dir       *logDir
+	offsets   *logOffsets
+	segments  *segmentList
+	producers *Producers
+	snapshots *snapshots
+	flusher   *Flusher
+	deleted   *deletedFiles
 
-// PauseCompaction keeps the log from being compacted until ResumeCompaction. A compaction that is
-// under way fails with ErrReplaced, or has finished when PauseCompaction returns.
-func (l *Log) PauseCompaction() {
-	l.syncMu.Lock() // held while segments are replaced
-	defer l.syncMu.Unlock()
-	l.compactionPaused.Store(true)
+	cleaned     atomic.Int64 // notCleaned, or at most the end offset; changed with mu held
+	paused      atomic.Bool  // set with syncMu held
+	truncations int64        // the number of truncations, each of which ends a Compaction; guarded by mu
 }
 
-// ResumeCompaction ends the effect of PauseCompaction.
-func (l *Log) ResumeCompaction() { l.compactionPaused.Store(false) }
+// truncate notes that the log now ends at end, or is empty if that is notCleaned. The caller holds mu.
+func (c *Compactor) truncate(end int64) {
+	c.truncations++
+	lower(&c.cleaned, end)
+}
 
-// CompactionPaused reports whether the log must not be compacted now.
-func (l *Log) CompactionPaused() bool { return l.compactionPaused.Load() }
+// CleanedOffset returns the offset below which the log has been compacted: it has at most the
+// newest record of each key there. It is −1 if the log was never compacted.
+func (c *Compactor) CleanedOffset() int64 { return c.cleaned.Load() }
+
+// Pause keeps the log from being compacted until Resume. A compaction that is
+// under way fails with ErrReplaced, or has finished when Pause returns.
+func (c *Compactor) Pause() {
+	c.syncMu.Lock() // held while segments are replaced
+	defer c.syncMu.Unlock()
+	c.paused.Store(true)
+}
+
+// Resume ends the effect of Pause.
+func (c *Compactor) Resume() { c.paused.Store(false) }
+
+// Paused reports whether the log must not be compacted now.
+func (c *Compactor) Paused() bool { return c.paused.Load() }
 
 // Compaction is one compaction of a log. Only one goroutine may use it.
 type Compaction struct {
@@ -44,57 +73,56 @@ type Compaction struct {
 	// batch of a producer must stay, because its state is rebuilt from it after a restart.
 	Producers []producerstate.Producer
 
-	log         *Log
+	compactor   *Compactor
 	truncations int64
 }
 
-// BeginCompaction begins a compaction. First it makes everything in the log durable. Otherwise
+// Begin begins a compaction. First it makes everything in the log durable. Otherwise
 // a power loss could take a record after compaction had removed an older one in its favour.
 // Kafka does not do this.
 //
 // Errors wrap kerr.KafkaStorageError.
-func (l *Log) BeginCompaction() (*Compaction, error) {
-	l.mu.Lock()
-	c := &Compaction{log: l, truncations: l.truncations}
-	c.Producers = l.producers.Producers()
-	end, err := l.end.Load(), l.checkOpen()
-	l.mu.Unlock()
+func (c *Compactor) Begin() (*Compaction, error) {
+	c.mu.Lock()
+	compaction := &Compaction{Producers: c.producers.state.Producers(), compactor: c, truncations: c.truncations}
+	end, err := c.offsets.end.Load(), c.status.checkOpen()
+	c.mu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	return c, l.Sync(end)
+	return compaction, c.flusher.Sync(end)
 }
 
 // Done notes that everything below offset has been compacted. The error is ErrReplaced if the
 // log was truncated meanwhile.
 func (c *Compaction) Done(offset int64) error {
-	l := c.log
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	cp := c.compactor
+	cp.mu.Lock()
+	defer cp.mu.Unlock()
 	if err := c.checkUnchanged(); err != nil {
 		return err
 	}
-	l.cleaned.Store(offset)
+	cp.cleaned.Store(offset)
 	return nil
 }
 
 // ResetCleanedOffset sets the cleaned offset of a log whose cleaned offset cannot be right.
-func (l *Log) ResetCleanedOffset(offset int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.cleaned.Store(offset)
+func (c *Compactor) ResetCleanedOffset(offset int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.cleaned.Store(offset)
 }
 
 // checkUnchanged returns an error if the log was truncated. The caller holds mu.
 func (c *Compaction) checkUnchanged() error {
-	if err := c.log.checkOpen(); err != nil {
+	if err := c.compactor.status.checkOpen(); err != nil {
 		return err
 	}
-	if c.log.CompactionPaused() {
-		return fmt.Errorf("compaction of %s is paused: %w", c.log.partition, ErrReplaced)
+	if c.compactor.Paused() {
+		return fmt.Errorf("compaction of %s is paused: %w", c.compactor.status.partition, ErrReplaced)
 	}
-	if c.log.truncations != c.truncations {
-		return fmt.Errorf("%s was truncated: %w", c.log.partition, ErrReplaced)
+	if c.compactor.truncations != c.truncations {
+		return fmt.Errorf("%s was truncated: %w", c.compactor.status.partition, ErrReplaced)
 	}
 	return nil
 }
@@ -105,94 +133,68 @@ func (c *Compaction) checkUnchanged() error {
 //
 // Appends go on meanwhile, because they use none of these files.
 func (c *Compaction) swap(s *segment, old []*segment) error {
-	l := c.log
-	l.syncMu.Lock()
-	defer l.syncMu.Unlock()
-	l.mu.Lock()
+	cp := c.compactor
+	cp.syncMu.Lock()
+	defer cp.syncMu.Unlock()
+	cp.mu.Lock()
 	list, err := c.replaceInList(old, s)
-	l.mu.Unlock()
+	cp.mu.Unlock()
 	if err != nil {
 		return err
 	}
 	next := list[floor(list, s.base)+1].base
-	if err := l.dropSnapshotsBefore(next); err != nil {
-		return l.failUnlessFull("removing producer snapshots", err)
+	if err := cp.snapshots.dropBefore(next); err != nil {
+		return cp.status.failUnlessFull("removing producer snapshots", err)
 	}
 	if err := setStates(s, swapSuffix); err != nil {
-		return l.failUnlessFull("replacing segments", err)
+		return cp.status.failUnlessFull("replacing segments", err)
 	}
-	if err := l.syncDir(); err != nil {
+	if err := cp.dir.syncOrFail(); err != nil {
 		return err
 	}
 	// Readers first: they can open the new segment under any of its names.
-	l.mu.Lock()
+	cp.mu.Lock()
 	if list, err = c.replaceInList(old, s); err == nil {
-		l.publish(list)
+		cp.segments.publish(list)
 	}
-	l.mu.Unlock()
+	cp.mu.Unlock()
 	if err != nil {
 		return err // not reached: segments are removed only with syncMu held
 	}
-	if err := l.swapNames(s, old); err != nil {
-		return l.fail("replacing segments", err)
+	if err := cp.swapNames(s, old); err != nil {
+		return cp.status.fail("replacing segments", err)
 	}
 	for _, o := range old {
 		o.discard()
 	}
-	l.mu.Lock()
-	l.advanceRecoveryPoint()
-	l.mu.Unlock()
+	cp.mu.Lock()
+	cp.flusher.advanceRecoveryPoint()
+	cp.mu.Unlock()
 	return nil
 }
 
 // swapNames renames the old files and gives the new ones their final names. Each step is
 // durable before the next one. Otherwise a power loss could leave the new segment beside some
 // of the segments that it replaces.
-func (l *Log) swapNames(s *segment, old []*segment) error {
+func (c *Compactor) swapNames(s *segment, old []*segment) error {
 	var files []*cachedFile
 	for _, o := range old {
 		files = append(files, o.files()...)
 	}
-	set, err := l.renameDeleted(files)
-	l.mu.Lock()
-	l.deleted = append(l.deleted, set...)
-	l.mu.Unlock()
+	set, err := c.deleted.rename(files)
+	c.mu.Lock()
+	c.deleted.add(set)
+	c.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	if err := l.syncDir(); err != nil {
+	if err := c.dir.syncOrFail(); err != nil {
 		return err
 	}
 	if err := setStates(s, ""); err != nil {
 		return err
 	}
-	return l.syncDir()
-}
-
-// dropSnapshotsBefore durably removes the producer snapshots below an offset. A snapshot may
-// contain a transaction that was open there, while compaction is about to remove the
-// transaction's marker together with its last data. Starting from this snapshot, the
-// transaction would seem open for ever. Without the snapshot the producers' state is rebuilt
-// from the batches. Kafka does not do this.
-func (l *Log) dropSnapshotsBefore(offset int64) error {
-	offsets, err := l.snapshots()
-	if err != nil {
-		return err
-	}
-	dropped := false
-	for _, at := range offsets {
-		if at >= offset {
-			break
-		}
-		if err := l.dir.remove(fileName(at, snapshotSuffix)); err != nil {
-			return err
-		}
-		dropped = true
-	}
-	if !dropped {
-		return nil
-	}
-	return l.syncDir()
+	return c.dir.syncOrFail()
 }
 
 // replaceInList returns the list of segments with s in place of old. The caller holds mu.
@@ -200,10 +202,10 @@ func (c *Compaction) replaceInList(old []*segment, s *segment) ([]*segment, erro
 	if err := c.checkUnchanged(); err != nil {
 		return nil, err
 	}
-	list := c.log.list()
+	list := c.compactor.segments.list()
 	i := floor(list, old[0].base)
 	if i < 0 || i+len(old) >= len(list) || !slices.Equal(list[i:i+len(old)], old) {
-		return nil, fmt.Errorf("the segments of %s have changed: %w", c.log.partition, ErrReplaced)
+		return nil, fmt.Errorf("the segments of %s have changed: %w", c.compactor.status.partition, ErrReplaced)
 	}
 	return slices.Replace(slices.Clone(list), i, i+len(old), s), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func compactedOptions(fsys vfs.FS) Options {
@@ -70,7 +71,7 @@ func halve(c *Compaction, old []Sealed, modified time.Time) error {
 
 func begin(t testing.TB, l *Log) *Compaction {
 	t.Helper()
-	c, err := l.BeginCompaction()
+	c, err := l.Compactor.Begin()
 	must(t, err)
 	return c
 }
@@ -87,12 +88,12 @@ func offsetsOf(t testing.TB, l *Log) []string {
 }
 
 func TestReplaceSegments(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	o := compactedOptions(fsys)
 	l := newCompacted(t, o)
 	sealed := l.Sealed()
 	before := readAll(t, l, 0, l.EndOffset())
-	held, err := l.Read(sealed[1].BaseOffset, 10_000, l.EndOffset(), true)
+	held, err := l.Reader.Read(sealed[1].BaseOffset, 10_000, l.EndOffset(), true)
 	must(t, err)
 	heldBefore, err := held.AppendTo(nil)
 	must(t, err)
@@ -127,7 +128,7 @@ func TestReplaceSegments(t *testing.T) {
 	for _, line := range after {
 		var offset, epoch, ts int64
 		fmt.Sscanf(line, "%d e%d @%d", &offset, &epoch, &ts)
-		if got, _, _, err := l.OffsetForTimestamp(ts, l.EndOffset()); err != nil || got != offset {
+		if got, _, _, err := l.Reader.OffsetForTimestamp(ts, l.EndOffset()); err != nil || got != offset {
 			t.Errorf("timestamp %d is at offset %d, error %v; want %d", ts, got, err, offset)
 		}
 		equalLines(t, readAll(t, l, offset, l.EndOffset())[:1], []string{line})
@@ -137,7 +138,7 @@ func TestReplaceSegments(t *testing.T) {
 
 // The replaced files are removed after the usual delay, and no others.
 func TestReplacedFilesWaitForTheirRemoval(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	o := compactedOptions(fsys)
 	l := newCompacted(t, o)
 	want := readAll(t, l, 0, l.EndOffset())
@@ -145,10 +146,10 @@ func TestReplacedFilesWaitForTheirRemoval(t *testing.T) {
 	for range 2 { // the second time files of the same name are waiting already
 		must(t, halve(begin(t, l), l.Sealed()[:2], time.Now()))
 	}
-	if waiting, err := l.PurgeDeleted(time.Now(), false); err != nil || waiting == 0 {
+	if waiting, err := l.Retention.PurgeDeleted(time.Now(), false); err != nil || waiting == 0 {
 		t.Errorf("%d replaced files wait for their removal, error %v; want some", waiting, err)
 	}
-	if waiting, err := l.PurgeDeleted(time.Now().Add(2*time.Minute), false); err != nil || waiting != 0 {
+	if waiting, err := l.Retention.PurgeDeleted(time.Now().Add(2*time.Minute), false); err != nil || waiting != 0 {
 		t.Errorf("%d replaced files still wait after two minutes, error %v; want none", waiting, err)
 	}
 	for _, name := range dirNames(t, fsys, o.Dir) {
@@ -167,7 +168,7 @@ func TestReplacedFilesWaitForTheirRemoval(t *testing.T) {
 
 // A record must not be removed in favour of a newer one that was truncated.
 func TestTruncationEndsACompaction(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	o := compactedOptions(fsys)
 	l := newCompacted(t, o)
 	c := begin(t, l)
@@ -189,27 +190,27 @@ func TestTruncationEndsACompaction(t *testing.T) {
 
 	c = begin(t, l)
 	must(t, c.Done(sealed[2].BaseOffset))
-	if got := l.CleanedOffset(); got != sealed[2].BaseOffset {
+	if got := l.Compactor.CleanedOffset(); got != sealed[2].BaseOffset {
 		t.Errorf("cleaned offset %d, want %d", got, sealed[2].BaseOffset)
 	}
 	told := 0
-	l.onTruncate = func() error { told++; return nil }
+	l.Metadata.onTruncate = func() error { told++; return nil }
 	must(t, l.TruncateTo(sealed[1].BaseOffset))
-	if got := l.CleanedOffset(); got != sealed[1].BaseOffset || told != 1 {
+	if got := l.Compactor.CleanedOffset(); got != sealed[1].BaseOffset || told != 1 {
 		t.Errorf("cleaned offset %d after a truncation to %d, reported %d times; want %d, once", got, l.EndOffset(), told, sealed[1].BaseOffset)
 	}
 	must(t, l.TruncateFullyAndStartAt(5))
-	if got := l.CleanedOffset(); got != notCleaned {
+	if got := l.Compactor.CleanedOffset(); got != notCleaned {
 		t.Errorf("cleaned offset %d after the log was restarted at another offset, want none", got)
 	}
 }
 
 func TestRetentionEndsACompaction(t *testing.T) {
-	l := newCompacted(t, compactedOptions(vfs.NewMem()))
+	l := newCompacted(t, compactedOptions(vfstest.NewMem()))
 	c := begin(t, l)
 	sealed := l.Sealed()
-	must(t, l.AdvanceStartOffset(sealed[1].BaseOffset))
-	if n, err := l.DeleteExpired(time.Now()); n != 1 || err != nil {
+	must(t, l.Retention.AdvanceStartOffset(sealed[1].BaseOffset))
+	if n, err := l.Retention.DeleteExpired(time.Now()); n != 1 || err != nil {
 		t.Fatal(n, err)
 	}
 	if err := halve(c, sealed[:2], time.Now()); err == nil {
@@ -224,7 +225,7 @@ func TestRetentionEndsACompaction(t *testing.T) {
 // While a compaction is running, a log's directory can be abandoned and another log created
 // with the same name.
 func TestAbandonEndsACompaction(t *testing.T) {
-	fsys := vfs.NewMem()
+	fsys := vfstest.NewMem()
 	o := compactedOptions(fsys)
 	l := newCompacted(t, o)
 	c := begin(t, l)
@@ -242,7 +243,7 @@ func TestAbandonEndsACompaction(t *testing.T) {
 	if _, err := c.Replace(l.Sealed()[:2]); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("new replacement in an abandoned log: error %v, want KafkaStorageError", err)
 	}
-	if _, err := l.BeginCompaction(); !errors.Is(err, ErrClosed) {
+	if _, err := l.Compactor.Begin(); !errors.Is(err, ErrClosed) {
 		t.Errorf("new compaction of an abandoned log: error %v, want ErrClosed", err)
 	}
 	if got := dirNames(t, fsys, o.Dir); !slices.Equal(got, names) {
@@ -252,13 +253,13 @@ func TestAbandonEndsACompaction(t *testing.T) {
 }
 
 func TestCompactionOnAFullDisk(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	l := newCompacted(t, compactedOptions(mem))
 	want := readAll(t, l, 0, l.EndOffset())
 	c := begin(t, l)
 	mem.SetCapacity(mem.Used() + 100)
 	err := halve(c, l.Sealed()[:3], time.Now())
-	if !vfs.NoRoom(err) || l.Err() != nil {
+	if !vfs.IsNoSpace(err) || l.Err() != nil {
 		t.Fatalf("compaction on a full disk: error %v, state of the log %v; want no room, and a log that works", err, l.Err())
 	}
 	equalLines(t, readAll(t, l, 0, l.EndOffset()), want)
@@ -277,7 +278,7 @@ func TestCompactionOnAFullDisk(t *testing.T) {
 // An index has no more entries than segment.index.bytes allows, however many batches the
 // segment has.
 func TestReplacementKeepsToTheIndexSize(t *testing.T) {
-	o := compactedOptions(vfs.NewMem())
+	o := compactedOptions(vfstest.NewMem())
 	l := newCompacted(t, o)
 	cfg := *l.Config()
 	cfg.IndexIntervalBytes, cfg.SegmentIndexBytes = 0, 48

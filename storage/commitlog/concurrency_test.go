@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func crc32IEEE(b []byte) uint32 { return crc32.ChecksumIEEE(b) }
@@ -22,7 +23,7 @@ func crc32IEEE(b []byte) uint32 { return crc32.ChecksumIEEE(b) }
 // With concurrent reads, appends, fsyncs and retention, every read returns valid batches at the
 // requested offsets.
 func TestReadersAndWriters(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	o.Config.SegmentBytes = 2000
 	o.Config.RetentionBytes = 6000
 	o.Files = NewFileCache(3)
@@ -54,14 +55,14 @@ func TestReadersAndWriters(t *testing.T) {
 			}
 		})
 	}
-	background(func() error { return l.Sync(l.EndOffset()) })
-	background(func() error { _, err := l.DeleteExpired(time.Now()); return err })
+	background(func() error { return l.Flusher.Sync(l.EndOffset()) })
+	background(func() error { _, err := l.Retention.DeleteExpired(time.Now()); return err })
 	var read atomic.Int64
 	for g := range int64(4) {
 		background(func() error {
 			start, upTo := l.StartOffset(), l.HighWatermark()
 			from := max(start, upTo-g*40)
-			r, err := l.Read(from, 500, upTo, true)
+			r, err := l.Reader.Read(from, 500, upTo, true)
 			if errors.Is(err, kerr.OffsetOutOfRange) {
 				return nil // retention was faster
 			}
@@ -105,17 +106,17 @@ func TestReadersAndWriters(t *testing.T) {
 // Retention removes a segment while a read of it begins. The read must not return the next segment's
 // batches: a consumer would skip records without noticing.
 func TestReadOfRemovedSegment(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	o.Config.SegmentBytes = 250
 	l := mustOpen(t, o)
 	for range 6 {
 		appendTo(t, l, batchOf(t, 1, 1), 0)
 	}
-	if len(l.list()) < 2 || l.list()[1].base == 0 {
+	if len(l.segments.list()) < 2 || l.segments.list()[1].base == 0 {
 		t.Fatal("the log has one segment only")
 	}
-	l.publish(l.list()[1:]) // the read has seen the old start offset
-	for name, read := range map[string]func(int64, int32, int64, bool) (Range, error){"Read": l.Read, "ReadRecords": l.ReadRecords} {
+	l.segments.publish(l.segments.list()[1:]) // the read has seen the old start offset
+	for name, read := range map[string]func(int64, int32, int64, bool) (Range, error){"Read": l.Reader.Read, "ReadRecords": l.Reader.ReadRecords} {
 		if r, err := read(0, 1000, l.EndOffset(), true); !errors.Is(err, kerr.OffsetOutOfRange) {
 			t.Errorf("%s at 0 returned batches from offset %d on and the error %v, want an offset out of range", name, r.BaseOffset, err)
 		}
@@ -129,7 +130,7 @@ func TestGroupCommit(t *testing.T) {
 	gate := make(chan struct{})
 	started := make(chan struct{}, 1)
 	var syncs atomic.Int64
-	o := testOptions(&gatedFS{FS: vfs.NewMem(), sync: func() {
+	o := testOptions(&gatedFS{FS: vfstest.NewMem(), sync: func() {
 		if syncs.Add(1) == 1 {
 			started <- struct{}{}
 			<-gate
@@ -141,9 +142,9 @@ func TestGroupCommit(t *testing.T) {
 	write := func() {
 		info := appendTo(t, l, batchOf(t, 1, 1), 0)
 		appended.Done()
-		must(t, l.Sync(info.LastOffset+1))
-		if l.SyncedOffset() <= info.LastOffset {
-			t.Errorf("Sync returned for offset %d, but the log is synced to %d", info.LastOffset, l.SyncedOffset())
+		must(t, l.Flusher.Sync(info.LastOffset+1))
+		if l.Flusher.SyncedOffset() <= info.LastOffset {
+			t.Errorf("Sync returned for offset %d, but the log is synced to %d", info.LastOffset, l.Flusher.SyncedOffset())
 		}
 	}
 	appended.Add(1)
@@ -189,7 +190,7 @@ func (f *gatedFile) Sync() error {
 func TestAbandonWaits(t *testing.T) {
 	started, gate := make(chan struct{}), make(chan struct{})
 	var ended atomic.Bool
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := testOptions(&gatedFS{FS: mem, sync: func() {
 		close(started)
 		<-gate
@@ -198,7 +199,7 @@ func TestAbandonWaits(t *testing.T) {
 	l := mustOpen(t, o)
 	appendTo(t, l, batchOf(t, 1, 1), 0)
 	result := make(chan error)
-	go func() { result <- l.Sync(1) }()
+	go func() { result <- l.Flusher.Sync(1) }()
 	<-started
 	go func() {
 		for range 1000 {
@@ -212,7 +213,7 @@ func TestAbandonWaits(t *testing.T) {
 	}
 	must(t, mem.Rename(o.Dir, o.Dir+"-delete"))
 	must(t, <-result)
-	if _, err := l.PurgeDeleted(time.Now(), false); err != nil {
+	if _, err := l.Retention.PurgeDeleted(time.Now(), false); err != nil {
 		t.Error(err)
 	}
 }
@@ -222,7 +223,7 @@ func TestAbandonWaits(t *testing.T) {
 func TestRollDuringSync(t *testing.T) {
 	started, gate := make(chan struct{}), make(chan struct{})
 	var once sync.Once
-	o := testOptions(&gatedFS{FS: vfs.NewMem(), sync: func() {
+	o := testOptions(&gatedFS{FS: vfstest.NewMem(), sync: func() {
 		once.Do(func() {
 			close(started)
 			<-gate
@@ -233,19 +234,19 @@ func TestRollDuringSync(t *testing.T) {
 	appendTo(t, l, batchOf(t, 1, 1), 0)
 	appendTo(t, l, batchOf(t, 1, 1), 0)
 	result := make(chan error)
-	go func() { result <- l.Sync(2) }()
+	go func() { result <- l.Flusher.Sync(2) }()
 	<-started
 	appendTo(t, l, batchOf(t, 1, 1), 0)
-	if len(l.list()) != 2 || l.list()[1].base != 2 {
+	if len(l.segments.list()) != 2 || l.segments.list()[1].base != 2 {
 		t.Fatal("the log did not begin a new segment at offset 2")
 	}
 	close(gate)
 	must(t, <-result)
-	if l.SyncedOffset() != 2 || l.RecoveryPoint() != 0 || !l.SealedUnsynced() {
-		t.Errorf("synced %d, recovery point %d, %t; want 2, 0, true", l.SyncedOffset(), l.RecoveryPoint(), l.SealedUnsynced())
+	if l.Flusher.SyncedOffset() != 2 || l.Flusher.RecoveryPoint() != 0 || !l.Flusher.SealedUnsynced() {
+		t.Errorf("synced %d, recovery point %d, %t; want 2, 0, true", l.Flusher.SyncedOffset(), l.Flusher.RecoveryPoint(), l.Flusher.SealedUnsynced())
 	}
-	must(t, l.SyncSealed())
-	if l.RecoveryPoint() < 2 || l.SealedUnsynced() {
-		t.Errorf("recovery point %d, %t; want at least 2, false", l.RecoveryPoint(), l.SealedUnsynced())
+	must(t, l.Flusher.Sync(l.EndOffset()))
+	if l.Flusher.RecoveryPoint() < 2 || l.Flusher.SealedUnsynced() {
+		t.Errorf("recovery point %d, %t; want at least 2, false", l.Flusher.RecoveryPoint(), l.Flusher.SealedUnsynced())
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 func TestCommonEnd(t *testing.T) {
@@ -32,61 +32,61 @@ func TestCommonEnd(t *testing.T) {
 	}
 }
 
-func noSettling() error { return nil }
+func noCommit() error { return nil }
 
 // Requests that began before a copy replaced the log use the copy where it matters: a verified
 // transaction can be appended. What was read from the old log can still be read.
 func TestCopyReplacesLog(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	o.VerifyTransactions = func() bool { return true }
 	from := mustOpen(t, o)
-	must(t, from.AssignLeaderEpoch(3))
+	must(t, from.Metadata.AssignLeaderEpoch(3))
 	for i := range 200 {
 		appendTo(t, from, batchOf(t, 3, int64(1000+i)), 3)
 	}
 	from.AdvanceHighWatermark(math.MaxInt64)
-	must(t, from.AdvanceStartOffset(7))
+	must(t, from.Retention.AdvanceStartOffset(7))
 	o.Dir = "/logs/t-0.x-future"
 	to := mustOpen(t, o)
 	c, err := from.BeginCopy(to)
 	must(t, err)
-	if err := c.Finish(noSettling); !errors.Is(err, ErrCopyIncomplete) {
+	if err := c.Finish(noCommit); !errors.Is(err, ErrCopyIncomplete) {
 		t.Fatalf("an empty copy replaced the log: %v", err)
 	}
-	v := from.BeginVerification(9, 0, 0, time.Now())
+	v := from.Producers.BeginVerification(9, 0, 0, time.Now())
 	if v == nil {
 		t.Fatal("the transaction needs no verification")
 	}
-	must(t, from.AssignLeaderEpoch(4)) // has no records
+	must(t, from.Metadata.AssignLeaderEpoch(4)) // has no records
 	for done := false; !done; {
 		_, done, err = c.Next(5000)
 		must(t, err)
 	}
-	must(t, c.Finish(noSettling))
+	must(t, c.Finish(noCommit))
 	equalLines(t, readAll(t, to, 7, to.EndOffset()), readAll(t, from, 7, from.EndOffset()))
-	if epoch, _ := to.LatestEpoch(); epoch != 4 || to.StartOffset() != 7 || to.HighWatermark() != 600 || to.SegmentCount() != from.SegmentCount() {
+	if epoch, _ := to.Metadata.LatestEpoch(); epoch != 4 || to.StartOffset() != 7 || to.HighWatermark() != 600 || to.SegmentCount() != from.SegmentCount() {
 		t.Errorf("the copy has epoch %d, start %d, high watermark %d and %d segments; want 4, 7, 600 and %d", epoch, to.StartOffset(), to.HighWatermark(), to.SegmentCount(), from.SegmentCount())
 	}
-	from.EndVerification(9, v, true)
+	from.Producers.EndVerification(9, v, true)
 	b := record.NewBuilder().SetProducer(9, 0, 0).SetTransactional(true)
 	b.Append(5000, nil, nil)
 	batch, err := b.Build()
 	must(t, err)
 	appendTo(t, to, batch, 4)
-	if !to.HasOpenTransaction(9) {
+	if !to.Producers.HasOpenTransaction(9) {
 		t.Error("the copy does not know the transaction")
 	}
 }
 
 func TestCopyPausesCompaction(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	l := mustOpen(t, o)
-	c, err := l.BeginCompaction()
+	c, err := l.Compactor.Begin()
 	must(t, err)
-	l.PauseCompaction()
+	l.Compactor.Pause()
 	if err := c.Done(0); !errors.Is(err, ErrReplaced) {
 		t.Errorf("a compaction of a paused log ended with %v", err)
 	}
-	l.ResumeCompaction()
+	l.Compactor.Resume()
 	must(t, c.Done(0))
 }

@@ -21,33 +21,17 @@
 // are complete and have their final size. They do not change until retention, compaction or
 // truncation removes them.
 //
-// # Files
+// # Parts
 //
-//	log.go          the Log, its options, its offsets
-//	append.go       append as leader and as follower
-//	roll.go         begin a new segment and seal the old one
-//	read.go         find the file range for an offset
-//	tail.go         locations of the newest batches
-//	range_ends.go   locations where earlier reads ended
-//	lookup.go       timestamp → offset, offset of the greatest timestamp
-//	segment.go      one segment; scan.go: the batches in its file
-//	index.go        common parts of the offset and time index
-//	offset_index.go, time_index.go, txn_index.go, epochs.go, metadata.go
-//	load.go         open a log; recover.go, resume.go: recovery after a crash
-//	sealed.go       read sealed segments, for compaction
-//	compaction.go   replace segments with a compacted one; replacement.go: write it
-//	replace.go      finish or undo a replacement after a crash
-//	copy.go         copy a log to another directory while it is in use
-//	snapshots.go    write and rebuild the producers' state
-//	truncate.go     remove the end of the log; retention.go: remove the beginning
-//	sync.go         group commit, and what counts as durable
-//	close.go        close a log so that it needs no recovery
-//	files.go        the cache of file descriptors that all logs share
+// A [Log] appends, truncates, closes and reports its offsets. Its parts do the rest: [Reader],
+// [Metadata], [Producers], [Flusher], [Retention] and [Compactor]. [Open] loads a log and
+// recovers it after a crash. A [Copy] moves it to another directory while it is in use. All logs
+// of a broker share one [FileCache].
 //
 // # Durability
 //
 // When an append returns, its data is in the kernel's page cache: killing the process loses
-// nothing. [Log.Sync] makes it survive a power loss; flush.messages=1 does so before each
+// nothing. [Flusher.Sync] makes it survive a power loss; flush.messages=1 does so before each
 // acknowledgement, with one fsync for all that wait. Recovery starts at the recovery point.
 // Everything below it is durable, including indexes.
 package commitlog

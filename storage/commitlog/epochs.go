@@ -163,7 +163,7 @@ func (e *epochs) write() (wrote bool, err error) {
 	return true, nil
 }
 
-// endOffset answers OffsetForLeaderEpoch. It returns the latest known epoch that is not above
+// endOffset serves OffsetForLeaderEpoch. It returns the latest known epoch that is not above
 // the requested one, and its end offset: the first offset of the next epoch, or logEnd for the
 // latest one. It returns (−1, −1) if the requested epoch is above all known ones.
 //

@@ -14,37 +14,38 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/race"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // Every single disk operation fails once, in several ways, while a script does everything that
 // a log can do. Afterwards everything acknowledged is there after a kill, and everything synced
 // after a power loss. The log has only what was appended, in order.
 func TestEveryOperationFails(t *testing.T) {
-	ways := map[string]func(n int64) func(vfs.Call) error{
-		"once": func(n int64) func(vfs.Call) error { return vfs.FailNth(n, vfs.ErrInjected) },
-		"from then on": func(n int64) func(vfs.Call) error {
-			return func(c vfs.Call) error {
+	ways := map[string]func(n int64) func(vfstest.Call) error{
+		"once": func(n int64) func(vfstest.Call) error { return vfstest.FailNth(n, vfstest.ErrInjected) },
+		"from then on": func(n int64) func(vfstest.Call) error {
+			return func(c vfstest.Call) error {
 				if c.N >= n {
-					return vfs.ErrInjected
+					return vfstest.ErrInjected
 				}
 				return nil
 			}
 		},
-		"short write": func(n int64) func(vfs.Call) error {
-			return func(c vfs.Call) error {
-				if c.N == n && c.Op == vfs.OpWrite {
-					return &vfs.ShortWrite{N: c.Len / 2, Err: vfs.ErrInjected}
+		"short write": func(n int64) func(vfstest.Call) error {
+			return func(c vfstest.Call) error {
+				if c.N == n && c.Op == vfstest.OpWrite {
+					return &vfstest.ShortWrite{N: c.Len / 2, Err: vfstest.ErrInjected}
 				}
 				return nil
 			}
 		},
-		"full": func(n int64) func(vfs.Call) error {
-			return func(c vfs.Call) error {
+		"full": func(n int64) func(vfstest.Call) error {
+			return func(c vfstest.Call) error {
 				switch {
 				case c.N < n:
-				case c.Op == vfs.OpWrite:
-					return &vfs.ShortWrite{N: c.Len / 2, Err: vfs.ErrNoSpace}
-				case c.Op == vfs.OpRename || c.Op == vfs.OpMkdir:
+				case c.Op == vfstest.OpWrite:
+					return &vfstest.ShortWrite{N: c.Len / 2, Err: vfs.ErrNoSpace}
+				case c.Op == vfstest.OpRename || c.Op == vfstest.OpMkdir:
 					return vfs.ErrNoSpace
 				}
 				return nil
@@ -78,8 +79,8 @@ func TestEveryOperationFails(t *testing.T) {
 type faultScript struct {
 	t      *testing.T
 	name   string
-	mem    *vfs.Mem
-	faults *vfs.Faults
+	mem    *vfstest.Mem
+	faults *vfstest.Faults
 	o      Options
 	log    *Log
 
@@ -92,15 +93,15 @@ type faultScript struct {
 }
 
 func newFaultScript(t *testing.T, name string) *faultScript {
-	s := &faultScript{t: t, name: name, mem: vfs.NewMem()}
+	s := &faultScript{t: t, name: name, mem: vfstest.NewMem()}
 	must(t, s.mem.MkdirAll("/logs/t-0", 0o755))
 	must(t, s.mem.SyncDir("/"))
 	must(t, s.mem.SyncDir("/logs"))
-	s.faults = vfs.NewFaults(s.mem)
+	s.faults = vfstest.NewFaults(s.mem)
 	s.o = testOptions(s.faults)
 	s.o.Config.SegmentBytes = 700
 	s.o.Config.IndexIntervalBytes = 0
-	s.o.OnTruncate = func() error { s.point = min(s.point, s.log.RecoveryPoint()); return nil }
+	s.o.OnTruncate = func() error { s.point = min(s.point, s.log.Flusher.RecoveryPoint()); return nil }
 	return s
 }
 
@@ -110,7 +111,7 @@ func (s *faultScript) append(n int, epoch int32, pid int64) error {
 		b.Append(time.Now().UnixMilli(), []byte("k"), fmt.Appendf(nil, "value %d of %d", i, n))
 	}
 	seq := int32(0)
-	for _, p := range s.log.Producers() {
+	for _, p := range s.log.Producers.All() {
 		if p.ID == pid {
 			seq = p.LastSequence() + 1
 		}
@@ -145,9 +146,9 @@ func (s *faultScript) run() error {
 	s.t.Cleanup(s.log.Abandon)
 	sync := func() error {
 		end := s.log.EndOffset()
-		err := s.log.Sync(end)
+		err := s.log.Flusher.Sync(end)
 		if err == nil {
-			s.synced, s.point = end, s.log.RecoveryPoint()
+			s.synced, s.point = end, s.log.Flusher.RecoveryPoint()
 		}
 		return err
 	}
@@ -167,11 +168,11 @@ func (s *faultScript) run() error {
 			return err
 		}
 		s.batches, s.removed = s.batches[:len(s.batches)-n], 0
-		s.synced = min(s.synced, s.log.SyncedOffset())
+		s.synced = min(s.synced, s.log.Flusher.SyncedOffset())
 		return nil
 	}
 	steps := []func() error{
-		func() error { return s.log.AssignLeaderEpoch(0) },
+		func() error { return s.log.Metadata.AssignLeaderEpoch(0) },
 		func() error { return appendMany(12, 0) },
 		sync,
 		func() error { return appendMany(6, 1) },
@@ -185,17 +186,17 @@ func (s *faultScript) run() error {
 		func() error {
 			s.log.AdvanceHighWatermark(s.log.EndOffset())
 			s.start = s.log.EndOffset() / 2
-			if err := s.log.AdvanceStartOffset(s.start); err != nil {
+			if err := s.log.Retention.AdvanceStartOffset(s.start); err != nil {
 				return err
 			}
-			_, err := s.log.DeleteExpired(time.Now())
+			_, err := s.log.Retention.DeleteExpired(time.Now())
 			return err
 		},
-		func() error { _, err := s.log.PurgeDeleted(time.Now().Add(time.Hour), false); return err },
+		func() error { _, err := s.log.Retention.PurgeDeleted(time.Now().Add(time.Hour), false); return err },
 		func() error { return appendMany(4, 4) },
-		func() error { _, _, _, err := s.log.OffsetForTimestamp(1, s.log.EndOffset()); return err },
+		func() error { _, _, _, err := s.log.Reader.OffsetForTimestamp(1, s.log.EndOffset()); return err },
 		func() error {
-			r, err := s.log.Read(s.start, 100, s.log.EndOffset(), true)
+			r, err := s.log.Reader.Read(s.start, 100, s.log.EndOffset(), true)
 			if err == nil {
 				_, err = r.AppendTo(nil)
 				r.Release()
@@ -220,7 +221,7 @@ func (s *faultScript) verify(err error) {
 		s.compare("closed", s.mem.Kill(), int64(len(s.batches)), true)
 		return
 	}
-	if !errors.Is(err, vfs.ErrInjected) && !errors.Is(err, vfs.ErrNoSpace) {
+	if !errors.Is(err, vfstest.ErrInjected) && !errors.Is(err, vfs.ErrNoSpace) {
 		t.Errorf("%s: the script failed with %v, want the injected error", s.name, err)
 	}
 	if s.log != nil && s.log.Err() != nil && errors.Is(err, vfs.ErrNoSpace) {
@@ -238,7 +239,7 @@ func (s *faultScript) verify(err error) {
 		if _, err := s.log.AppendAsLeader(batchOf(t, 1, 1), 9, record.Client); !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("%s: append to a failed log: error %v, want KafkaStorageError", s.name, err)
 		}
-		if err := s.log.Sync(1 << 60); !errors.Is(err, kerr.KafkaStorageError) {
+		if err := s.log.Flusher.Sync(1 << 60); !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("%s: sync of a failed log: error %v, want KafkaStorageError", s.name, err)
 		}
 	}
@@ -262,7 +263,7 @@ func (s *faultScript) verify(err error) {
 
 // compare opens the log and expects at least the first n batches, except those below the start
 // offset, and only batches that were appended.
-func (s *faultScript) compare(how string, mem *vfs.Mem, n int64, clean bool) {
+func (s *faultScript) compare(how string, mem *vfstest.Mem, n int64, clean bool) {
 	s.t.Helper()
 	o := s.o
 	o.FS, o.Clean, o.RecoveryPoint = mem, clean, s.point
@@ -284,7 +285,7 @@ func (s *faultScript) compare(how string, mem *vfs.Mem, n int64, clean bool) {
 		s.t.Errorf("%s, %s: the log starts at %d, want %d", s.name, how, l.StartOffset(), s.start)
 	}
 	for from := l.StartOffset(); from < l.EndOffset(); i++ {
-		r, err := l.Read(from, 0, l.EndOffset(), true)
+		r, err := l.Reader.Read(from, 0, l.EndOffset(), true)
 		must(s.t, err)
 		raw, err := r.AppendTo(nil)
 		r.Release()
@@ -307,12 +308,12 @@ func TestFailedSyncIsFinal(t *testing.T) {
 	must(t, err)
 	defer l.Abandon()
 	appendTo(t, l, batchOf(t, 1, 1), 0)
-	s.faults.Inject(vfs.FailOp(vfs.OpSync, logSuffix, vfs.ErrInjected))
-	if err := l.Sync(1); !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, vfs.ErrInjected) {
+	s.faults.Inject(vfstest.FailOp(vfstest.OpSync, logSuffix, vfstest.ErrInjected))
+	if err := l.Flusher.Sync(1); !errors.Is(err, kerr.KafkaStorageError) || !errors.Is(err, vfstest.ErrInjected) {
 		t.Errorf("Sync returned %v, want KafkaStorageError with the injected error", err)
 	}
 	s.faults.Inject(nil)
-	if err := l.Sync(1); !errors.Is(err, kerr.KafkaStorageError) {
+	if err := l.Flusher.Sync(1); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("the next Sync returned %v, want KafkaStorageError", err)
 	}
 	if _, err := l.AppendAsLeader(batchOf(t, 1, 1), 0, record.Client); !errors.Is(err, kerr.KafkaStorageError) {
@@ -324,8 +325,8 @@ func TestFailedSyncIsFinal(t *testing.T) {
 	if err := l.Close(context.Background()); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("the second Close returned %v, want KafkaStorageError", err)
 	}
-	if l.SyncedOffset() != 0 || l.Err() == nil {
-		t.Errorf("synced offset %d, state of the log %v; want 0 and an error", l.SyncedOffset(), l.Err())
+	if l.Flusher.SyncedOffset() != 0 || l.Err() == nil {
+		t.Errorf("synced offset %d, state of the log %v; want 0 and an error", l.Flusher.SyncedOffset(), l.Err())
 	}
 	// Existing records can still be read.
 	equalLines(t, readAll(t, l, 0, 1), []string{"0 e0 @1 value 0 of time 1"})
@@ -338,12 +339,12 @@ func TestFullDisk(t *testing.T) {
 	must(t, err)
 	defer l.Abandon()
 	appendTo(t, l, batchOf(t, 1, 1), 0)
-	s.faults.Inject(vfs.FullAfter(30))
+	s.faults.Inject(vfstest.FullAfter(30))
 	_, err = l.AppendAsLeader(batchOf(t, 2, 2), 0, record.Client)
 	if !errors.Is(err, vfs.ErrNoSpace) || !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("append to a full disk: error %v, want KafkaStorageError with ErrNoSpace", err)
 	}
-	if info, err := s.mem.Stat(l.active().file.path()); err != nil || info.Size() != l.Size() {
+	if info, err := s.mem.Stat(l.segments.active().file.path()); err != nil || info.Size() != l.Size() {
 		t.Errorf("the failed append left the file with %d bytes, error %v; want %d", info.Size(), err, l.Size())
 	}
 	s.faults.Inject(nil)

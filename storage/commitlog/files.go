@@ -1,166 +1,14 @@
 package commitlog
 
 import (
-	"errors"
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
-
-// FileCache limits the number of open file descriptors of all logs together. A broker may have
-// ten thousand partitions with three files per segment, most of them idle.
-//
-// It uses the clock algorithm, which is close to least recently used. A hand moves around the
-// ring of open files. It skips files that were used since its last visit and closes the first
-// other one.
-//
-// Concurrency: acquiring and releasing an open file only touches the file's own atomic counter.
-// mu guards the ring and is not held while files are opened or closed.
-type FileCache struct {
-	max int
-
-	mu   sync.Mutex
-	ring []*cachedFile
-	hand int
-	open int // len(ring) plus files that are being opened
-}
-
-// NewFileCache returns a cache that keeps at most max descriptors open. Files in use are never
-// closed, however many there are.
-func NewFileCache(max int) *FileCache { return &FileCache{max: max} }
-
-// Open returns the number of open descriptors.
-func (c *FileCache) Open() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.open
-}
-
-// reserve makes room for one more descriptor.
-func (c *FileCache) reserve() {
-	c.mu.Lock()
-	var victims []vfs.File
-	for c.open >= c.max {
-		f := c.evict()
-		if f == nil {
-			break // all are in use
-		}
-		victims = append(victims, f)
-	}
-	c.open++
-	c.mu.Unlock()
-	for _, f := range victims {
-		f.Close() // loses nothing: the data is already in the page cache
-	}
-}
-
-func (c *FileCache) unreserve() {
-	c.mu.Lock()
-	c.open--
-	c.mu.Unlock()
-}
-
-// evict removes one unused file from the ring, or returns nil if there is none.
-func (c *FileCache) evict() vfs.File {
-	for range 2 * len(c.ring) {
-		c.hand %= len(c.ring)
-		f := c.ring[c.hand]
-		if f.used.Swap(false) || !f.mu.TryLock() {
-			c.hand++
-			continue
-		}
-		file := f.detach()
-		f.mu.Unlock()
-		if file == nil {
-			c.hand++
-			continue
-		}
-		c.unlink(f)
-		return file
-	}
-	return nil
-}
-
-func (c *FileCache) add(f *cachedFile) {
-	c.mu.Lock()
-	f.slot = int32(len(c.ring))
-	c.ring = append(c.ring, f)
-	c.mu.Unlock()
-}
-
-func (c *FileCache) remove(f *cachedFile) {
-	c.mu.Lock()
-	c.unlink(f)
-	c.mu.Unlock()
-}
-
-func (c *FileCache) unlink(f *cachedFile) {
-	last := len(c.ring) - 1
-	c.ring[f.slot] = c.ring[last]
-	c.ring[f.slot].slot = f.slot
-	c.ring[last] = nil
-	c.ring = c.ring[:last]
-	c.open--
-}
-
-// logDir is a partition's directory. It can be renamed while files in it are opened.
-type logDir struct {
-	fs        vfs.FS
-	mu        sync.RWMutex
-	path      string
-	abandoned bool // the log may not use the directory any more
-}
-
-// remove removes a file if it exists, unless the directory is abandoned.
-func (d *logDir) remove(name string) error {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	if d.abandoned {
-		return nil
-	}
-	if err := d.fs.Remove(filepath.Join(d.path, name)); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-// open opens a file for reading and writing. It fails if the directory is abandoned, because
-// another log may use the name.
-func (d *logDir) open(name string, flag int) (vfs.File, error) {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	path := filepath.Join(d.path, name)
-	if d.abandoned {
-		return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrClosed}
-	}
-	return d.fs.OpenFile(path, os.O_RDWR|flag, 0o644)
-}
-
-// setModTime sets a file's modification time, unless the directory is abandoned.
-func (d *logDir) setModTime(f *cachedFile, modified time.Time) error {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	if d.abandoned {
-		return fs.ErrClosed
-	}
-	return d.fs.SetModTime(filepath.Join(d.path, f.name()), modified)
-}
-
-func (d *logDir) join(name string) string {
-	d.mu.RLock()
-	defer d.mu.RUnlock()
-	return filepath.Join(d.path, name)
-}
-
-func (d *logDir) String() string { return d.join("") }
 
 // cachedFile is a file that is open only while it is used, or as long as the cache has room.
 //
@@ -337,20 +185,3 @@ func (f *cachedFile) size() (size int64, err error) {
 	})
 	return size, err
 }
-
-// Kafka's file names have 20 digits of base offset and one of these suffixes.
-const (
-	logSuffix      = ".log"
-	indexSuffix    = ".index"
-	timeSuffix     = ".timeindex"
-	txnSuffix      = ".txnindex"
-	snapshotSuffix = ".snapshot"
-	deletedSuffix  = ".deleted" // will be removed after file.delete.delay.ms
-	cleanedSuffix  = ".cleaned" // compaction's unfinished output
-	swapSuffix     = ".swap"    // compaction's finished output, about to replace segments
-
-	epochsFile   = "leader-epoch-checkpoint"
-	metadataFile = "partition.metadata"
-)
-
-func fileName(base int64, suffix string) string { return fmt.Sprintf("%020d%s", base, suffix) }

@@ -10,11 +10,12 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
-func cacheFiles(t *testing.T, limit, n int) (*vfs.Mem, *FileCache, []*cachedFile) {
+func cacheFiles(t *testing.T, limit, n int) (*vfstest.Mem, *FileCache, []*cachedFile) {
 	t.Helper()
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	c := NewFileCache(limit)
 	dir := &logDir{fs: mem, path: "/d"}
 	must(t, mem.MkdirAll("/d", 0o755))
@@ -144,7 +145,7 @@ func TestManyPartitions(t *testing.T) {
 	if testing.Short() {
 		n = 500
 	}
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	cache := NewFileCache(40)
 	logs := make([]*Log, n)
 	for i := range logs {

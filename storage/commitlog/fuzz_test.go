@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // addKafkas adds all files of that name that Kafka wrote to the fuzzing corpus.
@@ -157,7 +158,7 @@ func FuzzTxnIndex(f *testing.F) {
 }
 
 func fuzzFile(t testing.TB, data []byte) *cachedFile {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	must(t, vfs.WriteFile(mem, "/"+fileName(0, txnSuffix), data, false))
 	return newCachedFile(NewFileCache(3), &logDir{fs: mem, path: "/"}, 0, txnSuffix)
 }
@@ -174,7 +175,7 @@ func FuzzRecovery(f *testing.F) {
 	addKafkas(f, "*"+logSuffix, func(data []byte) { f.Add(data, int64(0)) })
 	o.Config.SegmentBytes = 1 << 20
 	f.Fuzz(func(t *testing.T, data []byte, point int64) {
-		mem := vfs.NewMem()
+		mem := vfstest.NewMem()
 		must(t, mem.MkdirAll(o.Dir, 0o755))
 		must(t, vfs.WriteFile(mem, file, data, true))
 		o := o

@@ -4,13 +4,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // Kafka's compaction leaves gaps between segments. Recovery keeps the segments after them, even
 // if the topic is no longer compacted. It truncates the log at any other gap.
 func TestRecoveryKeepsSegmentsBehindCompactedGaps(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := compactedOptions(mem)
 	l := newCompacted(t, o)
 	sealed, end := l.Sealed(), l.EndOffset()

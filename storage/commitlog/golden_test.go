@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // Files that Kafka 3.9.2 wrote; see testdata/README.md.
@@ -51,7 +52,7 @@ func writeFiles(t *testing.T, fsys vfs.FS, dir string, files map[string][]byte) 
 }
 
 func TestGoldenIsServed(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	files := goldenFiles(t)
 	writeFiles(t, mem, "/logs/golden-0", files)
 	l := mustOpen(t, goldenOptions(mem))
@@ -60,7 +61,7 @@ func TestGoldenIsServed(t *testing.T) {
 	}
 	var got []byte
 	for from := int64(0); from < 49; {
-		r, err := l.Read(from, 1, 49, true)
+		r, err := l.Reader.Read(from, 1, 49, true)
 		must(t, err)
 		if got, err = r.AppendTo(got); err != nil {
 			t.Fatal(err)
@@ -73,24 +74,24 @@ func TestGoldenIsServed(t *testing.T) {
 	if want := append(slices.Clone(files["00000000000000000000.log"]), files["00000000000000000038.log"]...); !bytes.Equal(got, want) {
 		t.Errorf("reading batch by batch gives %d bytes that differ from the %d in the files", len(got), len(want))
 	}
-	if id := l.TopicID().String(); !strings.HasSuffix(string(files["partition.metadata"]), id) || len(id) != 22 {
+	if id := l.Metadata.TopicID().String(); !strings.HasSuffix(string(files["partition.metadata"]), id) || len(id) != 22 {
 		t.Errorf("topic id %s, but the file has %q", id, files["partition.metadata"])
 	}
-	if e, ok := l.LatestEpoch(); e != 0 || !ok {
+	if e, ok := l.Metadata.LatestEpoch(); e != 0 || !ok {
 		t.Errorf("latest epoch %d, %t; want 0", e, ok)
 	}
-	txns, err := l.AbortedTransactions(0, 49)
+	txns, err := l.Reader.AbortedTransactions(0, 49)
 	must(t, err)
 	if len(txns) != 2 || txns[0].LastOffset-txns[0].FirstOffset != 2 || txns[0].ProducerID != txns[1].ProducerID {
 		t.Errorf("aborted transactions %+v, want two of one producer", txns)
 	}
-	if txns, err := l.AbortedTransactions(48, 49); err != nil || len(txns) != 0 {
+	if txns, err := l.Reader.AbortedTransactions(48, 49); err != nil || len(txns) != 0 {
 		t.Errorf("aborted transactions at the end %+v, error %v; want none", txns, err)
 	}
-	if n := len(l.Producers()); n != 4 {
+	if n := len(l.Producers.All()); n != 4 {
 		t.Errorf("%d producers, want 4", n)
 	}
-	offset, ts, epoch, err := l.OffsetForTimestamp(1700000000000+7*20, 49)
+	offset, ts, epoch, err := l.Reader.OffsetForTimestamp(1700000000000+7*20, 49)
 	if err != nil || offset != 19 || ts != 1700000000140 || epoch != 0 {
 		t.Errorf("the 20th timestamp is at offset %d (%d), epoch %d, error %v; want offset 19", offset, ts, epoch, err)
 	}
@@ -101,15 +102,15 @@ func TestGoldenIsServed(t *testing.T) {
 // The same batches result in the same files, byte for byte: segments begin at the same offsets,
 // the indexes have the same entries, and the snapshots the same producers.
 func TestGoldenIsReproduced(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := goldenOptions(mem)
 	o.Clean, o.RecoveryPoint, o.HighWatermark = false, 0, 0
 	l := mustOpen(t, o)
 	files := goldenFiles(t)
 	id, err := parseMetadata(files[metadataFile])
 	must(t, err)
-	must(t, l.SetTopicID(id))
-	must(t, l.AssignLeaderEpoch(0))
+	must(t, l.Metadata.SetTopicID(id))
+	must(t, l.Metadata.AssignLeaderEpoch(0))
 	for _, name := range []string{"00000000000000000000.log", "00000000000000000038.log"} {
 		for rest := slices.Clone(files[name]); len(rest) > 0; {
 			var b record.Batch
@@ -134,7 +135,7 @@ func appendWith(t *testing.T, l *Log, b record.Batch, epoch int32, o record.Orig
 
 // After a crash the indexes are rebuilt with the same bytes.
 func TestGoldenIsRecovered(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	files := goldenFiles(t)
 	damaged := map[string][]byte{}
 	for name, data := range files {
@@ -193,7 +194,7 @@ func compareSnapshots(t *testing.T, name string, got, want []byte) {
 
 // A new log has Kafka's files: sparse indexes with their full size.
 func TestNewLogLayout(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := testOptions(mem)
 	l := mustOpen(t, o)
 	for name, size := range map[string]int64{
@@ -207,8 +208,8 @@ func TestNewLogLayout(t *testing.T) {
 			t.Errorf("%s has %d bytes, want %d", name, info.Size(), size)
 		}
 	}
-	must(t, l.SetTopicID(protocol.NewTopicID()))
-	must(t, l.AssignLeaderEpoch(3))
+	must(t, l.Metadata.SetTopicID(protocol.NewTopicID()))
+	must(t, l.Metadata.AssignLeaderEpoch(3))
 	appendTo(t, l, batchOf(t, 1, time.Now().UnixMilli()), 3)
 	got := dirNames(t, mem, o.Dir)
 	want := []string{"00000000000000000000.index", "00000000000000000000.log", "00000000000000000000.timeindex", "leader-epoch-checkpoint", "partition.metadata"}

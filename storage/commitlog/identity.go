@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
+	"os"
 	"path/filepath"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -26,4 +27,37 @@ func Identity(fsys vfs.FS, dir string) (id protocol.TopicID, epoch int32, err er
 		return id, all[len(all)-1].epoch, nil
 	}
 	return id, -1, nil
+}
+
+// ReplaceTopicID gives a log that is not open another topic id. It overwrites the file in place, which keeps the
+// file's owner. The text is far shorter than a sector, so a power failure leaves the old or the new id.
+func ReplaceTopicID(fsys vfs.FS, dir string, id protocol.TopicID) error {
+	file, err := fsys.OpenFile(filepath.Join(dir, metadataFile), os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	data := formatMetadata(id)
+	if _, err = file.WriteAt(data, 0); err == nil {
+		err = file.Truncate(int64(len(data)))
+	}
+	if err == nil {
+		err = file.Sync()
+	}
+	return errors.Join(err, file.Close())
+}
+
+// NeverHadRecords reports whether a log that is not open ends at offset 0. For a preallocated segment it says no.
+func NeverHadRecords(fsys vfs.FS, dir string) (bool, error) {
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		return false, err
+	}
+	for _, e := range entries {
+		if f, ok := parseFileName(e.Name()); ok && f.suffix == logSuffix {
+			if info, err := e.Info(); err != nil || f.base > 0 || info.Size() > 0 {
+				return false, err
+			}
+		}
+	}
+	return true, nil
 }

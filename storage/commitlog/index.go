@@ -39,6 +39,8 @@ type indexFile struct {
 	lastFound atomic.Int32 // the entry that the last search in the file found; it may have been truncated since
 	count     int          // entries in the file and in tail; −1 until it is needed
 	tail      []byte       // the last entries, which are not in the file yet
+	// firsts is nil until a reader jumps. It is dropped when entries are removed.
+	firsts atomic.Pointer[blockFirsts]
 }
 
 // create creates the file with its full size.
@@ -123,7 +125,7 @@ func (e *indexFile) append(entry []byte) error {
 	e.tail = append(e.tail, entry...)
 	e.count++
 	if len(e.tail) > blockSize-e.width && !e.inMemory {
-		if err := e.flushLocked(); !vfs.NoRoom(err) {
+		if err := e.flushLocked(); !vfs.IsNoSpace(err) {
 			return err
 		}
 	}
@@ -153,6 +155,7 @@ func (e *indexFile) keepInMemory() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.inMemory, e.count, e.tail = true, 0, nil
+	e.firsts.Store(nil)
 	return e.file.remove()
 }
 
@@ -182,6 +185,7 @@ func (e *indexFile) seal() error {
 func (e *indexFile) truncateEntries(n int) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	e.firsts.Store(nil)
 	if n == 0 {
 		e.count, e.tail = 0, nil // the file's old content does not matter
 	} else if _, err := e.load(); err != nil {
@@ -222,6 +226,7 @@ func (e *indexFile) keepWhile(valid func(entry []byte) bool) (n int, err error) 
 		}
 	}
 	e.count, e.tail = n, nil
+	e.firsts.Store(nil)
 	return n, file.Truncate(int64(n * e.width))
 }
 
@@ -237,6 +242,7 @@ func (e *indexFile) reset() error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.count, e.tail = 0, e.tail[:0]
+	e.firsts.Store(nil)
 	file, err := e.file.create()
 	if err != nil {
 		return err
@@ -259,101 +265,6 @@ func (e *indexFile) readLocked(i int, dst []byte) error {
 		return nil
 	}
 	return e.file.with(func(f vfs.File) error { return readFull(f, dst[:e.width], int64(i*e.width)) })
-}
-
-// search finds the last entry for which below returns true, copies it to dst and returns its
-// number, or −1 if there is none. below must return true for the first entries and false for
-// all others.
-func (e *indexFile) search(below func(entry []byte) bool, dst []byte) (int, error) {
-	if _, err := e.len(); err != nil {
-		return -1, err
-	}
-	e.mu.RLock()
-	defer e.mu.RUnlock()
-	inFile := e.count - len(e.tail)/e.width
-	if len(e.tail) > 0 && below(e.tail[:e.width]) {
-		i := searchEntries(e.tail, e.width, below)
-		copy(dst, e.tail[i*e.width:][:e.width])
-		return inFile + i, nil
-	}
-	if inFile == 0 {
-		return -1, nil
-	}
-	file, err := e.file.acquire()
-	if err != nil {
-		return -1, err
-	}
-	defer e.file.release()
-	block := blocks.Get().(*[blockSize]byte)
-	defer blocks.Put(block)
-	i, err := e.searchFile(file, inFile, below, block, dst)
-	if err == nil {
-		e.lastFound.Store(int32(max(i, 0)))
-	}
-	return i, err
-}
-
-// searchFile searches the first inFile entries, which are in the file. The caller holds mu.
-func (e *indexFile) searchFile(file vfs.File, inFile int, below func(entry []byte) bool, block *[blockSize]byte, dst []byte) (int, error) {
-	perBlock := blockSize / e.width
-	// Readers move forward. So look first near the last result, beginning a little before it.
-	near := max(0, min(int(e.lastFound.Load()), inFile)-perBlock/8)
-	if i, is, err := e.searchBlock(file, near, inFile, below, block, dst); is || err != nil {
-		return i, err
-	}
-	// Then do a binary search over the first entries of all blocks.
-	lo, hi := 0, (inFile+perBlock-1)/perBlock // below is true for the first entries of all blocks before lo
-	for lo < hi {
-		mid := lo + (hi-lo)/2
-		first := block[:e.width]
-		if err := readFull(file, first, int64(mid*perBlock*e.width)); err != nil {
-			return -1, err
-		}
-		if below(first) {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	if lo == 0 {
-		return -1, nil
-	}
-	i, _, err := e.searchBlock(file, (lo-1)*perBlock, inFile, below, block, dst)
-	return i, err
-}
-
-// searchBlock searches the block of entries that begins with entry start. is reports whether
-// its result is valid for the whole file.
-func (e *indexFile) searchBlock(file vfs.File, start, inFile int, below func(entry []byte) bool, block *[blockSize]byte, dst []byte) (i int, is bool, err error) {
-	end := min(start+blockSize/e.width, inFile)
-	if start >= end {
-		return -1, false, nil
-	}
-	entries := block[:(end-start)*e.width]
-	if err := readFull(file, entries, int64(start*e.width)); err != nil {
-		return -1, false, err
-	}
-	if !below(entries[:e.width]) {
-		return -1, start == 0, nil
-	}
-	i = searchEntries(entries, e.width, below)
-	copy(dst, entries[i*e.width:][:e.width])
-	return start + i, start+i+1 < end || end == inFile, nil
-}
-
-// searchEntries returns the number of the last entry for which below returns true. It must be
-// true for the first one.
-func searchEntries(entries []byte, width int, below func([]byte) bool) int {
-	lo, hi := 1, len(entries)/width
-	for lo < hi {
-		mid := lo + (hi-lo)/2
-		if below(entries[mid*width:][:width]) {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	return lo - 1
 }
 
 // readFull is ReadAt that returns an error if the file is too short.

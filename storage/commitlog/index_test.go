@@ -5,14 +5,14 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // evenIndex returns an index with n entries for the offsets 1001, 1003, 1005… The last entries
 // are only in memory.
-func evenIndex(t *testing.T, n int) (*offsetIndex, *vfs.Faults) {
+func evenIndex(t *testing.T, n int) (*offsetIndex, *vfstest.Faults) {
 	t.Helper()
-	fsys := vfs.NewFaults(vfs.NewMem())
+	fsys := vfstest.NewFaults(vfstest.NewMem())
 	must(t, fsys.MkdirAll("t-0", 0o755))
 	x := &offsetIndex{}
 	x.init(newCachedFile(NewFileCache(8), &logDir{fs: fsys, path: "t-0"}, 1000, indexSuffix), 1000, 1<<20)
@@ -36,7 +36,9 @@ func TestIndexSearchesFromAnywhere(t *testing.T) {
 			}
 			for _, near := range near {
 				for k := range n + 1 { // after k entries
-					x.lastFound.Store(int32(max(0, near)))
+					if x.lastFound.Store(int32(max(0, near))); near != 1<<20 {
+						x.firsts.Store(nil)
+					}
 					at, position, err := x.lookup(1000 + 2*int64(k))
 					want, from := int64(1000), int64(0)
 					if k > 0 {
@@ -67,8 +69,8 @@ func TestIndexSearchContinues(t *testing.T) {
 			x, fsys := evenIndex(t, n)
 			must(t, x.flush())
 			reads, searches := 0, 0
-			fsys.Inject(func(c vfs.Call) error {
-				if c.Op == vfs.OpRead {
+			fsys.Inject(func(c vfstest.Call) error {
+				if c.Op == vfstest.OpRead {
 					reads++
 				}
 				return nil
@@ -84,5 +86,36 @@ func TestIndexSearchContinues(t *testing.T) {
 				t.Errorf("%d searches made %d reads, want 1 to %d", searches, reads, searches)
 			}
 		})
+	}
+}
+
+// A reader that jumps needs one read for a search, once the first entries of the blocks are known.
+// They are forgotten with the entries.
+func TestIndexSearchJumps(t *testing.T) {
+	const perBlock, searches = blockSize / offsetEntrySize, 500
+	n := 20 * perBlock
+	x, fsys := evenIndex(t, n)
+	reads, random := 0, rand.New(rand.NewPCG(1, 2))
+	fsys.Inject(func(c vfstest.Call) error {
+		if c.Op == vfstest.OpRead {
+			reads++
+		}
+		return nil
+	})
+	for _, first := range []int64{1001, 500_001} {
+		must(t, x.truncate(0))
+		for i := range int64(n) {
+			must(t, x.add(first+2*i, 100*i))
+		}
+		reads = 0
+		for range searches {
+			k := random.Int64N(int64(n))
+			if _, position, err := x.lookup(first + 2*k); err != nil || position != 100*k {
+				t.Fatalf("the search for entry %d found position %d, error %v", k, position, err)
+			}
+		}
+		if most := searches + 2*n/perBlock; reads > most {
+			t.Errorf("%d searches made %d reads, want at most %d", searches, reads, most)
+		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"io/fs"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -13,10 +12,10 @@ import (
 // OffsetForTimestamp finds the first record from the start offset to upTo (exclusive) whose
 // timestamp is ≥ ts, in ms. It returns the record's offset, timestamp and leader epoch. The
 // offset is −1 if there is none.
-func (l *Log) OffsetForTimestamp(ts, upTo int64) (offset, timestamp int64, leaderEpoch int32, err error) {
+func (rd *Reader) OffsetForTimestamp(ts, upTo int64) (offset, timestamp int64, leaderEpoch int32, err error) {
 	r := notFound
-	err = l.retryIfReplaced(func(list []*segment) (err error) {
-		start := l.start.Load()
+	err = rd.segments.retryIfReplaced(func(list []*segment) (err error) {
+		start := rd.offsets.start.Load()
 		for i := max(0, floor(list, start)); i < len(list) && list[i].base < upTo && r.offset < 0; i++ {
 			newest, err := list[i].maxTimestampSoFar()
 			if err == nil && newest.timestamp >= ts {
@@ -29,14 +28,10 @@ func (l *Log) OffsetForTimestamp(ts, upTo int64) (offset, timestamp int64, leade
 		return nil
 	})
 	if err != nil {
-		return -1, -1, -1, storageError("looking up a timestamp", l.partition, err)
+		return -1, -1, -1, rd.status.storageError("looking up a timestamp", err)
 	}
 	return r.offset, r.timestamp, r.epoch, nil
 }
-
-// dropped reports whether retention, truncation or compaction has removed a segment from the
-// log; see retryIfReplaced.
-func (l *Log) dropped(s *segment) bool { return !slices.Contains(l.list(), s) }
 
 // foundRecord is the result of a search for a record.
 type foundRecord struct {
@@ -58,37 +53,37 @@ func (s *segment) findTime(ts, start, upTo int64) (foundRecord, error) {
 
 // MaxTimestampOffset finds the record with the greatest timestamp, or the first of several
 // (KIP-734). The offset is −1 if no record has a timestamp.
-func (l *Log) MaxTimestampOffset() (offset, timestamp int64, leaderEpoch int32, err error) {
-	best, top, err := l.segmentWithMaxTimestamp()
-	if err == nil && top.offset >= l.end.Load() {
+func (rd *Reader) MaxTimestampOffset() (offset, timestamp int64, leaderEpoch int32, err error) {
+	best, top, err := rd.segmentWithMaxTimestamp()
+	if err == nil && top.offset >= rd.offsets.end.Load() {
 		// The timestamp belongs to an append that has not ended, so wait for it.
-		l.mu.Lock()
-		best, top, err = l.segmentWithMaxTimestamp()
-		l.mu.Unlock()
+		rd.mu.Lock()
+		best, top, err = rd.segmentWithMaxTimestamp()
+		rd.mu.Unlock()
 	}
 	if err != nil {
-		return -1, -1, -1, storageError("looking up the newest timestamp", l.partition, err)
+		return -1, -1, -1, rd.status.storageError("looking up the newest timestamp", err)
 	}
 	if best == nil {
 		return -1, -1, -1, nil
 	}
-	r, err := best.findRecord(top.offset, l.end.Load(), func(h header) bool { return h.maxTimestamp == top.timestamp },
+	r, err := best.findRecord(top.offset, rd.offsets.end.Load(), func(h header) bool { return h.maxTimestamp == top.timestamp },
 		func(_, timestamp int64) bool { return timestamp == top.timestamp })
-	if err != nil && l.dropped(best) {
-		return l.MaxTimestampOffset()
+	if err != nil && rd.segments.dropped(best) {
+		return rd.MaxTimestampOffset()
 	}
 	if err != nil {
-		return -1, -1, -1, storageError("looking up the newest timestamp", l.partition, err)
+		return -1, -1, -1, rd.status.storageError("looking up the newest timestamp", err)
 	}
 	return r.offset, r.timestamp, r.epoch, nil
 }
 
 // segmentWithMaxTimestamp returns the greatest timestamp of the log and its segment, or nil if
 // no record has a timestamp.
-func (l *Log) segmentWithMaxTimestamp() (best *segment, top timestampOffset, err error) {
-	err = l.retryIfReplaced(func(list []*segment) error {
+func (rd *Reader) segmentWithMaxTimestamp() (best *segment, top timestampOffset, err error) {
+	err = rd.segments.retryIfReplaced(func(list []*segment) error {
 		best, top = nil, timestampOffset{timestamp: record.NoTimestamp}
-		for i := max(0, floor(list, l.start.Load())); i < len(list); i++ {
+		for i := max(0, floor(list, rd.offsets.start.Load())); i < len(list); i++ {
 			newest, err := list[i].maxTimestampSoFar()
 			if err != nil {
 				return err
@@ -167,9 +162,9 @@ func firstMatch(magic int8, b []byte, match func(offset, timestamp int64) bool) 
 // at most limit. It serves ListOffsets version 0, from the time before there were time indexes.
 // The log had reached a segment's base offset when the segment was last modified. It has
 // reached its end now, if the last segment has data.
-func (l *Log) OffsetsBefore(ts int64, limit int) ([]int64, error) {
-	list := l.list()
-	start, end := l.start.Load(), l.end.Load()
+func (rd *Reader) OffsetsBefore(ts int64, limit int) ([]int64, error) {
+	list := rd.segments.list()
+	start, end := rd.offsets.start.Load(), rd.offsets.end.Load()
 	var offsets []int64
 	reached := false // by ts; then all lower offsets were reached, too
 	if limit > 0 && list[len(list)-1].size.Load() > 0 && ts >= time.Now().UnixMilli() {
@@ -180,7 +175,7 @@ func (l *Log) OffsetsBefore(ts int64, limit int) ([]int64, error) {
 		if !reached {
 			modified, err := list[i].modified()
 			if err != nil {
-				return nil, storageError("looking up when a segment was modified", l.partition, err)
+				return nil, rd.status.storageError("looking up when a segment was modified", err)
 			}
 			reached = modified <= ts
 		}

@@ -3,43 +3,270 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"strings"
+	"io/fs"
+	"slices"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// partition.metadata contains the topic's id (KIP-516):
-//
-//	version: 0
-//	topic_id: <22 characters>
-//
-// There is no line end after the last line.
+// Metadata is the part of a log that knows the topic's id and the leader epochs. It writes their
+// files as late as it can: before records are appended or count as durable. Reading them never
+// waits for the disk.
+type Metadata struct {
+	mu         *appenderMutex
+	status     *status
+	dir        *logDir
+	offsets    *logOffsets
+	onTruncate func() error // see Options
 
-var errMetadataFile = errors.New("partition.metadata is invalid")
+	topicID atomic.Pointer[protocol.TopicID] // changed with mu held; nil: unknown
+	epochs  epochs                           // no epoch begins above the end offset
 
-func parseMetadata(data []byte) (protocol.TopicID, error) {
-	fields := map[string]string{}
-	for line := range strings.SplitSeq(strings.TrimSuffix(string(data), "\n"), "\n") {
-		name, value, ok := strings.Cut(strings.TrimSuffix(line, "\r"), ":")
-		trimmed := strings.TrimLeft(value, " \t")
-		if !ok || trimmed == value || fields[name] != "" {
-			return protocol.TopicID{}, fmt.Errorf("%w: line %q", errMetadataFile, line)
-		}
-		fields[name] = trimmed
-	}
-	if len(fields) != 2 || fields["version"] != "0" {
-		return protocol.TopicID{}, fmt.Errorf("%w: version %q", errMetadataFile, fields["version"])
-	}
-	id, err := protocol.ParseTopicID(fields["topic_id"])
-	if err != nil {
-		return protocol.TopicID{}, fmt.Errorf("%w: %w", errMetadataFile, err)
-	}
-	if id.IsZero() {
-		return protocol.TopicID{}, fmt.Errorf("%w: the topic id is zero", errMetadataFile)
-	}
-	return id, nil
+	// Guarded by mu.
+	idSaved            bool // partition.metadata has the topic's id
+	unwritten          bool // the topic's id or the leader epochs are not in their files yet
+	delayed            bool // because the disk was full
+	truncateUnreported bool // onTruncate must still be called
 }
 
-func formatMetadata(id protocol.TopicID) []byte {
-	return fmt.Appendf(nil, "version: 0\ntopic_id: %s", id)
+// TopicID returns the topic's id, or zero if it is unknown.
+func (m *Metadata) TopicID() protocol.TopicID {
+	if id := m.topicID.Load(); id != nil {
+		return *id
+	}
+	return protocol.TopicID{}
+}
+
+// SetTopicID stores the topic's id. partition.metadata is written before the next append or by
+// Close. If the log has another id, the error wraps kerr.InconsistentTopicID.
+func (m *Metadata) SetTopicID(id protocol.TopicID) error {
+	if id.IsZero() || m.TopicID() == id {
+		return nil
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch own := m.TopicID(); {
+	case own == id:
+		return nil
+	case !own.IsZero():
+		return fmt.Errorf("%s has topic id %s and not %s: %w", m.status.partition, own, id, kerr.InconsistentTopicID)
+	}
+	m.topicID.Store(&id)
+	m.unwritten = true
+	return nil
+}
+
+// write writes the small files that are outdated. It is called before anything is
+// appended or called durable. After an error the next call tries again. The caller holds mu.
+func (m *Metadata) write() error {
+	if m.truncateUnreported {
+		if err := m.onTruncate(); err != nil {
+			return err
+		}
+		m.truncateUnreported = false
+	}
+	if !m.unwritten {
+		return nil
+	}
+	if id := m.TopicID(); !id.IsZero() && !m.idSaved {
+		if err := vfs.ReplaceFile(m.dir.fs, m.dir.join(metadataFile), formatMetadata(id)); err != nil {
+			return err
+		}
+		m.idSaved = true
+	}
+	if _, err := m.epochs.write(); err != nil {
+		return err
+	}
+	m.dir.changed = true
+	if m.delayed {
+		// A power loss must not restore a file with epochs of a truncated part. Their new
+		// batches would be assigned to the wrong epochs.
+		if err := m.dir.fs.SyncDir(m.dir.join("")); err != nil {
+			return err
+		}
+	}
+	m.unwritten, m.delayed = false, false
+	return nil
+}
+
+// AssignLeaderEpoch notes that the epoch begins at the end offset, if it is new.
+func (m *Metadata) AssignLeaderEpoch(epoch int32) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := m.status.checkOpen(); err != nil {
+		return err
+	}
+	return m.assignEpoch(epoch, m.offsets.end.Load(), m.offsets.start.Load() == m.offsets.end.Load())
+}
+
+// assignEpoch notes that epoch begins at offset, if it is new. empty means that there are no
+// records, so that the file can be written later by write. The caller holds mu.
+func (m *Metadata) assignEpoch(epoch int32, offset int64, empty bool) error {
+	if m.epochs.knows(epoch) {
+		return nil
+	}
+	wrote, err := m.epochs.assign(epoch, offset, empty)
+	if err == nil && !wrote {
+		m.unwritten = true
+	}
+	if err := m.epochsChanged(wrote, err); err != nil {
+		return m.status.fail("writing the leader epochs", err)
+	}
+	return nil
+}
+
+// clearEpochs removes the leader epochs. Kafka does the same when a leader sends messages of a
+// format without epochs. Logs are then compared by the high watermark again. The caller holds
+// mu.
+func (m *Metadata) clearEpochs() error {
+	if err := m.epochsChanged(m.epochs.clear()); err != nil {
+		return m.status.fail("writing the leader epochs", err)
+	}
+	return nil
+}
+
+// epochsChanged handles the result of a change of the leader epochs. If the disk was full,
+// write writes the file later. Until then the file may have epochs that were truncated,
+// which loading removes. It may also lack an epoch. Recovery finds that again from the batches,
+// because nothing is called durable meanwhile. The caller holds mu.
+func (m *Metadata) epochsChanged(wrote bool, err error) error {
+	if vfs.IsNoSpace(err) {
+		m.unwritten, m.delayed = true, true
+		return nil
+	}
+	m.dir.changed = m.dir.changed || wrote
+	return err
+}
+
+// truncateStart removes the leader epochs below the log's new start offset. The caller holds mu.
+func (m *Metadata) truncateStart(start int64) {
+	m.unwritten = m.epochs.truncateStart(start) || m.unwritten
+}
+
+// truncateEnd removes the leader epochs that begin at end or above. The caller holds mu.
+func (m *Metadata) truncateEnd(end int64) error { return m.epochsChanged(m.epochs.truncateEnd(end)) }
+
+// takeOver takes the topic's id and the leader epochs of the log that this one replaces. It writes
+// nothing. The caller holds mu of both logs.
+func (m *Metadata) takeOver(from *Metadata) {
+	m.epochs.replace(slices.Clone(from.epochs.entries))
+	if id := from.topicID.Load(); id != nil {
+		m.topicID.Store(id)
+	}
+	m.unwritten = true
+}
+
+// LatestEpoch returns the latest known leader epoch; ok is false if there is none.
+func (m *Metadata) LatestEpoch() (epoch int32, ok bool) {
+	e, ok := m.epochs.latest()
+	return e.epoch, ok
+}
+
+// EpochAt returns the leader epoch of an offset, or −1 if it is unknown.
+func (m *Metadata) EpochAt(offset int64) int32 { return m.epochs.at(offset) }
+
+// EndOffsetForEpoch serves OffsetForLeaderEpoch (KIP-101, KIP-279). It returns the latest
+// known epoch that is not above the requested one, and its end offset. It returns (−1, −1) if
+// the requested epoch is above all known ones. If it is below all known ones, it is returned
+// with the first offset of the first known one.
+func (m *Metadata) EndOffsetForEpoch(epoch int32) (int32, int64) {
+	return m.epochs.endOffset(epoch, m.offsets.end.Load())
+}
+
+func (m *Metadata) history(start int64) history {
+	m.epochs.mu.RLock()
+	defer m.epochs.mu.RUnlock()
+	return history{start, m.offsets.end.Load(), m.epochs.entries}
+}
+
+// takeEpochs takes over the leader epochs of the source, as far as this log has records of them. The
+// caller holds mu.
+func (m *Metadata) takeEpochs(from *Metadata) error {
+	epochs := from.history(0).epochs
+	end := m.offsets.end.Load()
+	if i := slices.IndexFunc(epochs, func(e epochStart) bool { return e.offset >= end }); i >= 0 {
+		epochs = epochs[:i]
+	}
+	if slices.Equal(epochs, m.epochs.entries) {
+		return nil
+	}
+	m.epochs.replace(slices.Clone(epochs))
+	if err := m.epochsChanged(m.epochs.write()); err != nil {
+		return m.status.fail("writing the leader epochs", err)
+	}
+	return nil
+}
+
+// loadTopicID reads the topic's id. If the file is damaged, as after a power failure, it is
+// removed. The controller sends the id with the partition's role, and SetTopicID writes it
+// again. Kafka 3.9.2 does not start if the file is empty, and takes the whole log directory offline
+// if a line is damaged.
+func (m *Metadata) loadTopicID() error {
+	path := m.dir.join(metadataFile)
+	data, err := vfs.ReadFile(m.dir.fs, path, maxCheckpointBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	id, err := parseMetadata(data)
+	if err != nil {
+		m.status.logger().Warn("partition.metadata is damaged, probably by a power failure: it is removed, and written again when the controller sends the topic's id",
+			"file", path, "bytes", len(data), "err", err)
+		m.dir.changed = true
+		return m.dir.fs.Remove(path)
+	}
+	m.topicID.Store(&id)
+	m.idSaved = true
+	return nil
+}
+
+// reportTruncation calls onTruncate. If the disk is too full for the checkpoints, it is called
+// again before anything is appended.
+func (m *Metadata) reportTruncation() error {
+	if m.onTruncate == nil {
+		return nil
+	}
+	err := m.onTruncate()
+	if m.truncateUnreported = vfs.IsNoSpace(err); m.truncateUnreported {
+		return nil
+	}
+	return err
+}
+
+// loadEpochs reads the leader epochs. If their file is missing or damaged, it collects them
+// from the batches.
+func (m *Metadata) loadEpochs(segments *segmentList) error {
+	err := m.epochs.load()
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, errNoEpochs) && segments.size() == 0:
+		return nil // Kafka creates it empty
+	case errors.Is(err, errEpochsFile), errors.Is(err, errNoEpochs):
+		m.status.logger().Warn("collecting the leader epochs from the log", "err", err)
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	}
+	m.epochs.dirty, m.unwritten = true, true
+	last, torn := int64(-1), false
+	for _, s := range segments.list() {
+		err := s.file.eachHeader(0, s.size.Load(), func(h header) {
+			// Recovery will truncate the log there, so ignore the rest.
+			if torn = torn || checkOffsets(s.base, last, h) != nil; !torn {
+				m.epochs.addUnsaved(h.epoch, h.base)
+				last = h.last
+			}
+		})
+		if err != nil {
+			m.status.logger().Warn("cannot collect all leader epochs", "err", err)
+			return nil // recovery will report more, if it is needed
+		}
+	}
+	return nil
 }

@@ -15,11 +15,9 @@ func (m *model) checkOffsets() {
 	if l.EndOffset() != m.end || l.StartOffset() != m.start || l.HighWatermark() != m.hw {
 		m.fatalf("offsets are start %d, hw %d, end %d; want %d, %d, %d", l.StartOffset(), l.HighWatermark(), l.EndOffset(), m.start, m.hw, m.end)
 	}
-	if l.RecoveryPoint() > l.SyncedOffset() || l.SyncedOffset() > m.end {
-		m.fatalf("recovery point %d, synced %d, end %d", l.RecoveryPoint(), l.SyncedOffset(), m.end)
-	}
-	if stable := l.LastStableOffset(); stable > m.hw && stable > m.start {
-		m.fatalf("last stable offset %d above the high watermark %d", stable, m.hw)
+	m.ok(checkInvariants(l))
+	if m.copied != nil {
+		m.ok(checkInvariants(m.copied.to))
 	}
 }
 
@@ -45,7 +43,7 @@ func (m *model) checkReads() {
 	}
 	var got []byte
 	for from := m.start; from < m.end; {
-		r, err := m.log.Read(from, int32(m.rng.IntN(500)), m.end, true)
+		r, err := m.log.Reader.Read(from, int32(m.rng.IntN(500)), m.end, true)
 		m.ok(err)
 		raw, err := r.AppendTo(nil)
 		r.Release()
@@ -67,7 +65,7 @@ func (m *model) checkReads() {
 	}
 	for range 20 {
 		from, upTo := m.start+m.rng.Int64N(m.end-m.start+1), m.start+m.rng.Int64N(m.end-m.start+1)
-		r, err := m.log.Read(from, 1, upTo, true)
+		r, err := m.log.Reader.Read(from, 1, upTo, true)
 		m.ok(err)
 		raw, err := r.AppendTo(nil)
 		m.ok(err)
@@ -104,7 +102,7 @@ func (m *model) checkTimes() {
 		if i := slices.IndexFunc(records, func(s stamped) bool { return s.ts >= ts && s.offset < upTo }); i >= 0 {
 			want = records[i]
 		}
-		offset, timestamp, _, err := m.log.OffsetForTimestamp(ts, upTo)
+		offset, timestamp, _, err := m.log.Reader.OffsetForTimestamp(ts, upTo)
 		m.ok(err)
 		if offset != want.offset || timestamp != want.ts {
 			m.fatalf("time %d below %d is found at %d (%d), want %d (%d)", ts, upTo, offset, timestamp, want.offset, want.ts)
@@ -116,7 +114,7 @@ func (m *model) checkTimes() {
 			want = r
 		}
 	}
-	offset, timestamp, _, err := m.log.MaxTimestampOffset()
+	offset, timestamp, _, err := m.log.Reader.MaxTimestampOffset()
 	m.ok(err)
 	// Records below the start offset count as long as their segment exists.
 	if timestamp < want.ts || timestamp == want.ts && offset > want.offset {
@@ -150,13 +148,13 @@ func (m *model) checkEpochs() {
 	if m.scarce {
 		// The log may know an epoch without batches, if the disk was full.
 		for _, b := range m.visible() {
-			if e := m.log.EpochAt(max(b.base, m.maxStart)); b.last >= m.maxStart && e != b.epoch {
-				m.fatalf("the batch at %d is of epoch %d and passes for one of %d: %v", b.base, b.epoch, e, m.log.epochs.entries)
+			if e := m.log.Metadata.EpochAt(max(b.base, m.maxStart)); b.last >= m.maxStart && e != b.epoch {
+				m.fatalf("the batch at %d is of epoch %d and passes for one of %d: %v", b.base, b.epoch, e, m.log.Metadata.epochs.entries)
 			}
 		}
 		return
 	}
-	if got := clip(m.log.epochs.entries, want[0].offset); !slices.Equal(got, want) {
+	if got := clip(m.log.Metadata.epochs.entries, want[0].offset); !slices.Equal(got, want) {
 		m.fatalf("leader epochs are %v, want %v", got, want)
 	}
 }
@@ -189,7 +187,7 @@ func (m *model) checkAborted() {
 	for range 5 {
 		from := m.start + m.rng.Int64N(m.end-m.start+1)
 		upper := from + m.rng.Int64N(m.end-from+1)
-		got, err := m.log.AbortedTransactions(from, upper)
+		got, err := m.log.Reader.AbortedTransactions(from, upper)
 		m.ok(err)
 		for i := range got {
 			got[i].LastStableOffset = 0
@@ -206,7 +204,7 @@ func (m *model) checkProducers() {
 		state.Append(b.raw)
 	}
 	got := map[int64]producerstate.Producer{}
-	for _, p := range m.log.Producers() {
+	for _, p := range m.log.Producers.All() {
 		got[p.ID] = p
 	}
 	for _, p := range state.Producers() {

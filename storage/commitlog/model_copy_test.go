@@ -36,14 +36,14 @@ func (c *modelCopy) open(clean bool) {
 	o.FS, o.Dir, o.Clean = c.mem, copyDir, clean
 	o.RecoveryPoint, o.StartOffset, o.HighWatermark = c.point, c.pointStart, c.pointHW
 	o.OnTruncate = func() error {
-		c.point, c.pointStart = min(c.point, c.to.RecoveryPoint()), min(c.pointStart, c.to.StartOffset())
+		c.point, c.pointStart = min(c.point, c.to.Flusher.RecoveryPoint()), min(c.pointStart, c.to.StartOffset())
 		return nil
 	}
 	to, err := Open(o)
 	c.ok(err)
 	c.to = to
 	c.t.Cleanup(to.Abandon)
-	c.point, c.pointStart = min(c.point, to.RecoveryPoint()), min(c.pointStart, to.StartOffset())
+	c.point, c.pointStart = min(c.point, to.Flusher.RecoveryPoint()), min(c.pointStart, to.StartOffset())
 	// Before anything is appended to the log: in a single broker the leader epoch stays the same after
 	// a power loss.
 	c.copy, err = c.log.BeginCopy(to)
@@ -58,26 +58,27 @@ func (c *modelCopy) step() {
 	_, done, err := c.copy.Next(int32(c.rng.IntN(400)))
 	c.ok(err)
 	if c.rng.IntN(4) == 0 {
-		c.ok(c.to.Sync(c.to.EndOffset()))
-		c.point, c.pointStart, c.pointHW = c.to.RecoveryPoint(), c.to.StartOffset(), c.to.HighWatermark()
+		c.ok(c.to.Flusher.Sync(c.to.EndOffset()))
+		c.point, c.pointStart, c.pointHW = c.to.Flusher.RecoveryPoint(), c.to.StartOffset(), c.to.HighWatermark()
 	}
 	if !done {
 		return
 	}
-	c.ok(c.to.Sync(c.to.EndOffset()))
-	c.ok(c.copy.Finish(noSettling))
+	c.ok(c.to.Flusher.Sync(c.to.EndOffset()))
+	c.ok(c.copy.Finish(noCommit))
 	c.note("replace the log by its copy")
+	c.ok(checkInvariants(c.to))
 	c.ok(c.log.Rename("/logs/t-0.old-delete"))
 	c.ok(c.to.Rename("/logs/t-0"))
 	c.ok(c.mem.SyncDir("/logs"))
-	c.ok(c.to.Sync(c.to.EndOffset()))
+	c.ok(c.to.Flusher.Sync(c.to.EndOffset()))
 	c.log.Abandon()
 	c.ok(c.mem.RemoveAll("/logs/t-0.old-delete"))
 	c.ok(c.mem.MkdirAll(copyDir, 0o755))
 	c.ok(c.mem.SyncDir("/logs"))
 	c.log = c.to
-	c.log.onTruncate = c.o.OnTruncate
-	c.model.point, c.model.pointStart, c.model.pointHW = c.log.RecoveryPoint(), c.log.StartOffset(), c.log.HighWatermark()
+	c.log.Metadata.onTruncate = c.o.OnTruncate
+	c.model.point, c.model.pointStart, c.model.pointHW = c.log.Flusher.RecoveryPoint(), c.log.StartOffset(), c.log.HighWatermark()
 	c.point, c.pointStart, c.pointHW = 0, 0, 0
 	c.check()
 	c.open(false)
@@ -90,7 +91,7 @@ func (c *modelCopy) leave(clean bool) {
 		return
 	case clean:
 		c.ok(c.to.Close(context.Background()))
-		c.point, c.pointStart, c.pointHW = c.to.RecoveryPoint(), c.to.StartOffset(), c.to.HighWatermark()
+		c.point, c.pointStart, c.pointHW = c.to.Flusher.RecoveryPoint(), c.to.StartOffset(), c.to.HighWatermark()
 	default:
 		c.to.Abandon()
 	}

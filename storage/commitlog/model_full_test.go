@@ -18,14 +18,14 @@ func TestModelOnFullDisk(t *testing.T) {
 		m := newModel(t, seed)
 		m.scarce = true
 		lowered := m.o.OnTruncate
-		m.log.onTruncate = func() error {
+		m.log.Metadata.onTruncate = func() error {
 			// A log that ends below its checkpointed start offset counts as lost.
 			if m.pointStart <= m.log.EndOffset() && m.rng.IntN(3) == 0 {
 				return vfs.ErrNoSpace
 			}
 			return lowered()
 		}
-		m.o.OnTruncate = m.log.onTruncate
+		m.o.OnTruncate = m.log.Metadata.onTruncate
 		for m.refused == 0 {
 			m.run(80)
 		}
@@ -53,7 +53,7 @@ func (m *model) makeRoom() {
 
 // noRoom reports whether err says that the disk is full. The log must still work then.
 func (m *model) noRoom(err error) bool {
-	if !m.scarce || !vfs.NoRoom(err) {
+	if !m.scarce || !vfs.IsNoSpace(err) {
 		return false
 	}
 	m.refused++
@@ -66,7 +66,7 @@ func (m *model) noRoom(err error) bool {
 
 // checkTakenBack checks that a failed append leaves nothing in the file.
 func (m *model) checkTakenBack() {
-	s := m.log.active()
+	s := m.log.segments.active()
 	info, err := m.mem.Stat(s.file.path())
 	m.ok(err)
 	if info.Size() != s.size.Load() && !m.o.Config.Preallocate {

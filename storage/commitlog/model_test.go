@@ -12,7 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/seeds"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // This test runs random operations on a log and on a model, which is only a list of batches. It
@@ -45,7 +45,7 @@ func eachSeed(t *testing.T, usual, short uint64, test func(t *testing.T, seed ui
 type model struct {
 	t     *testing.T
 	rng   *rand.Rand
-	mem   *vfs.Mem
+	mem   *vfstest.Mem
 	o     Options
 	log   *Log
 	steps []string
@@ -77,7 +77,7 @@ type modelBatch struct {
 
 func newModel(t *testing.T, seed uint64) *model {
 	m := &model{
-		t: t, rng: rand.New(rand.NewPCG(seed, 7)), mem: vfs.NewMem(), now: time.Now().UnixMilli(),
+		t: t, rng: rand.New(rand.NewPCG(seed, 7)), mem: vfstest.NewMem(), now: time.Now().UnixMilli(),
 		seq: map[int64]int32{}, open: map[int64]bool{},
 	}
 	must(t, m.mem.MkdirAll("/logs/t-0", 0o755))
@@ -93,7 +93,7 @@ func newModel(t *testing.T, seed uint64) *model {
 		m.o.Config.SegmentIndexBytes = 50
 	}
 	m.o.OnTruncate = func() error {
-		m.point, m.pointStart = min(m.point, m.log.RecoveryPoint()), min(m.pointStart, m.log.StartOffset())
+		m.point, m.pointStart = min(m.point, m.log.Flusher.RecoveryPoint()), min(m.pointStart, m.log.StartOffset())
 		return nil
 	}
 	m.openLog(false)
@@ -105,7 +105,7 @@ func (m *model) openLog(clean bool) {
 	o.FS, o.Clean = m.mem, clean
 	o.RecoveryPoint, o.StartOffset, o.HighWatermark = m.point, m.pointStart, m.pointHW
 	if clean {
-		o.RecoveryPoint, o.StartOffset, o.HighWatermark = m.log.RecoveryPoint(), m.start, m.hw
+		o.RecoveryPoint, o.StartOffset, o.HighWatermark = m.log.Flusher.RecoveryPoint(), m.start, m.hw
 	}
 	l, err := Open(o)
 	for m.noRoom(err) {
@@ -118,7 +118,7 @@ func (m *model) openLog(clean bool) {
 	m.log = l
 	m.t.Cleanup(l.Abandon)
 	if !clean { // as the store does before anything is appended
-		m.point, m.pointStart = min(m.point, l.RecoveryPoint()), min(m.pointStart, l.StartOffset())
+		m.point, m.pointStart = min(m.point, l.Flusher.RecoveryPoint()), min(m.pointStart, l.StartOffset())
 	}
 }
 
@@ -154,7 +154,7 @@ func (m *model) run(steps int) {
 			m.hw = m.log.SetHighWatermark(m.start + m.rng.Int64N(m.end-m.start+1))
 			m.note("hw %d", m.hw)
 		case n < 76:
-			m.point, m.pointStart, m.pointHW = m.log.RecoveryPoint(), m.log.StartOffset(), m.log.HighWatermark()
+			m.point, m.pointStart, m.pointHW = m.log.Flusher.RecoveryPoint(), m.log.StartOffset(), m.log.HighWatermark()
 			m.note("checkpoint %d %d %d", m.point, m.pointStart, m.pointHW)
 		case n < 80:
 			m.truncate()
@@ -286,31 +286,31 @@ func (m *model) appendAsFollower() {
 
 func (m *model) sync() {
 	upTo := m.start + m.rng.Int64N(m.end-m.start+2)
-	err := m.log.Sync(upTo)
+	err := m.log.Flusher.Sync(upTo)
 	m.note("sync %d", upTo)
 	if m.noRoom(err) {
 		return
 	}
 	m.ok(err)
-	if m.log.SyncedOffset() < min(upTo, m.end) {
-		m.fatalf("synced offset is %d after Sync(%d)", m.log.SyncedOffset(), upTo)
+	if m.log.Flusher.SyncedOffset() < min(upTo, m.end) {
+		m.fatalf("synced offset is %d after Sync(%d)", m.log.Flusher.SyncedOffset(), upTo)
 	}
 	m.synced = max(m.synced, min(upTo, m.end))
 }
 
 func (m *model) checkpoint() {
-	err := m.log.Checkpoint()
+	err := m.log.Flusher.Checkpoint()
 	m.note("checkpoint the log")
 	if m.noRoom(err) {
 		return
 	}
 	m.ok(err)
-	if m.log.SyncedOffset() != m.end || m.log.RecoveryPoint() != m.end || m.log.UncheckedBytes() != 0 {
-		m.fatalf("after a checkpoint at %d: synced %d, recovery point %d, %d bytes to check", m.end, m.log.SyncedOffset(), m.log.RecoveryPoint(), m.log.UncheckedBytes())
+	if m.log.Flusher.SyncedOffset() != m.end || m.log.Flusher.RecoveryPoint() != m.end || m.log.Flusher.UncheckedBytes() != 0 {
+		m.fatalf("after a checkpoint at %d: synced %d, recovery point %d, %d bytes to check", m.end, m.log.Flusher.SyncedOffset(), m.log.Flusher.RecoveryPoint(), m.log.Flusher.UncheckedBytes())
 	}
 	m.synced = m.end
 	if m.rng.IntN(2) == 0 { // the store's next pass
-		m.point, m.pointStart, m.pointHW = m.log.RecoveryPoint(), m.log.StartOffset(), m.log.HighWatermark()
+		m.point, m.pointStart, m.pointHW = m.log.Flusher.RecoveryPoint(), m.log.StartOffset(), m.log.HighWatermark()
 	}
 }
 
@@ -334,7 +334,7 @@ func (m *model) cut(offset int64) {
 // before.
 func (m *model) resume() {
 	clear(m.open)
-	for _, p := range m.log.Producers() {
+	for _, p := range m.log.Producers.All() {
 		m.seq[p.ID] = p.LastSequence() + 1
 		m.open[p.ID] = p.TxnFirstOffset >= 0
 	}
@@ -361,7 +361,7 @@ func (m *model) truncate() {
 	}
 	m.start = min(m.start, m.end)
 	m.synced = m.end // a truncated log is synced
-	m.synced = min(m.synced, m.log.SyncedOffset())
+	m.synced = min(m.synced, m.log.Flusher.SyncedOffset())
 }
 
 func (m *model) restart() {
@@ -374,27 +374,27 @@ func (m *model) restart() {
 	clear(m.seq)
 	clear(m.open)
 	// The store does this, too. Otherwise a crash may leave an empty log at offset 0.
-	err := m.log.Sync(offset)
+	err := m.log.Flusher.Sync(offset)
 	for m.noRoom(err) {
 		m.makeRoom()
-		err = m.log.Sync(offset)
+		err = m.log.Flusher.Sync(offset)
 	}
 	m.ok(err)
-	m.point, m.pointStart, m.pointHW = m.log.RecoveryPoint(), offset, offset
+	m.point, m.pointStart, m.pointHW = m.log.Flusher.RecoveryPoint(), offset, offset
 	m.ok(m.mem.SyncDir("/logs/t-0"))
 }
 
 func (m *model) retain() {
 	if m.rng.IntN(2) == 0 && m.hw > m.start {
 		m.start += m.rng.Int64N(m.hw - m.start + 1)
-		m.ok(m.log.AdvanceStartOffset(m.start))
+		m.ok(m.log.Retention.AdvanceStartOffset(m.start))
 		m.note("start %d", m.start)
 	}
 	cfg := *m.o.Config
 	cfg.RetentionBytes = int64(m.rng.IntN(6000))
 	m.log.SetConfig(&cfg)
 	size := m.log.Size()
-	n, err := m.log.DeleteExpired(time.UnixMilli(m.now))
+	n, err := m.log.Retention.DeleteExpired(time.UnixMilli(m.now))
 	m.log.SetConfig(m.o.Config)
 	if m.noRoom(err) {
 		return
@@ -410,7 +410,7 @@ func (m *model) retain() {
 	m.start = max(m.start, m.log.StartOffset())
 	m.maxStart = max(m.maxStart, m.start)
 	if m.rng.IntN(2) == 0 {
-		waiting, err := m.log.PurgeDeleted(time.Now().Add(time.Hour), false)
+		waiting, err := m.log.Retention.PurgeDeleted(time.Now().Add(time.Hour), false)
 		if err != nil || waiting > 0 {
 			m.fatalf("purge: %d wait, %v", waiting, err)
 		}
@@ -479,6 +479,6 @@ func (m *model) crash() {
 		}
 	}
 	m.start, m.hw = m.log.StartOffset(), m.log.HighWatermark()
-	m.synced = m.log.SyncedOffset()
+	m.synced = m.log.Flusher.SyncedOffset()
 	m.resume()
 }

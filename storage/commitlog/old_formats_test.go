@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // Files that Kafka 0.10.2.2 wrote; see ../testdata/README.md.
@@ -58,9 +59,9 @@ func oldOptions(fsys vfs.FS, topic string) Options {
 	return o
 }
 
-func openOld(t *testing.T, topic string, change func(o *Options, files map[string][]byte)) (*Log, *vfs.Mem, Options, map[string][]byte) {
+func openOld(t *testing.T, topic string, change func(o *Options, files map[string][]byte)) (*Log, *vfstest.Mem, Options, map[string][]byte) {
 	t.Helper()
-	mem, files := vfs.NewMem(), oldFiles(t, topic)
+	mem, files := vfstest.NewMem(), oldFiles(t, topic)
 	o := oldOptions(mem, topic)
 	if change != nil {
 		change(&o, files)
@@ -95,7 +96,7 @@ func checkOld(t testing.TB, l *Log, topic string, want []byte) {
 	var got []byte
 	next := int64(0)
 	for next < oldEnd {
-		r, err := l.Read(next, 1<<20, oldEnd, false)
+		r, err := l.Reader.Read(next, 1<<20, oldEnd, false)
 		must(t, err)
 		if got, err = r.AppendTo(got); err != nil {
 			t.Fatal(err)
@@ -134,7 +135,7 @@ func TestOldFormatsAreServed(t *testing.T) {
 		checkOld(t, l, topic, segmentsOf(files))
 		// Compressed messages are read as a whole, even from an offset inside.
 		for offset := int64(36); offset < oldEnd; offset++ {
-			r, err := l.Read(offset, 1, oldEnd, true)
+			r, err := l.Reader.Read(offset, 1, oldEnd, true)
 			must(t, err)
 			raw, err := r.AppendTo(nil)
 			must(t, err)
@@ -175,7 +176,7 @@ func TestOldFormatsAreRecovered(t *testing.T) {
 				t.Errorf("%s, %s: the append got offset %d, want %d", topic, name, info.FirstOffset, oldEnd)
 			}
 			l = reopen(t, l, o)
-			if e, ok := l.LatestEpoch(); l.EndOffset() != oldEnd+2 || e != 1 || !ok || l.EpochAt(oldEnd-1) != -1 {
+			if e, ok := l.Metadata.LatestEpoch(); l.EndOffset() != oldEnd+2 || e != 1 || !ok || l.Metadata.EpochAt(oldEnd-1) != -1 {
 				t.Errorf("%s, %s: the log ends at %d in epoch %d, want %d in epoch 1", topic, name, l.EndOffset(), e, oldEnd+2)
 			}
 		}
@@ -197,7 +198,7 @@ func checkOldTimes(t *testing.T, l *Log, name, topic string) {
 					want = j
 				}
 			}
-			offset, timestamp, epoch, err := l.OffsetForTimestamp(ts, oldEnd)
+			offset, timestamp, epoch, err := l.Reader.OffsetForTimestamp(ts, oldEnd)
 			must(t, err)
 			if offset != want || epoch != -1 {
 				t.Fatalf("%s: time %d is at %d, epoch %d; want %d", name, ts, offset, epoch, want)
@@ -214,7 +215,7 @@ func checkOldTimes(t *testing.T, l *Log, name, topic string) {
 			want--
 		}
 	}
-	if offset, _, _, err := l.MaxTimestampOffset(); err != nil || offset != want {
+	if offset, _, _, err := l.Reader.MaxTimestampOffset(); err != nil || offset != want {
 		t.Errorf("%s: the newest time is at %d, %v; want %d", name, offset, err, want)
 	}
 }
@@ -235,7 +236,7 @@ func TestOldFormatsByTime(t *testing.T) {
 			first = r
 			break
 		}
-		offset, ts, _, err := l.OffsetForTimestamp(record.Message(b).Timestamp(), oldEnd)
+		offset, ts, _, err := l.Reader.OffsetForTimestamp(record.Message(b).Timestamp(), oldEnd)
 		must(t, err)
 		if offset > first.Offset || ts != record.Message(b).Timestamp() {
 			t.Errorf("timestamp %d is at offset %d (%d), but its message begins at %d", record.Message(b).Timestamp(), offset, ts, first.Offset)
@@ -286,10 +287,10 @@ func TestOldFormatsExpire(t *testing.T) {
 		cfg := *o.Config
 		cfg.Delete, cfg.RetentionMS, cfg.RetentionBytes = true, time.Minute.Milliseconds(), -1
 		l.SetConfig(&cfg)
-		if n, err := l.DeleteExpired(times.before); n != 0 || err != nil {
+		if n, err := l.Retention.DeleteExpired(times.before); n != 0 || err != nil {
 			t.Errorf("%s: retention deleted %d segments too early, error %v", topic, n, err)
 		}
-		if n, err := l.DeleteExpired(times.after); n < 2 || err != nil || l.StartOffset() != oldEnd {
+		if n, err := l.Retention.DeleteExpired(times.after); n < 2 || err != nil || l.StartOffset() != oldEnd {
 			t.Errorf("%s: retention deleted %d segments, the log starts at %d, error %v; want at least 2 and %d", topic, n, l.StartOffset(), err, oldEnd)
 		}
 	}
@@ -298,7 +299,7 @@ func TestOldFormatsExpire(t *testing.T) {
 // After a follower has received messages of old formats, it cannot use leader epochs to find
 // diverging records, as with Kafka.
 func TestOldFormatsClearEpochs(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := testOptions(mem)
 	l := mustOpen(t, o)
 	appendTo(t, l, batchOf(t, 1, 1), 3)
@@ -315,15 +316,15 @@ func TestOldFormatsClearEpochs(t *testing.T) {
 	if _, err := l.AppendAsFollower(message, 3); err != nil {
 		t.Fatal(err)
 	}
-	if e, ok := l.LatestEpoch(); ok {
+	if e, ok := l.Metadata.LatestEpoch(); ok {
 		t.Errorf("latest epoch %d, want none", e)
 	}
 	l = reopen(t, l, o)
-	if e, ok := l.LatestEpoch(); ok {
+	if e, ok := l.Metadata.LatestEpoch(); ok {
 		t.Errorf("latest epoch %d after reopening, want none", e)
 	}
 	appendTo(t, l, batchOf(t, 1, 1), 4)
-	if l.EpochAt(1) != -1 || l.EpochAt(2) != 4 {
-		t.Errorf("the offsets 1 and 2 have epochs %d and %d, want -1 and 4", l.EpochAt(1), l.EpochAt(2))
+	if l.Metadata.EpochAt(1) != -1 || l.Metadata.EpochAt(2) != 4 {
+		t.Errorf("the offsets 1 and 2 have epochs %d and %d, want -1 and 4", l.Metadata.EpochAt(1), l.Metadata.EpochAt(2))
 	}
 }

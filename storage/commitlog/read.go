@@ -3,73 +3,21 @@ package commitlog
 import (
 	"errors"
 	"fmt"
-	"io"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// Range is a sequence of batches in one segment's file. The read's byte limit may cut off the
-// last one. The file stays open and readable until Release, whatever happens to the log. The
-// zero value is an empty range.
-//
-// Only one goroutine at a time may use a Range.
-type Range struct {
-	File vfs.File // nil if the range is empty
-	Pos  int64    // position in File
-	Len  int
-	// BaseOffset is the base offset of the first batch. It may be lower than the requested
-	// offset.
-	BaseOffset int64
+// Reader is the part of a log that finds batches by offset and by timestamp. It does not make
+// appends wait.
+type Reader struct {
+	mu       *appenderMutex // only to wait for the end of an append, see MaxTimestampOffset
+	status   *status
+	offsets  *logOffsets
+	segments *segmentList
 
-	segment *segment
-	first   int64 // size of the first batch
-}
-
-// ReadAt reads from the range. off counts from its beginning.
-func (r *Range) ReadAt(p []byte, off int64) (int, error) {
-	if off < 0 || off >= int64(r.Len) {
-		return 0, io.EOF
-	}
-	short := int64(len(p)) > int64(r.Len)-off
-	if short {
-		p = p[:int64(r.Len)-off]
-	}
-	n, err := r.File.ReadAt(p, r.Pos+off)
-	if n == len(p) {
-		err = nil
-		if short {
-			err = io.EOF
-		}
-	} else if errors.Is(err, io.EOF) {
-		err = io.ErrUnexpectedEOF // the log was truncated meanwhile
-	}
-	return n, err
-}
-
-// AppendTo appends the range's bytes to dst.
-func (r *Range) AppendTo(dst []byte) ([]byte, error) {
-	if r.Len == 0 {
-		return dst, nil
-	}
-	n := len(dst)
-	dst = slices.Grow(dst, r.Len)[:n+r.Len]
-	if err := readFull(r.File, dst[n:], r.Pos); err != nil {
-		return dst[:n], err
-	}
-	return dst, nil
-}
-
-// Release releases the file. It may be called more than once, but copies of a Range count as
-// the same Range.
-func (r *Range) Release() {
-	if r.File != nil {
-		r.segment.file.release()
-		r.File, r.Len = nil, 0
-	}
+	tail tail
 }
 
 // Read returns batches in order. It begins with the batch that contains from, or the next one
@@ -81,25 +29,25 @@ func (r *Range) Release() {
 //
 // Errors wrap kerr.OffsetOutOfRange if from is not between StartOffset and EndOffset, otherwise
 // kerr.KafkaStorageError.
-func (l *Log) Read(from int64, maxBytes int32, upTo int64, minOne bool) (Range, error) {
-	end, start := l.end.Load(), l.start.Load()
+func (rd *Reader) Read(from int64, maxBytes int32, upTo int64, minOne bool) (Range, error) {
+	end, start := rd.offsets.end.Load(), rd.offsets.start.Load()
 	if from < start || from > end {
-		return Range{}, fmt.Errorf("read of %s at %d, but the log has offsets %d to %d: %w", l.partition, from, start, end, kerr.OffsetOutOfRange)
+		return Range{}, fmt.Errorf("read of %s at %d, but the log has offsets %d to %d: %w", rd.status.partition, from, start, end, kerr.OffsetOutOfRange)
 	}
 	upTo = min(upTo, end)
 	if from >= upTo {
 		return Range{}, nil
 	}
 	for {
-		list := l.segments.Load()
-		r, err := l.read(*list, from, maxBytes, upTo, minOne)
+		list := rd.segments.current.Load()
+		r, err := rd.read(*list, from, maxBytes, upTo, minOne)
 		switch {
 		case err == nil:
 			return r, nil
-		case errors.Is(err, errRemoved), from < l.start.Load(), upTo > l.end.Load():
-			return Range{}, fmt.Errorf("read of %s at %d, but retention or truncation has removed offsets meanwhile: %w", l.partition, from, kerr.OffsetOutOfRange)
-		case l.segments.Load() == list:
-			return Range{}, storageError("read", l.partition, err)
+		case errors.Is(err, errRemoved), from < rd.offsets.start.Load(), upTo > rd.offsets.end.Load():
+			return Range{}, fmt.Errorf("read of %s at %d, but retention or truncation has removed offsets meanwhile: %w", rd.status.partition, from, kerr.OffsetOutOfRange)
+		case rd.segments.current.Load() == list:
+			return Range{}, rd.status.storageError("read", err)
 		}
 		// Compaction has replaced these segments, so try again.
 	}
@@ -117,18 +65,18 @@ func segmentOf(list []*segment, offset int64) (int, error) {
 	return floor(list, offset), nil
 }
 
-func (l *Log) read(list []*segment, from int64, maxBytes int32, upTo int64, minOne bool) (Range, error) {
+func (rd *Reader) read(list []*segment, from int64, maxBytes int32, upTo int64, minOne bool) (Range, error) {
 	i, err := segmentOf(list, from)
 	if err != nil {
 		return Range{}, err
 	}
 	for ; i < len(list) && list[i].base < upTo; i++ {
 		s := list[i]
-		limit, err := l.sizeBelow(list, i, upTo)
+		limit, err := rd.sizeBelow(list, i, upTo)
 		if err != nil {
 			return Range{}, err
 		}
-		first, err := l.locate(s, from, limit)
+		first, err := rd.locate(s, from, limit)
 		if err != nil {
 			return Range{}, err
 		}
@@ -183,8 +131,8 @@ func (s *segment) withoutPartialBatch(first batchLocation, n int64) (int64, erro
 
 // locate finds the first batch of a segment whose last offset is ≥ offset. If there is none
 // before limit, the returned position is ≥ limit.
-func (l *Log) locate(s *segment, offset, limit int64) (batchLocation, error) {
-	if p, known := l.tail.find(s, offset); known {
+func (rd *Reader) locate(s *segment, offset, limit int64) (batchLocation, error) {
+	if p, known := rd.tail.find(s, offset); known {
 		return p, nil
 	}
 	if p, known := s.rangeEnds.find(offset); known {
@@ -198,12 +146,12 @@ func (l *Log) locate(s *segment, offset, limit int64) (batchLocation, error) {
 }
 
 // sizeBelow returns the size of the part of a segment whose batches are completely below upTo.
-func (l *Log) sizeBelow(list []*segment, i int, upTo int64) (int64, error) {
+func (rd *Reader) sizeBelow(list []*segment, i int, upTo int64) (int64, error) {
 	s := list[i]
 	if i+1 < len(list) && list[i+1].base <= upTo {
 		return s.size.Load(), nil
 	}
-	p, err := l.locate(s, upTo, s.size.Load())
+	p, err := rd.locate(s, upTo, s.size.Load())
 	return p.position, err
 }
 
@@ -211,30 +159,30 @@ func (l *Log) sizeBelow(list []*segment, i int, upTo int64) (int64, error) {
 // cleaner). A range never begins with such a batch if records follow below upTo, because some
 // clients do not get past a response without records. Followers need these batches, and use
 // Read.
-func (l *Log) ReadRecords(from int64, maxBytes int32, upTo int64, minOne bool) (Range, error) {
-	r, err := l.Read(from, maxBytes, upTo, minOne)
+func (rd *Reader) ReadRecords(from int64, maxBytes int32, upTo int64, minOne bool) (Range, error) {
+	r, err := rd.Read(from, maxBytes, upTo, minOne)
 	if err != nil || r.first != record.HeaderSize {
 		return r, err
 	}
-	next, found, err := l.nextRecords(from, min(upTo, l.end.Load()))
+	next, found, err := rd.nextRecords(from, min(upTo, rd.offsets.end.Load()))
 	if err != nil {
 		r.Release()
-		if start := l.start.Load(); from < start || errors.Is(err, errRemoved) {
-			return Range{}, fmt.Errorf("read of %s at %d, but the log now starts at %d: %w", l.partition, from, start, kerr.OffsetOutOfRange)
+		if start := rd.offsets.start.Load(); from < start || errors.Is(err, errRemoved) {
+			return Range{}, fmt.Errorf("read of %s at %d, but the log now starts at %d: %w", rd.status.partition, from, start, kerr.OffsetOutOfRange)
 		}
-		return Range{}, storageError("read", l.partition, err)
+		return Range{}, rd.status.storageError("read", err)
 	}
 	if !found || next <= r.BaseOffset {
 		return r, nil
 	}
 	r.Release()
-	return l.Read(next, maxBytes, upTo, minOne)
+	return rd.Read(next, maxBytes, upTo, minOne)
 }
 
 // nextRecords returns the base offset of the first batch with records whose last offset is ≥
 // from and below upTo.
-func (l *Log) nextRecords(from, upTo int64) (base int64, found bool, err error) {
-	err = l.retryIfReplaced(func(list []*segment) error {
+func (rd *Reader) nextRecords(from, upTo int64) (base int64, found bool, err error) {
+	err = rd.segments.retryIfReplaced(func(list []*segment) error {
 		i, err := segmentOf(list, from)
 		if err != nil {
 			return err
@@ -268,26 +216,22 @@ func (s *segment) findRecords(offset int64) (h header, found bool, err error) {
 
 // UpperBound returns an offset that is above every record of the range, but not much. A
 // transaction that begins there or later does not affect the range.
-func (l *Log) UpperBound(r Range) int64 {
-	end := l.end.Load()
+func (rd *Reader) UpperBound(r Range) int64 {
+	end := rd.offsets.end.Load()
 	if r.segment == nil {
 		return end
 	}
 	if offset, ok, err := r.segment.offsets.offsetAtOrAfter(r.Pos + int64(r.Len)); err == nil && ok {
 		return offset
 	}
-	list := l.list()
-	if i := floor(list, r.segment.base) + 1; i < len(list) {
-		return list[i].base
-	}
-	return end
+	return rd.segments.nextBase(r.segment, end)
 }
 
 // AbortedTransactions returns the aborted transactions that overlap the offsets from
 // (inclusive) to upper (exclusive), in the order of their markers.
-func (l *Log) AbortedTransactions(from, upper int64) ([]AbortedTxn, error) {
+func (rd *Reader) AbortedTransactions(from, upper int64) ([]AbortedTxn, error) {
 	var txns []AbortedTxn
-	err := l.retryIfReplaced(func(list []*segment) error {
+	err := rd.segments.retryIfReplaced(func(list []*segment) error {
 		txns = txns[:0]
 		for i := max(0, floor(list, from)); i < len(list); i++ {
 			var done bool
@@ -299,21 +243,7 @@ func (l *Log) AbortedTransactions(from, upper int64) ([]AbortedTxn, error) {
 		return nil
 	})
 	if err != nil {
-		return nil, storageError("reading aborted transactions", l.partition, err)
+		return nil, rd.status.storageError("reading aborted transactions", err)
 	}
 	return txns, nil
-}
-
-// retryIfReplaced calls in with the segments. If that fails and the list of segments has
-// changed meanwhile, it tries again with the new list. The files of segments that retention,
-// truncation or compaction has removed are closed or deleted, so errors about them are no
-// failures.
-func (l *Log) retryIfReplaced(in func(list []*segment) error) error {
-	for {
-		list := l.segments.Load()
-		err := in(*list)
-		if err == nil || l.segments.Load() == list {
-			return err
-		}
-	}
 }

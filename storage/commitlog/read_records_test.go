@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // emptied returns a batch of n records after compaction has removed all of them.
@@ -27,18 +27,18 @@ func appendFollowing(t testing.TB, l *Log, batches ...record.Batch) {
 // A consumer never gets a range that begins with an emptied batch while records follow in this
 // or a later segment. Followers get every batch.
 func TestReadRecordsLeavesOutEmptyBatches(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	l := mustOpen(t, o)
 	full := func() record.Batch { return batchOf(t, 2, 1700000000000) }
 	appendFollowing(t, l, full(), emptied(t, 2), emptied(t, 3), full(), emptied(t, 1)) // 0, 2, 4, 7, 9
 	for range 2 {
 		l.mu.Lock()
-		must(t, l.roll(l.end.Load()))
+		must(t, l.appender.roll(l.offsets.end.Load()))
 		l.mu.Unlock()
 		appendFollowing(t, l, emptied(t, 5)) // 10, 15
 	}
 	l.mu.Lock()
-	must(t, l.roll(l.end.Load()))
+	must(t, l.appender.roll(l.offsets.end.Load()))
 	l.mu.Unlock()
 	appendFollowing(t, l, full(), emptied(t, 1)) // 20, 22
 	size := int32(len(full()))
@@ -64,9 +64,9 @@ func TestReadRecordsLeavesOutEmptyBatches(t *testing.T) {
 		{22, 23, 1 << 20, true, 22, 22},
 	} {
 		for reader, want := range map[string]int64{"follower": tt.follower, "consumer": tt.consumer} {
-			read := l.Read
+			read := l.Reader.Read
 			if reader == "consumer" {
-				read = l.ReadRecords
+				read = l.Reader.ReadRecords
 			}
 			r, err := read(tt.from, tt.maxBytes, tt.upTo, tt.minOne)
 			must(t, err)

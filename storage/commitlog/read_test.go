@@ -3,13 +3,13 @@ package commitlog
 import (
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // With large batches the byte limit does not cut off the last one.
 func TestReadOfLargeBatches(t *testing.T) {
 	small, large := len(batchOfSize(t, 1<<10)), len(batchOfSize(t, 40<<10))
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	o.Config.SegmentBytes = 1 << 30
 	l := mustOpen(t, o)
 	sizes := []int{40 << 10, 40 << 10, 40 << 10, 1 << 10, 1 << 10, 40 << 10, 40 << 10, 1 << 10}
@@ -31,7 +31,7 @@ func TestReadOfLargeBatches(t *testing.T) {
 		{3, large, large, "no look is taken where the first one is small"},
 		{5, 1 << 20, 2*large + small, "all is less than the limit"},
 	} {
-		r, err := l.Read(c.from, int32(c.limit), l.EndOffset(), true)
+		r, err := l.Reader.Read(c.from, int32(c.limit), l.EndOffset(), true)
 		must(t, err)
 		if r.Len != c.len {
 			t.Errorf("from %d, at most %d bytes: %d, want %d: %s", c.from, c.limit, r.Len, c.len, c.why)
@@ -43,7 +43,7 @@ func TestReadOfLargeBatches(t *testing.T) {
 // A read that continues where the last one ended needs no second look-up in the index and the
 // log.
 func TestReadContinuesAtRangeEnd(t *testing.T) {
-	faults := vfs.NewFaults(vfs.NewMem())
+	faults := vfstest.NewFaults(vfstest.NewMem())
 	o := testOptions(faults)
 	o.Config.SegmentBytes = 1 << 30
 	l := mustOpen(t, o)
@@ -53,7 +53,7 @@ func TestReadContinuesAtRangeEnd(t *testing.T) {
 	}
 	looks := func(from int64) int64 {
 		before := faults.Calls()
-		r, err := l.Read(from, int32(2*large+100), l.EndOffset(), true)
+		r, err := l.Reader.Read(from, int32(2*large+100), l.EndOffset(), true)
 		must(t, err)
 		defer r.Release()
 		if r.BaseOffset != from || r.Len != 2*large {
@@ -71,16 +71,16 @@ func TestReadContinuesAtRangeEnd(t *testing.T) {
 
 // A remembered location is removed together with its batch.
 func TestRangeEndIsForgottenOnTruncation(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	o.Config.SegmentBytes = 1 << 30
 	l := mustOpen(t, o)
 	for range 3 {
 		appendTo(t, l, batchOfSize(t, 40<<10), 0)
 	}
-	r, err := l.Read(0, 45<<10, l.EndOffset(), true)
+	r, err := l.Reader.Read(0, 45<<10, l.EndOffset(), true)
 	must(t, err)
 	r.Release()
-	if _, known := l.active().rangeEnds.find(1); !known {
+	if _, known := l.segments.active().rangeEnds.find(1); !known {
 		t.Fatal("the end of the last range is not remembered")
 	}
 	must(t, l.TruncateTo(1))
@@ -88,7 +88,7 @@ func TestRangeEndIsForgottenOnTruncation(t *testing.T) {
 		appendTo(t, l, batchOfSize(t, 1<<10), 0)
 	}
 	small := len(batchOfSize(t, 1<<10))
-	r, err = l.Read(1, int32(3*small), l.EndOffset(), false)
+	r, err = l.Reader.Read(1, int32(3*small), l.EndOffset(), false)
 	must(t, err)
 	if r.BaseOffset != 1 || r.Len != 3*small {
 		t.Errorf("%d bytes from %d on, want %d from 1 on", r.Len, r.BaseOffset, 3*small)

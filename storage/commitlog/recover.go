@@ -11,35 +11,51 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// recoverSegments recovers the segments in due and finds the end of the log.
+// recovery checks the segments that a crash may have damaged, and finds the end of the log. It
+// runs once, while the log is loaded.
+type recovery struct {
+	status    *status
+	dir       *logDir
+	offsets   *logOffsets
+	segments  *segmentList
+	metadata  *Metadata
+	producers *Producers
+	deleted   *deletedFiles
+
+	options Options
+	due     map[int64]bool // see loader; run adds the last segment if it finds it damaged
+}
+
+// run recovers the segments in due and finds the end of the log.
 //
 // Afterwards every byte from the recovery point on belongs to a batch with the right checksum,
 // offsets ascend, and the indexes match the batches. Nothing that was durable below the
 // recovery point is lost.
-func (l *Log) recoverSegments(o Options, due map[int64]bool) error {
-	all := l.list()
+func (rc *recovery) run() error {
+	o, due := rc.options, rc.due
+	all := rc.segments.list()
 	unsynced, point, trusted := len(all), int64(0), int64(math.MaxInt64)
 	if !o.Clean {
 		unsynced, point, trusted = max(0, floor(all, o.RecoveryPoint)), o.RecoveryPoint, o.RecoveryPoint
 	}
 	for i, s := range all {
-		if i > unsynced && l.hasGapBefore(s, o) {
-			return l.removeFrom(all, i)
+		if i > unsynced && rc.hasGapBefore(s) {
+			return rc.removeFrom(all, i)
 		}
-		if useless, ok := due[s.base]; ok {
-			if useless {
+		if unusable, ok := due[s.base]; ok {
+			if unusable {
 				point = s.base // rebuild its indexes from there
 			}
-			l.publish(all[:i+1])
-			cut, err := l.recoverSegment(s, point, trusted)
+			rc.segments.publish(all[:i+1])
+			cut, err := rc.recoverSegment(s, point, trusted)
 			if err != nil {
 				return err
 			}
 			if cut && i >= unsynced {
-				return l.removeFrom(all, i+1)
+				return rc.removeFrom(all, i+1)
 			}
 			if i+1 < len(all) {
-				if err := l.restoreSnapshot(all[i+1].base); err != nil {
+				if err := rc.producers.restoreSnapshot(all[i+1].base); err != nil {
 					return err
 				}
 			}
@@ -49,18 +65,18 @@ func (l *Log) recoverSegments(o Options, due map[int64]bool) error {
 			continue // it is sealed and trusted
 		}
 		s.sealed = false
-		whole, err := l.findEnd(s)
+		whole, err := rc.findEnd(s)
 		if err != nil {
 			return err
 		}
 		if !whole {
 			due[s.base] = true // the stop was not as clean as its marker says
-			if _, err := l.recoverSegment(s, s.base, trusted); err != nil {
+			if _, err := rc.recoverSegment(s, s.base, trusted); err != nil {
 				return err
 			}
 		}
 	}
-	l.publish(all)
+	rc.segments.publish(all)
 	if n := len(all); n > 0 {
 		all[n-1].sealed = false
 	}
@@ -71,24 +87,24 @@ func (l *Log) recoverSegments(o Options, due map[int64]bool) error {
 // end offset of the previous segment. In a compacted topic gaps are normal, but there a segment
 // is durable before the next one is created. When a topic is no longer compacted, its gaps stay
 // below the cleaned offset.
-func (l *Log) hasGapBefore(s *segment, o Options) bool {
-	end := l.end.Load()
+func (rc *recovery) hasGapBefore(s *segment) bool {
+	o, end := rc.options, rc.offsets.end.Load()
 	if s.base == end || s.base > end && (o.Config.Compact || s.base <= o.CleanedOffset) {
 		return false
 	}
-	l.logger().Warn("truncating the log at a gap between segments", "file", s.file.path(), "offset", end, "bytes", s.size.Load())
+	rc.status.logger().Warn("truncating the log at a gap between segments", "file", s.file.path(), "offset", end, "bytes", s.size.Load())
 	return true
 }
 
 // removeFrom removes the segments from index i on.
-func (l *Log) removeFrom(list []*segment, i int) error {
+func (rc *recovery) removeFrom(list []*segment, i int) error {
 	for _, s := range list[i:] {
-		l.logger().Warn("removing a segment after the end of the log", "file", s.file.path(), "bytes", s.size.Load())
+		rc.status.logger().Warn("removing a segment after the end of the log", "file", s.file.path(), "bytes", s.size.Load())
 	}
-	if err := l.dropAll(slices.Backward(list[i:])); err != nil {
+	if err := rc.deleted.dropAll(slices.Backward(list[i:])); err != nil {
 		return err
 	}
-	l.publish(list[:i:i])
+	rc.segments.publish(list[:i:i])
 	if i > 0 {
 		list[i-1].sealed = false
 	}
@@ -97,10 +113,10 @@ func (l *Log) removeFrom(list []*segment, i int) error {
 
 // findEnd finds the log's end in the last segment, starting from its index. whole is false if
 // the file does not end with a complete batch.
-func (l *Log) findEnd(s *segment) (whole bool, err error) {
+func (rc *recovery) findEnd(s *segment) (whole bool, err error) {
 	size := s.size.Load()
 	if size == 0 {
-		l.end.Store(s.base)
+		rc.offsets.end.Store(s.base)
 		return true, nil
 	}
 	_, from, err := s.offsets.lookup(math.MaxInt64)
@@ -112,7 +128,7 @@ func (l *Log) findEnd(s *segment) (whole bool, err error) {
 	if errors.Is(err, kerr.CorruptMessage) {
 		return false, nil
 	}
-	l.end.Store(end)
+	rc.offsets.end.Store(end)
 	return position == size, err
 }
 
@@ -120,25 +136,25 @@ func (l *Log) findEnd(s *segment) (whole bool, err error) {
 // before the first damaged one, and updates its indexes. It moves the log's end offset to the
 // segment's end, and updates the producers' state. The next recovery will trust the indexes
 // below the offset trusted.
-func (l *Log) recoverSegment(s *segment, point, trusted int64) (cut bool, err error) {
-	l.dirChanged = true
-	from, err := l.resume(s, point, trusted)
+func (rc *recovery) recoverSegment(s *segment, point, trusted int64) (cut bool, err error) {
+	rc.dir.changed = true
+	from, err := rc.resume(s, point, trusted)
 	if err != nil {
 		return false, err
 	}
-	if at := l.end.Load(); l.producers.EndOffset() != at || at == 0 {
-		if err := l.rebuildProducers(at); err != nil {
+	if at := rc.offsets.end.Load(); rc.producers.state.EndOffset() != at || at == 0 {
+		if err := rc.producers.rebuild(at); err != nil {
 			return false, err
 		}
 	}
 	size := s.size.Load()
-	valid, why, err := l.replay(s, from, size)
+	valid, why, err := rc.replay(s, from, size)
 	if err != nil {
 		return false, err
 	}
 	if valid < size {
 		cut = true
-		l.logger().Warn("truncating the damaged end of a log", "file", s.file.path(), "offset", l.end.Load(), "position", valid, "bytes", size-valid, "reason", why)
+		rc.status.logger().Warn("truncating the damaged end of a log", "file", s.file.path(), "offset", rc.offsets.end.Load(), "position", valid, "bytes", size-valid, "reason", why)
 		// Make it durable, or the damaged part could reappear behind new data.
 		if err := errors.Join(s.file.truncate(valid), s.file.sync()); err != nil {
 			return false, err
@@ -154,7 +170,7 @@ func (l *Log) recoverSegment(s *segment, point, trusted int64) (cut bool, err er
 		if err := s.syncOtherIndexes(); err != nil {
 			return cut, err
 		}
-		if err := l.dir.fs.SyncDir(l.dir.join("")); err != nil {
+		if err := rc.dir.fs.SyncDir(rc.dir.join("")); err != nil {
 			return cut, err
 		}
 	}
@@ -163,13 +179,13 @@ func (l *Log) recoverSegment(s *segment, point, trusted int64) (cut bool, err er
 
 // replay reads a segment from a position on and repeats what the append of its batches did. It
 // returns the size of the valid part, and why it ends there.
-func (l *Log) replay(s *segment, from, size int64) (valid int64, why, err error) {
+func (rc *recovery) replay(s *segment, from, size int64) (valid int64, why, err error) {
 	file, err := s.file.acquire()
 	if err != nil {
 		return 0, nil, err
 	}
 	defer s.file.release()
-	last := l.end.Load() - 1
+	last := rc.offsets.end.Load() - 1
 	in := batchReader{read: func(p []byte, off int64) error { return readFull(file, p, off) }, pos: from, end: size, chunk: recoveryBuffer}
 	for {
 		h, b, err := in.next()
@@ -185,11 +201,11 @@ func (l *Log) replay(s *segment, from, size int64) (valid int64, why, err error)
 		if why := checkCRC(b); why != nil {
 			return h.position, why, nil
 		}
-		if err := l.updateRecoveredState(s, h, b); err != nil {
+		if err := rc.updateRecoveredState(s, h, b); err != nil {
 			return 0, nil, err
 		}
 		last = h.last
-		l.end.Store(h.next())
+		rc.offsets.end.Store(h.next())
 	}
 }
 
@@ -201,17 +217,17 @@ func checkOffsets(base, last int64, h header) error {
 	return nil
 }
 
-func (l *Log) updateRecoveredState(s *segment, h header, b []byte) error {
-	if err := s.addToIndexes(h, l.Config().IndexIntervalBytes); err != nil {
+func (rc *recovery) updateRecoveredState(s *segment, h header, b []byte) error {
+	if err := s.addToIndexes(h, rc.options.Config.IndexIntervalBytes); err != nil {
 		return err
 	}
 	if h.magic < 2 {
 		return nil
 	}
-	if err := l.epochsChanged(l.epochs.assign(h.epoch, h.base, false)); err != nil {
+	if err := rc.metadata.epochsChanged(rc.metadata.epochs.assign(h.epoch, h.base, false)); err != nil {
 		return err
 	}
-	if ended := l.producers.Append(b); ended != nil && ended.Aborted {
+	if ended := rc.producers.state.Append(b); ended != nil && ended.Aborted {
 		return s.txns.add(ended)
 	}
 	return nil
@@ -219,56 +235,3 @@ func (l *Log) updateRecoveredState(s *segment, h header, b []byte) error {
 
 // recoveryBuffer is how much of a segment is read at once, unless a batch is larger.
 const recoveryBuffer = 1 << 20
-
-// batchReader reads whole batches one after the other.
-type batchReader struct {
-	read     func(p []byte, off int64) error
-	pos, end int64
-	chunk    int64 // bytes to read at once
-	buf      []byte
-	have     []byte // the part of buf with the bytes from pos on
-}
-
-// next returns the next batch, or nil at the end. h.position is the position where it begins.
-// The bytes are valid until the next call. Errors wrap kerr.CorruptMessage or
-// record.ErrTruncated if there is no complete batch.
-func (r *batchReader) next() (h header, b []byte, err error) {
-	need := int64(record.HeaderSize)
-	for {
-		left := r.end - r.pos
-		if left == 0 {
-			return header{position: r.pos}, nil, nil
-		}
-		h, b, rest, err := splitBatch(r.have)
-		if err == nil {
-			h.position = r.pos
-			r.pos += h.size
-			r.have = rest
-			return h, b, nil
-		}
-		if !errors.Is(err, record.ErrTruncated) {
-			return header{position: r.pos}, nil, err
-		}
-		if int64(len(r.have)) == left || h.size > left {
-			return header{position: r.pos}, nil, err
-		}
-		need = max(need, h.size, min(left, r.chunk))
-		if err := r.fill(min(left, need)); err != nil {
-			return header{position: r.pos}, nil, err
-		}
-	}
-}
-
-// fill makes sure that have contains n bytes.
-func (r *batchReader) fill(n int64) error {
-	if int64(cap(r.buf)) < n {
-		r.buf = make([]byte, n)
-	}
-	r.buf = r.buf[:n]
-	kept := copy(r.buf, r.have)
-	if err := r.read(r.buf[kept:], r.pos+int64(kept)); err != nil {
-		return err
-	}
-	r.have = r.buf
-	return nil
-}

@@ -16,11 +16,12 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/race"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // tailLog returns a log with a few batches in one segment.
 func tailLog(t testing.TB) (o Options, file string, batches []record.Batch) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o = testOptions(mem)
 	o.Config.SegmentBytes = 1 << 20
 	o.Config.IndexIntervalBytes = 0
@@ -30,7 +31,7 @@ func tailLog(t testing.TB) (o Options, file string, batches []record.Batch) {
 		appendTo(t, l, b, int32(i/2))
 		batches = append(batches, bytes.Clone(b))
 	}
-	must(t, l.SetTopicID([16]byte{1, 2, 3}))
+	must(t, l.Metadata.SetTopicID([16]byte{1, 2, 3}))
 	l.Abandon()
 	return o, filepath.Join(o.Dir, "00000000000000000000.log"), batches
 }
@@ -47,7 +48,7 @@ func contentOf(t testing.TB, l *Log) []byte {
 	t.Helper()
 	var all []byte
 	for from := l.StartOffset(); from < l.EndOffset(); {
-		r, err := l.Read(from, 1<<20, l.EndOffset(), true)
+		r, err := l.Reader.Read(from, 1<<20, l.EndOffset(), true)
 		must(t, err)
 		if r.Len == 0 {
 			break
@@ -67,7 +68,7 @@ func contentOf(t testing.TB, l *Log) []byte {
 
 func TestTailCutAtEveryByte(t *testing.T) {
 	o, file, batches := tailLog(t)
-	base := o.FS.(*vfs.Mem)
+	base := o.FS.(*vfstest.Mem)
 	whole := bytes.Join(toSlices(batches), nil)
 	for cut := 0; cut <= len(whole); cut++ {
 		mem := base.Kill()
@@ -113,7 +114,7 @@ func toSlices(batches []record.Batch) (out [][]byte) {
 // After a flipped bit in a checksummed part or in a size, the log is truncated there.
 func TestFlippedBits(t *testing.T) {
 	o, file, batches := tailLog(t)
-	base := o.FS.(*vfs.Mem)
+	base := o.FS.(*vfstest.Mem)
 	whole := bytes.Join(toSlices(batches), nil)
 	start := 0
 	for _, b := range batches {
@@ -141,7 +142,7 @@ func TestFlippedBits(t *testing.T) {
 // Interrupted replacements by compaction are finished or undone.
 func TestInterruptedReplacement(t *testing.T) {
 	o, _, batches := tailLog(t)
-	base := o.FS.(*vfs.Mem)
+	base := o.FS.(*vfstest.Mem)
 	// A segment without the third batch, as after compaction.
 	compacted := bytes.Join(append(toSlices(batches[:2]), toSlices(batches[3:])...), nil)
 	name := func(base int64, suffix string) string { return filepath.Join(o.Dir, fileName(base, suffix)) }
@@ -177,26 +178,26 @@ func TestCleanLogWithDamage(t *testing.T) {
 	o, file, batches := tailLog(t)
 	l := mustOpen(t, o)
 	must(t, l.Close(context.Background()))
-	base := o.FS.(*vfs.Mem)
+	base := o.FS.(*vfstest.Mem)
 	o.Clean, o.RecoveryPoint = true, l.EndOffset()
 	whole := bytes.Join(toSlices(batches), nil)
 	index, times := strings.TrimSuffix(file, logSuffix)+indexSuffix, strings.TrimSuffix(file, logSuffix)+timeSuffix
 	zeros := make([]byte, 10<<20)
-	for name, damage := range map[string]func(mem *vfs.Mem) error{
-		"no index":         func(mem *vfs.Mem) error { return mem.Remove(index) },
-		"no time index":    func(mem *vfs.Mem) error { return mem.Remove(times) },
-		"no leader epochs": func(mem *vfs.Mem) error { return mem.Remove(filepath.Join(o.Dir, epochsFile)) },
-		"empty leader epochs": func(mem *vfs.Mem) error {
+	for name, damage := range map[string]func(mem *vfstest.Mem) error{
+		"no index":         func(mem *vfstest.Mem) error { return mem.Remove(index) },
+		"no time index":    func(mem *vfstest.Mem) error { return mem.Remove(times) },
+		"no leader epochs": func(mem *vfstest.Mem) error { return mem.Remove(filepath.Join(o.Dir, epochsFile)) },
+		"empty leader epochs": func(mem *vfstest.Mem) error {
 			return vfs.WriteFile(mem, filepath.Join(o.Dir, epochsFile), nil, true)
 		},
-		"damaged leader epochs": func(mem *vfs.Mem) error {
+		"damaged leader epochs": func(mem *vfstest.Mem) error {
 			return vfs.WriteFile(mem, filepath.Join(o.Dir, epochsFile), []byte("1"), true)
 		},
-		"untrimmed, empty index": func(mem *vfs.Mem) error { return vfs.WriteFile(mem, index, zeros, true) },
-		"damaged transaction index": func(mem *vfs.Mem) error {
+		"untrimmed, empty index": func(mem *vfstest.Mem) error { return vfs.WriteFile(mem, index, zeros, true) },
+		"damaged transaction index": func(mem *vfstest.Mem) error {
 			return vfs.WriteFile(mem, strings.TrimSuffix(file, logSuffix)+txnSuffix, make([]byte, 40), true)
 		},
-		"damaged snapshot": func(mem *vfs.Mem) error {
+		"damaged snapshot": func(mem *vfstest.Mem) error {
 			return vfs.WriteFile(mem, filepath.Join(o.Dir, fileName(l.EndOffset(), snapshotSuffix)), []byte{1}, true)
 		},
 	} {
@@ -208,7 +209,7 @@ func TestCleanLogWithDamage(t *testing.T) {
 			if got := contentOf(t, l); !bytes.Equal(got, whole) {
 				t.Errorf("%d bytes are left, want %d", len(got), len(whole))
 			}
-			if got := l.EpochAt(l.EndOffset() - 1); got != 2 {
+			if got := l.Metadata.EpochAt(l.EndOffset() - 1); got != 2 {
 				t.Errorf("the last epoch is %d, want 2", got)
 			}
 			appendTo(t, l, batchOf(t, 1, 9000), 3)
@@ -233,7 +234,7 @@ func TestTruncationByRecoveryIsDurable(t *testing.T) {
 		content = append(content, b...)
 	}
 	content[len(batches[0])+70] ^= 1
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	must(t, mem.MkdirAll(o.Dir, 0o755))
 	must(t, vfs.WriteFile(mem, file, content, true))
 	for _, dir := range []string{o.Dir, "/logs", "/"} {
@@ -258,8 +259,8 @@ func TestTruncationByRecoveryIsDurable(t *testing.T) {
 func TestRetentionOfAllIsDurable(t *testing.T) {
 	every := race.Every(t)
 	for n := int64(1); ; n++ {
-		mem := vfs.NewMem()
-		faults := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		faults := vfstest.NewFaults(mem)
 		o := testOptions(faults)
 		o.Config.RetentionBytes = 0
 		l := mustOpen(t, o)
@@ -269,16 +270,16 @@ func TestRetentionOfAllIsDurable(t *testing.T) {
 		for range 5 {
 			appendTo(t, l, batchOf(t, 1, 1), 0)
 		}
-		must(t, l.Sync(5))
+		must(t, l.Flusher.Sync(5))
 		l.AdvanceHighWatermark(5)
 		before := faults.Calls()
-		faults.Inject(func(c vfs.Call) error {
+		faults.Inject(func(c vfstest.Call) error {
 			if c.N >= before+n {
-				return vfs.ErrInjected
+				return vfstest.ErrInjected
 			}
 			return nil
 		})
-		_, failed := l.DeleteExpired(time.Now())
+		_, failed := l.Retention.DeleteExpired(time.Now())
 		for seed := range uint64(100 / every) {
 			o.FS = mem.Crash(rand.New(rand.NewPCG(seed*7919, uint64(n))))
 			after := mustOpen(t, o)
@@ -300,7 +301,7 @@ func TestRetentionOfAllIsDurable(t *testing.T) {
 // The remains of an interrupted recovery are never used.
 func TestInterruptedIndexRebuild(t *testing.T) {
 	every := int64(race.Every(t))
-	base := vfs.NewMem()
+	base := vfstest.NewMem()
 	must(t, base.MkdirAll("/logs/t-0", 0o755))
 	must(t, base.SyncDir("/"))
 	must(t, base.SyncDir("/logs"))
@@ -308,7 +309,7 @@ func TestInterruptedIndexRebuild(t *testing.T) {
 	o.Config.SegmentBytes = 60_000
 	o.Config.IndexIntervalBytes = 0
 	l := mustOpen(t, o)
-	for i := int64(0); len(l.list()) < 3; i++ {
+	for i := int64(0); len(l.segments.list()) < 3; i++ {
 		b := record.NewBuilder().SetProducer(1, 0, int32(i)).SetTransactional(true)
 		b.Append(1000+i, nil, []byte("v"))
 		batch, err := b.Build()
@@ -319,14 +320,14 @@ func TestInterruptedIndexRebuild(t *testing.T) {
 			must(t, err)
 		}
 	}
-	must(t, l.Sync(l.EndOffset()))
-	o.RecoveryPoint = l.RecoveryPoint()
-	if o.RecoveryPoint < l.active().base || l.active().base == 0 {
+	must(t, l.Flusher.Sync(l.EndOffset()))
+	o.RecoveryPoint = l.Flusher.RecoveryPoint()
+	if o.RecoveryPoint < l.segments.active().base || l.segments.active().base == 0 {
 		t.Fatalf("the recovery point is %d, want one in the second segment", o.RecoveryPoint)
 	}
 	l.Abandon()
 	suffixes := []string{indexSuffix, timeSuffix, txnSuffix}
-	indexes := func(mem *vfs.Mem) (all [3][]byte) {
+	indexes := func(mem *vfstest.Mem) (all [3][]byte) {
 		for i, suffix := range suffixes {
 			all[i], _ = vfs.ReadFile(mem, filepath.Join(o.Dir, fileName(0, suffix)), 1<<20)
 		}
@@ -336,10 +337,10 @@ func TestInterruptedIndexRebuild(t *testing.T) {
 	if len(whole[0]) <= blockSize || len(whole[1]) <= blockSize || len(whole[2]) <= 10*txnEntrySize {
 		t.Fatalf("the indexes have %d, %d and %d bytes, too few for this test", len(whole[0]), len(whole[1]), len(whole[2]))
 	}
-	for lost, damage := range map[string]func(mem *vfs.Mem) error{
-		"no index":     func(mem *vfs.Mem) error { return mem.Remove(filepath.Join(o.Dir, fileName(0, indexSuffix))) },
-		"torn aborted": func(mem *vfs.Mem) error { return tear(mem, filepath.Join(o.Dir, fileName(0, txnSuffix))) },
-		"no index, none aborted": func(mem *vfs.Mem) error {
+	for lost, damage := range map[string]func(mem *vfstest.Mem) error{
+		"no index":     func(mem *vfstest.Mem) error { return mem.Remove(filepath.Join(o.Dir, fileName(0, indexSuffix))) },
+		"torn aborted": func(mem *vfstest.Mem) error { return tear(mem, filepath.Join(o.Dir, fileName(0, txnSuffix))) },
+		"no index, none aborted": func(mem *vfstest.Mem) error {
 			return errors.Join(mem.Remove(filepath.Join(o.Dir, fileName(0, indexSuffix))), mem.Remove(filepath.Join(o.Dir, fileName(0, txnSuffix))))
 		},
 	} {
@@ -349,22 +350,22 @@ func TestInterruptedIndexRebuild(t *testing.T) {
 				mem := base.Kill()
 				must(t, damage(mem))
 				must(t, mem.SyncDir(o.Dir))
-				faults := vfs.NewFaults(mem)
+				faults := vfstest.NewFaults(mem)
 				o := o
 				o.FS, o.Clean = faults, clean
 				if clean {
 					o.RecoveryPoint = 0 // a clean log needs none
 				}
 				changes := int64(0)
-				faults.Inject(func(c vfs.Call) error {
+				faults.Inject(func(c vfstest.Call) error {
 					if c.Op.Changes() {
 						changes++
 					}
-					if changes == n && c.Op == vfs.OpWrite {
-						return &vfs.ShortWrite{N: c.Len / 2, Err: vfs.ErrInjected}
+					if changes == n && c.Op == vfstest.OpWrite {
+						return &vfstest.ShortWrite{N: c.Len / 2, Err: vfstest.ErrInjected}
 					}
 					if changes >= n {
-						return vfs.ErrInjected
+						return vfstest.ErrInjected
 					}
 					return nil
 				})
@@ -375,7 +376,7 @@ func TestInterruptedIndexRebuild(t *testing.T) {
 				}
 				interrupted++
 				rng := rand.New(rand.NewPCG(uint64(n), 3))
-				for how, left := range map[string]*vfs.Mem{"kill": mem.Kill(), "power loss": mem.Crash(rng)} {
+				for how, left := range map[string]*vfstest.Mem{"kill": mem.Kill(), "power loss": mem.Crash(rng)} {
 					o.FS = left
 					l, err := Open(o)
 					must(t, err)
@@ -395,7 +396,7 @@ func TestInterruptedIndexRebuild(t *testing.T) {
 }
 
 // tear damages the entry in the middle of a transaction index.
-func tear(mem *vfs.Mem, name string) error {
+func tear(mem *vfstest.Mem, name string) error {
 	data, err := vfs.ReadFile(mem, name, 1<<20)
 	if err != nil {
 		return err
@@ -407,7 +408,7 @@ func tear(mem *vfs.Mem, name string) error {
 // The files of a log are lost, but not its checkpoints. The new log begins at the recovery point, so its files
 // must be durable before anybody relies on that.
 func TestNewFilesAtRecoveryPointAreDurable(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := testOptions(mem)
 	must(t, errors.Join(mem.MkdirAll(o.Dir, 0o755), mem.SyncDir(filepath.Dir(o.Dir)), mem.SyncDir("/")))
 	o.StartOffset, o.RecoveryPoint = 10, 10

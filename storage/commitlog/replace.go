@@ -14,13 +14,13 @@ import (
 // missing, and the replacement is undone. Otherwise the .swap files are complete.
 //
 // Each step is durable before the next one, because this can be interrupted, too.
-func (l *Log) finishReplacement(files []diskFile) (left []diskFile, err error) {
+func (d *logDir) finishReplacement(files []diskFile) (left []diskFile, err error) {
 	var swaps, cleaned []diskFile
 	firstCleaned := int64(math.MaxInt64)
 	for _, f := range files {
 		switch f.state {
 		case deletedSuffix:
-			err = errors.Join(err, l.removeFile(f, "left over"))
+			err = errors.Join(err, d.removeFile(f, "left over"))
 		case cleanedSuffix:
 			firstCleaned = min(firstCleaned, f.base)
 			cleaned = append(cleaned, f)
@@ -37,44 +37,44 @@ func (l *Log) finishReplacement(files []diskFile) (left []diskFile, err error) {
 		}
 		return f.base >= firstCleaned
 	})
-	if err := errors.Join(err, l.removeFiles(unfinished, "left over"), l.removeFiles(cleaned, "left over")); err != nil {
+	if err := errors.Join(err, d.removeFiles(unfinished, "left over"), d.removeFiles(cleaned, "left over")); err != nil {
 		return nil, err
 	}
 	if len(swaps) == 0 {
 		return left, nil
 	}
-	replaced, err := l.replacedBy(swaps)
+	replaced, err := d.replacedBy(swaps)
 	if err != nil {
 		return nil, err
 	}
 	gone := slices.DeleteFunc(slices.Clone(left), func(f diskFile) bool { return !replaced(f) })
-	if err := l.removeFiles(gone, "replaced by compaction"); err != nil {
+	if err := d.removeFiles(gone, "replaced by compaction"); err != nil {
 		return nil, err
 	}
 	left = slices.DeleteFunc(left, replaced)
 	for _, f := range swaps {
 		to := f
 		to.state = ""
-		if err := l.dir.fs.Rename(l.dir.join(f.name()), l.dir.join(to.name())); err != nil {
+		if err := d.fs.Rename(d.join(f.name()), d.join(to.name())); err != nil {
 			return nil, err
 		}
 		left = slices.DeleteFunc(left, func(f diskFile) bool { return f == to })
 		left = append(left, to)
 	}
-	l.dirChanged = true
+	d.changed = true
 	slices.SortFunc(left, func(a, b diskFile) int { return strings.Compare(a.name(), b.name()) })
 	return left, nil
 }
 
 // replacedBy returns a function that reports whether a file belongs to the segments that the
 // .swap segments replace.
-func (l *Log) replacedBy(swaps []diskFile) (func(diskFile) bool, error) {
+func (d *logDir) replacedBy(swaps []diskFile) (func(diskFile) bool, error) {
 	low, high := int64(math.MaxInt64), int64(math.MinInt64)
 	for _, f := range swaps {
 		if f.suffix != logSuffix {
 			continue
 		}
-		next, err := l.nextOffsetIn(f)
+		next, err := d.nextOffsetIn(f)
 		if err != nil {
 			return nil, err
 		}
@@ -84,28 +84,28 @@ func (l *Log) replacedBy(swaps []diskFile) (func(diskFile) bool, error) {
 }
 
 // removeFiles removes files durably.
-func (l *Log) removeFiles(files []diskFile, why string) error {
+func (d *logDir) removeFiles(files []diskFile, why string) error {
 	if len(files) == 0 {
 		return nil
 	}
 	for _, f := range files {
-		if err := l.removeFile(f, why); err != nil {
+		if err := d.removeFile(f, why); err != nil {
 			return err
 		}
 	}
-	return l.dir.fs.SyncDir(l.dir.join(""))
+	return d.fs.SyncDir(d.join(""))
 }
 
-func (l *Log) removeFile(f diskFile, why string) error {
-	l.logger().Debug("removing a file", "file", l.dir.join(f.name()), "why", why)
-	l.dirChanged = true
-	return l.dir.fs.Remove(l.dir.join(f.name()))
+func (d *logDir) removeFile(f diskFile, why string) error {
+	d.status.logger().Debug("removing a file", "file", d.join(f.name()), "why", why)
+	d.changed = true
+	return d.fs.Remove(d.join(f.name()))
 }
 
 // nextOffsetIn reads all batch headers of a file and returns the offset after the last one.
-func (l *Log) nextOffsetIn(f diskFile) (next int64, err error) {
+func (d *logDir) nextOffsetIn(f diskFile) (next int64, err error) {
 	next = f.base
-	c := newCachedFile(l.files, l.dir, f.base, f.suffix+f.state)
+	c := newCachedFile(d.cache, d, f.base, f.suffix+f.state)
 	defer c.discard()
 	size, err := c.size()
 	if err != nil {

@@ -24,13 +24,13 @@ type Replacement struct {
 }
 
 // Replace begins a segment that will replace the segments in old: at least one, without gaps
-// between them. Errors wrap kerr.KafkaStorageError; see vfs.NoRoom.
+// between them. Errors wrap kerr.KafkaStorageError; see vfs.IsNoSpace.
 func (c *Compaction) Replace(old []Sealed) (*Replacement, error) {
 	r := &Replacement{compaction: c, last: old[0].BaseOffset - 1}
 	for _, s := range old {
 		r.old = append(r.old, s.segment)
 	}
-	r.segment = c.log.newSegment(old[0].BaseOffset, false)
+	r.segment = c.compactor.segments.newSegment(old[0].BaseOffset, false)
 	for _, f := range r.segment.files() {
 		f.state = cleanedSuffix
 	}
@@ -66,7 +66,7 @@ func (r *Replacement) Append(batches []byte) error {
 	s := r.segment
 	position := s.size.Load()
 	if position+int64(len(batches)) > math.MaxInt32 {
-		return fmt.Errorf("compaction of %s makes a segment of more than 2 GiB: %w", r.compaction.log.partition, kerr.RecordListTooLarge)
+		return fmt.Errorf("compaction of %s makes a segment of more than 2 GiB: %w", r.compaction.compactor.status.partition, kerr.RecordListTooLarge)
 	}
 	if _, err := r.file.WriteAt(batches, position); err != nil {
 		return r.failed(err)
@@ -98,7 +98,7 @@ func (r *Replacement) indexInterval() int32 {
 	if offsets || times || err != nil || err2 != nil {
 		return math.MaxInt32
 	}
-	return r.compaction.log.Config().IndexIntervalBytes
+	return r.compaction.compactor.cfg.Load().IndexIntervalBytes
 }
 
 // AddAborted adds an aborted transaction whose marker was appended.
@@ -119,7 +119,7 @@ func (r *Replacement) Finish(modified time.Time) error {
 	if err == nil {
 		err = r.compaction.swap(r.segment, r.old)
 	}
-	if err != nil && r.compaction.log.Err() != nil {
+	if err != nil && r.compaction.compactor.status.err() != nil {
 		// The replacement may be complete or interrupted. The next start finishes or undoes it.
 		r.end()
 		r.segment.discard()
@@ -141,7 +141,7 @@ func (r *Replacement) complete(modified time.Time) error {
 	if err := s.seal(); err != nil {
 		return err
 	}
-	if err := r.compaction.log.dir.setModTime(s.file, modified); err != nil {
+	if err := r.compaction.compactor.dir.setModTime(s.file, modified); err != nil {
 		return err
 	}
 	if err := errors.Join(s.file.sync(), s.syncIndexes()); err != nil {
@@ -159,8 +159,8 @@ func (r *Replacement) Discard() {
 	r.end()
 	r.segment.discard()
 	for _, f := range r.segment.files() {
-		if err := r.compaction.log.dir.remove(f.name()); err != nil {
-			r.compaction.log.logger().Warn("cannot remove a file of an unfinished compaction", "file", f.path(), "error", err)
+		if err := r.compaction.compactor.dir.remove(f.name()); err != nil {
+			r.compaction.compactor.status.logger().Warn("cannot remove a file of an unfinished compaction", "file", f.path(), "err", err)
 		}
 	}
 }
@@ -173,5 +173,5 @@ func (r *Replacement) end() {
 }
 
 func (r *Replacement) failed(err error) error {
-	return storageError("compaction", r.compaction.log.partition, err)
+	return r.compaction.compactor.status.storageError("compaction", err)
 }

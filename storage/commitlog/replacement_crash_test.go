@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/race"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // kill -9 interrupts a replacement at each of its operations. The next start finds the old
@@ -18,15 +19,15 @@ func TestInterruptedReplacementAfterKill(t *testing.T) {
 	var before, after []string
 	seen := map[int]int{}
 	for n := int64(1); ; n++ {
-		mem := vfs.NewMem()
-		faults := vfs.NewFaults(mem)
+		mem := vfstest.NewMem()
+		faults := vfstest.NewFaults(mem)
 		o := compactedOptions(faults)
 		l := newCompacted(t, o)
 		before = readAll(t, l, 0, l.EndOffset())
 		c := begin(t, l)
 		at := faults.Calls() + n
-		var image *vfs.Mem
-		faults.Inject(func(c vfs.Call) error {
+		var image *vfstest.Mem
+		faults.Inject(func(c vfstest.Call) error {
 			if c.N == at {
 				image = mem.Kill()
 			}
@@ -37,7 +38,7 @@ func TestInterruptedReplacementAfterKill(t *testing.T) {
 		if image == nil {
 			break
 		}
-		o.FS, o.RecoveryPoint = image, l.RecoveryPoint()
+		o.FS, o.RecoveryPoint = image, l.Flusher.RecoveryPoint()
 		recovered := mustOpen(t, o)
 		got := readAll(t, recovered, 0, recovered.EndOffset())
 		seen[len(got)]++
@@ -58,8 +59,8 @@ func TestInterruptedReplacementAfterKill(t *testing.T) {
 // The old segments or the new one must remain, whatever unsynced data is lost.
 func TestInterruptedReplacementAfterPowerLoss(t *testing.T) {
 	draws := 10 / race.Every(t) // of what is left, for each operation
-	mem := vfs.NewMem()
-	faults := vfs.NewFaults(mem)
+	mem := vfstest.NewMem()
+	faults := vfstest.NewFaults(mem)
 	o := compactedOptions(faults)
 	must(t, faults.MkdirAll(o.Dir, 0o755))
 	must(t, faults.SyncDir("/logs"))
@@ -68,8 +69,8 @@ func TestInterruptedReplacementAfterPowerLoss(t *testing.T) {
 	before := readAll(t, l, 0, l.EndOffset())
 	c := begin(t, l)
 	rng := rand.New(rand.NewPCG(1, 1))
-	var left []*vfs.Mem
-	faults.Inject(func(vfs.Call) error {
+	var left []*vfstest.Mem
+	faults.Inject(func(vfstest.Call) error {
 		for range draws {
 			left = append(left, mem.Crash(rng))
 		}
@@ -78,7 +79,7 @@ func TestInterruptedReplacementAfterPowerLoss(t *testing.T) {
 	must(t, halve(c, l.Sealed()[1:5], time.Now()))
 	faults.Inject(nil)
 	after := readAll(t, l, 0, l.EndOffset())
-	o.RecoveryPoint = l.RecoveryPoint()
+	o.RecoveryPoint = l.Flusher.RecoveryPoint()
 
 	seen := map[int]int{}
 	check := func(disk vfs.FS, when string) {
@@ -112,10 +113,10 @@ func openOn(t *testing.T, disk vfs.FS, o Options) *Log {
 
 // crashedOpening returns the state of a disk after a power loss before the given operation of
 // opening the log, or nil if there are fewer operations.
-func crashedOpening(t *testing.T, disk *vfs.Mem, o Options, operation int64, rng *rand.Rand) (left *vfs.Mem) {
+func crashedOpening(t *testing.T, disk *vfstest.Mem, o Options, operation int64, rng *rand.Rand) (left *vfstest.Mem) {
 	t.Helper()
-	faults := vfs.NewFaults(disk)
-	faults.Inject(func(c vfs.Call) error {
+	faults := vfstest.NewFaults(disk)
+	faults.Inject(func(c vfstest.Call) error {
 		if c.N == operation {
 			left = disk.Crash(rng)
 		}

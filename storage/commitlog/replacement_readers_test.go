@@ -12,12 +12,13 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // With concurrent reads, appends, look-ups and replacements, readers only notice that some
 // batches are gone.
 func TestReadersWhileSegmentsAreReplaced(t *testing.T) {
-	o := compactedOptions(vfs.NewMem())
+	o := compactedOptions(vfstest.NewMem())
 	o.Config.FileDeleteDelayMS = 0
 	o.Files = NewFileCache(4)
 	l := newCompacted(t, o)
@@ -46,7 +47,7 @@ func TestReadersWhileSegmentsAreReplaced(t *testing.T) {
 	for range 2 {
 		from := int64(0)
 		background(func() error {
-			r, err := l.Read(from, 500, l.EndOffset(), true)
+			r, err := l.Reader.Read(from, 500, l.EndOffset(), true)
 			if err != nil {
 				return err
 			}
@@ -73,16 +74,16 @@ func TestReadersWhileSegmentsAreReplaced(t *testing.T) {
 		})
 	}
 	background(func() error {
-		if offset, _, _, err := l.OffsetForTimestamp(1700000000000, l.EndOffset()); err != nil || offset < 0 {
+		if offset, _, _, err := l.Reader.OffsetForTimestamp(1700000000000, l.EndOffset()); err != nil || offset < 0 {
 			return fmt.Errorf("looked up %d, %w", offset, err)
 		}
-		_, err := l.AbortedTransactions(0, l.EndOffset())
+		_, err := l.Reader.AbortedTransactions(0, l.EndOffset())
 		return err
 	})
-	background(func() error { _, err := l.PurgeDeleted(time.Now(), false); return err })
+	background(func() error { _, err := l.Retention.PurgeDeleted(time.Now(), false); return err })
 	for range 150 {
 		sealed := l.Sealed()
-		c, err := l.BeginCompaction()
+		c, err := l.Compactor.Begin()
 		if err == nil && len(sealed) > 3 {
 			err = halve(c, sealed[:3], time.Now())
 		}
@@ -93,7 +94,7 @@ func TestReadersWhileSegmentsAreReplaced(t *testing.T) {
 	}
 	cancel()
 	wg.Wait()
-	if n := l.files.Open(); n > 4+8 {
+	if n := l.dir.cache.Open(); n > 4+8 {
 		t.Errorf("%d files are open, want at most 12", n)
 	}
 }
@@ -107,7 +108,7 @@ type pausedFS struct {
 }
 
 func newPause(suffix string) *pausedFS {
-	return &pausedFS{FS: vfs.NewMem(), suffix: suffix, reached: make(chan struct{}), opened: make(chan struct{})}
+	return &pausedFS{FS: vfstest.NewMem(), suffix: suffix, reached: make(chan struct{}), opened: make(chan struct{})}
 }
 
 func (g *pausedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
@@ -139,12 +140,12 @@ func TestReadersFindWhatReplacedASegment(t *testing.T) {
 		read   func(l *Log, offset int64) (int64, error)
 	}{
 		"read": {indexSuffix, func(l *Log, offset int64) (int64, error) {
-			r, err := l.Read(offset, 1000, l.EndOffset(), true)
+			r, err := l.Reader.Read(offset, 1000, l.EndOffset(), true)
 			defer r.Release()
 			return r.BaseOffset, err
 		}},
 		"time": {timeSuffix, func(l *Log, offset int64) (int64, error) {
-			at, _, _, err := l.OffsetForTimestamp(1700000000000, l.EndOffset())
+			at, _, _, err := l.Reader.OffsetForTimestamp(1700000000000, l.EndOffset())
 			return at, err
 		}},
 	} {

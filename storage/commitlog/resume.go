@@ -20,16 +20,16 @@ import (
 // resume restores the segment's indexes, its greatest timestamp and the log's end offset to
 // their state at the recovery point, and returns the position of that point. If the indexes
 // cannot be used, it returns 0, the beginning of the segment.
-func (l *Log) resume(s *segment, point, trusted int64) (position int64, err error) {
+func (rc *recovery) resume(s *segment, point, trusted int64) (position int64, err error) {
 	s.synced = false
 	if point > s.base {
-		position, err := l.resumeAt(s, point)
+		position, err := rc.resumeAt(s, point)
 		if position > 0 || err != nil {
 			return position, err
 		}
-		l.logger().Warn("checking a segment from its beginning, because its indexes do not reach the recovery point", "file", s.file.path(), "offset", point)
+		rc.status.logger().Warn("checking a segment from its beginning, because its indexes do not reach the recovery point", "file", s.file.path(), "offset", point)
 	}
-	l.end.Store(s.base)
+	rc.offsets.end.Store(s.base)
 	s.sinceIndex = 0
 	s.setMaxTimestamp(timestampOffset{record.NoTimestamp, s.base})
 	if trusted <= s.base {
@@ -37,7 +37,7 @@ func (l *Log) resume(s *segment, point, trusted int64) (position int64, err erro
 	} else if err = s.offsets.keepInMemory(); err == nil {
 		// If this recovery is interrupted, the missing offset index is the only sign that the
 		// next one must repeat it.
-		err = l.dir.fs.SyncDir(l.dir.join(""))
+		err = rc.dir.fs.SyncDir(rc.dir.join(""))
 	}
 	if err != nil {
 		return 0, err
@@ -46,7 +46,7 @@ func (l *Log) resume(s *segment, point, trusted int64) (position int64, err erro
 }
 
 // resumeAt does the work of resume. Position 0 means that the indexes cannot be used.
-func (l *Log) resumeAt(s *segment, point int64) (position int64, err error) {
+func (rc *recovery) resumeAt(s *segment, point int64) (position int64, err error) {
 	known, err := s.keepIndexes(point)
 	if err != nil || known.position == 0 {
 		return 0, err
@@ -69,7 +69,7 @@ func (l *Log) resumeAt(s *segment, point int64) (position int64, err error) {
 	// end before the offset index does.
 	sc := scan(file, min(from, known.position), size)
 	defer sc.close()
-	vouched := false // the batch of the last offset index entry was found
+	foundIndexed := false // the batch of the last offset index entry was found
 	for last := s.base - 1; ; {
 		h, more, err := sc.next()
 		if errors.Is(err, kerr.CorruptMessage) {
@@ -79,10 +79,10 @@ func (l *Log) resumeAt(s *segment, point int64) (position int64, err error) {
 			return 0, err
 		}
 		if !more || h.base >= point {
-			if reached := more || last+1 >= point; !reached || !vouched {
+			if reached := more || last+1 >= point; !reached || !foundIndexed {
 				return 0, nil
 			}
-			l.end.Store(last + 1)
+			rc.offsets.end.Store(last + 1)
 			return position, s.keepTxns(last + 1)
 		}
 		switch {
@@ -92,11 +92,11 @@ func (l *Log) resumeAt(s *segment, point int64) (position int64, err error) {
 			newest = s.raiseMaxTimestamp(newest, h)
 		case h.position == known.position && h.last == known.last:
 			newest = s.raiseMaxTimestamp(newest, h)
-			vouched, s.sinceIndex = true, h.size // the bytes until the next entry count from here
-		case !vouched:
+			foundIndexed, s.sinceIndex = true, h.size // the bytes until the next entry count from here
+		case !foundIndexed:
 			return 0, nil
 		default:
-			if err := s.addToIndexes(h, l.Config().IndexIntervalBytes); err != nil {
+			if err := s.addToIndexes(h, rc.options.Config.IndexIntervalBytes); err != nil {
 				return 0, err
 			}
 		}

@@ -8,12 +8,13 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // checkpointed returns a log of ten batches after a kill, with a checkpoint after the fifth
 // one, and the positions of the batches.
 func checkpointed(t testing.TB) (o Options, file string, content []byte, positions []int) {
-	o = testOptions(vfs.NewMem())
+	o = testOptions(vfstest.NewMem())
 	o.Config.SegmentBytes = 1 << 20
 	o.Config.IndexIntervalBytes = 0
 	l := mustOpen(t, o)
@@ -23,11 +24,11 @@ func checkpointed(t testing.TB) (o Options, file string, content []byte, positio
 		positions = append(positions, len(content))
 		content = append(content, b...)
 		if i == 4 {
-			must(t, l.Checkpoint())
+			must(t, l.Flusher.Checkpoint())
 		}
 	}
-	if l.RecoveryPoint() != 5 || l.UncheckedBytes() != int64(len(content)-positions[5]) {
-		t.Fatalf("recovery point %d with %d unchecked bytes, want 5 with %d", l.RecoveryPoint(), l.UncheckedBytes(), len(content)-positions[5])
+	if l.Flusher.RecoveryPoint() != 5 || l.Flusher.UncheckedBytes() != int64(len(content)-positions[5]) {
+		t.Fatalf("recovery point %d with %d unchecked bytes, want 5 with %d", l.Flusher.RecoveryPoint(), l.Flusher.UncheckedBytes(), len(content)-positions[5])
 	}
 	o.RecoveryPoint = 5
 	l.Abandon()
@@ -37,7 +38,7 @@ func checkpointed(t testing.TB) (o Options, file string, content []byte, positio
 // Recovery does not read what was durable at a checkpoint. So it detects only damage after it.
 func TestRecoveryBeginsAtTheCheckpoint(t *testing.T) {
 	o, file, content, positions := checkpointed(t)
-	base := o.FS.(*vfs.Mem)
+	base := o.FS.(*vfstest.Mem)
 	for i := range positions {
 		mem := base.Kill()
 		damaged := bytes.Clone(content)
@@ -75,16 +76,16 @@ func TestRecoveryKeepsTheSnapshotOfTheCheckpoint(t *testing.T) {
 // Unusable indexes are rebuilt from all batches.
 func TestRecoveryWithoutIndexesBelowTheCheckpoint(t *testing.T) {
 	o, file, content, positions := checkpointed(t)
-	base := o.FS.(*vfs.Mem)
+	base := o.FS.(*vfstest.Mem)
 	index, times := strings.TrimSuffix(file, logSuffix)+indexSuffix, strings.TrimSuffix(file, logSuffix)+timeSuffix
-	for name, damage := range map[string]func(mem *vfs.Mem) error{
-		"no index":          func(mem *vfs.Mem) error { return mem.Remove(index) },
-		"empty index":       func(mem *vfs.Mem) error { return vfs.WriteFile(mem, index, nil, true) },
-		"index of zeros":    func(mem *vfs.Mem) error { return vfs.WriteFile(mem, index, make([]byte, 800), true) },
-		"empty time index":  func(mem *vfs.Mem) error { return vfs.WriteFile(mem, times, nil, true) },
-		"index of others":   func(mem *vfs.Mem) error { return vfs.WriteFile(mem, index, []byte{0, 0, 0, 2, 0, 0, 0, 61}, true) },
-		"index beyond file": func(mem *vfs.Mem) error { return vfs.WriteFile(mem, index, []byte{0, 0, 0, 2, 0, 9, 0, 61}, true) },
-		"entry of another": func(mem *vfs.Mem) error {
+	for name, damage := range map[string]func(mem *vfstest.Mem) error{
+		"no index":          func(mem *vfstest.Mem) error { return mem.Remove(index) },
+		"empty index":       func(mem *vfstest.Mem) error { return vfs.WriteFile(mem, index, nil, true) },
+		"index of zeros":    func(mem *vfstest.Mem) error { return vfs.WriteFile(mem, index, make([]byte, 800), true) },
+		"empty time index":  func(mem *vfstest.Mem) error { return vfs.WriteFile(mem, times, nil, true) },
+		"index of others":   func(mem *vfstest.Mem) error { return vfs.WriteFile(mem, index, []byte{0, 0, 0, 2, 0, 0, 0, 61}, true) },
+		"index beyond file": func(mem *vfstest.Mem) error { return vfs.WriteFile(mem, index, []byte{0, 0, 0, 2, 0, 9, 0, 61}, true) },
+		"entry of another": func(mem *vfstest.Mem) error {
 			return vfs.WriteFile(mem, index, []byte{0, 0, 0, 2, 0, 0, 0, byte(positions[1])}, true)
 		},
 	} {
@@ -107,12 +108,12 @@ func TestRecoveryWithoutIndexesBelowTheCheckpoint(t *testing.T) {
 
 // A log keeps only the producer snapshot of the last checkpoint.
 func TestCheckpointsLeaveOneSnapshot(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	l := mustOpen(t, o)
 	for i := range int64(5) {
 		appendTo(t, l, batchOf(t, 1, 1000+i), 0)
-		must(t, l.Checkpoint())
-		must(t, l.Checkpoint()) // nothing new
+		must(t, l.Flusher.Checkpoint())
+		must(t, l.Flusher.Checkpoint()) // nothing new
 	}
 	var snapshots []string
 	for _, name := range dirNames(t, o.FS, o.Dir) {
@@ -133,12 +134,12 @@ func BenchmarkRecoverCheckpointed(b *testing.B) {
 	for i := range 4096 {
 		appendTo(b, l, batch, 0)
 		if i == 4096-64 {
-			must(b, l.Checkpoint())
+			must(b, l.Flusher.Checkpoint())
 		}
 	}
 	l.Abandon()
 	o := testOptions(vfs.OS())
-	o.Dir, o.Config, o.RecoveryPoint = l.Dir(), l.Config(), l.RecoveryPoint()
+	o.Dir, o.Config, o.RecoveryPoint = l.Dir(), l.Config(), l.Flusher.RecoveryPoint()
 	b.SetBytes(l.Size())
 	for b.Loop() {
 		l, err := Open(o)

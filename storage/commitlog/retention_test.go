@@ -12,11 +12,12 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // A range stays readable during retention, truncation and Close.
 func TestRangesOutliveTheirSegment(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := testOptions(mem)
 	o.Config.SegmentBytes = 200
 	o.Config.RetentionBytes = 0
@@ -29,17 +30,17 @@ func TestRangesOutliveTheirSegment(t *testing.T) {
 	}
 	var held []Range
 	for i := range int64(6) {
-		r, err := l.Read(i, 1, 6, true)
+		r, err := l.Reader.Read(i, 1, 6, true)
 		must(t, err)
 		held = append(held, r)
 	}
 	must(t, l.TruncateTo(4))
 	l.AdvanceHighWatermark(4)
-	n, err := l.DeleteExpired(time.Now())
+	n, err := l.Retention.DeleteExpired(time.Now())
 	if err != nil || n == 0 {
 		t.Fatalf("retention deleted %d segments, error %v; want some", n, err)
 	}
-	_, err = l.PurgeDeleted(time.Now().Add(time.Hour), false)
+	_, err = l.Retention.PurgeDeleted(time.Now().Add(time.Hour), false)
 	must(t, err)
 	must(t, l.Close(t.Context()))
 	must(t, mem.RemoveAll(o.Dir))
@@ -58,14 +59,14 @@ func TestRangesOutliveTheirSegment(t *testing.T) {
 }
 
 func TestTopicIDAndRename(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := testOptions(mem)
 	o.Files = NewFileCache(1)
 	l := mustOpen(t, o)
 	id := protocol.NewTopicID()
-	must(t, l.SetTopicID(id))
-	must(t, l.SetTopicID(id))
-	if err := l.SetTopicID(protocol.NewTopicID()); !errors.Is(err, kerr.InconsistentTopicID) {
+	must(t, l.Metadata.SetTopicID(id))
+	must(t, l.Metadata.SetTopicID(id))
+	if err := l.Metadata.SetTopicID(protocol.NewTopicID()); !errors.Is(err, kerr.InconsistentTopicID) {
 		t.Errorf("another topic id: error %v, want InconsistentTopicID", err)
 	}
 	appendTo(t, l, batchOf(t, 1, 1), 0)
@@ -77,13 +78,13 @@ func TestTopicIDAndRename(t *testing.T) {
 		t.Errorf("Dir returned %s, want %s", l.Dir(), o.Dir)
 	}
 	l = reopen(t, l, o)
-	if l.TopicID() != id || l.EndOffset() != 2 {
-		t.Errorf("opened again, the log has id %s and ends at %d, want %s and 2", l.TopicID(), l.EndOffset(), id)
+	if l.Metadata.TopicID() != id || l.EndOffset() != 2 {
+		t.Errorf("opened again, the log has id %s and ends at %d, want %s and 2", l.Metadata.TopicID(), l.EndOffset(), id)
 	}
 }
 
 func TestRetentionByTime(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	o.Config.SegmentBytes = 120
 	o.Config.RetentionMS = 1000
 	l := mustOpen(t, o)
@@ -101,14 +102,14 @@ func TestRetentionByTime(t *testing.T) {
 		{5, 5, now.Add(time.Hour)}, // the active one goes, too
 	} {
 		l.AdvanceHighWatermark(c.hw)
-		_, err := l.DeleteExpired(c.now)
+		_, err := l.Retention.DeleteExpired(c.now)
 		must(t, err)
 		if l.StartOffset() != c.start || l.BaseOffset() != c.start {
 			t.Errorf("at %v with high watermark %d the log starts at %d, want %d", c.now.Sub(now), c.hw, l.StartOffset(), c.start)
 		}
 	}
-	if l.EndOffset() != 5 || len(l.list()) != 1 {
-		t.Errorf("the log ends at %d with %d segments, want 5 with 1", l.EndOffset(), len(l.list()))
+	if l.EndOffset() != 5 || len(l.segments.list()) != 1 {
+		t.Errorf("the log ends at %d with %d segments, want 5 with 1", l.EndOffset(), len(l.segments.list()))
 	}
 	if info := appendTo(t, l, batchOf(t, 1, now.UnixMilli()), 0); info.FirstOffset != 5 {
 		t.Errorf("the next record got offset %d, want 5", info.FirstOffset)
@@ -117,13 +118,13 @@ func TestRetentionByTime(t *testing.T) {
 	cfg.Delete = false
 	l.SetConfig(&cfg)
 	l.AdvanceHighWatermark(6)
-	if n, err := l.DeleteExpired(now.Add(time.Hour)); n != 0 || err != nil {
+	if n, err := l.Retention.DeleteExpired(now.Add(time.Hour)); n != 0 || err != nil {
 		t.Errorf("retention deleted %d segments of a topic without the policy delete, error %v", n, err)
 	}
 }
 
 func TestEpochQueries(t *testing.T) {
-	l := mustOpen(t, testOptions(vfs.NewMem()))
+	l := mustOpen(t, testOptions(vfstest.NewMem()))
 	for i, epoch := range []int32{2, 2, 5, 5, 9} {
 		appendTo(t, l, batchOf(t, 1, int64(i)), epoch)
 	}
@@ -131,37 +132,37 @@ func TestEpochQueries(t *testing.T) {
 		epoch, wantEpoch int32
 		want             int64
 	}{{9, 9, 5}, {10, -1, -1}, {1, 1, 0}, {2, 2, 2}, {4, 2, 2}, {5, 5, 4}, {8, 5, 4}, {-1, -1, -1}} {
-		if e, o := l.EndOffsetForEpoch(c.epoch); e != c.wantEpoch || o != c.want {
+		if e, o := l.Metadata.EndOffsetForEpoch(c.epoch); e != c.wantEpoch || o != c.want {
 			t.Errorf("epoch %d ends as %d at %d, want %d at %d", c.epoch, e, o, c.wantEpoch, c.want)
 		}
 	}
-	must(t, l.AssignLeaderEpoch(12))
-	must(t, l.AssignLeaderEpoch(11)) // older than what is known
-	must(t, l.AssignLeaderEpoch(13)) // replaces 12, which has written nothing
-	if e, o := l.EndOffsetForEpoch(12); e != 9 || o != 5 {
+	must(t, l.Metadata.AssignLeaderEpoch(12))
+	must(t, l.Metadata.AssignLeaderEpoch(11)) // older than what is known
+	must(t, l.Metadata.AssignLeaderEpoch(13)) // replaces 12, which has written nothing
+	if e, o := l.Metadata.EndOffsetForEpoch(12); e != 9 || o != 5 {
 		t.Errorf("epoch 12 ends at %d in epoch %d, want 5 in epoch 9", o, e)
 	}
 	l.AdvanceHighWatermark(5)
-	must(t, l.AdvanceStartOffset(3))
-	if got, want := fmt.Sprint(l.epochs.entries), "[{5 3} {9 4} {13 5}]"; got != want {
+	must(t, l.Retention.AdvanceStartOffset(3))
+	if got, want := fmt.Sprint(l.Metadata.epochs.entries), "[{5 3} {9 4} {13 5}]"; got != want {
 		t.Errorf("epochs are %v, want %v", got, want)
 	}
 	// An epoch without records is forgotten, as in Kafka.
 	l = reopen(t, l, testOptions(l.dir.fs))
-	if got, want := fmt.Sprint(l.epochs.entries), "[{5 3} {9 4}]"; got != want {
+	if got, want := fmt.Sprint(l.Metadata.epochs.entries), "[{5 3} {9 4}]"; got != want {
 		t.Errorf("reopened, epochs are %v, want %v", got, want)
 	}
 }
 
 // Only a closed log may be called clean.
 func TestCloseAfterAbandon(t *testing.T) {
-	l := mustOpen(t, testOptions(vfs.NewMem()))
+	l := mustOpen(t, testOptions(vfstest.NewMem()))
 	must(t, l.Close(t.Context()))
 	must(t, l.Close(t.Context()))
 	l.Abandon()
 	must(t, l.Close(t.Context()))
 
-	l = mustOpen(t, testOptions(vfs.NewMem()))
+	l = mustOpen(t, testOptions(vfstest.NewMem()))
 	appendTo(t, l, batchOf(t, 1, 1), 0)
 	l.Abandon()
 	if err := l.Close(t.Context()); !errors.Is(err, ErrClosed) {
@@ -169,12 +170,12 @@ func TestCloseAfterAbandon(t *testing.T) {
 	}
 	for name, err := range map[string]error{
 		"append":   func() error { _, err := l.AppendAsFollower(batchOf(t, 1, 1), 0); return err }(),
-		"sync":     l.Sync(1),
+		"sync":     l.Flusher.Sync(1),
 		"truncate": l.TruncateTo(0),
-		"retain":   func() error { _, err := l.DeleteExpired(time.Now()); return err }(),
-		"start":    l.AdvanceStartOffset(0),
-		"epoch":    l.AssignLeaderEpoch(9),
-		"read":     func() error { _, err := l.Read(0, 1, 1, true); return err }(),
+		"retain":   func() error { _, err := l.Retention.DeleteExpired(time.Now()); return err }(),
+		"start":    l.Retention.AdvanceStartOffset(0),
+		"epoch":    l.Metadata.AssignLeaderEpoch(9),
+		"read":     func() error { _, err := l.Reader.Read(0, 1, 1, true); return err }(),
 	} {
 		if !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("%s after Abandon returned %v, want KafkaStorageError", name, err)
@@ -184,14 +185,14 @@ func TestCloseAfterAbandon(t *testing.T) {
 
 // Kafka compares logs by this file when it takes over, so it must not stay behind for long.
 func TestRetentionWritesMovedEpochs(t *testing.T) {
-	mem := vfs.NewMem()
+	mem := vfstest.NewMem()
 	o := testOptions(mem)
 	l := mustOpen(t, o)
-	must(t, l.AssignLeaderEpoch(7))
+	must(t, l.Metadata.AssignLeaderEpoch(7))
 	appendTo(t, l, batchOf(t, 10, 1), 7)
 	l.AdvanceHighWatermark(10)
-	must(t, l.AdvanceStartOffset(8))
-	if n, err := l.DeleteExpired(time.Now()); n != 0 || err != nil {
+	must(t, l.Retention.AdvanceStartOffset(8))
+	if n, err := l.Retention.DeleteExpired(time.Now()); n != 0 || err != nil {
 		t.Fatalf("retention deleted %d segments, error %v; want none", n, err)
 	}
 	written, err := vfs.ReadFile(mem, filepath.Join(o.Dir, epochsFile), 1000)

@@ -4,10 +4,10 @@ import "time"
 
 // rollIfNeeded begins a new segment if n more bytes should not go into the active one; see shouldRoll.
 // The caller holds mu.
-func (l *Log) rollIfNeeded(n int, x batchRange) error {
-	roll, err := l.shouldRoll(n, x)
+func (a *appender) rollIfNeeded(n int, x batchRange) error {
+	roll, err := a.shouldRoll(n, x)
 	if err != nil {
-		return l.fail("reading a segment", err)
+		return a.status.fail("reading a segment", err)
 	}
 	if !roll {
 		return nil
@@ -15,17 +15,17 @@ func (l *Log) rollIfNeeded(n int, x batchRange) error {
 	// The new segment begins at the end of the log, even if the first batch comes after a gap
 	// that compaction left in the leader's log. So segments have no gaps between them, and
 	// recovery can detect a missing one.
-	base := l.end.Load()
+	base := a.offsets.end.Load()
 	if !fits(base, x.last) {
 		base = x.first
 	}
-	return l.roll(base)
+	return a.roll(base)
 }
 
 // shouldRoll applies Kafka's rules. A new segment is needed if the active one would exceed
 // segment.bytes, is older than segment.ms, has a full index, or cannot store the offset.
-func (l *Log) shouldRoll(n int, x batchRange) (bool, error) {
-	cfg, s := l.Config(), l.active()
+func (a *appender) shouldRoll(n int, x batchRange) (bool, error) {
+	cfg, s := a.cfg.Load(), a.segments.active()
 	size := s.size.Load()
 	if !fits(s.base, x.last) {
 		return true, nil
@@ -67,50 +67,35 @@ func (l *Log) shouldRoll(n int, x batchRange) (bool, error) {
 // so recovery could not detect that the end of a segment is lost.
 //
 // If the disk is full, the old segment stays the active one.
-func (l *Log) roll(base int64) (err error) {
-	old := l.active()
+func (a *appender) roll(base int64) (err error) {
+	old := a.segments.active()
 	defer func() {
 		if err != nil {
 			old.sealed = false
 		}
 	}()
 	if err := old.seal(); err != nil {
-		return l.failUnlessFull("sealing a segment", err)
+		return a.status.failUnlessFull("sealing a segment", err)
 	}
-	if err := l.takeSnapshot(base); err != nil {
-		return l.failUnlessFull("writing a producer snapshot", err)
+	if err := a.producers.takeSnapshot(base); err != nil {
+		return a.status.failUnlessFull("writing a producer snapshot", err)
 	}
-	if l.Config().Compact || l.recoveryPoint.Load() >= base {
-		if err := l.syncSegment(old, true); err != nil {
+	if a.cfg.Load().Compact || a.flusher.RecoveryPoint() >= base {
+		if err := a.flusher.syncSegment(old, true); err != nil {
 			return err
 		}
 	}
-	if err := l.syncDir(); err != nil {
+	if err := a.dir.syncOrFail(); err != nil {
 		return err
 	}
-	s := l.newSegment(base, false)
-	if err := s.create(l.Config()); err != nil {
-		return l.failUnlessFull("creating a segment", l.undoCreate(s, err))
+	s := a.segments.newSegment(base, false)
+	if err := s.create(a.cfg.Load()); err != nil {
+		return a.status.failUnlessFull("creating a segment", a.segments.undoCreate(s, err))
 	}
-	l.dirChanged = true
-	l.sealedUnsynced.Store(true)
-	l.tail.reset(s, base, 0)
-	l.checked = 0
-	list := l.list()
-	l.publish(append(list[:len(list):len(list)], s))
+	a.dir.changed = true
+	a.flusher.rolled()
+	a.tail.reset(s, base, 0)
+	list := a.segments.list()
+	a.segments.publish(append(list[:len(list):len(list)], s))
 	return nil
-}
-
-// undoCreate removes the files of a segment whose creation failed with err. They must not stay,
-// because the previous segment goes on and may grow beyond the base offset of this one. It returns
-// err, or the error of a removal.
-func (l *Log) undoCreate(s *segment, err error) error {
-	s.discard()
-	l.dirChanged = true
-	for _, f := range s.files() {
-		if rerr := l.dir.remove(f.name()); rerr != nil {
-			return rerr
-		}
-	}
-	return err
 }

@@ -17,17 +17,17 @@ type Sealed struct {
 	NextOffset int64 // the base offset of the next segment
 	Size       int64 // in bytes, without indexes
 
-	log     *Log
+	dir     *logDir
 	segment *segment
 }
 
 // Sealed returns all segments except the active one, in ascending order.
 func (l *Log) Sealed() []Sealed {
-	list := l.list()
+	list := l.segments.list()
 	sealed := make([]Sealed, len(list)-1)
 	for i := range sealed {
 		s := list[i]
-		sealed[i] = Sealed{BaseOffset: s.base, NextOffset: list[i+1].base, Size: s.size.Load(), log: l, segment: s}
+		sealed[i] = Sealed{BaseOffset: s.base, NextOffset: list[i+1].base, Size: s.size.Load(), dir: &l.dir, segment: s}
 	}
 	return sealed
 }
@@ -66,7 +66,7 @@ func (s Sealed) FirstTimestamp() (int64, error) {
 // Modified returns when the segment's file was last written. A segment that compaction wrote
 // has the time of the last segment that it replaced.
 func (s Sealed) Modified() (time.Time, error) {
-	info, err := s.log.dir.fs.Stat(s.segment.file.path())
+	info, err := s.dir.fs.Stat(s.segment.file.path())
 	if err != nil {
 		return time.Time{}, s.failed(err)
 	}
@@ -77,7 +77,7 @@ func (s Sealed) failed(err error) error {
 	if err == nil || errors.Is(err, kerr.CorruptMessage) {
 		return err
 	}
-	return storageError("reading a segment", s.log.partition, err)
+	return s.dir.status.storageError("reading a segment", err)
 }
 
 // BatchReader reads the batches of a sealed segment in order. It can go on after the segment

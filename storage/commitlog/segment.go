@@ -43,17 +43,6 @@ type segment struct {
 	newestKnown bool
 }
 
-// newSegment returns a segment with this base offset. It does not access any file.
-func (l *Log) newSegment(base int64, hasTxns bool) *segment {
-	cfg := l.Config()
-	s := &segment{base: base, created: time.Now(), jitterMS: jitter(cfg)}
-	s.file = newCachedFile(l.files, l.dir, base, logSuffix)
-	s.offsets.init(newCachedFile(l.files, l.dir, base, indexSuffix), base, cfg.SegmentIndexBytes)
-	s.times.init(newCachedFile(l.files, l.dir, base, timeSuffix), base, cfg.SegmentIndexBytes)
-	s.txns.init(newCachedFile(l.files, l.dir, base, txnSuffix), hasTxns)
-	return s
-}
-
 func jitter(cfg *config.Topic) int64 {
 	if limit := min(cfg.SegmentJitterMS, cfg.SegmentMS); limit > 0 {
 		return rand.Int64N(limit)
@@ -249,4 +238,44 @@ func (s *segment) syncOtherIndexes() error {
 		}
 	}
 	return nil
+}
+
+// truncate truncates a segment's files. It becomes the active segment.
+func (s *segment) truncate(end, size int64) error {
+	if err := s.offsets.truncate(end); err != nil {
+		return err
+	}
+	if err := s.times.truncate(end); err != nil {
+		return err
+	}
+	if err := s.txns.truncate(end); err != nil {
+		return err
+	}
+	if err := s.file.truncate(size); err != nil {
+		return err
+	}
+	s.rangeEnds.clear()
+	if err := s.file.sync(); err != nil {
+		return err
+	}
+	s.sealed, s.synced, s.sinceIndex, s.allocated = false, false, 0, 0
+	if size == 0 {
+		s.created, s.firstKnown = time.Now(), false
+	}
+	return s.findMaxTimestamp(size)
+}
+
+// findMaxTimestamp finds the greatest timestamp of a truncated segment: the last one in the
+// index, or a greater one after it.
+func (s *segment) findMaxTimestamp(size int64) error {
+	newest, err := s.times.last()
+	if err != nil {
+		return err
+	}
+	_, from, err := s.offsets.lookup(newest.offset)
+	if err != nil {
+		return err
+	}
+	s.setMaxTimestamp(newest)
+	return s.file.eachHeader(from, size, func(h header) { newest = s.raiseMaxTimestamp(newest, h) })
 }

@@ -26,17 +26,17 @@ type Summary struct {
 // its last segment. It changes nothing. The error wraps kerr.CorruptMessage if a small file cannot be
 // understood.
 func Summarize(fsys vfs.FS, dir string) (Summary, error) {
-	l := &Log{dir: &logDir{fs: fsys, path: dir}}
-	l.epochs.dir = l.dir
+	d := &logDir{fs: fsys, path: dir}
+	leaders := &epochs{dir: d}
 	var s Summary
-	data, err := vfs.ReadFile(fsys, l.dir.join(metadataFile), maxCheckpointBytes)
+	data, err := vfs.ReadFile(fsys, d.join(metadataFile), maxCheckpointBytes)
 	if err == nil {
 		s.TopicID, err = parseMetadata(data)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return Summary{}, fmt.Errorf("%s: %w: %w", l.dir.join(metadataFile), err, kerr.CorruptMessage)
+		return Summary{}, fmt.Errorf("%s: %w: %w", d.join(metadataFile), err, kerr.CorruptMessage)
 	}
-	if err := l.epochs.load(); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errNoEpochs) {
+	if err := leaders.load(); err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errNoEpochs) {
 		return Summary{}, fmt.Errorf("%w: %w", err, kerr.CorruptMessage)
 	}
 	entries, err := fsys.ReadDir(dir)
@@ -57,16 +57,16 @@ func Summarize(fsys vfs.FS, dir string) (Summary, error) {
 		s.history = history{}
 		return s, nil
 	}
-	s.history.end, s.damaged, err = l.endOfSegment(l.dir.join(last), s.history.end)
-	s.history.epochs = l.epochs.entries
+	s.history.end, s.damaged, err = endOfSegment(fsys, d.join(last), s.history.end, leaders)
+	s.history.epochs = leaders.entries
 	return s, err
 }
 
 // endOfSegment returns the offset after the last whole batch of a segment, or base if it has none.
 // Then damaged reports whether it has something else. endOfSegment adds leader epochs that did not
 // reach their file before a crash.
-func (l *Log) endOfSegment(name string, base int64) (end int64, damaged bool, err error) {
-	file, err := l.dir.fs.OpenFile(name, os.O_RDONLY, 0)
+func endOfSegment(fsys vfs.FS, name string, base int64, leaders *epochs) (end int64, damaged bool, err error) {
+	file, err := fsys.OpenFile(name, os.O_RDONLY, 0)
 	if err != nil {
 		return 0, false, err
 	}
@@ -86,7 +86,7 @@ func (l *Log) endOfSegment(name string, base int64) (end int64, damaged bool, er
 			return end, sc.pos == 0 && !isBlank(sc.block[:sc.n]), nil
 		}
 		end = h.next()
-		l.epochs.addUnsaved(h.epoch, h.base)
+		leaders.addUnsaved(h.epoch, h.base)
 	}
 }
 

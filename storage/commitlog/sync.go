@@ -1,10 +1,38 @@
 package commitlog
 
 import (
-	"errors"
+	"sync"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
+
+// Flusher is the part of a log that makes records durable, and knows which ones are.
+type Flusher struct {
+	syncMu    *sync.Mutex
+	mu        *appenderMutex
+	status    *status
+	dir       *logDir
+	offsets   *logOffsets
+	segments  *segmentList
+	metadata  *Metadata
+	producers *Producers
+	snapshots *snapshots
+
+	// synced is at most the end offset. It changes with mu held.
+	synced atomic.Int64
+	// recoveryPoint is at most synced, except while commitSwitch is set. It changes with mu held.
+	recoveryPoint  atomic.Int64
+	sealedUnsynced atomic.Bool
+	// commitSwitch completes the replacement of another log by this one, see Copy.Finish. Nothing is durable
+	// before it has succeeded. It is called and removed with syncMu held.
+	commitSwitch atomic.Pointer[func() error]
+
+	// Guarded by mu.
+	indexed      int64 // the active segment's indexes are durable below this offset; at most the end offset
+	checked      int64 // recovery need not check the active segment below this position; at most its size
+	checkpointed int64 // offset of the last Checkpoint
+}
 
 // Sync makes everything below upTo durable. If upTo is beyond the end, that is everything,
 // including the indexes of sealed segments. Callers share fsyncs: those that arrive during an
@@ -12,93 +40,93 @@ import (
 //
 // After a failed fsync the state of the disk is unknown, and a successful repetition proves
 // nothing. So every later append and every Sync fails. But if the disk is only too full for the
-// log's small files (see vfs.NoRoom), a later Sync may succeed. The error wraps
+// log's small files (see vfs.IsNoSpace), a later Sync may succeed. The error wraps
 // kerr.KafkaStorageError.
-func (l *Log) Sync(upTo int64) error {
-	if l.syncedTo(upTo) {
+func (f *Flusher) Sync(upTo int64) error {
+	if f.syncedTo(upTo) {
 		return nil
 	}
-	l.syncMu.Lock()
-	defer l.syncMu.Unlock()
-	if l.syncedTo(upTo) {
+	f.syncMu.Lock()
+	defer f.syncMu.Unlock()
+	if f.syncedTo(upTo) {
 		return nil
 	}
-	return l.sync()
+	return f.sync()
 }
 
-func (l *Log) syncedTo(upTo int64) bool {
-	if l.Err() != nil || l.settle.Load() != nil {
+func (f *Flusher) syncedTo(upTo int64) bool {
+	if f.status.err() != nil || f.commitSwitch.Load() != nil {
 		return false
 	}
-	synced := l.synced.Load()
-	return synced >= upTo || synced >= l.end.Load() && !l.sealedUnsynced.Load()
+	synced := f.synced.Load()
+	return synced >= upTo || synced >= f.offsets.end.Load() && !f.sealedUnsynced.Load()
 }
 
 // SealedUnsynced reports whether some sealed segments are not durable. They hold back the
-// recovery point until SyncSealed. Kafka syncs them in the background after each roll.
-func (l *Log) SealedUnsynced() bool { return l.sealedUnsynced.Load() }
+// recovery point until the next Sync of the whole log. Kafka syncs them in the background after each roll.
+func (f *Flusher) SealedUnsynced() bool { return f.sealedUnsynced.Load() }
 
 // sync makes everything durable. The caller holds syncMu.
-func (l *Log) sync() error {
-	l.mu.Lock()
-	err := l.checkOpen()
+func (f *Flusher) sync() error {
+	f.mu.Lock()
+	err := f.status.checkOpen()
 	if err == nil {
-		if err = l.writeMetadata(); err != nil {
-			err = l.failUnlessFull("writing the metadata", err)
+		if err = f.metadata.write(); err != nil {
+			err = f.status.failUnlessFull("writing the metadata", err)
 		}
 	}
-	l.mu.Unlock()
-	if vfs.NoRoom(err) && l.settle.Load() != nil {
+	f.mu.Unlock()
+	if vfs.IsNoSpace(err) && f.commitSwitch.Load() != nil {
 		// The records have their room already, and recovery finds in them what the small files
 		// lack. So this log can take the place of the other one, which frees that one's disk.
-		if _, _, failed := l.syncFiles(); failed != nil {
+		if _, _, failed := f.syncFiles(); failed != nil {
 			return failed
 		}
 	}
 	if err != nil {
 		return err
 	}
-	return l.syncRound()
+	return f.syncRound()
 }
 
 // syncRound makes everything durable that is in the log when it begins. The caller holds
 // syncMu.
-func (l *Log) syncRound() error {
-	target, sealed, err := l.syncFiles()
+func (f *Flusher) syncRound() error {
+	target, sealed, err := f.syncFiles()
 	if err != nil {
 		return err
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for _, s := range sealed {
 		s.synced = true
 	}
-	l.synced.Store(max(l.synced.Load(), target))
-	l.advanceRecoveryPoint()
+	f.synced.Store(max(f.synced.Load(), target))
+	f.advanceRecoveryPoint()
 	return nil
 }
 
 // syncFiles syncs the files of the log and completes the replacement of another log. It returns the
 // end offset when it began, and the sealed segments that it has synced. The caller holds syncMu.
-func (l *Log) syncFiles() (target int64, sealed []*segment, err error) {
+func (f *Flusher) syncFiles() (target int64, sealed []*segment, err error) {
 	type job struct {
 		segment *segment
 		sealed  bool
 	}
 	var jobs []job
-	l.mu.Lock()
-	target = l.end.Load()
-	for _, s := range l.list() {
+	f.mu.Lock()
+	target = f.offsets.end.Load()
+	for _, s := range f.segments.list() {
 		if !s.synced {
 			jobs = append(jobs, job{s, s.sealed})
 		}
 	}
-	snapshots, dirChanged := l.newSnapshots, l.dirChanged
-	l.newSnapshots, l.dirChanged = nil, false
-	l.mu.Unlock()
+	snapshots, dirChanged := f.snapshots.takeUnsynced(), f.dir.changed
+	f.dir.changed = false
+	f.mu.Unlock()
 
 	for _, j := range jobs {
-		if err := l.syncSegment(j.segment, j.sealed); err != nil {
+		if err := f.syncSegment(j.segment, j.sealed); err != nil {
 			return 0, nil, err
 		}
 		if j.sealed {
@@ -106,42 +134,35 @@ func (l *Log) syncFiles() (target int64, sealed []*segment, err error) {
 		}
 	}
 	for _, at := range snapshots {
-		if err := l.syncSnapshot(at); err != nil {
+		if err := f.snapshots.sync(at); err != nil {
 			return 0, nil, err
 		}
 	}
 	if dirChanged {
-		if err := l.syncDir(); err != nil {
+		if err := f.dir.syncOrFail(); err != nil {
 			return 0, nil, err
 		}
 	}
-	if settle := l.settle.Load(); settle != nil {
-		if err := (*settle)(); err != nil {
-			return 0, nil, l.failUnlessFull("taking the place of another log", err)
+	if commitSwitch := f.commitSwitch.Load(); commitSwitch != nil {
+		if err := (*commitSwitch)(); err != nil {
+			return 0, nil, f.status.failUnlessFull("taking the place of another log", err)
 		}
-		l.settle.Store(nil)
+		f.commitSwitch.Store(nil)
 	}
 	return target, sealed, nil
 }
 
 // syncSegment makes a segment's data durable. It syncs the indexes only if the segment is
 // sealed, because recovery trusts them only then.
-func (l *Log) syncSegment(s *segment, sealed bool) error {
+func (f *Flusher) syncSegment(s *segment, sealed bool) error {
 	if err := s.file.sync(); err != nil {
-		return l.fail("syncing a segment", err)
+		return f.status.fail("syncing a segment", err)
 	}
 	if !sealed {
 		return nil
 	}
 	if err := s.syncIndexes(); err != nil {
-		return l.fail("syncing an index", err)
-	}
-	return nil
-}
-
-func (l *Log) syncDir() error {
-	if err := l.dir.fs.SyncDir(l.dir.join("")); err != nil {
-		return l.fail("syncing the directory", err)
+		return f.status.fail("syncing an index", err)
 	}
 	return nil
 }
@@ -149,97 +170,67 @@ func (l *Log) syncDir() error {
 // advanceRecoveryPoint raises the recovery point as far as possible: to the synced offset, but
 // not past the beginning of a sealed segment that is not durable, nor past the durable part of
 // the active segment's indexes. The caller holds mu.
-func (l *Log) advanceRecoveryPoint() {
-	point, unsynced := l.synced.Load(), false
-	for _, s := range l.list() {
+func (f *Flusher) advanceRecoveryPoint() {
+	point, unsynced := f.synced.Load(), false
+	for _, s := range f.segments.list() {
 		if s.sealed && !s.synced {
 			point, unsynced = min(point, s.base), true
 			break
 		}
 	}
-	if s := l.active(); !s.synced {
-		point = min(point, max(s.base, l.indexed))
+	if s := f.segments.active(); !s.synced {
+		point = min(point, max(s.base, f.indexed))
 	}
-	l.sealedUnsynced.Store(unsynced)
-	l.recoveryPoint.Store(max(l.recoveryPoint.Load(), point))
+	f.sealedUnsynced.Store(unsynced)
+	f.recoveryPoint.Store(max(f.recoveryPoint.Load(), point))
 }
 
-// SyncSealed makes the sealed segments durable, if one is not, and raises the recovery point.
-func (l *Log) SyncSealed() error {
-	if !l.SealedUnsynced() {
-		return nil
+// SyncedOffset returns the offset below which every record survives a power loss.
+func (f *Flusher) SyncedOffset() int64 { return f.synced.Load() }
+
+// RecoveryPoint returns the offset from which the log is recovered after a crash. It never
+// passes a segment whose indexes are not durable.
+func (f *Flusher) RecoveryPoint() int64 { return f.recoveryPoint.Load() }
+
+// load sets the offsets of a log that was just loaded. After a clean stop all of it is durable.
+// Otherwise it is durable below the stored recovery point.
+func (f *Flusher) load(clean bool, recoveryPoint int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	durable := f.offsets.end.Load()
+	if clean {
+		f.checked = f.segments.active().size.Load()
+	} else {
+		durable = min(durable, recoveryPoint)
 	}
-	l.syncMu.Lock()
-	defer l.syncMu.Unlock()
-	return l.sync()
+	f.synced.Store(durable)
+	f.recoveryPoint.Store(durable)
+	f.advanceRecoveryPoint()
 }
 
-// UncheckedBytes returns how many bytes of the active segment recovery would have to check
-// after a crash.
-func (l *Log) UncheckedBytes() (bytes int64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.active().size.Load() - l.checked
+// rolled notes that the active segment is new, and the previous one is sealed. The caller holds mu.
+func (f *Flusher) rolled() {
+	f.sealedUnsynced.Store(true)
+	f.checked = 0
 }
 
-// Checkpoint makes everything durable that is in the log when it begins, including the active
-// segment's indexes and the producers' state. It raises the recovery point to there, so that
-// recovery only reads what comes later.
-//
-// It costs several fsyncs, and no request waits for it. On a full disk (see vfs.NoRoom) it
-// changes nothing and may be tried again.
-func (l *Log) Checkpoint() error {
-	l.syncMu.Lock()
-	defer l.syncMu.Unlock()
-	s, end, size, err := l.prepareCheckpoint()
-	if err != nil {
-		return err
-	}
-	if err := l.sync(); err != nil {
-		return err
-	}
-	if err := s.syncIndexes(); err != nil {
-		return l.fail("syncing an index", err)
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.indexed = end
-	if s == l.active() {
-		l.checked = size
-	}
-	l.advanceRecoveryPoint()
-	return l.dropCheckpointed(end)
+// truncate notes that the log now ends at end, in a segment of this size. The caller holds mu.
+func (f *Flusher) truncate(end, size int64) {
+	lower(&f.recoveryPoint, end)
+	lower(&f.synced, end)
+	f.indexed, f.checked = min(f.indexed, end), min(f.checked, size)
 }
 
-// prepareCheckpoint writes everything that is only in memory.
-func (l *Log) prepareCheckpoint() (s *segment, end, size int64, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if err := l.checkOpen(); err != nil {
-		return nil, 0, 0, err
-	}
-	s, end = l.active(), l.end.Load()
-	l.dirChanged = l.dirChanged || s.txns.hasUnwritten()
-	if err := errors.Join(s.offsets.flush(), s.times.flush(), s.txns.flush()); err != nil {
-		return nil, 0, 0, l.failUnlessFull("writing an index", err)
-	}
-	if err := l.takeSnapshot(end); err != nil {
-		return nil, 0, 0, l.failUnlessFull("writing a producer snapshot", err)
-	}
-	return s, end, s.size.Load(), nil
+// reset notes that the log is empty and ends at offset. The caller holds mu.
+func (f *Flusher) reset(offset int64) {
+	f.synced.Store(offset)
+	lower(&f.recoveryPoint, offset)
+	f.indexed, f.checked = offset, 0
 }
 
-// dropCheckpointed removes the producer snapshot of the previous checkpoint, unless a segment
-// begins there. The caller holds mu.
-func (l *Log) dropCheckpointed(end int64) error {
-	old := l.checkpointed
-	l.checkpointed = end
-	list := l.list()
-	if i := floor(list, old); old == 0 || old >= end || i >= 0 && list[i].base == old {
-		return nil
-	}
-	if err := l.dropSnapshot(old); err != nil {
-		return l.fail("removing a producer snapshot", err)
-	}
-	return nil
+// takeOver notes that this log replaces another one. Until commitSwitch has succeeded, only those records
+// count as durable that are durable in both. The caller holds mu of both logs.
+func (f *Flusher) takeOver(from *Flusher, commitSwitch func() error) {
+	lower(&f.synced, from.synced.Load())
+	f.commitSwitch.Store(&commitSwitch)
 }

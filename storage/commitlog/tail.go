@@ -15,8 +15,16 @@ type tail struct {
 	segment *segment
 	end     int64 // end offset and size of the segment
 	size    int64
-	ring    *[tailLength]batchLocation // allocated by the first append
-	n       int                        // number of batches ever added; the newest is ring[(n-1)%tailLength]
+	// ring grows up to tailLength, so a partition with few appends takes little memory.
+	ring []tailEntry
+	n    int // number of batches added since the reset; the newest is ring[(n-1)%tailLength]
+}
+
+// tailEntry is the location of a batch in 16 bytes. The batch ends where the next one begins.
+type tailEntry struct {
+	base     int64
+	offsets  uint32 // from base to the end of the batch
+	position uint32
 }
 
 // batchLocation is the location of a batch.
@@ -33,16 +41,18 @@ func (h header) location() batchLocation {
 func (t *tail) reset(s *segment, end, size int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.segment, t.end, t.size, t.n = s, end, size, 0
+	t.segment, t.end, t.size, t.ring, t.n = s, end, size, t.ring[:0], 0
 }
 
 func (t *tail) add(s *segment, h header) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.ring == nil {
-		t.ring = new([tailLength]batchLocation)
+	e := tailEntry{base: h.base, offsets: uint32(h.next() - h.base), position: uint32(h.position)}
+	if t.n < tailLength {
+		t.ring = append(t.ring, e)
+	} else {
+		t.ring[t.n%tailLength] = e
 	}
-	t.ring[t.n%tailLength] = h.location()
 	t.n++
 	t.segment, t.end, t.size = s, h.next(), h.position+h.size
 }
@@ -60,7 +70,8 @@ func (t *tail) find(s *segment, offset int64) (p batchLocation, known bool) {
 		return p, true
 	}
 	for i := t.n - 1; i >= max(0, t.n-tailLength); i-- {
-		q := t.ring[i%tailLength]
+		e := t.ring[i%tailLength]
+		q := batchLocation{base: e.base, next: e.base + int64(e.offsets), position: int64(e.position), size: p.position - int64(e.position)}
 		if q.next <= offset {
 			return p, true
 		}

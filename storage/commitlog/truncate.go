@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"slices"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -19,20 +18,20 @@ func (l *Log) TruncateTo(offset int64) error {
 	defer l.syncMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.checkOpen(); err != nil {
+	if err := l.status.checkOpen(); err != nil {
 		return err
 	}
-	if end := l.end.Load(); offset >= end {
-		if err := l.epochsChanged(l.epochs.truncateEnd(end)); err != nil {
-			return l.fail("writing the leader epochs", err)
+	if end := l.offsets.end.Load(); offset >= end {
+		if err := l.Metadata.truncateEnd(end); err != nil {
+			return l.status.fail("writing the leader epochs", err)
 		}
 		return nil
 	}
-	if offset < l.list()[0].base {
-		return l.startOverAt(offset)
+	if offset < l.segments.list()[0].base {
+		return l.truncateFully(offset)
 	}
 	if err := l.truncate(offset); err != nil {
-		return l.fail("truncating", err)
+		return l.status.fail("truncating", err)
 	}
 	return nil
 }
@@ -42,7 +41,7 @@ func (l *Log) TruncateTo(offset int64) error {
 // come last, because loading truncates them to the log's end.
 func (l *Log) truncate(offset int64) error {
 	// Update the offsets first, so that no reader looks for data that is being removed.
-	list := l.list()
+	list := l.segments.list()
 	keep := max(0, floor(list, offset)) + 1
 	s := list[keep-1]
 	size := s.size.Load()
@@ -56,103 +55,33 @@ func (l *Log) truncate(offset int64) error {
 		// begins.
 		end, size = min(offset, h.base), h.position
 	}
-	l.lowerOffsets(end)
-	l.publish(slices.Clip(list[:keep]))
-	l.tail.reset(s, end, size)
+	l.Flusher.truncate(end, size)
+	l.Compactor.truncate(end)
+	l.offsets.truncate(end)
+	l.noteTruncation(end)
+	l.segments.publish(slices.Clip(list[:keep]))
+	l.Reader.tail.reset(s, end, size)
 	s.size.Store(size)
-	l.checked = min(l.checked, size)
 
-	if err := l.dropAll(slices.Backward(list[keep:])); err != nil {
+	if err := l.Retention.deleted.dropAll(slices.Backward(list[keep:])); err != nil {
 		return err
 	}
-	if err := l.dropSnapshots(func(at int64) bool { return at > end }); err != nil {
+	if err := l.Producers.snapshots.dropIf(func(at int64) bool { return at > end }); err != nil {
 		return err
 	}
 	if err := s.truncate(end, size); err != nil {
 		return err
 	}
-	if err := l.rebuildProducers(end); err != nil {
+	if err := l.Producers.truncateEnd(end); err != nil {
 		return err
 	}
-	if err := l.epochsChanged(l.epochs.truncateEnd(end)); err != nil {
+	if err := l.Metadata.truncateEnd(end); err != nil {
 		return err
 	}
-	if err := l.syncDir(); err != nil {
+	if err := l.dir.syncOrFail(); err != nil {
 		return err
 	}
-	return l.reportTruncation()
-}
-
-// reportTruncation calls onTruncate. If the disk is too full for the checkpoints, it is called
-// again before anything is appended.
-func (l *Log) reportTruncation() error {
-	if l.onTruncate == nil {
-		return nil
-	}
-	err := l.onTruncate()
-	if l.truncateUnreported = vfs.NoRoom(err); l.truncateUnreported {
-		return nil
-	}
-	return err
-}
-
-// lowerOffsets lowers all offsets that are above end.
-func (l *Log) lowerOffsets(end int64) {
-	l.hwMu.Lock()
-	defer l.hwMu.Unlock()
-	for _, o := range []interface {
-		Load() int64
-		Store(int64)
-	}{&l.highWatermark, &l.start, &l.synced, &l.recoveryPoint, &l.cleaned} {
-		if o.Load() > end {
-			o.Store(end)
-		}
-	}
-	l.truncations++
-	l.unstableHW = min(l.unstableHW, end)
-	l.indexed = min(l.indexed, end)
-	l.end.Store(end)
-	l.noteTruncation(end)
-}
-
-// truncate truncates a segment's files. It becomes the active segment.
-func (s *segment) truncate(end, size int64) error {
-	if err := s.offsets.truncate(end); err != nil {
-		return err
-	}
-	if err := s.times.truncate(end); err != nil {
-		return err
-	}
-	if err := s.txns.truncate(end); err != nil {
-		return err
-	}
-	if err := s.file.truncate(size); err != nil {
-		return err
-	}
-	s.rangeEnds.clear()
-	if err := s.file.sync(); err != nil {
-		return err
-	}
-	s.sealed, s.synced, s.sinceIndex, s.allocated = false, false, 0, 0
-	if size == 0 {
-		s.created, s.firstKnown = time.Now(), false
-	}
-	return s.findMaxTimestamp(size)
-}
-
-// findMaxTimestamp finds the greatest timestamp of a truncated segment: the last one in the
-// index, or a greater one after it.
-func (s *segment) findMaxTimestamp(size int64) error {
-	newest, err := s.times.last()
-	if err != nil {
-		return err
-	}
-	_, from, err := s.offsets.lookup(newest.offset)
-	if err != nil {
-		return err
-	}
-	s.setMaxTimestamp(newest)
-	return s.file.eachHeader(from, size, func(h header) { newest = s.raiseMaxTimestamp(newest, h) })
+	return l.Metadata.reportTruncation()
 }
 
 // TruncateFullyAndStartAt empties the log, which then begins and ends at offset.
@@ -161,80 +90,72 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	defer l.syncMu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.checkOpen(); err != nil {
+	if err := l.status.checkOpen(); err != nil {
 		return err
 	}
-	return l.startOverAt(offset)
+	return l.truncateFully(offset)
 }
 
-// startOverAt does its work. The removal of the old segments is durable before the new one is
+// truncateFully does its work. The removal of the old segments is durable before the new one is
 // created, so that a crash never leaves both.
-func (l *Log) startOverAt(offset int64) error {
-	l.unchangedEmpty = false
-	list := l.list()
-	l.truncations++
-	l.cleaned.Store(notCleaned)
-	l.start.Store(offset) // update the offsets for readers first
-	l.end.Store(offset)
+func (l *Log) truncateFully(offset int64) error {
+	l.appender.unchangedEmpty = false
+	list := l.segments.list()
+	l.Compactor.truncate(notCleaned)
+	l.offsets.start.Store(offset) // update the offsets for readers first
+	l.offsets.end.Store(offset)
 	l.noteTruncation(0) // what the log knew about producers is gone, too
-	if err := l.dropAll(slices.Backward(list)); err != nil {
-		return l.fail("truncating", err)
+	if err := l.Retention.deleted.dropAll(slices.Backward(list)); err != nil {
+		return l.status.fail("truncating", err)
 	}
 	if err := l.startEmpty(offset); err != nil {
-		return l.fail("truncating", err)
+		return l.status.fail("truncating", err)
 	}
-	if err := l.syncDir(); err != nil {
+	if err := l.dir.syncOrFail(); err != nil {
 		return err
 	}
-	if err := l.reportTruncation(); err != nil {
-		return l.fail("truncating", err)
+	if err := l.Metadata.reportTruncation(); err != nil {
+		return l.status.fail("truncating", err)
 	}
 	return nil
 }
 
 // startEmpty creates the first segment of a log that begins and ends at offset.
 func (l *Log) startEmpty(offset int64) error {
-	l.start.Store(offset)
-	l.end.Store(offset)
-	if err := l.dropSnapshots(func(int64) bool { return true }); err != nil {
+	l.offsets.start.Store(offset)
+	l.offsets.end.Store(offset)
+	if err := l.Producers.snapshots.dropIf(func(int64) bool { return true }); err != nil {
 		return err
 	}
-	if err := l.epochsChanged(l.epochs.clear()); err != nil {
+	if err := l.Metadata.epochsChanged(l.Metadata.epochs.clear()); err != nil {
 		return err
 	}
 	s, err := l.createFirst(offset)
 	if err != nil {
 		return err
 	}
-	l.dirChanged = true
-	l.producers.Reset(offset)
-	l.publish([]*segment{s})
-	l.tail.reset(s, offset, 0)
-	l.hwMu.Lock()
-	l.highWatermark.Store(offset)
-	l.hwMu.Unlock()
-	l.synced.Store(offset)
-	l.recoveryPoint.Store(min(l.recoveryPoint.Load(), offset))
-	l.unstableHW = offset
-	l.indexed, l.checked = offset, 0
-	l.firstUnstable.Store(noUnstableOffset)
+	l.dir.changed = true
+	l.Producers.reset(offset)
+	l.segments.publish([]*segment{s})
+	l.Reader.tail.reset(s, offset, 0)
+	l.offsets.setHighWatermark(offset)
+	l.Flusher.reset(offset)
 	return nil
 }
 
 // createFirst creates the only segment of a log. A log needs one, so on a full disk it first
 // removes the deleted files that are still there.
 func (l *Log) createFirst(offset int64) (*segment, error) {
-	s := l.newSegment(offset, false)
+	s := l.segments.newSegment(offset, false)
 	err := s.create(l.Config())
-	if vfs.NoRoom(err) && len(l.deleted) > 0 {
-		if err = l.removeDeleted(l.deleted); err != nil {
-			return nil, l.undoCreate(s, err)
+	if vfs.IsNoSpace(err) && len(l.Retention.deleted.files) > 0 {
+		if err = l.Retention.deleted.removeAll(); err != nil {
+			return nil, l.segments.undoCreate(s, err)
 		}
-		l.deleted = nil
 		err = s.create(l.Config())
 	}
 	if err != nil {
-		return nil, l.undoCreate(s, err)
+		return nil, l.segments.undoCreate(s, err)
 	}
 	return s, nil
 }

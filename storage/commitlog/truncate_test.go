@@ -3,28 +3,28 @@ package commitlog
 import (
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
 // A leader that was replaced before it wrote anything has an epoch that other brokers may not
 // know. As long as the log has this epoch, followers cannot compare their logs with it.
 func TestTruncateDropsEpochWithoutRecords(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	l := mustOpen(t, o)
 	appendTo(t, l, batchOf(t, 3, 1000), 4)
-	must(t, l.AssignLeaderEpoch(7))
+	must(t, l.Metadata.AssignLeaderEpoch(7))
 	must(t, l.TruncateTo(l.EndOffset()))
-	if epoch, ok := l.LatestEpoch(); !ok || epoch != 4 || l.EndOffset() != 3 {
+	if epoch, ok := l.Metadata.LatestEpoch(); !ok || epoch != 4 || l.EndOffset() != 3 {
 		t.Errorf("latest epoch %d, the log ends at %d; want 4 and 3", epoch, l.EndOffset())
 	}
 	l = reopen(t, l, o)
-	if epoch, _ := l.LatestEpoch(); epoch != 4 {
+	if epoch, _ := l.Metadata.LatestEpoch(); epoch != 4 {
 		t.Errorf("latest epoch %d after reopening, want 4", epoch)
 	}
 }
 
 func TestLostBelow(t *testing.T) {
-	o := testOptions(vfs.NewMem())
+	o := testOptions(vfstest.NewMem())
 	l := mustOpen(t, o)
 	appendTo(t, l, batchOf(t, 3, 1000), 0)
 	must(t, l.Close(t.Context()))

@@ -67,7 +67,7 @@ func (x *txnIndex) addTxn(t AbortedTxn) error {
 		wire.PutInt64(e[2+8*i:], v)
 	}
 	x.tail = append(slices.Clip(x.tail), e[:]...)
-	if err := x.flushLocked(); !vfs.NoRoom(err) {
+	if err := x.flushLocked(); !vfs.IsNoSpace(err) {
 		return err
 	}
 	return nil

@@ -33,6 +33,9 @@ func (s *State) appendData(b record.Batch) {
 	})
 	p.LastTimestamp = b.MaxTimestamp()
 	if b.IsTransactional() {
+		if v := s.verifying[p.ID]; v != nil && v.verified && v.epoch == p.Epoch {
+			p.addedIn = v.period
+		}
 		delete(s.verifying, p.ID)
 	}
 	if b.IsTransactional() && p.TxnFirstOffset < 0 {
@@ -51,6 +54,7 @@ func (s *State) appendMarker(b record.Batch) *CompletedTxn {
 	p := s.producer(b.ProducerID())
 	delete(s.verifying, p.ID)
 	p.setEpoch(b.ProducerEpoch())
+	p.addedIn = NoPeriod
 	p.CoordinatorEpoch = m.CoordinatorEpoch
 	p.LastTimestamp = b.MaxTimestamp()
 	if p.TxnFirstOffset < 0 {

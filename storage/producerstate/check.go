@@ -13,7 +13,7 @@ import (
 // producer id are always allowed.
 //
 // If the batch repeats one of the producer's cached batches exactly, dup is that batch. Then
-// nothing must be written, and the answer has the offsets and timestamp of dup. Only batches of
+// nothing must be written, and the response has the offsets and timestamp of dup. Only batches of
 // clients can be duplicates.
 //
 // Errors wrap kerr.InvalidProducerEpoch, OutOfOrderSequenceNumber, InvalidTxnState or
@@ -42,10 +42,10 @@ func (s *State) Check(b record.Batch, o Origin) (dup *CachedBatch, err error) {
 			return &dup, nil
 		}
 	}
-	if err := s.checkVerified(b); err != nil {
+	if err := p.checkEpoch(epoch); err != nil {
 		return nil, err
 	}
-	if err := p.checkEpoch(epoch); err != nil {
+	if err := s.checkVerified(b); err != nil {
 		return nil, err
 	}
 	if o == record.Client {

@@ -42,6 +42,9 @@ type Producer struct {
 
 	batches [cachedBatches]CachedBatch // oldest first
 	cached  int8
+	// addedIn is the Period in which the coordinator has last added the partition to the open
+	// transaction. It is not in snapshots.
+	addedIn Period
 }
 
 func newProducer(id int64) Producer {
@@ -200,6 +203,13 @@ func (s *State) expired(p *Producer, nowMS int64) bool {
 func (s *State) HasOpenTransaction(producerID int64) bool {
 	p, ok := s.producers[producerID]
 	return ok && p.TxnFirstOffset >= 0
+}
+
+// isInOpenTransaction reports whether a batch with this epoch cannot begin a transaction, because
+// one is open. A batch with a later epoch belongs to the next transaction.
+func (s *State) isInOpenTransaction(producerID int64, epoch int16) bool {
+	p, ok := s.producers[producerID]
+	return ok && p.TxnFirstOffset >= 0 && epoch <= p.Epoch
 }
 
 // OpenTransaction is a transaction without a marker.

@@ -8,17 +8,19 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// Verification is a question to the transaction coordinator, or its answer: is the producer's
+// Verification is a pending or completed check with the transaction coordinator: is the producer's
 // transaction open in this partition (KIP-890, part one)? A transaction's first batch is
-// appended only after the answer, and only if no marker has arrived since the question.
+// appended only after the response, and only if no marker has arrived since the request.
 // Otherwise a late batch could arrive after its transaction's marker, and begin a transaction
 // that nothing ever ends.
 type Verification struct {
-	epoch    int16
-	lowest   int32 // lowest sequence number of the batches that wait for the answer
-	asking   int
-	verified bool
-	askedMS  int64
+	epoch       int16
+	lowest      int32 // lowest sequence number of the batches that wait for the response
+	pending     int
+	verified    bool
+	requestedMS int64
+	version2    bool   // the coordinator is asked to add the partition
+	period      Period // of version2: when it was asked
 }
 
 // RequireVerification makes Check reject the first batch of a transaction that was not
@@ -29,16 +31,20 @@ func (s *State) mustVerify() bool { return s.verificationRequired != nil && s.ve
 
 // BeginVerification begins the verification of a producer's transaction. It returns nil if none
 // is needed, because the transaction is known to be open or verification is not required.
-// Otherwise ask the coordinator and call EndVerification with its answer. sequence is the
+// Otherwise ask the coordinator and call EndVerification with its response. sequence is the
 // batch's first sequence number, or record.NoSequence.
 func (s *State) BeginVerification(id int64, epoch int16, sequence int32, nowMS int64) *Verification {
-	if id < 0 || !s.mustVerify() || s.HasOpenTransaction(id) {
+	if id < 0 || !s.mustVerify() || s.isInOpenTransaction(id, epoch) {
 		return nil
 	}
+	return s.begin(id, epoch, sequence, nowMS)
+}
+
+func (s *State) begin(id int64, epoch int16, sequence int32, nowMS int64) *Verification {
 	v := s.verifying[id]
 	switch {
-	case v != nil && epoch < v.epoch: // the epoch is outdated, so the answer does not matter
-		return &Verification{epoch: epoch, asking: 1}
+	case v != nil && epoch < v.epoch: // the epoch is outdated, so the response does not matter
+		return &Verification{epoch: epoch, pending: 1}
 	case v == nil || epoch > v.epoch:
 		v = &Verification{epoch: epoch, lowest: sequence}
 		if s.verifying == nil {
@@ -47,24 +53,27 @@ func (s *State) BeginVerification(id int64, epoch int16, sequence int32, nowMS i
 		s.verifying[id] = v
 	}
 	v.lowest = min(v.lowest, sequence)
-	v.asking++
-	v.askedMS = nowMS
+	v.pending++
+	v.requestedMS = nowMS
 	return v
 }
 
-// EndVerification stores whether the transaction is open. It has no effect if a marker of the
-// producer has arrived since BeginVerification.
-func (s *State) EndVerification(producerID int64, v *Verification, open bool) {
-	v.asking--
+// EndVerification stores whether the transaction is open. It has no effect and returns false if the
+// response is outdated: a marker, a batch or a later epoch of the producer has arrived since
+// BeginVerification.
+func (s *State) EndVerification(producerID int64, v *Verification, open bool) (current bool) {
+	current = s.verifying[producerID] == v
+	v.pending--
 	v.verified = v.verified || open
-	if v.asking == 0 && !v.verified && s.verifying[producerID] == v {
+	if v.pending == 0 && !v.verified && current {
 		delete(s.verifying, producerID)
 	}
+	return current
 }
 
 // checkVerified rejects the first batch of a transaction that was not verified.
 func (s *State) checkVerified(b record.Batch) error {
-	if !b.IsTransactional() || !s.mustVerify() || s.HasOpenTransaction(b.ProducerID()) {
+	if !b.IsTransactional() || !s.mustVerify() || s.isInOpenTransaction(b.ProducerID(), b.ProducerEpoch()) {
 		return nil
 	}
 	if v := s.verifying[b.ProducerID()]; v != nil && v.verified && v.epoch == b.ProducerEpoch() {
@@ -74,19 +83,27 @@ func (s *State) checkVerified(b record.Batch) error {
 }
 
 // checkLowest rejects a batch that arrives before an earlier one which still waits for its
-// verification. The log does not know the producer's sequence yet.
+// verification. The log does not know the producer's sequence yet. In version 2 each transaction
+// begins with sequence number 0, also that of an unknown producer.
 func (s *State) checkLowest(b record.Batch) error {
 	v := s.verifying[b.ProducerID()]
-	if v == nil || v.epoch != b.ProducerEpoch() || b.BaseSequence() <= v.lowest {
+	if v == nil || v.epoch != b.ProducerEpoch() || s.isInOpenTransaction(b.ProducerID(), v.epoch) {
 		return nil
 	}
-	return fmt.Errorf("producer %d sent sequence number %d before %d: %w", b.ProducerID(), b.BaseSequence(), v.lowest, kerr.OutOfOrderSequenceNumber)
+	lowest := v.lowest
+	if p, known := s.producers[b.ProducerID()]; v.version2 && (!known || p.cached == 0) {
+		lowest = 0
+	}
+	if b.BaseSequence() <= lowest {
+		return nil
+	}
+	return fmt.Errorf("producer %d sent sequence number %d before %d: %w", b.ProducerID(), b.BaseSequence(), lowest, kerr.OutOfOrderSequenceNumber)
 }
 
-// expireVerifications removes old answers that no batch has used.
+// expireVerifications removes old results that no batch has used.
 func (s *State) expireVerifications(nowMS int64) {
 	for id, v := range s.verifying {
-		if v.asking == 0 && nowMS-v.askedMS >= s.expiration.Milliseconds() {
+		if v.pending == 0 && nowMS-v.requestedMS >= s.expiration.Milliseconds() {
 			delete(s.verifying, id)
 		}
 	}

@@ -1,8 +1,7 @@
 // Package vfs is the interface between the broker and its disks.
 //
 // Everything that the broker stores on disk goes through an [FS]. [OS] is the real file system.
-// [Mem] is one in memory that can simulate a power loss. [Faults] wraps another one and makes
-// operations fail or hang.
+// Package vfstest has file systems for tests.
 //
 // The interface has only what a log needs: reads and writes at explicit positions, so that many
 // goroutines can share a file descriptor; separate calls to make content ([File.Sync]) and
@@ -97,9 +96,9 @@ type AheadAllocator interface {
 // ErrNoSpace is the error of a full disk.
 var ErrNoSpace error = syscall.ENOSPC
 
-// NoRoom reports whether err means that the disk, or this process's quota, is full. This error
+// IsNoSpace reports whether err means that the disk, or this process's quota, is full. This error
 // says nothing about the disk's health, and it can go away.
-func NoRoom(err error) bool {
+func IsNoSpace(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 

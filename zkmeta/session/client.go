@@ -32,12 +32,13 @@ type Client struct {
 
 	counts      counts      // for metrics
 	readsSingly atomic.Bool // ZooKeeper does not know multiRead
+	noAddWatch  atomic.Bool // ZooKeeper has refused addWatch
 
 	mu           sync.Mutex
 	changed      chan struct{}
 	session      sessionInfo // the current session; its id is 0 if there is none
 	conn         *conn       // nil while disconnected
-	lastContact  time.Time   // when the latest request that ZooKeeper has answered was sent
+	lastContact  time.Time   // when the latest request that ZooKeeper has responded to was sent
 	timeoutTimer *time.Timer
 	stopping     bool
 	connectErr   error                   // why there is no connection
@@ -70,7 +71,7 @@ func New(cfg Config) (*Client, error) {
 func (c *Client) OnSession(listen func(Event)) { c.listeners = append(c.listeners, listen) }
 
 // Start connects, creates the chroot if it is missing, and returns when operations can run.
-// If Config.ConnectTimeout passes, ctx ends or the login is refused before that, it stops the
+// If Config.ConnectTimeout passes, ctx ends or authentication fails before that, it stops the
 // client and returns why the last attempt failed. ctx limits only the start. Call Stop to end the client.
 func (c *Client) Start(ctx context.Context) error {
 	run, cancel := context.WithCancel(context.WithoutCancel(ctx))
@@ -99,7 +100,7 @@ func (c *Client) Start(ctx context.Context) error {
 		reason := c.connectErr
 		c.mu.Unlock()
 		c.shutdown()
-		if errors.Is(err, ErrLoginRefused) {
+		if errors.Is(err, ErrAuthFailed) {
 			return fmt.Errorf("connect to zookeeper: %w", err)
 		}
 		if reason != nil {
@@ -232,7 +233,7 @@ func (c *Client) SessionTimeout() time.Duration {
 }
 
 // DisconnectedSince reports whether the client is disconnected. since is when the last
-// answered request was sent: ZooKeeper may not have received anything after that. If the
+// request with a response was sent: ZooKeeper may not have received anything after that. If the
 // session timeout has passed since then, the session may have expired, and listeners get
 // TimedOut. The server cannot expire the session earlier.
 func (c *Client) DisconnectedSince() (since time.Time, disconnected bool) {
@@ -241,7 +242,7 @@ func (c *Client) DisconnectedSince() (since time.Time, disconnected bool) {
 	return c.lastContact, c.conn == nil
 }
 
-// recordContact records that ZooKeeper has answered a request that was sent at sentAt.
+// recordContact records that ZooKeeper has responded to a request that was sent at sentAt.
 func (c *Client) recordContact(sentAt time.Time) {
 	c.mu.Lock()
 	if sentAt.After(c.lastContact) {

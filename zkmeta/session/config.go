@@ -35,17 +35,18 @@ type Config struct {
 	SessionTimeout time.Duration
 	// ConnectTimeout limits Start. Default: SessionTimeout.
 	ConnectTimeout time.Duration
-	// MaxInFlight limits the requests that wait for an answer
+	// MaxInFlight limits the requests that wait for a response
 	// (zookeeper.max.in.flight.requests). A Multi counts as one.
 	MaxInFlight int
-	// MaxPacketBytes limits the size of a request and of a reply.
+	// MaxPacketBytes limits the size of a request (jute.maxbuffer). It does not limit a response:
+	// small requests can make a list of children as long as they like, and it must stay readable.
 	MaxPacketBytes int
 	// Auth is sent after each connect.
 	Auth []Auth
-	// Login returns the client's side of a SASL login, which precedes all other requests of a
+	// SASL returns the client's side of SASL authentication, which precedes all other requests of a
 	// connection. server is one of Servers, and address is the same or one of its resolved
-	// addresses. If an error wraps ErrLoginRefused, Start does not try again. Default: no login.
-	Login func(ctx context.Context, server, address string) (sasl.Client, error)
+	// addresses. If an error wraps ErrAuthFailed, Start does not try again. Default: no authentication.
+	SASL func(ctx context.Context, server, address string) (sasl.Client, error)
 	// ACL returns the ACL of new nodes. path does not have the chroot, except for the nodes of
 	// the chroot itself. Default: OpenACL.
 	ACL func(path string) []ACL

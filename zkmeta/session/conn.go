@@ -2,18 +2,18 @@ package session
 
 import (
 	"bufio"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
+	"math"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// errConnection is the result of operations whose connection was lost before an answer. Do
+// errConnection is the result of operations whose connection was lost before a response. Do
 // sends them again, so callers never see it.
 var errConnection = errors.New("connection lost")
 
@@ -53,7 +53,7 @@ func (g *group) finish() {
 // conn is one connection with an established session. It has a writer and a reader
 // goroutine.
 //
-// ZooKeeper answers in order, so a reply belongs to the first call in pending. A reply out
+// ZooKeeper responds in order, so a response belongs to the first call in pending. A response out
 // of order ends the connection. mu guards the fields below it; it is never held during a
 // read, a write or a callback.
 type conn struct {
@@ -65,13 +65,14 @@ type conn struct {
 	wake       chan struct{} // holds a token while there may be output in out
 	dead       chan struct{} // closed by fail
 	goroutines sync.WaitGroup
-	answered   bool // the server has answered something; owned by the reader
+	responded  bool     // the server has responded; owned by the reader
+	largeNodes []string // see warnIfLarge; owned by the reader
 
 	mu         sync.Mutex
 	out        []byte  // frames to write
 	pending    []*call // sent or in out, in the order of sending
 	xid        int32
-	pingSentAt time.Time // when the oldest unanswered ping was sent
+	pingSentAt time.Time // when the oldest outstanding ping was sent
 	err        error     // why the connection is dead
 }
 
@@ -124,8 +125,8 @@ func (cn *conn) fail(err error) {
 	cn.net.Close()
 }
 
-// failPending gives errConnection to the calls that will not be answered. The reader calls
-// it last, so answers that arrived before the connection failed still count.
+// failPending gives errConnection to the calls that will get no response. The reader calls
+// it last, so responses that arrived before the connection failed still count.
 func (cn *conn) failPending() {
 	cn.mu.Lock()
 	pending := cn.pending
@@ -178,12 +179,12 @@ func (cn *conn) write() {
 	}
 }
 
-// ioTimeout is how long to wait for a server that does not answer: two thirds of the
+// ioTimeout is how long to wait for a server that does not respond: two thirds of the
 // session timeout. Pings are sent after one third. The last third remains for finding
 // another server.
 func (cn *conn) ioTimeout() time.Duration { return cn.timeout * 2 / 3 }
 
-// read handles replies and events until the connection fails.
+// read handles responses and events until the connection fails.
 func (cn *conn) read() {
 	defer cn.goroutines.Done()
 	defer cn.failPending()
@@ -197,45 +198,28 @@ func (cn *conn) read() {
 			cn.fail(err)
 			return
 		}
-		cn.answered = true
+		cn.responded = true
 	}
 }
 
-// errTooLargeReply takes the place of a body that was skipped.
-var errTooLargeReply = []byte("too large")
-
-// readFrame reads one reply. It skips a body above the limit, so that only this operation
-// fails. If the connection failed instead, the same request would be sent again on the next
-// one.
+// readFrame reads one response of any size. It allocates memory only as bytes arrive.
 func (cn *conn) readFrame() (h zkproto.ReplyHeader, body []byte, err error) {
-	const headerSize = 16
-	var head [4]byte
-	if _, err := io.ReadFull(cn.in, head[:]); err != nil {
-		return h, nil, err
-	}
-	size := int(int32(binary.BigEndian.Uint32(head[:])))
-	if size < headerSize {
-		return h, nil, fmt.Errorf("%w: %d", zkproto.ErrFrameTooLarge, size)
-	}
-	if size <= cn.client.cfg.MaxPacketBytes {
-		frame, err := zkproto.ReadBody(cn.in, size, nil)
-		if err != nil {
-			return h, nil, err
-		}
-		return zkproto.ParseReply(frame)
-	}
-	frame, err := zkproto.ReadBody(cn.in, headerSize, nil)
+	frame, err := zkproto.ReadFrame(cn.in, math.MaxInt32, nil)
 	if err != nil {
 		return h, nil, err
 	}
-	if h, _, err = zkproto.ParseReply(frame); err != nil {
-		return h, nil, err
+	return zkproto.ParseResponse(frame)
+}
+
+// warnIfLarge logs, once for each node and connection, a response that Kafka's brokers could not read.
+func (cn *conn) warnIfLarge(op *Op, size int) {
+	limit := max(cn.client.cfg.MaxPacketBytes, DefaultMaxPacketBytes)
+	if size <= limit || op.isMulti() || slices.Contains(cn.largeNodes, op.path) {
+		return
 	}
-	if h.XID < 0 {
-		return h, nil, fmt.Errorf("%w: %d", zkproto.ErrFrameTooLarge, size)
-	}
-	_, err = io.CopyN(io.Discard, cn.in, int64(size-headerSize))
-	return h, errTooLargeReply, err
+	cn.largeNodes = append(cn.largeNodes, op.path)
+	cn.client.cfg.Logger.Warn("a response of ZooKeeper is larger than jute.maxbuffer; this broker reads it, but Kafka's brokers and tools need a higher -Djute.maxbuffer",
+		"znode", op.path, "bytes", size, "limit", limit)
 }
 
 // handle processes one frame from the server.
@@ -261,11 +245,11 @@ func (cn *conn) handle(h zkproto.ReplyHeader, body []byte) error {
 	cn.mu.Lock()
 	if len(cn.pending) == 0 || cn.pending[0].xid != h.XID {
 		cn.mu.Unlock()
-		return fmt.Errorf("reply %d belongs to no request, or is out of order", h.XID)
+		return fmt.Errorf("response %d belongs to no request, or is out of order", h.XID)
 	}
 	call := cn.pending[0]
 	if h.Err == zkproto.ErrSessionMoved || h.Err == zkproto.ErrSessionExpired {
-		// This is not an answer. After a reconnect the server tells whether the session
+		// This is not a response. After a reconnect the server tells whether the session
 		// still exists.
 		cn.mu.Unlock()
 		return h.Err
@@ -273,23 +257,19 @@ func (cn *conn) handle(h zkproto.ReplyHeader, body []byte) error {
 	cn.pending[0] = nil
 	cn.pending = cn.pending[1:]
 	cn.mu.Unlock()
-	return cn.reply(call, h, body)
+	return cn.complete(call, h, body)
 }
 
-// reply sets the result of a call that was removed from pending.
-func (cn *conn) reply(call *call, h zkproto.ReplyHeader, body []byte) error {
+// complete sets the result of a call that was removed from pending.
+func (cn *conn) complete(call *call, h zkproto.ReplyHeader, body []byte) error {
 	if h.Zxid > 0 {
 		cn.client.lastZxid = h.Zxid
 	}
 	cn.client.recordContact(call.sentAt)
 	cn.client.counts.latency.Since(call.sentAt)
 	result := Result{}
-	var bad error
-	if h.Err == 0 && len(body) > 0 && &body[0] == &errTooLargeReply[0] {
-		result.Err = call.op.wrapError(ErrTooLarge)
-	} else {
-		bad = call.op.answer(cn.client.cfg.Chroot, h.Err, body, &result)
-	}
+	cn.warnIfLarge(call.op, len(body))
+	bad := call.op.decode(cn.client.cfg.Chroot, h.Err, body, &result)
 	if bad != nil {
 		result = Result{Err: errConnection}
 	} else if call.op.watch != nil {

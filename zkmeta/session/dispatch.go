@@ -4,7 +4,7 @@ import "sync"
 
 // dispatcher makes all callbacks of a client, one after the other in the order of the calls
 // to put: session events, watches, and completed operations. This order ensures that a
-// watch fires before the reply to a later read arrives, and that listeners see the end of a
+// watch fires before the response to a later read arrives, and that listeners see the end of a
 // session before the next one begins.
 //
 // put never blocks, so a slow callback does not delay the connection. The queue is bounded:

@@ -16,13 +16,13 @@ const (
 
 // maxLostConns is how many connections may be lost with a request above ZooKeeper's default
 // packet limit before the request fails. A server with that limit closes the connection
-// when it receives such a request. Sending it again forever would block all other requests. The same
-// holds for the reply to a multiRead, which this client refuses above its own limit.
+// when it receives such a request. Sending it again forever would block all other requests. A
+// multiRead fails too, because its response may take longer than the connection waits.
 const maxLostConns = 3
 
-// Do sends ops in order, without waiting for answers in between. It returns one result per
+// Do sends ops in order, without waiting for responses in between. It returns one result per
 // operation, in the same order. When the connection is lost, it waits for the next one and
-// sends the unanswered operations again; see Result.Resent.
+// sends the outstanding operations again; see Result.Resent.
 //
 // All operations run in the given session. If that is not the current session, or it ends,
 // the remaining results have ErrExpired. 0 means the session that is current when Do
@@ -37,7 +37,7 @@ func (c *Client) Do(ctx context.Context, session ID, ops ...Op) []Result {
 	for i := range ops {
 		body, err := ops[i].record(&c.cfg)
 		if err == nil && ops[i].Size() > c.cfg.MaxPacketBytes {
-			err = ErrTooLarge
+			err = &TooLargeError{Size: ops[i].Size(), Limit: c.cfg.MaxPacketBytes}
 		}
 		if err != nil {
 			results[i].Err = ops[i].wrapError(err)
@@ -61,7 +61,7 @@ func (c *Client) Do(ctx context.Context, session ID, ops ...Op) []Result {
 		calls = calls[:0]
 		for _, k := range rest {
 			if k.lostConns >= maxLostConns && (k.op.Size() > zkproto.DefaultMaxFrame || k.op.kind == zkproto.OpMultiRead) {
-				results[k.index] = k.failed(ErrTooLarge)
+				results[k.index] = k.failed(&TooLargeError{Size: k.op.Size()})
 				continue
 			}
 			calls = append(calls, k)
@@ -200,7 +200,7 @@ func (op *Op) Size() int {
 	return size
 }
 
-// outcome returns the result of an answered call.
+// outcome returns the result of a call with a response.
 func (k *call) outcome() Result {
 	r := k.result
 	r.Resent = k.lostConns > 0
@@ -210,7 +210,7 @@ func (k *call) outcome() Result {
 	return r
 }
 
-// failed returns the result of a call that will not be answered.
+// failed returns the result of a call that will get no response.
 func (k *call) failed(err error) Result {
 	e := k.op.wrapError(err)
 	e.Resent = k.lostConns > 0

@@ -3,6 +3,8 @@ package session
 import (
 	"errors"
 	"fmt"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
 // Errors of the client. Errors of ZooKeeper are values of package zkproto, such as
@@ -13,15 +15,30 @@ var (
 	ErrExpired = errors.New("zookeeper session: expired")
 	// ErrStopped means that the client was stopped.
 	ErrStopped = errors.New("zookeeper session: stopped")
-	// ErrLoginRefused means that ZooKeeper does not accept the login of this client.
-	ErrLoginRefused = errors.New("zookeeper session: the login was refused")
+	// ErrAuthFailed means that ZooKeeper does not accept the credentials of this client.
+	ErrAuthFailed = errors.New("zookeeper session: authentication failed")
 	// ErrRolledBack means that an operation of a Multi was not done because another one
 	// failed.
 	ErrRolledBack = errors.New("zookeeper session: not done, since another operation of the multi failed")
-	// ErrTooLarge means that the request is above the server's packet limit
-	// (jute.maxbuffer).
+	// ErrTooLarge matches a *TooLargeError.
 	ErrTooLarge = errors.New("zookeeper session: request exceeds the packet limit")
 )
+
+// TooLargeError means that a request is above the packet limit of this client or of the server.
+type TooLargeError struct {
+	Size  int // estimated
+	Limit int // of this client; 0 if the server has refused the request, because it does not tell its limit
+}
+
+func (e *TooLargeError) Error() string {
+	if e.Limit == 0 {
+		return fmt.Sprintf("the request to ZooKeeper has about %d bytes, more than jute.maxbuffer of its servers allows (%d by default)", e.Size, zkproto.DefaultMaxFrame)
+	}
+	return fmt.Sprintf("the request to ZooKeeper has about %d bytes, and jute.maxbuffer allows %d", e.Size, e.Limit)
+}
+
+// Is makes the error match ErrTooLarge.
+func (e *TooLargeError) Is(target error) bool { return target == ErrTooLarge }
 
 // OpError contains the failed operation and the reason.
 type OpError struct {

@@ -17,7 +17,7 @@ const (
 	// Disconnected means that the connection is lost. The session still exists, and
 	// operations wait for the next connection.
 	Disconnected
-	// TimedOut means that no server has answered for the session timeout. The session may
+	// TimedOut means that no server has responded for the session timeout. The session may
 	// have expired, and its ephemeral nodes may be gone, but only a server could confirm
 	// it. A controller must resign. The next event is Connected if the session still
 	// exists, and Expired if not.
@@ -57,8 +57,8 @@ type WatchEvent struct {
 // It fires at most once for each path on which it was set. Setting it again on the same
 // path before it has fired has no effect.
 //
-// Callbacks run one at a time, on the goroutine that also delivers replies. So a watch
-// fires before the reply of a read that could show the change. A callback must return at
+// Callbacks run one at a time, on the goroutine that also delivers responses. So a watch
+// fires before the response of a read that could show the change. A callback must return at
 // once; typically it sets a flag or does a non-blocking send. It must not wait for an
 // operation of the same client.
 type Watch struct {

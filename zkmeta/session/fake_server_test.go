@@ -134,13 +134,13 @@ func (c *fakeServerConn) want(op zkproto.Op) (xid int32, body zkproto.Record) {
 		if h.Op != zkproto.OpPing {
 			c.t.Fatalf("got a request of %v, want %v", h.Op, op)
 		}
-		c.reply(zkproto.XIDPing, 1, 0, nil)
+		c.response(zkproto.XIDPing, 1, 0, nil)
 	}
 }
 
-func (c *fakeServerConn) reply(xid int32, zxid int64, code zkproto.Error, body zkproto.Record) {
+func (c *fakeServerConn) response(xid int32, zxid int64, code zkproto.Error, body zkproto.Record) {
 	c.t.Helper()
-	c.write(zkproto.AppendReply(nil, zkproto.ReplyHeader{XID: xid, Zxid: zxid, Err: code}, body))
+	c.write(zkproto.AppendResponse(nil, zkproto.ReplyHeader{XID: xid, Zxid: zxid, Err: code}, body))
 }
 
 func (c *fakeServerConn) event(kind zkproto.EventType, path string) {
@@ -148,9 +148,9 @@ func (c *fakeServerConn) event(kind zkproto.EventType, path string) {
 	c.write(zkproto.AppendEvent(nil, -1, zkproto.WatcherEvent{Type: kind, State: zkproto.StateSyncConnected, Path: path}))
 }
 
-// answerAll answers every request with success, in the background, until the connection
+// respondToAll answers every request with success, in the background, until the connection
 // ends.
-func (c *fakeServerConn) answerAll() {
+func (c *fakeServerConn) respondToAll() {
 	go func() {
 		for {
 			frame, err := zkproto.ReadFrame(c.nc, 8<<20, nil)
@@ -158,7 +158,7 @@ func (c *fakeServerConn) answerAll() {
 				return
 			}
 			h, _, _ := zkproto.ParseRequest(frame)
-			if _, err := c.nc.Write(zkproto.AppendReply(nil, zkproto.ReplyHeader{XID: h.XID, Zxid: 1}, zkproto.NewResponse(h.Op))); err != nil {
+			if _, err := c.nc.Write(zkproto.AppendResponse(nil, zkproto.ReplyHeader{XID: h.XID, Zxid: 1}, zkproto.NewResponse(h.Op))); err != nil {
 				return
 			}
 			if h.Op == zkproto.OpCloseSession {
@@ -208,7 +208,7 @@ func (p *fakeServer) client(cfg Config, id ID) (*Client, *eventLog, *fakeServerC
 // stop ends a client whose current connection is pc.
 func stop(t *testing.T, c *Client, pc *fakeServerConn) {
 	t.Helper()
-	pc.answerAll()
+	pc.respondToAll()
 	if err := c.Stop(context.Background()); err != nil {
 		t.Errorf("stop: %v", err)
 	}

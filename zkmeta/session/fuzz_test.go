@@ -9,11 +9,11 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// multiAnsweredBy returns a multi that fits the reply.
-func multiAnsweredBy(t testing.TB, reply []byte) Op {
+// multiServedBy returns a multi that fits the response.
+func multiServedBy(t testing.TB, response []byte) Op {
 	t.Helper()
 	var multi zkproto.MultiResponse
-	if err := zkproto.Unmarshal(reply, &multi); err != nil {
+	if err := zkproto.Unmarshal(response, &multi); err != nil {
 		t.Fatal(err)
 	}
 	var ops []Op
@@ -23,7 +23,7 @@ func multiAnsweredBy(t testing.TB, reply []byte) Op {
 	return Multi(ops...)
 }
 
-// FuzzAnswer checks that every reply body gives a result or an error, and that a multi has
+// FuzzAnswer checks that every response body gives a result or an error, and that a multi has
 // one result per operation.
 func FuzzAnswer(f *testing.F) {
 	ops := []Op{
@@ -45,17 +45,17 @@ func FuzzAnswer(f *testing.F) {
 	}
 	f.Add(byte(0), int32(zkproto.ErrNoNode), []byte{})
 	for _, frame := range traffic.ZooKeeper(f) {
-		if !frame.Reply || frame.Event || frame.Op < 0 {
+		if !frame.Response || frame.Event || frame.Op < 0 {
 			continue
 		}
-		header, body, err := zkproto.ParseReply(frame.Bytes)
+		header, body, err := zkproto.ParseResponse(frame.Bytes)
 		if err != nil {
 			f.Fatalf("%s: %v", frame.Origin, err)
 		}
 		which := slices.IndexFunc(ops, func(o Op) bool { return o.kind == zkproto.Op(frame.Op) })
 		if frame.Op == int32(zkproto.OpMulti) {
 			which = len(ops)
-			ops = append(ops, multiAnsweredBy(f, body))
+			ops = append(ops, multiServedBy(f, body))
 		}
 		if which >= 0 {
 			f.Add(byte(which), int32(header.Err), body)
@@ -64,11 +64,11 @@ func FuzzAnswer(f *testing.F) {
 	f.Fuzz(func(t *testing.T, which byte, code int32, body []byte) {
 		op := ops[int(which)%len(ops)]
 		var r Result
-		if err := op.answer("/k", zkproto.Error(code), body, &r); err != nil {
+		if err := op.decode("/k", zkproto.Error(code), body, &r); err != nil {
 			return
 		}
 		if code != 0 && !errors.Is(r.Err, zkproto.Error(code)) {
-			t.Fatalf("the reply with error code %d returned %v", code, r.Err)
+			t.Fatalf("the response with error code %d returned %v", code, r.Err)
 		}
 		if code == 0 && op.kind == zkproto.OpMulti && len(r.Multi) != len(op.multi) {
 			t.Fatalf("a multi of %d operations returned %d results", len(op.multi), len(r.Multi))

@@ -3,24 +3,24 @@ package session
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
 // readsPerRequest is how many nodes one request reads. Those that brokers read in great numbers have some hundred
-// bytes, and a reply may have a megabyte.
+// bytes, and a response may have a megabyte.
 const readsPerRequest = 200
 
 // GetAll reads the data of many nodes. The results are in the order of paths. As the number of requests that
-// ZooKeeper has not answered is limited, this is much faster than a Get for each node. See Do for session and ctx.
+// ZooKeeper has not responded to is limited, this is much faster than a Get for each node. See Do for session and ctx.
 func (c *Client) GetAll(ctx context.Context, session ID, paths []string) []Result {
 	if c.readsSingly.Load() || len(paths) < 2 {
 		return c.getEach(ctx, session, paths)
 	}
 	var ops []Op
-	for part := range slices.Chunk(paths, readsPerRequest) {
-		ops = append(ops, multiRead(part))
+	for rest := paths; len(rest) > 0; {
+		n := readsInRequest(rest)
+		ops, rest = append(ops, multiRead(rest[:n])), rest[n:]
 	}
 	results := make([]Result, 0, len(paths))
 	for i, r := range c.Do(ctx, session, ops...) {
@@ -33,7 +33,7 @@ func (c *Client) GetAll(ctx context.Context, session ID, paths []string) []Resul
 			for range part {
 				results = append(results, Result{Err: r.Err, Resent: r.Resent})
 			}
-		default: // the reply is too large, for example, or a path is wrong
+		default: // the server refuses so large a response, for example, or a path is wrong
 			if errors.Is(r.Err, zkproto.ErrUnimplemented) { // ZooKeeper before 3.6
 				c.readsSingly.Store(true)
 			}
@@ -41,6 +41,18 @@ func (c *Client) GetAll(ctx context.Context, session ID, paths []string) []Resul
 		}
 	}
 	return results
+}
+
+// readsInRequest returns how many of paths the next request reads. It is at least one. Long paths
+// must not make the request so large that the server closes the connection.
+func readsInRequest(paths []string) int {
+	size := 0
+	for i, path := range paths {
+		if size += len(path); i == readsPerRequest || i > 0 && size > maxGroupBytes {
+			return i
+		}
+	}
+	return len(paths)
 }
 
 func (c *Client) getEach(ctx context.Context, session ID, paths []string) []Result {

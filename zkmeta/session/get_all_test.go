@@ -24,11 +24,11 @@ func TestGetAllFromOldServer(t *testing.T) {
 		if got := body.(*zkproto.PathWatchRequest).Path; got != path {
 			t.Errorf("the client reads %s, want %s", got, path)
 		}
-		pc.reply(xid, 1, 0, &zkproto.GetDataResponse{Data: []byte("data of " + path)})
+		pc.response(xid, 1, 0, &zkproto.GetDataResponse{Data: []byte("data of " + path)})
 	}
 	first := read("/a", "/b")
 	xid, _ := pc.want(zkproto.OpMultiRead)
-	pc.reply(xid, 1, zkproto.ErrUnimplemented, nil)
+	pc.response(xid, 1, zkproto.ErrUnimplemented, nil)
 	pc.nc.Close()
 	pc = p.accept()
 	pc.grant(1)

@@ -25,14 +25,14 @@ type sessionInfo struct {
 	timeout  time.Duration
 }
 
-// open connects to a server, opens or resumes a session, and logs in. A session id of 0
+// open connects to a server, opens or resumes a session, and authenticates. A session id of 0
 // requests a new session. The caller limits the duration with ctx.
 func (c *Config) open(ctx context.Context, server target, session sessionInfo, lastZxid int64) (net.Conn, *bufio.Reader, sessionInfo, error) {
-	var login sasl.Client
-	if c.Login != nil { // before connecting, because it may need other servers
+	var mechanism sasl.Client
+	if c.SASL != nil { // before connecting, because it may need other servers
 		var err error
-		if login, err = c.Login(ctx, server.server, server.address); err != nil {
-			return nil, nil, sessionInfo{}, fmt.Errorf("log in to zookeeper: %w", err)
+		if mechanism, err = c.SASL(ctx, server.server, server.address); err != nil {
+			return nil, nil, sessionInfo{}, fmt.Errorf("authenticate to zookeeper: %w", err)
 		}
 	}
 	nc, err := c.dial(ctx, server)
@@ -42,8 +42,8 @@ func (c *Config) open(ctx context.Context, server target, session sessionInfo, l
 	in := bufio.NewReader(nc)
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	granted, err := handshake(nc, in, session, lastZxid, c.MaxPacketBytes)
-	if err == nil && login != nil {
-		err = logIn(nc, in, login, c.MaxPacketBytes)
+	if err == nil && mechanism != nil {
+		err = authenticate(nc, in, mechanism, c.MaxPacketBytes)
 	}
 	if !stop() && err == nil {
 		err = context.Cause(ctx)
@@ -76,35 +76,35 @@ func handshake(nc net.Conn, in *bufio.Reader, session sessionInfo, lastZxid int6
 	}
 	frame, err := zkproto.ReadFrame(in, maxPacket, nil)
 	if err != nil {
-		// A server closes the connection without an answer if it is behind this client, or
+		// A server closes the connection without a response if it is behind this client, or
 		// is not serving.
-		return sessionInfo{}, fmt.Errorf("no answer to the connect request: %w", err)
+		return sessionInfo{}, fmt.Errorf("no response to the connect request: %w", err)
 	}
-	var answer zkproto.ConnectResponse
-	if err := zkproto.Unmarshal(frame, &answer); err != nil {
-		return sessionInfo{}, fmt.Errorf("answer to the connect request: %w", err)
+	var response zkproto.ConnectResponse
+	if err := zkproto.Unmarshal(frame, &response); err != nil {
+		return sessionInfo{}, fmt.Errorf("response to the connect request: %w", err)
 	}
 	switch {
-	case answer.TimeoutMS <= 0 || answer.SessionID == 0:
+	case response.TimeoutMS <= 0 || response.SessionID == 0:
 		if session.id == 0 {
 			return sessionInfo{}, errors.New("the server refused to open a session")
 		}
 		return sessionInfo{}, errSessionExpired
-	case answer.ReadOnly:
+	case response.ReadOnly:
 		return sessionInfo{}, errors.New("the server has no quorum and is read-only")
-	case session.id != 0 && ID(answer.SessionID) != session.id:
-		return sessionInfo{}, fmt.Errorf("the server answered with session %v", ID(answer.SessionID))
+	case session.id != 0 && ID(response.SessionID) != session.id:
+		return sessionInfo{}, fmt.Errorf("the server responded with session %v", ID(response.SessionID))
 	}
 	return sessionInfo{
-		id:       ID(answer.SessionID),
-		password: answer.Password,
-		timeout:  time.Duration(answer.TimeoutMS) * time.Millisecond,
+		id:       ID(response.SessionID),
+		password: response.Password,
+		timeout:  time.Duration(response.TimeoutMS) * time.Millisecond,
 	}, nil
 }
 
 // CloseSession closes the session of a process that has died. Its ephemeral nodes are
 // deleted at once, and not only after the session timeout. It resumes the session with the
-// password and then closes it. It tries the servers of cfg until one answers or ctx ends.
+// password and then closes it. It tries the servers of cfg until one responds or ctx ends.
 // If the session has expired already, it returns nil.
 //
 // The caller must be sure that the process is dead. A process that is still running loses
@@ -151,7 +151,7 @@ func closeSessionAt(ctx context.Context, cfg Config, server target, timeout time
 		if err != nil {
 			return fmt.Errorf("close session: %w", err)
 		}
-		h, _, err := zkproto.ParseReply(frame)
+		h, _, err := zkproto.ParseResponse(frame)
 		if err != nil {
 			return err
 		}

@@ -43,7 +43,7 @@ func TestStartFails(t *testing.T) {
 			if h, body := pc.next(); h.Op != zkproto.OpAuth || h.XID != zkproto.XIDAuth || body.(*zkproto.AuthRequest).Scheme != "digest" {
 				pc.t.Errorf("first request %v %+v, want authentication with scheme digest", h, body)
 			}
-			pc.reply(zkproto.XIDAuth, 0, zkproto.ErrAuthFailed, nil)
+			pc.response(zkproto.XIDAuth, 0, zkproto.ErrAuthFailed, nil)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -223,7 +223,7 @@ func TestDeadAddress(t *testing.T) {
 	})
 }
 
-// TestStop checks that the session is closed, also when the reply is lost.
+// TestStop checks that the session is closed, also when the response is lost.
 func TestStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFakeServer(t)
@@ -232,7 +232,7 @@ func TestStop(t *testing.T) {
 		xid, _ := pc.want(zkproto.OpGetData)
 		stopped := make(chan error, 1)
 		go func() { stopped <- c.Stop(context.Background()) }()
-		pc.reply(xid, 1, 0, &zkproto.GetDataResponse{})
+		pc.response(xid, 1, 0, &zkproto.GetDataResponse{})
 		if r := (<-waiting)[0]; r.Err != nil {
 			t.Error(r.Err)
 		}
@@ -260,7 +260,7 @@ func TestStopOnce(t *testing.T) {
 		c, _, pc := p.client(p.config(), 0x11)
 		got := do(c, 0, Get("/a", NewWatch(func(WatchEvent) { time.Sleep(time.Minute) })))
 		xid, _ := pc.want(zkproto.OpGetData)
-		pc.reply(xid, 1, 0, &zkproto.GetDataResponse{})
+		pc.response(xid, 1, 0, &zkproto.GetDataResponse{})
 		<-got
 		stopped := make(chan error, 1)
 		ctx, cancel := context.WithCancel(context.Background())
@@ -268,7 +268,7 @@ func TestStopOnce(t *testing.T) {
 		go func() { stopped <- c.Stop(ctx) }()
 		xid, _ = pc.want(zkproto.OpCloseSession)
 		pc.event(zkproto.EventNodeDataChanged, "/a")
-		pc.reply(xid, 1, 0, nil)
+		pc.response(xid, 1, 0, nil)
 		pc.nc.Close()
 		<-stopped
 		if n := len(p.dialed()); n != 1 {
@@ -315,16 +315,16 @@ func TestChroot(t *testing.T) {
 		if r := body.(*zkproto.PathWatchRequest); r.Path != "/a/b" || r.Watch {
 			t.Errorf("request %+v, want /a/b without a watch", r)
 		}
-		pc.reply(xid, 1, zkproto.ErrNoNode, nil)
+		pc.response(xid, 1, zkproto.ErrNoNode, nil)
 		for _, path := range []string{"/a", "/a/b"} {
 			xid, body := pc.want(zkproto.OpCreate)
 			if r := body.(*zkproto.CreateRequest); r.Path != path || r.Data != nil || r.Mode != Persistent {
 				t.Errorf("created %+v, want %s", r, path)
 			}
 			if path == "/a" {
-				pc.reply(xid, 1, zkproto.ErrNodeExists, nil)
+				pc.response(xid, 1, zkproto.ErrNodeExists, nil)
 			} else {
-				pc.reply(xid, 1, 0, &zkproto.PathResponse{Path: path})
+				pc.response(xid, 1, 0, &zkproto.PathResponse{Path: path})
 			}
 		}
 		if err := <-started; err != nil {
@@ -336,11 +336,11 @@ func TestChroot(t *testing.T) {
 		if path := body.(*zkproto.PathWatchRequest).Path; path != "/a/b/c" {
 			t.Errorf("read of %s, want /a/b/c", path)
 		}
-		pc.reply(xid, 1, 0, &zkproto.GetDataResponse{})
+		pc.response(xid, 1, 0, &zkproto.GetDataResponse{})
 		xid, _ = pc.want(zkproto.OpCreate)
-		pc.reply(xid, 1, 0, &zkproto.PathResponse{Path: "/a/b/s-0000000007"})
+		pc.response(xid, 1, 0, &zkproto.PathResponse{Path: "/a/b/s-0000000007"})
 		xid, _ = pc.want(zkproto.OpGetChildren2)
-		pc.reply(xid, 1, 0, &zkproto.GetChildren2Response{Children: []string{"c"}})
+		pc.response(xid, 1, 0, &zkproto.GetChildren2Response{Children: []string{"c"}})
 		r := <-got
 		if r[1].Path != "/s-0000000007" || r[2].Err == nil || len(r[3].Children) != 1 {
 			t.Errorf("results %+v; want path /s-0000000007, an error, and one child", r)
@@ -375,7 +375,7 @@ func TestCloseSession(t *testing.T) {
 		pc.grant(0x99)
 		xid, _ := pc.want(zkproto.OpCloseSession)
 		pc.event(zkproto.EventNodeDeleted, "/x")
-		pc.reply(xid, 1, 0, nil)
+		pc.response(xid, 1, 0, nil)
 		if err := <-done; err != nil {
 			t.Error(err)
 		}

@@ -25,6 +25,7 @@ type Op struct {
 	data     []byte
 	version  int32
 	mode     Mode
+	acl      []ACL // of SetACL
 	watch    *Watch
 	multi    []Op
 	noChroot bool // path is not relative to the chroot
@@ -41,12 +42,21 @@ func Children(path string, w *Watch) Op {
 	return Op{kind: zkproto.OpGetChildren2, path: path, watch: w}
 }
 
+// watchChildren sets the watch of Children without listing the children. The server keeps it until
+// the connection ends, but w fires only once, like all watches.
+func watchChildren(path string, w *Watch) Op {
+	return Op{kind: zkproto.OpAddWatch, path: path, watch: w}
+}
+
 // Exists reads a node's Stat. w may be nil. It fires when the node is created or deleted,
 // or its data changes. It is set whether or not the node exists.
 func Exists(path string, w *Watch) Op { return Op{kind: zkproto.OpExists, path: path, watch: w} }
 
 // GetACL reads a node's ACL.
 func GetACL(path string) Op { return Op{kind: zkproto.OpGetACL, path: path} }
+
+// SetACL replaces a node's ACL.
+func SetACL(path string, acl []ACL) Op { return Op{kind: zkproto.OpSetACL, path: path, acl: acl} }
 
 // Create creates a node with the ACL that Config.ACL returns.
 func Create(path string, data []byte, mode Mode) Op {

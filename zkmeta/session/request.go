@@ -60,10 +60,14 @@ func (op *Op) record(cfg *Config) (zkproto.Record, error) {
 	switch op.kind {
 	case zkproto.OpGetData, zkproto.OpGetChildren2, zkproto.OpExists:
 		return &zkproto.PathWatchRequest{Path: path, Watch: op.watch != nil}, nil
+	case zkproto.OpAddWatch:
+		return &zkproto.AddWatchRequest{Path: path, Mode: zkproto.AddWatchPersistent}, nil
 	case zkproto.OpCreate:
 		return &zkproto.CreateRequest{Path: path, Data: op.data, ACL: cfg.ACL(op.path), Mode: op.mode}, nil
 	case zkproto.OpSetData:
 		return &zkproto.SetDataRequest{Path: path, Data: op.data, Version: op.version}, nil
+	case zkproto.OpSetACL:
+		return &zkproto.SetACLRequest{Path: path, ACL: op.acl, Version: AnyVersion}, nil
 	case zkproto.OpDelete, zkproto.OpCheck:
 		return &zkproto.DeleteRequest{Path: path, Version: op.version}, nil
 	case zkproto.OpSync, zkproto.OpGetACL:
@@ -72,60 +76,60 @@ func (op *Op) record(cfg *Config) (zkproto.Record, error) {
 	return nil, errors.New("the Op was not created by a function of this package")
 }
 
-// answer decodes the reply to op into r. It returns an error only if the reply cannot be
+// decode reads the response to op into r. It returns an error only if the response cannot be
 // decoded; then the connection must be closed.
-func (op *Op) answer(chroot string, code zkproto.Error, body []byte, r *Result) error {
+func (op *Op) decode(chroot string, code zkproto.Error, body []byte, r *Result) error {
 	if code != 0 {
 		r.Err = op.wrapError(code)
 		return nil
 	}
-	reply := zkproto.NewResponse(op.kind)
-	if err := zkproto.Unmarshal(body, reply); err != nil {
-		return fmt.Errorf("reply to %v: %w", op.kind, err)
+	response := zkproto.NewResponse(op.kind)
+	if err := zkproto.Unmarshal(body, response); err != nil {
+		return fmt.Errorf("response to %v: %w", op.kind, err)
 	}
 	if op.noChroot {
 		chroot = ""
 	}
-	if multi, ok := reply.(*zkproto.MultiResponse); ok {
-		return op.answerMulti(chroot, multi, r)
+	if multi, ok := response.(*zkproto.MultiResponse); ok {
+		return op.decodeMulti(chroot, multi, r)
 	}
-	op.copyReply(chroot, reply, r)
+	op.copyResponse(chroot, response, r)
 	return nil
 }
 
-// copyReply copies the fields of a successful reply into r.
-func (op *Op) copyReply(chroot string, reply zkproto.Record, r *Result) {
-	switch reply := reply.(type) {
+// copyResponse copies the fields of a successful response into r.
+func (op *Op) copyResponse(chroot string, response zkproto.Record, r *Result) {
+	switch response := response.(type) {
 	case *zkproto.GetDataResponse:
-		r.Data, r.Stat = reply.Data, reply.Stat
+		r.Data, r.Stat = response.Data, response.Stat
 	case *zkproto.GetChildren2Response:
-		r.Children, r.Stat = reply.Children, reply.Stat
+		r.Children, r.Stat = response.Children, response.Stat
 	case *zkproto.GetACLResponse:
-		r.ACL, r.Stat = reply.ACL, reply.Stat
+		r.ACL, r.Stat = response.ACL, response.Stat
 	case *zkproto.StatResponse:
-		r.Stat = reply.Stat
+		r.Stat = response.Stat
 	case *zkproto.PathResponse:
-		r.Path = relative(chroot, reply.Path)
+		r.Path = relative(chroot, response.Path)
 	}
 }
 
-func (op *Op) answerMulti(chroot string, reply *zkproto.MultiResponse, r *Result) error {
-	if len(reply.Results) != len(op.multi) {
-		return fmt.Errorf("reply to a multi of %d operations has %d results", len(op.multi), len(reply.Results))
+func (op *Op) decodeMulti(chroot string, response *zkproto.MultiResponse, r *Result) error {
+	if len(response.Results) != len(op.multi) {
+		return fmt.Errorf("response to a multi of %d operations has %d results", len(op.multi), len(response.Results))
 	}
 	r.Multi = make([]Result, len(op.multi))
 	if op.kind == zkproto.OpMultiRead {
-		return op.answerReads(chroot, reply.Results, r.Multi)
+		return op.decodeReads(chroot, response.Results, r.Multi)
 	}
-	failed, err := reply.Err()
+	failed, err := response.Err()
 	for i := range op.multi {
 		part, result := &op.multi[i], &r.Multi[i]
 		switch {
 		case err == nil:
-			if got := reply.Results[i].Op; got != part.kind {
-				return fmt.Errorf("reply to a multi has a result of %v for a %v", got, part.kind)
+			if got := response.Results[i].Op; got != part.kind {
+				return fmt.Errorf("response to a multi has a result of %v for a %v", got, part.kind)
 			}
-			part.copyReply(chroot, reply.Results[i].Response, result)
+			part.copyResponse(chroot, response.Results[i].Response, result)
 		case i == failed:
 			result.Err = part.wrapError(err)
 			r.Err = result.Err
@@ -136,17 +140,17 @@ func (op *Op) answerMulti(chroot string, reply *zkproto.MultiResponse, r *Result
 	return nil
 }
 
-// answerReads copies the results of a multiRead. Each read succeeds or fails on its own.
-func (op *Op) answerReads(chroot string, from []zkproto.Result, to []Result) error {
+// decodeReads copies the results of a multiRead. Each read succeeds or fails on its own.
+func (op *Op) decodeReads(chroot string, from []zkproto.Result, to []Result) error {
 	for i := range op.multi {
 		part, got := &op.multi[i], &from[i]
 		switch {
 		case got.Err != 0:
 			to[i].Err = part.wrapError(got.Err)
 		case got.Op != part.kind:
-			return fmt.Errorf("reply to a multiRead has a result of %v for a %v", got.Op, part.kind)
+			return fmt.Errorf("response to a multiRead has a result of %v for a %v", got.Op, part.kind)
 		default:
-			part.copyReply(chroot, got.Response, &to[i])
+			part.copyResponse(chroot, got.Response, &to[i])
 		}
 	}
 	return nil

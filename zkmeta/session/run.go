@@ -22,7 +22,7 @@ func (c *Client) run(ctx context.Context) {
 				c.endSession()
 				return
 			}
-			if cn.answered {
+			if cn.responded {
 				servers.succeeded()
 			}
 			servers.pause(ctx)
@@ -31,7 +31,7 @@ func (c *Client) run(ctx context.Context) {
 			if id, stopping := c.endSession(); !stopping {
 				c.notifyExpired(ctx, id)
 			} else {
-				return // the session was closed, and the reply was lost
+				return // the session was closed, and the response was lost
 			}
 		case ctx.Err() == nil:
 			c.cfg.Logger.Debug("zookeeper connect failed", "server", server.String(), "err", err)
@@ -41,12 +41,12 @@ func (c *Client) run(ctx context.Context) {
 	}
 }
 
-// connectFailed records why there is no connection. Start does not wait any longer if the login
+// connectFailed records why there is no connection. Start does not wait any longer if the authentication
 // was refused.
 func (c *Client) connectFailed(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	refused, again := errors.Is(err, ErrLoginRefused), errors.Is(c.connectErr, ErrLoginRefused)
+	refused, again := errors.Is(err, ErrAuthFailed), errors.Is(c.connectErr, ErrAuthFailed)
 	c.connectErr = err
 	if refused {
 		c.counts.refused.Inc()
@@ -54,11 +54,11 @@ func (c *Client) connectFailed(err error) {
 	if refused && c.startFailed != nil {
 		c.startFailed(err)
 	} else if refused && !again {
-		c.cfg.Logger.Warn("zookeeper no longer accepts the login; the client keeps trying", "err", err)
+		c.cfg.Logger.Warn("zookeeper no longer accepts the credentials; the client keeps trying", "err", err)
 	}
 }
 
-// connect connects to one address, opens or resumes the session, and logs in. It queues
+// connect connects to one address, opens or resumes the session, and authenticates. It queues
 // credentials and watches before any other request.
 func (c *Client) connect(ctx context.Context, server target, timeout time.Duration) (*conn, error) {
 	c.mu.Lock()
@@ -154,7 +154,7 @@ func (c *Client) notifyTimedOut(id ID) {
 		return
 	}
 	c.timeoutTimer = nil
-	c.cfg.Logger.Warn("no answer from zookeeper for the session timeout: the session may have expired", "session", id)
+	c.cfg.Logger.Warn("no response from zookeeper for the session timeout: the session may have expired", "session", id)
 	c.notify(TimedOut, id)
 }
 

@@ -127,10 +127,10 @@ func TestOperations(t *testing.T) {
 	}
 }
 
-// TestLostReplies checks two cases. If a reply is lost, the result is that of the second
+// TestLostResponses checks two cases. If a response is lost, the result is that of the second
 // copy of the write, and is marked as resent. If a request is lost, the write is simply
 // done later.
-func TestLostReplies(t *testing.T) {
+func TestLostResponses(t *testing.T) {
 	s := zkmetatest.Start(t)
 	relay := newRelay(t, s)
 	c := connect(t, s, relay.Dial, nil)
@@ -150,8 +150,8 @@ func TestLostReplies(t *testing.T) {
 		{session.Multi(session.Check("/a", 1), session.Set("/a", []byte("3"), 1)), session.ErrBadVersion},
 		{session.Delete("/a", 2), session.ErrNoNode},
 	} {
-		if r, err := write(relay.LoseReply, tt.op); !errors.Is(err, tt.want) || !r.Resent {
-			t.Errorf("%+v with a lost reply: result %+v, want error %v and Resent", tt.op, r, tt.want)
+		if r, err := write(relay.LoseResponse, tt.op); !errors.Is(err, tt.want) || !r.Resent {
+			t.Errorf("%+v with a lost response: result %+v, want error %v and Resent", tt.op, r, tt.want)
 		}
 	}
 	for _, op := range []session.Op{
@@ -559,7 +559,7 @@ func TestLogin(t *testing.T) {
 	relay := newRelay(t, s)
 	other := connect(t, s, s.Dial, nil)
 	cfg := config(s, relay.Dial)
-	cfg.Login, cfg.ACL = zkmetatest.LogIn("kafka", "kafka"), onlyCreator
+	cfg.SASL, cfg.ACL = zkmetatest.SASLClient("kafka", "kafka"), onlyCreator
 	c, err := session.New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -611,13 +611,13 @@ func TestRefusedLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := zkmetatest.Embedded(t)
 		cfg := config(s, s.Dial)
-		cfg.Login, cfg.ConnectTimeout = zkmetatest.LogIn("kafka", "secret"), time.Hour
+		cfg.SASL, cfg.ConnectTimeout = zkmetatest.SASLClient("kafka", "secret"), time.Hour
 		c, err := session.New(cfg)
 		if err != nil {
 			t.Fatal(err)
 		}
 		begin := time.Now()
-		if err := c.Start(t.Context()); !errors.Is(err, session.ErrLoginRefused) || strings.Contains(err.Error(), "secret") || time.Since(begin) > time.Second {
+		if err := c.Start(t.Context()); !errors.Is(err, session.ErrAuthFailed) || strings.Contains(err.Error(), "secret") || time.Since(begin) > time.Second {
 			t.Errorf("after %v: %v", time.Since(begin), err)
 		}
 	})

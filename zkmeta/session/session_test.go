@@ -28,11 +28,11 @@ func TestPing(t *testing.T) {
 			if h, _ := pc.next(); h.Op != zkproto.OpPing || time.Since(start) != want {
 				t.Errorf("%v after %v, want a ping after %v", h.Op, time.Since(start), want)
 			}
-			pc.reply(zkproto.XIDPing, 0x77, 0, nil)
+			pc.response(zkproto.XIDPing, 0x77, 0, nil)
 		}
 		got := do(c, 0, Exists("/a", nil))
 		xid, _ := pc.want(zkproto.OpExists)
-		pc.reply(xid, 0x88, 0, &zkproto.StatResponse{})
+		pc.response(xid, 0x88, 0, &zkproto.StatResponse{})
 		<-got
 		silent := time.Now()
 		unheard := pc.nc
@@ -67,7 +67,7 @@ func TestTimedOut(t *testing.T) {
 		pc.want(zkproto.OpPing) // sent after 3 s
 		sent := time.Now()
 		time.Sleep(time.Second)
-		pc.reply(zkproto.XIDPing, 1, 0, nil)
+		pc.response(zkproto.XIDPing, 1, 0, nil)
 		synctest.Wait()
 		if since, gone := c.DisconnectedSince(); !since.Equal(sent) || gone {
 			t.Errorf("disconnected since %v, timed out %v; want %v, false", since, gone, sent)
@@ -76,7 +76,7 @@ func TestTimedOut(t *testing.T) {
 		got := do(c, 0, Exists("/a", nil))
 		xid, _ := pc.want(zkproto.OpExists)
 		time.Sleep(time.Second)
-		pc.reply(xid, 1, 0, &zkproto.StatResponse{})
+		pc.response(xid, 1, 0, &zkproto.StatResponse{})
 		<-got
 		p.setRefuse(true)
 		pc.nc.Close()
@@ -130,7 +130,7 @@ func TestExpired(t *testing.T) {
 		fired := false
 		armed := do(c, 0, Get("/w", NewWatch(func(WatchEvent) { fired = true })))
 		xid, _ := pc.want(zkproto.OpGetData)
-		pc.reply(xid, 5, 0, &zkproto.GetDataResponse{})
+		pc.response(xid, 5, 0, &zkproto.GetDataResponse{})
 		<-armed
 		inFlight := do(c, 0x11, Set("/a", nil, 0))
 		pc.want(zkproto.OpSetData)
@@ -163,7 +163,7 @@ func TestExpired(t *testing.T) {
 		if path := body.(*zkproto.SetDataRequest).Path; path != "/d" {
 			t.Errorf("the first write of the new session is to %s, want /d", path)
 		}
-		pc.reply(xid, 9, 0, &zkproto.StatResponse{})
+		pc.response(xid, 9, 0, &zkproto.StatResponse{})
 		if err := (<-next)[0].Err; err != nil {
 			t.Error(err)
 		}
@@ -196,7 +196,7 @@ func TestResend(t *testing.T) {
 		if r := body.(*zkproto.CreateRequest); r.Data != nil || r.Path != "/a" || !reflect.DeepEqual(r.ACL, OpenACL()) {
 			t.Errorf("first request %+v, want /a with null data", r)
 		}
-		pc.reply(xid, 1, 0, &zkproto.PathResponse{Path: "/a"})
+		pc.response(xid, 1, 0, &zkproto.PathResponse{Path: "/a"})
 		pc.want(zkproto.OpCreate)
 		pc.nc.Close()
 		pc = p.accept()
@@ -205,9 +205,9 @@ func TestResend(t *testing.T) {
 		if r := body.(*zkproto.CreateRequest); r.Data == nil || len(r.Data) != 0 || r.Path != "/b" {
 			t.Errorf("first request after the reconnect %+v, want /b with empty data", r)
 		}
-		pc.reply(xid, 2, zkproto.ErrNodeExists, nil)
+		pc.response(xid, 2, zkproto.ErrNodeExists, nil)
 		xid, _ = pc.want(zkproto.OpCreate)
-		pc.reply(xid, 3, 0, &zkproto.PathResponse{Path: "/c"})
+		pc.response(xid, 3, 0, &zkproto.PathResponse{Path: "/c"})
 		r := <-got
 		if r[0].Err != nil || r[0].Path != "/a" || r[0].Resent {
 			t.Errorf("first result %+v, want success without Resent", r[0])
@@ -226,19 +226,19 @@ func TestResend(t *testing.T) {
 	})
 }
 
-// TestBadReplies checks that the connection is closed after a malformed reply or one out of
+// TestBadResponses checks that the connection is closed after a malformed response or one out of
 // order, and that the operations are sent again.
-func TestBadReplies(t *testing.T) {
+func TestBadResponses(t *testing.T) {
 	for name, bad := range map[string]func(pc *fakeServerConn, xid int32){
-		"out of order": func(pc *fakeServerConn, xid int32) { pc.reply(xid+1, 1, 0, &zkproto.StatResponse{}) },
-		"malformed":    func(pc *fakeServerConn, xid int32) { pc.reply(xid, 1, 0, &zkproto.Empty{}) },
-		"to nothing":   func(pc *fakeServerConn, xid int32) { pc.reply(99, 1, 0, nil) },
+		"out of order": func(pc *fakeServerConn, xid int32) { pc.response(xid+1, 1, 0, &zkproto.StatResponse{}) },
+		"malformed":    func(pc *fakeServerConn, xid int32) { pc.response(xid, 1, 0, &zkproto.Empty{}) },
+		"to nothing":   func(pc *fakeServerConn, xid int32) { pc.response(99, 1, 0, nil) },
 		"short frame":  func(pc *fakeServerConn, xid int32) { pc.write([]byte{0, 0, 0, 1, 0}) },
 		"huge event": func(pc *fakeServerConn, xid int32) {
 			pc.write(append([]byte{127, 0, 0, 0, 255, 255, 255, 255}, make([]byte, 12)...))
 		},
-		"moved":   func(pc *fakeServerConn, xid int32) { pc.reply(xid, 1, zkproto.ErrSessionMoved, nil) },
-		"expired": func(pc *fakeServerConn, xid int32) { pc.reply(xid, 1, zkproto.ErrSessionExpired, nil) },
+		"moved":   func(pc *fakeServerConn, xid int32) { pc.response(xid, 1, zkproto.ErrSessionMoved, nil) },
+		"expired": func(pc *fakeServerConn, xid int32) { pc.response(xid, 1, zkproto.ErrSessionExpired, nil) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -250,7 +250,7 @@ func TestBadReplies(t *testing.T) {
 				pc = p.accept()
 				pc.grant(0x11)
 				xid, _ = pc.want(zkproto.OpExists)
-				pc.reply(xid, 1, 0, &zkproto.StatResponse{Stat: Stat{Version: 4}})
+				pc.response(xid, 1, 0, &zkproto.StatResponse{Stat: Stat{Version: 4}})
 				if r := (<-got)[0]; r.Err != nil || r.Stat.Version != 4 || !r.Resent {
 					t.Errorf("result %+v, want version 4 with Resent", r)
 				}
@@ -260,7 +260,7 @@ func TestBadReplies(t *testing.T) {
 	}
 }
 
-// TestTooLarge checks three limits. A reply above the limit fails only its operation. A
+// TestTooLarge checks three limits. A response above the limit is read. A
 // request above the limit is not sent. If the server closes the connection each time it
 // receives a request, the request fails after some attempts.
 func TestTooLarge(t *testing.T) {
@@ -271,12 +271,12 @@ func TestTooLarge(t *testing.T) {
 		c, l, pc := p.client(cfg, 0x11)
 		got := do(c, 0, Get("/big", nil), Get("/small", nil), Set("/huge", make([]byte, 2<<20), 0))
 		xid, _ := pc.want(zkproto.OpGetData)
-		pc.reply(xid, 1, 0, &zkproto.GetDataResponse{Data: make([]byte, 3<<20)})
+		pc.response(xid, 1, 0, &zkproto.GetDataResponse{Data: make([]byte, 3<<20)})
 		xid, _ = pc.want(zkproto.OpGetData)
-		pc.reply(xid, 1, 0, &zkproto.GetDataResponse{Data: []byte("x")})
+		pc.response(xid, 1, 0, &zkproto.GetDataResponse{Data: []byte("x")})
 		r := <-got
-		if !errors.Is(r[0].Err, ErrTooLarge) || r[1].Err != nil || string(r[1].Data) != "x" || !errors.Is(r[2].Err, ErrTooLarge) {
-			t.Errorf("errors %v, %v and %v; want ErrTooLarge, none and ErrTooLarge", r[0].Err, r[1].Err, r[2].Err)
+		if len(r[0].Data) != 3<<20 || r[1].Err != nil || string(r[1].Data) != "x" || !errors.Is(r[2].Err, ErrTooLarge) {
+			t.Errorf("errors %v, %v and %v; want none, none and ErrTooLarge", r[0].Err, r[1].Err, r[2].Err)
 		}
 		if n := len(l.all()); n != 1 {
 			t.Errorf("events %v, want only one", l.all())
@@ -312,10 +312,10 @@ func TestContext(t *testing.T) {
 			}
 		}
 		got := do(c, 0, Get("/c", nil))
-		pc.reply(xid, 1, 0, &zkproto.GetDataResponse{Data: []byte("a")})
+		pc.response(xid, 1, 0, &zkproto.GetDataResponse{Data: []byte("a")})
 		for _, data := range []string{"b", "c"} {
 			xid, _ := pc.want(zkproto.OpGetData)
-			pc.reply(xid, 1, 0, &zkproto.GetDataResponse{Data: []byte(data)})
+			pc.response(xid, 1, 0, &zkproto.GetDataResponse{Data: []byte(data)})
 		}
 		if r := (<-got)[0]; string(r.Data) != "c" {
 			t.Errorf("got %q, error %v; want c", r.Data, r.Err)
@@ -360,7 +360,7 @@ func TestInFlight(t *testing.T) {
 			if n, want := len(xids), min(10, len(ops)-i); n != want {
 				t.Fatalf("%d requests are in flight after %d answers, want %d", n, i, want)
 			}
-			pc.reply(<-xids, 1, 0, &zkproto.StatResponse{})
+			pc.response(<-xids, 1, 0, &zkproto.StatResponse{})
 		}
 		for i, r := range <-got {
 			if r.Err != nil {
@@ -387,7 +387,7 @@ func TestMulti(t *testing.T) {
 		pc := p.accept()
 		pc.grant(0x11)
 		xid, _ := pc.want(zkproto.OpExists)
-		pc.reply(xid, 1, 0, &zkproto.StatResponse{})
+		pc.response(xid, 1, 0, &zkproto.StatResponse{})
 		if err := <-started; err != nil {
 			t.Fatal(err)
 		}
@@ -404,14 +404,14 @@ func TestMulti(t *testing.T) {
 		if !reflect.DeepEqual(sent, wantSent) {
 			t.Errorf("sent %+v, want %+v", sent, wantSent)
 		}
-		pc.reply(xid, 1, 0, &zkproto.MultiResponse{Results: []zkproto.Result{
+		pc.response(xid, 1, 0, &zkproto.MultiResponse{Results: []zkproto.Result{
 			{Op: zkproto.OpCheck},
 			{Op: zkproto.OpCreate, Response: &zkproto.PathResponse{Path: "/k/c"}},
 			{Op: zkproto.OpSetData, Response: &zkproto.StatResponse{Stat: Stat{Version: 1, Czxid: 8}}},
 			{Op: zkproto.OpDelete},
 		}})
 		xid, _ = pc.want(zkproto.OpMulti)
-		pc.reply(xid, 1, 0, &zkproto.MultiResponse{Results: []zkproto.Result{
+		pc.response(xid, 1, 0, &zkproto.MultiResponse{Results: []zkproto.Result{
 			{Op: zkproto.OpError}, {Op: zkproto.OpError, Err: zkproto.ErrNodeExists},
 			{Op: zkproto.OpError, Err: zkproto.ErrRuntimeInconsistency}, {Op: zkproto.OpError, Err: zkproto.ErrRuntimeInconsistency},
 		}})

@@ -62,7 +62,7 @@ func TestWatches(t *testing.T) {
 					if !body.(*zkproto.PathWatchRequest).Watch {
 						t.Error("the request asks for no watch")
 					}
-					pc.reply(xid, 1, tt.answer, zkproto.NewResponse(op.kind))
+					pc.response(xid, 1, tt.answer, zkproto.NewResponse(op.kind))
 					<-got
 				}
 				synctest.Wait()
@@ -97,7 +97,7 @@ func TestWatchOnce(t *testing.T) {
 		got := do(c, 0, Get("/a", w), Children("/a", w), Children("/a", w2), Get("/b", w))
 		for range 4 {
 			h, _ := pc.next()
-			pc.reply(h.XID, 1, 0, zkproto.NewResponse(h.Op))
+			pc.response(h.XID, 1, 0, zkproto.NewResponse(h.Op))
 		}
 		<-got
 		pc.event(zkproto.EventNodeDeleted, "/a")
@@ -114,9 +114,9 @@ func TestWatchOnce(t *testing.T) {
 	})
 }
 
-// TestWatchBeforeReply checks that a watch fires before the reply to a read that shows the
+// TestWatchBeforeResponse checks that a watch fires before the response to a read that shows the
 // change.
-func TestWatchBeforeReply(t *testing.T) {
+func TestWatchBeforeResponse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newFakeServer(t)
 		c, _, pc := p.client(p.config(), 0x11)
@@ -127,12 +127,12 @@ func TestWatchBeforeReply(t *testing.T) {
 		})
 		got := do(c, 0, Get("/a", w))
 		xid, _ := pc.want(zkproto.OpGetData)
-		pc.reply(xid, 1, 0, &zkproto.GetDataResponse{})
+		pc.response(xid, 1, 0, &zkproto.GetDataResponse{})
 		<-got
 		got = do(c, 0, Get("/a", nil))
 		xid, _ = pc.want(zkproto.OpGetData)
 		pc.event(zkproto.EventNodeDataChanged, "/a")
-		pc.reply(xid, 2, 0, &zkproto.GetDataResponse{Data: []byte("new")})
+		pc.response(xid, 2, 0, &zkproto.GetDataResponse{Data: []byte("new")})
 		go func() { // the slow callback must not keep the client from sending pings
 			for {
 				frame, err := zkproto.ReadFrame(pc.nc, 1<<20, nil)
@@ -141,10 +141,10 @@ func TestWatchBeforeReply(t *testing.T) {
 				}
 				h, _, _ := zkproto.ParseRequest(frame)
 				if h.Op == zkproto.OpCloseSession {
-					pc.reply(h.XID, 3, 0, nil)
+					pc.response(h.XID, 3, 0, nil)
 					return
 				}
-				pc.reply(h.XID, 3, 0, nil)
+				pc.response(h.XID, 3, 0, nil)
 			}
 		}()
 		if r := (<-got)[0]; string(r.Data) != "new" || !fired.Load() {
@@ -177,9 +177,9 @@ func TestRearm(t *testing.T) {
 		for range ops {
 			h, _ := pc.next()
 			if h.Op == zkproto.OpExists {
-				pc.reply(h.XID, 0x42, zkproto.ErrNoNode, nil)
+				pc.response(h.XID, 0x42, zkproto.ErrNoNode, nil)
 			} else {
-				pc.reply(h.XID, 0x42, 0, zkproto.NewResponse(h.Op))
+				pc.response(h.XID, 0x42, 0, zkproto.NewResponse(h.Op))
 			}
 		}
 		<-got
@@ -210,12 +210,12 @@ func TestRearm(t *testing.T) {
 					armed[kind+path]++
 				}
 			}
-			pc.reply(h.XID, 0x43, 0, nil)
+			pc.response(h.XID, 0x43, 0, nil)
 		}
 		if h.Op != zkproto.OpExists {
 			t.Errorf("request %v after the watches, want exists", h.Op)
 		}
-		pc.reply(h.XID, 0x43, 0, &zkproto.StatResponse{})
+		pc.response(h.XID, 0x43, 0, &zkproto.StatResponse{})
 		<-waiting
 		if requests < 6 || len(armed) != 3*n-1 || armed["data"+path(0)] != 0 {
 			t.Errorf("%d watches in %d requests, want %d in at least 6, without %s", len(armed), requests, 3*n-1, path(0))

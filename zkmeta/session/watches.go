@@ -26,16 +26,16 @@ func newWatches() watches {
 }
 
 // arm records the watch that an operation has set on the server.
-func (ws watches) arm(op zkproto.Op, path string, w *Watch, answer zkproto.Error) {
+func (ws watches) arm(op zkproto.Op, path string, w *Watch, code zkproto.Error) {
 	var kind map[string][]*Watch
 	switch {
-	case op == zkproto.OpExists && answer == zkproto.ErrNoNode:
+	case op == zkproto.OpExists && code == zkproto.ErrNoNode:
 		kind = ws.exist
-	case answer != 0:
+	case code != 0:
 		return
 	case op == zkproto.OpGetData, op == zkproto.OpExists:
 		kind = ws.data
-	case op == zkproto.OpGetChildren2:
+	case op == zkproto.OpGetChildren2, op == zkproto.OpAddWatch:
 		kind = ws.child
 	}
 	if kind != nil && !slices.Contains(kind[path], w) {

@@ -1,5 +1,5 @@
 // Package zkmetatest helps to test ZooKeeper clients. It provides a server, embedded or
-// real, and a relay that drops chosen requests and replies.
+// real, and a relay that drops chosen requests and responses.
 package zkmetatest
 
 import (
@@ -18,7 +18,7 @@ type Dial func(ctx context.Context, addr string) (net.Conn, error)
 const maxFrame = 16 << 20
 
 // Relay forwards connections between a client and a server, and cuts them at chosen points:
-// before a request reaches the server, or before its reply reaches the client. In the
+// before a request reaches the server, or before its response reaches the client. In the
 // second case the client cannot know that the request was executed.
 //
 // The client under test uses the relay's Dial. All connections share the rules. mu guards
@@ -26,12 +26,12 @@ const maxFrame = 16 << 20
 type Relay struct {
 	dial Dial
 
-	mu          sync.Mutex
-	links       map[*link]struct{}
-	refuse      bool
-	loseRequest func(zkproto.Op) bool
-	loseReply   func(zkproto.Op) bool
-	running     sync.WaitGroup
+	mu           sync.Mutex
+	links        map[*link]struct{}
+	refuse       bool
+	loseRequest  func(zkproto.Op) bool
+	loseResponse func(zkproto.Op) bool
+	running      sync.WaitGroup
 }
 
 // NewRelay returns a relay to the server that dial connects to.
@@ -45,11 +45,11 @@ func (r *Relay) LoseRequest(rule func(zkproto.Op) bool) {
 	r.mu.Unlock()
 }
 
-// LoseReply sets a rule. If it returns true for a request, the connection is cut before its
-// reply reaches the client. nil removes the rule.
-func (r *Relay) LoseReply(rule func(zkproto.Op) bool) {
+// LoseResponse sets a rule. If it returns true for a request, the connection is cut before its
+// response reaches the client. nil removes the rule.
+func (r *Relay) LoseResponse(rule func(zkproto.Op) bool) {
 	r.mu.Lock()
-	r.loseReply = rule
+	r.loseResponse = rule
 	r.mu.Unlock()
 }
 
@@ -94,7 +94,7 @@ func (r *Relay) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	r.links[l] = struct{}{}
 	r.mu.Unlock()
 	r.running.Go(l.requests)
-	r.running.Go(l.replies)
+	r.running.Go(l.responses)
 	return near, nil
 }
 
@@ -102,7 +102,7 @@ func (r *Relay) Dial(ctx context.Context, addr string) (net.Conn, error) {
 type link struct {
 	relay          *Relay
 	client, server net.Conn
-	ops            map[int32]zkproto.Op // unanswered requests by xid
+	ops            map[int32]zkproto.Op // outstanding requests by xid
 }
 
 func (l *link) cut() {
@@ -147,8 +147,8 @@ func (l *link) loseRequest(h zkproto.RequestHeader) bool {
 	return l.relay.loseRequest != nil && l.relay.loseRequest(h.Op)
 }
 
-// replies forwards what the server sends.
-func (l *link) replies() {
+// responses forwards what the server sends.
+func (l *link) responses() {
 	defer l.end()
 	for first := true; ; first = false {
 		frame, err := zkproto.ReadFrame(l.server, maxFrame, nil)
@@ -156,8 +156,8 @@ func (l *link) replies() {
 			return
 		}
 		if !first {
-			h, _, err := zkproto.ParseReply(frame)
-			if err != nil || l.loseReply(h) {
+			h, _, err := zkproto.ParseResponse(frame)
+			if err != nil || l.loseResponse(h) {
 				return
 			}
 		}
@@ -167,12 +167,12 @@ func (l *link) replies() {
 	}
 }
 
-func (l *link) loseReply(h zkproto.ReplyHeader) bool {
+func (l *link) loseResponse(h zkproto.ReplyHeader) bool {
 	l.relay.mu.Lock()
 	defer l.relay.mu.Unlock()
 	op, ok := l.ops[h.XID]
 	delete(l.ops, h.XID)
-	return ok && l.relay.loseReply != nil && l.relay.loseReply(op)
+	return ok && l.relay.loseResponse != nil && l.relay.loseResponse(op)
 }
 
 func forward(to net.Conn, frame []byte) bool {

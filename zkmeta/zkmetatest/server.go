@@ -48,11 +48,11 @@ func Start(t testing.TB) *Server {
 	return Embedded(t)
 }
 
-// users can log in to an embedded server. Each one's password is the name.
+// users can authenticate to an embedded server. Each one's password is the name.
 var users = digestmd5.Users{Service: "zookeeper", Host: "zk-sasl-md5", Passwords: map[string]string{"kafka": "kafka", "other": "other"}}
 
-// LogIn returns a login for session.Config.
-func LogIn(user, password string) func(context.Context, string, string) (sasl.Client, error) {
+// SASLClient returns a SASL client for session.Config.
+func SASLClient(user, password string) func(context.Context, string, string) (sasl.Client, error) {
 	return func(context.Context, string, string) (sasl.Client, error) {
 		return digestmd5.NewClient(digestmd5.Account{User: user, Password: password, Service: users.Service, Host: users.Host}), nil
 	}
@@ -63,7 +63,7 @@ func LogIn(user, password string) func(context.Context, string, string) (sasl.Cl
 func Embedded(t testing.TB) *Server {
 	t.Helper()
 	store := zkserver.NewMemStore()
-	s, err := zkserver.New(zkserver.Config{TickTime: 500 * time.Millisecond, MinSessionTimeout: time.Second, Login: users.NewServer}, store)
+	s, err := zkserver.New(zkserver.Config{TickTime: 500 * time.Millisecond, MinSessionTimeout: time.Second, SASL: users.NewServer}, store)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,5 +1,5 @@
 // Package zkproto implements ZooKeeper's client protocol: frames, the records of all
-// requests and replies, watch events and error codes. Each record can be encoded and
+// requests and responses, watch events and error codes. Each record can be encoded and
 // decoded, so the package serves both clients and servers.
 //
 // The encoding is the binary form of Hadoop's "jute": big-endian integers, one byte for a
@@ -23,7 +23,7 @@ import (
 // ErrMalformed is wrapped by every decoding error.
 var ErrMalformed = errors.New("malformed ZooKeeper record")
 
-// Record is the body of a request or of a reply.
+// Record is the body of a request or of a response.
 type Record interface {
 	// Encode appends the record to dst and returns the extended slice.
 	Encode(dst []byte) []byte

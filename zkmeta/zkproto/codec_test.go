@@ -42,7 +42,7 @@ var golden = []struct {
 	{"connected", &ConnectResponse{TimeoutMS: 6000, SessionID: 3, Password: []byte{7}}, "00000000 00001770 0000000000000003 00000001 07"},
 	{"connected, read-only byte", &ConnectResponse{HasReadOnly: true}, "00000000 00000000 0000000000000000 ffffffff 00"},
 	{"request header", &RequestHeader{XID: 1, Op: OpGetData}, "00000001 00000004"},
-	{"reply header", &ReplyHeader{XID: -2, Zxid: 5, Err: ErrNoNode}, "fffffffe 0000000000000005 ffffff9b"},
+	{"response header", &ReplyHeader{XID: -2, Zxid: 5, Err: ErrNoNode}, "fffffffe 0000000000000005 ffffff9b"},
 	{"create", &CreateRequest{Path: "/a", Data: []byte("d"), ACL: WorldACL(PermAll), Mode: ModeEphemeralSequential},
 		"00000002 2f61 00000001 64 00000001 0000001f 00000005 776f726c64 00000006 616e796f6e65 00000003"},
 	{"create, null data", &CreateRequest{Path: "/a"}, "00000002 2f61 ffffffff 00000000 00000000"},
@@ -68,7 +68,7 @@ var golden = []struct {
 	}}, "0000000d 00 ffffffff 00000002 2f61 00000001  00000005 00 ffffffff 00000002 2f62 00000000 00000002  ffffffff 01 ffffffff"},
 	{"multi of nothing", &MultiRequest{}, "ffffffff 01 ffffffff"},
 	{"path", &PathResponse{Path: "/a"}, "00000002 2f61"},
-	{"create2 reply", &Create2Response{Path: "/a", Stat: stat}, "00000002 2f61" + statHex},
+	{"create2 response", &Create2Response{Path: "/a", Stat: stat}, "00000002 2f61" + statHex},
 	{"stat", &StatResponse{Stat: stat}, statHex},
 	{"data, null", &GetDataResponse{Stat: stat}, "ffffffff" + statHex},
 	{"data, empty", &GetDataResponse{Data: []byte{}, Stat: stat}, "00000000" + statHex},
@@ -79,7 +79,7 @@ var golden = []struct {
 	{"count", &GetAllChildrenNumberResponse{Total: 7}, "00000007"},
 	{"whoAmI", &WhoAmIResponse{ClientInfo: []ClientInfo{{"ip", "::1"}}}, "00000001 00000002 6970 00000003 3a3a31"},
 	{"error", &ErrorResponse{Err: ErrNoAuth}, "ffffff9a"},
-	{"multi reply", &MultiResponse{Results: []Result{
+	{"multi response", &MultiResponse{Results: []Result{
 		{Op: OpCreate, Response: &PathResponse{Path: "/a"}},
 		{Op: OpDelete},
 		{Op: OpSetData, Response: &StatResponse{Stat: stat}},
@@ -231,15 +231,15 @@ func TestReadFrame(t *testing.T) {
 }
 
 func TestFrames(t *testing.T) {
-	b := AppendReply(nil, ReplyHeader{XID: 1, Err: ErrNoNode}, &PathResponse{Path: "/ignored"})
+	b := AppendResponse(nil, ReplyHeader{XID: 1, Err: ErrNoNode}, &PathResponse{Path: "/ignored"})
 	if want := unhex(t, "00000010 00000001 0000000000000000 ffffff9b"); !bytes.Equal(b, want) {
-		t.Errorf("error reply %x, want %x", b, want)
+		t.Errorf("error response %x, want %x", b, want)
 	}
 	b = AppendEvent([]byte{9}, -1, WatcherEvent{EventNodeCreated, StateSyncConnected, "/"})
 	if want := unhex(t, "09 0000001d ffffffff ffffffffffffffff 00000000 00000001 00000003 00000001 2f"); !bytes.Equal(b, want) {
 		t.Errorf("event %x, want %x", b, want)
 	}
-	h, body, err := ParseReply(b[5:])
+	h, body, err := ParseResponse(b[5:])
 	if err != nil || h.XID != XIDWatch || h.Zxid != -1 || len(body) != 13 {
 		t.Errorf("header %+v, body %x, error %v; want an event with a body of 13 bytes", h, body, err)
 	}
@@ -281,15 +281,15 @@ func FuzzDecode(f *testing.F) {
 		body, err := frame.Bytes, error(nil)
 		switch {
 		case frame.Op == -1: // it has no header
-		case frame.Reply:
-			_, body, err = ParseReply(body)
+		case frame.Response:
+			_, body, err = ParseResponse(body)
 		default:
 			_, body, err = ParseRequest(body)
 		}
 		if err != nil {
 			f.Fatalf("%s: %v", frame.Origin, err)
 		}
-		f.Add(frame.Op, !frame.Reply, body)
+		f.Add(frame.Op, !frame.Response, body)
 	}
 	f.Fuzz(func(t *testing.T, op int32, request bool, b []byte) {
 		var r, again Record

@@ -2,7 +2,7 @@ package zkproto
 
 import "fmt"
 
-// Error is a ZooKeeper error code, as in a reply's header. Compare with errors.Is.
+// Error is a ZooKeeper error code, as in a response's header. Compare with errors.Is.
 type Error int32
 
 // ZooKeeper's error codes (KeeperException.Code). Servers send ErrSystem to

@@ -71,9 +71,9 @@ func AppendRequest(dst []byte, h RequestHeader, body Record) []byte {
 	})
 }
 
-// AppendReply appends a whole frame: length, header, and body unless it is nil. A reply
+// AppendResponse appends a whole frame: length, header, and body unless it is nil. A response
 // with an error has no body.
-func AppendReply(dst []byte, h ReplyHeader, body Record) []byte {
+func AppendResponse(dst []byte, h ReplyHeader, body Record) []byte {
 	return appendFrame(dst, func(b []byte) []byte {
 		b = h.Encode(b)
 		if body != nil && h.Err == 0 {
@@ -92,5 +92,5 @@ func AppendFrame(dst []byte, body Record) []byte {
 // AppendEvent appends a watch event as a whole frame. ZooKeeper 3.8 sends -1 as zxid; later
 // releases send the zxid of the change.
 func AppendEvent(dst []byte, zxid int64, e WatcherEvent) []byte {
-	return AppendReply(dst, ReplyHeader{XID: XIDWatch, Zxid: zxid}, &e)
+	return AppendResponse(dst, ReplyHeader{XID: XIDWatch, Zxid: zxid}, &e)
 }

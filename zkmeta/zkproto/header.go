@@ -2,7 +2,7 @@ package zkproto
 
 // RequestHeader precedes the body of every request except connect.
 type RequestHeader struct {
-	XID int32 // chosen by the client; the reply contains it, too
+	XID int32 // chosen by the client; the response contains it, too
 	Op  Op
 }
 
@@ -14,7 +14,7 @@ func (h *RequestHeader) Decode(d *Decoder) {
 	h.XID, h.Op = d.Int(), Op(d.Int())
 }
 
-// ReplyHeader precedes the body of every reply except connect's. If Err is not 0 there is
+// ReplyHeader precedes the body of every response except connect's. If Err is not 0 there is
 // no body.
 type ReplyHeader struct {
 	XID  int32
@@ -37,8 +37,8 @@ func ParseRequest(frame []byte) (h RequestHeader, body []byte, err error) {
 	return h, d.Rest(), d.Err()
 }
 
-// ParseReply splits a frame into header and body.
-func ParseReply(frame []byte) (h ReplyHeader, body []byte, err error) {
+// ParseResponse splits a frame into header and body.
+func ParseResponse(frame []byte) (h ReplyHeader, body []byte, err error) {
 	d := NewDecoder(frame)
 	h.Decode(d)
 	return h, d.Rest(), d.Err()
@@ -80,7 +80,7 @@ func (r *ConnectRequest) Decode(d *Decoder) {
 	r.ReadOnly = r.HasReadOnly && d.Bool()
 }
 
-// ConnectResponse answers ConnectRequest. It has no header. If TimeoutMS and SessionID are
+// ConnectResponse is the response to ConnectRequest. It has no header. If TimeoutMS and SessionID are
 // 0, the session has expired or the password is wrong.
 type ConnectResponse struct {
 	ProtocolVersion int32

@@ -71,7 +71,7 @@ type Result struct {
 	Response Record
 }
 
-// MultiResponse answers multi and multiRead.
+// MultiResponse is the response to multi and multiRead.
 type MultiResponse struct {
 	Results []Result
 }
@@ -127,7 +127,7 @@ func (r *MultiResponse) Decode(d *Decoder) {
 			res.Response = NewResponse(op)
 			res.Response.Decode(d)
 		default:
-			d.fail("%v in the reply to a multi", op)
+			d.fail("%v in the response to a multi", op)
 		}
 		if d.r.Failed() {
 			return

@@ -117,7 +117,7 @@ func (r *AuthRequest) Decode(d *Decoder) {
 	r.Type, r.Scheme, r.Auth = d.Int(), d.String(), d.Buffer()
 }
 
-// SASLToken is the body of sasl, and of its reply: the next token of the login.
+// SASLToken is the body of sasl, and of its response: the next token of the authentication.
 type SASLToken struct {
 	Token []byte // nil is null
 }
@@ -187,7 +187,7 @@ func (r *WatchesRequest) Encode(dst []byte) []byte {
 
 func (r *WatchesRequest) Decode(d *Decoder) { r.Path, r.Type = d.path(), WatcherType(d.Int()) }
 
-// Empty is the body of ping, whoAmI and closeSession, and of replies without content.
+// Empty is the body of ping, whoAmI and closeSession, and of responses without content.
 type Empty struct{}
 
 func (*Empty) Encode(dst []byte) []byte { return dst }

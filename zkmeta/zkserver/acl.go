@@ -12,7 +12,7 @@ import (
 )
 
 // identity is a proven identity of a connection: its address (scheme ip), a user with a password
-// (scheme digest), or a user who has logged in (scheme sasl).
+// (scheme digest), or a user who has authenticated (scheme sasl).
 type identity struct {
 	scheme, id string
 }
@@ -51,7 +51,7 @@ func digestIdentity(credentials []byte) identity {
 
 // fixACL returns the ACL to store for one that a client has sent. It removes duplicates and
 // replaces the scheme auth by the client's identities. It returns ErrInvalidACL if the list
-// is empty, or if this server does not support an entry. It supports sasl only if users can log in.
+// is empty, or if this server does not support an entry. It supports sasl only if users can authenticate.
 func (l *loop) fixACL(given []zkproto.ACL, identities []identity) ([]zkproto.ACL, error) {
 	var out []zkproto.ACL
 	seen := make(map[zkproto.ACL]struct{}, len(given))
@@ -82,7 +82,7 @@ func (l *loop) fixACL(given []zkproto.ACL, identities []identity) ([]zkproto.ACL
 			}
 			out = append(out, a)
 		case "sasl":
-			if l.cfg.Login == nil || a.ID == "" {
+			if l.cfg.SASL == nil || a.ID == "" {
 				return nil, zkproto.ErrInvalidACL
 			}
 			out = append(out, a)

@@ -94,7 +94,7 @@ func createTopics(t testing.TB, c *rawClient, base string, partitions, inFlight 
 			t.Fatal(err)
 		}
 		<-window
-		_, body, err := zkproto.ParseReply(frame)
+		_, body, err := zkproto.ParseResponse(frame)
 		resp := &zkproto.MultiResponse{}
 		if err == nil {
 			err = zkproto.Unmarshal(body, resp)

@@ -20,13 +20,13 @@ type Config struct {
 	MinSessionTimeout time.Duration
 	MaxSessionTimeout time.Duration
 	// MaxRequestBytes limits a request's frame, as jute.maxbuffer does. Default: 1 MiB - 1.
-	// Maximum: 64 MiB.
+	// Maximum: LargestRequest, which is always the limit of internal connections.
 	MaxRequestBytes int
 	// MaxConnections limits the open connections. Further ones are closed at once. Default:
 	// 64.
 	MaxConnections int
-	// MaxOutstanding limits the unanswered requests of one connection. The server reads no
-	// more from the connection until some are answered. Default: 1000.
+	// MaxOutstanding limits the outstanding requests of one connection. The server reads no
+	// more from the connection until some have a response. Default: 1000.
 	MaxOutstanding int
 	// MaxSessions limits the sessions, connected or not. Further clients are rejected.
 	// Default: 10,000.
@@ -35,14 +35,18 @@ type Config struct {
 	// about 300 bytes and its path. Above the limit, the client with the most watches is
 	// disconnected. Default: 32 MiB.
 	MaxWatchBytes int
-	// Login returns the server's side of a SASL login. A client that has logged in has the
-	// identity sasl:<name>. Default: nobody can log in.
-	Login func() sasl.Server
-	// RequireLogin refuses all requests of external clients that have not logged in.
-	RequireLogin bool
+	// SASL returns the server's side of SASL authentication. A client that has authenticated has the
+	// identity sasl:<name>. Default: nobody can authenticate.
+	SASL func() sasl.Server
+	// RequireSASL refuses all requests of external clients that have not authenticated.
+	RequireSASL bool
 	// Logger is optional. Default: none.
 	Logger *slog.Logger
 }
+
+// LargestRequest is the size of the largest request that a server can accept. Internal connections
+// may always send it: a restore must write the nodes that a higher limit has once let in.
+const LargestRequest = 64 << 20
 
 // maxPathBytes limits the length of a znode's path, because a key in the store has at most
 // 32 KiB. ZooKeeper has no such limit except the frame size.
@@ -87,11 +91,11 @@ func (c Config) withDefaults() (Config, error) {
 	if c.MaxSessionTimeout > 24*time.Hour {
 		bad("MaxSessionTimeout %v: want at most 24 h", c.MaxSessionTimeout)
 	}
-	if c.MaxRequestBytes < 1024 || c.MaxRequestBytes > 64<<20 {
+	if c.MaxRequestBytes < 1024 || c.MaxRequestBytes > LargestRequest {
 		bad("MaxRequestBytes %d: want 1024 to 64 MiB", c.MaxRequestBytes)
 	}
-	if c.RequireLogin && c.Login == nil {
-		bad("RequireLogin without Login")
+	if c.RequireSASL && c.SASL == nil {
+		bad("RequireSASL without SASL")
 	}
 	for name, n := range map[string]int{"MaxConnections": c.MaxConnections, "MaxOutstanding": c.MaxOutstanding,
 		"MaxSessions": c.MaxSessions, "MaxWatchBytes": c.MaxWatchBytes} {

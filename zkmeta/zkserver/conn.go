@@ -14,7 +14,7 @@ import (
 
 // Limits of the memory for one connection, without watches. inboundBytes limits the
 // requests that are not served yet; one more frame may be read. outboundBytes limits the
-// replies that are not sent yet; one more reply may be added. eventBacklog limits unread
+// responses that are not sent yet; one more response may be added. eventBacklog limits unread
 // watch events: a client that does not read them is disconnected.
 const (
 	inboundBytes  = 1 << 20
@@ -39,7 +39,7 @@ type request struct {
 	body           zkproto.Record
 	malformed      bool   // the body could not be decoded
 	fourLetterWord string // set if the client has sent a four-letter word instead of a frame
-	login          loginStep
+	auth           saslStep
 	size           int
 	at             time.Time
 }
@@ -47,11 +47,11 @@ type request struct {
 // conn is one connection.
 //
 // It is used by three goroutines. The reader decodes requests into queue. The loop takes
-// requests from queue and appends replies and events to staged; flush moves them to out.
+// requests from queue and appends responses and events to staged; flush moves them to out.
 // The writer sends out. mu guards queue, out and the fields next to them. It is held only
 // for short operations, and never together with another lock.
 //
-// No goroutine waits for a slow client. If too many replies are unsent, the loop leaves the
+// No goroutine waits for a slow client. If too many responses are unsent, the loop leaves the
 // requests in queue (next), and the writer puts the connection into the inbox again when
 // there is room. If too many requests are queued, the reader stops reading until the loop
 // has served some (waitForRoom).
@@ -60,14 +60,14 @@ type conn struct {
 	cfg      *Config
 	inbox    *inbox
 	clock    clock
-	login    sasl.Server // the login in progress; owned by the reader
+	auth     sasl.Server // the authentication in progress; owned by the reader
 	internal bool        // see ServeInternal; set before the goroutines start
 
 	mu            sync.Mutex
 	queue         []request
 	queueBytes    int
 	scheduled     bool // in the inbox, or being served by the loop
-	paused        bool // has requests, but too many replies are unsent
+	paused        bool // has requests, but too many responses are unsent
 	out           []byte
 	outEvents     int  // number of bytes in out that are events
 	sending       int  // number of bytes that the writer is sending
@@ -132,8 +132,12 @@ func (c *conn) read() {
 	if c.nc.SetReadDeadline(time.Time{}) != nil {
 		return
 	}
+	limit := c.cfg.MaxRequestBytes
+	if c.internal {
+		limit = LargestRequest
+	}
 	for c.waitForRoom() {
-		frame, err := zkproto.ReadFrame(in, c.cfg.MaxRequestBytes, nil)
+		frame, err := zkproto.ReadFrame(in, limit, nil)
 		if err != nil {
 			return
 		}
@@ -149,7 +153,7 @@ func (c *conn) read() {
 			r.malformed = zkproto.Unmarshal(body, r.body) != nil
 		}
 		if token, ok := r.body.(*zkproto.SASLToken); ok && !r.malformed {
-			r.login = c.logIn(token.Token)
+			r.auth = c.authenticate(token.Token)
 		}
 		c.enqueue(r)
 	}
@@ -168,7 +172,7 @@ func (c *conn) readFirst(in *bufio.Reader) bool {
 	}
 	if word := string(head[:]); isFourLetterWord(word) {
 		c.enqueue(request{fourLetterWord: word, at: time.Now()})
-		// The client sends nothing more. The connection is closed after the reply.
+		// The client sends nothing more. The connection is closed after the response.
 		<-c.ended
 		return false
 	}
@@ -222,7 +226,7 @@ func (c *conn) waitForRoom() bool {
 }
 
 // next returns the next request for the loop. It returns false if there is none, or too
-// many replies are unsent. The connection is put into the inbox again when that changes.
+// many responses are unsent. The connection is put into the inbox again when that changes.
 func (c *conn) next() (request, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

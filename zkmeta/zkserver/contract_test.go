@@ -182,7 +182,7 @@ func TestContract(t *testing.T) {
 		"DataWatch":            contractDataWatch,
 		"ExistsWatch":          contractExistsWatch,
 		"ChildWatch":           contractChildWatch,
-		"WatchBeforeReply":     contractWatchBeforeReply,
+		"WatchBeforeResponse":  contractWatchBeforeResponse,
 		"WatchIsOneShot":       contractWatchIsOneShot,
 		"DigestACL":            contractDigestACL,
 		"InvalidACL":           contractInvalidACL,

@@ -103,8 +103,8 @@ func contractChildWatch(t *testing.T, addr string, c *zk.Conn, b string) {
 	wantEvent(t, data, zk.EventNodeDeleted, b+"/w")
 }
 
-// A client gets an event before any reply that shows the change.
-func contractWatchBeforeReply(t *testing.T, addr string, c *zk.Conn, b string) {
+// A client gets an event before any response that shows the change.
+func contractWatchBeforeResponse(t *testing.T, addr string, c *zk.Conn, b string) {
 	var mu sync.Mutex
 	var seen []string
 	other, events, err := zk.Connect([]string{addr}, 10*time.Second, zk.WithLogger(quiet{}), zk.WithLogInfo(false),

@@ -17,7 +17,7 @@ const roomCheckInterval = time.Second
 // created, closed or expired. All other requests are served.
 func (l *loop) revertToStore(cause error) error {
 	if !l.full {
-		l.log.Error("zkserver: the disk is full: changes are rejected until there is room", "error", cause)
+		l.log.Error("zkserver: the disk is full: changes are rejected until there is room", "err", cause)
 	}
 	l.full, l.nextRoomCheck = true, l.clock.now()+roomCheckInterval
 	l.nextCheck = l.nextRoomCheck

@@ -127,7 +127,7 @@ func TestNothingIsHeardBeforeTheCommit(t *testing.T) {
 			t.Fatalf("after the commit, the writer received %d messages and the reader %d; want 1 and 2", written.len(), read.len())
 		}
 		if read.got[0].event == nil || read.got[1].header.Err != 0 {
-			t.Errorf("the reader received %+v, want the event and then its reply", read.got)
+			t.Errorf("the reader received %+v, want the event and then its response", read.got)
 		}
 	})
 }
@@ -156,11 +156,11 @@ func TestWritersShareACommit(t *testing.T) {
 		synctest.Wait()
 		for i, b := range boxes {
 			if b.len() != 10 {
-				t.Errorf("client %d received %d replies, want 10", i, b.len())
+				t.Errorf("client %d received %d responses, want 10", i, b.len())
 			}
 			for j, m := range b.got {
 				if m.header.XID != int32(j+1) || m.header.Err != 0 {
-					t.Errorf("client %d, reply %d: header %+v, want xid %d and no error", i, j, m.header, j+1)
+					t.Errorf("client %d, response %d: header %+v, want xid %d and no error", i, j, m.header, j+1)
 				}
 			}
 		}
@@ -207,7 +207,7 @@ func TestFailedCommitEndsTheServer(t *testing.T) {
 					t.Errorf("Err returned %v, want %v", s.Err(), errDisk)
 				}
 				if written.len() != 0 || !written.ended() || read.len() != 0 || !read.ended() {
-					t.Errorf("the clients received %d and %d replies, want none and closed connections", written.len(), read.len())
+					t.Errorf("the clients received %d and %d responses, want none and closed connections", written.len(), read.len())
 				}
 				if _, err := dial().connect(zkproto.ConnectRequest{TimeoutMS: 1000}); !closed(err) {
 					t.Errorf("connect after a failed commit: error %v, want a closed connection", err)
@@ -248,7 +248,7 @@ func crashOnce(t *testing.T, store *gateStore) (finished bool) {
 	}
 	var acks []ack
 	var last int64
-	unsure := "" // the path whose reply did not arrive
+	unsure := "" // the path whose response did not arrive
 	session, err := c.connect(zkproto.ConnectRequest{TimeoutMS: int32(timeout.Milliseconds())})
 	for i := 0; err == nil && i < 12; i++ {
 		for _, mode := range []zkproto.CreateMode{zkproto.ModePersistentSequential, zkproto.ModeEphemeral} {

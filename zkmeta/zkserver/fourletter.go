@@ -14,8 +14,8 @@ const ProtocolVersion = "3.8.4"
 // versionLine has the format that clients parse. The build date is a placeholder.
 const versionLine = ProtocolVersion + "-gracchus-embedded, built on 1970-01-01 00:00 UTC"
 
-// fourLetterWords are the four-letter words of ZooKeeper 3.8. The server answers those that
-// are true. For the others it returns ZooKeeper's reply to a word that is not in the
+// fourLetterWords are the four-letter words of ZooKeeper 3.8. The server responds to those that
+// are true. For the others it returns ZooKeeper's response to a word that is not in the
 // whitelist.
 var fourLetterWords = map[string]bool{
 	"ruok": true, "srvr": true, "stat": true, "mntr": true, "isro": true, "envi": true,
@@ -32,7 +32,7 @@ func isFourLetterWord(w string) bool {
 type stats struct {
 	received, sent int64
 	commits        int64
-	min, max, sum  time.Duration // latency of requests, from arrival to reply
+	min, max, sum  time.Duration // latency of requests, from arrival to response
 }
 
 func (s *stats) record(d time.Duration) {
@@ -51,19 +51,19 @@ func (s *stats) avg() float64 {
 	return float64(s.sum.Microseconds()) / 1000 / float64(s.received)
 }
 
-func (l *loop) answerFourLetterWord(w string) string {
+func (l *loop) fourLetterResponse(w string) string {
 	switch w {
 	case "ruok":
 		return "imok"
 	case "isro":
 		return "rw"
 	case "envi":
-		// kazoo reads the version from this reply. The lines about Java are left out.
+		// kazoo reads the version from this response. The lines about Java are left out.
 		return fmt.Sprintf("Environment:\nzookeeper.version=%s\nos.name=%s\nos.arch=%s\n", versionLine, runtime.GOOS, runtime.GOARCH)
 	case "srvr", "stat":
-		return l.answerServer(w == "stat")
+		return l.serverReport(w == "stat")
 	case "mntr":
-		return l.answerMonitor()
+		return l.monitorReport()
 	}
 	return w + " is not executed because it is not in the whitelist.\n"
 }
@@ -89,7 +89,7 @@ func (l *loop) outstanding() int {
 	return n
 }
 
-func (l *loop) answerServer(clients bool) string {
+func (l *loop) serverReport(clients bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Zookeeper version: %s\n", versionLine)
 	if clients {
@@ -109,7 +109,7 @@ func (l *loop) answerServer(clients bool) string {
 	return b.String()
 }
 
-func (l *loop) answerMonitor() string {
+func (l *loop) monitorReport() string {
 	ephemerals := 0
 	for _, paths := range l.tree.ephemerals {
 		ephemerals += len(paths)

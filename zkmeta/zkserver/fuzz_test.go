@@ -25,7 +25,7 @@ func FuzzConnection(f *testing.F) {
 	parents := []string{"/"}
 	for _, frame := range traffic.ZooKeeper(f) {
 		switch {
-		case frame.Reply:
+		case frame.Response:
 			continue
 		case frame.Op == -1:
 			connect = traffic.Sized(frame.Bytes)
@@ -66,7 +66,7 @@ func FuzzConnection(f *testing.F) {
 			if isWord(stream) {
 				go io.Copy(io.Discard, c.nc) //nolint:errcheck // text, until the server hangs up
 			} else {
-				go readReplies(t, c)
+				go readResponses(t, c)
 			}
 			synctest.Wait()
 			c.nc.Close()
@@ -80,8 +80,8 @@ func isWord(stream []byte) bool {
 	return len(stream) >= 4 && !bytes.ContainsFunc(stream[:4], func(r rune) bool { return r < 'a' || r > 'z' })
 }
 
-// readReplies reads replies until the connection ends. The first one has no header.
-func readReplies(t *testing.T, c *rawClient) {
+// readResponses reads responses until the connection ends. The first one has no header.
+func readResponses(t *testing.T, c *rawClient) {
 	for n := 0; ; n++ {
 		frame, err := zkproto.ReadFrame(c.in, 64<<20, nil)
 		if err != nil {
@@ -90,10 +90,10 @@ func readReplies(t *testing.T, c *rawClient) {
 		if n == 0 {
 			err = zkproto.Unmarshal(frame, &c.session)
 		} else {
-			_, _, err = zkproto.ParseReply(frame)
+			_, _, err = zkproto.ParseResponse(frame)
 		}
 		if err != nil {
-			t.Errorf("reply %d is %x: %v", n, frame, err)
+			t.Errorf("response %d is %x: %v", n, frame, err)
 		}
 	}
 }

@@ -22,9 +22,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
 
-// Several clients send many requests ahead at the same time. Every reply must arrive, in
+// Several clients send many requests ahead at the same time. Every response must arrive, in
 // order, and be correct.
-func TestPipelinedReplies(t *testing.T) {
+func TestPipelinedResponses(t *testing.T) {
 	_, dial := startPipe(t, zkserver.Config{MaxOutstanding: 50}, zkserver.NewMemStore())
 	var wg sync.WaitGroup
 	for i := range 4 {
@@ -51,13 +51,13 @@ func TestPipelinedReplies(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				h, body, err := zkproto.ParseReply(frame)
+				h, body, err := zkproto.ParseResponse(frame)
 				var made zkproto.PathResponse
 				if err == nil {
 					err = zkproto.Unmarshal(body, &made)
 				}
 				if err != nil || h.XID != int32(j) || h.Err != 0 || made.Path != paths[j] {
-					t.Errorf("client %d, reply %d: header %+v, path %q, error %v; want xid %d and path %q", i, j, h, made.Path, err, j, paths[j])
+					t.Errorf("client %d, response %d: header %+v, path %q, error %v; want xid %d and path %q", i, j, h, made.Path, err, j, paths[j])
 					return
 				}
 				if j%100 == 0 {
@@ -69,7 +69,7 @@ func TestPipelinedReplies(t *testing.T) {
 	wg.Wait()
 }
 
-// A client that sends many requests and reads no replies reaches its limits. Its session
+// A client that sends many requests and reads no responses reaches its limits. Its session
 // expires, because the server reads nothing more from it. Other clients are not affected.
 func TestClientThatDoesNotRead(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -101,10 +101,10 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		}
 		synctest.Wait()
 		if sent > 1100 || sent < 2 {
-			t.Errorf("the server read %d requests from a client that reads no replies, want 2 to 1100", sent)
+			t.Errorf("the server read %d requests from a client that reads no responses, want 2 to 1100", sent)
 		}
 		if grown := heapBytes() - heap; grown > 16<<20 {
-			t.Errorf("the server holds %d bytes for a client that reads no replies, want at most 16 MiB", grown)
+			t.Errorf("the server holds %d bytes for a client that reads no responses, want at most 16 MiB", grown)
 		}
 		for range 3 {
 			time.Sleep(15 * time.Second)
@@ -114,7 +114,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 	})
 }
 
-// A client that is only slow gets every reply.
+// A client that is only slow gets every response.
 func TestSlowClientGetsEverything(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		_, dial := startPipe(t, zkserver.Config{}, zkserver.NewMemStore())
@@ -132,7 +132,7 @@ func TestSlowClientGetsEverything(t *testing.T) {
 			synctest.Wait()
 			time.Sleep(time.Second)
 			if m, err := c.receive(); err != nil || m.header.XID != 100+i {
-				t.Fatalf("reply %d: %+v, error %v; want xid %d", i, m.header, err, 100+i)
+				t.Fatalf("response %d: %+v, error %v; want xid %d", i, m.header, err, 100+i)
 			}
 		}
 	})
@@ -357,7 +357,7 @@ func TestFloodOfRefusals(t *testing.T) {
 	}
 }
 
-// A small request must not cause a reply that is thousands of times larger.
+// A small request must not cause a response that is thousands of times larger.
 func TestMultiReadIsBounded(t *testing.T) {
 	_, dial := startPipe(t, zkserver.Config{}, zkserver.NewMemStore())
 	c := connected(t, dial(), 40*time.Second)

@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// Limits of one commit, so that waiting clients get their replies soon, and the number of
+// Limits of one commit, so that waiting clients get their responses soon, and the number of
 // requests that are served of one connection before the next connection's turn.
 const (
 	batchRequests = 4096
@@ -27,12 +27,12 @@ func (c clock) now() time.Duration { return time.Since(c.start) }
 // loop holds the server's state. Only the goroutine of run uses it, except for inbox. (load
 // runs before.)
 //
-// In each round the loop serves the waiting requests in memory, and appends replies and
+// In each round the loop serves the waiting requests in memory, and appends responses and
 // events to the connections, in order. Then it stores all changes with one commit, and
 // after that sends the output. This has three effects:
 //
 //   - A client never sees a change that could still be lost.
-//   - Each connection gets the events of a change before any reply that could show the
+//   - Each connection gets the events of a change before any response that could show the
 //     change.
 //   - While a commit runs, the requests for the next one collect, and share its fsync.
 //
@@ -185,7 +185,7 @@ func (l *loop) run(stop <-chan struct{}) error {
 			err = l.revertToStore(err)
 		}
 		if err != nil {
-			l.log.Error("zkserver: the store failed; no longer serving", "error", err)
+			l.log.Error("zkserver: the store failed; no longer serving", "err", err)
 			return fmt.Errorf("zkserver: %w", err)
 		}
 		l.flush()
@@ -224,7 +224,7 @@ func (l *loop) serveTurn(c *conn) bool {
 			continue
 		}
 		if r.fourLetterWord != "" {
-			l.stage(c, func(b []byte) []byte { return append(b, l.answerFourLetterWord(r.fourLetterWord)...) })
+			l.stage(c, func(b []byte) []byte { return append(b, l.fourLetterResponse(r.fourLetterWord)...) })
 			c.closing = true
 			continue
 		}
@@ -255,15 +255,15 @@ func (l *loop) markStaged(c *conn) {
 	}
 }
 
-// reply stages the reply to a request. If err is not nil, the reply contains only the error
+// respond stages the response to a request. If err is not nil, the response contains only the error
 // code.
-func (l *loop) reply(c *conn, xid int32, zxid int64, body zkproto.Record, err error) {
+func (l *loop) respond(c *conn, xid int32, zxid int64, body zkproto.Record, err error) {
 	h := zkproto.ReplyHeader{XID: xid, Zxid: zxid}
 	if err != nil {
 		h.Err = zkproto.ErrSystem
 		errors.As(err, &h.Err)
 	}
-	l.stage(c, func(b []byte) []byte { return zkproto.AppendReply(b, h, body) })
+	l.stage(c, func(b []byte) []byte { return zkproto.AppendResponse(b, h, body) })
 }
 
 // closeWhenSent closes a connection after its staged output is sent.
@@ -288,9 +288,9 @@ func (l *loop) dropLargestWatcher() {
 			most = c
 		}
 	}
-	if l.refusals.Say() {
+	if l.refusals.Allow() {
 		l.log.Warn("zkserver: too many watches; disconnecting the client with the most", "client", most.nc.RemoteAddr().String(),
-			"watches", len(most.watched), "others_refused", l.refusals.Unsaid())
+			"watches", len(most.watched), "others_refused", l.refusals.Suppressed())
 	}
 	l.drop(most)
 }

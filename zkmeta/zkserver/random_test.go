@@ -14,7 +14,7 @@ import (
 )
 
 // TestRandomRequests sends sequences of random requests from three clients on few nodes. It
-// compares all replies and events with recorded ones of Apache ZooKeeper. With
+// compares all responses and events with recorded ones of Apache ZooKeeper. With
 // ZOOKEEPER_CONNECT it uses new random sequences, and compares with that server.
 // ZOOKEEPER_RECORD=host:port records again.
 func TestRandomRequests(t *testing.T) {
@@ -22,7 +22,7 @@ func TestRandomRequests(t *testing.T) {
 	for seed := uint64(1); seed <= 3; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			file := filepath.Join("testdata", "random", fmt.Sprintf("%d.txt", seed))
-			got := transcript(t, replyServer(t), seed, length)
+			got := transcript(t, responseServer(t), seed, length)
 			if os.Getenv("ZOOKEEPER_RECORD") != "" {
 				if err := os.WriteFile(file, []byte(got), 0o666); err != nil {
 					t.Fatal(err)
@@ -37,11 +37,11 @@ func TestRandomRequests(t *testing.T) {
 		})
 	}
 	if other := os.Getenv("ZOOKEEPER_CONNECT"); other != "" {
-		embedded := startReplyServer(t)
+		embedded := startResponseServer(t)
 		for range 5 {
 			seed := uint64(time.Now().UnixNano())
 			t.Run(fmt.Sprint(seed), func(t *testing.T) {
-				compareTranscripts(t, transcript(t, embedded, seed, 2*length), transcript(t, replyServer(t), seed, 2*length))
+				compareTranscripts(t, transcript(t, embedded, seed, 2*length), transcript(t, responseServer(t), seed, 2*length))
 			})
 		}
 	}
@@ -49,7 +49,7 @@ func TestRandomRequests(t *testing.T) {
 
 // compareTranscripts shows the first difference and the requests before it. It ignores the
 // order of events that arrive together: when a session ends, ZooKeeper deletes its nodes in
-// the order of a hash table. TestReplies checks the order of events.
+// the order of a hash table. TestResponses checks the order of events.
 func compareTranscripts(t *testing.T, got, want string) {
 	t.Helper()
 	g, w := sortEvents(strings.Split(got, "\n")), sortEvents(strings.Split(want, "\n"))
@@ -91,8 +91,8 @@ func transcript(t *testing.T, addr string, seed uint64, n int) string {
 		if input != "" {
 			fmt.Fprintf(&out, "%s\n", input)
 		}
-		reply := p.replay(&datadriven.TestData{Cmd: cmd, CmdArgs: args, Input: input})
-		fmt.Fprintf(&out, "  %s\n", strings.ReplaceAll(strings.TrimSpace(reply), "\n", "\n  "))
+		response := p.replay(&datadriven.TestData{Cmd: cmd, CmdArgs: args, Input: input})
+		fmt.Fprintf(&out, "  %s\n", strings.ReplaceAll(strings.TrimSpace(response), "\n", "\n  "))
 	}
 	return out.String()
 }

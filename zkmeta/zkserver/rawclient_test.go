@@ -69,7 +69,7 @@ func (c *rawClient) send(op zkproto.Op, body zkproto.Record) (int32, error) {
 	return xid, err
 }
 
-// message is a reply or an event.
+// message is a response or an event.
 type message struct {
 	header zkproto.ReplyHeader
 	op     zkproto.Op
@@ -82,7 +82,7 @@ func (c *rawClient) receive() (message, error) {
 	if err != nil {
 		return message{}, err
 	}
-	h, body, err := zkproto.ParseReply(frame)
+	h, body, err := zkproto.ParseResponse(frame)
 	m := message{header: h}
 	if err != nil {
 		return m, err
@@ -104,12 +104,12 @@ func (c *rawClient) receive() (message, error) {
 	d := zkproto.NewDecoder(body)
 	m.body.Decode(d)
 	if d.Err() == nil && d.Len() != 0 {
-		return m, fmt.Errorf("%d bytes left of the reply to %v", d.Len(), m.op)
+		return m, fmt.Errorf("%d bytes left of the response to %v", d.Len(), m.op)
 	}
 	return m, d.Err()
 }
 
-// do sends a request and returns its reply. It passes events that arrive before the reply
+// do sends a request and returns its response. It passes events that arrive before the response
 // to onEvent, if that is not nil.
 func (c *rawClient) do(op zkproto.Op, body zkproto.Record, onEvent func(message)) (message, error) {
 	xid, err := c.send(op, body)
@@ -128,7 +128,7 @@ func (c *rawClient) do(op zkproto.Op, body zkproto.Record, onEvent func(message)
 			continue
 		}
 		if m.header.XID != xid {
-			return m, fmt.Errorf("reply to %d, want %d", m.header.XID, xid)
+			return m, fmt.Errorf("response to %d, want %d", m.header.XID, xid)
 		}
 		return m, m.header.Err.AsError()
 	}

@@ -93,7 +93,7 @@ func (l *loop) multiRead(c *conn, r *zkproto.MultiRequest) (zkproto.Record, erro
 				size += 4 + len(name)
 			}
 		}
-		if size > maxReplyBytes {
+		if size > maxResponseBytes {
 			return nil, zkproto.ErrMarshalling
 		}
 		resp.Results = append(resp.Results, zkproto.Result{Op: o.Op, Response: body})

@@ -7,9 +7,9 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// maxReplyBytes limits the reply to a multiRead. A small request can read the same large
+// maxResponseBytes limits the response to a multiRead. A small request can read the same large
 // node many times.
-const maxReplyBytes = 16 << 20
+const maxResponseBytes = 16 << 20
 
 func errorCode(err error) zkproto.Error {
 	var code zkproto.Error
@@ -31,45 +31,45 @@ func (l *loop) serve(c *conn, r request) {
 		return
 	}
 	xid := r.header.XID
-	if l.cfg.RequireLogin && !c.internal && !c.hasLoggedIn() && r.header.Op != zkproto.OpSASL && r.header.Op != zkproto.OpAuth {
-		l.reply(c, xid, l.zxid, nil, zkproto.ErrSessionClosedRequiresSASL)
+	if l.cfg.RequireSASL && !c.internal && !c.authenticated() && r.header.Op != zkproto.OpSASL && r.header.Op != zkproto.OpAuth {
+		l.respond(c, xid, l.zxid, nil, zkproto.ErrSessionClosedRequiresSASL)
 		l.closeWhenSent(c)
 		return
 	}
 	switch {
 	case r.header.Op == zkproto.OpReconfig:
-		l.reply(c, xid, l.zxid, nil, zkproto.ErrReconfigDisabled)
+		l.respond(c, xid, l.zxid, nil, zkproto.ErrReconfigDisabled)
 		return
 	case r.body == nil, r.header.Op == zkproto.OpDeleteContainer:
 		// Clients may not send this request. ZooKeeper closes the connection, too.
-		l.reply(c, xid, l.zxid, nil, zkproto.ErrUnimplemented)
+		l.respond(c, xid, l.zxid, nil, zkproto.ErrUnimplemented)
 		l.closeWhenSent(c)
 		return
 	case r.malformed && r.header.Op == zkproto.OpAuth:
 		l.closeWhenSent(c)
 		return
 	case r.malformed:
-		l.reply(c, xid, l.zxid, nil, zkproto.ErrMarshalling)
+		l.respond(c, xid, l.zxid, nil, zkproto.ErrMarshalling)
 		return
 	}
 	switch r.header.Op {
 	case zkproto.OpPing:
-		l.reply(c, zkproto.XIDPing, l.zxid, nil, nil)
+		l.respond(c, zkproto.XIDPing, l.zxid, nil, nil)
 	case zkproto.OpAuth:
 		l.auth(c, xid, r.body.(*zkproto.AuthRequest))
 	case zkproto.OpSASL:
-		l.login(c, xid, r.login)
+		l.respondToSASL(c, xid, r.auth)
 	case zkproto.OpCloseSession:
 		if !l.acceptsWrites() {
-			l.reply(c, xid, l.zxid, nil, zkproto.ErrQuotaExceeded)
+			l.respond(c, xid, l.zxid, nil, zkproto.ErrQuotaExceeded)
 			return
 		}
 		l.endSession(s)
-		l.reply(c, xid, l.zxid, nil, nil)
+		l.respond(c, xid, l.zxid, nil, nil)
 		l.closeWhenSent(c)
 	default:
 		body, err := l.perform(c, s, r)
-		l.reply(c, xid, l.zxid, body, err)
+		l.respond(c, xid, l.zxid, body, err)
 	}
 }
 
@@ -81,21 +81,21 @@ func (l *loop) auth(c *conn, xid int32, r *zkproto.AuthRequest) {
 		id := digestIdentity(r.Auth)
 		for _, w := range c.identities {
 			if w == id {
-				l.reply(c, xid, 0, nil, nil)
+				l.respond(c, xid, 0, nil, nil)
 				return
 			}
 		}
 		c.identities = append(c.identities, id)
-		l.reply(c, xid, 0, nil, nil)
+		l.respond(c, xid, 0, nil, nil)
 	case r.Scheme == "ip" && len(c.identities) > 0:
-		l.reply(c, xid, 0, nil, nil) // the address is an identity of every connection
+		l.respond(c, xid, 0, nil, nil) // the address is an identity of every connection
 	default:
-		l.reply(c, xid, 0, nil, zkproto.ErrAuthFailed)
+		l.respond(c, xid, 0, nil, zkproto.ErrAuthFailed)
 		l.closeWhenSent(c)
 	}
 }
 
-// perform executes a request and returns the body of the reply.
+// perform executes a request and returns the body of the response.
 func (l *loop) perform(c *conn, s *session, r request) (zkproto.Record, error) {
 	op := r.header.Op
 	switch req := r.body.(type) {
@@ -104,7 +104,7 @@ func (l *loop) perform(c *conn, s *session, r request) (zkproto.Record, error) {
 	case *zkproto.PathRequest:
 		switch op {
 		case zkproto.OpSync:
-			// There is only one server, and it answers in order. So there is nothing to
+			// There is only one server, and it responds in order. So there is nothing to
 			// catch up with.
 			return &zkproto.PathResponse{Path: req.Path}, nil
 		case zkproto.OpGetEphemerals:

@@ -9,7 +9,7 @@
 //
 // One goroutine, the loop, owns all state and serves one request after the other (loop.go).
 // It serves all waiting requests from memory, stores their changes with one commit, and
-// only then sends replies and watch events. So a client never sees a change that a crash
+// only then sends responses and watch events. So a client never sees a change that a crash
 // could undo, and a hundred waiting writers share one fsync. Each connection has a
 // goroutine that reads and one that writes (conn.go), so a slow client delays no other
 // client.
@@ -136,7 +136,7 @@ func (s *Server) Serve(l net.Listener) error { return s.serve(l, false) }
 
 // ServeInternal is Serve for the process that embeds the server. MaxConnections,
 // MaxSessions and MaxWatchBytes do not apply to its connections, so external clients cannot
-// lock it out. Its requests, replies and events may also use more memory.
+// lock it out. Its requests, responses and events may also use more memory.
 func (s *Server) ServeInternal(l net.Listener) error { return s.serve(l, true) }
 
 func (s *Server) serve(l net.Listener, internal bool) error {
@@ -170,7 +170,7 @@ func (s *Server) serve(l net.Listener, internal bool) error {
 			// The process has probably run out of file descriptors. Try again after a
 			// pause.
 			pause = min(max(2*pause, 10*time.Millisecond), time.Second)
-			s.cfg.Logger.Warn("zkserver: cannot accept a connection", "listener", l.Addr().String(), "error", err, "retry_in", pause)
+			s.cfg.Logger.Warn("zkserver: cannot accept a connection", "listener", l.Addr().String(), "err", err, "retry_in", pause)
 			select {
 			case <-time.After(pause):
 			case <-s.stop:
@@ -189,8 +189,8 @@ func (s *Server) accept(nc net.Conn, internal bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.stopped || !internal && s.externalConns >= s.cfg.MaxConnections {
-		if !s.stopped && s.refusals.Say() {
-			s.cfg.Logger.Warn("zkserver: too many connections", "limit", s.cfg.MaxConnections, "refused", nc.RemoteAddr().String(), "others_refused", s.refusals.Unsaid())
+		if !s.stopped && s.refusals.Allow() {
+			s.cfg.Logger.Warn("zkserver: too many connections", "limit", s.cfg.MaxConnections, "refused", nc.RemoteAddr().String(), "others_refused", s.refusals.Suppressed())
 		}
 		_ = nc.Close()
 		return

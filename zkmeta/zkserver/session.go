@@ -84,8 +84,8 @@ func (l *loop) connect(c *conn, r *zkproto.ConnectRequest) {
 	var s *session
 	if r.SessionID == 0 {
 		if !c.internal && len(l.sessions) >= l.cfg.MaxSessions {
-			if l.refusals.Say() {
-				l.log.Warn("zkserver: too many sessions", "limit", l.cfg.MaxSessions, "refused", client, "others_refused", l.refusals.Unsaid())
+			if l.refusals.Allow() {
+				l.log.Warn("zkserver: too many sessions", "limit", l.cfg.MaxSessions, "refused", client, "others_refused", l.refusals.Suppressed())
 			}
 			l.closeWhenSent(c)
 			return
@@ -104,7 +104,7 @@ func (l *loop) connect(c *conn, r *zkproto.ConnectRequest) {
 		s = l.sessions[r.SessionID]
 		if s == nil || subtle.ConstantTimeCompare(s.password, r.Password) != 1 {
 			l.log.Debug("zkserver: session has expired, or the password is wrong", "session", sessionKey(r.SessionID), "client", client)
-			l.answerConnect(c, r, &zkproto.ConnectResponse{Password: make([]byte, passwordBytes)})
+			l.respondToConnect(c, r, &zkproto.ConnectResponse{Password: make([]byte, passwordBytes)})
 			l.closeWhenSent(c)
 			return
 		}
@@ -124,12 +124,12 @@ func (l *loop) connect(c *conn, r *zkproto.ConnectRequest) {
 	l.nextCheck = min(l.nextCheck, s.deadline())
 	s.conn = c
 	c.session.Store(s)
-	l.answerConnect(c, r, &zkproto.ConnectResponse{
+	l.respondToConnect(c, r, &zkproto.ConnectResponse{
 		TimeoutMS: int32(timeout.Milliseconds()), SessionID: s.id, Password: s.password,
 	})
 }
 
-func (l *loop) answerConnect(c *conn, r *zkproto.ConnectRequest, resp *zkproto.ConnectResponse) {
+func (l *loop) respondToConnect(c *conn, r *zkproto.ConnectRequest, resp *zkproto.ConnectResponse) {
 	resp.HasReadOnly = r.HasReadOnly
 	l.stage(c, func(b []byte) []byte { return zkproto.AppendFrame(b, resp) })
 }

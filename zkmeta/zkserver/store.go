@@ -37,7 +37,7 @@ type Store interface {
 	// Commit applies all changes or none. When it returns, they survive a power failure. No
 	// two changes have the same bucket and key. The store may keep the values. After
 	// ErrNoRoom the server reverts the changes in memory. After any other error it is
-	// unknown which changes were applied. The server then stops and sends no reply that
+	// unknown which changes were applied. The server then stops and sends no response that
 	// depends on them.
 	Commit([]Change) error
 	// HasRoom reports whether commits can succeed again after ErrNoRoom.

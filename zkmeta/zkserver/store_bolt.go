@@ -202,7 +202,7 @@ func compactIfHalfFree(db *bolt.DB, path string) (*bolt.DB, error) {
 		return nil, errors.Join(err, db.Close())
 	}
 	err = bolt.Compact(small, db, 1<<20)
-	if vfs.NoRoom(err) { // the store works without compaction
+	if vfs.IsNoSpace(err) { // the store works without compaction
 		return db, errors.Join(small.Close(), os.Remove(tmp))
 	}
 	if err == nil {
@@ -257,7 +257,7 @@ func (s *BoltStore) Commit(changes []Change) error {
 	})
 	// Only a failed write of a page is harmless, because nothing refers to that page yet.
 	// After a failed fsync the content of the file is unknown.
-	if failed := (*fs.PathError)(nil); vfs.NoRoom(err) && errors.As(err, &failed) && failed.Op == "write" {
+	if failed := (*fs.PathError)(nil); vfs.IsNoSpace(err) && errors.As(err, &failed) && failed.Op == "write" {
 		err = fmt.Errorf("%w: %w", ErrNoRoom, err)
 	}
 	if err != nil {

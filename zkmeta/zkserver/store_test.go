@@ -319,14 +319,14 @@ func TestKill(t *testing.T) {
 				}
 			}
 		}()
-		// The client's state belongs to the sending goroutine, so replies are read here
+		// The client's state belongs to the sending goroutine, so responses are read here
 		// without it.
 		for {
 			frame, err := zkproto.ReadFrame(c.in, 1<<20, nil)
 			if err != nil {
 				break
 			}
-			h, body, err := zkproto.ParseReply(frame)
+			h, body, err := zkproto.ParseResponse(frame)
 			if err != nil || h.Err != 0 {
 				t.Fatal(err, h)
 			}

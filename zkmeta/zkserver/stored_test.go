@@ -45,7 +45,7 @@ func FuzzStored(f *testing.F) {
 	f.Add("", []byte{1})
 	for _, frame := range traffic.ZooKeeper(f) { // stored values of the nodes that Kafka creates
 		create := &zkproto.CreateRequest{}
-		if _, body, err := zkproto.ParseRequest(frame.Bytes); err == nil && !frame.Reply && frame.Op == int32(zkproto.OpCreate) && zkproto.Unmarshal(body, create) == nil {
+		if _, body, err := zkproto.ParseRequest(frame.Bytes); err == nil && !frame.Response && frame.Op == int32(zkproto.OpCreate) && zkproto.Unmarshal(body, create) == nil {
 			f.Add(create.Path, (&node{nodeState: nodeState{data: create.Data, acl: create.ACL, czxid: 1, ctime: 2}}).encode())
 		}
 	}

@@ -217,7 +217,7 @@ func (l *loop) addWatch(c *conn, path string, mode zkproto.AddWatchMode) error {
 	case zkproto.AddWatchPersistentRecursive:
 		l.watches.add(c, path, recursive)
 	default:
-		return zkproto.ErrMarshalling // as ZooKeeper answers
+		return zkproto.ErrMarshalling // as ZooKeeper responds
 	}
 	return nil
 }

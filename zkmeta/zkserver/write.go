@@ -224,7 +224,7 @@ func (l *loop) check(c *conn, r *zkproto.CheckVersionRequest) error {
 }
 
 // multi does all operations in one transaction, or none. Each operation sees the changes of
-// those before it. Errors are in the results, not in the reply's header.
+// those before it. Errors are in the results, not in the response's header.
 func (l *loop) multi(c *conn, r *zkproto.MultiRequest) (zkproto.Record, error) {
 	for _, o := range r.Ops {
 		switch req := o.Request.(type) {

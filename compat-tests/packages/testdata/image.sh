@@ -109,4 +109,20 @@ zookeeper-server-start /tmp/zookeeper.properties &
 container /tmp/zookeeper.log '.*\[KafkaServer id=[0-9]\+\] started.*' $java $java
 kafka-topics --bootstrap-server localhost:9093 --create --topic payments
 stop
+
+echo "== as bitnami/kafka"
+unset KAFKA_ZOOKEEPER_CONNECT KAFKA_LOG_DIRS KAFKA_BROKER_ID
+export KAFKA_CFG_NUM_PARTITIONS=2
+script="$advertised
+/entrypoint.sh /run.sh
+"
+if KAFKA_CFG_LOG_DIRS=/of-bitnami/kafka/data /run.sh 2>/tmp/owner.log; then exit 1; fi
+grep -F 'add user: "1001"' /tmp/owner.log
+mv /var/lib/kafka/data/* /bitnami/kafka/data
+echo mounted >/bitnami/kafka/config/file
+container /tmp/bitnami.log ".*Kafka Server started.*" $java $java
+/opt/bitnami/kafka/bin/kafka-topics.sh --bootstrap-server localhost:9093 --list | grep -x orders
+test -z "$(ls /var/lib/kafka/data)"
+grep -x mounted /opt/bitnami/kafka/config/file
+stop
 echo done

@@ -23,6 +23,15 @@ systemctl restart gracchus
 gracchus topic create numbers --partitions 4
 seq 10000 | gracchus produce numbers
 
+echo "== the service refuses a log directory in its private /tmp"
+cp $settings /root/settings
+sed -i 's|^log.dirs=.*|log.dirs=/tmp/kafka-logs|' $settings
+none systemctl restart gracchus
+until journalctl --output cat -u gracchus | grep "PrivateTmp=yes"; do sleep 0.1; done
+cp /root/settings $settings
+systemctl reset-failed gracchus
+systemctl restart gracchus
+
 echo "== an upgrade restarts a running broker"
 first=$(systemctl show --property MainPID --value gracchus)
 dpkg --install /gracchus-1.0.1.deb

@@ -1,0 +1,93 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// alterShareGroupOffsets sets the start offsets of a share group without members. The delivery states
+// of those partitions are forgotten.
+type alterShareGroupOffsets struct {
+	groups *group.Shares
+	view   *cluster.View
+	codes  codes
+}
+
+func (h *alterShareGroupOffsets) handle(ctx context.Context, r *server.Request, req *kmsg.AlterShareGroupOffsetsRequest) (*kmsg.AlterShareGroupOffsetsResponse, error) {
+	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
+	if !r.Authorize(acl.Read, acl.Group, req.GroupID).Allows(0) {
+		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(kerr.GroupAuthorizationFailed)
+		return resp, nil
+	}
+	view, named := h.view.Snapshot(), 0
+	for _, t := range req.Topics {
+		named += len(t.Partitions)
+	}
+	if err := checkNamedPartitions(view, named); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
+		return resp, nil
+	}
+	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) string { return t.Topic })
+	var offsets []group.ShareOffset
+	var results []*kmsg.AlterShareGroupOffsetsResponseTopicPartition
+	for i, t := range req.Topics {
+		out := kmsg.AlterShareGroupOffsetsResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.AlterShareGroupOffsetsResponseTopicPartition, len(t.Partitions))}
+		topic, topicErr := shareTopic(view, t.Topic, allowed.Allows(i))
+		if topicErr == nil {
+			out.TopicID = topic.ID
+		}
+		for j, p := range t.Partitions {
+			result, err := &out.Partitions[j], topicErr
+			if err == nil {
+				err = checkStartOffset(topic, p)
+			}
+			result.Partition = p.Partition
+			if result.ErrorCode, result.ErrorMessage = h.codes.withDescription(err); err == nil {
+				offsets = append(offsets, group.ShareOffset{Topic: t.Topic, TopicID: topic.ID, Partition: p.Partition, Offset: p.StartOffset})
+				results = append(results, result)
+			}
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	ctx, cancel := untilDraining(ctx, r)
+	defer cancel()
+	if err := h.groups.AlterOffsets(ctx, req.GroupID, offsets); err != nil {
+		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
+		resp.Topics = nil
+		return resp, nil
+	}
+	for i, result := range results {
+		result.ErrorCode, result.ErrorMessage = h.codes.withDescription(offsets[i].Err)
+	}
+	return resp, nil
+}
+
+// shareTopic finds a topic whose offsets an operator wants to change.
+func shareTopic(view *cluster.Snapshot, name string, allowed bool) (*cluster.Topic, error) {
+	if !allowed {
+		return nil, kerr.TopicAuthorizationFailed
+	}
+	topic, exists := view.Topic(name)
+	if !exists || topic.ID.IsZero() {
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	return topic, nil
+}
+
+func checkStartOffset(topic *cluster.Topic, p kmsg.AlterShareGroupOffsetsRequestTopicPartition) error {
+	if _, exists := topic.Partition(p.Partition); !exists {
+		return kerr.UnknownTopicOrPartition
+	}
+	if p.StartOffset < state.NoOffset {
+		return invalidRequest("The start offset is %d. It must not be negative, except that -1 applies share.auto.offset.reset.", p.StartOffset)
+	}
+	return nil
+}

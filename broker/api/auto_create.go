@@ -1,0 +1,99 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+)
+
+// maxCreationWait is how long after its creation requests wait for a topic.
+const maxCreationWait = 500 * time.Millisecond
+
+// autoCreator creates the topics that requests need, and holds the responses until the topics have
+// leaders. That takes a few milliseconds. Kafka responds "not available" at once, after which
+// librdkafka waits for a second.
+//
+// A request that waits delays the later ones of its connection. So requests wait only for a topic
+// that this broker has just created, and not for one that is being deleted or that gets no leaders.
+// Safe for concurrent use.
+type autoCreator struct {
+	topics Topics
+	view   *cluster.View
+
+	// recent has the topics that this broker has created within maxCreationWait. The values are the
+	// times at which the waits end.
+	recent sync.Map
+}
+
+// newTopics are the topics that one request waits for.
+type newTopics struct {
+	names    []string
+	deadline time.Time
+}
+
+// create creates a topic, and adds it to wanted if it will probably appear soon. Errors are those of
+// Topics.AutoCreate.
+func (a *autoCreator) create(ctx context.Context, name string, wanted *newTopics) error {
+	err := a.topics.AutoCreate(ctx, name)
+	deadline := time.Now().Add(maxCreationWait)
+	switch created, isRecent := a.recent.Load(name); {
+	case err == nil:
+		a.recent.Store(name, deadline)
+		time.AfterFunc(maxCreationWait, func() { a.recent.CompareAndDelete(name, deadline) })
+	case errors.Is(err, topics.ErrBeingCreated): // by another request
+	case errors.Is(err, kerr.TopicAlreadyExists) && isRecent:
+		deadline = created.(time.Time)
+	default:
+		return err
+	}
+	wanted.names = append(wanted.names, name)
+	if deadline.After(wanted.deadline) {
+		wanted.deadline = deadline
+	}
+	return err
+}
+
+// await waits until the topics have leaders or their deadline has passed, and returns the newest
+// snapshot. If the topics have appeared and then is not nil, it calls then with the rest of the time.
+func (a *autoCreator) await(ctx context.Context, r *server.Request, wanted newTopics, then func(context.Context)) *cluster.Snapshot {
+	if len(wanted.names) > 0 {
+		r.Yield(func() {
+			ctx, cancel := context.WithDeadline(ctx, wanted.deadline)
+			defer cancel()
+			if a.awaitLeaders(ctx, r.Draining(), wanted.names) && then != nil {
+				then(ctx)
+			}
+		})
+	}
+	return a.view.Snapshot()
+}
+
+// awaitLeaders returns false if ctx ends or the broker stops first. It changes names.
+func (a *autoCreator) awaitLeaders(ctx context.Context, stopping <-chan struct{}, names []string) bool {
+	for {
+		s := a.view.Snapshot()
+		if names = slices.DeleteFunc(names, func(name string) bool { return hasLeaders(s, name) }); len(names) == 0 {
+			return true
+		}
+		select {
+		case <-s.Replaced():
+		case <-stopping:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+func hasLeaders(s *cluster.Snapshot, name string) bool {
+	t, ok := s.Topic(name)
+	return ok && !slices.ContainsFunc(t.Partitions, func(p cluster.Partition) bool { return p.Leader < 0 })
+}

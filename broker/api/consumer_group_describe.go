@@ -1,0 +1,115 @@
+package api
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// consumerGroupDescribe describes groups with the consumer protocol. Clients ask DescribeGroups about a
+// group that it does not find.
+type consumerGroupDescribe struct {
+	groups *group.Coordinator
+	codes  codes
+}
+
+func (h *consumerGroupDescribe) handle(_ context.Context, r *server.Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
+	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
+	seen := make(map[string]bool, len(req.Groups))
+	size := 0
+	allowed := r.Authorize(acl.Describe, acl.Group, req.Groups...)
+	for i, name := range req.Groups {
+		out := kmsg.NewConsumerGroupDescribeResponseGroup()
+		out.Group = name
+		d, err := group.DescribedConsumerGroup{}, error(nil)
+		switch {
+		case !h.groups.ServesConsumerGroups():
+			err = kerr.UnsupportedVersion
+		case !allowed.Allows(i):
+			err = kerr.GroupAuthorizationFailed
+		case seen[name] && size > maxRepeatedGroupBytes:
+			err = invalidRequest("Group %s is named too often", name)
+		default:
+			d, err = h.groups.DescribeConsumerGroup(name)
+		}
+		seen[name] = true
+		size += consumerGroupSize(&d)
+		if err == nil && !mayDescribeTopics(r, &d) {
+			err = apierror.New(kerr.TopicAuthorizationFailed, "The group has topics that the client may not describe.")
+		}
+		if out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err); err == nil {
+			describeConsumerGroup(&out, &d)
+			if req.IncludeAuthorizedOperations {
+				out.AuthorizedOperations = r.GroupOperations(name)
+			}
+		}
+		resp.Groups = append(resp.Groups, out)
+	}
+	r.Expect(smallBody + size)
+	return resp, nil
+}
+
+// mayDescribeTopics reports whether the sender may describe all topics in the assignments and targets.
+func mayDescribeTopics(r *server.Request, d *group.DescribedConsumerGroup) bool {
+	if !r.Restricted() {
+		return true
+	}
+	topics := map[string]bool{}
+	for i := range d.Members {
+		for _, t := range slices.Concat(d.Members[i].Assignment, d.Members[i].Target) {
+			topics[t.Name] = true
+		}
+	}
+	return r.Authorize(acl.Describe, acl.Topic, slices.Sorted(maps.Keys(topics))...) == nil
+}
+
+// consumerGroupSize returns the approximate size of a description in a response.
+func consumerGroupSize(d *group.DescribedConsumerGroup) (size int) {
+	const perMember, perTopic = 100, 20
+	for i := range d.Members {
+		m := &d.Members[i]
+		size += perMember + len(m.ID) + len(m.ClientID) + len(m.Pattern)
+		for _, name := range m.Topics {
+			size += 1 + len(name)
+		}
+		for _, list := range [...][]group.TopicPartitions{m.Assignment, m.Target} {
+			for _, t := range list {
+				size += perTopic + len(t.Name) + 4*len(t.Partitions)
+			}
+		}
+	}
+	return size
+}
+
+func describeConsumerGroup(out *kmsg.ConsumerGroupDescribeResponseGroup, d *group.DescribedConsumerGroup) {
+	const classicMember, consumerMember = 0, 1
+	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = d.State.String(), d.Epoch, d.TargetEpoch, d.Assignor
+	out.Members = make([]kmsg.ConsumerGroupDescribeResponseGroupMember, len(d.Members))
+	for i := range d.Members {
+		m := &d.Members[i]
+		out.Members[i] = kmsg.ConsumerGroupDescribeResponseGroupMember{
+			MemberID: m.ID, InstanceID: m.InstanceID, RackID: m.Rack, MemberEpoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
+			SubscribedTopics: m.Topics, SubscribedTopicRegex: &m.Pattern, MemberType: consumerMember,
+			Assignment: describedAssignment(m.Assignment), TargetAssignment: describedAssignment(m.Target),
+		}
+		if m.Classic {
+			out.Members[i].MemberType = classicMember
+		}
+	}
+}
+
+func describedAssignment(topics []group.TopicPartitions) (a kmsg.Assignment) {
+	a.TopicPartitions = slices.Grow(a.TopicPartitions, len(topics))
+	for _, t := range topics {
+		a.TopicPartitions = append(a.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: t.ID, Topic: t.Name, Partitions: t.Partitions})
+	}
+	return a
+}

@@ -1,0 +1,72 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// consumerGroupHeartbeat is the only request of a member with the consumer protocol (KIP-848). With it the
+// member joins, leaves, says what it owns, and learns its assignment.
+type consumerGroupHeartbeat struct {
+	groups *group.Coordinator
+	codes  codes
+}
+
+func (h *consumerGroupHeartbeat) handle(ctx context.Context, r *server.Request, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
+	switch {
+	case !h.groups.ServesConsumerGroups():
+		resp.ErrorCode = kerr.UnsupportedVersion.Code
+	case !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0):
+		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
+	case r.Authorize(acl.Describe, acl.Topic, req.SubscribedTopicNames...) != nil:
+		resp.ErrorCode = kerr.TopicAuthorizationFailed.Code
+	}
+	if resp.ErrorCode != 0 {
+		return resp, nil
+	}
+	q := consumerHeartbeatRequest(r, req)
+	stopped := group.ConsumerHeartbeatResult{Err: kerr.NotCoordinator}
+	result, err := await(ctx, r, stopped, func(respond func(group.ConsumerHeartbeatResult)) { h.groups.ConsumerHeartbeat(q, respond) })
+	if err != nil {
+		return nil, err
+	}
+	if result.Err != nil {
+		resp.ErrorCode, resp.ErrorMessage = h.codes.withMessage(result.Err)
+		return resp, nil
+	}
+	resp.MemberID, resp.MemberEpoch = stringPtr(result.MemberID), result.Epoch
+	resp.HeartbeatIntervalMillis = int32(result.Interval.Milliseconds())
+	if result.Assignment != nil {
+		resp.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{Topics: make([]kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic, 0, len(result.Assignment))}
+		for _, t := range result.Assignment {
+			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.ID, Partitions: t.Partitions})
+		}
+	}
+	return resp, nil
+}
+
+func consumerHeartbeatRequest(r *server.Request, req *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeatRequest {
+	q := &group.ConsumerHeartbeatRequest{
+		Group: req.Group, MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: req.InstanceID, Rack: req.RackID,
+		RebalanceTimeoutMS: req.RebalanceTimeoutMillis, Topics: req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
+		Version: r.Header.Version, Connection: r.Connection(), ClientID: r.Header.ClientID, ClientHost: "/" + acl.Host(r.ClientHost),
+		Subject: acl.Unrestricted,
+	}
+	if r.Restricted() {
+		q.Subject = r.Subject()
+	}
+	if req.Topics != nil {
+		q.Owned = make([]group.TopicPartitions, len(req.Topics))
+		for i, t := range req.Topics {
+			q.Owned[i] = group.TopicPartitions{ID: t.TopicID, Partitions: t.Partitions}
+		}
+	}
+	return q
+}

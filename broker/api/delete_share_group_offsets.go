@@ -1,0 +1,53 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// deleteShareGroupOffsets deletes what a share group without members has stored about topics.
+type deleteShareGroupOffsets struct {
+	groups *group.Shares
+	view   *cluster.View
+	codes  codes
+}
+
+func (h *deleteShareGroupOffsets) handle(ctx context.Context, r *server.Request, req *kmsg.DeleteShareGroupOffsetsRequest) (*kmsg.DeleteShareGroupOffsetsResponse, error) {
+	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
+	if !r.Authorize(acl.Delete, acl.Group, req.GroupID).Allows(0) {
+		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(kerr.GroupAuthorizationFailed)
+		return resp, nil
+	}
+	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic })
+	view := h.view.Snapshot()
+	var ids []protocol.TopicID
+	for i, t := range req.Topics {
+		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
+		topic, err := shareTopic(view, t.Topic, allowed.Allows(i))
+		if out.ErrorCode, out.ErrorMessage = h.codes.withDescription(err); err == nil {
+			out.TopicID, ids = topic.ID, append(ids, topic.ID)
+		}
+		resp.Topics = append(resp.Topics, out)
+	}
+	ctx, cancel := untilDraining(ctx, r)
+	defer cancel()
+	failed, err := h.groups.DeleteOffsets(ctx, req.GroupID, ids)
+	if resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err); err != nil {
+		resp.Topics = nil
+	}
+	for i := range resp.Topics {
+		if t := &resp.Topics[i]; failed[t.TopicID] != nil {
+			t.ErrorCode, t.ErrorMessage = h.codes.withDescription(failed[t.TopicID])
+			t.TopicID = protocol.TopicID{} // as in Kafka
+		}
+	}
+	return resp, nil
+}

@@ -1,0 +1,194 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+const (
+	// endOffsetsTimeout is how long a response waits for the leaders of partitions. Without them it has
+	// no lag.
+	endOffsetsTimeout = 3 * time.Second
+	// maxRepeatedPartitions is how many partitions a response may have before repeated groups are refused.
+	maxRepeatedPartitions = 10_000
+)
+
+// describeShareGroupOffsets returns the start offsets and the lag of share groups.
+type describeShareGroupOffsets struct {
+	groups *group.Shares
+	view   *cluster.View
+	// endOffsets sets the high watermarks that it finds. nil finds none.
+	endOffsets func(context.Context, map[protocol.TopicPartition]int64)
+	codes      codes
+}
+
+type (
+	describedShareTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
+	describedSharePartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
+)
+
+func (h *describeShareGroupOffsets) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeShareGroupOffsetsRequest) (*kmsg.DescribeShareGroupOffsetsResponse, error) {
+	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+	seen, partitions := map[string]bool{}, 0
+	allowed := authorizeAll(r, acl.Describe, acl.Group, req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
+	named := 0
+	for _, g := range req.Groups {
+		for _, t := range g.Topics {
+			named += len(t.Partitions)
+		}
+	}
+	tooMany := checkNamedPartitions(h.view.Snapshot(), named)
+	ctx, cancel := untilDraining(ctx, r)
+	defer cancel()
+	for i := range req.Groups {
+		g := &req.Groups[i]
+		out := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: g.GroupID}
+		var err error
+		switch {
+		case !allowed.Allows(i):
+			err = kerr.GroupAuthorizationFailed
+		case tooMany != nil:
+			err = tooMany
+		case seen[g.GroupID] && partitions > maxRepeatedPartitions:
+			err = invalidRequest("Group %s is named too often", g.GroupID)
+		default:
+			out.Topics, err = h.describe(ctx, r, g, &partitions)
+		}
+		seen[g.GroupID] = true
+		out.ErrorCode, out.ErrorMessage = h.codes.withDescription(err)
+		resp.Groups = append(resp.Groups, out)
+	}
+	return resp, nil
+}
+
+// checkNamedPartitions limits how many partitions a request about the offsets of share groups names.
+func checkNamedPartitions(view *cluster.Snapshot, named int) error {
+	if limit := maxElements + view.PartitionCount(); named > limit {
+		return invalidRequest("The request names %d partitions. At most %d are allowed.", named, limit)
+	}
+	return nil
+}
+
+// describe returns the topics of one group. It adds the number of the group's partitions to count.
+func (h *describeShareGroupOffsets) describe(ctx context.Context, r *server.Request, g *kmsg.DescribeShareGroupOffsetsRequestGroup, count *int) ([]describedShareTopic, error) {
+	initialized, err := h.groups.Partitions(g.GroupID)
+	if err != nil {
+		return nil, err
+	}
+	*count += len(initialized)
+	var topics []describedShareTopic
+	if g.Topics == nil {
+		topics = allShareTopics(r, initialized)
+	} else {
+		topics = h.namedTopics(r, g.Topics)
+	}
+	hasState := make(map[group.ShareOffset]bool, len(initialized))
+	for _, p := range initialized {
+		hasState[p] = true
+	}
+	var asked []group.ShareOffset
+	var results []*describedSharePartition
+	for _, t := range topics {
+		for i := range t.Partitions {
+			p := group.ShareOffset{Topic: t.Topic, TopicID: t.TopicID, Partition: t.Partitions[i].Partition}
+			if hasState[p] {
+				asked, results = append(asked, p), append(results, &t.Partitions[i])
+			}
+		}
+	}
+	summaries, err := h.groups.Summaries(ctx, g.GroupID, asked)
+	if err != nil {
+		return nil, err
+	}
+	ends := h.ends(ctx, asked, summaries)
+	for i, s := range summaries {
+		out := results[i]
+		if out.ErrorCode, out.ErrorMessage = h.codes.withDescription(s.Err); s.Err != nil {
+			continue
+		}
+		out.StartOffset, out.LeaderEpoch = s.StartOffset, s.LeaderEpoch
+		if end, known := ends[protocol.TopicPartition{Topic: asked[i].Topic, Partition: out.Partition}]; known && end >= 0 {
+			out.Lag = max(end-s.StartOffset-int64(s.Complete), 0)
+		}
+	}
+	return topics, nil
+}
+
+func unknownSharePartition(n int32) describedSharePartition {
+	return describedSharePartition{Partition: n, StartOffset: state.NoOffset, Lag: -1}
+}
+
+// allShareTopics lists the partitions, which are sorted by topic, that the sender may see.
+func allShareTopics(r *server.Request, partitions []group.ShareOffset) (topics []describedShareTopic) {
+	for i, p := range partitions {
+		if i == 0 || partitions[i-1].TopicID != p.TopicID {
+			topics = append(topics, describedShareTopic{Topic: p.Topic, TopicID: p.TopicID})
+		}
+		t := &topics[len(topics)-1]
+		t.Partitions = append(t.Partitions, unknownSharePartition(p.Partition))
+	}
+	return slices.DeleteFunc(topics, func(t describedShareTopic) bool { return !r.Allows(acl.Describe, acl.Topic, t.Topic) })
+}
+
+// namedTopics lists the partitions of a request. Topics that the sender may not see get no id.
+func (h *describeShareGroupOffsets) namedTopics(r *server.Request, named []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) []describedShareTopic {
+	allowed := authorizeAll(r, acl.Describe, acl.Topic, named, func(t *kmsg.DescribeShareGroupOffsetsRequestGroupTopic) string { return t.Topic })
+	view, topics := h.view.Snapshot(), make([]describedShareTopic, len(named))
+	for i, t := range named {
+		var err error
+		topics[i].Topic = t.Topic
+		if !allowed.Allows(i) {
+			err = kerr.TopicAuthorizationFailed
+		} else if topic, exists := view.Topic(t.Topic); exists {
+			topics[i].TopicID = topic.ID
+		}
+		for _, n := range t.Partitions {
+			p := unknownSharePartition(n)
+			p.ErrorCode, p.ErrorMessage = h.codes.withDescription(err)
+			topics[i].Partitions = append(topics[i].Partitions, p)
+		}
+	}
+	return topics
+}
+
+// ends returns the high watermarks of the partitions that have a start offset, −1 for those that are
+// not known.
+func (h *describeShareGroupOffsets) ends(ctx context.Context, partitions []group.ShareOffset, summaries []group.ShareSummary) map[protocol.TopicPartition]int64 {
+	ends := map[protocol.TopicPartition]int64{}
+	for i, p := range partitions {
+		if summaries[i].Err == nil && summaries[i].StartOffset != state.NoOffset {
+			ends[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = -1
+		}
+	}
+	if len(ends) > 0 && h.endOffsets != nil {
+		ctx, cancel := context.WithTimeout(ctx, endOffsetsTimeout)
+		defer cancel()
+		h.endOffsets(ctx, ends)
+	}
+	return ends
+}
+
+// untilDraining returns a context that also ends when the broker begins to stop.
+func untilDraining(ctx context.Context, r *server.Request) (context.Context, context.CancelFunc) {
+	ctx, cancel := context.WithCancel(ctx)
+	draining := r.Draining()
+	go func() {
+		select {
+		case <-draining:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
+	return ctx, cancel
+}

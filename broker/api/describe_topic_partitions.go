@@ -1,0 +1,139 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// describeTopicPartitions is Metadata for topics in pages (KIP-966). A page has topics in name order, and
+// a cursor says where the next one begins. The request creates no topics.
+type describeTopicPartitions struct {
+	view          *cluster.View
+	maxPartitions int32 // of a page: max.request.partition.size.limit
+}
+
+// maxPagePartitions returns max.request.partition.size.limit.
+func maxPagePartitions(s *config.Settings) int32 {
+	all := s.DescribeBroker()
+	i := slices.IndexFunc(all, func(e config.Entry) bool { return e.Name == "max.request.partition.size.limit" })
+	n, _ := strconv.ParseInt(all[i].Value, 10, 32) // config has checked it
+	return int32(n)
+}
+
+func (h *describeTopicPartitions) handle(_ context.Context, r *server.Request, req *kmsg.DescribeTopicPartitionsRequest) (*kmsg.DescribeTopicPartitionsResponse, error) {
+	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
+	var cursor kmsg.DescribeTopicPartitionsRequestCursor
+	if req.Cursor != nil {
+		cursor = *req.Cursor
+		named := slices.ContainsFunc(req.Topics, func(t kmsg.DescribeTopicPartitionsRequestTopic) bool { return t.Topic == cursor.Topic })
+		if cursor.Partition < 0 || len(req.Topics) > 0 && !named {
+			for _, t := range req.Topics {
+				resp.Topics = append(resp.Topics, failedTopic(t.Topic, kerr.InvalidRequest))
+			}
+			return resp, nil
+		}
+	}
+	snapshot := h.view.Snapshot()
+	names, denied := topicsFrom(r, snapshot, req.Topics, cursor.Topic)
+	room := int(max(min(req.ResponsePartitionLimit, h.maxPartitions), 1))
+	for _, name := range names {
+		if room == 0 {
+			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name}
+			break
+		}
+		topic, exists := snapshot.Topic(name)
+		if !exists {
+			resp.Topics = append(resp.Topics, unknownTopic(r, name))
+			continue
+		}
+		partitions := topic.Partitions
+		for name == cursor.Topic && len(partitions) > 0 && partitions[0].ID < cursor.Partition {
+			partitions = partitions[1:]
+		}
+		page := partitions[:min(len(partitions), room)]
+		room -= len(page)
+		resp.Topics = append(resp.Topics, pagedTopic(r, snapshot, topic, page))
+		if len(page) < len(partitions) {
+			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: partitions[len(page)].ID}
+			break
+		}
+	}
+	for _, name := range denied {
+		resp.Topics = append(resp.Topics, failedTopic(name, kerr.TopicAuthorizationFailed))
+	}
+	return resp, nil
+}
+
+// topicsFrom returns the topics from the name first on that the sender may describe, sorted. denied has the
+// others that the request names. A request without topics means all.
+func topicsFrom(r *server.Request, s *cluster.Snapshot, topics []kmsg.DescribeTopicPartitionsRequestTopic, first string) (allowed, denied []string) {
+	var names []string
+	if len(topics) == 0 {
+		for t := range s.Topics() {
+			if t.Name >= first && r.Allows(acl.Describe, acl.Topic, t.Name) {
+				names = append(names, t.Name)
+			}
+		}
+		slices.Sort(names)
+		return names, nil
+	}
+	for i := range topics {
+		if topics[i].Topic >= first {
+			names = append(names, topics[i].Topic)
+		}
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	verdict := r.Authorize(acl.Describe, acl.Topic, names...)
+	for i, name := range names {
+		if verdict.Allows(i) {
+			allowed = append(allowed, name)
+		} else {
+			denied = append(denied, name)
+		}
+	}
+	return allowed, denied
+}
+
+func failedTopic(name string, err *kerr.Error) kmsg.DescribeTopicPartitionsResponseTopic {
+	return kmsg.DescribeTopicPartitionsResponseTopic{Topic: &name, ErrorCode: err.Code, AuthorizedOperations: noOperations}
+}
+
+func unknownTopic(r *server.Request, name string) kmsg.DescribeTopicPartitionsResponseTopic {
+	out := failedTopic(name, kerr.UnknownTopicOrPartition)
+	if protocol.ValidateTopicName(name) != nil {
+		out.ErrorCode = kerr.InvalidTopicException.Code
+	}
+	out.AuthorizedOperations = r.Operations(acl.Topic, name)
+	return out
+}
+
+func pagedTopic(r *server.Request, s *cluster.Snapshot, t *cluster.Topic, partitions []cluster.Partition) kmsg.DescribeTopicPartitionsResponseTopic {
+	out := kmsg.DescribeTopicPartitionsResponseTopic{
+		Topic: &t.Name, TopicID: t.ID, IsInternal: coordinators.IsInternalTopic(t.Name), AuthorizedOperations: r.Operations(acl.Topic, t.Name),
+		Partitions: make([]kmsg.DescribeTopicPartitionsResponseTopicPartition, len(partitions)),
+	}
+	for i := range partitions {
+		p := &partitions[i]
+		leader := p.Leader
+		if _, _, ok := reachable(s, leader, r.Listener.Name); !ok {
+			leader = cluster.NoLeader
+		}
+		out.Partitions[i] = kmsg.DescribeTopicPartitionsResponseTopicPartition{
+			Partition: p.ID, LeaderID: leader, LeaderEpoch: p.LeaderEpoch, Replicas: p.Replicas, ISR: p.ISR, OfflineReplicas: p.OfflineReplicas,
+			EligibleLeaderReplicas: []int32{}, LastKnownELR: []int32{}, // Java's client fails on null
+		}
+	}
+	return out
+}

@@ -1,0 +1,39 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// confirmEndsWait limits how long one request waits for the in-sync replicas.
+const confirmEndsWait = 2 * time.Second
+
+// logEnds checks, for one request, that a consumer's position is really past the end of a log. A leader
+// that was paused or cut off may not know its successor, who has these records. The consumer would reset
+// its offset, and then read the whole partition again or skip records.
+type logEnds struct {
+	replicas *replica.Replicas
+	deadline time.Time // set by the first check
+}
+
+// confirm returns the error for the consumer if this broker acts as the leader, but may have been replaced.
+// A follower needs no check: consumers go back to the leader after its error.
+func (e *logEnds) confirm(ctx context.Context, tp protocol.TopicPartition) error {
+	p, err := e.replicas.ByName(tp)
+	if err != nil {
+		return err
+	}
+	epoch, leads := p.Leads()
+	if !leads {
+		return nil
+	}
+	if e.deadline.IsZero() {
+		e.deadline = time.Now().Add(confirmEndsWait)
+	}
+	ctx, cancel := context.WithDeadline(ctx, e.deadline)
+	defer cancel()
+	return p.ConfirmLeader(ctx, epoch)
+}

@@ -1,0 +1,74 @@
+package api
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// firstOffsetsByID is the first version of OffsetCommit and OffsetFetch that names topics by id. Offsets are
+// stored by name, so the handlers look the names up first. An unknown id gets the name "".
+const firstOffsetsByID = 10
+
+func nameOfTopic(s *cluster.Snapshot, id protocol.TopicID) string {
+	if t, known := s.TopicByID(id); known {
+		return t.Name
+	}
+	return ""
+}
+
+// authorizeOffsets is authorizeAll for the topics of these requests. It does not ask about unknown ids, and
+// allows them.
+func authorizeOffsets[T any](r *server.Request, op acl.Operation, list []T, name func(*T) string) server.Verdict {
+	if r.Header.Version < firstOffsetsByID || !r.Restricted() {
+		return authorizeAll(r, op, acl.Topic, list, name)
+	}
+	v := make(server.Verdict, len(list))
+	for i := range list {
+		topic := name(&list[i])
+		v[i] = topic == "" || r.Authorize(op, acl.Topic, topic).Allows(0)
+	}
+	return v
+}
+
+// nameFetchedTopics sets the names of the topics in a request that has their ids.
+func nameFetchedTopics(s *cluster.Snapshot, q *kmsg.OffsetFetchRequestGroup) {
+	for i := range q.Topics {
+		q.Topics[i].Topic = nameOfTopic(s, q.Topics[i].TopicID)
+	}
+}
+
+// identifyFetchedTopics completes a response that has ids. Of all offsets of a group, it leaves out those
+// whose topic has no id.
+func identifyFetchedTopics(s *cluster.Snapshot, q *kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) {
+	for i := range out.Topics {
+		t := &out.Topics[i]
+		if q.Topics == nil {
+			if topic, known := s.Topic(t.Topic); known {
+				t.TopicID = topic.ID
+			}
+			continue
+		}
+		if t.TopicID = q.Topics[i].TopicID; t.Topic == "" {
+			refuseOffsets(t, kerr.UnknownTopicID.Code)
+		}
+	}
+	if q.Topics == nil {
+		out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return protocol.TopicID(t.TopicID).IsZero() })
+	}
+}
+
+// refuseOffsets replaces the offsets of a topic with an error.
+func refuseOffsets(t *kmsg.OffsetFetchResponseGroupTopic, code int16) {
+	for j := range t.Partitions {
+		t.Partitions[j] = committed(t.Partitions[j].Partition, &group.CommittedOffset{OffsetValue: noCommitted}, false)
+		t.Partitions[j].ErrorCode = code
+	}
+}

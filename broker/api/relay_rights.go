@@ -1,0 +1,30 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// relayRights returns the check of the sender's rights to routes. Copies need no ACL, so the author of a
+// route needs the rights to copy the records by hand.
+func relayRights(r *server.Request) topics.RelayRights {
+	if !r.Restricted() {
+		return nil
+	}
+	return func(relayTopic string, targets []string) error {
+		if !r.Authorize(acl.Read, acl.Topic, relayTopic).Allows(0) {
+			return apierror.New(kerr.TopicAuthorizationFailed, "Topic authorization failed: this change needs READ on the relay topic %s.", relayTopic)
+		}
+		writable := r.Authorize(acl.Write, acl.Topic, targets...)
+		for i, target := range targets {
+			if !writable.Allows(i) {
+				return apierror.New(kerr.TopicAuthorizationFailed, "Topic authorization failed: this change needs WRITE on the topic %s.", target)
+			}
+		}
+		return nil
+	}
+}

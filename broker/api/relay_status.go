@@ -1,0 +1,30 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// relayStatus returns the report on a relay topic as a read-only setting, if the request names it. A
+// list of all settings never has it, so tools that copy settings do not see it.
+func (h *describeConfigs) relayStatus(ctx context.Context, q *kmsg.DescribeConfigsRequestResource, overrides func() (map[string]zkmeta.ConfigEntry, error)) []config.Entry {
+	if h.relay == nil || q.ResourceType != kmsg.ConfigResourceTypeTopic || !slices.Contains(q.ConfigNames, status.ConfigName) {
+		return nil
+	}
+	if all, _ := overrides(); !relayconfig.Enabled(all[q.ResourceName].Values) { // entries has reported an error
+		return nil
+	}
+	report, _ := json.Marshal(h.relay.Status(ctx, q.ResourceName)) // it has only strings and integers
+	return []config.Entry{{
+		Name: status.ConfigName, Value: string(report), ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, Type: kmsg.ConfigTypeString,
+		Doc: "The pending records of the partitions that this broker leads, as JSON.",
+	}}
+}

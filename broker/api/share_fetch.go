@@ -1,0 +1,171 @@
+package api
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/security/quota"
+	"github.com/gracchus-mq/gracchus/share"
+)
+
+// maxShareMemberID is the length of the longest member id: that of a UUID.
+const maxShareMemberID = 36
+
+// shareRecords handles ShareFetch and ShareAcknowledge. Version 2 of both adds renewing locks, and that
+// of ShareFetch an exact limit of records. Package share has the sessions and the records' states.
+type shareRecords struct {
+	shares   *share.Manager // nil: the requests are refused
+	view     *cluster.View
+	settings *config.Settings
+	codes    codes
+}
+
+func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
+	if len(r.Body) > smallBody {
+		has, err := protocol.CheckRequest(r.Header, r.Body, maxElementsIn(len(r.Body)))
+		if err != nil {
+			return err
+		}
+		if err := r.Reserve(ctx, has.Elements*shareElementCost+len(r.Body)*byteCost); err != nil {
+			return err
+		}
+	}
+	var q shareRequest
+	if err := q.decode(r.Header.Key == protocol.ShareFetch, r.Header.Version, r.Body); err != nil {
+		return err
+	}
+	encoder := shareEncoder{h, q.Fetch, r.Header.Version}
+	respond := func(resp share.Response) {
+		r.Throttle(countShareBytes(r.Quota(), &resp))
+		response := r.NewResponse()
+		encoder.encode(response, &resp)
+		r.Send(response)
+	}
+	if err := h.check(r, &q); err != nil {
+		respond(share.Response{Err: err})
+		return nil
+	}
+	q.Connection = share.Connection{Number: r.Connection(), Context: ctx, Draining: r.Draining()}
+	if r.Restricted() {
+		q.MayRead = func(topic string) bool { return r.Authorize(acl.Read, acl.Topic, topic).Allows(0) }
+	}
+	if q.Fetch {
+		h.limit(r, &q)
+	}
+	call := h.shares.Handle(&q.Request)
+	if resp, ok := call.Response(); ok {
+		respond(resp)
+		return nil
+	}
+	r.ReleaseBody()
+	w := &shareWait{encoder: encoder, call: call, draining: r.Draining()}
+	later := r.Delay(w.end)
+	w.later.Store(later)
+	call.Start(w.send, later.Protect)
+	return nil
+}
+
+// check returns the error of a request that is refused as a whole, before its session is looked at.
+func (h *shareRecords) check(r *server.Request, q *shareRequest) error {
+	l := &q.Limits
+	switch {
+	case !q.hasGroup || q.Group == "":
+		return invalidRequest("The request has no group id.")
+	case r.Restricted() && !r.Authorize(acl.Read, acl.Group, q.Group).Allows(0):
+		return kerr.GroupAuthorizationFailed
+	case h.shares == nil:
+		return kerr.UnsupportedVersion
+	case q.Member == "" || len(q.Member) > maxShareMemberID:
+		return invalidRequest("The member id must have 1 to %d characters.", maxShareMemberID)
+	case q.mode != 0 && q.mode != recordLimitMode:
+		return invalidRequest("ShareAcquireMode %d is unknown.", q.mode)
+	case q.Fetch && q.Renew && (l.MaxBytes != 0 || l.MinBytes != 0 || l.MaxRecords != 0 || l.MaxWait != 0):
+		return invalidRequest("With IsRenewAck, MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0.")
+	}
+	return nil
+}
+
+// limit applies the broker's limits and the quota consumer_byte_rate. A client that exceeds the quota gets
+// no records, but its acknowledgements count.
+func (h *shareRecords) limit(r *server.Request, q *shareRequest) {
+	l := &q.Limits
+	l.MaxBytes = min(l.MaxBytes, h.settings.Broker().Fetch.MaxBytes)
+	if !r.TryReserveForWait(shareElementCost * (1 + len(q.Partitions))) {
+		l.MaxWait = 0
+	}
+	client := r.Quota()
+	if !client.Limited(quota.Fetch) {
+		return
+	}
+	if most, limited := client.MaxBurst(quota.Fetch); limited && l.MaxBytes > 0 {
+		l.MaxBytes = int32(max(1, min(float64(l.MaxBytes), most)))
+	}
+	if pause := client.Try(quota.Fetch, 0); pause > 0 {
+		r.Throttle(pause)
+		l.MaxRecords = 0
+	}
+}
+
+// countShareBytes counts the records of a response for the quota, and returns the pause that follows.
+// Unlike Fetch, the client gets them in any case: they are acquired, and the delivery has been counted.
+func countShareBytes(client *quota.Client, resp *share.Response) time.Duration {
+	if !client.Limited(quota.Fetch) {
+		return 0
+	}
+	bytes := 0
+	for i := range resp.Results {
+		bytes += resp.Results[i].Bytes()
+	}
+	if bytes == 0 {
+		return 0
+	}
+	return client.Count(quota.Fetch, float64(bytes))
+}
+
+// shareDrainGrace is how long a broker that stops waits for acknowledgements to be stored. If the share
+// coordinator is not available, they would wait for longer than the broker may drain.
+const shareDrainGrace = 2 * time.Second
+
+// shareWait is a request whose response is delayed.
+type shareWait struct {
+	encoder  shareEncoder
+	call     *share.Call
+	draining <-chan struct{}
+	later    atomic.Pointer[server.DelayedResponse] // nil when the response is sent
+}
+
+// end ends the wait for records. If the broker stops, it also limits the wait for acknowledgements.
+func (w *shareWait) end() {
+	w.call.End()
+	select {
+	case <-w.draining:
+		time.AfterFunc(shareDrainGrace, func() { w.send(share.Response{Err: kerr.ShareSessionNotFound}) })
+	default:
+	}
+}
+
+// send sends the response, unless one was sent. It runs in the goroutine that ends the wait.
+func (w *shareWait) send(resp share.Response) {
+	later := w.later.Swap(nil)
+	if later == nil || later.Context().Err() != nil { // or the client has disconnected
+		for i := range resp.Results {
+			resp.Results[i].Release()
+		}
+		if later != nil {
+			later.Drop()
+		}
+		return
+	}
+	later.Throttle(countShareBytes(later.Quota(), &resp))
+	response := later.NewResponse()
+	w.encoder.encode(response, &resp)
+	later.Send(response)
+}

@@ -1,0 +1,90 @@
+package api
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// shareGroupDescribe returns the members of share groups, with their assignments.
+type shareGroupDescribe struct {
+	groups *group.Shares
+	view   *cluster.View
+	codes  codes
+}
+
+var errHiddenShareTopics = apierror.New(kerr.TopicAuthorizationFailed, "The group has topics that the client may not describe.")
+
+func (h *shareGroupDescribe) handle(_ context.Context, r *server.Request, req *kmsg.ShareGroupDescribeRequest) (*kmsg.ShareGroupDescribeResponse, error) {
+	resp := kmsg.NewPtrShareGroupDescribeResponse()
+	seen, size := map[string]bool{}, 0
+	allowed := r.Authorize(acl.Describe, acl.Group, req.GroupIDs...)
+	for i, id := range req.GroupIDs {
+		out := kmsg.NewShareGroupDescribeResponseGroup()
+		out.GroupID = id
+		var err error
+		switch {
+		case !allowed.Allows(i):
+			err = kerr.GroupAuthorizationFailed
+		case seen[id] && size > maxRepeatedGroupBytes:
+			err = invalidRequest("Group %s is named too often", id)
+		default:
+			var added int
+			added, err = h.describe(r, &out)
+			size += added
+		}
+		seen[id] = true
+		if out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err); err == nil && req.IncludeAuthorizedOperations {
+			out.AuthorizedOperations = r.GroupOperations(id)
+		}
+		resp.Groups = append(resp.Groups, out)
+	}
+	r.Expect(smallBody + size)
+	return resp, nil
+}
+
+// describe fills in a group, and returns its approximate size in the response.
+func (h *shareGroupDescribe) describe(r *server.Request, out *kmsg.ShareGroupDescribeResponseGroup) (size int, err error) {
+	const perElement = 40
+	d, err := h.groups.Describe(out.GroupID)
+	if err != nil {
+		return 0, err
+	}
+	view, assigned := h.view.Snapshot(), map[string]bool{}
+	members := make([]kmsg.ShareGroupDescribeResponseGroupMember, len(d.Members))
+	for i, m := range d.Members {
+		members[i] = kmsg.ShareGroupDescribeResponseGroupMember{
+			MemberID: m.ID, RackID: m.Rack, MemberEpoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost, SubscribedTopicNames: m.Topics,
+		}
+		size += 2*perElement + len(m.ClientID)
+		if m.Rack != nil {
+			size += len(*m.Rack)
+		}
+		for _, name := range m.Topics {
+			size += 1 + len(name)
+		}
+		for _, t := range m.Assignment {
+			if topic, exists := view.TopicByID(t.ID); exists {
+				list := &members[i].Assignment.TopicPartitions
+				*list = append(*list, kmsg.ShareGroupDescribeResponseGroupMemberAssignmentTopicPartition{TopicID: t.ID, Topic: topic.Name, Partitions: t.Partitions})
+				assigned[topic.Name] = true
+				size += perElement + len(topic.Name) + 4*len(t.Partitions)
+			}
+		}
+	}
+	if slices.Contains(r.Authorize(acl.Describe, acl.Topic, slices.Collect(maps.Keys(assigned))...), false) {
+		return size, errHiddenShareTopics
+	}
+	out.GroupState, out.GroupEpoch, out.AssignmentEpoch = d.State.String(), d.Epoch, d.AssignmentEpoch
+	out.Assignor, out.Members = group.ShareAssignor, members
+	return perElement + size, nil
+}

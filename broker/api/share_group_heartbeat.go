@@ -1,0 +1,51 @@
+package api
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// shareGroupHeartbeat lets a member join, stay in or leave a share group (KIP-932).
+type shareGroupHeartbeat struct {
+	groups *group.Shares
+	codes  codes
+}
+
+func (h *shareGroupHeartbeat) handle(ctx context.Context, r *server.Request, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, error) {
+	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
+	if !r.Authorize(acl.Read, acl.Group, req.GroupID).Allows(0) {
+		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
+		return resp, nil
+	}
+	if slices.Contains(r.Authorize(acl.Describe, acl.Topic, req.SubscribedTopicNames...), false) {
+		resp.ErrorCode = kerr.TopicAuthorizationFailed.Code
+		return resp, nil
+	}
+	q := &group.ShareHeartbeat{
+		Group: req.GroupID, MemberID: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID, Topics: req.SubscribedTopicNames,
+		ClientID: r.Header.ClientID, ClientHost: "/" + acl.Host(r.ClientHost),
+	}
+	stopped := group.ShareHeartbeatResult{Err: kerr.NotCoordinator}
+	result, err := await(ctx, r, stopped, func(respond func(group.ShareHeartbeatResult)) { h.groups.Heartbeat(q, respond) })
+	if err != nil {
+		return nil, err
+	}
+	if resp.ErrorCode, resp.ErrorMessage = h.codes.withMessage(result.Err); result.Err != nil {
+		return resp, nil
+	}
+	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &req.MemberID, result.Epoch, int32(result.Interval.Milliseconds())
+	if result.HasAssignment {
+		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
+		for _, t := range result.Assignment {
+			resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions, kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{TopicID: t.ID, Partitions: t.Partitions})
+		}
+	}
+	return resp, nil
+}

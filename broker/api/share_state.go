@@ -1,0 +1,102 @@
+package api
+
+import (
+	"context"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// shareState handles the five requests that brokers send to a share coordinator: they initialize,
+// read, write and delete the states of share-partitions, and read their summaries.
+//
+// The handler does not wait for the log. So the writes of the next request, which are those of
+// another group, are replicated at the same time.
+type shareState struct {
+	states *state.Client
+	codes  codes
+}
+
+func (h *shareState) handle(ctx context.Context, r *server.Request) error {
+	req, err := decode(ctx, r, maxElementsIn(len(r.Body)))
+	if err != nil {
+		return err
+	}
+	requests := state.DecodeRequest(req)
+	results := make([]state.Result, len(requests))
+	refusal := clusterError(r, acl.ClusterAction)
+	if refusal != nil || len(requests) == 0 {
+		for i := range results {
+			results[i].Err, results[i].Complete = refusal, -1
+		}
+		r.Respond(state.EncodeResponse(req, results, h.codes.withDescription))
+		return nil
+	}
+	w := &shareStateWait{request: req, codes: h.codes, results: results, left: len(requests)}
+	for i := range results {
+		results[i].Err = kerr.NotCoordinator // if the broker stops first
+	}
+	for i, request := range requests {
+		request.Respond = func(result state.Result) { w.complete(i, result) }
+		h.states.Serve(request)
+	}
+	w.begin(r.Delay(w.end))
+	return nil
+}
+
+// shareStateWait sends a response when all its partitions have their results.
+type shareStateWait struct {
+	request kmsg.Request
+	codes   codes
+
+	mu       sync.Mutex
+	results  []state.Result // nil when the response is being sent
+	left     int
+	response *server.DelayedResponse
+}
+
+func (w *shareStateWait) complete(i int, result state.Result) {
+	w.step(func() { w.results[i] = result; w.left-- })
+}
+
+func (w *shareStateWait) begin(response *server.DelayedResponse) {
+	w.step(func() { w.response = response })
+}
+
+// end stops waiting for the missing results.
+func (w *shareStateWait) end() { w.step(func() { w.left = 0 }) }
+
+// step makes a change, and sends the response if that has completed it.
+func (w *shareStateWait) step(change func()) {
+	w.mu.Lock()
+	results := w.results
+	if results != nil {
+		change()
+	}
+	ready := results != nil && w.left <= 0 && w.response != nil
+	if ready {
+		w.results = nil
+	}
+	w.mu.Unlock()
+	if ready {
+		p := w.response.NewResponse()
+		p.Buf = state.EncodeResponse(w.request, results, w.describe(p)).AppendTo(p.Buf)
+		w.response.Send(p)
+	}
+}
+
+// describe returns a function that describes errors, and notes the first one in p.
+func (w *shareStateWait) describe(p *server.Response) func(error) (int16, *string) {
+	return func(err error) (int16, *string) {
+		code, text := w.codes.withDescription(err)
+		if p.ErrorCode == 0 {
+			p.ErrorCode = code
+		}
+		return code, text
+	}
+}

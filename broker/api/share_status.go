@@ -1,0 +1,29 @@
+package api
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/share/status"
+)
+
+// shareStatus returns the report on a share group as a read-only setting, if the request names it. It
+// leaves out the topics that the client may not describe.
+func (h *describeConfigs) shareStatus(r *server.Request, q *kmsg.DescribeConfigsRequestResource) []config.Entry {
+	if h.shares == nil || !slices.Contains(q.ConfigNames, status.ConfigName) {
+		return nil
+	}
+	partitions := slices.DeleteFunc(h.shares.Status(q.ResourceName), func(p status.Partition) bool {
+		return !r.Allows(acl.Describe, acl.Topic, p.Topic)
+	})
+	report, _ := json.Marshal(partitions) // it has only strings and integers
+	return []config.Entry{{
+		Name: status.ConfigName, Value: string(report), ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, Type: kmsg.ConfigTypeString,
+		Doc: "The unfinished records of the partitions that this broker leads, as JSON.",
+	}}
+}

@@ -1,0 +1,88 @@
+package backup
+
+import (
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// nextEpoch returns the epoch with which a restored cluster continues. It is the controller epoch, and
+// the leader epoch of all partitions.
+func nextEpoch(known int32) (int32, error) {
+	if known > math.MaxInt32-2*review.EpochMargin {
+		return 0, fmt.Errorf("the epochs of this cluster have reached %d and cannot continue above it", known)
+	}
+	return max(known, 0) + review.EpochMargin, nil
+}
+
+// highestEpoch returns the highest leader epoch and controller epoch in the znodes. It ignores data
+// that cannot be read, as the controller does.
+func highestEpoch(all []Node) (highest int32) {
+	for _, n := range all {
+		if tp, ok := statePartition(n.Path); ok {
+			if s, err := zkmeta.DecodePartitionState(tp, n.Data); err == nil {
+				highest = max(highest, s.LeaderEpoch, s.ControllerEpoch)
+			}
+		}
+	}
+	if n := find(all, zkmeta.ControllerEpochPath); n != nil {
+		if epoch, err := zkmeta.DecodeControllerEpoch(n.Data); err == nil {
+			highest = max(highest, epoch)
+		}
+	}
+	return highest
+}
+
+// highestLogEpoch returns the highest leader epoch in log directories.
+func highestLogEpoch(dirs []storage.InspectedDir) (highest int32) {
+	for _, d := range dirs {
+		for _, p := range d.Partitions {
+			highest = max(highest, p.Epoch)
+		}
+	}
+	return highest
+}
+
+// nextProducerIDs returns the last allocated block of producer ids, so that brokers continue above all
+// ids that were ever used. If a new producer got the id of an earlier one, brokers would take its
+// records for duplicates and drop them.
+//
+// The block begins at the current time in microseconds since 1970. No cluster allocates a million ids each
+// second, so this is also above all ids that were allocated since an earlier restore.
+func nextProducerIDs(now time.Time, known ...[]Node) ([]byte, error) {
+	last := now.UnixMicro()
+	for _, nodes := range known {
+		if n := find(nodes, zkmeta.ProducerIDBlockPath); n != nil && n.Data != nil {
+			if b, err := zkmeta.DecodeProducerIDBlock(n.Data); err == nil {
+				last = max(last, b.Last+zkmeta.ProducerIDBlockSize)
+			}
+		}
+	}
+	first := last - last%zkmeta.ProducerIDBlockSize
+	return zkmeta.ProducerIDBlock{First: first, Last: first + zkmeta.ProducerIDBlockSize - 1}.Encode()
+}
+
+// restoredState returns the state of a partition in a restored cluster. It has no leader and no in-sync
+// replicas, because it is unknown which replicas have all records.
+func restoredState(epoch int32) ([]byte, error) {
+	return zkmeta.PartitionState{Leader: zkmeta.NoLeader, LeaderEpoch: epoch, ControllerEpoch: epoch}.Encode()
+}
+
+// statePartition returns the partition of a znode that has a partition's state. ok is false for other
+// znodes.
+func statePartition(path string) (tp protocol.TopicPartition, ok bool) {
+	below, ok := strings.CutPrefix(path, zkmeta.TopicsPath+"/")
+	parts := strings.Split(below, "/")
+	if !ok || len(parts) != 4 || parts[1] != "partitions" || parts[3] != "state" {
+		return tp, false
+	}
+	number, err := strconv.ParseInt(parts[2], 10, 32)
+	return protocol.TopicPartition{Topic: parts[0], Partition: int32(number)}, err == nil
+}

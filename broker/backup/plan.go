@@ -1,0 +1,361 @@
+package backup
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Plan is what the log directories of brokers add to the state in ZooKeeper. A plan deletes no log. A log that
+// cannot be a part of the topic with its name becomes a part of a new topic.
+type Plan struct {
+	Cluster string
+	Topics  []PlannedTopic // sorted by name; only those that change
+	Known   int            // topics that stay as they are
+	// Problems are sentences about partitions that cannot be rebuilt.
+	Problems []string
+
+	epoch    int32          // with which the rebuilt partitions continue
+	brokers  map[int32]bool // whose log directories were read
+	renames  map[string][]storage.Rename
+	existing *Existing
+	review   *review.State
+}
+
+// PlannedTopic is a topic that a plan creates, or to whose partitions it adds replicas.
+type PlannedTopic struct {
+	Name  string
+	ID    protocol.TopicID
+	IsNew bool
+	// Replaces means that the topic takes the place of one with this name, another id, and no records.
+	Replaces bool
+	// From is the name of the topic's directories until now, if another topic has that name.
+	From string
+	// Found has the replicas in the log directories, by partition.
+	Found map[int32][]int32
+	// Missing are partitions that must exist, because there are later ones. No log directory has them,
+	// so they begin empty.
+	Missing []int32
+
+	assignment zkmeta.TopicAssignment
+}
+
+// foundLog is a partition's directory.
+type foundLog struct {
+	storage.InspectedPartition
+	broker int32
+	dir    string // its log directory
+}
+
+// PlanRebuild compares log directories, which may belong to several brokers, with what is in ZooKeeper.
+//
+// The log directories of a cluster need not be seen together. A partition that gets another replica loses its
+// leader, and the replica with the most records leads next. If the logs turn out to have different records, the
+// follower keeps its log and reports it (package review). The next plan makes a new topic of that log.
+func PlanRebuild(dirs []storage.InspectedDir, e *Existing) (p *Plan, err error) {
+	if e.marker.Source == fromFile {
+		return nil, errUnfinished
+	}
+	p = &Plan{Cluster: e.Cluster, existing: e, brokers: map[int32]bool{}, renames: map[string][]storage.Rename{}}
+	if p.review, err = e.review(); err != nil {
+		return nil, err
+	}
+	topics, err := p.collect(dirs)
+	if err != nil {
+		return nil, err
+	}
+	if p.Cluster == "" {
+		p.Cluster = zkmeta.NewClusterID() // log directories from before Kafka 0.10.1 have none
+	}
+	// Topics that are recovered from another one join the queue, so that they are planned with all of their logs.
+	for names := slices.Sorted(maps.Keys(topics)); len(names) > 0; {
+		name := names[0]
+		names = names[1:]
+		for recovered, logs := range p.add(name, topics[name]) {
+			if at, listed := slices.BinarySearch(names, recovered); !listed {
+				names = slices.Insert(names, at, recovered)
+			}
+			topics[recovered] = append(topics[recovered], logs...)
+		}
+	}
+	p.epoch, err = nextEpoch(max(highestEpoch(e.nodes), highestLogEpoch(dirs), e.marker.Epoch))
+	return p, err
+}
+
+// collect returns the logs by topic.
+func (p *Plan) collect(dirs []storage.InspectedDir) (map[string][]foundLog, error) {
+	type replica struct {
+		protocol.TopicPartition
+		broker int32
+	}
+	topics, seen := map[string][]foundLog{}, map[replica]bool{}
+	for _, d := range dirs {
+		if err := p.checkOwner(d); err != nil {
+			return nil, err
+		}
+		p.brokers[d.BrokerID] = true
+		for _, found := range d.Partitions {
+			r := replica{found.TopicPartition, d.BrokerID}
+			if seen[r] {
+				return nil, fmt.Errorf("partition %v is in two log directories of broker %d: remove the copy that an interrupted move has left", found.TopicPartition, d.BrokerID)
+			}
+			seen[r] = true
+			topics[found.Topic] = append(topics[found.Topic], foundLog{found, d.BrokerID, d.Path})
+		}
+	}
+	return topics, nil
+}
+
+// checkOwner makes sure that all directories belong to one cluster.
+func (p *Plan) checkOwner(d storage.InspectedDir) error {
+	if d.BrokerID < 0 {
+		return fmt.Errorf("the log directory %s does not say to which broker it belongs: it has no meta.properties with broker.id", d.Path)
+	}
+	if d.ClusterID == "" || d.ClusterID == p.Cluster {
+		return nil
+	}
+	if p.Cluster != "" {
+		return fmt.Errorf("the log directory %s belongs to cluster %s, and not to cluster %s", d.Path, d.ClusterID, p.Cluster)
+	}
+	p.Cluster = d.ClusterID
+	return nil
+}
+
+func (p *Plan) problem(format string, args ...any) {
+	p.Problems = append(p.Problems, fmt.Sprintf(format, args...))
+}
+
+// add plans one topic. It returns the logs that need another topic, by the name of that topic.
+func (p *Plan) add(name string, logs []foundLog) (recovered map[string][]foundLog) {
+	if err := protocol.ValidateTopicName(name); err != nil {
+		p.problem("The directories of %q are left out: %v.", name, err)
+		return nil
+	}
+	t, err := p.identify(name, logs)
+	if err != nil {
+		p.problem("Topic %s stays as it is: %v.", name, err)
+		return nil
+	}
+	own, recovered := p.separate(t, logs)
+	for number, logs := range own {
+		p.addReplicas(t, number, logs)
+		for _, log := range logs {
+			if log.Topic != name {
+				t.From = log.Topic
+				to := protocol.TopicPartition{Topic: name, Partition: number}
+				p.renames[log.dir] = append(p.renames[log.dir], storage.Rename{From: log.TopicPartition, To: to, ID: log.ID})
+			}
+		}
+	}
+	if len(t.Found) == 0 {
+		p.Known++
+		return recovered
+	}
+	t.fillGaps()
+	p.Topics = append(p.Topics, *t)
+	return recovered
+}
+
+// identify decides which of the topics with one name keeps the name.
+func (p *Plan) identify(name string, logs []foundLog) (*PlannedTopic, error) {
+	t := &PlannedTopic{Name: name, Found: map[int32][]int32{}}
+	n := find(p.existing.nodes, zkmeta.TopicPath(name))
+	if t.IsNew = n == nil; !t.IsNew {
+		var err error
+		if t.assignment, err = zkmeta.DecodeTopicAssignment(name, n.Data); err != nil {
+			return nil, err
+		}
+	}
+	switch stored, other := t.assignment.ID, commonestID(logs, t.assignment.ID); {
+	case stored.IsZero() && other.IsZero():
+		t.ID = protocol.NewTopicID()
+	case stored.IsZero():
+		t.ID = other
+	case other.IsZero() || p.isDeleting(name) || p.mayHaveRecords(name, t.assignment, logs):
+		t.ID = stored
+	default:
+		t.ID, t.IsNew, t.Replaces = other, true, true
+	}
+	if t.IsNew {
+		t.assignment = zkmeta.TopicAssignment{Partitions: map[int32]zkmeta.ReplicaAssignment{}}
+	}
+	t.assignment.ID = t.ID
+	return t, nil
+}
+
+// commonestID returns the topic id that most of the logs with records have, apart from one id. It returns zero if
+// there is no other id.
+func commonestID(logs []foundLog, except protocol.TopicID) (id protocol.TopicID) {
+	weights := map[protocol.TopicID]int{}
+	for _, log := range logs {
+		if log.ID.IsZero() || log.ID == except {
+			continue
+		}
+		if weights[log.ID]++; !log.Empty {
+			weights[log.ID] += len(logs)
+		}
+		if cmp.Or(cmp.Compare(weights[log.ID], weights[id]), slices.Compare(log.ID[:], id[:])) > 0 {
+			id = log.ID
+		}
+	}
+	return id
+}
+
+// isDeleting reports whether the controller is to delete the topic with this name, with all logs that belong to it.
+func (p *Plan) isDeleting(name string) bool {
+	return find(p.existing.nodes, zkmeta.DeleteTopicPath(name)) != nil
+}
+
+// isRebuilt reports whether an earlier plan has found the topic with this id in log directories.
+func (p *Plan) isRebuilt(name string, id protocol.TopicID) bool {
+	t := p.review.Topics[name]
+	return t.Rebuilt && t.Describes(id)
+}
+
+// mayHaveRecords reports whether there is a sign that the topic in ZooKeeper has records on any broker. If it is
+// wrong to say no, no record is lost: that broker reports its logs, and a later plan makes a new topic of them.
+func (p *Plan) mayHaveRecords(name string, stored zkmeta.TopicAssignment, logs []foundLog) bool {
+	if p.isRebuilt(name, stored.ID) || slices.ContainsFunc(logs, func(log foundLog) bool { return !log.Empty && (log.ID.IsZero() || log.ID == stored.ID) }) {
+		return true
+	}
+	for number, assigned := range stored.Partitions {
+		state, _ := p.state(protocol.TopicPartition{Topic: name, Partition: number})
+		for _, id := range assigned.Replicas {
+			report := p.review.Reports[name][id]
+			hasLog := p.review.Checked[id] && report.Missing[number] == nil
+			if !p.brokers[id] && report.Strays[number] != review.OtherID && (hasLog || slices.Contains(state.ISR, id)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// separate returns the logs that belong to t, by partition, and those that need another topic, by its name.
+func (p *Plan) separate(t *PlannedTopic, logs []foundLog) (own map[int32][]foundLog, recovered map[string][]foundLog) {
+	own, recovered = map[int32][]foundLog{}, map[string][]foundLog{}
+	hasRecords := map[protocol.TopicID]bool{}
+	for _, log := range logs {
+		hasRecords[log.ID] = hasRecords[log.ID] || !log.Empty
+	}
+	// A broker removes empty logs of another topic by itself, unless the topic's id is only that of a backup.
+	restored, inBackup := p.review.Topics[t.Name]
+	removesEmpty := t.IsNew || !inBackup || !restored.Describes(t.ID) || restored.Rebuilt
+	for _, log := range logs {
+		switch {
+		case !log.ID.IsZero() && log.ID != t.ID:
+			if removesEmpty && !hasRecords[log.ID] {
+				continue
+			}
+		case !t.IsNew && p.mustStayApart(t, log):
+			log.ID = divergedID(t.ID, p.review.Restored)
+		default:
+			own[log.Partition] = append(own[log.Partition], log)
+			continue
+		}
+		name := recoveredName(t.Name, log.ID)
+		recovered[name] = append(recovered[name], log)
+	}
+	return own, recovered
+}
+
+// mustStayApart reports whether a log with the topic's id would lose records as a replica of its partition.
+func (p *Plan) mustStayApart(t *PlannedTopic, log foundLog) bool {
+	if p.review.Reports[t.Name][log.broker].Strays[log.Partition] == review.Diverged {
+		return true
+	}
+	if log.Empty || slices.Contains(t.assignment.Partitions[log.Partition].Replicas, log.broker) {
+		return false
+	}
+	// A partition that was added again after a restore repeats the epochs of the first one. No follower could
+	// tell their records apart.
+	restored, inReview := p.review.Topics[t.Name]
+	state, exists := p.state(protocol.TopicPartition{Topic: t.Name, Partition: log.Partition})
+	addedAgain := inReview && restored.Describes(t.ID) && exists && state.LeaderEpoch < review.EpochMargin
+	return addedAgain || p.isDeleting(t.Name)
+}
+
+// recoveredName returns the name for logs whose own name is taken. It is the same on the machines of all brokers.
+func recoveredName(name string, id protocol.TopicID) string {
+	const longest = 220 // leaves room for the suffix and the partition's number in a directory's name
+	return fmt.Sprintf("%s.recovered-%x", name[:min(len(name), longest)], id[:4])
+}
+
+// divergedID returns a new topic id for logs that have diverged from their topic. It is the same on the machines
+// of all brokers.
+func divergedID(id protocol.TopicID, restored time.Time) protocol.TopicID {
+	sum := sha256.Sum256(fmt.Appendf(id[:], "%d", restored.UnixNano()))
+	sum[0] &= 0x7f // its text must not begin with a dash
+	return protocol.TopicID(sum[:16])
+}
+
+// state returns the state of a partition in ZooKeeper. A damaged one is empty.
+func (p *Plan) state(tp protocol.TopicPartition) (state zkmeta.PartitionState, exists bool) {
+	n := find(p.existing.nodes, zkmeta.PartitionStatePath(tp))
+	if n == nil {
+		return state, false
+	}
+	state, _ = zkmeta.DecodePartitionState(tp, n.Data)
+	return state, true
+}
+
+// addReplicas plans a partition if ZooKeeper does not account for all of its logs.
+func (p *Plan) addReplicas(t *PlannedTopic, number int32, logs []foundLog) {
+	assigned := t.assignment.Partitions[number]
+	state, exists := p.state(protocol.TopicPartition{Topic: t.Name, Partition: number})
+	if !exists || t.IsNew {
+		assigned = zkmeta.ReplicaAssignment{} // no broker has ever had it, see fillGaps
+	}
+	all, changes := slices.Clone(assigned.Replicas), false
+	var brokers []int32
+	for _, log := range logs {
+		brokers = append(brokers, log.broker)
+		isNew := !slices.Contains(all, log.broker)
+		if isNew {
+			all = append(all, log.broker)
+		}
+		changes = changes || isNew || log.Topic != t.Name || len(state.ISR) == 0 && log.Epoch > state.LeaderEpoch
+	}
+	if !changes {
+		return
+	}
+	if len(assigned.Replicas) == 0 { // spread the preferred leaders
+		slices.Sort(all)
+		first := int(number) % len(all)
+		all = slices.Concat(all[first:], all[:first])
+	}
+	// A move that the backup has caught ends here: it would delete replicas before their logs were compared.
+	t.assignment.Partitions[number] = zkmeta.ReplicaAssignment{Replicas: all}
+	t.Found[number] = brokers
+}
+
+// fillGaps assigns the partitions that no log directory has. They get no state, so the controller
+// creates them as new ones.
+func (t *PlannedTopic) fillGaps() {
+	known := slices.Sorted(maps.Keys(t.assignment.Partitions))
+	for number := range known[len(known)-1] {
+		if _, ok := t.assignment.Partitions[number]; !ok {
+			t.Missing = append(t.Missing, number)
+			t.assignment.Partitions[number] = zkmeta.ReplicaAssignment{Replicas: t.assignment.Partitions[known[0]].Replicas}
+		}
+	}
+}
+
+// Partitions returns the number of partitions that the plan rebuilds.
+func (p *Plan) Partitions() (n int) {
+	for _, t := range p.Topics {
+		n += len(t.Found)
+	}
+	return n
+}
+
+// IsEmpty reports whether Rebuild has nothing to do. After an interruption it has at least to let brokers start.
+func (p *Plan) IsEmpty() bool { return len(p.Topics) == 0 && p.existing.marker.Source == "" }

@@ -1,0 +1,167 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// Rebuild carries out the plan. fsys has the log directories. configOf returns the configuration of a new topic.
+// After an interruption, a new plan continues from whatever was done.
+func (p *Plan) Rebuild(ctx context.Context, zk *session.Client, fsys vfs.FS, configOf func(topic string) map[string]string) error {
+	nodes, err := p.nodes(configOf)
+	if err != nil {
+		return err
+	}
+	m := marker{Source: fromLogs, Cluster: p.Cluster, Epoch: p.epoch}
+	if err := m.begin(ctx, zk); err != nil {
+		return err
+	}
+	if err := zkmeta.New(zk).Cluster.EnsurePaths(ctx); err != nil {
+		return err
+	}
+	for dir, renames := range p.renames {
+		if err := storage.RenamePartitions(fsys, dir, renames); err != nil {
+			return err
+		}
+	}
+	// The review comes first, so that it protects the logs also if only a part of the topics is written.
+	changed, removed := p.reviewChanges()
+	if err := putAll(ctx, zk, changed); err != nil {
+		return err
+	}
+	for _, t := range p.Topics {
+		if t.Replaces {
+			removed = append(removed, p.existing.below(zkmeta.TopicPath(t.Name))...)
+		}
+		if t.IsNew && p.isDeleting(t.Name) { // the request is left over from an earlier topic
+			removed = append(removed, Node{Path: zkmeta.DeleteTopicPath(t.Name)})
+		}
+	}
+	if err := removeAll(ctx, zk, removed); err != nil {
+		return err
+	}
+	if err := putAll(ctx, zk, nodes); err != nil {
+		return err
+	}
+	const reserved = 1000 // Kafka's default of reserved.broker.max.id
+	if highest := slices.Max(slices.AppendSeq([]int32{0}, maps.Keys(p.brokers))); p.existing.Cluster == "" && highest > reserved {
+		if err := skipBrokerIDs(ctx, zk, highest-reserved); err != nil {
+			return err
+		}
+	}
+	return m.finish(ctx, zk)
+}
+
+// reviewChanges returns the znodes of the review to write and to delete. The planned topics join the review, and
+// all brokers compare their logs again.
+func (p *Plan) reviewChanges() (changed, removed []Node) {
+	root := p.review.Root
+	if !p.review.Exists() {
+		root.Restored = time.Now().UTC()
+	}
+	changed, removed = reviewNodes(root), slices.Clone(p.existing.below(review.BrokersPath))
+	mended := map[string]map[int32]bool{} // partitions whose reports are outdated, by topic
+	for _, t := range p.Topics {
+		restored, inReview := p.review.Topics[t.Name]
+		if !inReview || !restored.Describes(t.ID) {
+			restored = review.Topic{Confirmed: true} // its settings are not from a backup
+		}
+		restored.ID, restored.Rebuilt = t.ID.String(), true
+		changed = append(changed, Node{Path: review.TopicPath(t.Name), Data: review.Encode(restored)})
+		for _, name := range []string{t.Name, t.From} {
+			if mended[name] == nil {
+				mended[name] = map[int32]bool{}
+			}
+			for number := range t.Found {
+				mended[name][number] = true
+			}
+		}
+	}
+	for name, partitions := range mended {
+		for broker, r := range p.review.Reports[name] {
+			if !p.brokers[broker] {
+				continue
+			}
+			r.Strays = maps.Clone(r.Strays)
+			maps.DeleteFunc(r.Strays, func(number int32, _ review.Reason) bool { return partitions[number] })
+			changed = append(changed, Node{Path: review.ReportPath(name, broker), Data: review.Encode(r)})
+		}
+	}
+	return changed, removed
+}
+
+// nodes returns the nodes to write, parents first.
+func (p *Plan) nodes(configOf func(topic string) map[string]string) ([]Node, error) {
+	state, err := restoredState(p.epoch)
+	if err != nil {
+		return nil, err
+	}
+	ids, err := nextProducerIDs(time.Now(), p.existing.nodes)
+	if err != nil {
+		return nil, err
+	}
+	nodes := []Node{{Path: zkmeta.ControllerEpochPath, Data: zkmeta.EncodeControllerEpoch(p.epoch)}, {Path: zkmeta.ProducerIDBlockPath, Data: ids}}
+	for _, t := range p.Topics {
+		if t.IsNew {
+			config, err := zkmeta.EncodeConfig(configOf(t.Name))
+			if err != nil {
+				return nil, err
+			}
+			nodes = append(nodes, Node{Path: zkmeta.TopicConfig(t.Name).Path(), Data: config})
+		}
+		data, err := t.assignment.Encode()
+		if err != nil {
+			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
+		}
+		topic := Node{Path: zkmeta.TopicPath(t.Name), Data: data}
+		if t.IsNew {
+			nodes = append(nodes, topic)
+		}
+		nodes = append(nodes, Node{Path: zkmeta.TopicPartitionsPath(t.Name)})
+		for _, number := range slices.Sorted(maps.Keys(t.Found)) {
+			tp := protocol.TopicPartition{Topic: t.Name, Partition: number}
+			nodes = append(nodes, Node{Path: zkmeta.PartitionPath(tp)}, Node{Path: zkmeta.PartitionStatePath(tp), Data: state})
+		}
+		if !t.IsNew { // last: the next plan would not reset the state of a partition that has all replicas
+			nodes = append(nodes, topic)
+		}
+	}
+	return nodes, nil
+}
+
+// putAll creates nodes, or replaces their data.
+func putAll(ctx context.Context, zk *session.Client, nodes []Node) error {
+	ops := make([]session.Op, len(nodes))
+	for i, n := range nodes {
+		ops[i] = session.Create(n.Path, n.Data, session.Persistent)
+	}
+	var again []session.Op
+	var paths []string
+	for i, r := range zk.Do(ctx, 0, ops...) {
+		switch n := nodes[i]; {
+		case errors.Is(r.Err, session.ErrNodeExists):
+			if n.Data != nil {
+				again, paths = append(again, session.Set(n.Path, n.Data, session.AnyVersion)), append(paths, n.Path)
+			}
+		case r.Err != nil:
+			return fmt.Errorf("create the znode %s: %w", n.Path, r.Err)
+		}
+	}
+	for i, r := range zk.Do(ctx, 0, again...) {
+		if r.Err != nil {
+			return fmt.Errorf("write the znode %s: %w", paths[i], r.Err)
+		}
+	}
+	return nil
+}

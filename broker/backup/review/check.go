@@ -1,0 +1,144 @@
+package review
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// checker compares the logs of a starting broker with ZooKeeper, and reports the differences.
+type checker struct {
+	broker     int32
+	expectLogs bool
+	zk         *zkmeta.Client
+	store      *storage.Store
+	settings   *config.Settings
+	isInternal func(topic string) bool
+}
+
+// run compares all logs at the broker's first start after a restore. Later it compares only the topics that
+// it has reported: the cluster has gone on, and other differences have nothing to do with the restore.
+func (c checker) run(ctx context.Context, s *State) error {
+	first := !s.Checked[c.broker]
+	complete := !slices.ContainsFunc(c.store.Dirs(), func(d storage.DirInfo) bool { return d.Err != nil })
+	topics, err := c.gather(ctx, s, first)
+	if err != nil || !first && len(topics) == 0 {
+		return err
+	}
+	var own map[string]dynconfig.Overrides
+	if first {
+		if own, err = dynconfig.TopicConfigs(ctx, c.zk.Configs); err != nil {
+			return fmt.Errorf("read the topics' configurations: %w", err)
+		}
+	}
+	var leftovers []protocol.TopicPartition
+	err = update(ctx, c.zk.Session(), func(s *State) (ops []session.Op, _ error) {
+		leftovers = nil
+		for name, t := range topics {
+			restored, isRestored := s.Topics[name]
+			isRestored = isRestored && t.assignment != nil && restored.Describes(t.assignment.ID)
+			t.complete, t.previous, t.replaceable = complete, s.Reports[name][c.broker], isRestored && !restored.Rebuilt
+			report, empty := t.report()
+			ops = append(ops, s.putReport(name, c.broker, report)...)
+			for _, partition := range empty {
+				leftovers = append(leftovers, protocol.TopicPartition{Topic: name, Partition: partition})
+			}
+			if first && isRestored && !restored.Confirmed && restored.Deletes == "" {
+				if restored.Deletes = deletingSettings(c.settings.Topic(own[name].Values), c.isInternal(name)); restored.Deletes != "" {
+					ops = append(ops, s.put(TopicPath(name), Encode(restored)))
+				}
+			}
+		}
+		return ops, nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := c.store.Delete(leftovers...); err != nil {
+		return err
+	}
+	if !first || !complete {
+		return nil
+	}
+	_, err = c.zk.Session().Do1(ctx, 0, session.Create(BrokerPath(c.broker), nil, session.Persistent))
+	if err != nil && !errors.Is(err, session.ErrNodeExists) {
+		return fmt.Errorf("create the znode %s: %w", BrokerPath(c.broker), err)
+	}
+	return nil
+}
+
+// Describes reports whether t is about the topic with this id, and not about another one of the same name.
+func (t Topic) Describes(id protocol.TopicID) bool { return t.ID == "" || t.ID == id.String() }
+
+// gather reads the facts about the topics to compare.
+func (c checker) gather(ctx context.Context, s *State, all bool) (map[string]*comparison, error) {
+	topics := map[string]*comparison{}
+	add := func(name string) {
+		if topics[name] == nil {
+			topics[name] = &comparison{broker: c.broker, expectLogs: c.expectLogs, logs: map[int32]localLog{}, restored: map[int32]int32{}}
+		}
+	}
+	for name, reports := range s.Reports {
+		if _, reported := reports[c.broker]; reported {
+			add(name)
+		}
+	}
+	if all {
+		for name := range s.Topics {
+			add(name)
+		}
+	}
+	for tp, log := range c.store.Logs() {
+		if all && protocol.ValidateTopicName(tp.Topic) == nil {
+			add(tp.Topic)
+		}
+		if t := topics[tp.Topic]; t != nil {
+			epoch, known := log.Metadata.LatestEpoch()
+			if !known {
+				epoch = -1
+			}
+			t.logs[tp.Partition] = localLog{id: log.Metadata.TopicID(), epoch: epoch, empty: log.EndOffset() == 0}
+		}
+	}
+	entries, err := c.zk.Topics.Assignments(ctx, slices.Sorted(maps.Keys(topics)), nil)
+	if err != nil {
+		return nil, err
+	}
+	var assigned []protocol.TopicPartition
+	for _, e := range entries {
+		if errors.Is(e.Err, kerr.UnknownTopicOrPartition) {
+			continue
+		}
+		if e.Err != nil { // the controller ignores this topic, and logs the reason
+			delete(topics, e.Name)
+			continue
+		}
+		topics[e.Name].assignment = &e.TopicAssignment
+		for partition, a := range e.Partitions {
+			if slices.Contains(a.Replicas, c.broker) {
+				assigned = append(assigned, protocol.TopicPartition{Topic: e.Name, Partition: partition})
+			}
+		}
+	}
+	states, err := c.zk.Topics.PartitionStates(ctx, assigned)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range states {
+		if e.Err == nil && len(e.State.ISR) == 0 {
+			topics[e.Topic].restored[e.Partition] = e.State.LeaderEpoch
+		}
+	}
+	return topics, nil
+}

@@ -1,0 +1,67 @@
+package review
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+var errNoReview = errors.New("this cluster was not restored, so nothing waits for a decision")
+
+// Confirm records that the operator accepts the settings of restored topics, and that their partitions
+// without a log begin empty. It gives up no stray log. If one name is wrong, it changes nothing.
+func Confirm(ctx context.Context, zk *session.Client, topics []string) error {
+	return update(ctx, zk, func(s *State) (ops []session.Op, err error) {
+		if !s.Exists() {
+			return nil, errNoReview
+		}
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+			t, restored := s.Topics[name]
+			switch {
+			case !restored && s.hasStrays(name):
+				return nil, fmt.Errorf("topic %q is only in log directories: bring it back with gracchus restore --from-logs, or give its records up with --discard", name)
+			case !restored:
+				return nil, fmt.Errorf("topic %q was not restored: gracchus restore --pending lists the topics that wait", name)
+			case !t.Confirmed:
+				t.Confirmed = true
+				ops = append(ops, s.put(TopicPath(name), Encode(t)))
+			}
+		}
+		return ops, nil
+	})
+}
+
+// Discard records that the operator gives up the stray logs of topics. That concerns the logs that brokers
+// have reported so far. Each broker deletes them at once, or at its next start. If one name is wrong, Discard
+// changes nothing.
+func Discard(ctx context.Context, zk *session.Client, topics []string) error {
+	var reported *State // what the operator can have seen
+	return update(ctx, zk, func(s *State) (ops []session.Op, err error) {
+		if !s.Exists() {
+			return nil, errNoReview
+		}
+		if reported == nil {
+			reported = s
+		}
+		for _, name := range slices.Compact(slices.Sorted(slices.Values(topics))) {
+			found := false
+			for broker, r := range reported.Reports[name] {
+				if len(r.Strays) == 0 {
+					continue
+				}
+				found = true
+				if path := ReportPath(name, broker); s.stats[path].Mzxid == reported.stats[path].Mzxid {
+					r.Discard = true
+					ops = append(ops, s.putReport(name, broker, r)...)
+				}
+			}
+			if !found {
+				return nil, fmt.Errorf("no broker has reported a stray log of topic %q: gracchus restore --pending lists the topics that wait", name)
+			}
+		}
+		return ops, nil
+	})
+}

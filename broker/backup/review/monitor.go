@@ -1,0 +1,348 @@
+package review
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// Config is what a Monitor needs.
+type Config struct {
+	BrokerID int32
+	// ExpectLogs means that a restored partition without a log here may have moved to another broker. It is
+	// false for new log directories, and if no other broker can join.
+	ExpectLogs bool
+	// IsInternal reports whether a topic belongs to a coordinator.
+	IsInternal func(topic string) bool
+	Settings   *config.Settings
+	Store      *storage.Store
+	Logger     *slog.Logger
+}
+
+// Hooks are the calls with which a Monitor applies changes of the review.
+type Hooks struct {
+	// Reconfigure gives the logs of a topic their configuration again, because Holds may have changed.
+	Reconfigure func(topic string)
+	// Elect lets the controller try its elections again.
+	Elect func()
+	// Delete deletes stray logs.
+	Delete func([]protocol.TopicPartition) error
+	// ResendRoles asks the controller for the roles that stray logs have blocked.
+	ResendRoles func()
+}
+
+// Monitor follows the review on one broker, and tells the other parts what they must not do. Call Open
+// before logs are opened, Check afterwards, and Start before the broker registers. Its methods are safe for
+// concurrent use, and only those with a context wait for ZooKeeper.
+type Monitor struct {
+	cfg Config
+	zk  *zkmeta.Client
+
+	state   atomic.Pointer[State]
+	checked atomic.Bool   // Check has ended
+	reading chan struct{} // has an element while the state is read, so that an older one cannot replace it
+
+	mu       sync.Mutex
+	diverged map[protocol.TopicPartition]bool // stray logs that have appeared since the start
+
+	wakeup chan struct{} // holds at most one signal
+	watch  *session.Watch
+	cancel context.CancelFunc // nil unless run was started
+	ended  chan struct{}
+}
+
+// Open reads the review. A restore needs all brokers stopped, so no review begins later.
+func Open(ctx context.Context, cfg Config, zk *zkmeta.Client) (*Monitor, error) {
+	m := &Monitor{cfg: cfg, zk: zk, reading: make(chan struct{}, 1), diverged: map[protocol.TopicPartition]bool{}, wakeup: make(chan struct{}, 1)}
+	m.watch = session.NewWatch(func(session.WatchEvent) { m.wake() })
+	s, err := Read(ctx, zk.Session())
+	if err != nil {
+		return nil, err
+	}
+	m.state.Store(s)
+	m.checked.Store(!s.Exists())
+	return m, nil
+}
+
+// Check compares this broker's logs with the restored state, and reports the differences.
+func (m *Monitor) Check(ctx context.Context) error {
+	s := m.state.Load()
+	if !s.Exists() {
+		return nil
+	}
+	c := checker{broker: m.cfg.BrokerID, expectLogs: m.cfg.ExpectLogs, zk: m.zk, store: m.cfg.Store, settings: m.cfg.Settings, isInternal: m.cfg.IsInternal}
+	if err := c.run(ctx, s); err != nil {
+		return fmt.Errorf("compare the logs with the restored state: %w", err)
+	}
+	if err := m.Refresh(ctx); err != nil {
+		return err
+	}
+	m.checked.Store(true)
+	for _, p := range m.Problems() {
+		m.cfg.Logger.Warn("the restore is not complete", "problem", p.What, "topics", p.Affected, "advice", p.Do)
+	}
+	return nil
+}
+
+// Refresh reads the review if it has changed.
+func (m *Monitor) Refresh(ctx context.Context) error {
+	if !m.state.Load().Exists() {
+		return nil
+	}
+	select {
+	case m.reading <- struct{}{}:
+		defer func() { <-m.reading }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	s, err := readChanged(ctx, m.zk.Session(), m.state.Load(), m.watch)
+	if err == nil && m.state.Swap(s) != s {
+		m.wake()
+	}
+	return err
+}
+
+// Start follows the review until Stop.
+func (m *Monitor) Start(hooks Hooks) {
+	if !m.state.Load().Exists() {
+		return
+	}
+	var ctx context.Context
+	ctx, m.cancel = context.WithCancel(context.Background())
+	m.ended = make(chan struct{})
+	go m.run(ctx, hooks)
+}
+
+// Stop ends what Start has begun.
+func (m *Monitor) Stop(ctx context.Context) error {
+	if m.cancel == nil {
+		return nil
+	}
+	m.cancel()
+	select {
+	case <-m.ended:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("stop following the restore: %w", ctx.Err())
+	}
+}
+
+// OnSession must get the events of the ZooKeeper session, because a watch ends with its session.
+func (m *Monitor) OnSession(session.Event) { m.wake() }
+
+func (m *Monitor) wake() {
+	select {
+	case m.wakeup <- struct{}{}:
+	default:
+	}
+}
+
+// retryDelay is the pause after an error.
+const retryDelay = 2 * time.Second
+
+func (m *Monitor) run(ctx context.Context, hooks Hooks) {
+	defer close(m.ended)
+	var applied *State // nil stands for the time before Check, when all topics were held
+	for logged := ""; ; {
+		err := m.Refresh(ctx)
+		if s := m.state.Load(); s != applied {
+			m.apply(applied, s, hooks)
+			applied = s
+		}
+		if err == nil {
+			err = m.reportDiverged(ctx)
+		}
+		if err == nil {
+			err = m.deleteDiscarded(ctx, hooks)
+		}
+		var retry <-chan time.Time
+		if err != nil && ctx.Err() == nil {
+			if err.Error() != logged {
+				logged = err.Error()
+				m.cfg.Logger.Warn("cannot follow the decisions about the restore; trying again", "err", err)
+			}
+			retry = time.After(retryDelay)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-m.wakeup:
+		case <-retry:
+		}
+	}
+}
+
+// apply passes the differences between two states on.
+func (m *Monitor) apply(before, now *State, hooks Hooks) {
+	seen := map[string]bool{}
+	for tp := range m.cfg.Store.Logs() {
+		if !seen[tp.Topic] && (before == nil || before.holds(tp.Topic)) != now.holds(tp.Topic) {
+			hooks.Reconfigure(tp.Topic)
+		}
+		seen[tp.Topic] = true
+	}
+	hooks.Elect()
+}
+
+// reportDiverged adds the logs that CheckTruncation has saved to this broker's reports.
+func (m *Monitor) reportDiverged(ctx context.Context) error {
+	m.mu.Lock()
+	diverged := slices.Collect(maps.Keys(m.diverged))
+	m.mu.Unlock()
+	if !slices.ContainsFunc(diverged, func(tp protocol.TopicPartition) bool { return m.reasonOf(tp) == "" }) {
+		return nil
+	}
+	return update(ctx, m.zk.Session(), func(s *State) (ops []session.Op, _ error) {
+		changed := map[string]Report{}
+		for _, tp := range diverged {
+			r, begun := changed[tp.Topic]
+			if !begun {
+				r = s.Reports[tp.Topic][m.cfg.BrokerID]
+				strays := map[int32]Reason{}
+				maps.Copy(strays, r.Strays)
+				r.Strays = strays
+			}
+			if r.Strays[tp.Partition] == "" {
+				r.Strays[tp.Partition], r.Discard = Diverged, false // the operator has not seen this one
+			}
+			changed[tp.Topic] = r
+		}
+		for topic, r := range changed {
+			ops = append(ops, s.putReport(topic, m.cfg.BrokerID, r)...)
+		}
+		return ops, nil
+	})
+}
+
+// deleteDiscarded deletes the stray logs that the operator has given up, and removes them from the reports.
+func (m *Monitor) deleteDiscarded(ctx context.Context, hooks Hooks) error {
+	var discarded []protocol.TopicPartition
+	topics := map[string]bool{}
+	for topic, reports := range m.state.Load().Reports {
+		if r := reports[m.cfg.BrokerID]; r.Discard {
+			topics[topic] = true
+			for partition := range r.Strays {
+				discarded = append(discarded, protocol.TopicPartition{Topic: topic, Partition: partition})
+			}
+		}
+	}
+	if len(discarded) == 0 {
+		return nil
+	}
+	if err := hooks.Delete(discarded); err != nil {
+		return err
+	}
+	m.cfg.Logger.Info("deleted the stray logs that gracchus restore --discard has given up", "topics", slices.Sorted(maps.Keys(topics)), "partitions", len(discarded))
+	m.mu.Lock()
+	for _, tp := range discarded {
+		delete(m.diverged, tp)
+	}
+	m.mu.Unlock()
+	err := update(ctx, m.zk.Session(), func(s *State) (ops []session.Op, _ error) {
+		for topic := range topics {
+			r := s.Reports[topic][m.cfg.BrokerID]
+			r.Strays, r.Discard = nil, false
+			ops = append(ops, s.putReport(topic, m.cfg.BrokerID, r)...)
+		}
+		return ops, nil
+	})
+	if err == nil {
+		err = m.Refresh(ctx)
+	}
+	if err == nil {
+		hooks.ResendRoles()
+	}
+	return err
+}
+
+// Forget removes topics from the review. The controller calls it before it removes the znodes of deleted topics.
+// Stray logs stay.
+func (m *Monitor) Forget(ctx context.Context, topics []string) error {
+	s := m.state.Load()
+	var ops []session.Op
+	wasPending := false
+	for _, name := range topics {
+		if t, restored := s.Topics[name]; restored {
+			ops = append(ops, session.Delete(TopicPath(name), session.AnyVersion))
+			wasPending = wasPending || !t.Confirmed && (t.Deletes != "" || len(s.Reports[name]) > 0)
+		}
+	}
+	if wasPending { // other topics have no effect, so brokers need not read the review again
+		ops = append(ops, session.Set(Path, Encode(s.Root), session.AnyVersion))
+	}
+	if len(ops) == 0 {
+		return nil
+	}
+	for _, r := range m.zk.Session().Do(ctx, 0, ops...) {
+		if r.Err != nil && !errors.Is(r.Err, session.ErrNoNode) {
+			return fmt.Errorf("remove deleted topics from %s: %w", Path, r.Err)
+		}
+	}
+	return nil
+}
+
+// Problems returns what waits for the operator in the whole cluster.
+func (m *Monitor) Problems() []diagnose.Problem {
+	if s := m.state.Load(); s.Exists() {
+		return slices.Clone(s.problems())
+	}
+	return nil
+}
+
+// Holds reports whether retention, compaction and unclean elections must leave a topic alone.
+func (m *Monitor) Holds(topic string) bool { return !m.checked.Load() || m.state.Load().holds(topic) }
+
+// Waits reports whether a restored partition must stay without a leader.
+func (m *Monitor) Waits(tp protocol.TopicPartition) bool { return m.state.Load().waits(tp) }
+
+// CheckNewPartitions returns an error if a topic must not be created or expanded, because new partitions would
+// hide stray logs. The error wraps kerr.PolicyViolation.
+func (m *Monitor) CheckNewPartitions(topic string) error {
+	if !m.state.Load().hasStrays(topic) {
+		return nil
+	}
+	return apierror.New(kerr.PolicyViolation, "Brokers have records of topic %s that the restored backup does not know. Run gracchus restore --pending to see what to do.", topic)
+}
+
+func (m *Monitor) reasonOf(tp protocol.TopicPartition) Reason {
+	return m.state.Load().Reports[tp.Topic][m.cfg.BrokerID].Strays[tp.Partition]
+}
+
+// IsStray reports whether this broker's log of a partition must be neither served nor deleted.
+func (m *Monitor) IsStray(tp protocol.TopicPartition) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.diverged[tp] || m.reasonOf(tp) != ""
+}
+
+// CheckTruncation returns an error if a follower must keep a record, because a restore lies between its epoch and
+// the leader's. The follower's log is a stray log from then on.
+func (m *Monitor) CheckTruncation(tp protocol.TopicPartition, recordEpoch, leaderEpoch int32) error {
+	if !m.state.Load().Exists() || int64(leaderEpoch)-int64(recordEpoch) < EpochMargin/2 {
+		return nil
+	}
+	m.mu.Lock()
+	known := m.diverged[tp]
+	m.diverged[tp] = true
+	m.mu.Unlock()
+	if !known {
+		m.wake()
+	}
+	return fmt.Errorf("%v has records from before the restore that its leader lacks; run gracchus restore --pending to see what to do", tp)
+}

@@ -1,0 +1,129 @@
+package review
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// hasStrays reports whether a broker has a stray log of the topic that the operator has not given up.
+func (s *State) hasStrays(topic string) bool {
+	for _, r := range s.Reports[topic] {
+		if len(r.Strays) > 0 && !r.Discard {
+			return true
+		}
+	}
+	return false
+}
+
+// holds reports whether the settings of a topic must not delete records.
+func (s *State) holds(topic string) bool {
+	t := s.Topics[topic]
+	return t.Deletes != "" && !t.Confirmed || s.hasStrays(topic)
+}
+
+// waits reports whether a restored partition must stay without a leader.
+func (s *State) waits(tp protocol.TopicPartition) bool {
+	for _, r := range s.Reports[tp.Topic] {
+		if r.Discard {
+			continue
+		}
+		for partition, reason := range r.Strays {
+			if partition == tp.Partition || reason == OtherID {
+				return true
+			}
+		}
+	}
+	return s.hasNoLog(tp)
+}
+
+// hasNoLog reports whether no replica of a partition had a log, and the operator has not confirmed that it
+// begins empty.
+func (s *State) hasNoLog(tp protocol.TopicPartition) bool {
+	if t, restored := s.Topics[tp.Topic]; !restored || t.Confirmed {
+		return false
+	}
+	reports := s.Reports[tp.Topic]
+	for _, r := range reports {
+		if replicas := r.Missing[tp.Partition]; len(replicas) > 0 {
+			return !slices.ContainsFunc(replicas, func(id int32) bool { return reports[id].Missing[tp.Partition] == nil })
+		}
+	}
+	return false
+}
+
+// Pending returns what waits for the operator, sorted by topic.
+func (s *State) Pending() (all []diagnose.PendingTopic) {
+	names := slices.AppendSeq(slices.Collect(maps.Keys(s.Topics)), maps.Keys(s.Reports))
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		all = append(all, s.pendingOf(name)...)
+	}
+	return all
+}
+
+func (s *State) pendingOf(topic string) (all []diagnose.PendingTopic) {
+	withoutLog := map[int32]bool{}
+	for _, broker := range slices.Sorted(maps.Keys(s.Reports[topic])) {
+		r := s.Reports[topic][broker]
+		if len(r.Strays) > 0 && !r.Discard {
+			all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.StrayLogs, Broker: broker, Detail: describeStrays(broker, r.Strays)})
+		}
+		for partition := range r.Missing {
+			if s.hasNoLog(protocol.TopicPartition{Topic: topic, Partition: partition}) {
+				withoutLog[partition] = true
+			}
+		}
+	}
+	// Stray logs explain missing ones. The advice to let partitions begin empty would be harmful then.
+	if len(withoutLog) > 0 && len(all) == 0 {
+		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.MissingLogs, Detail: "no replica has a log of " + partitionList(slices.Collect(maps.Keys(withoutLog)))})
+	}
+	if t := s.Topics[topic]; t.Deletes != "" && !t.Confirmed {
+		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.OldSettings, Detail: t.Deletes})
+	}
+	return all
+}
+
+var reasonTexts = map[Reason]string{
+	UnknownTopic: "the backup lacks the topic",
+	OtherID:      "ZooKeeper has another topic of this name",
+	Unassigned:   "the backup has no replica there",
+	NewerEpoch:   "its leader epochs are above the restored ones",
+	Diverged:     "the leader lacks some of its records",
+}
+
+func describeStrays(broker int32, strays map[int32]Reason) string {
+	byReason := map[Reason][]int32{}
+	for partition, reason := range strays {
+		byReason[reason] = append(byReason[reason], partition)
+	}
+	var texts []string
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		texts = append(texts, fmt.Sprintf("broker %d has %s, but %s", broker, partitionList(byReason[reason]), reasonTexts[reason]))
+	}
+	return strings.Join(texts, "; ")
+}
+
+// partitionList returns "partition 3" or "partitions 0,1,2". It sorts the numbers.
+func partitionList(numbers []int32) string {
+	const most = 10
+	slices.Sort(numbers)
+	var texts []string
+	for _, n := range numbers[:min(len(numbers), most)] {
+		texts = append(texts, strconv.Itoa(int(n)))
+	}
+	switch list := strings.Join(texts, ","); {
+	case len(numbers) == 1:
+		return "partition " + list
+	case len(numbers) > most:
+		return fmt.Sprintf("partitions %s and %d more", list, len(numbers)-most)
+	default:
+		return "partitions " + list
+	}
+}

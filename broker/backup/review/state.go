@@ -1,0 +1,247 @@
+package review
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// The znodes of a review. Kafka and earlier releases ignore them.
+const (
+	// Path has the time of the restore. Every change that matters to brokers is followed by a write of this
+	// znode, so they watch nothing else.
+	Path = "/gracchus_restore"
+	// TopicsPath has a [Topic] for each topic that was restored or rebuilt.
+	TopicsPath = Path + "/topics"
+	// ReportsPath has a [Report] for each topic and broker with a difference.
+	ReportsPath = Path + "/reports"
+	// BrokersPath has an empty znode for each broker that has compared all of its logs.
+	BrokersPath = Path + "/brokers"
+)
+
+// EpochMargin is how far above the highest known epoch a restored cluster continues. Elections after the
+// backup have raised the epochs, and brokers and clients ignore controllers and leaders with a lower one.
+// A million is one election each second for eleven days.
+const EpochMargin = 1_000_000
+
+// TopicPath returns the znode of a [Topic].
+func TopicPath(topic string) string { return TopicsPath + "/" + topic }
+
+// ReportPath returns the znode of a [Report].
+func ReportPath(topic string, broker int32) string {
+	return fmt.Sprintf("%s/%s@%d", ReportsPath, topic, broker)
+}
+
+// BrokerPath returns the znode which says that a broker has compared its logs.
+func BrokerPath(broker int32) string { return fmt.Sprintf("%s/%d", BrokersPath, broker) }
+
+// Root is the content of [Path].
+type Root struct {
+	Restored time.Time `json:"restored"`
+}
+
+// Topic is a topic that was restored or rebuilt.
+type Topic struct {
+	ID string `json:"id,omitempty"` // empty for a topic from before Kafka 2.8
+	// Rebuilt means that log directories have shown that ID is the topic's current id.
+	Rebuilt bool `json:"rebuilt,omitempty"`
+	// Deletes lists the settings that would delete records, such as "retention.ms=3600000".
+	Deletes string `json:"deletes,omitempty"`
+	// Confirmed means that the operator accepts these settings, and that partitions without a log begin
+	// empty.
+	Confirmed bool `json:"confirmed,omitempty"`
+}
+
+// Report says how the logs of one topic on one broker differ from the restored state.
+type Report struct {
+	Strays map[int32]Reason `json:"strays,omitempty"` // by partition
+	// Discard means that the operator has given up these stray logs. The broker deletes them.
+	Discard bool `json:"discard,omitempty"`
+	// Missing has the partitions of which the broker is a replica and had no log, each with all of its
+	// replicas. They belong to the topic with TopicID.
+	Missing map[int32][]int32 `json:"missing,omitempty"`
+	TopicID string            `json:"topic_id,omitempty"`
+}
+
+// IsEmpty reports whether there is no difference.
+func (r Report) IsEmpty() bool { return len(r.Strays)+len(r.Missing) == 0 }
+
+// Reason says why a log is a stray log.
+type Reason string
+
+// The reasons.
+const (
+	UnknownTopic Reason = "unknown-topic" // ZooKeeper does not have its topic
+	OtherID      Reason = "other-id"      // ZooKeeper has another topic of this name
+	Unassigned   Reason = "unassigned"    // the topic lacks the partition, or the broker is no replica of it
+	NewerEpoch   Reason = "newer-epoch"   // it has a leader epoch above the restored one
+	Diverged     Reason = "diverged"      // it has records from before the restore that the leader lacks
+)
+
+// Encode returns the data of a znode.
+func Encode[T Root | Topic | Report](content T) []byte {
+	data, err := json.Marshal(content)
+	if err != nil {
+		panic(err) // these types always have an encoding
+	}
+	return data
+}
+
+// State is a review. The zero value is that of a cluster that was never restored. A State does not change
+// after it was read.
+type State struct {
+	Root
+	Topics  map[string]Topic
+	Reports map[string]map[int32]Report // by topic and broker
+	Checked map[int32]bool              // the brokers that have compared all of their logs
+
+	stats map[string]session.Stat // by path
+	// problems describes Pending. Health checks ask for it often.
+	problems func() []diagnose.Problem
+}
+
+// Exists reports whether the cluster has a review.
+func (s *State) Exists() bool {
+	_, ok := s.stats[Path]
+	return ok
+}
+
+// Add adds a znode to the state. It ignores znodes that are no part of a review.
+func (s *State) Add(path string, data []byte, stat session.Stat) (err error) {
+	if s.stats == nil {
+		s.Topics, s.Reports, s.Checked, s.stats = map[string]Topic{}, map[string]map[int32]Report{}, map[int32]bool{}, map[string]session.Stat{}
+	}
+	slash := strings.LastIndexByte(path, '/')
+	switch parent, name := path[:max(slash, 0)], path[slash+1:]; {
+	case path == Path:
+		err = json.Unmarshal(data, &s.Root)
+	case parent == TopicsPath:
+		var t Topic
+		err = json.Unmarshal(data, &t)
+		s.Topics[name] = t
+	case parent == ReportsPath:
+		var r Report
+		topic, broker, _ := strings.Cut(name, "@")
+		id, badID := strconv.ParseInt(broker, 10, 32)
+		err = errors.Join(badID, json.Unmarshal(data, &r))
+		if s.Reports[topic] == nil {
+			s.Reports[topic] = map[int32]Report{}
+		}
+		s.Reports[topic][int32(id)] = r
+	case parent == BrokersPath:
+		var id int64
+		id, err = strconv.ParseInt(name, 10, 32)
+		s.Checked[int32(id)] = true
+	default:
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("the znode %s, which gracchus restore has written, is damaged (%w): repeat the restore", path, err)
+	}
+	s.stats[path] = stat
+	return nil
+}
+
+// Read reads the review of a cluster.
+func Read(ctx context.Context, zk *session.Client) (*State, error) {
+	return readChanged(ctx, zk, nil, nil)
+}
+
+// readChanged returns known if the review has not changed, and reads it otherwise. known and w may be nil.
+func readChanged(ctx context.Context, zk *session.Client, known *State, w *session.Watch) (*State, error) {
+	root, err := zk.Do1(ctx, 0, session.Get(Path, w))
+	s := &State{}
+	s.problems = sync.OnceValue(func() []diagnose.Problem { return diagnose.Restore(s.Pending()) })
+	switch {
+	case errors.Is(err, session.ErrNoNode):
+		return s, nil
+	case err != nil:
+		return nil, fmt.Errorf("read the znode %s: %w", Path, err)
+	case known != nil && known.stats[Path].Mzxid == root.Stat.Mzxid:
+		return known, nil
+	}
+	if err := s.Add(Path, root.Data, root.Stat); err != nil {
+		return nil, err
+	}
+	var paths []string
+	var ops []session.Op
+	for _, parent := range []string{TopicsPath, ReportsPath, BrokersPath} {
+		listed, err := zk.Do1(ctx, 0, session.Children(parent, nil))
+		if err != nil {
+			return nil, fmt.Errorf("list the znode %s: %w", parent, err)
+		}
+		for _, name := range listed.Children {
+			paths, ops = append(paths, parent+"/"+name), append(ops, session.Get(parent+"/"+name, nil))
+		}
+	}
+	for i, r := range zk.Do(ctx, 0, ops...) {
+		if errors.Is(r.Err, session.ErrNoNode) {
+			continue
+		}
+		if r.Err != nil {
+			return nil, fmt.Errorf("read the znode %s: %w", paths[i], r.Err)
+		}
+		if err := s.Add(paths[i], r.Data, r.Stat); err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// put returns the operation that writes a znode unless it has changed since s was read.
+func (s *State) put(path string, data []byte) session.Op {
+	if stat, exists := s.stats[path]; exists {
+		return session.Set(path, data, stat.Version)
+	}
+	return session.Create(path, data, session.Persistent)
+}
+
+// putReport returns the operations that store a report, or remove it if it is empty.
+func (s *State) putReport(topic string, broker int32, r Report) []session.Op {
+	path := ReportPath(topic, broker)
+	old, exists := s.Reports[topic][broker]
+	switch {
+	case r.IsEmpty() && exists:
+		return []session.Op{session.Delete(path, s.stats[path].Version)}
+	case r.IsEmpty(), slices.Equal(Encode(old), Encode(r)):
+		return nil
+	}
+	return []session.Op{s.put(path, Encode(r))}
+}
+
+// update changes a review. plan returns the operations for the current state. update calls it again if
+// another client has changed one of their znodes meanwhile.
+func update(ctx context.Context, zk *session.Client, plan func(*State) ([]session.Op, error)) error {
+	for {
+		s, err := Read(ctx, zk)
+		if err != nil {
+			return err
+		}
+		ops, err := plan(s)
+		if err != nil || !s.Exists() {
+			return err
+		}
+		// Also without operations: an earlier attempt may have ended before this write.
+		ops = append(ops, session.Set(Path, Encode(s.Root), session.AnyVersion))
+		conflict := false
+		for _, r := range zk.Do(ctx, 0, ops...) {
+			if errors.Is(r.Err, session.ErrBadVersion) || errors.Is(r.Err, session.ErrNodeExists) || errors.Is(r.Err, session.ErrNoNode) {
+				conflict = true
+			} else if r.Err != nil {
+				return fmt.Errorf("write below the znode %s: %w", Path, r.Err)
+			}
+		}
+		if !conflict {
+			return nil
+		}
+	}
+}

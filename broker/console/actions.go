@@ -1,0 +1,291 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// An action changes the cluster. Its form is a GET and its change a POST of the same path. The POST goes
+// through [Console.posted], which checks where it comes from, and through [Console.perform], which makes
+// the change once and logs it.
+
+const (
+	actionLimit = 30 * time.Second // for a change
+	maxResults  = 200
+	maxPreviews = 32 // of resets; each has up to all partitions of a group
+)
+
+// actions has the state of the console's actions.
+type actions struct {
+	guard    *guard
+	results  recent[*result]
+	previews recent[*resetPlan]
+	running  context.Context // ends when the console is closed
+	stop     context.CancelFunc
+}
+
+func newActions(hosts []string) *actions {
+	a := &actions{guard: newGuard(hosts)}
+	a.results.limit, a.previews.limit = maxResults, maxPreviews
+	a.running, a.stop = context.WithCancel(context.Background())
+	return a
+}
+
+const (
+	writePath  = "/actions/write"
+	createPath = "/actions/create-topic"
+	resetPath  = "/actions/reset-offsets"
+	resendPath = "/actions/resend"
+	resultPath = "/actions/result"
+)
+
+type handler = func(w http.ResponseWriter, r *request) error
+
+func (c *Console) actionRoutes() []route {
+	all := []route{{path: resultPath, handle: c.allowed(c.showResult)}}
+	for _, a := range []struct {
+		path       string
+		section    section
+		show, post handler
+	}{
+		{writePath, topicsSection, c.showWrite, c.postWrite},
+		{createPath, topicsSection, c.showCreate, c.postCreate},
+		{resetPath, groupsSection, c.showReset, c.postReset},
+		{resendPath, queuesSection, c.showResend, c.postResend},
+	} {
+		all = append(all,
+			route{path: a.path, section: a.section, limit: actionLimit, handle: c.allowed(a.show)},
+			route{path: a.path, method: http.MethodPost, section: a.section, limit: actionLimit, handle: c.allowed(c.posted(a.post))})
+	}
+	return all
+}
+
+// actionLinks returns the actions to which a page leads.
+func (c *Console) actionLinks(u *url.URL) []view {
+	if !c.cfg.Actions {
+		return nil
+	}
+	q := u.Query()
+	reset := view{Title: "Reset offsets", Address: address(resetPath, nil, "id", q.Get("id"))}
+	switch u.Path {
+	case "/topics":
+		return []view{{Title: "Create a topic", Address: createPath}}
+	case "/topic", "/messages":
+		if topic := cmp.Or(q.Get("name"), q.Get("topic")); !strings.HasPrefix(topic, "__") { // brokers write the internal topics
+			return []view{{Title: "Write a message", Address: address(writePath, nil, "topic", topic)}}
+		}
+	case "/group":
+		return []view{reset}
+	case "/queue":
+		return []view{{Title: "Send dead letters back", Address: address(resendPath, nil, "id", q.Get("id"))}, reset}
+	}
+	return nil
+}
+
+// allowed refuses a request unless actions are on.
+func (c *Console) allowed(next handler) handler {
+	return func(w http.ResponseWriter, r *request) error {
+		if !c.cfg.Actions {
+			return problem{status: http.StatusForbidden, title: "Actions are off", text: "This console changes nothing. To allow actions, start the broker with metrics.listener.console.actions=true."}
+		}
+		if err := c.actions.guard.checkHost(r.Request, r.session); err != nil {
+			return err
+		}
+		return next(w, r)
+	}
+}
+
+// posted reads a form, and refuses it unless this console has given it to this session.
+func (c *Console) posted(next handler) handler {
+	return func(w http.ResponseWriter, r *request) error {
+		if err := c.actions.guard.readForm(w, r.Request, r.session); err != nil {
+			c.cfg.Logger.Warn("the console has refused a form", "path", r.URL.Path, "user", r.principal(), "client", r.RemoteAddr, "err", err)
+			return err
+		}
+		return next(w, r)
+	}
+}
+
+// principal returns the name under which the ACLs know the user.
+func (r *request) principal() string { return "User:" + cmp.Or(r.session.user, "ANONYMOUS") }
+
+// actionForm is what all forms of actions have.
+type actionForm struct {
+	Address string // to which the form is sent
+	Token   string
+	Error   string // why the last attempt has failed
+	status  int
+}
+
+// newForm returns a form for the page of a request. failure may be nil.
+func (c *Console) newForm(r *request, failure error) actionForm {
+	f := actionForm{Address: r.URL.RequestURI(), Token: c.actions.guard.token(r.session), status: http.StatusOK}
+	if failure != nil {
+		p := asProblem(failure)
+		f.Error, f.status = p.text, p.status
+	}
+	return f
+}
+
+// showForm responds with a page that never loads itself again, because that would lose the input.
+func (c *Console) showForm(w http.ResponseWriter, r *request, f actionForm, p page) error {
+	p.still = true
+	c.write(w, f.status, r.visitor, p)
+	return nil
+}
+
+// errForm is input that makes no sense, or that does not fit the cluster.
+func errForm(format string, values ...any) error {
+	return problem{status: http.StatusBadRequest, title: "This is not possible", text: fmt.Sprintf(format, values...)}
+}
+
+// change is what a form asks for.
+type change struct {
+	action  string // for the log
+	details []any  // for the log, as keys and values; never the contents of a record
+	needs   string // the ACLs
+	// do makes the change. It may add details.
+	do func(ctx context.Context) (outcome, error)
+}
+
+// outcome is the page after a change.
+type outcome struct {
+	Title   string
+	Text    string
+	Links   []view
+	section section
+}
+
+// result is a change that runs or has ended.
+type result struct {
+	done    chan struct{} // closed when the other fields are set
+	outcome outcome
+	err     error
+}
+
+// perform makes a change, logs it, and sends the browser to its result. If it returns an error, it has written
+// no response.
+//
+// A double click sends a form twice, and cancels the first request. So a change goes on without its request, and
+// the same form gets the same result.
+func (c *Console) perform(w http.ResponseWriter, r *request, ch *change) error {
+	id := digest(r.URL.RequestURI(), r.PostForm.Encode())
+	res, isNew := c.actions.results.add(id, r.session, &result{done: make(chan struct{})})
+	if isNew {
+		c.run(r, ch, res)
+		if res.err != nil {
+			c.actions.results.remove(id) // the user may try again
+		}
+	}
+	<-res.done
+	if res.err != nil {
+		return res.err
+	}
+	http.Redirect(w, r.Request, address(resultPath, nil, "id", id), http.StatusSeeOther)
+	return nil
+}
+
+func (c *Console) run(r *request, ch *change, res *result) {
+	defer close(res.done)
+	ctx, cancel := context.WithTimeout(c.actions.running, actionLimit)
+	defer cancel()
+	var err error
+	res.outcome, err = ch.do(ctx)
+	details := slices.Concat([]any{"action", ch.action, "user", r.principal(), "client", r.RemoteAddr}, ch.details)
+	if err == nil {
+		c.cfg.Logger.Info("an action in the console has changed the cluster", details...)
+		return
+	}
+	p := ch.explain(r, err)
+	if errors.As(err, new(problem)) {
+		err = errors.New(p.text)
+	}
+	c.cfg.Logger.Warn("an action in the console has failed", append(details, "err", err)...)
+	res.err = p
+}
+
+// explain says why a change has failed, and whether that is certain.
+func (ch *change) explain(r *request, err error) problem {
+	if p, ok := errors.AsType[problem](err); ok {
+		return p
+	}
+	if forbidden(err) {
+		return r.denied(ch.needs)
+	}
+	if refused, ok := errors.AsType[*kerr.Error](err); ok && !refused.Retriable {
+		return problem{status: http.StatusConflict, text: "The cluster has refused it: " + explain(err) + "."}
+	}
+	return problem{status: http.StatusBadGateway, text: "The cluster has not confirmed it: " + explain(err) + ". It may have happened all the same, so look before you try again."}
+}
+
+// denied says which ACLs the user lacks.
+func (r *request) denied(needs string) problem {
+	return problem{status: http.StatusForbidden, title: "This is not allowed", text: "The ACLs do not allow this. " + r.principal() + " needs " + needs + "."}
+}
+
+// connectWith returns a further client of the user. It is closed when ctx ends, which also ends a produce that waits.
+func (c *Console) connectWith(ctx context.Context, r *request, options ...kgo.Opt) (client *kgo.Client, release func(), err error) {
+	client, err = c.cfg.Connect(ctx, r.session.user, r.session.password, options...)
+	if err != nil {
+		return nil, nil, problem{status: http.StatusServiceUnavailable, text: "Nothing has changed, because the console cannot connect to the cluster: " + explain(err) + "."}
+	}
+	stop := context.AfterFunc(ctx, client.Close)
+	return client, func() {
+		if stop() {
+			client.Close()
+		}
+	}, nil
+}
+
+func (c *Console) showResult(w http.ResponseWriter, r *request) error {
+	res, found := c.actions.results.get(r.URL.Query().Get("id"), r.session)
+	if found {
+		<-res.done
+	}
+	if !found || res.err != nil {
+		return problem{status: http.StatusNotFound, title: "This result is gone", text: "The console keeps results for a short time. The log of the broker has all actions."}
+	}
+	r.visitor.section = res.outcome.section
+	return c.showForm(w, r, actionForm{status: http.StatusOK}, page{title: res.outcome.Title, content: res.outcome.html()})
+}
+
+// field returns a field of the form without the spaces around it.
+func (r *request) field(name string) string { return strings.TrimSpace(r.PostForm.Get(name)) }
+
+// textArea returns a field with several lines. Browsers end them with CR LF, whatever the user has typed.
+func (r *request) textArea(name string) string {
+	return strings.ReplaceAll(r.PostForm.Get(name), "\r\n", "\n")
+}
+
+// pairs reads lines of the form name=value. It skips blank lines.
+func pairs(text, what string) (all [][2]string, err error) {
+	for line := range strings.SplitSeq(text, "\n") {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		name, value, found := strings.Cut(line, "=")
+		if name = strings.TrimSpace(name); !found || name == "" {
+			return nil, errForm("%s is not %s. Write name=value, one in each line.", quote(line), what)
+		}
+		all = append(all, [2]string{name, value})
+	}
+	return all, nil
+}
+
+// counted returns a number with its noun.
+func counted(n int64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return formatCount(n) + " " + noun
+}

@@ -1,0 +1,79 @@
+package console
+
+import (
+	"cmp"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/gracchus-mq/gracchus/broker/console/history"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/report"
+)
+
+// activityPage is what activity_page.templ shows.
+type activityPage struct {
+	Brokers []view // the choice between all brokers and one; empty if there is only one
+	Plots   *plots
+	Topics  []report.Traffic // the busiest ones
+}
+
+const busiestTopics = 20
+
+func (c *Console) showActivity(w http.ResponseWriter, r *request) error {
+	brokers, err := r.liveBrokers(r.Context())
+	if err != nil {
+		return err
+	}
+	query := r.URL.Query()
+	p, title, chosen := activityPage{}, activitySection.Title, query.Get("broker")
+	if len(brokers) > 1 {
+		p.Brokers = []view{{Title: "All brokers", Address: address(r.URL.Path, query, "broker", ""), Current: chosen == ""}}
+		for _, id := range brokers {
+			key := strconv.Itoa(int(id))
+			p.Brokers = append(p.Brokers, view{Title: "Broker " + key, Address: address(r.URL.Path, query, "broker", key), Current: chosen == key})
+		}
+	}
+	if chosen != "" {
+		i := slices.IndexFunc(brokers, func(id int32) bool { return strconv.Itoa(int(id)) == chosen })
+		if i < 0 {
+			return problem{status: http.StatusNotFound, title: "There is no such broker", text: "No broker with the id " + quote(chosen) + " is alive, only " + diagnose.BrokerNames(brokers) + "."}
+		}
+		brokers, title = brokers[i:i+1], "Activity of broker "+chosen
+	}
+	var span history.Span
+	p.Plots, span = newPlots(r.Request)
+	h := r.histories(brokers, report.Activity, span, "")
+	p.Plots.Notes, p.Topics = h.notes(), busiest(h)
+	if slices.ContainsFunc(h.reports, func(one facts.Reported[report.History]) bool { return one.Report.Hidden }) {
+		p.Plots.Notes = append(p.Plots.Notes, "The activity of whole brokers is hidden: this user has no DESCRIBE right on the cluster.")
+	} else if all := h.series(); len(all) > 0 {
+		s := history.Merge(span, history.OfBrokers, all...)
+		latency := "The time from the arrival of a produce request to its response, and the work for a fetch without waiting for data."
+		if len(all) > 1 {
+			latency += " Each value is that of the slowest broker."
+		}
+		p.Plots.Plots = []*plot{
+			newPlot("throughput", "Throughput", "Bytes of records that clients send and fetch, without replication.", perSecond, span, s, []string{"In", "Out"}, history.BytesIn, history.BytesOut),
+			newPlot("records", "Records per second", "Records that clients send.", amount, span, s, []string{"In"}, history.Records),
+			newPlot("latency", "Latency", latency, seconds, span, s, []string{"99% of produces", "Half of them", "99% of fetches"}, history.ProduceP99, history.ProduceP50, history.FetchP99),
+		}
+	}
+	return c.show(w, r, page{title: title, scripts: []string{"plot.js"}, content: p.html()})
+}
+
+// busiest returns the topics with the most traffic on these brokers together.
+func busiest(h histories) []report.Traffic {
+	sums := map[string]report.Traffic{}
+	for _, one := range h.reports {
+		for _, t := range one.Report.Busiest {
+			sums[t.Topic] = report.Traffic{Topic: t.Topic, In: sums[t.Topic].In + t.In, Out: sums[t.Topic].Out + t.Out}
+		}
+	}
+	all := slices.SortedFunc(maps.Values(sums), func(a, b report.Traffic) int {
+		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Topic, b.Topic))
+	})
+	return all[:min(len(all), busiestTopics)]
+}

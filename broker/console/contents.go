@@ -1,0 +1,179 @@
+package console
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/gracchus-mq/gracchus/broker/console/search"
+)
+
+// contents is a key, a value or a header as pages show it. It is always text: never HTML, an image or
+// anything else that a browser would run.
+type contents struct {
+	Text string
+	Form form
+	Size int64 // of the whole in bytes; negative if it is null
+	Cut  bool  // Text has only a part
+}
+
+// form is how contents become text.
+type form string
+
+const (
+	asText form = "text"
+	asJSON form = "json"
+	asHex  form = "hex"
+)
+
+// summary shows contents in a row of a list.
+func summary(c search.Content) contents {
+	s := contents{Form: asText, Size: int64(c.Size), Cut: c.Cut()}
+	if d := c.Decoded; d != nil && d.JSON != nil {
+		s.Text, s.Form, s.Cut = string(wholeRunes(d.JSON)), asJSON, len(d.JSON) < c.DecodedSize
+	} else if b := wholeRunes(c.Bytes); isText(b) {
+		s.Text = string(b)
+	} else {
+		const most = 64
+		s.Form, s.Cut = asHex, s.Cut || len(c.Bytes) > most
+		s.Text = fmt.Sprintf("% x", c.Bytes[:min(len(c.Bytes), most)])
+	}
+	return s
+}
+
+// isText reports whether people can read the bytes. A control character says that something else is
+// stored in them, such as a number. Colour codes are text, which writeVisible escapes.
+func isText(b []byte) bool {
+	const escape = 0x1b
+	for i, r := range string(b) {
+		switch {
+		case !unicode.IsControl(r), r == '\n', r == '\r', r == '\t':
+		case r == escape && i+1 < len(b) && (b[i+1] == '[' || b[i+1] == '('):
+		case r == escape && i+1 == len(b) && i >= 8: // cut within a code, and longer than a number
+		default:
+			return false
+		}
+	}
+	return utf8.Valid(b)
+}
+
+// wholeRunes removes parts of characters that were cut off at the beginning and the end.
+func wholeRunes(b []byte) []byte {
+	for i := 0; i < min(len(b), utf8.UTFMax-1) && !utf8.RuneStart(b[0]); i++ {
+		b = b[1:]
+	}
+	for i := len(b) - 1; i >= max(len(b)-utf8.UTFMax, 0); i-- {
+		if utf8.RuneStart(b[i]) {
+			if !utf8.FullRune(b[i:]) {
+				return b[:i]
+			}
+			break
+		}
+	}
+	return b
+}
+
+// hexDump writes 16 bytes in each line, with their offset and the characters that they are in ASCII.
+func hexDump(b []byte, offset int) string {
+	const perLine = 16
+	var out strings.Builder
+	for ; len(b) > 0; offset += perLine {
+		line := b[:min(perLine, len(b))]
+		b = b[len(line):]
+		fmt.Fprintf(&out, "%08x  %-48s ", offset, fmt.Sprintf("% x", line))
+		for _, c := range line {
+			if c < ' ' || c > '~' {
+				c = '.'
+			}
+			out.WriteByte(c)
+		}
+		out.WriteByte('\n')
+	}
+	return out.String()
+}
+
+// indentJSON writes JSON with a line for each member. It stops at most bytes, because deep nesting can
+// make the result many times as large as the source. json.Indent has no such limit. The source must be
+// valid.
+func indentJSON(source []byte, most int) (text string, cut bool) {
+	var out strings.Builder
+	depth, quoted := 0, false
+	line := func() {
+		out.WriteByte('\n')
+		out.WriteString(strings.Repeat("  ", min(depth, most)))
+	}
+	for i := 0; i < len(source); i++ {
+		if out.Len() >= most {
+			return out.String()[:most], true
+		}
+		c := source[i]
+		if quoted {
+			out.WriteByte(c)
+			switch {
+			case c == '\\' && i+1 < len(source):
+				i++
+				out.WriteByte(source[i])
+			case c == '"':
+				quoted = false
+			}
+			continue
+		}
+		switch c {
+		case ' ', '\t', '\r', '\n':
+		case '{', '[':
+			out.WriteByte(c)
+			if next := bytes.TrimLeft(source[i+1:min(len(source), i+64)], " \t\r\n"); len(next) > 0 && (next[0] == '}' || next[0] == ']') {
+				continue // nothing is inside
+			}
+			depth++
+			line()
+		case '}', ']':
+			if last := out.String()[out.Len()-1]; last != '{' && last != '[' {
+				depth--
+				line()
+			}
+			out.WriteByte(c)
+		case ',':
+			out.WriteByte(c)
+			line()
+		case ':':
+			out.WriteString(": ")
+		default:
+			quoted = c == '"'
+			out.WriteByte(c)
+		}
+	}
+	return out.String(), false
+}
+
+// isJSON reports whether the bytes are an object or an array. A single number or string is easier to
+// read as text.
+func isJSON(b []byte) bool {
+	start := bytes.TrimLeft(b, " \t\r\n")
+	return len(start) > 0 && (start[0] == '{' || start[0] == '[') && json.Valid(b)
+}
+
+// number returns what short binary contents are as a number, as Kafka's serializers for integers and
+// longs write it, or "".
+func number(b []byte, size int) string {
+	switch {
+	case size != len(b) || isText(b):
+		return ""
+	case size == 4:
+		return formatCount(int32(binary.BigEndian.Uint32(b)))
+	case size == 8:
+		return formatCount(int64(binary.BigEndian.Uint64(b)))
+	}
+	return ""
+}
+
+// parseHex reads bytes that are written like 0a ff or 0x0aff.
+func parseHex(text string) ([]byte, error) {
+	text = strings.TrimPrefix(strings.ToLower(strings.TrimSpace(text)), "0x")
+	return hex.DecodeString(strings.NewReplacer(" ", "", ":", "").Replace(text))
+}

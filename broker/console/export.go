@@ -1,0 +1,122 @@
+package console
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/broker/console/search"
+	"github.com/gracchus-mq/gracchus/internal/recordjson"
+	"github.com/gracchus-mq/gracchus/internal/schemas"
+)
+
+// export sends all messages that a search finds as JSON Lines, in the format of "gracchus consume".
+func (c *Console) export(w http.ResponseWriter, r *request) error {
+	release, err := c.downloads.acquire(r.Context())
+	if err != nil {
+		return err
+	}
+	defer release()
+	name := r.URL.Query().Get("topic")
+	topic, err := r.openTopic(name)
+	if err != nil {
+		return err
+	}
+	p, q, err := parseMessageQuery(r.URL.Query(), topic)
+	if err != nil {
+		return err
+	}
+	if r.URL.Query().Get("partition") == "" && !p.Guessed { // an export has no limit for partitions
+		q.Partitions = nil
+	}
+	topic.Decoder = func(content []byte) *schemas.Decoded { return c.cfg.Schemas.Decode(r.Context(), content) }
+	e := &exporter{response: w, topic: topic}
+	e.lines.Out = bufio.NewWriterSize(e, 32<<10)
+	err = topic.Each(r.Context(), *q, e.message, e.undecoded)
+	if err != nil && !e.begun {
+		return messageProblem(name, err)
+	}
+	e.end(err)
+	return nil
+}
+
+// exporter writes one export. What is missing in the file has a line with the field "error".
+type exporter struct {
+	response http.ResponseWriter
+	topic    *search.Topic
+	lines    recordjson.Writer // writes to the exporter
+	begun    bool              // the browser has got a part of the file
+
+	skipped      int // messages that might have matched if they were decoded
+	firstSkipped error
+}
+
+// Write sends the headers as late as possible, so that an early failure gets a page of its own.
+func (e *exporter) Write(b []byte) (int, error) {
+	if !e.begun {
+		e.begun = true
+		e.response.Header().Set("Content-Type", "application/x-ndjson")
+		// Names of topics have only letters, digits, dots, dashes and underscores.
+		e.response.Header().Set("Content-Disposition", fmt.Sprintf(`attachment; filename="%s.jsonl"`, e.topic.Name))
+		// Only fails if the server has no time limits.
+		_ = http.NewResponseController(e.response).SetWriteDeadline(time.Now().Add(downloadLimit))
+	}
+	return e.response.Write(b)
+}
+
+func (e *exporter) message(m search.Message) error {
+	if m.Unreadable != nil {
+		return e.problem("the batch at offset %d of partition %d cannot be read: %v", m.Offset, m.Partition, m.Unreadable)
+	}
+	if m.MoreHeaders > 0 {
+		return e.problem("the message at offset %d of partition %d has too many headers; read it with gracchus consume", m.Offset, m.Partition)
+	}
+	r := recordjson.Record{
+		Record:     &kgo.Record{Topic: e.topic.Name, Partition: m.Partition, Offset: m.Offset, Timestamp: time.UnixMilli(m.Time), Key: m.Key.Bytes, Value: m.Value.Bytes},
+		DecodedKey: e.topic.Decoder(m.Key.Bytes), DecodedValue: e.topic.Decoder(m.Value.Bytes),
+	}
+	if m.Transaction != search.Committed {
+		r.Transaction = string(m.Transaction)
+	}
+	for _, h := range m.Headers {
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(h.Name.Bytes), Value: h.Value.Bytes})
+	}
+	e.lines.Write(r)
+	return e.lines.Out.WriteByte('\n')
+}
+
+func (e *exporter) undecoded(partition int32, offset int64, err error) {
+	if e.skipped++; e.skipped == 1 {
+		e.firstSkipped = fmt.Errorf("at offset %d of partition %d: %w", offset, partition, err)
+	}
+}
+
+func (e *exporter) problem(format string, args ...any) error {
+	e.lines.Error(fmt.Sprintf(format, args...))
+	return e.lines.Out.WriteByte('\n')
+}
+
+// end finishes the file. After a failure it breaks the connection, so that no browser takes a part for the whole.
+// Writes only fail if the browser has gone.
+func (e *exporter) end(err error) {
+	if e.skipped > 0 {
+		_ = e.problem("messages that were only searched as bytes: %d; the first is %v", e.skipped, e.firstSkipped)
+	}
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		_ = e.problem("the export is incomplete: it took more than %v; use gracchus consume", downloadLimit)
+	case err != nil:
+		_ = e.problem("the export is incomplete: %s", explain(err))
+	}
+	_ = e.lines.Out.Flush()
+	_, _ = e.Write(nil) // an empty file has headers too
+	if err != nil {
+		_ = http.NewResponseController(e.response).Flush()
+		panic(http.ErrAbortHandler)
+	}
+}

@@ -1,0 +1,59 @@
+package console
+
+import (
+	"errors"
+	"net/http"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+)
+
+// groupsPage is what groups_page.templ shows.
+type groupsPage struct {
+	List   *list
+	Groups []groupRow
+	Total  int
+	Notes  []string
+}
+
+type groupRow struct {
+	groupSummary
+	Members int
+}
+
+// groupOrders are the columns by which the list of groups can be sorted.
+var groupOrders = map[string]order[groupSummary]{
+	"name":  {compare: func(a, b groupSummary) int { return strings.Compare(a.Name, b.Name) }},
+	"state": {compare: func(a, b groupSummary) int { return strings.Compare(a.State, b.State) }},
+	"lag":   bySize(func(g groupSummary) int64 { return g.Lag }),
+}
+
+func (c *Console) showGroups(w http.ResponseWriter, r *request) error {
+	all, err := r.groups()
+	if err != nil {
+		return err
+	}
+	rows, l := choose("/groups", r.URL.Query(), all.Groups, func(g groupSummary) string { return g.Name }, groupOrders, "lag")
+	l.SearchLabel = "Name contains"
+	p := groupsPage{List: l, Total: len(all.Groups), Notes: all.Notes}
+	names := make([]string, len(rows))
+	for i, g := range rows {
+		names[i] = g.Name
+		p.Groups = append(p.Groups, groupRow{groupSummary: g, Members: unknown})
+	}
+	described := facts.DescribeGroups(r.Context(), r.client, names...)
+	var failure error
+	for i, name := range names {
+		if g := described[name]; g.Err == nil {
+			p.Groups[i].Members = len(g.Members)
+		} else if !errors.Is(g.Err, kerr.GroupIDNotFound) {
+			failure = g.Err
+		}
+	}
+	if failure != nil {
+		p.Notes = append(p.Notes[:len(p.Notes):len(p.Notes)], "The members of some groups are missing: "+explain(failure)+".")
+	}
+	return c.show(w, r, page{title: "Groups", content: p.html()})
+}

@@ -1,0 +1,158 @@
+package console
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/console/history"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/report"
+)
+
+// histories has the histories of some brokers.
+type histories struct {
+	span    history.Span
+	reports []facts.Reported[report.History] // by broker
+}
+
+func (r *request) histories(brokers []int32, kind report.Kind, span history.Span, name string) histories {
+	ctx, cancel := context.WithTimeout(r.Context(), responseTimeout)
+	defer cancel()
+	h := histories{span, facts.Reports[report.History](ctx, r.client, brokers, report.Query{Kind: kind, Span: int(span), Name: name})}
+	for i := range h.reports {
+		if one := &h.reports[i]; one.Report.Off {
+			one.Err = facts.ErrNoHistory
+		}
+	}
+	return h
+}
+
+// series returns the series that the brokers have reported.
+func (h histories) series() (all []*report.Series) {
+	for _, one := range h.reports {
+		if one.Err == nil && one.Report.Series != nil {
+			all = append(all, one.Report.Series)
+		}
+	}
+	return all
+}
+
+// notes says which brokers the sums leave out, in all or in the beginning.
+func (h histories) notes() (notes []string) {
+	var causes []string
+	missing := map[string][]int32{}
+	longest := 0
+	for _, s := range h.series() {
+		longest = max(longest, len(s.TimesMS))
+	}
+	var late []int32
+	for _, one := range h.reports {
+		if one.Err != nil {
+			cause := explain(one.Err)
+			if missing[cause] == nil {
+				causes = append(causes, cause)
+			}
+			missing[cause] = append(missing[cause], one.Broker)
+		} else if s := one.Report.Series; s != nil && len(s.TimesMS)+2 < longest {
+			late = append(late, one.Broker)
+		}
+	}
+	for _, cause := range causes {
+		notes = append(notes, "The history of "+diagnose.BrokerNames(missing[cause])+" is missing: "+cause+".")
+	}
+	if len(late) > 0 {
+		notes = append(notes, "The history of "+diagnose.BrokerNames(late)+" is shorter than the plots: a broker forgets it when it stops.")
+	}
+	return notes
+}
+
+func brokerIDs(meta *kmsg.MetadataResponse) (ids []int32) {
+	for _, b := range meta.Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// liveBrokers returns the ids of the brokers that are alive, sorted.
+func (r *request) liveBrokers(ctx context.Context) ([]int32, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // none
+	meta, err := req.RequestWith(ctx, r.client.SeedBrokers()[0])
+	if err != nil {
+		return nil, err
+	}
+	return brokerIDs(meta), nil
+}
+
+// topicPlots returns the plots for the page of a topic. It asks all brokers, because any of them may have led a
+// partition.
+func (r *request) topicPlots(topic string) *plots {
+	p, span := newPlots(r.Request)
+	brokers, err := r.liveBrokers(r.Context())
+	if err != nil {
+		return &plots{Notes: []string{"The history is missing: " + explain(err) + "."}}
+	}
+	h := r.histories(brokers, report.Topic, span, topic)
+	p.Notes = h.notes()
+	if all := h.series(); len(all) > 0 {
+		samples := history.Merge(span, history.OfTopic, all...)
+		p.Plots = append(p.Plots, newPlot("traffic", "Traffic", "What clients send to the topic and fetch from it, on all brokers together.", perSecond, span, samples, []string{"In", "Out"}, 0, 1))
+	}
+	return p
+}
+
+// ofCoordinator returns the series of a group or a queue. Without one, it returns notes that say why. first says
+// when the plots of a new one appear.
+func (r *request) ofCoordinator(coordinator int32, kind report.Kind, span history.Span, name string, first string) (*report.Series, []string) {
+	h := r.histories([]int32{coordinator}, kind, span, name)
+	switch one := h.reports[0]; {
+	case one.Err != nil:
+		return nil, h.notes()
+	case one.Report.Hidden:
+		return nil, []string{"The history is hidden: " + facts.ErrHiddenTopic.Error() + "."}
+	case one.Report.Series == nil:
+		return nil, []string{first}
+	default:
+		return one.Report.Series, nil
+	}
+}
+
+// groupPlots returns the plots for the page of a group.
+func (r *request) groupPlots(group string, coordinator int32) *plots {
+	const reading = 30 * time.Second // from one reading of the lag to the next
+	p, span := newPlots(r.Request)
+	var s *report.Series
+	s, p.Notes = r.ofCoordinator(coordinator, report.Group, span, group,
+		fmt.Sprintf("The lag over time appears here %v after the group has committed its first offset, or has got another coordinator.", reading))
+	if s != nil {
+		samples := history.Merge(span, history.OfGroup, s)
+		p.Plots = append(p.Plots, newPlot("lag-over-time", "Lag over time", "The number of records that the group has still to read, in all partitions.", amount, span, samples, []string{"Lag"}, 0))
+	}
+	return p
+}
+
+// queuePlots returns the plots for the page of a queue, or nil.
+func (r *request) queuePlots(q diagnose.Queue) *plots {
+	if q.Settings == nil { // the same right shows the settings and the states of the records
+		return nil
+	}
+	p, span := newPlots(r.Request)
+	var s *report.Series
+	s, p.Notes = r.ofCoordinator(q.Coordinator, report.Queue, span, q.Name,
+		fmt.Sprintf("The plots appear here %v after the queue was created, or has got another coordinator.", history.Interval))
+	if s != nil {
+		samples := history.Merge(span, history.OfQueue, s)
+		p.Plots = append(p.Plots,
+			newPlot("queued", "Queued records", "The records that the queue is not done with.", amount, span, samples,
+				[]string{"Ready", "Unacknowledged", "Waiting"}, history.Ready, history.Unacknowledged, history.Waiting),
+			newPlot("rates", "Records per second", "Dead records were rejected, or have reached the limit of deliveries.", amount, span, samples,
+				[]string{"Accepted", "Redelivered", "Dead"}, history.Accepted, history.Redelivered, history.Dead))
+	}
+	return p
+}

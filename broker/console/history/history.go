@@ -1,0 +1,235 @@
+// Package history remembers for a day how much a broker does, for the plots of the console.
+//
+// A sample every ten seconds reads counters that exist anyway. Older samples are summed up, so that a
+// series has a fixed size: 120 points each for the last 20 minutes, 2 hours and 24 hours, with 2 bytes per
+// point. Topics without traffic have no series. 10,000 busy topics take about 15 MB.
+package history
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/share/status"
+)
+
+// Interval is the time between two samples.
+const Interval = 10 * time.Second
+
+// points is the number of points of a span.
+const points = 120
+
+// Span is a period of time before now.
+type Span int
+
+// The spans. Later ones are longer and have longer steps.
+const (
+	Minutes Span = iota // 20 minutes in steps of 10 seconds
+	Hours               // 2 hours in steps of a minute
+	Day                 // 24 hours in steps of 12 minutes
+	spans
+)
+
+// steps has the number of samples in a step.
+var steps = [spans]int{1, 6, 72}
+
+// Length returns the length of a span.
+func (s Span) Length() time.Duration { return time.Duration(points*steps[s]) * Interval }
+
+// Source has the functions that read a broker's counters. They are called one at a time.
+type Source struct {
+	// Topics calls yield with the bytes that clients have sent to each topic and fetched from it, since
+	// any moment in the past. It returns the number of records that they have sent to all topics.
+	Topics func(yield func(topic string, in, out int64)) (records int64)
+	// Groups calls yield with the lag of each group that this broker coordinates, negative if unknown. It
+	// ends with ctx.
+	Groups func(ctx context.Context, yield func(group string, lag int64))
+	// Queues returns the sums of each share group that this broker coordinates, nil if they are unknown. It
+	// ends with ctx. It is optional.
+	Queues func(ctx context.Context) map[string]*status.Partition
+	// Latency returns the median and the 99% quantile of the time that produce requests took since the
+	// previous call, and the 99% quantile of the work for a fetch. They are negative if there was no such
+	// request.
+	Latency func() (produceP50, produceP99, fetchP99 time.Duration)
+}
+
+// The quantities of the broker as a whole.
+const (
+	BytesIn = iota
+	BytesOut
+	Records
+	ProduceP50 // the time of half of the produce requests, in seconds
+	ProduceP99 // and of 99% of them
+	FetchP99   // the work for 99% of the fetch requests, in seconds
+	quantities
+)
+
+// groupsEvery is the number of samples from one reading of the lag to the next. It costs more than the
+// other readings.
+const groupsEvery = 3
+
+// History has the samples. It is safe for concurrent use.
+type History struct {
+	source Source
+	stop   func()
+
+	mu     sync.Mutex
+	taken  int // number of samples
+	last   time.Time
+	times  [spans][points]int64 // ms since 1970
+	broker *series
+	sent   int64 // the latest number of records from Source.Topics
+	topics map[string]*topic
+	groups map[string]*group
+	queues map[string]*queue
+}
+
+type topic struct {
+	in, out int64 // the counters at the last sample
+	seen    int   // the last sample that had the topic
+	*series       // nil if there was no traffic for a day
+}
+
+type group struct {
+	lag  int64
+	seen int
+	*series
+}
+
+// New returns a history without samples.
+func New(source Source) *History {
+	return &History{source: source, broker: newSeries(unknownPoint, mean, mean, mean, highest, highest, highest), topics: map[string]*topic{}, groups: map[string]*group{}, queues: map[string]*queue{}}
+}
+
+// Start begins to take samples.
+func (h *History) Start() {
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan struct{})
+	h.stop = func() {
+		cancel()
+		<-ended
+	}
+	go func() {
+		defer close(ended)
+		h.run(ctx)
+	}()
+}
+
+// Stop returns when no sample is taken any more. The samples stay readable.
+func (h *History) Stop() { h.stop() }
+
+func (h *History) run(ctx context.Context) {
+	ticker := time.NewTicker(Interval)
+	defer ticker.Stop()
+	h.Sample(ctx, time.Now())
+	for {
+		select {
+		case now := <-ticker.C:
+			h.Sample(ctx, now)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Sample takes one sample. The first one only reads the counters.
+func (h *History) Sample(ctx context.Context, now time.Time) {
+	var lags map[string]int64
+	if h.groupsDue() {
+		lags = map[string]int64{}
+		h.source.Groups(ctx, func(name string, lag int64) { lags[name] = lag })
+	}
+	var queues map[string]*status.Partition
+	if h.source.Queues != nil {
+		queues = h.source.Queues(ctx)
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	elapsed := now.Sub(h.last).Seconds()
+	first := h.last.IsZero()
+	if !first && elapsed <= 0 {
+		return // the clock was set back
+	}
+	h.last = now
+	in, out, records := h.sampleTopics(elapsed, first)
+	produceP50, produceP99, fetchP99 := h.source.Latency()
+	if !first {
+		h.broker.add(h.taken, in, out, float64(max(records-h.sent, 0))/elapsed, produceP50.Seconds(), produceP99.Seconds(), fetchP99.Seconds())
+	}
+	h.sent = records
+	h.sampleGroups(lags, first)
+	h.sampleQueues(queues, elapsed, first)
+	if first {
+		return
+	}
+	for s, step := range steps {
+		h.times[s][h.taken/step%points] = now.UnixMilli()
+	}
+	h.taken++
+}
+
+func (h *History) groupsDue() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.taken%groupsEvery == 0
+}
+
+// sampleTopics returns the traffic of all topics in bytes per second, and the number of records since any
+// moment in the past.
+func (h *History) sampleTopics(elapsed float64, first bool) (allIn, allOut float64, records int64) {
+	records = h.source.Topics(func(name string, in, out int64) {
+		t := h.topics[name]
+		if t == nil {
+			t = &topic{}
+			if first {
+				t.in, t.out = in, out // they have counted for an unknown time
+			}
+			h.topics[name] = t
+		}
+		if in < t.in || out < t.out { // the topic was deleted and created again
+			t.in, t.out = 0, 0
+		}
+		newIn, newOut := float64(in-t.in)/elapsed, float64(out-t.out)/elapsed
+		t.in, t.out, t.seen = in, out, h.taken
+		if first {
+			return
+		}
+		allIn, allOut = allIn+newIn, allOut+newOut
+		if t.series == nil && newIn+newOut > 0 {
+			t.series = newSeries(0, mean, mean)
+		}
+		if t.series != nil {
+			t.series.add(h.taken, newIn, newOut)
+		}
+	})
+	for name, t := range h.topics {
+		switch {
+		case t.seen != h.taken && (t.series == nil || t.series.idle()):
+			delete(h.topics, name) // it is not here any more
+		case t.seen != h.taken:
+			t.series.add(h.taken, 0, 0)
+		case t.series != nil && h.taken%steps[Day] == 0 && t.series.idle():
+			t.series = nil
+		}
+	}
+	return allIn, allOut, records
+}
+
+// sampleGroups adds the lag of all groups. lags is nil if it was not read this time.
+func (h *History) sampleGroups(lags map[string]int64, first bool) {
+	for name, lag := range lags {
+		g := h.groups[name]
+		if g == nil {
+			g = &group{series: newSeries(unknownPoint, highest)}
+			h.groups[name] = g
+		}
+		g.lag, g.seen = lag, h.taken
+	}
+	for name, g := range h.groups {
+		if lags != nil && g.seen != h.taken {
+			delete(h.groups, name) // it has gone, or another broker coordinates it
+		} else if !first {
+			g.series.add(h.taken, float64(g.lag))
+		}
+	}
+}

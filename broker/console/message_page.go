@@ -1,0 +1,233 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/console/search"
+)
+
+const (
+	partBytes     = 64 << 10 // of a value on one page
+	maxJSON       = 4 << 20  // longer values are not indented
+	maxIndented   = 512 << 10
+	maxHeaders    = 200
+	headerBytes   = 2 << 10
+	keyBytes      = 4 << 10
+	downloadLimit = 10 * time.Minute
+)
+
+// messagePage is what message_page.templ shows.
+type messagePage struct {
+	search.Message
+	Topic    string
+	Asked    int64 // the offset in the address; the message is the next one if there is none at it
+	Key      contents
+	KeyJSON  contents // of a key that is decoded
+	KeyValue string   // the key as a number, if it seems to be one
+	Value    contents
+	Number   string // the value as a number, if it seems to be one
+	Headers  []headerRow
+	Views    []view
+	NoJSON   bool // the user wanted JSON, and the value is none, or too long to indent
+	From, To int  // the bytes of the value that the page shows
+	// Addresses, empty if there is nothing to see.
+	Before, After      string // other parts of the value
+	Earlier, Later     string // other messages
+	LoadKey, LoadValue string
+}
+
+type headerRow struct {
+	Name, Value contents
+	Load        string // the address of the whole value
+}
+
+// view is one of the forms in which the value can be shown.
+type view struct {
+	Title, Address string
+	Current        bool
+}
+
+// position is the place of a message in the address of a page.
+type position struct {
+	topic     string
+	partition int32
+	offset    int64
+}
+
+func parsePosition(values url.Values) (position, error) {
+	partition, err1 := strconv.ParseInt(values.Get("partition"), 10, 32)
+	offset, err2 := strconv.ParseInt(values.Get("offset"), 10, 64)
+	if errors.Join(err1, err2) != nil || partition < 0 || offset < 0 {
+		return position{}, errInput("A message has a partition and an offset, which are whole numbers from 0 on. The address has the partition %s and the offset %s.", quote(values.Get("partition")), quote(values.Get("offset")))
+	}
+	return position{values.Get("topic"), int32(partition), offset}, nil
+}
+
+func (c *Console) showMessage(w http.ResponseWriter, r *request) error {
+	values := r.URL.Query()
+	from, _ := strconv.Atoi(values.Get("from"))
+	from = min(max(from, 0), math.MaxInt32)
+	wanted := form(values.Get("as"))
+	cut := search.Cut{Key: search.Range{Length: keyBytes, Decoded: keyBytes}, Value: search.Range{From: from, Length: partBytes, Decoded: math.MaxInt32}, Headers: maxHeaders, HeaderBytes: headerBytes}
+	if from == 0 && wanted != asHex && wanted != asText {
+		cut.Value.Length = maxJSON
+	}
+	at, m, err := c.readMessage(r, cut)
+	if err != nil {
+		return err
+	}
+	p := messagePage{Message: m, Topic: at.topic, Asked: at.offset, From: from}
+	p.Key = asForm(m.Key, 0, "")
+	if d := m.Key.Decoded; d != nil && d.JSON != nil {
+		p.KeyJSON = summary(m.Key)
+	}
+	p.KeyValue, p.Number = number(m.Key.Bytes, m.Key.Size), number(m.Value.Bytes, m.Value.Size)
+	p.showValue(m.Value, wanted)
+	here := func(path string, changes ...string) string { return address(path, values, changes...) }
+	for i, h := range m.Headers {
+		row := headerRow{Name: asForm(h.Name, 0, ""), Value: asForm(h.Value, 0, "")}
+		if h.Value.Cut() {
+			row.Load = here("/download", "part", "header", "header", strconv.Itoa(i), "as", "", "from", "")
+		}
+		p.Headers = append(p.Headers, row)
+	}
+	for _, v := range []struct {
+		title string
+		form  form
+	}{{"Text", asText}, {"JSON", asJSON}, {"Hex", asHex}} {
+		p.Views = append(p.Views, view{Title: v.title, Address: here("/message", "as", string(v.form), "from", ""), Current: p.Value.Form == v.form})
+	}
+	if from > 0 {
+		p.Before = here("/message", "as", string(p.Value.Form), "from", strconv.Itoa(max(from-partBytes, 0)))
+	}
+	if p.To < m.Value.Size && p.Value.Form != asJSON {
+		p.After = here("/message", "as", string(p.Value.Form), "from", strconv.Itoa(p.To))
+	}
+	if m.Value.Size > 0 {
+		p.LoadValue = here("/download", "part", "value", "as", "", "from", "")
+	}
+	if m.Key.Cut() {
+		p.LoadKey = here("/download", "part", "key", "as", "", "from", "")
+	}
+	list := url.Values{"topic": {at.topic}, "partition": {strconv.Itoa(int(m.Partition))}}
+	p.Earlier = address("/messages", list, "at", strconv.FormatInt(m.Offset, 10), "back", "1")
+	p.Later = address("/messages", list, "at", strconv.FormatInt(m.Offset+1, 10))
+	return c.show(w, r, page{title: fmt.Sprintf("Message %s of partition %d", formatCount(m.Offset), m.Partition), content: p.html()})
+}
+
+// readMessage returns the message at the position in the address, or the next one after it.
+func (c *Console) readMessage(r *request, cut search.Cut) (position, search.Message, error) {
+	at, err := parsePosition(r.URL.Query())
+	if err != nil {
+		return at, search.Message{}, err
+	}
+	release, err := c.reading.acquire(r.Context())
+	if err != nil {
+		return at, search.Message{}, err
+	}
+	defer release()
+	topic, err := r.openTopic(at.topic)
+	if err != nil {
+		return at, search.Message{}, err
+	}
+	defer c.decodeFor(r.Context(), topic)()
+	m, err := topic.Message(r.Context(), at.partition, at.offset, cut)
+	if err != nil {
+		return at, m, messageProblem(at.topic, err)
+	}
+	return at, m, nil
+}
+
+// showValue sets the part of the value that the page shows.
+func (p *messagePage) showValue(c search.Content, wanted form) {
+	if wanted == asJSON || wanted == "" && p.From == 0 {
+		if d := c.Decoded; d != nil && d.JSON != nil {
+			p.To = c.Size
+			p.Value = contents{Form: asJSON, Size: int64(c.Size)}
+			p.Value.Text, p.Value.Cut = indentJSON(d.JSON, maxIndented)
+			return
+		}
+		if !c.Cut() && isJSON(c.Bytes) {
+			p.To = c.Size
+			p.Value = contents{Form: asJSON, Size: int64(c.Size)}
+			p.Value.Text, p.Value.Cut = indentJSON(c.Bytes, maxIndented)
+			return
+		}
+		p.NoJSON = wanted == asJSON && c.Decoded == nil
+	}
+	c.Bytes = c.Bytes[:min(len(c.Bytes), partBytes)]
+	p.To = min(p.From, max(c.Size, 0)) + len(c.Bytes)
+	p.Value = asForm(c, p.From, wanted)
+}
+
+// asForm shows contents as text or in hexadecimal. If the user has not chosen, it depends on what is in
+// them. from is the position of the first byte.
+func asForm(c search.Content, from int, wanted form) contents {
+	b := wholeRunes(c.Bytes)
+	if wanted == asText || wanted != asHex && isText(b) {
+		return contents{Text: string(b), Form: asText, Size: int64(c.Size), Cut: c.Cut()}
+	}
+	return contents{Text: hexDump(c.Bytes, from), Form: asHex, Size: int64(c.Size), Cut: c.Cut()}
+}
+
+// download sends a key, a value or a header as a file. Browsers save it and do not open it.
+func (c *Console) download(w http.ResponseWriter, r *request) error {
+	values := r.URL.Query()
+	all := search.Range{Length: math.MaxInt32}
+	var cut search.Cut
+	switch part := values.Get("part"); part {
+	case "key":
+		cut.Key = all
+	case "value":
+		cut.Value = all
+	case "header":
+		n, err := strconv.Atoi(values.Get("header"))
+		if err != nil || n < 0 {
+			return errInput("%s is not the number of a header.", quote(values.Get("header")))
+		}
+		cut.FirstHeader, cut.Headers, cut.HeaderBytes = n, 1, all.Length
+	default:
+		return errInput("A message has no part %s, only a key, a value and headers.", quote(part))
+	}
+	// A slow browser keeps the content in memory until it has all of it.
+	release, err := c.downloads.acquire(r.Context())
+	if err != nil {
+		return err
+	}
+	defer release()
+	at, m, err := c.readMessage(r, cut)
+	if err != nil {
+		return err
+	}
+	found := m.Key
+	switch {
+	case values.Get("part") == "value":
+		found = m.Value
+	case values.Get("part") == "header" && len(m.Headers) > 0:
+		found = m.Headers[0].Value
+	case values.Get("part") == "header":
+		return problem{status: http.StatusNotFound, title: "There is no such header", text: fmt.Sprintf("The message has %d headers.", m.MoreHeaders)}
+	}
+	if m.Offset != at.offset || m.Unreadable != nil || found.Null() {
+		return problem{status: http.StatusNotFound, title: "There is nothing to download", text: "The message, or this part of it, does not exist."}
+	}
+	ending := "bin"
+	if isText(found.Bytes) {
+		ending = "txt"
+	}
+	h := w.Header()
+	h.Set("Content-Type", "application/octet-stream")
+	h.Set("Content-Length", strconv.Itoa(len(found.Bytes)))
+	// Names of topics have only letters, digits, dots, dashes and underscores.
+	h.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="%s-%d-%d-%s.%s"`, at.topic, at.partition, at.offset, values.Get("part"), ending))
+	// Only fails if the server has no time limits.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(downloadLimit))
+	_, _ = w.Write(found.Bytes) // only fails if the browser has gone
+	return nil
+}

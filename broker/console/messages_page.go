@@ -1,0 +1,298 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/broker/console/search"
+)
+
+const (
+	messagesPerPage = 50
+	searchTime      = 2 * time.Second  // for a search; then the user sees how far it came
+	readingLimit    = 30 * time.Second // for pages with messages: some are very large
+	// maxMerged is how many partitions a page can show together.
+	maxMerged = 500
+)
+
+// messagesPage is what messages_page.templ shows.
+type messagesPage struct {
+	Topic      string
+	Partitions int
+	Query      messageQuery
+	Rows       []messageRow
+	// Guessed says that only SearchedPartition is searched, because the default partitioner puts the key
+	// there.
+	Guessed           bool
+	SearchedPartition int32
+	Searches          bool // for a key, a text or a header
+	Back              bool // the newest message is first
+	// Where the search is: SeenPartition is negative if it has seen nothing.
+	SeenPartition int32
+	SeenOffset    int64
+	Left          int64 // offsets that it has not seen
+	Done, Total   int64 // offsets, since the search began
+	// Addresses, empty if there is nothing to see.
+	GoOn, Other, Everywhere string
+	Oldest, Newest          string
+	Export                  string
+	Notes                   []string // about messages that are not decoded
+}
+
+type messageRow struct {
+	search.Message
+	Key, Value contents
+	Address    string
+}
+
+// messageQuery has the fields of the form.
+type messageQuery struct {
+	Partition string // "" for all
+	Offset    string
+	Time      string
+	Key       string
+	Hex       bool // the key is written in hexadecimal
+	Text      string
+	Header    string
+}
+
+// nothing says why the page shows no messages.
+func (p *messagesPage) nothing() string {
+	switch {
+	case p.Left != 0:
+		return "Nothing found yet."
+	case p.Searches:
+		return "No message matches."
+	case p.Back:
+		return "There are no messages before this place."
+	}
+	return "There are no messages from here on."
+}
+
+// end says why nothing follows this page.
+func (p *messagesPage) end() string {
+	switch {
+	case p.Searches:
+		return "Everything was searched."
+	case p.Back:
+		return "This is the beginning."
+	}
+	return "This is the end."
+}
+
+// seen says how far the search has come.
+func (p *messagesPage) seen() string {
+	if p.SeenPartition < 0 {
+		return ""
+	}
+	direction := "up to"
+	if p.Back {
+		direction = "back to"
+	}
+	return fmt.Sprintf("Searched %s offset %s of partition %d. ", direction, formatCount(p.SeenOffset), p.SeenPartition)
+}
+
+// errInput is a field of a form that makes no sense.
+func errInput(format string, values ...any) error {
+	return problem{status: http.StatusBadRequest, title: "The search is not clear", text: fmt.Sprintf(format, values...)}
+}
+
+func (c *Console) showMessages(w http.ResponseWriter, r *request) error {
+	release, err := c.reading.acquire(r.Context())
+	if err != nil {
+		return err
+	}
+	defer release()
+	name := r.URL.Query().Get("topic")
+	topic, err := r.openTopic(name)
+	if err != nil {
+		return err
+	}
+	p, q, err := parseMessageQuery(r.URL.Query(), topic)
+	if err != nil {
+		return err
+	}
+	defer c.decodeFor(r.Context(), topic)()
+	found, err := topic.Search(r.Context(), *q)
+	if err != nil {
+		return messageProblem(name, err)
+	}
+	p.fill(r.URL.Query(), q, found)
+	return c.show(w, r, page{title: "Messages of " + name, scripts: []string{"messages.js"}, content: p.html()})
+}
+
+// openTopic returns a topic for reading its messages.
+func (r *request) openTopic(name string) (*search.Topic, error) {
+	topic, err := search.Open(r.Context(), r.client, name)
+	if err != nil {
+		return nil, messageProblem(name, err)
+	}
+	return topic, nil
+}
+
+func messageProblem(topic string, err error) error {
+	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.UnknownTopicID):
+		return problem{status: http.StatusNotFound, title: "There is no such topic", text: "The topic " + quote(topic) + " does not exist, or this user may not see it."}
+	case errors.Is(err, search.ErrPartition), errors.Is(err, search.ErrNoMessage):
+		return problem{status: http.StatusNotFound, title: "There is no such message", text: sentence(err.Error())}
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return problem{status: http.StatusForbidden, title: "You may not read this topic", text: "Messages can be seen with the READ right on the topic " + quote(topic) + "."}
+	case errors.Is(err, kerr.LeaderNotAvailable):
+		return problem{status: http.StatusServiceUnavailable, title: "A partition has no leader", text: "Messages of the other partitions can be seen one partition at a time. The page Problems says why the leader is missing."}
+	}
+	return err
+}
+
+// parseMessageQuery reads the parameters of the address: the fields of the form, and those of the links
+// to other pages of messages.
+func parseMessageQuery(values url.Values, topic *search.Topic) (*messagesPage, *search.Query, error) {
+	f := messageQuery{
+		Partition: strings.TrimSpace(values.Get("partition")), Offset: strings.TrimSpace(values.Get("offset")), Time: strings.TrimSpace(values.Get("time")),
+		Key: values.Get("key"), Hex: values.Get("form") == string(asHex), Text: values.Get("text"), Header: values.Get("header"),
+	}
+	p := &messagesPage{Topic: topic.Name, Partitions: topic.Partitions(), Query: f}
+	q := &search.Query{Limit: messagesPerPage, Time: searchTime, Back: f.Offset == "" && f.Time == ""}
+	if f.Key != "" {
+		q.Key = []byte(f.Key)
+		if f.Hex {
+			key, err := parseHex(f.Key)
+			if err != nil {
+				return nil, nil, errInput("The key %s is not hexadecimal. Write it like 00 1f a0, or search for it as text.", quote(f.Key))
+			}
+			q.Key = key
+		}
+	}
+	if f.Text != "" {
+		q.Text = []byte(f.Text)
+	}
+	if f.Header != "" {
+		q.Header = []byte(f.Header)
+	}
+	p.Searches = q.Key != nil || q.Text != nil || q.Header != nil
+	switch {
+	case f.Partition != "":
+		n, err := strconv.ParseInt(f.Partition, 10, 32)
+		if err != nil || n < 0 || int(n) >= p.Partitions {
+			return nil, nil, errInput("The topic has no partition %s. Its partitions are 0 to %d.", quote(f.Partition), p.Partitions-1)
+		}
+		q.Partitions = []int32{int32(n)}
+	case q.Key != nil && values.Get("everywhere") == "":
+		q.Partitions = []int32{topic.Guess(q.Key)}
+		p.Guessed, p.SearchedPartition = p.Partitions > 1, q.Partitions[0]
+	case !p.Searches && p.Partitions > maxMerged:
+		q.Partitions = []int32{0}
+		p.Query.Partition = "0"
+	}
+	if err := parseStart(values, f, q); err != nil {
+		return nil, nil, err
+	}
+	return p, q, nil
+}
+
+// parseStart reads where to begin: at the positions in a link, or at the offset or time in the form.
+func parseStart(values url.Values, f messageQuery, q *search.Query) error {
+	if at := values.Get("at"); at != "" {
+		for position := range strings.SplitSeq(at, ",") {
+			n, err := strconv.ParseInt(position, 10, 64)
+			if err != nil {
+				return errInput("The address of this page is damaged: %s is not a position.", quote(position))
+			}
+			q.Start.Positions = append(q.Start.Positions, n)
+		}
+		q.Back = values.Get("back") != ""
+		return nil
+	}
+	switch {
+	case f.Offset != "" && f.Time != "":
+		return errInput("A search begins at an offset or at a time. Empty one of the two fields.")
+	case f.Offset != "":
+		n, err := strconv.ParseInt(strings.ReplaceAll(f.Offset, ",", ""), 10, 64)
+		if err != nil || n < 0 {
+			return errInput("%s is not an offset. Offsets are whole numbers from 0 on.", quote(f.Offset))
+		}
+		q.Start.Offset = &n
+	case f.Time != "":
+		t, err := parseTime(f.Time)
+		if err != nil {
+			return err
+		}
+		ms := t.UnixMilli()
+		q.Start.Time = &ms
+	}
+	return nil
+}
+
+// parseTime reads a time from a form or from a log: with or without a zone, or in ms since 1970.
+func parseTime(text string) (time.Time, error) {
+	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return time.UnixMilli(ms), nil
+	}
+	text = strings.Replace(text, " ", "T", 1)
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, errInput("%s is not a time. Write it like 2026-12-31 23:59:59, which is UTC, or in ms since 1970.", quote(text))
+}
+
+// fill adds what a search has found.
+func (p *messagesPage) fill(values url.Values, q *search.Query, found *search.Page) {
+	p.Back, p.SeenPartition, p.SeenOffset, p.Left = q.Back, found.Partition, found.Offset, found.Left
+	for _, m := range found.Messages {
+		row := messageRow{Message: m, Key: summary(m.Key), Value: summary(m.Value)}
+		row.Address = messageAddress(p.Topic, m.Partition, m.Offset)
+		p.Rows = append(p.Rows, row)
+	}
+	p.Notes = decodingNotes(found)
+	done, _ := strconv.ParseInt(values.Get("done"), 10, 64)
+	for i := range found.Next {
+		if step := found.Next[i] - found.Start[i]; step < 0 {
+			done -= step
+		} else {
+			done += step
+		}
+	}
+	p.Done, p.Total = max(done, 0), max(done, 0)+found.Left
+
+	direction := map[bool]string{true: "1", false: ""}
+	if found.Left > 0 {
+		p.GoOn = address("/messages", values, "at", positions(found.Next), "back", direction[q.Back], "done", strconv.FormatInt(p.Done, 10))
+	}
+	p.Other = address("/messages", values, "at", positions(found.Start), "back", direction[!q.Back], "done", "")
+	if p.Guessed {
+		p.Everywhere = address("/messages", values, "everywhere", "1", "at", "", "back", "", "done", "")
+	}
+	p.Export = address("/export", values, "at", "", "back", "", "done", "", "refresh", "", "partition", p.Query.Partition)
+	p.Newest = address("/messages", values, "offset", "", "time", "", "at", "", "back", "", "done", "")
+	p.Oldest = address("/messages", values, "offset", "0", "time", "", "at", "", "back", "", "done", "")
+}
+
+func positions(offsets []int64) string {
+	texts := make([]string, 0, len(offsets))
+	for _, n := range offsets {
+		texts = append(texts, strconv.FormatInt(n, 10))
+	}
+	return strings.Join(texts, ",")
+}
+
+// address returns an address with some parameters changed, given as names and values.
+func address(path string, values url.Values, changes ...string) string {
+	return (&list{Path: path, query: values}).address(changes...)
+}
+
+// formatTime writes the time of a message. It is in UTC, like the logs of most servers.
+func formatTime(ms int64) string {
+	if ms < 0 {
+		return "–"
+	}
+	return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05.000")
+}

@@ -1,0 +1,280 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+const (
+	readLimit = 4 * time.Second // for one reading of the cluster; less than pageLimit, so that the page can say what is missing
+	keepTime  = 2 * time.Second // for what was read
+)
+
+// overview is what the user can see of the whole cluster, in as little memory as possible.
+type overview struct {
+	ClusterID  string
+	Controller int32 // −1 if there is none
+	Brokers    []brokerSummary
+	Topics     []topicSummary // by name
+	Dirs       []logDir       // by broker and path
+	Notes      []string       // what is missing, and why
+	err        error          // nothing could be read
+}
+
+type brokerSummary struct {
+	ID       int32
+	Address  string
+	Rack     string
+	Leads    int   // number of partitions
+	Replicas int   // number of replicas
+	Behind   int   // number of replicas that are not in sync
+	Bytes    int64 // of all its logs; unknown if it did not respond
+	// Unreachable says that it is registered and does not respond. A killed broker stays registered, and in the
+	// ISR of its partitions, until its ZooKeeper session expires.
+	Unreachable bool
+}
+
+type topicSummary struct {
+	Name        string
+	Internal    bool
+	Partitions  int
+	Replicas    int // of the partition with the fewest
+	Behind      int // number of partitions with a replica that is not in sync
+	Offline     int // number of partitions without a leader
+	Unreachable int // number of partitions with a replica on a broker that does not respond
+	Bytes       int64
+}
+
+// logDir is a log directory of a broker. Sizes are unknown if it has failed.
+type logDir struct {
+	Broker   int32
+	Path     string
+	Replicas int
+	Bytes    int64 // of the logs in it
+	Total    int64 // of its file system
+	Free     int64
+	Error    string
+}
+
+// Used returns how much of the file system is used, by logs and by other things.
+func (d logDir) Used() int64 {
+	if d.Total < 0 || d.Free < 0 {
+		return unknown
+	}
+	return d.Total - d.Free
+}
+
+// Percent returns which part of the file system is used.
+func (d logDir) Percent() int64 { return 100 * d.Used() / max(d.Total, 1) }
+
+// Full reports whether little is left.
+func (d logDir) Full() bool { return d.Percent() >= 90 }
+
+// overview returns what is known of the whole cluster. It is at most some seconds old.
+func (r *request) overview() (*overview, error) {
+	o, err := r.session.overview.get(r.Context(), keepTime, func(ctx context.Context) *overview { return readOverview(ctx, r) })
+	if err == nil {
+		err = o.err
+	}
+	return o, err
+}
+
+// metadata has the brokers and all partitions that the user can see.
+type metadata struct {
+	*kmsg.MetadataResponse
+	err error
+}
+
+// metadata returns what the cluster said of its partitions in the last second. Several parts of a page
+// need it, and with ten thousand topics each reading takes a tenth of a second.
+func (r *request) metadata(ctx context.Context) (*kmsg.MetadataResponse, error) {
+	m, err := r.session.metadata.get(ctx, time.Second, func(ctx context.Context) *metadata {
+		// The client would keep a copy of all topics if it knew of this request. So it goes directly to the
+		// broker that serves the console.
+		resp, err := r.client.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
+		if err != nil {
+			return &metadata{err: err}
+		}
+		return &metadata{MetadataResponse: resp.(*kmsg.MetadataResponse)}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return m.MetadataResponse, m.err
+}
+
+func readOverview(ctx context.Context, r *request) *overview {
+	o := &overview{Controller: -1}
+	m, err := r.metadata(ctx)
+	if err != nil {
+		o.err = err
+		return o
+	}
+	dirs := make([]kgo.ResponseShard, len(m.Brokers))
+	var reads sync.WaitGroup
+	for i, b := range m.Brokers {
+		reads.Go(func() {
+			dirs[i].Meta.NodeID = b.NodeID
+			dirs[i].Resp, dirs[i].Err = r.client.Broker(int(b.NodeID)).Request(ctx, kmsg.NewPtrDescribeLogDirsRequest())
+		})
+	}
+	reads.Wait()
+	sizes := map[string]int64{}
+	o.addDirs(dirs, sizes)
+	unreachable := map[int32]bool{}
+	for _, shard := range dirs {
+		unreachable[shard.Meta.NodeID] = shard.Err != nil
+	}
+	o.addMetadata(m, sizes, unreachable)
+	return o
+}
+
+// addDirs adds the log directories of all brokers, and sums up the sizes of topics.
+func (o *overview) addDirs(shards []kgo.ResponseShard, sizes map[string]int64) {
+	for _, shard := range shards {
+		err := shard.Err
+		resp, _ := shard.Resp.(*kmsg.DescribeLogDirsResponse)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if err != nil {
+			if forbidden(err) {
+				o.Notes = append(o.Notes, "The sizes of logs and disks are hidden: this user has no DESCRIBE right on the cluster.")
+				return
+			}
+			o.Notes = append(o.Notes, "The sizes of logs on "+brokerName(shard.Meta.NodeID)+" are missing: "+explain(err)+".")
+			continue
+		}
+		for _, d := range resp.Dirs {
+			dir := logDir{Broker: shard.Meta.NodeID, Path: d.Dir, Total: d.TotalBytes, Free: d.UsableBytes}
+			if err := kerr.ErrorForCode(d.ErrorCode); err != nil {
+				dir.Error, dir.Bytes, dir.Total, dir.Free = explain(err), unknown, unknown, unknown
+			}
+			for _, t := range d.Topics {
+				for _, p := range t.Partitions {
+					sizes[t.Topic] += p.Size
+					dir.Bytes += p.Size
+				}
+				dir.Replicas += len(t.Partitions)
+			}
+			o.Dirs = append(o.Dirs, dir)
+		}
+	}
+	slices.SortFunc(o.Dirs, func(a, b logDir) int {
+		return cmp.Or(cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Path, b.Path))
+	})
+}
+
+func brokerName(id int32) string {
+	if id < 0 {
+		return "a broker"
+	}
+	return "broker " + strconv.Itoa(int(id))
+}
+
+// addMetadata adds the brokers and the topics.
+func (o *overview) addMetadata(m *kmsg.MetadataResponse, sizes map[string]int64, unreachable map[int32]bool) {
+	o.Controller = m.ControllerID
+	if m.ClusterID != nil {
+		o.ClusterID = *m.ClusterID
+	}
+	brokers := map[int32]*brokerSummary{}
+	at := func(id int32) *brokerSummary {
+		b := brokers[id]
+		if b == nil {
+			b = &brokerSummary{ID: id} // not alive
+			brokers[id] = b
+		}
+		return b
+	}
+	for _, b := range m.Brokers {
+		s := at(b.NodeID)
+		s.Address, s.Unreachable = hostPort(b.Host, b.Port), unreachable[b.NodeID]
+		if b.Rack != nil {
+			s.Rack = *b.Rack
+		}
+	}
+	o.Topics = make([]topicSummary, 0, len(m.Topics))
+	for _, t := range m.Topics {
+		if t.Topic == nil || len(t.Partitions) == 0 && t.ErrorCode != 0 {
+			continue // it is being deleted
+		}
+		s := topicSummary{Name: *t.Topic, Internal: t.IsInternal, Partitions: len(t.Partitions), Bytes: unknown}
+		if size, known := sizes[s.Name]; known {
+			s.Bytes = size
+		}
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				s.Offline++
+			} else {
+				at(p.Leader).Leads++
+			}
+			if s.Replicas == 0 || len(p.Replicas) < s.Replicas {
+				s.Replicas = len(p.Replicas)
+			}
+			if len(p.ISR) < len(p.Replicas) {
+				s.Behind++
+			}
+			if slices.ContainsFunc(p.Replicas, func(id int32) bool { return unreachable[id] }) {
+				s.Unreachable++
+			}
+			for _, id := range p.Replicas {
+				b := at(id)
+				b.Replicas++
+				if !slices.Contains(p.ISR, id) {
+					b.Behind++
+				}
+			}
+		}
+		o.Topics = append(o.Topics, s)
+	}
+	slices.SortFunc(o.Topics, func(a, b topicSummary) int { return cmp.Compare(a.Name, b.Name) })
+	for _, b := range brokers {
+		b.Bytes = unknown
+		for _, d := range o.Dirs {
+			if d.Broker == b.ID && d.Bytes >= 0 {
+				b.Bytes = max(b.Bytes, 0) + d.Bytes
+			}
+		}
+		o.Brokers = append(o.Brokers, *b)
+	}
+	slices.SortFunc(o.Brokers, func(a, b brokerSummary) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// optionalKeys are requests that brokers can lack without being older.
+var optionalKeys = []int16{
+	int16(kmsg.AlterReplicaLogDirs), int16(kmsg.AlterPartitionAssignments), int16(kmsg.ListPartitionReassignments),
+	int16(kmsg.UpdateFeatures), int16(kmsg.Envelope), int16(kmsg.ConsumerGroupHeartbeat), int16(kmsg.ConsumerGroupDescribe),
+	// Those of KRaft, of the metrics of clients, and of streams groups.
+	int16(kmsg.DescribeQuorum), int16(kmsg.UnregisterBroker), int16(kmsg.AddRaftVoter), int16(kmsg.RemoveRaftVoter),
+	int16(kmsg.GetTelemetrySubscriptions), int16(kmsg.PushTelemetry), int16(kmsg.StreamsGroupHeartbeat), int16(kmsg.StreamsGroupDescribe),
+}
+
+// versions returns the version of Kafka whose requests each broker understands.
+func (r *request) versions() map[int32]string {
+	all, err := r.session.versions.get(r.Context(), time.Minute, func(ctx context.Context) map[int32]string {
+		found := map[int32]string{}
+		brokers, _ := kadm.NewClient(r.client).ApiVersions(ctx) // without it, the page shows no versions
+		for id, b := range brokers {
+			if b.Err == nil {
+				found[id] = strings.TrimPrefix(b.VersionGuess(kversion.SkipKeys(optionalKeys...)), "v")
+			}
+		}
+		return found
+	})
+	if err != nil {
+		return nil
+	}
+	return all
+}

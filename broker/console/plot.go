@@ -1,0 +1,221 @@
+package console
+
+import (
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/broker/console/history"
+)
+
+// plot is a picture of values over time, with a table of the same values. It is drawn on the server, so
+// that it needs no script, and its colours follow the page.
+type plot struct {
+	ID    string
+	Title string
+	Note  string // what the values are, in a sentence
+	Lines []line
+	Axis  []string // labels of the horizontal lines, from the top
+	Times []string // labels below the plot
+	Rows  []plotRow
+	Empty bool // no value is known
+}
+
+// line is one quantity in a plot.
+type line struct {
+	Name string
+	Now  string // the latest value
+	Path string // as in the attribute d of SVG
+	Area string // below the line; only of the first one
+}
+
+type plotRow struct {
+	Time   string
+	Values []string
+}
+
+// The drawing is stretched to the width of the page. Lines keep their width.
+const (
+	plotWidth  = 1000
+	plotHeight = 100
+)
+
+// unit writes the values of a plot, and chooses the value at its top.
+type unit struct {
+	format func(float64) string
+	top    func(float64) float64
+}
+
+var (
+	perSecond = unit{func(v float64) string { return formatBytes(int64(math.Round(v))) + "/s" }, binaryTop}
+	amount    = unit{func(v float64) string { return formatShort(v) }, decimalTop}
+	seconds   = unit{func(v float64) string { return formatSeconds(v) }, decimalTop}
+)
+
+// decimalTop returns the next 1, 2 or 5 with zeros.
+func decimalTop(highest float64) float64 {
+	if highest <= 0 {
+		return 1
+	}
+	step := math.Pow(10, math.Floor(math.Log10(highest)))
+	for _, m := range []float64{1, 2, 5} {
+		if m*step >= highest {
+			return m * step
+		}
+	}
+	return 10 * step
+}
+
+// binaryTop is decimalTop for bytes, so that labels have round numbers of KiB or MiB.
+func binaryTop(highest float64) float64 {
+	unit := 1.0
+	for highest/unit >= 1024 {
+		unit *= 1024
+	}
+	if top := decimalTop(highest / unit); top < 1000 {
+		return top * unit
+	}
+	return 1024 * unit
+}
+
+// formatShort writes a number with at most three digits and a unit.
+func formatShort(v float64) string {
+	if v >= 9.995e3 {
+		const units = "kMGTPE"
+		size, unit := v/1000, 0
+		for size >= 999.5 && unit < len(units)-1 {
+			size /= 1000
+			unit++
+		}
+		return strconv.FormatFloat(size, 'g', 3, 64) + "\u00a0" + units[unit:unit+1]
+	}
+	if v < 10 && v != math.Trunc(v) {
+		return strconv.FormatFloat(v, 'g', 2, 64)
+	}
+	return formatCount(int64(math.Round(v)))
+}
+
+func formatSeconds(v float64) string {
+	for _, u := range []struct {
+		size float64
+		name string
+	}{{1, "s"}, {1e-3, "ms"}} {
+		if v >= u.size {
+			return strconv.FormatFloat(v/u.size, 'g', 3, 64) + "\u00a0" + u.name
+		}
+	}
+	return strconv.FormatFloat(v*1e6, 'f', 0, 64) + "\u00a0µs"
+}
+
+// newPlot draws some quantities of the samples.
+func newPlot(id, title, note string, u unit, span history.Span, s history.Samples, names []string, quantities ...int) *plot {
+	p := &plot{ID: id, Title: title, Note: note, Empty: true}
+	highest := 0.0
+	for _, q := range quantities {
+		for _, v := range s.Values[q] {
+			if !math.IsNaN(v) {
+				highest, p.Empty = max(highest, v), false
+			}
+		}
+	}
+	if p.Empty {
+		return p
+	}
+	top := u.top(highest)
+	p.Axis = []string{u.format(top), u.format(top / 2), "0"}
+	for i, q := range quantities {
+		l := line{Name: names[i], Now: "–"}
+		if now := s.Values[q][len(s.Values[q])-1]; !math.IsNaN(now) {
+			l.Now = u.format(now)
+		}
+		path, area := draw(s.Values[q], top)
+		l.Path = path
+		if i == 0 {
+			l.Area = area
+		}
+		p.Lines = append(p.Lines, l)
+	}
+	layout := "15:04:05"
+	if span != history.Minutes {
+		layout = "15:04"
+	}
+	last := len(s.Times) - 1
+	for _, i := range []int{0, last / 2, last} {
+		p.Times = append(p.Times, s.Times[i].UTC().Format(layout))
+	}
+	for i := last; i >= 0; i-- {
+		row := plotRow{Time: s.Times[i].UTC().Format(layout)}
+		for _, q := range quantities {
+			value := "–"
+			if v := s.Values[q][i]; !math.IsNaN(v) {
+				value = u.format(v)
+			}
+			row.Values = append(row.Values, value)
+		}
+		p.Rows = append(p.Rows, row)
+	}
+	return p
+}
+
+// draw returns the outlines of a line and of the area below it. Unknown values leave a gap.
+func draw(values []float64, top float64) (path, area string) {
+	var line, below strings.Builder
+	width := float64(plotWidth) / float64(max(len(values)-1, 1))
+	begun := -1
+	end := func(i int) {
+		if begun >= 0 {
+			fmt.Fprintf(&below, "L%.1f %d Z", float64(i-1)*width, plotHeight)
+		}
+		begun = -1
+	}
+	for i, v := range values {
+		if math.IsNaN(v) {
+			end(i)
+			continue
+		}
+		x, y := float64(i)*width, plotHeight-plotHeight*v/top
+		command := "L"
+		if begun < 0 {
+			begun, command = i, "M"
+			fmt.Fprintf(&below, "M%.1f %d", x, plotHeight)
+			if i+1 == len(values) || math.IsNaN(values[i+1]) { // a single value becomes a short line
+				fmt.Fprintf(&line, "M%.1f %.1fh%.1f", max(x-5, 0), y, 10.0)
+				continue
+			}
+		}
+		fmt.Fprintf(&line, "%s%.1f %.1f", command, x, y)
+		fmt.Fprintf(&below, "L%.1f %.1f", x, y)
+	}
+	end(len(values))
+	return line.String(), below.String()
+}
+
+// plots are the plots of a page, and the choice of their span.
+type plots struct {
+	Plots []*plot
+	Spans []view
+	Notes []string // what is missing, and why
+}
+
+var spanNames = []struct {
+	span  history.Span
+	key   string
+	title string
+}{{history.Minutes, "", "20 minutes"}, {history.Hours, "2h", "2 hours"}, {history.Day, "24h", "24 hours"}}
+
+// newPlots reads the span from the parameters of a request.
+func newPlots(r *http.Request) (p *plots, span history.Span) {
+	p = &plots{}
+	values := r.URL.Query()
+	for _, s := range spanNames {
+		if s.key == values.Get("span") {
+			span = s.span
+		}
+	}
+	for _, s := range spanNames {
+		p.Spans = append(p.Spans, view{Title: s.title, Address: address(r.URL.Path, values, "span", s.key), Current: s.span == span})
+	}
+	return p, span
+}

@@ -1,0 +1,45 @@
+package console
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/console/history"
+)
+
+func TestPlot(t *testing.T) {
+	nan := math.NaN()
+	s := history.Samples{Values: [][]float64{{nan, 0, 150, nan, 300}}}
+	for i := range s.Values[0] {
+		s.Times = append(s.Times, time.UnixMilli(int64(i)*10_000))
+	}
+	p := newPlot("lag", "Lag", "", amount, history.Minutes, s, []string{"Lag"}, 0)
+	l := p.Lines[0]
+	if l.Path != "M250.0 100.0L500.0 70.0M995.0 40.0h10.0" || l.Now != "300" || p.Axis[0] != "500" || len(p.Rows) != 5 || p.Rows[1].Values[0] != "–" || p.Rows[0].Time != "00:00:40" {
+		t.Errorf("got %+v with axis %v and rows %v", l, p.Axis, p.Rows)
+	}
+	if p := newPlot("lag", "Lag", "", amount, history.Minutes, history.Samples{Values: [][]float64{nil}}, []string{"Lag"}, 0); !p.Empty {
+		t.Error("a plot without values is not empty")
+	}
+}
+
+func TestUnits(t *testing.T) {
+	for _, test := range []struct {
+		u       unit
+		highest float64
+		top     float64
+		text    string
+	}{
+		{perSecond, 0, 1, "1\u00a0B/s"},
+		{perSecond, 1500, 2048, "2.0\u00a0KiB/s"},
+		{perSecond, 600 * 1024, 1 << 20, "1.0\u00a0MiB/s"},
+		{amount, 42, 50, "50"},
+		{amount, 123_456, 200_000, "200\u00a0k"},
+		{seconds, 0.0034, 0.005, "5\u00a0ms"},
+	} {
+		if top := test.u.top(test.highest); math.Abs(top-test.top) > test.top/1e9 || test.u.format(top) != test.text {
+			t.Errorf("above %v is %v (%s), want %v (%s)", test.highest, top, test.u.format(top), test.top, test.text)
+		}
+	}
+}

@@ -1,0 +1,78 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// problem is a page that says why there is no other one. Handlers return it as an error.
+type problem struct {
+	status int
+	title  string
+	text   string
+}
+
+func (p problem) Error() string { return p.title }
+
+// asProblem returns the page for an error of a handler.
+func asProblem(err error) problem {
+	var p problem
+	if errors.As(err, &p) {
+		return p
+	}
+	status := http.StatusBadGateway
+	if forbidden(err) {
+		status = http.StatusForbidden
+	}
+	return problem{status: status, title: "This page cannot be shown", text: sentence(explain(err))}
+}
+
+func (c *Console) fail(w http.ResponseWriter, v visitor, p problem) {
+	c.write(w, p.status, v, page{title: p.title, content: p.html()})
+}
+
+func forbidden(err error) bool {
+	for _, e := range []error{kerr.ClusterAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed} {
+		if errors.Is(err, e) {
+			return true
+		}
+	}
+	return false
+}
+
+// explain says in words what an error of the client means. The text can follow a colon.
+func explain(err error) string {
+	var (
+		kafka   *kerr.Error
+		network net.Error
+		parts   *kadm.ShardErrors
+	)
+	switch {
+	case forbidden(err):
+		return "the ACLs do not allow this user to see it"
+	case errors.As(err, &parts) && len(parts.Errs) > 0:
+		first := parts.Errs[0]
+		return "from " + brokerName(first.Broker.NodeID) + ", " + explain(first.Err)
+	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &network) && network.Timeout():
+		return "there was no response in time"
+	case errors.Is(err, context.Canceled):
+		return "the connection was closed meanwhile"
+	case errors.As(err, &kafka):
+		return strings.TrimSuffix(kafka.Description, ".")
+	}
+	return err.Error()
+}
+
+// sentence makes a sentence of an explanation.
+func sentence(text string) string {
+	if text == "" {
+		return ""
+	}
+	return strings.ToUpper(text[:1]) + text[1:] + "."
+}

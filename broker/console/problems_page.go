@@ -1,0 +1,165 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+)
+
+// problemsPage is what problems_page.templ shows.
+type problemsPage struct {
+	Problems []diagnose.Problem
+	Notes    []string // what could not be checked, and why
+}
+
+// checked says what a diagnosis covers.
+const checked = "Checked in the whole cluster: partitions without a leader, below their minimum ISR or under-replicated; brokers that do not respond; log directories that are full, slow or have failed; relay topics and queues that are held up; transactions that hold back consumers; groups whose lag grows; ZooKeeper, certificates and open files."
+
+// afterAffected returns what follows the i-th name that a problem affects.
+func afterAffected(p diagnose.Problem, i int) string {
+	switch {
+	case i < len(p.Affected)-1:
+		return ", "
+	case p.Total > len(p.Affected):
+		return ", and others"
+	}
+	return ""
+}
+
+// diagnosis is what is wrong, as far as one user can see it.
+type diagnosis struct {
+	problems []diagnose.Problem
+	notes    []string
+	err      error // nothing could be read
+}
+
+const (
+	diagnosisTime = 5 * time.Second // for which a diagnosis is kept
+	pingLimit     = 1500 * time.Millisecond
+	// headStart is how long the other checks wait for the brokers' reports. Without ZooKeeper their requests hang,
+	// and would hold up the report that says so.
+	headStart = 300 * time.Millisecond
+)
+
+func (c *Console) showProblems(w http.ResponseWriter, r *request) error {
+	d, err := r.session.diagnosis.get(r.Context(), diagnosisTime, func(ctx context.Context) *diagnosis {
+		return c.diagnose(ctx, &request{Request: r.WithContext(ctx), session: r.session, client: r.client, admin: r.admin})
+	})
+	if err == nil {
+		err = d.err
+	}
+	if err != nil {
+		return err
+	}
+	return c.show(w, r, page{title: "Problems", content: problemsPage{d.problems, d.notes}.html()})
+}
+
+func (c *Console) diagnose(ctx context.Context, r *request) *diagnosis {
+	d := &diagnosis{}
+	meta, err := r.metadata(ctx)
+	if err != nil {
+		d.err = err
+		return d
+	}
+	var (
+		checks sync.WaitGroup
+		mu     sync.Mutex // guards found and d
+		found  [][]diagnose.Problem
+	)
+	add := func(problems []diagnose.Problem, notes ...string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(problems) > 0 {
+			found = append(found, problems)
+		}
+		d.notes = append(d.notes, notes...)
+	}
+	checks.Go(func() { add(diagnose.Brokers("", ping(ctx, r.client, meta))) })
+	reported := make(chan struct{})
+	checks.Go(func() {
+		defer close(reported)
+		problems, notes := checkBrokers(ctx, r.client, meta)
+		add(problems, notes...)
+	})
+	select {
+	case <-reported:
+	case <-time.After(headStart):
+	}
+	checks.Go(func() {
+		problems, notes := checkPartitions(ctx, r.client, meta)
+		add(problems, notes...)
+	})
+	checks.Go(func() {
+		problems, notes := checkRelays(ctx, r, meta)
+		add(problems, notes...)
+	})
+	checks.Go(func() {
+		problems, notes := checkQueues(r)
+		add(problems, notes...)
+	})
+	checks.Go(func() {
+		problems, notes := checkTransactions(ctx, r.client, meta)
+		add(problems, notes...)
+	})
+	checks.Wait()
+	// The order must not depend on which check ends first.
+	slices.SortFunc(found, func(a, b []diagnose.Problem) int { return strings.Compare(a[0].What, b[0].What) })
+	slices.Sort(d.notes)
+	d.problems = slices.Concat(found...)
+	diagnose.Sort(d.problems)
+	return d
+}
+
+// ping asks each broker for a response.
+func ping(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) []diagnose.Broker {
+	ctx, cancel := context.WithTimeout(ctx, pingLimit)
+	defer cancel()
+	brokers := make([]diagnose.Broker, len(meta.Brokers))
+	var pings sync.WaitGroup
+	for i, b := range meta.Brokers {
+		brokers[i] = diagnose.Broker{ID: b.NodeID, Address: hostPort(b.Host, b.Port)}
+		pings.Go(func() {
+			_, brokers[i].Err = client.Broker(int(b.NodeID)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
+		})
+	}
+	pings.Wait()
+	slices.SortFunc(brokers, func(a, b diagnose.Broker) int { return cmp.Compare(a.ID, b.ID) })
+	return brokers
+}
+
+// checkPartitions checks all partitions that the user can see.
+func checkPartitions(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) ([]diagnose.Problem, []string) {
+	partitions, noMinimum := facts.Partitions(ctx, client, meta)
+	var running []int32
+	for _, b := range meta.Brokers {
+		running = append(running, b.NodeID)
+	}
+	var notes []string
+	if noMinimum != nil {
+		notes = append(notes, "Partitions were not compared with min.insync.replicas: "+explain(noMinimum)+".")
+	}
+	return append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...), notes
+}
+
+// checkBrokers asks all brokers what they know to be wrong.
+func checkBrokers(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) (problems []diagnose.Problem, notes []string) {
+	f := facts.BrokerFindings(ctx, client, brokerIDs(meta))
+	for _, id := range f.Strangers {
+		b := meta.Brokers[slices.IndexFunc(meta.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id })]
+		problems = append(problems, diagnose.WrongBroker(diagnose.Broker{ID: id, Address: hostPort(b.Host, b.Port)}, "another broker"))
+	}
+	for _, gap := range f.Gaps {
+		notes = append(notes, "Not checked: "+gap.What+". "+sentence(explain(gap.Err)))
+	}
+	return append(problems, f.Problems()...), notes
+}

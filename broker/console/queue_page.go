@@ -1,0 +1,110 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/broker/console/search"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/share/status"
+)
+
+// queuePage is what queue_page.templ shows.
+type queuePage struct {
+	queueRow
+	List           *list // of partitions
+	Shown          []diagnose.QueuePartition
+	Members        []memberRow
+	Rules          []queueRule
+	Letters        []letterRow
+	LettersMissing string // why the dead letter topic was not read
+	Plots          *plots
+	Notes          []string
+}
+
+// queueRule is a setting in words.
+type queueRule struct{ Name, Value string }
+
+// letterRow is a dead letter.
+type letterRow struct {
+	Partition                   int32
+	Offset, Time                int64
+	Key, Value                  contents
+	Unreadable                  error
+	Original, Deliveries, Cause string // from the broker's headers
+}
+
+func (c *Console) showQueue(w http.ResponseWriter, r *request) error {
+	name := r.URL.Query().Get("id")
+	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
+	defer cancel()
+	g := facts.DescribeGroups(ctx, r.client, name)[name]
+	if errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.CoordinatorNotAvailable) || g.Err == nil && g.Type != facts.ShareGroup {
+		return problem{status: http.StatusNotFound, title: "There is no such queue", text: "The group " + quote(name) + " does not exist, is a consumer group, or has no coordinator at the moment."}
+	} else if g.Err != nil {
+		return g.Err
+	}
+	q := facts.Queues(ctx, r.client, []facts.Group{g}, queuePatience)[0]
+	p := queuePage{
+		queueRow: newQueueRow(q), List: &list{Path: "/queue", query: r.URL.Query()}, Members: memberRows(g),
+		Rules: queueRules(q.Settings), Plots: r.queuePlots(q), Notes: queueNotes(q),
+	}
+	p.Shown = cut(p.List, q.Partitions)
+	if q.DeadLetterTopic != "" && !q.DeadLetterTopicMissing {
+		var err error
+		if p.Letters, err = c.readLetters(r, q); err != nil {
+			p.LettersMissing = "The dead letter topic cannot be read: " + explain(err) + "."
+		}
+	}
+	return c.show(w, r, page{title: name, scripts: []string{"plot.js"}, content: p.html()})
+}
+
+// queueRules says what a queue does with a record that fails.
+func queueRules(settings map[string]string) []queueRule {
+	if settings == nil {
+		return nil
+	}
+	spans := func(name string) string {
+		var all []string
+		for text := range strings.SplitSeq(settings[name], ",") {
+			if ms, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64); err == nil {
+				all = append(all, formatDuration(time.Duration(ms)*time.Millisecond))
+			}
+		}
+		return strings.Join(all, ", ")
+	}
+	retry := "At once"
+	if waits := spans(groupconfig.RetryBackoff); waits != "" {
+		retry = "After " + waits
+	}
+	return []queueRule{{"Lock", spans("share.record.lock.duration.ms")}, {"Retries", retry}, {"Deliveries at most", settings["share.delivery.count.limit"]}}
+}
+
+// readLetters returns the queue's letters among the newest records of its dead letter topic.
+func (c *Console) readLetters(r *request, q diagnose.Queue) (rows []letterRow, err error) {
+	const brokersHeaders = 7
+	newest, err := c.readNewest(r, q.DeadLetterTopic, brokersHeaders)
+	for _, m := range newest {
+		header := func(name string) string { return headerText(m.lastHeaders, name) }
+		if group := header(status.HeaderGroup); group != "" && group != summary(search.Content{Bytes: []byte(q.Name), Size: len(q.Name)}).Text {
+			continue
+		}
+		row := letterRow{
+			Partition: m.Partition, Offset: m.Offset, Time: m.Time, Key: summary(m.Key), Value: summary(m.Value), Unreadable: m.Unreadable,
+			Deliveries: header(status.HeaderDeliveryCount), Cause: header(status.HeaderMessage),
+		}
+		if topic := header(status.HeaderTopic); topic != "" {
+			row.Original = topic + ":" + header(status.HeaderPartition) + ":" + header(status.HeaderOffset)
+		}
+		rows = append(rows, row)
+	}
+	return rows, err
+}

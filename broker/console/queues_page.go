@@ -1,0 +1,142 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+)
+
+// queuesPage is what queues_page.templ shows.
+type queuesPage struct {
+	List  *list
+	Rows  []queueRow
+	Total int
+	Notes []string
+}
+
+// queueRow is a share group with the sums of its partitions.
+type queueRow struct {
+	diagnose.Queue
+	Sum      diagnose.QueueTotal
+	Problems []diagnose.Problem
+}
+
+func newQueueRow(q diagnose.Queue) queueRow {
+	row := queueRow{Queue: q, Sum: q.Total(), Problems: diagnose.Queues([]diagnose.Queue{q})}
+	diagnose.Sort(row.Problems)
+	return row
+}
+
+// queueList is what the user can see of all share groups.
+type queueList struct {
+	Rows  []queueRow // by name
+	Notes []string
+	err   error // nothing could be read
+}
+
+// queuePatience is the time for each of the steps in which queues are read.
+const queuePatience = readLimit / 2
+
+// queues returns all share groups. It is at most some seconds old.
+func (r *request) queues() (*queueList, error) {
+	l, err := r.session.queues.get(r.Context(), keepTime, func(ctx context.Context) *queueList { return readQueues(ctx, r) })
+	if err == nil {
+		err = l.err
+	}
+	return l, err
+}
+
+func readQueues(ctx context.Context, r *request) *queueList {
+	l := &queueList{}
+	asking, cancel := context.WithTimeout(ctx, queuePatience)
+	defer cancel()
+	listed, err := r.listGroups(asking)
+	if err != nil && len(listed) == 0 {
+		l.err = err
+		return l
+	}
+	var names []string
+	for _, g := range listed {
+		if g.Type == facts.ShareGroup {
+			names = append(names, g.Name)
+		}
+	}
+	described := facts.DescribeGroups(ctx, r.client, names...)
+	var groups []facts.Group
+	for _, name := range names {
+		if g := described[name]; g.Err == nil && g.Type == facts.ShareGroup {
+			groups = append(groups, g)
+		} else if !errors.Is(g.Err, kerr.GroupIDNotFound) {
+			err = cmp.Or(err, g.Err)
+		}
+	}
+	if err != nil {
+		l.Notes = append(l.Notes, "Some queues may be missing: "+explain(err)+".")
+	}
+	queues := facts.Queues(ctx, r.client, groups, queuePatience)
+	for _, q := range queues {
+		l.Rows = append(l.Rows, newQueueRow(q))
+	}
+	l.Notes = append(l.Notes, queueNotes(queues...)...)
+	return l
+}
+
+// queueNotes says what is unknown about queues, with the first cause of each.
+func queueNotes(queues ...diagnose.Queue) (notes []string) {
+	noted := map[string]bool{}
+	for _, q := range queues {
+		gaps := q.Gaps
+		if q.Err != nil {
+			gaps = []diagnose.Gap{{What: "the partitions", Err: q.Err}}
+		}
+		for _, gap := range gaps {
+			if !noted[gap.What] {
+				noted[gap.What] = true
+				notes = append(notes, fmt.Sprintf("For the queue %s, the console lacks %s: %s.", quote(q.Name), gap.What, explain(gap.Err)))
+			}
+		}
+	}
+	return notes
+}
+
+// queueOrders are the columns by which the list of queues can be sorted.
+var queueOrders = map[string]order[queueRow]{
+	"name":           {compare: func(a, b queueRow) int { return strings.Compare(a.Name, b.Name) }},
+	"ready":          bySize(func(q queueRow) int64 { return q.Sum.Ready }),
+	"unacknowledged": bySize(func(q queueRow) int64 { return q.Sum.Unacknowledged }),
+	"waiting":        bySize(func(q queueRow) int64 { return q.Sum.Waiting }),
+	"dead":           bySize(func(q queueRow) int64 { return q.Dead }),
+}
+
+func (c *Console) showQueues(w http.ResponseWriter, r *request) error {
+	all, err := r.queues()
+	if err != nil {
+		return err
+	}
+	p := queuesPage{Total: len(all.Rows), Notes: all.Notes}
+	p.Rows, p.List = choose("/queues", r.URL.Query(), all.Rows, func(q queueRow) string { return q.Name }, queueOrders, "name")
+	p.List.SearchLabel = "Name contains"
+	return c.show(w, r, page{title: queuesSection.Title, content: p.html()})
+}
+
+// checkQueues checks the queues that the user may see.
+func checkQueues(r *request) ([]diagnose.Problem, []string) {
+	all, err := r.queues()
+	if err != nil {
+		return nil, []string{"Queues were not checked: " + explain(err) + "."}
+	}
+	queues := make([]diagnose.Queue, len(all.Rows))
+	for i, row := range all.Rows {
+		queues[i] = row.Queue
+	}
+	return diagnose.Queues(queues), slices.Clone(all.Notes)
+}

@@ -1,0 +1,127 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+)
+
+// readers is what readers.templ shows: the groups and queues that read a topic.
+type readers struct {
+	Rows  []readerRow // those with the most lag first
+	More  int         // the number of those that are left out
+	Notes []string
+}
+
+type readerRow struct {
+	Name    string
+	State   string    // of a consumer group
+	Queue   *queueRow // nil for a consumer group
+	Members int       // of a consumer group, those with partitions of the topic; of a queue, all workers
+	Lag     int64     // in this topic
+}
+
+// readers returns the groups that have committed offsets in a topic or have its partitions assigned, and the
+// queues that read it.
+func (r *request) readers(topic string) readers {
+	var groups, queues readers
+	var reads sync.WaitGroup
+	reads.Go(func() { groups = r.groupsReading(topic) })
+	reads.Go(func() { queues = r.queuesReading(topic) })
+	reads.Wait()
+	rows := append(groups.Rows, queues.Rows...)
+	slices.SortFunc(rows, func(a, b readerRow) int { return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.Name, b.Name)) })
+	shown := min(len(rows), rowsPerPage)
+	return readers{Rows: rows[:shown], More: len(rows) - shown, Notes: slices.Concat(groups.Notes, queues.Notes)}
+}
+
+func (r *request) groupsReading(topic string) readers {
+	var members *assignments
+	var membersErr error
+	var reading sync.WaitGroup
+	reading.Go(func() {
+		members, membersErr = r.session.assigned.get(r.Context(), keepTime, func(ctx context.Context) *assignments { return readAssignments(ctx, r) })
+	})
+	list, err := r.groups()
+	reading.Wait()
+	if err = cmp.Or(err, membersErr); err != nil {
+		return readers{Notes: []string{"The groups are missing: " + explain(err) + "."}}
+	}
+	found := readers{Notes: slices.Clone(list.Notes)}
+	if members.err != nil && len(found.Notes) == 0 {
+		found.Notes = []string{"The members of some groups are missing: " + explain(members.err) + "."}
+	}
+	for i, g := range list.Groups {
+		lag, committed := list.Lags[topic][i]
+		if !committed {
+			lag = unknown
+		}
+		n := members.byTopic[topic][g.Name]
+		if !committed && n == 0 {
+			continue
+		}
+		if n == 0 && members.err != nil && g.State != "Empty" {
+			n = unknown
+		}
+		found.Rows = append(found.Rows, readerRow{Name: g.Name, State: g.State, Members: n, Lag: lag})
+	}
+	return found
+}
+
+func (r *request) queuesReading(topic string) (found readers) {
+	list, err := r.queues()
+	if err != nil {
+		return readers{Notes: []string{"The queues are missing: " + explain(err) + "."}}
+	}
+	for i := range list.Rows {
+		q := &list.Rows[i]
+		if q.Err != nil && len(found.Notes) == 0 {
+			found.Notes = queueNotes(q.Queue)
+		}
+		part := diagnose.Queue{Partitions: slices.DeleteFunc(slices.Clone(q.Partitions), func(p diagnose.QueuePartition) bool { return p.Topic != topic })}
+		if len(part.Partitions) > 0 {
+			found.Rows = append(found.Rows, readerRow{Name: q.Name, Queue: q, Members: q.Workers, Lag: part.Total().Lag})
+		}
+	}
+	return found
+}
+
+// assignments says which consumer groups have partitions of which topics. A group can read without ever committing.
+type assignments struct {
+	byTopic map[string]map[string]int // the number of members, by topic and group
+	err     error                     // why some groups are missing
+}
+
+func readAssignments(ctx context.Context, r *request) *assignments {
+	listed, err := r.listGroups(ctx)
+	a := &assignments{byTopic: map[string]map[string]int{}, err: err}
+	var names []string
+	for _, g := range listed {
+		if g.Type != facts.ShareGroup && g.State != "Empty" {
+			names = append(names, g.Name)
+		}
+	}
+	for part := range slices.Chunk(names, groupsPerRequest) {
+		for name, g := range facts.DescribeGroups(ctx, r.client, part...) {
+			if g.Err != nil && !errors.Is(g.Err, kerr.GroupIDNotFound) {
+				a.err = cmp.Or(a.err, g.Err)
+			}
+			for _, m := range g.Members {
+				for topic, partitions := range m.Assigned {
+					if a.byTopic[topic] == nil {
+						a.byTopic[topic] = map[string]int{}
+					}
+					a.byTopic[topic][name] += min(len(partitions), 1)
+				}
+			}
+		}
+	}
+	return a
+}

@@ -1,0 +1,62 @@
+package console
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// recentTime is how long previews and results are valid.
+const recentTime = 15 * time.Minute
+
+// recent keeps the newest values between two requests. Only the session that has added a value gets it. It is safe
+// for concurrent use.
+type recent[T any] struct {
+	limit int
+
+	mu      sync.Mutex
+	entries []recentEntry[T] // the oldest first
+}
+
+type recentEntry[T any] struct {
+	id, session string
+	added       time.Time
+	value       T
+}
+
+// add keeps a value. If there is one with this id, it returns that one instead.
+func (r *recent[T]) add(id string, s *session, value T) (kept T, isNew bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if old, found := r.find(id, s); found {
+		return old, false
+	}
+	if len(r.entries) >= r.limit {
+		r.entries = slices.Delete(r.entries, 0, 1)
+	}
+	r.entries = append(r.entries, recentEntry[T]{id, s.id, time.Now(), value})
+	return value, true
+}
+
+func (r *recent[T]) get(id string, s *session) (value T, found bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.find(id, s)
+}
+
+func (r *recent[T]) remove(id string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.entries = slices.DeleteFunc(r.entries, func(e recentEntry[T]) bool { return e.id == id })
+}
+
+// find also drops the values that have expired. The caller holds mu.
+func (r *recent[T]) find(id string, s *session) (value T, found bool) {
+	r.entries = slices.DeleteFunc(r.entries, func(e recentEntry[T]) bool { return time.Since(e.added) > recentTime })
+	for _, e := range r.entries {
+		if e.id == id && e.session == s.id {
+			return e.value, true
+		}
+	}
+	return value, false
+}

@@ -1,0 +1,162 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/console/search"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/relay/header"
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// relayPage is what relay_page.templ shows.
+type relayPage struct {
+	relayRow
+	List          *list // of partitions
+	Shown         []diagnose.RelayPartition
+	Next          []pendingRow
+	Failed        []failedRow
+	FailedMissing string // why the failed topic was not read
+	Notes         []string
+}
+
+// pendingRow is an undecided or waiting record.
+type pendingRow struct {
+	status.Record
+	Partition int32
+}
+
+// failedRow is a record of the failed topic.
+type failedRow struct {
+	search.Message
+	Error, Target, Source string // the broker's headers
+}
+
+func (c *Console) showRelay(w http.ResponseWriter, r *request) error {
+	topic, err := r.relay(r.URL.Query().Get("name"))
+	if err != nil {
+		return err
+	}
+	p := relayPage{relayRow: newRelayRow(topic), List: &list{Path: "/relay", query: r.URL.Query()}, Next: nextRecords(topic)}
+	p.Shown = cut(p.List, topic.Partitions)
+	if p.Uncounted > 0 {
+		p.Notes = []string{fmt.Sprintf("The numbers leave out %s of %s partitions, which may have pending records.", formatCount(p.Uncounted), formatCount(len(topic.Partitions)))}
+	}
+	if p.Failed, err = c.readFailed(r, topic.FailedTopic); err != nil {
+		p.FailedMissing = "The failed topic cannot be read: " + explain(err) + "."
+	}
+	return c.show(w, r, page{title: topic.Name, content: p.html()})
+}
+
+// relay returns one relay topic. The error says if there is none.
+func (r *request) relay(name string) (none diagnose.RelayTopic, err error) {
+	missing := problem{status: http.StatusNotFound, title: "There is no such relay topic",
+		text: "The topic " + quote(name) + " does not exist or is an ordinary topic, or this user may not see it."}
+	if protocol.ValidateTopicName(name) != nil {
+		return none, missing
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
+	defer cancel()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
+	meta, err := req.RequestWith(ctx, r.client.SeedBrokers()[0])
+	if err != nil {
+		return none, err
+	}
+	topics, err := r.relays(ctx, meta)
+	switch {
+	case len(topics) > 0:
+		return topics[0], nil
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return none, problem{status: http.StatusForbidden, title: "You may not see this", text: "Routes and pending records can be seen with the DESCRIBE_CONFIGS right on the topic " + quote(name) + "."}
+	case err != nil:
+		return none, err
+	}
+	return none, missing
+}
+
+// nextRecords returns the records of all partitions that are due first.
+func nextRecords(t diagnose.RelayTopic) (next []pendingRow) {
+	for _, p := range t.Partitions {
+		for _, record := range p.Next {
+			next = append(next, pendingRow{record, p.Partition.Partition})
+		}
+	}
+	slices.SortStableFunc(next, func(a, b pendingRow) int { return cmp.Compare(a.DueMS, b.DueMS) })
+	return next[:min(len(next), status.MaxListed)]
+}
+
+// readFailed returns the newest records of a failed topic.
+func (c *Console) readFailed(r *request, name string) (rows []failedRow, err error) {
+	const brokersHeaders = 4
+	newest, err := c.readNewest(r, name, brokersHeaders)
+	for _, m := range newest {
+		rows = append(rows, failedRow{m.Message, headerText(m.lastHeaders, header.Error), headerText(m.lastHeaders, header.Target), headerText(m.lastHeaders, header.Source)})
+	}
+	return rows, err
+}
+
+// headedMessage is a message to which a broker has added headers.
+type headedMessage struct {
+	search.Message
+	lastHeaders []search.Header
+}
+
+// readNewest returns the newest records of a topic, each with at least its last headers.
+func (c *Console) readNewest(r *request, name string, most int) (rows []headedMessage, err error) {
+	ctx, cancel := context.WithTimeout(r.Context(), pageLimit)
+	defer cancel()
+	release, err := c.reading.acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	topic, err := search.Open(ctx, r.client, name)
+	if err != nil {
+		return nil, err
+	}
+	if topic.Partitions() > maxMerged {
+		return nil, fmt.Errorf("it has more than %d partitions", maxMerged)
+	}
+	defer c.decodeFor(ctx, topic)()
+	found, err := topic.Search(ctx, search.Query{Back: true, Limit: status.MaxListed, Time: searchTime})
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range found.Messages {
+		headers := m.Headers
+		if m.MoreHeaders > 0 { // the broker's headers are the last
+			last, err := topic.Message(ctx, m.Partition, m.Offset, search.Cut{FirstHeader: len(m.Headers) + m.MoreHeaders - most, Headers: most, HeaderBytes: 300})
+			if err != nil {
+				return nil, err
+			}
+			headers = last.Headers
+		}
+		rows = append(rows, headedMessage{m, headers})
+	}
+	return rows, nil
+}
+
+// headerText returns the last value of a header, or "".
+func headerText(headers []search.Header, name string) string {
+	for _, h := range slices.Backward(headers) {
+		if string(h.Name.Bytes) == name {
+			return summary(h.Value).Text
+		}
+	}
+	return ""
+}
+
+func messageAddress(topic string, partition int32, offset int64) string {
+	return address("/message", nil, "topic", topic, "partition", strconv.Itoa(int(partition)), "offset", strconv.FormatInt(offset, 10))
+}

@@ -1,0 +1,99 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// relaysPage is what relays_page.templ shows.
+type relaysPage struct {
+	List  *list
+	Rows  []relayRow
+	Notes []string
+}
+
+// relayRow is a relay topic with the sums of its partitions.
+type relayRow struct {
+	diagnose.RelayTopic
+	Sum       status.Partition
+	Uncounted int // partitions that are not in the sums
+	Problems  []diagnose.Problem
+}
+
+func newRelayRow(t diagnose.RelayTopic) relayRow {
+	row := relayRow{RelayTopic: t, Problems: diagnose.Relays([]diagnose.RelayTopic{t})}
+	row.Sum, row.Uncounted = t.Total()
+	diagnose.Sort(row.Problems)
+	return row
+}
+
+// count writes a sum. It is not known if no partition has reported.
+func (r relayRow) count(n int64) string {
+	if r.Uncounted == len(r.Partitions) {
+		n = unknown
+	}
+	return formatCount(n)
+}
+
+func (r relayRow) overdue() string {
+	if r.Uncounted == len(r.Partitions) {
+		return formatCount(unknown)
+	}
+	return formatOverdue(r.Sum.OverdueMS)
+}
+
+func failedCopies(p status.Partition) (sum int64) {
+	for _, n := range p.Failed {
+		sum += n
+	}
+	return sum
+}
+
+func formatOverdue(ms int64) string {
+	return formatDuration(time.Duration(max(ms, 0)/1000) * time.Second)
+}
+
+func (c *Console) showRelays(w http.ResponseWriter, r *request) error {
+	meta, err := r.metadata(r.Context())
+	if err != nil {
+		return err
+	}
+	p := relaysPage{List: &list{Path: "/relays", query: r.URL.Query()}}
+	topics, err := r.relays(r.Context(), meta)
+	if err != nil {
+		p.Notes = []string{"The configuration of some topics is missing, so this list may be incomplete: " + explain(err) + "."}
+	}
+	for _, t := range cut(p.List, topics) {
+		p.Rows = append(p.Rows, newRelayRow(t))
+	}
+	return c.show(w, r, page{title: relaysSection.Title, content: p.html()})
+}
+
+// relays returns the relay topics that the user may see among those of the metadata.
+func (r *request) relays(ctx context.Context, meta *kmsg.MetadataResponse) ([]diagnose.RelayTopic, error) {
+	return facts.Relays(ctx, facts.RelayQuery{Client: r.client, Metadata: meta, SettingsFrom: r.client.SeedBrokers()[0], Patience: responseTimeout})
+}
+
+// checkRelays checks the relay topics that the user may see.
+func checkRelays(ctx context.Context, r *request, meta *kmsg.MetadataResponse) ([]diagnose.Problem, []string) {
+	topics, err := r.relays(ctx, meta)
+	var notes []string
+	if err != nil {
+		notes = append(notes, "Some topics were not checked as relay topics: "+explain(err)+".")
+	}
+	return diagnose.Relays(topics), notes
+}
+
+// isRelay reports whether these are the settings of a relay topic.
+func (s *settings) isRelay() bool {
+	return s != nil && slices.ContainsFunc(s.Changed, func(one setting) bool { return one.Name == relayconfig.FailedTopic })
+}

@@ -1,0 +1,214 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// reader reads the messages of one partition, from older to newer ones or back.
+type reader struct {
+	partition int32
+	// read reads a part of the log from an offset on, see Topic.fetch. start returns the first offset of
+	// the log.
+	read  func(ctx context.Context, from int64, maxBytes int32) (chunk, error)
+	start func(context.Context) (int64, error)
+
+	back   bool
+	filter *filter
+	most   int // number of messages to keep ready
+
+	low, high int64 // the first offset of the log, and the offset after the last one
+	// at is where the reader is: at and later offsets come next or, with back, those before at.
+	at int64
+	// ready has messages that were read and not taken. taken is at after the last one that was taken.
+	ready []Message
+	taken int64
+
+	bytes  int64 // to read next
+	window int64 // number of offsets to read next, with back
+}
+
+// These are the sizes of Fetch requests in bytes. Whole batches can be larger.
+const (
+	firstBytes  = 64 << 10
+	browseBytes = 1 << 20
+	searchBytes = 2 << 20
+)
+
+// maxBytes returns how many bytes to read at a time at most.
+func (r *reader) maxBytes() int64 {
+	if r.filter.none() {
+		return browseBytes
+	}
+	return searchBytes
+}
+
+// begin moves the reader to an offset.
+func (r *reader) begin(at int64) {
+	r.at = min(max(at, r.low), r.high)
+	r.taken = r.at
+	r.bytes, r.window = firstBytes, 1
+	if r.back {
+		r.bytes = 1 // one batch
+	}
+}
+
+// ended reports whether there is nothing more to read. There may be messages ready.
+func (r *reader) ended() bool {
+	if r.back {
+		return r.at <= r.low
+	}
+	return r.at >= r.high
+}
+
+// position returns from where another reader would go on after the messages that were taken.
+func (r *reader) position() int64 {
+	if len(r.ready) == 0 {
+		return r.at
+	}
+	return r.taken
+}
+
+// left returns the number of offsets after the position.
+func (r *reader) left() int64 {
+	if r.back {
+		return max(r.position()-r.low, 0)
+	}
+	return max(r.high-r.position(), 0)
+}
+
+func (r *reader) take() Message {
+	m := r.ready[0]
+	r.ready = r.ready[1:]
+	m.Partition = r.partition
+	r.taken = m.Offset
+	if !r.back {
+		r.taken++
+	}
+	return m
+}
+
+// fill reads a part of the log and moves at. The filter and the log decide whether messages are ready
+// then.
+func (r *reader) fill(ctx context.Context) error {
+	if r.back {
+		return r.fillBack(ctx)
+	}
+	c, err := r.fetch(ctx, r.at)
+	if err != nil {
+		return err
+	}
+	r.bytes = min(4*r.bytes, r.maxBytes())
+	if len(c.batches) == 0 {
+		r.at = r.high
+		return nil
+	}
+	r.at, err = c.walk(max(r.at, r.low), r.high, func(m *raw) bool {
+		if r.filter.matches(m) {
+			r.ready = append(r.ready, m.message(&preview))
+		}
+		return len(r.ready) < r.most && ctx.Err() == nil
+	})
+	return err
+}
+
+// fetch reads from an offset on. If retention has deleted it meanwhile, fetch raises low and begins
+// there.
+func (r *reader) fetch(ctx context.Context, from int64) (chunk, error) {
+	c, err := r.read(ctx, from, int32(r.bytes))
+	if !errors.Is(err, kerr.OffsetOutOfRange) {
+		return c, err
+	}
+	low, failed := r.start(ctx)
+	if failed != nil || low <= from {
+		return c, err
+	}
+	r.low, r.high = low, max(r.high, low)
+	return r.read(ctx, r.low, int32(r.bytes))
+}
+
+// fillBack reads the last part of the log before at. Logs can only be read forward, so it chooses a
+// window of offsets that ends at at, and reads all of it. The size of the window follows from what the
+// previous one had. If a window has far more bytes than expected, fillBack gives up its older half.
+func (r *reader) fillBack(ctx context.Context) error {
+	from := max(r.at-r.window, r.low) // the beginning of the window
+	next, used, matched := from, int64(0), int64(0)
+	var found []Message
+	for next < r.at {
+		if used > 2*r.maxBytes() && r.at-next > 1 {
+			next += (r.at - next) / 2
+			from, used, matched, found = next, 0, 0, nil
+		}
+		c, err := r.fetch(ctx, next)
+		if err != nil {
+			return err
+		}
+		if len(c.batches) == 0 {
+			break
+		}
+		if next == from || next < r.low {
+			// Use the whole first batch, because it was read anyway.
+			from = max(min(next, c.base()), r.low)
+			next = from
+		}
+		before := next
+		next, err = c.walk(next, r.at, func(m *raw) bool {
+			if r.filter.matches(m) {
+				matched++
+				if len(found) >= 2*r.most { // only the last ones are needed
+					found = slices.Delete(found, 0, len(found)-r.most)
+				}
+				found = append(found, m.message(&preview))
+			}
+			return ctx.Err() == nil // a small chunk can decompress to gigabytes
+		})
+		if err == nil {
+			err = ctx.Err()
+		}
+		if err != nil {
+			return err
+		}
+		if next == before {
+			break
+		}
+		used += c.used
+	}
+	r.plan(r.at-from, used, matched)
+	r.at = from
+	if len(found) > r.most {
+		found = found[len(found)-r.most:]
+		r.at = found[0].Offset
+	}
+	slices.Reverse(found)
+	r.ready = append(r.ready, found...)
+	return nil
+}
+
+// plan chooses the size of the next window. The last one had so many offsets, bytes and matching
+// messages.
+func (r *reader) plan(offsets, used, matched int64) {
+	const growth = 64
+	offsets, used = max(offsets, 1), max(used, 1)
+	next := float64(r.maxBytes()) * float64(offsets) / float64(used)
+	if r.filter.none() && matched > 0 {
+		next = min(next, float64(r.most)*float64(offsets)/float64(matched))
+	}
+	next = min(max(next, 1), float64(offsets)*growth)
+	r.window = int64(next)
+	r.bytes = min(int64(next*float64(used)/float64(offsets))+firstBytes, r.maxBytes())
+}
+
+// base returns the first offset of the first batch.
+func (c *chunk) base() int64 {
+	first, _, err := record.NextEntry(c.batches)
+	if err != nil {
+		return math.MaxInt64
+	}
+	return first.BaseOffset()
+}

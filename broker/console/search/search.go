@@ -1,0 +1,241 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Query says which messages to find.
+type Query struct {
+	Partitions []int32 // to search; all if it is empty
+	// Back searches from newer to older messages.
+	Back bool
+	// Start says where to begin. Without it, a search begins at the oldest message or, with Back, at the
+	// newest one.
+	Start Start
+	// Key selects messages with exactly this key, and Text those with a value that contains it, as
+	// bytes or as JSON. Header selects those with a header that contains it, or that it names as in name=text.
+	// Nil selects all.
+	Key, Text, Header []byte
+	Limit             int // for the number of messages
+	// Time is how long to search. If nothing was found by then, a search that selects all goes on
+	// until it finds something.
+	Time time.Duration
+}
+
+// Start is where a search begins. Only one of its fields is set.
+type Start struct {
+	// Positions has a position for each partition of the query, as [Page] returned them.
+	Positions []int64
+	Offset    *int64 // this one is the first
+	Time      *int64 // ms since 1970: messages from then on or, with Back, from before
+}
+
+// Page is what a search found.
+type Page struct {
+	Messages []Message
+	// Start has the positions where the search began. From there, one in the other direction finds what
+	// this one has not seen.
+	Start []int64
+	// Next has the positions from where the search can go on. Left is the number of offsets that it has
+	// not seen yet.
+	Next []int64
+	Left int64
+	// Partition and Offset are the last place that the search has seen. Partition is negative if it has
+	// seen nothing.
+	Partition int32
+	Offset    int64
+	// Undecoded is an error of a key or a value that the search could only compare as bytes, or nil.
+	Undecoded error
+}
+
+// ErrPartition means that a topic has no such partition.
+var ErrPartition = errors.New("the topic has no such partition")
+
+// Search finds messages. Without Key, Text and Header it shows all partitions together, in the order of time as
+// far as the order of offsets allows. Otherwise it searches one partition after the other.
+func (t *Topic) Search(ctx context.Context, q Query) (*Page, error) {
+	f := q.filter()
+	readers, err := t.readers(ctx, &q, f)
+	if err != nil {
+		return nil, err
+	}
+	page := &Page{Partition: -1}
+	for _, r := range readers {
+		page.Start = append(page.Start, r.at)
+	}
+	until := time.Now().Add(q.Time)
+	if f.none() {
+		err = page.merge(ctx, readers, q.Limit, until)
+	} else {
+		err = page.searchEach(ctx, readers, q.Limit, until)
+	}
+	if err != nil {
+		return nil, err
+	}
+	page.Undecoded = f.undecoded
+	for _, r := range readers {
+		page.Next = append(page.Next, r.position())
+		page.Left += r.left()
+	}
+	return page, nil
+}
+
+// readers returns a reader for each partition, at the start of the query.
+func (t *Topic) readers(ctx context.Context, q *Query, f *filter) ([]*reader, error) {
+	if len(q.Partitions) == 0 {
+		for i := range t.Partitions() {
+			q.Partitions = append(q.Partitions, int32(i))
+		}
+	}
+	for _, p := range q.Partitions {
+		if p < 0 || int(p) >= t.Partitions() {
+			return nil, fmt.Errorf("partition %d of %d: %w", p, t.Partitions(), ErrPartition)
+		}
+	}
+	low, err := t.offsets(ctx, q.Partitions, earliest)
+	if err != nil {
+		return nil, err
+	}
+	high, err := t.offsets(ctx, q.Partitions, latest)
+	if err != nil {
+		return nil, err
+	}
+	start := q.Start.Positions
+	if q.Start.Time != nil {
+		if start, err = t.offsets(ctx, q.Partitions, max(*q.Start.Time, 0)); err != nil {
+			return nil, err
+		}
+	}
+	var readers []*reader
+	for i, p := range q.Partitions {
+		r := &reader{partition: p, back: q.Back, filter: f, most: q.Limit, low: low[i], high: max(high[i], low[i])}
+		r.read = func(ctx context.Context, from int64, maxBytes int32) (chunk, error) {
+			return t.fetch(ctx, p, from, maxBytes)
+		}
+		r.start = func(ctx context.Context) (int64, error) {
+			starts, err := t.offsets(ctx, []int32{p}, earliest)
+			return slices.Concat(starts, []int64{0})[0], err
+		}
+		switch {
+		case q.Start.Offset != nil && q.Back:
+			r.begin(*q.Start.Offset + 1)
+		case q.Start.Offset != nil:
+			r.begin(*q.Start.Offset)
+		case i < len(start) && start[i] >= 0:
+			r.begin(start[i])
+		case q.Back || q.Start.Time != nil: // no message is as new as the time
+			r.begin(r.high)
+		default:
+			r.begin(r.low)
+		}
+		readers = append(readers, r)
+	}
+	return readers, nil
+}
+
+// merge takes the messages of all partitions in the order of their time.
+func (p *Page) merge(ctx context.Context, readers []*reader, limit int, until time.Time) error {
+	for len(p.Messages) < limit {
+		var best *reader
+		for _, r := range readers {
+			for len(r.ready) == 0 && !r.ended() {
+				if len(p.Messages) > 0 && time.Now().After(until) {
+					return nil
+				}
+				if err := r.fill(ctx); err != nil {
+					return err
+				}
+			}
+			if len(r.ready) > 0 && (best == nil || r.before(best)) {
+				best = r
+			}
+		}
+		if best == nil {
+			return nil
+		}
+		p.Messages = append(p.Messages, best.take())
+		p.seen(best)
+	}
+	return nil
+}
+
+// before reports whether the next message of r comes before that of other.
+func (r *reader) before(other *reader) bool {
+	if r.back {
+		return r.ready[0].Time > other.ready[0].Time
+	}
+	return r.ready[0].Time < other.ready[0].Time
+}
+
+// searchEach searches one partition after the other.
+func (p *Page) searchEach(ctx context.Context, readers []*reader, limit int, until time.Time) error {
+	for _, r := range readers {
+		for !r.ended() {
+			if err := r.fill(ctx); err != nil {
+				return err
+			}
+			for len(r.ready) > 0 && len(p.Messages) < limit {
+				p.Messages = append(p.Messages, r.take())
+			}
+			p.seen(r)
+			if len(p.Messages) == limit || time.Now().After(until) {
+				return nil
+			}
+		}
+	}
+	return nil
+}
+
+// seen sets the last place that the search has seen.
+func (p *Page) seen(r *reader) {
+	p.Partition, p.Offset = r.partition, r.position()
+	if !r.back {
+		p.Offset--
+	}
+}
+
+// ErrNoMessage means that a log has no message with an offset, and none after it.
+var ErrNoMessage = errors.New("the log has no message there")
+
+// Message returns the message with an offset or, if there is none, the next one after it. The cut says how
+// much of it.
+func (t *Topic) Message(ctx context.Context, partition int32, offset int64, cut Cut) (Message, error) {
+	if partition < 0 || int(partition) >= t.Partitions() {
+		return Message{}, fmt.Errorf("partition %d of %d: %w", partition, t.Partitions(), ErrPartition)
+	}
+	at := offset
+	for maxBytes := int32(1); ; maxBytes = min(2*maxBytes, browseBytes) { // at first one batch
+		c, err := t.fetch(ctx, partition, at, maxBytes)
+		if err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
+			return Message{}, err
+		}
+		if err != nil || len(c.batches) == 0 {
+			return Message{}, fmt.Errorf("offset %d of partition %d: %w", offset, partition, ErrNoMessage)
+		}
+		var found []Message
+		at, err = c.walk(at, math.MaxInt64, func(r *raw) bool {
+			found = append(found, r.message(&cut))
+			return false
+		})
+		if err != nil {
+			return Message{}, err
+		}
+		if len(found) > 0 {
+			found[0].Partition = partition
+			return found[0], nil
+		}
+	}
+}
+
+// Guess returns the partition to which Kafka's default partitioner sends a key.
+func (t *Topic) Guess(key []byte) int32 {
+	return int32(kgo.StickyKeyPartitioner(nil).ForTopic(t.Name).Partition(&kgo.Record{Key: key}, t.Partitions()))
+}

@@ -1,0 +1,23 @@
+package console
+
+import (
+	"context"
+	"net/http"
+)
+
+// maxReaders is the number of requests that read messages at a time, and also that of downloads. Each may hold
+// a whole batch in memory.
+const maxReaders = 2
+
+// semaphore limits how many requests do something at a time.
+type semaphore chan struct{}
+
+// acquire waits for a free place. The caller calls release at the end.
+func (s semaphore) acquire(ctx context.Context) (release func(), err error) {
+	select {
+	case s <- struct{}{}:
+		return func() { <-s }, nil
+	case <-ctx.Done():
+		return nil, problem{status: http.StatusServiceUnavailable, title: "The console is busy", text: "Others are reading pages or messages. Try again soon."}
+	}
+}

@@ -1,0 +1,254 @@
+package console
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	sessionIdle = time.Hour   // a login ends after this time without a request
+	clientIdle  = time.Minute // a client is closed earlier, because it keeps some megabytes in a large cluster
+	sweepEvery  = 20 * time.Second
+	maxSessions = 1000
+	maxClients  = 16 // open at a time, if no more are in use
+)
+
+// anonymous is the id of the session of all who look without a login.
+const anonymous = ""
+
+// session is a user who looks at the cluster. It connects when it is used, and closes its client when
+// it has been idle.
+type session struct {
+	id, user, password string
+	owner              *sessions
+	opening            chan struct{} // has a token while somebody connects
+
+	metadata  cached[*metadata]
+	overview  cached[*overview]
+	versions  cached[map[int32]string]
+	groups    cached[*groupList]
+	queues    cached[*queueList]
+	assigned  cached[*assignments]
+	diagnosis cached[*diagnosis]
+
+	// Guarded by owner.mu.
+	open     *kgo.Client // nil if there is none
+	inUse    int         // number of requests that use open
+	lastUsed time.Time
+	ended    bool
+}
+
+var errEnded = errors.New("the session has ended")
+
+// sessions has the sessions by their ids. Ids are secret.
+type sessions struct {
+	dial func(ctx context.Context, user, password string, options ...kgo.Opt) (*kgo.Client, error)
+
+	mu     sync.Mutex
+	byID   map[string]*session
+	sweeps *time.Timer // nil while there are no sessions
+	closed bool
+}
+
+func newSessions(dial func(ctx context.Context, user, password string, options ...kgo.Opt) (*kgo.Client, error)) *sessions {
+	return &sessions{dial: dial, byID: map[string]*session{}}
+}
+
+// find returns the session with an id, or nil.
+func (all *sessions) find(id string) *session {
+	all.mu.Lock()
+	defer all.mu.Unlock()
+	s := all.byID[id]
+	if s != nil {
+		s.lastUsed = time.Now()
+	}
+	return s
+}
+
+// anonymous returns the session of all who look without a login.
+func (all *sessions) anonymous() *session {
+	if s := all.find(anonymous); s != nil {
+		return s
+	}
+	return all.add(anonymous, "", "", nil)
+}
+
+// start returns a new session of a user who has logged in with a client.
+func (all *sessions) start(user, password string, client *kgo.Client) *session {
+	return all.add(rand.Text(), user, password, client)
+}
+
+func (all *sessions) add(id, user, password string, client *kgo.Client) *session {
+	s := &session{id: id, user: user, password: password, owner: all, opening: make(chan struct{}, 1), open: client, lastUsed: time.Now()}
+	all.mu.Lock()
+	if old := all.byID[id]; old != nil {
+		all.mu.Unlock()
+		return old // two requests were the first ones
+	}
+	all.byID[id] = s
+	s.ended = all.closed
+	if all.sweeps == nil && !all.closed {
+		all.sweeps = time.AfterFunc(sweepEvery, all.sweep)
+	}
+	idle := all.trim()
+	all.mu.Unlock()
+	closeAll(idle)
+	return s
+}
+
+// connect returns the client of the session, and opens it if necessary. The caller calls release when
+// it needs the client no longer.
+func (s *session) connect(ctx context.Context) (client *kgo.Client, release func(), err error) {
+	select {
+	case s.opening <- struct{}{}:
+		defer func() { <-s.opening }()
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+	if client := s.take(nil); client != nil {
+		return client, s.release, nil
+	}
+	client, err = s.owner.dial(ctx, s.user, s.password)
+	if err != nil {
+		return nil, nil, err
+	}
+	if s.take(client) == nil {
+		client.Close()
+		return nil, nil, errEnded
+	}
+	return client, s.release, nil
+}
+
+// take counts a user of the client. If there is none, it takes the new one.
+func (s *session) take(fresh *kgo.Client) *kgo.Client {
+	s.owner.mu.Lock()
+	defer s.owner.mu.Unlock()
+	if s.ended {
+		return nil
+	}
+	if s.open == nil {
+		s.open = fresh
+	}
+	if s.open != nil {
+		s.inUse++
+	}
+	return s.open
+}
+
+func (s *session) release() {
+	s.owner.mu.Lock()
+	s.inUse--
+	s.lastUsed = time.Now()
+	idle := s.owner.trim()
+	s.owner.mu.Unlock()
+	closeAll(idle)
+}
+
+// end ends a session.
+func (all *sessions) end(s *session) {
+	all.mu.Lock()
+	s.ended = true
+	delete(all.byID, s.id)
+	idle := s.detach(nil)
+	all.mu.Unlock()
+	closeAll(idle)
+}
+
+// detach adds the client of a session to those that the caller closes after it has released the lock.
+func (s *session) detach(to []*kgo.Client) []*kgo.Client {
+	if s.open == nil {
+		return to
+	}
+	to = append(to, s.open)
+	s.open = nil
+	return to
+}
+
+func closeAll(clients []*kgo.Client) {
+	for _, c := range clients {
+		c.Close()
+	}
+}
+
+// sweep ends idle sessions and closes idle clients.
+func (all *sessions) sweep() {
+	all.mu.Lock()
+	now := time.Now()
+	var idle []*kgo.Client
+	for id, s := range all.byID {
+		if s.inUse > 0 {
+			continue
+		}
+		if now.Sub(s.lastUsed) >= clientIdle {
+			idle = s.detach(idle)
+		}
+		if now.Sub(s.lastUsed) >= sessionIdle || id == anonymous && s.open == nil {
+			s.ended = true
+			delete(all.byID, id)
+		}
+	}
+	if len(all.byID) == 0 || all.closed {
+		all.sweeps = nil
+	} else {
+		all.sweeps.Reset(sweepEvery)
+	}
+	all.mu.Unlock()
+	closeAll(idle)
+}
+
+// trim ends the oldest sessions and closes the clients that were idle longest, if there are too many.
+// It returns those clients.
+func (all *sessions) trim() (idle []*kgo.Client) {
+	clients := 0
+	for _, s := range all.byID {
+		if s.open != nil {
+			clients++
+		}
+	}
+	if clients <= maxClients && len(all.byID) <= maxSessions {
+		return nil
+	}
+	byUse := make([]*session, 0, len(all.byID))
+	for _, s := range all.byID {
+		if s.inUse == 0 {
+			byUse = append(byUse, s)
+		}
+	}
+	slices.SortFunc(byUse, func(a, b *session) int { return a.lastUsed.Compare(b.lastUsed) })
+	for _, s := range byUse {
+		if clients > maxClients && s.open != nil {
+			idle = s.detach(idle)
+			clients--
+		}
+		if len(all.byID) > maxSessions {
+			idle = s.detach(idle)
+			s.ended = true
+			delete(all.byID, s.id)
+		}
+	}
+	return idle
+}
+
+// close ends all sessions, and refuses later ones.
+func (all *sessions) close() {
+	all.mu.Lock()
+	all.closed = true
+	var open []*kgo.Client
+	for id, s := range all.byID {
+		s.ended = true
+		open = s.detach(open)
+		delete(all.byID, id)
+	}
+	if all.sweeps != nil {
+		all.sweeps.Stop()
+		all.sweeps = nil
+	}
+	all.mu.Unlock()
+	closeAll(open)
+}

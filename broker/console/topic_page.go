@@ -1,0 +1,144 @@
+package console
+
+import (
+	"errors"
+	"net/http"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// topicPage is what topic_page.templ shows.
+type topicPage struct {
+	Name       string
+	Internal   bool
+	List       *list // of partitions
+	Partitions []partitionRow
+	Count      int
+	Records    int64
+	Bytes      int64 // of all replicas
+	Behind     int
+	Offline    int
+	Settings   *settings
+	Plots      *plots
+	Readers    readers
+	Notes      []string
+}
+
+type partitionRow struct {
+	ID     int32
+	Leader int32 // −1: there is none
+	InSync []int32
+	Behind []int32
+	// Unreachable has the replicas in the ISR whose brokers do not respond. They are not in InSync.
+	Unreachable []int32
+	Start       int64 // unknown if it could not be read, as the others
+	End         int64
+	Bytes       int64 // of the leader's log
+}
+
+// Records returns the number of offsets.
+func (p partitionRow) Records() int64 {
+	if p.Start < 0 || p.End < 0 {
+		return unknown
+	}
+	return p.End - p.Start
+}
+
+func (c *Console) showTopic(w http.ResponseWriter, r *request) error {
+	name := r.URL.Query().Get("name")
+	topic, err := r.topic(name)
+	if err != nil {
+		return err
+	}
+	p := topicPage{Name: name, Internal: topic.IsInternal, Count: len(topic.Partitions), Records: unknown, Bytes: unknown}
+	var (
+		reads       sync.WaitGroup
+		offsets     offsets
+		logs        kadm.DescribedAllLogDirs
+		missing     [3][]string
+		unreachable []int32
+	)
+	reads.Go(func() { offsets, missing[0] = r.offsets(name) })
+	reads.Go(func() {
+		var err error
+		partitions := kadm.TopicsSet{}
+		partitions.Add(name, topic.Partitions.Numbers()...)
+		if logs, err = r.admin.DescribeAllLogDirs(r.Context(), partitions); err != nil {
+			missing[1] = []string{"The sizes of some logs are missing: " + explain(err) + "."}
+			unreachable = unreachableBrokers(err)
+		}
+	})
+	reads.Go(func() { p.Settings, missing[2] = r.topicSettings(name) })
+	reads.Go(func() { p.Plots = r.topicPlots(name) })
+	reads.Go(func() { p.Readers = r.readers(name) })
+	reads.Wait()
+	p.Notes = slices.Concat(missing[:]...)
+
+	rows := make([]partitionRow, 0, len(topic.Partitions))
+	for _, t := range topic.Partitions.Sorted() {
+		row := partitionRow{ID: t.Partition, Leader: t.Leader, Start: at(offsets.start, name, t.Partition), End: at(offsets.end, name, t.Partition), Bytes: unknown}
+		for _, id := range t.ISR {
+			if slices.Contains(unreachable, id) {
+				row.Unreachable = append(row.Unreachable, id)
+			} else {
+				row.InSync = append(row.InSync, id)
+			}
+		}
+		for _, id := range t.Replicas {
+			if !slices.Contains(t.ISR, id) {
+				row.Behind = append(row.Behind, id)
+			}
+			if log, ok := logs[id].LookupPartition(name, t.Partition); ok {
+				p.Bytes = max(p.Bytes, 0) + log.Size
+				if id == t.Leader {
+					row.Bytes = log.Size
+				}
+			}
+		}
+		if n := row.Records(); n >= 0 {
+			p.Records = max(p.Records, 0) + n
+		}
+		if len(row.Behind) > 0 {
+			p.Behind++
+		}
+		if row.Leader < 0 {
+			p.Offline++
+		}
+		rows = append(rows, row)
+	}
+	p.List = &list{Path: "/topic", query: r.URL.Query()}
+	p.Partitions = cut(p.List, rows)
+	return c.show(w, r, page{title: name, scripts: []string{"plot.js"}, content: p.html()})
+}
+
+// unreachableBrokers returns the brokers that sent no response, from the error of a request to several.
+func unreachableBrokers(err error) (ids []int32) {
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+		for _, e := range shards.Errs {
+			if !errors.As(e.Err, new(*kerr.Error)) {
+				ids = append(ids, e.Broker.NodeID)
+			}
+		}
+	}
+	return ids
+}
+
+// topic returns the partitions of a topic. The error says if there is no such topic.
+func (r *request) topic(name string) (kadm.TopicDetail, error) {
+	missing := problem{status: http.StatusNotFound, title: "There is no such topic", text: "The topic " + quote(name) + " does not exist, or this user may not see it."}
+	if name == "" {
+		return kadm.TopicDetail{}, missing
+	}
+	topics, err := r.admin.ListTopics(r.Context(), name)
+	if err != nil {
+		return kadm.TopicDetail{}, err
+	}
+	topic := topics[name]
+	if errors.Is(topic.Err, kerr.UnknownTopicOrPartition) || errors.Is(topic.Err, kerr.InvalidTopicException) {
+		return topic, missing
+	}
+	return topic, topic.Err
+}

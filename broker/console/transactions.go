@@ -1,0 +1,21 @@
+package console
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+)
+
+// checkTransactions looks for transactions that hold back the consumers of the topics that the user can see.
+func checkTransactions(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) (problems []diagnose.Problem, notes []string) {
+	found := facts.HeldBack(ctx, client, meta, responseTimeout)
+	if found.Err != nil {
+		notes = append(notes, "Some open transactions were not checked: "+explain(found.Err)+".")
+	}
+	return diagnose.Transactions(time.Now(), found.List), notes
+}

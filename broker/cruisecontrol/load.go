@@ -1,0 +1,153 @@
+package cruisecontrol
+
+import (
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/internal/sysmon"
+)
+
+// metricIDs is the number of metrics that Cruise Control knows. Their ids are the numbers below it.
+const metricIDs = 63
+
+// The ids of metrics that no table below has.
+const (
+	partitionSize = 4
+	processorLoad = 5
+	flushRate     = 40
+)
+
+// traffic has the counters of topics, and the ids of their growth per second: for all topics together and for
+// one of them. Kafka counts replication only for all together.
+var traffic = map[string]struct{ all, each byte }{
+	"kafka_server_brokertopicmetrics_bytesin_total":              {0, 2},
+	"kafka_server_brokertopicmetrics_bytesout_total":             {1, 3},
+	"kafka_server_brokertopicmetrics_replicationbytesin_total":   {6, 11},
+	"kafka_server_brokertopicmetrics_replicationbytesout_total":  {7, 12},
+	"kafka_server_brokertopicmetrics_totalproducerequests_total": {8, 13},
+	"kafka_server_brokertopicmetrics_totalfetchrequests_total":   {9, 14},
+	"kafka_server_brokertopicmetrics_messagesin_total":           {10, 15},
+}
+
+// requestRates has the ids of requests per second.
+var requestRates = map[string]byte{"Produce": 16, "FetchConsumer": 17, "FetchFollower": 18}
+
+var gauges = map[string]byte{
+	"kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent": 19,
+	"kafka_network_requestchannel_requestqueuesize":                      20,
+	"kafka_network_requestchannel_responsequeuesize":                     21,
+}
+
+// times has the ids of what is said about a time: its maximum, mean, median and 99.9% quantile. The keys are a
+// family and a kind of request.
+var times = map[[2]string][4]byte{
+	{"kafka_network_requestmetrics_requestqueuetimems", "Produce"}:       {22, 23, 43, 44},
+	{"kafka_network_requestmetrics_requestqueuetimems", "FetchConsumer"}: {24, 25, 45, 46},
+	{"kafka_network_requestmetrics_requestqueuetimems", "FetchFollower"}: {26, 27, 47, 48},
+	{"kafka_network_requestmetrics_totaltimems", "Produce"}:              {28, 29, 49, 50},
+	{"kafka_network_requestmetrics_totaltimems", "FetchConsumer"}:        {30, 31, 51, 52},
+	{"kafka_network_requestmetrics_totaltimems", "FetchFollower"}:        {32, 33, 53, 54},
+	{"kafka_network_requestmetrics_localtimems", "Produce"}:              {34, 35, 55, 56},
+	{"kafka_network_requestmetrics_localtimems", "FetchConsumer"}:        {36, 37, 57, 58},
+	{"kafka_network_requestmetrics_localtimems", "FetchFollower"}:        {38, 39, 59, 60},
+	{"kafka_log_logflushstats_logflushrateandtimems", ""}:                {41, 42, 61, 62},
+}
+
+// statistics are the values of the label quantile, in the order of times.
+var statistics = map[string]int{metrics.Highest: 0, metrics.Mean: 1, "0.50": 2, "0.999": 3}
+
+// reported returns the name by which Kafka's metrics call a topic. Cruise Control expects it.
+func reported(topic string) string { return strings.ReplaceAll(topic, ".", "_") }
+
+// counter is something that is reported as its growth per second.
+type counter struct {
+	id    byte
+	topic string // "" for all
+}
+
+// load turns the metrics of a broker into the records of a report.
+type load struct {
+	records
+	before, counters map[counter]float64
+	elapsed          float64            // seconds since before
+	values           [metricIDs]float64 // of the broker as a whole
+}
+
+// meter has what the latest report has read of the counters.
+type meter struct {
+	at       time.Time
+	counters map[counter]float64
+}
+
+// report returns the records about one moment. write writes the metrics of the broker.
+func (m *meter) report(broker int32, now time.Time, write func(*metrics.Writer)) []*kgo.Record {
+	l := &load{records: records{broker: broker, now: now}, before: m.counters, counters: make(map[counter]float64, len(m.counters)), elapsed: now.Sub(m.at).Seconds()}
+	write(metrics.NewReader(l.take))
+	if used, err := sysmon.ProcessorTime(); err == nil {
+		l.values[processorLoad] = min(l.growth(counter{id: processorLoad}, used.Seconds()/float64(sysmon.Processors())), 1)
+	}
+	m.at, m.counters = now, l.counters
+	for id, value := range l.values {
+		if isOfBroker(byte(id)) {
+			l.addBroker(byte(id), value) // without one of them, Cruise Control would ignore all
+		}
+	}
+	return l.all
+}
+
+func isOfBroker(id byte) bool {
+	for _, ids := range traffic {
+		if id == ids.each {
+			return false
+		}
+	}
+	return id != partitionSize
+}
+
+// take adds a sample to the report if Cruise Control wants it.
+func (l *load) take(s *metrics.Sample) {
+	if ids, ok := traffic[s.Family]; ok {
+		if topic := s.Label("topic"); topic == "" {
+			l.values[ids.all] = l.growth(counter{id: ids.all}, s.Value)
+		} else if s.Value > 0 { // as in Kafka, topics without traffic are missing
+			l.addTopic(ids.each, topic, l.growth(counter{ids.each, topic}, s.Value))
+		}
+		return
+	}
+	if id, ok := gauges[s.Family]; ok {
+		l.values[id] = s.Value
+		return
+	}
+	switch s.Family {
+	case "kafka_log_log_size":
+		if partition, err := strconv.ParseInt(s.Label("partition"), 10, 32); err == nil {
+			l.addPartition(partitionSize, s.Label("topic"), int32(partition), s.Value)
+		}
+	case "kafka_network_requestmetrics_totaltimems_count_total":
+		if id, ok := requestRates[s.Label("request")]; ok {
+			l.values[id] = l.growth(counter{id: id}, s.Value)
+		}
+	case "kafka_log_logflushstats_logflushrateandtimems_count_total":
+		l.values[flushRate] = l.growth(counter{id: flushRate}, s.Value)
+	default:
+		if statistic, ok := statistics[s.Label("quantile")]; ok {
+			if ids, ok := times[[2]string{s.Family, s.Label("request")}]; ok {
+				l.values[ids[statistic]] = s.Value
+			}
+		}
+	}
+}
+
+// growth returns how much a counter has grown per second.
+func (l *load) growth(c counter, value float64) float64 {
+	l.counters[c] = value
+	before := l.before[c]
+	if value < before {
+		before = 0 // the topic was deleted and created again
+	}
+	return (value - before) / l.elapsed
+}

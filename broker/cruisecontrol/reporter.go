@@ -1,0 +1,99 @@
+package cruisecontrol
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
+)
+
+// Config says what a Reporter reports, and how.
+type Config struct {
+	BrokerID int32
+	Settings config.CruiseControl
+	Metrics  func(*metrics.Writer) // writes those of the broker
+	Client   *kgo.Client           // made with ClientOptions
+	Logger   *slog.Logger
+}
+
+// ClientOptions returns the options of a Reporter's client.
+func ClientOptions() []kgo.Opt {
+	// Later versions name topics by id, and kgo keeps the id of a topic that was deleted and created again.
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(int16(kmsg.Produce), 12)
+	return []kgo.Opt{
+		kgo.MaxVersions(versions),
+		kgo.ClientID("CruiseControlMetricsReporter"),
+		kgo.ProducerBatchCompression(kgo.GzipCompression()),
+		kgo.DisableIdempotentWrite(), // a record that comes twice does no harm
+		kgo.DisableClientMetrics(),
+		kgo.AllowAutoTopicCreation(),
+	}
+}
+
+// Reporter sends a report at each interval until it is stopped.
+type Reporter struct {
+	cfg    Config
+	meter  meter
+	failed bool // the latest report was not sent
+	cancel context.CancelFunc
+	ended  chan struct{}
+}
+
+// Start returns a Reporter that runs.
+func Start(cfg Config) *Reporter {
+	ctx, cancel := context.WithCancel(context.Background())
+	r := &Reporter{cfg: cfg, cancel: cancel, ended: make(chan struct{})}
+	go func() {
+		defer close(r.ended)
+		r.run(ctx)
+	}()
+	return r
+}
+
+// Stop ends the reports and closes the client.
+func (r *Reporter) Stop() {
+	r.cancel()
+	<-r.ended
+	r.cfg.Client.Close()
+}
+
+func (r *Reporter) run(ctx context.Context) {
+	r.meter.report(r.cfg.BrokerID, time.Now(), r.cfg.Metrics) // the first one only reads the counters
+	ticker := time.NewTicker(r.cfg.Settings.Interval)
+	defer ticker.Stop()
+	ready := r.prepareTopic(ctx)
+	for {
+		select {
+		case now := <-ticker.C:
+			ready = ready || r.prepareTopic(ctx)
+			r.send(ctx, r.meter.report(r.cfg.BrokerID, now, r.cfg.Metrics))
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// send sends the records of a report. It logs the first failure and the next success.
+func (r *Reporter) send(ctx context.Context, records []*kgo.Record) {
+	limited, cancel := context.WithTimeout(ctx, r.cfg.Settings.Interval)
+	defer cancel()
+	for _, record := range records {
+		record.Topic = r.cfg.Settings.Topic
+	}
+	err := r.cfg.Client.ProduceSync(limited, records...).FirstErr()
+	switch {
+	case ctx.Err() != nil:
+	case err != nil && !r.failed:
+		r.cfg.Logger.Warn("cannot send metrics to Cruise Control", "topic", r.cfg.Settings.Topic, "err", err)
+	case err == nil && r.failed:
+		r.cfg.Logger.Info("Cruise Control gets metrics again", "topic", r.cfg.Settings.Topic)
+	}
+	r.failed = err != nil
+}

@@ -1,0 +1,71 @@
+package cruisecontrol
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// topicTimeout is for one attempt to prepare the topic.
+const topicTimeout = 10 * time.Second
+
+// prepareTopic creates the topic if the settings ask for it, or brings an existing one in line with them. It
+// returns false if that must be tried again.
+func (r *Reporter) prepareTopic(ctx context.Context) bool {
+	wanted := r.cfg.Settings.Create
+	if wanted == nil {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, topicTimeout)
+	defer cancel()
+	name, admin := r.cfg.Settings.Topic, kadm.NewClient(r.cfg.Client)
+	configs := map[string]*string{
+		"cleanup.policy": kadm.StringPtr("delete"),
+		"retention.ms":   kadm.StringPtr(strconv.FormatInt(wanted.Retention.Milliseconds(), 10)),
+	}
+	if wanted.MinInSync > 0 {
+		configs["min.insync.replicas"] = kadm.StringPtr(strconv.Itoa(int(wanted.MinInSync)))
+	}
+	_, err := admin.CreateTopic(ctx, wanted.Partitions, wanted.ReplicationFactor, configs, name)
+	if errors.Is(err, kerr.TopicAlreadyExists) {
+		err = r.adjustTopic(ctx, admin, configs)
+	}
+	if err != nil && ctx.Err() == nil {
+		r.cfg.Logger.Warn("cannot prepare the topic for Cruise Control; the next report tries it again", "topic", name, "err", err)
+	}
+	return err == nil
+}
+
+// adjustTopic sets how long an existing topic keeps records, and adds partitions if it has too few.
+func (r *Reporter) adjustTopic(ctx context.Context, admin *kadm.Client, configs map[string]*string) error {
+	name := r.cfg.Settings.Topic
+	var changes []kadm.AlterConfig
+	for _, property := range []string{"cleanup.policy", "retention.ms"} {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: property, Value: configs[property]})
+	}
+	altered, err := admin.AlterTopicConfigs(ctx, changes, name)
+	if err != nil {
+		return err
+	}
+	for _, one := range altered {
+		if one.Err != nil {
+			return one.Err
+		}
+	}
+	topics, err := admin.ListTopics(ctx, name)
+	if err != nil {
+		return err
+	}
+	if wanted := r.cfg.Settings.Create.Partitions; len(topics[name].Partitions) < int(wanted) {
+		updated, err := admin.UpdatePartitions(ctx, int(wanted), name)
+		if err != nil {
+			return err
+		}
+		return updated.Error()
+	}
+	return nil
+}

@@ -1,0 +1,184 @@
+// Package configs applies the dynamic configurations in ZooKeeper to a running broker: those of topics to
+// the logs, those of users and clients to credentials and quotas, and the broker's own to its subscribers.
+// It also keeps the settings of groups.
+package configs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/fanout"
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/security/scram"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Config is what an Applier needs.
+type Config struct {
+	BrokerID  int32
+	ClusterID string
+	Settings  *config.Settings
+	Store     *storage.Store
+	// ChangeListeners opens and closes listeners after the broker's configuration has changed. After an
+	// error it is called again.
+	ChangeListeners func(context.Context) error
+	// Holds reports whether retention and compaction must leave a topic alone, after a restore.
+	Holds         func(topic string) bool
+	Logger        *slog.Logger
+	WatcherLogger *slog.Logger
+}
+
+// Applier applies the dynamic configurations. It is safe for concurrent use.
+type Applier struct {
+	cfg     Config
+	zk      *zkmeta.Client
+	watcher *dynconfig.Watcher
+	groups  *dynconfig.GroupConfigs
+
+	users  *scram.Users
+	quotas *Quotas
+	strays strays
+	tiered tieredTopics
+
+	brokerChanged  fanout.Subscribers[struct{}]
+	topicApplied   fanout.Subscribers[string]
+	uncleanEnabled fanout.Subscribers[struct{}]
+}
+
+// New returns an Applier that has not started.
+func New(cfg Config, zk *zkmeta.Client) (a *Applier, err error) {
+	a = &Applier{cfg: cfg, zk: zk, users: scram.NewUsers(cfg.ClusterID), quotas: newQuotas(cfg.Settings.Broker().Quotas, cfg.Logger)}
+	a.watcher, err = dynconfig.NewWatcher(dynconfig.WatcherOptions{
+		BrokerID: cfg.BrokerID,
+		Topic:    a.topicChanged,
+		Broker:   a.defaultsChanged,
+		Entity:   a.entityChanged,
+		Logger:   cfg.WatcherLogger,
+	}, zk.Configs, cfg.Settings)
+	if err != nil {
+		return nil, err
+	}
+	limits := groupconfig.NewBroker(cfg.Settings.Broker().GroupProperties)
+	a.groups = &dynconfig.GroupConfigs{ZooKeeper: zk, Limits: limits, Watcher: dynconfig.NewGroupWatcher(zk.Configs, limits, cfg.Logger)}
+	return a, nil
+}
+
+// Start applies all configurations, and then follows their changes.
+func (a *Applier) Start(ctx context.Context) error {
+	if err := a.retryUntilValid(ctx, a.groups.Watcher.Start); err != nil {
+		return err
+	}
+	if err := a.retryUntilValid(ctx, a.watcher.Start); err != nil {
+		return errors.Join(err, a.groups.Watcher.Stop(context.WithoutCancel(ctx)))
+	}
+	return nil
+}
+
+// Stop stops following changes.
+func (a *Applier) Stop(ctx context.Context) error {
+	return errors.Join(a.watcher.Stop(ctx), a.groups.Watcher.Stop(ctx))
+}
+
+// Groups returns the settings of groups.
+func (a *Applier) Groups() *dynconfig.GroupConfigs { return a.groups }
+
+// Watcher returns the watcher that reads the configurations.
+func (a *Applier) Watcher() *dynconfig.Watcher { return a.watcher }
+
+// Users returns the SCRAM credentials.
+func (a *Applier) Users() *scram.Users { return a.users }
+
+// Quotas returns the quotas of clients and connections.
+func (a *Applier) Quotas() *Quotas { return a.quotas }
+
+// OnBrokerChange calls f whenever this broker's dynamic configuration has changed.
+func (a *Applier) OnBrokerChange(f func()) { a.brokerChanged.Add(func(struct{}) { f() }) }
+
+// OnUncleanElectionEnabled calls f whenever a configuration that allows unclean leader election is applied.
+func (a *Applier) OnUncleanElectionEnabled(f func()) { a.uncleanEnabled.Add(func(struct{}) { f() }) }
+
+// OnTopicChange calls f after the logs of a topic have got a new configuration. f must not block.
+func (a *Applier) OnTopicChange(f func(topic string)) { a.topicApplied.Add(f) }
+
+// topicChanged applies the configuration of a topic to its logs.
+func (a *Applier) topicChanged(topic string, own map[string]string) {
+	settings := a.effective(topic, own)
+	a.cfg.Store.SetTopicConfig(topic, settings)
+	a.topicApplied.Publish(topic)
+	if settings.UncleanLeaderElection {
+		a.uncleanEnabled.Publish(struct{}{})
+	}
+}
+
+// entityChanged passes the configuration of a user, a client id, a pair of both or an address to the
+// parts that use it. All of them are passed before a request is served, and again after changes. values
+// is empty if the configuration was removed.
+func (a *Applier) entityChanged(entity zkmeta.ConfigEntity, values map[string]string) {
+	a.userChanged(entity, values)
+	a.quotas.set(entity, values)
+}
+
+// defaultsChanged applies a change of this broker's dynamic configuration to every log. If the
+// configuration of a topic is invalid, its log keeps the previous one.
+func (a *Applier) defaultsChanged(ctx context.Context) error {
+	a.brokerChanged.Publish(struct{}{})
+	if err := a.cfg.ChangeListeners(ctx); err != nil {
+		return err
+	}
+	if a.cfg.Settings.Broker().Log.UncleanLeaderElection {
+		a.uncleanEnabled.Publish(struct{}{})
+	}
+	here := map[string]bool{}
+	for tp := range a.cfg.Store.Logs() {
+		here[tp.Topic] = true
+	}
+	if len(here) == 0 {
+		return nil
+	}
+	configOf, err := a.topicConfigs(ctx)
+	if err != nil {
+		return err
+	}
+	for topic := range here {
+		cfg, err := configOf(topic)
+		if err != nil {
+			a.cfg.Logger.Error("the configuration of a topic is invalid; the previous one stays in force", "topic", topic, "err", err)
+			continue
+		}
+		a.cfg.Store.SetTopicConfig(topic, cfg)
+	}
+	return nil
+}
+
+// retryUntilValid runs a step of the start that needs valid configurations. If one is invalid, the
+// broker does not start, as with Kafka. But if the embedded ZooKeeper listens for clients, the
+// broker waits: without it, the configuration could not be corrected.
+func (a *Applier) retryUntilValid(ctx context.Context, step func(context.Context) error) error {
+	const pause = time.Second
+	server := a.cfg.Settings.Broker().ZooKeeper
+	for logged := ""; ; {
+		err := step(ctx)
+		switch {
+		case !errors.Is(err, dynconfig.ErrUnusable):
+			return err
+		case !server.Embedded:
+			return fmt.Errorf("%w; correct it with a ZooKeeper client", err)
+		case server.EmbeddedListen == "":
+			return fmt.Errorf("%w; set gracchus.zookeeper.listen, start the broker again, and correct it with a ZooKeeper client", err)
+		case err.Error() != logged:
+			logged = err.Error()
+			a.cfg.Logger.Error("the start of the broker waits until this is corrected with a ZooKeeper client", "err", err)
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,174 @@
+package configs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// KeepEverything returns the configuration of topics whose own one is lost. With the defaults, retention would
+// delete their records.
+func KeepEverything() map[string]string {
+	return map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+}
+
+// strays are topics that have logs here and are not in ZooKeeper, because they were created after a backup
+// that was restored, or deleted by hand. gracchus restore --from-logs can bring them back, so they keep all
+// of their records.
+type strays struct {
+	mu     sync.Mutex
+	topics map[string]bool
+}
+
+// effective returns the configuration for the logs of a topic with these overrides. It also records whether
+// the topic is tiered.
+func (a *Applier) effective(topic string, own map[string]string) *config.Topic {
+	a.noteTiering(topic, own)
+	cfg := a.cfg.Settings.Topic(own)
+	if !dynconfig.IsTiered(own) && !a.cfg.Holds(topic) && !a.strays.has(topic) {
+		return cfg
+	}
+	// The cleanup policy stays, because it also decides which records and which gaps are valid.
+	held := *cfg
+	held.RetentionMS, held.RetentionBytes, held.UncleanLeaderElection = -1, -1, false
+	held.MinCompactionLagMS, held.MaxCompactionLagMS = math.MaxInt64, math.MaxInt64
+	held.Relay = nil // the relay pauses: it deletes finished records, and its routes may be outdated
+	return &held
+}
+
+// TopicConfig reads the configuration for a new log of a topic.
+func (a *Applier) TopicConfig(ctx context.Context, topic string) (*config.Topic, error) {
+	own, err := dynconfig.TopicConfig(ctx, a.zk.Configs, topic)
+	if err != nil {
+		return nil, err
+	}
+	return a.effective(topic, own), nil
+}
+
+// readTopics returns the names of all topics, and their overrides.
+func (a *Applier) readTopics(ctx context.Context) ([]string, map[string]dynconfig.Overrides, error) {
+	names, err := a.zk.Topics.List(ctx, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	own, err := dynconfig.TopicConfigs(ctx, a.zk.Configs) // after the topics: it is written before its topic
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the topics' configurations: %w", err)
+	}
+	return names, own, nil
+}
+
+// topicConfigs reads the configurations of all topics. The function that it returns has the one of each
+// topic with a log here.
+func (a *Applier) topicConfigs(ctx context.Context) (func(topic string) (*config.Topic, error), error) {
+	names, own, err := a.readTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return a.configsOf(names, own), nil
+}
+
+// configsOf returns the function of topicConfigs.
+func (a *Applier) configsOf(names []string, own map[string]dynconfig.Overrides) func(topic string) (*config.Topic, error) {
+	known := make(map[string]bool, len(names))
+	for _, name := range names {
+		known[name] = true
+	}
+	return func(topic string) (*config.Topic, error) {
+		if !known[topic] {
+			a.strays.add(topic)
+			return a.cfg.Settings.Topic(KeepEverything()), nil
+		}
+		if err := own[topic].Err; err != nil {
+			return nil, err
+		}
+		return a.effective(topic, own[topic].Values), nil
+	}
+}
+
+func (s *strays) add(topic string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.topics == nil {
+		s.topics = map[string]bool{}
+	}
+	s.topics[topic] = true
+}
+
+func (s *strays) has(topic string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.topics[topic]
+}
+
+// warn names the stray topics in the log, because their records take room.
+func (s *strays) warn(logger *slog.Logger) {
+	const most = 10
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if names := slices.Sorted(maps.Keys(s.topics)); len(names) > 0 {
+		logger.Warn("the log directories have topics that ZooKeeper does not know; their records stay: bring the topics back with gracchus restore --from-logs, or remove their directories while the broker is stopped",
+			"count", len(names), "topics", strings.Join(names[:min(len(names), most)], ","))
+	}
+}
+
+// RoleChanged gives a stray topic its own configuration when the controller knows it after all.
+func (a *Applier) RoleChanged(e replica.RoleEvent) {
+	a.strays.mu.Lock()
+	stray := a.strays.topics[e.Partition.Topic]
+	delete(a.strays.topics, e.Partition.Topic)
+	a.strays.mu.Unlock()
+	if stray {
+		a.watcher.Reload(e.Partition.Topic)
+	}
+}
+
+// LoadLogs opens the logs with the configurations of their topics.
+func (a *Applier) LoadLogs(ctx context.Context) error {
+	err := a.retryUntilValid(ctx, a.tryLoadLogs)
+	a.strays.warn(a.cfg.Logger)
+	return err
+}
+
+// tryLoadLogs opens the logs with the configurations of their topics, if all of these are valid and no topic of the
+// cluster is tiered.
+func (a *Applier) tryLoadLogs(ctx context.Context) error {
+	var configOf func(topic string) (*config.Topic, error)
+	read := sync.OnceValue(func() error {
+		names, own, err := a.readTopics(ctx)
+		if err != nil {
+			return err
+		}
+		configOf = a.configsOf(names, own)
+		return a.refuseTiered(ctx, names, own)
+	})
+	var invalid []error
+	defaults := a.cfg.Settings.Broker()
+	err := a.cfg.Store.Load(ctx, func(topic string) *config.Topic {
+		if read() != nil { // not earlier: the store records changes only now
+			return nil
+		}
+		cfg, err := configOf(topic)
+		if err != nil {
+			invalid = append(invalid, err)
+		}
+		return cfg
+	})
+	if err := errors.Join(append(invalid, read())...); err != nil { // without logs, this is the first read
+		return err
+	}
+	if err == nil && a.cfg.Settings.Broker() != defaults {
+		a.watcher.ReloadAll()
+	}
+	return err
+}

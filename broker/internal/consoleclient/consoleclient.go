@@ -1,0 +1,190 @@
+// Package consoleclient connects the web console to the cluster as a Kafka client, through one of this
+// broker's listeners.
+package consoleclient
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+
+	"github.com/gracchus-mq/gracchus/broker/console"
+	"github.com/gracchus-mq/gracchus/broker/internal/listener"
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+// Connector chooses the listener for the console, and connects to it. It is safe for concurrent use.
+type Connector struct {
+	Settings       *config.Settings
+	Env            machine.Env
+	Listeners      *listener.Set
+	Certificates   *listener.Certificates
+	Authentication *listener.Authentication
+}
+
+// Configure sets how the console connects to the cluster. Requests that the console trusts need no login if a
+// listener needs no authentication.
+func (c *Connector) Configure(cfg *console.Config) {
+	cfg.Open = c.choose(false) != nil
+	cfg.Logins = c.choose(true) != nil
+	cfg.Authenticate = func(user, password string) error {
+		if via := c.choose(true); via == nil || c.Authentication.CheckPasswordOn(via.bound.Name, user, password) != nil {
+			return console.ErrLogin
+		}
+		return nil
+	}
+	open := cfg.Open
+	cfg.Connect = func(ctx context.Context, user, password string, options ...kgo.Opt) (*kgo.Client, error) {
+		via := c.choose(user != "") // listeners come and go
+		switch {
+		case via == nil, user == "" && !open:
+			return nil, console.ErrLogin
+		case user == "":
+			return via.connect(ctx, nil, options)
+		}
+		return via.authenticate(ctx, user, password, options)
+	}
+}
+
+// route is the listener by which the console connects to this broker, and to the listeners of the
+// other brokers with the same name.
+type route struct {
+	connector *Connector
+	bound     listener.Bound
+	address   string // the advertised one
+}
+
+// choose returns a listener on which clients authenticate with a password, or one without SASL. It is nil
+// if there is none.
+func (c *Connector) choose(withPassword bool) *route {
+	var found *route
+	open, endpoints := c.Listeners.Current()
+	cfg := c.Settings.Broker()
+	for _, b := range open {
+		i := slices.IndexFunc(endpoints, func(e config.Listener) bool { return e.Name == b.Name })
+		usesSASL := strings.HasPrefix(b.SecurityProtocol, "SASL_")
+		if i < 0 || b.Name == cfg.ControlPlane || usesSASL != withPassword || cfg.TLS[b.Name].ClientAuth == "required" {
+			continue
+		}
+		if withPassword && len(c.passwordMechanisms(b.Name, "", "")) == 0 {
+			continue
+		}
+		// Better a listener for clients than the one between brokers.
+		if found == nil || found.bound.Name == cfg.InterBroker {
+			found = &route{connector: c, bound: b, address: endpoints[i].Address()}
+		}
+	}
+	return found
+}
+
+// passwordMechanisms returns the mechanisms of a listener that take a password.
+func (c *Connector) passwordMechanisms(name, user, password string) (all []sasl.Mechanism) {
+	for _, m := range c.Settings.Broker().SASL[name].Mechanisms {
+		switch m.Name {
+		case "PLAIN":
+			all = append(all, plain.Auth{User: user, Pass: password}.AsMechanism())
+		case "SCRAM-SHA-256":
+			all = append(all, scram.Auth{User: user, Pass: password}.AsSha256Mechanism())
+		case "SCRAM-SHA-512":
+			all = append(all, scram.Auth{User: user, Pass: password}.AsSha512Mechanism())
+		}
+	}
+	return all
+}
+
+// authenticate connects with the first mechanism that knows the user.
+func (r *route) authenticate(ctx context.Context, user, password string, options []kgo.Opt) (*kgo.Client, error) {
+	for _, m := range r.connector.passwordMechanisms(r.bound.Name, user, password) {
+		client, err := r.connect(ctx, m, options)
+		if err == nil {
+			return client, nil
+		}
+		if !errors.Is(err, kerr.SaslAuthenticationFailed) {
+			return nil, err
+		}
+	}
+	return nil, console.ErrLogin
+}
+
+// connect returns a client that has reached this broker. m is nil without SASL.
+func (r *route) connect(ctx context.Context, m sasl.Mechanism, options []kgo.Opt) (*kgo.Client, error) {
+	all := append(console.ClientOptions(), kgo.SeedBrokers(r.address), kgo.Dialer(console.Dialer(r.dial)))
+	if m != nil {
+		all = append(all, kgo.SASL(m))
+	}
+	client, err := kgo.NewClient(append(all, options...)...)
+	if err != nil {
+		return nil, err
+	}
+	if err := client.Ping(ctx); err != nil {
+		client.Close()
+		return nil, err
+	}
+	return client, nil
+}
+
+// dial connects to a broker of the cluster. It reaches this broker by its own socket, because the
+// advertised address may not work from here.
+func (r *route) dial(ctx context.Context, _, address string) (net.Conn, error) {
+	own := address == r.address
+	if own {
+		address = reachable(r.bound.Addr())
+	}
+	conn, err := r.connector.Env.Dial(ctx, address)
+	endpoint := r.connector.Certificates.Get(r.bound.Name)
+	if err != nil || endpoint == nil {
+		return conn, err
+	}
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	settings := endpoint.Client(host)
+	settings.Certificates = nil // they would authenticate the console as the broker
+	if own {
+		settings.VerifyConnection = sameCertificate(endpoint.Server().Certificates)
+	}
+	encrypted, err := machine.Handshake(ctx, conn, settings)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	return encrypted, nil
+}
+
+// sameCertificate accepts a server that has one of the certificates.
+func sameCertificate(certificates []tls.Certificate) func(tls.ConnectionState) error {
+	return func(c tls.ConnectionState) error {
+		for _, own := range certificates {
+			if len(c.PeerCertificates) > 0 && slices.Equal(c.PeerCertificates[0].Raw, own.Certificate[0]) {
+				return nil
+			}
+		}
+		return fmt.Errorf("a different server responds at this broker's own address")
+	}
+}
+
+// reachable returns an address by which this machine reaches one of its sockets.
+func reachable(socket net.Addr) string {
+	tcp, ok := socket.(*net.TCPAddr)
+	if !ok || !tcp.IP.IsUnspecified() {
+		return socket.String()
+	}
+	host := "127.0.0.1"
+	if tcp.IP.To4() == nil {
+		host = "::1"
+	}
+	return net.JoinHostPort(host, strconv.Itoa(tcp.Port))
+}

@@ -1,0 +1,72 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"syscall"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/listener"
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+// RenewCertificates makes the running broker with these settings read the files of its key stores and
+// trust stores again. It returns what each listener with TLS has done, sorted by name.
+func RenewCertificates(ctx context.Context, settings *config.Settings) ([]listener.Renewal, error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://broker/certificates", nil)
+	if err != nil {
+		return nil, err
+	}
+	client := http.Client{Transport: LocalTransport(settings)}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, errors.Unwrap(err) // without the URL
+	}
+	defer response.Body.Close()
+	var renewals []listener.Renewal
+	if response.StatusCode != http.StatusOK {
+		text, _ := io.ReadAll(io.LimitReader(response.Body, 1000))
+		return nil, fmt.Errorf("the broker responds with %s: %s", response.Status, strings.TrimSpace(string(text)))
+	}
+	if err := json.NewDecoder(response.Body).Decode(&renewals); err != nil {
+		return nil, fmt.Errorf("the response of the broker cannot be read: %w", err)
+	}
+	return renewals, nil
+}
+
+// ErrNoLocalBroker says that no broker with the given settings runs on this machine.
+var ErrNoLocalBroker = errors.New("no broker runs")
+
+// LocalTransport returns a way to send HTTP requests to the running broker with these settings, on the
+// same machine and without authentication. Only the broker's user and root can use it. It has the paths
+// /healthz, /readyz and /safe-to-stop, and /url with the address of the console.
+func LocalTransport(settings *config.Settings) http.RoundTripper {
+	dirs := settings.Broker().Storage.Dirs
+	return &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+			for _, dir := range dirs {
+				socket := filepath.Join(dir, controlSocket)
+				conn, err := machine.DialLocal(ctx, socket)
+				switch {
+				case err == nil:
+					return conn, nil
+				case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ECONNREFUSED):
+				case errors.Is(err, fs.ErrPermission):
+					return nil, fmt.Errorf("connect to the broker at %s: %w; run this command as the broker's user, or as root", socket, err)
+				default:
+					return nil, fmt.Errorf("connect to the broker at %s: %w", socket, err)
+				}
+			}
+			return nil, fmt.Errorf("%w in %s: give the same server.properties and the same --override as to gracchus start", ErrNoLocalBroker, strings.Join(dirs, ", "))
+		},
+	}
+}

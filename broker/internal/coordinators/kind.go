@@ -1,0 +1,49 @@
+package coordinators
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// Kind describes a coordinator.
+type Kind struct {
+	Topic   string // the internal topic that has its state
+	KeyType int8   // in FindCoordinator
+	// KeyResource is what a key is for ACLs. FindCoordinator needs Describe on the key. With
+	// acl.Cluster, only brokers may ask: it needs ClusterAction.
+	KeyResource acl.ResourceType
+
+	logger string                                   // the name of Kafka's logger for it
+	topic  func(cfg *config.Broker) topics.Internal // how Topic is created
+	// build builds the coordinator, and stores it in its field of the set.
+	build func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (coordinator.Service, error)
+}
+
+// InternalTopics returns the topics of all coordinators.
+func InternalTopics() []string {
+	names := make([]string, len(kinds))
+	for i := range kinds {
+		names[i] = kinds[i].Topic
+	}
+	return names
+}
+
+// IsInternalTopic reports whether a topic belongs to a coordinator. Clients may not write to it.
+func IsInternalTopic(name string) bool {
+	return slices.ContainsFunc(kinds, func(k Kind) bool { return k.Topic == name })
+}
+
+// InternalTopic returns how a coordinator's topic is created. It returns false for other topics.
+func InternalTopic(cfg *config.Broker, name string) (topics.Internal, bool) {
+	for i := range kinds {
+		if kinds[i].Topic == name {
+			return kinds[i].topic(cfg), true
+		}
+	}
+	return topics.Internal{}, false
+}

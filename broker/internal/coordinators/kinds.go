@@ -1,0 +1,108 @@
+// Package coordinators registers the coordinators of a broker. This file is the only place that
+// lists them. Their internal topics, FindCoordinator, the events that they get, and their start and
+// stop follow from the list.
+package coordinators
+
+import (
+	"context"
+	"log/slog"
+	"strconv"
+
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/share/state"
+	"github.com/gracchus-mq/gracchus/txn"
+)
+
+// Set has the coordinators of one broker. Handlers use the fields for the requests of each one.
+type Set struct {
+	Groups       *group.Coordinator
+	Transactions *txn.Coordinator
+	ShareGroups  *group.Shares
+	ShareState   *state.Coordinator
+	ShareClient  *state.Client // reaches the share coordinator of any key
+
+	all []Coordinator // in the order of kinds
+}
+
+// kinds lists the coordinators in the order of their start.
+var kinds = []Kind{{
+	Topic: protocol.ConsumerOffsetsTopic, KeyType: 0, KeyResource: acl.Group,
+	logger: "kafka.coordinator.group.GroupCoordinator",
+	topic: func(cfg *config.Broker) topics.Internal {
+		return topics.Internal{Partitions: cfg.Offsets.Partitions, ReplicationFactor: cfg.Offsets.ReplicationFactor, Configs: map[string]string{
+			"cleanup.policy":   "compact",
+			"compression.type": "producer",
+			"segment.bytes":    strconv.Itoa(int(cfg.Offsets.SegmentBytes)),
+		}}
+	},
+	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
+		settings := group.SettingsOf(d.Config, d.HeapBytes/4)
+		settings.Env = &group.Environment{Cluster: d.View.Snapshot, Features: d.Features, Broker: d.GroupLimits, Group: d.GroupSettings}
+		s.Groups, err = group.New(group.Config{
+			Settings:   settings,
+			Partitions: func(ctx context.Context) (int32, error) { return d.PartitionsOf(ctx, protocol.ConsumerOffsetsTopic) },
+			Logger:     logger,
+		}, log)
+		return s.Groups, err
+	},
+}, {
+	Topic: protocol.TransactionStateTopic, KeyType: 1, KeyResource: acl.TransactionalID,
+	logger: "kafka.coordinator.transaction.TransactionCoordinator",
+	topic: func(cfg *config.Broker) topics.Internal {
+		return topics.Internal{Partitions: cfg.Transactions.Partitions, ReplicationFactor: cfg.Transactions.ReplicationFactor, Configs: map[string]string{
+			"cleanup.policy":                 "compact",
+			"compression.type":               "uncompressed",
+			"min.insync.replicas":            strconv.Itoa(int(cfg.Transactions.MinISR)),
+			"segment.bytes":                  strconv.Itoa(int(cfg.Transactions.SegmentBytes)),
+			"unclean.leader.election.enable": "false",
+		}}
+	},
+	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
+		s.Transactions, err = txn.New(txn.Config{
+			Settings:       txn.SettingsOf(d.Config, d.HeapBytes/16), // with 1 GiB, enough for 130,000 ids
+			PartitionsOf:   d.PartitionsOf,
+			NextProducerID: d.NextProducerID,
+			Logger:         logger,
+		}, log, d.View, d.Peers)
+		return s.Transactions, err
+	},
+}, {
+	Topic: protocol.ShareGroupStateTopic, KeyType: 2, KeyResource: acl.Cluster,
+	logger: "org.apache.kafka.coordinator.share.ShareCoordinatorService",
+	topic: func(cfg *config.Broker) topics.Internal {
+		s := groupconfig.NewBroker(cfg.GroupProperties).State
+		return topics.Internal{Partitions: s.Partitions, ReplicationFactor: s.ReplicationFactor, Configs: map[string]string{
+			"cleanup.policy":      "delete", // the coordinator deletes the records that it no longer needs
+			"compression.type":    "producer",
+			"min.insync.replicas": strconv.Itoa(int(s.MinISR)),
+			"retention.ms":        "-1",
+			"segment.bytes":       strconv.Itoa(int(s.SegmentBytes)),
+			// Kafka does not set these two. Without them, a setting for all topics could lose state.
+			"retention.bytes":                "-1",
+			"unclean.leader.election.enable": "false",
+		}}
+	},
+	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
+		s.ShareState, err = state.New(state.Config{
+			Settings:     state.SettingsOf(d.GroupLimits.State, d.HeapBytes/16),
+			PartitionsOf: d.PartitionsOf,
+			TopicIDs:     d.TopicIDs,
+			Logger:       logger,
+		}, log, d.View)
+		if err != nil {
+			return nil, err
+		}
+		s.ShareClient = state.NewClient(state.ClientConfig{
+			BrokerID: d.BrokerID, View: d.View, Sender: d.Peers, Timeout: d.Config.RequestTimeout, Logger: logger,
+			CreateTopic: func(ctx context.Context) error { return d.CreateTopic(ctx, protocol.ShareGroupStateTopic) },
+		}, s.ShareState)
+		s.ShareGroups = group.NewShares(s.Groups, s.ShareClient)
+		return s.ShareState, nil
+	},
+}}

@@ -1,0 +1,137 @@
+package coordinators
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// Deps are what the coordinators are built from. Fields are required unless they say what nil means.
+type Deps struct {
+	BrokerID int32
+	Config   *config.Broker
+	// GroupLimits has the broker's settings for consumer groups and share groups. nil takes them from Config.
+	GroupLimits *groupconfig.Broker
+	// GroupSettings returns the settings of one group. nil gives each group the broker's defaults.
+	GroupSettings groupconfig.Lookup
+	// Features returns the features that are on in the cluster. nil means that none is.
+	Features func() feature.Finalized
+	// HeapBytes is the limit of the heap. By default each coordinator may use a fixed share.
+	HeapBytes int64
+	Replicas  *replica.Replicas
+	View      *cluster.View
+	Peers     coordinator.Sender
+	// PartitionsOf reads from ZooKeeper how many partitions a topic has, 0 if it does not exist.
+	PartitionsOf func(ctx context.Context, topic string) (int32, error)
+	// TopicIDs reads the ids of all topics from ZooKeeper.
+	TopicIDs func(ctx context.Context) (map[protocol.TopicID]bool, error)
+	// CreateTopic creates a coordinator's topic. It returns nil if the topic exists or is being created.
+	CreateTopic    func(ctx context.Context, topic string) error
+	NextProducerID func(ctx context.Context) (int64, error)
+	Logger         func(name string) *slog.Logger
+}
+
+// Coordinator is one coordinator of a Set.
+type Coordinator struct {
+	*Kind
+	coordinator.Service
+}
+
+// New builds the coordinators and subscribes them to the roles of this broker. It must be called
+// before the broker gets its first role.
+func New(d Deps) (*Set, error) {
+	if d.GroupLimits == nil {
+		d.GroupLimits = groupconfig.NewBroker(d.Config.GroupProperties)
+	}
+	if d.Features == nil {
+		d.Features = func() feature.Finalized { return feature.Finalized{Epoch: -1} }
+	}
+	if d.GroupSettings == nil {
+		d.GroupSettings = groupconfig.Fixed(&d.GroupLimits.Defaults)
+	}
+	s := &Set{}
+	for i := range kinds {
+		k := &kinds[i]
+		service, err := k.build(s, d, d.Replicas.TopicLog(k.Topic), d.Logger(k.logger))
+		if err != nil {
+			return nil, err
+		}
+		s.all = append(s.all, Coordinator{k, service})
+	}
+	d.Replicas.Subscribe(s.roleChanged)
+	return s, nil
+}
+
+// Start starts the coordinators. If one fails, it stops the earlier ones.
+func (s *Set) Start(ctx context.Context) error {
+	for i, c := range s.all {
+		if err := c.Start(ctx); err != nil {
+			stop(s.all[:i])
+			return fmt.Errorf("the coordinator of %s: %w", c.Topic, err)
+		}
+	}
+	return nil
+}
+
+// Stop stops the coordinators, the last one first.
+func (s *Set) Stop(context.Context) error {
+	s.ShareClient.Stop()
+	stop(s.all)
+	return nil
+}
+
+func stop(started []Coordinator) {
+	for _, c := range slices.Backward(started) {
+		c.Stop()
+	}
+}
+
+// ByKeyType returns the coordinator that FindCoordinator means with a key type.
+func (s *Set) ByKeyType(keyType int8) (Coordinator, bool) {
+	for _, c := range s.all {
+		if c.KeyType == keyType {
+			return c, true
+		}
+	}
+	return Coordinator{}, false
+}
+
+// ByTopic returns the coordinator that an internal topic belongs to.
+func (s *Set) ByTopic(topic string) (Coordinator, bool) {
+	for _, c := range s.all {
+		if c.Topic == topic {
+			return c, true
+		}
+	}
+	return Coordinator{}, false
+}
+
+func (s *Set) roleChanged(e replica.RoleEvent) {
+	if c, ok := s.ByTopic(e.Partition.Topic); ok {
+		c.RoleChanged(coordinator.RoleChange{Partition: e.Partition, Epoch: e.Epoch, Leader: e.Role == replica.Leader, Deleted: e.Cause == replica.Deleted})
+	}
+}
+
+// MetadataChanged tells every coordinator of created and deleted topics.
+func (s *Set) MetadataChanged(change coordinator.MetadataChange) {
+	for _, c := range s.all {
+		c.MetadataChanged(change)
+	}
+}
+
+// MarkerWritten must be called when the marker of a transaction is in a partition and cannot be
+// lost. It tells the coordinator that the partition belongs to, if there is one.
+func (s *Set) MarkerWritten(tp protocol.TopicPartition, m coordinator.Marker) {
+	if c, ok := s.ByTopic(tp.Topic); ok {
+		c.MarkerWritten(tp.Partition, m)
+	}
+}

@@ -1,0 +1,179 @@
+package health
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/web"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+const (
+	// safetyTimeout bounds the whole check, and probeTimeout the response of each other broker.
+	safetyTimeout = 10 * time.Second
+	probeTimeout  = 2 * time.Second
+	// maxAtRisk is how many partitions a report lists.
+	maxAtRisk = 1000
+)
+
+// SafetyReport tells whether the broker can be stopped, as JSON.
+type SafetyReport struct {
+	Safe   bool   `json:"safe"`
+	Reason string `json:"reason"`
+	// PartitionCount is the number of partitions that would fall below their minimum, and Partitions
+	// has the first ones.
+	PartitionCount int      `json:"partitionCount"`
+	Partitions     []AtRisk `json:"partitions"`
+	// SilentBrokers do not respond. Their replicas do not count, even if they are still in sync.
+	SilentBrokers []int32 `json:"silentBrokers"`
+}
+
+// AtRisk is a partition that would fall below its minimum without this broker.
+type AtRisk struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Left      []int32 `json:"inSyncWithoutThisBroker"`
+	Minimum   int     `json:"minInSync"`
+}
+
+// Safety checks whether all partitions keep their minimum of in-sync replicas without this broker.
+type Safety struct {
+	BrokerID int32
+	Replicas *replica.Replicas
+	Topics   *zkmeta.Topics
+	Peers    *peer.Pool
+}
+
+// SafeToStop implements [web.Health]. Concurrent callers share one check.
+func (m *Monitor) SafeToStop(ctx context.Context) web.Response {
+	shared := m.safetyChecks.DoChan("", func() (any, error) {
+		if state := m.State(); state != Running {
+			return SafetyReport{Reason: "the broker is " + stateNames[state]}, nil
+		}
+		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), safetyTimeout)
+		defer cancel()
+		return m.safety.check(bounded), nil
+	})
+	select {
+	case result := <-shared:
+		a := result.Val.(SafetyReport)
+		a.Partitions, a.SilentBrokers = orEmpty(a.Partitions), orEmpty(a.SilentBrokers)
+		return web.Response{Yes: a.Safe, Text: a.text(), JSON: a}
+	case <-ctx.Done():
+		return web.Response{Text: ctx.Err().Error()}
+	}
+}
+
+// check asks ZooKeeper for the in-sync replicas, because what the controller has told this broker
+// may be old, and asks the other brokers whether they are alive. ZooKeeper notices a broker that was
+// killed only after its session has expired.
+func (s *Safety) check(ctx context.Context) SafetyReport {
+	var here []protocol.TopicPartition
+	minimum := map[protocol.TopicPartition]int{}
+	for partition := range s.Replicas.All() {
+		if n := partition.MinInSync(); n > 0 {
+			here = append(here, partition.TopicPartition())
+			minimum[partition.TopicPartition()] = n
+		}
+	}
+	states, err := s.Topics.PartitionStates(ctx, here)
+	if err != nil {
+		return SafetyReport{Reason: fmt.Sprintf("the in-sync replicas cannot be read from ZooKeeper: %v", err)}
+	}
+	states = slices.DeleteFunc(states, func(e zkmeta.PartitionEntry) bool { return !slices.Contains(e.State.ISR, s.BrokerID) })
+	a := SafetyReport{SilentBrokers: s.unresponsive(ctx, states)}
+	for _, e := range states {
+		left := slices.DeleteFunc(slices.Clone(e.State.ISR), func(id int32) bool { return id == s.BrokerID || slices.Contains(a.SilentBrokers, id) })
+		if n := minimum[e.TopicPartition]; len(left) < n {
+			a.Partitions = append(a.Partitions, AtRisk{e.Topic, e.Partition, left, n})
+		}
+	}
+	slices.SortFunc(a.Partitions, func(x, y AtRisk) int {
+		return cmp.Or(strings.Compare(x.Topic, y.Topic), cmp.Compare(x.Partition, y.Partition))
+	})
+	a.PartitionCount = len(a.Partitions)
+	a.Partitions = a.Partitions[:min(len(a.Partitions), maxAtRisk)]
+	a.Safe, a.Reason = true, "no partition would fall below its minimum of in-sync replicas"
+	switch a.PartitionCount {
+	case 0:
+	case 1:
+		a.Safe, a.Reason = false, "one partition would fall below its minimum of in-sync replicas"
+	default:
+		a.Safe, a.Reason = false, fmt.Sprintf("%d partitions would fall below their minimum of in-sync replicas", a.PartitionCount)
+	}
+	return a
+}
+
+// unresponsive returns the members of ISRs that do not respond, without this broker.
+func (s *Safety) unresponsive(ctx context.Context, states []zkmeta.PartitionEntry) []int32 {
+	others := map[int32]bool{}
+	for _, e := range states {
+		for _, id := range e.State.ISR {
+			if id != s.BrokerID {
+				others[id] = true
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var silent []int32
+	var asking sync.WaitGroup
+	for id := range maps.Keys(others) {
+		asking.Go(func() {
+			// Any broker responds to this request, which asks for nothing.
+			if _, err := s.Peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, kmsg.NewPtrOffsetForLeaderEpochRequest()); err != nil {
+				mu.Lock()
+				defer mu.Unlock()
+				silent = append(silent, id)
+			}
+		})
+	}
+	asking.Wait()
+	slices.Sort(silent)
+	return silent
+}
+
+// orEmpty replaces nil, which would be null in JSON.
+func orEmpty[T any](list []T) []T {
+	if list == nil {
+		return []T{}
+	}
+	return list
+}
+
+func (a SafetyReport) text() string {
+	var b strings.Builder
+	if !a.Safe {
+		b.WriteString("not ")
+	}
+	b.WriteString("safe to stop: " + a.Reason + "\n")
+	for _, e := range a.Partitions {
+		fmt.Fprintf(&b, "%s-%d: the minimum is %d, and without this broker in sync are %s\n", e.Topic, e.Partition, e.Minimum, brokerList(e.Left))
+	}
+	if more := a.PartitionCount - len(a.Partitions); more > 0 {
+		fmt.Fprintf(&b, "and %d more partitions\n", more)
+	}
+	if len(a.SilentBrokers) > 0 {
+		fmt.Fprintf(&b, "these brokers do not respond, and their replicas do not count: %s\n", brokerList(a.SilentBrokers))
+	}
+	return b.String()
+}
+
+func brokerList(ids []int32) string {
+	if len(ids) == 0 {
+		return "none"
+	}
+	return strings.Trim(strings.ReplaceAll(fmt.Sprint(ids), " ", ", "), "[]")
+}

@@ -1,0 +1,121 @@
+// Package heap tunes the garbage collector of a process whose main task is a broker.
+package heap
+
+import (
+	"log/slog"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+const (
+	// minHeapGoal is the heap size in bytes, garbage included, below which the heap may always
+	// grow.
+	minHeapGoal = 32 << 20
+	// minGarbage is how much garbage a heap over minHeapGoal may always have. With thousands of partitions,
+	// a third of the live heap is soon full, and the collector would use a third of the processor while
+	// many partitions change.
+	minGarbage = 12 << 20
+	// heapShare is the part of the available memory that the heap may use. The rest is for the page
+	// cache, without which a broker is slow.
+	heapShare = 0.75
+	// growDelay is how long the live heap must be larger before the memory limit follows.
+	growDelay = time.Second
+	// headroom is how many bytes the heap may always grow above the live heap. With less, the
+	// garbage collector would run all the time without result, and use half of the processor.
+	headroom = 8 << 20
+)
+
+// Limit limits the heap: to somewhat more than the live heap, and to the available memory of the
+// container or machine. If GOMEMLIMIT or GOGC is set in the environment, the Go runtime applies
+// these instead. It returns the maximum size of the heap, or math.MaxInt64 if there is no limit.
+func Limit(logger *slog.Logger, memory memlimit.Provider) int64 {
+	most, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(memory))
+	if err != nil {
+		logger.Warn("the heap has no limit, because the available memory is unknown; set GOMEMLIMIT", "err", err)
+	} else {
+		logger.Debug("heap limit", "bytes", most)
+	}
+	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
+		return most
+	}
+	h := &sizer{max: most}
+	adapt := func() {
+		percent, limit := h.adapt(memoryUse(), time.Now())
+		debug.SetGCPercent(percent)
+		debug.SetMemoryLimit(limit)
+	}
+	adapt()
+	afterCollection(adapt)
+	return most
+}
+
+// sizer computes after each garbage collection how far the heap may grow until the next one. One
+// goroutine uses it.
+//
+// It needs both settings of the runtime. GOGC is relative to the live heap at the last collection.
+// This may include the memory of a large request, which is needed only for a moment: GOGC alone
+// would let the heap grow by a multiple of it. The memory limit always applies, but if it is too
+// low, the collector runs without end. Therefore it follows the live heap only after growDelay,
+// does not count memory that a collection cannot free, and leaves some headroom.
+type sizer struct {
+	max   int64     // limit for the available memory
+	goal  int64     // heap goal for the live heap that has lasted for growDelay
+	since time.Time // when the live heap began to need more than goal, zero if it does not
+}
+
+// heapGoal returns the heap size for a live heap of this size: a third more, or minGarbage if that is
+// larger. A small heap may have three times as much garbage as live objects. This takes a few megabytes and
+// avoids most collections.
+func heapGoal(live int64) int64 {
+	return max(live*4/3, min(live*4, max(minHeapGoal, live+minGarbage)))
+}
+
+// adapt returns the new values for GOGC and the memory limit.
+func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
+	switch wanted := max(heapGoal(use.live), minHeapGoal); {
+	case wanted <= h.goal:
+		h.goal, h.since = wanted, time.Time{}
+	case h.since.IsZero() && h.goal > 0:
+		h.since = now
+	case now.Sub(h.since) >= growDelay:
+		h.goal, h.since = wanted, time.Time{}
+	}
+	live := max(use.live, 1)
+	return int(heapGoal(live)*100/live) - 100, min(h.max, max(h.goal, use.live+headroom)+use.overhead)
+}
+
+// memory is the memory usage of the process in bytes.
+type memory struct {
+	live int64 // live heap after the last collection
+	// overhead is the memory of the runtime outside of heap objects and free heap memory: mainly
+	// stacks, and gaps between live objects.
+	overhead int64
+}
+
+func memoryUse() memory {
+	samples := [...]metrics.Sample{
+		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/total:bytes"},
+		{Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/objects:bytes"},
+	}
+	metrics.Read(samples[:])
+	use := memory{live: int64(samples[0].Value.Uint64()), overhead: int64(samples[1].Value.Uint64())}
+	for _, s := range samples[2:] {
+		use.overhead -= int64(s.Value.Uint64())
+	}
+	use.overhead = max(use.overhead, 0)
+	return use
+}
+
+// afterCollection calls f after each garbage collection.
+func afterCollection(f func()) {
+	type sentinel struct{ _ [64]byte } // garbage, and too large to be allocated together with other objects
+	runtime.AddCleanup(new(sentinel), func(f func()) {
+		afterCollection(f) // before f, so that f can rely on the next call
+		f()
+	}, f)
+}

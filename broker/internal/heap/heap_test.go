@@ -1,0 +1,133 @@
+package heap
+
+import (
+	"errors"
+	"log/slog"
+	"math"
+	"runtime"
+	"runtime/debug"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+)
+
+const mib = 1 << 20
+
+func TestLimit(t *testing.T) {
+	percent, limit := debug.SetGCPercent(100), debug.SetMemoryLimit(-1)
+	defer func() {
+		debug.SetGCPercent(percent)
+		debug.SetMemoryLimit(limit)
+	}()
+	t.Setenv("GOGC", "50") // or the heaps of these cases would follow each other's rules
+	size := func(memory memlimit.Provider) (gotLimit int64, said string) {
+		var log strings.Builder
+		debug.SetMemoryLimit(math.MaxInt64)
+		Limit(slog.New(slog.NewTextHandler(&log, nil)), memory)
+		return debug.SetMemoryLimit(-1), log.String()
+	}
+	if l, said := size(func() (uint64, error) { return 0, errors.New("no such file") }); l != math.MaxInt64 || !strings.Contains(said, "GOMEMLIMIT") {
+		t.Errorf("unknown memory: limit %d, log line %q; want no limit and a hint at GOMEMLIMIT", l, said)
+	}
+	if l, said := size(memlimit.Limit(1 << 30)); l != 768*mib || said != "" {
+		t.Errorf("1 GiB of memory: limit %d, log line %q; want 768 MiB and none", l, said)
+	}
+	if p := debug.SetGCPercent(100); p != 100 {
+		t.Errorf("GOGC was changed to %d, although the environment sets it", p)
+	}
+	t.Setenv("GOMEMLIMIT", "off")
+	if l, _ := size(memlimit.Limit(1 << 30)); l != math.MaxInt64 {
+		t.Errorf("GOMEMLIMIT=off: limit %d, want none", l)
+	}
+	t.Setenv("GOGC", "")
+	if l, _ := size(memlimit.Limit(1 << 30)); l != math.MaxInt64 {
+		t.Errorf("only GOMEMLIMIT=off: limit %d, want none", l)
+	}
+}
+
+func TestRoom(t *testing.T) {
+	for _, c := range []struct{ live, want int64 }{{1, 4}, {8, 32}, {16, 32}, {30, 42}, {1000, 1333}} {
+		if got := heapGoal(c.live*mib) / mib; got != c.want {
+			t.Errorf("of %d MiB that live: %d MiB, want %d", c.live, got, c.want)
+		}
+	}
+}
+
+func TestCollected(t *testing.T) {
+	const usual = minHeapGoal / mib
+	now := time.Unix(1, 0)
+	h := &sizer{max: 1000 * mib}
+	for i, c := range []struct {
+		after          time.Duration
+		live, overhead int64 // MiB
+		percent        int
+		limit          int64
+	}{
+		{0, 5, 3, 300, usual + 3},
+		{1, 50, 3, 33, 61},                    // for a moment: room to breathe
+		{growDelay - 1, 6, 3, 300, usual + 3}, // and no longer
+		{1, 50, 3, 33, 61},
+		{1, 50, 30, 33, 88}, // what is no heap is at once allowed for
+		{growDelay, 50, 3, 33, 69},
+		{1, 60, 3, 33, 71},
+		{growDelay, 60, 3, 33, 83},
+		{1, 16, 3, 100, usual + 3},
+		{1, 900, 0, 33, 908},
+		{growDelay, 900, 0, 33, 1000}, // what there is
+	} {
+		now = now.Add(c.after)
+		percent, limit := h.adapt(memory{c.live * mib, c.overhead * mib}, now)
+		if percent != c.percent || limit/mib != c.limit {
+			t.Errorf("step %d: %d %% and %d MiB, want %d and %d", i, percent, limit/mib, c.percent, c.limit)
+		}
+	}
+}
+
+// Gaps between live objects must not trigger more collections, because a collection cannot free
+// them.
+func TestMemoryUse(t *testing.T) {
+	runtime.GC()
+	before := memoryUse()
+	if before.live == 0 || before.overhead == 0 || before.overhead > 1<<30 {
+		t.Errorf("memory use %+v, want live memory and a plausible overhead", before)
+	}
+	const size = 1 << 10
+	kept := make([]*[size]byte, 64*mib/size)
+	for i := range kept {
+		kept[i] = new([size]byte)
+	}
+	for i := range kept {
+		if i%8 > 0 {
+			kept[i] = nil
+		}
+	}
+	runtime.GC()
+	after := memoryUse()
+	if lives, gaps := after.live-before.live, after.overhead-before.overhead; lives > 16*mib || gaps < 32*mib {
+		t.Errorf("one KiB in eight of 64 MiB is live: %d MiB are counted as live and %d MiB as overhead", lives/mib, gaps/mib)
+	}
+	runtime.KeepAlive(kept)
+}
+
+func TestAfterCollection(t *testing.T) {
+	called := make(chan struct{}, 100)
+	afterCollection(func() {
+		select {
+		case called <- struct{}{}:
+		default:
+		}
+	})
+	for range 3 {
+		for len(called) > 0 {
+			<-called
+		}
+		runtime.GC()
+		select {
+		case <-called:
+		case <-time.After(2 * time.Minute):
+			t.Fatal("the function was not called after a garbage collection")
+		}
+	}
+}

@@ -1,0 +1,114 @@
+package listener
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// brokerHosts knows the addresses of the cluster's other brokers. A cluster changes its inter-broker
+// listener with one restart after the other. Until the last one, some brokers send their requests to
+// the former listener, which is now one for clients. Their addresses distinguish them from clients.
+//
+// It is safe for concurrent use. Unknown addresses cost one read of ZooKeeper in refreshEvery, however
+// many clients ask.
+type brokerHosts struct {
+	self       int32
+	registered func(ctx context.Context) ([]zkmeta.LiveBroker, error)
+	find       machine.Lookup
+
+	known   atomic.Pointer[knownHosts]
+	reading singleflight.Group // of the registrations; nobody else waits for ZooKeeper and DNS
+}
+
+// knownHosts are the addresses of the other brokers at some time. It does not change.
+type knownHosts struct {
+	addresses map[netip.Addr]bool
+	read      time.Time
+}
+
+const (
+	refreshEvery = time.Second
+	refreshLimit = 5 * time.Second
+)
+
+// FromBroker returns a function that reports whether a broker other than self runs at an address.
+func FromBroker(self int32, zk *zkmeta.Brokers, logger *slog.Logger) func(ctx context.Context, host string) bool {
+	hosts := &brokerHosts{self: self, find: net.DefaultResolver.LookupNetIP, registered: func(ctx context.Context) ([]zkmeta.LiveBroker, error) {
+		live, _, err := zk.List(ctx, nil, nil) // those that cannot be read are reported elsewhere
+		return live, err
+	}}
+	return func(ctx context.Context, host string) bool {
+		known, err := hosts.has(ctx, host)
+		if err != nil && !known && ctx.Err() == nil {
+			logger.Warn("cannot tell whether a request comes from a broker", "client", host, "err", err)
+		}
+		return known
+	}
+}
+
+// has reports whether another broker runs at an address.
+func (h *brokerHosts) has(ctx context.Context, host string) (bool, error) {
+	address, err := netip.ParseAddr(host)
+	if err != nil {
+		return false, nil // no network address
+	}
+	address = address.Unmap().WithZone("")
+	known := h.latest()
+	if known.addresses[address] || time.Since(known.read) < refreshEvery {
+		return known.addresses[address], nil
+	}
+	_, err, _ = h.reading.Do("", func() (any, error) {
+		if time.Since(h.latest().read) < refreshEvery {
+			return nil, nil // another caller has just done it
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), refreshLimit)
+		defer cancel()
+		return nil, h.refresh(ctx)
+	})
+	return h.latest().addresses[address], err
+}
+
+func (h *brokerHosts) latest() *knownHosts {
+	if known := h.known.Load(); known != nil {
+		return known
+	}
+	return &knownHosts{}
+}
+
+// refresh reads the registrations. If a host has no address, refresh returns an error and the addresses of
+// the others count.
+func (h *brokerHosts) refresh(ctx context.Context) error {
+	live, err := h.registered(ctx)
+	if err != nil {
+		h.known.Store(&knownHosts{addresses: h.latest().addresses, read: time.Now()})
+		return fmt.Errorf("the other brokers are not known: %w", err)
+	}
+	addresses, seen := map[netip.Addr]bool{}, map[string]bool{}
+	for _, broker := range live {
+		for _, e := range broker.Endpoints {
+			if broker.ID == h.self || seen[e.Host] {
+				continue
+			}
+			seen[e.Host] = true
+			found, findErr := machine.AddressesOf(ctx, e.Host, h.find)
+			if findErr != nil {
+				err = fmt.Errorf("broker %d: %q has no address: %w", broker.ID, e.Host, findErr)
+			}
+			for _, ip := range found {
+				addresses[ip] = true
+			}
+		}
+	}
+	h.known.Store(&knownHosts{addresses: addresses, read: time.Now()})
+	return err
+}

@@ -1,0 +1,83 @@
+package listener
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+func TestBrokerHosts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reads := 0
+		live := []zkmeta.LiveBroker{
+			{BrokerRegistration: zkmeta.BrokerRegistration{ID: 1, Endpoints: []zkmeta.Endpoint{{Host: "10.0.0.1"}}}},
+			{BrokerRegistration: zkmeta.BrokerRegistration{ID: 2, Endpoints: []zkmeta.Endpoint{{Host: "two"}, {Host: "nowhere"}, {Host: "fd00::2"}}}},
+		}
+		h := &brokerHosts{self: 1,
+			registered: func(context.Context) ([]zkmeta.LiveBroker, error) { reads++; return live, nil },
+			find: func(_ context.Context, _, host string) ([]netip.Addr, error) {
+				if host == "two" {
+					return []netip.Addr{netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("::ffff:10.0.0.3")}, nil
+				}
+				return nil, errors.New("no such host")
+			}}
+		for _, c := range []struct {
+			host string
+			want bool
+		}{{"10.0.0.2", true}, {"10.0.0.3", true}, {"fd00::2", true}, {"10.0.0.1", false}, {"10.0.0.9", false}, {"pipe", false}} {
+			if got, _ := h.has(t.Context(), c.host); got != c.want {
+				t.Errorf("%s: %v, want %v", c.host, got, c.want)
+			}
+		}
+		if reads != 1 {
+			t.Errorf("the registrations were read %d times within a moment, want once", reads)
+		}
+		live = append(live, zkmeta.LiveBroker{BrokerRegistration: zkmeta.BrokerRegistration{ID: 3, Endpoints: []zkmeta.Endpoint{{Host: "10.0.0.9"}}}})
+		time.Sleep(refreshEvery)
+		if got, _ := h.has(t.Context(), "10.0.0.9"); !got {
+			t.Error("a new broker is not known after a while")
+		}
+	})
+}
+
+// While ZooKeeper is asked about one address, requests from known brokers do not wait.
+func TestKnownBrokersDoNotWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		gate := make(chan struct{})
+		live := []zkmeta.LiveBroker{{BrokerRegistration: zkmeta.BrokerRegistration{ID: 2, Endpoints: []zkmeta.Endpoint{{Host: "10.0.0.2"}}}}}
+		h := &brokerHosts{self: 1, registered: func(context.Context) ([]zkmeta.LiveBroker, error) { <-gate; return live, nil }}
+		ask := func(host string) chan bool {
+			result := make(chan bool, 1)
+			go func() {
+				known, _ := h.has(t.Context(), host)
+				result <- known
+			}()
+			synctest.Wait()
+			return result
+		}
+		first := ask("10.0.0.2")
+		gate <- struct{}{}
+		if !<-first {
+			t.Fatal("a registered broker is not known")
+		}
+		time.Sleep(refreshEvery)
+		stranger := ask("10.0.0.9")
+		select {
+		case known := <-ask("10.0.0.2"):
+			if !known {
+				t.Error("a broker is no longer known while ZooKeeper is asked")
+			}
+		default:
+			t.Error("a known broker waits for ZooKeeper")
+		}
+		close(gate)
+		if <-stranger {
+			t.Error("an address without a broker is taken for one")
+		}
+	})
+}

@@ -1,0 +1,43 @@
+package listener
+
+import (
+	"maps"
+	"sync"
+	"sync/atomic"
+)
+
+// byListener has one thing for each listener, by its name. Listeners come and go while the broker runs.
+// It is safe for concurrent use.
+type byListener[T any] struct {
+	writing sync.Mutex
+	current atomic.Pointer[map[string]T]
+}
+
+func (l *byListener[T]) get(listener string) T { return l.all()[listener] }
+
+// all returns everything. The caller must not change the map. It is nil before the first change.
+func (l *byListener[T]) all() map[string]T {
+	if all := l.current.Load(); all != nil {
+		return *all
+	}
+	return nil
+}
+
+func (l *byListener[T]) change(edit func(all map[string]T)) {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	next := maps.Clone(l.all())
+	if next == nil {
+		next = map[string]T{}
+	}
+	edit(next)
+	l.current.Store(&next)
+}
+
+func (l *byListener[T]) set(listener string, value T) {
+	l.change(func(all map[string]T) { all[listener] = value })
+}
+
+func (l *byListener[T]) remove(listener string) {
+	l.change(func(all map[string]T) { delete(all, listener) })
+}

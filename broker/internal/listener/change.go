@@ -1,0 +1,261 @@
+package listener
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/security/authn"
+	"github.com/gracchus-mq/gracchus/security/tlsconf"
+)
+
+// This file opens and closes listeners while the broker runs, when listeners, advertised.listeners or
+// listener.security.protocol.map change in its dynamic configuration.
+//
+// A change is checked before it is written to ZooKeeper: the addresses must be free, and certificates
+// and SASL settings usable. If it fails later all the same, the old listeners stay.
+
+// Follow makes Change apply the settings to srv and registration from now on.
+func (s *Set) Follow(srv *server.Server, registration *zookeeper.Registration) {
+	s.server, s.registration = srv, registration
+	s.cfg.Settings.AddCheck(s.check)
+	s.idle <- struct{}{}
+}
+
+// StopFollowing ends the changes before the server closes all listeners.
+func (s *Set) StopFollowing(ctx context.Context) error {
+	select {
+	case <-s.idle:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// security is what a listener needs for TLS and SASL.
+type security struct {
+	tls       *tlsconf.Endpoint
+	sasl      *authn.Listener
+	validator *validator // of a listener that is added while the broker runs
+}
+
+// listenerPlan says what has to change for other settings.
+type listenerPlan struct {
+	stay, close []Bound
+	open        []config.Listener
+}
+
+// planListeners compares the open listeners with the wanted ones. A listener with another address or
+// protocol is closed and opened again. Kafka would advertise the new address and stay at the old one.
+func planListeners(now []Bound, wanted []config.Listener) (plan listenerPlan) {
+	for _, b := range now {
+		if slices.ContainsFunc(wanted, b.is) {
+			plan.stay = append(plan.stay, b)
+		} else {
+			plan.close = append(plan.close, b)
+		}
+	}
+	for _, l := range wanted {
+		if !slices.ContainsFunc(now, func(b Bound) bool { return b.is(l) }) {
+			plan.open = append(plan.open, l)
+		}
+	}
+	return plan
+}
+
+// replaces returns the index of a listener that will be closed and has the port of l. Both cannot be open
+// at the same time if one of them listens on all addresses.
+func (plan *listenerPlan) replaces(l config.Listener) int {
+	return slices.IndexFunc(plan.close, func(b Bound) bool { return l.Port != 0 && b.Port == l.Port })
+}
+
+// check returns Kafka's error if listeners could not be opened.
+func (s *Set) check(_, next *config.Broker) error {
+	ctx, cancel := context.WithTimeout(context.Background(), s.initial.ZooKeeper.SessionTimeout)
+	defer cancel()
+	now, advertised := s.Current()
+	plan := planListeners(now, next.Listeners)
+	for _, l := range plan.open {
+		if plan.replaces(l) < 0 {
+			b, err := listen(ctx, s.cfg.Env, l)
+			if err != nil {
+				return cannotBind(l, err)
+			}
+			b.socket.Close()
+		}
+		if _, err := s.secure(next, l); err != nil {
+			return fmt.Errorf("listener %s: %w", l.Name, err)
+		}
+	}
+	endpoints := endpointsOf(ctx, s.cfg.Env, next, plan.stay)
+	if slices.Equal(endpoints, advertised) {
+		return nil
+	}
+	taken, by, err := s.registration.Taken(ctx, Registered(endpoints))
+	if err == nil && taken != nil {
+		return fmt.Errorf("requirement failed: Configured end points %s:%d in advertised listeners are already registered by broker %d", taken.Host, taken.Port, by)
+	}
+	return err
+}
+
+// cannotBind returns Kafka's error for an address that cannot be used.
+func cannotBind(l config.Listener, err error) error {
+	reason := err.Error()
+	var number syscall.Errno
+	var address *net.AddrError
+	switch {
+	case errors.As(err, &number):
+		reason = strings.ToUpper(number.Error()[:1]) + number.Error()[1:] // as Java writes it
+	case errors.As(err, &address):
+		reason = address.Err
+	}
+	text := fmt.Sprintf("Socket server failed to bind to %s:%d: %s.", l.Host, l.Port, reason)
+	return errors.New(text)
+}
+
+// publishSecurity makes the certificates and SASL mechanisms of a listener available by its name.
+func (s *Set) publishSecurity(ctx context.Context, b Bound) {
+	if b.security.tls != nil && s.cfg.Certificates.Get(b.Name) != b.security.tls {
+		s.cfg.Certificates.use(b.Name, b.security.tls)
+	}
+	if b.security.sasl != nil {
+		s.cfg.Authentication.mechanisms.set(b.Name, b.security.sasl)
+	}
+	s.cfg.Authentication.useValidator(ctx, b.Name, b.security.validator)
+}
+
+// secure prepares TLS and SASL of a new listener.
+func (s *Set) secure(cfg *config.Broker, l config.Listener) (sec security, err error) {
+	if settings, ok := cfg.TLS[l.Name]; ok && strings.HasSuffix(l.SecurityProtocol, "SSL") {
+		if sec.tls, err = tlsconf.New(settings, l.Name == cfg.InterBroker); err != nil {
+			return sec, err
+		}
+	}
+	if settings, ok := cfg.SASL[l.Name]; ok {
+		if sec.validator, err = s.cfg.Authentication.newValidator(l.Name, settings); err != nil {
+			return sec, err
+		}
+		sec.sasl, err = s.cfg.Authentication.newMechanisms(l.Name, settings, sec.validator)
+	}
+	return sec, err
+}
+
+// Change opens and closes listeners as the settings say, and registers the advertised ones.
+// After an error it is called again.
+func (s *Set) Change(ctx context.Context) error {
+	select {
+	case <-s.idle:
+		defer func() { s.idle <- struct{}{} }()
+	default:
+		return nil // the broker starts or stops
+	}
+	cfg := s.cfg.Settings.Broker()
+	now, advertised := s.Current()
+	plan := planListeners(now, cfg.Listeners)
+	all := plan.stay
+	if len(plan.open)+len(plan.close) > 0 {
+		opened, err := s.openListeners(ctx, cfg, &plan)
+		if err != nil {
+			s.cfg.Env.Logger.Error("the new listeners cannot be opened; the old ones stay", "err", err)
+			return nil
+		}
+		all = slices.Concat(plan.stay, opened)
+		for _, b := range opened {
+			s.publishSecurity(ctx, b)
+			s.cfg.Env.Logger.Info("opened a listener", "listener", b.Name, "address", b.socket.Addr().String())
+		}
+		for _, b := range plan.close {
+			s.server.Remove(b.socket)
+			if !slices.ContainsFunc(all, func(o Bound) bool { return o.Name == b.Name }) {
+				s.cfg.Authentication.remove(ctx, b.Name)
+				if b.Name != s.initial.Web.TLS {
+					s.cfg.Certificates.endpoints.remove(b.Name)
+				}
+			}
+			s.cfg.Env.Logger.Info("closed a listener", "listener", b.Name, "address", b.socket.Addr().String())
+		}
+	}
+	endpoints := s.set(ctx, cfg, all)
+	if slices.Equal(endpoints, advertised) {
+		return nil
+	}
+	s.cfg.OnAdvertise(endpoints)
+	for _, e := range endpoints {
+		s.logEndpoint(cfg, e)
+	}
+	return s.registration.Update(ctx, Registered(endpoints))
+}
+
+// openListeners opens the new listeners of a plan. After an error none of them is open.
+func (s *Set) openListeners(ctx context.Context, cfg *config.Broker, plan *listenerPlan) (opened []Bound, err error) {
+	defer func() {
+		if err != nil {
+			for _, b := range opened {
+				s.server.Remove(b.socket)
+			}
+		}
+	}()
+	for _, l := range plan.open {
+		sec, err := s.secure(cfg, l)
+		if err != nil {
+			return opened, fmt.Errorf("listener %s: %w", l.Name, err)
+		}
+		b, err := listen(ctx, s.cfg.Env, l)
+		if i := plan.replaces(l); errors.Is(err, syscall.EADDRINUSE) && i >= 0 {
+			b, err = s.takeOver(ctx, &plan.close[i], l)
+		}
+		if err != nil {
+			return opened, cannotBind(l, err)
+		}
+		if err := s.server.Add(s.forServer(b, sec)); err != nil {
+			b.socket.Close()
+			return opened, err
+		}
+		b.security = sec
+		opened = append(opened, b)
+	}
+	return opened, nil
+}
+
+// takeOver closes a listener and opens another one on its port. If that fails, the old one is opened
+// again.
+func (s *Set) takeOver(ctx context.Context, old *Bound, l config.Listener) (Bound, error) {
+	s.server.Remove(old.socket)
+	b, err := listenWithRetry(ctx, s.cfg.Env, l)
+	if err == nil {
+		return b, nil
+	}
+	again, failed := listenWithRetry(ctx, s.cfg.Env, old.Listener)
+	if failed == nil {
+		failed = s.server.Add(s.forServer(again, old.security))
+	}
+	if failed != nil {
+		return b, fmt.Errorf("%w; and the old listener cannot be opened again: %w", err, failed)
+	}
+	s.replaceSocket(old.socket, again.socket)
+	return b, err
+}
+
+// listenWithRetry opens a socket on a port that another listener of this broker is just leaving.
+func listenWithRetry(ctx context.Context, env machine.Env, l config.Listener) (b Bound, err error) {
+	for range 20 {
+		if b, err = listen(ctx, env, l); !errors.Is(err, syscall.EADDRINUSE) {
+			return b, err
+		}
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-ctx.Done():
+			return b, ctx.Err()
+		}
+	}
+	return b, err
+}

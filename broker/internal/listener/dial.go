@@ -1,0 +1,74 @@
+package listener
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/security/authn"
+	"github.com/gracchus-mq/gracchus/security/sasl"
+)
+
+// Dialer connects to other brokers with the certificates and credentials of this broker's listeners.
+type Dialer struct {
+	BrokerID       int32
+	Settings       *config.Broker
+	Env            machine.Env
+	Certificates   *Certificates
+	Authentication *Authentication
+}
+
+// Dial connects to another broker. It does the TLS handshake and SASL authentication if the listener
+// requires them.
+func (d *Dialer) Dial(ctx context.Context, e cluster.Endpoint) (net.Conn, error) {
+	conn, err := d.Env.Dial(ctx, e.Address())
+	if err != nil {
+		return nil, err
+	}
+	if strings.HasSuffix(e.SecurityProtocol, "SSL") {
+		encrypted, err := d.encrypt(ctx, conn, e)
+		if err != nil {
+			conn.Close()
+			return nil, err
+		}
+		conn = encrypted
+	}
+	return d.authenticate(ctx, conn, e)
+}
+
+// encrypt makes a connection to another broker a TLS connection. It uses the certificates of this
+// broker's listener with the same name.
+func (d *Dialer) encrypt(ctx context.Context, conn net.Conn, e cluster.Endpoint) (net.Conn, error) {
+	endpoint := cmp.Or(d.Certificates.Get(e.Listener), d.Certificates.Get(d.Settings.InterBroker))
+	if endpoint == nil {
+		return nil, fmt.Errorf("listener %s of the other broker uses TLS, and this broker has no certificates for it", e.Listener)
+	}
+	return machine.Handshake(ctx, conn, endpoint.Client(e.Host))
+}
+
+// authenticate authenticates this broker with another one, if its listener needs that. It closes the connection
+// after an error.
+func (d *Dialer) authenticate(ctx context.Context, nc net.Conn, to cluster.Endpoint) (net.Conn, error) {
+	if !strings.HasPrefix(to.SecurityProtocol, "SASL_") {
+		return nc, nil
+	}
+	m, ok := d.Settings.OwnLogin(to.Listener)
+	if !ok {
+		nc.Close()
+		return nil, fmt.Errorf("listener %s of the other broker needs SASL authentication, and that of this broker does not: give both the same security protocol", to.Listener)
+	}
+	c, err := authn.Authenticate(ctx, nc, strconv.Itoa(int(d.BrokerID)), func(ctx context.Context) (sasl.Client, error) {
+		return authn.NewClient(ctx, m, to.Host, authn.Credentials{Kerberos: d.Authentication.accounts.get(to.Listener), Tokens: d.Authentication.ownTokens[to.Listener]})
+	})
+	if err != nil {
+		nc.Close()
+		return nil, err
+	}
+	return c, nil
+}

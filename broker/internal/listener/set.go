@@ -1,0 +1,220 @@
+// Package listener manages a broker's listeners: their sockets, certificates, SASL authentication and
+// connection limits, and their changes while the broker runs. It also dials other brokers, which takes
+// the same certificates and credentials.
+package listener
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"syscall"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Config is what a Set needs.
+type Config struct {
+	Settings       *config.Settings
+	Env            machine.Env
+	Certificates   *Certificates
+	Authentication *Authentication
+	// OnAdvertise is called with the advertised endpoints after Bind, and whenever they change.
+	OnAdvertise func([]config.Listener)
+}
+
+// Set is the open listeners of a broker. The start calls Bind, Secure and Follow in this order, and the
+// shutdown StopFollowing and Close. Current and Change may be called at any time, by any goroutine.
+type Set struct {
+	cfg     Config
+	initial *config.Broker // the settings of Bind
+
+	// Follow sets these.
+	server       *server.Server
+	registration *zookeeper.Registration
+	// idle has an element between Follow and StopFollowing, except while Change runs.
+	idle chan struct{}
+
+	mu        sync.Mutex
+	bound     []Bound
+	endpoints []config.Listener // the advertised endpoints
+}
+
+// NewSet returns a set without listeners.
+func NewSet(cfg Config) *Set { return &Set{cfg: cfg, idle: make(chan struct{}, 1)} }
+
+// Bind opens the sockets of all configured listeners. After an error, none is open.
+func (s *Set) Bind(ctx context.Context, cfg *config.Broker) error {
+	s.initial = cfg
+	var all []Bound
+	for _, l := range cfg.Listeners {
+		b, err := listen(ctx, s.cfg.Env, l)
+		if err != nil {
+			closeSockets(all)
+			var op *net.OpError
+			if errors.As(err, &op) {
+				err = op.Err
+			}
+			hint := ""
+			if errors.Is(err, syscall.EADDRINUSE) {
+				hint = " (is another broker running there?)"
+			}
+			return fmt.Errorf("listener %s cannot listen on %s%s: %w", l.Name, l.Address(), hint, err)
+		}
+		all = append(all, b)
+	}
+	s.cfg.OnAdvertise(s.set(ctx, cfg, all))
+	return nil
+}
+
+// Secure gives the listeners their certificates and SASL mechanisms, and returns them for the server.
+func (s *Set) Secure(ctx context.Context, stored Credentials) (listeners []server.Listener, err error) {
+	auth := s.cfg.Authentication
+	auth.begin(stored)
+	open, _ := s.Current()
+	for i := range open {
+		b := &open[i]
+		b.security.tls = s.cfg.Certificates.Get(b.Name)
+		if settings, ok := s.initial.SASL[b.Name]; ok {
+			if b.security.sasl, err = auth.newMechanisms(b.Name, settings, auth.validators.get(b.Name)); err != nil {
+				return nil, err
+			}
+			auth.mechanisms.set(b.Name, b.security.sasl)
+		}
+		listeners = append(listeners, s.forServer(*b, b.security))
+	}
+	return listeners, nil
+}
+
+// Close closes the sockets. The server does so too, but it may never have started.
+func (s *Set) Close(context.Context) error {
+	all, _ := s.Current()
+	closeSockets(all)
+	return nil
+}
+
+func closeSockets(all []Bound) {
+	for _, b := range all {
+		b.socket.Close()
+	}
+}
+
+// Bound is a listener with its socket.
+type Bound struct {
+	config.Listener                 // with the port that it got
+	configured      config.Listener // its port may be 0
+	socket          net.Listener
+	security        security
+}
+
+// Addr returns the address of the socket.
+func (b *Bound) Addr() net.Addr { return b.socket.Addr() }
+
+// is reports whether this is the listener of some settings. They may name the port that it got.
+func (b *Bound) is(l config.Listener) bool { return l == b.configured || l == b.Listener }
+
+// listen opens the socket of a listener.
+func listen(ctx context.Context, env machine.Env, l config.Listener) (Bound, error) {
+	b := Bound{Listener: l, configured: l}
+	var err error
+	if b.socket, err = env.Listen(ctx, l.Address()); err != nil {
+		return b, err
+	}
+	if tcp, ok := b.socket.Addr().(*net.TCPAddr); ok {
+		b.Port = tcp.Port
+	}
+	return b, nil
+}
+
+// set records which sockets are open, and returns the endpoints that the broker advertises for them.
+func (s *Set) set(ctx context.Context, cfg *config.Broker, all []Bound) []config.Listener {
+	endpoints := endpointsOf(ctx, s.cfg.Env, cfg, all)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bound, s.endpoints = all, endpoints
+	return endpoints
+}
+
+func endpointsOf(ctx context.Context, env machine.Env, cfg *config.Broker, all []Bound) []config.Listener {
+	ports := map[string]int{}
+	for _, b := range all {
+		ports[b.Name] = b.Port
+	}
+	var host string
+	if slices.ContainsFunc(cfg.Advertised, func(l config.Listener) bool { return l.Host == "" }) {
+		host = env.Hostname(ctx)
+	}
+	return cfg.Endpoints(ports, host)
+}
+
+// Current returns the open listeners, and the advertised endpoints. The caller must not change them.
+func (s *Set) Current() ([]Bound, []config.Listener) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bound, s.endpoints
+}
+
+// forServer returns a listener as the server needs it.
+func (s *Set) forServer(b Bound, sec security) server.Listener {
+	l := server.Listener{
+		Listener:    b.socket,
+		Name:        b.Name,
+		Protocol:    b.SecurityProtocol,
+		TLS:         sec.tls,
+		InterBroker: b.Name == s.initial.InterBroker || b.Name == s.initial.ControlPlane,
+	}
+	if sec.sasl != nil {
+		l.SASL = sec.sasl
+	}
+	return l
+}
+
+// Registered returns endpoints as the broker registers them.
+func Registered(endpoints []config.Listener) []zkmeta.Endpoint {
+	var out []zkmeta.Endpoint
+	for _, e := range endpoints {
+		out = append(out, zkmeta.Endpoint{Listener: e.Name, SecurityProtocol: e.SecurityProtocol, Host: e.Host, Port: int32(e.Port)})
+	}
+	return out
+}
+
+// replaceSocket records that a listener has another socket at the same address.
+func (s *Set) replaceSocket(old, now net.Listener) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.bound = slices.Clone(s.bound)
+	for i := range s.bound {
+		if s.bound[i].socket == old {
+			s.bound[i].socket = now
+		}
+	}
+}
+
+// LogAddresses logs the security protocols of the listeners, and the advertised endpoints. These are the
+// most common mistakes in a configuration.
+func (s *Set) LogAddresses() {
+	open, endpoints := s.Current()
+	for _, l := range open {
+		if l.SecurityProtocol != "PLAINTEXT" && l.SecurityProtocol != l.Name {
+			s.cfg.Env.Logger.Info(fmt.Sprintf("listener %s uses %s on %s", l.Name, l.SecurityProtocol, l.Addr()))
+		}
+	}
+	for _, e := range endpoints {
+		s.logEndpoint(s.cfg.Settings.Broker(), e)
+	}
+}
+
+// logEndpoint logs where the clients of a listener are sent to.
+func (s *Set) logEndpoint(cfg *config.Broker, endpoint config.Listener) {
+	if sentence, surprising := cfg.DescribeListener(endpoint); surprising {
+		s.cfg.Env.Logger.Warn(sentence)
+	} else {
+		s.cfg.Env.Logger.Info(sentence)
+	}
+}

@@ -1,0 +1,86 @@
+package machine
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// maxSocketPath is the length of a socket's path that every system accepts.
+const maxSocketPath = 100
+
+// listenLocal opens a socket at a path, which only this user and root can connect to. It replaces one
+// that a killed process has left there.
+func listenLocal(path string) (net.Listener, error) {
+	short, done, err := shortPath(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, errors.Join(err, done())
+	}
+	l, err := listenPrivate(short)
+	if err != nil {
+		return nil, errors.Join(err, done())
+	}
+	l.SetUnlinkOnClose(false) // short may be another file by then
+	if err := os.Chmod(path, 0o600); err != nil {
+		return nil, errors.Join(err, l.Close(), os.Remove(path), done())
+	}
+	return &localListener{Listener: l, path: path}, done()
+}
+
+// listenPrivate opens a socket. On Linux, others cannot connect to it from the beginning: bind gives the
+// file the mode of the socket.
+func listenPrivate(path string) (*net.UnixListener, error) {
+	private := net.ListenConfig{Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) { _ = syscall.Fchmod(int(fd), 0o600) }) // fails on other systems
+	}}
+	l, err := private.Listen(context.Background(), "unix", path)
+	if err != nil {
+		return nil, err
+	}
+	return l.(*net.UnixListener), nil
+}
+
+// DialLocal connects to a socket at a path.
+func DialLocal(ctx context.Context, path string) (net.Conn, error) {
+	short, done, err := shortPath(path)
+	if err != nil {
+		return nil, err
+	}
+	var d net.Dialer
+	c, err := d.DialContext(ctx, "unix", short)
+	return c, errors.Join(err, done())
+}
+
+// localListener removes its socket when it is closed.
+type localListener struct {
+	net.Listener
+	path string
+}
+
+func (l *localListener) Close() error {
+	err := l.Listener.Close()
+	if errors.Is(err, net.ErrClosed) {
+		return err // the path may belong to another process by now
+	}
+	return errors.Join(err, os.Remove(l.path))
+}
+
+// shortPath returns a path that is short enough for a socket. It is valid until done is called.
+func shortPath(path string) (short string, done func() error, err error) {
+	if len(path) <= maxSocketPath {
+		return path, func() error { return nil }, nil
+	}
+	dir, err := os.Open(filepath.Dir(path))
+	if err != nil {
+		return "", nil, err
+	}
+	return fmt.Sprintf("/proc/self/fd/%d/%s", dir.Fd(), filepath.Base(path)), dir.Close, nil
+}

@@ -1,0 +1,14 @@
+package machine
+
+import (
+	"log/slog"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+)
+
+// NotifySystemd tells systemd the state of this process. It does nothing if systemd has not started it.
+func NotifySystemd(logger *slog.Logger, state string) {
+	if _, err := daemon.SdNotify(false, state); err != nil {
+		logger.Warn("cannot notify systemd", "state", state, "err", err)
+	}
+}

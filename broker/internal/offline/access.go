@@ -1,0 +1,142 @@
+// Package offline implements the commands that work on ZooKeeper and the log directories instead of
+// sending requests to a broker: backup, restore, changes of users, and reading znodes. They work while the
+// broker is stopped. Package broker exports them.
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
+)
+
+// access is a command's connection to the ZooKeeper of a cluster. If this is the embedded ZooKeeper of a
+// stopped broker, the command itself runs it until close.
+type access struct {
+	session *session.Client
+	place   string                        // where ZooKeeper is, for messages
+	running bool                          // the embedded ZooKeeper belongs to a broker that runs
+	isNew   bool                          // no broker has used the embedded ZooKeeper yet
+	meta    storage.Meta                  // of the log directories, if the command has opened them
+	opened  []func(context.Context) error // close calls them, the last one first
+}
+
+// accessMode says what a command expects in ZooKeeper.
+type accessMode int
+
+const (
+	accessUsed accessMode = iota // a broker has used an embedded ZooKeeper before
+	accessNew                    // no broker may have used it yet
+	accessLost                   // its data may be lost, although there are log directories
+)
+
+// openAccess connects to ZooKeeper like a broker with these settings. The caller must call close, even if
+// openAccess returns an error.
+func openAccess(ctx context.Context, settings *config.Settings, mode accessMode, logger *slog.Logger, edit func(*session.Config)) (a *access, err error) {
+	a = &access{}
+	zk, err := a.find(ctx, settings.Broker(), machine.HostEnv(logger), mode)
+	if err != nil {
+		return a, err
+	}
+	// A restore must write the nodes that brokers with a higher -Djute.maxbuffer have accepted.
+	zk.MaxPacketBytes = max(zk.MaxPacketBytes, zkserver.LargestRequest)
+	if edit != nil {
+		edit(&zk)
+	}
+	client, err := session.New(zk)
+	if err != nil {
+		return a, err
+	}
+	if err := client.Start(ctx); err != nil {
+		return a, err
+	}
+	a.session = client
+	return a, nil
+}
+
+// find returns how to connect to ZooKeeper. It starts the embedded one if no broker runs it.
+func (a *access) find(ctx context.Context, cfg *config.Broker, env machine.Env, mode accessMode) (session.Config, error) {
+	zk, err := zookeeper.SessionConfig(env, cfg.ZooKeeper, nil)
+	if err != nil {
+		return zk, err
+	}
+	if !cfg.ZooKeeper.Embedded {
+		a.place = "ZooKeeper at " + strings.Join(cfg.ZooKeeper.Servers, ",") + cfg.ZooKeeper.Chroot
+		return zk, nil
+	}
+	if dir, err := zookeeper.UseRunning(ctx, &zk, cfg.Storage.Dirs); err != nil {
+		return zk, err
+	} else if dir != "" {
+		a.place, a.running = "the running broker's "+filepath.Join(dir, zookeeper.EmbeddedFile), true
+		return zk, nil
+	}
+	if mode == accessUsed && !slices.ContainsFunc(cfg.Storage.Dirs, func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, zookeeper.EmbeddedFile))
+		return !errors.Is(err, fs.ErrNotExist)
+	}) {
+		return zk, fmt.Errorf("%w in %s", errNoStore, strings.Join(cfg.Storage.Dirs, ", "))
+	}
+	owners := ownersOf(cfg.Storage.Dirs)
+	a.opened = append(a.opened, func(context.Context) error { return owners.restore(zookeeper.EmbeddedFile, ".lock") })
+	e, err := a.startStopped(ctx, cfg, env, mode)
+	if err != nil {
+		return zk, err
+	}
+	a.opened = append(a.opened, e.Stop)
+	return zookeeper.SessionConfig(env, cfg.ZooKeeper, e)
+}
+
+// errNoStore means that no log directory has the data of an embedded ZooKeeper.
+var errNoStore = errors.New("there is no data of an embedded ZooKeeper")
+
+// startStopped runs the embedded ZooKeeper of a broker that is stopped.
+func (a *access) startStopped(ctx context.Context, cfg *config.Broker, env machine.Env, mode accessMode) (*zookeeper.Embedded, error) {
+	store, err := storage.Open(storage.Config{Storage: cfg.Storage}, env.FS, commitlog.NewFileCache(1), env.Logger)
+	if err != nil {
+		return nil, err
+	}
+	a.opened = append(a.opened, store.Stop)
+	stored, err := zookeeper.FindStore(env, store)
+	if err != nil {
+		return nil, err
+	}
+	a.meta = store.Meta()
+	if stored.IsNew && a.meta.ClusterID != "" && mode != accessLost {
+		return nil, fmt.Errorf("the log directories belong to cluster %s, but none of them has %s, the data of its embedded ZooKeeper", a.meta.ClusterID, zookeeper.EmbeddedFile)
+	}
+	a.place, a.isNew = stored.Path, stored.IsNew
+	a.opened = append(a.opened, func(context.Context) error { return stored.RemoveIfNew(env) })
+	zk := cfg.ZooKeeper
+	zk.EmbeddedListen, env.ListenLocal = "", nil
+	return zookeeper.StartEmbedded(ctx, env, zk, stored.Path, func(err error) { env.Logger.Error("the embedded ZooKeeper has failed", "err", err) })
+}
+
+// close ends the connection, and the ZooKeeper if it was started for it.
+func (a *access) close(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	var errs []error
+	if a.session != nil {
+		errs = append(errs, a.session.Stop(ctx))
+	}
+	for len(a.opened) > 0 {
+		last := len(a.opened) - 1
+		errs = append(errs, a.opened[last](ctx))
+		a.opened = a.opened[:last]
+	}
+	return errors.Join(errs...)
+}

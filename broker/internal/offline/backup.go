@@ -1,0 +1,170 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/broker/internal/configs"
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// commandsInFlight is how many requests of a command may wait for ZooKeeper.
+const commandsInFlight = 200
+
+// BackupInfo describes a backup.
+type BackupInfo struct {
+	Place   string // of the ZooKeeper
+	Cluster string // the cluster's id
+	Created time.Time
+	Topics  int
+}
+
+// Backup writes the state of the cluster in ZooKeeper to out. Brokers may run. docs/compatibility.md
+// describes the format.
+func Backup(ctx context.Context, settings *config.Settings, out io.Writer, logger *slog.Logger) (info BackupInfo, err error) {
+	a, root, err := openToRead(ctx, settings, logger)
+	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
+	if err != nil {
+		return info, err
+	}
+	s, err := backup.Take(ctx, a.session, root)
+	if errors.Is(err, backup.ErrNoCluster) {
+		return info, fmt.Errorf("%w in %s", err, a.place)
+	}
+	if err != nil {
+		return info, err
+	}
+	return BackupInfo{a.place, s.Cluster, s.Created, s.Topics()}, s.Write(out)
+}
+
+// RestoreQuestion is what a restore asks before it replaces what is there.
+type RestoreQuestion struct {
+	Backup   BackupInfo
+	Existing string // the id of the cluster that is there, or "" if only some of its state is left
+	Topics   int    // its topics
+}
+
+// Restore writes the content of a backup to ZooKeeper. No broker of the cluster may run. If there is a
+// cluster already, Restore calls replace, and goes on if that returns nil.
+func Restore(ctx context.Context, settings *config.Settings, data []byte, replace func(RestoreQuestion) error, logger *slog.Logger) (info BackupInfo, err error) {
+	s, err := backup.Parse(data)
+	if err != nil {
+		return info, err
+	}
+	info = BackupInfo{Cluster: s.Cluster, Created: s.Created, Topics: s.Topics()}
+	if z := settings.Broker().ZooKeeper; s.Owner != "" && !z.SetACL && (!z.Embedded || z.EmbeddedListen != "") {
+		return info, fmt.Errorf("in the backup only %s may change the znodes, and with zookeeper.set.acl=false everybody could read passwords and change ACLs: set zookeeper.set.acl=true", s.Owner)
+	}
+	dirs := inspectReadable(settings.Broker())
+	a, existing, err := openForRestore(ctx, settings, logger)
+	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
+	if err != nil {
+		return info, err
+	}
+	info.Place = a.place
+	if err := s.CheckCluster(existing, dirs); err != nil {
+		return info, err
+	}
+	if !existing.Empty {
+		if err := replace(RestoreQuestion{info, existing.Cluster, existing.Topics}); err != nil {
+			return info, err
+		}
+	}
+	return info, backup.Restore(ctx, a.session, s, existing, dirs...)
+}
+
+// openForRestore connects to ZooKeeper and finds out what is there. The caller closes a, also after an error.
+func openForRestore(ctx context.Context, settings *config.Settings, logger *slog.Logger) (a *access, existing *backup.Existing, err error) {
+	a, err = openAccess(ctx, settings, accessLost, logger, func(c *session.Config) { c.MaxInFlight = max(c.MaxInFlight, commandsInFlight) })
+	if err != nil {
+		return a, nil, err
+	}
+	if a.running {
+		return a, nil, fmt.Errorf("stop the broker first: a restore cannot change %s", a.place)
+	}
+	existing, err = backup.Inspect(ctx, a.session)
+	return a, existing, err
+}
+
+// RebuildFromLogs adds the topics, partitions and replicas that are in log directories, but not in ZooKeeper. It reads the log
+// directories of the settings and the others in dirs, which may belong to other brokers. No broker of the
+// cluster may run. Before anything changes, it calls confirm, and goes on if that returns nil.
+func RebuildFromLogs(ctx context.Context, settings *config.Settings, dirs []string, confirm func(place string, plan *backup.Plan) error, logger *slog.Logger) (err error) {
+	cfg := settings.Broker()
+	inspected, err := inspectDirs(cfg, dirs)
+	if err != nil {
+		return err
+	}
+	a, existing, err := openForRestore(ctx, settings, logger)
+	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
+	if err != nil {
+		return err
+	}
+	plan, err := backup.PlanRebuild(inspected, existing)
+	if err != nil {
+		return err
+	}
+	if err := confirm(a.place, plan); err != nil || plan.IsEmpty() {
+		return err
+	}
+	owners := ownersOf(slices.Concat(cfg.Storage.Dirs, dirs))
+	err = plan.Rebuild(ctx, a.session, vfs.OS(), func(topic string) map[string]string { return rebuiltConfig(cfg, topic) })
+	if slices.ContainsFunc(plan.Topics, func(t backup.PlannedTopic) bool { return t.From != "" }) {
+		err = errors.Join(err, owners.restore(storage.CheckpointFiles()...))
+	}
+	return err
+}
+
+// inspectReadable returns what can be read of this machine's log directories. A restore needs none of them: it may
+// run on another machine, or beside a failed disk.
+func inspectReadable(cfg *config.Broker) (all []storage.InspectedDir) {
+	for _, dir := range cfg.Storage.Dirs {
+		found, _ := storage.Inspect(vfs.OS(), dir) // after an error it has what was read before
+		all = append(all, found)
+	}
+	return all
+}
+
+func inspectDirs(cfg *config.Broker, others []string) (all []storage.InspectedDir, err error) {
+	read := func(dir string, broker int32) error {
+		found, err := storage.Inspect(vfs.OS(), dir)
+		if err != nil {
+			return err
+		}
+		if found.BrokerID < 0 {
+			found.BrokerID = broker
+		}
+		all = append(all, found)
+		return nil
+	}
+	for _, dir := range cfg.Storage.Dirs {
+		if err := read(dir, cfg.ID); err != nil && !(len(others) > 0 && errors.Is(err, fs.ErrNotExist)) { // the command may run elsewhere
+			return nil, err
+		}
+	}
+	for _, dir := range others {
+		if err := read(dir, -1); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// rebuiltConfig returns the configuration of a topic whose own one is lost.
+func rebuiltConfig(cfg *config.Broker, topic string) map[string]string {
+	if internal, ok := coordinators.InternalTopic(cfg, topic); ok {
+		return internal.Configs
+	}
+	return configs.KeepEverything()
+}

@@ -1,0 +1,87 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// ZooKeeperState is what a command learns about the ZooKeeper of a cluster.
+type ZooKeeperState struct {
+	Place   string        // where it is, for people
+	Latency time.Duration // of a read
+	// Clocks says how far the clock of each running broker was ahead of ZooKeeper's when the broker
+	// registered, by the broker's id.
+	Clocks map[int32]time.Duration
+	// Open is the address of ZooKeeper if the broker has ACLs or SCRAM users, and clients without
+	// credentials can change them there. Otherwise it is "".
+	Open string
+}
+
+// ErrNotRunning means that a broker with an embedded ZooKeeper does not run.
+var ErrNotRunning = errors.New("the broker does not run, and neither does its embedded ZooKeeper")
+
+// ExamineZooKeeper connects to ZooKeeper like a broker with these settings. It only reads.
+func ExamineZooKeeper(ctx context.Context, settings *config.Settings, logger *slog.Logger) (s ZooKeeperState, err error) {
+	cfg := settings.Broker()
+	zk, err := zookeeper.SessionConfig(machine.HostEnv(logger), cfg.ZooKeeper, nil)
+	if err != nil {
+		return s, err
+	}
+	s.Place = strings.Join(cfg.ZooKeeper.Servers, ",")
+	if cfg.ZooKeeper.Embedded {
+		dir, err := zookeeper.UseRunning(ctx, &zk, cfg.Storage.Dirs)
+		if err != nil {
+			return s, err
+		}
+		if dir == "" {
+			return s, ErrNotRunning
+		}
+		s.Place = "the broker in " + dir
+	}
+	root := zk.Chroot
+	zk.Chroot = "" // a session would create it
+	client, err := session.New(zk)
+	if err != nil {
+		return s, err
+	}
+	if err := client.Start(ctx); err != nil {
+		return s, err
+	}
+	defer func() { err = errors.Join(err, client.Stop(context.WithoutCancel(ctx))) }()
+	began := time.Now()
+	ids, err := client.Do1(ctx, 0, session.Children(root+zkmeta.BrokerIDsPath, nil))
+	s.Latency = time.Since(began)
+	if errors.Is(err, session.ErrNoNode) {
+		return s, fmt.Errorf("it has no cluster at %s/: compare zookeeper.connect with that of the other brokers", root)
+	}
+	if err != nil {
+		return s, err
+	}
+	s.Open = zookeeper.OpenToAll(ctx, machine.HostEnv(logger), cfg)
+	s.Clocks = map[int32]time.Duration{}
+	for _, name := range ids.Children {
+		id, err := strconv.ParseInt(name, 10, 32)
+		if err != nil {
+			continue
+		}
+		node, err := client.Do1(ctx, 0, session.Get(root+zkmeta.BrokerIDPath(int32(id)), nil))
+		if err != nil {
+			continue // it has just stopped
+		}
+		if b, err := zkmeta.DecodeBrokerRegistration(int32(id), node.Data); err == nil && b.TimestampMS > 0 {
+			s.Clocks[b.ID] = time.Duration(b.TimestampMS-node.Stat.Ctime) * time.Millisecond
+		}
+	}
+	return s, nil
+}

@@ -1,0 +1,70 @@
+package offline
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// owners has the owners of log directories before root creates something in them. An administrator may
+// run a command as root and the broker as another user, who must be able to use these files.
+type owners []logDirOwner
+
+type logDirOwner struct {
+	dir      string
+	uid, gid int
+	missing  []string // dir and its parents that did not exist; uid and gid are then those of the parent that did
+}
+
+// ownersOf returns the owners of log directories, or none if this process is not root's.
+func ownersOf(dirs []string) owners {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	var all owners
+	for _, dir := range dirs {
+		path, err := filepath.Abs(dir)
+		if err != nil {
+			continue
+		}
+		o := logDirOwner{dir: path}
+		for {
+			info, err := os.Stat(path)
+			if err == nil {
+				if stat, ok := info.Sys().(*syscall.Stat_t); ok {
+					o.uid, o.gid = int(stat.Uid), int(stat.Gid)
+				}
+				break
+			}
+			if !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
+				break
+			}
+			o.missing = append(o.missing, path)
+			path = filepath.Dir(path)
+		}
+		if o.uid != 0 {
+			all = append(all, o)
+		}
+	}
+	return all
+}
+
+// restore gives new directories and the named files to the owners of what was there before.
+func (all owners) restore(files ...string) error {
+	var errs []error
+	for _, o := range all {
+		created := o.missing
+		for _, name := range files {
+			created = append(created, filepath.Join(o.dir, name))
+		}
+		for _, path := range created {
+			if err := os.Lchown(path, o.uid, o.gid); err != nil && !errors.Is(err, fs.ErrNotExist) {
+				errs = append(errs, fmt.Errorf("give a new file to the owner of %s: %w", o.dir, err))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}

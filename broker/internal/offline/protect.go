@@ -1,0 +1,80 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
+)
+
+// ProtectZnodes gives the znodes of a cluster the ACLs that zookeeper.set.acl=true gives to new ones. It returns
+// where the ZooKeeper is, and the number of znodes. Brokers may run, and it can be repeated.
+func ProtectZnodes(ctx context.Context, settings *config.Settings, logger *slog.Logger) (place string, znodes int, err error) {
+	if !settings.Broker().ZooKeeper.SetACL {
+		return "", 0, errors.New("the settings need zookeeper.set.acl=true, and a ZooKeeper that others can reach; restart all brokers with that first")
+	}
+	a, root, err := openToRead(ctx, settings, logger)
+	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
+	if err != nil {
+		return "", 0, err
+	}
+	all, err := backup.Tree(ctx, a.session, root)
+	if errors.Is(err, session.ErrNoAuth) {
+		err = fmt.Errorf("the znodes belong to another user of ZooKeeper: %w", err)
+	}
+	if err != nil {
+		return "", 0, err
+	}
+	if len(all) == 0 {
+		return "", 0, fmt.Errorf("there is no cluster in %s", a.place)
+	}
+	var ops []session.Op
+	if root != "" { // ZooKeeper's own root may be shared with others
+		ops = append(ops, session.SetACL(root, zkmeta.OwnerACL("/")))
+	}
+	for _, n := range all {
+		if path.Dir(n.Path) == zkmeta.BrokerIDsPath {
+			if err := checkSameOwner(ctx, a.session, root, n.Path); err != nil {
+				return "", 0, fmt.Errorf("nothing has changed: %w", err)
+			}
+		}
+		if !strings.HasPrefix(n.Path+"/", "/consumers/") { // old consumers write there
+			ops = append(ops, session.SetACL(root+n.Path, zkmeta.OwnerACL(n.Path)))
+		}
+	}
+	for _, r := range a.session.Do(ctx, 0, ops...) {
+		if r.Err == nil {
+			znodes++
+		} else if !errors.Is(r.Err, session.ErrNoNode) {
+			return a.place, znodes, fmt.Errorf("not all znodes are protected; repeat the command: %w", r.Err)
+		}
+	}
+	return a.place, znodes, nil
+}
+
+// checkSameOwner makes sure that a running broker will not be locked out: its registration must belong to this user.
+func checkSameOwner(ctx context.Context, zk *session.Client, root, registration string) error {
+	r, err := zk.Do1(ctx, 0, session.GetACL(root+registration))
+	if err == nil {
+		if slices.ContainsFunc(r.ACL, func(a session.ACL) bool { return a.Scheme == "world" && a.Perms&zkproto.PermWrite != 0 }) {
+			return fmt.Errorf("broker %s runs without zookeeper.set.acl=true, and could be locked out; restart it with that setting first", path.Base(registration))
+		}
+		_, err = zk.Do1(ctx, 0, session.SetACL(root+registration, r.ACL)) // only its owner may do that
+	}
+	if errors.Is(err, session.ErrNoAuth) {
+		return fmt.Errorf("broker %s is another user of ZooKeeper than this command, and would be locked out", path.Base(registration))
+	}
+	if errors.Is(err, session.ErrNoNode) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,45 @@
+package offline
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/broker/backup/review"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// ReviewRestore records the operator's decisions about restored topics, and returns what still waits for one.
+// Brokers may run.
+func ReviewRestore(ctx context.Context, settings *config.Settings, confirm, discard []string, logger *slog.Logger) (pending []diagnose.PendingTopic, err error) {
+	a, err := openAccess(ctx, settings, accessUsed, logger, func(c *session.Config) { c.MaxInFlight = max(c.MaxInFlight, commandsInFlight) })
+	defer func() { err = errors.Join(err, a.close(context.WithoutCancel(ctx))) }()
+	if err != nil {
+		return nil, err
+	}
+	if id, err := zkmeta.New(a.session).Cluster.ID(ctx, false); err != nil {
+		return nil, err
+	} else if id == "" {
+		return nil, fmt.Errorf("%w in %s", backup.ErrNoCluster, a.place)
+	}
+	if len(confirm) > 0 {
+		if err := review.Confirm(ctx, a.session, confirm); err != nil {
+			return nil, err
+		}
+	}
+	if len(discard) > 0 {
+		if err := review.Discard(ctx, a.session, discard); err != nil {
+			return nil, err
+		}
+	}
+	s, err := review.Read(ctx, a.session)
+	if err != nil {
+		return nil, err
+	}
+	return s.Pending(), nil
+}

@@ -1,0 +1,54 @@
+package openfiles
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"syscall"
+
+	"github.com/gracchus-mq/gracchus/internal/loglimit"
+)
+
+// LimitLog returns a handler that passes on only one warning or error about "too many open files" in
+// each loglimit.Window, with advice. Without descriptors every part of a broker fails at once, for
+// each partition and each connection. So the limit is here and not in the parts.
+func LimitLog(h slog.Handler) slog.Handler { return limitedHandler{h, &loglimit.Limit{Max: 1}} }
+
+type limitedHandler struct {
+	slog.Handler
+	limit *loglimit.Limit
+}
+
+func (h limitedHandler) Handle(ctx context.Context, r slog.Record) error {
+	if r.Level >= slog.LevelWarn && lacksDescriptors(r) {
+		if !h.limit.Allow() {
+			return nil
+		}
+		r = r.Clone()
+		r.AddAttrs(slog.String("advice", advice), slog.Int("suppressed", h.limit.Suppressed()))
+	}
+	return h.Handler.Handle(ctx, r)
+}
+
+func (h limitedHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
+	return limitedHandler{h.Handler.WithAttrs(attrs), h.limit}
+}
+
+func (h limitedHandler) WithGroup(name string) slog.Handler {
+	return limitedHandler{h.Handler.WithGroup(name), h.limit}
+}
+
+// advice tells the operator how to get more descriptors.
+const advice = "raise the limit of open files: ulimit -n, or LimitNOFILE of the service"
+
+// lacksDescriptors reports whether a line is about EMFILE or ENFILE. It looks at the error itself, not
+// at the text of other values, with which a client could hide lines.
+func lacksDescriptors(r slog.Record) (found bool) {
+	r.Attrs(func(a slog.Attr) bool {
+		if err, ok := a.Value.Any().(error); ok && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) {
+			found = true
+		}
+		return !found
+	})
+	return found
+}

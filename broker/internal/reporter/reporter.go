@@ -1,0 +1,144 @@
+// Package reporter writes this broker's reports about itself. Package report describes them.
+package reporter
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/console/history"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/deadletters"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/report"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// Lag is a problem if it has grown over lagPeriod. A history shorter than leastPeriod says nothing.
+const (
+	lagPeriod   = 10 * time.Minute
+	leastPeriod = 3 * time.Minute
+)
+
+// Reporter writes reports from what the broker has in memory. It never waits for ZooKeeper or another broker.
+// It is safe for concurrent use.
+type Reporter struct {
+	Local   func() diagnose.Local
+	Groups  *group.Coordinator
+	View    *cluster.View
+	History atomic.Pointer[history.History] // nil if the broker keeps none
+}
+
+// describes reports whether the user who asks may describe a resource.
+type describes = func(acl.ResourceType, string) bool
+
+// Report returns a report without the parts that the user may not describe. The caller has checked the right on
+// the topic, group or queue that the query names.
+func (r *Reporter) Report(q report.Query, may describes) any {
+	if q.Kind == report.Problems {
+		return r.findings(may)
+	}
+	past, span := r.History.Load(), history.Span(q.Span)
+	if past == nil {
+		return report.History{Off: true}
+	}
+	var samples history.Samples
+	known := true
+	switch q.Kind {
+	case report.Activity:
+		return activity(past, span, may)
+	case report.Topic:
+		samples = past.Topic(q.Name, span)
+	case report.Group:
+		samples, known = past.Group(q.Name, span)
+	case report.Queue:
+		samples, known = past.Queue(q.Name, span)
+	}
+	switch {
+	case !known:
+		return report.History{}
+	case q.Kind != report.Topic && r.withHiddenTopics(may, func(id string) bool { return id == q.Name })[q.Name]:
+		return report.History{Hidden: true}
+	}
+	return report.History{Series: samples.Series(time.Now())}
+}
+
+func activity(past *history.History, span history.Span, may describes) report.History {
+	h := report.History{Hidden: !may(acl.Cluster, acl.ClusterName)}
+	if !h.Hidden {
+		h.Series = past.Broker(span).Series(time.Now())
+	}
+	for _, t := range past.Busiest() {
+		if may(acl.Topic, t.Topic) {
+			h.Busiest = append(h.Busiest, report.Traffic(t))
+		}
+	}
+	return h
+}
+
+func (r *Reporter) findings(may describes) report.Findings {
+	f := report.Findings{Hidden: !may(acl.Cluster, acl.ClusterName)}
+	if !f.Hidden {
+		local := r.Local()
+		f.Own, f.Restore, f.Dirs = local.Problems(time.Now()), local.Restore, len(local.Disks)
+	}
+	listed, _ := r.Groups.List() // groups that are still being loaded have no history
+	members := map[string]int{}
+	for _, g := range listed {
+		// The lag of a position group is the dead letters of a queue.
+		if g.Type == group.Share || deadletters.IsPositionGroup(g.Group) || !may(acl.Group, g.Group) {
+			continue
+		}
+		members[g.Group] = diagnose.Unknown
+		if g.State == group.Empty {
+			members[g.Group] = 0
+		}
+	}
+	past := r.History.Load()
+	if past == nil || len(members) == 0 {
+		f.Unwatched = len(members) > 0
+		return f
+	}
+	for id := range r.withHiddenTopics(may, func(id string) bool { _, visible := members[id]; return visible }) {
+		delete(members, id)
+		f.HiddenGroups = true
+	}
+	past.Lags(int(lagPeriod/history.Interval), func(id string, lags []int64) {
+		over := time.Duration(len(lags)) * history.Interval
+		if n, visible := members[id]; visible && over >= leastPeriod && diagnose.Grows(lags) {
+			f.Growing = append(f.Growing, diagnose.Group{Name: id, Members: n, Lags: lags, Over: over})
+		}
+	})
+	return f
+}
+
+// withHiddenTopics returns those of the wanted groups that read a topic which the user may not describe. Their
+// sums would tell how much is written to it.
+func (r *Reporter) withHiddenTopics(may describes, wanted func(id string) bool) map[string]bool {
+	hidden, allowed := map[string]bool{}, map[string]bool{}
+	check := func(id, topic string) {
+		if _, asked := allowed[topic]; !asked {
+			allowed[topic] = may(acl.Topic, topic)
+		}
+		if !allowed[topic] {
+			hidden[id] = true
+		}
+	}
+	for id, offset := range r.Groups.AllOffsets() {
+		if wanted(id) {
+			check(id, offset.Topic)
+		}
+	}
+	snapshot := r.View.Snapshot()
+	for _, g := range r.Groups.ShareGroups() {
+		if !wanted(g.ID) {
+			continue
+		}
+		for _, key := range g.Partitions {
+			if topic, exists := snapshot.TopicByID(key.TopicID); exists {
+				check(g.ID, topic.Name)
+			}
+		}
+	}
+	return hidden
+}

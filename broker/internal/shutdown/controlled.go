@@ -1,0 +1,121 @@
+// Package shutdown is the broker's side of a controlled shutdown.
+package shutdown
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+// Controlled asks the controller to move the leaderships of this broker to other brokers
+// before it stops. Otherwise the partitions would have no leader until the controller notices that
+// the broker is gone. A failure never keeps the broker from stopping: the remaining leaderships
+// fail over as after a crash.
+type Controlled struct {
+	BrokerID int32
+	Epoch    func() int64
+	Settings config.Shutdown
+	View     *cluster.View
+	Send     func(ctx context.Context, controller int32, req kmsg.Request) (kmsg.Response, error)
+	Leads    func() bool // whether this broker leads partitions that have other replicas
+	Logger   *slog.Logger
+}
+
+// Run returns when no leadership is left to move, or after the last try. It always returns nil. It
+// does nothing if this is the only broker.
+func (s *Controlled) Run(ctx context.Context) error {
+	if !s.Settings.Controlled || s.alone(s.View.Snapshot()) {
+		return nil
+	}
+	began := time.Now()
+	var err error
+	for try := range s.Settings.Tries {
+		controller := s.View.Snapshot().ControllerID()
+		if err = s.request(ctx, controller); err == nil {
+			s.awaitRoles(ctx)
+			s.Logger.Info("handed over all leaderships to other brokers", "took", time.Since(began).Round(time.Millisecond))
+			return nil
+		}
+		if errors.Is(err, kerr.UnsupportedVersion) || try == s.Settings.Tries-1 {
+			break
+		}
+		s.Logger.Info("cannot hand over all leaderships yet", "err", err, "retry in", s.Settings.RetryBackoff)
+		if s.pause(ctx, controller) {
+			break
+		}
+	}
+	s.Logger.Warn("stopping without having handed over all leaderships; the partitions fail over as after a crash", "err", err)
+	return nil
+}
+
+// maxRolesWait is how long a broker waits for its new roles after the controller has moved its
+// leaderships.
+const maxRolesWait = 5 * time.Second
+
+// awaitRoles waits until the broker knows that others lead. The controller's response can arrive before the
+// new roles, and these cannot arrive any more when the broker closes its connections. Writes that wait for
+// other replicas would then wait for nothing, because these replicas follow the new leaders.
+func (s *Controlled) awaitRoles(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxRolesWait)
+	defer cancel()
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for s.Leads() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			s.Logger.Warn("the controller has moved all leaderships, but has not sent this broker its new roles")
+			return
+		}
+	}
+}
+
+func (s *Controlled) alone(snapshot *cluster.Snapshot) bool {
+	for _, b := range snapshot.Brokers() {
+		if b.ID != s.BrokerID {
+			return false
+		}
+	}
+	return true
+}
+
+// request sends one ControlledShutdown request.
+func (s *Controlled) request(ctx context.Context, controller int32) error {
+	if controller < 0 {
+		return errors.New("no controller is known")
+	}
+	req := kmsg.NewPtrControlledShutdownRequest()
+	req.BrokerID, req.BrokerEpoch = s.BrokerID, s.Epoch()
+	response, err := s.Send(ctx, controller, req)
+	if err != nil {
+		return fmt.Errorf("controller %d: %w", controller, err)
+	}
+	resp := response.(*kmsg.ControlledShutdownResponse)
+	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
+		return fmt.Errorf("controller %d: %w", controller, err)
+	}
+	if n := len(resp.PartitionsRemaining); n > 0 {
+		p := resp.PartitionsRemaining[0]
+		return fmt.Errorf("controller %d found no other leader for %s-%d and %d more", controller, p.Topic, p.Partition, n-1)
+	}
+	return nil
+}
+
+// pause waits until the next try, or until another controller is elected. It returns true if no
+// further try makes sense.
+func (s *Controlled) pause(ctx context.Context, controller int32) bool {
+	bounded, cancel := context.WithTimeout(ctx, s.Settings.RetryBackoff)
+	defer cancel()
+	snapshot, _ := s.View.Wait(bounded, func(snapshot *cluster.Snapshot) bool {
+		return s.alone(snapshot) || snapshot.ControllerID() >= 0 && snapshot.ControllerID() != controller
+	})
+	return ctx.Err() != nil || s.alone(snapshot)
+}

@@ -1,0 +1,130 @@
+// Package zookeeper connects a broker to its ZooKeeper. It runs the embedded server if none is configured,
+// holds the session, determines the broker's identity, and keeps the broker registered.
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/fanout"
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// Config is what a Connection needs.
+type Config struct {
+	Settings config.ZooKeeper
+	JAASFile string         // the file with the credentials for ZooKeeper, for error messages
+	Dirs     *storage.Store // the log directories; they hold the embedded store and SessionFile
+	Env      machine.Env
+	// ServerLogger and SessionLogger are the loggers of the embedded server and of the client.
+	ServerLogger, SessionLogger *slog.Logger
+	Failed                      func(error) // called if the embedded server cannot write its store
+}
+
+// Connection is a broker's connection to ZooKeeper. One goroutine calls StartEmbedded, StartSession and
+// Identify in this order, and later StopSession and StopEmbedded. After StartSession, the other methods
+// are safe for concurrent use.
+type Connection struct {
+	cfg Config
+
+	embedded *Embedded // nil if ZooKeeper is not embedded
+	store    Store     // of embedded
+
+	session     *session.Client
+	client      *zkmeta.Client
+	events      fanout.Subscribers[session.Event]
+	predecessor *predecessor
+	hasCluster  bool // Identify has found or created a cluster
+}
+
+// NewConnection returns a connection that has not started.
+func NewConnection(cfg Config) *Connection { return &Connection{cfg: cfg} }
+
+// StartEmbedded starts the embedded ZooKeeper, unless another one is configured.
+func (c *Connection) StartEmbedded(ctx context.Context) (err error) {
+	if !c.cfg.Settings.Embedded {
+		return nil
+	}
+	if c.store, err = FindStore(c.cfg.Env, c.cfg.Dirs); err != nil {
+		return err
+	}
+	c.embedded, err = StartEmbedded(ctx, c.cfg.Env.WithLogger(c.cfg.ServerLogger), c.cfg.Settings, c.store.Path, c.cfg.Failed)
+	return err
+}
+
+// StopEmbedded stops the embedded ZooKeeper, if there is one.
+func (c *Connection) StopEmbedded(ctx context.Context) error {
+	if c.embedded == nil {
+		return nil
+	}
+	err := c.embedded.Stop(ctx)
+	if err == nil && !c.hasCluster {
+		// The broker did not start. Its next start must not find an empty store.
+		err = c.store.RemoveIfNew(c.cfg.Env)
+	}
+	return err
+}
+
+// StartSession opens the session. It then closes the session that a killed process has left behind.
+func (c *Connection) StartSession(ctx context.Context) error {
+	env := c.cfg.Env
+	cfg, err := SessionConfig(env.WithLogger(c.cfg.SessionLogger), c.cfg.Settings, c.embedded)
+	if err != nil {
+		return err
+	}
+	if c.session, err = session.New(cfg); err != nil {
+		return err
+	}
+	c.client = zkmeta.New(c.session)
+	c.session.OnSession(c.events.Publish)
+	c.predecessor = &predecessor{store: c.cfg.Dirs, session: cfg, embedded: c.embedded != nil, fileID: env.FileID, logger: env.Logger}
+	if err := c.session.Start(ctx); err != nil {
+		if errors.Is(err, session.ErrAuthFailed) {
+			err = fmt.Errorf("%w; the credentials are in the section Client of %s", err, c.cfg.JAASFile)
+		}
+		return err
+	}
+	if err := c.client.Cluster.CheckAccess(ctx); err != nil {
+		return err
+	}
+	if err := c.client.Election.CheckNoKRaft(ctx); err != nil {
+		return err
+	}
+	// This needs a working connection to ZooKeeper.
+	c.predecessor.closeSession(ctx)
+	return nil
+}
+
+// StopSession closes the session, which removes this broker's registration. If ZooKeeper does not
+// respond, the next process closes the session. The shutdown is still clean.
+func (c *Connection) StopSession(ctx context.Context) error {
+	if err := c.session.Stop(ctx); err != nil {
+		c.cfg.Env.Logger.Warn("ZooKeeper does not respond: this broker stays registered until it is started again or the session expires", "err", err)
+		return nil
+	}
+	return c.cfg.Dirs.SaveState(SessionFile, nil)
+}
+
+// Client returns the client for Kafka's znodes.
+func (c *Connection) Client() *zkmeta.Client { return c.client }
+
+// SessionConfig returns the configuration with which the session connects.
+func (c *Connection) SessionConfig() session.Config { return c.predecessor.session }
+
+// OnSession subscribes to the events of the session. on must not block.
+func (c *Connection) OnSession(on func(session.Event)) { c.events.Add(on) }
+
+// String says where ZooKeeper is, for people.
+func (c *Connection) String() string {
+	if c.cfg.Settings.Embedded {
+		return "this broker (embedded)"
+	}
+	return strings.Join(c.cfg.Settings.Servers, ",") + c.cfg.Settings.Chroot
+}

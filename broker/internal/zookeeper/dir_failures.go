@@ -1,0 +1,78 @@
+package zookeeper
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// DirFailures notifies the controller when a log directory of this broker has failed (KIP-112). The
+// controller then sends this broker the roles of all its replicas, learns from the response which
+// of them are offline, and updates the metadata of clients. The same notification is sent when
+// there is space again for replicas that could not be created.
+type DirFailures struct {
+	zk     *zkmeta.Brokers
+	id     int32
+	logger *slog.Logger
+
+	pending chan struct{} // has at most one element, because one notification covers any number of directories
+	cancel  context.CancelFunc
+	ended   sync.WaitGroup
+}
+
+// NewDirFailures returns a notifier for the broker with this id. It has not started.
+func NewDirFailures(zk *zkmeta.Brokers, id int32, logger *slog.Logger) *DirFailures {
+	return &DirFailures{zk: zk, id: id, logger: logger, pending: make(chan struct{}, 1)}
+}
+
+// NotifyLater starts a notification in the background.
+func (f *DirFailures) NotifyLater() {
+	select {
+	case f.pending <- struct{}{}:
+	default:
+	}
+}
+
+// Start begins to send notifications.
+func (f *DirFailures) Start(context.Context) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	f.cancel = cancel
+	f.ended.Go(func() {
+		for {
+			select {
+			case <-f.pending:
+				f.notify(ctx)
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// Stop ends the notifications. A pending one is dropped.
+func (f *DirFailures) Stop(context.Context) error {
+	f.cancel()
+	f.ended.Wait()
+	return nil
+}
+
+// notify retries until it has succeeded or ctx ends.
+func (f *DirFailures) notify(ctx context.Context) {
+	const pause = time.Second
+	for {
+		err := f.zk.NotifyLogDirFailure(ctx, f.id)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		f.logger.Warn("cannot notify the controller that a log directory has failed or has space again", "err", err, "retry in", pause)
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,144 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
+)
+
+// securityPaths are the znodes that hold users, ACLs and the settings of brokers.
+var securityPaths = []string{"/config/users", zkmeta.LiteralACLsPath, zkmeta.PrefixedACLsPath, "/config/brokers", "/delegation_token/tokens"}
+
+// probeTimeout limits the look at one ZooKeeper.
+const probeTimeout = 10 * time.Second
+
+// OpenToAll returns the addresses of the ZooKeepers in which a client without credentials can change the
+// users or ACLs of a broker, or "" if there is none. It changes nothing.
+//
+// Neither the broker's settings nor the ACLs of the znodes decide that alone: zookeeper.set.acl does not
+// protect older znodes, and a server can demand authentication for open ones. So OpenToAll connects
+// without credentials and reads the ACLs.
+func OpenToAll(ctx context.Context, env machine.Env, cfg *config.Broker) string {
+	if !cfg.Authorizer.Enabled && !usesSCRAM(cfg) {
+		return ""
+	}
+	var open []string
+	for _, z := range []*config.ZooKeeper{&cfg.ZooKeeper, cfg.Authorizer.ZooKeeper} {
+		if z != nil && isOpen(ctx, env, *z) {
+			address := strings.Join(z.Servers, ",") + z.Chroot
+			if z.Embedded {
+				address = z.EmbeddedListen
+			}
+			open = append(open, address)
+		}
+	}
+	return strings.Join(open, " and ")
+}
+
+func usesSCRAM(cfg *config.Broker) bool {
+	for _, listener := range cfg.SASL {
+		for _, name := range []string{"SCRAM-SHA-256", "SCRAM-SHA-512"} {
+			if _, ok := listener.Mechanism(name); ok {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+func isOpen(ctx context.Context, env machine.Env, z config.ZooKeeper) bool {
+	if z.Embedded {
+		host, port, err := net.SplitHostPort(z.EmbeddedListen)
+		switch {
+		case err != nil, z.LoginRequired: // without an address, only the broker's own user gets in
+			return false
+		case port == "0":
+			return !z.SetACL // the port is not known here
+		case host == "" || net.ParseIP(host).IsUnspecified():
+			host = "localhost"
+		}
+		z.Servers = []string{net.JoinHostPort(host, port)}
+	}
+	z.Login = nil
+	if z.TLS != nil {
+		anonymous := *z.TLS
+		anonymous.KeyStore = config.Store{}
+		z.TLS = &anonymous
+	}
+	cfg, err := SessionConfig(env.WithLogger(slog.New(slog.DiscardHandler)), z, nil)
+	return err == nil && canWrite(ctx, cfg)
+}
+
+// canWrite reports whether everybody may change one of securityPaths. It is false if ZooKeeper refuses
+// the connection.
+func canWrite(ctx context.Context, cfg session.Config) bool {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	// A server that wants credentials closes the connection. One refusal is enough for its log.
+	var connected atomic.Bool
+	dial := cfg.Dial
+	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		if connected.Load() {
+			cancel()
+			return nil, errors.New("the connection was closed")
+		}
+		conn, err := dial(ctx, address)
+		connected.Store(err == nil)
+		return conn, err
+	}
+	var reads []session.Op
+	for _, path := range securityPaths {
+		reads = append(reads, session.GetACL(cfg.Chroot+path))
+	}
+	cfg.Chroot = "" // a session would create it
+	client, err := session.New(cfg)
+	if err != nil || client.Start(ctx) != nil {
+		return false
+	}
+	defer func() { _ = client.Stop(ctx) }() // otherwise the session expires
+	for _, r := range client.Do(ctx, 0, reads...) {
+		for _, a := range r.ACL {
+			if a.Scheme == "world" && a.Perms&^zkproto.PermRead != 0 {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// ExposureCheck logs a warning if OpenToAll finds something. It runs beside the start of the broker.
+type ExposureCheck struct {
+	cancel context.CancelFunc
+	done   chan struct{}
+}
+
+// StartExposureCheck begins the check. The broker must have created its znodes.
+func StartExposureCheck(env machine.Env, cfg *config.Broker) *ExposureCheck {
+	ctx, cancel := context.WithCancel(context.Background())
+	c := &ExposureCheck{cancel: cancel, done: make(chan struct{})}
+	go func() {
+		defer close(c.done)
+		if open := OpenToAll(ctx, env, cfg); open != "" {
+			env.Logger.Warn("ZooKeeper is open: everybody who can connect to it, such as any user of its machine, can change passwords and ACLs; "+
+				"make ZooKeeper require authentication, or protect the znodes with zookeeper.set.acl=true (docs/security.md)", "zookeeper", open)
+		}
+	}()
+	return c
+}
+
+// Stop ends the check and waits for it.
+func (c *ExposureCheck) Stop(context.Context) error {
+	c.cancel()
+	<-c.done
+	return nil
+}

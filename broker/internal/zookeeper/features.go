@@ -1,0 +1,189 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// leaveTimeout limits how long a stop waits for ZooKeeper to turn the features off.
+const leaveTimeout = 2 * time.Second
+
+// Features keeps the levels in /feature at what all registered brokers support, and knows them for
+// ApiVersions.
+//
+// Every broker does this, because the controller may be Kafka or an older release. The levels follow
+// from the registrations alone, so brokers of different releases agree. Each write is conditional.
+type Features struct {
+	brokerID int32
+	zk       *zkmeta.Client
+	logger   *slog.Logger
+
+	finalized atomic.Pointer[feature.Finalized]
+	watch     *session.Watch // on /feature and on the list of brokers
+	dirty     chan struct{}  // has an element if they must be read again
+	updating  chan struct{}  // has an element during Update, so that the epoch does not go back
+	cancel    context.CancelFunc
+	ended     sync.WaitGroup
+}
+
+// NewFeatures returns a watcher that has not started.
+func NewFeatures(c *Connection, brokerID int32) *Features {
+	f := newFeatures(c.client, brokerID, c.cfg.Env.Logger)
+	c.OnSession(f.onSession)
+	return f
+}
+
+func newFeatures(zk *zkmeta.Client, brokerID int32, logger *slog.Logger) *Features {
+	f := &Features{brokerID: brokerID, zk: zk, logger: logger, dirty: make(chan struct{}, 1), updating: make(chan struct{}, 1)}
+	f.watch = session.NewWatch(func(session.WatchEvent) { f.changed() })
+	f.finalized.Store(&feature.Finalized{Epoch: -1})
+	return f
+}
+
+// SupportedFeatures returns the features of this release for its registration.
+func SupportedFeatures() map[string]zkmeta.FeatureRange {
+	ranges := map[string]zkmeta.FeatureRange{}
+	for _, r := range feature.Supported() {
+		ranges[r.Name] = zkmeta.FeatureRange{Min: r.Min, Max: r.Max}
+	}
+	return ranges
+}
+
+// Finalized returns the features that are on. Their epoch is the data version of /feature.
+func (f *Features) Finalized() feature.Finalized { return *f.finalized.Load() }
+
+// changed requests another read. It never blocks.
+func (f *Features) changed() {
+	select {
+	case f.dirty <- struct{}{}:
+	default:
+	}
+}
+
+// onSession reads again in a new session, which has no watch yet.
+func (f *Features) onSession(e session.Event) {
+	if e.Kind == session.Connected {
+		f.changed()
+	}
+}
+
+// Start begins to watch.
+func (f *Features) Start(context.Context) error {
+	ctx, cancel := context.WithCancel(context.Background())
+	f.cancel = cancel
+	f.changed()
+	f.ended.Go(func() {
+		for {
+			select {
+			case <-f.dirty:
+				f.Update(ctx)
+			case <-ctx.Done():
+				return
+			}
+		}
+	})
+	return nil
+}
+
+// Update brings /feature and Finalized up to date with the registrations. It logs a failure. The next
+// session, or the next change of /feature or of the brokers, tries again.
+func (f *Features) Update(ctx context.Context) {
+	select {
+	case f.updating <- struct{}{}:
+		defer func() { <-f.updating }()
+	case <-ctx.Done():
+		return
+	}
+	err := f.update(ctx)
+	for errors.Is(err, session.ErrBadVersion) { // another broker was faster
+		err = f.update(ctx)
+	}
+	if err != nil && ctx.Err() == nil {
+		f.logger.Warn("cannot update the features of the cluster", "err", err)
+	}
+}
+
+func (f *Features) update(ctx context.Context) error {
+	// The brokers are read second, so they are at least as new as those that the last writer saw.
+	stored, version, exists, err := f.zk.Cluster.Feature(ctx, f.watch)
+	if err != nil {
+		return err
+	}
+	if !exists { // the first controller creates it
+		f.finalized.Store(&feature.Finalized{Epoch: -1})
+		return nil
+	}
+	live, unreadable, err := f.zk.Brokers.List(ctx, f.watch, nil)
+	if err != nil {
+		return err
+	}
+	var agreed map[string]int16
+	if len(unreadable) == 0 {
+		agreed = zkmeta.CommonLevels(live)
+	}
+	registered := slices.ContainsFunc(live, func(b zkmeta.LiveBroker) bool { return b.ID == f.brokerID })
+	if registered && stored.Extensible() && !maps.Equal(stored.Gracchus, agreed) {
+		if version, err = f.write(ctx, stored, version, agreed); err != nil {
+			return err
+		}
+		stored.Gracchus = agreed
+	}
+	f.finalized.Store(&feature.Finalized{Epoch: int64(version), Levels: stored.Gracchus})
+	return nil
+}
+
+// write replaces the levels of the node that was read, and returns its new version.
+func (f *Features) write(ctx context.Context, stored zkmeta.Feature, version int32, levels map[string]int16) (int32, error) {
+	stored.Gracchus = levels
+	version, err := f.zk.Cluster.ReplaceFeature(ctx, stored, version)
+	if err == nil {
+		f.logger.Debug("changed the features of the cluster", "levels", levels, "epoch", version)
+	}
+	return version, err
+}
+
+// Stop ends the watch and the broker's registration. The last broker turns the features off: Kafka may
+// start next, and clients that live on change their minds only for a higher epoch.
+func (f *Features) Stop(ctx context.Context) error {
+	f.cancel()
+	f.ended.Wait()
+	if _, disconnected := f.zk.Session().DisconnectedSince(); disconnected {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
+	defer cancel()
+	if err := f.leave(ctx); err != nil {
+		f.logger.Info("the features of the cluster stay as they are", "err", err)
+	}
+	return nil
+}
+
+// leave unregisters before it lists the brokers. So if all stop at once, one of them finds no other.
+func (f *Features) leave(ctx context.Context) error {
+	if was, err := f.zk.Brokers.Unregister(ctx, f.brokerID); !was || err != nil {
+		return err
+	}
+	for {
+		stored, version, _, err := f.zk.Cluster.Feature(ctx, nil)
+		if err != nil || len(stored.Gracchus) == 0 {
+			return err
+		}
+		live, _, err := f.zk.Brokers.List(ctx, nil, nil)
+		if err != nil || len(zkmeta.CommonLevels(live)) > 0 { // the others keep the levels right
+			return err
+		}
+		if _, err = f.write(ctx, stored, version, nil); !errors.Is(err, session.ErrBadVersion) {
+			return err
+		}
+	}
+}

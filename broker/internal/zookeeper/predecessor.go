@@ -1,0 +1,174 @@
+package zookeeper
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// SessionFile has the id and password of the current ZooKeeper session. If this process dies
+// without closing the session, the next process on these log directories closes it. Otherwise the
+// next process would have to wait until the registration expires with the session.
+//
+// The log directories may be a copy, while the process that wrote the file is alive. That process
+// is certainly dead if this one has the locks that it had, because a process keeps its locks as
+// long as it lives. Process ids and paths do not prove it: they mean nothing in another container.
+const SessionFile = "gracchus-zookeeper-session"
+
+// savedSession is the content of SessionFile. The connect string shows whether the session belongs
+// to another ZooKeeper, which this directory has used before.
+type savedSession struct {
+	Connect  string `json:"connect"`
+	ID       string `json:"id"`
+	Password string `json:"password"`
+	// Locks are the lock files of the process, by Env.FileID. Earlier releases did not write them,
+	// so it is unknown whether their process is dead.
+	Locks []string `json:"locks,omitempty"`
+}
+
+// predecessor saves the ZooKeeper session of this process for the next one, and closes the session
+// of the previous process.
+type predecessor struct {
+	store    *storage.Store
+	session  session.Config
+	embedded bool // ZooKeeper runs in this process, and no other process uses its store
+	fileID   func(path string) (string, error)
+	logger   *slog.Logger
+
+	saving  sync.Mutex    // held while the file is written
+	newest  atomic.Int64  // the latest session to save
+	maxWait time.Duration // of saveWithTimeout, maxSaveWait if 0
+}
+
+// connectString identifies the ZooKeeper of a session.
+func connectString(c session.Config) string {
+	return fmt.Sprint(c.Servers, c.Chroot)
+}
+
+// locks returns the ids of the lock files that this process holds.
+func (p *predecessor) locks() ([]string, error) {
+	if p.fileID == nil {
+		return nil, errors.New("files cannot be told apart here")
+	}
+	var ids []string
+	for _, file := range p.store.LockFiles() {
+		id, err := p.fileID(file)
+		if err != nil {
+			return nil, err
+		}
+		ids = append(ids, id)
+	}
+	return ids, nil
+}
+
+// maxSaveWait is how long saveWithTimeout waits for the disk. A log directory counts as hanging after a
+// second.
+const maxSaveWait = 2 * time.Second
+
+// saveWithTimeout is save without waiting for a disk that hangs, because the controller does nothing
+// meanwhile. The session is saved when the disk works again, unless there is a newer one by then.
+func (p *predecessor) saveWithTimeout(ctx context.Context, id session.ID, password []byte) error {
+	p.newest.Store(int64(id))
+	saved := make(chan error, 1)
+	go func() {
+		p.saving.Lock()
+		defer p.saving.Unlock()
+		if p.newest.Load() == int64(id) {
+			saved <- p.save(id, password)
+		}
+	}()
+	limit := cmp.Or(p.maxWait, maxSaveWait)
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	select {
+	case err := <-saved:
+		return err
+	case <-timer.C:
+		return fmt.Errorf("the disk has not written it within %v", limit)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// save saves the session's id and password.
+func (p *predecessor) save(id session.ID, password []byte) error {
+	locks, err := p.locks()
+	if err != nil {
+		p.logger.Debug("after a crash the next start waits until the ZooKeeper session expires", "reason", err)
+	}
+	data, err := json.Marshal(savedSession{
+		Connect:  connectString(p.session),
+		ID:       strconv.FormatInt(int64(id), 16),
+		Password: hex.EncodeToString(password),
+		Locks:    locks,
+	})
+	if err != nil {
+		return err
+	}
+	return p.store.SaveState(SessionFile, data)
+}
+
+// closeSession closes the session of the previous process if that process is dead. If this fails,
+// the registration waits until the session expires. It takes at most as long as a connection
+// attempt.
+func (p *predecessor) closeSession(ctx context.Context) {
+	data, err := p.store.LoadState(SessionFile)
+	if err != nil || data == nil {
+		return
+	}
+	var saved savedSession
+	if json.Unmarshal(data, &saved) != nil || saved.Connect != connectString(p.session) {
+		return
+	}
+	number, err := strconv.ParseInt(saved.ID, 16, 64)
+	if err != nil {
+		return
+	}
+	password, err := hex.DecodeString(saved.Password)
+	if err != nil {
+		return
+	}
+	id := session.ID(number)
+	if err := p.checkDead(saved); err != nil {
+		p.logger.Warn("a ZooKeeper session was left behind in the log directories. It is not closed, because its process may still run; if it does not, the session expires by itself", "session", id.String(), "reason", err)
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.session.ConnectTimeout)
+	defer cancel()
+	if err := session.CloseSession(ctx, p.session, id, password); err != nil {
+		p.logger.Warn("the ZooKeeper session of the previous process could not be closed; it ends by itself", "session", id.String(), "err", err)
+	}
+}
+
+// checkDead returns nil if the process that saved the session is dead, otherwise why it may be
+// alive.
+func (p *predecessor) checkDead(saved savedSession) error {
+	if p.embedded {
+		return nil // its embedded ZooKeeper has ended with it, or has another store
+	}
+	if len(saved.Locks) == 0 {
+		return errors.New("the process did not record which locks it held")
+	}
+	held, err := p.locks()
+	if err != nil {
+		return err
+	}
+	for _, lock := range saved.Locks {
+		if !slices.Contains(held, lock) {
+			return errors.New("the lock files are not the same any more: Kafka has run on the log directories since, or they were copied or mounted elsewhere, or log.dirs or the machine's boot is another")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,160 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// Registration maintains this broker's node in /brokers/ids. One goroutine at a time calls Register:
+// first the start, then the controller's event loop. Another one may call Update.
+type Registration struct {
+	zk          *zkmeta.Brokers
+	session     *session.Client
+	predecessor *predecessor
+	node        atomic.Pointer[zkmeta.BrokerRegistration]
+	maxWait     time.Duration // how long Start waits for an old registration to expire
+	logger      *slog.Logger
+
+	saved session.ID // the session that was saved to disk
+	epoch atomic.Int64
+}
+
+// NewRegistration returns the registration of a broker that has not registered yet. The session of c must
+// have started.
+func NewRegistration(c *Connection) *Registration {
+	r := &Registration{zk: c.client.Brokers, session: c.session, predecessor: c.predecessor, maxWait: c.cfg.Settings.SessionTimeout + 5*time.Second, logger: c.cfg.Env.Logger}
+	r.epoch.Store(-1)
+	return r
+}
+
+// Epoch returns the broker epoch of the current registration, −1 before the first one. Controllers
+// that know only an older epoch are refused.
+func (r *Registration) Epoch() int64 { return r.epoch.Load() }
+
+// Register registers the broker in a session. It first saves the session to disk, so that the next
+// process can close it if this one dies.
+func (r *Registration) Register(ctx context.Context, id session.ID) error {
+	if current, password := r.session.SessionPassword(); current == id && r.saved != id {
+		if err := r.predecessor.saveWithTimeout(ctx, id, password); err != nil {
+			r.logger.Warn("cannot save the ZooKeeper session to disk; after a crash the next start waits until the session expires", "err", err)
+		} else {
+			r.saved = id
+		}
+	}
+	node := r.node.Load()
+	epoch, err := r.zk.Register(ctx, id, withTimestamp(node))
+	if err != nil {
+		return err
+	}
+	r.epoch.Store(epoch)
+	if now := r.node.Load(); now != node { // Update was too early to find the node
+		return r.zk.Update(ctx, id, withTimestamp(now))
+	}
+	return nil
+}
+
+func withTimestamp(node *zkmeta.BrokerRegistration) zkmeta.BrokerRegistration {
+	now := *node
+	now.TimestampMS = time.Now().UnixMilli()
+	return now
+}
+
+// Update registers other endpoints. The controller then tells all brokers.
+func (r *Registration) Update(ctx context.Context, endpoints []zkmeta.Endpoint) error {
+	next := *r.node.Load()
+	next.Endpoints = endpoints
+	r.node.Store(&next)
+	err := r.zk.Update(ctx, r.session.SessionID(), withTimestamp(&next))
+	if errors.Is(err, session.ErrExpired) || errors.Is(err, session.ErrNoNode) {
+		return nil // Register writes the endpoints in the next session
+	}
+	return err
+}
+
+// checkAddresses returns an error if another broker has registered one of our addresses. Only one
+// broker can listen there, and it would get the requests for both.
+func (r *Registration) checkAddresses(ctx context.Context) error {
+	ours, by, err := r.Taken(ctx, r.node.Load().Endpoints)
+	if err == nil && ours != nil {
+		return fmt.Errorf("advertised listener %s at %s:%d is registered by broker %d already; advertise another address (a broker that was killed stays registered until its session expires)", ours.Listener, ours.Host, ours.Port, by)
+	}
+	return err
+}
+
+// Taken returns the first endpoint that another broker has registered, and that broker's id. It returns
+// nil if there is none.
+func (r *Registration) Taken(ctx context.Context, endpoints []zkmeta.Endpoint) (taken *zkmeta.Endpoint, by int32, err error) {
+	live, _, err := r.zk.List(ctx, nil, nil)
+	if err != nil {
+		return nil, 0, err
+	}
+	for _, b := range live {
+		if b.ID == r.node.Load().ID {
+			continue
+		}
+		for _, theirs := range b.Endpoints {
+			for i, ours := range endpoints {
+				if theirs.Host == ours.Host && theirs.Port == ours.Port {
+					return &endpoints[i], b.ID, nil
+				}
+			}
+		}
+	}
+	return nil, 0, nil
+}
+
+// Start registers the broker for the first time. It fails if another broker has registered one of its
+// addresses.
+//
+// If this broker id is registered already, the
+// registration belongs to another running broker, or to a dead process whose session could not be
+// closed. The latter expires within the session timeout.
+func (r *Registration) Start(ctx context.Context, node zkmeta.BrokerRegistration) error {
+	r.node.Store(&node)
+	if err := r.checkAddresses(ctx); err != nil {
+		return err
+	}
+	deadline := time.Now().Add(r.maxWait)
+	logged := false
+	for {
+		err := r.Register(ctx, r.session.SessionID())
+		if !errors.Is(err, zkmeta.ErrBrokerIDInUse) {
+			return err
+		}
+		if !time.Now().Before(deadline) {
+			return fmt.Errorf("broker id %d is in use by another running broker (its registration outlasted the session timeout); give this one another broker.id: %w", r.node.Load().ID, err)
+		}
+		if !logged {
+			logged = true
+			r.logger.Warn("waiting for the registration of a previous process with this broker.id to expire", "id", r.node.Load().ID, "at most", r.maxWait)
+		}
+		gone := make(chan struct{}, 1)
+		watch := session.NewWatch(func(session.WatchEvent) {
+			select {
+			case gone <- struct{}{}:
+			default:
+			}
+		})
+		others, unreadable, err := r.zk.List(ctx, watch, nil)
+		if err != nil {
+			return err
+		}
+		if len(unreadable) == 0 && !slices.ContainsFunc(others, func(b zkmeta.LiveBroker) bool { return b.ID == r.node.Load().ID }) {
+			continue
+		}
+		select {
+		case <-gone:
+		case <-time.After(time.Until(deadline)):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

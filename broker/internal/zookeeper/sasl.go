@@ -1,0 +1,79 @@
+package zookeeper
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/security/digestmd5"
+	"github.com/gracchus-mq/gracchus/security/kerberos"
+	"github.com/gracchus-mq/gracchus/security/sasl"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// ZooKeeper's clients and servers have agreed on these names for DIGEST-MD5.
+const (
+	digestService = "zookeeper"
+	digestHost    = "zk-sasl-md5"
+)
+
+// newSASLClient begins this broker's authentication on a new connection to ZooKeeper. See session.Config.
+type newSASLClient func(ctx context.Context, server, address string) (sasl.Client, error)
+
+// saslClient returns nil if this broker does not authenticate.
+func saslClient(env machine.Env, cfg *config.ZooKeeperLogin) (newSASLClient, error) {
+	switch {
+	case cfg == nil:
+		return nil, nil
+	case cfg.Kerberos == nil:
+		account := digestmd5.Account{User: cfg.User, Password: string(cfg.Password), Service: digestService, Host: digestHost}
+		return func(context.Context, string, string) (sasl.Client, error) { return digestmd5.NewClient(account), nil }, nil
+	}
+	account, err := kerberos.Open(*cfg.Kerberos, env.Kerberos())
+	if err != nil {
+		return nil, fmt.Errorf("authentication with ZooKeeper: %w", err)
+	}
+	return func(ctx context.Context, server, address string) (sasl.Client, error) {
+		service, host := serverPrincipal(ctx, cfg, server, address)
+		client, err := account.NewClient(ctx, service, host)
+		if kerberos.Refused(err) {
+			err = fmt.Errorf("%w: %w", session.ErrAuthFailed, err)
+		}
+		return client, err
+	}, nil
+}
+
+// serverPrincipal returns the two parts of a server's principal. The host is the name that DNS has
+// for the address, as in ZooKeeper's own client. One name in zookeeper.connect can stand for several
+// servers.
+func serverPrincipal(ctx context.Context, cfg *config.ZooKeeperLogin, server, address string) (service, host string) {
+	name, _, _ := strings.Cut(cfg.Principal, "@") // krb5.conf says in which realm a host is
+	if service, host, ok := strings.Cut(name, "/"); ok {
+		return service, host
+	}
+	host, _, err := net.SplitHostPort(server)
+	if err != nil {
+		host = server
+	}
+	if ip, _, err := net.SplitHostPort(address); err == nil && cfg.Canonicalize {
+		if names, err := net.DefaultResolver.LookupAddr(ctx, ip); err == nil && len(names) > 0 {
+			host = names[0]
+		}
+	}
+	return cfg.Kerberos.Service, host
+}
+
+// saslServer returns how clients authenticate with the embedded ZooKeeper, or nil if it has no users.
+func saslServer(cfg config.ZooKeeper) func() sasl.Server {
+	if cfg.Users == nil {
+		return nil
+	}
+	users := digestmd5.Users{Passwords: map[string]string{}, Service: digestService, Host: digestHost}
+	for name, password := range cfg.Users {
+		users.Passwords[name] = string(password)
+	}
+	return users.NewServer
+}

@@ -1,0 +1,37 @@
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+// RunStandalone runs the built-in ZooKeeper without a broker until ctx ends. It listens at host:port and
+// keeps its data in a directory. Everybody who reaches the address can use it.
+func RunStandalone(ctx context.Context, listen, dir string, logger *slog.Logger) error {
+	if err := os.MkdirAll(dir, 0o750); err != nil {
+		return fmt.Errorf("the ZooKeeper needs a directory for its data: %w", err)
+	}
+	failed := make(chan error, 1)
+	env := machine.HostEnv(logger)
+	env.ListenLocal = nil // the socket is for commands that change users of a broker
+	e, err := StartEmbedded(ctx, env, config.ZooKeeper{Embedded: true, EmbeddedListen: listen}, filepath.Join(dir, EmbeddedFile), func(err error) { failed <- err })
+	if err != nil {
+		return fmt.Errorf("the ZooKeeper cannot start: %w", err)
+	}
+	machine.NotifySystemd(logger, daemon.SdNotifyReady)
+	select {
+	case <-ctx.Done():
+		logger.Info("stopping")
+	case err = <-failed:
+	}
+	return errors.Join(err, e.Stop(context.WithoutCancel(ctx)))
+}

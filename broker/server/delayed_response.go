@@ -1,0 +1,103 @@
+package server
+
+import (
+	"context"
+	"fmt"
+	"runtime/debug"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// responseHeader has what responses to one request need.
+type responseHeader struct {
+	pool        *bufferPool
+	budget      *responseBudget
+	key         protocol.APIKey
+	version     int16
+	correlation int32
+}
+
+// newResponse returns a response that has its header already.
+func (h *responseHeader) newResponse() *Response {
+	p := newResponse(h.pool)
+	p.budget = h.budget
+	p.Buf = protocol.AppendResponseHeader(p.Buf, h.key, h.version, h.correlation)
+	return p
+}
+
+func (r *Request) responseHeader() responseHeader {
+	return responseHeader{r.conn.srv.pool, r.route.budget, r.Header.Key, r.Header.Version, r.Header.CorrelationID}
+}
+
+// DelayedResponse is a place in the response queue for a response that does not exist yet. It outlives the
+// handler. Meanwhile the reader goroutine continues to read from the connection.
+type DelayedResponse struct {
+	usage
+
+	header  responseHeader
+	conn    *conn
+	slot    *QueuedResponse
+	budgets *budgets
+	waiting int64 // bytes taken by TryReserveForWait
+}
+
+// Delay reserves a place in the response queue for a response that does not exist yet. The response keeps
+// the bytes of TryReserveForWait until it is sent.
+//
+// end is called when the wait should end: the client has closed its side, the broker drains, or the
+// connection is closed. It may be called several times, and before Delay returns. Send or Drop must
+// follow soon, because the connection does not end before.
+func (r *Request) Delay(end func()) *DelayedResponse {
+	c := r.conn
+	r.Pause()
+	l := &DelayedResponse{usage: r.usage, header: r.responseHeader(), conn: c, budgets: c.budgets, waiting: c.waiting}
+	c.waiting = 0
+	r.outcome = queued
+	l.slot = c.responses.push(nil, 0, end, r.end())
+	if c.srv.isDraining() || c.listener.isRemoved() || c.ctx.Err() != nil {
+		end() // draining or closing may have looked at the queue before this push
+	}
+	return l
+}
+
+// Context returns a context that ends when the connection is closed.
+func (l *DelayedResponse) Context() context.Context { return l.conn.ctx }
+
+// NewResponse returns a response that has its header already.
+func (l *DelayedResponse) NewResponse() *Response { return l.header.newResponse() }
+
+// Send sends a response. It does not block: it may write as much as the socket takes at once. Either
+// Send or Drop is called, once.
+func (l *DelayedResponse) Send(p *Response) {
+	l.release()
+	l.conn.throttle(&l.usage, p)
+	l.slot.timing.throttled = l.throttled
+	l.slot.send(p)
+}
+
+// Drop gives up the response. The connection must be closed.
+func (l *DelayedResponse) Drop() {
+	l.release()
+	l.slot.abandon()
+}
+
+func (l *DelayedResponse) release() {
+	l.budgets.waiting.release(l.waiting)
+	l.waiting = 0
+}
+
+// Protect wraps a function that works on the response, possibly in a goroutine of another connection.
+// A panic in it ends only this connection.
+func (l *DelayedResponse) Protect(f func()) func() {
+	return func() {
+		defer func() {
+			if p := recover(); p != nil {
+				l.conn.srv.log.Error("connection closed: handler failed", "client", l.conn.net.RemoteAddr().String(), "listener", l.conn.listener.Name,
+					"api", l.header.key.String(), "version", l.header.version, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+				l.conn.close()
+				l.Drop()
+			}
+		}()
+		f()
+	}
+}

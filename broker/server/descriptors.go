@@ -1,0 +1,80 @@
+package server
+
+import (
+	"net"
+	"sync"
+	"time"
+)
+
+// Descriptors are the file descriptors that connections share with log files.
+type Descriptors interface {
+	// Borrow takes one for a connection. It returns false if none is left.
+	Borrow() bool
+	// Return ends one Borrow.
+	Return()
+	// CloseIdle frees some, because the process has run out of them.
+	CloseIdle() bool
+}
+
+// unlimitedDescriptors are those of a server that shares none.
+type unlimitedDescriptors struct{}
+
+func (unlimitedDescriptors) Borrow() bool    { return true }
+func (unlimitedDescriptors) Return()         {}
+func (unlimitedDescriptors) CloseIdle() bool { return false }
+
+// descriptorsOf returns the descriptors of a listener's connections. Internal ones need none.
+func (s *Server) descriptorsOf(l *Listener) Descriptors {
+	if l.Internal || s.cfg.Descriptors == nil {
+		return unlimitedDescriptors{}
+	}
+	return s.cfg.Descriptors
+}
+
+// awaitDescriptor borrows a descriptor for a connection that was just accepted. Meanwhile further
+// connections wait in the kernel's queue. As at Limits.MaxConnections, other brokers take the place
+// of idle clients. It returns false if the server drains or stops, or the listener was removed.
+func (s *Server) awaitDescriptor(l *Listener) bool {
+	const minPause, maxPause = time.Millisecond, 100 * time.Millisecond
+	for pause := minPause; !s.descriptorsOf(l).Borrow(); pause = min(2*pause, maxPause) {
+		if s.descriptorLog.Allow() {
+			s.log.Warn("new connections wait, because the broker may not open more files: raise ulimit -n, or LimitNOFILE of the service", "listener", l.Name)
+		}
+		if s.conns.evictsFor(l) {
+			s.conns.closeIdlest()
+		}
+		select {
+		case <-time.After(pause):
+		case <-s.draining:
+			return false
+		case <-s.stopped:
+			return false
+		}
+		if l.isRemoved() {
+			return false
+		}
+	}
+	return true
+}
+
+// closeIdlest closes the client connection that has been idle longest, if there is one.
+func (s *connSet) closeIdlest() {
+	s.mu.Lock()
+	victim := s.idlest()
+	s.mu.Unlock()
+	if victim != nil {
+		victim.close()
+	}
+}
+
+// refusedConn is a connection that is not served. Close returns its descriptor.
+type refusedConn struct {
+	net.Conn
+	descriptors Descriptors
+	once        sync.Once
+}
+
+func (c *refusedConn) Close() error {
+	defer c.once.Do(c.descriptors.Return)
+	return c.Conn.Close()
+}

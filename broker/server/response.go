@@ -1,0 +1,169 @@
+package server
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"math"
+	"slices"
+)
+
+const (
+	// sendfileThreshold is the size above which a file range is sent with sendfile. Smaller ranges
+	// are read into the response. At 1 KiB, a write of the header and a sendfile cost twice the CPU of
+	// a read and one write. Both cost the same between 16 and 64 KiB.
+	sendfileThreshold = 64 << 10
+	// maxCopied bounds how many bytes one response reads from files. Further small ranges are sent
+	// from their files, too.
+	maxCopied = 1 << 20
+)
+
+// Range is a part of a file that is sent in a response.
+type Range struct {
+	// File is read with ReadAt. If it also has a method OSFile() *os.File and the connection is a
+	// plain TCP socket, the kernel sends large ranges.
+	File   io.ReaderAt
+	Offset int64
+	Len    int
+	// Owner, if not nil, is released once, after the bytes were copied or sent, or the response was
+	// dropped. The bytes must not change before.
+	Owner interface{ Release() }
+}
+
+func (r *Range) release() {
+	if r.Owner != nil {
+		r.Owner.Release()
+		r.Owner = nil
+	}
+}
+
+// filePart is a file range and its position in the response.
+type filePart struct {
+	Range
+	at int // number of bytes of Buf that are sent before the range
+}
+
+// Response is a response: bytes, with file ranges between them. It begins with four bytes for the size
+// and the response header. Handlers append the body to Buf. A Response has one owner at a time: the
+// handler until it calls Send or Queue, then the goroutine that calls QueuedResponse.Release, then the
+// server.
+type Response struct {
+	Buf []byte
+
+	// ThrottleAt is the position in Buf of the throttle_time_ms field (int32), or 0 if the response
+	// has none. The server fills it in.
+	ThrottleAt int
+
+	// ErrorCode is the first error code in the response that is not 0, for the metrics. If the handler
+	// calls Respond, the server finds it.
+	ErrorCode int16
+
+	files     []filePart
+	fileBytes int64
+	copied    int
+	sent      int // bytes of Buf that have been written, if it has no files
+	backing   *buffer
+	pool      *bufferPool
+	budget    *responseBudget // counts the response while it is sent
+}
+
+func newResponse(pool *bufferPool) *Response {
+	b := pool.get(chunkSize)
+	return &Response{Buf: append(b.b[:0], 0, 0, 0, 0), backing: b, pool: pool}
+}
+
+// Grow makes room for n more bytes.
+func (p *Response) Grow(n int) {
+	need := len(p.Buf) + n
+	if need <= cap(p.Buf) {
+		return
+	}
+	b := p.pool.get(need)
+	old := p.Buf
+	p.Buf = append(b.b[:0], old...)
+	p.backing.b = old
+	p.pool.put(p.backing)
+	p.backing = b
+}
+
+// Size returns the number of bytes to send.
+func (p *Response) Size() int64 { return int64(len(p.Buf)) + p.fileBytes }
+
+// AppendRange appends a file range. Small ranges are read at once. If the read fails, the response is
+// unchanged. The range is always released, now or after it was sent.
+func (p *Response) AppendRange(r Range) error {
+	if r.Len >= sendfileThreshold || p.copied+r.Len > maxCopied {
+		p.files = append(p.files, filePart{Range: r, at: len(p.Buf)})
+		p.fileBytes += int64(r.Len)
+		return nil
+	}
+	defer r.release()
+	p.Grow(r.Len)
+	at := len(p.Buf)
+	if n, err := r.File.ReadAt(p.Buf[at:at+r.Len], r.Offset); n < r.Len {
+		return fmt.Errorf("read %d bytes at %d of a log file: %w", r.Len, r.Offset, err)
+	}
+	p.Buf = p.Buf[:at+r.Len]
+	p.copied += r.Len
+	return nil
+}
+
+// writeSize writes the size field.
+func (p *Response) writeSize() error {
+	size := p.Size() - 4
+	if size > math.MaxInt32 {
+		return fmt.Errorf("server: a response of %d bytes does not fit the protocol", size)
+	}
+	binary.BigEndian.PutUint32(p.Buf, uint32(size))
+	return nil
+}
+
+// recycle frees everything that the response uses.
+func (p *Response) recycle() {
+	for i := range p.files {
+		p.files[i].release()
+	}
+	p.files = nil
+	p.backing.b = p.Buf
+	p.pool.put(p.backing)
+	p.Buf, p.backing = nil, nil
+}
+
+// Discard drops a response that is not sent.
+func (p *Response) Discard() { p.recycle() }
+
+// TruncateTo removes everything after the first n bytes of Buf, with the file ranges there.
+func (p *Response) TruncateTo(n int) {
+	for len(p.files) > 0 && p.files[len(p.files)-1].at > n {
+		last := &p.files[len(p.files)-1]
+		last.release()
+		p.fileBytes -= int64(last.Len)
+		p.files = slices.Delete(p.files, len(p.files)-1, len(p.files))
+	}
+	p.Buf = p.Buf[:n]
+}
+
+// ResponsePool creates responses without a request or header, for tests and benchmarks of encoders.
+type ResponsePool struct{ pool bufferPool }
+
+// NewResponsePool returns an empty pool.
+func NewResponsePool() *ResponsePool { return &ResponsePool{} }
+
+// NewResponse returns an empty response.
+func (p *ResponsePool) NewResponse() *Response { return newResponse(&p.pool) }
+
+// WriteTo writes the response with its size field to w, and recycles it. Connections use faster ways.
+func (p *Response) WriteTo(w io.Writer) (int64, error) {
+	defer p.recycle()
+	if err := p.writeSize(); err != nil {
+		return 0, err
+	}
+	var parts []io.Reader
+	sent := 0
+	for _, f := range p.files {
+		parts = append(parts, bytes.NewReader(p.Buf[sent:f.at]), io.NewSectionReader(f.File, f.Offset, int64(f.Len)))
+		sent = f.at
+	}
+	return io.Copy(w, io.MultiReader(append(parts, bytes.NewReader(p.Buf[sent:]))...))
+}

@@ -1,0 +1,288 @@
+package server
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/internal/growstack"
+)
+
+// errClosed is returned by all waits on a closed connection.
+var errClosed = errors.New("connection is closed")
+
+// flushBatch is the maximum number of responses in one writev.
+const flushBatch = 64
+
+// responseQueue keeps the responses of one connection in the order of their requests.
+//
+// Only the reader adds responses, but any goroutine may release them. The goroutine that releases the
+// only response in the queue writes it, as far as the socket takes it at once. Otherwise one flusher
+// at a time writes the released responses at the front of the queue.
+//
+// Only one goroutine at a time writes to the socket, because the reader writes responses itself only
+// while the queue is empty.
+type responseQueue struct {
+	write func([]*Response) error
+	// writeNow writes as much of a response as the socket takes at once, and reports whether that was
+	// all of it.
+	writeNow func(*Response) (all bool, err error)
+	// spawn runs the flusher in a goroutine for which Server.Stop waits. It is called with mu held.
+	spawn func(func())
+
+	mu        sync.Mutex
+	changed   sync.Cond         // signals that responses were removed, or the queue was closed
+	responses []*QueuedResponse // oldest first
+	bytes     int64             // size of the requests whose responses are in the queue
+	delayed   int               // number of delayed responses that do not exist yet
+	flushing  bool
+	closed    bool
+}
+
+// QueuedResponse is a response in the response queue that is sent after its release, see [Request.Queue].
+type QueuedResponse struct {
+	queue    *responseQueue
+	response *Response
+	bytes    int64
+	ready    bool
+	end      func() // ends the wait for a delayed response, nil once the response exists
+	timing
+}
+
+func (q *responseQueue) init(write func([]*Response) error, writeNow func(*Response) (bool, error), spawn func(func())) {
+	q.write, q.writeNow, q.spawn = write, writeNow, spawn
+	q.changed.L = &q.mu
+}
+
+// push adds a response to the end of the queue. With end, it is a delayed response.
+func (q *responseQueue) push(p *Response, bytes int64, end func(), t timing) *QueuedResponse {
+	s := &QueuedResponse{queue: q, response: p, bytes: bytes, end: end, timing: t}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.responses = append(q.responses, s)
+	q.bytes += bytes
+	if end != nil {
+		q.delayed++
+	}
+	return s
+}
+
+// Release lets the response be sent as soon as all earlier ones have been sent. It is called once,
+// from any goroutine, and never blocks on the socket.
+func (s *QueuedResponse) Release() {
+	q := s.queue
+	ready := int64(0)
+	if s.weight > 0 {
+		ready = unixNano()
+	}
+	q.mu.Lock()
+	s.ready, s.timing.ready = true, ready
+	if q.closed {
+		q.drop()
+	}
+	if q.closed || q.flushing || !q.responses[0].ready {
+		q.mu.Unlock()
+		return
+	}
+	q.flushing = true
+	if len(q.responses) > 1 { // further responses may be ready soon and be sent together
+		q.spawn(q.flush)
+		q.mu.Unlock()
+		return
+	}
+	q.mu.Unlock()
+
+	all, err := q.writeNow(s.response) // closes the connection when it fails
+
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if all || err != nil {
+		q.written(1, err, ready)
+	}
+	if !q.closed && len(q.responses) > 0 && q.responses[0].ready {
+		q.spawn(q.flush)
+		return
+	}
+	q.endFlush()
+}
+
+// send sets a delayed response and releases it.
+func (s *QueuedResponse) send(p *Response) {
+	s.queue.mu.Lock()
+	s.response = p
+	s.endDelay()
+	s.queue.mu.Unlock()
+	s.Release()
+}
+
+// abandon gives up a delayed response. The connection must be closed.
+func (s *QueuedResponse) abandon() {
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
+	s.endDelay()
+}
+
+// endDelay records that the response is no longer delayed. The caller holds mu.
+func (s *QueuedResponse) endDelay() {
+	if s.end == nil {
+		return
+	}
+	s.end = nil
+	if s.queue.delayed--; s.queue.delayed == 0 && s.queue.closed {
+		s.queue.changed.Broadcast()
+	}
+}
+
+// Response returns the response. The goroutine that releases it may change its bytes before.
+func (s *QueuedResponse) Response() *Response { return s.response }
+
+// flush writes released responses until the oldest one is not released yet.
+func (q *responseQueue) flush() {
+	growstack.ForAppend() // sending a file needs as much
+	var batch []*Response
+	for {
+		q.mu.Lock()
+		batch = batch[:0]
+		for _, s := range q.responses {
+			if !s.ready || len(batch) == flushBatch {
+				break
+			}
+			batch = append(batch, s.response)
+		}
+		if len(batch) == 0 || q.closed {
+			q.endFlush()
+			q.mu.Unlock()
+			return
+		}
+		q.mu.Unlock()
+
+		begun := unixNano()
+		err := q.write(batch) // closes the connection when it fails
+
+		q.mu.Lock()
+		q.written(len(batch), err, begun)
+		q.mu.Unlock()
+	}
+}
+
+// written removes the first n responses after they were written, or after the write has failed. The
+// write began at begun. The caller holds mu.
+func (q *responseQueue) written(n int, err error, begun int64) {
+	sent := int64(0)
+	for _, s := range q.responses[:n] {
+		if s.weight > 0 && sent == 0 {
+			sent = unixNano()
+		}
+		s.count(begun, sent, s.response.ErrorCode)
+		q.bytes -= s.bytes
+		s.response.recycle()
+		s.response = nil
+	}
+	clear(q.responses[:n])
+	q.responses = q.responses[n:]
+	if len(q.responses) == 0 {
+		q.responses = nil
+	}
+	if err != nil {
+		q.closed = true
+	}
+	q.changed.Broadcast()
+}
+
+// endFlush ends the flushing. The caller holds mu.
+func (q *responseQueue) endFlush() {
+	q.flushing = false
+	if q.closed {
+		q.drop()
+	}
+	q.changed.Broadcast()
+}
+
+// drop gives up the released responses of a closed connection. The others are given up when they are
+// released. The caller holds mu.
+func (q *responseQueue) drop() {
+	if q.flushing {
+		return
+	}
+	kept := q.responses[:0]
+	for _, s := range q.responses {
+		if s.ready {
+			q.bytes -= s.bytes
+			s.response.recycle()
+			s.response = nil
+		} else {
+			kept = append(kept, s)
+		}
+	}
+	clear(q.responses[len(kept):])
+	q.responses = kept
+}
+
+// close closes the queue and ends all waits.
+func (q *responseQueue) close() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.closed = true
+	q.drop()
+	q.changed.Broadcast()
+}
+
+// endDelayed ends the wait for delayed responses: they are sent or dropped soon.
+func (q *responseQueue) endDelayed() {
+	var ends []func()
+	q.mu.Lock()
+	for _, s := range q.responses {
+		if !s.ready && s.end != nil {
+			ends = append(ends, s.end)
+		}
+	}
+	q.mu.Unlock()
+	for _, end := range ends {
+		end()
+	}
+}
+
+// waitEmpty waits until every response has been written.
+func (q *responseQueue) waitEmpty() error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for !q.closed && (len(q.responses) > 0 || q.flushing) {
+		q.changed.Wait()
+	}
+	if q.closed {
+		return errClosed
+	}
+	return nil
+}
+
+// waitDelayed waits until no goroutine works on a delayed response any more. The connection is closed.
+func (q *responseQueue) waitDelayed() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for q.delayed > 0 {
+		q.changed.Wait()
+	}
+}
+
+// waitRoom waits until the queue has fewer than maxQueued responses, and their requests have fewer than
+// limit bytes.
+func (q *responseQueue) waitRoom(limit int64) error {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for !q.closed && (q.bytes >= limit || len(q.responses) >= maxQueued) {
+		q.changed.Wait()
+	}
+	if q.closed {
+		return errClosed
+	}
+	return nil
+}
+
+// maxQueued bounds the outstanding responses of one connection. A Java producer has up to five.
+const maxQueued = 1024
+
+// empty reports whether the queue is empty, so that the reader may write to the socket.
+func (q *responseQueue) empty() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.responses) == 0 && !q.flushing
+}

@@ -1,0 +1,245 @@
+package server
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/sasl"
+)
+
+// SASLMechanisms are the SASL mechanisms of a listener.
+type SASLMechanisms interface {
+	// Mechanisms returns their names, and Begin begins authentication with one of them.
+	Mechanisms() []string
+	Begin(mechanism string) (sasl.Server, error)
+	// MaxSession returns how long a session of a mechanism is valid at most. 0 means no limit.
+	MaxSession(mechanism string) time.Duration
+	// MaxPacket returns the size of the largest packet that is read before the client is authenticated.
+	MaxPacket() int
+}
+
+// authenticator is the SASL state machine of one connection. It gets the packets of the client one by one and
+// decides what to do. It has no clock and does no I/O.
+type authenticator struct {
+	mechanisms SASLMechanisms
+	previous   *session // of a client that re-authenticates, otherwise nil
+	state      authState
+	mechanism  string
+	server     sasl.Server
+}
+
+type authState int8
+
+const (
+	expectsFirstPacket  authState = iota // no packet has come
+	expectsRequest                       // the ApiVersions response had an error
+	expectsHandshake                     // the ApiVersions response was sent
+	expectsToken                         // after SaslHandshake version 0, the client sends only the tokens
+	expectsAuthenticate                  // after version 1, it sends them in SaslAuthenticate requests
+	mechanismChanged                     // a client wants to re-authenticate with another mechanism
+)
+
+// gssapi is the mechanism of clients that begin with its first token, without a handshake: those
+// before Kafka 0.10.
+const gssapi = "GSSAPI"
+
+// authStep says what to do about a packet.
+type authStep struct {
+	versions bool                   // its handler responds to the ApiVersions request
+	request  protocol.RequestHeader // the request that response belongs to
+	response kmsg.Response          // nil if there is none
+	token    []byte                 // a packet to send, nil if there is none
+	session  *session               // the client is authenticated after the response
+	failed   *authFailure           // the connection is closed after the response
+}
+
+// authFailure has what the log says about a failed authentication.
+type authFailure struct {
+	user   string // "" if it is not known
+	reason error
+}
+
+func failAuth(format string, args ...any) authStep {
+	return authStep{failed: &authFailure{reason: fmt.Errorf(format, args...)}}
+}
+
+// packet handles the next packet of the client.
+func (a *authenticator) packet(packet []byte, now time.Time) authStep {
+	switch a.state {
+	case expectsToken:
+		return a.rawToken(packet, now)
+	case mechanismChanged:
+		return failAuth("a client that has authenticated with %s cannot change to another mechanism", a.previous.mechanism)
+	}
+	h, body, err := protocol.ParseRequestHeader(packet)
+	if err != nil {
+		if a.state != expectsFirstPacket || !slices.Contains(a.mechanisms.Mechanisms(), gssapi) {
+			return failAuth("this is no request, so the client probably does not use SASL: %w", err)
+		}
+		if err := a.begin(gssapi); err != nil {
+			return failAuth("%w", err)
+		}
+		a.state = expectsToken
+		return a.rawToken(packet, now)
+	}
+	switch {
+	case a.state == expectsAuthenticate:
+		return a.authenticate(h, body, now)
+	case h.Key == protocol.SaslHandshake:
+		return a.handshake(h, body)
+	case h.Key == protocol.ApiVersions && a.state != expectsHandshake:
+		a.state = expectsRequest
+		return authStep{versions: true}
+	}
+	return failAuth("the client sends %s before it is authenticated: it probably does not use SASL", h.Key)
+}
+
+// versionsSent records the response to the ApiVersions request.
+func (a *authenticator) versionsSent(response kmsg.Response) {
+	if r, ok := response.(*kmsg.ApiVersionsResponse); ok && r.ErrorCode == 0 {
+		a.state = expectsHandshake
+	}
+}
+
+func (a *authenticator) begin(mechanism string) (err error) {
+	a.mechanism = mechanism
+	a.server, err = a.mechanisms.Begin(mechanism)
+	return err
+}
+
+func (a *authenticator) handshake(h protocol.RequestHeader, body []byte) authStep {
+	req, err := protocol.DecodeRequest(h, body)
+	if err != nil {
+		return failAuth("%w", err)
+	}
+	mechanism := req.(*kmsg.SASLHandshakeRequest).Mechanism
+	resp := kmsg.NewPtrSASLHandshakeResponse()
+	resp.Version, resp.SupportedMechanisms = h.Version, a.mechanisms.Mechanisms()
+	step := authStep{request: h, response: resp}
+	switch {
+	case !slices.Contains(resp.SupportedMechanisms, mechanism):
+		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
+		a.mechanism = mechanism
+		step.failed = &authFailure{reason: fmt.Errorf("the listener does not accept this mechanism, only %s", resp.SupportedMechanisms)}
+		if a.previous != nil {
+			step.response = nil // as with Kafka
+		}
+		return step
+	case a.previous != nil && mechanism != a.previous.mechanism:
+		a.state = mechanismChanged
+		return step
+	}
+	if err := a.begin(mechanism); err != nil {
+		return failAuth("%w", err)
+	}
+	a.state = expectsAuthenticate
+	if h.Version == 0 {
+		a.state = expectsToken
+	}
+	return step
+}
+
+// rawToken handles a token that is a packet of its own. Such clients are not told why authentication fails.
+func (a *authenticator) rawToken(token []byte, now time.Time) authStep {
+	challenge, s, err := a.token(token, now)
+	if err != nil {
+		return authStep{failed: failureOf(err)}
+	}
+	return authStep{token: challenge, session: s}
+}
+
+func (a *authenticator) authenticate(h protocol.RequestHeader, body []byte, now time.Time) authStep {
+	if h.Key != protocol.SaslAuthenticate {
+		step := failAuth("the client sends %s before it is authenticated", h.Key)
+		step.request, step.response = h, illegalState(h)
+		return step
+	}
+	req, err := protocol.DecodeRequest(h, body)
+	if err != nil {
+		return failAuth("%w", err)
+	}
+	resp := kmsg.NewPtrSASLAuthenticateResponse()
+	resp.Version, resp.ErrorMessage = h.Version, new(string)
+	step := authStep{request: h, response: resp}
+	challenge, s, err := a.token(req.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes, now)
+	if err != nil {
+		message := a.messageOf(err)
+		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, &message
+		step.failed = failureOf(err)
+		if errors.Is(err, sasl.ErrTryAgain) {
+			step.response = nil // clients do not try again after a response
+		}
+		return step
+	}
+	resp.SASLAuthBytes = challenge
+	if s != nil {
+		step.session = s
+		resp.SessionLifetimeMillis = s.lifetime.Milliseconds()
+	}
+	return step
+}
+
+// illegalState returns the response to a request that comes instead of a token. Only some requests
+// have one error code for the whole response.
+func illegalState(h protocol.RequestHeader) kmsg.Response {
+	switch {
+	case h.Key == protocol.ApiVersions && h.Version <= 4:
+		resp := kmsg.NewPtrApiVersionsResponse()
+		resp.Version, resp.ErrorCode = h.Version, kerr.IllegalSaslState.Code
+		return resp
+	case h.Key == protocol.SaslHandshake && h.Version <= 1:
+		resp := kmsg.NewPtrSASLHandshakeResponse()
+		resp.Version, resp.ErrorCode = h.Version, kerr.IllegalSaslState.Code
+		return resp
+	}
+	return nil
+}
+
+// token gives a token to the mechanism. The session is not nil when the client is authenticated.
+func (a *authenticator) token(token []byte, now time.Time) (challenge []byte, s *session, err error) {
+	challenge, done, err := a.server.Step(bytes.Clone(token)) // the packet's memory is used again
+	if err != nil || !done {
+		return challenge, nil, err
+	}
+	s = &session{mechanism: a.mechanism, identity: a.server.Identity()}
+	if a.previous != nil {
+		s.reauthenticated = a.previous.reauthenticated
+		if was, is := a.previous.identity.Principal, s.identity.Principal; was != is {
+			return nil, nil, &sasl.AuthError{
+				Message: fmt.Sprintf("Cannot change principals during re-authentication from %s.%s: %s.%s", was.Type, was.Name, is.Type, is.Name),
+				User:    is.Name,
+			}
+		}
+	}
+	s.limit(a.mechanisms.MaxSession(a.mechanism), now)
+	return challenge, s, nil
+}
+
+// messageOf returns what the client is told about a failure.
+func (a *authenticator) messageOf(err error) string {
+	var failed *sasl.AuthError
+	if errors.As(err, &failed) && failed.Message != "" {
+		return failed.Message
+	}
+	during := "authentication"
+	if a.previous != nil {
+		during = "re-authentication"
+	}
+	return fmt.Sprintf("Authentication failed during %s due to invalid credentials with SASL mechanism %s", during, a.mechanism)
+}
+
+func failureOf(err error) *authFailure {
+	f := &authFailure{reason: err}
+	var failed *sasl.AuthError
+	if errors.As(err, &failed) {
+		f.user = failed.User
+	}
+	return f
+}

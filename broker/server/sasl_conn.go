@@ -1,0 +1,132 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"runtime/debug"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// unauthenticatedBytes is the memory for the packets of all clients that are not authenticated, without
+// those that fit a chunk. Only large tokens of Kerberos and OAuth need it.
+const unauthenticatedBytes = 8 << 20
+
+// authenticate reads packets and responds until the client is authenticated. With a first packet, it is a
+// client that re-authenticates.
+func (c *conn) authenticate(first []byte) error {
+	if c.listener.SASL == nil {
+		return nil
+	}
+	c.auth = &saslExchange{conn: c, state: &authenticator{mechanisms: c.listener.SASL, previous: c.session}}
+	defer func() { c.auth = nil }()
+	s, err := c.auth.run(first)
+	if err != nil {
+		return err
+	}
+	c.session, c.principal = s, s.identity.Principal
+	return nil
+}
+
+// saslExchange does the I/O of one authentication. The reader goroutine of the connection uses it.
+type saslExchange struct {
+	conn  *conn
+	state *authenticator // nil after a failure
+}
+
+// run returns the client's session. first is a packet that has been read already, or nil.
+func (x *saslExchange) run(first []byte) (*session, error) {
+	c := x.conn
+	for packet := first; ; packet = nil {
+		if packet == nil {
+			var err error
+			if packet, err = c.frames.packet(c.ctx, c.listener.SASL.MaxPacket()); err != nil {
+				return nil, x.readError(err)
+			}
+		}
+		step := x.nextStep(packet)
+		if step.versions {
+			if err := c.handleFrame(packet); err != nil {
+				return nil, err
+			}
+			c.frames.release()
+			continue
+		}
+		c.frames.release()
+		if step.failed != nil {
+			return nil, x.refuse(step)
+		}
+		if err := x.respond(step); err != nil {
+			return nil, err
+		}
+		if step.session != nil {
+			return step.session, nil
+		}
+	}
+}
+
+// nextStep passes a packet to the authenticator. A panic in it, perhaps in a library, ends only this
+// connection: anybody can send such packets.
+func (x *saslExchange) nextStep(packet []byte) (step authStep) {
+	defer func() {
+		if p := recover(); p != nil {
+			step = authStep{failed: &authFailure{reason: &panicError{value: p, stack: debug.Stack()}}}
+		}
+	}()
+	return x.state.packet(packet, time.Now())
+}
+
+// readError returns the error for a packet that could not be read.
+func (x *saslExchange) readError(err error) error {
+	c := x.conn
+	var violation *frameError
+	if errors.As(err, &violation) {
+		c.frames.release()
+		return x.refuse(authStep{failed: &authFailure{reason: violation}})
+	}
+	if err == io.EOF || c.srv.isDraining() || c.listener.isRemoved() {
+		return errClosed // nothing is wrong
+	}
+	return err
+}
+
+// refuse logs why authentication has failed, and responds after a delay, which slows down password
+// guessing. The connection has no buffer meanwhile. It always returns an error.
+func (x *saslExchange) refuse(step authStep) error {
+	c, f := x.conn, step.failed
+	c.srv.failures.add(c.net.RemoteAddr().String(), failure{
+		what: "authentication failed", host: c.host, listener: c.listener.Name, mechanism: x.state.mechanism, user: f.user, reason: f.reason.Error(),
+	}, stackOf(f.reason)...)
+	x.state = nil // frees the mechanism's memory during the delay
+	delay := time.NewTimer(c.srv.cfg.FailedAuthDelay)
+	defer delay.Stop()
+	select {
+	case <-delay.C:
+	case <-c.srv.draining:
+	case <-c.ctx.Done():
+		return errClosed
+	}
+	if err := x.respond(step); err != nil {
+		return err
+	}
+	return errClosed
+}
+
+// respond writes the response to a packet, if it has one. No other response is outstanding.
+func (x *saslExchange) respond(step authStep) error {
+	if step.response == nil && step.token == nil {
+		return nil
+	}
+	c := x.conn
+	p := newResponse(c.srv.pool)
+	defer p.recycle()
+	if step.response != nil {
+		p.Buf = protocol.AppendResponseHeader(p.Buf, step.request.Key, step.request.Version, step.request.CorrelationID)
+		p.Buf = step.response.AppendTo(p.Buf)
+	} else {
+		p.Buf = append(p.Buf, step.token...)
+	}
+	c.single[0] = p
+	return c.writeResponses(c.single[:])
+}

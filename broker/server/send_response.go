@@ -1,0 +1,124 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+
+	"github.com/gracchus-mq/gracchus/internal/nowait"
+)
+
+// osFile is a log file that the kernel can send.
+type osFile interface{ OSFile() *os.File }
+
+// writeAll sends responses in order.
+func (s *sender) writeAll(responses []*Response) error {
+	for i := 0; i < len(responses); {
+		if err := responses[i].writeSize(); err != nil {
+			return err
+		}
+		if len(responses[i].files) > 0 {
+			if err := s.writeWithFiles(responses[i]); err != nil {
+				return err
+			}
+			i++
+			continue
+		}
+		// Write all successive responses without file ranges at once.
+		j := i + 1
+		for j < len(responses) && len(responses[j].files) == 0 {
+			if err := responses[j].writeSize(); err != nil {
+				return err
+			}
+			j++
+		}
+		if err := s.writeBytes(responses[i:j]); err != nil {
+			return err
+		}
+		i = j
+	}
+	return nil
+}
+
+func (s *sender) writeBytes(responses []*Response) error {
+	if len(responses) == 1 {
+		return s.send(responses[0].Buf[responses[0].sent:], false)
+	}
+	if s.tls != nil {
+		for i, p := range responses {
+			if err := s.send(p.Buf[p.sent:], i < len(responses)-1); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	defer s.touch()
+	vectors := make(net.Buffers, len(responses))
+	for i, p := range responses {
+		vectors[i] = p.Buf[p.sent:]
+	}
+	_, err := vectors.WriteTo(s.conn) // one writev on a TCP socket
+	return err
+}
+
+func (s *sender) writeWithFiles(p *Response) error {
+	sent := 0
+	if p.files[len(p.files)-1].at < len(p.Buf) {
+		s.corkSocket()
+		defer s.uncorkSocket()
+	}
+	for i, f := range p.files {
+		if err := s.send(p.Buf[sent:f.at], true); err != nil {
+			return err
+		}
+		sent = f.at
+		if err := s.writeRange(&f.Range, i < len(p.files)-1 || sent < len(p.Buf)); err != nil {
+			return err
+		}
+	}
+	return s.send(p.Buf[sent:], false)
+}
+
+// writeRange sends a file range, with sendfile if possible. more says that further bytes follow at
+// once.
+func (s *sender) writeRange(f *Range, more bool) error {
+	if s.tls != nil {
+		return s.encryptRange(f, more)
+	}
+	if nowait.Supported && s.raw != nil {
+		if src, ok := f.File.(osFile); ok {
+			if file := src.OSFile(); file != nil {
+				return s.sendFile(file, f.Offset, f.Len)
+			}
+		}
+	}
+	return s.copyRange(f)
+}
+
+// copyRange reads a file range into memory and sends it.
+func (s *sender) copyRange(f *Range) error {
+	b := s.pool.get(min(f.Len, sendfileThreshold))
+	defer s.pool.put(b)
+	for done := 0; done < f.Len; {
+		piece := b.b[:min(len(b.b), f.Len-done)]
+		n, err := f.File.ReadAt(piece, f.Offset+int64(done))
+		if n < len(piece) {
+			return truncated(f.Len, done+n, err)
+		}
+		if err := s.send(piece, false); err != nil {
+			return err
+		}
+		done += len(piece)
+	}
+	return nil
+}
+
+// truncated returns the error for a file that became shorter while it was sent. The connection must
+// be closed, because the size of the response has been sent already.
+func truncated(want, got int, err error) error {
+	if err == nil || err == io.EOF {
+		err = io.ErrUnexpectedEOF
+	}
+	return fmt.Errorf("log file ended after %d of %d bytes to send: %w", got, want, err)
+}

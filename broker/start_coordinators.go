@@ -1,0 +1,79 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// buildCoordinators builds the coordinators. From then on they learn which partitions of their topics
+// this broker leads.
+func (p *parts) buildCoordinators(context.Context) (err error) {
+	p.coordinators, err = coordinators.New(coordinators.Deps{
+		BrokerID:       p.id,
+		Config:         p.cfg,
+		GroupLimits:    p.configs.Groups().Limits,
+		GroupSettings:  p.configs.Groups().Watcher.Settings,
+		HeapBytes:      p.env.heapShare(1),
+		Features:       p.features.Finalized,
+		Replicas:       p.replicas,
+		View:           p.view,
+		Peers:          p.peers,
+		PartitionsOf:   p.partitionsOf,
+		TopicIDs:       func(ctx context.Context) (map[protocol.TopicID]bool, error) { return topicIDs(ctx, p.zk.Topics) },
+		CreateTopic:    func(ctx context.Context, topic string) error { return createInternalTopic(ctx, p.topics, topic) },
+		NextProducerID: p.producerIDs.Next,
+		Logger:         p.levels.Logger,
+	})
+	return err
+}
+
+// partitionsOf returns the number of partitions of a topic, 0 if the topic does not exist. It reads
+// ZooKeeper, which also knows partitions without a leader.
+func (p *parts) partitionsOf(ctx context.Context, topic string) (int32, error) {
+	found, err := p.zk.Topics.Assignments(ctx, []string{topic}, nil)
+	switch {
+	case err != nil:
+		return 0, err
+	case errors.Is(found[0].Err, kerr.UnknownTopicOrPartition):
+		return 0, nil
+	case found[0].Err != nil:
+		return 0, found[0].Err
+	}
+	return int32(len(found[0].Partitions)), nil
+}
+
+// topicIDs reads the ids of all topics from ZooKeeper.
+func topicIDs(ctx context.Context, zk *zkmeta.Topics) (map[protocol.TopicID]bool, error) {
+	names, err := zk.List(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	found, err := zk.Assignments(ctx, names, nil)
+	if err != nil {
+		return nil, err
+	}
+	ids := make(map[protocol.TopicID]bool, len(found))
+	for _, t := range found {
+		if t.Err != nil && !errors.Is(t.Err, kerr.UnknownTopicOrPartition) {
+			return nil, t.Err
+		}
+		ids[t.ID] = true
+	}
+	return ids, nil
+}
+
+// createInternalTopic creates the topic of a coordinator, unless it exists or is being created.
+func createInternalTopic(ctx context.Context, manager *topics.Manager, topic string) error {
+	err := manager.AutoCreate(ctx, topic)
+	if errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, topics.ErrBeingCreated) {
+		return nil
+	}
+	return err
+}

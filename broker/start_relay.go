@@ -1,0 +1,27 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/gracchus-mq/gracchus/relay"
+)
+
+// startRelay starts the relay. It works on the partitions of relay topics that this broker is given to lead.
+func (p *parts) startRelay(ctx context.Context) (err error) {
+	p.relay, err = relay.New(relay.Config{
+		BrokerID:         p.id,
+		MemoryBytes:      cmp.Or(p.cfg.RelayMemoryBytes, p.env.heapShare(8)),
+		View:             p.view,
+		Replicas:         p.replicas,
+		Peers:            p.peers,
+		NextProducerID:   p.producerIDs.Next,
+		StoredPartitions: p.partitionsOf,
+		Logger:           p.levels.Logger(relayLogger),
+	})
+	if err != nil {
+		return err
+	}
+	p.configs.OnTopicChange(p.relay.TopicChanged)
+	return p.relay.Start(ctx)
+}

@@ -1,0 +1,20 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/gracchus-mq/gracchus/broker/backup/review"
+)
+
+// startReview applies the operator's decisions about a restored cluster while the broker runs.
+func (p *parts) startReview(context.Context) error {
+	p.zookeeper.OnSession(p.review.OnSession)
+	p.health.SetRestore(p.review.Problems)
+	p.review.Start(review.Hooks{
+		Reconfigure: p.configs.Watcher().Reload,
+		Elect:       p.controller.AllowUncleanElection,
+		Delete:      p.replicas.DeleteStrays,
+		ResendRoles: p.failures.NotifyLater,
+	})
+	return nil
+}

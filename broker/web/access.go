@@ -1,0 +1,103 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strconv"
+
+	"github.com/gracchus-mq/gracchus/internal/authlimit"
+)
+
+// ErrStarting is the error of [Config.Login] while the broker does not know its users yet.
+var ErrStarting = errors.New("the broker is starting and does not know its users yet")
+
+// proxyHeaders are the headers by which proxies mark requests that they forward.
+var proxyHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Real-Ip", "Via"}
+
+// isLocal reports whether a request comes from this machine. On a public port a loopback address is not
+// enough, because a proxy on this machine has one too. The request must also name a loopback host.
+func (s *Server) isLocal(r *http.Request) bool {
+	if !s.Public() {
+		return true
+	}
+	client, err := netip.ParseAddrPort(r.RemoteAddr)
+	forwarded := slices.ContainsFunc(proxyHeaders, func(name string) bool { return len(r.Header[name]) > 0 })
+	return err == nil && client.Addr().IsLoopback() && isLoopbackName(hostOf(r.Host)) && !forwarded
+}
+
+// Trusts reports whether the console may serve a request without HTTPS and without a login.
+func (s *Server) Trusts(r *http.Request) bool { return s.cfg.Settings.OpenConsole || s.isLocal(r) }
+
+// Attempts returns the limit for failed authentications. The console shares it.
+func (s *Server) Attempts() *authlimit.Limit { return &s.attempts }
+
+// protected is readOnly for paths that need authentication if metrics.listener.login is set.
+func (s *Server) protected(h http.HandlerFunc) http.HandlerFunc {
+	return readOnly(func(w http.ResponseWriter, r *http.Request) {
+		if !s.cfg.Settings.Login || s.authenticate(w, r) {
+			h(w, r)
+		}
+	})
+}
+
+// authenticate checks the credentials of a request. If it returns false, it has sent the response.
+func (s *Server) authenticate(w http.ResponseWriter, r *http.Request) bool {
+	if r.TLS == nil && !s.isLocal(r) {
+		refuse(w, http.StatusForbidden, "metrics.listener.login=true needs HTTPS on this address, so that nobody else reads the password")
+		return false
+	}
+	if user, password, given := r.BasicAuth(); given {
+		switch err := s.checkPassword(r.Context(), r.RemoteAddr, user, password); {
+		case err == nil:
+			return true
+		case errors.Is(err, authlimit.ErrTooManyFailures):
+			w.Header().Set("Retry-After", strconv.Itoa(int(authlimit.Window.Seconds())))
+			refuse(w, http.StatusTooManyRequests, "there were too many failed authentications; try again in a minute")
+			return false
+		}
+	}
+	w.Header().Set("WWW-Authenticate", `Basic realm="Gracchus", charset="UTF-8"`)
+	refuse(w, http.StatusUnauthorized, "authenticate with the name and the password of a user of this broker (PLAIN or SCRAM)")
+	return false
+}
+
+// checkPassword checks a password within the limit for failures.
+func (s *Server) checkPassword(ctx context.Context, client, user, password string) error {
+	end, err := s.attempts.Begin(ctx, client)
+	if err != nil {
+		return err
+	}
+	result := authlimit.Failed
+	defer func() { end(result) }()
+	switch err = s.cfg.Login(ctx, user, password); {
+	case err == nil:
+		result = authlimit.Succeeded
+	case errors.Is(err, ErrStarting):
+		result = authlimit.Unchecked // a readiness probe asks often during a start
+	default:
+		s.cfg.Logger.Warn("authentication at the HTTP port failed", "client", client, "user", fmt.Sprintf("%.100s", user), "err", err)
+	}
+	return err
+}
+
+// serveConsole passes a request to the console if it is trusted or uses HTTPS.
+func (s *Server) serveConsole(w http.ResponseWriter, r *http.Request) {
+	console, needsHTTPS := s.console.Load(), r.TLS == nil && !s.Trusts(r)
+	switch {
+	case needsHTTPS && s.tls.Load() != nil && (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.Host != "":
+		http.Redirect(w, r, "https://"+r.Host+r.URL.RequestURI(), http.StatusTemporaryRedirect)
+	case needsHTTPS:
+		refuse(w, http.StatusForbidden, "The console needs HTTPS for other machines: give the broker a certificate with ssl.keystore.location, or open it as localhost on the broker's own machine.\n"+
+			"For development, such as in a container, metrics.listener.console.open=true opens it to everybody who reaches this port.\n"+
+			"/metrics, /healthz, /readyz and /safe-to-stop work without HTTPS.")
+	case console == nil:
+		w.Header().Set("Retry-After", "1")
+		refuse(w, http.StatusServiceUnavailable, "The console is not ready yet, because the broker is starting. /readyz says what it does.")
+	default:
+		(*console).ServeHTTP(w, r)
+	}
+}

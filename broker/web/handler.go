@@ -1,0 +1,96 @@
+package web
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"runtime/debug"
+	"strings"
+)
+
+// handler returns the handler of all requests.
+func (s *Server) handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("/metrics", s.protected(s.serveMetrics))
+	mux.Handle("/healthz", readOnly(serve(s.cfg.Health, Health.Works)))
+	mux.Handle("/readyz", s.protected(serve(s.cfg.Health, Health.Serves)))
+	mux.Handle("/safe-to-stop", s.protected(serve(s.cfg.Health, Health.SafeToStop)))
+	mux.HandleFunc("/", s.serveConsole)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer s.recover(w, r)
+		r.TLS = tlsState(r)
+		h := w.Header()
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("Referrer-Policy", "same-origin")
+		if why := s.checkSite(r); why != "" {
+			refuse(w, http.StatusForbidden, why)
+			return
+		}
+		if !readBody(w, r) {
+			return
+		}
+		c, isProbe := connOf(r), r.URL.Path == "/healthz" || r.URL.Path == "/readyz"
+		if !s.connections.beginRequest(c, isProbe) {
+			h.Set("Retry-After", "1")
+			refuse(w, http.StatusServiceUnavailable, "too many requests are running; try again later")
+			return
+		}
+		defer s.connections.endRequest(c)
+		mux.ServeHTTP(w, r)
+	})
+}
+
+// readBody reads the whole body into memory, so that no handler waits for a client that is slow to send it. If
+// it returns false, it has sent the response.
+func readBody(w http.ResponseWriter, r *http.Request) bool {
+	if r.Body == http.NoBody {
+		return true
+	}
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
+	switch {
+	case errors.As(err, new(*http.MaxBytesError)):
+		refuse(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the body of a request may have at most %d bytes", maxBodyBytes))
+	case err != nil:
+		refuse(w, http.StatusBadRequest, "the body of the request is incomplete")
+	}
+	r.Body = io.NopCloser(bytes.NewReader(body))
+	return err == nil
+}
+
+// recover responds to a request whose handler has failed.
+func (s *Server) recover(w http.ResponseWriter, r *http.Request) {
+	p := recover()
+	if p == nil {
+		return
+	}
+	if p == http.ErrAbortHandler {
+		panic(p)
+	}
+	s.cfg.Logger.Error("an HTTP request has failed", "method", r.Method, "path", r.URL.Path, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+	refuse(w, http.StatusInternalServerError, "the broker could not respond because of an error in its program; its log says more")
+}
+
+// refuse responds with an error in one line.
+func refuse(w http.ResponseWriter, status int, why string) {
+	http.Error(w, why, status)
+}
+
+// readOnly refuses requests that want to change something.
+func readOnly(h http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodGet && r.Method != http.MethodHead {
+			w.Header().Set("Allow", "GET, HEAD")
+			refuse(w, http.StatusMethodNotAllowed, fmt.Sprintf("%s does not take %s, only GET and HEAD", r.URL.Path, r.Method))
+			return
+		}
+		w.Header().Set("Cache-Control", "no-store")
+		h(w, r)
+	}
+}
+
+func wantsJSON(r *http.Request) bool {
+	return strings.Contains(r.Header.Get("Accept"), "application/json")
+}

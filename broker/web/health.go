@@ -1,0 +1,56 @@
+package web
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+)
+
+// Health reports the broker's health.
+type Health interface {
+	// Works reports whether the process works. If it does not, only a restart helps.
+	Works(ctx context.Context) Response
+	// Serves reports whether the broker serves clients.
+	Serves(ctx context.Context) Response
+	// SafeToStop reports whether all partitions would keep their minimum of in-sync replicas if this
+	// broker stopped now.
+	SafeToStop(ctx context.Context) Response
+}
+
+// Response is the result of a health check.
+type Response struct {
+	Yes  bool
+	Text string // for people
+	JSON any    // for programs
+}
+
+// RouteHealth adds the paths about health to mux. Whoever reaches mux gets the responses without authentication.
+func RouteHealth(mux *http.ServeMux, health Health) {
+	mux.Handle("/healthz", readOnly(serve(health, Health.Works)))
+	mux.Handle("/readyz", readOnly(serve(health, Health.Serves)))
+	mux.Handle("/safe-to-stop", readOnly(serve(health, Health.SafeToStop)))
+}
+
+func serve(h Health, ask func(Health, context.Context) Response) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) { respond(w, r, ask(h, r.Context())) }
+}
+
+// respond sends a result with the status that health checks look at.
+func respond(w http.ResponseWriter, r *http.Request, a Response) {
+	status := http.StatusOK
+	if !a.Yes {
+		status = http.StatusServiceUnavailable
+	}
+	w.Header().Set("Vary", "Accept")
+	if wantsJSON(r) {
+		w.Header().Set("Content-Type", "application/json")
+		w.WriteHeader(status)
+		_ = json.NewEncoder(w).Encode(a.JSON) // fails only if the client has gone
+		return
+	}
+	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+	w.WriteHeader(status)
+	_, _ = io.WriteString(w, strings.TrimSuffix(a.Text, "\n")+"\n")
+}

@@ -1,0 +1,54 @@
+package web
+
+import (
+	"io"
+	"net/http"
+	"os"
+	"time"
+)
+
+const (
+	// maxScrapes is how many scrapes are served at the same time. With 10,000 partitions each takes
+	// some megabytes of memory.
+	maxScrapes = 4
+	scrapeWait = 10 * time.Second
+	// scrapeTime is how long a client may take to read all metrics.
+	scrapeTime = 20 * time.Second
+)
+
+// serveMetrics writes all metrics. It sends them while they are written: 10,000 partitions have more than
+// 20 MB of them, and to collect these in memory would start the garbage collector, which delays requests.
+func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
+	wait := time.NewTimer(scrapeWait)
+	defer wait.Stop()
+	select {
+	case s.scrapes <- struct{}{}:
+		defer func() { <-s.scrapes }()
+	case <-wait.C:
+		refuse(w, http.StatusServiceUnavailable, "too many others read the metrics, and do it slowly; try again later")
+		return
+	case <-r.Context().Done():
+		return
+	}
+	write := s.cfg.Metrics.Write
+	if s.cfg.Settings.TotalsOnly || r.URL.Query().Get("partitions") == "false" {
+		write = s.cfg.Metrics.WriteTotals
+	}
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	if err := write(&scrape{w, time.Now()}); err != nil {
+		panic(http.ErrAbortHandler) // closes the connection, so that nobody takes a part for the whole
+	}
+}
+
+// scrape is the response to a client that reads the metrics.
+type scrape struct {
+	to    io.Writer
+	begun time.Time
+}
+
+func (s *scrape) Write(part []byte) (int, error) {
+	if time.Since(s.begun) > scrapeTime {
+		return 0, os.ErrDeadlineExceeded
+	}
+	return s.to.Write(part)
+}

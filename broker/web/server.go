@@ -1,0 +1,161 @@
+package web
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/authlimit"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
+)
+
+const (
+	// maxHeaderBytes and maxBodyBytes bound a request. The forms of the console are small.
+	maxHeaderBytes = 32 << 10
+	maxBodyBytes   = 32 << 10
+
+	headerTimeout  = 10 * time.Second
+	requestTimeout = 30 * time.Second
+	idleTimeout    = 2 * time.Minute
+	// closeTimeout is how long requests may take that are being served when the broker stops.
+	closeTimeout = time.Second
+
+	// lastPort is the highest port that is tried if no address is configured.
+	lastPort = 9743
+)
+
+// Config has what the port needs.
+type Config struct {
+	Settings config.Web
+	// Listen opens a socket at host:port.
+	Listen  func(ctx context.Context, address string) (net.Listener, error)
+	Metrics *metrics.Registry
+	Health  Health
+	// Login checks the password of a user. It is used if metrics.listener.login is set.
+	Login  func(ctx context.Context, user, password string) error
+	Logger *slog.Logger
+}
+
+// Server is the HTTP port. Its methods are safe for concurrent use. Those that return something also
+// work on a nil Server, which stands for a port that is off.
+type Server struct {
+	cfg         Config
+	http        *http.Server
+	socket      net.Listener
+	serving     chan struct{} // closed when the last goroutine of Start has ended
+	scrapes     chan struct{} // has an element for each scrape that is being served
+	connections *connections
+	attempts    authlimit.Limit
+
+	tls     atomic.Pointer[func() *tls.Config]
+	console atomic.Pointer[http.Handler]
+	names   atomic.Pointer[map[string]bool]
+}
+
+// New returns the port. It opens nothing.
+func New(cfg Config) *Server {
+	s := &Server{cfg: cfg, serving: make(chan struct{}), scrapes: make(chan struct{}, maxScrapes), connections: newConnections()}
+	s.SetNames()
+	s.http = &http.Server{
+		Handler:           s.handler(),
+		ReadHeaderTimeout: headerTimeout,
+		ReadTimeout:       requestTimeout,
+		IdleTimeout:       idleTimeout,
+		MaxHeaderBytes:    maxHeaderBytes,
+		ConnState:         s.connections.changed,
+		ConnContext:       withConn,
+		ErrorLog:          slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug), // what clients do wrong
+	}
+	return s
+}
+
+// Start opens the port. Without a configured address, it takes the next free port.
+func (s *Server) Start(ctx context.Context) error {
+	settings := s.cfg.Settings
+	var err error
+	for {
+		s.socket, err = s.cfg.Listen(ctx, settings.Address())
+		if err == nil || !settings.AnyPort || !errors.Is(err, syscall.EADDRINUSE) {
+			break
+		}
+		if settings.Port++; settings.Port > lastPort {
+			settings.Port = 0
+		}
+	}
+	if err != nil {
+		var op *net.OpError
+		if errors.As(err, &op) {
+			err = op.Err
+		}
+		hint := ""
+		if errors.Is(err, syscall.EADDRINUSE) {
+			hint = " (does another program listen there? Without metrics.listener, the broker takes the next free port)"
+		}
+		return fmt.Errorf("metrics.listener cannot listen on %s%s: %w", settings.Address(), hint, err)
+	}
+	if s.Public() && settings.OpenConsole {
+		s.cfg.Logger.Warn("everybody who reaches the HTTP port can use the console without HTTPS, because metrics.listener.console.open is true; use this only for development", "address", s.socket.Addr().String())
+	}
+	go func() {
+		defer close(s.serving)
+		if err := s.http.Serve(&listener{s.socket, s}); !errors.Is(err, http.ErrServerClosed) {
+			s.cfg.Logger.Error("the HTTP port for metrics and the console has failed; restart the broker to open it again", "err", err)
+		}
+	}()
+	return nil
+}
+
+// Stop closes the port.
+func (s *Server) Stop(ctx context.Context) error {
+	bounded, cancel := context.WithTimeout(ctx, closeTimeout)
+	defer cancel()
+	if err := s.http.Shutdown(bounded); err != nil {
+		s.http.Close() // ends the requests that are left
+	}
+	if s.socket != nil {
+		<-s.serving
+	}
+	return nil
+}
+
+// SetTLS gives the port a certificate. configuration returns the current one for each connection. Until
+// then, the port speaks only plain HTTP.
+func (s *Server) SetTLS(configuration func() *tls.Config) { s.tls.Store(&configuration) }
+
+// SetConsole sets the handler of all other paths than those of metrics and health. It gets requests by
+// HTTPS, and those that the port [Server.Trusts].
+func (s *Server) SetConsole(h http.Handler) { s.console.Store(&h) }
+
+// Public reports whether other machines can reach the port.
+func (s *Server) Public() bool { return s != nil && !s.cfg.Settings.Loopback() }
+
+// URL returns the address of the console, or "" if the port is off.
+func (s *Server) URL() string {
+	if s == nil || s.socket == nil {
+		return ""
+	}
+	scheme, host, port := "http", s.cfg.Settings.Host, strconv.Itoa(s.cfg.Settings.Port)
+	if tcp, ok := s.socket.Addr().(*net.TCPAddr); ok {
+		port = strconv.Itoa(tcp.Port)
+	}
+	if s.Public() && s.tls.Load() != nil && !s.cfg.Settings.OpenConsole {
+		scheme = "https"
+	}
+	if (config.Listener{Host: host}).Everywhere() {
+		host = "localhost" // without HTTPS, the console may refuse other names
+		if name, err := os.Hostname(); err == nil && scheme == "https" {
+			host = name
+		}
+	}
+	return scheme + "://" + net.JoinHostPort(host, port)
+}

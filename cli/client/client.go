@@ -1,0 +1,101 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Client is a client of a cluster.
+type Client struct {
+	*kgo.Client
+	cfg     *Config
+	brokers *brokers
+}
+
+// Connect returns a client that has reached a broker. If there is none, the error is a *ConnectError for
+// each server. It says what to change.
+func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) {
+	b := &brokers{cfg: c, failed: map[string]error{}}
+	k, err := kgo.NewClient(append(c.options(b.dial), opts...)...)
+	if err != nil {
+		return nil, err
+	}
+	if err := k.Ping(ctx); err != nil {
+		k.Close()
+		if ctx.Err() != nil && !errors.Is(ctx.Err(), context.DeadlineExceeded) {
+			return nil, ctx.Err()
+		}
+		return nil, c.explainAll(context.WithoutCancel(ctx), b, err)
+	}
+	return &Client{Client: k, cfg: c, brokers: b}, nil
+}
+
+// explainAll explains why no server could be used. err is the error of the last one.
+func (c *Config) explainAll(ctx context.Context, b *brokers, err error) error {
+	failed, last := b.failures()
+	var all []error
+	for _, address := range c.Servers {
+		if cause, ok := failed[address]; ok {
+			all = append(all, c.explain(ctx, address, cause))
+		} else if address == last {
+			all = append(all, c.explain(ctx, address, err))
+		}
+	}
+	if len(all) == 0 {
+		return err
+	}
+	return errors.Join(all...)
+}
+
+// Explain returns the error of a request. If the reason is a broker that cannot be reached, the error
+// names it: clients connect to the addresses that the cluster gives them.
+func (cl *Client) Explain(err error) error {
+	if err == nil || errors.As(err, new(*kerr.Error)) || errors.Is(err, context.Canceled) || errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError)) {
+		return err
+	}
+	failed, _ := cl.brokers.failures()
+	if len(failed) == 0 {
+		return err
+	}
+	address := slices.Min(slices.Collect(maps.Keys(failed)))
+	return &ConnectError{
+		Address: address, Err: failed[address],
+		Text: fmt.Sprintf("the cluster names a broker at %s, which cannot be reached from here (%v): it must run, and its advertised.listeners must have an address that works for clients",
+			address, failed[address]),
+	}
+}
+
+// brokers remembers which brokers could not be reached. It is safe for concurrent use.
+type brokers struct {
+	cfg *Config
+
+	mu     sync.Mutex
+	last   string           // the address of the latest connection
+	failed map[string]error // by address, until a connection succeeds
+}
+
+func (b *brokers) dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, err := b.cfg.Dial(ctx, address)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.last = address
+	delete(b.failed, address)
+	if err != nil && !errors.Is(err, context.Canceled) {
+		b.failed[address] = err
+	}
+	return conn, err
+}
+
+func (b *brokers) failures() (failed map[string]error, last string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return maps.Clone(b.failed), b.last
+}

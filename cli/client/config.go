@@ -1,0 +1,172 @@
+// Package client connects the program's commands to a cluster. It takes the settings of Kafka's own
+// tools, and works with all brokers since Kafka 0.11.
+//
+// When the settings do not fit the brokers, most clients only time out. This one finds out what the
+// broker expects, and the error names the setting to change.
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/security/authn"
+	"github.com/gracchus-mq/gracchus/security/kerberos"
+	"github.com/gracchus-mq/gracchus/security/oauth"
+	"github.com/gracchus-mq/gracchus/security/sasl"
+	"github.com/gracchus-mq/gracchus/security/tlsconf"
+)
+
+// DefaultServer is where a broker without a configuration listens.
+const DefaultServer = "127.0.0.1:9092"
+
+// defaultPort is the port of addresses that have none.
+const defaultPort = 9092
+
+// Config says how to connect to a cluster. It is safe for concurrent use.
+type Config struct {
+	Servers  []string // host:port, where the first connection goes
+	Settings *config.Client
+
+	tls       *tlsconf.Endpoint                                           // nil: no TLS
+	beginSASL func(ctx context.Context, host string) (sasl.Client, error) // nil: no SASL
+}
+
+// Load reads the settings of a client. servers is the value of --bootstrap-server, a comma-separated list
+// of host:port, and file that of --command-config. Both can be "". Then the file names the servers, or
+// the broker is at DefaultServer.
+func Load(servers, file string) (*Config, error) {
+	settings, err := config.LoadClient(file)
+	if err != nil {
+		return nil, err
+	}
+	c := &Config{Settings: settings}
+	for _, text := range strings.Split(cmp.Or(servers, strings.Join(settings.Servers, ","), DefaultServer), ",") {
+		if text = strings.TrimSpace(text); text == "" {
+			continue
+		}
+		address, err := parseAddress(text)
+		if err != nil {
+			return nil, err
+		}
+		c.Servers = append(c.Servers, address)
+	}
+	if len(c.Servers) == 0 {
+		return nil, fmt.Errorf("--bootstrap-server %q names no broker: write host:port", servers)
+	}
+	if settings.TLS != nil {
+		if c.tls, err = tlsconf.New(*settings.TLS, false); err != nil {
+			return nil, fmt.Errorf("%w%s", err, c.EncodingHint("ssl.key.password", "ssl.keystore.password", "ssl.truststore.password", "ssl.keystore.location", "ssl.truststore.location"))
+		}
+	}
+	if settings.Login != nil {
+		if c.beginSASL, err = saslOf(*settings.Login); err != nil {
+			return nil, fmt.Errorf("authentication with %s: %w%s", settings.Login.Name, err, c.EncodingHint("sasl.jaas.config"))
+		}
+	}
+	return c, nil
+}
+
+// parseAddress reads host:port, host, [address]:port, and what Kafka's listeners property has.
+func parseAddress(text string) (string, error) {
+	wrong := fmt.Errorf("%q is not the address of a broker: write host:port, such as %s", text, DefaultServer)
+	if _, rest, found := strings.Cut(text, "://"); found { // PLAINTEXT://host:port
+		text = rest
+	}
+	host, port, err := net.SplitHostPort(text)
+	if err != nil {
+		host, port = strings.TrimSuffix(strings.TrimPrefix(text, "["), "]"), strconv.Itoa(defaultPort)
+		if strings.Contains(host, ":") && net.ParseIP(host) == nil {
+			return "", wrong
+		}
+	}
+	if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 || host == "" || strings.ContainsAny(host, " /\t") {
+		return "", wrong
+	}
+	return net.JoinHostPort(host, port), nil
+}
+
+// saslOf returns a function that begins the authentication with a broker.
+func saslOf(m config.Mechanism) (func(ctx context.Context, host string) (sasl.Client, error), error) {
+	var own authn.Credentials
+	var err error
+	if m.Kerberos != nil {
+		if own.Kerberos, err = kerberos.Open(*m.Kerberos, kerberos.Env{}); err != nil {
+			return nil, err
+		}
+	}
+	if m.OAuth != nil {
+		var server oauth.Client
+		if server.TLS, err = tlsconf.ForURL(m.OAuth.TLS, m.OAuth.TokenURL); err != nil {
+			return nil, err
+		}
+		if own.Tokens, err = oauth.NewSource(*m.OAuth, m.OAuth.Options, server, slog.New(slog.DiscardHandler)); err != nil {
+			return nil, err
+		}
+	}
+	return func(ctx context.Context, host string) (sasl.Client, error) { return authn.NewClient(ctx, m, host, own) }, nil
+}
+
+// Warnings returns what is wrong with the certificates without keeping them from being used.
+func (c *Config) Warnings() []string {
+	if c.tls == nil {
+		return nil
+	}
+	return c.tls.Warnings()
+}
+
+// Options returns the options for a client of package kgo. Connect makes such a client with better errors.
+func (c *Config) Options() []kgo.Opt { return c.options(c.Dial) }
+
+func (c *Config) options(dial func(ctx context.Context, address string) (net.Conn, error)) []kgo.Opt {
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(c.Servers...),
+		kgo.ClientID(cmp.Or(c.Settings.Property("client.id"), clientID)),
+		kgo.DisableClientMetrics(),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return dial(ctx, address) }),
+	}
+	if c.beginSASL != nil {
+		opts = append(opts, kgo.SASL(mechanism{name: c.Settings.Login.Name, begin: c.beginSASL}))
+	}
+	return opts
+}
+
+const clientID = "gracchus"
+
+// dialTimeout is how long a connection may take, with TLS.
+const dialTimeout = 10 * time.Second
+
+// Dial connects to a broker, with TLS if the settings say so. It does not authenticate.
+func (c *Config) Dial(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	conn, err := dialTCP(ctx, address)
+	if err != nil || c.tls == nil {
+		return conn, err
+	}
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	secure := tls.Client(conn, c.tls.Client(host))
+	if err := secure.HandshakeContext(ctx); err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("TLS: %w", tlsconf.Explain(err))
+	}
+	return secure, nil
+}
+
+func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	var dialer net.Dialer
+	return dialer.DialContext(ctx, "tcp", address)
+}

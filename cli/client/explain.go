@@ -1,0 +1,113 @@
+package client
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/properties"
+	"github.com/gracchus-mq/gracchus/security/jaas"
+)
+
+// ConnectError says why a client cannot use a broker, and what to do.
+type ConnectError struct {
+	Address string
+	Text    string
+	Err     error // the cause, which Text contains or replaces
+}
+
+func (e *ConnectError) Error() string { return e.Text }
+
+func (e *ConnectError) Unwrap() error { return e.Err }
+
+// explain returns why the first requests to a broker failed.
+func (c *Config) explain(ctx context.Context, address string, err error) error {
+	return &ConnectError{Address: address, Text: c.reason(ctx, address, err), Err: err}
+}
+
+func (c *Config) reason(ctx context.Context, address string, err error) string {
+	var dns *net.DNSError
+	switch {
+	case errors.As(err, &dns):
+		return fmt.Sprintf("the address of the broker %s cannot be found (%v): check the host name", address, dns)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Sprintf("no broker listens at %s: start one, or name another with --bootstrap-server", address)
+	}
+	l, probeErr := Probe(ctx, address)
+	if probeErr != nil {
+		if errors.Is(probeErr, os.ErrDeadlineExceeded) || errors.Is(probeErr, context.DeadlineExceeded) {
+			return fmt.Sprintf("%s does not respond: the address is wrong, or a firewall is in between", address)
+		}
+		return fmt.Sprintf("no connection to the broker at %s: %v", address, probeErr)
+	}
+	if mismatch := c.mismatch(l); mismatch != "" {
+		return fmt.Sprintf("the broker at %s %s", address, mismatch)
+	}
+	var refused *kerr.Error
+	switch {
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Sprintf("the broker at %s: %v; set ssl.truststore.location to a file with the certificate of its CA", address, err)
+	case isAlert(err):
+		return fmt.Sprintf("the broker at %s refuses the TLS connection (%v): it may want a certificate of the client, in ssl.keystore.location", address, err)
+	case c.beginSASL != nil && errors.As(err, &refused) && refused == kerr.SaslAuthenticationFailed:
+		return fmt.Sprintf("the broker at %s refuses the authentication%s with %s: %v%s", address, c.user(), c.Settings.Login.Name, err, c.EncodingHint("sasl.jaas.config"))
+	}
+	return fmt.Sprintf("the broker at %s: %v", address, err)
+}
+
+// EncodingHint returns advice to append to an error, if one of the properties looks like UTF-8 that was read as
+// ISO 8859-1. Otherwise it returns "". The advice never has the value.
+func (c *Config) EncodingHint(names ...string) string {
+	for _, name := range names {
+		if _, misread := properties.ReadAsUTF8(c.Settings.Property(name)); misread {
+			return "; " + name + ` seems to be UTF-8, but a properties file without a byte order mark is read as ISO 8859-1, as Kafka's tools read it: save it as UTF-8 with a byte order mark, or write ä as \u00e4`
+		}
+	}
+	return ""
+}
+
+// mismatch says which setting does not fit a listener, or returns "".
+func (c *Config) mismatch(l Listener) string {
+	useTLS, useSASL := c.tls != nil, c.beginSASL != nil
+	set := "; set security.protocol=" + l.Protocol()
+	if len(l.Mechanisms) > 0 && !useSASL {
+		set += ", sasl.mechanism and sasl.jaas.config"
+	}
+	set += " in the file for --command-config"
+	names := slices.Sorted(slices.Values(l.Mechanisms))
+	switch {
+	case !l.Kafka && !l.TLS:
+		return "does not speak Kafka's protocol: check the port"
+	case l.TLS && !useTLS:
+		return "uses TLS" + set
+	case !l.TLS && useTLS:
+		return "does not use TLS" + set
+	case !l.Kafka:
+		return "" // it wants a certificate
+	case len(names) > 0 && !useSASL:
+		return "wants clients to authenticate with " + strings.Join(names, " or ") + set
+	case len(names) == 0 && useSASL:
+		return "does not use SASL" + set
+	case useSASL && !slices.Contains(names, c.Settings.Login.Name):
+		return fmt.Sprintf("accepts authentication with %s, not with %s; set sasl.mechanism", strings.Join(names, " or "), c.Settings.Login.Name)
+	}
+	return ""
+}
+
+// user returns " of NAME" if the settings name the user.
+func (c *Config) user() string {
+	for _, option := range []string{"username", "principal"} {
+		if name, ok := jaas.Option(c.Settings.Login.Logins, "", option); ok {
+			return " of " + name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,92 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/security/authn"
+	"github.com/gracchus-mq/gracchus/security/sasl"
+)
+
+// Listener is what a client finds at an address.
+type Listener struct {
+	Kafka      bool     // it responds to Kafka's requests; false with TLS also if it wants a client's certificate
+	TLS        bool     // it uses TLS
+	Mechanisms []string // the SASL mechanisms; empty if clients do not authenticate, or if Kafka is false
+}
+
+// Protocol returns the value of security.protocol for this listener.
+func (l Listener) Protocol() string {
+	switch {
+	case l.TLS && len(l.Mechanisms) > 0:
+		return "SASL_SSL"
+	case l.TLS:
+		return "SSL"
+	case len(l.Mechanisms) > 0:
+		return "SASL_PLAINTEXT"
+	}
+	return "PLAINTEXT"
+}
+
+// probeTimeout is how long Probe waits for each of its two connections.
+const probeTimeout = 5 * time.Second
+
+// Probe finds out how clients must connect to an address. It sends no names and no passwords. An error
+// means that there is no connection at all.
+func Probe(ctx context.Context, address string) (Listener, error) {
+	conn, err := probeDial(ctx, address)
+	if err != nil {
+		return Listener{}, err
+	}
+	if l, err := ask(conn); err == nil {
+		return l, nil
+	}
+	if conn, err = probeDial(ctx, address); err != nil {
+		return Listener{}, err
+	}
+	secure := tls.Client(conn, &tls.Config{InsecureSkipVerify: true}) // nothing secret is sent
+	if err := secure.HandshakeContext(ctx); err != nil {
+		conn.Close()
+		return Listener{TLS: isAlert(err)}, nil
+	}
+	l, _ := ask(secure) // fails if the broker wants a certificate
+	l.TLS = true
+	return l, nil
+}
+
+func probeDial(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	conn, err := dialTCP(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	return conn, conn.SetDeadline(time.Now().Add(probeTimeout))
+}
+
+// ask sends the first requests of a client, and closes the connection.
+func ask(conn net.Conn) (Listener, error) {
+	defer conn.Close()
+	send := authn.RoundTripOn(conn, clientID)
+	if _, err := send(kmsg.NewPtrApiVersionsRequest()); err != nil {
+		return Listener{}, err
+	}
+	l := Listener{Kafka: true}
+	handshake := kmsg.NewPtrSASLHandshakeRequest()
+	handshake.Version, handshake.Mechanism = 1, sasl.Plain
+	if resp, err := send(handshake); err == nil { // a listener without SASL responds with an error code
+		l.Mechanisms = resp.(*kmsg.SASLHandshakeResponse).SupportedMechanisms
+	}
+	return l, nil
+}
+
+// isAlert reports whether the other side has sent a TLS alert.
+func isAlert(err error) bool {
+	var remote *net.OpError
+	return errors.As(err, &remote) && remote.Op == "remote error"
+}

@@ -1,0 +1,356 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+// Span is a range of offsets in a partition.
+type Span struct {
+	Topic     string
+	Partition int32
+	Next      int64 // the first offset to read
+	End       int64 // the offset after the last one to read; Follow: go on for ever
+}
+
+// Follow as the end of a span means that new records are read too.
+const Follow = -1
+
+func (s Span) done() bool { return s.End != Follow && s.Next >= s.End }
+
+// Reader reads partitions without a consumer group. Unlike a consumer, it always knows how far it is: at the
+// end of a partition there may be no record, but only what compaction and transactions have left. One goroutine
+// uses it.
+type Reader struct {
+	Client    *Client // made with ReaderOptions
+	Committed bool    // leave out records of open and aborted transactions
+	Grow      bool    // also read partitions that the topics get later
+	// Persistent waits for ever for errors that end by themselves.
+	Persistent bool
+	// MaxBatchBytes is the size up to which a batch is decompressed. 0 means the limit that brokers have for the
+	// topic: 32 MiB, or twice its max.message.bytes.
+	MaxBatchBytes int
+
+	maxMessageBytes map[string]int32 // by topic, see askMaxMessageBytes
+}
+
+// ReaderOptions returns the options that the client of a Reader needs. Later versions of Fetch name topics by
+// their ids, which not all clusters have.
+func ReaderOptions() []kgo.Opt {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(1, 12)
+	return []kgo.Opt{kgo.MaxVersions(versions), kgo.BrokerMaxReadBytes(MaxResponse)}
+}
+
+// MaxResponse is the largest response that consumers accept. It has at least one batch, of any size.
+const MaxResponse = 1 << 30
+
+// The limits of a fetch. A larger batch still comes, alone.
+const (
+	fetchWait           = 500 * time.Millisecond
+	fetchBytes          = 16 << 20
+	fetchPartitionBytes = 1 << 20
+)
+
+const (
+	// replanAfter is how long brokers are read before new partitions and leaders are looked up.
+	replanAfter = 30 * time.Second
+	// replanSoon replaces it while a partition has no leader.
+	replanSoon = time.Second
+	// retryAfter is the pause after an error that ends by itself, such as a change of leaders.
+	retryAfter = 250 * time.Millisecond
+	// patience is how long such errors may last.
+	patience = 30 * time.Second
+)
+
+// Read calls deliver with the records of the spans until all are read, ctx ends or deliver returns an error.
+// Each call has records of one partition, which come in their order.
+func (r *Reader) Read(ctx context.Context, spans []Span, deliver func([]*kgo.Record) error) error {
+	var left []*Span
+	for i := range spans {
+		if s := spans[i]; !s.done() {
+			left = append(left, &s)
+		}
+	}
+	known := len(spans)
+	for good := time.Now(); len(left) > 0; {
+		progress, err := r.round(ctx, &left, &known, deliver)
+		if ctx.Err() != nil && !errors.As(err, new(*deliveryError)) {
+			return ctx.Err()
+		}
+		if progress || err == nil {
+			good = time.Now()
+		}
+		if err != nil {
+			if !isTemporary(err) || time.Since(good) > patience && !r.Persistent {
+				return err
+			}
+			if err := Pause(ctx, retryAfter); err != nil {
+				return err
+			}
+		}
+		left = slices.DeleteFunc(left, func(s *Span) bool { return s.done() })
+	}
+	return nil
+}
+
+// isTemporary reports whether another attempt may succeed.
+func isTemporary(err error) bool {
+	if errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError)) {
+		return false
+	}
+	refused, ok := errors.AsType[*kerr.Error](err)
+	return !ok || refused.Retriable
+}
+
+// deliveryError is an error of the caller.
+type deliveryError struct{ error }
+
+func (e *deliveryError) Unwrap() error { return e.error }
+
+// dataError is a batch that cannot be read.
+type dataError struct{ error }
+
+func (e *dataError) Unwrap() error { return e.error }
+
+// OffsetGoneError means that a span begins after the end of its partition.
+type OffsetGoneError struct{ Span }
+
+func (e *OffsetGoneError) Error() string {
+	return fmt.Sprintf("partition %d of topic %s has no offset %d any more: it may have been deleted and created again", e.Partition, e.Topic, e.Next)
+}
+
+// Pause waits, or returns the error of a context that has ended.
+func Pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// round asks which brokers lead the partitions, and reads from all of them at the same time. It ends when all
+// spans are done, a broker returns an error, or it is time to look for leaders again. known is the number of
+// partitions that the topics had so far.
+func (r *Reader) round(ctx context.Context, spans *[]*Span, known *int, deliver func([]*kgo.Record) error) (progress bool, err error) {
+	topics := map[string]bool{}
+	for _, s := range *spans {
+		topics[s.Topic] = true
+	}
+	found, err := kadm.NewClient(r.Client.Client).ListTopics(ctx, slices.Collect(maps.Keys(topics))...)
+	if err != nil {
+		return false, err
+	}
+	if r.Grow {
+		*spans = addNew(*spans, found, known)
+	}
+	leaders, leaderless := leadersOf(*spans, found)
+	until := time.Now().Add(replanAfter)
+	if leaderless != nil {
+		until = time.Now().Add(replanSoon)
+	}
+	reading, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	chunks := make(chan chunk)
+	var readers sync.WaitGroup
+	for leader, own := range leaders {
+		readers.Go(func() {
+			if err := r.follow(reading, leader, own, until, chunks); err != nil {
+				cancel(err)
+			}
+		})
+	}
+	go func() {
+		readers.Wait()
+		close(chunks)
+	}()
+	var failed error
+	d := decoder{reader: r, deliver: deliver}
+	for c := range chunks { // also those that came while another broker failed
+		if failed != nil || ctx.Err() != nil {
+			continue
+		}
+		progress = true
+		if failed = d.decode(ctx, c); failed != nil {
+			cancel(failed)
+		}
+	}
+	return progress, cmp.Or(failed, context.Cause(reading), leaderless)
+}
+
+// addNew adds spans for partitions that were created after the reading began.
+func addNew(spans []*Span, found kadm.TopicDetails, known *int) []*Span {
+	total := 0
+	for _, t := range found {
+		total += len(t.Partitions)
+	}
+	if total <= *known {
+		return spans
+	}
+	*known = total
+	for _, t := range found {
+		for partition := range t.Partitions {
+			if !slices.ContainsFunc(spans, func(s *Span) bool { return s.Topic == t.Topic && s.Partition == partition }) {
+				spans = append(spans, &Span{Topic: t.Topic, Partition: partition, End: Follow})
+			}
+		}
+	}
+	return spans
+}
+
+// leadersOf returns the spans by the brokers that lead their partitions. The error names one without a leader.
+func leadersOf(spans []*Span, found kadm.TopicDetails) (leaders map[int32][]*Span, err error) {
+	leaders = map[int32][]*Span{}
+	for _, s := range spans {
+		p, ok := found[s.Topic].Partitions[s.Partition]
+		switch {
+		case !ok:
+			err = fmt.Errorf("partition %d of topic %s: %w", s.Partition, s.Topic, kerr.UnknownTopicOrPartition)
+		case p.Leader < 0:
+			err = fmt.Errorf("partition %d of topic %s: %w", s.Partition, s.Topic, kerr.LeaderNotAvailable)
+		default:
+			leaders[p.Leader] = append(leaders[p.Leader], s)
+		}
+	}
+	return leaders, err
+}
+
+// follow reads the partitions of one broker.
+func (r *Reader) follow(ctx context.Context, leader int32, spans []*Span, until time.Time, chunks chan<- chunk) error {
+	for len(spans) > 0 && time.Now().Before(until) {
+		resp, err := r.Client.Broker(int(leader)).Request(ctx, r.request(spans))
+		if err != nil {
+			return err
+		}
+		byPartition := map[string]map[int32]*Span{}
+		for _, s := range spans {
+			if byPartition[s.Topic] == nil {
+				byPartition[s.Topic] = map[int32]*Span{}
+			}
+			byPartition[s.Topic][s.Partition] = s
+		}
+		fetched := resp.(*kmsg.FetchResponse)
+		if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
+			return err
+		}
+		isEmpty := true
+		for _, t := range fetched.Topics {
+			for i := range t.Partitions {
+				if len(t.Partitions[i].RecordBatches) > 0 {
+					isEmpty = false
+				}
+			}
+		}
+		had := map[*Span]bool{} // these partitions come last in the next request, so that all have their turn
+		for _, t := range fetched.Topics {
+			for i := range t.Partitions {
+				s := byPartition[t.Topic][t.Partitions[i].Partition]
+				if s == nil {
+					continue
+				}
+				before := s.Next
+				if err := r.take(ctx, s, &t.Partitions[i], isEmpty, chunks); err != nil {
+					return err
+				}
+				if s.Next > before {
+					had[s] = true
+				}
+			}
+		}
+		spans = slices.DeleteFunc(spans, func(s *Span) bool { return s.done() })
+		slices.SortStableFunc(spans, func(a, b *Span) int { return cmp.Compare(one(had[a]), one(had[b])) })
+	}
+	return nil
+}
+
+func one(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// take passes on the batches of one partition, and moves its span. isEmpty says that the broker had no data for
+// any partition.
+func (r *Reader) take(ctx context.Context, s *Span, p *kmsg.FetchResponseTopicPartition, isEmpty bool, chunks chan<- chunk) error {
+	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+		if errors.Is(err, kerr.OffsetOutOfRange) {
+			return r.skipDeleted(ctx, s)
+		}
+		return fmt.Errorf("partition %d of topic %s: %w", s.Partition, s.Topic, err)
+	}
+	batches, next, err := wholeBatches(p.RecordBatches)
+	if err != nil {
+		return &dataError{fmt.Errorf("partition %d of topic %s at offset %d: %w", s.Partition, s.Topic, s.Next, err)}
+	}
+	if len(batches) > 0 {
+		c := chunk{Span: *s, batches: batches}
+		if r.Committed {
+			c.aborted = p.AbortedTransactions
+		}
+		select {
+		case chunks <- c:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	// Nothing is left before the end if the broker returns nothing, although it has all up to there.
+	if isEmpty && s.End != Follow && p.HighWatermark >= s.End {
+		next = s.End
+	}
+	s.Next = max(s.Next, next)
+	return nil
+}
+
+// skipDeleted moves a span to the first record that still exists.
+func (r *Reader) skipDeleted(ctx context.Context, s *Span) error {
+	starts, err := kadm.NewClient(r.Client.Client).ListStartOffsets(ctx, s.Topic)
+	if err != nil {
+		return err
+	}
+	start, ok := starts.Lookup(s.Topic, s.Partition)
+	if !ok || start.Err != nil {
+		return fmt.Errorf("partition %d of topic %s: %w", s.Partition, s.Topic, kerr.LeaderNotAvailable)
+	}
+	if start.Offset <= s.Next {
+		return &dataError{&OffsetGoneError{*s}}
+	}
+	s.Next = start.Offset
+	return nil
+}
+
+func (r *Reader) request(spans []*Span) kmsg.Request {
+	req := kmsg.NewPtrFetchRequest()
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
+	if r.Committed {
+		req.IsolationLevel = 1
+	}
+	topics := map[string]int{} // their places in the request
+	for _, s := range spans {
+		i, ok := topics[s.Topic]
+		if !ok {
+			t := kmsg.NewFetchRequestTopic()
+			t.Topic = s.Topic
+			i = len(req.Topics)
+			topics[s.Topic] = i
+			req.Topics = append(req.Topics, t)
+		}
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = s.Partition, s.Next, fetchPartitionBytes
+		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
+	}
+	return req
+}

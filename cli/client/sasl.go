@@ -1,0 +1,46 @@
+package client
+
+import (
+	"context"
+	"net"
+
+	kgosasl "github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/gracchus-mq/gracchus/security/sasl"
+)
+
+// mechanism lets package kgo authenticate with the SASL mechanisms of this program.
+type mechanism struct {
+	name  string
+	begin func(ctx context.Context, host string) (sasl.Client, error)
+}
+
+func (m mechanism) Name() string { return m.name }
+
+func (m mechanism) Authenticate(ctx context.Context, address string) (kgosasl.Session, []byte, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, nil, err
+	}
+	client, err := m.begin(ctx, host)
+	if err != nil {
+		return nil, nil, err
+	}
+	token, done, err := client.Step(nil)
+	return &session{client: client, done: done}, token, err
+}
+
+// session is one authentication. After the last token of the client there is still a response to read, for which
+// the client has no step.
+type session struct {
+	client sasl.Client
+	done   bool
+}
+
+func (s *session) Challenge(challenge []byte) (done bool, token []byte, err error) {
+	if s.done {
+		return true, nil, nil
+	}
+	token, s.done, err = s.client.Step(challenge)
+	return s.done, token, err
+}

@@ -1,0 +1,132 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// sharePartition is a partition as the requests of share groups name it.
+type sharePartition struct {
+	topicID   [16]byte
+	partition int32
+}
+
+// shareMember keeps the membership in a share group.
+type shareMember struct {
+	client    *Client
+	group, id string
+	topics    []string
+	epoch     int32 // only run and leave use it
+
+	mu         sync.Mutex
+	assigned   []sharePartition
+	complete   bool      // it has had partitions of all topics, or of some after eagerTime
+	reassigned time.Time // when assigned has changed
+	failure    error     // of the latest heartbeat
+}
+
+func newShareMember(client *Client, group string, topics []string) *shareMember {
+	return &shareMember{client: client, group: group, id: rand.Text(), topics: topics}
+}
+
+// A new group gets its partitions with a later heartbeat. For a while, a member without them asks often.
+const (
+	eagerInterval = 100 * time.Millisecond
+	eagerTime     = 10 * time.Second
+)
+
+// run sends heartbeats until ctx ends, or until an error that does not end by itself.
+func (m *shareMember) run(ctx context.Context) error {
+	for begun := time.Now(); ; {
+		interval, err := m.heartbeat(ctx)
+		m.mu.Lock()
+		m.failure = err
+		if eager := time.Since(begun) < eagerTime; eager && !m.complete {
+			interval = eagerInterval
+		} else if len(m.assigned) > 0 { // other members may have all partitions of a topic
+			m.complete = true
+		}
+		m.mu.Unlock()
+		switch {
+		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.FencedMemberEpoch), m.epoch > 0 && errors.Is(err, kerr.GroupIDNotFound):
+			m.epoch, interval = 0, retryAfter
+		case err != nil && !isTemporary(err):
+			return err
+		case err != nil:
+			interval = retryAfter
+		}
+		if err := Pause(ctx, interval); err != nil {
+			return err
+		}
+	}
+}
+
+func (m *shareMember) heartbeat(ctx context.Context) (interval time.Duration, err error) {
+	req := kmsg.NewPtrShareGroupHeartbeatRequest()
+	req.GroupID, req.MemberID, req.MemberEpoch = m.group, m.id, m.epoch
+	m.mu.Lock()
+	if m.epoch == 0 || m.failure != nil { // the lost response may have had an assignment
+		req.SubscribedTopicNames = m.topics
+	}
+	m.mu.Unlock()
+	resp, err := req.RequestWith(ctx, m.client)
+	if err == nil {
+		err = withMessage(resp.ErrorCode, resp.ErrorMessage)
+	}
+	if err != nil {
+		return 0, err
+	}
+	m.epoch = resp.MemberEpoch
+	if resp.Assignment != nil {
+		m.assign(resp.Assignment.TopicPartitions)
+	}
+	return max(time.Duration(resp.HeartbeatIntervalMillis)*time.Millisecond, eagerInterval), nil
+}
+
+func (m *shareMember) assign(topics []kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.assigned, m.reassigned = nil, time.Now()
+	m.complete = m.complete || len(topics) >= len(m.topics)
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			m.assigned = append(m.assigned, sharePartition{t.TopicID, p})
+		}
+	}
+}
+
+var errUnassigned = errors.New("the group has not assigned partitions yet")
+
+// assignment returns the member's partitions, and when they have changed. The error says why they may be
+// outdated or incomplete.
+func (m *shareMember) assignment() ([]sharePartition, time.Time, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.failure == nil && !m.complete {
+		return m.assigned, m.reassigned, errUnassigned
+	}
+	return m.assigned, m.reassigned, m.failure
+}
+
+// leave ends the membership after run has returned. If it fails, the session expires.
+func (m *shareMember) leave(ctx context.Context) {
+	req := kmsg.NewPtrShareGroupHeartbeatRequest()
+	req.GroupID, req.MemberID, req.MemberEpoch = m.group, m.id, -1
+	_, _ = req.RequestWith(ctx, m.client)
+}
+
+// withMessage returns the error of a code, with the text that the broker has added.
+func withMessage(code int16, message *string) error {
+	err := kerr.ErrorForCode(code)
+	if err != nil && message != nil && *message != "" {
+		return fmt.Errorf("%s (%w)", *message, err)
+	}
+	return err
+}

@@ -1,0 +1,308 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Worker reads topics as a member of a share group, and accepts exactly the records that it has handled.
+//
+// Each delivery counts against a record's limit, also if the worker gives the record back. So it never fetches
+// ahead, as package kgo would: it asks one broker at a time, and for no more records than it will soon handle.
+type Worker struct {
+	Reader *Reader // has the client, and decodes the batches
+	Group  string
+	Topics []string
+	// Handle handles one record. An error ends the worker, and the record goes back to the queue. While Handle
+	// blocks, the worker renews its locks. If the context ends meanwhile, Run returns without waiting for it.
+	Handle func(*kgo.Record) error
+	// Unacknowledged gets the number of handled records whose acknowledgement has failed.
+	Unacknowledged func(records int, err error)
+
+	Max int64 // records to handle; 0 means any number
+	// Quiet, if not 0, ends the worker after this time without a record. Errors that end by themselves may
+	// then last for the time of Timeout, and otherwise for ever.
+	Quiet   time.Duration
+	Timeout time.Duration // of each request
+
+	member   *shareMember
+	sessions map[int32]*shareSession    // by broker
+	names    map[[16]byte]string        // of topics
+	led      map[int32][]sharePartition // the assigned partitions
+	planned  time.Time                  // when led was made; zero after an error
+	most     int64                      // records of the next fetch
+	handled  int64
+	active   time.Time // of the latest record
+}
+
+const (
+	// A worker begins with single records. It takes twice as many after it has handled a fetch within
+	// quickFetch, up to mostRecords.
+	quickFetch  = 250 * time.Millisecond
+	mostRecords = 512
+	// lastWrite is how long Handle may still take after the context has ended.
+	lastWrite = time.Second
+)
+
+// Run works until the context ends, until Max or Quiet say so, or until an error.
+func (w *Worker) Run(ctx context.Context) error {
+	w.member = newShareMember(w.Reader.Client, w.Group, slices.Compact(slices.Sorted(slices.Values(w.Topics))))
+	w.sessions, w.most = map[int32]*shareSession{}, 1
+	running, fail := context.WithCancelCause(ctx)
+	var beating sync.WaitGroup
+	beating.Go(func() { fail(w.member.run(running)) })
+	err := w.work(running)
+	fail(nil)
+	beating.Wait()
+	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(w.Timeout, 5*time.Second))
+	defer cancel()
+	w.member.leave(leaving)
+	for _, s := range w.sessions {
+		s.close(leaving)
+	}
+	return err
+}
+
+func (w *Worker) work(ctx context.Context) error {
+	for good := time.Now(); ; {
+		assigned, changed, doubt := w.member.assignment()
+		err := w.round(ctx, assigned, changed)
+		switch {
+		case err != nil && !isTemporary(err) && !isSessionError(err):
+			return err
+		case w.Max > 0 && w.handled >= w.Max:
+			return nil
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case err != nil:
+			w.planned = time.Time{}
+			_ = Pause(ctx, retryAfter) // the next round sees the end of ctx
+		case len(assigned) == 0:
+			_ = Pause(ctx, eagerInterval/4)
+		}
+		switch err = cmp.Or(err, doubt); {
+		case w.Quiet == 0:
+		case err != nil && time.Since(good) > w.Timeout && time.Since(w.active) > w.Timeout:
+			return err
+		case err != nil:
+		case min(time.Since(w.active), time.Since(changed)) > w.Quiet:
+			return nil
+		}
+		if err == nil {
+			good = time.Now()
+		}
+	}
+}
+
+// isSessionError reports whether a new session or a new leader ends an error.
+func isSessionError(err error) bool {
+	return !errors.As(err, new(*deliveryError)) && slices.ContainsFunc([]error{kerr.ShareSessionNotFound, kerr.InvalidShareSessionEpoch, kerr.ShareSessionLimitReached, kerr.FencedStateEpoch},
+		func(e error) bool { return errors.Is(err, e) })
+}
+
+// round asks each leader once. One that fails does not keep the worker from the others.
+func (w *Worker) round(ctx context.Context, assigned []sharePartition, changed time.Time) (failure error) {
+	if len(assigned) > 0 && (changed.After(w.planned) || time.Since(w.planned) > replanAfter) {
+		w.planned = time.Now()
+		failure = w.plan(ctx, assigned)
+	} else if len(assigned) == 0 {
+		w.led = nil
+	}
+	wait := fetchWait
+	if len(w.led) > 1 {
+		wait = eagerInterval / time.Duration(len(w.led))
+		if time.Since(w.active) < eagerInterval {
+			wait = time.Millisecond
+		}
+	}
+	for _, leader := range slices.Sorted(maps.Keys(w.led)) {
+		if ctx.Err() != nil || w.Max > 0 && w.handled >= w.Max {
+			break
+		}
+		err := w.take(ctx, leader, wait)
+		if err != nil && !isTemporary(err) && !isSessionError(err) {
+			return err
+		}
+		failure = cmp.Or(failure, err)
+	}
+	return failure
+}
+
+// plan finds the leaders of the assigned partitions. The error names one without a leader.
+func (w *Worker) plan(ctx context.Context, assigned []sharePartition) (failure error) {
+	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
+	defer cancel()
+	topics, err := kadm.NewClient(w.Reader.Client.Client).ListTopicsWithInternal(ctx, w.member.topics...)
+	if err != nil {
+		return err
+	}
+	w.names, w.led = map[[16]byte]string{}, map[int32][]sharePartition{}
+	for _, t := range topics {
+		w.names[t.ID] = t.Topic
+	}
+	for _, p := range assigned {
+		name, known := w.names[p.topicID]
+		switch detail, found := topics[name].Partitions[p.partition]; {
+		case !known:
+			failure = fmt.Errorf("an assigned topic: %w", kerr.UnknownTopicOrPartition)
+		case !found || detail.Leader < 0:
+			failure = fmt.Errorf("partition %d of topic %s: %w", p.partition, name, kerr.LeaderNotAvailable)
+		default:
+			w.led[detail.Leader] = append(w.led[detail.Leader], p)
+		}
+	}
+	return failure
+}
+
+// take fetches from one leader, and handles and acknowledges what it gets.
+func (w *Worker) take(ctx context.Context, leader int32, wait time.Duration) error {
+	s := w.sessions[leader]
+	if s == nil {
+		s = &shareSession{broker: w.Reader.Client.Broker(int(leader)), group: w.Group, member: w.member.id}
+		w.sessions[leader] = s
+	}
+	most := w.most
+	if w.Max > 0 {
+		most = min(most, w.Max-w.handled)
+	}
+	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Timeout+wait) // the session must live to give records back
+	defer cancel()
+	got, failure := s.fetch(asking, w.led[leader], int32(most), wait)
+	if len(got) == 0 {
+		return failure
+	}
+	begun := time.Now()
+	err := w.handleAll(ctx, s, &fetched{all: got})
+	w.active, w.most = time.Now(), min(2*w.most, mostRecords)
+	if time.Since(begun) > quickFetch {
+		w.most = 1
+	}
+	return cmp.Or(err, failure)
+}
+
+// fetched has the records of one fetch. The goroutine that handles them shares it with the one that acknowledges.
+type fetched struct {
+	mu      sync.Mutex
+	all     []*held
+	stopped bool // no further record may be handled
+	handled int64
+}
+
+func (f *fetched) holdsRecords() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.ContainsFunc(f.all, func(h *held) bool { return len(h.ranges) > 0 })
+}
+
+var errStopped = errors.New("the records were given back")
+
+// handleAll handles the records, accepts those that it has handled, and gives the others back.
+func (w *Worker) handleAll(ctx context.Context, s *shareSession, f *fetched) (err error) {
+	left := int64(math.MaxInt64)
+	if w.Max > 0 {
+		left = w.Max - w.handled
+	}
+	ended := make(chan error, 1)
+	go func(names map[[16]byte]string) { ended <- w.handleEach(ctx, f, names, left) }(w.names)
+	renewal := time.NewTicker(max(s.lock/3, eagerInterval))
+	defer renewal.Stop()
+	var giveUp <-chan time.Time
+	for interrupted, waiting := ctx.Done(), true; waiting; {
+		select {
+		case err = <-ended:
+			waiting = false
+		case <-interrupted:
+			interrupted, giveUp = nil, time.After(lastWrite)
+		case <-giveUp:
+			waiting = false
+		case <-renewal.C:
+			if !s.canRenew || w.acknowledge(ctx, s, f, true) != nil { // other workers will get the records
+				renewal.Stop()
+				f.mu.Lock()
+				f.stopped = true
+				f.mu.Unlock()
+			}
+		}
+	}
+	_ = w.acknowledge(ctx, s, f, false) // Unacknowledged gets what matters
+	if f.holdsRecords() {
+		// A release would begin the wait for a retry. The end of a session does not.
+		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Timeout)
+		defer cancel()
+		s.close(closing)
+	}
+	if errors.Is(err, errStopped) {
+		return nil
+	}
+	return err
+}
+
+// acknowledge accepts what was handled, and renews the other records or stops their handling.
+func (w *Worker) acknowledge(ctx context.Context, s *shareSession, f *fetched, renew bool) error {
+	f.mu.Lock()
+	a := newAcknowledgement(f.all, renew)
+	w.handled, f.handled, f.stopped = w.handled+f.handled, 0, f.stopped || !renew
+	f.mu.Unlock()
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Timeout)
+	defer cancel()
+	lost, err := s.acknowledge(ctx, a)
+	if lost > 0 {
+		w.Unacknowledged(lost, err)
+	}
+	return err
+}
+
+// handleEach calls Handle for up to left of the acquired records. The batches also have others.
+func (w *Worker) handleEach(ctx context.Context, f *fetched, names map[[16]byte]string, left int64) error {
+	for _, h := range f.all {
+		d := decoder{reader: w.Reader, deliver: func(records []*kgo.Record) error {
+			for _, r := range records {
+				f.mu.Lock()
+				acquired, stopped := h.has(r.Offset), f.stopped
+				f.mu.Unlock()
+				if stopped || left == 0 || ctx.Err() != nil {
+					return errStopped
+				}
+				if !acquired {
+					continue
+				}
+				if err := w.Handle(r); err != nil {
+					return err
+				}
+				left--
+				f.mu.Lock()
+				h.next, h.done, f.handled = r.Offset+1, append(h.done, r.Offset), f.handled+1
+				f.mu.Unlock()
+			}
+			return nil
+		}}
+		f.mu.Lock()
+		span := Span{Topic: names[h.topicID], Partition: h.partition, Next: h.ranges[0].FirstOffset, End: h.ranges[len(h.ranges)-1].LastOffset + 1}
+		f.mu.Unlock()
+		batches, next, err := wholeBatches(h.batches)
+		if len(batches) < len(h.batches) { // a batch that is cut off goes back to the queue
+			span.End = min(span.End, next)
+		}
+		if failure := d.decode(ctx, chunk{Span: span, batches: batches}); failure != nil || ctx.Err() != nil {
+			return failure
+		}
+		if err != nil {
+			return &dataError{fmt.Errorf("partition %d of topic %s after offset %d: %w", span.Partition, span.Topic, span.Next, err)}
+		}
+		f.mu.Lock()
+		h.next = span.End // the other offsets have no record
+		f.mu.Unlock()
+	}
+	return nil
+}

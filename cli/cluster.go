@@ -1,0 +1,222 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+)
+
+// clusterCommand returns the commands for the brokers of a cluster.
+func clusterCommand() *cobra.Command {
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:   "cluster",
+		Short: "Show the brokers, balance them, or empty one",
+		Long: `Shows the brokers of a Kafka cluster with their racks, versions and sizes, and
+which is the controller. The commands below it move partitions between brokers.
+
+` + exitCodes,
+		Example: `  gracchus cluster
+  gracchus cluster balance
+  gracchus cluster decommission 4 --execute`,
+	}
+	c := addConnection(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return needsCommand(cmd, args)
+		}
+		return c.withMoves(cmd, func(ctx context.Context, cl moves.Cluster) error {
+			described, err := describeCluster(ctx, cmd, cl)
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				return printJSON(cmd.OutOrStdout(), described)
+			}
+			return described.print(cmd)
+		})
+	}
+	addJSON(cmd, &asJSON)
+	cmd.AddCommand(clusterBalanceCommand(c), clusterDecommissionCommand(c), clusterMovesCommand(c), clusterResumeCommand(c), clusterCancelCommand(c))
+	return cmd
+}
+
+// describedCluster is the result of "cluster --json".
+type describedCluster struct {
+	ID         string            `json:"id"`
+	Controller int32             `json:"controller"`
+	Brokers    []describedBroker `json:"brokers"`
+	Moving     int               `json:"moving"` // partitions
+}
+
+type describedBroker struct {
+	ID        int32  `json:"id"`
+	Running   bool   `json:"running"`
+	Address   string `json:"address"`
+	Rack      string `json:"rack"`
+	Version   string `json:"version"`
+	Replicas  int    `json:"replicas"`
+	Leaders   int    `json:"leaders"`
+	Bytes     *int64 `json:"bytes"`
+	FreeBytes *int64 `json:"freeBytes"`
+}
+
+func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) (describedCluster, error) {
+	s, err := cl.Read(ctx)
+	if err != nil {
+		return describedCluster{}, err
+	}
+	byID := map[int32]*describedBroker{}
+	var asking sync.WaitGroup
+	for _, b := range s.Brokers {
+		d := &describedBroker{ID: b.ID, Running: true, Address: b.Address, Rack: b.Rack}
+		byID[b.ID] = d
+		asking.Go(func() { d.Version = cl.Version(ctx, b.ID) })
+		if b.Err != nil {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", printable(explained(b.Err, "", "the sizes of broker %d", b.ID).Error()))
+			continue
+		}
+		d.Bytes = new(int64)
+		for _, bytes := range b.Replicas {
+			*d.Bytes += bytes
+		}
+		if b.Free >= 0 {
+			d.FreeBytes = &b.Free
+		}
+	}
+	asking.Wait()
+	for _, p := range s.Partitions {
+		for _, id := range p.Replicas {
+			if byID[id] == nil {
+				byID[id] = &describedBroker{ID: id}
+			}
+			if byID[id].Replicas++; id == p.Leader {
+				byID[id].Leaders++
+			}
+		}
+	}
+	running, _ := cl.Running(ctx) // the brokers are shown also if they are too old for this, or have no controller
+	described := describedCluster{ID: s.ClusterID, Controller: s.Controller, Moving: len(running)}
+	for _, b := range byID {
+		described.Brokers = append(described.Brokers, *b)
+	}
+	slices.SortFunc(described.Brokers, func(a, b describedBroker) int { return cmp.Compare(a.ID, b.ID) })
+	return described, nil
+}
+
+func (d describedCluster) print(cmd *cobra.Command) error {
+	table := newTable(cmd.OutOrStdout(), "BROKER", "STATE", "ADDRESS", "RACK", "VERSION", "REPLICAS", "LEADERS", "SIZE", "FREE")
+	for _, b := range d.Brokers {
+		state := "running"
+		if !b.Running {
+			state = "down"
+		} else if b.ID == d.Controller {
+			state = "controller"
+		}
+		table.add(b.ID, state, b.Address, b.Rack, b.Version, b.Replicas, b.Leaders, bytesCell(table, b.Bytes), bytesCell(table, b.FreeBytes))
+	}
+	if err := table.print(); err != nil {
+		return err
+	}
+	if d.Moving > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Moving: %s. See gracchus cluster moves.\n", count(d.Moving, "partition"))
+	}
+	return nil
+}
+
+// bytesCell returns bytes with a unit for a terminal, and as a number for a pipe.
+func bytesCell(t *table, bytes *int64) any {
+	if bytes == nil || t.width == 0 {
+		return bytes
+	}
+	return plan.Size(*bytes)
+}
+
+func clusterBalanceCommand(c *connection) *cobra.Command {
+	var excluded []int32
+	cmd := &cobra.Command{
+		Use:   "balance",
+		Short: "Even out bytes and leaders over the brokers",
+		Long: `Moves few replicas so that each broker is within 5 % of the average bytes, as far
+as racks and the sizes of partitions allow. It fills new brokers, spreads the
+replicas of each partition over the racks, and evens out the leaders.
+
+` + planHelp,
+		Example: `  gracchus cluster balance
+  gracchus cluster balance --execute --throttle 200MB`,
+		Args: exactly(0, ""),
+	}
+	flags := addPlanFlags(cmd)
+	cmd.Flags().Int32SliceVar(&excluded, "exclude", nil, "`ids` of brokers that neither get nor lose replicas, with commas")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return flags.run(cmd, c, moveJob{plan: func(cl plan.Cluster) (plan.Plan, error) { return plan.Balance(cl, excluded) }})
+	}
+	return cmd
+}
+
+func clusterDecommissionCommand(c *connection) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "decommission ID...",
+		Short: "Move all replicas away from brokers",
+		Long: `Moves all replicas of brokers to the others. A broker need not run, so this also
+replaces one that is lost. Stop the broker afterwards: while it runs, new topics
+and gracchus cluster balance use it.
+
+` + planHelp,
+		Example: `  gracchus cluster decommission 4
+  gracchus cluster decommission 4 --execute`,
+		Args: atLeast(1, "the id of a broker"),
+	}
+	flags := addPlanFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var ids []int32
+		for _, arg := range args {
+			id, err := strconv.ParseInt(arg, 10, 32)
+			if err != nil || id < 0 {
+				return usageError("%q is no id of a broker; it takes a number", arg)
+			}
+			ids = append(ids, int32(id))
+		}
+		return flags.run(cmd, c, moveJob{
+			plan:  func(cl plan.Cluster) (plan.Plan, error) { return plan.Decommission(cl, ids) },
+			check: func(s *moves.State) error { return checkEmptied(cmd, s, ids) },
+		})
+	}
+	return cmd
+}
+
+// checkEmptied says whether brokers can stop for good. Topics may have been created on them during the moves.
+func checkEmptied(cmd *cobra.Command, s *moves.State, ids []int32) error {
+	topics := s.Topics()
+	for _, id := range ids {
+		for _, p := range s.Partitions {
+			if slices.Contains(p.Replicas, id) {
+				return fmt.Errorf("broker %d has got new replicas during the moves, such as %s: run the command again", id, p.ID)
+			}
+		}
+		b := s.Broker(id)
+		if b == nil {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Broker %d has no replicas.\n", id)
+			continue
+		}
+		var hidden []string
+		for log := range b.Replicas {
+			if _, visible := slices.BinarySearch(topics, log.Topic); !visible {
+				hidden = append(hidden, log.Topic)
+			}
+		}
+		if len(hidden) > 0 {
+			return fmt.Errorf("broker %d still has logs of topics that this user cannot see, such as %s: if they were not deleted, run the command as a user with DESCRIBE on all topics", id, slices.Min(hidden))
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "Broker %d has no replicas. Stop it before new topics use it.\n", id)
+	}
+	return nil
+}

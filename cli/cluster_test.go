@@ -1,0 +1,242 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+)
+
+func TestParseThrottle(t *testing.T) {
+	for text, want := range map[string]int64{"off": 0, "50MB": 50e6, "1.5 gb/s": 1.5e9, "2MiB": 2 << 20, "4096": 4096, "10k": 10e3, "50": -1, "-1MB": -1, "MB": -1, "5bb": -1, "nan": -1, "": -1} {
+		if got, err := parseThrottle(text); (err != nil) != (want < 0) || err == nil && got != want {
+			t.Errorf("%q is %d, %v; want %d", text, got, err, want)
+		}
+	}
+}
+
+func TestProgressShowsTheTimeLeft(t *testing.T) {
+	var out strings.Builder
+	view, start := newMoveView(&out, []plan.Move{{Bytes: 60e6}, {Bytes: 40e6}}), time.Now()
+	view.show(start, moves.Progress{Moves: make([]moves.RunningMove, 2), BytesLeft: 100e6})
+	view.show(start.Add(20*time.Second), moves.Progress{Moves: make([]moves.RunningMove, 1), BytesLeft: 60e6})
+	if want := "1 of 2 partitions moved, 40.0 MB of 100.0 MB copied, 2.0 MB/s, 31s left\n"; !strings.HasSuffix(out.String(), want) {
+		t.Errorf("the progress is %q, want %q", out.String(), want)
+	}
+}
+
+// The tests with real processes, load and Kafka are in compat-tests/cluster.
+func TestMovesAndTheirRefusals(t *testing.T) {
+	c := brokertest.Start(t, brokertest.Brokers(3), brokertest.Topic("orders", 3))
+	t.Setenv(fileVariable, "")
+	t.Setenv(serversVariable, c.Addr)
+	succeed := func(args ...string) {
+		t.Helper()
+		if got := run(t, "", args...); got.code != 0 {
+			t.Fatalf("gracchus %v: %+v", args, got)
+		}
+	}
+	brokers := decode[describedCluster](t, "cluster", "--json").Brokers
+	if len(brokers) != 3 || brokers[2].Version != "Gracchus "+version() || brokers[2].Replicas != 3 || brokers[2].FreeBytes == nil {
+		t.Errorf("the brokers are %+v", brokers)
+	}
+	succeed("config", "alter", "topic", "orders", "--add-config", "min.insync.replicas=2")
+	refused(t, exitFailed, "too few brokers", "cluster", "decommission", "3", "--execute")
+	refused(t, exitFailed, "min.insync.replicas=2", "topic", "alter", "orders", "-r", "1", "--execute")
+	refused(t, exitNotFound, "there is no broker 9", "cluster", "decommission", "9")
+	refused(t, exitNotFound, "there is no topic other", "topic", "move", "other", "--to", "1")
+	refused(t, exitNotFound, "there is no partition orders-3", "topic", "move", "orders", "--to", "1", "--partition", "3")
+	refused(t, exitUsage, "a broker twice", "topic", "move", "orders", "--to", "1,2", "--from", "2")
+	refused(t, exitUsage, "one command each", "topic", "alter", "orders", "-r", "2", "-p", "4")
+	refused(t, exitUsage, `--throttle "50"`, "cluster", "balance", "--throttle", "50")
+
+	// Without --execute nothing changes.
+	for range 2 {
+		if got := decode[executedPlan](t, "topic", "alter", "orders", "-r", "2", "--json"); len(got.Moves) != 3 || got.Executed {
+			t.Fatalf("the plan is %+v", got)
+		}
+	}
+	succeed("topic", "alter", "orders", "-r", "2", "--execute")
+
+	// A list of throttled replicas that would be too long is * during the move. And a broker that is down keeps its note.
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(c.Addr, ",")...))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	cl := moves.Cluster{Client: client, Timeout: time.Minute}
+	var many []plan.Move
+	for i := range int32(5000) {
+		many = append(many, plan.Move{ID: plan.ID{Topic: "orders", Partition: i}, From: []int32{1}, To: []int32{3}})
+	}
+	const list = "leader.replication.throttled.replicas"
+	succeed("config", "alter", "topic", "orders", "--add-config", list+"=1:1")
+	if err := cl.Throttle(t.Context(), many, 1e6); err != nil {
+		t.Fatal(err)
+	}
+	configOf := func() map[string]string {
+		return decode[[]describedTopic](t, "topic", "describe", "orders", "--json")[0].Config
+	}
+	if got := configOf()[list]; got != "*" {
+		t.Errorf("during the move the list is %.50q", got)
+	}
+	c.StopBroker(3)
+	if got := decode[endedMoves](t, "cluster", "resume", "--json"); !slices.Equal(got.ThrottledBrokers, []int32{3}) {
+		t.Errorf("with broker 3 down: %+v", got)
+	}
+	if got := configOf(); got[list] != "1:1" || len(got) != 2 {
+		t.Errorf("after the move the configuration is %v", got)
+	}
+
+	// A broker that is lost can be decommissioned.
+	refused(t, exitFailed, "broker 3 does not run", "cluster", "balance")
+	succeed("cluster", "decommission", "3", "--execute")
+	c.StartBroker(3)
+	succeed("cluster", "resume")
+	if got := decode[listedMoves](t, "cluster", "moves", "--json"); len(got.Moves)+len(got.ThrottledBrokers) > 0 {
+		t.Errorf("at the end: %+v", got)
+	}
+
+	// If the controller refuses a move, no throttle stays.
+	state, err := cl.Read(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = cl.Start(t.Context(), []plan.Move{{ID: state.Partitions[0].ID, From: state.Partitions[0].Replicas, To: []int32{1, 9}}}, 1e6)
+	if left, _ := cl.Throttled(t.Context()); err == nil || !strings.Contains(err.Error(), "not alive") || len(left) > 0 {
+		t.Errorf("a move to broker 9: %v, and the brokers %v are throttled", err, left)
+	}
+}
+
+func TestProgressNamesABrokerWithoutRoomOnce(t *testing.T) {
+	var out strings.Builder
+	view := newMoveView(&out, nil)
+	for _, full := range [][]int32{{3}, nil, {3}} {
+		view.show(time.Now(), moves.Progress{NoRoom: full})
+	}
+	if strings.Count(out.String(), "no room for the rest of the moves on broker 3") != 1 {
+		t.Errorf("the progress is %q", out.String())
+	}
+}
+
+// slowMoves starts three brokers with the topic ballast on broker 1. A throttle of 1kB holds its moves back for minutes.
+func slowMoves(t *testing.T) (*brokertest.Cluster, moves.Cluster) {
+	c := brokertest.Start(t, brokertest.Brokers(3), brokertest.Property("replica.fetch.max.bytes", "20000"))
+	t.Setenv(fileVariable, "")
+	t.Setenv(serversVariable, c.Addr)
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(c.Addr, ",")...), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(20_000))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	topic := kmsg.CreateTopicsRequestTopic{Topic: "ballast", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1}}}}
+	if resp, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 60_000}).RequestWith(t.Context(), client); err != nil || resp.Topics[0].ErrorCode != 0 {
+		t.Fatal(resp, err)
+	}
+	for id, deadline := 1, time.Now().Add(time.Minute); id <= 3; time.Sleep(10 * time.Millisecond) {
+		if resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client.Broker(id)); err == nil &&
+			slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == "ballast" && len(t.Partitions) == 1 }) {
+			id++
+		} else if time.Now().After(deadline) {
+			t.Fatalf("broker %d does not know the topic: %v", id, err)
+		}
+	}
+	var records []*kgo.Record
+	for range 200 {
+		records = append(records, &kgo.Record{Topic: "ballast", Value: make([]byte, 10_000)})
+	}
+	if err := client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	return c, moves.Cluster{Client: client, Timeout: time.Minute}
+}
+
+func ballastMove(from, to int32) []plan.Move {
+	return []plan.Move{{ID: plan.ID{Topic: "ballast"}, From: []int32{from}, To: []int32{to}}}
+}
+
+func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
+	_, cl := slowMoves(t)
+	var starting sync.WaitGroup
+	var errs [2]error
+	for i := range int32(2) {
+		starting.Go(func() { errs[i] = cl.Start(t.Context(), ballastMove(1, 2+i), 1000) })
+	}
+	starting.Wait()
+	winner := slices.Index(errs[:], nil)
+	if winner < 0 || errs[1-winner] == nil || !strings.Contains(errs[1-winner].Error(), "while partitions are moving") {
+		t.Fatalf("two plans at once: %v", errs)
+	}
+	// A command whose own moves have ended leaves the throttle to this plan.
+	if _, taken, err := cl.Release(t.Context()); err != nil || !taken {
+		t.Errorf("the throttle was removed during a move: %v", err)
+	}
+	if got := decode[listedMoves](t, "cluster", "moves", "--json"); len(got.Moves) != 1 || got.Moves[0].To[0] != int32(2+winner) || len(got.ThrottledBrokers) != 2 {
+		t.Errorf("the plan for broker %d has won, but: %+v", 2+winner, got)
+	}
+	decode[endedMoves](t, "cluster", "resume", "--throttle", "100MB", "--json")
+	if err := cl.Start(t.Context(), ballastMove(1, int32(3-winner)), 1000); err == nil || !strings.Contains(err.Error(), "since the plan was made") {
+		t.Errorf("a plan from before the move: %v", err)
+	}
+
+	// The locks of commands that were killed: one has expired.
+	for _, until := range []time.Duration{-time.Hour, time.Hour} {
+		err := cl.Locked(t.Context(), func() error { // its end waits until all brokers know the other lock
+			if got := run(t, "", "config", "alter", "broker", "--default", "--add-config", fmt.Sprintf("gracchus.moves.lock/%d/a=true", time.Now().Add(until).Unix())); got.code != 0 {
+				return fmt.Errorf("%+v", got)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	impatient := moves.Cluster{Client: cl.Client, Timeout: time.Second}
+	for deadline := time.Now().Add(time.Minute); ; { // on a busy machine, a request can take longer than this timeout
+		err := impatient.Locked(t.Context(), func() error { return nil })
+		if err != nil && strings.Contains(err.Error(), "another command is starting moves") {
+			break
+		} else if err == nil || time.Now().After(deadline) {
+			t.Fatalf("with the lock of another command: %v", err)
+		}
+	}
+	decode[endedMoves](t, "cluster", "cancel", "--json")
+	if got := run(t, "", "config", "describe", "broker"); got.code != 0 || strings.Contains(got.out, "gracchus.moves") || strings.Contains(got.out, "throttled") {
+		t.Errorf("at the end: %+v", got)
+	}
+}
+
+func TestTargetThatDiesDuringAMove(t *testing.T) {
+	c, cl := slowMoves(t)
+	if err := cl.Start(t.Context(), ballastMove(1, 3), 1000); err != nil {
+		t.Fatal(err)
+	}
+	c.StopBroker(3)
+	t.Setenv(serversVariable, strings.Split(c.Addr, ",")[0])
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
+		if got := run(t, "", "cluster", "moves"); strings.Contains(got.err, "Moves wait for broker 3") {
+			break
+		} else if time.Now().After(deadline) {
+			t.Fatalf("with the target down: %+v", got)
+		}
+	}
+	if got := decode[endedMoves](t, "cluster", "cancel", "--json"); len(got.Moves) != 1 || !slices.Equal(got.ThrottledBrokers, []int32{3}) {
+		t.Errorf("the cancellation: %+v", got)
+	}
+	if got := decode[executedPlan](t, "topic", "move", "ballast", "--from", "1", "--execute", "--json"); !got.Finished || len(got.Moves) != 1 || !slices.Equal(got.Moves[0].To, []int32{2}) {
+		t.Errorf("the next plan: %+v", got)
+	}
+	if got := run(t, "", "consume", "ballast", "--exit"); len(got.out) != 200*10_001 {
+		t.Errorf("%d bytes are left: %s", len(got.out), got.err)
+	}
+}

@@ -1,0 +1,27 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestACLCommandsOfTheConsolesManual(t *testing.T) {
+	page, err := os.ReadFile("../docs/console.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	useBroker(t, "authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "super.users=User:ANONYMOUS")
+	ran := 0
+	for line := range strings.Lines(string(page)) {
+		if strings.HasPrefix(line, "gracchus acl ") {
+			if got := run(t, "", strings.Fields(strings.ReplaceAll(line, "'", ""))[1:]...); got.code != 0 {
+				t.Errorf("%s: %+v", line, got)
+			}
+			ran++
+		}
+	}
+	if ran < 6 {
+		t.Errorf("docs/console.md has only %d commands for ACLs", ran)
+	}
+}

@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/offsetreset"
+)
+
+// consumeQueue reads as a worker of a share group. It accepts a record when all of it is in the output.
+func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connection, f consumeFlags, topics []string, p *recordPrinter) error {
+	if err := checkTopics(cmd, c, topics); err != nil {
+		return err
+	}
+	if err := c.do(cmd, func(ctx context.Context, cl cluster) error { return f.startQueue(ctx, cl, topics, cmd.ErrOrStderr()) }); err != nil {
+		return err
+	}
+	cl, err := c.connect(cmd, append(client.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	surviveLostReaders() // else a closed pipe would end the program before it has acknowledged
+	var unacknowledged int
+	w := client.Worker{
+		Reader: f.reader(cl), Group: f.queue, Topics: topics, Max: f.max, Timeout: c.timeout,
+		Handle: func(r *kgo.Record) error {
+			if err := p.write(r); err != nil {
+				return err
+			}
+			return p.flush()
+		},
+		Unacknowledged: func(records int, err error) {
+			unacknowledged += records
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the acknowledgement of %s has failed: %s\n", count(records, "printed record"), printable(err.Error()))
+		},
+	}
+	if f.exit {
+		w.Quiet = quiet
+	}
+	if p.isTerminal && !f.exit {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Waiting for records. Each one that is printed leaves the queue. Ctrl-C ends this.")
+	}
+	switch err = w.Run(ctx); {
+	case ctx.Err() != nil && errors.Is(err, context.Canceled):
+		err = nil
+	case errors.Is(err, syscall.EPIPE):
+		err = errors.New("the output was closed; the records that were not printed stay in the queue")
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		err = explained(err, "", "topic %s", strings.Join(topics, ", "))
+	case err != nil:
+		err = explained(cl.Explain(err), "", "group %s", f.queue)
+	}
+	if unacknowledged > 0 {
+		err = errors.Join(err, fmt.Errorf("queue %s may deliver %s again", f.queue, count(unacknowledged, "printed record")))
+	}
+	return err
+}
+
+// startQueue says where a queue begins in partitions that it has never read. By default, brokers begin at the
+// end. So without --from-beginning and --exit it warns about the records that the queue leaves out.
+func (f *consumeFlags) startQueue(ctx context.Context, cl cluster, topics []string, notes io.Writer) error {
+	g, exists, err := checkQueues(ctx, cl, f.queue)
+	if errors.Is(err, errNotQueue) {
+		return fmt.Errorf("%w; read it with --group, or choose another name", err)
+	} else if err != nil {
+		return err
+	}
+	plan, err := planStart(ctx, cl, f.queue, exists, topics, offsetreset.Target{Earliest: true})
+	wantsOldest := f.fromBeginning || f.exit
+	if err != nil && !exists && wantsOldest {
+		return err
+	} else if err != nil || len(plan) == 0 { // a partition without a leader should not stop the workers of the others
+		return nil
+	}
+	settings, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{f.queue}) // a worker need not have that right
+	if slices.ContainsFunc(settings[f.queue], func(v configValue) bool {
+		return v.Name == groupconfig.AutoOffsetReset && (v.text() == "earliest" || v.dynamic() && !f.fromBeginning)
+	}) {
+		return nil
+	}
+	if wantsOldest && len(g.Members) == 0 {
+		if err := setStartOffsets(ctx, cl, f.queue, plan); !errors.Is(err, kerr.NonEmptyGroup) {
+			return err
+		}
+		return nil // another worker was faster
+	}
+	var older int64
+	for _, p := range plan {
+		older += p.NewLag
+	}
+	if older > 0 && settings[f.queue] != nil {
+		fmt.Fprintf(notes, "warning: queue %s begins with new records, and leaves out %s. To get them, stop its workers and run: gracchus group reset-offsets %s --topic %s --to-earliest --execute\n",
+			printable(f.queue), count(int(older), "older record"), printable(shellWord(f.queue)), plan[0].Topic)
+	}
+	return nil
+}

@@ -1,0 +1,312 @@
+package cli
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/race"
+)
+
+func shortenQuiet(t *testing.T) {
+	quiet = 200 * time.Millisecond
+	t.Cleanup(func() { quiet = quietForUsers })
+}
+
+func TestNewGroupWithExitBeginsWithOldest(t *testing.T) {
+	useBroker(t)
+	shortenQuiet(t)
+	expect(t, "", "a\nb\n", "produce", "orders")
+	expect(t, "a\nb\n", "", "consume", "orders", "--group", "new", "--exit")
+	expect(t, "", "c\n", "produce", "orders")
+	expect(t, "c\n", "", "consume", "orders", "--group", "new", "--exit")
+}
+
+// produceZstd writes each record as a zstd batch of its own. The batches may be larger than the topic allows
+// before they are compressed.
+func produceZstd(t *testing.T, records ...*kgo.Record) {
+	t.Helper()
+	cfg, err := client.Load(os.Getenv(serversVariable), "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cl, err := cfg.Connect(t.Context(), kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.ProducerBatchMaxBytes(64<<20), kgo.AllowAutoTopicCreation())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	for _, r := range records {
+		if err := cl.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestBatchLimitOfConsume(t *testing.T) {
+	useBroker(t)
+	shortenQuiet(t)
+	expect(t, "", "before\n", "produce", "zeros")
+	produceZstd(t, &kgo.Record{Topic: "zeros", Value: make([]byte, 33<<20)})
+	for _, flags := range [][]string{nil, {"--group", "g"}} {
+		got := run(t, "", append([]string{"consume", "zeros", "--exit"}, flags...)...)
+		if got.code != exitFailed || got.out != "before\n" || !strings.Contains(got.err, "offset 1") || !strings.Contains(got.err, "--max-batch-bytes") {
+			t.Errorf("%q: exit code %d, %d bytes, %s", flags, got.code, len(got.out), got.err)
+		}
+	}
+	wantAll := func(flags ...string) {
+		t.Helper()
+		if got := run(t, "", append([]string{"consume", "zeros", "--exit"}, flags...)...); got.code != 0 || len(got.out) != len("before\n\n")+33<<20 {
+			t.Errorf("%q: exit code %d, %d bytes, %s", flags, got.code, len(got.out), got.err)
+		}
+	}
+	wantAll("--max-batch-bytes", "40000000")
+	expect(t, "changed the configuration of topic zeros\n", "", "config", "alter", "topic", "zeros", "--add-config", "max.message.bytes=40000000")
+	for !strings.Contains(run(t, "", "config", "describe", "topic", "zeros").out, "40000000") {
+		time.Sleep(10 * time.Millisecond)
+	}
+	wantAll()
+
+	produceZstd(t, &kgo.Record{Topic: "headers", Headers: make([]kgo.RecordHeader, 600_000)})
+	refused(t, exitFailed, "600000 headers", "consume", "headers", "--exit")
+}
+
+// heapWatcher is an output that measures the live heap at its first write and after every 32 MiB.
+type heapWatcher struct {
+	written, next int
+	peak          uint64
+}
+
+func liveHeap() uint64 {
+	runtime.GC()
+	runtime.GC() // empties the pools
+	var stats runtime.MemStats
+	runtime.ReadMemStats(&stats)
+	return stats.HeapAlloc
+}
+
+func (w *heapWatcher) Write(p []byte) (int, error) {
+	if w.written >= w.next {
+		w.peak, w.next = max(w.peak, liveHeap()), w.written+32<<20
+	}
+	w.written += len(p)
+	return len(p), nil
+}
+
+// One response has many small batches that decompress to much, or one with a record that JSON makes six times
+// as long.
+func TestMemoryOfConsume(t *testing.T) {
+	race.Skip(t, "the race detector makes it slow")
+	useBroker(t)
+	const size, batches = 4 << 20, 32
+	var records []*kgo.Record
+	for range batches {
+		records = append(records, &kgo.Record{Topic: "many", Value: make([]byte, size)})
+	}
+	produceZstd(t, records...)
+	produceZstd(t, &kgo.Record{Topic: "one", Value: make([]byte, 7<<20)}, &kgo.Record{Topic: "one", Value: make([]byte, 7<<20)})
+	all := fmt.Sprint(batches)
+	for _, c := range []struct {
+		args       []string
+		bytes, mib int
+	}{
+		{[]string{"many", "--exit"}, size * batches, 48},
+		{[]string{"many", "--exit", "--last", all}, size * batches, 80},
+		{[]string{"many", "--group", "g", "--from-beginning", "--max-messages", all}, size * batches, 48},
+		{[]string{"one", "--exit", "--format", "json"}, 2 * 6 * 7 << 20, 40},
+	} {
+		var out heapWatcher
+		command := Command()
+		command.SetArgs(append([]string{"consume"}, c.args...))
+		command.SetOut(&out)
+		before := liveHeap()
+		err := command.ExecuteContext(t.Context())
+		if used := (int(out.peak) - int(before)) >> 20; err != nil || out.written < c.bytes || used > c.mib {
+			t.Errorf("%q: %v; printed %d bytes with %d MiB of memory, want at most %d", c.args, err, out.written, used, c.mib)
+		}
+	}
+}
+
+// Members take over partitions from each other, and the group gets each record once.
+func TestGroupMembersHandOver(t *testing.T) {
+	useBroker(t)
+	expect(t, "created topic orders with 2 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "2")
+	printed, output := io.Pipe()
+	defer printed.Close()
+	lines := bufio.NewScanner(printed)
+	join := func() (leave func()) {
+		ctx, cancel := context.WithCancel(t.Context())
+		command := Command()
+		command.SetArgs([]string{"consume", "orders", "--group", "g", "--from-beginning"})
+		command.SetOut(output)
+		var warnings bytes.Buffer
+		command.SetErr(&warnings)
+		ended := make(chan error, 1)
+		go func() { ended <- command.ExecuteContext(ctx) }()
+		return func() {
+			cancel()
+			if err := <-ended; err != nil || warnings.Len() > 0 {
+				t.Errorf("a member ended with %v %s", err, &warnings)
+			}
+		}
+	}
+	exchange := func(round string) {
+		t.Helper()
+		var got []string
+		for _, partition := range []string{"0", "1"} {
+			expect(t, "", round+partition, "produce", "orders", "--partition", partition)
+		}
+		for len(got) < 2 && lines.Scan() {
+			got = append(got, lines.Text())
+		}
+		if slices.Sort(got); !slices.Equal(got, []string{round + "0", round + "1"}) {
+			t.Fatalf("in round %s the members printed %q", round, got)
+		}
+	}
+	leaveFirst := join()
+	exchange("a")
+	leaveSecond := join()
+	for {
+		g := decode[[]describedGroup](t, "group", "describe", "g", "--json")[0]
+		if len(g.Members) == 2 && g.Members[0].Partitions == 1 && g.Members[1].Partitions == 1 {
+			break
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	exchange("b")
+	leaveFirst()
+	exchange("c")
+	leaveSecond()
+	if g := decode[[]describedGroup](t, "group", "describe", "g", "--json")[0]; g.Lag != 0 || len(g.Partitions) != 2 {
+		t.Errorf("the members did not commit all: %+v", g)
+	}
+}
+
+// startConsumer runs consume until the end of the test, and returns its output.
+func startConsumer(t *testing.T, args ...string) *bufio.Scanner {
+	printed, output := io.Pipe()
+	command := Command()
+	command.SetArgs(append([]string{"consume"}, args...))
+	command.SetOut(output)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		output.CloseWithError(command.ExecuteContext(t.Context()))
+	}()
+	t.Cleanup(func() {
+		printed.Close()
+		<-ended
+	})
+	return bufio.NewScanner(printed)
+}
+
+func wantLine(t *testing.T, lines *bufio.Scanner, want string) {
+	t.Helper()
+	if !lines.Scan() || lines.Text() != want {
+		t.Fatalf("got %q, %v; want %q", lines.Text(), lines.Err(), want)
+	}
+}
+
+// Without --exit a new group waits for new records.
+func TestNewGroupWaitsAtTheEnd(t *testing.T) {
+	useBroker(t)
+	expect(t, "", "old\n", "produce", "orders")
+	lines := startConsumer(t, "orders", "--group", "g")
+	first := make(chan struct{})
+	go func() {
+		defer close(first)
+		lines.Scan()
+	}()
+	for {
+		expect(t, "", "new\n", "produce", "orders")
+		select {
+		case <-time.After(50 * time.Millisecond):
+		case <-first:
+			if lines.Text() != "new" {
+				t.Errorf("the first record is %q, %v", lines.Text(), lines.Err())
+			}
+			return
+		}
+	}
+}
+
+func TestCommittedOffsetAfterTheEnd(t *testing.T) {
+	c := useBroker(t)
+	shortenQuiet(t)
+	expect(t, "", "a\n", "produce", "orders")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Addr))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 99, -1)
+	for _, group := range []string{"ends", "waits"} {
+		if err := awaitCoordinator(t.Context(), func() error { return kadm.NewClient(cl).CommitAllOffsets(t.Context(), group, offsets) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+	expect(t, "a\n", "", "consume", "orders", "--group", "ends", "--exit")
+	expect(t, "", "", "consume", "orders", "--group", "ends", "--exit")
+	expect(t, "a\n", "", "consume", "orders", "--group", "waits", "--from-beginning", "--max-messages", "1")
+}
+
+// A partition without a leader holds up no other one, and is read when it is back.
+func TestGroupWithOfflinePartition(t *testing.T) {
+	c := brokertest.Start(t, brokertest.Brokers(3))
+	t.Setenv(fileVariable, "")
+	t.Setenv(serversVariable, strings.Join(c.Addrs, ","))
+	expect(t, "created topic orders with 3 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "3", "--replication-factor", "1")
+	for _, partition := range []string{"0", "1", "2"} {
+		expect(t, "", partition, "produce", "orders", "--partition", partition)
+	}
+	offline := decode[[]describedTopic](t, "topic", "describe", "orders", "--json")[0].Partitions[0].Replicas[0]
+	refused(t, exitNotFound, "there is no group g", "group", "describe", "g") // creates the offsets topic, which needs all brokers
+	c.StopBroker(int(offline))
+	lines := startConsumer(t, "orders", "--group", "g", "--from-beginning")
+	for range 2 {
+		if !lines.Scan() || lines.Text() != "1" && lines.Text() != "2" {
+			t.Fatalf("got %q, %v", lines.Text(), lines.Err())
+		}
+	}
+	c.StartBroker(int(offline))
+	wantLine(t, lines, "0")
+}
+
+// Long contents are escaped in pieces. No character may break at the end of a piece.
+func TestLongContentsArePrintedWhole(t *testing.T) {
+	for shift := range 4 {
+		value := strings.Repeat("x", shift) + strings.Repeat("😀é\x00\"\\\u2028\x7f\t<", 3000)
+		var asJSON, asText, want strings.Builder
+		for format, out := range map[string]io.Writer{"json": &asJSON, "text": &asText} {
+			p, err := newRecordPrinter(out, format, "\n", false)
+			if err != nil || p.print(&kgo.Record{Topic: "t", Value: []byte(value)}) != nil || p.flush() != nil {
+				t.Fatal(err)
+			}
+		}
+		encoder := json.NewEncoder(&want)
+		encoder.SetEscapeHTML(false)
+		if err := encoder.Encode(value); err != nil {
+			t.Fatal(err)
+		}
+		if asJSON.String() != `{"topic":"t","partition":0,"offset":0,"key":null,"value":`+strings.TrimSpace(want.String())+"}\n" {
+			t.Errorf("shifted by %d, the JSON is not that of package json: %.200s", shift, &asJSON)
+		}
+		if asText.String() != "0\t0\t-\t-\t"+printable(value)+"\n" {
+			t.Errorf("shifted by %d, the text is wrong: %.200s", shift, &asText)
+		}
+	}
+}

@@ -1,0 +1,45 @@
+package doctor
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/security/tlsconf"
+)
+
+// shown returns the certificate that a broker has shown, or nil without TLS.
+func shown(conn net.Conn, where string) *diagnose.Certificate {
+	if secure, ok := conn.(*tls.Conn); ok {
+		if chain := secure.ConnectionState().PeerCertificates; len(chain) > 0 {
+			return new(diagnose.CertificateOf(chain[0], where))
+		}
+	}
+	return nil
+}
+
+// refused returns the certificate because of which a connection has failed, or nil.
+func refused(err error, where string) *diagnose.Certificate {
+	var invalid x509.CertificateInvalidError
+	if errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert != nil {
+		return new(diagnose.CertificateOf(invalid.Cert, where))
+	}
+	return nil
+}
+
+// stored returns the certificates in a key store.
+func stored(settings config.TLS, where string) ([]diagnose.Certificate, error) {
+	endpoint, err := tlsconf.New(settings, false)
+	if err != nil {
+		return nil, err
+	}
+	var all []diagnose.Certificate
+	for _, c := range endpoint.Server().Certificates {
+		all = append(all, diagnose.CertificateOf(c.Leaf, fmt.Sprintf("%s in %s", where, settings.KeyStore.Location)))
+	}
+	return all, nil
+}

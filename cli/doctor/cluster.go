@@ -1,0 +1,175 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+)
+
+// examineCluster looks at the cluster as its clients do. An error means that no client can start.
+func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*limit)
+	defer cancel()
+	connected, cancelConnect := context.WithTimeout(ctx, limit)
+	defer cancelConnect()
+	cl, err := cfg.Connect(connected)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	metadata, server, err := firstResponse(ctx, cfg, cl)
+	if err != nil {
+		return err
+	}
+	r.good("The cluster responds at %s.", server)
+	running := make([]int32, len(metadata.Brokers))
+	for i, b := range metadata.Brokers {
+		running[i] = b.NodeID
+	}
+	slices.Sort(running)
+
+	reached, certificates := r.examineAddresses(ctx, cfg, server, metadata)
+	r.examineBrokers(ctx, cl, reached)
+	r.examineCertificates(certificates)
+	r.examinePartitions(ctx, cl, metadata, running)
+	r.examineRelays(ctx, cl, metadata, reached)
+	if len(reached) > 0 {
+		r.examineQueues(ctx, cl)
+		r.examineTransactions(ctx, cl, metadata)
+	}
+	return nil
+}
+
+// firstResponse asks the servers themselves for the cluster's brokers. Other requests may go to the
+// addresses of these brokers, which can be wrong.
+func firstResponse(ctx context.Context, cfg *client.Config, cl *client.Client) (metadata *kmsg.MetadataResponse, server string, err error) {
+	for i, seed := range cl.SeedBrokers() {
+		if metadata, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, seed); err == nil {
+			return metadata, cfg.Servers[i], nil
+		}
+	}
+	return nil, "", err
+}
+
+// visit is what a client finds at the advertised address of a broker.
+type visit struct {
+	broker      diagnose.Broker
+	certificate *diagnose.Certificate
+	stranger    string // why another broker seems to respond there, or ""
+}
+
+// examineAddresses connects to every broker at its advertised address. It returns the brokers that
+// respond there, and the certificates that brokers have shown.
+func (r *Report) examineAddresses(ctx context.Context, cfg *client.Config, server string, metadata *kmsg.MetadataResponse) (reached []int32, certificates map[int32]diagnose.Certificate) {
+	visits := make([]visit, len(metadata.Brokers))
+	var calls errgroup.Group
+	calls.SetLimit(32)
+	for i, b := range metadata.Brokers {
+		calls.Go(func() error {
+			visits[i] = visitBroker(ctx, cfg, b, metadata.ClusterID)
+			return nil
+		})
+	}
+	_ = calls.Wait() // the errors are in visits
+	var brokers []diagnose.Broker
+	certificates = map[int32]diagnose.Certificate{}
+	var strangers []diagnose.Problem
+	for _, v := range visits {
+		brokers = append(brokers, v.broker)
+		if v.certificate != nil {
+			certificates[v.broker.ID] = *v.certificate
+		}
+		switch {
+		case v.stranger != "":
+			strangers = append(strangers, diagnose.WrongBroker(v.broker, v.stranger))
+		case v.broker.Err == nil:
+			reached = append(reached, v.broker.ID)
+		}
+	}
+	r.add(strangers, "")
+	good := ""
+	if len(strangers) == 0 {
+		good = fmt.Sprintf("Clients reach %s at the addresses that the cluster gives them.", count(len(brokers), "broker", "brokers"))
+	}
+	r.add(diagnose.Brokers(server, brokers), good)
+	return reached, certificates
+}
+
+func visitBroker(ctx context.Context, cfg *client.Config, b kmsg.MetadataResponseBroker, cluster *string) (v visit) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	v.broker = diagnose.Broker{ID: b.NodeID, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}
+	there := *cfg
+	there.Servers = []string{v.broker.Address}
+	where := fmt.Sprintf("broker %d at %s", b.NodeID, v.broker.Address)
+	conn, err := there.Dial(ctx, v.broker.Address)
+	if err != nil {
+		v.certificate, v.broker.Err = refused(err, where), err
+		return v
+	}
+	v.certificate = shown(conn, where)
+	conn.Close()
+	cl, err := there.Connect(ctx)
+	if err != nil {
+		v.broker.Err = err
+		return v
+	}
+	defer cl.Close()
+	seed := cl.SeedBrokers()[0]
+	metadata := kmsg.NewPtrMetadataRequest()
+	metadata.Topics = []kmsg.MetadataRequestTopic{}
+	resp, err := metadata.RequestWith(ctx, seed)
+	switch {
+	case err != nil:
+		v.broker.Err = err
+		return v
+	case cluster != nil && resp.ClusterID != nil && *resp.ClusterID != *cluster:
+		v.stranger = "another cluster"
+		return v
+	}
+	// Only the broker itself responds to this request.
+	own := kmsg.NewPtrDescribeConfigsRequest()
+	resource := kmsg.NewDescribeConfigsRequestResource()
+	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.NodeID)), []string{"broker.id"}
+	own.Resources = append(own.Resources, resource)
+	if configs, err := own.RequestWith(ctx, seed); err == nil && len(configs.Resources) == 1 && configs.Resources[0].ErrorCode == kerr.InvalidRequest.Code {
+		v.stranger = "another broker"
+	}
+	return v
+}
+
+// examinePartitions looks for replicas that are missing.
+func (r *Report) examinePartitions(ctx context.Context, cl *client.Client, metadata *kmsg.MetadataResponse, running []int32) {
+	partitions, err := facts.Partitions(ctx, cl, metadata)
+	if err != nil {
+		r.skip("min.insync.replicas of the topics", err)
+	}
+	topics := map[string]bool{}
+	for _, p := range partitions {
+		topics[p.Topic] = true
+	}
+	if len(topics) == 0 {
+		r.good("There are no topics yet.")
+		return
+	}
+	r.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", count(len(partitions), "partition", "partitions"), count(len(topics), "topic", "topics")))
+	r.add(diagnose.QueueState(len(running), partitions), "")
+}
+
+// count returns "1 broker" or "3 brokers".
+func count(n int, one, many string) string {
+	if n != 1 {
+		one = many
+	}
+	return fmt.Sprintf("%d %s", n, one)
+}

@@ -1,0 +1,340 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/service"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// MigrationConfig says which Kafka cluster is to be examined before Gracchus replaces its brokers.
+type MigrationConfig struct {
+	Settings    *config.Settings   // how to reach ZooKeeper
+	Refused     []diagnose.Finding // in files with the properties of brokers
+	Directories []diagnose.Finding // log directories in these files that the service cannot use
+	Ignored     []string           // properties in these files that have no effect
+	// Client says how to authenticate to brokers. Their addresses are in ZooKeeper, unless it has servers.
+	Client *client.Config
+	// ToKafka means that Kafka is to replace the brokers of Gracchus.
+	ToKafka bool
+	Logger  *slog.Logger
+}
+
+// migration collects the facts.
+type migration struct {
+	*Report
+	facts diagnose.Migration
+	// ignored are configurations of topics without effect.
+	ignored map[string]bool
+	relays  []string // the relay topics, sorted
+	// deadLetterTopics have the setting for dead letters, with any value. They are sorted.
+	deadLetterTopics []string
+	znodes           map[string][]byte
+	cfg              MigrationConfig
+}
+
+// ExamineMigration finds what of a Kafka cluster would not work with Gracchus. It changes nothing. An error
+// means that ZooKeeper cannot be read.
+func ExamineMigration(ctx context.Context, cfg MigrationConfig) (Report, error) {
+	r := Report{Good: []string{}, Skipped: []string{}, Problems: []diagnose.Problem{}} // no null in JSON
+	place, znodes, err := broker.ReadZnodes(ctx, cfg.Settings, cfg.Logger)
+	if err != nil {
+		return r, err
+	}
+	id, err := zkmeta.DecodeClusterID(znodes[zkmeta.ClusterIDPath])
+	if err != nil {
+		return r, fmt.Errorf("there is no Kafka cluster in %s: compare zookeeper.connect with that of the brokers, and its path, too", place)
+	}
+	r.good("ZooKeeper has cluster %s in %s.", id, place)
+	m := &migration{Report: &r, znodes: znodes, cfg: cfg, facts: diagnose.Migration{
+		Refused: cfg.Refused, Directories: cfg.Directories, Releases: map[int32]string{}, Protocols: map[int32]string{},
+	}, ignored: map[string]bool{}}
+	if c, err := zkmeta.DecodeController(znodes[zkmeta.ControllerPath]); err == nil {
+		if m.facts.KRaft = c.ByKRaft(); !m.facts.KRaft {
+			r.good("Broker %d is the controller.", c.BrokerID)
+		}
+	}
+	if f, err := zkmeta.DecodeFeature(znodes[zkmeta.FeaturePath]); err == nil {
+		m.facts.OldFeatures = f.Version < 2 || !f.Enabled
+	}
+	live := m.liveBrokers()
+	m.examineBrokers(ctx, live)
+	m.examineTopics(live)
+	m.examineDynamic()
+	m.examineRelays(ctx, live)
+	m.examineGroups(ctx, live)
+	for _, kind := range []struct {
+		what  string
+		names []string
+	}{{"Settings", cfg.Ignored}, {"Configurations of topics", slices.Collect(maps.Keys(m.ignored))}} {
+		if slices.Sort(kind.names); len(kind.names) > 0 {
+			r.good("%s that have no effect in Gracchus: %s.", kind.what, strings.Join(slices.Compact(kind.names), ", "))
+		}
+	}
+	verdict := "Gracchus can replace the brokers of this cluster."
+	if cfg.ToKafka {
+		verdict = "" // the check knows nothing about the settings that Kafka will get
+	}
+	r.add(m.facts.Problems(), verdict)
+	diagnose.Sort(r.Problems)
+	return r, context.Cause(ctx)
+}
+
+// children yields the names below a path, with their data, in order.
+func (m *migration) children(parent string, visit func(name string, data []byte)) {
+	var names []string
+	for path := range m.znodes {
+		if name, ok := strings.CutPrefix(path, parent+"/"); ok && !strings.Contains(name, "/") {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	for _, name := range names {
+		visit(name, m.znodes[parent+"/"+name])
+	}
+}
+
+func (m *migration) liveBrokers() (live []zkmeta.BrokerRegistration) {
+	m.children(zkmeta.BrokerIDsPath, func(name string, data []byte) {
+		id, err := strconv.ParseInt(name, 10, 32)
+		if err != nil {
+			return
+		}
+		b, err := zkmeta.DecodeBrokerRegistration(int32(id), data)
+		if err != nil {
+			m.Problems = append(m.Problems, diagnose.Problem{Level: diagnose.Failure, Check: "registration", What: err.Error(), Do: "Restart this broker."})
+			return
+		}
+		live = append(live, b)
+	})
+	slices.SortFunc(live, func(a, b zkmeta.BrokerRegistration) int { return int(a.ID) - int(b.ID) })
+	return live
+}
+
+// examineBrokers asks the brokers for their releases and settings.
+func (m *migration) examineBrokers(ctx context.Context, live []zkmeta.BrokerRegistration) {
+	for _, b := range live {
+		m.facts.Running = append(m.facts.Running, b.ID)
+		if err := m.examineBroker(ctx, b); err != nil {
+			m.facts.Silent = append(m.facts.Silent, b.ID)
+			m.skip(fmt.Sprintf("release and settings of broker %d", b.ID), err)
+		}
+	}
+	if len(live) > 0 && len(m.facts.Releases) == len(live) {
+		m.good("%s with these releases of Kafka: %s.", count(len(live), "broker runs", "brokers run"), strings.Join(slices.Compact(slices.Sorted(maps.Values(m.facts.Releases))), ", "))
+	}
+}
+
+// releaseNumber finds the first release in a guess such as "between v3.5 and v3.7".
+var releaseNumber = regexp.MustCompile(`[0-9]+\.[0-9]+`)
+
+// releaseOf returns the release of Kafka whose requests a broker knows, or "".
+func releaseOf(known *kversion.Versions) string {
+	const fetch, since39 = 1, 17
+	if highest, _ := known.LookupMaxKeyVersion(fetch); highest >= since39 {
+		return "3.9" // Gracchus, too: among brokers it speaks the protocol of that release
+	}
+	return releaseNumber.FindString(known.VersionGuess())
+}
+
+func (m *migration) examineBroker(ctx context.Context, b zkmeta.BrokerRegistration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	there := *m.cfg.Client
+	address := endpointFor(b, there.Settings)
+	if address == "" {
+		return errors.New("none of its listeners fits the settings of the client; see --command-config")
+	}
+	there.Servers = []string{address}
+	cl, err := there.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	seed := cl.SeedBrokers()[0]
+	versions := kmsg.NewPtrApiVersionsRequest()
+	versions.ClientSoftwareName, versions.ClientSoftwareVersion = "gracchus", "1"
+	known, err := versions.RequestWith(ctx, seed)
+	if err != nil {
+		return err
+	}
+	if release := releaseOf(kversion.FromApiVersionsResponse(known)); release != "" {
+		m.facts.Releases[b.ID] = release
+	}
+
+	settings := kmsg.NewPtrDescribeConfigsRequest()
+	resource := kmsg.NewDescribeConfigsRequestResource()
+	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.ID))
+	settings.Resources = append(settings.Resources, resource)
+	described, err := settings.RequestWith(ctx, seed)
+	if err == nil && len(described.Resources) == 1 {
+		err = kerr.ErrorForCode(described.Resources[0].ErrorCode)
+	}
+	if err != nil {
+		return err
+	}
+	given := map[string]string{}
+	for _, c := range described.Resources[0].Configs {
+		switch {
+		case c.Value == nil:
+		case c.Name == "inter.broker.protocol.version":
+			m.facts.Protocols[b.ID] = *c.Value
+		case c.Source != kmsg.ConfigSourceDefaultConfig:
+			given[c.Name] = *c.Value
+		}
+	}
+	for _, sentence := range service.Unusable(sampleDirectories(given), "") {
+		m.facts.Directories = append(m.facts.Directories, diagnose.Finding{Text: sentence, Where: fmt.Sprintf("broker %d", b.ID)})
+	}
+	for _, sentence := range config.CheckBrokerValues(given) {
+		m.facts.Refused = append(m.facts.Refused, diagnose.Finding{Text: sentence, Where: fmt.Sprintf("broker %d", b.ID)})
+	}
+	return nil
+}
+
+// sampleDirectories returns the log directories of a running broker that come from Kafka's default or
+// its sample files, such as /tmp/kafka-logs. Only the broker's file tells whether other temporary
+// directories are a trial.
+func sampleDirectories(given map[string]string) (dirs []string) {
+	for dir := range strings.SplitSeq(cmp.Or(given["log.dirs"], given["log.dir"], "/tmp/kafka-logs"), ",") {
+		if dir = strings.TrimSpace(dir); strings.HasPrefix(dir, "/tmp/kafka") {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// connect returns a client of the brokers that run.
+func (m *migration) connect(ctx context.Context, live []zkmeta.BrokerRegistration) (*client.Client, error) {
+	there := *m.cfg.Client
+	there.Servers = nil
+	for _, b := range live {
+		if address := endpointFor(b, there.Settings); address != "" {
+			there.Servers = append(there.Servers, address)
+		}
+	}
+	if len(there.Servers) == 0 {
+		return nil, errors.New("no running broker has a listener that fits the settings of the client; see --command-config")
+	}
+	return there.Connect(ctx)
+}
+
+// endpointFor returns an address of a broker at which a client with these settings can authenticate, or "".
+func endpointFor(b zkmeta.BrokerRegistration, c *config.Client) string {
+	for _, e := range b.Endpoints {
+		if strings.HasSuffix(e.SecurityProtocol, "SSL") == (c.TLS != nil) && strings.HasPrefix(e.SecurityProtocol, "SASL") == (c.Login != nil) {
+			return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+		}
+	}
+	return ""
+}
+
+// examineTopics looks at replicas and at the configurations of topics.
+func (m *migration) examineTopics(live []zkmeta.BrokerRegistration) {
+	var running []int32
+	for _, b := range live {
+		running = append(running, b.ID)
+	}
+	var partitions []diagnose.Partition
+	topics := 0
+	m.children(zkmeta.TopicsPath, func(name string, data []byte) {
+		topics++
+		assignment, err := zkmeta.DecodeTopicAssignment(name, data)
+		if err != nil {
+			m.facts.TopicsRefused = append(m.facts.TopicsRefused, diagnose.Finding{Text: err.Error(), Where: name})
+			return
+		}
+		minimum := m.examineTopicConfig(name)
+		for _, number := range slices.Sorted(maps.Keys(assignment.Partitions)) {
+			partitions = append(partitions, m.partition(name, number, assignment.Partitions[number], minimum, running))
+		}
+	})
+	if len(live) > 0 {
+		m.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", count(len(partitions), "partition", "partitions"), count(topics, "topic", "topics")))
+	}
+}
+
+func (m *migration) partition(topic string, number int32, r zkmeta.ReplicaAssignment, minimum int, running []int32) diagnose.Partition {
+	p := diagnose.Partition{Topic: topic, ID: number, Leader: zkmeta.NoLeader, Replicas: r.Replicas, Adding: r.Adding, MinISR: minimum}
+	tp := protocol.TopicPartition{Topic: topic, Partition: number}
+	if s, err := zkmeta.DecodePartitionState(tp, m.znodes[zkmeta.PartitionStatePath(tp)]); err == nil {
+		p.Leader, p.ISR = s.Leader, s.ISR
+	}
+	for _, id := range r.Replicas {
+		if !slices.Contains(running, id) {
+			p.Offline = append(p.Offline, id)
+		}
+	}
+	if r.Reassigning() {
+		m.facts.Reassigning = append(m.facts.Reassigning, fmt.Sprintf("%s-%d", topic, number))
+	}
+	return p
+}
+
+// examineTopicConfig returns min.insync.replicas of a topic.
+func (m *migration) examineTopicConfig(topic string) int {
+	entity := zkmeta.TopicConfig(topic)
+	own, err := zkmeta.DecodeConfig(entity, m.znodes[entity.Path()])
+	if err == nil {
+		err = config.CheckTopicValues(own)
+	}
+	if err != nil {
+		m.facts.TopicsRefused = append(m.facts.TopicsRefused, diagnose.Finding{Text: err.Error(), Where: topic})
+		return 0
+	}
+	if relayconfig.Enabled(own) {
+		m.relays = append(m.relays, topic)
+	}
+	if _, set := own[groupconfig.TopicEnable]; set {
+		m.deadLetterTopics = append(m.deadLetterTopics, topic)
+	}
+	if dynconfig.IsTiered(own) {
+		m.facts.Tiered = append(m.facts.Tiered, topic)
+		delete(own, "remote.storage.enable")
+	}
+	refused, ignored := config.TopicValuesWithoutEffect(own)
+	for _, text := range refused {
+		m.facts.TopicsRefused = append(m.facts.TopicsRefused, diagnose.Finding{Text: text, Where: topic})
+	}
+	for _, text := range ignored {
+		m.ignored[text] = true
+	}
+	return int(m.cfg.Settings.Topic(own).MinInsyncReplicas)
+}
+
+// examineDynamic looks at the configurations of brokers in ZooKeeper.
+func (m *migration) examineDynamic() {
+	m.children(zkmeta.EntityTypePath(zkmeta.BrokerEntities), func(name string, data []byte) {
+		where := "the configuration of broker " + name + " in ZooKeeper"
+		own, err := zkmeta.DecodeConfig(zkmeta.DefaultConfig(zkmeta.BrokerEntities), data)
+		if err != nil {
+			m.facts.Refused = append(m.facts.Refused, diagnose.Finding{Text: err.Error(), Where: where})
+			return
+		}
+		for _, sentence := range config.CheckBrokerValues(own) {
+			m.facts.Refused = append(m.facts.Refused, diagnose.Finding{Text: sentence, Where: where})
+		}
+	})
+}

@@ -1,0 +1,103 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/security/acl"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// examineGroups looks for what Kafka 3.9 does not know of groups and transactions. It matters only on the way back to Kafka.
+func (m *migration) examineGroups(ctx context.Context, live []zkmeta.BrokerRegistration) {
+	if !m.cfg.ToKafka {
+		return
+	}
+	groups := diagnose.GroupsBeforeKafka{DeadLetterTopics: m.deadLetterTopics}
+	for path := range m.znodes {
+		if group, ok := zkmeta.GroupOfPath(path); ok {
+			groups.Configured = append(groups.Configured, group)
+		}
+	}
+	if err := m.listGroups(ctx, live, &groups); err != nil {
+		groups.Unknown = true
+		m.skip("consumer groups and share groups", err)
+	}
+	for _, names := range []*[]string{&groups.Configured, &groups.Consumer, &groups.Share, &groups.IdleShare, &groups.TransactionalIDs} {
+		slices.Sort(*names)
+		*names = slices.Compact(*names)
+	}
+	m.add(groups.Problems(), "No group uses the consumer protocol, and there are no share groups.")
+}
+
+// listGroups asks all brokers. After an error, groups has those of the brokers that responded.
+func (m *migration) listGroups(ctx context.Context, live []zkmeta.BrokerRegistration, groups *diagnose.GroupsBeforeKafka) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	cl, err := m.connect(ctx, live)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+		if shard.Err != nil {
+			err = shard.Err
+			continue
+		}
+		resp := shard.Resp.(*kmsg.ListGroupsResponse)
+		if resp.ErrorCode != 0 {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		for _, g := range resp.Groups {
+			switch kind, idle := strings.ToLower(g.GroupType), g.GroupState == "Empty" || g.GroupState == "Dead"; {
+			case kind == "consumer" && !idle:
+				groups.Consumer = append(groups.Consumer, g.Group)
+			case kind == "share" && !idle:
+				groups.Share = append(groups.Share, g.Group)
+			case kind == "share":
+				groups.IdleShare = append(groups.IdleShare, g.Group)
+			}
+		}
+	}
+	if err != nil {
+		return err
+	}
+	if groups.TransactionalIDs, err = version2Candidates(ctx, cl); err != nil {
+		return err
+	}
+	// Without this right, brokers leave groups out and report no error.
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	cluster, err := req.RequestWith(ctx, cl)
+	if err == nil && cluster.ClusterAuthorizedOperations&int32(acl.SetOf(acl.Describe)) == 0 {
+		err = errors.New("this user lacks the right Describe on the cluster, and may not see all groups")
+	}
+	return err
+}
+
+// version2Candidates returns the transactional ids if version 2 of transactions is on. No request tells
+// which version a producer uses.
+func version2Candidates(ctx context.Context, cl *client.Client) (ids []string, err error) {
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cl)
+	if err != nil || !slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		return f.Name == feature.Transaction && f.MaxVersionLevel >= 2
+	}) {
+		return nil, err
+	}
+	resp, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range resp.TransactionStates {
+		ids = append(ids, t.TransactionalID)
+	}
+	return ids, kerr.ErrorForCode(resp.ErrorCode)
+}

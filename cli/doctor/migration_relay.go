@@ -1,0 +1,58 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// examineRelays looks at the relay topics. They are problems only on the way back to Kafka: scripts
+// wait for exit code 0 after each broker that they have replaced.
+func (m *migration) examineRelays(ctx context.Context, live []zkmeta.BrokerRegistration) {
+	if len(m.relays) == 0 {
+		if m.cfg.ToKafka {
+			m.good("There are no relay topics.")
+		}
+		return
+	}
+	if !m.cfg.ToKafka {
+		const listed = 5
+		names := strings.Join(m.relays[:min(len(m.relays), listed)], ", ")
+		if len(m.relays) > listed {
+			names += " and more"
+		}
+		m.good("The cluster has %s: %s. Kafka passes no pending records on, and does not know relay settings. Before you go back to Kafka, "+
+			"repeat this check with --to-kafka. %s", count(len(m.relays), "relay topic", "relay topics"), names, diagnose.RelaySteps)
+		return
+	}
+	reports, err := m.relayReports(ctx, live)
+	if err != nil {
+		m.skip("pending records of relay topics", err)
+	}
+	m.add(diagnose.RelaysBeforeKafka(m.relays, reports), "")
+}
+
+// relayReports asks the leaders of the relay topics.
+func (m *migration) relayReports(ctx context.Context, live []zkmeta.BrokerRegistration) ([]diagnose.RelayTopic, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	cl, err := m.connect(ctx, live)
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range m.relays {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	metadata, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	return facts.Relays(ctx, facts.RelayQuery{Client: cl.Client, Metadata: metadata})
+}

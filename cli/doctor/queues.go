@@ -1,0 +1,63 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+)
+
+// examineQueues looks at the share groups.
+func (r *Report) examineQueues(ctx context.Context, cl *client.Client) {
+	const patience = limit / 2
+	asking, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	listed, err := facts.ListGroups(asking, cl.Client)
+	if err != nil {
+		r.skip("some groups that may be queues", err)
+	}
+	var names []string
+	for _, g := range listed {
+		if g.Type == facts.ShareGroup {
+			names = append(names, g.Name)
+		}
+	}
+	asking, cancel = context.WithTimeout(ctx, patience) // a silent broker may have used the time up
+	defer cancel()
+	described := facts.DescribeGroups(asking, cl.Client, names...)
+	var shareGroups []facts.Group
+	for _, name := range names {
+		switch g := described[name]; {
+		case errors.Is(g.Err, kerr.GroupIDNotFound): // it was deleted meanwhile
+		case g.Err != nil:
+			r.skip("queue "+name, g.Err)
+		case g.Type == facts.ShareGroup:
+			shareGroups = append(shareGroups, g)
+		}
+	}
+	r.addQueues(facts.Queues(ctx, cl.Client, shareGroups, patience))
+}
+
+func (r *Report) addQueues(queues []diagnose.Queue) {
+	if len(queues) == 0 {
+		return
+	}
+	good := fmt.Sprintf("Nothing holds up %s.", count(len(queues), "queue", "queues"))
+	for _, q := range queues {
+		gaps := q.Gaps
+		if q.Err != nil {
+			gaps = slices.Insert(gaps, 0, diagnose.Gap{What: "the partitions", Err: q.Err})
+		}
+		for _, gap := range gaps {
+			r.skip(gap.What+" of queue "+q.Name, gap.Err)
+			good = ""
+		}
+	}
+	r.add(diagnose.Queues(queues), good)
+}

@@ -1,0 +1,37 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+)
+
+// examineRelays asks the leaders of relay topics for their reports. It asks only the brokers that it has reached.
+func (r *Report) examineRelays(ctx context.Context, cl *client.Client, metadata *kmsg.MetadataResponse, reached []int32) {
+	reachable := *metadata
+	reachable.Brokers = slices.DeleteFunc(slices.Clone(metadata.Brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(reached, b.NodeID) })
+	topics, err := facts.Relays(ctx, facts.RelayQuery{Client: cl.Client, Metadata: &reachable})
+	if err != nil {
+		r.skip("some topics that may be relay topics", err)
+	}
+	if len(topics) == 0 {
+		return
+	}
+	var pending int64
+	var unknown int
+	for _, t := range topics {
+		total, uncounted := t.Total()
+		pending, unknown = pending+total.Pending(), unknown+uncounted
+	}
+	good := ""
+	if unknown == 0 {
+		good = fmt.Sprintf("Nothing holds up %s, with %s.", count(len(topics), "relay topic", "relay topics"), count(int(pending), "pending record", "pending records"))
+	}
+	r.add(diagnose.Relays(topics), good)
+}

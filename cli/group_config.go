@@ -1,0 +1,246 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+func groupConfigCommand(c *connection) *cobra.Command {
+	var f groupSettingsFlags
+	var remove []string
+	var asJSON, all bool
+	config := &cobra.Command{
+		Use:   "config GROUP",
+		Short: "Show and change the settings of a group, such as retries and dead letters",
+		Long: `Shows the settings of a group, after it has made the changes that the flags ask for. They
+apply at once. The group need not exist yet. Classic groups have no such settings.
+
+` + queueSettingsHelp,
+		Example: `  gracchus group config workers --all
+  gracchus group config workers --retry 1s,10s,5m --max-deliveries 4 --dead-letters
+  gracchus group config workers --delete-config gracchus.retry.backoff.ms
+  gracchus group config billing --add-config consumer.session.timeout.ms=60000`,
+		Args:              exactly(1, "the name of a group"),
+		ValidArgsFunction: c.completeGroups(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			set, err := f.settings(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			for _, p := range set {
+				if slices.Contains(remove, p.name) {
+					return usageError("%s is both set and deleted", p.name)
+				}
+			}
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				if len(set)+len(remove) > 0 {
+					if err := f.apply(ctx, topicCreator{cl, cmd.ErrOrStderr(), f.size}, args[0], set, remove); err != nil {
+						return err
+					}
+				}
+				return showGroupSettings(ctx, cl, cmd.OutOrStdout(), args[0], all, asJSON)
+			})
+		},
+	}
+	f.add(config, "add-config")
+	config.Flags().StringSliceVar(&remove, "delete-config", nil, "delete the setting with this `name`; may be repeated")
+	config.Flags().BoolVar(&all, "all", false, "show the defaults too")
+	addJSON(config, &asJSON)
+	return config
+}
+
+const queueSettingsHelp = `A queue delivers a record again if a worker releases it, or holds it for longer than --lock.
+--retry makes it wait first. After --max-deliveries, or if a worker rejects it, the record
+is dropped. With --dead-letters a copy goes to the topic dlq.GROUP, which this creates.`
+
+// groupSettingsFlags are the flags that change the settings of a group.
+type groupSettingsFlags struct {
+	size            topicSize
+	retry, configs  []string
+	configFlag      string
+	lock            string
+	maxDeliveries   int
+	deadLetters     bool
+	deadLetterTopic string
+}
+
+// add adds the flags. configFlag is the name of the flag for any other setting.
+func (f *groupSettingsFlags) add(cmd *cobra.Command, configFlag string) {
+	f.configFlag = configFlag
+	f.size.add(cmd)
+	flags := cmd.Flags()
+	flags.StringSliceVar(&f.retry, "retry", nil, "the `waits` before a queue delivers a record again, such as 1s,10s,5m; the last one repeats")
+	flags.IntVar(&f.maxDeliveries, "max-deliveries", 0, "a queue gives a record up after this `number` of deliveries (default 5)")
+	flags.StringVar(&f.lock, "lock", "", "how long a worker may hold a record, as a `span` (default 30s)")
+	flags.BoolVar(&f.deadLetters, "dead-letters", false, "copy the records that a queue gives up to the topic dlq.GROUP")
+	flags.StringVar(&f.deadLetterTopic, "dead-letter-topic", "", "like --dead-letters, but with this `topic`, whose name begins with dlq.")
+	flags.StringArrayVar(&f.configs, configFlag, nil, "another setting of the group, as `name=value`; may be repeated")
+}
+
+// settings returns the settings that the flags give.
+func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []property, err error) {
+	changed := cmd.Flags().Changed
+	if group == "" {
+		return nil, usageError("the name of the group is empty")
+	}
+	if err := f.size.check(cmd); err != nil {
+		return nil, err
+	}
+	for _, s := range []struct {
+		flag, name string
+		spans      []string
+	}{{"retry", groupconfig.RetryBackoff, f.retry}, {"lock", "share.record.lock.duration.ms", []string{f.lock}}} {
+		if !changed(s.flag) {
+			continue
+		}
+		var all []string
+		for _, text := range s.spans {
+			span, err := parseSpan(strings.TrimSpace(text))
+			if err != nil {
+				return nil, usageError("--%s: %w", s.flag, err)
+			}
+			all = append(all, strconv.FormatInt(roundUpMS(span), 10))
+		}
+		set = append(set, property{s.name, strings.Join(all, ",")})
+	}
+	if changed("max-deliveries") {
+		set = append(set, property{"share.delivery.count.limit", strconv.Itoa(f.maxDeliveries)})
+	}
+	if changed("dead-letters") && !f.deadLetters {
+		if changed("dead-letter-topic") {
+			return nil, usageError("--dead-letters=false and --dead-letter-topic cannot be combined")
+		}
+		set = append(set, property{groupconfig.DeadLetterTopic, ""})
+	} else if f.deadLetters || changed("dead-letter-topic") {
+		if !changed("dead-letter-topic") {
+			f.deadLetterTopic = "dlq." + group
+		}
+		if err := protocol.ValidateTopicName(f.deadLetterTopic); err != nil {
+			return nil, usageError("%q cannot be the dead letter topic: %w; name another with --dead-letter-topic", f.deadLetterTopic, err)
+		}
+		set = append(set, property{groupconfig.DeadLetterTopic, f.deadLetterTopic}, property{groupconfig.CopyRecord, "true"})
+	}
+	others, err := parseConfigs(f.configFlag, f.configs)
+	for _, other := range others {
+		if slices.ContainsFunc(set, func(p property) bool { return p.name == other.name }) {
+			return nil, usageError("--%s has %s, which another flag sets already", f.configFlag, other.name)
+		}
+	}
+	return append(set, others...), err
+}
+
+// apply changes the settings of a group, and prepares its dead letter topic.
+func (f *groupSettingsFlags) apply(ctx context.Context, c topicCreator, group string, set []property, remove []string) error {
+	if err := checkGroupSettings(ctx, c.cl); err != nil {
+		return err
+	}
+	if f.deadLetterTopic != "" {
+		// A mistake in the settings should leave no topic behind.
+		if err := validateGroupSettings(ctx, c.cl, group, set, remove); err != nil {
+			return err
+		}
+		if err := prepareDeadLetterTopic(ctx, c, f.deadLetterTopic); err != nil {
+			return err
+		}
+	}
+	if err := alterConfigs(ctx, c.cl, groupEntity(group), set, remove); err != nil {
+		return err
+	}
+	awaitGroupSettings(ctx, c.cl, group, set, remove)
+	return nil
+}
+
+func groupEntity(name string) entity { return entity{{kind: "group", name: name, named: true}} }
+
+func validateGroupSettings(ctx context.Context, cl cluster, group string, set []property, remove []string) error {
+	req := alterRequest(kmsg.ConfigResourceTypeGroupConfig, group, set, remove)
+	req.ValidateOnly = true
+	return sendAlterRequest(ctx, cl, req)
+}
+
+// prepareDeadLetterTopic creates a topic that takes dead letters, or lets an existing one take them.
+func prepareDeadLetterTopic(ctx context.Context, c topicCreator, name string) error {
+	missing, err := c.missing(ctx, []string{name})
+	if err != nil {
+		return err
+	}
+	if len(missing) > 0 {
+		err := c.create(ctx, "dead letter topic", name, map[string]string{groupconfig.TopicEnable: "true"})
+		if err == nil {
+			c.await(ctx, missing)
+		}
+		if !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+	}
+	present, err := describeConfigs(ctx, c.cl, kmsg.ConfigResourceTypeTopic, []string{name})
+	if err != nil || slices.ContainsFunc(present[name], func(v configValue) bool { return v.Name == groupconfig.TopicEnable && v.text() == "true" }) {
+		return err
+	}
+	if err := alterConfigs(ctx, c.cl, entity{{kind: "topic", name: name, named: true}}, []property{{groupconfig.TopicEnable, "true"}}, nil); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.out, "topic %s takes dead letters now\n", name)
+	return nil
+}
+
+// awaitGroupSettings waits a few seconds at most until each broker has a change.
+func awaitGroupSettings(ctx context.Context, cl cluster, group string, set []property, remove []string) {
+	ctx, cancel := context.WithTimeout(ctx, creationWait)
+	defer cancel()
+	all, err := cl.admin.BrokerMetadata(ctx)
+	if err != nil {
+		return
+	}
+	isOld := func(v configValue) bool {
+		i := slices.IndexFunc(set, func(p property) bool { return p.name == v.Name })
+		return i >= 0 && (!v.dynamic() || strings.TrimSpace(v.text()) != strings.TrimSpace(set[i].value)) || v.dynamic() && slices.Contains(remove, v.Name)
+	}
+	for _, b := range all.Brokers {
+		for {
+			own, err := describeConfigs(ctx, cl.Broker(int(b.NodeID)), kmsg.ConfigResourceTypeGroupConfig, []string{group})
+			if err != nil || !slices.ContainsFunc(own[group], isOld) || client.Pause(ctx, 20*time.Millisecond) != nil {
+				break
+			}
+		}
+	}
+}
+
+func showGroupSettings(ctx context.Context, cl cluster, out io.Writer, group string, all, asJSON bool) error {
+	described, err := readConfigs(ctx, cl, groupEntity(group), all)
+	switch {
+	case err != nil:
+		return err
+	case asJSON:
+		return printJSON(out, described)
+	}
+	if _, shown := terminal(out); shown && len(described) == 1 && len(described[0].Config) == 0 {
+		fmt.Fprintf(out, "group %s has no settings of its own; --all shows the defaults\n", printable(group))
+	}
+	return printConfigs(out, described, false)
+}
+
+// checkGroupSettings returns an error if the brokers are from before group settings. They came with version 1
+// of ConsumerGroupHeartbeat.
+func checkGroupSettings(ctx context.Context, cl cluster) error {
+	versions, err := facts.Versions(ctx, cl)
+	if err == nil && !facts.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) {
+		return errors.New("these brokers have no settings for groups; that needs a current release of Gracchus, or Kafka 4")
+	}
+	return err
+}

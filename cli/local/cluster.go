@@ -1,0 +1,252 @@
+// Package local runs a cluster on one machine for `gracchus local`. Each broker is a process, so that it can be
+// killed. ZooKeeper runs in the process that watches them. It is no API.
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker"
+)
+
+// Config says which cluster to run.
+type Config struct {
+	Dir       string
+	Brokers   int
+	Port      int      // of broker 1. The other brokers and then ZooKeeper get the next ones.
+	Command   []string // starts a broker that stops when its standard input ends; it gets the flags of "gracchus start"
+	Overrides []string // name=value
+
+	// Event and Ready are never called at the same time.
+	Event func(text string)
+	Ready func(brokers []Status)
+}
+
+// Status is the state of a broker.
+type Status struct {
+	ID      int    `json:"id"`
+	Running bool   `json:"running"`
+	Address string `json:"address"`
+	Console string `json:"console"` // "" if it does not run
+	Process int    `json:"process"` // 0 if it does not run
+	Log     string `json:"log"`
+}
+
+func (c *Config) address(n int) string {
+	return net.JoinHostPort("127.0.0.1", strconv.Itoa(c.Port+n-1))
+}
+
+func (c *Config) zooKeeper() string { return c.address(c.Brokers + 1) }
+
+func (c *Config) dataOf(id int) string { return filepath.Join(c.Dir, fmt.Sprintf("broker-%d", id)) }
+
+// Own returns the properties that the cluster itself must set.
+func Own() []string {
+	return []string{"broker.id", "listeners", "advertised.listeners", "log.dir", "log.dirs", "zookeeper.connect"}
+}
+
+// Properties returns the settings of a broker, as name=value. Later ones win.
+func (c *Config) Properties(id int) []string {
+	replicas := min(c.Brokers, 3)
+	all := []string{
+		fmt.Sprint("broker.id=", id), "listeners=PLAINTEXT://" + c.address(id), "log.dirs=" + c.dataOf(id), "zookeeper.connect=" + c.zooKeeper(),
+		// These make failures and recoveries quick enough to watch.
+		"zookeeper.session.timeout.ms=6000", "controlled.shutdown.retry.backoff.ms=200", "leader.imbalance.check.interval.seconds=10",
+	}
+	for _, name := range []string{"default", "offsets.topic", "transaction.state.log", "share.coordinator.state.topic"} {
+		all = append(all, fmt.Sprintf("%s.replication.factor=%d", name, replicas))
+	}
+	for _, name := range []string{"min.insync.replicas", "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr"} {
+		all = append(all, fmt.Sprintf("%s=%d", name, max(replicas-1, 1)))
+	}
+	return append(all, c.Overrides...)
+}
+
+// cluster is a running cluster. It is safe for concurrent use.
+type cluster struct {
+	cfg     Config
+	telling sync.Mutex // held while a function of cfg is called
+
+	mu        sync.Mutex
+	processes []*process // the latest of each broker, or nil
+	ending    bool       // no broker may start any more
+}
+
+// Run runs the cluster until ctx ends. No broker runs when it returns.
+func Run(ctx context.Context, cfg Config) (err error) {
+	if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
+		return err
+	}
+	if err := cfg.check(ctx); err != nil {
+		return err
+	}
+	c := &cluster{cfg: cfg, processes: make([]*process, cfg.Brokers)}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	stopZooKeeper, err := c.startZooKeeper(ctx, fail)
+	if err != nil {
+		return err
+	}
+	defer stopZooKeeper()
+	stopServing, err := serve(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer stopServing()
+	defer c.stopAll()
+	for id := 1; id <= cfg.Brokers && err == nil; id++ { // in turn, so that the consoles get their ports in this order
+		err = c.start(ctx, id)
+	}
+	if err == nil {
+		c.telling.Lock()
+		cfg.Ready(c.status())
+		c.telling.Unlock()
+		<-ctx.Done()
+	}
+	if ctx.Err() != nil {
+		err = context.Cause(ctx)
+	}
+	if errors.Is(err, context.Canceled) {
+		return nil
+	}
+	return err
+}
+
+// check finds the likely mistakes before anything starts.
+func (c *Config) check(ctx context.Context) error {
+	if _, err := Ask(ctx, c.Dir, Request{}); err == nil {
+		return fmt.Errorf("a cluster runs in %s already; a second one needs another --dir and --port", c.Dir)
+	}
+	if _, err := os.Stat(c.dataOf(c.Brokers + 1)); err == nil {
+		return fmt.Errorf("the cluster in %s has more than %d brokers; raise --brokers, or choose another --dir", c.Dir, c.Brokers)
+	}
+	for n := 1; n <= c.Brokers+1; n++ {
+		l, err := net.Listen("tcp", c.address(n))
+		if err != nil {
+			return fmt.Errorf("the cluster needs the ports %d to %d; --port chooses others: %w", c.Port, c.Port+c.Brokers, err)
+		}
+		l.Close()
+	}
+	return os.MkdirAll(c.Dir, 0o750)
+}
+
+// startZooKeeper returns when ZooKeeper listens. It calls fail if ZooKeeper ends by itself.
+func (c *cluster) startZooKeeper(ctx context.Context, fail func(error)) (stop func(), err error) {
+	log, err := openLog(filepath.Join(c.cfg.Dir, "zookeeper.log"))
+	if err != nil {
+		return nil, err
+	}
+	running, end := context.WithCancel(context.WithoutCancel(ctx)) // the brokers need it while they stop
+	var ended sync.WaitGroup
+	ended.Go(func() {
+		defer log.Close()
+		fail(broker.RunZooKeeper(running, c.cfg.zooKeeper(), filepath.Join(c.cfg.Dir, "zookeeper"), slog.New(slog.NewTextHandler(log, nil))))
+	})
+	stop = func() {
+		end()
+		ended.Wait()
+	}
+	for ctx.Err() == nil {
+		if conn, err := net.Dial("tcp", c.cfg.zooKeeper()); err == nil {
+			conn.Close()
+			return stop, nil
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
+	stop()
+	return nil, context.Cause(ctx)
+}
+
+func openLog(path string) (*os.File, error) {
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o640)
+}
+
+func (c *cluster) tell(id int, text string) {
+	c.telling.Lock()
+	defer c.telling.Unlock()
+	c.cfg.Event(fmt.Sprintf("broker %d %s", id, text))
+}
+
+// start returns when the broker serves clients.
+func (c *cluster) start(ctx context.Context, id int) error {
+	p, err := c.launch(id)
+	if err != nil {
+		return err
+	}
+	select {
+	case <-p.ready:
+		return nil
+	case <-p.ended:
+		return fmt.Errorf("broker %d did not start: %s", id, p.lastLine)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (c *cluster) launch(id int) (*process, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.ending {
+		return nil, errors.New("the cluster is stopping")
+	}
+	if c.processes[id-1].running() {
+		return nil, fmt.Errorf("broker %d runs already", id)
+	}
+	args := slices.Clone(c.cfg.Command)
+	for _, property := range c.cfg.Properties(id) {
+		args = append(args, "--override", property)
+	}
+	p, err := startProcess(args, c.cfg.dataOf(id)+".log", func(text string) { c.tell(id, text) })
+	if err != nil {
+		return nil, fmt.Errorf("start broker %d: %w", id, err)
+	}
+	c.processes[id-1] = p
+	return p, nil
+}
+
+// stop sends a signal to a broker, and returns when it has ended.
+func (c *cluster) stop(id int, signal syscall.Signal) error {
+	c.mu.Lock()
+	p := c.processes[id-1]
+	c.mu.Unlock()
+	if !p.running() {
+		return fmt.Errorf("broker %d does not run", id)
+	}
+	p.end(signal)
+	return nil
+}
+
+// stopAll stops the brokers in the reverse order of their start. So the one with all records starts first next time.
+func (c *cluster) stopAll() {
+	c.mu.Lock()
+	c.ending = true
+	c.mu.Unlock()
+	for id := c.cfg.Brokers; id > 0; id-- {
+		_ = c.stop(id, syscall.SIGTERM) // it may have been stopped before
+	}
+}
+
+func (c *cluster) status() (all []Status) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, p := range c.processes {
+		s := Status{ID: i + 1, Running: p.running(), Address: c.cfg.address(i + 1), Log: c.cfg.dataOf(i+1) + ".log"}
+		if s.Running {
+			if s.Process = p.cmd.Process.Pid; isClosed(p.ready) {
+				s.Console = p.console
+			}
+		}
+		all = append(all, s)
+	}
+	return all
+}

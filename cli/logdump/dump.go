@@ -1,0 +1,202 @@
+// Package logdump reads and verifies the files of a partition's log for `gracchus log dump`. It only reads, takes
+// no lock, and holds one batch in memory. It is no API.
+package logdump
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Item is one thing that was found: a file, a batch, a record, an entry of an index, or a problem.
+type Item struct {
+	Type   string
+	Fields []Field
+}
+
+// Field is a named value of an item: a number, a bool, a string, [Content], [Raw], [Headers], or a map for JSON.
+// It is valid only until Show returns.
+type Field struct {
+	Name  string
+	Value any
+}
+
+// Content is a key or a value of a record. nil is null.
+type Content []byte
+
+// Raw has bytes that could not be read as anything.
+type Raw []byte
+
+// Detail says which items are shown. Everything is verified at each level.
+type Detail int
+
+// The levels of detail. Each includes those before it.
+const (
+	Problems Detail = iota
+	Batches         // also files, and the entries of indexes and snapshots
+	Records
+)
+
+// Dump examines files.
+type Dump struct {
+	Detail   Detail
+	From, To int64  // batches and records outside of these offsets are not shown; To is inclusive
+	Topic    string // selects the decoder; "" means the topic in the name of each file's directory
+	MaxBatch int    // the most bytes of a batch, stored and decompressed, whose records are read
+	Show     func(Item) error
+
+	Totals Totals
+	path   string // of the current file
+	next   int64  // the offset after the last batch of the current directory
+	failed error  // the first error of Show
+}
+
+// Totals counts what was examined.
+type Totals struct {
+	Files, Batches, Records int64
+	Damaged                 int64 // places
+	Unread                  int64 // files and batches that could not be examined
+}
+
+// The suffixes of a segment's files, in the order in which they are examined.
+var suffixes = []string{".log", ".index", ".timeindex", ".txnindex", ".snapshot"}
+
+// fileName is the name of a file of a log.
+type fileName struct {
+	base   int64  // −1 if the name has no offset
+	suffix string // "" if it is none of a log
+	state  string // such as ".deleted"
+}
+
+func parseName(name string) fileName {
+	f := fileName{base: -1}
+	for _, state := range []string{".deleted", ".cleaned", ".swap"} {
+		if rest, found := strings.CutSuffix(name, state); found {
+			name, f.state = rest, state
+		}
+	}
+	if suffix := filepath.Ext(name); slices.Contains(suffixes, suffix) {
+		f.suffix = suffix
+	}
+	digits := strings.TrimSuffix(name, f.suffix)
+	if base, err := strconv.ParseUint(digits, 10, 63); err == nil && len(digits) == 20 {
+		f.base = int64(base)
+	}
+	return f
+}
+
+// Path examines a file, the directory of a partition, or a log directory. It returns an error if there is no such
+// thing, and the errors of Show. It shows all other errors as problems.
+func (d *Dump) Path(path string) error {
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	before := d.Totals.Files
+	switch d.next = 0; {
+	case info.IsDir():
+		if d.directory(path, true); d.Totals.Files == before && d.Totals.Unread == 0 {
+			return fmt.Errorf("%s has no segment files; name a log directory, the directory of a partition, or a file in it", path)
+		}
+	case !info.Mode().IsRegular() || parseName(info.Name()).suffix == "":
+		return fmt.Errorf("%s is no file of a log: their names end with %s", path, strings.Join(suffixes, ", "))
+	default:
+		d.file(path, false)
+	}
+	return d.failed
+}
+
+// directory examines the files of a partition, and with descend those of the directories in it.
+func (d *Dump) directory(dir string, descend bool) {
+	entries, err := os.ReadDir(dir)
+	if d.path = dir; err != nil && !errors.Is(err, os.ErrNotExist) {
+		d.unread(0, "%v", err)
+	}
+	var names, partitions []string
+	for _, e := range entries {
+		if f := parseName(e.Name()); e.Type().IsRegular() && f.base >= 0 && f.suffix != "" && f.state == "" {
+			names = append(names, e.Name())
+		} else if descend && strings.Contains(e.Name(), "-") { // so not lost+found
+			partitions = append(partitions, filepath.Join(dir, e.Name()))
+		}
+	}
+	rank := func(name string) string { return name[:20] + strconv.Itoa(slices.Index(suffixes, name[20:])) }
+	slices.SortFunc(names, func(a, b string) int { return strings.Compare(rank(a), rank(b)) })
+	d.next = 0
+	for _, name := range names {
+		d.file(filepath.Join(dir, name), true)
+	}
+	for _, path := range partitions {
+		if info, err := os.Stat(path); err == nil && info.IsDir() {
+			d.directory(path, false)
+		}
+	}
+}
+
+// file examines one file. A broker may have deleted a listed one.
+func (d *Dump) file(path string, listed bool) {
+	if d.failed != nil {
+		return
+	}
+	d.path = path
+	f, err := openWindow(path)
+	if err != nil {
+		if !listed || !errors.Is(err, os.ErrNotExist) {
+			d.unread(0, "%v", err)
+		}
+		return
+	}
+	defer f.close()
+	d.Totals.Files++
+	d.show(Batches, "file", Field{"path", path}, Field{"bytes", f.size})
+	switch name := parseName(filepath.Base(path)); name.suffix {
+	case ".log":
+		d.segment(f, name.base)
+	case ".snapshot":
+		d.snapshot(f)
+	default:
+		d.index(f, name)
+	}
+	if f.err != nil {
+		d.unread(f.errAt, "%v", f.err)
+	}
+}
+
+func (d *Dump) show(detail Detail, kind string, fields ...Field) {
+	if d.Detail >= detail && d.failed == nil {
+		d.failed = d.Show(Item{kind, fields})
+	}
+}
+
+// mostRaw is how many bytes of a damaged place are shown.
+const mostRaw = 256
+
+// damage reports n bytes that are wrong.
+func (d *Dump) damage(f *window, position, n int64, format string, args ...any) {
+	if f.err != nil {
+		return // the bytes could not be read, which file reports
+	}
+	d.Totals.Damaged++
+	raw := make(Raw, min(n, mostRaw))
+	read, _ := f.file.ReadAt(raw, position) // the window still has the batch
+	d.show(Problems, "damage", Field{"path", d.path}, Field{"position", position}, Field{"bytes", n}, Field{"cause", fmt.Sprintf(format, args...)}, Field{"hex", raw[:read]})
+}
+
+// unread reports something that could not be examined.
+func (d *Dump) unread(position int64, format string, args ...any) {
+	d.Totals.Unread++
+	d.show(Problems, "unread", Field{"path", d.path}, Field{"position", position}, Field{"cause", fmt.Sprintf(format, args...)})
+}
+
+// lastOffsetOf returns the greatest offset that fits into a segment.
+func lastOffsetOf(base int64) int64 {
+	if base < 0 || base > math.MaxInt64-math.MaxInt32 {
+		return math.MaxInt64 - 1
+	}
+	return base + math.MaxInt32
+}

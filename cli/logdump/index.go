@@ -1,0 +1,156 @@
+package logdump
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+)
+
+// cursor walks through the headers of the segment to which an index belongs.
+type cursor struct {
+	log   *window // nil if the segment is missing or damaged: the index is then checked only in itself
+	batch header  // the current one; zero before the first
+}
+
+// seek moves on to the first batch that is accepted. ok is false if the segment ends before it.
+func (c *cursor) seek(accept func(header) bool) (ok bool) {
+	for c.log != nil && (c.batch.size == 0 || !accept(c.batch)) {
+		h, why := c.log.header(c.batch.end())
+		if why == cutOff && c.log.grown() { // a broker may write both files
+			continue
+		}
+		if why != "" {
+			if c.batch.end() < c.log.size && !c.log.zerosFrom(c.batch.end()) {
+				c.log = nil
+			}
+			return false
+		}
+		if h.magic < 2 { // its first offset is not in the header
+			h.base = c.batch.last
+		}
+		c.batch = h
+	}
+	return c.log != nil
+}
+
+// index examines an index file, and compares its entries with the segment beside it. It reports only the
+// first wrong entry, because a broker builds the whole file again.
+func (d *Dump) index(f *window, name fileName) {
+	if name.base < 0 {
+		d.unread(0, "the name of an index must be the offset of its segment, with 20 digits")
+		return
+	}
+	var c cursor
+	log, err := openWindow(strings.TrimSuffix(d.path, name.suffix+name.state) + ".log" + name.state)
+	if err == nil {
+		defer log.close()
+		c.log = log
+	}
+	x := indexCheck{cursor: c, base: name.base, offset: -1, value: -1}
+	kind, size, check := "offset-entry", int64(8), x.offsetEntry
+	if name.suffix == ".timeindex" {
+		kind, size, check = "time-entry", 12, x.timeEntry
+	} else if name.suffix == ".txnindex" {
+		kind, size, check = "aborted", 34, x.abortedEntry
+	}
+	damaged := false
+	for position := int64(0); position < f.size && d.failed == nil; position += size {
+		e := f.read(position, size)
+		if int64(len(e)) < size {
+			d.damage(f, position, int64(len(e)), "the file ends within an entry")
+			return
+		}
+		if isZero(e) && position > 0 {
+			return // an active index has its full size
+		} else if isZero(e) {
+			continue
+		}
+		fields, wrong := check(e)
+		if x.offset >= d.From && x.offset <= d.To {
+			d.show(Batches, kind, fields...)
+		}
+		if wrong != "" && !damaged {
+			damaged = true
+			d.damage(f, position, size, "%s", wrong)
+		}
+	}
+}
+
+// indexCheck has the previous entry of an index. Its methods read the next one, and say what is wrong with it.
+type indexCheck struct {
+	cursor
+	base          int64
+	offset, value int64 // value is a position or a timestamp
+}
+
+// advance takes an entry, and reports whether it follows the previous one.
+func (x *indexCheck) advance(offset, value int64) (ordered bool) {
+	ordered = offset >= max(x.offset, x.base) && value > x.value
+	x.offset, x.value = offset, value
+	return ordered
+}
+
+const outOfOrder = "the entries of the index are out of order"
+
+// Kafka's followers write one entry for several batches, with the last offset and the first position.
+func (x *indexCheck) offsetEntry(e []byte) (fields []Field, wrong string) {
+	offset, position := x.base+int64(wire.Int32(e)), int64(wire.Int32(e[4:]))
+	fields = []Field{{"offset", offset}, {"position", position}}
+	if !x.advance(offset, position) {
+		return fields, outOfOrder
+	}
+	found := x.seek(func(h header) bool { return h.position >= position }) && x.batch.position == position && x.batch.base <= offset
+	if found = found && x.seek(func(h header) bool { return h.last >= offset }); !found && x.log != nil {
+		wrong = fmt.Sprintf("the index leads to position %d for offset %d, and the segment has no such batch there", position, offset)
+	}
+	return fields, wrong
+}
+
+func (x *indexCheck) timeEntry(e []byte) (fields []Field, wrong string) {
+	timestamp, offset := wire.Int64(e), x.base+int64(wire.Int32(e[8:]))
+	fields = []Field{{"offset", offset}, {"timestamp", timeText(timestamp)}}
+	if !x.advance(offset, timestamp) {
+		return fields, outOfOrder
+	}
+	found := x.seek(func(h header) bool { return h.last >= offset })
+	// Messages of format 0 have no timestamps, but Kafka has indexed those that their producers sent.
+	if found = found && (x.batch.maxTimestamp == timestamp || x.batch.magic == 0); !found && x.log != nil {
+		wrong = fmt.Sprintf("the index has the timestamp %d for offset %d, and the segment has no such batch", timestamp, offset)
+	}
+	return fields, wrong
+}
+
+func (x *indexCheck) abortedEntry(e []byte) (fields []Field, wrong string) {
+	first, last := wire.Int64(e[10:]), wire.Int64(e[18:])
+	fields = []Field{{"producerId", wire.Int64(e[2:])}, {"firstOffset", first}, {"lastOffset", last}, {"lastStableOffset", wire.Int64(e[26:])}}
+	switch ordered := x.advance(last, last); {
+	case wire.Int16(e) != 0:
+		wrong = fmt.Sprintf("an entry has the unknown version %d", wire.Int16(e))
+	case !ordered || first > last:
+		wrong = outOfOrder
+	case !x.seek(func(h header) bool { return h.last >= last }) && x.log != nil:
+		wrong = fmt.Sprintf("the index has a marker at offset %d, after the end of the segment", last)
+	}
+	return fields, wrong
+}
+
+// snapshot examines a file with the state of producers.
+func (d *Dump) snapshot(f *window) {
+	if f.size > int64(d.MaxBatch) {
+		d.unread(0, "the snapshot has more than %d bytes; raise --max-batch-bytes", d.MaxBatch)
+		return
+	}
+	producers, err := producerstate.Decode(f.read(0, f.size))
+	if err != nil {
+		d.damage(f, 0, f.size, "%v", err)
+	}
+	for _, p := range producers {
+		fields := []Field{{"producerId", p.ID}, {"producerEpoch", p.Epoch}, {"lastSequence", p.LastSequence()}, {"lastTimestamp", timeText(p.LastTimestamp)}, {"coordinatorEpoch", p.CoordinatorEpoch}}
+		if p.TxnFirstOffset >= 0 {
+			fields = append(fields, Field{"openSinceOffset", p.TxnFirstOffset})
+		}
+		d.show(Batches, "producer", fields...)
+	}
+}

@@ -1,0 +1,153 @@
+package logdump
+
+import (
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// window reads parts of a file through one buffer. After an error of the disk it returns no more bytes.
+type window struct {
+	file  *os.File
+	size  int64
+	buf   []byte
+	at    int64 // the position of buf
+	err   error
+	errAt int64
+}
+
+// blockSize is the least that is read at once.
+const blockSize = 64 << 10
+
+func openWindow(path string) (*window, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would wait
+		return nil, fmt.Errorf("%s is no regular file", path)
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	w := &window{file: file}
+	w.grown()
+	return w, nil
+}
+
+func (w *window) close() { w.file.Close() }
+
+// grown looks at the size again, and reports whether a broker has appended to the file.
+func (w *window) grown() bool {
+	info, err := w.file.Stat()
+	if err != nil {
+		w.err = err
+		return false
+	}
+	before := w.size
+	w.size = info.Size()
+	return w.size > before
+}
+
+// read returns n bytes, or fewer at the end of the file. They are valid until the next call.
+func (w *window) read(position, n int64) []byte {
+	if n = min(n, w.size-position); n <= 0 || w.err != nil {
+		return nil
+	}
+	if position < w.at || position+n > w.at+int64(len(w.buf)) {
+		size := int(min(max(n, blockSize), w.size-position))
+		w.buf, w.at = slices.Grow(w.buf[:0], size)[:size], position
+		if got, err := w.file.ReadAt(w.buf, position); err != nil {
+			w.err, w.errAt = fmt.Errorf("the file cannot be read, or has become shorter: %w", err), position+int64(got)
+			return nil
+		}
+	}
+	return w.buf[position-w.at:][:n]
+}
+
+// blocks calls use with the bytes between two positions, a block at a time, until it returns false.
+func (w *window) blocks(from, to int64, use func([]byte) bool) {
+	for from < to {
+		block := w.read(from, min(to-from, blockSize))
+		if len(block) == 0 || !use(block) {
+			return
+		}
+		from += int64(len(block))
+	}
+}
+
+// zerosFrom reports whether the rest of the file has only zeros, as a preallocated one has.
+func (w *window) zerosFrom(position int64) (zeros bool) {
+	w.blocks(position, w.size, func(block []byte) bool {
+		zeros = isZero(block)
+		return zeros
+	})
+	return zeros
+}
+
+func isZero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
+
+// header has what the batches of all formats have in common.
+type header struct {
+	position, size int64
+	base, last     int64 // offsets; before format 2 only the last one is known
+	maxTimestamp   int64
+	magic          int8
+	crc            uint32
+}
+
+func (h header) end() int64 { return h.position + h.size }
+
+// flaw says why bytes are no batch. It is no error value, because a search tries every position.
+type flaw string
+
+const (
+	cutOff       flaw = "the file ends within a batch, or the batch's length is wrong"
+	wrongFormat  flaw = "the header of a batch has an unknown format"
+	wrongLength  flaw = "the header of a batch has an impossible length"
+	wrongOffsets flaw = "the header of a batch has impossible offsets"
+)
+
+// header reads the header of a batch, and checks that the batch fits into the file.
+func (w *window) header(position int64) (h header, why flaw) {
+	const posMagic, posLegacyTimestamp = 16, 18
+	b := record.Batch(w.read(position, record.HeaderSize))
+	if len(b) <= posMagic {
+		return h, cutOff
+	}
+	h = header{position: position, size: int64(b.Size()), base: b.BaseOffset(), last: b.BaseOffset(), maxTimestamp: record.NoTimestamp, magic: b.Magic()}
+	least := [...]int64{26, 34, record.HeaderSize} // by format
+	switch {
+	case h.magic < 0 || h.magic > 2:
+		return h, wrongFormat
+	case h.size < least[h.magic]:
+		return h, wrongLength
+	case h.end() > w.size:
+		return h, cutOff
+	case h.magic == 2:
+		h.last, h.maxTimestamp, h.crc = b.LastOffset(), b.MaxTimestamp(), b.CRC()
+	default:
+		if h.crc = binary.BigEndian.Uint32(b[record.LogOverhead:]); h.magic == 1 {
+			h.maxTimestamp = wire.Int64(b[posLegacyTimestamp:])
+		}
+	}
+	if h.base < 0 || h.last < h.base {
+		return h, wrongOffsets
+	}
+	return h, ""
+}
+
+// checksum computes the checksum of a batch without holding it, because its length may be wrong.
+func (w *window) checksum(h header) (sum uint32) {
+	table, from := crc32.IEEETable, int64(16)
+	if h.magic == 2 {
+		table, from = crc32.MakeTable(crc32.Castagnoli), 21
+	}
+	w.blocks(h.position+from, h.end(), func(block []byte) bool {
+		sum = crc32.Update(sum, table, block)
+		return true
+	})
+	return sum
+}

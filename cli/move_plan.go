@@ -1,0 +1,233 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+)
+
+// planHelp is a part of the help of each command that moves replicas.
+const planHelp = `It only shows the plan, until you add --execute. Then it sets a throttle, shows the
+progress, and removes the throttle at the end. After Ctrl-C the moves continue:
+see gracchus cluster resume and gracchus cluster cancel.`
+
+// planFlags are the flags of the commands that move replicas.
+type planFlags struct {
+	execute, noWait, ignoreRacks, asJSON bool
+	throttle                             string
+}
+
+func addPlanFlags(cmd *cobra.Command) *planFlags {
+	f := &planFlags{}
+	flags := cmd.Flags()
+	flags.BoolVar(&f.execute, "execute", false, "move the replicas")
+	flags.StringVar(&f.throttle, "throttle", "50MB", "how many `bytes` a second each broker may copy, or off")
+	flags.BoolVar(&f.noWait, "no-wait", false, "end when the moves have begun; finish later with gracchus cluster resume")
+	flags.BoolVar(&f.ignoreRacks, "ignore-racks", false, "plan as if no broker had a rack")
+	addJSON(cmd, &f.asJSON)
+	return f
+}
+
+// minThrottle is the lowest throttle. A lower number is likely to lack its unit.
+const minThrottle = 1000
+
+// parseThrottle reads bytes per second. It returns 0 for "off".
+func parseThrottle(text string) (int64, error) {
+	if text == "off" {
+		return 0, nil
+	}
+	lower := strings.TrimSuffix(strings.ToLower(text), "/s")
+	number := strings.TrimRight(lower, "kmgib ")
+	units := map[string]float64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30}
+	n, err := strconv.ParseFloat(number, 64)
+	rate := n * units[strings.TrimSuffix(strings.TrimSpace(lower[len(number):]), "b")]
+	if err != nil || !(rate >= minThrottle && rate <= 1e15) {
+		return 0, usageError("--throttle %q is not accepted: write bytes a second from 1kB on, such as 50MB, or off", text)
+	}
+	return int64(rate), nil
+}
+
+// withMoves is like do, for actions that may take longer than --timeout. Their context ends at Ctrl-C.
+func (c *connection) withMoves(cmd *cobra.Command, action func(ctx context.Context, cl moves.Cluster) error) error {
+	return c.do(cmd, func(_ context.Context, cl cluster) error {
+		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		context.AfterFunc(ctx, stop) // a second Ctrl-C ends the program at once
+		err := action(ctx, moves.Cluster{Client: cl.Client.Client, Timeout: c.timeout})
+		switch {
+		case errors.As(err, new(*exitError)):
+		case err != nil && ctx.Err() != nil:
+			return &exitError{exitFailed, errors.New("interrupted; moves that have begun continue with their throttle: finish with gracchus cluster resume, or go back with gracchus cluster cancel")}
+		case errors.As(err, new(plan.UnknownBroker)):
+			return &exitError{exitNotFound, fmt.Errorf("%w; gracchus cluster shows the brokers", err)}
+		case err != nil && codeOf(err) == exitFailed: // the error names its cause, also if a broker could not be reached
+			return withExitCode(err)
+		}
+		return err
+	})
+}
+
+// moveJob is what one command adds to the common steps. Only plan is required.
+type moveJob struct {
+	prepare func(context.Context, moves.Cluster, *moves.State) error
+	plan    func(plan.Cluster) (plan.Plan, error)
+	check   func(*moves.State) error // after the moves
+}
+
+// executedPlan is the result of these commands with --json.
+type executedPlan struct {
+	plan.Plan
+	Throttle         int64   `json:"throttle"` // bytes a second; 0 is none
+	Executed         bool    `json:"executed"`
+	Finished         bool    `json:"finished"`
+	ThrottledBrokers []int32 `json:"throttledBrokers"` // after the end: they do not run, and keep their throttle
+}
+
+// run makes a plan, shows it, and carries it out if the flags say so.
+func (f *planFlags) run(cmd *cobra.Command, c *connection, job moveJob) error {
+	rate, err := parseThrottle(f.throttle)
+	if err != nil {
+		return err
+	}
+	return c.withMoves(cmd, func(ctx context.Context, cl moves.Cluster) error {
+		p, err := f.makePlan(ctx, cl, job)
+		if err != nil {
+			return err
+		}
+		result := executedPlan{Plan: p, Throttle: rate, ThrottledBrokers: []int32{}}
+		if !f.asJSON {
+			if err := printPlan(cmd, p, rate); err != nil {
+				return err
+			}
+		}
+		if len(p.NoRoom) > 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the bytes stay uneven, because there is no room for more on %s. Add disks, or delete records.\n", brokersText(p.NoRoom))
+		}
+		if f.execute {
+			if err := f.carryOut(ctx, cmd, cl, job, &result); err != nil {
+				return err
+			}
+		} else if len(p.Moves) > 0 && !f.asJSON {
+			fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to move the replicas.")
+		}
+		if f.asJSON {
+			return printJSON(cmd.OutOrStdout(), result)
+		}
+		return nil
+	})
+}
+
+func (f *planFlags) makePlan(ctx context.Context, cl moves.Cluster, job moveJob) (plan.Plan, error) {
+	if err := cl.Idle(ctx); err != nil {
+		return plan.Plan{}, err
+	}
+	s, err := cl.Read(ctx)
+	if err == nil && job.prepare != nil {
+		err = job.prepare(ctx, cl, s)
+	}
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	input, err := s.ForPlan()
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	input.IgnoreRacks = f.ignoreRacks
+	return job.plan(input)
+}
+
+func (f *planFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, job moveJob, result *executedPlan) (err error) {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := cl.Start(ctx, result.Moves, result.Throttle); err != nil {
+		return err
+	}
+	result.Executed = true
+	// A later command cannot know the moves that have no copy, so their leaders are elected now.
+	var reordered []plan.Move
+	for _, m := range result.Moves {
+		if len(m.From) == len(m.To) && len(m.Added()) == 0 {
+			reordered = append(reordered, m)
+		}
+	}
+	if len(reordered) > 0 && cl.Confirm(ctx, reordered) == nil {
+		_ = cl.Elect(ctx, idsOfMoves(reordered)) // the end of the moves tries again, and reports errors
+	}
+	if f.noWait && len(result.Moves) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "The moves have begun. Run gracchus cluster resume to follow them and to remove the throttle.")
+		return nil
+	}
+	if result.ThrottledBrokers, err = finishMoves(ctx, cmd, cl, result.Moves, nil); err != nil {
+		return err
+	}
+	if result.Finished = true; job.check == nil {
+		return nil
+	}
+	s, err := cl.Read(ctx)
+	if err != nil {
+		return err
+	}
+	return job.check(s)
+}
+
+// shownMoves is how many moves of a plan a terminal shows.
+const shownMoves = 30
+
+// printPlan prints the moves. The summary goes to the standard error, so that a pipe gets only one table.
+func printPlan(cmd *cobra.Command, p plan.Plan, rate int64) error {
+	out := cmd.ErrOrStderr()
+	if len(p.Moves) == 0 {
+		fmt.Fprintln(out, "Nothing needs to move.")
+		return nil
+	}
+	table := newTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "FROM", "TO", "COPY")
+	copies, incoming := 0, map[int32]int64{}
+	for i, m := range p.Moves {
+		if table.width == 0 || i < shownMoves {
+			table.add(m.Topic, m.Partition, plan.List(m.From), plan.List(m.To), bytesCell(table, &m.Bytes))
+		}
+		added := m.Added()
+		for _, id := range added {
+			copies++
+			incoming[id] += m.Bytes / int64(len(added))
+		}
+	}
+	if err := table.print(); err != nil {
+		return err
+	}
+	if more := len(p.Moves) - len(table.rows); more > 0 {
+		fmt.Fprintf(out, "… and %d more; a pipe or --json gets all.\n", more)
+	}
+	var lines [][2]string
+	var most int64
+	for _, b := range p.Brokers {
+		most = max(most, incoming[b.ID])
+		lines = append(lines, [2]string{fmt.Sprint("broker ", b.ID), fmt.Sprintf("%s → %s, replicas %d → %d, leaders %d → %d",
+			plan.Size(b.Before.Bytes), plan.Size(b.After.Bytes), b.Before.Replicas, b.After.Replicas, b.Before.Leaders, b.After.Leaders)})
+	}
+	fmt.Fprintf(out, "\n%s\nThe plan changes %s, and copies %s with %s.", columns(lines), count(len(p.Moves), "partition"), count(copies, "replica"), plan.Size(p.Bytes))
+	if rate > 0 && most > rate {
+		fmt.Fprintf(out, " With a throttle of %s/s, that takes about %s or more.", plan.Size(rate), secondsText(most/rate))
+	}
+	fmt.Fprintln(out)
+	return nil
+}
+
+func idsOfMoves(all []plan.Move) []plan.ID {
+	ids := make([]plan.ID, len(all))
+	for i, m := range all {
+		ids[i] = m.ID
+	}
+	return ids
+}

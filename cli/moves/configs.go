@@ -1,0 +1,152 @@
+package moves
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/release"
+)
+
+const (
+	topicConfig  = kmsg.ConfigResourceTypeTopic
+	brokerConfig = kmsg.ConfigResourceTypeBroker
+	allBrokers   = "" // the name of the configuration that all brokers share
+)
+
+// configs has the values of one topic or broker.
+type configs map[string]kmsg.DescribeConfigsResponseResourceConfig
+
+// describe returns some values of topics or brokers, or all values. It leaves out topics that do not exist.
+func (c Cluster) describe(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigResourceType, resources []string, names ...string) (map[string]configs, error) {
+	all := map[string]configs{}
+	if len(resources) == 0 {
+		return all, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.IncludeSynonyms = kind == brokerConfig
+	for _, name := range resources {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name, ConfigNames: names})
+	}
+	resp, err := req.RequestWith(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Resources {
+		if r.ErrorCode == kerr.UnknownTopicOrPartition.Code {
+			continue
+		}
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return nil, fmt.Errorf("cannot read the configuration of %s, which needs DESCRIBE_CONFIGS: %w", resourceName(kind, r.ResourceName), err)
+		}
+		all[r.ResourceName] = configs{}
+		for _, value := range r.Configs {
+			all[r.ResourceName][value.Name] = value
+		}
+	}
+	return all, nil
+}
+
+// edits has new values by name. An empty value deletes the name.
+type edits map[string]string
+
+// maxAltered is how many topics one request changes. Brokers write them to ZooKeeper one by one.
+const maxAltered = 200
+
+// alter changes topics or brokers. It skips topics that do not exist.
+func (c Cluster) alter(ctx context.Context, kind kmsg.ConfigResourceType, changes map[string]edits) error {
+	for some := range slices.Chunk(slices.Sorted(maps.Keys(changes)), maxAltered) {
+		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+		for _, resource := range some {
+			r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: resource}
+			for name, value := range changes[resource] {
+				edit := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &value}
+				if value == "" {
+					edit.Op, edit.Value = kmsg.IncrementalAlterConfigOpDelete, nil
+				}
+				r.Configs = append(r.Configs, edit)
+			}
+			if len(r.Configs) > 0 {
+				req.Resources = append(req.Resources, r)
+			}
+		}
+		if len(req.Resources) == 0 {
+			continue
+		}
+		bounded, cancel := context.WithTimeout(ctx, c.Timeout)
+		resp, err := req.RequestWith(bounded, c.Client)
+		cancel()
+		if err != nil {
+			return err
+		}
+		for _, r := range resp.Resources {
+			if err := errorOf(r.ErrorCode, r.ErrorMessage); err != nil && r.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+				return fmt.Errorf("cannot change the throttle of %s, which needs ALTER_CONFIGS: %w", resourceName(kind, r.ResourceName), err)
+			}
+		}
+	}
+	return nil
+}
+
+func resourceName(kind kmsg.ConfigResourceType, name string) string {
+	switch {
+	case kind == topicConfig:
+		return "topic " + name
+	case name == allBrokers:
+		return "the brokers"
+	}
+	return "broker " + name
+}
+
+// ReadMinISR sets MinISR in the partitions of some topics.
+func (c Cluster) ReadMinISR(ctx context.Context, s *State, topics []string) error {
+	const name = "min.insync.replicas"
+	found, err := c.describe(ctx, c.Client, topicConfig, topics, name)
+	for i := range s.Partitions {
+		p := &s.Partitions[i]
+		p.MinISR, _ = strconv.Atoi(text(found[p.Topic][name].Value)) // other topics have none
+	}
+	return err
+}
+
+// Version returns the program and the version of a broker, such as "Kafka 3.9", or "" if the broker does not tell.
+func (c Cluster) Version(ctx context.Context, id int32) string {
+	const protocol = "inter.broker.protocol.version" // its default is the release of the broker
+	name := strconv.Itoa(int(id))
+	found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{name}, release.ConfigName, diagnose.RestoreConfig, protocol)
+	if err != nil {
+		return ""
+	}
+	values := found[name]
+	if v, ok := values[release.ConfigName]; ok {
+		return "Gracchus " + text(v.Value)
+	}
+	if _, ok := values[diagnose.RestoreConfig]; ok { // an earlier release
+		return "Gracchus"
+	}
+	for _, synonym := range values[protocol].ConfigSynonyms {
+		if synonym.Source == kmsg.ConfigSourceDefaultConfig {
+			number, _, _ := strings.Cut(text(synonym.Value), "-")
+			return "Kafka " + number
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "gracchus", "1"
+	resp, err := req.RequestWith(ctx, c.broker(id))
+	if err != nil || resp.ErrorCode != 0 {
+		return ""
+	}
+	return "Kafka " + strings.TrimPrefix(kversion.FromApiVersionsResponse(resp).VersionGuess(), "v")
+}

@@ -1,0 +1,150 @@
+package moves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A command locks the cluster while it starts moves or changes their throttle. Kafka's protocol has no lock, so the
+// command writes a property of all brokers, and goes on when they all know it and no other:
+//
+//	gracchus.moves.lock/SECONDS/RANDOM
+//
+// The lock expires at these seconds since 1970, in case that the command is killed.
+const (
+	lockPrefix = "gracchus.moves.lock/"
+	lockTime   = 5 * time.Minute
+)
+
+// lockedError is the lock of another command.
+type lockedError struct{ until time.Time }
+
+func (e lockedError) Error() string {
+	return "another command is starting moves or changing their throttle; if it was killed, its lock ends at " +
+		e.until.UTC().Format("15:04:05 UTC") + ", or with gracchus cluster cancel"
+}
+
+// Locked calls do while no other command has the lock. It waits for the lock until the timeout. A user who may not
+// change the brokers' configuration gets no lock, and cannot set a throttle either.
+func (c Cluster) Locked(ctx context.Context, do func() error) error {
+	own := fmt.Sprintf("%s%d/%016x", lockPrefix, time.Now().Add(lockTime).Unix(), rand.Uint64())
+	written := false
+	err := c.retry(ctx, func() error {
+		locks, err := c.locks(ctx, controller{c})
+		if err == nil {
+			err = checkLocks(locks, own)
+		}
+		if err != nil {
+			return err
+		}
+		written = true
+		if err = c.lock(ctx, own, locks); errors.As(err, new(lockedError)) { // both have written: each gives way
+			written = c.removeLocks(ctx, own) != nil
+			_ = pause(ctx, rand.N(500*time.Millisecond))
+		}
+		return err
+	})
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return do()
+	}
+	if err == nil {
+		err = do()
+	}
+	if written {
+		_ = c.removeLocks(context.WithoutCancel(ctx), own) // otherwise it expires
+	}
+	return err
+}
+
+// lock writes a lock, and removes the expired ones. It returns when all brokers know it, or one knows another.
+func (c Cluster) lock(ctx context.Context, own string, expired []string) error {
+	change := edits{}
+	for _, name := range expired {
+		change[name] = ""
+	}
+	change[own] = "true"
+	if err := c.alter(ctx, brokerConfig, map[string]edits{allBrokers: change}); err != nil {
+		return err
+	}
+	var other error
+	err := c.awaitBrokers(ctx, func(id int32) error {
+		if other != nil {
+			return nil
+		}
+		locks, err := c.locks(ctx, c.broker(id))
+		if other = checkLocks(locks, own); err == nil && other == nil && !slices.Contains(locks, own) {
+			return errNotApplied
+		}
+		return err
+	})
+	return errors.Join(other, err)
+}
+
+// checkLocks returns an error if another command has a lock that has not expired.
+func checkLocks(locks []string, own string) error {
+	for _, name := range locks {
+		text, _, _ := strings.Cut(strings.TrimPrefix(name, lockPrefix), "/")
+		seconds, _ := strconv.ParseInt(text, 10, 64) // a malformed lock has expired
+		if until := time.Unix(seconds, 0); name != own && time.Now().Before(until) {
+			return lockedError{until}
+		}
+	}
+	return nil
+}
+
+// locks returns the locks that a broker knows.
+func (c Cluster) locks(ctx context.Context, from kmsg.Requestor) (names []string, err error) {
+	found, err := c.describe(ctx, from, brokerConfig, []string{allBrokers})
+	for name := range found[allBrokers] {
+		if strings.HasPrefix(name, lockPrefix) {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+// removeLocks waits until no broker knows these locks. It repeats the change, because another command that writes at
+// the same moment can bring a lock back.
+func (c Cluster) removeLocks(ctx context.Context, names ...string) error {
+	change := edits{}
+	for _, name := range names {
+		change[name] = ""
+	}
+	remove := func() error { return c.alter(ctx, brokerConfig, map[string]edits{allBrokers: change}) }
+	if err := c.retry(ctx, remove); err != nil {
+		return err
+	}
+	removed := time.Now()
+	return c.awaitBrokers(ctx, func(id int32) error {
+		locks, err := c.locks(ctx, c.broker(id))
+		if err != nil || !slices.ContainsFunc(locks, func(name string) bool { return slices.Contains(names, name) }) {
+			return err
+		}
+		if time.Since(removed) > time.Second {
+			removed, err = time.Now(), remove()
+		}
+		return errors.Join(errNotApplied, err)
+	})
+}
+
+// BreakLocks removes the locks of other commands.
+func (c Cluster) BreakLocks(ctx context.Context) error {
+	var locks []string
+	err := c.retry(ctx, func() (err error) {
+		locks, err = c.locks(ctx, controller{c})
+		return err
+	})
+	if err != nil || len(locks) == 0 {
+		return err
+	}
+	return c.removeLocks(ctx, locks...)
+}

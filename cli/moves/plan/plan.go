@@ -1,0 +1,186 @@
+// Package plan decides which replicas move to which brokers. It is pure: the same cluster always gives the same
+// plan.
+//
+// The package is not a public API: it may change in any release.
+package plan
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Cluster is the state from which a plan starts. No partition of it is moving.
+type Cluster struct {
+	Brokers    []Broker // those that run
+	Partitions []Partition
+	// IgnoreRacks plans as if no broker had a rack.
+	IgnoreRacks bool
+}
+
+// Broker is a broker that runs.
+type Broker struct {
+	ID   int32
+	Rack string
+	Free int64 // bytes on its disks, or -1 if that is unknown
+	// Largest is the free space of its emptiest log directory, or 0 if that is unknown. A replica is in one directory.
+	Largest int64
+}
+
+// ID names a partition.
+type ID struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+}
+
+func (id ID) String() string { return fmt.Sprintf("%s-%d", id.Topic, id.Partition) }
+
+// Partition is a partition with its replicas.
+type Partition struct {
+	ID
+	Replicas []int32 // the preferred leader first
+	ISR      []int32
+	Leader   int32 // -1 if there is none
+	Bytes    int64 // of one replica
+	MinISR   int   // only SetReplicationFactor needs it
+}
+
+// Move gives a partition other replicas, or another preferred leader. If From and To are equal, the partition only
+// needs an election.
+type Move struct {
+	ID
+	From  []int32 `json:"from"`
+	To    []int32 `json:"to"`
+	Bytes int64   `json:"bytes"` // to copy, for all new replicas
+}
+
+// Added returns the brokers that get a replica.
+func (m Move) Added() []int32 { return Without(m.To, m.From) }
+
+// Without returns the ids that are not in drop.
+func Without(ids, drop []int32) []int32 {
+	return slices.DeleteFunc(slices.Clone(ids), func(id int32) bool { return slices.Contains(drop, id) })
+}
+
+// Load is what a broker holds.
+type Load struct {
+	Bytes    int64 `json:"bytes"`
+	Replicas int   `json:"replicas"`
+	Leaders  int   `json:"leaders"`
+}
+
+// Change is the load of a broker before and after a plan.
+type Change struct {
+	ID     int32 `json:"id"`
+	Before Load  `json:"before"`
+	After  Load  `json:"after"`
+}
+
+// Plan is a set of moves that can all run at the same time.
+type Plan struct {
+	Moves   []Move   `json:"moves"`
+	Bytes   int64    `json:"bytes"`
+	Brokers []Change `json:"brokers"`
+	// NoRoom has the brokers that Balance would give more bytes if they had room.
+	NoRoom []int32 `json:"noRoom,omitempty"`
+}
+
+// UnknownBroker is the error for an id that neither runs nor has replicas.
+type UnknownBroker int32
+
+func (id UnknownBroker) Error() string { return fmt.Sprintf("there is no broker %d", int32(id)) }
+
+// Balance spreads the replicas of each partition over the racks, and evens out bytes and leaders. The excluded
+// brokers neither get nor lose replicas.
+func Balance(c Cluster, excluded []int32) (Plan, error) {
+	l, err := newLayout(c, excluded, everything)
+	if err != nil {
+		return Plan{}, err
+	}
+	for _, n := range l.nodes {
+		if !n.runs && !slices.Contains(excluded, n.ID) {
+			return Plan{}, fmt.Errorf("broker %d does not run: start it, decommission it, or leave its partitions alone with --exclude %[1]d", n.ID)
+		}
+	}
+	l.open(func(id int32) bool { return !slices.Contains(excluded, id) })
+	for _, p := range l.parts {
+		p.fixed = p.Leader < 0 || slices.ContainsFunc(p.to, func(n *node) bool { return !n.runs })
+	}
+	l.spreadOverRacks()
+	l.evenBytes()
+	l.evenCounts(func(p *part) bool { return p.weight == 0 })
+	l.evenLeaders(func(*part) bool { return true })
+	plan, err := l.plan(true)
+	plan.NoRoom = l.tooFull()
+	return plan, err
+}
+
+// Decommission moves all replicas away from brokers, which need not run. No other replica moves.
+func Decommission(c Cluster, ids []int32) (Plan, error) {
+	l, err := newLayout(c, ids, everything)
+	if err != nil {
+		return Plan{}, err
+	}
+	l.open(func(id int32) bool { return !slices.Contains(ids, id) })
+	if err := l.evacuate(func(n *node) bool { return slices.Contains(ids, n.ID) }, lessLoaded); err != nil {
+		return Plan{}, err
+	}
+	l.evenLeaders((*part).hasNewLeader)
+	return l.plan(false)
+}
+
+// Relocate moves replicas of the chosen partitions from some brokers to others. Without to, all other brokers can
+// get them. Without from, the partitions are spread evenly over the brokers of to, and leave all others.
+func Relocate(c Cluster, chosen func(ID) bool, from, to []int32) (Plan, error) {
+	l, err := newLayout(c, slices.Concat(from, to), chosen)
+	if err != nil {
+		return Plan{}, err
+	}
+	for _, id := range to {
+		if !l.byID[id].runs {
+			return Plan{}, fmt.Errorf("broker %d does not run, so it cannot get replicas", id)
+		}
+	}
+	l.open(func(id int32) bool { return !slices.Contains(from, id) && (len(to) == 0 || slices.Contains(to, id)) })
+	leaves := func(n *node) bool { return slices.Contains(from, n.ID) || len(from) == 0 && !n.open }
+	if err := l.evacuate(leaves, fewerReplicas); err != nil {
+		return Plan{}, err
+	}
+	switch {
+	case len(from) > 0:
+		l.evenLeaders((*part).hasNewLeader)
+	case len(l.parts) == 1 && len(l.parts[0].to) == len(to): // the operator has named the replicas
+		l.lead(l.parts[0], l.byID[to[0]])
+	default:
+		l.evenCounts(func(*part) bool { return true })
+		l.evenLeaders(func(*part) bool { return true })
+	}
+	return l.plan(false)
+}
+
+// SetReplicationFactor adds replicas to the chosen partitions, or removes some.
+func SetReplicationFactor(c Cluster, chosen func(ID) bool, factor int) (Plan, error) {
+	l, err := newLayout(c, nil, chosen)
+	if err != nil {
+		return Plan{}, err
+	}
+	l.open(func(int32) bool { return true })
+	for _, p := range l.parts {
+		if factor < len(p.to) && factor < max(p.MinISR, 1) {
+			return Plan{}, fmt.Errorf("topic %s has min.insync.replicas=%d, so it needs at least as many replicas: lower that setting first", p.Topic, max(p.MinISR, 1))
+		}
+		for len(p.to) > factor {
+			l.replace(p, p.leastNeeded(), nil)
+		}
+		for len(p.to) < factor {
+			n, err := l.choose(p, nil, factor, fewerReplicas)
+			if err != nil {
+				return Plan{}, err
+			}
+			l.replace(p, nil, n)
+		}
+	}
+	l.evenLeaders((*part).hasNewLeader)
+	return l.plan(false)
+}
+
+func everything(ID) bool { return true }

@@ -1,0 +1,276 @@
+package moves
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+)
+
+// Start sets the throttle, unless rate is 0, and gives all moves to the controller. They then end also without this
+// program. If the controller refuses one, Start cancels the others and removes the throttle. It refuses moves that
+// another plan has overtaken. The end of ctx stops it only before it has begun, so that no half of a plan is left.
+func (c Cluster) Start(ctx context.Context, moves []plan.Move, rate int64) error {
+	if len(moves) == 0 {
+		return nil
+	}
+	return c.Locked(ctx, func() error {
+		if err := c.checkCurrent(ctx, moves); err != nil {
+			return err
+		}
+		return c.start(context.WithoutCancel(ctx), moves, rate)
+	})
+}
+
+// Idle returns an error if partitions are moving.
+func (c Cluster) Idle(ctx context.Context) error {
+	running, err := c.Running(ctx)
+	return cmp.Or(err, noneOf(running))
+}
+
+func noneOf(running []plan.Move) error {
+	if len(running) > 0 {
+		return fmt.Errorf("a plan cannot be made while partitions are moving (%d, such as %s): finish with gracchus cluster resume, or go back with gracchus cluster cancel", len(running), running[0].ID)
+	}
+	return nil
+}
+
+// checkCurrent returns an error if the cluster is not the one for which moves were planned.
+func (c Cluster) checkCurrent(ctx context.Context, moves []plan.Move) error {
+	var running []plan.Move
+	var s *State
+	err := c.retry(ctx, func() (err error) {
+		if running, err = c.Running(ctx); err == nil {
+			s, err = c.metadata(ctx, controller{c})
+		}
+		return err
+	})
+	if err := cmp.Or(err, noneOf(running)); err != nil {
+		return err
+	}
+	for _, m := range moves {
+		if p := s.partition(m.ID); p != nil && !slices.Equal(p.Replicas, m.From) {
+			return fmt.Errorf("partition %s has moved to the brokers %s since the plan was made, so no move has begun: run the command again", m.ID, plan.List(p.Replicas))
+		}
+	}
+	return nil
+}
+
+func (c Cluster) start(ctx context.Context, moves []plan.Move, rate int64) error {
+	// Moves without a copy end at once and cannot be cancelled, so they come last.
+	var copies, others []plan.Move
+	for _, m := range moves {
+		if len(m.Added()) > 0 {
+			copies = append(copies, m)
+		} else if !slices.Equal(m.From, m.To) {
+			others = append(others, m)
+		}
+	}
+	if rate > 0 {
+		if err := c.Throttle(ctx, copies, rate); err != nil {
+			_, left := c.Unthrottle(ctx)
+			return undone(err, "no move has begun", left)
+		}
+	}
+	err := c.assign(ctx, copies)
+	if err == nil {
+		err = c.assign(ctx, others)
+	}
+	if err == nil {
+		return nil
+	}
+	left := c.assign(ctx, cancellations(slices.Concat(copies, others)))
+	if left == nil && rate > 0 {
+		_, left = c.Unthrottle(ctx)
+	}
+	return undone(err, "the moves that had not ended are cancelled", left)
+}
+
+// undone adds to an error what the state is now. left is the error of the attempt to undo.
+func undone(err error, state string, left error) error {
+	if left != nil && !refused(left) {
+		return fmt.Errorf("%w; moves or a throttle may be left: run gracchus cluster cancel", err)
+	}
+	return fmt.Errorf("%w; %s", err, state)
+}
+
+func cancellations(moves []plan.Move) []plan.Move {
+	all := make([]plan.Move, len(moves))
+	for i, m := range moves {
+		all[i].ID = m.ID
+	}
+	return all
+}
+
+// assign sends moves, which are in order, to the controller. A move without To is cancelled.
+func (c Cluster) assign(ctx context.Context, moves []plan.Move) error {
+	if len(moves) == 0 {
+		return nil
+	}
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.TimeoutMillis = c.timeoutMillis()
+	for i, m := range moves {
+		if i == 0 || moves[i-1].Topic != m.Topic {
+			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: m.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.Partition, Replicas: m.To})
+	}
+	return c.retry(ctx, func() error {
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		resp, err := req.RequestWith(ctx, controller{c})
+		if err == nil {
+			err = errorOf(resp.ErrorCode, resp.ErrorMessage)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot change the moves, which needs ALTER on the cluster: %w", err)
+		}
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				// A partition that was deleted meanwhile needs no move.
+				if p.ErrorCode != 0 && p.ErrorCode != kerr.NoReassignmentInProgress.Code && p.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+					return fmt.Errorf("the controller refuses the move of %s-%d: %w", t.Topic, p.Partition, errorOf(p.ErrorCode, p.ErrorMessage))
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// Cancel sends the running moves back to their old replicas. It keeps the moves of partitions that would lose
+// replicas that they need for their minimum ISR, unless force is set.
+func (c Cluster) Cancel(ctx context.Context, force bool) (cancelled, kept []plan.Move, err error) {
+	running, err := c.Running(ctx)
+	if err != nil || len(running) == 0 {
+		return nil, nil, err
+	}
+	s, err := c.metadata(ctx, c.Client)
+	if err != nil {
+		return nil, nil, err
+	}
+	var topics []string
+	for _, m := range running {
+		topics = append(topics, m.Topic)
+	}
+	if err := c.ReadMinISR(ctx, s, slices.Compact(topics)); err != nil {
+		return nil, nil, err
+	}
+	for _, m := range running {
+		if p := s.partition(m.ID); p != nil && !force && needsNewReplicas(*p, m) {
+			kept = append(kept, m)
+		} else {
+			cancelled = append(cancelled, m)
+		}
+	}
+	if err := c.assign(ctx, cancellations(cancelled)); err != nil {
+		return nil, nil, err
+	}
+	err = c.retry(ctx, func() error {
+		running, err := c.Running(ctx)
+		if err == nil && len(running) > len(kept) {
+			return fmt.Errorf("%d cancelled moves have not ended yet, for example because only a new replica is in sync: wait for them with gracchus cluster resume", len(running)-len(kept))
+		}
+		return err
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	// The next plan must not see the added replicas. A move may have ended before it was cancelled, which is no error.
+	back := cancellations(cancelled)
+	for i, m := range cancelled {
+		back[i].To = m.From
+	}
+	_ = c.Confirm(ctx, back)
+	return cancelled, kept, nil
+}
+
+// needsNewReplicas reports whether the ISR would shrink to below its minimum without the replicas that a move adds.
+func needsNewReplicas(p plan.Partition, m plan.Move) bool {
+	old := len(plan.Without(p.ISR, m.Added()))
+	return old < len(p.ISR) && old < max(min(p.MinISR, len(m.From)), 1)
+}
+
+// Adopt returns the moves that an earlier command has begun. Those that have ended are included if they still have
+// their throttle, because they may need an election.
+func (c Cluster) Adopt(ctx context.Context) (running []plan.Move, ended []plan.ID, err error) {
+	if running, err = c.Running(ctx); err != nil {
+		return nil, nil, err
+	}
+	s, err := c.metadata(ctx, c.Client)
+	if err != nil {
+		return nil, nil, err
+	}
+	ended, err = c.throttledPartitions(ctx, s)
+	return running, ended, err
+}
+
+// settleTime is how long brokers may take to learn of the end of a move. After it, other replicas than the planned
+// ones mean that somebody has changed the move.
+const settleTime = 20 * time.Second
+
+// Confirm waits until all brokers know the new replicas of moves that have ended.
+func (c Cluster) Confirm(ctx context.Context, moves []plan.Move) error {
+	c.Timeout = min(c.Timeout, settleTime)
+	var differs error
+	err := c.awaitBrokers(ctx, func(id int32) error {
+		differs = nil
+		s, err := c.metadata(ctx, c.broker(id))
+		if err != nil {
+			return err
+		}
+		for _, m := range moves {
+			if p := s.partition(m.ID); p != nil && !slices.Equal(p.Replicas, m.To) {
+				differs = fmt.Errorf("partition %s is on the brokers %s and not on %s: somebody has cancelled or changed its move", m.ID, plan.List(p.Replicas), plan.List(m.To))
+				return differs
+			}
+		}
+		return nil
+	})
+	if errors.Is(err, context.Canceled) {
+		return err
+	}
+	return differs // a broker that has just died need not confirm anything
+}
+
+// Elect lets the preferred replicas of partitions lead, where they run and are in sync.
+func (c Cluster) Elect(ctx context.Context, ids []plan.ID) error {
+	ids = slices.Compact(slices.SortedFunc(slices.Values(ids), plan.ID.Compare))
+	return c.awaitBrokers(ctx, func(broker int32) error {
+		s, err := c.metadata(ctx, c.broker(broker))
+		if err != nil {
+			return err
+		}
+		req := kmsg.NewPtrElectLeadersRequest()
+		req.TimeoutMillis = c.timeoutMillis()
+		for _, id := range ids {
+			p := s.partition(id)
+			if p == nil || len(p.Replicas) == 0 || p.Leader == p.Replicas[0] || !slices.Contains(p.ISR, p.Replicas[0]) || s.Broker(p.Replicas[0]) == nil {
+				continue
+			}
+			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != id.Topic {
+				req.Topics = append(req.Topics, kmsg.ElectLeadersRequestTopic{Topic: id.Topic})
+			}
+			t := &req.Topics[len(req.Topics)-1]
+			t.Partitions = append(t.Partitions, id.Partition)
+		}
+		if len(req.Topics) == 0 {
+			return nil
+		}
+		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+		defer cancel()
+		resp, err := req.RequestWith(ctx, controller{c})
+		if err != nil {
+			return err
+		}
+		// The next attempt sees which elections have succeeded.
+		return cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("some partitions do not have their preferred leader yet: run gracchus topic elect"))
+	})
+}

@@ -1,0 +1,313 @@
+package moves
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+)
+
+// Throttle limits the copying for moves to a rate, in bytes per second and broker. It can be repeated, also with
+// another rate. It notes what it replaces before it changes anything.
+func (c Cluster) Throttle(ctx context.Context, moves []plan.Move, rate int64) error {
+	entries := entriesOf(moves)
+	if len(entries) == 0 {
+		return nil
+	}
+	involved := map[int32]bool{}
+	for _, m := range moves {
+		for _, id := range slices.Concat(m.From, m.To) {
+			involved[id] = involved[id] || len(m.Added()) > 0
+		}
+	}
+	return c.retry(ctx, func() error {
+		s, err := c.metadata(ctx, c.Client)
+		if err != nil {
+			return err
+		}
+		lists, wanted, err := c.listEdits(ctx, entries)
+		if err != nil {
+			return err
+		}
+		rates := map[string]edits{}
+		for _, b := range s.Brokers {
+			if !involved[b.ID] {
+				continue
+			}
+			before, err := c.rates(ctx, b.ID)
+			if err != nil {
+				return err
+			}
+			name := strconv.Itoa(int(b.ID))
+			rates[name] = edits{}
+			for _, side := range sides {
+				wanted = append(wanted, note{"broker", name, side, before[rateName(side)]})
+				rates[name][rateName(side)] = strconv.FormatInt(rate, 10)
+			}
+		}
+		present, err := c.notes(ctx, c.Client)
+		if err != nil {
+			return err
+		}
+		if err := c.editNotes(ctx, present.missing(wanted), "true"); err != nil {
+			return err
+		}
+		// Brokers apply changes in their order. So one that has its rate has the lists too, before any copy begins.
+		if err := c.alter(ctx, topicConfig, lists); err != nil {
+			return err
+		}
+		return c.setRates(ctx, rates)
+	})
+}
+
+// ChangeRate throttles the running moves to another rate. 0 removes the throttle.
+func (c Cluster) ChangeRate(ctx context.Context, rate int64) error {
+	return c.Locked(ctx, func() error {
+		if rate == 0 {
+			_, err := c.Unthrottle(ctx)
+			return err
+		}
+		running, err := c.Running(ctx)
+		if err != nil {
+			return err
+		}
+		return c.Throttle(ctx, running, rate)
+	})
+}
+
+// listEdits returns the changes that add entries to the lists of topics, and the notes that they need.
+func (c Cluster) listEdits(ctx context.Context, entries map[string]*[2][]string) (map[string]edits, notes, error) {
+	present, err := c.lists(ctx, slices.Collect(maps.Keys(entries)))
+	if err != nil {
+		return nil, nil, err
+	}
+	changes := map[string]edits{}
+	var needed notes
+	for topic, values := range present {
+		changes[topic] = edits{}
+		for i, side := range sides {
+			operator, _, _ := splitList(text(values[listName(side)].Value))
+			switch list := joinList(operator, entries[topic][i]); {
+			case operator == "*":
+			case len(list) > maxList:
+				needed = append(needed, note{"topic", topic, side, operator})
+				changes[topic][listName(side)] = "*"
+			default:
+				changes[topic][listName(side)] = list
+			}
+		}
+	}
+	return changes, needed, nil
+}
+
+// Unthrottle restores the throttles that the operator had set before any move. The rate of a broker can change only
+// while it runs, so it returns the brokers that keep theirs until a later call.
+func (c Cluster) Unthrottle(ctx context.Context) (left []int32, err error) {
+	err = c.retry(ctx, func() error {
+		s, err := c.metadata(ctx, c.Client)
+		if err != nil {
+			return err
+		}
+		all, err := c.notes(ctx, c.Client)
+		if left = plan.Without(all.brokers(), s.ids()); err != nil || len(all) == 0 {
+			return err // without a note no list has changed
+		}
+		present, err := c.lists(ctx, s.Topics())
+		if err != nil {
+			return err
+		}
+		lists, rates := map[string]edits{}, map[string]edits{}
+		set := func(changes map[string]edits, resource, name, value string) {
+			if changes[resource] == nil {
+				changes[resource] = edits{}
+			}
+			changes[resource][name] = value
+		}
+		for topic, values := range present {
+			for name, value := range values {
+				if operator, _, marked := splitList(text(value.Value)); marked {
+					set(lists, topic, name, operator)
+				}
+			}
+		}
+		var done notes
+		for _, n := range all {
+			switch id, isBroker := n.broker(); {
+			case !isBroker:
+				set(lists, n.resource, listName(n.side), n.before)
+			case s.Broker(id) != nil:
+				set(rates, n.resource, rateName(n.side), n.before)
+			default:
+				continue
+			}
+			done = append(done, n)
+		}
+		if err := c.alter(ctx, topicConfig, lists); err != nil {
+			return err
+		}
+		if err := c.setRates(ctx, rates); err != nil {
+			return err
+		}
+		return c.editNotes(ctx, done, "")
+	})
+	return left, err
+}
+
+// Release is Unthrottle after the end of moves. If another plan has begun meanwhile, the throttle is that plan's. Then
+// it stays, and taken is true.
+func (c Cluster) Release(ctx context.Context) (left []int32, taken bool, err error) {
+	if brokers, err := c.Throttled(ctx); err == nil && len(brokers) == 0 {
+		return []int32{}, false, nil
+	}
+	err = c.Locked(ctx, func() error {
+		err := c.retry(ctx, func() error {
+			running, err := c.Running(ctx)
+			taken = len(running) > 0
+			return err
+		})
+		if left = []int32{}; err == nil && !taken {
+			left, err = c.Unthrottle(ctx)
+		}
+		return err
+	})
+	return left, taken, err
+}
+
+// Throttled returns the brokers that have the throttle of a move.
+func (c Cluster) Throttled(ctx context.Context) ([]int32, error) {
+	all, err := c.notes(ctx, c.Client)
+	return all.brokers(), err
+}
+
+// throttledPartitions returns the partitions in the lists of a move. Their moves may have ended.
+func (c Cluster) throttledPartitions(ctx context.Context, s *State) (ids []plan.ID, err error) {
+	if brokers, err := c.Throttled(ctx); err != nil || len(brokers) == 0 {
+		return nil, err
+	}
+	present, err := c.lists(ctx, s.Topics())
+	for topic, values := range present {
+		_, moved, _ := splitList(text(values[listName("follower")].Value))
+		for _, entry := range moved {
+			number, _, _ := strings.Cut(entry, ":")
+			if n, err := strconv.ParseInt(number, 10, 32); err == nil {
+				ids = append(ids, plan.ID{Topic: topic, Partition: int32(n)})
+			}
+		}
+	}
+	return ids, err
+}
+
+func (s *State) ids() []int32 {
+	var all []int32
+	for _, b := range s.Brokers {
+		all = append(all, b.ID)
+	}
+	return all
+}
+
+// lists returns the lists of throttled replicas of topics.
+func (c Cluster) lists(ctx context.Context, topics []string) (map[string]configs, error) {
+	return c.describe(ctx, c.Client, topicConfig, topics, listName(sides[0]), listName(sides[1]))
+}
+
+// rates returns the rates that are set for this one broker.
+func (c Cluster) rates(ctx context.Context, id int32) (edits, error) {
+	name := strconv.Itoa(int(id))
+	found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{name}, rateName(sides[0]), rateName(sides[1]))
+	if err != nil {
+		return nil, err
+	}
+	rates := edits{}
+	for _, value := range found[name] {
+		if value.Source != kmsg.ConfigSourceDynamicBrokerConfig {
+			continue
+		}
+		if value.Value == nil {
+			return nil, fmt.Errorf("broker %d hides its %s, so it could not be restored: delete it, or use --throttle off", id, value.Name)
+		}
+		rates[value.Name] = strings.TrimSpace(*value.Value)
+	}
+	return rates, nil
+}
+
+var errNotApplied = errors.New("the brokers have not applied a change of their configuration in time")
+
+// setRates changes rates, and waits until the brokers have them. Otherwise the next move could take an outdated rate
+// for the operator's.
+func (c Cluster) setRates(ctx context.Context, changes map[string]edits) error {
+	if err := c.alter(ctx, brokerConfig, changes); err != nil {
+		return err
+	}
+	return c.awaitBrokers(ctx, func(id int32) error {
+		wanted := changes[strconv.Itoa(int(id))]
+		if len(wanted) == 0 {
+			return nil
+		}
+		present, err := c.rates(ctx, id)
+		for name, value := range wanted {
+			if err == nil && present[name] != value {
+				return errNotApplied
+			}
+		}
+		return err
+	})
+}
+
+// notes returns the notes that a broker knows.
+func (c Cluster) notes(ctx context.Context, from kmsg.Requestor) (all notes, err error) {
+	found, err := c.describe(ctx, from, brokerConfig, []string{allBrokers})
+	for name := range found[allBrokers] {
+		if n, ok := parseNote(name); ok {
+			all = append(all, n)
+		}
+	}
+	return all, err
+}
+
+// editNotes writes notes, or deletes them if value is empty. It waits until all brokers know that.
+func (c Cluster) editNotes(ctx context.Context, changed notes, value string) error {
+	if len(changed) == 0 {
+		return nil
+	}
+	change := edits{}
+	for _, n := range changed {
+		change[n.name()] = value
+	}
+	if err := c.alter(ctx, brokerConfig, map[string]edits{allBrokers: change}); err != nil {
+		return err
+	}
+	return c.awaitBrokers(ctx, func(id int32) error {
+		present, err := c.notes(ctx, c.broker(id))
+		if err == nil && slices.ContainsFunc(changed, func(n note) bool { return slices.Contains(present, n) != (value != "") }) {
+			return errNotApplied
+		}
+		return err
+	})
+}
+
+// awaitBrokers repeats a check until it succeeds for each broker that runs.
+func (c Cluster) awaitBrokers(ctx context.Context, check func(id int32) error) error {
+	passed := map[int32]bool{}
+	return c.retry(ctx, func() error {
+		s, err := c.metadata(ctx, c.Client)
+		if err != nil {
+			return err
+		}
+		for _, id := range s.ids() {
+			if !passed[id] {
+				if err := check(id); err != nil {
+					return err
+				}
+				passed[id] = true
+			}
+		}
+		return nil
+	})
+}

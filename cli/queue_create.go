@@ -1,0 +1,119 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/offsetreset"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+func queueCreateCommand(c *connection) *cobra.Command {
+	var f groupSettingsFlags
+	var topics []string
+	var latest, asJSON bool
+	create := &cobra.Command{
+		Use:   "create-queue GROUP --topic TOPIC",
+		Short: "Create a queue with its topic, its retries and its dead letter topic",
+		Long: `Creates a queue: a share group that reads a topic. It also creates a missing topic. The
+queue begins with the oldest record, so records wait until a worker comes.
+
+` + queueSettingsHelp + `
+
+You can repeat the command. It then changes the settings, and the queue keeps its place.`,
+		Example: `  gracchus group create-queue workers --topic jobs
+  gracchus group create-queue mailers --topic mails --retry 10s,1m,1h --max-deliveries 4 --dead-letters`,
+		Args:              exactly(1, "the name of the queue"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name := args[0]
+			set, err := f.settings(cmd, name)
+			if err != nil {
+				return err
+			}
+			if err := checkQueueTopics(topics, f.deadLetterTopic); err != nil {
+				return err
+			}
+			if slices.ContainsFunc(set, func(p property) bool { return p.name == groupconfig.AutoOffsetReset }) {
+				return usageError("this command sets %s itself; use --only-new, or gracchus group reset-offsets afterwards", groupconfig.AutoOffsetReset)
+			}
+			// Partitions that are added later begin with their first record, also with --only-new.
+			set = append(set, property{groupconfig.AutoOffsetReset, "earliest"})
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				creator := topicCreator{cl, cmd.OutOrStdout(), f.size}
+				if asJSON {
+					creator.out = cmd.ErrOrStderr()
+				}
+				if err := f.createQueue(ctx, creator, name, topics, set, latest); err != nil {
+					return err
+				}
+				if asJSON {
+					return showGroupSettings(ctx, cl, cmd.OutOrStdout(), name, false, true)
+				}
+				c.printNext(cmd.ErrOrStderr(), "echo hello | gracchus produce "+topics[0], "gracchus consume "+topics[0]+" --queue "+shellWord(name), "gracchus group describe "+shellWord(name))
+				return nil
+			})
+		},
+	}
+	f.add(create, "config")
+	create.Flags().StringArrayVar(&topics, "topic", nil, "a `topic` that the queue reads; may be repeated")
+	create.Flags().BoolVar(&latest, "only-new", false, "leave out the records that the topic has now")
+	addJSON(create, &asJSON)
+	_ = create.RegisterFlagCompletionFunc("topic", c.completeTopics(0)) // the flag exists
+	return create
+}
+
+func checkQueueTopics(topics []string, deadLetterTopic string) error {
+	if len(topics) == 0 {
+		return usageError("name the topic of the queue with --topic")
+	}
+	for _, topic := range topics {
+		if err := protocol.ValidateTopicName(topic); err != nil {
+			return usageError("--topic %q is not accepted: %w", topic, err)
+		}
+		if topic == deadLetterTopic {
+			return usageError("topic %s cannot get its own dead letters; name another with --dead-letter-topic", topic)
+		}
+	}
+	return nil
+}
+
+// createQueue creates what is missing. The start offsets come before the settings, so that a worker that joins
+// meanwhile gets no older records than it should.
+func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, name string, topics []string, set []property, latest bool) error {
+	g, exists, err := checkQueues(ctx, c.cl, name)
+	if err != nil {
+		return err
+	}
+	missing, err := c.missing(ctx, topics)
+	if err = cmp.Or(err, validateGroupSettings(ctx, c.cl, name, set, nil)); err != nil {
+		return err
+	}
+	if err := c.createAll(ctx, missing); err != nil {
+		return err
+	}
+	plan, err := planStart(ctx, c.cl, name, exists, topics, offsetreset.Target{Earliest: !latest, Latest: latest})
+	if err != nil {
+		return err
+	}
+	// Only a queue without workers takes offsets. Workers begin with the oldest record by the setting.
+	if len(g.Members) == 0 || latest {
+		if err := setStartOffsets(ctx, c.cl, name, plan); err != nil {
+			return err
+		}
+	}
+	if err := f.apply(ctx, c, name, set, nil); err != nil {
+		return err
+	}
+	if exists {
+		fmt.Fprintf(c.out, "queue %s exists already, and has these settings now\n", printable(name))
+	} else {
+		fmt.Fprintf(c.out, "created queue %s\n", printable(name))
+	}
+	return nil
+}

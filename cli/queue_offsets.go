@@ -1,0 +1,78 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/internal/offsetreset"
+)
+
+// checkQueues returns an error unless the brokers serve the share group, which need not exist.
+func checkQueues(ctx context.Context, cl cluster, name string) (g facts.Group, exists bool, err error) {
+	if g, err = queueState(ctx, cl, name); !errors.Is(err, kerr.GroupIDNotFound) {
+		return g, err == nil, err
+	}
+	versions, err := facts.Versions(ctx, cl)
+	if err == nil && (!facts.Knows(versions, kmsg.ShareGroupHeartbeat, 1) || !hasFeature(versions, feature.Share)) {
+		err = errors.New("queues need share groups: a current release of Gracchus, or Kafka 4.2, on every broker")
+	}
+	return g, false, err
+}
+
+// startOffsets returns the offsets below which a share group is done. They are −1 before its first fetch.
+func startOffsets(ctx context.Context, cl cluster, name string) (offsets kadm.Offsets, err error) {
+	err = awaitCoordinator(ctx, func() error {
+		described, err := cl.admin.DescribeShareGroupOffsets(ctx, name)
+		offsets = kadm.Offsets{}
+		described[name].Offsets.Each(func(o kadm.ShareOffset) {
+			if errors.Is(o.Err, kerr.UnknownTopicOrPartition) || errors.Is(o.Err, kerr.UnknownTopicID) {
+				return // the topic was deleted
+			}
+			offsets.AddOffset(o.Topic, o.Partition, o.StartOffset, -1)
+			err = cmp.Or(err, o.Err)
+		})
+		return explained(cmp.Or(err, described[name].Err), "", "group %s", name)
+	})
+	return offsets, err
+}
+
+// setStartOffsets resets partitions of a share group. It creates a group that does not exist.
+func setStartOffsets(ctx context.Context, cl cluster, name string, plan []offsetreset.Offset) error {
+	offsets := offsetreset.Offsets(plan)
+	return awaitCoordinator(ctx, func() error {
+		altered, err := cl.admin.AlterShareGroupOffsets(ctx, name, offsets)
+		errs := []error{explained(err, "", "group %s", name)}
+		altered.EachError(func(topic string, partition int32, err error) {
+			errs = append(errs, explained(err, "", "partition %d of topic %s", partition, topic))
+		})
+		return errors.Join(errs...)
+	})
+}
+
+// planStart returns a start for each partition of the topics in which a share group has none.
+func planStart(ctx context.Context, cl cluster, name string, exists bool, topics []string, start offsetreset.Target) (plan []offsetreset.Offset, err error) {
+	var present kadm.Offsets
+	if exists {
+		if present, err = startOffsets(ctx, cl, name); err != nil {
+			return nil, err
+		}
+	}
+	wanted := kadm.TopicsSet{}
+	for _, topic := range topics {
+		wanted.Add(topic)
+	}
+	all, err := planReset(ctx, cl, name, present, wanted, start)
+	for _, p := range all {
+		if p.Offset == nil {
+			plan = append(plan, p)
+		}
+	}
+	return plan, err
+}

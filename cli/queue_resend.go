@@ -1,0 +1,233 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/deadletters"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+)
+
+// resendFlags are the flags of "group resend-dead-letters".
+type resendFlags struct {
+	execute, skipOther, asJSON bool
+	from, old                  string
+	max                        int64
+}
+
+func queueResendCommand(c *connection) *cobra.Command {
+	var f resendFlags
+	resend := &cobra.Command{
+		Use:     "resend-dead-letters GROUP",
+		Aliases: []string{"resend"},
+		Short:   "Send the dead letters of a queue back to their topic",
+		Long: `Sends the dead letters of a queue back to the partitions where their records were. They
+are new records there, which every group of the topic gets. Without --execute this only
+shows what it would do.
+
+Each letter is sent once, also if you interrupt the command and run it again. The letters
+stay in the dead letter topic. The group gracchus.resend.GROUP remembers how far it came.
+
+A letter without a copy of its record cannot be sent. The command names it and goes on,
+and the exit code is 1.`,
+		Example: `  gracchus group resend-dead-letters workers
+  gracchus group resend-dead-letters workers --max-messages 1 --execute
+  gracchus group resend-dead-letters workers --execute`,
+		Args:              exactly(1, "the name of a queue"),
+		ValidArgsFunction: c.completeQueues(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case cmd.Flags().Changed("max-messages") && f.max < 1:
+				return usageError("--max-messages %d is not accepted; it takes a number from 1", f.max)
+			case f.old != "" && f.old != "send" && f.old != "skip":
+				return usageError("--old-letters %q is not accepted; it takes send or skip", f.old)
+			}
+			r := &deadletters.Resender{Group: args[0], Topic: f.from, Timeout: c.timeout, Max: f.max}
+			if err := c.do(cmd, func(ctx context.Context, cl cluster) error { return f.prepare(ctx, cl, r) }); err != nil {
+				return err
+			}
+			return withExitCode(f.run(cmd, c, r))
+		},
+	}
+	flags := resend.Flags()
+	flags.BoolVar(&f.execute, "execute", false, "send the letters")
+	flags.Int64VarP(&f.max, "max-messages", "c", 0, "end after `N` letters")
+	flags.StringVar(&f.from, "from", "", "take the letters from this `topic` (default: the queue's dead letter topic)")
+	flags.BoolVar(&f.skipOther, "skip-other-topics", false, "pass letters of topics that the queue does not read, instead of stopping there")
+	flags.StringVar(&f.old, "old-letters", "", "`send` or skip letters that are so old that an earlier run may be forgotten")
+	addJSON(resend, &f.asJSON)
+	_ = resend.RegisterFlagCompletionFunc("from", c.completeTopics(0)) // the flags exist
+	_ = resend.RegisterFlagCompletionFunc("old-letters", values("send", "skip"))
+	return resend
+}
+
+// prepare asks for the topics and the settings of the queue.
+func (f *resendFlags) prepare(ctx context.Context, cl cluster, r *deadletters.Resender) error {
+	g, err := queueState(ctx, cl, r.Group)
+	if err != nil {
+		return err
+	}
+	offsets, err := startOffsets(ctx, cl, r.Group)
+	if err != nil {
+		return err
+	}
+	r.Targets = offsets.TopicsSet()
+	settings, err := describeConfigs(ctx, cl.Broker(int(g.Coordinator)), kmsg.ConfigResourceTypeGroupConfig, []string{r.Group})
+	if err != nil {
+		return err
+	}
+	for _, v := range settings[r.Group] {
+		switch {
+		case v.Name == groupconfig.DeadLetterTopic && r.Topic == "":
+			r.Topic = v.text()
+		case v.Name == "share.isolation.level":
+			r.ReadCommitted = v.text() == "read_committed"
+		}
+	}
+	if r.Topic == "" {
+		return &exitError{exitNotFound, fmt.Errorf("queue %s has no dead letter topic; gracchus group config %s --dead-letters gives it one", r.Group, shellWord(r.Group))}
+	}
+	found, err := cl.admin.ListTopics(ctx, r.Topic)
+	if err = errors.Join(err, found[r.Topic].Err); err != nil {
+		return explained(err, "", "topic %s", r.Topic)
+	}
+	if f.old != "send" {
+		r.OldBefore = time.Now().Add(-deadletters.OffsetsRetention(ctx, cl.admin, g.Coordinator))
+	}
+	if f.old == "skip" {
+		r.Pass = append(r.Pass, deadletters.Old)
+	}
+	if f.skipOther {
+		r.Pass = append(r.Pass, deadletters.OtherTopic)
+	}
+	return nil
+}
+
+func (f *resendFlags) run(cmd *cobra.Command, c *connection, r *deadletters.Resender) error {
+	cl, err := c.connect(cmd, append(client.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	if f.execute {
+		producer, err := c.connect(cmd, deadletters.ProducerOptions(r.Group)...)
+		if err != nil {
+			return err
+		}
+		defer producer.Close()
+		r.Producer = producer.Client
+	}
+	reader := client.Reader{Client: cl}
+	r.Admin, r.Read = kadm.NewClient(cl.Client), func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
+		return reader.Read(ctx, []client.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
+	}
+	report := &resendReport{Group: r.Group, Topic: r.Topic, Executed: f.execute, Counts: map[deadletters.Outcome]int64{}, Letters: []deadletters.Letter{}}
+	r.Report = report.add
+	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal ends the program at once
+	failure := explainResend(r, cl.Explain(r.Run(ctx)))
+	if f.asJSON {
+		err = printJSON(cmd.OutOrStdout(), report)
+	} else {
+		err = report.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), failure == nil)
+	}
+	if n := report.Counts[deadletters.NoCopy] + report.Counts[deadletters.NotALetter]; n > 0 && f.execute {
+		err = errors.Join(err, fmt.Errorf("%s of topic %s cannot be sent; the next run goes on behind them", count(int(n), "record"), r.Topic))
+	}
+	return errors.Join(failure, err)
+}
+
+// explainResend says why a run has ended early, and what to do.
+func explainResend(r *deadletters.Resender, err error) error {
+	stopped, isStopped := errors.AsType[*deadletters.StoppedError](err)
+	switch {
+	case err == nil:
+		return nil
+	case isStopped && stopped.Outcome == deadletters.Old:
+		return fmt.Errorf("partition %d of %s has letters that are older than the retention of offsets, so an earlier run may have sent them; add --old-letters send or --old-letters skip", stopped.Partition, r.Topic)
+	case isStopped:
+		return fmt.Errorf("stopped at offset %d of partition %d of %s, because queue %s does not read partition %d of topic %s; --skip-other-topics passes such letters",
+			stopped.Offset, stopped.Partition, r.Topic, r.Group, stopped.SourcePartition, stopped.Topic)
+	case errors.Is(err, context.Canceled):
+		return errors.New("interrupted; run the command again to go on")
+	case errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch):
+		return errors.New("another run of this command has taken over, or the transaction took too long; run it again to see what is left")
+	case errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+		return explained(err, "", "group %s", deadletters.PositionGroup(r.Group))
+	}
+	return fmt.Errorf("%w; run the command again to go on", err)
+}
+
+// resendReport is the output of "group resend-dead-letters --json".
+type resendReport struct {
+	Group    string                        `json:"group"`
+	Topic    string                        `json:"deadLetterTopic"`
+	Executed bool                          `json:"executed"`
+	Counts   map[deadletters.Outcome]int64 `json:"counts"`
+	Letters  []deadletters.Letter          `json:"letters"` // the first of each outcome
+}
+
+// listedLetters is how many letters of each outcome a report lists.
+const listedLetters = 100
+
+func (r *resendReport) add(l deadletters.Letter) {
+	if r.Counts[l.Outcome]++; r.Counts[l.Outcome] <= listedLetters {
+		l.Message = l.Message[:min(len(l.Message), 1000)]
+		r.Letters = append(r.Letters, l)
+	}
+}
+
+// print prints the letters as a table, and the counts as sentences.
+func (r *resendReport) print(out, notes io.Writer, complete bool) error {
+	table := newTable(out, "LETTER", "RECORD", "DELIVERIES", "RESULT", "CAUSE")
+	for _, l := range r.Letters {
+		record, result := fmt.Sprintf("%s:%d:%d", l.Topic, l.SourcePartition, l.SourceOffset), string(l.Outcome)
+		if l.Outcome == deadletters.NotALetter {
+			record = ""
+		}
+		if l.Outcome == deadletters.Sent && !r.Executed {
+			result = "to-send"
+		}
+		table.add(fmt.Sprintf("%s:%d:%d", r.Topic, l.Partition, l.Offset), record, l.Deliveries, result, l.Message)
+	}
+	if err := table.print(); err != nil {
+		return err
+	}
+	for _, o := range []struct {
+		outcome deadletters.Outcome
+		text    string
+	}{
+		{deadletters.SentBefore, "an interrupted run has sent them"},
+		{deadletters.Duplicate, "an earlier letter has the same record"},
+		{deadletters.NoCopy, "they have no copy of the record, because it was too large or " + groupconfig.CopyRecord + " was false"},
+		{deadletters.NotALetter, "they lack the headers of a dead letter"},
+		{deadletters.OtherTopic, "the queue does not read their topic; see --skip-other-topics"},
+		{deadletters.Old, "they are older than the retention of offsets, so an earlier run may have sent them; see --old-letters"},
+	} {
+		if n := r.Counts[o.outcome]; n > 0 {
+			fmt.Fprintf(notes, "Left out as %s: %s; %s.\n", o.outcome, count(int(n), "letter"), o.text)
+		}
+	}
+	switch sent := count(int(r.Counts[deadletters.Sent]), "letter"); {
+	case len(r.Counts) == 0 && complete:
+		fmt.Fprintf(notes, "Topic %s has no new dead letters of %s.\n", r.Topic, printable(r.Group))
+	case r.Executed:
+		fmt.Fprintf(notes, "Sent %s back.\n", sent)
+	case complete:
+		fmt.Fprintf(notes, "Nothing has changed. Add --execute to send %s back.\n", sent)
+	}
+	return nil
+}

@@ -1,0 +1,295 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// relayFlags are the flags of "relay create".
+type relayFlags struct {
+	size                                    topicSize
+	routes, configs, checkBackoff           []string
+	checks                                  bool
+	checkTopic, failedTopic, alternateTopic string
+	delay, maxDelay                         string
+	checkMax, maxPending                    int64
+}
+
+func relayCreateCommand(c *connection) *cobra.Command {
+	var f relayFlags
+	create := &cobra.Command{
+		Use:   "create TOPIC [--route TARGET=CONDITION]...",
+		Short: "Create a relay topic and every topic that it needs",
+		Long: `Creates a relay topic, and those of its targets that do not exist. It also creates the
+failed topic TOPIC.failed, which gets what cannot be passed on. With --checks it creates
+the check topic TOPIC.checks, which half messages need.
+
+` + conditionHelp + `
+
+The command checks its arguments with the brokers before it creates anything. Topics that
+exist stay as they are, so you can repeat it after an interruption. If the relay topic
+exists with other settings, the exit code is 4.`,
+		Example: `  gracchus relay create orders.in --route 'orders=#' --checks
+  gracchus relay create events --route 'audit=#' --route 'eu=order.*.eu | region:eu' -p 6 -r 3
+  gracchus relay create retry --route 'jobs=#' --delay 30s`,
+		Args:              exactly(1, "the name of the relay topic"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			plan, err := f.plan(cmd, args[0])
+			if err != nil {
+				return err
+			}
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				if err := plan.carryOut(ctx, topicCreator{cl, cmd.OutOrStdout(), f.size}); err != nil {
+					return err
+				}
+				plan.printNext(cmd.ErrOrStderr(), c)
+				return nil
+			})
+		},
+	}
+	f.size.add(create)
+	flags := create.Flags()
+	flags.StringArrayVar(&f.routes, "route", nil, "copy the records that meet a condition to a topic, as `target=condition`; may be repeated")
+	flags.BoolVar(&f.checks, "checks", false, "allow half messages, and write their checks to TOPIC.checks")
+	flags.StringVar(&f.checkTopic, "check-topic", "", "like --checks, but write the checks to this `topic`")
+	flags.StringSliceVar(&f.checkBackoff, "check-backoff", nil, "the `waits` before the checks; the last one repeats (default 6s,30s,1m,5m,1h)")
+	flags.Int64Var(&f.checkMax, "check-max", 0, "a half message expires after this `number` of checks (default 100)")
+	flags.StringVar(&f.failedTopic, "failed-topic", "", "this `topic` gets what cannot be passed on (default TOPIC.failed)")
+	flags.StringVar(&f.alternateTopic, "alternate-topic", "", "this `topic` gets the records that match no route (default: they fail)")
+	flags.StringVar(&f.delay, "delay", "", "the delay of records without their own, as a `span` such as 30s or 7d")
+	flags.StringVar(&f.maxDelay, "max-delay", "", "the longest delay, as a `span` (default 366d)")
+	flags.Int64Var(&f.maxPending, "max-pending", 0, "the highest `number` of pending records in each partition (default 10000000)")
+	flags.StringArrayVar(&f.configs, "config", nil, "another configuration of the relay topic, as `name=value`; may be repeated")
+	for _, name := range []string{"check-topic", "failed-topic", "alternate-topic"} {
+		_ = create.RegisterFlagCompletionFunc(name, c.completeTopics(0)) // the flags exist
+	}
+	return create
+}
+
+// relayPlan is a relay topic that the arguments describe.
+type relayPlan struct {
+	name     string
+	configs  map[string]string
+	settings *relayconfig.Settings
+}
+
+// plan checks the arguments, as far as that is possible without the brokers.
+func (f *relayFlags) plan(cmd *cobra.Command, name string) (*relayPlan, error) {
+	if err := protocol.ValidateTopicName(name); err != nil {
+		return nil, usageError("%q is not accepted as the name of a topic: %w", name, err)
+	}
+	if err := f.size.check(cmd); err != nil {
+		return nil, err
+	}
+	configs, err := f.settings(cmd)
+	if err != nil {
+		return nil, err
+	}
+	others, err := parseConfigs("config", f.configs)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range others {
+		if _, given := configs[p.name]; given {
+			return nil, usageError("--config has %s, which this command sets already", p.name)
+		}
+		if stored, fixed := relayconfig.Stored()[p.name]; fixed && p.value != stored {
+			return nil, usageError("a relay topic needs %s=%s; remove that --config", p.name, stored)
+		}
+		configs[p.name] = p.value
+	}
+	configs[relayconfig.FailedTopic] = cmp.Or(configs[relayconfig.FailedTopic], name+".failed")
+	if f.checks {
+		configs[relayconfig.CheckTopic] = cmp.Or(configs[relayconfig.CheckTopic], name+".checks")
+	}
+	p := &relayPlan{name: name, configs: configs}
+	if p.settings, err = relayconfig.Parse(configs); err != nil {
+		return nil, usageError("%w", err)
+	}
+	switch {
+	case slices.Contains(p.namedTopics(), name):
+		return nil, usageError("topic %s cannot get its own copies; give the relay topic another name, such as %s.in", name, name)
+	case p.settings.CheckTopic == "" && (cmd.Flags().Changed("check-backoff") || cmd.Flags().Changed("check-max")):
+		return nil, usageError("--check-backoff and --check-max need --checks")
+	}
+	return p, nil
+}
+
+// settings returns the relay settings that the flags give.
+func (f *relayFlags) settings(cmd *cobra.Command) (map[string]string, error) {
+	configs := map[string]string{relayconfig.Enable: "true"}
+	routes, err := parseRoutes(f.routes)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range routes {
+		configs[relayconfig.RoutePrefix+r.Target] = r.Condition
+	}
+	for _, s := range []struct {
+		flag, name string
+		value      string
+		spans      []string
+	}{
+		{flag: "check-topic", name: relayconfig.CheckTopic, value: f.checkTopic},
+		{flag: "failed-topic", name: relayconfig.FailedTopic, value: f.failedTopic},
+		{flag: "alternate-topic", name: relayconfig.AlternateTopic, value: f.alternateTopic},
+		{flag: "check-max", name: relayconfig.CheckMax, value: strconv.FormatInt(f.checkMax, 10)},
+		{flag: "max-pending", name: relayconfig.MaxPending, value: strconv.FormatInt(f.maxPending, 10)},
+		{flag: "check-backoff", name: relayconfig.CheckBackoffMS, spans: f.checkBackoff},
+		{flag: "delay", name: relayconfig.DelayMS, spans: []string{f.delay}},
+		{flag: "max-delay", name: relayconfig.MaxDelayMS, spans: []string{f.maxDelay}},
+	} {
+		if !cmd.Flags().Changed(s.flag) {
+			continue
+		}
+		var all []string
+		for _, text := range s.spans {
+			span, err := parseSpan(strings.TrimSpace(text))
+			if err != nil {
+				return nil, usageError("--%s: %w", s.flag, err)
+			}
+			all = append(all, strconv.FormatInt(roundUpMS(span), 10))
+		}
+		if configs[s.name] = cmp.Or(s.value, strings.Join(all, ",")); configs[s.name] == "" {
+			return nil, usageError("--%s is empty", s.flag)
+		}
+	}
+	return configs, nil
+}
+
+// roundUpMS returns a span in milliseconds. It rounds up, so that no timer is early.
+func roundUpMS(span time.Duration) int64 { return (span + time.Millisecond - 1).Milliseconds() }
+
+func (p *relayPlan) namedTopics() []string {
+	return slices.Compact(slices.Sorted(maps.Values(p.settings.NamedTopics())))
+}
+
+// carryOut creates the topics that do not exist. The relay topic is the last, because it needs the others.
+func (p *relayPlan) carryOut(ctx context.Context, c topicCreator) error {
+	exists, err := p.compare(ctx, c)
+	if err != nil {
+		return err
+	}
+	missing, err := c.missing(ctx, p.namedTopics())
+	if err == nil && exists {
+		err = c.validate(ctx, missing, nil)
+	} else if err == nil {
+		err = c.validate(ctx, missing, p)
+	}
+	if err == nil {
+		err = c.createAll(ctx, missing)
+	}
+	if err != nil {
+		return err
+	}
+	if exists {
+		fmt.Fprintf(c.out, "relay topic %s exists already\n", p.name)
+		return nil
+	}
+	if err := c.create(ctx, "relay topic", p.name, p.configs); err != nil {
+		return err
+	}
+	c.await(ctx, []string{p.name})
+	return nil
+}
+
+// compare reports whether the relay topic exists. It returns an error if the topic differs from the plan.
+func (p *relayPlan) compare(ctx context.Context, c topicCreator) (exists bool, err error) {
+	switch _, err = relaySettings(ctx, c.cl, p.name); {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return false, nil
+	case errors.Is(err, errNotRelay):
+		return false, &exitError{exitExists, fmt.Errorf("topic %s exists already, and is not a relay topic; choose another name", p.name)}
+	case err != nil:
+		return false, err
+	}
+	differs := func(format string, args ...any) error {
+		return &exitError{exitExists, fmt.Errorf("relay topic %s exists already, but %s", p.name, fmt.Sprintf(format, args...))}
+	}
+	metadata, err := metadataOf(ctx, c.cl, []string{p.name})
+	if err != nil {
+		return false, err
+	}
+	for _, t := range metadata.Topics {
+		if n := len(t.Partitions); c.size.partitions > 0 && n != int(c.size.partitions) {
+			return false, differs("with %s", count(n, "partition"))
+		}
+		if len(t.Partitions) > 0 && c.size.replicas > 0 && len(t.Partitions[0].Replicas) != int(c.size.replicas) {
+			return false, differs("with %s", count(len(t.Partitions[0].Replicas), "replica"))
+		}
+	}
+	described, err := describeConfigs(ctx, c.cl, kmsg.ConfigResourceTypeTopic, []string{p.name})
+	if err != nil {
+		return false, err
+	}
+	present := map[string]string{}
+	for _, v := range described[p.name] {
+		present[v.Name] = strings.TrimSpace(v.text())
+	}
+	for _, name := range slices.Sorted(maps.Keys(p.configs)) {
+		if want := strings.TrimSpace(p.configs[name]); present[name] != want {
+			return false, differs("its %s is %q and not %q; change it with gracchus relay route or gracchus config alter", name, present[name], want)
+		}
+	}
+	return true, nil
+}
+
+// printNext prints commands to try.
+func (p *relayPlan) printNext(out io.Writer, c *connection) {
+	// The sample record has no key, so the route # takes it.
+	target := p.settings.AlternateTopic
+	if i := slices.IndexFunc(p.settings.Routes, func(r relayconfig.Route) bool { return r.Condition.String() == "#" }); i >= 0 {
+		target = p.settings.Routes[i].Target
+	}
+	produce := "echo hello | gracchus produce " + p.name
+	if p.settings.DelayMS == 0 && p.settings.MaxDelayMS >= 5000 {
+		produce += " --delay 5s"
+	}
+	commands := []string{"gracchus relay route add " + p.name + " 'TARGET=#'"}
+	switch {
+	case target != "":
+		commands = []string{produce, "gracchus consume " + target + " --from-beginning"}
+	case len(p.settings.Routes) > 0:
+		commands = []string{produce + " --key ROUTING-KEY", "gracchus consume " + p.settings.Routes[0].Target + " --from-beginning"}
+	}
+	c.printNext(out, append(commands, "gracchus relay describe "+p.name)...)
+}
+
+// printNext prints commands to try, with the flags of the connection.
+func (c *connection) printNext(out io.Writer, commands ...string) {
+	var flags string
+	if c.servers != "" {
+		flags += " --bootstrap-server " + shellWord(c.servers)
+	}
+	if c.file != "" {
+		flags += " --command-config " + shellWord(c.file)
+	}
+	fmt.Fprintln(out, "\nTry next:")
+	for _, command := range commands {
+		fmt.Fprintln(out, " ", printable(command+flags))
+	}
+}
+
+// shellWord quotes a text for a shell, if that is necessary.
+func shellWord(text string) string {
+	if !strings.ContainsAny(text, " \t'\"\\$`&|;<>()[]{}*?#~!") {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}

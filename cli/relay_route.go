@@ -1,0 +1,217 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// conditionHelp is a part of the help texts.
+const conditionHelp = `A condition is a pattern for the routing key, which is the header relay.key or else the
+record's key. Dots separate words, * matches one word, and # matches any number of words.
+NAME:PATTERN looks at a header. & means "and", and | means "or". Put a route in quotes,
+because the shell knows these characters too.`
+
+func relayRouteCommand(c *connection) *cobra.Command {
+	route := &cobra.Command{
+		Use:     "route",
+		Aliases: []string{"routes"},
+		Short:   "Add and remove routes",
+		Long: `Adds and removes the routes of a relay topic. Each target has one route. A change also
+applies to the records that are undecided or waiting. "gracchus relay describe" lists
+the routes.`,
+		Example: `  gracchus relay route add orders.in 'eu-orders=order.*.eu'
+  gracchus relay route remove orders.in eu-orders`,
+		RunE: needsCommand,
+	}
+	route.AddCommand(routeAddCommand(c), routeRemoveCommand(c))
+	return route
+}
+
+// parseRoutes reads arguments such as orders=#.
+func parseRoutes(texts []string) (routes []diagnose.RelayRoute, err error) {
+	seen := map[string]bool{}
+	for _, text := range texts {
+		target, condition, found := strings.Cut(text, "=")
+		if target = strings.TrimSpace(target); !found || protocol.ValidateTopicName(target) != nil {
+			return nil, usageError("the route %q is not accepted; write TARGET=CONDITION, such as 'orders=#'", text)
+		}
+		parsed, err := relayconfig.ParseCondition(condition)
+		if err != nil {
+			return nil, usageError("the condition of the route to %s: %w", target, err)
+		}
+		if seen[target] {
+			return nil, usageError("there are two routes to %s; join their conditions with |", target)
+		}
+		seen[target] = true
+		routes = append(routes, diagnose.RelayRoute{Target: target, Condition: parsed.String()})
+	}
+	return routes, nil
+}
+
+func routeAddCommand(c *connection) *cobra.Command {
+	var size topicSize
+	var replace bool
+	add := &cobra.Command{
+		Use:   "add TOPIC TARGET=CONDITION...",
+		Short: "Add routes, and create their targets",
+		Long: `Adds routes to a relay topic, and creates those of their targets that do not exist. If a
+target has a route with another condition, the exit code is 4, unless you give --replace.
+
+` + conditionHelp,
+		Example: `  gracchus relay route add orders.in 'audit=#' 'eu-orders=order.*.eu | order.# & region:eu'
+  gracchus relay route add orders.in 'audit=order.#' --replace`,
+		Args:              atLeast(2, "the name of the relay topic and a route, such as 'orders=#'"),
+		ValidArgsFunction: c.completeRelays(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			routes, err := parseRoutes(args[1:])
+			if err == nil {
+				err = size.check(cmd)
+			}
+			if err != nil {
+				return err
+			}
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				return addRoutes(ctx, topicCreator{cl, cmd.OutOrStdout(), size}, args[0], routes, replace)
+			})
+		},
+	}
+	size.add(add)
+	add.Flags().BoolVar(&replace, "replace", false, "replace the condition of a route that exists")
+	return add
+}
+
+func addRoutes(ctx context.Context, c topicCreator, name string, routes []diagnose.RelayRoute, replace bool) error {
+	relay, err := relaySettings(ctx, c.cl, name)
+	if err != nil {
+		return err
+	}
+	after := maps.Clone(relay.Config)
+	var set []property
+	var targets, done []string
+	for _, r := range routes {
+		setting := relayconfig.RoutePrefix + r.Target
+		old, exists := relay.Config[setting]
+		switch old = strings.TrimSpace(old); {
+		case !exists:
+			done = append(done, fmt.Sprintf("added the route from %s to %s", name, r.Target))
+		case old == r.Condition:
+			done = append(done, fmt.Sprintf("the route from %s to %s exists already", name, r.Target))
+		case replace:
+			done = append(done, fmt.Sprintf("replaced the route from %s to %s, whose condition was %s", name, r.Target, old))
+		default:
+			return &exitError{exitExists, fmt.Errorf("the route from %s to %s exists with the condition %q; give --replace, and join the conditions with | to keep both", name, r.Target, old)}
+		}
+		after[setting], targets = r.Condition, append(targets, r.Target)
+		set = append(set, property{setting, r.Condition})
+	}
+	if _, err := relayconfig.Parse(after); err != nil {
+		return fmt.Errorf("topic %s: %w", name, err)
+	}
+	missing, err := c.missing(ctx, targets)
+	if err == nil && len(missing) > 0 {
+		err = cmp.Or(checkRouteRights(ctx, c.cl, name, set), c.validate(ctx, missing, nil))
+	}
+	if err == nil {
+		err = c.createAll(ctx, missing)
+	}
+	if err == nil {
+		err = alterConfigs(ctx, c.cl, topicEntity(name), set, nil)
+	}
+	if err != nil {
+		return err
+	}
+	for _, line := range done {
+		fmt.Fprintln(c.out, printable(line))
+	}
+	return nil
+}
+
+// checkRouteRights returns an error if the user may not set these routes. The brokers check the rights
+// before they look for the targets.
+func checkRouteRights(ctx context.Context, cl cluster, name string, routes []property) error {
+	var changes []kadm.AlterConfig
+	for _, p := range routes {
+		changes = append(changes, kadm.AlterConfig{Name: p.name, Value: &p.value})
+	}
+	results, err := cl.admin.ValidateAlterTopicConfigs(ctx, changes, name)
+	for _, r := range results {
+		if errors.Is(r.Err, kerr.TopicAuthorizationFailed) {
+			return explained(r.Err, r.ErrMessage, "topic %s", name)
+		}
+	}
+	return err
+}
+
+func topicEntity(name string) entity { return entity{{kind: "topic", name: name, named: true}} }
+
+func routeRemoveCommand(c *connection) *cobra.Command {
+	var ifExists bool
+	remove := &cobra.Command{
+		Use:   "remove TOPIC TARGET...",
+		Short: "Remove routes",
+		Long: `Removes the routes from a relay topic to these targets. The targets and their records
+stay. Records that are ready still get their copies.`,
+		Example: `  gracchus relay route remove orders.in eu-orders`,
+		Args:    atLeast(2, "the name of the relay topic and of a target"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				relay, err := relaySettings(ctx, cl, args[0])
+				if err != nil {
+					return err
+				}
+				var settings, targets []string
+				var errs []error
+				for _, target := range slices.Compact(slices.Sorted(slices.Values(args[1:]))) {
+					if _, exists := relay.Config[relayconfig.RoutePrefix+target]; exists {
+						settings, targets = append(settings, relayconfig.RoutePrefix+target), append(targets, target)
+					} else if !ifExists {
+						errs = append(errs, &exitError{exitNotFound, fmt.Errorf("there is no route from %s to %s", relay.Name, target)})
+					}
+				}
+				if len(errs) > 0 || len(settings) == 0 {
+					return errors.Join(errs...)
+				}
+				if err := alterConfigs(ctx, cl, topicEntity(relay.Name), nil, settings); err != nil {
+					return err
+				}
+				for _, target := range targets {
+					fmt.Fprintf(cmd.OutOrStdout(), "removed the route from %s to %s\n", relay.Name, printable(target))
+				}
+				if len(targets) == len(relay.Routes) && relay.AlternateTopic == "" {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s has no route now, so all its records go to %s\n", relay.Name, printable(relay.FailedTopic))
+				}
+				return nil
+			})
+		},
+	}
+	remove.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+		if len(args) == 0 {
+			return c.completeRelays(1)(cmd, args, begun)
+		}
+		return c.completeFrom(0, func(ctx context.Context, cl cluster) (targets []string, err error) {
+			relay, err := relaySettings(ctx, cl, args[0])
+			if err != nil {
+				return nil, err
+			}
+			for _, r := range relay.Routes {
+				targets = append(targets, r.Target)
+			}
+			return targets, nil
+		})(cmd, args, begun)
+	}
+	remove.Flags().BoolVar(&ifExists, "if-exists", false, "routes that do not exist are no error")
+	return remove
+}

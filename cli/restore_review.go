@@ -1,0 +1,52 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+)
+
+// pendingActions says what mends each kind of pending topic.
+var pendingActions = map[diagnose.PendingKind]string{
+	diagnose.StrayLogs:   "--from-logs or --discard",
+	diagnose.MissingLogs: "start all brokers, or --confirm",
+	diagnose.OldSettings: "--confirm",
+}
+
+// reviewRestore records decisions about restored topics. Without any, it lists the topics that wait for one.
+func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Settings, o restoreOptions) error {
+	if len(o.discard) > 0 {
+		if err := agree(cmd, o.yes, fmt.Sprintf("Delete the stray logs of %s for ever?", count(len(o.discard), "topic"))); err != nil {
+			return err
+		}
+	}
+	pending, err := broker.ReviewRestore(ctx, settings, o.confirm, o.discard, errorLog())
+	if err != nil {
+		return err
+	}
+	switch {
+	case len(o.confirm) > 0:
+		fmt.Fprintf(cmd.OutOrStdout(), "confirmed %s\n", count(len(o.confirm), "topic"))
+	case len(o.discard) > 0:
+		fmt.Fprintf(cmd.OutOrStdout(), "gave up the stray logs of %s\n", count(len(o.discard), "topic"))
+	default:
+		t := newTable(cmd.OutOrStdout(), "TOPIC", "CHECK", "FOUND", "ACTION")
+		for _, p := range pending {
+			t.add(p.Topic, p.Check, p.Detail, pendingActions[diagnose.PendingKind(p.Check)])
+		}
+		if err := t.print(); err != nil {
+			return err
+		}
+	}
+	if len(pending) == 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "No topic waits for a decision. A broker that has not started since the restore may still find some.")
+	} else if !o.pending {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Topics still wait for a decision: gracchus restore --pending lists them.")
+	}
+	return nil
+}

@@ -1,0 +1,191 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// tokenCommand returns the commands for delegation tokens.
+func tokenCommand() *cobra.Command {
+	token := &cobra.Command{
+		Use:     "token",
+		Aliases: []string{"tokens"},
+		Short:   "Create, list, renew and expire delegation tokens",
+		Long: `Creates, lists, renews and expires delegation tokens. The brokers need
+delegation.token.secret.key, and the command must authenticate, but not with a token.
+
+A client authenticates with SCRAM and tokenauth=true. The token's id is its user
+name, and the HMAC is its password.
+
+` + exitCodes,
+		RunE: needsCommand,
+	}
+	c := addConnection(token)
+	token.AddCommand(tokenCreateCommand(c), tokenListCommand(c), tokenChangeCommand(c, "renew", "Let a delegation token last for another period"),
+		tokenChangeCommand(c, "expire", "End a delegation token at once"))
+	return token
+}
+
+// shownToken is a token of the commands' --json.
+type shownToken struct {
+	ID       string   `json:"id"`
+	Owner    string   `json:"owner"`
+	Renewers []string `json:"renewers"`
+	Expires  string   `json:"expires"`
+	Latest   string   `json:"latest"`         // the end of its lifetime, whatever the renewals
+	HMAC     string   `json:"hmac,omitempty"` // only after "create"
+}
+
+func showToken(t kadm.DelegationToken) shownToken {
+	s := shownToken{ID: t.TokenID, Owner: t.Owner.Type + ":" + t.Owner.Name, Renewers: []string{}, Expires: t.ExpiryTimestamp.Format(time.RFC3339), Latest: t.MaxTimestamp.Format(time.RFC3339)}
+	for _, r := range t.Renewers {
+		s.Renewers = append(s.Renewers, r.Type+":"+r.Name)
+	}
+	return s
+}
+
+func printTokens(cmd *cobra.Command, asJSON bool, tokens ...shownToken) error {
+	if asJSON {
+		return printJSON(cmd.OutOrStdout(), append([]shownToken{}, tokens...))
+	}
+	table := newTable(cmd.OutOrStdout(), "TOKEN", "OWNER", "RENEWERS", "EXPIRES", "LATEST")
+	for _, t := range tokens {
+		table.add(t.ID, t.Owner, strings.Join(t.Renewers, ","), t.Expires, t.Latest)
+	}
+	return table.print()
+}
+
+func tokenError(err error, what string) error {
+	switch {
+	case errors.Is(err, kerr.DelegationTokenAuthDisabled):
+		return &brokerError{"the brokers have no delegation tokens; set delegation.token.secret.key first", err}
+	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed):
+		return &exitError{exitDenied, &brokerError{"tokens need a user that has authenticated, and not with a token; see --command-config", err}}
+	}
+	return explained(err, "", "%s", what)
+}
+
+func parsePrincipal(flag, text string) (kadm.Principal, error) {
+	kind, name, _ := strings.Cut(text, ":")
+	if kind == "" || name == "" {
+		return kadm.Principal{}, usageError("--%s %q is no principal; write User:alice", flag, text)
+	}
+	return kadm.Principal{Type: kind, Name: name}, nil
+}
+
+func tokenCreateCommand(c *connection) *cobra.Command {
+	var owner, lifetime string
+	var renewers []string
+	var asJSON bool
+	create := &cobra.Command{
+		Use:     "create",
+		Short:   "Create a delegation token, and print its secret",
+		Example: `  gracchus token create --lifetime 2d --renewer User:scheduler --command-config alice.properties`,
+		Args:    exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			wanted := kadm.CreateDelegationToken{MaxLifetime: -time.Millisecond} // the brokers' maximum
+			if lifetime != "" {
+				if wanted.MaxLifetime, err = parseSpan(lifetime); err != nil || wanted.MaxLifetime < time.Millisecond {
+					return usageError("--lifetime %q is not accepted; write 12h or 7d", lifetime)
+				}
+			}
+			for _, text := range renewers {
+				p, err := parsePrincipal("renewer", text)
+				if wanted.Renewers = append(wanted.Renewers, p); err != nil {
+					return err
+				}
+			}
+			if owner != "" {
+				p, err := parsePrincipal("owner", owner)
+				if wanted.Owner = &p; err != nil {
+					return err
+				}
+			}
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				created, err := cl.admin.CreateDelegationToken(ctx, wanted)
+				if err != nil {
+					return tokenError(err, "the new token")
+				}
+				t := showToken(created)
+				if t.HMAC = base64.StdEncoding.EncodeToString(created.HMAC); asJSON {
+					return printJSON(cmd.OutOrStdout(), t)
+				}
+				_, err = fmt.Fprint(cmd.OutOrStdout(), alignPairs("", [][2]string{{"id", t.ID}, {"hmac", t.HMAC}, {"owner", t.Owner}, {"expires", t.Expires}, {"latest", t.Latest}}))
+				return err
+			})
+		},
+	}
+	create.Flags().StringVar(&owner, "owner", "", "the `principal` as which clients of the token act, if it is not this user")
+	create.Flags().StringArrayVar(&renewers, "renewer", nil, "another `principal` that may renew it; may be repeated")
+	create.Flags().StringVar(&lifetime, "lifetime", "", "the `time span` after which it cannot be renewed (default: the brokers' maximum)")
+	addJSON(create, &asJSON)
+	return create
+}
+
+func tokenListCommand(c *connection) *cobra.Command {
+	var asJSON bool
+	list := &cobra.Command{
+		Use:   "list",
+		Short: "List the delegation tokens that this user may see, without their secrets",
+		Args:  exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				tokens, err := cl.admin.DescribeDelegationTokens(ctx)
+				if err != nil {
+					return tokenError(err, "the list of tokens")
+				}
+				var shown []shownToken
+				for _, t := range tokens {
+					shown = append(shown, showToken(t))
+				}
+				slices.SortFunc(shown, func(a, b shownToken) int { return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.ID, b.ID)) })
+				return printTokens(cmd, asJSON, shown...)
+			})
+		},
+	}
+	addJSON(list, &asJSON)
+	return list
+}
+
+// tokenChangeCommand returns "renew" or "expire". They look the HMAC up, because others can read arguments.
+func tokenChangeCommand(c *connection, verb, short string) *cobra.Command {
+	var asJSON bool
+	change := &cobra.Command{
+		Use:   verb + " TOKEN-ID",
+		Short: short,
+		Args:  exactly(1, "the id of a token"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				tokens, err := cl.admin.DescribeDelegationTokens(ctx)
+				if err != nil {
+					return tokenError(err, "token "+args[0])
+				}
+				i := slices.IndexFunc(tokens, func(t kadm.DelegationToken) bool { return t.TokenID == args[0] })
+				if i < 0 {
+					return &exitError{exitNotFound, fmt.Errorf("there is no token %s that this user may see", args[0])}
+				}
+				send := cl.admin.RenewDelegationToken
+				if verb == "expire" {
+					send = cl.admin.ExpireDelegationToken
+				}
+				// A negative time means the brokers' period for a renewal, and "at once" for an expiry.
+				if tokens[i].ExpiryTimestamp, err = send(ctx, tokens[i].HMAC, -time.Millisecond); err != nil {
+					return tokenError(err, "token "+args[0])
+				}
+				return printTokens(cmd, asJSON, showToken(tokens[i]))
+			})
+		},
+	}
+	addJSON(change, &asJSON)
+	return change
+}

@@ -1,0 +1,271 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+)
+
+// txnCommand returns the commands for transactions.
+func txnCommand() *cobra.Command {
+	txn := &cobra.Command{
+		Use:     "txn",
+		Aliases: []string{"transaction", "transactions"},
+		Short:   "List, describe and abort transactions",
+		Long: `Lists, describes and aborts transactions. Consumers with read_committed stop at the
+first record of an open transaction. Besides Kafka's states there are two more:
+
+  Hanging  it is open in partitions, and no coordinator will ever end it
+  Unknown  it is open in partitions, and its transactional id may be hidden by ACLs
+           or by a missing coordinator
+
+` + exitCodes,
+		Example: `  gracchus txn list --open
+  gracchus txn describe billing-1
+  gracchus txn abort billing-1
+  gracchus txn abort --hanging`,
+		RunE: needsCommand,
+	}
+	c := addConnection(txn)
+	txn.AddCommand(txnListCommand(c), txnDescribeCommand(c), txnAbortCommand(c))
+	return txn
+}
+
+// shownTransaction is a transaction of the commands' --json.
+type shownTransaction struct {
+	TransactionalID *string             `json:"transactionalId"` // null: it has none, or that is unknown
+	ProducerID      int64               `json:"producerId"`
+	ProducerEpoch   int16               `json:"producerEpoch"`
+	State           string              `json:"state"`
+	Coordinator     *int64              `json:"coordinator"`
+	TimeoutMS       *int64              `json:"timeoutMs"`
+	Since           *string             `json:"since"`    // null: it is not open
+	HeldBack        int64               `json:"heldBack"` // offsets that read_committed consumers cannot read yet
+	Partitions      []shownTxnPartition `json:"partitions"`
+}
+
+type shownTxnPartition struct {
+	Topic       string `json:"topic"`
+	Partition   int32  `json:"partition"`
+	FirstOffset *int64 `json:"firstOffset"` // null: the transaction has no record there yet
+	HeldBack    int64  `json:"heldBack"`
+}
+
+func showTransactions(list []diagnose.Transaction) []shownTransaction {
+	shown := []shownTransaction{}
+	for _, t := range list {
+		s := shownTransaction{ProducerID: t.ProducerID, ProducerEpoch: t.Epoch, State: t.State, Coordinator: known(int64(t.Coordinator)), HeldBack: t.HeldBack(), Partitions: []shownTxnPartition{}}
+		if t.ID != "" {
+			s.TransactionalID = &t.ID
+		}
+		if t.Timeout > 0 {
+			s.TimeoutMS = new(t.Timeout.Milliseconds())
+		}
+		if !t.Since.IsZero() {
+			s.Since = new(t.Since.UTC().Format(timestampForm))
+		}
+		for _, p := range t.Partitions {
+			s.Partitions = append(s.Partitions, shownTxnPartition{p.Topic, p.Partition, known(p.FirstOffset), p.HeldBack()})
+		}
+		shown = append(shown, s)
+	}
+	return shown
+}
+
+// readTransactions returns all transactions, the hanging ones first. After an error some may be missing.
+func readTransactions(ctx context.Context, cl cluster) ([]diagnose.Transaction, error) {
+	deadline, _ := ctx.Deadline()
+	patience := time.Until(deadline) / 5
+	for retries := time.Now().Add(min(patience, 3*time.Second)); ; {
+		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
+		if err != nil {
+			return nil, err
+		}
+		found := facts.AllTransactions(ctx, cl.Client.Client, metadata, patience)
+		err = cmp.Or(found.Err, found.Silent)
+		// Leaders and coordinators need a moment after a change.
+		if err != nil && codeOf(err) != exitDenied && time.Now().Before(retries) && client.Pause(ctx, 200*time.Millisecond) == nil {
+			continue
+		}
+		slices.SortStableFunc(found.List, func(a, b diagnose.Transaction) int { return cmp.Compare(urgency(a), urgency(b)) })
+		if err != nil {
+			err = fmt.Errorf("some transactions may be missing: %w", err)
+		}
+		return found.List, err
+	}
+}
+
+func urgency(t diagnose.Transaction) int {
+	switch {
+	case t.State == diagnose.Hanging:
+		return 0
+	case t.Open():
+		return 1
+	}
+	return 2
+}
+
+// openFor says how long a transaction has been open, or "".
+func openFor(t diagnose.Transaction) string {
+	if t.Since.IsZero() {
+		return ""
+	}
+	return max(time.Since(t.Since), 0).Round(time.Second).String()
+}
+
+func txnListCommand(c *connection) *cobra.Command {
+	var asJSON, open, hanging bool
+	list := &cobra.Command{
+		Use:   "list",
+		Short: "List transactional ids, and find transactions that hang",
+		Long: `Lists the transactional ids with their latest transaction, and the transactions that are
+open in partitions without a coordinator. HELD BACK is the number of offsets that
+consumers with read_committed cannot read yet.`,
+		Example: `  gracchus txn list
+  gracchus txn list --hanging --json`,
+		Args: exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				found, err := readTransactions(ctx, cl)
+				found = slices.DeleteFunc(found, func(t diagnose.Transaction) bool {
+					return open && !t.Open() || hanging && t.State != diagnose.Hanging && t.State != diagnose.UnknownOwner
+				})
+				warnOfDoubts(cmd, found)
+				if asJSON {
+					return errors.Join(err, printJSON(cmd.OutOrStdout(), showTransactions(found)))
+				}
+				table := newTable(cmd.OutOrStdout(), "TRANSACTIONAL ID", "PRODUCER", "STATE", "OPEN FOR", "PARTITIONS", "HELD BACK")
+				for _, t := range found {
+					table.add(t.ID, t.ProducerID, t.State, openFor(t), len(t.Partitions), t.HeldBack())
+				}
+				return errors.Join(err, table.print())
+			})
+		},
+	}
+	addJSON(list, &asJSON)
+	list.Flags().BoolVar(&open, "open", false, "only transactions that are open")
+	list.Flags().BoolVar(&hanging, "hanging", false, "only transactions in the states Hanging and Unknown")
+	return list
+}
+
+func warnOfDoubts(cmd *cobra.Command, list []diagnose.Transaction) {
+	if i := slices.IndexFunc(list, func(t diagnose.Transaction) bool { return t.Doubt != "" }); i >= 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the state of producer %d is unknown: %s\n", list[i].ProducerID, printable(list[i].Doubt))
+	}
+}
+
+// txnSelection says which transactions a command is about.
+type txnSelection struct {
+	ids       []string
+	producers []int64
+}
+
+func (s *txnSelection) add(cmd *cobra.Command, c *connection) {
+	cmd.Flags().Int64SliceVar(&s.producers, "producer-id", nil, "the transaction of the producer with this `id`; may be repeated")
+	cmd.ValidArgsFunction = c.complete(0, func(ctx context.Context, admin *kadm.Client) ([]string, error) {
+		listed, err := admin.ListTransactions(ctx, nil, nil)
+		return listed.TransactionalIDs(), err
+	})
+}
+
+func (s *txnSelection) empty() bool { return len(s.ids)+len(s.producers) == 0 }
+
+// of returns the selected transactions, and an error for each name without one.
+func (s *txnSelection) of(all []diagnose.Transaction) (selected []diagnose.Transaction, err error) {
+	for _, t := range all {
+		if t.ID != "" && slices.Contains(s.ids, t.ID) || slices.Contains(s.producers, t.ProducerID) {
+			selected = append(selected, t)
+		}
+	}
+	for _, id := range s.ids {
+		if !slices.ContainsFunc(selected, func(t diagnose.Transaction) bool { return t.ID == id }) {
+			hint := ""
+			if _, notNumber := strconv.ParseInt(id, 10, 64); notNumber == nil {
+				hint = "; for a producer, write --producer-id " + id
+			}
+			err = errors.Join(err, &brokerError{fmt.Sprintf("there is no transactional id %s that this user may see%s", id, hint), kerr.TransactionalIDNotFound})
+		}
+	}
+	for _, id := range s.producers {
+		if !slices.ContainsFunc(selected, func(t diagnose.Transaction) bool { return t.ProducerID == id }) {
+			err = errors.Join(err, &brokerError{fmt.Sprintf("there is no transaction of producer %d", id), kerr.TransactionalIDNotFound})
+		}
+	}
+	return selected, err
+}
+
+func txnDescribeCommand(c *connection) *cobra.Command {
+	var asJSON bool
+	var selection txnSelection
+	describe := &cobra.Command{
+		Use:   "describe (TRANSACTIONAL-ID... | --producer-id ID)",
+		Short: "Show a transaction with its partitions, and where consumers wait",
+		Example: `  gracchus txn describe billing-1
+  gracchus txn describe --producer-id 4017`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if selection.ids = args; selection.empty() {
+				return usageError("%s needs a transactional id or --producer-id; gracchus txn list shows them", cmd.CommandPath())
+			}
+			return c.do(cmd, func(ctx context.Context, cl cluster) error {
+				all, incomplete := readTransactions(ctx, cl)
+				found, missing := selection.of(all)
+				warnOfDoubts(cmd, found)
+				if asJSON {
+					return errors.Join(cmp.Or(incomplete, missing), printJSON(cmd.OutOrStdout(), showTransactions(found)))
+				}
+				return errors.Join(cmp.Or(incomplete, missing), printTransactions(cmd, found))
+			})
+		},
+	}
+	addJSON(describe, &asJSON)
+	selection.add(describe, c)
+	return describe
+}
+
+func printTransactions(cmd *cobra.Command, list []diagnose.Transaction) error {
+	table := newTable(cmd.OutOrStdout(), "TRANSACTIONAL ID", "PRODUCER", "STATE", "TOPIC", "PARTITION", "FIRST OFFSET", "HELD BACK")
+	for _, t := range list {
+		if table.width > 0 {
+			fmt.Fprintln(cmd.OutOrStdout(), printable(transactionSummary(t)))
+		}
+		if len(t.Partitions) == 0 {
+			table.add(t.ID, t.ProducerID, t.State, "", "", "", 0)
+		}
+		for _, p := range t.Partitions {
+			table.add(t.ID, t.ProducerID, t.State, p.Topic, p.Partition, known(p.FirstOffset), p.HeldBack())
+		}
+	}
+	return table.print()
+}
+
+// transactionSummary is the line above the table on a terminal.
+func transactionSummary(t diagnose.Transaction) string {
+	text := fmt.Sprintf("%s is in the state %s, in epoch %d", transactionName(t), t.State, t.Epoch)
+	if t.Coordinator < 0 {
+		return text + "; its last record is " + cmp.Or(openFor(t), "of an unknown time") + " old"
+	}
+	if t.Open() {
+		text += ", open for " + openFor(t)
+	}
+	return fmt.Sprintf("%s; timeout %v, coordinator broker %d", text, t.Timeout, t.Coordinator)
+}
+
+func transactionName(t diagnose.Transaction) string {
+	if t.Coordinator < 0 {
+		return fmt.Sprintf("the transaction of producer %d", t.ProducerID)
+	}
+	return "the transaction of " + t.ID
+}

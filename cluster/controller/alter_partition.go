@@ -1,0 +1,204 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ISRResult is the result of one ISRChange.
+type ISRResult struct {
+	State          zkmeta.PartitionState
+	PartitionEpoch int32
+	// Err is the reason why the ISR was not changed, or nil. If it is set, the other fields
+	// are not. It is an error of ZooKeeper or wraps one of these kerr values:
+	//
+	// UnknownTopicID, UnknownTopicOrPartition or InvalidRequest; NotController if the
+	// leader knows a later epoch than this controller; FencedLeaderEpoch;
+	// InvalidUpdateVersion if the state has changed, in which case brokers receive the
+	// current state; or IneligibleReplica if a new member of the ISR is offline, is
+	// shutting down or has registered again.
+	Err error
+}
+
+// alterPartitionRequest is a leader's request for ISR changes.
+type alterPartitionRequest struct {
+	term        *activeTerm
+	broker      int32
+	brokerEpoch int64
+	changes     []ISRChange
+	done        chan alterPartitionResponse // capacity 1
+
+	// The loop handles the changes in several steps, if there are many.
+	handled  int // number of changes
+	response alterPartitionResponse
+}
+
+type alterPartitionResponse struct {
+	results []ISRResult
+	err     error
+}
+
+// AlterPartition makes ISR changes for a leader. It returns a result for each, in order.
+// The error applies to the whole request. It wraps kerr.NotController, or
+// kerr.StaleBrokerEpoch if the broker is not registered in that epoch. All the same, some or
+// all of the changes may have been made. Repeating the request is then successful.
+//
+// Small requests that arrive while the loop is busy are written together.
+func (c *Controller) AlterPartition(ctx context.Context, broker int32, brokerEpoch int64, changes []ISRChange) ([]ISRResult, error) {
+	active := c.activeTerm()
+	if active == nil {
+		return nil, fmt.Errorf("ISR changes of broker %d: %w", broker, kerr.NotController)
+	}
+	request := &alterPartitionRequest{term: active, broker: broker, brokerEpoch: brokerEpoch, changes: changes, done: make(chan alterPartitionResponse, 1)}
+	c.inbox.put(func(e *events) { e.alterPartitions = append(e.alterPartitions, request) })
+	response, err := awaitResponse(ctx, active, request.done)
+	if err == nil {
+		err = response.err
+	}
+	if err != nil {
+		return nil, fmt.Errorf("ISR changes of broker %d: %w", broker, err)
+	}
+	return response.results, nil
+}
+
+// changeISRs makes ISR changes of several leaders with one pipelined write. The leaders of a large
+// request get their turns, too: each call makes a part of its changes.
+//
+// If a leader did not wait for a response, a partition may occur twice. The second change then
+// succeeds if it is the same as the first, and fails with InvalidUpdateVersion if it is not.
+func (t *term) changeISRs() error {
+	n := t.paces.isrs.next()
+	left := n
+	begin := time.Now()
+	var w isrWrites
+	var finished []*alterPartitionRequest
+	for left > 0 && len(t.waitingISRs) > 0 {
+		r := t.waitingISRs[0]
+		t.waitingISRs = t.waitingISRs[1:]
+		if !r.term.isActive() {
+			continue
+		}
+		if r.response.err = t.checkBrokerEpoch(r.broker, r.brokerEpoch); r.response.err != nil {
+			finished = append(finished, r)
+			continue
+		}
+		if r.response.results == nil {
+			r.response.results = make([]ISRResult, len(r.changes))
+		}
+		end := min(r.handled+left, len(r.changes))
+		left -= end - r.handled
+		for ; r.handled < end; r.handled++ {
+			t.prepareISRChange(&w, r.broker, &r.changes[r.handled], &r.response.results[r.handled])
+		}
+		if r.handled == len(r.changes) {
+			finished = append(finished, r)
+		} else {
+			t.waitingISRs = append(t.waitingISRs, r)
+		}
+	}
+	if err := t.writeISRs(&w); err != nil {
+		return err
+	}
+	t.paces.isrs.took(n-left, begin)
+	for _, r := range finished {
+		r.done <- r.response
+	}
+	return nil
+}
+
+// checkBrokerEpoch checks that a request comes from a broker's current registration.
+func (t *term) checkBrokerEpoch(id int32, epoch int64) error {
+	b, live := t.st.brokers[id]
+	if !live {
+		return fmt.Errorf("the broker is not registered: %w", kerr.StaleBrokerEpoch)
+	}
+	if b.Epoch != epoch {
+		return fmt.Errorf("the request has broker epoch %d, the registration has %d: %w", epoch, b.Epoch, kerr.StaleBrokerEpoch)
+	}
+	return nil
+}
+
+// isrWrites are valid changes that are written together.
+type isrWrites struct {
+	entries    []zkmeta.PartitionEntry
+	partitions []*partition
+	results    []*ISRResult
+}
+
+// prepareISRChange checks one change. It sets the result, or adds the change to w, and then
+// writeISRs sets the result.
+func (t *term) prepareISRChange(w *isrWrites, sender int32, c *ISRChange, result *ISRResult) {
+	p, err := t.st.find(c)
+	if err != nil {
+		result.Err = err
+		return
+	}
+	if p.state.ControllerEpoch > t.claim.Epoch {
+		result.Err = kerr.NotController
+		return
+	}
+	next, write, err := c.apply(sender, p.state, p.zkVersion, p.assignment.Replicas, t.st.brokerAvailableIn)
+	if err != nil {
+		t.logger.Info("rejected an ISR change", "partition", p.TopicPartition, "broker", sender, "err", err,
+			"requested ISR", c.ISR, "requested leader epoch", c.LeaderEpoch, "requested partition epoch", c.PartitionEpoch,
+			"current ISR", p.state.ISR, "leader", p.state.Leader, "current leader epoch", p.state.LeaderEpoch, "current partition epoch", p.zkVersion)
+		result.Err = err
+		return
+	}
+	if !write {
+		result.State, result.PartitionEpoch = p.state, p.zkVersion
+		return
+	}
+	next.ControllerEpoch = t.claim.Epoch
+	w.entries = append(w.entries, zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: next, ZkVersion: p.zkVersion})
+	w.partitions = append(w.partitions, p)
+	w.results = append(w.results, result)
+}
+
+// find returns the partition of a change, by the topic's name or id.
+func (s *state) find(c *ISRChange) (*partition, error) {
+	topic := s.topics[c.Topic]
+	if c.Topic == "" {
+		if topic = s.byID[c.TopicID]; topic == nil {
+			return nil, kerr.UnknownTopicID
+		}
+	}
+	if topic == nil || topic.partitions[c.Partition] == nil || !topic.partitions[c.Partition].stored {
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	return topic.partitions[c.Partition], nil
+}
+
+// writeISRs writes ISR changes and sends the new states to all brokers. If a state in
+// ZooKeeper has changed, the controller takes it over, and the leader has to try again. A
+// write that succeeded, but whose response was lost, counts as successful.
+func (t *term) writeISRs(w *isrWrites) error {
+	written, err := t.fenced.UpdatePartitionStates(t.ctx, w.entries)
+	if err != nil {
+		return err
+	}
+	var b brokerUpdates
+	for i, r := range written {
+		p, result := w.partitions[i], w.results[i]
+		switch {
+		case r.Err == nil:
+			t.logger.Debug("changed an ISR", "partition", p.TopicPartition, "isr", r.State.ISR, "partition epoch", r.ZkVersion)
+			result.State, result.PartitionEpoch = r.State, r.ZkVersion
+		case errors.Is(r.Err, session.ErrBadVersion):
+			result.Err = fmt.Errorf("partition %v: %w", p.TopicPartition, kerr.InvalidUpdateVersion)
+		default:
+			result.Err = r.Err
+			continue
+		}
+		t.st.setState(p, r.State, r.ZkVersion)
+		b.addState(t.st, p)
+	}
+	b.enqueue(t.st)
+	return nil
+}

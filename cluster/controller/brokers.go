@@ -1,0 +1,178 @@
+package controller
+
+import (
+	"reflect"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// listBrokers reads the registrations and arms their watches.
+func (t *term) listBrokers() ([]zkmeta.LiveBroker, error) {
+	live, malformed, err := t.zk.Brokers.List(t.ctx, t.watch.brokers, t.watch.brokers)
+	for _, err := range malformed {
+		t.logger.Error("cannot read a broker's registration; the controller ignores the broker", "err", err)
+	}
+	return live, err
+}
+
+// startOutbox starts the outbox of a broker. Before sendInitialUpdates is called, the
+// outbox sends at most the live brokers. If the broker has just registered, it sends
+// nothing.
+func (t *term) startOutbox(b *broker, justRegistered bool) {
+	if _, ok := endpointOf(b.LiveBroker, t.cfg.Listener); !ok {
+		t.logger.Error("a broker does not have the controller's listener, so the controller cannot send it requests; add the listener to the broker's configuration", "broker", b.ID, "listener", t.cfg.Listener)
+		return
+	}
+	b.outbox = &outbox{
+		broker:  b.ID,
+		epoch:   b.Epoch,
+		from:    identity{t.claim.BrokerID, t.claim.Epoch},
+		sender:  t.c.sender,
+		backoff: t.cfg.ResendBackoff,
+		logger:  t.logger,
+		brokers: newBrokerSet(nil, ""),
+		updates: pendingUpdates{incomplete: true, justRegistered: justRegistered, fullLeaderAndISR: true},
+		report: func(r brokerResponse) {
+			if len(r.roles)+len(r.stops) > 0 {
+				t.c.inbox.put(func(e *events) { e.responses = append(e.responses, r) })
+			}
+		},
+	}
+	b.outbox.start(t.ctx, &t.wg)
+}
+
+// sendInitialUpdates lets the outbox send its updates. All updates that the broker needs at
+// first must have been added.
+func (b *broker) sendInitialUpdates() {
+	if b.outbox != nil {
+		b.outbox.add(func(updates *pendingUpdates) { updates.incomplete = false })
+	}
+}
+
+// updateLiveBrokers sends the set of live brokers to all brokers.
+func (t *term) updateLiveBrokers() {
+	t.brokers = newBrokerSet(t.st.liveBrokers(), t.cfg.InterBroker)
+	for _, b := range t.st.brokers {
+		if b.outbox != nil {
+			endpoint, _ := endpointOf(b.LiveBroker, t.cfg.Listener)
+			b.outbox.setBrokers(t.brokers, endpoint)
+		}
+	}
+	t.publish()
+}
+
+// readBrokers compares the registrations with the known brokers. If only the epoch has
+// changed, the broker has restarted, and counts as failed and started.
+func (t *term) readBrokers() error {
+	live, err := t.listBrokers()
+	if err != nil {
+		return err
+	}
+	registered := make(map[int32]bool, len(live))
+	var started []zkmeta.LiveBroker
+	failed := map[int32]bool{}
+	changed := false
+	for _, b := range live {
+		registered[b.ID] = true
+		known, ok := t.st.brokers[b.ID]
+		switch {
+		case !ok:
+			started = append(started, b)
+		case known.Epoch != b.Epoch:
+			failed[b.ID] = true
+			started = append(started, b)
+		case !reflect.DeepEqual(known.Endpoints, b.Endpoints) || known.Rack != b.Rack || known.EmptyRack != b.EmptyRack:
+			if known.outbox == nil { // it may have the controller's listener now
+				started = append(started, b)
+				continue
+			}
+			known.LiveBroker = b
+			changed = true
+		}
+	}
+	for id := range t.st.brokers {
+		if !registered[id] {
+			failed[id] = true
+		}
+	}
+	if len(failed) > 0 {
+		if err := t.onBrokerFailure(failed); err != nil {
+			return err
+		}
+	}
+	if len(started) > 0 {
+		return t.onBrokerStartup(started)
+	}
+	if changed {
+		t.updateLiveBrokers()
+	}
+	return nil
+}
+
+// onBrokerFailure handles brokers whose registration has ended. Other replicas take over
+// their leaderships.
+func (t *term) onBrokerFailure(ids map[int32]bool) error {
+	for id := range ids {
+		t.logger.Info("a broker's registration has ended", "broker", id)
+		if o := t.st.brokers[id].outbox; o != nil {
+			o.close()
+		}
+		delete(t.st.brokers, id)
+		t.st.brokerGone(id)
+	}
+	t.updateLiveBrokers()
+	return t.onReplicasOffline(func(id int32, _ protocol.TopicPartition) bool { return ids[id] })
+}
+
+// onBrokerStartup sends the whole state to new brokers and the new brokers to all others.
+// Then it elects leaders for partitions that have none, and resumes deletions.
+func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
+	for _, b := range started {
+		t.logger.Info("a broker has registered", "broker", b.ID, "broker epoch", b.Epoch)
+		registered := &broker{LiveBroker: b, offline: map[protocol.TopicPartition]bool{}}
+		t.st.brokers[b.ID] = registered
+		t.startOutbox(registered, true)
+	}
+	t.updateLiveBrokers()
+	var all []*partitionUpdate // for the new brokers
+	var hosted brokerUpdates   // for all brokers, because these partitions have fewer offline replicas now
+	for _, p := range t.st.selectPartitions(func(p *partition) bool { return p.stored }) {
+		all = append(all, t.st.updateFor(p))
+		var hosts []int32
+		for _, b := range started {
+			if slices.Contains(p.assignment.Replicas, b.ID) {
+				hosts = append(hosts, b.ID)
+			}
+		}
+		if len(hosts) > 0 && p.status != statusDeleting {
+			hosted.addLeaderAndISR(t.st, p, hosts, false)
+		}
+	}
+	deferred := t.isDeferred()
+	all, hosted.states = slices.DeleteFunc(all, deferred), slices.DeleteFunc(hosted.states, deferred)
+	for _, b := range started {
+		if o := t.st.brokers[b.ID].outbox; o != nil {
+			o.add(func(updates *pendingUpdates) {
+				for _, u := range all {
+					updates.addState(u)
+				}
+			})
+		}
+	}
+	ids := make([]int32, len(started))
+	for i, b := range started {
+		ids[i] = b.ID
+	}
+	t.deleteLeftReplicas(&hosted, ids)
+	hosted.enqueue(t.st)
+	for _, b := range started {
+		t.st.brokers[b.ID].sendInitialUpdates()
+	}
+	t.st.noteMoves()
+	if err := t.electLeaderless(); err != nil {
+		return err
+	}
+	return t.retryDeletions(ids)
+}

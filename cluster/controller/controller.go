@@ -1,0 +1,226 @@
+// Package controller implements the cluster's controller, as KafkaController does in Kafka.
+// The brokers elect one controller by the ephemeral znode /controller. It reads the
+// cluster's state from ZooKeeper, elects partition leaders, writes partition states, and
+// sends LeaderAndIsr, UpdateMetadata and StopReplica requests to every broker, its own
+// included. A cluster of one broker takes the same path. The znodes and requests are those
+// of Kafka 3.9, so Kafka's brokers and tools work with this controller.
+//
+// One goroutine, the loop, owns all of this state (see loop). ZooKeeper watches, broker
+// responses and API handlers add events to the loop's inbox. Each broker has an outbox with
+// its pending updates. The outbox keeps only the newest update for each partition, and
+// sends without blocking the loop. Each write to ZooKeeper checks that the election it
+// belongs to is still the latest.
+package controller
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Sender is the part of peer.Pool that the controller needs.
+type Sender interface {
+	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
+}
+
+// Config configures a Controller.
+type Config struct {
+	BrokerID int32
+	// Listener is the name of the listener to which the controller sends its requests:
+	// control.plane.listener.name, or else inter.broker.listener.name.
+	Listener string
+	// InterBroker is inter.broker.listener.name. Followers fetch from leaders over it.
+	InterBroker   string
+	ResendBackoff time.Duration // wait before a failed request is sent again [100 ms]
+	RetryBackoff  time.Duration // wait before the next election attempt after a failure [1 s]
+	Settings      *config.Settings
+	Logger        *slog.Logger
+	Restore       RestoreGuard // optional
+
+	// Register registers this broker in the session, unless it is registered there already,
+	// and stores the broker epoch. The controller calls it for each session before it takes
+	// part in an election in that session. This includes the session that Start finds,
+	// because the broker may have registered in an earlier one. After an error the
+	// controller calls it again, until the session ends.
+	Register func(ctx context.Context, id session.ID) error
+}
+
+// Controller takes part in controller elections. While it is elected, it controls the
+// cluster.
+type Controller struct {
+	cfg    Config
+	zk     *zkmeta.Client
+	sender Sender
+	inbox  *inbox
+	loop   *loop
+	cancel context.CancelFunc // ends the loop and everything that the loop started
+	ended  chan struct{}      // nil until Start
+	active atomic.Pointer[activeTerm]
+	kraft  atomic.Pointer[zkmeta.KRaftError] // nil unless a KRaft controller has taken over
+	counts counts
+}
+
+// activeTerm is the part of the loop's term that other goroutines may read. It is
+// immutable.
+type activeTerm struct {
+	claim  zkmeta.Claim
+	ctx    context.Context // ends when the term ends
+	epochs map[int32]int64 // broker epochs by broker id
+}
+
+// New validates the configuration. From then on the caller must pass every session event to
+// OnSession.
+func New(cfg Config, zk *zkmeta.Client, sender Sender) (*Controller, error) {
+	if cfg.Listener == "" || cfg.InterBroker == "" || cfg.Settings == nil || cfg.Register == nil {
+		return nil, errors.New("controller: Listener, InterBroker, Settings and Register are required")
+	}
+	if zk == nil || sender == nil {
+		return nil, errors.New("controller: a ZooKeeper client and a sender are required")
+	}
+	if cfg.ResendBackoff == 0 {
+		cfg.ResendBackoff = 100 * time.Millisecond
+	}
+	if cfg.RetryBackoff == 0 {
+		cfg.RetryBackoff = time.Second
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	root, cancel := context.WithCancel(context.Background())
+	c := &Controller{cfg: cfg, zk: zk, sender: sender, inbox: newInbox(root), cancel: cancel}
+	c.loop = newLoop(c)
+	return c, nil
+}
+
+// OnSession handles an event of the ZooKeeper session. It returns at once. If the session
+// has expired or timed out, the controller has resigned by then: no write that is still under
+// way can take effect.
+func (c *Controller) OnSession(e session.Event) { c.inbox.onSession(e) }
+
+// activeTerm returns the current term, or nil if this broker is not the controller. A term
+// is over when its context has ended, even if the loop has not cleaned it up yet.
+func (c *Controller) activeTerm() *activeTerm {
+	if active := c.active.Load(); active != nil && active.ctx.Err() == nil {
+		return active
+	}
+	return nil
+}
+
+// Start takes part in the election and returns when the cluster has a controller. If this
+// broker is elected, Start returns after the term has begun. ctx bounds only the start.
+func (c *Controller) Start(ctx context.Context) error {
+	if c.ended != nil {
+		return errors.New("controller: started twice")
+	}
+	id := c.zk.Session().SessionID()
+	if id == 0 {
+		return errors.New("controller: there is no ZooKeeper session")
+	}
+	c.inbox.beginSession(id)
+	c.ended = make(chan struct{})
+	go func() {
+		defer close(c.ended)
+		c.loop.run(c.inbox.root)
+	}()
+	select {
+	case <-c.loop.decided:
+		return c.CheckNoKRaft()
+	case <-ctx.Done():
+		return fmt.Errorf("waiting for the controller election: %w", ctx.Err())
+	}
+}
+
+// CheckNoKRaft returns a *zkmeta.KRaftError while a KRaft controller has taken over the cluster.
+func (c *Controller) CheckNoKRaft() error {
+	if err := c.kraft.Load(); err != nil {
+		return err
+	}
+	return nil
+}
+
+// Stop resigns, so that another broker can be elected at once, and returns when every
+// goroutine has ended. If ZooKeeper does not respond before ctx ends, the /controller znode
+// stays until the session ends.
+func (c *Controller) Stop(ctx context.Context) error {
+	term := c.active.Swap(nil)
+	c.cancel()
+	if c.ended == nil {
+		return nil
+	}
+	select {
+	case <-c.ended:
+	case <-ctx.Done():
+		return fmt.Errorf("stopping the controller: %w", ctx.Err())
+	}
+	if term != nil {
+		return c.resign(ctx, term.claim)
+	}
+	return nil
+}
+
+// resignTimeout bounds the deletion of the /controller znode in Stop.
+const resignTimeout = 2 * time.Second
+
+// resign deletes the /controller znode, so that another broker can be elected before this
+// broker's session ends. ZooKeeper deletes the znode at the end of the session anyway.
+// Therefore a timeout is not an error.
+func (c *Controller) resign(ctx context.Context, claim zkmeta.Claim) error {
+	bounded, cancel := context.WithTimeout(ctx, resignTimeout)
+	defer cancel()
+	err := c.zk.Fenced(claim).Resign(bounded)
+	switch {
+	case err == nil, errors.Is(err, zkmeta.ErrNotController), errors.Is(err, session.ErrExpired):
+		return nil
+	case bounded.Err() != nil && ctx.Err() == nil:
+		c.cfg.Logger.Debug("could not delete the /controller znode in time; ZooKeeper deletes it when the session ends", "err", err)
+		return nil
+	}
+	return err
+}
+
+// Active reports whether this broker is the controller now, and its controller epoch.
+func (c *Controller) Active() (epoch int32, active bool) {
+	if active := c.activeTerm(); active != nil {
+		return active.claim.Epoch, true
+	}
+	return 0, false
+}
+
+// AllocateProducerIDs allocates the next block of producer ids for a broker. It returns the
+// first id and the number of ids. Errors wrap kerr.NotController,
+// kerr.BrokerIDNotRegistered or kerr.StaleBrokerEpoch. The request does not go through the
+// loop, because ZooKeeper's compare-and-set already orders concurrent allocations.
+func (c *Controller) AllocateProducerIDs(ctx context.Context, brokerID int32, brokerEpoch int64) (first int64, length int32, err error) {
+	active := c.activeTerm()
+	if active == nil {
+		return 0, 0, fmt.Errorf("allocating producer ids for broker %d: %w", brokerID, kerr.NotController)
+	}
+	epoch, known := active.epochs[brokerID]
+	if !known {
+		return 0, 0, fmt.Errorf("allocating producer ids for broker %d: %w", brokerID, kerr.BrokerIDNotRegistered)
+	}
+	if epoch != brokerEpoch {
+		return 0, 0, fmt.Errorf("allocating producer ids for broker %d: the request has broker epoch %d, the registration has %d: %w", brokerID, brokerEpoch, epoch, kerr.StaleBrokerEpoch)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(active.ctx, cancel)()
+	block, err := c.zk.InSession(active.claim.Session).Cluster.NextProducerIDBlock(ctx, brokerID)
+	if err != nil {
+		if active.ctx.Err() != nil || errors.Is(err, session.ErrExpired) {
+			return 0, 0, fmt.Errorf("allocating producer ids for broker %d: %w", brokerID, kerr.NotController)
+		}
+		return 0, 0, err
+	}
+	return block.First, int32(block.Last - block.First + 1), nil
+}

@@ -1,0 +1,298 @@
+package controller
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// replicaID is one replica of one partition.
+type replicaID struct {
+	protocol.TopicPartition
+	broker int32
+}
+
+// removal is the progress of deleting one replica.
+type removal int
+
+const (
+	removalWaiting    removal = iota // the request is not sent yet
+	removalStarted                   // the broker has been asked to delete the replica
+	removalRepeated                  // the same, and will be asked again if it cannot
+	removalDone                      // the replica is deleted
+	removalIneligible                // the broker is offline, or could not delete the replica
+)
+
+// deletion is the deletion of one topic. It is a pure state machine: each method handles
+// one event, and start returns the replicas to delete next.
+//
+// All replicas are deleted at the same time. A replica that cannot be deleted blocks the
+// deletion until its broker is back. The topic's znodes remain until then, because from them
+// the controller knows that the broker still has to delete its replica.
+type deletion struct {
+	topic    *topic
+	begun    bool // partitions have no leader any more, and brokers know of the deletion
+	replicas map[replicaID]removal
+}
+
+func newDeletion(t *topic) *deletion {
+	d := &deletion{topic: t, replicas: map[replicaID]removal{}}
+	for _, p := range t.partitions {
+		for _, id := range p.assignment.Replicas {
+			d.replicas[replicaID{p.TopicPartition, id}] = removalWaiting
+		}
+	}
+	return d
+}
+
+// start handles all waiting replicas. It returns the online ones, whose brokers must now
+// delete them. The others become ineligible.
+func (d *deletion) start(online func(id int32, tp protocol.TopicPartition) bool) []replicaID {
+	var remove []replicaID
+	for r, at := range d.replicas {
+		if at != removalWaiting {
+			continue
+		}
+		if online(r.broker, r.TopicPartition) {
+			d.replicas[r] = removalStarted
+			remove = append(remove, r)
+		} else {
+			d.replicas[r] = removalIneligible
+		}
+	}
+	slices.SortFunc(remove, func(a, b replicaID) int {
+		if c := a.Compare(b.TopicPartition); c != 0 {
+			return c
+		}
+		return int(a.broker) - int(b.broker)
+	})
+	return remove
+}
+
+// replicaRemoved handles a broker's response to the deletion of a replica.
+func (d *deletion) replicaRemoved(r replicaID, ok bool) {
+	switch at := d.replicas[r]; {
+	case at != removalStarted && at != removalRepeated: // the response belongs to an earlier attempt
+	case ok:
+		d.replicas[r] = removalDone
+	case at == removalRepeated:
+		d.replicas[r] = removalWaiting
+	default:
+		d.replicas[r] = removalIneligible
+	}
+}
+
+// replicaOffline handles a replica that went offline.
+func (d *deletion) replicaOffline(r replicaID) {
+	if at, known := d.replicas[r]; known && at != removalDone {
+		d.replicas[r] = removalIneligible
+	}
+}
+
+// brokerOnline handles a broker that is back, or has a log directory back. Its replicas that
+// were not deleted are tried again. A response that the earlier attempt has failed may still be
+// on its way.
+func (d *deletion) brokerOnline(broker int32) {
+	for r, at := range d.replicas {
+		switch {
+		case r.broker != broker:
+		case at == removalIneligible:
+			d.replicas[r] = removalWaiting
+		case at == removalStarted:
+			d.replicas[r] = removalRepeated
+		}
+	}
+}
+
+// done reports whether all replicas are deleted.
+func (d *deletion) done() bool {
+	for _, at := range d.replicas {
+		if at != removalDone {
+			return false
+		}
+	}
+	return true
+}
+
+// blockedBy returns the brokers that block the deletion, in order.
+func (d *deletion) blockedBy() []int32 {
+	var ids []int32
+	for r, at := range d.replicas {
+		if at == removalIneligible && !slices.Contains(ids, r.broker) {
+			ids = append(ids, r.broker)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// readDeletions reads new requests for deletions and starts them.
+func (t *term) readDeletions() error {
+	if err := t.listDeletions(); err != nil {
+		return err
+	}
+	return t.resumeDeletions()
+}
+
+// listDeletions reads the requests in /admin/delete_topics and arms the watch. From then on
+// the partitions of these topics get no leader.
+func (t *term) listDeletions() error {
+	names, err := t.zk.Topics.DeletionRequests(t.ctx, t.watch.deletions)
+	if err != nil {
+		return err
+	}
+	enabled := t.cfg.Settings.Broker().Topics.DeleteEnable
+	var drop []string
+	var deleted []*topic
+	for _, name := range names {
+		topic, known := t.st.topics[name]
+		switch {
+		case !enabled, !known && !t.unreadable[name]:
+			drop = append(drop, name)
+		case !known:
+			t.logger.Error("cannot read the znode of a topic that is to be deleted; the topic is not deleted", "topic", name)
+		case t.st.deletions[name] == nil:
+			deleted = append(deleted, topic)
+		}
+	}
+	if err := t.endMovesOfDeleted(deleted); err != nil {
+		return err
+	}
+	for _, topic := range deleted {
+		t.st.deletions[topic.name] = newDeletion(topic)
+		for _, p := range topic.partitions {
+			t.st.excludeFromElections(p, statusDeleting)
+		}
+	}
+	if len(drop) == 0 {
+		return nil
+	}
+	t.logger.Debug("dropping requests to delete topics that do not exist, or because delete.topic.enable is false", "topics", drop, "delete.topic.enable", enabled)
+	return t.fenced.DropDeletionRequests(t.ctx, drop)
+}
+
+// resumeDeletions advances every deletion as far as possible.
+func (t *term) resumeDeletions() error {
+	var done, begin []*deletion
+	for _, d := range t.st.deletions {
+		if d.done() {
+			done = append(done, d)
+		} else if !d.begun {
+			begin = append(begin, d)
+		}
+	}
+	slices.SortFunc(begin, compareNames)
+	slices.SortFunc(done, compareNames)
+	if err := t.beginDeletions(begin); err != nil {
+		return err
+	}
+	var b brokerUpdates
+	for _, d := range t.st.deletions {
+		for _, r := range d.start(t.st.online) {
+			b.addStop(r.broker, r.TopicPartition, stop{leaderEpoch: deletionEpoch, remove: true})
+		}
+	}
+	b.enqueue(t.st)
+	return t.finishDeletions(done)
+}
+
+func compareNames(a, b *deletion) int { return strings.Compare(a.topic.name, b.topic.name) }
+
+// beginDeletions removes the leaders of the topics' partitions, in ZooKeeper and on all
+// brokers.
+func (t *term) beginDeletions(begin []*deletion) error {
+	var all []*partition
+	var b brokerUpdates
+	for _, d := range begin {
+		d.begun = true
+		t.logger.Debug("deleting a topic", "topic", d.topic.name)
+		for _, p := range d.topic.ordered() {
+			if p.stored {
+				b.addState(t.st, p)
+				all = append(all, p)
+			}
+		}
+	}
+	b.enqueue(t.st)
+	next := func(p *partition) (zkmeta.PartitionState, bool) {
+		return withoutReplicas(p.state, func(id int32) bool { return t.st.onlineOrShuttingDown(id, p.TopicPartition) }, nil)
+	}
+	return t.updateStates(all, next, func(*brokerUpdates, *partition) {})
+}
+
+// finishDeletions deletes the znodes of topics without replicas. Deleting one topic takes
+// several dependent operations, so several topics are deleted in parallel.
+func (t *term) finishDeletions(done []*deletion) error {
+	if err := t.forgetRestored(done); err != nil {
+		return err
+	}
+	const parallel = 32
+	errs := make([]error, len(done))
+	turns := make(chan struct{}, parallel)
+	var wg sync.WaitGroup
+	for i, d := range done {
+		turns <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-turns }()
+			errs[i] = t.fenced.FinishTopicDeletion(t.ctx, d.topic.name)
+		})
+	}
+	wg.Wait()
+	for i, d := range done {
+		if errs[i] == nil {
+			t.logger.Info("deleted a topic", "topic", d.topic.name)
+			t.st.removeTopic(d.topic.name)
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// handleRemovals processes a broker's response to the deletion of replicas.
+func (t *term) handleRemovals(r brokerResponse) {
+	for tp, code := range r.stops {
+		t.st.replicaDeleted(replicaID{tp, r.broker}, code == 0)
+		d := t.st.deletions[tp.Topic]
+		if d == nil {
+			continue
+		}
+		d.replicaRemoved(replicaID{tp, r.broker}, code == 0)
+		if code != 0 {
+			t.logger.Warn("a broker could not delete a replica; trying again when the broker restarts or its log directory works again", "partition", tp, "broker", r.broker, "code", code)
+		}
+	}
+}
+
+// blockDeletions marks offline replicas in all deletions.
+func (t *term) blockDeletions(offline func(id int32, tp protocol.TopicPartition) bool) error {
+	for _, d := range t.st.deletions {
+		for r := range d.replicas {
+			if offline(r.broker, r.TopicPartition) {
+				d.replicaOffline(r)
+			}
+		}
+		if blocking := d.blockedBy(); len(blocking) > 0 {
+			t.logger.Info("the deletion of a topic waits for offline brokers", "topic", d.topic.name, "brokers", blocking)
+		}
+	}
+	return nil
+}
+
+// retryDeletions resumes deletions that these brokers have blocked. Replicas in log directories
+// that were offline are tried, too: the broker's response tells whether they are online again.
+func (t *term) retryDeletions(ids []int32) error {
+	for _, d := range t.st.deletions {
+		for _, id := range ids {
+			d.brokerOnline(id)
+		}
+		for r := range d.replicas {
+			if b := t.st.brokers[r.broker]; b != nil && slices.Contains(ids, r.broker) {
+				delete(b.offline, r.TopicPartition)
+			}
+		}
+	}
+	return t.resumeDeletions()
+}

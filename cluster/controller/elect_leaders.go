@@ -1,0 +1,156 @@
+package controller
+
+//lint:file-ignore ST1005 the texts of errors are Kafka's
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ElectionResult is the result for one partition.
+type ElectionResult struct {
+	Leader int32 // the new leader; brokers receive the state soon afterwards
+	// Err is nil if a leader was elected. Otherwise it has Kafka's message and wraps
+	// kerr.ElectionNotNeeded, kerr.PreferredLeaderNotAvailable,
+	// kerr.EligibleLeadersNotAvailable, kerr.InvalidTopicException (the topic is being
+	// deleted) or kerr.UnknownTopicOrPartition.
+	Err error
+}
+
+// ElectLeaders elects leaders on request (KIP-183, KIP-460). If unclean is false, the
+// preferred replica of each partition becomes leader if it is in sync. If unclean is true,
+// any live replica may become leader of a partition that has none, whatever the topic's
+// configuration is. The results have the order of partitions. The error applies to the
+// whole request: kerr.NotController, or the error of ctx. Some leaders may have been elected then.
+func (c *Controller) ElectLeaders(ctx context.Context, unclean bool, partitions []protocol.TopicPartition) ([]ElectionResult, error) {
+	var mostComplete map[protocol.TopicPartition]int32
+	if unclean {
+		query, err := runInLoop(ctx, c, func(t *term) (logEndQuery, error) { return t.newLogEndQuery(t.needUncleanElection(partitions)), nil })
+		if err != nil {
+			return nil, err
+		}
+		mostComplete = query.run(ctx, c.sender)
+	}
+	results := make([]ElectionResult, 0, len(partitions))
+	for {
+		some, err := runInLoop(ctx, c, func(t *term) ([]ElectionResult, error) {
+			t.mostComplete = mostComplete
+			defer func() { t.mostComplete = nil }()
+			left := partitions[len(results):]
+			next := left[:min(t.paces.elections.next(), len(left))]
+			defer t.paces.elections.took(len(next), time.Now())
+			return t.electLeaders(unclean, next)
+		})
+		if err != nil {
+			return nil, err
+		}
+		if results = append(results, some...); len(results) == len(partitions) {
+			return results, nil
+		}
+	}
+}
+
+// needUncleanElection returns the partitions that an unclean election applies to.
+func (t *term) needUncleanElection(requested []protocol.TopicPartition) (partitions []*partition) {
+	for _, tp := range requested {
+		if p, err := t.partitionToElect(electUnclean, tp); err == nil {
+			partitions = append(partitions, p)
+		}
+	}
+	return partitions
+}
+
+func (t *term) electLeaders(unclean bool, partitions []protocol.TopicPartition) ([]ElectionResult, error) {
+	why, failure, strategy := electPreferred, kerr.PreferredLeaderNotAvailable, "PreferredReplicaPartitionLeaderElectionStrategy"
+	if unclean {
+		why, failure, strategy = electUnclean, kerr.EligibleLeadersNotAvailable, "OfflinePartitionLeaderElectionStrategy(true)"
+	}
+	results := make([]ElectionResult, len(partitions))
+	var electing []*partition
+	var indexes []int // position in results for each partition in electing
+	for i, tp := range partitions {
+		p, err := t.partitionToElect(why, tp)
+		if err != nil {
+			results[i].Err = err
+			continue
+		}
+		electing, indexes = append(electing, p), append(indexes, i)
+	}
+	if err := t.electAll(why, electing); err != nil {
+		return nil, err
+	}
+	for i, p := range electing {
+		if t.hasRequiredLeader(why, p) {
+			results[indexes[i]].Leader = p.state.Leader
+		} else {
+			results[indexes[i]].Err = fmt.Errorf("Failed to elect leader for partition %v under strategy %s: %w", p.TopicPartition, strategy, failure)
+		}
+	}
+	return results, nil
+}
+
+// These errors are created once, because a request may name 50,000 partitions.
+var (
+	errUnknownPartition  = fmt.Errorf("The partition does not exist.: %w", kerr.UnknownTopicOrPartition)
+	errBeingDeleted      = fmt.Errorf("The topic is being deleted: %w", kerr.InvalidTopicException)
+	errElectionNotNeeded = fmt.Errorf("Leader election not needed for topic partition.: %w", kerr.ElectionNotNeeded)
+)
+
+// partitionToElect returns the partition if it needs this kind of election, or the reason
+// why it does not.
+func (t *term) partitionToElect(why election, tp protocol.TopicPartition) (*partition, error) {
+	p, known := t.st.partition(tp)
+	switch {
+	case !known:
+		return nil, errUnknownPartition
+	case p.status == statusDeleting:
+		return nil, errBeingDeleted
+	case t.hasRequiredLeader(why, p):
+		return nil, errElectionNotNeeded
+	}
+	return p, nil
+}
+
+// hasRequiredLeader reports whether a partition already has a leader that this kind of
+// election would choose.
+func (t *term) hasRequiredLeader(why election, p *partition) bool {
+	if !p.stored || p.state.Leader == zkmeta.NoLeader {
+		return false
+	}
+	if why == electPreferred {
+		return p.state.Leader == p.preferred()
+	}
+	return t.st.brokerAvailable(p.state.Leader) && p.leaderStatus != leaderWaiting
+}
+
+// electPreferred handles a request for preferred leaders in the znode
+// /admin/preferred_replica_election, where old tools write it.
+func (t *term) electPreferred() error {
+	requested, exists, err := t.zk.Requests.PreferredElection(t.ctx, t.watch.preferred)
+	var malformed *zkmeta.MalformedError
+	if errors.As(err, &malformed) {
+		t.logger.Error("cannot parse the request for preferred leaders in /admin/preferred_replica_election; deleting it", "err", err)
+		return t.fenced.DeletePreferredElection(t.ctx)
+	}
+	if err != nil || !exists {
+		return err
+	}
+	var partitions []*partition
+	for _, tp := range requested {
+		p, known := t.st.partition(tp)
+		if known && p.status != statusDeleting && p.stored && p.state.Leader != p.preferred() {
+			partitions = append(partitions, p)
+		}
+	}
+	sortPartitions(partitions)
+	if err := t.electAll(electPreferred, partitions); err != nil {
+		return err
+	}
+	return t.fenced.DeletePreferredElection(t.ctx)
+}

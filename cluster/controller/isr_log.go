@@ -1,0 +1,77 @@
+package controller
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/loglimit"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// isrLog logs the replicas that the controller removes from ISRs, in one line for each broker and batch of
+// writes. Leaders log the changes that they propose. Only the loop uses it.
+type isrLog struct {
+	limit   loglimit.Limit
+	removed map[isrRemoval]*removedReplicas
+}
+
+type isrRemoval struct {
+	broker int32
+	reason string
+}
+
+type removedReplicas struct {
+	first protocol.TopicPartition
+	count int
+}
+
+// note compares the state of a partition with the one that replaces it.
+func (l *isrLog) note(s *state, p *partition, next zkmeta.PartitionState) {
+	if p.status == statusDeleting {
+		return
+	}
+	for _, id := range p.state.ISR {
+		if slices.Contains(next.ISR, id) {
+			continue
+		}
+		key := isrRemoval{id, whyRemoved(s, p, id)}
+		if l.removed == nil {
+			l.removed = map[isrRemoval]*removedReplicas{}
+		}
+		if l.removed[key] == nil {
+			l.removed[key] = &removedReplicas{first: p.TopicPartition}
+		}
+		l.removed[key].count++
+	}
+}
+
+func whyRemoved(s *state, p *partition, id int32) string {
+	switch b := s.brokers[id]; {
+	case b == nil:
+		return "the broker is offline"
+	case s.shuttingDown(id):
+		return "the broker is shutting down"
+	case b.offline[p.TopicPartition]:
+		return "the broker cannot use its log"
+	case p.move != nil:
+		return "a reassignment removes it"
+	}
+	return "an unclean election chose another replica"
+}
+
+// flush logs what note has collected.
+func (l *isrLog) flush(logger *slog.Logger) {
+	for _, key := range slices.SortedFunc(maps.Keys(l.removed), func(a, b isrRemoval) int { return int(a.broker) - int(b.broker) }) {
+		if !l.limit.Allow() {
+			continue
+		}
+		attrs := []any{"broker", key.broker, "reason", key.reason, "partitions", l.removed[key].count, "first", l.removed[key].first.String()}
+		if n := l.limit.Suppressed(); n > 0 {
+			attrs = append(attrs, "suppressed", n)
+		}
+		logger.Info("replicas have left the ISR", attrs...)
+	}
+	clear(l.removed)
+}

@@ -1,0 +1,252 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// loop is the goroutine that owns the controller's state. Nothing else reads or writes its
+// fields while it runs. It waits only for events and for ZooKeeper. Reads and writes of one
+// state change are pipelined. It never waits for a broker.
+//
+// If anything fails within a term, the term ends and the controller resigns. The next term,
+// on this broker or another, reads the whole state again.
+type loop struct {
+	c          *Controller
+	cfg        Config
+	zk         *zkmeta.Client
+	logger     *slog.Logger
+	watch      watches
+	decided    chan struct{} // closed when the first election is over
+	registered session.ID    // session in which this broker registered last
+	scope      sessionScope
+	term       *term         // nil while this broker is not the controller
+	unresigned *zkmeta.Claim // claim of an ended term whose /controller znode may still exist
+	retry      *time.Timer   // time of the next election attempt, or nil
+}
+
+// watches are created once. Each read arms its watch again.
+type watches struct {
+	controller, brokers, topics, topicData, deletions, preferred, reassignments, logDirs, isrChanges *session.Watch
+}
+
+func newLoop(c *Controller) *loop {
+	b := c.inbox
+	return &loop{
+		c: c, cfg: c.cfg, zk: c.zk, logger: c.cfg.Logger, decided: make(chan struct{}),
+		watch: watches{
+			controller:    b.flag(func(e *events) { e.controller = true }),
+			brokers:       b.flag(func(e *events) { e.brokers = true }),
+			topics:        b.flag(func(e *events) { e.topics = true }),
+			deletions:     b.flag(func(e *events) { e.deletions = true }),
+			preferred:     b.flag(func(e *events) { e.preferred = true }),
+			reassignments: b.flag(func(e *events) { e.reassignments = true }),
+			logDirs:       b.flag(func(e *events) { e.logDirs = true }),
+			isrChanges:    b.flag(func(e *events) { e.isrChanges = true }),
+			topicData: session.NewWatch(func(w session.WatchEvent) {
+				b.put(func(e *events) {
+					if e.topicData == nil {
+						e.topicData = map[string]bool{}
+					}
+					e.topicData[w.Path[len(zkmeta.TopicsPath)+1:]] = true
+				})
+			}),
+		},
+	}
+}
+
+func (l *loop) run(ctx context.Context) {
+	defer l.endTerm()
+	for {
+		var retry <-chan time.Time
+		if l.retry != nil {
+			retry = l.retry.C
+		}
+		select {
+		case <-l.c.inbox.wake:
+		case <-retry:
+			l.retry = nil
+			l.c.inbox.put(func(e *events) { e.controller = true })
+		case <-ctx.Done():
+			return
+		}
+		l.step(l.c.inbox.take())
+	}
+}
+
+// step handles the events since the last step.
+func (l *loop) step(e events, now sessionScope) {
+	if e.sessionChanged {
+		l.changeSession(now)
+		e = events{controller: true} // a new term reads everything else
+	}
+	if l.scope.id == 0 {
+		return // the next session raises sessionChanged
+	}
+	if e.controller {
+		l.tryElection()
+	}
+	if l.term != nil {
+		err := l.term.handle(e)
+		l.c.counts.deletions.Store(int64(len(l.term.st.deletions)))
+		if err != nil {
+			l.failTerm(err)
+		}
+	}
+}
+
+// changeSession switches to another session. A term of the old session is already over: its
+// context was cancelled when that session ended.
+func (l *loop) changeSession(now sessionScope) {
+	if l.term != nil {
+		l.unresigned = &l.term.claim
+		l.endTerm()
+	}
+	l.scope = now
+}
+
+// tryElection registers this broker in the session if needed, reads who is the controller,
+// and claims the role if it is free.
+func (l *loop) tryElection() {
+	ctx, id := l.scope.ctx, l.scope.id
+	if l.retry != nil && l.term == nil {
+		return // the retry timer is still running
+	}
+	if l.registered != id {
+		if err := l.cfg.Register(ctx, id); err != nil {
+			l.retryLater(err, "cannot register this broker in the new ZooKeeper session")
+			return
+		}
+		l.registered = id
+	}
+	if claim := l.unresigned; claim != nil {
+		// If the session is the same as before, this broker still owns the /controller
+		// znode. Resign all the same, because a new term must read what other brokers have
+		// changed since.
+		l.unresigned = nil
+		if claim.Session == id {
+			if err := l.zk.Fenced(*claim).Resign(ctx); err != nil && !errors.Is(err, zkmeta.ErrNotController) {
+				l.unresigned = claim
+				l.retryLater(err, "cannot delete this broker's old /controller znode")
+				return
+			}
+		}
+	}
+	reg, taken, err := l.zk.InSession(id).Election.Controller(ctx, l.watch.controller)
+	if err != nil {
+		l.endTerm() // the /controller znode may be gone
+		l.retryLater(err, "cannot read the /controller znode")
+		return
+	}
+	l.noteKRaft(reg)
+	if reg.ByKRaft() {
+		l.endTerm()
+		l.markDecided()
+		return // the watch reports the end of the migration
+	}
+	own := taken && reg.BrokerID == l.cfg.BrokerID
+	if own && l.term != nil {
+		return // the znode belongs to the current term
+	}
+	l.endTerm()
+	if taken && !own {
+		l.logger.Debug("another broker is the controller", "broker", reg.BrokerID)
+		l.markDecided()
+		return
+	}
+	// If this broker owns the znode but has no term, the term was lost without an election,
+	// for example because somebody wrote the controller epoch by hand. ClaimController then
+	// deletes the old znode.
+	claim, won, err := l.zk.Election.Claim(ctx, id, l.cfg.BrokerID)
+	if err != nil {
+		l.retryLater(err, "cannot take part in the controller election")
+		return
+	}
+	if !won {
+		if own {
+			// The znode belongs to an earlier session of this broker. The next election
+			// starts when that session ends.
+			l.markDecided()
+		}
+		return // another broker was elected; the watch reports it
+	}
+	l.becomeController(claim)
+}
+
+// noteKRaft publishes whether a KRaft controller has taken over, and logs when that changes.
+func (l *loop) noteKRaft(reg zkmeta.ControllerRegistration) {
+	var now *zkmeta.KRaftError
+	if reg.ByKRaft() {
+		now = &zkmeta.KRaftError{ControllerID: reg.BrokerID}
+	}
+	switch before := l.c.kraft.Swap(now); {
+	case before == nil && now != nil:
+		l.logger.Error("this broker has no usable controller", "err", now)
+	case before != nil && now == nil:
+		l.logger.Info("the KRaft controller is gone; brokers elect the controller again")
+	}
+}
+
+// becomeController starts a term after this broker has won an election.
+func (l *loop) becomeController(claim zkmeta.Claim) {
+	t, err := beginTerm(l, claim)
+	l.term = t
+	if err != nil {
+		l.failTerm(err)
+		return
+	}
+	l.logger.Info("this broker is the controller", "epoch", claim.Epoch, "brokers", len(t.st.brokers), "topics", len(t.st.topics))
+	l.markDecided()
+}
+
+// failTerm ends the current term after an error.
+func (l *loop) failTerm(err error) {
+	claim, ctx := l.term.claim, l.scope.ctx
+	l.endTerm()
+	switch {
+	case ctx.Err() != nil, errors.Is(err, session.ErrExpired), errors.Is(err, session.ErrStopped):
+		l.unresigned = &claim // the next session event starts a new election
+	case errors.Is(err, zkmeta.ErrNotController):
+		l.logger.Info("no longer the controller: another broker was elected", "epoch", claim.Epoch)
+		l.c.inbox.put(func(e *events) { e.controller = true })
+	default:
+		l.retryLater(err, "resigning as controller after an error")
+		if err := l.zk.Fenced(claim).Resign(ctx); err != nil && !errors.Is(err, zkmeta.ErrNotController) {
+			l.unresigned = &claim
+		}
+	}
+}
+
+// retryLater logs an error and starts the retry timer. Another broker may be elected before
+// it fires. If the session has ended, that explains the error, and retryLater does nothing.
+func (l *loop) retryLater(err error, what string) {
+	if l.scope.ctx.Err() != nil {
+		return
+	}
+	l.logger.Error(what, "err", err, "retry in", l.cfg.RetryBackoff)
+	l.retry = time.NewTimer(l.cfg.RetryBackoff)
+}
+
+func (l *loop) endTerm() {
+	if l.term == nil {
+		return
+	}
+	l.c.active.Store(nil)
+	l.term.end()
+	l.logger.Info("this broker is no longer the controller", "epoch", l.term.claim.Epoch)
+	l.term = nil
+}
+
+// markDecided lets Start return: the first election is over.
+func (l *loop) markDecided() {
+	select {
+	case <-l.decided:
+	default:
+		close(l.decided)
+	}
+}

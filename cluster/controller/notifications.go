@@ -1,0 +1,68 @@
+package controller
+
+// readLogDirEvents handles notifications of brokers whose log directories changed state. It
+// sends these brokers LeaderAndIsr for all of their replicas. Their responses show which
+// replicas are offline.
+func (t *term) readLogDirEvents() error {
+	ids, names, err := t.zk.Requests.LogDirEvents(t.ctx, t.watch.logDirs)
+	if err != nil {
+		return err
+	}
+	for _, id := range ids {
+		b, live := t.st.brokers[id]
+		if !live || b.outbox == nil {
+			continue
+		}
+		t.logger.Warn("a log directory of a broker failed, hangs, or works again; asking the broker for the state of its replicas", "broker", id)
+		hosted := t.st.selectPartitions(func(p *partition) bool { return p.hostedBy(id) })
+		b.outbox.add(func(updates *pendingUpdates) {
+			for _, p := range hosted {
+				updates.addRole(t.st.updateFor(p), false)
+			}
+		})
+	}
+	if err := t.fenced.DeleteLogDirEvents(t.ctx, names); err != nil {
+		return err
+	}
+	// Retry deletions, because a log directory that hung may work again.
+	return t.retryDeletions(ids)
+}
+
+// readISRChanges handles ISR changes that leaders with an inter-broker protocol before 2.7
+// wrote to ZooKeeper themselves. It reads the new states and sends them to all brokers.
+func (t *term) readISRChanges() error {
+	tps, names, err := t.zk.Requests.ISRChanges(t.ctx, t.watch.isrChanges)
+	if err != nil {
+		return err
+	}
+	entries, err := t.zk.Topics.PartitionStates(t.ctx, tps)
+	if err != nil {
+		return err
+	}
+	var b brokerUpdates
+	for _, e := range entries {
+		if p, known := t.st.partition(e.TopicPartition); known && p.stored && e.Err == nil && p.status != statusDeleting {
+			t.st.setState(p, e.State, e.ZkVersion)
+			b.addState(t.st, p)
+		}
+	}
+	b.enqueue(t.st)
+	return t.fenced.DeleteISRChanges(t.ctx, names)
+}
+
+// dropNotifications deletes notifications for earlier controllers, because a new term reads
+// the whole state anyway. It also arms the watches for new ones.
+func (t *term) dropNotifications() error {
+	_, names, err := t.zk.Requests.LogDirEvents(t.ctx, t.watch.logDirs)
+	if err != nil {
+		return err
+	}
+	if err := t.fenced.DeleteLogDirEvents(t.ctx, names); err != nil {
+		return err
+	}
+	_, names, err = t.zk.Requests.ISRChanges(t.ctx, t.watch.isrChanges)
+	if err != nil {
+		return err
+	}
+	return t.fenced.DeleteISRChanges(t.ctx, names)
+}

@@ -1,0 +1,123 @@
+package controller
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// oldRequests holds the reassignments that tools before Kafka 2.4 request in the znode
+// /admin/reassign_partitions. The controller removes partitions from the znode when they have
+// moved, or cannot move, and deletes it after the last one.
+type oldRequests struct {
+	targets map[protocol.TopicPartition][]int32 // content of the znode
+	queue   []Reassignment                      // requests that were not started when they were read, in order
+	changed bool                                // the znode must be written
+	written int64                               // transaction of this controller's last write
+	next    time.Time                           // when the znode may be written again
+	planned bool                                // a timer continues at that time
+}
+
+// oldInterval is the time between two writes of the znode, for each of its partitions. Up to
+// smallTopic partitions are written at once.
+const oldInterval = 100 * time.Microsecond
+
+// readOldRequests reads requests of old tools and queues those that are new.
+func (t *term) readOldRequests() error {
+	targets, unchanged, _, err := t.zk.Requests.ChangedReassignment(t.ctx, t.oldTools.written, t.watch.reassignments)
+	var malformed *zkmeta.MalformedError
+	if errors.As(err, &malformed) {
+		t.logger.Error("cannot parse the request for reassignments in /admin/reassign_partitions; deleting it", "err", err)
+		t.oldTools = oldRequests{}
+		_, err := t.fenced.SetReassignment(t.ctx, nil)
+		return err
+	}
+	if err != nil || unchanged {
+		return err
+	}
+	t.oldTools.read(targets)
+	return nil
+}
+
+// read takes over the content of the znode. It may still name partitions that have moved, but were
+// not removed from the znode yet. Their requests start again, and end at once.
+func (o *oldRequests) read(targets map[protocol.TopicPartition][]int32) {
+	for tp, replicas := range targets {
+		if known, ok := o.targets[tp]; !ok || !slices.Equal(known, replicas) {
+			o.queue = append(o.queue, Reassignment{TopicPartition: tp, Replicas: slices.Concat([]int32{}, replicas)})
+		}
+	}
+	slices.SortFunc(o.queue, func(a, b Reassignment) int { return a.Compare(b.TopicPartition) })
+	o.targets = targets
+	o.changed = targets != nil && len(targets) == 0 // a request without partitions is deleted
+}
+
+// remove removes a partition from the requests. The znode is written at once, because the next
+// controller must not start this request again.
+func (o *oldRequests) remove(tp protocol.TopicPartition) {
+	if _, requested := o.targets[tp]; requested {
+		delete(o.targets, tp)
+		o.changed, o.next = true, time.Time{}
+	}
+}
+
+// ended removes the request for a partition that has the requested replicas.
+func (o *oldRequests) ended(p *partition) {
+	if target, requested := o.targets[p.TopicPartition]; requested && slices.Equal(target, p.assignment.Replicas) {
+		delete(o.targets, p.TopicPartition)
+		o.changed = true
+	}
+}
+
+func (t *term) oldRequestsWait() bool { return len(t.oldTools.queue) > 0 }
+
+// startOldRequests starts the next part of the queued requests.
+func (t *term) startOldRequests() error {
+	queue := t.oldTools.queue
+	n := t.nextRequests(queue)
+	t.oldTools.queue = queue[n:]
+	due := slices.DeleteFunc(queue[:n:n], func(r Reassignment) bool {
+		target, requested := t.oldTools.targets[r.TopicPartition]
+		return !requested || !slices.Equal(target, r.Replicas) // removed or replaced since
+	})
+	errs, err := t.reassign(due, false)
+	if err != nil {
+		return err
+	}
+	for i, r := range due {
+		if errs[i] != nil {
+			t.logger.Warn("a partition cannot move as an old tool has requested; removing the request", "partition", r.TopicPartition, "replicas", r.Replicas, "err", errs[i])
+			t.oldTools.remove(r.TopicPartition)
+		} else if p, known := t.st.partition(r.TopicPartition); known && p.move == nil {
+			t.oldTools.ended(p)
+		}
+	}
+	return nil
+}
+
+// writeOldRequests removes finished requests from the znode. It writes a large znode less often,
+// because it writes the whole znode each time.
+func (t *term) writeOldRequests() error {
+	o := &t.oldTools
+	if !o.changed {
+		return nil
+	}
+	if wait := time.Until(o.next); wait > 0 && len(o.targets) > 0 {
+		if !o.planned {
+			o.planned = true
+			time.AfterFunc(wait, func() { t.c.inbox.put(func(e *events) { e.tasks = true }) })
+		}
+		return nil
+	}
+	var err error
+	o.written, err = t.fenced.SetReassignment(t.ctx, o.targets)
+	o.changed, o.planned = false, false
+	o.next = time.Time{}
+	if len(o.targets) > smallTopic {
+		o.next = time.Now().Add(time.Duration(len(o.targets)) * oldInterval)
+	}
+	return err
+}

@@ -1,0 +1,129 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// outbox sends the pending updates to one registration of one broker. It is the counterpart
+// of Kafka's RequestSendThread. The loop adds updates and never blocks: mu is held only for
+// map operations. One goroutine sends one request at a time and waits for the response. If
+// a request fails, its updates go back, except where newer ones exist. A broker that
+// restarts gets a new outbox, because it needs the whole state again.
+type outbox struct {
+	broker  int32
+	epoch   int64 // broker epoch of the registration
+	from    identity
+	sender  Sender
+	backoff time.Duration
+	report  func(brokerResponse)
+	logger  *slog.Logger
+	wake    chan struct{} // capacity 1
+	cancel  context.CancelFunc
+
+	mu       sync.Mutex
+	updates  pendingUpdates
+	brokers  *brokerSet
+	endpoint cluster.Endpoint
+}
+
+// start starts the goroutine, in wg. It runs until ctx ends or close is called.
+func (o *outbox) start(ctx context.Context, wg *sync.WaitGroup) {
+	ctx, o.cancel = context.WithCancel(ctx)
+	o.wake = make(chan struct{}, 1)
+	wg.Go(func() { o.run(ctx) })
+}
+
+// close stops the goroutine without waiting for it.
+func (o *outbox) close() { o.cancel() }
+
+// add changes the pending updates and wakes the goroutine.
+func (o *outbox) add(change func(updates *pendingUpdates)) {
+	o.mu.Lock()
+	change(&o.updates)
+	o.mu.Unlock()
+	select {
+	case o.wake <- struct{}{}:
+	default:
+	}
+}
+
+// setBrokers adds an update of the live brokers, and sets the endpoint at which this broker
+// is reached.
+func (o *outbox) setBrokers(set *brokerSet, endpoint cluster.Endpoint) {
+	o.add(func(updates *pendingUpdates) {
+		o.brokers, o.endpoint = set, endpoint
+		updates.brokers = true
+	})
+}
+
+func (o *outbox) run(ctx context.Context) {
+	failing := false
+	for {
+		o.mu.Lock()
+		b, brokers, endpoint := o.updates.take(), o.brokers, o.endpoint
+		o.mu.Unlock()
+		if b.kind == kindNone {
+			select {
+			case <-o.wake:
+				continue
+			case <-ctx.Done():
+				return
+			}
+		}
+		to := peer.Target{Broker: o.broker, Purpose: peer.FromController, Endpoint: endpoint}
+		req := b.request(o.from, o.epoch, brokers)
+		begin := time.Now()
+		resp, err := o.sender.Send(ctx, to, req)
+		if err == nil {
+			failing = false
+			o.mu.Lock()
+			o.updates.delivered(b, begin)
+			o.mu.Unlock()
+			r := b.readResponse(o.broker, o.epoch, o.from.controllerEpoch, resp)
+			if r.errorCode != 0 {
+				o.logger.Warn("a broker rejected the controller's request", "broker", o.broker,
+					"request", requestName(b.kind), "err", kerr.ErrorForCode(r.errorCode))
+			} else if tp, code, n := r.failedPartitions(); n > 0 {
+				o.logger.Warn("a broker reported errors for some partitions of the controller's request; see that broker's log", "broker", o.broker,
+					"request", requestName(b.kind), "partitions", n, "first partition", tp.String(), "err", kerr.ErrorForCode(code))
+			}
+			o.report(r)
+			continue
+		}
+		if ctx.Err() != nil || errors.Is(err, peer.ErrStopped) {
+			return
+		}
+		if !failing {
+			failing = true
+			o.logger.Warn("cannot reach a broker; retrying until it responds or its registration ends", "broker", o.broker, "err", err)
+		}
+		o.mu.Lock()
+		o.updates.putBack(b)
+		o.mu.Unlock()
+		select {
+		case <-time.After(o.backoff):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// endpointOf returns a broker's endpoint for the controller's requests, or false if the
+// broker does not have that listener.
+func endpointOf(b zkmeta.LiveBroker, listener string) (cluster.Endpoint, bool) {
+	for _, e := range b.Endpoints {
+		if e.Listener == listener {
+			return cluster.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port, SecurityProtocol: e.SecurityProtocol}, true
+		}
+	}
+	return cluster.Endpoint{}, false
+}

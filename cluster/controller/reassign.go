@@ -1,0 +1,289 @@
+package controller
+
+//lint:file-ignore ST1005 the texts of errors are Kafka's
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Reassignment is a request to move one partition to other replicas (KIP-455).
+type Reassignment struct {
+	protocol.TopicPartition
+	// Replicas are the target replicas, the preferred leader first. If they are nil, a
+	// reassignment that is in progress is cancelled.
+	Replicas []int32
+	// KeepFactor refuses target replicas whose number is not the replication factor (KIP-860).
+	KeepFactor bool
+}
+
+// awaitMovesTimeout bounds the time that Reassign waits for brokers.
+const awaitMovesTimeout = 2 * time.Second
+
+// Reassign moves partitions to other replicas, or cancels moves. It returns when the requests are
+// in ZooKeeper, and when everything has happened that need not wait for a replica to copy. If a
+// broker does not respond in time, it returns earlier. Reassignments continue in any case, also
+// under another controller.
+//
+// The results have the order of requests. An error has Kafka's message and wraps
+// kerr.InvalidReplicaAssignment, kerr.UnknownTopicOrPartition (also if the topic is being
+// deleted), kerr.InvalidReplicationFactor or kerr.NoReassignmentInProgress. Nothing has changed then.
+// The error of the whole
+// request is kerr.NotController or that of ctx. A part of the request may have been accepted in
+// this case, and it is safe to repeat it.
+func (c *Controller) Reassign(ctx context.Context, requests []Reassignment) ([]error, error) {
+	results := make([]error, len(requests))
+	order := make([]int, len(requests))
+	for i := range order {
+		order[i] = i
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return requests[a].Compare(requests[b].TopicPartition) })
+	sorted := make([]Reassignment, len(requests))
+	for k, i := range order {
+		sorted[k] = requests[i]
+	}
+	for left := sorted; len(left) > 0; {
+		errs, err := runInLoop(ctx, c, func(t *term) ([]error, error) {
+			return t.reassign(left[:t.nextRequests(left)], true)
+		})
+		if err != nil {
+			return nil, err
+		}
+		for k, err := range errs {
+			results[order[k]] = err
+		}
+		left, order = left[len(errs):], order[len(errs):]
+	}
+	bounded, cancel := context.WithTimeout(ctx, awaitMovesTimeout)
+	defer cancel()
+	c.awaitMoves(bounded, sorted)
+	return results, nil
+}
+
+// nextRequests returns how many requests, which are sorted by topic, the next step of the loop
+// handles. Each step rewrites the whole znodes of its topics, so it takes more requests than its
+// pace allows rather than write a znode many times.
+func (t *term) nextRequests(requests []Reassignment) int {
+	n := min(t.paces.requests.next(), len(requests))
+	if n == 0 {
+		return 0
+	}
+	last := requests[n-1].Topic
+	limit := n
+	if topic := t.st.topics[last]; topic != nil {
+		limit = min(n+topic.part(), len(requests))
+	}
+	for n < limit && requests[n].Topic == last {
+		n++
+	}
+	return n
+}
+
+// awaitMoves waits until the moves of partitions are over, or wait for replicas to copy. It also
+// returns if ctx or the term ends.
+func (c *Controller) awaitMoves(ctx context.Context, requests []Reassignment) {
+	for {
+		active := c.activeTerm()
+		if active == nil {
+			return
+		}
+		type progress struct {
+			waiting   int // the number of requests at the front whose moves wait
+			continued <-chan struct{}
+		}
+		now, err := runInLoop(ctx, c, func(t *term) (progress, error) {
+			return progress{t.st.waitingMoves(requests), t.movesContinued}, nil
+		})
+		if err != nil || now.waiting == len(requests) {
+			return
+		}
+		requests = requests[now.waiting:]
+		select {
+		case <-now.continued:
+		case <-active.ctx.Done():
+			return
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// waitingMoves returns the number of requests before the first one whose partition can continue
+// to move before a replica has copied.
+func (s *state) waitingMoves(requests []Reassignment) int {
+	for i, r := range requests {
+		if p, known := s.partition(r.TopicPartition); known && p.move != nil {
+			if step, _ := s.nextStep(p); step != moveWaits {
+				return i
+			}
+		}
+	}
+	return len(requests)
+}
+
+// reassign accepts requests. It rewrites the znode of each topic once. Requests of old tools are not
+// validated: they may name brokers that are offline.
+func (t *term) reassign(requests []Reassignment, validate bool) ([]error, error) {
+	defer t.paces.requests.took(len(requests), time.Now())
+	type plan struct {
+		p     *partition
+		next  zkmeta.ReplicaAssignment
+		early []int32
+	}
+	errs := make([]error, len(requests))
+	plans := make([]plan, len(requests))
+	assignments := newAssignments{}
+	for i, r := range requests {
+		p, err := t.partitionToMove(r, validate)
+		if err != nil {
+			errs[i] = err
+			continue
+		}
+		next, early := p.planMove(r.Replicas)
+		if validate {
+			t.oldTools.remove(r.TopicPartition) // the latest request counts
+		}
+		if next.Equal(p.assignment) && (p.move == nil || slices.Equal(early, p.move.early)) {
+			continue
+		}
+		plans[i] = plan{p, next, early}
+		assignments.add(p, next)
+	}
+	failed, err := t.writeAssignments(assignments)
+	if err != nil {
+		return nil, err
+	}
+	var created []*partition
+	for i, plan := range plans {
+		if plan.p == nil {
+			continue
+		}
+		if err := failed[plan.p.Topic]; err != nil {
+			errs[i] = reassignmentError(plan.p.Topic, err)
+			continue
+		}
+		t.logger.Debug("moving a partition", "partition", plan.p.TopicPartition, "from", plan.p.assignment.Replicas, "to", plan.next.Target())
+		t.st.moveTo(plan.p, plan.next, plan.early)
+		if !plan.p.stored {
+			created = append(created, plan.p)
+		}
+	}
+	t.newPartitions = append(t.newPartitions, created...)
+	return errs, nil
+}
+
+// reassignmentError returns the error for a partition whose topic's znode could not be written.
+func reassignmentError(topic string, err error) error {
+	switch {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return errUnknownPartition
+	case errors.Is(err, session.ErrTooLarge):
+		return fmt.Errorf("The assignment of topic %s is larger than ZooKeeper accepts. Move fewer partitions at once, or raise its jute.maxbuffer.: %w", topic, kerr.InvalidReplicaAssignment)
+	}
+	return err
+}
+
+var errNotReassigning = fmt.Errorf("No partition reassignment is in progress.: %w", kerr.NoReassignmentInProgress)
+
+// partitionToMove returns the partition of a valid request. The checks have the order of those of
+// Kafka's controller.
+func (t *term) partitionToMove(r Reassignment, validate bool) (*partition, error) {
+	p, known := t.st.partition(r.TopicPartition)
+	if r.Replicas == nil {
+		if !known || !p.requested().Reassigning() {
+			return nil, errNotReassigning
+		}
+	} else if err := t.checkTarget(p, r.Replicas, validate); err != nil {
+		return nil, err
+	}
+	if !known || p.status == statusDeleting {
+		return nil, errUnknownPartition
+	}
+	if factor := len(p.requested().Target()); r.KeepFactor && r.Replicas != nil && len(r.Replicas) != factor {
+		return nil, apierror.New(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", factor, len(r.Replicas))
+	}
+	return p, nil
+}
+
+// checkTarget validates target replicas. p is nil if the partition does not exist.
+func (t *term) checkTarget(p *partition, target []int32, alive bool) error {
+	invalid := func(format string, args ...any) error {
+		return fmt.Errorf(format+": %w", append(args, kerr.InvalidReplicaAssignment)...)
+	}
+	if len(target) == 0 {
+		return invalid("Empty replica list specified in partition reassignment.")
+	}
+	for i, id := range target {
+		if slices.Contains(target[:i], id) {
+			return invalid("Duplicate replica ids in partition reassignment replica list: %s", listOf("ArrayBuffer", target))
+		}
+	}
+	if slices.Min(target) < 0 {
+		return invalid("Invalid broker id in replica list: %s", listOf("ArrayBuffer", target))
+	}
+	var now zkmeta.ReplicaAssignment
+	if p != nil {
+		now = p.requested()
+	}
+	if !alive || !slices.ContainsFunc(target, func(id int32) bool { return !t.st.brokerAvailable(id) }) {
+		return nil
+	}
+	adding := now.ReassignTo(target).Adding
+	if slices.ContainsFunc(adding, func(id int32) bool { return !t.st.brokerAvailable(id) }) {
+		available := slices.DeleteFunc(slices.Sorted(maps.Keys(t.st.brokers)), t.st.shuttingDown)
+		return invalid("Replica assignment has brokers that are not alive. Replica list: %s, live broker list: %s", listOf("ArrayBuffer", adding), listOf("Set", available))
+	}
+	return nil
+}
+
+// listOf returns ids as Kafka's messages show them.
+func listOf(kind string, ids []int32) string {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = strconv.Itoa(int(id))
+	}
+	return kind + "(" + strings.Join(texts, ", ") + ")"
+}
+
+// RunningReassignment is a partition with its replicas during a reassignment.
+type RunningReassignment struct {
+	protocol.TopicPartition
+	zkmeta.ReplicaAssignment
+}
+
+// Reassignments returns the reassignments that are in progress, in order: all, or only those of
+// the given partitions if these are not nil. The error is kerr.NotController or that of ctx.
+func (c *Controller) Reassignments(ctx context.Context, only []protocol.TopicPartition) ([]RunningReassignment, error) {
+	running, err := runInLoop(ctx, c, func(t *term) (running []RunningReassignment, _ error) {
+		add := func(p *partition) {
+			if p.move != nil && p.move.znode.Reassigning() {
+				running = append(running, RunningReassignment{p.TopicPartition, p.move.znode})
+			}
+		}
+		if only == nil {
+			for _, p := range t.st.moving {
+				add(p)
+			}
+		}
+		for _, tp := range only {
+			if p, known := t.st.partition(tp); known {
+				add(p)
+			}
+		}
+		return running, nil
+	})
+	slices.SortFunc(running, func(a, b RunningReassignment) int { return a.Compare(b.TopicPartition) })
+	return slices.CompactFunc(running, func(a, b RunningReassignment) bool { return a.TopicPartition == b.TopicPartition }), err
+}

@@ -1,0 +1,60 @@
+package controller
+
+import (
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// AllowUncleanElection must be called after unclean election was allowed, for a topic or by
+// default, and after the RestoreGuard has changed. The controller then elects leaders for partitions that waited for an in-sync
+// replica. AllowUncleanElection returns at once. It does nothing if this broker is not the
+// controller.
+func (c *Controller) AllowUncleanElection() {
+	if c.activeTerm() != nil { // a later controller reads the configuration itself
+		c.inbox.put(func(e *events) { e.unclean = true })
+	}
+}
+
+// uncleanCandidates returns the topics for which unclean election is allowed. It reads the
+// configuration only of topics with a partition that has live replicas, but none in sync.
+func (t *term) uncleanCandidates(why election, partitions []*partition) (map[string]bool, error) {
+	if why != electOffline {
+		return nil, nil
+	}
+	topics := map[string]bool{}
+	for _, p := range partitions {
+		if live := t.st.onlineReplica(p); len(filter(p.state.ISR, live)) == 0 && len(filter(p.assignment.Replicas, live)) > 0 {
+			topics[p.Topic] = true
+		}
+	}
+	return t.uncleanAllowed(topics)
+}
+
+// uncleanAllowed reads from the configuration which topics allow a leader outside the ISR.
+func (t *term) uncleanAllowed(topics map[string]bool) (map[string]bool, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	if err := t.refreshRestore(); err != nil {
+		return nil, err
+	}
+	var entities []zkmeta.ConfigEntity
+	for name := range topics {
+		entities = append(entities, zkmeta.TopicConfig(name))
+	}
+	configs, err := t.zk.Configs.GetAll(t.ctx, entities)
+	if err != nil {
+		return nil, fmt.Errorf("reading whether unclean election is allowed: %w", err)
+	}
+	allowed := map[string]bool{}
+	for _, c := range configs {
+		if c.Err != nil {
+			t.logger.Error("cannot read a topic's configuration; the topic gets no unclean election", "topic", c.Entity.Name(), "err", c.Err)
+			continue
+		}
+		held := t.cfg.Restore != nil && t.cfg.Restore.Holds(c.Entity.Name())
+		allowed[c.Entity.Name()] = t.cfg.Settings.Topic(c.Values).UncleanLeaderElection && !held
+	}
+	return allowed, nil
+}

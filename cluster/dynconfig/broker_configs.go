@@ -1,0 +1,134 @@
+package dynconfig
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// BrokerConfigs changes the dynamic configurations of this broker, and the defaults for all brokers.
+type BrokerConfigs struct {
+	ZooKeeper *zkmeta.Configs
+	Settings  *config.Settings
+	BrokerID  int32
+}
+
+// Alter replaces the dynamic configuration of this broker, or the defaults for all brokers, and notifies
+// the brokers. The error is kerr.InvalidRequest with Kafka's message, or kerr.NotController while the
+// cluster has no controller.
+func (b *BrokerConfigs) Alter(ctx context.Context, forAll bool, values []Op, validateOnly bool) error {
+	return b.update(ctx, forAll, values, func(stored map[string]string, encrypted []Op) error {
+		Replace(stored, encrypted)
+		return nil
+	}, validateOnly)
+}
+
+// IncrementalAlter makes single changes (KIP-339). Errors are those of Alter.
+func (b *BrokerConfigs) IncrementalAlter(ctx context.Context, forAll bool, ops []Op, validateOnly bool) error {
+	return b.update(ctx, forAll, ops, func(stored map[string]string, encrypted []Op) error {
+		return apply(stored, encrypted, properties{config.IsBrokerConfig, config.IsBrokerList, config.BrokerListDefault})
+	}, validateOnly)
+}
+
+func (b *BrokerConfigs) update(ctx context.Context, forAll bool, ops []Op, edit func(map[string]string, []Op) error, validateOnly bool) error {
+	entity := zkmeta.BrokerConfig(b.BrokerID)
+	if forAll {
+		entity = zkmeta.DefaultConfig(zkmeta.BrokerEntities)
+	}
+	encrypted, err := b.encrypt(ops)
+	if err != nil {
+		return err
+	}
+	check := func(stored map[string]string) error {
+		before := maps.Clone(stored)
+		if err := edit(stored, encrypted); err != nil {
+			return err
+		}
+		err := b.Settings.ValidateDynamic(before, stored, !forAll)
+		if errors.Is(err, config.ErrNoSecret) {
+			return apierror.New(kerr.InvalidConfig, "Invalid config value for resource ConfigResource(type=BROKER, name='%d'): %v", b.BrokerID, config.ErrNoSecret)
+		}
+		if err != nil {
+			return apierror.New(kerr.InvalidRequest, "%v", err)
+		}
+		return nil
+	}
+	if validateOnly {
+		stored, err := b.ZooKeeper.Get(ctx, entity)
+		if err != nil {
+			return err
+		}
+		return check(stored)
+	}
+	if err := b.ZooKeeper.Update(ctx, entity, check); err != nil {
+		return ClientError(err)
+	}
+	// All brokers read it again, even if nothing has changed: the files of TLS may have.
+	return b.ZooKeeper.Notify(ctx, entity)
+}
+
+// encrypt returns the changes with encrypted passwords. Without a secret the validation refuses them.
+func (b *BrokerConfigs) encrypt(ops []Op) ([]Op, error) {
+	encrypted := slices.Clone(ops)
+	for i := range encrypted {
+		o := &encrypted[i]
+		if o.Value == nil || o.Op == kmsg.IncrementalAlterConfigOpDelete {
+			continue
+		}
+		value, err := b.Settings.EncryptDynamic(o.Name, *o.Value)
+		if errors.Is(err, config.ErrNoSecret) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		o.Value = &value
+	}
+	return encrypted, nil
+}
+
+// reencrypt encrypts the broker's passwords in ZooKeeper with the present secret. It tries again until
+// the cluster has a controller.
+func (w *Watcher) reencrypt(ctx context.Context) {
+	entity := zkmeta.BrokerConfig(w.cfg.BrokerID)
+	for {
+		stored, err := w.zk.Get(ctx, entity)
+		changed := false
+		if err == nil {
+			changed, err = w.settings.Reencrypt(stored)
+		}
+		if err == nil && !changed {
+			return
+		}
+		if err == nil {
+			err = w.zk.Update(ctx, entity, func(values map[string]string) error {
+				_, err := w.settings.Reencrypt(values)
+				return err
+			})
+		}
+		if err == nil {
+			w.cfg.Logger.Info("the passwords in ZooKeeper are encrypted with password.encoder.secret now; password.encoder.old.secret is no longer needed")
+			return
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if !errors.Is(err, zkmeta.ErrNoController) {
+			w.cfg.Logger.Error("cannot encrypt the passwords in ZooKeeper with the new secret", "err", err, "retry_in", retryAfter)
+		}
+		select {
+		case <-time.After(retryAfter):
+		case <-ctx.Done():
+			return
+		}
+	}
+}

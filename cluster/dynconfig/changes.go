@@ -1,0 +1,188 @@
+package dynconfig
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// brokerEntities returns the entities whose properties all topics inherit.
+func (w *Watcher) brokerEntities() []zkmeta.ConfigEntity {
+	return []zkmeta.ConfigEntity{zkmeta.DefaultConfig(zkmeta.BrokerEntities), zkmeta.BrokerConfig(w.cfg.BrokerID)}
+}
+
+// load reads the configurations of the broker and of all clients: at first, and again when
+// notifications were missed. The Broker callback then takes care of all topics.
+func (w *Watcher) load(ctx context.Context) error {
+	if w.begun {
+		w.cfg.Logger.Info("changes of configurations may have been missed; all configurations are read again")
+		w.addPending(w.brokerEntities())
+	} else if err := w.begin(ctx); err != nil {
+		return err
+	}
+	w.clients.missed = true
+	return w.apply(ctx)
+}
+
+// begin reads the broker's dynamic configuration for the first time. There are no previous
+// values to keep, so it is an error if a default of topics is unknown.
+func (w *Watcher) begin(ctx context.Context) error {
+	entries, err := w.zk.GetAll(ctx, w.brokerEntities())
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if e.Err != nil {
+			return fmt.Errorf("%w: %w", ErrUnusable, e.Err)
+		}
+		for name, reason := range w.setBroker(e) {
+			if config.DefaultUnknown(name, reason) {
+				return fmt.Errorf("%w: znode %s: %w", ErrUnusable, e.Entity.Path(), reason)
+			}
+		}
+	}
+	w.begun, w.brokerConfigChanged = true, true
+	return nil
+}
+
+// changed applies notifications. One that cannot be read may be about any entity.
+func (w *Watcher) changed(ctx context.Context, notifications []zkmeta.Notification) error {
+	changed, malformed := zkmeta.ChangedConfigs(notifications)
+	w.addPending(changed)
+	if w.notified == nil {
+		w.notified = make(map[zkmeta.ConfigEntity]bool, len(changed))
+	}
+	for _, e := range changed {
+		w.notified[e] = true
+	}
+	for _, err := range malformed {
+		w.cfg.Logger.Warn("a configuration change notification cannot be read; all configurations are read again", "err", err)
+	}
+	if len(malformed) > 0 {
+		return w.load(ctx)
+	}
+	return w.apply(ctx)
+}
+
+func (w *Watcher) addPending(changed []zkmeta.ConfigEntity) {
+	known := make(map[zkmeta.ConfigEntity]bool, len(w.pending)+len(changed))
+	for _, e := range w.pending {
+		known[e] = true
+	}
+	for _, e := range changed {
+		if !known[e] {
+			known[e] = true
+			w.pending = append(w.pending, e)
+		}
+	}
+}
+
+// apply reads the pending and the requested entities, and applies those that concern this
+// broker. After an error, what was not applied stays pending.
+func (w *Watcher) apply(ctx context.Context) error {
+	w.mu.Lock()
+	requested := w.requested
+	w.requested = nil
+	w.mu.Unlock()
+	w.addPending(requested)
+	if w.clients.missed && w.cfg.Entity != nil {
+		all, err := w.clients.all(ctx, w.zk)
+		if err != nil {
+			return err
+		}
+		w.addPending(all)
+	}
+	w.clients.missed = false
+	if len(w.pending) > 0 {
+		entries, err := w.zk.GetAll(ctx, w.pending)
+		if err != nil {
+			return err
+		}
+		w.pending = nil
+		for _, e := range entries {
+			if w.applyEntry(e) && w.notified[e.Entity] {
+				w.changeLog.log(e)
+			}
+		}
+		w.notified = nil
+	}
+	if w.brokerConfigChanged {
+		if err := w.cfg.Broker(ctx); err != nil {
+			return err
+		}
+		w.brokerConfigChanged = false
+	}
+	return nil
+}
+
+// applyEntry returns false if the configuration is invalid, or belongs to another broker.
+func (w *Watcher) applyEntry(e zkmeta.ConfigEntry) bool {
+	kind := e.Entity.Kind()
+	if kind == zkmeta.TopicEntities {
+		e.Err = checked(e).Err
+	}
+	switch {
+	case e.Err != nil:
+		w.cfg.Logger.Error("a configuration cannot be used; the previous values stay in effect", "entity", e.Entity, "err", e.Err)
+		return false
+	case kind == zkmeta.TopicEntities:
+		w.cfg.Topic(e.Entity.Name(), e.Values)
+	case kind != zkmeta.BrokerEntities:
+		if w.cfg.Entity != nil && w.clients.note(e.Entity, len(e.Values) > 0) {
+			w.cfg.Entity(e.Entity, e.Values)
+		}
+	case slices.Contains(w.brokerEntities(), e.Entity):
+		w.setBroker(e)
+		w.brokerConfigChanged = true
+	default:
+		return false
+	}
+	return true
+}
+
+// setBroker writes a dynamic configuration to Settings. It returns the rejected properties.
+func (w *Watcher) setBroker(e zkmeta.ConfigEntry) (refused map[string]error) {
+	if e.Entity == zkmeta.BrokerConfig(w.cfg.BrokerID) {
+		refused = w.settings.SetBrokerOverrides(e.Values)
+	} else {
+		refused = w.settings.SetClusterDefaults(e.Values)
+	}
+	for name, err := range refused {
+		w.cfg.Logger.Warn("a dynamic property has no effect", "property", name, "reason", err)
+	}
+	return refused
+}
+
+// clientEntities remembers which users, client ids, pairs and addresses have a
+// configuration, to notice the ones that were removed.
+type clientEntities struct {
+	configured map[zkmeta.ConfigEntity]struct{}
+	missed     bool // changes may have been missed: all must be read
+}
+
+// note stores whether an entity has a configuration. It returns false if it has none and had
+// none before: there is nothing to tell then.
+func (c *clientEntities) note(e zkmeta.ConfigEntity, configured bool) bool {
+	if !configured {
+		_, had := c.configured[e]
+		delete(c.configured, e)
+		return had
+	}
+	if c.configured == nil {
+		c.configured = map[zkmeta.ConfigEntity]struct{}{}
+	}
+	c.configured[e] = struct{}{}
+	return true
+}
+
+// all returns the entities that have a configuration, or had one when it was last read.
+func (c *clientEntities) all(ctx context.Context, zk *zkmeta.Configs) ([]zkmeta.ConfigEntity, error) {
+	entities, err := zk.ClientEntities(ctx)
+	for e := range c.configured {
+		entities = append(entities, e)
+	}
+	return entities, err
+}

@@ -1,0 +1,248 @@
+package dynconfig
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/security/quota"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// ClientQuotas reads and changes the quotas of users, client ids and addresses in ZooKeeper. Any broker
+// does so.
+type ClientQuotas struct {
+	ZooKeeper *zkmeta.Configs
+	// Resolve returns an error if a host name has no address.
+	Resolve func(ctx context.Context, host string) error
+}
+
+// QuotaFilter selects entities. A nil component matches entities of all names and, unless Strict is
+// set, entities without one.
+type QuotaFilter struct {
+	User, ClientID, IP *QuotaMatch
+	Strict             bool
+}
+
+// QuotaMatch is a component of a filter: a name, the default, or any of them.
+type QuotaMatch struct {
+	Name         string
+	Default, Any bool
+}
+
+func (f *QuotaFilter) component(kind zkmeta.EntityType) *QuotaMatch {
+	switch kind {
+	case zkmeta.UserEntities:
+		return f.User
+	case zkmeta.ClientEntities:
+		return f.ClientID
+	}
+	return f.IP
+}
+
+func (f *QuotaFilter) matches(parts []zkmeta.EntityPart) bool {
+	for _, kind := range []zkmeta.EntityType{zkmeta.UserEntities, zkmeta.ClientEntities, zkmeta.IPEntities} {
+		i := slices.IndexFunc(parts, func(p zkmeta.EntityPart) bool { return p.Type == kind })
+		m := f.component(kind)
+		switch {
+		case m == nil && i >= 0 && f.Strict, m != nil && i < 0:
+			return false
+		case m == nil || i < 0 || m.Any:
+		case m.Default != parts[i].Default || m.Name != parts[i].Name:
+			return false
+		}
+	}
+	return true
+}
+
+// only returns the single entity that the filter can match, if there is only one.
+func (f *QuotaFilter) only() (entity zkmeta.ConfigEntity, ok bool) {
+	var parts []zkmeta.EntityPart
+	for _, kind := range []zkmeta.EntityType{zkmeta.UserEntities, zkmeta.ClientEntities, zkmeta.IPEntities} {
+		m := f.component(kind)
+		if m == nil {
+			continue
+		}
+		if m.Any {
+			return entity, false
+		}
+		parts = append(parts, zkmeta.EntityPart{Type: kind, Name: m.Name, Default: m.Default})
+	}
+	if len(parts) == 0 || len(parts) == 1 && !f.Strict && f.IP == nil {
+		return entity, false
+	}
+	return entityOf(parts), true
+}
+
+// entityOf returns the entity of a user, a client id, both in this order, or an address.
+func entityOf(parts []zkmeta.EntityPart) (e zkmeta.ConfigEntity) {
+	for i, p := range parts {
+		switch {
+		case i > 0 && p.Default:
+			e = e.WithDefaultClient()
+		case i > 0:
+			e = e.WithClient(p.Name)
+		case p.Default:
+			e = zkmeta.DefaultConfig(p.Type)
+		case p.Type == zkmeta.UserEntities:
+			e = zkmeta.UserConfig(p.Name)
+		case p.Type == zkmeta.ClientEntities:
+			e = zkmeta.ClientConfig(p.Name)
+		default:
+			e = zkmeta.IPConfig(p.Name)
+		}
+	}
+	return e
+}
+
+// EntityQuotas are the quotas of one entity.
+type EntityQuotas struct {
+	Entity []zkmeta.EntityPart
+	Quotas []QuotaValue
+}
+
+// QuotaValue is one quota. Name is a property, such as producer_byte_rate.
+type QuotaValue struct {
+	Name  string
+	Value float64
+}
+
+// Describe returns the quotas of the entities that match.
+func (q *ClientQuotas) Describe(ctx context.Context, filter *QuotaFilter) ([]EntityQuotas, error) {
+	var entities []zkmeta.ConfigEntity
+	if only, ok := filter.only(); ok {
+		entities = []zkmeta.ConfigEntity{only}
+	} else {
+		var err error
+		if entities, err = q.ZooKeeper.ClientEntities(ctx); err != nil {
+			return nil, err
+		}
+	}
+	entities = slices.DeleteFunc(entities, func(e zkmeta.ConfigEntity) bool {
+		parts, err := e.Parts()
+		return err != nil || !filter.matches(parts)
+	})
+	entries, err := q.ZooKeeper.GetAll(ctx, entities)
+	if err != nil {
+		return nil, err
+	}
+	var found []EntityQuotas
+	for _, e := range entries {
+		if e.Err != nil {
+			return nil, e.Err
+		}
+		parts, _ := e.Entity.Parts() // has been parsed above
+		own := EntityQuotas{Entity: parts}
+		for _, p := range quotasOf(parts) {
+			if text, set := e.Values[p.Name]; set {
+				value, err := p.Parse(text)
+				if err != nil {
+					return nil, err
+				}
+				own.Quotas = append(own.Quotas, QuotaValue{p.Name, value})
+			}
+		}
+		if len(own.Quotas) > 0 {
+			found = append(found, own)
+		}
+	}
+	return found, nil
+}
+
+// quotasOf returns the quotas that an entity can have.
+func quotasOf(parts []zkmeta.EntityPart) []quota.Property {
+	if parts[0].Type == zkmeta.IPEntities {
+		return []quota.Property{quota.ConnectionRate}
+	}
+	return quota.Properties[:]
+}
+
+// QuotaOp sets or removes a quota.
+type QuotaOp struct {
+	QuotaValue
+	Remove bool
+}
+
+// Alter changes quotas of one entity and notifies all brokers. The error is kerr.InvalidRequest with
+// Kafka's message, or kerr.NotController while the cluster has no controller.
+func (q *ClientQuotas) Alter(ctx context.Context, parts []zkmeta.EntityPart, ops []QuotaOp, validateOnly bool) error {
+	if err := q.checkEntity(ctx, parts); err != nil {
+		return err
+	}
+	edit, err := quotaEdit(quotasOf(parts), ops)
+	if err != nil {
+		return err
+	}
+	if validateOnly {
+		return nil
+	}
+	entity := entityOf(parts)
+	if err := q.ZooKeeper.Update(ctx, entity, edit); err != nil {
+		return ClientError(err)
+	}
+	if err := q.ZooKeeper.Prune(ctx, entity); err != nil {
+		return err
+	}
+	return q.ZooKeeper.Notify(ctx, entity)
+}
+
+func (q *ClientQuotas) checkEntity(ctx context.Context, parts []zkmeta.EntityPart) error {
+	if len(parts) == 0 {
+		return apierror.New(kerr.InvalidRequest, "Invalid empty client quota entity")
+	}
+	i := slices.IndexFunc(parts, func(p zkmeta.EntityPart) bool { return p.Type == zkmeta.IPEntities })
+	if i < 0 {
+		return nil
+	}
+	if len(parts) > 1 {
+		return apierror.New(kerr.InvalidRequest, "Invalid quota entity combination, IP entity should not be used with user/client ID entity.")
+	}
+	ip := parts[i]
+	if ip.Default {
+		return nil
+	}
+	// A Kafka broker looks up the name of the node, and does not start if that fails. Therefore it must not
+	// have escaped characters, which IPv6 addresses would have.
+	node := zkmeta.EncodeEntityName(ip.Name)
+	if node == ip.Name {
+		if _, err := netip.ParseAddr(ip.Name); err == nil || q.Resolve(ctx, ip.Name) == nil {
+			return nil
+		}
+	}
+	return apierror.New(kerr.InvalidRequest, "%s is not a valid IP or resolvable host.", node)
+}
+
+// quotaEdit returns a function that makes the changes in a configuration.
+func quotaEdit(allowed []quota.Property, ops []QuotaOp) (func(map[string]string) error, error) {
+	set, removed := map[string]string{}, map[string]bool{}
+	for _, op := range ops {
+		i := slices.IndexFunc(allowed, func(p quota.Property) bool { return p.Name == op.Name })
+		if op.Remove {
+			delete(set, op.Name)
+			removed[op.Name] = i >= 0 // never credentials
+			continue
+		}
+		if i < 0 {
+			return nil, apierror.New(kerr.InvalidRequest, "Invalid configuration key %s", op.Name)
+		}
+		text, ok := allowed[i].Format(op.Value)
+		if !ok {
+			return nil, apierror.New(kerr.InvalidRequest, "Configuration %s must be a %s value", op.Name, allowed[i].Type)
+		}
+		set[op.Name], removed[op.Name] = text, false
+	}
+	return func(values map[string]string) error {
+		for name, remove := range removed {
+			if remove {
+				delete(values, name)
+			}
+		}
+		for name, text := range set {
+			values[name] = text
+		}
+		return nil
+	}, nil
+}

@@ -1,0 +1,153 @@
+package dynconfig
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Limits of the settings of groups. Every broker keeps all of them in memory.
+const (
+	maxGroups     = 10_000 // that have settings
+	maxGroupBytes = 1024   // of a name, which is a part of a znode's path
+)
+
+// GroupConfigs reads and changes the settings of groups. A group need not exist to have settings.
+type GroupConfigs struct {
+	ZooKeeper *zkmeta.Client
+	Limits    *groupconfig.Broker
+	Watcher   *GroupWatcher // this broker's, which has each change when the change returns
+}
+
+// DeadLetterRights returns an error unless the author of a change may write to a topic. It is called in the
+// goroutine of the change.
+type DeadLetterRights func(topic string) error
+
+// Groups lists the groups that have settings, sorted.
+func (g *GroupConfigs) Groups(ctx context.Context) ([]string, error) {
+	return g.ZooKeeper.Configs.Groups(ctx, nil)
+}
+
+// Own returns the values that are set for groups, in their order. It reads ZooKeeper, so it also has the
+// changes that another broker has just made.
+func (g *GroupConfigs) Own(ctx context.Context, groups []string) ([]zkmeta.ConfigEntry, error) {
+	tooLong := func(group string) bool { return len(group) > maxGroupBytes } // it has no settings
+	found, err := g.ZooKeeper.Configs.GroupSettings(ctx, slices.DeleteFunc(slices.Clone(groups), tooLong), nil)
+	if err != nil {
+		return nil, err
+	}
+	entries := make([]zkmeta.ConfigEntry, len(groups))
+	for i, group := range groups {
+		if !tooLong(group) {
+			entries[i], found = found[0], found[1:]
+		}
+	}
+	return entries, nil
+}
+
+// Alter replaces the settings of a group. The error wraps kerr.InvalidConfig, kerr.InvalidRequest,
+// kerr.PolicyViolation, the error of rights, or kerr.NotController while the cluster has no controller.
+func (g *GroupConfigs) Alter(ctx context.Context, group string, values []Op, rights DeadLetterRights, validateOnly bool) error {
+	return g.update(ctx, group, func(own map[string]string) error {
+		Replace(own, values)
+		return nil
+	}, rights, validateOnly)
+}
+
+// IncrementalAlter makes single changes (KIP-339). Errors are those of Alter.
+func (g *GroupConfigs) IncrementalAlter(ctx context.Context, group string, ops []Op, rights DeadLetterRights, validateOnly bool) error {
+	return g.update(ctx, group, func(own map[string]string) error {
+		return apply(own, ops, properties{groupconfig.IsSetting, groupconfig.IsList, func(string) string { return "" }})
+	}, rights, validateOnly)
+}
+
+func (g *GroupConfigs) update(ctx context.Context, group string, edit func(own map[string]string) error, rights DeadLetterRights, validateOnly bool) error {
+	if group == "" {
+		return apierror.New(kerr.InvalidRequest, "Default group resources are not allowed.")
+	}
+	if len(group) > maxGroupBytes {
+		return apierror.New(kerr.InvalidRequest, "The name of a group with settings can have at most %d bytes, and this one has %d.", maxGroupBytes, len(group))
+	}
+	empty := false
+	check := func(own map[string]string) error {
+		before := maps.Clone(own)
+		if err := edit(own); err != nil {
+			return err
+		}
+		empty = len(own) == 0
+		if len(before) == 0 && !empty && g.Watcher.count() >= maxGroups {
+			return apierror.New(kerr.PolicyViolation, "At most %d groups can have settings. Delete those of groups that you no longer use.", maxGroups)
+		}
+		if err := g.Limits.CheckChange(before, own); err != nil {
+			return err
+		}
+		topic := strings.TrimSpace(own[groupconfig.DeadLetterTopic])
+		if topic == "" || topic == strings.TrimSpace(before[groupconfig.DeadLetterTopic]) {
+			return nil
+		}
+		// The rights come first, so that an error says nothing about a topic that the author may not use.
+		if err := rights(topic); err != nil {
+			return err
+		}
+		_, err := g.checkDeadLetterTopic(ctx, topic)
+		return err
+	}
+	zk, entity := g.ZooKeeper.Configs, zkmeta.GroupConfig(group)
+	if validateOnly {
+		own, err := zk.Get(ctx, entity)
+		if err != nil {
+			return err
+		}
+		return check(own)
+	}
+	if err := zk.Update(ctx, entity, check); err != nil {
+		return ClientError(err)
+	}
+	g.Watcher.catchUp(ctx, group)
+	if empty {
+		return zk.RemoveIfEmpty(ctx, entity)
+	}
+	return nil
+}
+
+// checkDeadLetterTopic checks what a dead letter topic needs when it is named, and returns its overrides.
+// It may be created and enabled later.
+func (g *GroupConfigs) checkDeadLetterTopic(ctx context.Context, topic string) (map[string]string, error) {
+	if err := g.Limits.CheckDeadLetterName(topic); err != nil {
+		return nil, err
+	}
+	overrides, err := g.ZooKeeper.Configs.Get(ctx, zkmeta.TopicConfig(topic))
+	if err == nil && relayconfig.Enabled(overrides) {
+		err = apierror.New(kerr.InvalidConfig, "The topic %s is a relay topic, and cannot take dead letters.", topic)
+	}
+	return overrides, err
+}
+
+// DeadLetterTarget returns nil if a topic takes dead letters now. It reads ZooKeeper. The error wraps
+// kerr.UnknownTopicOrPartition if the topic does not exist, and kerr.InvalidConfig if it may not have them.
+func (g *GroupConfigs) DeadLetterTarget(ctx context.Context, topic string) error {
+	overrides, err := g.checkDeadLetterTopic(ctx, topic)
+	if err != nil {
+		return err
+	}
+	found, err := g.ZooKeeper.Topics.Assignments(ctx, []string{topic}, nil)
+	if err != nil {
+		return err
+	}
+	if errors.Is(found[0].Err, kerr.UnknownTopicOrPartition) {
+		return apierror.New(kerr.UnknownTopicOrPartition, "The dead letter topic %s does not exist. Create it with %s=true.", topic, groupconfig.TopicEnable)
+	}
+	if !groupconfig.TakesDeadLetters(overrides) {
+		return apierror.New(kerr.InvalidConfig, "The topic %s takes no dead letters. Set %s=true on it.", topic, groupconfig.TopicEnable)
+	}
+	return nil
+}

@@ -1,0 +1,237 @@
+package dynconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// GroupWatcher keeps a copy of the settings of all groups. It watches /config/groups and each node below it,
+// and reads only what has changed. It is safe for concurrent use.
+//
+// Settings that cannot be read are not applied. With the defaults instead, a group could lose its dead
+// letters, or get records of aborted transactions.
+type GroupWatcher struct {
+	zk      *zkmeta.Configs
+	limits  *groupconfig.Broker
+	log     *slog.Logger
+	watch   *session.Watch
+	current atomic.Pointer[map[string]*groupconfig.Settings] // by group; the map is immutable
+
+	wake    chan struct{} // capacity 1
+	reading chan struct{} // capacity 1; held during a read, so that an older one cannot overwrite a newer one
+	cancel  context.CancelFunc
+	ended   chan struct{}
+
+	mu    sync.Mutex
+	stale staleGroups
+}
+
+// staleGroups says what must be read again.
+type staleGroups struct {
+	all    bool // the list, and each group
+	list   bool // the list, and the groups that are new in it
+	groups map[string]bool
+}
+
+// NewGroupWatcher returns a watcher that has not started. The caller must pass session events to OnSession.
+func NewGroupWatcher(zk *zkmeta.Configs, limits *groupconfig.Broker, log *slog.Logger) *GroupWatcher {
+	w := &GroupWatcher{zk: zk, limits: limits, log: log, wake: make(chan struct{}, 1), reading: make(chan struct{}, 1)}
+	w.current.Store(new(map[string]*groupconfig.Settings))
+	w.watch = session.NewWatch(func(e session.WatchEvent) {
+		if group, ok := zkmeta.GroupOfPath(e.Path); ok {
+			w.markStale(staleGroups{groups: map[string]bool{group: true}})
+		} else {
+			w.markStale(staleGroups{list: true})
+		}
+		w.signal()
+	})
+	return w
+}
+
+// Settings is a [groupconfig.Lookup].
+func (w *GroupWatcher) Settings(group string) *groupconfig.Settings {
+	if own := (*w.current.Load())[group]; own != nil {
+		return own
+	}
+	return &w.limits.Defaults
+}
+
+// count returns how many groups have settings.
+func (w *GroupWatcher) count() int { return len(*w.current.Load()) }
+
+// OnSession makes the watcher read everything again in a new session, which has no watches. It returns at once.
+func (w *GroupWatcher) OnSession(e session.Event) {
+	switch e.Kind {
+	case session.Expired:
+		w.markStale(staleGroups{all: true})
+	case session.Connected:
+		w.signal()
+	}
+}
+
+func (w *GroupWatcher) markStale(s staleGroups) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stale.all, w.stale.list = w.stale.all || s.all, w.stale.list || s.list
+	if w.stale.groups == nil {
+		w.stale.groups = map[string]bool{}
+	}
+	maps.Copy(w.stale.groups, s.groups)
+}
+
+func (w *GroupWatcher) signal() {
+	select {
+	case w.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Start reads all settings, and then follows their changes. ctx limits only the start. If the error wraps
+// ErrUnusable, Start may be called again.
+func (w *GroupWatcher) Start(ctx context.Context) error {
+	w.markStale(staleGroups{all: true})
+	unusable, err := w.read(ctx)
+	if err == nil && len(unusable) > 0 {
+		err = unusable[0]
+	}
+	if err != nil {
+		return fmt.Errorf("loading the settings of groups: %w", err)
+	}
+	ctx, w.cancel = context.WithCancel(context.Background())
+	w.ended = make(chan struct{})
+	go func() {
+		defer close(w.ended)
+		w.run(ctx)
+	}()
+	return nil
+}
+
+// Stop ends the watcher. It may be called without a Start.
+func (w *GroupWatcher) Stop(ctx context.Context) error {
+	if w.cancel == nil {
+		return nil
+	}
+	w.cancel()
+	select {
+	case <-w.ended:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("stopping the watcher of the settings of groups: %w", ctx.Err())
+	}
+}
+
+func (w *GroupWatcher) run(ctx context.Context) {
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-w.wake:
+		case <-retry:
+		case <-ctx.Done():
+			return
+		}
+		retry = nil
+		if err := w.update(ctx); err != nil && ctx.Err() == nil {
+			if !errors.Is(err, session.ErrExpired) {
+				w.log.Error("cannot follow the settings of groups", "err", err, "retry_in", retryAfter)
+			}
+			retry = time.After(retryAfter)
+		}
+	}
+}
+
+// catchUp applies the change that this broker has just written. It waits for one second at most: the watch
+// brings the change in any case.
+func (w *GroupWatcher) catchUp(ctx context.Context, group string) {
+	ctx, cancel := context.WithTimeout(ctx, maxCatchUp)
+	defer cancel()
+	w.markStale(staleGroups{groups: map[string]bool{group: true}})
+	if w.update(ctx) != nil {
+		w.signal()
+	}
+}
+
+func (w *GroupWatcher) update(ctx context.Context) error {
+	unusable, err := w.read(ctx)
+	for _, err := range unusable {
+		w.log.Error("the settings of a group are invalid; the previous ones stay in force", "err", err)
+	}
+	return err
+}
+
+// read reads what is stale. After an error it is still stale.
+func (w *GroupWatcher) read(ctx context.Context) (unusable []error, err error) {
+	select {
+	case w.reading <- struct{}{}:
+		defer func() { <-w.reading }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	w.mu.Lock()
+	stale := w.stale
+	w.stale = staleGroups{}
+	w.mu.Unlock()
+	if unusable, err = w.apply(ctx, stale); err != nil {
+		w.markStale(stale)
+	}
+	return unusable, err
+}
+
+func (w *GroupWatcher) apply(ctx context.Context, stale staleGroups) (unusable []error, err error) {
+	current := *w.current.Load()
+	groups := slices.Collect(maps.Keys(stale.groups))
+	if stale.all {
+		groups = slices.AppendSeq(groups, maps.Keys(current)) // their nodes may be gone
+	}
+	if stale.all || stale.list {
+		listed, err := w.zk.Groups(ctx, w.watch)
+		if err != nil {
+			return nil, err
+		}
+		groups = append(groups, slices.DeleteFunc(listed, func(group string) bool { return current[group] != nil })...)
+	}
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	slices.Sort(groups)
+	groups = slices.Compact(groups)
+	entries, err := w.zk.GroupSettings(ctx, groups, w.watch)
+	if err != nil {
+		return nil, err
+	}
+	next := make(map[string]*groupconfig.Settings, len(current)+len(groups))
+	maps.Copy(next, current)
+	for i, e := range entries {
+		switch err := checkedGroup(e); {
+		case err != nil:
+			unusable = append(unusable, err)
+		case len(e.Values) == 0:
+			delete(next, groups[i])
+		default:
+			next[groups[i]] = w.limits.Settings(e.Values)
+		}
+	}
+	w.current.Store(&next)
+	return unusable, nil
+}
+
+// checkedGroup returns an error that wraps ErrUnusable if the stored settings of a group cannot be used.
+func checkedGroup(e zkmeta.ConfigEntry) error {
+	if e.Err != nil {
+		return fmt.Errorf("%w: %w", ErrUnusable, e.Err)
+	}
+	if err := groupconfig.CheckStored(e.Values); err != nil {
+		return fmt.Errorf("%w: znode %s: %w", ErrUnusable, e.Entity.Path(), err)
+	}
+	return nil
+}

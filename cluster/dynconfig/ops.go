@@ -1,0 +1,69 @@
+package dynconfig
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+)
+
+// Op is one change of one configuration value of a topic or broker.
+type Op struct {
+	Name  string
+	Value *string
+	Op    kmsg.IncrementalAlterConfigOp // ignored by AlterConfigs
+}
+
+// Replace sets values to those of ops, for AlterConfigs. It leaves out null values.
+func Replace(values map[string]string, ops []Op) {
+	clear(values)
+	for _, o := range ops {
+		if o.Value != nil {
+			values[o.Name] = *o.Value
+		}
+	}
+}
+
+// properties say which of the properties of a resource are lists.
+type properties struct {
+	known, list func(name string) bool
+	preset      func(name string) string // the default of a list
+}
+
+// ApplyToTopic changes the overrides of a topic, for IncrementalAlterConfigs (KIP-339).
+func ApplyToTopic(overrides map[string]string, ops []Op) error {
+	return apply(overrides, ops, properties{config.IsTopicConfig, config.IsTopicList, config.TopicListDefault})
+}
+
+func apply(values map[string]string, ops []Op, all properties) error {
+	for _, o := range ops {
+		if o.Op == kmsg.IncrementalAlterConfigOpDelete {
+			delete(values, o.Name)
+			continue
+		}
+		if o.Value == nil {
+			return apierror.New(kerr.InvalidRequest, "Null value not supported for : %s", o.Name)
+		}
+		if o.Op == kmsg.IncrementalAlterConfigOpSet {
+			values[o.Name] = *o.Value
+			continue
+		}
+		edit, verb := config.AppendToList, "append"
+		if o.Op == kmsg.IncrementalAlterConfigOpSubtract {
+			edit, verb = config.SubtractFromList, "subtract"
+		}
+		if !all.known(o.Name) {
+			return apierror.New(kerr.InvalidConfig, "Unknown config name: %s", o.Name)
+		}
+		if !all.list(o.Name) {
+			return apierror.New(kerr.InvalidConfig, "Config value %s is not allowed for config key: %s", verb, o.Name)
+		}
+		current, set := values[o.Name]
+		if !set {
+			current = all.preset(o.Name)
+		}
+		values[o.Name] = edit(current, *o.Value)
+	}
+	return nil
+}

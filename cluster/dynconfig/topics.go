@@ -1,0 +1,60 @@
+package dynconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// ErrUnusable is wrapped by errors about configurations that cannot be read or have
+// an invalid value.
+var ErrUnusable = errors.New("unusable configuration")
+
+// Overrides are the configuration values that are set for a topic itself.
+type Overrides struct {
+	Values map[string]string
+	// Err is set if the configuration cannot be used. Do not treat it as empty then: using
+	// the defaults instead could delete records.
+	Err error
+}
+
+// TopicConfigs reads the overrides of all topics. Topics that are not in the result have
+// none.
+func TopicConfigs(ctx context.Context, zk *zkmeta.Configs) (map[string]Overrides, error) {
+	entities, err := zk.Entities(ctx, zkmeta.TopicEntities)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := zk.GetAll(ctx, entities)
+	if err != nil {
+		return nil, err
+	}
+	overrides := make(map[string]Overrides, len(entries))
+	for _, e := range entries {
+		overrides[e.Entity.Name()] = checked(e)
+	}
+	return overrides, nil
+}
+
+// TopicConfig reads the overrides of one topic. It returns an error if they cannot be used.
+func TopicConfig(ctx context.Context, zk *zkmeta.Configs, topic string) (map[string]string, error) {
+	entries, err := zk.GetAll(ctx, []zkmeta.ConfigEntity{zkmeta.TopicConfig(topic)})
+	if err != nil {
+		return nil, err
+	}
+	overrides := checked(entries[0])
+	return overrides.Values, overrides.Err
+}
+
+func checked(e zkmeta.ConfigEntry) Overrides {
+	if e.Err != nil {
+		return Overrides{Err: fmt.Errorf("%w: %w", ErrUnusable, e.Err)}
+	}
+	if err := config.CheckTopicValues(e.Values); err != nil {
+		return Overrides{Err: fmt.Errorf("%w: znode %s: %w", ErrUnusable, e.Entity.Path(), err)}
+	}
+	return Overrides{Values: e.Values}
+}

@@ -1,0 +1,143 @@
+package dynconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// WatcherOptions are the options of a Watcher. All callbacks run on one goroutine; during
+// Start, on that of its caller.
+type WatcherOptions struct {
+	BrokerID int32
+	// Topic is called with the overrides of a topic that has changed.
+	Topic func(topic string, overrides map[string]string)
+	// Broker is called when this broker's dynamic configuration, which all topics inherit,
+	// has changed in Settings, and when changes of topics may have been missed. After an
+	// error it is called again. It may be nil.
+	Broker func(ctx context.Context) error
+	// Entity is called with the configuration of a user, a client id, a pair of both, or an
+	// address: quotas and SCRAM credentials. Start calls it for each of them. Later it is
+	// called when one has changed, or may have changed. values is empty if the
+	// configuration was removed. It may be nil.
+	Entity func(entity zkmeta.ConfigEntity, values map[string]string)
+	Logger *slog.Logger
+}
+
+// Watcher applies configuration changes without a restart. It follows the notifications in
+// /config/changes. A notification contains only the name of the changed entity; the watcher
+// then reads the entity. It passes the configurations of topics, users, clients and addresses
+// to callbacks, and writes those of brokers to Settings.
+//
+// A configuration that cannot be read, or has an invalid value, is not applied. Using the
+// defaults instead could delete records.
+type Watcher struct {
+	cfg      WatcherOptions
+	zk       *zkmeta.Configs
+	settings *config.Settings
+	follower *zkmeta.Follower
+
+	// Used by the follower's callbacks only.
+	begun               bool                         // the broker's configuration was read once
+	pending             []zkmeta.ConfigEntity        // not read yet
+	notified            map[zkmeta.ConfigEntity]bool // those of pending that a notification has named
+	changeLog           *changeLog
+	clients             clientEntities
+	brokerConfigChanged bool // the Broker callback must be called
+
+	mu        sync.Mutex
+	requested []zkmeta.ConfigEntity // by Reload and ReloadAll
+
+	cancel context.CancelFunc
+	ended  chan struct{}
+}
+
+// retryAfter is the pause after an error in ZooKeeper.
+const retryAfter = time.Second
+
+// NewWatcher validates the options. The caller must pass session events to OnSession.
+func NewWatcher(cfg WatcherOptions, zk *zkmeta.Configs, settings *config.Settings) (*Watcher, error) {
+	if cfg.Topic == nil || zk == nil || settings == nil {
+		return nil, errors.New("dynconfig: a callback for topics, a ZooKeeper client and settings are required")
+	}
+	if cfg.Broker == nil {
+		cfg.Broker = func(context.Context) error { return nil }
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	w := &Watcher{cfg: cfg, zk: zk, settings: settings, changeLog: newChangeLog(cfg.Logger, settings)}
+	w.follower = zkmeta.NewFollower(zk.Changes(), zkmeta.FollowerConfig{Load: w.load, Apply: w.changed, Log: cfg.Logger})
+	return w, nil
+}
+
+// OnSession makes the watcher read the notifications when a session begins or is resumed.
+// It returns at once.
+func (w *Watcher) OnSession(e session.Event) { w.follower.OnSession(e) }
+
+// Reload makes the watcher read a topic's configuration again. Call it after creating a
+// log, which may have missed changes. It returns at once.
+func (w *Watcher) Reload(topic string) { w.request(zkmeta.TopicConfig(topic)) }
+
+// ReloadAll makes the watcher read the configurations of the broker and of all topics
+// again. Call it after opening logs, which may have missed changes. It returns at once.
+func (w *Watcher) ReloadAll() { w.request(w.brokerEntities()...) }
+
+func (w *Watcher) request(entities ...zkmeta.ConfigEntity) {
+	w.mu.Lock()
+	w.requested = append(w.requested, entities...)
+	w.mu.Unlock()
+	w.follower.Again()
+}
+
+// Start loads the broker's dynamic configuration into Settings, and those of all users,
+// clients and addresses. Then it follows all changes. Logs that are opened later read the
+// configurations of their topics themselves. ctx limits only the start. If the error wraps
+// ErrUnusable, Start may be called again.
+func (w *Watcher) Start(ctx context.Context) error {
+	if err := w.follower.Start(ctx); err != nil {
+		return fmt.Errorf("loading the dynamic configuration: %w", err)
+	}
+	ctx, w.cancel = context.WithCancel(context.Background())
+	w.ended = make(chan struct{})
+	go func() {
+		defer close(w.ended)
+		w.reencrypt(ctx)
+	}()
+	return nil
+}
+
+// maxCatchUp bounds CatchUp. It matters only if ZooKeeper does not respond or the session has ended.
+const maxCatchUp = time.Second
+
+// CatchUp waits until this broker has applied the changes that it has written to ZooKeeper. Then
+// clients that have changed something see the effect with their next request. It waits for one second
+// at most: the changes are made in any case.
+func (w *Watcher) CatchUp(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxCatchUp)
+	defer cancel()
+	if err := w.follower.CatchUp(ctx); err != nil {
+		w.cfg.Logger.Debug("the response to a change of configurations is sent before the change has an effect here", "err", err)
+	}
+}
+
+// Stop ends the watcher.
+func (w *Watcher) Stop(ctx context.Context) error {
+	if w.cancel == nil {
+		return nil
+	}
+	w.cancel()
+	select {
+	case <-w.ended:
+	case <-ctx.Done():
+		return fmt.Errorf("stopping the configuration watcher: %w", ctx.Err())
+	}
+	return w.follower.Stop(ctx)
+}

@@ -1,0 +1,86 @@
+package topics
+
+import (
+	"context"
+	"errors"
+	"maps"
+
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Configs returns the overrides of topics, in their order. If a topic does not exist, it has none.
+func (m *Manager) Configs(ctx context.Context, topics []string) ([]zkmeta.ConfigEntry, error) {
+	entities := make([]zkmeta.ConfigEntity, len(topics))
+	for i, topic := range topics {
+		entities[i] = zkmeta.TopicConfig(topic)
+	}
+	return m.zk.Configs.GetAll(ctx, entities)
+}
+
+// AlterConfigs replaces the overrides of a topic and notifies all brokers. Null values are
+// left out. The error wraps kerr.UnknownTopicOrPartition, kerr.InvalidConfig, the error of
+// rights, or kerr.NotController while the cluster has no controller.
+func (m *Manager) AlterConfigs(ctx context.Context, topic string, values []ConfigOp, rights RelayRights, validateOnly bool) error {
+	return m.updateConfigs(ctx, topic, func(overrides map[string]string) error {
+		dynconfig.Replace(overrides, values)
+		return nil
+	}, rights, validateOnly)
+}
+
+// IncrementalAlterConfigs applies single changes to the overrides of a topic (KIP-339) and
+// notifies all brokers. Errors are those of AlterConfigs.
+func (m *Manager) IncrementalAlterConfigs(ctx context.Context, topic string, ops []ConfigOp, rights RelayRights, validateOnly bool) error {
+	return m.updateConfigs(ctx, topic, func(overrides map[string]string) error { return dynconfig.ApplyToTopic(overrides, ops) }, rights, validateOnly)
+}
+
+func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(overrides map[string]string) error, rights RelayRights, validateOnly bool) error {
+	if topic == "" {
+		return apierror.New(kerr.InvalidRequest, "Default topic resources are not allowed.")
+	}
+	found, err := m.zk.Topics.Assignments(ctx, []string{topic}, nil)
+	if err != nil {
+		return err
+	}
+	if errors.Is(found[0].Err, kerr.UnknownTopicOrPartition) {
+		return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", topic)
+	}
+	check := func(overrides map[string]string) error {
+		change := relayChange{topic: topic, before: maps.Clone(overrides), after: overrides, rights: rights}
+		if err := edit(overrides); err != nil {
+			return err
+		}
+		if err := checkStaysRelay(topic, change.before, overrides); err != nil {
+			return err
+		}
+		err := m.settings.ValidateTopicAll(overrides)
+		var invalid *config.InvalidTopicConfig
+		if errors.As(err, &invalid) {
+			return apierror.New(kerr.InvalidConfig, "%s", invalid.AlterMessage(topic))
+		}
+		if err == nil {
+			err = m.checkRelay(ctx, change)
+		}
+		if err == nil && change.enables() {
+			err = m.checkEmpty(ctx, found[0])
+		}
+		addStoredRelayValues(overrides)
+		return err
+	}
+	entity := zkmeta.TopicConfig(topic)
+	if validateOnly {
+		overrides, err := m.zk.Configs.Get(ctx, entity)
+		if err != nil {
+			return err
+		}
+		return check(maps.Clone(overrides))
+	}
+	if err := m.zk.Configs.Update(ctx, entity, check); err != nil {
+		return dynconfig.ClientError(err)
+	}
+	m.cfg.Logger.Debug("configured a topic", "topic", topic)
+	return m.zk.Configs.Notify(ctx, entity)
+}

@@ -1,0 +1,84 @@
+package topics
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// collisionKey is the same for names that collide: their metrics would have the same names.
+func collisionKey(name string) string { return strings.ReplaceAll(name, ".", "_") }
+
+// canCollide reports whether there are other names with the same key.
+func canCollide(name string) bool { return strings.ContainsAny(name, "._") }
+
+// collisionIndex finds the topics whose names collide with a new one. It is safe for concurrent use.
+type collisionIndex struct {
+	reading chan struct{} // has an element while a goroutine uses list
+	list    *zkmeta.TopicList
+
+	mu    sync.Mutex
+	byKey map[string][]string // only names that can collide
+}
+
+func newCollisionIndex(list *zkmeta.TopicList) *collisionIndex {
+	return &collisionIndex{reading: make(chan struct{}, 1), list: list}
+}
+
+// refresh reads which topics were created and deleted since the last call.
+func (x *collisionIndex) refresh(ctx context.Context) error {
+	select {
+	case x.reading <- struct{}{}:
+		defer func() { <-x.reading }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	changes, err := x.list.Next(ctx, nil)
+	if err != nil {
+		return err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if changes.Complete {
+		x.byKey = map[string][]string{}
+	}
+	for _, name := range changes.Deleted {
+		key := collisionKey(name)
+		if x.byKey[key] = slices.DeleteFunc(x.byKey[key], func(other string) bool { return other == name }); len(x.byKey[key]) == 0 {
+			delete(x.byKey, key)
+		}
+	}
+	for _, name := range changes.Created {
+		if key := collisionKey(name); canCollide(name) {
+			x.byKey[key] = append(x.byKey[key], name)
+		}
+	}
+	return nil
+}
+
+// find returns the topics that had the key of name at the last refresh, sorted.
+func (x *collisionIndex) find(name string) []string {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return slices.Sorted(slices.Values(x.byKey[collisionKey(name)]))
+}
+
+// maxBatch is how many topics of a request are checked against one state of the index.
+const maxBatch = 256
+
+// nextBatch returns how many of requests can be created at the same time. A batch ends before a name
+// that collides with one in it, so that the first of the two wins.
+func nextBatch(requests []CreateRequest) int {
+	keys := map[string]bool{}
+	for i, r := range requests {
+		key := collisionKey(r.Name)
+		if i == maxBatch || keys[key] {
+			return i
+		}
+		keys[key] = true
+	}
+	return len(requests)
+}

@@ -1,0 +1,252 @@
+package topics
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/quota"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/semaphore"
+)
+
+// maxParallel limits how many topics of one request are written at the same time.
+const maxParallel = 32
+
+// Create creates topics and waits until all their partitions have leaders in this broker's
+// view. Results are in the order of the requests. If that takes longer than timeout, the
+// topic's error is kerr.RequestTimedOut, although the topic was written. With timeout <= 0
+// all topics have that error. New partitions count for the quota in ctx, see [quota.Take].
+func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout time.Duration, validateOnly bool) []CreateResult {
+	deadline := time.Now().Add(timeout)
+	results := make([]CreateResult, 0, len(requests))
+	for left := requests; len(left) > 0; {
+		n := nextBatch(left)
+		results, left = append(results, m.createBatch(ctx, left[:n], validateOnly)...), left[n:]
+	}
+	m.createRelayTopics(ctx, requests, results, validateOnly)
+	if validateOnly {
+		return results
+	}
+	wanted := map[string]int32{}
+	for _, r := range results {
+		if r.Err == nil {
+			wanted[r.Name] = r.Partitions
+		}
+	}
+	missing := m.await(ctx, deadline, wanted, hasLeaders)
+	for i := range results {
+		if r := &results[i]; r.Err == nil && (timeout <= 0 || missing[r.Name]) {
+			r.Err = kerr.RequestTimedOut
+		}
+	}
+	return results
+}
+
+// createRelayTopics fills in the results of the relay topics. They come last, because the same request may
+// create their targets.
+func (m *Manager) createRelayTopics(ctx context.Context, requests []CreateRequest, results []CreateResult, validateOnly bool) {
+	var relays []int
+	for i := range requests {
+		if requests[i].isRelay() {
+			relays = append(relays, i)
+		}
+	}
+	if len(relays) == 0 {
+		return
+	}
+	planned := map[string]bool{}
+	for i, r := range results {
+		if validateOnly && r.Err == nil && !requests[i].isRelay() {
+			planned[r.Name] = false
+		}
+	}
+	for _, i := range relays {
+		results[i] = m.createTopic(ctx, requests[i], func() error { return m.collisions.refresh(ctx) }, planned, validateOnly)
+		if validateOnly && results[i].Err == nil {
+			planned[results[i].Name] = true
+		}
+	}
+}
+
+// createBatch validates and writes topics at the same time. It leaves the results of relay topics empty.
+func (m *Manager) createBatch(ctx context.Context, requests []CreateRequest, validateOnly bool) []CreateResult {
+	results := make([]CreateResult, len(requests))
+	refresh := sync.OnceValue(func() error { return m.collisions.refresh(ctx) })
+	defaults := m.settings.Broker().Topics.NumPartitions
+	forEachByPartitions(len(requests), func(i int) int {
+		switch r := &requests[i]; {
+		case len(r.Assignment) > 0:
+			return len(r.Assignment)
+		case r.Partitions == -1:
+			return int(defaults)
+		default:
+			return int(r.Partitions)
+		}
+	}, func(i int) {
+		if !requests[i].isRelay() {
+			results[i] = m.createTopic(ctx, requests[i], refresh, nil, validateOnly)
+		}
+	})
+	return results
+}
+
+// maxPlannedPartitions limits the partitions of one request that are planned and written at
+// the same time. A topic with more partitions is written alone. As in Kafka with ZooKeeper,
+// a request may contain any number of partitions.
+const maxPlannedPartitions = 10_000
+
+// forEachByPartitions is forEach with this limit. partitions returns the size of topic i.
+func forEachByPartitions(n int, partitions func(i int) int, do func(i int)) {
+	room := semaphore.NewWeighted(maxPlannedPartitions)
+	forEach(n, func(i int) {
+		weight := int64(min(max(partitions(i), 1), maxPlannedPartitions))
+		room.Acquire(context.Background(), weight) // cannot fail: the weight is within the limit, and the context has no deadline
+		defer room.Release(weight)
+		do(i)
+	})
+}
+
+// forEach calls do for 0 to n-1, up to maxParallel at the same time.
+func forEach(n int, do func(int)) {
+	turns := make(chan struct{}, maxParallel)
+	var wg sync.WaitGroup
+	for i := range n {
+		turns <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-turns }()
+			do(i)
+		})
+	}
+	wg.Wait()
+}
+
+// createTopic validates and writes one topic. See checkName for refresh, and relayChange for planned.
+func (m *Manager) createTopic(ctx context.Context, req CreateRequest, refresh func() error, planned map[string]bool, validateOnly bool) CreateResult {
+	result := CreateResult{Name: req.Name}
+	assignment, configs, err := m.plan(ctx, req, refresh)
+	if err == nil {
+		err = m.checkRelay(ctx, relayChange{topic: req.Name, after: configs, rights: req.Rights, planned: planned})
+	}
+	if err != nil {
+		result.Err = err
+		return result
+	}
+	result.Partitions, result.ReplicationFactor = int32(len(assignment)), int16(len(assignment[0]))
+	result.Configs = configs
+	if validateOnly {
+		return result
+	}
+	if result.Err = quota.Take(ctx, len(assignment)); result.Err != nil {
+		return result
+	}
+	topic := zkmeta.NewTopicAssignment(protocol.NewTopicID(), assignment)
+	err = m.zk.Topics.Create(ctx, req.Name, topic, configs)
+	switch {
+	case errors.Is(err, kerr.TopicAlreadyExists):
+		result.Err = alreadyExists(req.Name)
+	case errors.Is(err, session.ErrTooLarge):
+		result.Err = apierror.New(kerr.InvalidPartitions, "The assignment of %d partitions is larger than ZooKeeper accepts. Use fewer partitions, or raise its jute.maxbuffer.", len(assignment))
+	case err != nil:
+		result.Err = dynconfig.ClientError(err)
+	default:
+		result.ID = topic.ID
+		m.cfg.Logger.Debug("created a topic", "topic", req.Name, "id", topic.ID, "partitions", len(assignment), "configs", configs)
+	}
+	return result
+}
+
+// plan validates a new topic, in the order of Kafka's checks, and assigns its replicas.
+func (m *Manager) plan(ctx context.Context, req CreateRequest, refresh func() error) (assignment [][]int32, configs map[string]string, err error) {
+	view := m.view.Snapshot()
+	if _, exists := view.Topic(req.Name); exists {
+		return nil, nil, alreadyExists(req.Name)
+	}
+	if err := m.cfg.CheckNewPartitions(req.Name); err != nil {
+		return nil, nil, err
+	}
+	configs, err = configValues(req.Configs)
+	if err != nil {
+		return nil, nil, err
+	}
+	if len(req.Assignment) > 0 {
+		if req.Partitions != -1 || req.ReplicationFactor != -1 {
+			return nil, nil, apierror.New(kerr.InvalidRequest, "Both numPartitions or replicationFactor and replicasAssignments were set. "+
+				"Both cannot be used at the same time.")
+		}
+	} else {
+		defaults := m.settings.Broker().Topics
+		if req.Partitions == -1 {
+			req.Partitions = defaults.NumPartitions
+		}
+		if req.ReplicationFactor == -1 {
+			req.ReplicationFactor = defaults.DefaultReplicationFactor
+		}
+		brokers := liveBrokers(view)
+		assignment, err = place(brokers, req.Partitions, int(req.ReplicationFactor), randomStart(len(brokers), m.cfg.Random))
+		if err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := m.checkName(ctx, req.Name, refresh); err != nil {
+		return nil, nil, err
+	}
+	if len(req.Assignment) > 0 {
+		if assignment, err = checkAssignment(req.Assignment); err != nil {
+			return nil, nil, err
+		}
+	}
+	if err := m.settings.ValidateTopicAll(configs); err != nil {
+		return nil, nil, err
+	}
+	addStoredRelayValues(configs)
+	return assignment, configs, nil
+}
+
+func alreadyExists(name string) error {
+	return apierror.New(kerr.TopicAlreadyExists, "Topic '%s' already exists.", name)
+}
+
+// ErrBeingCreated means that another call of AutoCreate is creating the topic now.
+var ErrBeingCreated = apierror.New(kerr.UnknownTopicOrPartition, "The topic is being created.")
+
+// AutoCreate creates a topic for a Metadata request that names an unknown one. It uses the
+// broker's defaults, or the settings of an internal topic, and does not wait for leaders.
+// Errors are those of Create, such as kerr.TopicAlreadyExists, kerr.InvalidTopicException
+// and kerr.InvalidReplicationFactor. While another call creates the same topic, the error
+// is ErrBeingCreated, and the client tries again.
+func (m *Manager) AutoCreate(ctx context.Context, name string) error {
+	if err := ValidateName(name); err != nil {
+		return err
+	}
+	if m.cfg.CheckNewPartitions(name) != nil {
+		return kerr.UnknownTopicOrPartition // producers try again, and keep their records meanwhile
+	}
+	if !m.startCreating(name) {
+		return ErrBeingCreated
+	}
+	defer m.doneCreating(name)
+	return m.createBatch(ctx, []CreateRequest{m.autoCreateRequest(name)}, false)[0].Err
+}
+
+func (m *Manager) startCreating(name string) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.creating[name] {
+		return false
+	}
+	m.creating[name] = true
+	return true
+}
+
+func (m *Manager) doneCreating(name string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.creating, name)
+}

@@ -1,0 +1,184 @@
+package topics
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/quota"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// CreatePartitions adds partitions to topics, and waits as Create does. Errors are in the
+// order of the requests.
+func (m *Manager) CreatePartitions(ctx context.Context, requests []CreatePartitionsRequest, timeout time.Duration, validateOnly bool) []error {
+	deadline := time.Now().Add(timeout)
+	errs := make([]error, len(requests))
+	forEachByPartitions(len(requests), func(i int) int { return int(requests[i].Count) }, func(i int) {
+		errs[i] = m.createPartitions(ctx, requests[i], validateOnly)
+	})
+	if validateOnly {
+		return errs
+	}
+	wanted := map[string]int32{}
+	for i, r := range requests {
+		if errs[i] == nil {
+			wanted[r.Name] = r.Count
+		}
+	}
+	missing := m.await(ctx, deadline, wanted, hasLeaders)
+	for i, r := range requests {
+		if errs[i] == nil && (timeout <= 0 || missing[r.Name]) {
+			errs[i] = kerr.RequestTimedOut
+		}
+	}
+	return errs
+}
+
+// errValidated ends an update after the validation.
+var errValidated = errors.New("validated")
+
+func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequest, validateOnly bool) error {
+	if !isValidPath(req.Name) {
+		return kerr.UnknownServerError // Kafka's response: its ZooKeeper client rejects the path
+	}
+	if protocol.ValidateTopicName(req.Name) != nil {
+		return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
+	}
+	if err := m.cfg.CheckNewPartitions(req.Name); err != nil {
+		return err
+	}
+	deleting, err := m.zk.Topics.DeletionRequested(ctx, req.Name)
+	if err != nil {
+		return err
+	}
+	if deleting {
+		return apierror.New(kerr.InvalidTopicException, "The topic is queued for deletion.")
+	}
+	live, _, err := m.zk.Brokers.List(ctx, nil, nil)
+	if err != nil {
+		return err
+	}
+	brokers := make([]brokerMetadata, len(live))
+	for i, b := range live {
+		brokers[i] = brokerMetadata{b.ID, b.Rack, b.EmptyRack}
+	}
+	counted := false // the function may be called more than once
+	err = m.zk.Topics.Update(ctx, req.Name, func(t *zkmeta.TopicAssignment) error {
+		added, err := planPartitions(req, t.Partitions, brokers)
+		if err != nil {
+			return err
+		}
+		if validateOnly {
+			return errValidated
+		}
+		if !counted {
+			if err := quota.Take(ctx, len(added)); err != nil {
+				return err
+			}
+			counted = true
+		}
+		first := int32(len(t.Partitions))
+		for i, replicas := range added {
+			t.Partitions[first+int32(i)] = zkmeta.ReplicaAssignment{Replicas: replicas}
+		}
+		return nil
+	})
+	switch {
+	case errors.Is(err, errValidated):
+		return nil
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
+	case errors.Is(err, session.ErrTooLarge):
+		return apierror.New(kerr.InvalidPartitions, "The assignment of %d partitions is larger than ZooKeeper accepts. Use fewer partitions, or raise its jute.maxbuffer.", req.Count)
+	case err == nil:
+		m.cfg.Logger.Debug("added partitions to a topic", "topic", req.Name, "partitions", req.Count)
+	}
+	return err
+}
+
+// isValidPath reports whether a topic name can be part of a znode's path.
+func isValidPath(name string) bool {
+	for part := range strings.SplitSeq(name, "/") {
+		if part == "" || part == "." || part == ".." || strings.ContainsRune(part, 0) {
+			return false
+		}
+	}
+	return true
+}
+
+// planPartitions validates the request, in the order of Kafka's checks, and assigns the
+// replicas of the new partitions.
+func planPartitions(req CreatePartitionsRequest, existing map[int32]zkmeta.ReplicaAssignment, brokers []brokerMetadata) ([][]int32, error) {
+	for _, p := range existing {
+		if p.Reassigning() {
+			return nil, apierror.New(kerr.ReassignmentInProgress, "A partition reassignment is in progress for the topic '%s'.", req.Name)
+		}
+	}
+	old := int32(len(existing))
+	added := req.Count - old
+	switch {
+	case old == 0:
+		return nil, apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
+	case added < 0:
+		return nil, apierror.New(kerr.InvalidPartitions, "Topic currently has %d partitions, which is higher than the requested %d.", old, req.Count)
+	case added == 0:
+		return nil, apierror.New(kerr.InvalidPartitions, "Topic already has %d partitions.", old)
+	}
+	first, ok := existing[0]
+	if !ok || slices.Max(slices.Collect(maps.Keys(existing))) != old-1 {
+		return nil, errors.New("topic " + req.Name + ": its partitions are not numbered from 0 without gaps")
+	}
+	if req.Assignment != nil {
+		return req.Assignment, checkNewPartitions(req, int(old), len(first.Replicas), int(added), brokers)
+	}
+	at := slices.IndexFunc(brokers, func(b brokerMetadata) bool { return b.id >= first.Replicas[0] })
+	return place(brokers, added, len(first.Replicas), placementStart{index: max(0, at), replicaShift: max(0, at), partition: int(old)})
+}
+
+// checkNewPartitions validates the assignment in a request. Unlike in Create, all its
+// brokers must be alive.
+func checkNewPartitions(req CreatePartitionsRequest, old, factor, added int, brokers []brokerMetadata) error {
+	lives := func(id int32) bool {
+		return slices.ContainsFunc(brokers, func(b brokerMetadata) bool { return b.id == id })
+	}
+	var unknown []int32
+	for _, id := range slices.Concat(req.Assignment...) {
+		if !lives(id) && !slices.Contains(unknown, id) {
+			unknown = append(unknown, id)
+		}
+	}
+	if len(unknown) > 0 {
+		return apierror.New(kerr.InvalidReplicaAssignment, "Unknown broker(s) in replica assignment: %s.", joinIDs(unknown))
+	}
+	if len(req.Assignment) != added {
+		return apierror.New(kerr.InvalidReplicaAssignment, "Increasing the number of partitions by %d but %d assignments provided.", added, len(req.Assignment))
+	}
+	var numbers, factors []int32
+	for i, replicas := range req.Assignment {
+		number := int32(old + i)
+		if len(replicas) == 0 {
+			return apierror.New(kerr.InvalidReplicaAssignment, "Cannot have replication factor of 0 for partition id %d.", number)
+		}
+		for j, id := range replicas {
+			if slices.Contains(replicas[:j], id) {
+				return apierror.New(kerr.InvalidReplicaAssignment, "Duplicate brokers not allowed in replica assignment: %s for partition id %d.", joinIDs(replicas), number)
+			}
+		}
+		if len(replicas) != factor {
+			numbers, factors = append(numbers, number), append(factors, int32(len(replicas)))
+		}
+	}
+	if len(numbers) > 0 {
+		return apierror.New(kerr.InvalidReplicaAssignment, "Inconsistent replication factor between partitions, "+
+			"partition 0 has %d while partitions [%s] have replication factors [%s], respectively.", factor, joinIDs(numbers), joinIDs(factors))
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package topics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// The leaders of a new topic need a moment. checkEmpty asks them again after emptyBackoff, for emptyTimeout.
+const (
+	emptyBackoff = 50 * time.Millisecond
+	emptyTimeout = 5 * time.Second
+)
+
+// checkEmpty returns an error unless the leaders say that a topic has no records. A relay would pass
+// old records on, and then delete them.
+func (m *Manager) checkEmpty(ctx context.Context, topic zkmeta.TopicEntry) error {
+	if topic.Err != nil {
+		return topic.Err
+	}
+	ctx, cancel := context.WithTimeout(ctx, emptyTimeout)
+	defer cancel()
+	for {
+		filled, err := m.findRecords(ctx, topic)
+		switch {
+		case filled != nil:
+			return invalidRelay("only an empty topic can become a relay topic, and %s has records in partition %d; create a new topic", topic.Name, filled.Partition)
+		case err == nil:
+			return nil
+		}
+		select {
+		case <-time.After(emptyBackoff):
+		case <-ctx.Done():
+			return invalidRelay("only an empty topic can become a relay topic, and it is unknown whether %s has records (%v); try again later", topic.Name, err)
+		}
+	}
+}
+
+// findRecords returns a partition that has records, or nil.
+func (m *Manager) findRecords(ctx context.Context, topic zkmeta.TopicEntry) (*protocol.TopicPartition, error) {
+	if m.cfg.Peers == nil {
+		return nil, errors.New("no connections to brokers")
+	}
+	view, byLeader := m.view.Snapshot(), map[int32][]protocol.TopicPartition{}
+	for _, number := range slices.Sorted(maps.Keys(topic.Partitions)) {
+		tp := protocol.TopicPartition{Topic: topic.Name, Partition: number}
+		p, ok := view.Partition(tp)
+		if !ok || p.Leader == cluster.NoLeader {
+			return nil, fmt.Errorf("partition %d has no leader", number)
+		}
+		byLeader[p.Leader] = append(byLeader[p.Leader], tp)
+	}
+	for leader, partitions := range byLeader {
+		if filled, err := m.findRecordsAt(ctx, leader, partitions); filled != nil || err != nil {
+			return filled, err
+		}
+	}
+	return nil, nil
+}
+
+func (m *Manager) findRecordsAt(ctx context.Context, leader int32, partitions []protocol.TopicPartition) (*protocol.TopicPartition, error) {
+	to := peer.Target{Broker: leader, Purpose: peer.ForReports}
+	ends, err := logend.Ask(ctx, m.cfg.Peers, to, partitions)
+	if err != nil {
+		return nil, err
+	}
+	var written []protocol.TopicPartition
+	for _, tp := range partitions {
+		if err := ends[tp].Err; err != nil {
+			return nil, fmt.Errorf("partition %d: %w", tp.Partition, err)
+		}
+		if ends[tp].End.Offset > 0 {
+			written = append(written, tp)
+		}
+	}
+	starts, err := logend.Starts(ctx, m.cfg.Peers, to, written)
+	if err != nil {
+		return nil, err
+	}
+	for _, tp := range written {
+		if starts[tp] < ends[tp].End.Offset { // an unknown start counts as 0
+			return &tp, nil
+		}
+	}
+	return nil, nil
+}

@@ -1,0 +1,31 @@
+package topics
+
+import (
+	"maps"
+	"slices"
+)
+
+// Internal says how an internal topic is created.
+type Internal struct {
+	Partitions        int32
+	ReplicationFactor int16
+	// Configs are stored as overrides of the topic, so later changes of the broker's settings do not
+	// affect existing data.
+	Configs map[string]string
+}
+
+// autoCreateRequest returns the request for a topic that is created automatically.
+func (m *Manager) autoCreateRequest(name string) CreateRequest {
+	cfg := m.settings.Broker()
+	req := CreateRequest{Name: name, Partitions: cfg.Topics.NumPartitions, ReplicationFactor: cfg.Topics.DefaultReplicationFactor}
+	if m.cfg.Internal == nil {
+		return req
+	}
+	if internal, ok := m.cfg.Internal(cfg, name); ok {
+		req.Partitions, req.ReplicationFactor = internal.Partitions, internal.ReplicationFactor
+		for _, name := range slices.Sorted(maps.Keys(internal.Configs)) {
+			req.Configs = append(req.Configs, ConfigOp{Name: name, Value: new(internal.Configs[name])})
+		}
+	}
+	return req
+}

@@ -1,0 +1,129 @@
+package topics
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// brokerMetadata is a broker that may get replicas.
+type brokerMetadata struct {
+	id        int32
+	rack      string // "" if the broker has no rack, unless emptyRack is set
+	emptyRack bool   // the broker is in a rack with the name ""
+}
+
+// placementStart is where the assignment of replicas starts.
+type placementStart struct {
+	index        int // index of the broker for the first replica of partition 0
+	replicaShift int // distance from the first replica to the second one
+	partition    int // number of the first partition to assign
+}
+
+// randomStart returns a random start, so that the topics of a cluster are spread over its
+// brokers. n is the number of brokers. random returns a number below its argument.
+func randomStart(n int, random func(int) int) placementStart {
+	if n == 0 {
+		return placementStart{}
+	}
+	return placementStart{index: random(n), replicaShift: random(n)}
+}
+
+// minAssignmentBytes is the smallest size of a partition in its topic's znode, for example
+// `"0":[1],`.
+const minAssignmentBytes = 8
+
+// maxPartitions is more than the number of partitions that fit into a topic's znode.
+// Requests for more are rejected before memory is allocated for them.
+const maxPartitions = session.DefaultMaxPacketBytes / minAssignmentBytes
+
+// place assigns the replicas of new partitions to brokers as Kafka does (KIP-36). The first
+// replicas go to one broker after the other. The other replicas of a partition are shifted,
+// and the shift grows with each round. So the partitions that one broker leads have their
+// other replicas on all brokers. If brokers have racks, replicas go to one rack after the
+// other, and no rack gets a second replica of a partition before each has one.
+//
+// brokers is sorted by id. Result i is the assignment of partition from.partition+i. Errors
+// wrap kerr.InvalidPartitions, kerr.InvalidReplicationFactor, or kerr.UnknownServerError if
+// only some brokers have a rack.
+func place(brokers []brokerMetadata, partitions int32, replicas int, from placementStart) ([][]int32, error) {
+	switch {
+	case partitions <= 0:
+		return nil, apierror.New(kerr.InvalidPartitions, "Number of partitions must be larger than 0.")
+	case partitions > maxPartitions:
+		return nil, apierror.New(kerr.InvalidPartitions, "Number of partitions must not be larger than %d: ZooKeeper does not accept a larger assignment.", maxPartitions)
+	case replicas <= 0:
+		return nil, apierror.New(kerr.InvalidReplicationFactor, "Replication factor must be larger than 0.")
+	case replicas > len(brokers):
+		return nil, apierror.New(kerr.InvalidReplicationFactor, "Replication factor: %d larger than available brokers: %d.", replicas, len(brokers))
+	}
+	racks, rackless := map[string]bool{}, false
+	for _, b := range brokers {
+		racks[b.rack] = true
+		rackless = rackless || b.rack == "" && !b.emptyRack
+	}
+	// Brokers without a rack may stand beside those in the rack "": earlier releases register an empty
+	// broker.rack as none, and a rolling upgrade has both.
+	if rackless && len(racks) > 1 {
+		return nil, apierror.New(kerr.UnknownServerError, "Not all brokers have rack information for replica rack aware assignment.")
+	}
+	// Without racks, all brokers are in the one rack "". That only changes the step of the
+	// shift.
+	if !rackless {
+		brokers = alternateRacks(brokers)
+	}
+	placed := make([][]int32, partitions)
+	for i := range placed {
+		number := from.partition + i
+		if number > 0 && number%len(brokers) == 0 {
+			from.replicaShift++
+		}
+		placed[i] = placeOne(brokers, len(racks), replicas, (number+from.index)%len(brokers), from.replicaShift)
+	}
+	return placed, nil
+}
+
+// placeOne assigns the replicas of one partition. The first replica is on brokers[first].
+func placeOne(brokers []brokerMetadata, racks, replicas, first, shift int) []int32 {
+	n := len(brokers)
+	assigned := make([]int32, 1, replicas)
+	assigned[0] = brokers[first].id
+	used := []string{brokers[first].rack}
+	for step := 0; len(assigned) < replicas; step++ {
+		b := brokers[(first+1+(shift*racks+step)%(n-1))%n]
+		if slices.Contains(used, b.rack) && len(used) < racks || slices.Contains(assigned, b.id) {
+			continue
+		}
+		assigned = append(assigned, b.id)
+		if !slices.Contains(used, b.rack) {
+			used = append(used, b.rack)
+		}
+	}
+	return assigned
+}
+
+// alternateRacks sorts brokers so that neighbours are in different racks where possible:
+// the first broker of each rack, then the second of each, and so on.
+func alternateRacks(brokers []brokerMetadata) []brokerMetadata {
+	nextRound := map[string]int{}
+	type rankedBroker struct {
+		brokerMetadata
+		round int
+	}
+	ranked := make([]rankedBroker, len(brokers))
+	for i, b := range brokers {
+		ranked[i] = rankedBroker{b, nextRound[b.rack]}
+		nextRound[b.rack]++
+	}
+	slices.SortStableFunc(ranked, func(a, b rankedBroker) int {
+		return cmp.Or(cmp.Compare(a.round, b.round), cmp.Compare(a.rack, b.rack))
+	})
+	out := make([]brokerMetadata, len(brokers))
+	for i, s := range ranked {
+		out[i] = s.brokerMetadata
+	}
+	return out
+}

@@ -1,0 +1,106 @@
+// Package topics creates, configures and deletes topics, and adds partitions. It writes the
+// topics' znodes, which any broker may do. The controller sees the change, elects leaders,
+// and deletes replicas.
+package topics
+
+import (
+	"errors"
+	"log/slog"
+	"math/rand/v2"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Config is the configuration of a Manager.
+type Config struct {
+	// Random returns a number from 0 to n-1. It selects the brokers for the first replicas.
+	// Default: math/rand.
+	Random func(n int) int
+	// Internal returns how an internal topic is created, and false for other topics. Optional.
+	Internal func(cfg *config.Broker, topic string) (Internal, bool)
+	// CheckNewPartitions returns an error if a topic must not be created or expanded now. Optional.
+	CheckNewPartitions func(topic string) error
+	// Peers reaches the leaders. Without it, no existing topic can become a relay topic.
+	Peers  logend.Sender
+	Logger *slog.Logger
+}
+
+// Manager changes topics. The state is in ZooKeeper and in the view. The manager itself
+// only remembers the names that can collide, and which topics are being created automatically
+// (creating, guarded by mu).
+// All methods may be called concurrently.
+type Manager struct {
+	cfg        Config
+	zk         *zkmeta.Client
+	view       *cluster.View
+	settings   *config.Settings
+	collisions *collisionIndex
+
+	mu       sync.Mutex
+	creating map[string]bool
+}
+
+// New validates the configuration.
+func New(cfg Config, zk *zkmeta.Client, view *cluster.View, settings *config.Settings) (*Manager, error) {
+	if zk == nil || view == nil || settings == nil {
+		return nil, errors.New("topics: a ZooKeeper client, a view and settings are required")
+	}
+	if cfg.Random == nil {
+		cfg.Random = rand.IntN
+	}
+	if cfg.CheckNewPartitions == nil {
+		cfg.CheckNewPartitions = func(string) error { return nil }
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	return &Manager{cfg: cfg, zk: zk, view: view, settings: settings, collisions: newCollisionIndex(zk.Topics.NewList()), creating: map[string]bool{}}, nil
+}
+
+// ConfigOp is one change of one configuration value of a topic.
+type ConfigOp = dynconfig.Op
+
+// CreateRequest describes a topic to create.
+type CreateRequest struct {
+	Name              string
+	Partitions        int32 // -1: the broker's default
+	ReplicationFactor int16 // -1: the broker's default
+	// Assignment contains the replicas of each partition. Partitions and ReplicationFactor
+	// are -1 then. If it is nil, the broker assigns the replicas.
+	Assignment map[int32][]int32
+	Configs    []ConfigOp // Name and Value
+	Rights     RelayRights
+}
+
+// CreateResult describes a created topic, or with validateOnly, the topic that would be
+// created.
+type CreateResult struct {
+	Name              string
+	ID                protocol.TopicID // zero with validateOnly
+	Partitions        int32
+	ReplicationFactor int16
+	Configs           map[string]string // the topic's overrides
+	Err               error             // wraps a *kerr.Error; its text is the message for the client
+}
+
+// CreatePartitionsRequest describes the partitions to add to a topic.
+type CreatePartitionsRequest struct {
+	Name       string
+	Count      int32     // total number of partitions after the request
+	Assignment [][]int32 // replicas of the new partitions, in order; if nil, the broker assigns them
+}
+
+// liveBrokers returns the live brokers, sorted by id.
+func liveBrokers(s *cluster.Snapshot) []brokerMetadata {
+	brokers := make([]brokerMetadata, len(s.Brokers()))
+	for i, b := range s.Brokers() {
+		brokers[i] = brokerMetadata{b.ID, b.Rack, b.EmptyRack}
+	}
+	return brokers
+}

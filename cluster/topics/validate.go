@@ -1,0 +1,134 @@
+package topics
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// ValidateName is protocol.ValidateTopicName with Kafka's messages for the client.
+func ValidateName(name string) error {
+	if protocol.ValidateTopicName(name) == nil {
+		return nil
+	}
+	reason := "'" + name + "' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"
+	switch {
+	case name == "":
+		reason = "the empty string is not allowed"
+	case name == "." || name == "..":
+		reason = "'" + name + "' is not allowed"
+	case len(name) > protocol.MaxTopicNameLength:
+		reason = fmt.Sprintf("the length of '%s' is longer than the max allowed length %d", name, protocol.MaxTopicNameLength)
+	}
+	return apierror.New(kerr.InvalidTopicException, "Topic name is invalid: %s", reason)
+}
+
+// checkName rejects a topic name that is invalid, exists, or is being deleted. It also
+// rejects a name that collides with an existing one, because the two topics would have the
+// same metric names. refresh brings the index of collisions up to date.
+func (m *Manager) checkName(ctx context.Context, name string, refresh func() error) error {
+	if err := ValidateName(name); err != nil {
+		return err
+	}
+	deleting, err := m.zk.Topics.DeletionRequested(ctx, name)
+	if err != nil {
+		return err
+	}
+	if deleting {
+		return apierror.New(kerr.TopicAlreadyExists, "Topic '%s' is marked for deletion.", name)
+	}
+	if !canCollide(name) {
+		return nil // creating the topic fails if the name exists
+	}
+	if err := refresh(); err != nil {
+		return err
+	}
+	colliding := m.collisions.find(name)
+	if slices.Contains(colliding, name) {
+		return alreadyExists(name)
+	}
+	if len(colliding) > 0 {
+		return apierror.New(kerr.InvalidTopicException, "Topic '%s' collides with existing topics: %s", name, strings.Join(colliding, ", "))
+	}
+	return nil
+}
+
+// checkAssignment validates the assignment in a request. Partitions must be numbered from 0
+// without gaps, and all must have the same number of replicas, on different brokers. As in
+// Kafka, the brokers need not be alive.
+func checkAssignment(by map[int32][]int32) ([][]int32, error) {
+	var factors []int
+	for _, replicas := range by {
+		if !slices.Contains(factors, len(replicas)) {
+			factors = append(factors, len(replicas))
+		}
+	}
+	if len(factors) != 1 {
+		return nil, apierror.New(kerr.InvalidReplicaAssignment, "All partitions should have the same number of replicas")
+	}
+	for _, replicas := range by {
+		for i, id := range replicas {
+			if slices.Contains(replicas[:i], id) {
+				return nil, apierror.New(kerr.InvalidReplicaAssignment, "Duplicate replica assignment found: %s", assignmentText(by))
+			}
+		}
+	}
+	assignment := make([][]int32, len(by))
+	for number, replicas := range by {
+		if number < 0 || int(number) >= len(by) {
+			return nil, apierror.New(kerr.InvalidReplicaAssignment, "partitions should be a consecutive 0-based integer sequence")
+		}
+		// Kafka accepts these two, but its controller then fails on the topic.
+		if len(replicas) == 0 {
+			return nil, apierror.New(kerr.InvalidReplicaAssignment, "Cannot have replication factor of 0 for partition id %d.", number)
+		}
+		if slices.Min(replicas) < 0 {
+			return nil, apierror.New(kerr.InvalidReplicaAssignment, "Invalid broker id in replica list: %s", joinIDs(replicas))
+		}
+		assignment[number] = replicas
+	}
+	return assignment, nil
+}
+
+func assignmentText(by map[int32][]int32) string {
+	var numbers []int32
+	for number := range by {
+		numbers = append(numbers, number)
+	}
+	slices.Sort(numbers)
+	parts := make([]string, len(numbers))
+	for i, number := range numbers {
+		parts[i] = fmt.Sprintf("%d -> ArrayBuffer(%s)", number, joinIDs(by[number]))
+	}
+	return "HashMap(" + strings.Join(parts, ", ") + ")"
+}
+
+func joinIDs(ids []int32) string {
+	texts := make([]string, len(ids))
+	for i, id := range ids {
+		texts[i] = fmt.Sprint(id)
+	}
+	return strings.Join(texts, ", ")
+}
+
+// configValues turns a list of configuration values into a map.
+func configValues(ops []ConfigOp) (map[string]string, error) {
+	values := make(map[string]string, len(ops))
+	var nulls []string
+	for _, o := range ops {
+		if o.Value == nil {
+			nulls = append(nulls, o.Name)
+			continue
+		}
+		values[o.Name] = *o.Value
+	}
+	if len(nulls) > 0 {
+		return nil, apierror.New(kerr.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(nulls, ","))
+	}
+	return values, nil
+}

@@ -1,0 +1,226 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// shareQueue is a topic with a share group on one broker.
+type shareQueue struct {
+	topic, group string
+	admin        *wire
+	senders      []*kgo.Client
+	workers      []*shareWorker
+	stopBeating  func() error
+	drop         func() error
+}
+
+// openShareQueue creates a topic, and lets workers join a new share group.
+func (b *bench) openShareQueue(c cluster, l queueLoad) (*queue, error) {
+	s := &shareQueue{topic: b.topic(), group: b.group(), stopBeating: func() error { return nil }}
+	s.drop = func() error { return b.drop(c, s.topic) }
+	if err := s.open(c, l.batch); err != nil {
+		s.disconnect()
+		return nil, err
+	}
+	q, err := b.newQueue(s, l, c[0].Pid())
+	if err == nil && slices.Equal(c, b.running[kafka4]) {
+		// Kafka's lag can stay wrong after several workers have acknowledged at the same time.
+		q.slack = queueWorkers * l.batch
+	}
+	return q, err
+}
+
+func (s *shareQueue) open(c cluster, batch int) (err error) {
+	if s.admin, err = dial(c.addr()); err != nil {
+		return err
+	}
+	// The setting comes before the topic. So the broker knows it when it knows the topic.
+	if err := s.admin.setGroupConfig(s.group, "share.auto.offset.reset", "earliest"); err != nil {
+		return err
+	}
+	if err := createTopics(c.addr(), queuePartitions, s.topic); err != nil {
+		return err
+	}
+	if err := errors.Join(c.untilLed(s.topic), untilCoordinated(c.addr(), []string{s.group}, 0)); err != nil {
+		return err
+	}
+	if err := s.connect(c.addr(), batch); err != nil {
+		return err
+	}
+	if err := s.join(); err != nil {
+		return err
+	}
+	s.stopBeating = s.beat()
+	return nil
+}
+
+// connect makes the senders and the workers.
+func (s *shareQueue) connect(addr string, batch int) error {
+	for range queueSenders {
+		sender, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(s.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ManualFlushing())
+		if err != nil {
+			return err
+		}
+		s.senders = append(s.senders, sender)
+	}
+	for range queueWorkers {
+		w, err := newShareWorker(addr, s.group, batch)
+		if err != nil {
+			return err
+		}
+		s.workers = append(s.workers, w)
+	}
+	return nil
+}
+
+func (w *wire) setGroupConfig(group, name, value string) error {
+	request := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	request.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
+	}}
+	response, err := w.ask(request)
+	if err != nil {
+		return err
+	}
+	if err := kerr.ErrorForCode(response.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode); err != nil {
+		return fmt.Errorf("set %s of group %s: %w", name, group, err)
+	}
+	return nil
+}
+
+// join sends heartbeats until all workers have partitions of the same epoch, and each partition has a worker.
+func (s *shareQueue) join() error {
+	for deadline := time.Now().Add(loadLimit); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		assigned, settled := map[int32]bool{}, true
+		for _, w := range s.workers {
+			before := w.epoch
+			if err := w.heartbeat(s.topic); err != nil {
+				return err
+			}
+			settled = settled && w.epoch == before && w.epoch == s.workers[0].epoch && len(w.assigned.Partitions) > 0
+			for _, p := range w.assigned.Partitions {
+				assigned[p] = true
+			}
+		}
+		if settled && len(assigned) == queuePartitions {
+			for _, w := range s.workers {
+				w.reads = w.assigned
+			}
+			return nil
+		}
+	}
+	return fmt.Errorf("the workers of group %s did not get their partitions within %v", s.group, loadLimit)
+}
+
+// beat sends the workers' heartbeats, evenly spread over the interval that the broker asks for.
+func (s *shareQueue) beat() (stop func() error) {
+	return inBackground(func(ctx context.Context) error {
+		for i := 0; ; i = (i + 1) % len(s.workers) {
+			w := s.workers[i]
+			select {
+			case <-ctx.Done():
+				return nil
+			case <-time.After(w.interval / queueWorkers):
+			}
+			if err := w.heartbeat(s.topic); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+// inBackground runs a function until stop cancels its context. stop returns its error, also when it is called again.
+func inBackground(do func(ctx context.Context) error) (stop func() error) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var err error
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		err = do(ctx)
+	}()
+	return func() error {
+		cancel()
+		<-ended
+		return err
+	}
+}
+
+func (s *shareQueue) send(ctx context.Context, sender int, partition int32, values [][]byte) error {
+	records := make([]*kgo.Record, len(values))
+	for i, value := range values {
+		records[i] = &kgo.Record{Partition: partition, Value: value}
+	}
+	return sendBatch(ctx, s.senders[sender], records)
+}
+
+func (s *shareQueue) work(worker int, handle func(int32, []byte) error) error {
+	return s.workers[worker].work(handle)
+}
+
+func (s *shareQueue) rest(worker int) error { return s.workers[worker].acknowledge() }
+
+// waiting returns the group's lag.
+func (s *shareQueue) waiting() (int, error) {
+	request := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
+	request.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: s.group}}
+	response, err := s.admin.ask(request)
+	if err != nil {
+		return 0, err
+	}
+	group, lag := response.(*kmsg.DescribeShareGroupOffsetsResponse).Groups[0], 0
+	err = kerr.ErrorForCode(group.ErrorCode)
+	for _, t := range group.Topics {
+		for _, p := range t.Partitions {
+			lag, err = lag+int(p.Lag), errors.Join(err, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	return lag, err
+}
+
+func (s *shareQueue) close() error {
+	err := s.stopBeating()
+	for _, w := range s.workers {
+		err = errors.Join(err, w.leave())
+	}
+	s.disconnect()
+	return errors.Join(err, s.drop())
+}
+
+func (s *shareQueue) disconnect() {
+	for _, w := range s.workers {
+		hangUp([]*wire{w.coordinator, w.leader})
+	}
+	for _, sender := range s.senders {
+		sender.Close()
+	}
+	if s.admin != nil {
+		hangUp([]*wire{s.admin})
+	}
+}
+
+// idleQueue passes some messages through a new queue, and leaves it empty until stop. Its workers wait for
+// messages and send heartbeats. Silent workers keep their sessions but send nothing.
+func (b *bench) idleQueue(c cluster, silent bool) (stop func() error, err error) {
+	q, err := b.openShareQueue(c, queueLoad{messages: 100, batch: 1})
+	if err != nil {
+		return nil, err
+	}
+	if _, err := q.turn(); err != nil {
+		return nil, errors.Join(err, q.close())
+	}
+	if silent {
+		return q.close, q.queueClients.(*shareQueue).stopBeating()
+	}
+	stopWorkers := inBackground(func(ctx context.Context) error { return q.runWorkers(ctx, func(error) {}) })
+	return func() error { return errors.Join(stopWorkers(), q.close()) }, nil
+}

@@ -1,0 +1,176 @@
+package compat
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// beforeFeatures is the last release that has no features.
+const beforeFeatures = "c830785"
+
+// TestFeatures lets a broker without features join a cluster, become its controller, and leave. It keeps
+// running, and relay.version is off meanwhile.
+func TestFeatures(t *testing.T) {
+	t.Parallel()
+	for name, start := range map[string]func(*testing.T, harness.Options) *harness.Broker{
+		"Kafka": func(t *testing.T, o harness.Options) *harness.Broker { return harness.StartKafka(t, o) },
+		beforeFeatures: func(t *testing.T, o harness.Options) *harness.Broker {
+			o.Binary = harness.Earlier(t, beforeFeatures)
+			return harness.StartGracchus(t, o)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := &featureCluster{t: t, zookeeper: harness.ZooKeeper(t), epoch: -1}
+			conn, root := dialZooKeeper(t, c.zookeeper)
+			const off = `{"version":2,"status":1,"features":{}}`
+			const on = `{"version":2,"status":1,"features":{},"gracchus":{"group.version":1,"relay.version":1,"share.version":1,"transaction.version":2}}`
+			expectStored := func(want string) {
+				t.Helper()
+				if data, _, err := conn.Get(root + "/feature"); err != nil || string(data) != want {
+					t.Errorf("/feature has %s, want %s; error %v", data, want, err)
+				}
+			}
+			options := c.options(1)
+			present := harness.StartGracchus(t, options)
+			c.awaitLevel(present, 1)
+			expectStored(on)
+			createTopic(t, present, "failed", 1, nil)
+
+			other := start(t, c.options(2))
+			c.awaitLevel(present, 0)
+			expectStored(off)
+			c.await(present, "knows both brokers", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
+			if message, err := c.createRelay(present); !errors.Is(err, kerr.InvalidConfig) || !strings.HasSuffix(message, "lack it: 2.") {
+				t.Errorf("the creation of a relay topic returned %v: %s", err, message)
+			}
+
+			present.StopCleanly(t)
+			c.await(other, "is the controller", func(m *kmsg.MetadataResponse) bool { return m.ControllerID == 2 })
+			present = harness.StartGracchus(t, options)
+			c.await(other, "knows both brokers", func(m *kmsg.MetadataResponse) bool { return len(m.Brokers) == 2 })
+			expectStored(off)
+			c.alterRelayIsRefused(present)
+			createTopic(t, other, "ordinary", 2, nil) // one partition on each
+			produce(t, franz(t, other, kgo.RecordPartitioner(kgo.ManualPartitioner())), "ordinary", 2, 0, 10)
+			checkTopic(t, present, "ordinary", 2, 10)
+
+			other.StopCleanly(t)
+			c.awaitLevel(present, 1)
+			c.await(present, "is the controller", func(m *kmsg.MetadataResponse) bool { return m.ControllerID == 1 && len(m.Brokers) == 1 })
+			if message, err := c.createRelay(present); err != nil {
+				t.Errorf("the creation of a relay topic returned %v: %s", err, message)
+			}
+			present.StopCleanly(t)
+			expectStored(off)
+		})
+	}
+}
+
+type featureCluster struct {
+	t         *testing.T
+	zookeeper string
+	epoch     int64 // of the features, at the last awaitLevel
+}
+
+func (c *featureCluster) options(id int) harness.Options {
+	return harness.Options{ZooKeeper: c.zookeeper, Dirs: []string{c.t.TempDir()}, Properties: []string{
+		fmt.Sprint("broker.id=", id), "controlled.shutdown.retry.backoff.ms=100",
+	}}
+}
+
+// awaitLevel waits until a broker announces a level of relay.version, which must have a new epoch.
+func (c *featureCluster) awaitLevel(b *harness.Broker, want int16) {
+	c.t.Helper()
+	seed, before := franz(c.t, b).SeedBrokers()[0], c.epoch
+	waitUntil(c.t, fmt.Sprint("relay.version is ", want), func() bool {
+		resp, err := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).RequestWith(within(c.t, time.Minute), seed)
+		if err != nil {
+			return false
+		}
+		level := int16(0)
+		for _, f := range resp.FinalizedFeatures {
+			if f.Name == "relay.version" {
+				level = f.MaxVersionLevel
+			}
+		}
+		c.epoch = resp.FinalizedFeaturesEpoch
+		return level == want
+	})
+	if c.epoch <= before {
+		c.t.Errorf("the epoch of the features went from %d to %d", before, c.epoch)
+	}
+}
+
+func (c *featureCluster) await(b *harness.Broker, what string, is func(*kmsg.MetadataResponse) bool) {
+	c.t.Helper()
+	seed := franz(c.t, b).SeedBrokers()[0]
+	waitUntil(c.t, "the broker "+what, func() bool {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(within(c.t, time.Minute), seed)
+		return err == nil && is(resp)
+	})
+}
+
+func (c *featureCluster) createRelay(b *harness.Broker) (message string, err error) {
+	configs := map[string]*string{"gracchus.relay.enable": new("true"), "gracchus.relay.failed.topic": new("failed")}
+	created, err := kadm.NewClient(franz(c.t, b)).CreateTopic(within(c.t, time.Minute), 1, 1, configs, "relay")
+	return created.ErrMessage, err
+}
+
+// alterRelayIsRefused checks that an existing topic cannot become a relay topic either.
+func (c *featureCluster) alterRelayIsRefused(b *harness.Broker) {
+	c.t.Helper()
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "failed",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: "gracchus.relay.enable", Value: new("true")}, {Name: "gracchus.relay.failed.topic", Value: new("other")},
+		},
+	}}
+	resp, err := req.RequestWith(within(c.t, time.Minute), franz(c.t, b).SeedBrokers()[0])
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	if r := resp.Resources[0]; r.ErrorCode != kerr.InvalidConfig.Code || !strings.Contains(*r.ErrorMessage, "relay.version") {
+		c.t.Errorf("the change to a relay topic returned %+v", r)
+	}
+}
+
+// TestKafkaToolsMakeARelayTopic uses kafka-configs, because kafka-topics refuses unknown settings itself.
+func TestKafkaToolsMakeARelayTopic(t *testing.T) {
+	t.Parallel()
+	b := harness.StartGracchus(t, harness.Options{})
+	for _, topic := range []string{"in", "out", "failed"} {
+		createTopic(t, b, topic, 1, nil)
+	}
+	tools := startTools(t)
+	expect := func(class, args, want string) {
+		t.Helper()
+		if said := tools.run(class, append([]string{"--bootstrap-server", b.Addr}, strings.Fields(args)...)...); !strings.Contains(said, want) {
+			t.Errorf("%s %s printed no %q:\n%s", class, args, want, said)
+		}
+	}
+	const configs = "kafka.admin.ConfigCommand"
+	expect(configs, "--topic in --alter --add-config gracchus.relay.enable=true,gracchus.relay.failed.topic=failed,gracchus.relay.route.out=#", "Completed updating")
+	expect(configs, "--topic in --describe", "gracchus.relay.route.out=#")
+	client := franz(t, b, kgo.ConsumeTopics("out"))
+	if err := client.ProduceSync(within(t, time.Minute), &kgo.Record{Topic: "in", Value: []byte("a")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	if copies := client.PollFetches(within(t, time.Minute)).Records(); len(copies) != 1 || string(copies[0].Value) != "a" {
+		t.Errorf("the copies are %v", copies)
+	}
+	expect(configs, "--topic in --alter --add-config gracchus.relay.route.missing=#", "the topic missing does not exist")
+	expect(configs, "--topic in --alter --delete-config gracchus.relay.route.out", "Completed updating")
+	expect("org.apache.kafka.tools.FeatureCommand", "describe", "Feature: relay.version\tSupportedMinVersion: 0\tSupportedMaxVersion: 1\tFinalizedVersionLevel: 1")
+}

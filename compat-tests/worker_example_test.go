@@ -1,0 +1,55 @@
+package compat
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// TestWorkerExample runs the worker of docs/queues.md on the queue that the page creates. A job fails
+// three times, becomes a dead letter, and is sent back.
+func TestWorkerExample(t *testing.T) {
+	t.Parallel()
+	page, pageErr := os.ReadFile(filepath.Join(harness.Repository(), "docs/queues.md"))
+	source, sourceErr := os.ReadFile(filepath.Join(harness.Repository(), "examples/worker/main.go"))
+	_, shown, _ := strings.Cut(string(page), "```go\n")
+	shown, _, found := strings.Cut(shown, "```")
+	if !found || !strings.Contains(strings.ReplaceAll(string(source), "\n\t", "\n"), shown) {
+		t.Fatalf("the code in docs/queues.md is not that of examples/worker: %v, %v", pageErr, sourceErr)
+	}
+	binary := filepath.Join(t.TempDir(), "worker")
+	harness.Run(t, 10*time.Minute, exec.Command("go", "-C", harness.Repository(), "build", "-o", binary, "./examples/worker"))
+
+	b := harness.StartGracchus(t, harness.Options{Properties: []string{"offsets.topic.num.partitions=1"}})
+	runDocumented(t, b, codeBlocks(t, "docs/queues.md")[0]+"\necho 'broken c.png' | gracchus produce jobs")
+	cmd := exec.Command(binary)
+	cmd.Env = append(os.Environ(), "BROKERS="+b.Addr)
+	worker := harness.StartProcess(t, "the worker", cmd)
+	worker.WaitFor("^done resize b.png$", time.Minute)
+	for round := 1; round <= 2; round++ {
+		runCommands(t, b, fmt.Sprintf("gracchus consume dlq.workers --from-beginning --max-messages %d", round))
+		if n := strings.Count(worker.Output(), "failed broken c.png"); n != 3*round {
+			t.Fatalf("the job has failed %d times, want %d:\n%s", n, 3*round, worker.Output())
+		}
+		if round == 1 {
+			runDocumented(t, b, "gracchus group resend-dead-letters workers --execute  # shows Sent 1 letter back.")
+		}
+	}
+}
+
+func TestReadmeHasAQueue(t *testing.T) {
+	t.Parallel()
+	for _, block := range codeBlocks(t, "README.md") {
+		if strings.Contains(block, "--queue") {
+			runDocumented(t, harness.StartGracchus(t, harness.Options{}), block)
+			return
+		}
+	}
+	t.Fatal("the README shows no queue")
+}

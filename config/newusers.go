@@ -1,0 +1,26 @@
+package config
+
+import (
+	"net/url"
+	"strings"
+)
+
+const scramUsers = "gracchus.scram.users"
+
+// scramUsersOf reads gracchus.scram.users: name=password, comma-separated, with %XX for special characters.
+func scramUsersOf(v values) (map[string]Secret, error) {
+	var users map[string]Secret
+	for _, item := range v.list(scramUsers) {
+		escapedName, escapedPassword, _ := strings.Cut(item, "=")
+		name, err1 := url.PathUnescape(escapedName)
+		password, err2 := url.PathUnescape(escapedPassword)
+		if _, twice := users[name]; err1 != nil || err2 != nil || name == "" || password == "" || twice {
+			return nil, wrongValue(scramUsers, hidden, "name=password for each user once, comma-separated. Write a comma as %2C and a percent sign as %25")
+		}
+		if users == nil {
+			users = map[string]Secret{}
+		}
+		users[name] = Secret(password)
+	}
+	return users, nil
+}

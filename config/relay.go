@@ -1,0 +1,96 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+)
+
+// relayDocs describes the settings of relay topics. They are not in the table of topic properties,
+// because only relay topics list them, and each route has a name of its own.
+var relayDocs = map[string]string{
+	relayconfig.Enable:         "Whether this is a relay topic. The broker copies its records to other topics: by routes, after a delay, or after a commit.",
+	relayconfig.RoutePrefix:    "Records that meet this condition are copied to the topic at the end of the setting's name.",
+	relayconfig.AlternateTopic: "This topic gets the records that match no route.",
+	relayconfig.FailedTopic:    "This topic gets the records that cannot be passed on.",
+	relayconfig.CheckTopic:     "This topic gets the checks of half messages that have no decision.",
+	relayconfig.CheckBackoffMS: "The wait before each check, in milliseconds. The last value repeats.",
+	relayconfig.CheckMax:       "A half message expires one wait after this number of checks.",
+	relayconfig.DelayMS:        "The delay of records without a time header, in milliseconds.",
+	relayconfig.MaxDelayMS:     "The longest delay of a record, in milliseconds.",
+	relayconfig.MaxPending:     "The limit of pending records in each partition.",
+}
+
+var relayTypes = map[string]kmsg.ConfigType{
+	relayconfig.Enable: kmsg.ConfigTypeBoolean, relayconfig.CheckMax: kmsg.ConfigTypeInt,
+	relayconfig.DelayMS: kmsg.ConfigTypeLong, relayconfig.MaxDelayMS: kmsg.ConfigTypeLong, relayconfig.MaxPending: kmsg.ConfigTypeLong,
+}
+
+func isRelayConfig(name string) bool { return strings.HasPrefix(name, relayconfig.Prefix) }
+
+// withStoredRelayValues returns the overrides of a relay topic with the values that keep its records,
+// even if somebody has changed them in ZooKeeper. It returns those of other topics as they are.
+func withStoredRelayValues(overrides map[string]string) map[string]string {
+	if !relayconfig.Enabled(overrides) {
+		return overrides
+	}
+	overrides = maps.Clone(overrides)
+	maps.Copy(overrides, relayconfig.Stored())
+	return overrides
+}
+
+// checkRelay checks the relay settings among a topic's overrides. v has the values of all its properties.
+func checkRelay(own map[string]string, v values) error {
+	settings, err := relayconfig.Parse(own)
+	if err != nil {
+		return &InvalidTopicConfig{Message: "Invalid relay settings: " + err.Error()}
+	}
+	if settings == nil {
+		return nil
+	}
+	if v.bool(groupconfig.TopicEnable) {
+		return &InvalidTopicConfig{Message: "A relay topic cannot take dead letters. Remove " + groupconfig.TopicEnable + "."}
+	}
+	stored := relayconfig.Stored()
+	for _, name := range slices.Sorted(maps.Keys(stored)) {
+		if _, given := own[name]; given && v[name] != stored[name] {
+			return &InvalidTopicConfig{Message: fmt.Sprintf("A relay topic needs %s=%s, not %s. Remove that setting.", name, stored[name], v[name])}
+		}
+	}
+	if size := v.int32("segment.bytes"); size < relayconfig.MinSegmentBytes {
+		return &InvalidTopicConfig{Message: fmt.Sprintf("A relay topic needs segment.bytes of at least %d, not %d.", relayconfig.MinSegmentBytes, size)}
+	}
+	return nil
+}
+
+// describeRelay lists the relay settings of a relay topic that have these names. Without names, it lists all.
+func describeRelay(overrides map[string]string, names []string) (entries []Entry) {
+	if !relayconfig.Enabled(overrides) {
+		return nil
+	}
+	own, all := relayconfig.Own(overrides), relayconfig.Defaults()
+	maps.Copy(all, own)
+	for name, value := range all {
+		if len(names) > 0 && !slices.Contains(names, name) {
+			continue
+		}
+		e := Entry{Name: name, Value: value, Type: kmsg.ConfigTypeString, Doc: relayDocs[name], Source: kmsg.ConfigSourceDefaultConfig}
+		if kind, ok := relayTypes[name]; ok {
+			e.Type = kind
+		}
+		if strings.HasPrefix(name, relayconfig.RoutePrefix) {
+			e.Doc = relayDocs[relayconfig.RoutePrefix]
+		}
+		if _, given := own[name]; given {
+			e.Synonyms = []Synonym{{Name: name, Value: value, Source: kmsg.ConfigSourceDynamicTopicConfig}}
+		}
+		entries = append(entries, e.finish())
+	}
+	return entries
+}

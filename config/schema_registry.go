@@ -1,0 +1,122 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+// SchemaRegistry says how to reach a registry with Confluent's REST API. The console and "gracchus consume" decode
+// records with its schemas.
+type SchemaRegistry struct {
+	URLs     []string // of the same registry; without a user, and without a slash at the end
+	User     string   // "": without authentication
+	Password Secret
+	TLS      TLS           // for https
+	Timeout  time.Duration // for one schema with its references, at each URL
+}
+
+// The properties of brokers. Clients have them without "gracchus.", as Confluent's clients do.
+const (
+	registryPrefix  = "gracchus.schema.registry."
+	registryURL     = registryPrefix + "url"
+	registryUser    = registryPrefix + "basic.auth.user.info"
+	registryTimeout = registryPrefix + "timeout.ms"
+)
+
+var registryProperties = []property{
+	{name: registryURL, kind: kindList, value: "", own: true,
+		doc: "The console decodes Avro, Protobuf and JSON Schema records with the schemas of the registry at these http or https URLs. It uses the first one that responds."},
+	{name: registryUser, kind: kindPassword, value: null, own: true,
+		doc: "This is user:password for the schema registry."},
+	{name: registryTimeout, kind: kindInt, value: "3000", valid: atLeast(1), own: true,
+		doc: "The schema registry has this many milliseconds to send a schema with its references."},
+	{name: registryPrefix + "ssl.truststore.location", kind: kindString, value: "", own: true,
+		doc: "This file has the CAs of the schema registry, as PEM, PKCS12 or JKS. If it is empty, the CAs of this machine are trusted."},
+	{name: registryPrefix + "ssl.truststore.password", kind: kindPassword, value: null, own: true,
+		doc: "This is the password of the trust store for the schema registry."},
+	{name: registryPrefix + "ssl.keystore.location", kind: kindString, value: "", own: true,
+		doc: "This file has the key and the certificate with which the broker authenticates at the schema registry, as PEM, PKCS12 or JKS."},
+	{name: registryPrefix + "ssl.keystore.password", kind: kindPassword, value: null, own: true,
+		doc: "This is the password of the key store for the schema registry."},
+	{name: registryPrefix + "ssl.key.password", kind: kindPassword, value: null, own: true,
+		doc: "This is the password of the key in the key store for the schema registry."},
+}
+
+// schemaRegistryOf returns nil without a URL. prefix is the beginning of the properties' names, for errors.
+func schemaRegistryOf(v values, prefix string) (*SchemaRegistry, error) {
+	store := func(name string) Store {
+		return Store{Properties: prefix + name, Location: v.string(registryPrefix + name + ".location"), Password: Secret(v.string(registryPrefix + name + ".password"))}
+	}
+	r := &SchemaRegistry{Timeout: v.millis(registryTimeout), TLS: TLS{CheckHostname: true, TrustStore: store("ssl.truststore"), KeyStore: store("ssl.keystore")}}
+	r.TLS.KeyStore.KeyPassword = Secret(v.string(registryPrefix + "ssl.key.password"))
+	if err := r.TLS.setVersions("", nil); err != nil {
+		return nil, err
+	}
+	for _, address := range v.list(registryURL) {
+		u, err := url.Parse(address)
+		switch {
+		case strings.Contains(v.string(registryURL), "@"): // everybody who may describe the broker could read it
+			return nil, wrongValue(prefix+"url", hidden, "URLs without a user; write user:password in "+prefix+"basic.auth.user.info")
+		case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.ContainsAny(address, "?#"):
+			return nil, wrongValue(prefix+"url", address, "http or https URLs, such as https://registry:8081")
+		case u.Scheme == "http" && (r.TLS.TrustStore.Exists() || r.TLS.KeyStore.Exists()):
+			return nil, wrongValue(prefix+"url", address, "https URLs, because "+prefix+"ssl.truststore.location or "+prefix+"ssl.keystore.location is set")
+		}
+		r.URLs = append(r.URLs, strings.TrimRight(address, "/"))
+	}
+	if len(r.URLs) == 0 {
+		return nil, nil
+	}
+	if info := v.string(registryUser); info != "" {
+		user, password, found := strings.Cut(info, ":")
+		if !found || user == "" {
+			return nil, wrongValue(prefix+"basic.auth.user.info", hidden, "user:password")
+		}
+		r.User, r.Password = user, Secret(password)
+	}
+	return r, nil
+}
+
+// SchemaRegistry returns the settings from the properties of Confluent's clients, or nil if they name no registry.
+// An address that is not "" replaces schema.registry.url.
+func (c *Client) SchemaRegistry(address string) (*SchemaRegistry, error) {
+	const prefix = "schema.registry."
+	own := map[string]string{
+		registryURL:  cmp.Or(address, c.given[prefix+"url"]),
+		registryUser: cmp.Or(c.given[prefix+"basic.auth.user.info"], c.given["basic.auth.user.info"]),
+	}
+	if trim(own[registryURL]) == "" {
+		return nil, nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.given)) {
+		p := brokerTable.byName["gracchus."+name]
+		switch {
+		case !strings.HasPrefix(name, prefix), name == prefix+"url", name == prefix+"basic.auth.user.info":
+		case p != nil:
+			if _, invalid := p.parse(c.given[name]); invalid != nil {
+				return nil, wrongValue(name, c.given[name], p.accepts()) // each password is valid
+			}
+			own[p.name] = c.given[name]
+		case strings.HasPrefix(name, prefix+"ssl.") && !strings.HasSuffix(name, "store.type"): // the content tells the type
+			return nil, fmt.Errorf("%s is not supported; the schema registry takes the location and the password of a trust store and a key store, and %sssl.key.password", name, prefix)
+		}
+	}
+	// Confluent's clients also take the user from the URL.
+	var addresses []string
+	for _, one := range splitNonEmpty(own[registryURL]) {
+		if u, err := url.Parse(one); err == nil && u.User != nil {
+			password, _ := u.User.Password()
+			own[registryUser], u.User = u.User.Username()+":"+password, nil
+			one = u.String()
+		}
+		addresses = append(addresses, one)
+	}
+	own[registryURL] = strings.Join(addresses, ",")
+	v, _ := brokerTable.parseAll(own) // checked above
+	return schemaRegistryOf(v, prefix)
+}

@@ -1,0 +1,34 @@
+package group
+
+import (
+	"context"
+	"time"
+)
+
+// backgroundWork is work of a group that takes too long for a step.
+type backgroundWork interface {
+	// compute does the work. No lock is held, so it must not read the group. ctx ends with the leadership.
+	compute(ctx context.Context, c *Coordinator)
+	// finish is the step that uses the result. The group may have another membership by then.
+	finish(g *group, now time.Time, fx *effects)
+}
+
+// backgroundAction is the action that starts work in a goroutine. If the group has moved to another
+// coordinator, the work is dropped.
+type backgroundAction struct{ work backgroundWork }
+
+func (a backgroundAction) run(c *Coordinator, id string) {
+	e, _ := c.groups.Get(id)
+	if e == nil {
+		return
+	}
+	_ = e.Partition.Go(func(ctx context.Context) {
+		a.work.compute(ctx, c)
+		var fx effects
+		g, now := e.Begin()
+		if !g.dead && ctx.Err() == nil {
+			a.work.finish(g, now, &fx)
+		}
+		e.End(&fx)
+	})
+}

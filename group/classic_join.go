@@ -1,0 +1,204 @@
+package group
+
+import "time"
+
+// NoGeneration is the generation of a client that is not a member of a generation.
+const NoGeneration int32 = -1
+
+// maxPendingMembers is how many new member ids a group gives out to clients that do not come back
+// with them. Kafka has no limit.
+const maxPendingMembers = 10_000
+
+// JoinRequest is a JoinGroup request. The group copies what it keeps.
+type JoinRequest struct {
+	Group      string
+	MemberID   string  // "" for a new member
+	InstanceID *string // for a static member (KIP-345)
+
+	ClientID   string
+	ClientHost string // in Kafka's form: "/127.0.0.1"
+
+	SessionTimeout   time.Duration
+	RebalanceTimeout time.Duration // version 0 has none and takes the session timeout
+
+	ProtocolType string
+	Protocols    []Protocol
+	Reason       string // why the client joins, for the broker's log (KIP-800)
+
+	// RequireKnownMemberID has a new dynamic member join again with the id that it is given
+	// (KIP-394). It is set from version 4 on.
+	RequireKnownMemberID bool
+	// SupportSkippingAssignment tells a static leader that rejoins that it leads, without having
+	// it assign anew (KIP-814). It is set from version 9 on.
+	SupportSkippingAssignment bool
+}
+
+// JoinResult is the result of a join. With an error, only MemberID is set, and Generation if a static
+// member's new id could not be stored.
+type JoinResult struct {
+	Err            error
+	MemberID       string
+	Generation     int32
+	ProtocolType   string // "" stands for null
+	Protocol       string // null if ProtocolType is "" and the version allows it
+	Leader         string
+	SkipAssignment bool
+	Members        []JoinedMember // only for the leader; shared, must not be changed
+}
+
+// JoinedMember is what the leader is told of a member.
+type JoinedMember struct {
+	ID         string
+	InstanceID *string
+	Metadata   []byte
+}
+
+// join handles a JoinGroup request. newID is the id of a new member. A group without members takes
+// the classic membership, whichever it had before.
+func (g *group) join(now time.Time, r *JoinRequest, newID string, respond func(JoinResult), fx *effects) {
+	c, isClassic := g.membership.(*classicMembership)
+	consumers, isConsumer := g.membership.(*consumerMembership)
+	switch {
+	case g.dead:
+		refuseJoin(respond, r.MemberID, errNotAvailable, fx)
+	case isClassic:
+		c.join(now, r, newID, g.room, respond, fx)
+	case isConsumer && consumers.state() != Empty:
+		classicMembers{consumers}.join(now, r, newID, g.room, respond, fx)
+	case g.status().state != Empty, g.status().kind == Share:
+		refuseJoin(respond, r.MemberID, errInconsistent, fx)
+	case g.status().busy:
+		refuseJoin(respond, r.MemberID, errLoading, fx)
+	case !g.room.allows(classicBytes, fx):
+		refuseJoin(respond, r.MemberID, errNotAvailable, fx)
+	default:
+		c = newClassicMembership(g.id, g.limits, now)
+		g.setMembership(now, c, fx)
+		c.join(now, r, newID, g.room-classicBytes, respond, fx)
+	}
+}
+
+func refuseJoin(respond func(JoinResult), memberID string, err error, fx *effects) {
+	fx.Do(joinResponse{respond, JoinResult{Err: err, MemberID: memberID, Generation: NoGeneration}})
+}
+
+func (c *classicMembership) join(now time.Time, r *JoinRequest, newID string, left room, respond func(JoinResult), fx *effects) {
+	switch {
+	case !c.acceptsJoin(r):
+		c.members.removePending(r.MemberID)
+		if m := c.members.byID[r.MemberID]; m != nil {
+			c.removeMember(now, m, m.cause(reasonTooLarge, ""), fx)
+		}
+		refuseJoin(respond, "", errSizeReached, fx)
+	case !c.supportsProtocols(r.ProtocolType, r.Protocols):
+		refuseJoin(respond, r.MemberID, errInconsistent, fx)
+	case !left.allows(c.members.joinGrowth(r), fx):
+		refuseJoin(respond, r.MemberID, errNotAvailable, fx)
+	case r.MemberID == "":
+		c.joinNewMember(now, r, newID, respond, fx)
+	default:
+		c.joinExistingMember(now, r, respond, fx)
+	}
+	c.maybeCompleteJoin(now, fx)
+}
+
+// acceptsJoin reports whether group.max.size allows the join. While members rejoin, those that
+// have joined again are counted, so that a group that is too large loses the members that come
+// last. A static member that comes back keeps its place; Kafka refuses it if the group is full.
+func (c *classicMembership) acceptsJoin(r *JoinRequest) bool {
+	m := c.members.sender(r)
+	switch c.state {
+	case PreparingRebalance:
+		return m != nil && m.respondJoin != nil || c.members.awaitingJoin < c.limits.MaxSize
+	case CompletingRebalance, Stable:
+		return m != nil || len(c.members.list) < c.limits.MaxSize
+	}
+	return true
+}
+
+func (c *classicMembership) joinNewMember(now time.Time, r *JoinRequest, newID string, respond func(JoinResult), fx *effects) {
+	if r.InstanceID != nil {
+		if m := c.members.static[*r.InstanceID]; m != nil {
+			c.replaceStaticMember(now, m, r, newID, respond, fx)
+			return
+		}
+	} else if r.RequireKnownMemberID {
+		if len(c.members.pending) >= maxPendingMembers {
+			refuseJoin(respond, "", errSizeReached, fx)
+			return
+		}
+		expires := now.Add(r.SessionTimeout)
+		c.members.addPending(newID, expires)
+		c.tickAt(expires)
+		refuseJoin(respond, newID, errMemberIDRequired, fx)
+		return
+	}
+	c.addMember(now, r, newID, respond, fx)
+}
+
+func (c *classicMembership) joinExistingMember(now time.Time, r *JoinRequest, respond func(JoinResult), fx *effects) {
+	if _, pending := c.members.pending[r.MemberID]; pending {
+		if r.InstanceID != nil { // static members are never given an id to join with
+			refuseJoin(respond, "", errUnknownServerError, fx)
+			return
+		}
+		c.addMember(now, r, r.MemberID, respond, fx)
+		return
+	}
+	m, err := c.members.validate(r.MemberID, r.InstanceID)
+	if err != nil {
+		refuseJoin(respond, r.MemberID, err, fx)
+		return
+	}
+	switch {
+	case c.state == CompletingRebalance && m.sameProtocols(r.Protocols):
+		// The member may have missed the response to its join.
+		fx.Do(joinResponse{respond, c.joinResult(m)})
+	case c.state == Stable && m.id != c.members.leader && m.sameProtocols(r.Protocols):
+		fx.Do(joinResponse{respond, c.joinResult(m)})
+	default: // PreparingRebalance, or the protocols change, or the leader wants a new assignment
+		reason := reasonMetadataChanged
+		if m.sameProtocols(r.Protocols) {
+			reason = reasonLeaderRejoined
+		}
+		c.members.update(m, func() { m.update(r) })
+		c.members.holdJoin(m, respond, fx)
+		c.prepareRebalance(now, m.cause(reason, r.Reason), fx)
+	}
+}
+
+// addMember adds a member and holds its join.
+func (c *classicMembership) addMember(now time.Time, r *JoinRequest, id string, respond func(JoinResult), fx *effects) {
+	c.members.removePending(id)
+	m := &member{id: id, clientID: r.ClientID, clientHost: r.ClientHost, isNew: true}
+	if r.InstanceID != nil {
+		instance := *r.InstanceID
+		m.instanceID = &instance
+	}
+	m.update(r)
+	if c.state == PreparingRebalance && c.generation == 0 {
+		c.joinPhase.extend = true
+	}
+	if len(c.members.list) == 0 {
+		c.protocolType = r.ProtocolType
+	}
+	c.members.insert(m)
+	c.members.holdJoin(m, respond, fx)
+	c.setDeadline(&m.sessionDeadline, now.Add(newMemberTimeout))
+	c.prepareRebalance(now, m.cause(reasonJoined, r.Reason), fx)
+}
+
+// joinResult is what a member is told about the current generation.
+func (c *classicMembership) joinResult(m *member) JoinResult {
+	result := JoinResult{
+		MemberID:     m.id,
+		Generation:   c.generation,
+		ProtocolType: c.protocolType,
+		Protocol:     c.protocol,
+		Leader:       c.members.leader,
+	}
+	if m.id == c.members.leader {
+		result.Members = c.members.joinedMembers(c.protocol)
+	}
+	return result
+}

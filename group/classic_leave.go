@@ -1,0 +1,59 @@
+package group
+
+import "time"
+
+// LeavingMember is a member that leaves. An administrator removes a static member by its instance
+// id only.
+type LeavingMember struct {
+	MemberID   string // "" for any member with the instance id
+	InstanceID *string
+	Reason     string // why the member leaves, for the broker's log (KIP-800)
+	Err        error  // set by [Coordinator.Leave]
+}
+
+// leave removes members and sets the Err of each. An error is about the whole request.
+func (g *group) leave(now time.Time, leaving []LeavingMember, fx *effects) error {
+	if c, ok := g.consumers(); ok {
+		c.leave(now, leaving, fx)
+		return nil
+	}
+	c, err := g.classic()
+	if err == errUnknownMember {
+		setUnknown(leaving)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for i := range leaving {
+		leaving[i].Err = c.leave(now, &leaving[i], fx)
+	}
+	c.maybeCompleteJoin(now, fx)
+	return nil
+}
+
+// setUnknown sets the result of members that leave a group which has no such members.
+func setUnknown(leaving []LeavingMember) {
+	for i := range leaving {
+		leaving[i].Err = errUnknownMember
+	}
+}
+
+func (c *classicMembership) leave(now time.Time, l *LeavingMember, fx *effects) error {
+	if l.MemberID == "" {
+		if l.InstanceID == nil || c.members.static[*l.InstanceID] == nil {
+			return errUnknownMember
+		}
+		m := c.members.static[*l.InstanceID]
+		c.removeMember(now, m, m.cause(reasonRemovedByAdmin, l.Reason), fx)
+		return nil
+	}
+	if c.members.removePending(l.MemberID) {
+		return nil
+	}
+	m, err := c.members.validate(l.MemberID, l.InstanceID)
+	if err == nil {
+		c.removeMember(now, m, m.cause(reasonLeft, l.Reason), fx)
+	}
+	return err
+}

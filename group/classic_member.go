@@ -1,0 +1,77 @@
+package group
+
+import (
+	"bytes"
+	"slices"
+	"time"
+)
+
+// newMemberTimeout is how long the first join of a member may wait. Its session begins only with
+// the response, because it cannot send heartbeats before.
+const newMemberTimeout = 5 * time.Minute
+
+// Protocol is a protocol that a member supports. For consumers it is an assignor, and the
+// metadata are the subscription.
+type Protocol struct {
+	Name     string
+	Metadata []byte
+}
+
+// member is a member of a group.
+type member struct {
+	id              string
+	instanceID      *string // nil for a dynamic member
+	clientID        string
+	clientHost      string
+	sessionDeadline time.Time // when the session ends; zero while a request of the member waits
+
+	rebalanceTimeout time.Duration
+	sessionTimeout   time.Duration
+	protocols        []Protocol // the preferred one first
+	assignment       []byte
+
+	isNew       bool             // its first join has no response yet
+	pendingSync bool             // it joined this generation and has not sent a SyncGroup yet
+	respondJoin func(JoinResult) // responds to the waiting join; nil if there is none
+	respondSync func(SyncResult) // responds to the waiting SyncGroup; nil if there is none
+}
+
+func (m *member) supports(protocol string) bool {
+	return slices.ContainsFunc(m.protocols, func(p Protocol) bool { return p.Name == protocol })
+}
+
+// metadata returns the member's metadata for a protocol, or nil.
+func (m *member) metadata(protocol string) []byte {
+	for _, p := range m.protocols {
+		if p.Name == protocol {
+			return p.Metadata
+		}
+	}
+	return nil
+}
+
+// sameProtocols reports whether a join has the protocols that the member has already.
+func (m *member) sameProtocols(protocols []Protocol) bool {
+	return slices.EqualFunc(m.protocols, protocols, func(a, b Protocol) bool {
+		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
+	})
+}
+
+// update takes over the protocols and timeouts of a join.
+func (m *member) update(r *JoinRequest) {
+	m.protocols = make([]Protocol, len(r.Protocols))
+	for i, p := range r.Protocols {
+		m.protocols[i] = Protocol{p.Name, bytes.Clone(p.Metadata)}
+	}
+	m.sessionTimeout = r.SessionTimeout
+	// Without time to rejoin, a member could never be in a group with others.
+	m.rebalanceTimeout = r.RebalanceTimeout
+	if m.rebalanceTimeout <= 0 {
+		m.rebalanceTimeout = m.sessionTimeout
+	}
+}
+
+// cause returns the cause of a rebalance or a removal that is about this member.
+func (m *member) cause(reason, clientReason string) cause {
+	return cause{reason: reason, memberID: m.id, instanceID: m.instanceID, clientHost: m.clientHost, clientReason: clientReason}
+}

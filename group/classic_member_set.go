@@ -1,0 +1,255 @@
+package group
+
+import (
+	"slices"
+	"time"
+)
+
+// memberSet holds the members of a classic group with their indexes and their waiting requests. It
+// knows nothing of states and generations.
+type memberSet struct {
+	list         []*member // in the order in which they joined
+	byID         map[string]*member
+	static       map[string]*member   // by group.instance.id
+	pending      map[string]time.Time // new member ids that no client has joined with yet, and when they expire
+	leader       string               // the member id of the leader; "" without members
+	awaitingJoin int                  // the number of members whose join waits for the rebalance
+	memory       memorySize           // what the members and the pending member ids take
+}
+
+func newMemberSet() memberSet {
+	return memberSet{byID: map[string]*member{}, static: map[string]*member{}, pending: map[string]time.Time{}}
+}
+
+// sender returns the member that sends a join, or nil if it is new. A static member that has
+// restarted has no member id, but is not new.
+func (s *memberSet) sender(r *JoinRequest) *member {
+	if r.MemberID == "" && r.InstanceID != nil {
+		return s.static[*r.InstanceID]
+	}
+	return s.byID[r.MemberID]
+}
+
+// filter returns the members for which keep is true.
+func (s *memberSet) filter(keep func(*member) bool) (list []*member) {
+	for _, m := range s.list {
+		if keep(m) {
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
+// update calls f, which changes a member, and updates the memory.
+func (s *memberSet) update(m *member, f func()) {
+	s.memory -= m.size()
+	f()
+	s.memory += m.size()
+}
+
+// addPending remembers a new member id until the client joins with it.
+func (s *memberSet) addPending(id string, expires time.Time) {
+	s.pending[id] = expires
+	s.memory += pendingMemberSize(id)
+}
+
+// insert adds a member.
+func (s *memberSet) insert(m *member) {
+	s.memory += m.size()
+	s.list = append(s.list, m)
+	s.byID[m.id] = m
+	if m.instanceID != nil {
+		s.static[*m.instanceID] = m
+	}
+	if s.leader == "" {
+		s.leader = m.id
+	}
+}
+
+// remove removes a member and responds to its waiting requests.
+func (s *memberSet) remove(m *member, fx *effects) {
+	s.finishJoin(m, JoinResult{Err: errUnknownMember, Generation: NoGeneration}, fx)
+	s.finishSync(m, SyncResult{Err: errUnknownMember}, fx)
+	s.memory -= m.size()
+	s.list = slices.DeleteFunc(s.list, func(other *member) bool { return other == m })
+	delete(s.byID, m.id)
+	if m.instanceID != nil {
+		delete(s.static, *m.instanceID)
+	}
+	if s.leader == m.id {
+		s.leader = ""
+		if len(s.list) > 0 {
+			s.leader = s.list[0].id
+		}
+	}
+}
+
+// holdJoin keeps a join until the rebalance is over. If the same member has sent another join
+// before, that one gets its response now: its client has given it up.
+func (s *memberSet) holdJoin(m *member, respond func(JoinResult), fx *effects) {
+	s.finishJoin(m, JoinResult{Err: errRebalancing, MemberID: m.id, Generation: NoGeneration}, fx)
+	m.respondJoin = respond
+	s.awaitingJoin++
+}
+
+// finishJoin responds to the member's waiting join, if there is one.
+func (s *memberSet) finishJoin(m *member, result JoinResult, fx *effects) {
+	if m.respondJoin != nil {
+		fx.Do(joinResponse{m.respondJoin, result})
+		m.respondJoin = nil
+		s.awaitingJoin--
+	}
+}
+
+// finishSync responds to the member's waiting SyncGroup, and reports whether there was one.
+func (s *memberSet) finishSync(m *member, result SyncResult, fx *effects) bool {
+	if m.respondSync == nil {
+		return false
+	}
+	fx.Do(syncResponse{m.respondSync, result})
+	m.respondSync = nil
+	return true
+}
+
+// validate finds a member. It fails if another member has the instance id.
+func (s *memberSet) validate(id string, instanceID *string) (*member, error) {
+	m := s.byID[id]
+	if instanceID != nil {
+		holder := s.static[*instanceID]
+		switch {
+		case holder == nil:
+			return nil, errUnknownMember
+		case holder.id != id:
+			return nil, errFenced
+		}
+	}
+	if m == nil {
+		return nil, errUnknownMember
+	}
+	return m, nil
+}
+
+func (s *memberSet) changeID(m *member, id string) {
+	delete(s.byID, m.id)
+	if s.leader == m.id {
+		s.leader = id
+	}
+	m.id = id
+	s.byID[id] = m
+}
+
+// removePending reports whether there was such a pending member id.
+func (s *memberSet) removePending(id string) bool {
+	_, ok := s.pending[id]
+	if ok {
+		delete(s.pending, id)
+		s.memory -= pendingMemberSize(id)
+	}
+	return ok
+}
+
+func (s *memberSet) joinedMembers(protocol string) []JoinedMember {
+	list := make([]JoinedMember, len(s.list))
+	for i, m := range s.list {
+		list[i] = JoinedMember{m.id, m.instanceID, m.metadata(protocol)}
+	}
+	return list
+}
+
+// electLeader makes a member that has rejoined the leader. It returns false if there is none.
+func (s *memberSet) electLeader() bool {
+	if m := s.byID[s.leader]; m != nil && m.respondJoin != nil {
+		return true
+	}
+	for _, m := range s.list {
+		if m.respondJoin != nil {
+			s.leader = m.id
+			return true
+		}
+	}
+	return false
+}
+
+func (s *memberSet) allSupport(protocol string) bool {
+	for _, m := range s.list {
+		if !m.supports(protocol) {
+			return false
+		}
+	}
+	return true
+}
+
+// selectProtocol selects, of the protocols that all members support, the one that most members
+// prefer. If two have the same number of votes, the first member's preference decides. There is
+// always one, because a member can join only if it supports one.
+func (s *memberSet) selectProtocol() string {
+	var candidates []string // a protocol that is listed twice counts once
+	for _, p := range s.list[0].protocols {
+		if s.allSupport(p.Name) {
+			candidates = append(candidates, p.Name)
+		}
+	}
+	votes := make([]int, len(candidates))
+	best := 0
+	for _, m := range s.list {
+		for _, p := range m.protocols {
+			if i := slices.Index(candidates, p.Name); i >= 0 {
+				votes[i]++
+				break
+			}
+		}
+	}
+	for i, n := range votes {
+		if n > votes[best] {
+			best = i
+		}
+	}
+	return candidates[best]
+}
+
+// maxRebalanceTimeout is the longest rebalance timeout of all members.
+func (s *memberSet) maxRebalanceTimeout() (longest time.Duration) {
+	for _, m := range s.list {
+		longest = max(longest, m.rebalanceTimeout)
+	}
+	return longest
+}
+
+// joinGrowth is how much a join adds to the group's memory.
+func (s *memberSet) joinGrowth(r *JoinRequest) memorySize {
+	m := s.sender(r)
+	listed := protocolsSize(r.Protocols)
+	switch {
+	case m != nil:
+		return listed - protocolsSize(m.protocols)
+	case r.MemberID == "" && r.InstanceID == nil && r.RequireKnownMemberID:
+		return pendingMemberSize(r.ClientID)
+	}
+	return memberBytes + memorySize(len(r.ClientID)+len(r.ClientHost)) + listed
+}
+
+// syncGrowth is how much new assignments add to the group's memory.
+func (s *memberSet) syncGrowth(assignments []Assignment) (n memorySize) {
+	for _, a := range assignments {
+		n += memorySize(len(a.Assignment))
+	}
+	for _, m := range s.list {
+		n -= memorySize(len(m.assignment))
+	}
+	return n
+}
+
+// subscriptions returns the topics that the members have subscribed to, or nil if they are
+// not known: only consumers have subscriptions, and the metadata of all members must be readable.
+func (s *memberSet) subscriptions(protocolType, protocol string) topicSet {
+	if protocolType != consumerProtocolType {
+		return nil
+	}
+	topics := topicSet{}
+	for _, m := range s.list {
+		if !topics.addSubscription(m.metadata(protocol)) {
+			return nil
+		}
+	}
+	return topics
+}

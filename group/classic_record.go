@@ -1,0 +1,102 @@
+package group
+
+import "time"
+
+// metadataWrite returns the write of the group's metadata, with new assignments: a member without
+// one gets an empty one. If assignments is nil, the members keep their present ones.
+func (c *classicMembership) metadataWrite(now time.Time, assignments map[string][]byte) *metadataWrite {
+	w := &metadataWrite{group: c.groupID, timeMS: now.UnixMilli()}
+	v := &w.value
+	v.protocolType, v.generation, v.stateMS = c.protocolType, c.generation, c.stateMS
+	if len(c.members.list) == 0 {
+		return w
+	}
+	protocol, leader := c.protocol, c.members.leader
+	v.protocol, v.leader = &protocol, &leader
+	v.members = make([]memberMetadataValue, len(c.members.list))
+	for i, m := range c.members.list {
+		assignment := m.assignment
+		if assignments != nil {
+			assignment = assignments[m.id]
+		}
+		v.members[i] = memberMetadataValue{
+			id:                 m.id,
+			instanceID:         m.instanceID,
+			clientID:           m.clientID,
+			clientHost:         m.clientHost,
+			rebalanceTimeoutMS: int32(m.rebalanceTimeout.Milliseconds()),
+			sessionTimeoutMS:   int32(m.sessionTimeout.Milliseconds()),
+			subscription:       m.metadata(c.protocol),
+			assignment:         assignment,
+		}
+	}
+	return w
+}
+
+// recordKeys returns the key of the group's metadata, which are written from the first generation
+// on.
+func (c *classicMembership) recordKeys() [][]byte {
+	if c.generation <= 0 {
+		return nil
+	}
+	return [][]byte{appendGroupKey(nil, c.groupID)}
+}
+
+// replayClassic is the replayFunc of a classic group, which has one record.
+func replayClassic(_ storedMembership, _ recordKey, value []byte) (storedMembership, error) {
+	if value == nil {
+		return nil, nil
+	}
+	v, err := parseGroupMetadataValue(value)
+	if err != nil {
+		return nil, err
+	}
+	return &v, nil
+}
+
+// restore returns the membership that was stored. The sessions of its members begin anew. Members
+// that joined after the last write are not known; they get an error and join again.
+func (v *groupMetadataValue) restore(groupID string, limits *Limits, now time.Time) membership {
+	c := newClassicMembership(groupID, limits, now)
+	c.protocolType, c.generation, c.stateMS = v.protocolType, v.generation, v.stateMS
+	if v.protocol != nil {
+		c.protocol = *v.protocol
+	}
+	for i := range v.members {
+		c.restoreMember(&v.members[i], now)
+	}
+	if len(c.members.list) > 0 {
+		c.state = Stable
+		if v.leader != nil && c.members.byID[*v.leader] != nil {
+			c.members.leader = *v.leader
+		}
+	}
+	c.subscribedTopics = c.members.subscriptions(c.protocolType, c.protocol)
+	return c
+}
+
+// restoreMember adds a member that was read from the log. Of its protocols, only the selected one
+// is stored.
+func (c *classicMembership) restoreMember(v *memberMetadataValue, now time.Time) {
+	if c.members.byID[v.id] != nil {
+		return
+	}
+	m := &member{
+		id:               v.id,
+		instanceID:       v.instanceID,
+		clientID:         v.clientID,
+		clientHost:       v.clientHost,
+		rebalanceTimeout: time.Duration(v.rebalanceTimeoutMS) * time.Millisecond,
+		sessionTimeout:   time.Duration(v.sessionTimeoutMS) * time.Millisecond,
+		protocols:        []Protocol{{c.protocol, v.subscription}},
+		assignment:       v.assignment,
+	}
+	if m.rebalanceTimeout <= 0 {
+		m.rebalanceTimeout = m.sessionTimeout
+	}
+	if m.instanceID != nil && c.members.static[*m.instanceID] != nil {
+		m.instanceID = nil
+	}
+	c.members.insert(m)
+	c.restartSession(m, now)
+}

@@ -1,0 +1,133 @@
+package group
+
+import (
+	"bytes"
+	"time"
+)
+
+// SyncRequest is a SyncGroup request. The group copies what it keeps.
+type SyncRequest struct {
+	Group      string
+	MemberID   string
+	InstanceID *string
+	Generation int32
+	// ProtocolType and Protocol are nil before version 5, and are not checked then. From version
+	// 5 on, the caller must refuse a request without them.
+	ProtocolType, Protocol *string
+	Assignments            []Assignment // only from the leader
+}
+
+// Assignment is what the leader has assigned to a member.
+type Assignment struct {
+	MemberID   string
+	Assignment []byte
+}
+
+// SyncResult is the result of a SyncGroup request. With an error, nothing else is set.
+type SyncResult struct {
+	Err          error
+	ProtocolType string
+	Protocol     string
+	Assignment   []byte // shared, must not be changed
+}
+
+// sync handles a SyncGroup request. The one of the leader has the assignments of all members.
+func (g *group) sync(now time.Time, r *SyncRequest, respond func(SyncResult), fx *effects) {
+	if c, ok := g.consumers(); ok {
+		c.sync(now, r, respond, fx)
+		return
+	}
+	c, err := g.classic()
+	if err != nil {
+		fx.Do(syncResponse{respond, SyncResult{Err: err}})
+		return
+	}
+	c.sync(now, r, g.room, respond, fx)
+}
+
+func (c *classicMembership) sync(now time.Time, r *SyncRequest, left room, respond func(SyncResult), fx *effects) {
+	m, err := c.validateSync(r)
+	if err == nil && m.id == c.members.leader && c.state != Stable && !left.allows(c.members.syncGrowth(r.Assignments), fx) {
+		err = errNotAvailable
+	}
+	if err != nil {
+		fx.Do(syncResponse{respond, SyncResult{Err: err}})
+		return
+	}
+	m.pendingSync = false
+	if c.state == Stable {
+		c.restartSession(m, now)
+		fx.Do(syncResponse{respond, c.syncResult(m)})
+		return
+	}
+	c.members.finishSync(m, SyncResult{Err: errRebalancing}, fx) // its client has given up an earlier one
+	m.respondSync = respond
+	if m.id == c.members.leader && c.pendingAssignment == nil {
+		c.setPendingAssignment(c.metadataWrite(now, assignmentsOf(r)))
+		fx.Write(c.pendingAssignment)
+	}
+}
+
+func (c *classicMembership) validateSync(r *SyncRequest) (*member, error) {
+	m, err := c.members.validate(r.MemberID, r.InstanceID)
+	switch {
+	case err != nil:
+		return nil, err
+	case r.Generation != c.generation:
+		return nil, errIllegalGeneration
+	case r.ProtocolType != nil && *r.ProtocolType != c.protocolType, r.Protocol != nil && *r.Protocol != c.protocol:
+		return nil, errInconsistent
+	case c.state == PreparingRebalance:
+		return nil, errRebalancing
+	}
+	return m, nil
+}
+
+func assignmentsOf(r *SyncRequest) map[string][]byte {
+	all := make(map[string][]byte, len(r.Assignments))
+	for _, a := range r.Assignments {
+		all[a.MemberID] = bytes.Clone(a.Assignment)
+	}
+	return all
+}
+
+func (c *classicMembership) syncResult(m *member) SyncResult {
+	return SyncResult{ProtocolType: c.protocolType, Protocol: c.protocol, Assignment: m.assignment}
+}
+
+// metadataWritten continues when the group's metadata are in the log, or could not be written.
+func (c *classicMembership) metadataWritten(now time.Time, w *metadataWrite, err error, fx *effects) {
+	switch {
+	case w.replacement != nil:
+		c.staticReplacementWritten(now, w, err, fx)
+	case w != c.pendingAssignment: // a rebalance has begun since, or nobody waits for the write
+	case err != nil:
+		c.failSyncs(now, err, fx)
+		c.prepareRebalance(now, cause{reason: reasonWriteFailed, err: err}, fx)
+	default:
+		c.setPendingAssignment(nil)
+		for i := range w.value.members {
+			stored := &w.value.members[i]
+			m := c.members.byID[stored.id]
+			c.members.update(m, func() { m.assignment = stored.assignment })
+		}
+		c.transition(Stable, now)
+		fx.Do(rebalanceCompleted{c.generation, len(c.members.list), c.members.leader, c.protocol})
+		for _, m := range c.members.list {
+			if c.members.finishSync(m, c.syncResult(m), fx) {
+				c.restartSession(m, now)
+			}
+		}
+	}
+	c.maybeCompleteJoin(now, fx)
+}
+
+// failSyncs responds to the members that wait for their assignment. The assignments are dropped.
+func (c *classicMembership) failSyncs(now time.Time, err error, fx *effects) {
+	c.setPendingAssignment(nil)
+	for _, m := range c.members.list {
+		if c.members.finishSync(m, SyncResult{Err: err}, fx) {
+			c.restartSession(m, now)
+		}
+	}
+}

@@ -1,0 +1,96 @@
+package group
+
+import (
+	"cmp"
+	"slices"
+	"time"
+)
+
+// dueTimeout is a timeout that has passed.
+type dueTimeout struct {
+	at            time.Time
+	member        *member // its session has ended
+	pendingMember string  // this member id was not used
+	pendingSync   bool    // the time for SyncGroup is over
+}
+
+// tick handles the timeouts that have passed, the earliest first. It may be called at any time.
+func (c *classicMembership) tick(now time.Time, fx *effects) {
+	list := c.members.dueTimeouts(now)
+	if isDue(c.pendingSyncDeadline, now) {
+		list = slices.Insert(list, 0, dueTimeout{at: c.pendingSyncDeadline, pendingSync: true})
+	}
+	slices.SortFunc(list, func(a, b dueTimeout) int {
+		return cmp.Or(a.at.Compare(b.at), cmp.Compare(a.pendingMember, b.pendingMember))
+	})
+	for _, d := range list {
+		switch {
+		case d.pendingSync:
+			if d.at.Equal(c.pendingSyncDeadline) {
+				c.removePendingSync(now, fx)
+			}
+		case d.member != nil:
+			c.expireSession(now, d.member, d.at, fx)
+		default:
+			c.members.removePending(d.pendingMember)
+		}
+		c.maybeCompleteJoin(now, fx)
+	}
+	c.maybeCompleteJoin(now, fx)
+	c.resetNextTick()
+}
+
+// isDue reports whether a deadline is set and has passed.
+func isDue(deadline, now time.Time) bool { return !deadline.IsZero() && !deadline.After(now) }
+
+// dueTimeouts returns the sessions and the pending member ids that have expired.
+func (s *memberSet) dueTimeouts(now time.Time) (list []dueTimeout) {
+	for _, m := range s.list {
+		if isDue(m.sessionDeadline, now) {
+			list = append(list, dueTimeout{at: m.sessionDeadline, member: m})
+		}
+	}
+	for id, at := range s.pending {
+		if isDue(at, now) {
+			list = append(list, dueTimeout{at: at, pendingMember: id})
+		}
+	}
+	return list
+}
+
+// expireSession removes a member that was silent for its session timeout. A member whose request
+// waits for a response is not silent: its session begins again with the response. This does not hold
+// for the first join, because its client may be gone and come back as another member.
+func (c *classicMembership) expireSession(now time.Time, m *member, at time.Time, fx *effects) {
+	if c.members.byID[m.id] != m || !m.sessionDeadline.Equal(at) {
+		return
+	}
+	m.sessionDeadline = time.Time{}
+	if !m.isNew && (m.respondJoin != nil || m.respondSync != nil) {
+		return
+	}
+	reason := reasonSessionTimeout
+	if m.isNew {
+		reason = reasonJoinTimeout
+	}
+	c.removeMember(now, m, m.cause(reason, ""), fx)
+}
+
+// resetNextTick finds the earliest deadline.
+func (c *classicMembership) resetNextTick() {
+	c.nextTick = time.Time{}
+	if c.state == PreparingRebalance {
+		c.tickAt(c.joinPhase.deadline)
+	}
+	if !c.pendingSyncDeadline.IsZero() {
+		c.tickAt(c.pendingSyncDeadline)
+	}
+	for _, m := range c.members.list {
+		if !m.sessionDeadline.IsZero() {
+			c.tickAt(m.sessionDeadline)
+		}
+	}
+	for _, at := range c.members.pending {
+		c.tickAt(at)
+	}
+}

@@ -1,0 +1,211 @@
+package group
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/group/internal/assignor"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// maxInlineAssignment is the largest sum of members, subscribed names and partitions for which the assignor
+// runs within a step. A larger group would hold its lock too long: the goroutine that acknowledges a
+// batch needs the locks of all groups in that batch.
+const maxInlineAssignment = 2000
+
+// assignmentJob computes the targets for one group epoch. It has its own copy of the input, so compute
+// needs no lock.
+type assignmentJob struct {
+	epoch         int32
+	assignor      string
+	snapshot      *cluster.Snapshot
+	subscriptions [][2][]string // the named and the matched topics of each
+	members       []assignedMember
+
+	waiting *consumerResponse // the heartbeat that started the job; guarded by the group's lock
+}
+
+type assignedMember struct {
+	member         *consumerMember // compute must not read it
+	id, instanceID string
+	subscription   int
+	target         assignment
+	changed        bool // compute has replaced the target
+}
+
+// preferredAssignor returns the one of the names that most members ask for, or else the first.
+func (s *consumerMembers) preferredAssignor(names []string) string {
+	votes := make([]int, len(names))
+	for _, m := range s.byID {
+		if i := slices.Index(names, m.assignor); i >= 0 {
+			votes[i]++
+		}
+	}
+	return names[slices.Index(votes, slices.Max(votes))]
+}
+
+// updateTargets looks at changed topics, and runs the assignor if that is due. It reports whether it has
+// started a job in the background.
+func (c *consumerMembership) updateTargets(now time.Time, left room, fx *effects) (started bool) {
+	if c.measureTopics() {
+		c.raiseEpoch(cause{reason: reasonTopicsChanged}, fx)
+	}
+	if c.epoch == c.members.targetEpoch || c.job != nil || c.resolution.awaited || c.downgradeDue() {
+		return false
+	}
+	if since := now.UnixMilli() - c.assignedMS; since >= 0 && since < c.limits.Env.Group(c.groupID).Consumer.AssignmentInterval.Milliseconds() {
+		return false
+	}
+	if !left.allows(memorySize(c.partitions-c.reserved)*assignedPartitionBytes, fx) {
+		return false
+	}
+	c.reserved = c.partitions
+	job, work := newAssignmentJob(c)
+	if work > cmp.Or(c.limits.Env.inlineAssignment, maxInlineAssignment) {
+		c.job = job
+		fx.Do(backgroundAction{job})
+		return true
+	}
+	job.compute(context.Background(), nil)
+	c.setTargets(now, job)
+	return false
+}
+
+// newAssignmentJob copies the input of the assignor. work says how large it is.
+func newAssignmentJob(c *consumerMembership) (job *assignmentJob, work int) {
+	job = &assignmentJob{epoch: c.epoch, assignor: c.members.preferredAssignor(c.limits.Env.Broker.Consumer.Assignors), members: make([]assignedMember, 0, len(c.members.byID))}
+	job.snapshot, _ = c.limits.Env.topics()
+	work = len(c.members.byID) + c.partitions
+	indexes := make(map[*sharedSubscription]int, len(c.subscriptions.byKey))
+	for _, sub := range c.subscriptions.byKey {
+		indexes[sub] = len(job.subscriptions)
+		job.subscriptions = append(job.subscriptions, [2][]string{sub.names, sub.matched()})
+		work += len(sub.names) + len(sub.matched())
+	}
+	for _, m := range c.members.byID {
+		job.members = append(job.members, assignedMember{member: m, id: m.id, instanceID: m.instanceID, subscription: indexes[m.subscription], target: m.target})
+	}
+	return job, work
+}
+
+// compute runs the assignor. The result does not depend on the order of maps.
+func (j *assignmentJob) compute(context.Context, *Coordinator) {
+	slices.SortFunc(j.members, func(a, b assignedMember) int {
+		if (a.instanceID == "") != (b.instanceID == "") {
+			return strings.Compare(b.instanceID, a.instanceID) // static members first
+		}
+		return cmp.Or(strings.Compare(a.instanceID, b.instanceID), strings.Compare(a.id, b.id))
+	})
+	input, ids := j.input()
+	assign := assignor.Uniform
+	if j.assignor == groupconfig.Range {
+		assign = assignor.Range
+	}
+	for i, target := range assign(input) {
+		m := &j.members[i]
+		if m.changed = !slices.Equal(target, input.Members[i].Target); m.changed {
+			m.target = make(assignment, len(target))
+			for k, p := range target {
+				m.target[k].partitionID = partitionID{ids[p.Topic], p.Index}
+			}
+		}
+	}
+}
+
+// input returns the group as the assignor sees it, and the ids of its topics in ascending order.
+func (j *assignmentJob) input() (*assignor.Group, []protocol.TopicID) {
+	g := &assignor.Group{Members: make([]assignor.Member, len(j.members))}
+	ids, byName, byID := j.topics(g)
+	renumbered := make([]int, len(j.subscriptions)) // in the order of the members, from 1 on
+	for i := range j.members {
+		m := &j.members[i]
+		if renumbered[m.subscription] == 0 {
+			var topics []int32
+			for _, names := range j.subscriptions[m.subscription] {
+				for _, name := range names {
+					if t := byName[name]; t >= 0 {
+						topics = append(topics, t)
+					}
+				}
+			}
+			slices.Sort(topics)
+			g.Subscriptions = append(g.Subscriptions, slices.Compact(topics))
+			renumbered[m.subscription] = len(g.Subscriptions)
+		}
+		target := make([]assignor.Partition, len(m.target))
+		for k, p := range m.target {
+			t, exists := byID[p.topic]
+			if !exists {
+				t = -1
+			}
+			target[k] = assignor.Partition{Topic: t, Index: p.index}
+		}
+		g.Members[i] = assignor.Member{Subscription: renumbered[m.subscription] - 1, Target: target}
+	}
+	return g, ids
+}
+
+// topics sets g.Topics, and returns their ids and indexes. A name that does not exist has index −1.
+func (j *assignmentJob) topics(g *assignor.Group) (ids []protocol.TopicID, byName map[string]int32, byID map[protocol.TopicID]int32) {
+	type topic struct {
+		name       string
+		id         protocol.TopicID
+		partitions int32
+	}
+	var topics []topic
+	byName = map[string]int32{}
+	for _, sub := range j.subscriptions {
+		for _, names := range sub {
+			for _, name := range names {
+				if _, seen := byName[name]; seen {
+					continue
+				}
+				byName[name] = -1
+				if id, n, ok := assignableTopic(j.snapshot, name); ok {
+					topics = append(topics, topic{name, id, n})
+				}
+			}
+		}
+	}
+	slices.SortFunc(topics, func(a, b topic) int { return bytes.Compare(a.id[:], b.id[:]) })
+	byID = make(map[protocol.TopicID]int32, len(topics))
+	for i, t := range topics {
+		byName[t.name], byID[t.id] = int32(i), int32(i)
+		ids, g.Topics = append(ids, t.id), append(g.Topics, t.partitions)
+	}
+	return ids, byName, byID
+}
+
+// setTargets stores the result of a job. If members have come or gone meanwhile, the group epoch is
+// ahead of the job's, and the assignor runs again.
+func (c *consumerMembership) setTargets(now time.Time, job *assignmentJob) {
+	for i := range job.members {
+		if a := &job.members[i]; a.changed && c.members.contains(a.member) {
+			a.member.target = a.target
+			c.journal.writeTarget(a.member)
+		}
+	}
+	c.members.setTargetEpoch(job.epoch)
+	c.assignedMS = now.UnixMilli()
+	c.journal.writeTargetEpoch(c.members.targetEpoch, c.assignedMS)
+}
+
+// finish is the step after a job in the background.
+func (j *assignmentJob) finish(g *group, now time.Time, fx *effects) {
+	c, ok := g.membership.(*consumerMembership)
+	if !ok || c.job != j {
+		return
+	}
+	c.job = nil
+	c.setTargets(now, j)
+	if j.waiting != nil {
+		c.resumeHeartbeat(now, j.waiting, fx)
+	}
+	c.endStep(now, fx)
+}

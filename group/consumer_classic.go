@@ -1,0 +1,193 @@
+package group
+
+import "time"
+
+// This file serves the classic members of a consumer group. To them the coordinator acts as a leader that
+// has assigned already: their generation is their member epoch.
+
+// pendingJoin and pendingSync are responses that wait for the journal.
+type (
+	pendingJoin struct{ joinResponse }
+	pendingSync struct{ syncResponse }
+)
+
+func (a *pendingJoin) fail(err error) {
+	a.result = JoinResult{Err: err, MemberID: a.result.MemberID, Generation: NoGeneration}
+}
+
+func (a *pendingSync) fail(err error) { a.result = SyncResult{Err: err} }
+
+// classicMembers is a consumer group as its classic members see it.
+type classicMembers struct{ *consumerMembership }
+
+// consumers returns the membership for a request of the classic protocol, if this is a consumer group.
+func (g *group) consumers() (classicMembers, bool) {
+	c, ok := g.membership.(*consumerMembership)
+	return classicMembers{c}, ok && !g.dead
+}
+
+// join handles a JoinGroup request. newID is the id of a new member.
+func (c classicMembers) join(now time.Time, r *JoinRequest, newID string, left room, respond func(JoinResult), fx *effects) {
+	id := r.MemberID
+	if id == "" {
+		id = newID
+	}
+	m, profile, report, err := c.admitJoin(r, id, left, fx)
+	if err == errMemberIDRequired {
+		refuseJoin(respond, id, err, fx)
+		return
+	}
+	if err != nil {
+		refuseJoin(respond, r.MemberID, err, fx)
+		return
+	}
+	m, report.resubscribed = c.update(now, m, id, &profile, r.Reason, fx)
+	c.updateTargets(now, left, fx)
+	c.reconcile(now, m, &report)
+	m.joinDeadline, m.syncDeadline = time.Time{}, now.Add(m.rebalanceTimeout())
+	c.restartSession(m, now)
+	result := JoinResult{MemberID: m.id, Generation: m.epoch, ProtocolType: consumerProtocolType, Protocol: r.Protocols[0].Name}
+	c.journal.respond(m.position, &pendingJoin{joinResponse{respond, result}}, fx)
+	c.endStep(now, fx)
+}
+
+// admitJoin checks a join, and changes nothing. It returns the member, or nil for a new one.
+func (c classicMembers) admitJoin(r *JoinRequest, id string, left room, fx *effects) (m *consumerMember, p memberProfile, report memberReport, err error) {
+	if policy := &c.limits.Env.Broker.Consumer; !policy.Upgrade && !policy.Downgrade {
+		return nil, p, report, errInconsistent
+	}
+	instanceID := r.InstanceID
+	if instanceID != nil && *instanceID == "" {
+		instanceID = nil
+	}
+	if m, err = c.members.sender(id, instanceID, instanceID == nil || r.MemberID == "", c.limits.Env.Broker.Consumer.MaxSize); err != nil {
+		return nil, p, report, err
+	}
+	if r.ProtocolType != consumerProtocolType || !c.members.haveInCommon(r.Protocols) {
+		return nil, p, report, errInconsistent
+	}
+	if r.MemberID == "" && instanceID == nil && r.RequireKnownMemberID {
+		return nil, p, report, errMemberIDRequired
+	}
+	if err := checkName(r.MemberID); err != nil {
+		return nil, p, report, err
+	}
+	if err := c.unavailable(); err != nil {
+		return nil, p, report, err
+	}
+	joined := member{instanceID: instanceID, clientID: r.ClientID, clientHost: r.ClientHost}
+	joined.update(r)
+	if m != nil && instanceID == nil {
+		joined.instanceID = nilIfEmpty(m.instanceID)
+	}
+	p, owned, ok := joined.consumerProfile(c.groupID, c.limits.Env)
+	if !ok {
+		return nil, p, report, errInconsistent
+	}
+	return m, p, memberReport{owned: owned.byTopic()}, c.checkProfile(m, id, &p, left, fx)
+}
+
+// consumerProfile returns the profile that a classic member has in a consumer group, and the partitions
+// that it owned when it joined. It returns false if the metadata are malformed or too large for a record.
+func (m *member) consumerProfile(groupID string, env *Environment) (p memberProfile, owned assignment, ok bool) {
+	if len(m.protocols) == 0 || int(protocolsSize(m.protocols)) > env.recordLimit(groupID) {
+		return p, nil, false
+	}
+	sub, ok := parseClassicSubscription(m.protocols[0].Metadata, env.Cluster())
+	p = memberProfile{
+		rack: sub.rack, clientID: m.clientID, clientHost: m.clientHost, names: sub.names,
+		rebalanceTimeoutMS: int32(m.rebalanceTimeout.Milliseconds()),
+		classic:            &classicProfile{int32(m.sessionTimeout.Milliseconds()), m.protocols},
+	}
+	if m.instanceID != nil {
+		p.instanceID = *m.instanceID
+	}
+	return p, sub.owned, ok
+}
+
+// find returns the classic member that sends a request with its generation.
+func (c classicMembers) find(id string, instanceID *string, generation int32) (*consumerMember, error) {
+	if instanceID != nil && *instanceID == "" {
+		instanceID = nil
+	}
+	m, err := c.members.find(id, instanceID)
+	switch {
+	case err != nil:
+		return nil, err
+	case m.classic == nil:
+		return nil, errUnknownMember
+	case m.epoch != generation:
+		return nil, errIllegalGeneration
+	}
+	return m, nil
+}
+
+// askToRejoin returns kerr.RebalanceInProgress, and starts the time in which the member must rejoin.
+func (c classicMembers) askToRejoin(m *consumerMember, now time.Time) error {
+	if m.joinDeadline.IsZero() {
+		m.joinDeadline = now.Add(m.rebalanceTimeout())
+	}
+	c.restartSession(m, now)
+	return errRebalancing
+}
+
+// sync handles a SyncGroup request.
+func (c classicMembers) sync(now time.Time, r *SyncRequest, respond func(SyncResult), fx *effects) {
+	m, err := c.find(r.MemberID, r.InstanceID, r.Generation)
+	snapshot, ready := c.limits.Env.topics()
+	switch {
+	case err != nil:
+	case r.ProtocolType != nil && *r.ProtocolType != consumerProtocolType, r.Protocol != nil && *r.Protocol != m.classic.protocols[0].Name:
+		err = errInconsistent
+	case !ready, m.epoch != c.members.targetEpoch && m.state != unrevoked:
+		m.syncDeadline = time.Time{}
+		err = c.askToRejoin(m, now)
+	}
+	if err != nil {
+		fx.Do(syncResponse{respond, SyncResult{Err: err}})
+		return
+	}
+	m.syncDeadline = time.Time{}
+	c.restartSession(m, now)
+	result := SyncResult{ProtocolType: consumerProtocolType, Protocol: m.classic.protocols[0].Name, Assignment: m.classicAssignment(snapshot)}
+	c.journal.respond(m.position, &pendingSync{syncResponse{respond, result}}, fx)
+}
+
+// heartbeat handles a Heartbeat request. It tells the member to rejoin if that would change what it has.
+func (c classicMembers) heartbeat(now time.Time, r *HeartbeatRequest, left room, fx *effects) error {
+	m, err := c.find(r.MemberID, r.InstanceID, r.Generation)
+	if err != nil {
+		return err
+	}
+	c.restartSession(m, now)
+	if c.unavailable() != nil {
+		return nil
+	}
+	c.updateTargets(now, left, fx)
+	c.endStep(now, fx)
+	if !c.members.waits(m) {
+		return c.askToRejoin(m, now)
+	}
+	return nil
+}
+
+// leave handles a LeaveGroup request. Administrators also remove members of the consumer protocol with it.
+func (c classicMembers) leave(now time.Time, leaving []LeavingMember, fx *effects) {
+	var list []*consumerMember
+	var causes []cause
+	seen := map[*consumerMember]bool{}
+	for i := range leaving {
+		l := &leaving[i]
+		id, reason := l.MemberID, reasonLeft
+		if id == "" && l.InstanceID != nil && c.members.static[*l.InstanceID] != nil {
+			id, reason = c.members.static[*l.InstanceID].id, reasonRemovedByAdmin
+		}
+		m, err := c.members.find(id, l.InstanceID)
+		if l.Err = err; err == nil && !seen[m] {
+			seen[m] = true
+			list, causes = append(list, m), append(causes, m.cause(reason, l.Reason))
+		}
+	}
+	c.removeAll(list, causes, fx)
+	c.endStep(now, fx)
+}

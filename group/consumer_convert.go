@@ -1,0 +1,114 @@
+package group
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+)
+
+// upgradeClassic returns a consumer group with the members of a classic group, and changes nothing. The
+// generation becomes the epoch, and each member keeps its partitions. The error wraps kerr.GroupIDNotFound.
+func upgradeClassic(c *classicMembership, now time.Time) (*consumerMembership, error) {
+	refuse := func(why string) (*consumerMembership, error) {
+		return nil, apierror.New(kerr.GroupIDNotFound, "Cannot upgrade classic group %s to consumer group because %s.", c.groupID, why)
+	}
+	env := c.limits.Env
+	switch {
+	case !env.Broker.Consumer.Upgrade:
+		return refuse("group.consumer.migration.policy does not allow it")
+	case c.protocolType != consumerProtocolType:
+		return refuse("its members are not consumers")
+	case len(c.members.list) > int(env.Broker.Consumer.MaxSize):
+		return refuse("it has more members than group.consumer.max.size")
+	}
+	next := newConsumerMembership(c.groupID, c.limits, max(c.generation, firstGroupEpoch))
+	owned := make([]assignment, len(c.members.list))
+	for i, m := range c.members.list {
+		profile, claimed, readable := m.consumerProfile(c.groupID, env)
+		assigned, userData, ok := parseClassicAssignment(m.assignment, env.Cluster())
+		switch {
+		case !readable || !ok || int(profile.size())+len(m.id) > env.recordLimit(c.groupID):
+			return refuse("the subscription or assignment of a member is malformed or too large")
+		case userData:
+			return refuse("its assignor adds user data to the assignments. Change to one of the client's default assignors first")
+		}
+		added := &consumerMember{id: m.id, memberProfile: profile}
+		added.memberProgress = memberProgress{epoch: c.generation, previousEpoch: c.generation, assigned: assigned.since(c.generation)}
+		next.add(now, added)
+		added.target, owned[i] = added.assigned.since(0), claimed
+	}
+	// In a cooperative rebalance, a partition that its owner is giving up is in no assignment.
+	for i, m := range c.members.list {
+		if revoking := owned[i].filter(next.members.free); len(revoking) > 0 {
+			added := next.members.byID[m.id]
+			progress := added.memberProgress
+			progress.state, progress.revoking = unrevoked, revoking
+			next.members.setProgress(added, progress)
+			added.startRevocation(now)
+			next.restartSession(added, now)
+		}
+	}
+	next.reserved = len(next.members.held)
+	return next, nil // its hash of the topics is 0, so the first step raises the epoch
+}
+
+// downgradeDue reports whether the group has only classic members and may become a classic group.
+func (c *consumerMembership) downgradeDue() bool {
+	n := len(c.members.byID)
+	if n == 0 || c.members.classic < n || n > c.limits.MaxSize || !c.limits.Env.Broker.Consumer.Downgrade {
+		return false
+	}
+	var some *consumerMember
+	for _, some = range c.members.byID {
+		break
+	}
+	return c.members.haveInCommon(some.classic.protocols)
+}
+
+// maybeDowngrade makes a consumer group a classic one if that is due. It waits until the journal is empty,
+// so that no record of the consumer group follows that of the classic group.
+func (g *group) maybeDowngrade(now time.Time, fx *effects) {
+	c, ok := g.membership.(*consumerMembership)
+	if !ok || c.status().busy || !c.downgradeDue() {
+		return
+	}
+	next := newClassicMembership(g.id, g.limits, now)
+	next.state, next.protocolType, next.generation = Stable, consumerProtocolType, c.members.targetEpoch
+	snapshot := g.limits.Env.Cluster()
+	for _, m := range c.members.sorted() {
+		added := &member{
+			id: m.id, instanceID: nilIfEmpty(m.instanceID), clientID: m.clientID, clientHost: m.clientHost,
+			rebalanceTimeout: m.rebalanceTimeout(), sessionTimeout: time.Duration(m.classic.sessionTimeoutMS) * time.Millisecond,
+			protocols: m.classic.protocols, assignment: m.classicAssignment(snapshot),
+		}
+		next.members.insert(added)
+		next.restartSession(added, now)
+	}
+	next.protocol = next.members.selectProtocol()
+	next.subscribedTopics = next.members.subscriptions(next.protocolType, next.protocol)
+
+	// The record lacks the partitions of the member that has left. It gets a generation that no member has,
+	// now or in the rebalance that follows. So all members rejoin if another coordinator loads it.
+	w := &downgradeWrite{tombstones{groupID: g.id, membership: g.takeRecordKeys(), timeMS: now.UnixMilli()}, next.metadataWrite(now, nil)}
+	w.metadata.value.generation += 2
+	g.membership = next
+	fx.Write(w)
+	fx.Do(protocolChanged{Consumer, Classic, len(next.members.list)})
+	next.prepareRebalance(now, cause{reason: reasonDowngraded}, fx)
+}
+
+// downgradeWrite replaces the records of a consumer group by that of a classic group, in one batch.
+type downgradeWrite struct {
+	tombstones
+	metadata *metadataWrite
+}
+
+func (w *downgradeWrite) Size() int { return w.tombstones.Size() + w.metadata.Size() }
+
+func (w *downgradeWrite) AppendTo(b *coordinator.BatchBuilder) {
+	w.tombstones.AppendTo(b)
+	w.metadata.AppendTo(b)
+}

@@ -1,0 +1,77 @@
+package group
+
+import (
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// This file reads and writes what classic consumers embed in JoinGroup and SyncGroup.
+
+// newestEmbedded is the newest version of those subscriptions and assignments. Later ones only add fields.
+const newestEmbedded = 3
+
+// classicSubscription is the metadata of a classic consumer.
+type classicSubscription struct {
+	names []string // sorted
+	owned assignment
+	rack  string
+}
+
+// parseClassicSubscription reads a member's metadata. It returns false if they are malformed.
+func parseClassicSubscription(metadata []byte, s *cluster.Snapshot) (sub classicSubscription, ok bool) {
+	f := wire.NewReader(metadata, false)
+	version := f.Int16()
+	sub.names = readNames(&f)
+	f.NullableBytes() // user data
+	if version >= 1 {
+		sub.owned = readNamedPartitions(&f, s)
+	}
+	if version >= 2 {
+		f.Int32() // generation
+	}
+	if version >= 3 {
+		sub.rack = string(f.NullableString())
+	}
+	return sub, version >= 0 && !f.Failed()
+}
+
+// parseClassicAssignment reads what a leader has assigned. It returns false if that is malformed.
+func parseClassicAssignment(b []byte, s *cluster.Snapshot) (a assignment, userData, ok bool) {
+	if len(b) == 0 {
+		return nil, false, true
+	}
+	f := wire.NewReader(b, false)
+	version := f.Int16()
+	a = readNamedPartitions(&f, s)
+	userData = len(f.NullableBytes()) > 0
+	return a, userData, version >= 0 && !f.Failed()
+}
+
+// readNamedPartitions reads partitions by the names of their topics. It leaves out those that do not exist.
+func readNamedPartitions(f *wire.Reader, s *cluster.Snapshot) assignment {
+	var list []memberPartition
+	seen := map[partitionID]bool{} // so that a list of repetitions takes no memory
+	const leastTopic = 6
+	for topics := f.ArrayLen(leastTopic); topics > 0 && !f.Failed(); topics-- {
+		topic, partitions, _ := assignableTopic(s, string(f.String()))
+		for n := f.ArrayLen(4); n > 0; n-- {
+			if id := (partitionID{topic, f.Int32()}); id.index >= 0 && id.index < partitions && !seen[id] {
+				seen[id] = true
+				list = append(list, memberPartition{partitionID: id})
+			}
+		}
+	}
+	return sortedAssignment(list)
+}
+
+// classicAssignment returns the member's assigned partitions in the version of its own metadata.
+func (m *consumerMember) classicAssignment(s *cluster.Snapshot) []byte {
+	f := wire.NewReader(m.classic.protocols[0].Metadata, false)
+	b := wire.AppendInt16(nil, min(f.Int16(), newestEmbedded))
+	topics := m.assigned.named(s)
+	b = wire.AppendArrayLen(b, len(topics), false)
+	for _, t := range topics {
+		b = wire.AppendInt32s(wire.AppendString(b, t.Name, false), t.Partitions, false)
+	}
+	return wire.AppendInt32(b, -1) // no user data
+}

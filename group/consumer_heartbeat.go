@@ -1,0 +1,344 @@
+package group
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// ConsumerHeartbeatRequest is a ConsumerGroupHeartbeat request. A field that is nil or −1 has not changed
+// since the member's last request. The group may keep Owned until it responds.
+type ConsumerHeartbeatRequest struct {
+	Group    string
+	MemberID string // "" asks for an id, which only version 0 may do
+	Epoch    int32  // 0 joins, −1 leaves, and −2 leaves for a while
+
+	InstanceID, Rack   *string
+	RebalanceTimeoutMS int32
+	Topics             []string
+	Pattern            *string
+	Assignor           *string
+	Owned              []TopicPartitions
+
+	Version              int16
+	Connection           uint64 // its number at this broker, from 1
+	ClientID, ClientHost string
+	Subject              acl.Subject // patterns match the topics that it may describe
+
+	patternErr error // of Pattern, which is parsed before the step
+}
+
+// ConsumerHeartbeatResult is the result of a heartbeat. With an error, nothing else is set.
+type ConsumerHeartbeatResult struct {
+	Err        error
+	MemberID   string
+	Epoch      int32
+	Interval   time.Duration
+	Assignment []TopicPartitions // nil if it has not changed
+}
+
+// consumerResponse responds to a heartbeat that has to wait for the log, and perhaps for the assignor.
+type consumerResponse struct {
+	respond func(ConsumerHeartbeatResult)
+	result  ConsumerHeartbeatResult
+
+	// These continue the heartbeat after the assignor.
+	member   *consumerMember
+	position journalPosition // of the member when the heartbeat began to wait
+	report   memberReport
+	full     bool
+}
+
+func (a *consumerResponse) run(*Coordinator, string) { a.respond(a.result) }
+func (a *consumerResponse) fail(err error)           { a.result = ConsumerHeartbeatResult{Err: err} }
+
+// consumerHeartbeat handles a heartbeat. If now is true, the caller responds with the result. Otherwise
+// an action calls respond. So a heartbeat that changes nothing allocates nothing.
+func (g *group) consumerHeartbeat(at time.Time, r *ConsumerHeartbeatRequest, respond func(ConsumerHeartbeatResult), fx *effects) (result ConsumerHeartbeatResult, now bool) {
+	c, isConsumer := g.membership.(*consumerMembership)
+	switch {
+	case g.dead:
+		return ConsumerHeartbeatResult{Err: errNotAvailable}, true
+	case isConsumer && r.Epoch < joinEpoch:
+		return c.leave(at, r, respond, fx)
+	case !isConsumer:
+		var err error
+		if c, err = g.becomeConsumerGroup(at, r, fx); err != nil {
+			if g.membership == (noMembership{}) && g.offsets.empty() && len(g.leftovers) == 0 {
+				g.dead = true // the request has created it
+			}
+			return ConsumerHeartbeatResult{Err: err}, true
+		}
+	}
+	result, now = c.heartbeat(at, r, g.room, respond, fx)
+	c.endStep(at, fx)
+	return result, now
+}
+
+// becomeConsumerGroup exchanges the membership for a member that joins with the consumer protocol. It
+// changes nothing if the join would be refused.
+func (g *group) becomeConsumerGroup(now time.Time, r *ConsumerHeartbeatRequest, fx *effects) (*consumerMembership, error) {
+	s := g.status()
+	switch {
+	case s.kind == Classic && r.Epoch > joinEpoch:
+		return nil, errUnknownMember // Java's consumer rejoins, but it would stop for good at GROUP_ID_NOT_FOUND
+	case s.kind != Classic || r.Epoch != joinEpoch:
+		return nil, apierror.New(kerr.GroupIDNotFound, "Group %s is not a consumer group.", g.id)
+	case !g.limits.Env.enabled(feature.Group):
+		return nil, apierror.New(kerr.UnsupportedVersion, "The consumer group protocol is off until all brokers of the cluster support it. Use group.protocol=classic.")
+	}
+	c := newConsumerMembership(g.id, g.limits, firstGroupEpoch)
+	if err := c.unavailable(); err != nil {
+		return nil, err
+	}
+	if classic, ok := g.membership.(*classicMembership); ok && s.members > 0 {
+		var err error
+		if c, err = upgradeClassic(classic, now); err != nil {
+			return nil, err
+		}
+	}
+	growth := max(c.size()-g.membership.size(), 0)
+	if _, _, err := c.admit(r, g.room-room(growth), fx); err != nil {
+		return nil, err
+	}
+	g.room -= room(growth)
+	g.setJournaledMembership(c, &c.journal.journal, fx)
+	if s.members > 0 {
+		c.writeAll()
+		fx.Do(protocolChanged{Classic, Consumer, s.members})
+	}
+	return c, nil
+}
+
+// admit checks a heartbeat, and changes nothing. It returns the member, or nil for a new one, and the
+// profile that it has after the request.
+func (c *consumerMembership) admit(r *ConsumerHeartbeatRequest, left room, fx *effects) (m *consumerMember, p memberProfile, err error) {
+	if m, err = c.members.sender(r.MemberID, r.InstanceID, r.Epoch == joinEpoch, c.limits.Env.Broker.Consumer.MaxSize); err != nil {
+		return nil, p, err
+	}
+	if m != nil {
+		if err := m.checkSender(r); err != nil {
+			return nil, p, err
+		}
+		p = m.memberProfile
+	}
+	if r.patternErr != nil && *r.Pattern != p.pattern {
+		return nil, p, r.patternErr
+	}
+	r.applyTo(&p)
+	return m, p, c.checkProfile(m, r.MemberID, &p, left, fx)
+}
+
+// sender finds the member that sends a heartbeat or a JoinGroup. For a join it returns nil if the member
+// is new, and the holder of the instance id if there is one.
+func (s *consumerMembers) sender(id string, instanceID *string, joins bool, maxSize int32) (*consumerMember, error) {
+	m := s.byID[id]
+	if instanceID != nil && joins {
+		if holder := s.static[*instanceID]; holder != nil && m == nil {
+			return holder, nil
+		} else if holder != nil && holder != m {
+			return nil, errFenced
+		}
+	}
+	if m == nil && len(s.byID) >= int(maxSize) {
+		return nil, apierror.New(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", maxSize)
+	}
+	if joins {
+		return m, nil
+	}
+	return s.find(id, instanceID)
+}
+
+// checkSender checks that a heartbeat comes from the present owner of a membership.
+func (m *consumerMember) checkSender(r *ConsumerHeartbeatRequest) error {
+	switch {
+	case r.Epoch == joinEpoch && m.id != r.MemberID && m.classic == nil && m.epoch != staticLeaveEpoch:
+		return apierror.New(kerr.UnreleasedInstanceID, "Member %s still has the instance id %s. Stop it, or wait until its session ends.", m.id, m.instanceID)
+	case r.Epoch == joinEpoch, r.Epoch == m.epoch, m.mayHave(r.Epoch):
+		return nil
+	case r.Epoch == m.previousEpoch && m.epoch > 0 && r.Owned != nil && m.assigned.containsAll(r.Owned):
+		return nil // the response with the new epoch was lost
+	case r.Epoch == m.previousEpoch && m.epoch > 0 && r.Owned == nil && r.Connection != m.connection:
+		return nil // the same, but the client does not say what it owns, see advance
+	}
+	return apierror.New(kerr.FencedMemberEpoch, "The member has epoch %d, but the coordinator has %d. It must give up its partitions and rejoin.", r.Epoch, m.epoch)
+}
+
+// applyTo changes a profile by the fields that the request has.
+func (r *ConsumerHeartbeatRequest) applyTo(p *memberProfile) {
+	set := func(field, value *string) {
+		if value != nil {
+			*field = *value
+		}
+	}
+	set(&p.instanceID, r.InstanceID)
+	set(&p.rack, r.Rack)
+	set(&p.pattern, r.Pattern)
+	set(&p.assignor, r.Assignor)
+	p.clientID, p.clientHost, p.classic = r.ClientID, r.ClientHost, nil
+	if r.RebalanceTimeoutMS != -1 {
+		p.rebalanceTimeoutMS = r.RebalanceTimeoutMS
+	}
+	if r.Topics != nil && !slices.Equal(r.Topics, p.names) {
+		p.names = sortedNames(r.Topics)
+	}
+}
+
+// checkProfile checks that a member's new profile fits into a record and into the memory. m is nil for a
+// new member.
+func (c *consumerMembership) checkProfile(m *consumerMember, id string, p *memberProfile, left room, fx *effects) error {
+	if m != nil && m.id == id && m.equal(p) {
+		return nil
+	}
+	growth := consumerMemberSize(id, p)
+	if limit := c.limits.Env.recordLimit(c.groupID); int(p.size())+len(id) > limit {
+		return apierror.New(kerr.InvalidRequest, "The member's subscription has %d bytes, but max.message.bytes of __consumer_offsets leaves room for %d.", p.size(), limit)
+	}
+	if m != nil {
+		growth -= consumerMemberSize(m.id, &m.memberProfile)
+	}
+	growth += c.subscriptions.growth(p)
+	if growth > 0 && growth > c.ownRoom() {
+		return apierror.New(kerr.GroupMaxSizeReached, "The consumer group has reached its maximum capacity: half of gracchus.group.memory.bytes.")
+	}
+	if !left.allows(growth, fx) {
+		return errNotAvailable
+	}
+	return nil
+}
+
+// update adds a member if m is nil, or gives m another id or profile. It reports whether the subscription
+// has changed.
+func (c *consumerMembership) update(now time.Time, m *consumerMember, id string, p *memberProfile, clientReason string, fx *effects) (_ *consumerMember, resubscribed bool) {
+	if m != nil && m.id == id && m.equal(p) {
+		return m, false
+	}
+	var before memberProfile
+	reason := reasonMetadataChanged
+	if m == nil {
+		m, reason = &consumerMember{id: id, memberProfile: *p, memberProgress: memberProgress{previousEpoch: -1}}, reasonJoined
+		c.add(now, m)
+		c.journal.writeProfile(m)
+	} else {
+		before = m.memberProfile
+		c.change(m, id, p)
+	}
+	// A new pattern matches nothing yet. Its resolution raises the epoch.
+	onlyNewPattern := before.pattern == "" && m.pattern != "" && !m.subscription.pattern.resolved && sameNames(before.names, m.names)
+	if resubscribed = !before.sameSubscription(p); resubscribed && !onlyNewPattern {
+		c.raiseEpoch(m.cause(reason, clientReason), fx)
+	}
+	return m, resubscribed
+}
+
+// change gives a member another profile. With another id, it is a static member that has restarted. It
+// keeps its target and its partitions.
+func (c *consumerMembership) change(m *consumerMember, id string, p *memberProfile) {
+	restarted, old := m.id != id, m.subscription
+	if restarted {
+		c.journal.deleteMember(m.id)
+	}
+	c.members.unindex(m)
+	m.id, m.memberProfile = id, *p
+	m.subscription = c.subscriptions.add(&m.memberProfile)
+	c.members.index(m)
+	c.journal.writeProfile(m)
+	c.unsubscribe(old)
+	if m.classic == nil {
+		m.joinDeadline, m.syncDeadline = time.Time{}, time.Time{}
+	}
+	if restarted {
+		c.journal.writeTarget(m)
+		c.restart(m, joinEpoch)
+	}
+}
+
+// restart notes that a static member's process has ended, so it has nothing left to give up.
+func (c *consumerMembership) restart(m *consumerMember, epoch int32) {
+	c.members.setProgress(m, memberProgress{epoch: epoch, assigned: m.assigned.since(0)})
+	m.revokeDeadline = time.Time{}
+	c.journal.writeProgress(m)
+}
+
+// heartbeat handles a heartbeat that does not leave. Its results are those of group.consumerHeartbeat.
+func (c *consumerMembership) heartbeat(now time.Time, r *ConsumerHeartbeatRequest, left room, respond func(ConsumerHeartbeatResult), fx *effects) (ConsumerHeartbeatResult, bool) {
+	m, profile, err := c.admit(r, left, fx)
+	if err == nil {
+		if err = c.unavailable(); err != nil && m != nil && m.id == r.MemberID {
+			c.restartSession(m, now) // it is alive
+		}
+	}
+	if err != nil {
+		return ConsumerHeartbeatResult{Err: err}, true
+	}
+	if m != nil && m.mayHave(r.Epoch) {
+		c.adoptEpoch(m, r.Epoch)
+	}
+	report := memberReport{epoch: r.Epoch, owned: r.Owned, connection: r.Connection}
+	m, report.resubscribed = c.update(now, m, r.MemberID, &profile, "", fx)
+	if m.pattern != "" {
+		c.resolvePatterns(now, r.Subject, left, fx)
+	}
+	full := r.Epoch != m.epoch || r.Epoch == joinEpoch || r.RebalanceTimeoutMS != -1 && (r.Topics != nil || r.Pattern != nil) && r.Owned != nil
+	if c.updateTargets(now, left, fx) {
+		c.restartSession(m, now)
+		c.job.waiting = &consumerResponse{respond: respond, result: ConsumerHeartbeatResult{MemberID: m.id}, member: m, position: m.position, report: report, full: full}
+		return ConsumerHeartbeatResult{}, false
+	}
+	result := c.advance(now, m, &report, full)
+	if m.position <= c.journal.durable {
+		return result, true
+	}
+	c.journal.respond(m.position, &consumerResponse{respond: respond, result: result}, fx)
+	return ConsumerHeartbeatResult{}, false
+}
+
+// advance reconciles a member and returns its response. If full is true, the response has the assignment
+// even if that has not changed. So has the first response on a new connection, because the last one may be
+// lost. After a timeout, librdkafka does not ask for it again.
+func (c *consumerMembership) advance(now time.Time, m *consumerMember, report *memberReport, full bool) ConsumerHeartbeatResult {
+	changed := c.reconcile(now, m, report)
+	c.restartSession(m, now)
+	result := ConsumerHeartbeatResult{MemberID: m.id, Epoch: m.epoch, Interval: c.limits.Env.Group(c.groupID).Consumer.HeartbeatInterval}
+	if changed || full || report.connection != m.connection {
+		result.Assignment = m.assigned.byTopic()
+	}
+	m.connection = report.connection
+	return result
+}
+
+// resumeHeartbeat continues a heartbeat that has waited for the assignor.
+func (c *consumerMembership) resumeHeartbeat(now time.Time, w *consumerResponse, fx *effects) {
+	switch m := w.member; {
+	case !c.members.contains(m) || m.id != w.result.MemberID:
+		w.fail(errUnknownMember)
+	case m.position != w.position:
+		w.fail(errLoading) // the client has sent another request, so this one's report is out of date
+	default:
+		w.result = c.advance(now, m, &w.report, w.full)
+		c.journal.respond(m.position, w, fx)
+		return
+	}
+	fx.Do(w)
+}
+
+// leave handles a heartbeat that leaves. Its results are those of group.consumerHeartbeat.
+func (c *consumerMembership) leave(now time.Time, r *ConsumerHeartbeatRequest, respond func(ConsumerHeartbeatResult), fx *effects) (ConsumerHeartbeatResult, bool) {
+	m, err := c.members.find(r.MemberID, r.InstanceID)
+	switch {
+	case err != nil:
+		return ConsumerHeartbeatResult{Err: err}, true
+	case r.Epoch == leaveEpoch:
+		c.removeAll([]*consumerMember{m}, []cause{m.cause(reasonLeft, "")}, fx)
+	case m.epoch != staticLeaveEpoch:
+		c.restart(m, staticLeaveEpoch)
+	}
+	c.journal.respond(c.journal.end(), &consumerResponse{respond: respond, result: ConsumerHeartbeatResult{MemberID: r.MemberID, Epoch: r.Epoch}}, fx)
+	c.endStep(now, fx)
+	return ConsumerHeartbeatResult{}, false
+}

@@ -1,0 +1,170 @@
+package group
+
+import (
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/namepattern"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+const (
+	// patternInterval is the least time between two resolutions of a group's patterns.
+	patternInterval = 10 * time.Second
+	// patternTurn is how long one group matches topics before it is the turn of the next.
+	patternTurn = 10 * time.Millisecond
+	// maxKeptPatterns is how many groups keep their compiled pattern from one turn to the next. That memory
+	// is not counted, so further groups compile in each turn.
+	maxKeptPatterns = 32
+)
+
+// checkPattern checks a regular expression. The error wraps kerr.InvalidRegularExpression.
+func checkPattern(text string) error {
+	if err := namepattern.Check(text); err != nil {
+		return apierror.New(kerr.InvalidRegularExpression, "SubscribedTopicRegex `%.*s` is not a valid regular expression: %v.", namepattern.MaxBytes, text, err)
+	}
+	return nil
+}
+
+// patternResolution says when the patterns of a group have to be matched against the topics.
+type patternResolution struct {
+	running  bool
+	outdated bool  // topics were created or deleted since the last resolution began
+	lastMS   int64 // when the last one ended, in ms since 1970
+	refused  bool  // its result did not fit into the memory
+	// awaited says that the log did not have the topics of a pattern. The targets stay as they are until
+	// the pattern is resolved, because they may be based on those topics.
+	awaited bool
+}
+
+// due reports whether a resolution should begin.
+func (r *patternResolution) due(now time.Time, s *subscriptions, refresh time.Duration) bool {
+	since := now.Sub(time.UnixMilli(r.lastMS)).Abs()
+	switch {
+	case r.running:
+		return false
+	case s.unresolved == len(s.patterns) && !r.refused, r.awaited:
+		return true
+	}
+	return since > patternInterval && (s.unresolved > 0 || r.outdated || since > refresh)
+}
+
+// patternJob matches all patterns of a group against the topics that one member may describe.
+type patternJob struct {
+	owner    *consumerMembership // compute must not read it
+	snapshot *cluster.Snapshot
+	subject  acl.Subject
+	patterns []string
+	budget   memorySize // for all results
+
+	results [][]string // of the first patterns; the others exceed the budget
+
+	names   []string       // of the topics that the subject may describe
+	expr    *regexp.Regexp // of the next pattern; nil if it is not compiled
+	next    int            // in names
+	matched []string       // among the names before next
+}
+
+// resolvePatterns starts a resolution if one is due.
+func (c *consumerMembership) resolvePatterns(now time.Time, subject acl.Subject, left room, fx *effects) {
+	if !c.resolution.due(now, &c.subscriptions, c.limits.Env.Broker.Consumer.RegexRefresh) {
+		return
+	}
+	c.resolution.running, c.resolution.outdated = true, false
+	job := &patternJob{owner: c, subject: subject, patterns: slices.Sorted(maps.Keys(c.subscriptions.patterns))}
+	job.budget = max(min(memorySize(left), c.ownRoom()), 0) + c.subscriptions.memory
+	job.snapshot, _ = c.limits.Env.topics()
+	fx.Do(backgroundAction{job})
+}
+
+// compute matches in turns with the other groups. So all patterns together use one processor, and a slow
+// pattern does not hold up those of other groups.
+func (j *patternJob) compute(ctx context.Context, c *Coordinator) {
+	keeps := c.patternJobs.Add(1) <= maxKeptPatterns
+	defer c.patternJobs.Add(-1)
+	for len(j.results) < len(j.patterns) && j.budget >= 0 {
+		select {
+		case c.matching <- struct{}{}:
+		case <-ctx.Done():
+			return
+		}
+		j.match(patternTurn)
+		<-c.matching
+		if !keeps {
+			j.expr = nil
+		}
+	}
+}
+
+// match goes on with the next pattern, until that is done or the turn is over.
+func (j *patternJob) match(turn time.Duration) {
+	if j.names == nil {
+		j.names = j.describable()
+	}
+	if j.expr == nil {
+		var err error
+		if j.expr, err = namepattern.Compile(j.patterns[len(j.results)]); err != nil { // only in a log that another broker has written
+			j.next = len(j.names)
+		}
+	}
+	for end := time.Now().Add(turn); j.next < len(j.names); {
+		if name := j.names[j.next]; j.expr.MatchString(name) {
+			j.matched = append(j.matched, name)
+		}
+		if j.next++; j.next%8 == 0 && time.Now().After(end) {
+			return
+		}
+	}
+	if j.budget -= namesSize(j.matched); j.budget >= 0 {
+		j.results = append(j.results, j.matched)
+	}
+	j.expr, j.matched, j.next = nil, nil, 0
+}
+
+// describable returns the sorted names of the topics that the subject may describe. It is not nil.
+func (j *patternJob) describable() []string {
+	names := []string{}
+	for t := range j.snapshot.Topics() {
+		if j.subject.Allowed(acl.Topic, t.Name).Has(acl.Describe) {
+			names = append(names, t.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// finish stores the results. One that differs from the last raises the group epoch.
+func (j *patternJob) finish(g *group, now time.Time, fx *effects) {
+	c := j.owner
+	if g.membership != membership(c) {
+		return
+	}
+	before, changed := c.size(), false
+	refused := len(j.results) < len(j.patterns)
+	for i, topics := range j.results {
+		p := c.subscriptions.patterns[j.patterns[i]]
+		if p == nil || p.resolved && slices.Equal(p.topics, topics) {
+			continue
+		}
+		if growth := namesSize(topics) - namesSize(p.topics); growth > 0 && (growth > c.ownRoom() || !g.room.allows(c.size()-before+growth, fx)) {
+			refused = true
+			continue
+		}
+		changed = changed || !slices.Equal(p.topics, topics)
+		c.subscriptions.resolve(p, topics)
+		c.journal.writePattern(now, p, c.limits.Env.recordLimit(c.groupID))
+	}
+	fx.NoRoom = fx.NoRoom || refused
+	c.resolution = patternResolution{outdated: c.resolution.outdated || refused, lastMS: now.UnixMilli(), refused: refused}
+	if changed {
+		c.raiseEpoch(cause{reason: reasonPatternChanged}, fx)
+	}
+	c.endStep(now, fx)
+}

@@ -1,0 +1,164 @@
+package group
+
+import (
+	"hash/fnv"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// sharedSubscription is what one or more members subscribe to.
+type sharedSubscription struct {
+	key     string
+	names   []string           // sorted; immutable
+	pattern *subscribedPattern // nil if there is none
+	members int
+}
+
+// subscribedPattern is a regular expression that members subscribe to.
+type subscribedPattern struct {
+	text          string
+	subscriptions int
+	resolved      bool     // until then it matches nothing
+	topics        []string // sorted; immutable
+}
+
+// matched returns the topics that the subscription's pattern matches.
+func (s *sharedSubscription) matched() []string {
+	if s.pattern == nil {
+		return nil
+	}
+	return s.pattern.topics
+}
+
+func (s *sharedSubscription) includes(topic string) bool {
+	_, named := slices.BinarySearch(s.names, topic)
+	_, matched := slices.BinarySearch(s.matched(), topic)
+	return named || matched
+}
+
+// subscriptions are the subscriptions of a consumer group. Members with equal ones share them, so the
+// usual group has one, however many members it has.
+type subscriptions struct {
+	byKey      map[string]*sharedSubscription
+	patterns   map[string]*subscribedPattern
+	topics     map[string]int // how many subscriptions name a topic, and how many patterns match it
+	unresolved int            // patterns
+	changed    bool           // topics has gained or lost one, or one has changed in the cluster
+	memory     memorySize
+}
+
+func newSubscriptions() subscriptions {
+	return subscriptions{byKey: map[string]*sharedSubscription{}, patterns: map[string]*subscribedPattern{}, topics: map[string]int{}, changed: true}
+}
+
+func subscriptionKey(p *memberProfile) []byte {
+	return wire.AppendString(appendNames(nil, p.names), p.pattern, true)
+}
+
+// namesSize is what a list of topics takes, with its entries in subscriptions.topics.
+func namesSize(names []string) (n memorySize) {
+	for _, name := range names {
+		n += subscribedTopicBytes + 2*memorySize(len(name))
+	}
+	return n
+}
+
+func subscriptionSize(names []string, pattern string) memorySize {
+	return subscriptionBytes + namesSize(names) + 2*memorySize(len(pattern))
+}
+
+// growth is how much memory the subscription of a profile adds.
+func (s *subscriptions) growth(p *memberProfile) memorySize {
+	if s.byKey[string(subscriptionKey(p))] != nil {
+		return 0
+	}
+	return subscriptionSize(p.names, p.pattern)
+}
+
+// add adds a member's subscription, and makes the profile use the shared names.
+func (s *subscriptions) add(p *memberProfile) *sharedSubscription {
+	key := subscriptionKey(p)
+	sub := s.byKey[string(key)]
+	if sub == nil {
+		sub = &sharedSubscription{key: string(key), names: p.names}
+		s.byKey[sub.key] = sub
+		s.memory += subscriptionSize(p.names, p.pattern)
+		s.count(sub.names, 1)
+		if p.pattern != "" {
+			if s.patterns[p.pattern] == nil {
+				s.patterns[p.pattern] = &subscribedPattern{text: p.pattern}
+				s.unresolved++
+			}
+			sub.pattern = s.patterns[p.pattern]
+			sub.pattern.subscriptions++
+		}
+	}
+	sub.members++
+	p.names = sub.names
+	return sub
+}
+
+// remove removes a member's subscription. It returns the pattern if that was resolved and has lost its
+// last subscriber.
+func (s *subscriptions) remove(sub *sharedSubscription) (unused string) {
+	if sub.members--; sub.members > 0 {
+		return ""
+	}
+	delete(s.byKey, sub.key)
+	s.count(sub.names, -1)
+	s.memory -= subscriptionSize(sub.names, "")
+	if p := sub.pattern; p != nil {
+		s.memory -= 2 * memorySize(len(p.text))
+		if p.subscriptions--; p.subscriptions == 0 {
+			if p.resolved {
+				unused = p.text
+			}
+			s.resolve(p, nil)
+			delete(s.patterns, p.text)
+		}
+	}
+	if len(s.byKey) == 0 {
+		*s = newSubscriptions() // maps do not shrink
+	}
+	return unused
+}
+
+// resolve sets the topics that a pattern matches.
+func (s *subscriptions) resolve(p *subscribedPattern, topics []string) {
+	if !p.resolved {
+		s.unresolved--
+	}
+	s.count(topics, 1)
+	s.count(p.topics, -1)
+	s.memory += namesSize(topics) - namesSize(p.topics)
+	p.topics, p.resolved = topics, true
+}
+
+func (s *subscriptions) count(topics []string, n int) {
+	for _, topic := range topics {
+		before := s.topics[topic]
+		if s.topics[topic] = before + n; before+n == 0 {
+			delete(s.topics, topic)
+		}
+		s.changed = s.changed || before == 0 || before+n == 0
+	}
+}
+
+// measure returns a hash of the ids, names and partition counts of the subscribed topics that exist,
+// and the sum of the counts. The hash is stored, so it must not change between releases.
+func (s *subscriptions) measure(snapshot *cluster.Snapshot) (hash int64, partitions int) {
+	var b []byte
+	h := fnv.New64a()
+	for name := range s.topics {
+		if id, n, ok := assignableTopic(snapshot, name); ok {
+			b = append(append(wire.AppendInt32(b[:0], n), id[:]...), name...)
+			h.Reset()
+			h.Write(b)
+			hash += int64(h.Sum64())
+			partitions += int(n)
+		}
+	}
+	return hash, partitions
+}

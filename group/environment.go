@@ -1,0 +1,76 @@
+package group
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Environment is what consumer groups and share groups read of their broker. Classic groups need
+// none of it. Its functions return immutable snapshots and do not block, so a step may call them.
+type Environment struct {
+	Cluster  func() *cluster.Snapshot
+	Features func() feature.Finalized
+	Broker   *groupconfig.Broker // the settings of all groups
+	Group    groupconfig.Lookup  // the settings of one group
+
+	watched atomic.Bool // a membership has read the topics, so groups must learn of new ones
+	// maxBatchBytes returns the largest batch that the partition of a group accepts. New sets it.
+	maxBatchBytes    func(group string) (n int, known bool)
+	memory           memorySize // of all groups; New sets it
+	inlineAssignment int        // 0 means maxInlineAssignment
+}
+
+// topics returns the cluster with its topics. It returns false until the controller has sent them. A
+// broker may lead a partition before that, and its groups must not take all topics for deleted.
+func (e *Environment) topics() (*cluster.Snapshot, bool) {
+	if !e.watched.Load() {
+		e.watched.Store(true)
+	}
+	s := e.Cluster()
+	_, known := s.Topic(protocol.ConsumerOffsetsTopic)
+	return s, known
+}
+
+// recordLimit returns how many bytes a group's record may have beside the group's id. A larger one could
+// never be written, and would hold up the group's journal.
+func (e *Environment) recordLimit(group string) int {
+	const framing = 256 // of the batch and the record
+	limit := journalWriteBytes
+	if e.maxBatchBytes != nil {
+		if n, known := e.maxBatchBytes(group); known {
+			limit = n
+		}
+	}
+	return limit - framing - len(group)
+}
+
+// enabled reports whether all brokers have a feature.
+func (e *Environment) enabled(name string) bool { return e.Features().Levels[name] > 0 }
+
+// topicWatcher is a membership whose assignments depend on the topics.
+type topicWatcher interface {
+	// topicsChanged is the step after topics or partitions were created or deleted.
+	topicsChanged(now time.Time, change *coordinator.MetadataChange, fx *effects)
+}
+
+// metadataStep returns the step that removes the offsets of deleted partitions, and tells a
+// topicWatcher of the change. New topics cost nothing on a broker that has only classic groups.
+func (c *Coordinator) metadataStep(change coordinator.MetadataChange) coordinator.MetadataStep[*group, action] {
+	if env := c.settings.Env; len(change.Deleted) == 0 && (env == nil || !env.watched.Load()) {
+		return nil
+	}
+	return func(g *group, now time.Time, fx *effects) {
+		if w, ok := g.membership.(topicWatcher); ok {
+			w.topicsChanged(now, &change, fx)
+		}
+		if known := g.offsets.among(change.Deleted); len(known) > 0 {
+			g.removeOffsets(now, known, fx)
+		}
+	}
+}

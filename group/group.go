@@ -1,0 +1,131 @@
+package group
+
+import (
+	"math"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+)
+
+// group is one group: its committed offsets and its membership. The offsets stay when the
+// membership is exchanged.
+//
+// It is a pure state machine, see coordinator.StateMachine.
+type group struct {
+	id     string
+	limits *Limits
+
+	offsets    offsets
+	membership membership // never nil
+	dead       bool       // the group was deleted, or moved to another coordinator
+	// leftovers are the keys of records of an earlier membership that may still be in the log.
+	leftovers [][]byte
+
+	room room // by how much the group may grow in this step
+}
+
+// newGroup returns a group without members and offsets.
+func newGroup(id string, limits *Limits) *group {
+	return &group{id: id, limits: limits, membership: noMembership{}, room: math.MaxInt}
+}
+
+// setMembership exchanges the membership. Requests that wait in the old one get
+// kerr.RebalanceInProgress, and its records are deleted. The caller writes the records of the new
+// one afterwards, because the later record decides what kind a group is.
+func (g *group) setMembership(now time.Time, next membership, fx *effects) {
+	g.membership.close(errRebalancing, fx)
+	if keys := g.takeRecordKeys(); len(keys) > 0 {
+		fx.Write(&tombstones{groupID: g.id, membership: keys, timeMS: now.UnixMilli()})
+	}
+	g.membership = next
+}
+
+// setJournaledMembership is setMembership for a membership that writes with the journal j. The
+// tombstones are the first records of j, so that one batch exchanges the membership in the log.
+func (g *group) setJournaledMembership(next membership, j *journal, fx *effects) {
+	g.membership.close(errRebalancing, fx)
+	for _, key := range g.takeRecordKeys() {
+		j.add(key, nil)
+	}
+	g.membership = next
+}
+
+// takeRecordKeys returns the keys of all records that the log may have of the group, except its
+// offsets. The caller deletes them.
+func (g *group) takeRecordKeys() [][]byte {
+	keys := append(g.leftovers, g.membership.recordKeys()...)
+	g.leftovers = nil
+	return keys
+}
+
+// status returns the status of the membership, or Dead.
+func (g *group) status() status {
+	if g.dead {
+		return status{state: Dead}
+	}
+	return g.membership.status()
+}
+
+// The following methods make group a coordinator.StateMachine.
+
+func (g *group) Loaded(now time.Time, fx *effects) {
+	if len(g.leftovers) > 0 {
+		fx.Write(&tombstones{groupID: g.id, membership: g.leftovers, timeMS: now.UnixMilli()})
+		g.leftovers = nil
+	}
+	g.membership.loaded(now, fx)
+	g.maybeDowngrade(now, fx)
+}
+
+func (g *group) Written(now time.Time, w coordinator.Write, base int64, err error, fx *effects) {
+	switch w := w.(type) {
+	case *offsetsWrite:
+		g.offsets.commitWritten((*Commit)(w), base, offsetCommitError(err))
+		fx.Do((*commitResponse)(w))
+	case *tombstones: // nothing waits for them
+		g.tombstonesWritten(w, err)
+	case *downgradeWrite:
+		g.tombstonesWritten(&w.tombstones, err)
+	default:
+		if !g.dead {
+			g.membership.written(now, w, err, fx)
+			g.maybeDowngrade(now, fx)
+		}
+	}
+}
+
+// tombstonesWritten keeps the keys that were not deleted, for the next exchange of the membership.
+func (g *group) tombstonesWritten(w *tombstones, err error) {
+	if err != nil && g.status().kind == Classic {
+		g.leftovers = append(g.leftovers, w.membership...)
+	}
+}
+
+func (g *group) Tick(now time.Time, fx *effects) {
+	g.membership.tick(now, fx)
+	if c, ok := g.membership.(*consumerMembership); ok {
+		g.renewOffsets(c, now, fx)
+	}
+}
+
+// Resign responds to all waiting members with kerr.NotCoordinator.
+func (g *group) Resign(_ time.Time, fx *effects) {
+	g.membership.close(errNotCoordinator, fx)
+	g.dead = true
+}
+
+func (g *group) NextTick() time.Time {
+	if g.dead {
+		return time.Time{}
+	}
+	return g.membership.nextDeadline()
+}
+
+func (g *group) Dead() bool                     { return g.dead }
+func (g *group) Usage() coordinator.Usage       { return coordinator.Usage{Bytes: int(g.size())} }
+func (g *group) SetRoom(left coordinator.Usage) { g.room = room(left.Bytes) }
+
+// size is what the group takes in memory.
+func (g *group) size() memorySize {
+	return groupBytes + memorySize(len(g.id)) + g.offsets.size() + g.membership.size()
+}

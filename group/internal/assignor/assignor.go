@@ -1,0 +1,89 @@
+// Package assignor computes the target assignments of consumer groups (KIP-848). Its functions are
+// pure. They know topics, members and subscriptions only by their indexes.
+package assignor
+
+// Partition is a partition of the topic with an index in Group.Topics.
+type Partition struct{ Topic, Index int32 }
+
+// Group is what an assignor knows of a group.
+type Group struct {
+	Topics []int32 // the number of partitions of each topic
+	// Subscriptions are lists of topics in ascending order. Members with equal subscriptions should
+	// share one, because the work grows with their number.
+	Subscriptions [][]int32
+	Members       []Member
+}
+
+// Member is a member of a Group.
+type Member struct {
+	Subscription int
+	// Target is the member's target so far. It may have partitions that do not exist, that the member
+	// does not subscribe to, or that another member has too.
+	Target []Partition
+}
+
+// nobody is the owner of a partition that is not assigned.
+const nobody = -1
+
+// owners has the member of each partition, by topic and index.
+type owners [][]int32
+
+func newOwners(topics []int32) owners {
+	total := 0
+	for _, n := range topics {
+		total += int(n)
+	}
+	all := make([]int32, total)
+	for i := range all {
+		all[i] = nobody
+	}
+	o := make(owners, len(topics))
+	for t, n := range topics {
+		o[t], all = all[:n], all[n:]
+	}
+	return o
+}
+
+// targets returns the partitions of each member, sorted by topic and index.
+func (o owners) targets(members int) [][]Partition {
+	counts, total := make([]int, members), 0
+	for _, topic := range o {
+		for _, m := range topic {
+			if m != nobody {
+				counts[m]++
+				total++
+			}
+		}
+	}
+	targets, all := make([][]Partition, members), make([]Partition, total)
+	for m, n := range counts {
+		targets[m], all = all[:0:n], all[n:]
+	}
+	for t, topic := range o {
+		for i, m := range topic {
+			if m != nobody {
+				targets[m] = append(targets[m], Partition{int32(t), int32(i)})
+			}
+		}
+	}
+	return targets
+}
+
+// subscribers returns the members of each subscription in ascending order, and for each topic the
+// subscriptions that have it and have members.
+func (g *Group) subscribers() (members, subscriptions [][]int32) {
+	members = make([][]int32, len(g.Subscriptions))
+	for i, m := range g.Members {
+		members[m.Subscription] = append(members[m.Subscription], int32(i))
+	}
+	subscriptions = make([][]int32, len(g.Topics))
+	for s, topics := range g.Subscriptions {
+		if len(members[s]) == 0 {
+			continue
+		}
+		for _, t := range topics {
+			subscriptions[t] = append(subscriptions[t], int32(s))
+		}
+	}
+	return members, subscriptions
+}

@@ -1,0 +1,108 @@
+package assignor
+
+import (
+	"cmp"
+	"slices"
+)
+
+// maxPasses limits the work for mixed subscriptions. Equal subscriptions need one pass.
+const maxPasses = 16
+
+// Uniform gives all members about the same number of partitions, and moves few. It returns the sorted
+// target of each member.
+//
+// If all members have the same subscription, their totals differ by at most one, and no assignment
+// with that property moves fewer partitions. Otherwise it moves partitions until no member could give
+// one to a subscriber that has two fewer, in at most maxPasses passes.
+func Uniform(g *Group) [][]Partition {
+	u := uniform{owners: newOwners(g.Topics)}
+	u.loads = newLoads(g, u.keep(g))
+	u.fill()
+	for pass := 0; pass < maxPasses && u.balance(); pass++ {
+	}
+	return u.owners.targets(len(g.Members))
+}
+
+type uniform struct {
+	owners owners
+	loads  *loads
+}
+
+// keep leaves the members what is valid of their targets. It returns how many partitions each has.
+func (u *uniform) keep(g *Group) []int32 {
+	counts := make([]int32, len(g.Members))
+	for i, m := range g.Members {
+		for _, p := range m.Target {
+			_, subscribed := slices.BinarySearch(g.Subscriptions[m.Subscription], p.Topic)
+			if subscribed && p.Index >= 0 && p.Index < g.Topics[p.Topic] && u.owners[p.Topic][p.Index] == nobody {
+				u.owners[p.Topic][p.Index] = int32(i)
+				counts[i]++
+			}
+		}
+	}
+	return counts
+}
+
+// fill gives each free partition to the subscriber that has the fewest. It begins with the topics that
+// have the fewest subscribers, because those leave the least choice.
+func (u *uniform) fill() {
+	order, subscribers := make([]int32, len(u.owners)), make([]int, len(u.owners))
+	for t := range order {
+		order[t], subscribers[t] = int32(t), u.loads.subscribers(int32(t))
+	}
+	slices.SortStableFunc(order, func(a, b int32) int { return cmp.Compare(subscribers[a], subscribers[b]) })
+	for _, t := range order {
+		for i, m := range u.owners[t] {
+			if m == nobody && subscribers[t] > 0 {
+				to := u.loads.least(t)
+				u.owners[t][i] = to
+				u.loads.add(to, 1)
+			}
+		}
+	}
+}
+
+// balance is one pass. The members with the most partitions give one away each, then those with one
+// fewer, and so on. It reports whether a partition has moved.
+func (u *uniform) balance() (moved bool) {
+	counts := u.loads.counts
+	if len(counts) == 0 || slices.Max(counts)-slices.Min(counts) <= 1 {
+		return false
+	}
+	offers := u.owners.targets(len(counts))
+	order := make([]int32, len(counts))
+	for m := range order {
+		order[m] = int32(m)
+		// A member gives away from all its topics in turn, so that no topic ends up with one member.
+		slices.SortStableFunc(offers[m], func(a, b Partition) int { return cmp.Compare(b.Index, a.Index) })
+	}
+	before := slices.Clone(counts)
+	slices.SortStableFunc(order, func(a, b int32) int { return cmp.Compare(before[b], before[a]) })
+	for level := before[order[0]]; level > 1; level-- {
+		for _, m := range order {
+			if before[m] < level {
+				break
+			}
+			if counts[m] >= level && u.giveOne(m, &offers[m]) {
+				moved = true
+			}
+		}
+	}
+	return moved
+}
+
+// giveOne moves the first of a member's offers that a subscriber with two fewer partitions can take.
+// It removes the offers that it has tried.
+func (u *uniform) giveOne(from int32, offers *[]Partition) bool {
+	for len(*offers) > 0 {
+		p := (*offers)[0]
+		*offers = (*offers)[1:]
+		if to := u.loads.least(p.Topic); u.loads.counts[to]+1 < u.loads.counts[from] {
+			u.owners[p.Topic][p.Index] = to
+			u.loads.add(from, -1)
+			u.loads.add(to, 1)
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,238 @@
+package group
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+)
+
+const (
+	// journalWriteBytes is the most that several steps in one write take. It fits into the default max.message.bytes.
+	journalWriteBytes = 900 << 10
+	// journalRetry is the time between a failed write and the next attempt.
+	journalRetry = 250 * time.Millisecond
+	// journalDelay is how long a record may stay in memory if no response depends on it.
+	journalDelay = 100 * time.Millisecond
+	// journalRecordBytes is what a record takes in memory beside its key and value.
+	journalRecordBytes = 64
+)
+
+// journal writes the records of a membership whose state consists of many records.
+//
+// A step changes the state in memory at once, and adds its records. The journal has one write under
+// way, and repeats it until it succeeds. So the log never has a change without the changes before
+// it, such as a partition's new owner without the release by the old one. Steps that come meanwhile
+// share the next write. A response waits until the records that it depends on are durable.
+//
+// The records of a step are in one batch, unless they are too large for one. The zero value is empty.
+type journal struct {
+	queue   []journalRecord // not durable yet, the oldest first
+	durable journalPosition // of the record before the queue
+	memory  memorySize
+
+	writing  *journalWrite // nil if none is under way
+	maxBytes int           // of a write, after one was too large; otherwise 0
+	// failure is set from a failed write to the next successful one. The membership must refuse
+	// requests that add records meanwhile, which bounds the queue.
+	failure error
+	retryAt time.Time // zero unless a failed write waits to be repeated, or delayed is set
+	delayed bool      // all records of the queue are from addLater, and wait for retryAt
+	waiting []journalWaiter
+}
+
+// journalPosition counts the records of a journal. Position 0 is always durable.
+type journalPosition uint64
+
+type journalRecord struct {
+	key, value []byte // value is nil in a tombstone
+	endsStep   bool
+}
+
+func (r *journalRecord) size() int { return journalRecordBytes + len(r.key) + len(r.value) }
+
+// durableResponse is a response that waits for a journal.
+type durableResponse interface {
+	action
+	// fail replaces the result with an error.
+	fail(err error)
+}
+
+type journalWaiter struct {
+	position journalPosition
+	response durableResponse
+}
+
+// add adds a record, or a tombstone if value is nil. The journal keeps both slices.
+func (j *journal) add(key, value []byte) {
+	if j.delayed {
+		j.delayed, j.retryAt = false, time.Time{}
+	}
+	j.push(key, value)
+}
+
+// mayDelay reports whether all records of add are durable.
+func (j *journal) mayDelay() bool { return len(j.queue) == 0 || j.delayed }
+
+// addLater adds a record that no response depends on, if mayDelay is true. It shares the write of the next
+// other record, or is written after journalDelay.
+func (j *journal) addLater(now time.Time, key, value []byte) {
+	if !j.delayed {
+		j.delayed, j.retryAt = true, now.Add(journalDelay)
+	}
+	j.push(key, value)
+}
+
+func (j *journal) push(key, value []byte) {
+	r := journalRecord{key: key, value: value}
+	j.queue = append(j.queue, r)
+	j.memory += memorySize(r.size())
+}
+
+// end returns the position of the newest record.
+func (j *journal) end() journalPosition { return j.durable + journalPosition(len(j.queue)) }
+
+// busy reports whether some records are not durable yet.
+func (j *journal) busy() bool { return len(j.queue) > 0 }
+
+// respond gives a response when the records up to position are durable, or an error when a write
+// fails.
+func (j *journal) respond(position journalPosition, r durableResponse, fx *effects) {
+	switch {
+	case position <= j.durable:
+		fx.Do(r)
+	case j.failure != nil:
+		r.fail(j.failure)
+		fx.Do(r)
+	default:
+		j.waiting = append(j.waiting, journalWaiter{position, r})
+	}
+}
+
+// flush ends a step, and begins a write if it can. Each step that adds records calls it, and so does
+// the tick at retryAt.
+func (j *journal) flush(now time.Time, fx *effects) {
+	if len(j.queue) == 0 {
+		return
+	}
+	j.queue[len(j.queue)-1].endsStep = true
+	if j.writing != nil || j.retryAt.After(now) {
+		return
+	}
+	j.delayed, j.retryAt = false, time.Time{}
+	j.writing = &journalWrite{records: slices.Clone(j.queue[:j.nextWrite()]), timeMS: now.UnixMilli()}
+	fx.Write(j.writing)
+}
+
+// nextWrite returns how many records the next write takes: as many whole steps as fit, and at least
+// one. The log compresses a large batch, so a step is split only after the log has refused it.
+func (j *journal) nextWrite() int {
+	left := journalWriteBytes
+	if j.maxBytes > 0 {
+		left = j.maxBytes
+	}
+	whole := 0
+	for i := range j.queue {
+		if left -= j.queue[i].size(); left < 0 {
+			if whole > 0 {
+				break
+			}
+			if j.maxBytes > 0 {
+				return max(i, 1)
+			}
+		}
+		if j.queue[i].endsStep {
+			whole = i + 1
+		}
+	}
+	return whole
+}
+
+// written continues after a write. It ignores the writes of others.
+func (j *journal) written(now time.Time, w coordinator.Write, err error, fx *effects) {
+	done, ok := w.(*journalWrite)
+	if !ok || done != j.writing {
+		return
+	}
+	j.writing = nil
+	switch err = offsetCommitError(err); {
+	case err == nil:
+		j.advance(len(done.records), fx)
+	case errors.Is(err, kerr.InvalidCommitOffsetSize) && len(done.records) > 1:
+		j.maxBytes = done.Size() / 2
+	default:
+		j.retryAt = now.Add(journalRetry)
+		j.fail(journalError(err), fx)
+	}
+	j.flush(now, fx)
+}
+
+// advance drops n records that are durable, and gives the responses that waited for them.
+func (j *journal) advance(n int, fx *effects) {
+	for i := range j.queue[:n] {
+		j.memory -= memorySize(j.queue[i].size())
+	}
+	j.durable += journalPosition(n)
+	j.failure = nil
+	j.queue = slices.Delete(j.queue, 0, n)
+	j.waiting = slices.DeleteFunc(j.waiting, func(w journalWaiter) bool {
+		if w.position <= j.durable {
+			fx.Do(w.response)
+		}
+		return w.position <= j.durable
+	})
+	if len(j.queue) == 0 {
+		j.queue, j.waiting, j.maxBytes = nil, nil, 0
+	}
+}
+
+// fail gives all waiting responses an error.
+func (j *journal) fail(err error, fx *effects) {
+	j.failure = err
+	for _, w := range j.waiting {
+		w.response.fail(err)
+		fx.Do(w.response)
+	}
+	j.waiting = nil
+}
+
+// journalError translates a result of offsetCommitError for a member, as Kafka does.
+func journalError(err error) error {
+	switch {
+	case errors.Is(err, kerr.RequestTimedOut):
+		return errNotAvailable
+	case errors.Is(err, kerr.InvalidCommitOffsetSize):
+		return errUnknownServerError
+	}
+	return err
+}
+
+// journalWrite writes the first records of a journal.
+type journalWrite struct {
+	records []journalRecord
+	timeMS  int64
+}
+
+func (w *journalWrite) Size() (n int) {
+	for i := range w.records {
+		n += w.records[i].size()
+	}
+	return n
+}
+
+func (w *journalWrite) Kind() coordinator.Kind { return coordinator.Kind{} }
+
+func (w *journalWrite) AppendTo(b *coordinator.BatchBuilder) {
+	for _, r := range w.records {
+		b.Key = append(b.Key[:0], r.key...)
+		if r.value == nil {
+			b.AddTombstone(w.timeMS)
+			continue
+		}
+		b.Value = append(b.Value[:0], r.value...)
+		b.Add(w.timeMS)
+	}
+}

@@ -1,0 +1,109 @@
+package group
+
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+)
+
+// State is the state of a group.
+type State int8
+
+const (
+	Empty               State = iota // no members, perhaps committed offsets
+	PreparingRebalance               // waits for members to join
+	CompletingRebalance              // all members have joined and wait for the leader's assignment
+	Stable                           // all members have their assignments
+	Assigning                        // a consumer group whose target assignment is out of date
+	Reconciling                      // a consumer group in which a member does not have its target yet
+	Dead                             // the group was deleted, or moved to another coordinator
+)
+
+// String returns Kafka's name of the state.
+func (s State) String() string {
+	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Assigning", "Reconciling", "Dead"}[s]
+}
+
+// Type is the protocol of a group.
+type Type int8
+
+const (
+	Classic  Type = iota // also a group that only stores offsets
+	Consumer             // KIP-848
+	Share                // KIP-932
+)
+
+// String returns Kafka's name of the type.
+func (t Type) String() string { return [...]string{"classic", "consumer", "share"}[t] }
+
+// membership is the part of a group that depends on the group protocol: who the members are, and
+// what they are assigned. It knows nothing of offsets. Like its group, it is a pure state machine.
+//
+// The requests of a protocol are not in the interface. They find their own kind of membership in
+// the group, or exchange an empty one for it; see group.join.
+type membership interface {
+	// checkCommit returns an error if the sender of a commit may not commit.
+	checkCommit(c *Commit) error
+	// commitAccepted is called for a commit that has passed all checks.
+	commitAccepted(now time.Time, c *Commit)
+	// subscribed reports whether a member subscribes to a topic, or may do so. The offsets of such
+	// a topic do not expire and cannot be deleted.
+	subscribed(topic string) bool
+	// retentionStart returns when the retention of offsets began, in ms since 1970. NoTime means
+	// that it begins with the commit of each offset. If running is false, no offset expires.
+	retentionStart() (ms int64, running bool)
+
+	status() status
+	// describe returns the group as DescribeGroups shows it.
+	describe() DescribedGroup
+	// size is what the membership takes in memory.
+	size() memorySize
+	// recordKeys returns the keys of the records that the log may have of the membership, in the
+	// order in which they are deleted.
+	recordKeys() [][]byte
+
+	// loaded is the first step after a load.
+	loaded(now time.Time, fx *effects)
+	// written is the step after a write. The write may be that of an earlier membership.
+	written(now time.Time, w coordinator.Write, err error, fx *effects)
+	// tick does what is due at nextDeadline, which is zero if nothing is. It may be called early.
+	tick(now time.Time, fx *effects)
+	nextDeadline() time.Time
+	// close responds to all waiting requests with err. No step follows.
+	close(err error, fx *effects)
+}
+
+// status is what all kinds of membership report in lists and metrics.
+type status struct {
+	kind         Type
+	state        State
+	protocolType string // "" until the group has had a member
+	members      int
+	// busy says that the membership has work left, such as records to write. It is neither deleted
+	// nor exchanged meanwhile.
+	busy bool
+}
+
+// noMembership is the membership of a group that only stores offsets. Its consumers choose their
+// partitions themselves. Kafka calls this a simple consumer group.
+type noMembership struct{}
+
+func (noMembership) checkCommit(c *Commit) error {
+	if c.Generation >= 0 {
+		return errUnknownMember
+	}
+	return nil
+}
+
+func (noMembership) commitAccepted(time.Time, *Commit)                     {}
+func (noMembership) subscribed(string) bool                                { return false }
+func (noMembership) retentionStart() (int64, bool)                         { return NoTime, true }
+func (noMembership) status() status                                        { return status{state: Empty} }
+func (noMembership) describe() DescribedGroup                              { return DescribedGroup{State: Empty} }
+func (noMembership) size() memorySize                                      { return 0 }
+func (noMembership) recordKeys() [][]byte                                  { return nil }
+func (noMembership) loaded(time.Time, *effects)                            {}
+func (noMembership) written(time.Time, coordinator.Write, error, *effects) {}
+func (noMembership) tick(time.Time, *effects)                              {}
+func (noMembership) nextDeadline() time.Time                               { return time.Time{} }
+func (noMembership) close(error, *effects)                                 {}

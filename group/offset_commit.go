@@ -1,0 +1,196 @@
+package group
+
+import (
+	"time"
+	"unicode/utf8"
+
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Commit is an OffsetCommit or TxnOffsetCommit request, with the offsets of partitions that
+// exist. The coordinator owns it until it is done.
+type Commit struct {
+	Group string
+	// Producer commits the offsets in its transaction. They become valid when the transaction is
+	// committed. Nil outside of transactions.
+	Producer   *Producer
+	MemberID   string
+	InstanceID *string
+	Generation int32 // NoGeneration if the client is not in the group, and before version 1
+	Version    int16 // of an OffsetCommit request
+	Offsets    []CommitOffset
+
+	done   func()
+	number uint64 // counts the group's commits
+	timeMS int64  // when the group accepted it, in ms since 1970
+}
+
+// CommitOffset is one offset of a commit, and its result.
+type CommitOffset struct {
+	Topic       string
+	Partition   int32
+	Offset      int64 // not checked, as in Kafka
+	LeaderEpoch int32 // −1 before version 6
+	Metadata    string
+	CommitMS    int64 // NoTime from version 2 on
+	ExpireMS    int64 // NoExpiry, or when the retention time of the request ends
+	Err         error // set when the commit is done
+}
+
+// NoTime stands for the time of the request.
+const NoTime int64 = -1
+
+// value returns what is stored if the offset is committed at nowMS.
+func (o *CommitOffset) value(nowMS int64) OffsetValue {
+	v := OffsetValue{Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: o.Metadata, CommitMS: nowMS, ExpireMS: o.ExpireMS}
+	if o.CommitMS != NoTime {
+		v.CommitMS = o.CommitMS
+	}
+	return v
+}
+
+// TopicPartition is the partition that was consumed.
+func (o *CommitOffset) TopicPartition() protocol.TopicPartition {
+	return protocol.TopicPartition{Topic: o.Topic, Partition: o.Partition}
+}
+
+// fail sets an error on all offsets that have none.
+func (c *Commit) fail(err error) {
+	for i := range c.Offsets {
+		if o := &c.Offsets[i]; o.Err == nil {
+			o.Err = err
+		}
+	}
+}
+
+// commit handles a commit. It writes the offsets if the membership allows the sender to commit.
+func (g *group) commit(now time.Time, c *Commit, fx *effects) {
+	if err := g.checkCommit(c, fx); err != nil {
+		c.fail(err)
+		fx.Do((*commitResponse)(c))
+		return
+	}
+	g.membership.commitAccepted(now, c)
+	accepted := false
+	for i := range c.Offsets {
+		o := &c.Offsets[i]
+		o.Err = g.limits.checkMetadata(o.Metadata)
+		accepted = accepted || o.Err == nil
+	}
+	if !accepted {
+		fx.Do((*commitResponse)(c))
+		return
+	}
+	g.offsets.beginCommit(c)
+	c.timeMS = now.UnixMilli()
+	fx.Write((*offsetsWrite)(c))
+}
+
+func (g *group) checkCommit(c *Commit, fx *effects) error {
+	if g.dead {
+		return errNotAvailable
+	}
+	if err := g.membership.checkCommit(c); err != nil {
+		return err
+	}
+	if !g.room.allows(g.offsets.commitGrowth(c, g.room), fx) {
+		return errNotAvailable
+	}
+	return nil
+}
+
+// checkMetadata returns kerr.OffsetMetadataTooLarge if the metadata cannot be stored with an
+// offset.
+func (l *Limits) checkMetadata(metadata string) error {
+	if longerThan(metadata, l.OffsetMetadataMaxBytes) || len(metadata) > coordinator.MaxString {
+		return errMetadataTooLarge
+	}
+	return nil
+}
+
+// pendingCommitsKept is the largest commit, in partitions, after which a group keeps the memory
+// of pendingCommits.
+const pendingCommitsKept = 32
+
+// partitionCommits are the commits of one partition that are being written to the log.
+type partitionCommits struct {
+	n int
+	// firstValid is the first commit that is valid. When the offset is deleted, earlier commits
+	// become invalid, because their records are followed by a tombstone.
+	firstValid uint64
+}
+
+// beginCommit notes that the offsets of a commit are being written, except those with an error.
+func (s *offsets) beginCommit(c *Commit) {
+	if s.pendingCommits == nil {
+		s.pendingCommits = make(map[protocol.TopicPartition]partitionCommits, len(c.Offsets))
+	}
+	c.number = s.commits
+	s.commits++
+	for i := range c.Offsets {
+		if o := &c.Offsets[i]; o.Err == nil {
+			f := s.pendingCommits[o.TopicPartition()]
+			f.n++
+			s.pendingCommits[o.TopicPartition()] = f
+		}
+	}
+	if c.Producer != nil {
+		s.transaction(c.Producer.ID).pendingCommits++
+	}
+}
+
+// commitWritten continues when the offsets are in the log, in a batch whose first record has the
+// offset base, or could not be written.
+func (s *offsets) commitWritten(c *Commit, base int64, err error) {
+	for i := range c.Offsets {
+		o := &c.Offsets[i]
+		if o.Err != nil {
+			continue
+		}
+		tp := o.TopicPartition()
+		deleted := s.endCommit(tp, c.number)
+		if o.Err = err; err != nil || deleted {
+			continue
+		}
+		stored := storedOffset{o.value(c.timeMS), base}
+		if c.Producer != nil {
+			s.storeInTransaction(c.Producer.ID, tp, stored)
+		} else {
+			s.committed.put(tp, stored)
+		}
+	}
+	if c.Producer != nil {
+		s.endTransactionalCommit(c.Producer.ID)
+	}
+	if len(s.pendingCommits) == 0 && len(c.Offsets) > pendingCommitsKept {
+		s.pendingCommits = nil // it has the size of this commit
+	}
+}
+
+// endCommit ends the commit of one partition. It reports whether the offset was deleted since
+// beginCommit.
+func (s *offsets) endCommit(tp protocol.TopicPartition, number uint64) (deleted bool) {
+	f := s.pendingCommits[tp]
+	if f.n--; f.n > 0 {
+		s.pendingCommits[tp] = f
+	} else {
+		delete(s.pendingCommits, tp)
+	}
+	return number < f.firstValid
+}
+
+// longerThan reports whether a string has more than limit UTF-16 code units, in which Java counts
+// the length of a string.
+func longerThan(s string, limit int) bool {
+	if len(s) <= limit { // each code unit takes at least one byte
+		return false
+	}
+	units := utf8.RuneCountInString(s)
+	for _, r := range s {
+		if r >= 0x10000 {
+			units++
+		}
+	}
+	return units > limit
+}

@@ -1,0 +1,109 @@
+package group
+
+import (
+	"iter"
+	"maps"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Producer is the producer of a transaction.
+type Producer struct {
+	ID    int64
+	Epoch int16
+}
+
+// openTransaction has the offsets that a producer has committed for a group in a transaction that
+// has not ended.
+type openTransaction struct {
+	offsets map[protocol.TopicPartition]storedOffset // offsets that are in the log
+	// pendingCommits counts the commits that are being written. markers are the ends of
+	// transactions that came meanwhile: only the position in the log says whether a commit or a
+	// marker came first.
+	pendingCommits int
+	markers        []coordinator.Marker
+}
+
+// transaction returns the open transaction of a producer, and opens one if there is none.
+func (s *offsets) transaction(producerID int64) *openTransaction {
+	t := s.transactions[producerID]
+	if t == nil {
+		t = &openTransaction{offsets: map[protocol.TopicPartition]storedOffset{}}
+		if s.transactions == nil {
+			s.transactions = map[int64]*openTransaction{}
+		}
+		s.transactions[producerID] = t
+	}
+	return t
+}
+
+// storeInTransaction stores an offset that is in the log and becomes valid when its transaction
+// is committed.
+func (s *offsets) storeInTransaction(producerID int64, tp protocol.TopicPartition, o storedOffset) {
+	t := s.transaction(producerID)
+	for _, end := range t.markers {
+		if o.batchOffset < end.Offset {
+			if end.Commit {
+				s.committed.put(tp, o)
+			}
+			return
+		}
+	}
+	if old, there := t.offsets[tp]; there {
+		if old.batchOffset > o.batchOffset {
+			return
+		}
+		s.transactionMemory -= openOffsetSize(tp.Topic, old.Metadata)
+	}
+	s.transactionMemory += openOffsetSize(tp.Topic, o.Metadata)
+	t.offsets[tp] = o
+}
+
+// endTransactionalCommit is called when a commit is written, or has failed.
+func (s *offsets) endTransactionalCommit(producerID int64) {
+	t := s.transaction(producerID)
+	if t.pendingCommits--; t.pendingCommits == 0 {
+		t.markers = nil
+	}
+	s.removeTransactionIfEmpty(producerID, t)
+}
+
+func (s *offsets) removeTransactionIfEmpty(producerID int64, t *openTransaction) {
+	if t.pendingCommits == 0 && len(t.offsets) == 0 {
+		delete(s.transactions, producerID)
+	}
+}
+
+// endTransaction makes the offsets of a transaction valid, or drops them. It reports whether the
+// producer has committed more offsets after the marker, or is committing some.
+func (s *offsets) endTransaction(e coordinator.Marker) (open bool) {
+	t := s.transactions[e.ProducerID]
+	if t == nil {
+		return false
+	}
+	for tp, o := range t.offsets {
+		if o.batchOffset >= e.Offset {
+			continue
+		}
+		delete(t.offsets, tp)
+		s.transactionMemory -= openOffsetSize(tp.Topic, o.Metadata)
+		if e.Commit {
+			s.committed.put(tp, o)
+		}
+	}
+	if t.pendingCommits > 0 {
+		t.markers = append(t.markers, e)
+	}
+	s.removeTransactionIfEmpty(e.ProducerID, t)
+	return s.transactions[e.ProducerID] != nil
+}
+
+// openTransactions and endTransaction are the coordinator.Transactions of groups.
+
+func (g *group) openTransactions() iter.Seq[int64] { return maps.Keys(g.offsets.transactions) }
+
+func (g *group) endTransaction(_ time.Time, marker coordinator.Marker, _ *effects) (open bool) {
+	return g.offsets.endTransaction(marker)
+}

@@ -1,0 +1,97 @@
+package group
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// offsets are the offsets of a group: those that are committed, those that are being written, and
+// those that wait for the end of their transaction. They know nothing of members. The zero value is
+// empty.
+type offsets struct {
+	committed      offsetTable
+	pendingCommits map[protocol.TopicPartition]partitionCommits // commits that are being written to the log; nil after a large one
+	commits        uint64                                       // the number of commits so far
+	// transactions are offsets that become valid when their producer commits its transaction, by
+	// producer id.
+	transactions      map[int64]*openTransaction
+	transactionMemory memorySize // what the offsets in transactions take
+}
+
+// storedOffset is an offset that is in the log.
+type storedOffset struct {
+	OffsetValue
+	batchOffset int64 // the first offset of its batch: of two commits, the later one in the log is valid
+}
+
+// size is what the offsets take in memory.
+func (s *offsets) size() memorySize { return s.committed.memory + s.transactionMemory }
+
+// empty reports whether there are no offsets of any kind.
+func (s *offsets) empty() bool {
+	return s.committed.len()+len(s.pendingCommits)+len(s.transactions) == 0
+}
+
+// unstable reports whether a commit of the partition is being written, or waits for the end of
+// its transaction (KIP-447).
+func (s *offsets) unstable(tp protocol.TopicPartition) bool {
+	if s.pendingCommits[tp].n > 0 {
+		return true
+	}
+	for _, t := range s.transactions {
+		if _, ok := t.offsets[tp]; ok {
+			return true
+		}
+	}
+	return false
+}
+
+// among returns those of the partitions that have a committed offset, or may soon have one.
+func (s *offsets) among(partitions []protocol.TopicPartition) (list []protocol.TopicPartition) {
+	for _, tp := range partitions {
+		if _, ok := s.committed.get(tp); ok || s.unstable(tp) {
+			list = append(list, tp)
+		}
+	}
+	return list
+}
+
+// partitions returns all partitions that have an offset of any kind, sorted.
+func (s *offsets) partitions() []protocol.TopicPartition {
+	all := map[protocol.TopicPartition]struct{}{}
+	for tp := range s.committed.all() {
+		all[tp] = struct{}{}
+	}
+	for tp := range s.pendingCommits {
+		all[tp] = struct{}{}
+	}
+	for _, t := range s.transactions {
+		for tp := range t.offsets {
+			all[tp] = struct{}{}
+		}
+	}
+	return slices.SortedFunc(maps.Keys(all), protocol.TopicPartition.Compare)
+}
+
+// remove removes the offsets of a partition, and reports whether the log may have one. That
+// includes commits that are being written or wait for the end of their transaction. Kafka writes no
+// tombstone for those, and so they come back with the next load.
+func (s *offsets) remove(tp protocol.TopicPartition) bool {
+	found := s.committed.remove(tp)
+	if f := s.pendingCommits[tp]; f.n > 0 {
+		f.firstValid = s.commits
+		s.pendingCommits[tp] = f
+		found = true
+	}
+	for id, t := range s.transactions {
+		if o, ok := t.offsets[tp]; ok {
+			found = true
+			s.transactionMemory -= openOffsetSize(tp.Topic, o.Metadata)
+			delete(t.offsets, tp)
+			s.removeTransactionIfEmpty(id, t)
+		}
+	}
+	return found
+}

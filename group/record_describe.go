@@ -1,0 +1,148 @@
+package group
+
+import (
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// fields are the contents of a record by name.
+type fields = map[string]any
+
+var recordKinds = map[int16]string{
+	keyOffsetOld: "offset", keyOffset: "offset", keyGroup: "classic-group",
+	keyConsumerGroup: "consumer-group", keyConsumerTopics: "consumer-topics", keyConsumerMember: "consumer-member", keyConsumerRegex: "consumer-pattern",
+	keyConsumerTargetEpoch: "consumer-target-epoch", keyConsumerTarget: "consumer-target", keyConsumerCurrent: "consumer-assignment",
+	keyShareGroup: "share-group", keyShareMember: "share-member", keySharePartitions: "share-partitions",
+	keyShareTargetEpoch: "share-target-epoch", keyShareTarget: "share-target", keyShareCurrent: "share-assignment",
+}
+
+// DescribeRecord returns what a record of __consumer_offsets says, as values for JSON. The described value is nil
+// for a tombstone. Both are nil for a kind of record that a coordinator skips.
+func DescribeRecord(key, value []byte) (describedKey, describedValue map[string]any, err error) {
+	k, err := parseRecordKey(key)
+	if err != nil || recordKinds[k.version] == "" || k.version == keyConsumerTopics {
+		return nil, nil, err
+	}
+	describedKey = fields{"kind": recordKinds[k.version], "group": string(k.group)}
+	switch {
+	case k.isOffset():
+		describedKey["topic"], describedKey["partition"] = string(k.topic), k.partition
+	case k.version == keyConsumerRegex:
+		describedKey["pattern"] = string(k.member)
+	case k.hasMember():
+		describedKey["member"] = string(k.member)
+	}
+	switch {
+	case value == nil:
+	case k.isOffset():
+		var v OffsetValue
+		v, err = parseOffsetValue(value)
+		describedValue = fields{"offset": v.Offset, "leaderEpoch": v.LeaderEpoch, "metadata": v.Metadata, "commitMs": v.CommitMS, "expireMs": v.ExpireMS}
+	case k.isGroup():
+		describedValue, err = describeClassicValue(value)
+	case k.isConsumer():
+		describedValue, err = describeConsumerValue(k.version, value)
+	default:
+		describedValue, err = describeShareValue(k, value)
+	}
+	return describedKey, describedValue, err
+}
+
+func describeClassicValue(value []byte) (fields, error) {
+	v, err := parseGroupMetadataValue(value)
+	members := []fields{}
+	for _, m := range v.members {
+		member := fields{"id": m.id, "instanceId": m.instanceID, "client": m.clientID, "host": m.clientHost, "rebalanceTimeoutMs": m.rebalanceTimeoutMS,
+			"sessionTimeoutMs": m.sessionTimeoutMS, "subscriptionBase64": m.subscription, "assignmentBase64": m.assignment}
+		if assigned, ok := describeClassicAssignment(m.assignment); ok && v.protocolType == "consumer" {
+			member["assignment"] = assigned
+		}
+		members = append(members, member)
+	}
+	return fields{"protocolType": v.protocolType, "generation": v.generation, "protocol": v.protocol, "leader": v.leader, "stateMs": v.stateMS, "members": members}, err
+}
+
+// describeClassicAssignment reads an assignment in the format of Kafka's consumers.
+func describeClassicAssignment(b []byte) (byTopic map[string][]int32, ok bool) {
+	r, byTopic := wire.NewReader(b, false), map[string][]int32{}
+	r.Int16() // later versions only add fields at the end
+	const leastTopic = 6
+	for n := r.ArrayLen(leastTopic); n > 0 && !r.Failed(); n-- {
+		topic := string(r.String())
+		byTopic[topic] = readShareNumbers(&r)
+	}
+	return byTopic, !r.Failed()
+}
+
+func describeConsumerValue(kind int16, value []byte) (described fields, err error) {
+	version, r := coordinator.ReadValue(value, 0)
+	switch kind {
+	case keyConsumerGroup:
+		epoch, hash := readEpochValue(&r)
+		described = fields{"epoch": epoch, "topicsHash": hash}
+	case keyConsumerTargetEpoch:
+		epoch, ms := readEpochValue(&r)
+		described = fields{"epoch": epoch, "assignedMs": ms}
+	case keyConsumerMember:
+		p := readProfile(&r)
+		described = fields{"instanceId": p.instanceID, "rack": p.rack, "client": p.clientID, "host": p.clientHost, "topics": p.names, "pattern": p.pattern,
+			"rebalanceTimeoutMs": p.rebalanceTimeoutMS, "assignor": p.assignor, "classic": p.classic != nil}
+	case keyConsumerTarget:
+		described = fields{"target": describeAssignment(readTarget(&r))}
+	case keyConsumerCurrent:
+		p := readProgress(&r)
+		described = fields{"epoch": p.epoch, "previousEpoch": p.previousEpoch, "assigned": describeAssignment(p.assigned), "revoking": describeAssignment(p.revoking)}
+	case keyConsumerRegex:
+		topics, ms := readPattern(&r)
+		described = fields{"topics": topics, "resolvedMs": ms}
+	}
+	if version != 0 || r.Failed() {
+		return nil, fmt.Errorf("value of key version %d, %d bytes: %w", kind, len(value), errRecord)
+	}
+	return described, nil
+}
+
+// describeAssignment returns the partitions by the id of their topic.
+func describeAssignment(a assignment) map[string][]int32 {
+	byTopic := map[string][]int32{}
+	for _, p := range a {
+		byTopic[p.topic.String()] = append(byTopic[p.topic.String()], p.index)
+	}
+	return byTopic
+}
+
+func describeShareValue(k recordKey, value []byte) (fields, error) {
+	replayed, err := replayShare(nil, k, value)
+	if err != nil {
+		return nil, err
+	}
+	s := replayed.(*storedShare)
+	m := s.members[string(k.member)]
+	switch k.version {
+	case keyShareGroup:
+		return fields{"epoch": s.epoch, "topicsHash": s.hash}, nil
+	case keyShareTargetEpoch:
+		return fields{"epoch": s.targetEpoch}, nil
+	case keyShareMember:
+		return fields{"rack": m.rack, "client": m.clientID, "host": m.clientHost, "topics": m.topics}, nil
+	case keyShareTarget:
+		return fields{"target": describeShareTopics(m.target)}, nil
+	case keyShareCurrent:
+		return fields{"epoch": m.epoch, "previousEpoch": m.previousEpoch, "assigned": describeShareTopics(m.assigned)}, nil
+	}
+	topics := fields{}
+	for id, t := range s.partitions {
+		topics[id.String()] = fields{"name": t.name, "initializing": t.initializing, "initialized": t.initialized, "deleting": t.deleting}
+	}
+	return fields{"topics": topics}, nil
+}
+
+func describeShareTopics(topics []ShareTopic) map[string][]int32 {
+	byTopic := map[string][]int32{}
+	for _, t := range topics {
+		byTopic[t.ID.String()] = t.Partitions
+	}
+	return byTopic
+}

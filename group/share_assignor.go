@@ -1,0 +1,147 @@
+package group
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// ShareAssignor is the name of the only assignor of share groups.
+const ShareAssignor = "simple"
+
+// ShareTopic is some partitions of a topic, in ascending order. A list of them is sorted by ID and
+// never changed.
+type ShareTopic struct {
+	ID         protocol.TopicID
+	Partitions []int32
+}
+
+func compareShareTopics(a, b ShareTopic) int { return bytes.Compare(a.ID[:], b.ID[:]) }
+
+func equalShareTopics(a, b []ShareTopic) bool {
+	return slices.EqualFunc(a, b, func(x, y ShareTopic) bool { return x.ID == y.ID && slices.Equal(x.Partitions, y.Partitions) })
+}
+
+// shareOffer is a topic whose partitions can be assigned.
+type shareOffer struct {
+	ShareTopic
+	subscribers []int // indexes of members, ascending
+}
+
+// sharePartition is one partition in an assignment.
+type sharePartition struct {
+	topic  protocol.TopicID
+	number int32
+}
+
+// assignShares is the assignor simple. It returns the target of each member. previous has the targets
+// before, and offers is sorted by topic id.
+//
+// Topics with the same subscribers are one pool. Each partition of a pool gets the same number of
+// members: one, or as many as it takes for each member to have a partition. The numbers of partitions
+// that members have of a pool differ by at most one. Members keep what they can.
+func assignShares(previous [][]ShareTopic, offers []shareOffer) [][]ShareTopic {
+	offers = slices.Clone(offers)
+	slices.SortStableFunc(offers, func(a, b shareOffer) int { return slices.Compare(a.subscribers, b.subscribers) })
+	assigned := make([][]sharePartition, len(previous))
+	for len(offers) > 0 {
+		n := 1
+		for n < len(offers) && slices.Equal(offers[n].subscribers, offers[0].subscribers) {
+			n++
+		}
+		assignSharePool(assigned, previous, offers[:n])
+		offers = offers[n:]
+	}
+	targets := make([][]ShareTopic, len(assigned))
+	for i, partitions := range assigned {
+		targets[i] = shareTopicsOf(partitions)
+	}
+	return targets
+}
+
+// assignSharePool adds the partitions of topics with the same subscribers to assigned.
+func assignSharePool(assigned [][]sharePartition, previous [][]ShareTopic, pool []shareOffer) {
+	var partitions []sharePartition
+	for _, offer := range pool {
+		for _, n := range offer.Partitions {
+			partitions = append(partitions, sharePartition{offer.ID, n})
+		}
+	}
+	members := slices.Clone(pool[0].subscribers)
+	if len(partitions) == 0 || len(members) == 0 {
+		return
+	}
+	// Members that have little of other pools come first.
+	slices.SortStableFunc(members, func(a, b int) int { return cmp.Compare(len(assigned[a]), len(assigned[b])) })
+	sharing := (len(members) + len(partitions) - 1) / len(partitions)
+	quota, extra := len(partitions)*sharing/len(members), len(partitions)*sharing%len(members)
+	free := make(map[sharePartition]int, len(partitions)) // how many more members each partition needs
+	for _, p := range partitions {
+		free[p] = sharing
+	}
+	got := make([][]sharePartition, len(members))
+	// With a sharing of 1, a free partition is nobody's. Otherwise a member has at most two.
+	take := func(i int, p sharePartition) bool {
+		if free[p] == 0 || sharing > 1 && slices.Contains(got[i], p) {
+			return false
+		}
+		free[p]--
+		got[i] = append(got[i], p)
+		return true
+	}
+	keep := func(i, limit int) {
+		for _, offer := range pool {
+			before := previous[members[i]]
+			if at, found := slices.BinarySearchFunc(before, offer.ShareTopic, compareShareTopics); found {
+				for _, n := range before[at].Partitions {
+					if len(got[i]) == limit {
+						return
+					}
+					take(i, sharePartition{offer.ID, n})
+				}
+			}
+		}
+	}
+	for i := range members {
+		keep(i, quota)
+	}
+	for i := 0; i < len(members) && extra > 0; i++ {
+		if keep(i, quota+1); len(got[i]) > quota {
+			extra--
+		}
+	}
+	for i := range members {
+		for len(got[i]) < quota {
+			if !take(i, partitions[0]) {
+				partitions = partitions[1:]
+			}
+		}
+	}
+	for _, p := range partitions {
+		for i := 0; i < len(members) && free[p] > 0; i++ {
+			if len(got[i]) == quota {
+				take(i, p)
+			}
+		}
+	}
+	for i, member := range members {
+		assigned[member] = append(assigned[member], got[i]...)
+	}
+}
+
+// shareTopicsOf groups partitions by topic. It sorts them.
+func shareTopicsOf(partitions []sharePartition) (topics []ShareTopic) {
+	slices.SortFunc(partitions, func(a, b sharePartition) int {
+		return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.number, b.number))
+	})
+	for i, p := range partitions {
+		if i == 0 || partitions[i-1].topic != p.topic {
+			topics = append(topics, ShareTopic{ID: p.topic})
+		}
+		last := &topics[len(topics)-1]
+		last.Partitions = append(last.Partitions, p.number)
+	}
+	return topics
+}

@@ -1,0 +1,280 @@
+package group
+
+import (
+	"hash/fnv"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+const (
+	// maxShareHold is how long a member that subscribes waits for its partitions to be initialized.
+	// Without the wait it would get them with its next heartbeat, seconds later.
+	maxShareHold = time.Second
+	// shareInitializingInterval is the heartbeat interval of a member that has waited in vain.
+	shareInitializingInterval = 500 * time.Millisecond
+
+	reasonSharePartitions = "the partitions of its topics changed"
+	reasonShareTopics     = "a member changed its subscription"
+)
+
+// ShareHeartbeat is a ShareGroupHeartbeat request.
+type ShareHeartbeat struct {
+	Group, MemberID      string
+	Epoch                int32    // 0 joins, −1 leaves
+	Rack                 *string  // nil if unchanged
+	Topics               []string // nil if unchanged
+	ClientID, ClientHost string
+}
+
+// ShareHeartbeatResult is the response to a ShareHeartbeat.
+type ShareHeartbeatResult struct {
+	Epoch         int32
+	Interval      time.Duration
+	HasAssignment bool // false if the member knows it
+	Assignment    []ShareTopic
+	Err           error
+}
+
+// shareResponse responds to a heartbeat.
+type shareResponse struct {
+	respond func(ShareHeartbeatResult)
+	result  ShareHeartbeatResult
+}
+
+func (r *shareResponse) run(*Coordinator, string) { r.respond(r.result) }
+func (r *shareResponse) fail(err error)           { r.result = ShareHeartbeatResult{Err: err} }
+
+// heartbeat is the step for a valid request whose topics are sorted. If it returns an error, it has
+// changed nothing and does not respond.
+func (s *shareMembership) heartbeat(now time.Time, r *ShareHeartbeat, response *shareResponse, left room, fx *effects) error {
+	m := s.members[r.MemberID]
+	if err := s.refusal(r, m); err != nil {
+		return err
+	}
+	if m != nil {
+		s.touch(now, m)
+	}
+	view, ready := s.env.topics()
+	switch {
+	case s.journal.failure != nil:
+		return s.journal.failure
+	case !ready, s.states.exclusive():
+		return errLoading
+	}
+	defer s.journal.flush(now, fx)
+	if r.Epoch == -1 {
+		s.remove(m, reasonLeft, fx)
+		response.result.Epoch = -1
+		s.journal.respond(s.journal.end(), response, fx)
+		return nil
+	}
+	// A member that sends its previous epoch has missed a response.
+	response.result.HasAssignment = r.Topics != nil || r.Epoch != m.epoch
+	m, reason, err := s.update(now, r, m, left, fx)
+	if err != nil {
+		return err
+	}
+	m.failHeld(errLoading, fx) // its client has given up
+	if s.topicsStale {
+		s.refresh(now, view, cause{reason: reason, memberID: m.id, clientHost: m.clientHost}, left, fx)
+	}
+	if reason != "" && s.states.awaited() {
+		m.held, s.heldUntil = response, shareEarliest(s.heldUntil, now.Add(maxShareHold))
+		return nil
+	}
+	s.respond(now, view, m, response, fx)
+	return nil
+}
+
+// refusal checks the member and its epoch. m is nil if the member is unknown.
+func (s *shareMembership) refusal(r *ShareHeartbeat, m *shareMember) error {
+	switch limit := int(s.env.Broker.Share.MaxSize); {
+	case m == nil && r.Epoch == 0 && len(s.members) >= limit:
+		return apierror.New(kerr.GroupMaxSizeReached, "The share group has %d members, which is the limit of group.share.max.size.", limit)
+	case m == nil && r.Epoch != 0:
+		return apierror.New(kerr.UnknownMemberID, "Member %s is not a member of group %s.", r.MemberID, r.Group)
+	case r.Epoch > 0 && r.Epoch != m.epoch && r.Epoch != m.previousEpoch:
+		return apierror.New(kerr.FencedMemberEpoch, "The member has sent epoch %d, but its epoch is %d. It must join again.", r.Epoch, m.epoch)
+	}
+	return nil
+}
+
+// update creates or changes the member. reason is not empty if the group must rebalance for it.
+func (s *shareMembership) update(now time.Time, r *ShareHeartbeat, m *shareMember, left room, fx *effects) (_ *shareMember, reason string, err error) {
+	next, before := shareMember{id: r.MemberID}, memorySize(0)
+	if m != nil {
+		next = *m
+	}
+	changed := m == nil || next.clientID != r.ClientID || next.clientHost != r.ClientHost
+	next.clientID, next.clientHost = r.ClientID, r.ClientHost
+	if r.Rack != nil && (next.rack == nil || *next.rack != *r.Rack) {
+		next.rack, changed = r.Rack, true
+	}
+	if r.Topics != nil && !slices.Equal(r.Topics, next.topics) {
+		next.topics, changed, reason = r.Topics, true, reasonShareTopics
+	}
+	if !changed {
+		return m, "", nil
+	}
+	value := shareMemberValue(&next)
+	if limit := s.env.recordLimit(s.groupID) - len(next.id); len(value) > limit {
+		return nil, "", apierror.New(kerr.InvalidRequest, "The member and its subscription take %d bytes, but max.message.bytes of __consumer_offsets allows only %d.", len(value), limit)
+	}
+	if m != nil {
+		before = m.size()
+	}
+	if !left.allows(next.size()-before, fx) {
+		return nil, "", errNotAvailable
+	}
+	if m == nil {
+		s.states.verify = s.states.verify || len(s.members) == 0
+		m, reason = &shareMember{}, reasonJoined
+		s.members[next.id] = m
+	}
+	*m = next
+	s.memory += m.size() - before
+	s.touch(now, m)
+	s.journal.add(memberKey(keyShareMember, s.groupID, m.id), value)
+	s.topicsStale = s.topicsStale || reason != ""
+	return m, reason, nil
+}
+
+// shareSubscription is a topic that exists, and the members that subscribe to it.
+type shareSubscription struct {
+	topic       *cluster.Topic
+	subscribers []int // indexes of members
+}
+
+// shareSubscriptions returns the subscribed topics by id.
+func shareSubscriptions(view *cluster.Snapshot, members []*shareMember) (list []shareSubscription) {
+	index := map[string]int{}
+	for i, m := range members {
+		for _, name := range m.topics {
+			at, known := index[name]
+			if !known {
+				t, exists := view.Topic(name)
+				if !exists || t.ID.IsZero() {
+					continue
+				}
+				at, index[name] = len(list), len(list)
+				list = append(list, shareSubscription{topic: t})
+			}
+			list[at].subscribers = append(list[at].subscribers, i)
+		}
+	}
+	slices.SortFunc(list, func(a, b shareSubscription) int { return slices.Compare(a.topic.ID[:], b.topic.ID[:]) })
+	return list
+}
+
+// offers returns the subscribed partitions that are initialized.
+func (s *shareMembership) offers(subscriptions []shareSubscription) (offers []shareOffer) {
+	for _, sub := range subscriptions {
+		if t := s.states.partitions[sub.topic.ID]; t != nil && len(t.initialized) > 0 {
+			offers = append(offers, shareOffer{ShareTopic{sub.topic.ID, t.initialized}, sub.subscribers})
+		}
+	}
+	return offers
+}
+
+// refresh begins a new epoch if why has a reason, or if other partitions can be assigned. Then it
+// begins to initialize the partitions that are new to the group.
+func (s *shareMembership) refresh(now time.Time, view *cluster.Snapshot, why cause, left room, fx *effects) {
+	s.topicsStale = false
+	s.forgetDeletedTopics()
+	subscriptions := shareSubscriptions(view, s.sortedMembers())
+	s.rehash(subscriptions, why, fx)
+	s.initialize(now, subscriptions, left, fx)
+}
+
+func (s *shareMembership) rehash(subscriptions []shareSubscription, why cause, fx *effects) {
+	hash := int64(0)
+	if offers := s.offers(subscriptions); len(offers) > 0 {
+		h := fnv.New64a()
+		for _, o := range offers {
+			h.Write(wire.AppendInt32s(o.ID[:], o.Partitions, false))
+		}
+		hash = int64(h.Sum64())
+	}
+	if why.reason == "" && hash != s.hash {
+		why = cause{reason: reasonSharePartitions}
+	}
+	if s.hash = hash; why.reason != "" {
+		s.bump(why, fx)
+	}
+}
+
+// respond gives a member its target, and responds when that is durable.
+func (s *shareMembership) respond(now time.Time, view *cluster.Snapshot, m *shareMember, response *shareResponse, fx *effects) {
+	settings := s.env.Group(s.groupID).Share
+	if s.targetEpoch < s.epoch && (s.assignedAt.IsZero() || now.Sub(s.assignedAt) >= settings.AssignmentInterval) {
+		s.assign(now, view, fx)
+	}
+	result := &response.result
+	if m.epoch != s.targetEpoch || result.HasAssignment {
+		result.HasAssignment = s.reconcile(view, m) || result.HasAssignment
+	}
+	result.Epoch, result.Assignment, result.Interval = m.epoch, m.assigned, settings.HeartbeatInterval
+	if len(m.assigned) == 0 && s.states.awaited() {
+		result.Interval = min(result.Interval, shareInitializingInterval)
+	}
+	s.journal.respond(s.journal.end(), response, fx)
+}
+
+// assign computes the targets of all members.
+func (s *shareMembership) assign(now time.Time, view *cluster.Snapshot, fx *effects) {
+	members := s.sortedMembers()
+	previous := make([][]ShareTopic, len(members))
+	for i, m := range members {
+		previous[i] = m.target
+	}
+	for i, target := range assignShares(previous, s.offers(shareSubscriptions(view, members))) {
+		if m := members[i]; !equalShareTopics(m.target, target) {
+			s.change(m, func() { m.target = target })
+			s.journal.add(memberKey(keyShareTarget, s.groupID, m.id), shareTargetValue(target))
+		}
+	}
+	s.targetEpoch, s.assignedAt = s.epoch, now
+	s.journal.add(groupKey(keyShareTargetEpoch, s.groupID), shareTargetEpochValue(s.targetEpoch, now.UnixMilli()))
+	fx.Do(shareRebalanced{s.epoch, len(members)})
+}
+
+// reconcile assigns a member its target, without the topics that it has dropped since. It reports
+// whether the assignment has changed.
+func (s *shareMembership) reconcile(view *cluster.Snapshot, m *shareMember) (changed bool) {
+	subscribes := func(id protocol.TopicID) bool {
+		t, exists := view.TopicByID(id)
+		if exists {
+			_, exists = slices.BinarySearch(m.topics, t.Name)
+		}
+		return exists
+	}
+	assigned := slices.DeleteFunc(slices.Clone(m.target), func(t ShareTopic) bool { return !subscribes(t.ID) })
+	if changed = !equalShareTopics(m.assigned, assigned); !changed && m.epoch == s.targetEpoch {
+		return false
+	}
+	if m.epoch != s.targetEpoch {
+		m.epoch, m.previousEpoch = s.targetEpoch, m.epoch
+	}
+	s.change(m, func() { m.assigned = assigned })
+	s.journal.add(memberKey(keyShareCurrent, s.groupID, m.id), shareCurrentValue(m))
+	return changed
+}
+
+// releaseHeld responds to the heartbeats that have waited for partitions.
+func (s *shareMembership) releaseHeld(now time.Time, fx *effects) {
+	view, _ := s.env.topics()
+	s.heldUntil = time.Time{}
+	for _, m := range s.sortedMembers() {
+		if response := m.held; response != nil {
+			m.held = nil
+			s.respond(now, view, m, response, fx)
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// run does a job in a goroutine, or responds to the operator of a job that is finished.
+func (j *shareJob) run(c *Coordinator, id string) {
+	if !j.finished {
+		p, err := c.groups.Partition(id)
+		if err == nil {
+			err = p.Go(func(ctx context.Context) { c.shares.work(ctx, id, j) })
+		}
+		if err == nil {
+			return
+		}
+		j.err = errNotCoordinator
+	}
+	if j.done != nil {
+		j.done(j.err)
+	}
+}
+
+// work does a job and takes the step that follows. ctx ends with the leadership.
+func (s *Shares) work(ctx context.Context, id string, j *shareJob) {
+	if e := s.owner(ctx, id, j); e != nil && (j.err != nil || s.send(ctx, id, j)) {
+		var fx effects
+		g, now := e.Begin()
+		alive := !g.dead
+		ends := alive && j.owner.jobDone(now, j, &fx)
+		if ends {
+			g.end(g.tombstonesFor(now, g.offsets.partitions()), &fx)
+		}
+		if e.End(&fx); ends { // End has given the tombstones to the log
+			j.done(nil)
+		}
+		if alive {
+			return
+		}
+	}
+	if j.done != nil {
+		j.done(errNotCoordinator)
+	}
+}
+
+// owner returns the entry of the group that has begun a job, or nil if its leadership has ended. A
+// job may begin while the partition is still being loaded.
+func (s *Shares) owner(ctx context.Context, id string, j *shareJob) *groupEntry {
+	for ctx.Err() == nil {
+		e, err := s.coordinator.groups.Get(id)
+		if errors.Is(err, errLoading) {
+			time.Sleep(10 * time.Millisecond)
+			continue
+		}
+		if e == nil {
+			return nil
+		}
+		defer e.Unlock()
+		if g := e.Lock(); g.dead || g.membership != membership(j.owner) {
+			return nil
+		}
+		return e
+	}
+	return nil
+}
+
+// send sends the requests of a job, and sets the errors of its partitions. It returns false if ctx
+// ends first.
+func (s *Shares) send(ctx context.Context, id string, j *shareJob) bool {
+	errs, ok := awaitAll(ctx, len(j.partitions), func(i int, done func(error)) {
+		p := &j.partitions[i]
+		switch key := (state.Key{Group: id, TopicID: p.TopicID, Partition: p.Partition}); j.kind {
+		case shareInitialize:
+			s.states.Initialize(key, j.epoch, done)
+		case shareReplace:
+			s.states.Replace(key, j.epoch, p.Offset, done)
+		case shareDelete:
+			s.states.Delete(key, done)
+		}
+	})
+	for i, err := range errs {
+		j.partitions[i].Err = err
+	}
+	if !ok {
+		for _, p := range j.partitions {
+			s.states.Withdraw(state.Key{Group: id, TopicID: p.TopicID, Partition: p.Partition})
+		}
+	}
+	return ok
+}
+
+// awaitAll makes n asynchronous calls and returns their results. It returns false if ctx ends first.
+func awaitAll[T any](ctx context.Context, n int, call func(i int, done func(T))) ([]T, bool) {
+	if n == 0 {
+		return nil, true
+	}
+	results, complete := make([]T, n), make(chan struct{})
+	var returned atomic.Int64
+	for i := 0; i < n && ctx.Err() == nil; i++ {
+		call(i, func(result T) {
+			if results[i] = result; returned.Add(1) == int64(n) {
+				close(complete)
+			}
+		})
+	}
+	select {
+	case <-complete:
+		return results, true
+	case <-ctx.Done():
+		return nil, false
+	}
+}

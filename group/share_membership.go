@@ -1,0 +1,255 @@
+package group
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+)
+
+// shareProtocolType is the protocol type of share groups in ListGroups.
+const shareProtocolType = "share"
+
+// What share groups take in memory, in bytes, without strings. TestShareMemorySize compares the
+// numbers with the heap.
+const (
+	shareBytes       = 800
+	shareMemberBytes = 300
+	shareNameBytes   = 24  // a topic in a subscription
+	shareTopicBytes  = 56  // a topic in an assignment
+	shareStateBytes  = 120 // a topic in sharePartitions, beside its size in the record
+)
+
+// shareMembership is the membership of a share group (KIP-932). Members may have the same partition,
+// so nothing is revoked: each member gets its target with its next heartbeat.
+//
+// It is a pure state machine. share_heartbeat.go has the steps of members, and share_states.go those
+// that create and delete states at the share coordinator.
+type shareMembership struct {
+	groupID string
+	env     *Environment
+	journal journal
+
+	shareEpochs
+	members    map[string]*shareMember
+	memory     memorySize // of the members
+	assignedAt time.Time  // when the targets were computed; zero if the next time need not wait
+	// topicsStale says that hash may be out of date, and that partitions may have to be initialized.
+	topicsStale bool
+	nextExpiry  time.Time // no session ends before; zero without members
+
+	states    shareStates
+	heldUntil time.Time // when the held heartbeats get their responses; zero if there are none
+}
+
+// shareEpochs are the epochs of a share group.
+type shareEpochs struct {
+	epoch       int32 // grows when the targets become out of date
+	hash        int64 // of the partitions that can be assigned in that epoch
+	targetEpoch int32 // the epoch for which the targets were computed
+}
+
+// firstShareEpochs are those of a new group, as in Kafka 4.3.
+var firstShareEpochs = shareEpochs{epoch: 1, targetEpoch: 1}
+
+type shareMember struct {
+	id                   string
+	rack                 *string
+	clientID, clientHost string
+	topics               []string // its subscription; sorted, and never changed
+
+	epoch, previousEpoch int32
+	target, assigned     []ShareTopic
+
+	expires time.Time
+	held    *shareResponse // a heartbeat that waits until partitions are initialized
+}
+
+func (m *shareMember) size() memorySize {
+	n := shareMemberBytes + len(m.id) + len(m.clientID) + len(m.clientHost)
+	if m.rack != nil {
+		n += len(*m.rack)
+	}
+	for _, name := range m.topics {
+		n += shareNameBytes + len(name)
+	}
+	for _, topics := range [][]ShareTopic{m.target, m.assigned} {
+		for _, t := range topics {
+			n += shareTopicBytes + 4*len(t.Partitions)
+		}
+	}
+	return memorySize(n)
+}
+
+func newShareMembership(groupID string, env *Environment) *shareMembership {
+	return &shareMembership{
+		groupID: groupID, env: env, shareEpochs: firstShareEpochs, members: map[string]*shareMember{}, topicsStale: true,
+		states: shareStates{partitions: sharePartitions{}},
+	}
+}
+
+// sortedMembers returns the members by id.
+func (s *shareMembership) sortedMembers() []*shareMember {
+	members := make([]*shareMember, 0, len(s.members))
+	for _, id := range slices.Sorted(maps.Keys(s.members)) {
+		members = append(members, s.members[id])
+	}
+	return members
+}
+
+// change changes a member, and counts its memory.
+func (s *shareMembership) change(m *shareMember, f func()) {
+	s.memory -= m.size()
+	f()
+	s.memory += m.size()
+}
+
+// touch restarts the session of a member.
+func (s *shareMembership) touch(now time.Time, m *shareMember) {
+	m.expires = now.Add(s.env.Group(s.groupID).Share.SessionTimeout)
+	s.nextExpiry = shareEarliest(s.nextExpiry, m.expires)
+}
+
+// shareEarliest returns the earliest time that is not zero.
+func shareEarliest(times ...time.Time) (earliest time.Time) {
+	for _, t := range times {
+		if !t.IsZero() && (earliest.IsZero() || t.Before(earliest)) {
+			earliest = t
+		}
+	}
+	return earliest
+}
+
+// remove removes a member.
+func (s *shareMembership) remove(m *shareMember, reason string, fx *effects) {
+	m.failHeld(errUnknownMember, fx)
+	delete(s.members, m.id)
+	s.memory -= m.size()
+	for _, version := range []int16{keyShareCurrent, keyShareTarget, keyShareMember} {
+		s.journal.add(memberKey(version, s.groupID, m.id), nil)
+	}
+	s.topicsStale = true
+	if len(s.members) == 0 {
+		s.hash, s.assignedAt, s.nextExpiry = 0, time.Time{}, time.Time{}
+	}
+	s.bump(cause{reason: reason, memberID: m.id, clientHost: m.clientHost}, fx)
+	if len(s.members) == 0 {
+		fx.Do(shareRebalanced{epoch: s.epoch})
+	}
+}
+
+func (m *shareMember) failHeld(err error, fx *effects) {
+	if r := m.held; r != nil {
+		m.held = nil
+		r.fail(err)
+		fx.Do(r)
+	}
+}
+
+// bump begins a new epoch.
+func (s *shareMembership) bump(why cause, fx *effects) {
+	s.epoch++
+	s.writeEpoch()
+	fx.Do(shareRebalancing{s.epoch, why})
+}
+
+func (s *shareMembership) writeEpoch() {
+	s.journal.add(groupKey(keyShareGroup, s.groupID), shareGroupValue(s.epoch, s.hash))
+}
+
+// expire removes the members whose sessions have ended.
+func (s *shareMembership) expire(now time.Time, fx *effects) {
+	s.nextExpiry = time.Time{}
+	for _, m := range s.sortedMembers() {
+		if m.expires.After(now) {
+			s.nextExpiry = shareEarliest(s.nextExpiry, m.expires)
+		} else {
+			s.remove(m, reasonSessionTimeout, fx)
+		}
+	}
+}
+
+// topicsChanged implements topicWatcher. The next heartbeat does the rest.
+func (s *shareMembership) topicsChanged(now time.Time, change *coordinator.MetadataChange, fx *effects) {
+	s.topicsStale = true
+	if len(change.Deleted) > 0 && s.journal.failure == nil {
+		s.forgetDeletedTopics()
+		s.journal.flush(now, fx)
+	}
+}
+
+// The following methods make shareMembership a membership. A share group has no committed offsets.
+
+func (s *shareMembership) checkCommit(*Commit) error         { return kerr.GroupIDNotFound }
+func (s *shareMembership) commitAccepted(time.Time, *Commit) {}
+func (s *shareMembership) subscribed(string) bool            { return false }
+func (s *shareMembership) retentionStart() (int64, bool)     { return NoTime, true }
+func (s *shareMembership) describe() DescribedGroup          { return DescribedGroup{State: Dead} }
+
+func (s *shareMembership) status() status {
+	st := status{kind: Share, state: Empty, protocolType: shareProtocolType, members: len(s.members), busy: s.journal.busy() || s.states.job != nil}
+	if st.members > 0 {
+		st.state = Stable
+	}
+	return st
+}
+
+func (s *shareMembership) size() memorySize {
+	return shareBytes + s.memory + s.states.memory + s.journal.memory
+}
+
+func (s *shareMembership) recordKeys() (keys [][]byte) {
+	members := s.sortedMembers()
+	for _, version := range []int16{keyShareCurrent, keyShareTarget, keyShareTargetEpoch, keyShareMember, keySharePartitions, keyShareGroup} {
+		if !(&recordKey{version: version}).hasMember() {
+			keys = append(keys, groupKey(version, s.groupID))
+			continue
+		}
+		for _, m := range members {
+			keys = append(keys, memberKey(version, s.groupID, m.id))
+		}
+	}
+	return keys
+}
+
+func (s *shareMembership) loaded(now time.Time, fx *effects) {
+	for _, m := range s.members {
+		s.touch(now, m)
+	}
+	s.env.watched.Store(true)
+	s.states.verify = true
+	s.resumeDeletion(now, fx)
+}
+
+func (s *shareMembership) written(now time.Time, w coordinator.Write, err error, fx *effects) {
+	s.journal.written(now, w, err, fx)
+}
+
+func (s *shareMembership) tick(now time.Time, fx *effects) {
+	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
+	if due(s.nextExpiry) {
+		s.expire(now, fx)
+	}
+	if due(s.heldUntil) {
+		s.releaseHeld(now, fx)
+	}
+	if due(s.states.retryAt) {
+		s.states.retryAt, s.topicsStale = time.Time{}, true
+		s.resumeDeletion(now, fx)
+	}
+	s.journal.flush(now, fx)
+}
+
+func (s *shareMembership) nextDeadline() time.Time {
+	return shareEarliest(s.nextExpiry, s.heldUntil, s.states.retryAt, s.journal.retryAt)
+}
+
+func (s *shareMembership) close(err error, fx *effects) {
+	for _, m := range s.members {
+		m.failHeld(err, fx)
+	}
+	s.journal.fail(err, fx)
+}

@@ -1,0 +1,75 @@
+package group
+
+import (
+	"bytes"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// sharePartitions lists the partitions of which the share coordinator may have a state for a group.
+// A partition is listed before its state is made, and until its state is deleted. So no state is left
+// behind when the group is deleted.
+type sharePartitions map[protocol.TopicID]*shareTopicState
+
+// shareTopicState is one topic in sharePartitions. The slices are sorted and never changed.
+type shareTopicState struct {
+	name                      string
+	initializing, initialized []int32 // only the latter are assigned
+	deleting                  bool    // both slices are empty then
+}
+
+// ids returns the ids of the topics in ascending order.
+func (s sharePartitions) ids() []protocol.TopicID {
+	return slices.SortedFunc(maps.Keys(s), func(a, b protocol.TopicID) int { return bytes.Compare(a[:], b[:]) })
+}
+
+func (t *shareTopicState) has(partition int32) bool {
+	return hasSorted(t.initialized, partition) || hasSorted(t.initializing, partition)
+}
+
+func hasSorted(sorted []int32, n int32) bool {
+	_, found := slices.BinarySearch(sorted, n)
+	return found
+}
+
+// begin lists partitions as initializing, unless they are listed.
+func (s sharePartitions) begin(name string, t ShareTopic) {
+	known := s[t.ID]
+	if known == nil {
+		known = &shareTopicState{name: name}
+		s[t.ID] = known
+	}
+	known.initializing = sortedUnion(known.initializing, slices.DeleteFunc(slices.Clone(t.Partitions), known.has))
+}
+
+// complete lists partitions as initialized, unless their topic is gone. It reports whether that is a
+// change.
+func (s sharePartitions) complete(t ShareTopic) bool {
+	known := s[t.ID]
+	if known == nil || known.deleting {
+		return false
+	}
+	before := len(known.initialized)
+	known.initialized = sortedUnion(known.initialized, t.Partitions)
+	known.initializing = slices.DeleteFunc(slices.Clone(known.initializing), func(n int32) bool { return hasSorted(known.initialized, n) })
+	return len(known.initialized) > before
+}
+
+func sortedUnion(a, b []int32) []int32 {
+	union := slices.Concat(a, b)
+	slices.Sort(union)
+	return slices.Compact(union)
+}
+
+// recordBytes is at least the size of the record.
+func (s sharePartitions) recordBytes() (n int) {
+	for _, t := range s {
+		n += shareTopicRecordBytes(t.name, len(t.initializing)+len(t.initialized))
+	}
+	return n
+}
+
+// shareTopicRecordBytes counts the name twice, because the topic may be in two lists of the record.
+func shareTopicRecordBytes(name string, partitions int) int { return 2*(24+len(name)) + 4*partitions }

@@ -1,0 +1,222 @@
+package group
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// This file has the records of share groups, as Kafka 4.3 writes them. All values have version 0 and
+// are flexible.
+
+func newShareValue() []byte { return wire.AppendInt16(make([]byte, 0, 32), 0) }
+
+func endShareValue(b []byte) []byte { return wire.AppendNoTags(b, true) }
+
+// shareMemberValue is the value of keyShareMember.
+func shareMemberValue(m *shareMember) []byte {
+	b := wire.AppendNullableString(newShareValue(), m.rack, true)
+	b = wire.AppendString(wire.AppendString(b, m.clientID, true), m.clientHost, true)
+	b = wire.AppendArrayLen(b, len(m.topics), true)
+	for _, name := range m.topics {
+		b = wire.AppendString(b, name, true)
+	}
+	return endShareValue(b)
+}
+
+// shareGroupValue is the value of keyShareGroup.
+func shareGroupValue(epoch int32, hash int64) []byte {
+	return endShareValue(wire.AppendInt64(wire.AppendInt32(newShareValue(), epoch), hash))
+}
+
+// shareTargetEpochValue is the value of keyShareTargetEpoch.
+func shareTargetEpochValue(epoch int32, timeMS int64) []byte {
+	return wire.AppendInt64(append(wire.AppendInt32(newShareValue(), epoch), 1, 0, 8), timeMS) // one field: tag 0, with 8 bytes
+}
+
+// shareTargetValue is the value of keyShareTarget.
+func shareTargetValue(target []ShareTopic) []byte {
+	return endShareValue(appendShareTopics(newShareValue(), target))
+}
+
+// shareCurrentValue is the value of keyShareCurrent. The member's state is always 0, stable.
+func shareCurrentValue(m *shareMember) []byte {
+	b := append(wire.AppendInt32(wire.AppendInt32(newShareValue(), m.epoch), m.previousEpoch), 0)
+	return endShareValue(appendShareTopics(b, m.assigned))
+}
+
+func appendShareTopics(b []byte, topics []ShareTopic) []byte {
+	b = wire.AppendArrayLen(b, len(topics), true)
+	for _, t := range topics {
+		b = endShareValue(wire.AppendInt32s(append(b, t.ID[:]...), t.Partitions, true))
+	}
+	return b
+}
+
+// sharePartitionsValue is the value of keySharePartitions: the initializing partitions, the initialized
+// ones, and the topics that are being deleted.
+func sharePartitionsValue(s sharePartitions) []byte {
+	var lists [3][]byte
+	var counts [3]int
+	for _, id := range s.ids() {
+		t := s[id]
+		for i, partitions := range [][]int32{t.initializing, t.initialized} {
+			if len(partitions) > 0 {
+				lists[i] = endShareValue(wire.AppendInt32s(wire.AppendString(append(lists[i], id[:]...), t.name, true), partitions, true))
+				counts[i]++
+			}
+		}
+		if t.deleting {
+			lists[2] = endShareValue(wire.AppendString(append(lists[2], id[:]...), t.name, true))
+			counts[2]++
+		}
+	}
+	b := newShareValue()
+	for i, list := range lists {
+		b = append(wire.AppendArrayLen(b, counts[i], true), list...)
+	}
+	return endShareValue(b)
+}
+
+func readShareNumbers(r *wire.Reader) []int32 {
+	numbers := make([]int32, r.ArrayLen(4))
+	for i := range numbers {
+		numbers[i] = r.Int32()
+	}
+	return sortedUnion(numbers, nil)
+}
+
+func readShareTopics(r *wire.Reader) []ShareTopic {
+	topics := make([]ShareTopic, r.ArrayLen(18))
+	for i := range topics {
+		topics[i] = ShareTopic{ID: r.UUID(), Partitions: readShareNumbers(r)}
+		r.Tags(nil)
+	}
+	slices.SortFunc(topics, compareShareTopics)
+	return topics
+}
+
+func readSharePartitions(r *wire.Reader) sharePartitions {
+	s := sharePartitions{}
+	for list := range 3 {
+		for range r.ArrayLen(18) {
+			t, name := ShareTopic{ID: r.UUID()}, string(r.String())
+			if list == 2 {
+				s[t.ID] = &shareTopicState{name: name, deleting: true}
+			} else {
+				t.Partitions = readShareNumbers(r)
+				s.begin(name, t)
+			}
+			if r.Tags(nil); list == 1 {
+				s.complete(t)
+			}
+		}
+	}
+	return s
+}
+
+// storedShare is a share group as it is in the log. Compaction changes the order of the records, so
+// each one is valid by itself.
+type storedShare struct {
+	shareEpochs
+	members    map[string]*shareMember
+	partitions sharePartitions
+	keys       map[storedShareKey]struct{} // of the records that have a value
+}
+
+type storedShareKey struct {
+	version int16
+	member  string
+}
+
+// replayShare is the replayFunc of share groups.
+func replayShare(before storedMembership, key recordKey, value []byte) (storedMembership, error) {
+	s, _ := before.(*storedShare)
+	if s == nil {
+		s = &storedShare{shareEpochs: firstShareEpochs, members: map[string]*shareMember{}, keys: map[storedShareKey]struct{}{}}
+	}
+	k := storedShareKey{key.version, string(key.member)}
+	if value != nil {
+		return s, s.add(k, value)
+	}
+	delete(s.keys, k)
+	switch m := s.members[k.member]; {
+	case len(s.keys) == 0:
+		return nil, nil
+	case k.version == keySharePartitions:
+		s.partitions = nil
+	case !key.hasMember() || m == nil:
+	case !s.has(keyShareMember, m.id) && !s.has(keyShareTarget, m.id) && !s.has(keyShareCurrent, m.id):
+		delete(s.members, m.id)
+	case k.version == keyShareTarget:
+		m.target = nil
+	case k.version == keyShareCurrent:
+		m.epoch, m.previousEpoch, m.assigned = 0, 0, nil
+	}
+	return s, nil
+}
+
+func (s *storedShare) has(version int16, member string) bool {
+	_, has := s.keys[storedShareKey{version, member}]
+	return has
+}
+
+// add applies a value. It changes nothing if the value is malformed.
+func (s *storedShare) add(k storedShareKey, value []byte) error {
+	epochs, partitions, m := s.shareEpochs, s.partitions, shareMember{id: k.member}
+	if known := s.members[k.member]; known != nil {
+		m = *known
+	}
+	version, r := coordinator.ReadValue(value, 0)
+	switch k.version {
+	case keyShareMember:
+		m.rack = nil
+		if rack := r.NullableString(); rack != nil {
+			m.rack = new(string(rack))
+		}
+		m.clientID, m.clientHost, m.topics = string(r.String()), string(r.String()), make([]string, r.ArrayLen(1))
+		for i := range m.topics {
+			m.topics[i] = string(r.String())
+		}
+		slices.Sort(m.topics)
+		m.topics = slices.Compact(m.topics)
+	case keyShareGroup:
+		epochs.epoch, epochs.hash = r.Int32(), r.Int64()
+	case keyShareTargetEpoch: // its time is not read: after a load the next assignment need not wait
+		epochs.targetEpoch = r.Int32()
+	case keyShareTarget:
+		m.target = readShareTopics(&r)
+	case keyShareCurrent:
+		m.epoch, m.previousEpoch = r.Int32(), r.Int32()
+		r.Int8()
+		m.assigned = readShareTopics(&r)
+	case keySharePartitions:
+		partitions = readSharePartitions(&r)
+	}
+	if r.Tags(nil); r.Failed() || version != 0 {
+		return fmt.Errorf("value %x of a key of version %d: %w", value[:min(len(value), 64)], k.version, errRecord)
+	}
+	s.shareEpochs, s.partitions, s.keys[k] = epochs, partitions, struct{}{}
+	if (&recordKey{version: k.version}).hasMember() {
+		s.members[m.id] = &m
+	}
+	return nil
+}
+
+// restore implements storedMembership. A member that lacks a record has the defaults. It sends its
+// subscription when it joins again, or is removed when its session ends.
+func (s *storedShare) restore(groupID string, limits *Limits, _ time.Time) membership {
+	m := newShareMembership(groupID, limits.Env)
+	m.shareEpochs, m.members = s.shareEpochs, maps.Clone(s.members)
+	m.epoch = max(m.epoch, m.targetEpoch)
+	maps.Copy(m.states.partitions, s.partitions)
+	m.states.resize()
+	for _, member := range m.members {
+		m.memory += member.size()
+	}
+	return m
+}

@@ -1,0 +1,217 @@
+package group
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// maxShareMemberID is the number of characters that a member id may have, as in Kafka.
+const maxShareMemberID = 36
+
+// ShareStates reaches the share coordinators: *state.Client.
+type ShareStates interface {
+	Initialize(key state.Key, stateEpoch int32, done func(error))
+	Replace(key state.Key, stateEpoch int32, startOffset int64, done func(error))
+	Delete(key state.Key, done func(error))
+	Withdraw(key state.Key)
+	ReadSummary(key state.Key, done func(state.Summary, error))
+}
+
+// Shares handles the requests about the share groups of a Coordinator. Safe for concurrent use.
+//
+// All its methods have the errors kerr.CoordinatorNotAvailable, CoordinatorLoadInProgress and
+// NotCoordinator. For a group of another type the error wraps kerr.GroupIDNotFound.
+type Shares struct {
+	coordinator *Coordinator
+	states      ShareStates
+	rebalances  atomic.Uint64
+}
+
+// NewShares makes a coordinator serve share groups. It must be called before the coordinator starts,
+// and the coordinator needs an Environment.
+func NewShares(c *Coordinator, states ShareStates) *Shares {
+	c.shares = &Shares{coordinator: c, states: states}
+	return c.shares
+}
+
+var (
+	errSharesOff    = apierror.New(kerr.UnsupportedVersion, "Share groups can be created only while all brokers of the cluster support them (share.version).")
+	errShareDeleted = errors.New("the group was deleted during the request")
+)
+
+func errNoShareGroup(id string) error {
+	return apierror.New(kerr.GroupIDNotFound, "Group %s not found.", id)
+}
+
+func errNotShareGroup(id string) error {
+	return apierror.New(kerr.GroupIDNotFound, "Group %s is not a share group.", id)
+}
+
+// shareStep is a step with a share group. It changes nothing if it returns an error.
+type shareStep func(now time.Time, m *shareMembership, left room, fx *effects) error
+
+// step takes a step with a share group. If the group does not exist, it returns missing, or creates
+// the group if that is nil.
+func (s *Shares) step(id string, missing error, step shareStep) error {
+	c := s.coordinator
+	if missing == nil && !c.settings.Env.enabled(feature.Share) {
+		missing = errSharesOff
+	}
+	for range 3 {
+		e, err := c.groups.Get(id)
+		switch {
+		case e == nil && err == nil && missing != nil:
+			return missing
+		case e == nil && err == nil:
+			e, err = c.groups.GetOrCreate(id)
+		}
+		if err != nil {
+			return err
+		}
+		var fx effects
+		g, now := e.Begin()
+		err = g.withShares(now, missing, step, &fx)
+		if e.End(&fx); err != errShareDeleted {
+			return err
+		}
+	}
+	return errLoading
+}
+
+// withShares takes a step with the group's share membership. A group that has nothing gets one, unless
+// missing is set.
+func (g *group) withShares(now time.Time, missing error, step shareStep, fx *effects) error {
+	m, isShare := g.membership.(*shareMembership)
+	_, none := g.membership.(noMembership)
+	switch {
+	case g.dead:
+		return errShareDeleted
+	case isShare:
+		return step(now, m, g.room, fx)
+	case !none || !g.offsets.empty():
+		return errNotShareGroup(g.id)
+	case missing != nil:
+		return missing
+	}
+	m = newShareMembership(g.id, g.limits.Env)
+	for _, key := range g.leftovers {
+		m.journal.add(key, nil)
+	}
+	var stepFx effects // a step that fails must not write the tombstones
+	err := step(now, m, g.room-shareBytes, &stepFx)
+	if fx.NoRoom = stepFx.NoRoom; err != nil {
+		g.removeOffsets(now, nil, fx) // this ends the group
+		return err
+	}
+	g.membership, g.leftovers = m, nil
+	fx.Writes, fx.Actions = append(fx.Writes, stepFx.Writes...), append(fx.Actions, stepFx.Actions...)
+	return nil
+}
+
+// Heartbeat handles a ShareGroupHeartbeat request. It keeps r.Topics. Errors wrap kerr.InvalidRequest,
+// UnsupportedVersion, GroupMaxSizeReached, UnknownMemberID and FencedMemberEpoch.
+func (s *Shares) Heartbeat(r *ShareHeartbeat, respond func(ShareHeartbeatResult)) {
+	err := r.validate()
+	if err == nil {
+		slices.Sort(r.Topics)
+		r.Topics = slices.Compact(r.Topics)
+		var missing error
+		if r.Epoch == -1 {
+			missing = errNoShareGroup(r.Group)
+		} else if r.Epoch > 0 {
+			missing = errUnknownMember // the member joins again; after GROUP_ID_NOT_FOUND it would stop
+		}
+		err = s.step(r.Group, missing, func(now time.Time, m *shareMembership, left room, fx *effects) error {
+			return m.heartbeat(now, r, &shareResponse{respond: respond}, left, fx)
+		})
+	}
+	if err != nil {
+		respond(ShareHeartbeatResult{Err: err})
+	}
+}
+
+func (r *ShareHeartbeat) validate() error {
+	tooLong := func(s string) bool { return len(s) > coordinator.MaxString }
+	switch {
+	case strings.TrimSpace(r.MemberID) == "" || utf8.RuneCountInString(r.MemberID) > maxShareMemberID:
+		return kerr.InvalidRequest // without a message, as in Kafka
+	case strings.TrimSpace(r.Group) == "":
+		return apierror.New(kerr.InvalidRequest, "GroupId can't be empty.")
+	case r.Rack != nil && strings.TrimSpace(*r.Rack) == "":
+		return apierror.New(kerr.InvalidRequest, "RackId can't be empty.")
+	case r.Epoch == 0 && len(r.Topics) == 0:
+		return apierror.New(kerr.InvalidRequest, "SubscribedTopicNames must be set in first request.")
+	case r.Epoch < -1:
+		return apierror.New(kerr.InvalidRequest, "MemberEpoch is invalid.")
+	case tooLong(r.Group) || r.Rack != nil && tooLong(*r.Rack) || slices.ContainsFunc(r.Topics, tooLong):
+		return apierror.New(kerr.InvalidRequest, "GroupId, RackId and each topic name may have at most %d bytes.", coordinator.MaxString)
+	}
+	return nil
+}
+
+// DescribedShareGroup is a group in ShareGroupDescribe.
+type DescribedShareGroup struct {
+	State                  State
+	Epoch, AssignmentEpoch int32
+	Members                []DescribedShareMember // by id
+}
+
+// DescribedShareMember is a member of a DescribedShareGroup. Its slices must not be changed.
+type DescribedShareMember struct {
+	ID                   string
+	Rack                 *string
+	Epoch                int32
+	ClientID, ClientHost string
+	Topics               []string
+	Assignment           []ShareTopic
+}
+
+// Describe handles a ShareGroupDescribe request for one group. Errors wrap kerr.InvalidGroupID and
+// GroupIDNotFound.
+func (s *Shares) Describe(id string) (d DescribedShareGroup, err error) {
+	if id == "" {
+		return d, kerr.InvalidGroupID
+	}
+	err = s.step(id, errNoShareGroup(id), func(_ time.Time, g *shareMembership, _ room, _ *effects) error {
+		d = DescribedShareGroup{State: g.status().state, Epoch: g.epoch, AssignmentEpoch: g.targetEpoch}
+		for _, m := range g.sortedMembers() {
+			d.Members = append(d.Members, DescribedShareMember{m.id, m.rack, m.epoch, m.clientID, m.clientHost, m.topics, m.assigned})
+		}
+		return nil
+	})
+	return d, err
+}
+
+// WriteMetrics writes the metrics of the share groups that this broker coordinates, once it has had one.
+func (s *Shares) WriteMetrics(w *metrics.Writer) {
+	var groups [Dead + 1]int64
+	if s.coordinator.settings.Env.watched.Load() {
+		for e := range s.coordinator.groups.Entries() {
+			if st := e.Lock().status(); st.kind == Share {
+				groups[st.state]++
+			}
+			e.Unlock()
+		}
+	}
+	rebalances := s.rebalances.Load()
+	if groups[Empty]+groups[Stable] == 0 && rebalances == 0 {
+		return
+	}
+	w.Family("kafka_server_group_coordinator_metrics_share_group_count", metrics.GaugeKind, "Share groups that this broker coordinates.")
+	w.Int(groups[Empty], "state", "empty")
+	w.Int(groups[Stable], "state", "stable")
+	w.Family("kafka_server_group_coordinator_metrics_share_group_rebalance_count", metrics.CounterKind, "Rebalances of share groups.")
+	w.Int(int64(rebalances))
+}

@@ -1,0 +1,318 @@
+package group
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// minShareRetry is the wait after the first job that fails. It doubles up to
+// group.share.initialize.retry.interval.ms.
+const minShareRetry = time.Second
+
+// shareStates is what a share group knows of its states at the share coordinator.
+type shareStates struct {
+	partitions sharePartitions
+	memory     memorySize
+	// verify says that the next job initializes all subscribed partitions. That changes no state that
+	// exists, and replaces those that were lost with __share_group_state.
+	verify bool
+
+	job     *shareJob // at most one is under way
+	retryAt time.Time // no job of the group's own begins before; zero unless one has failed
+	wait    time.Duration
+}
+
+func (s *shareStates) resize() {
+	s.memory = memorySize(s.partitions.recordBytes() + len(s.partitions)*shareStateBytes)
+}
+
+// exclusive reports whether an operator changes states. No member may join meanwhile.
+func (s *shareStates) exclusive() bool { return s.job != nil && s.job.done != nil }
+
+// awaited reports whether partitions are being initialized that could not be assigned so far.
+func (s *shareStates) awaited() bool { return s.job != nil && s.job.awaited }
+
+type shareJobKind int8
+
+const (
+	shareInitialize shareJobKind = iota
+	shareReplace
+	shareDelete
+)
+
+// ShareOffset is a partition of a share group with a start offset, and the result of changing it.
+type ShareOffset struct {
+	Topic     string
+	TopicID   protocol.TopicID
+	Partition int32
+	Offset    int64
+	Err       error
+}
+
+// shareJob is the action that changes states at the share coordinator. It begins when the group's
+// records about it are durable, and ends with the step jobDone. Then it is the response to its operator.
+type shareJob struct {
+	owner      *shareMembership
+	kind       shareJobKind
+	epoch      int32 // the state epoch
+	partitions []ShareOffset
+	topics     []protocol.TopicID // of shareDelete; a deleted topic has no partitions
+	awaited    bool
+	endsGroup  bool
+	done       func(error) // nil for a job of the group's own
+
+	finished bool
+	err      error // of the whole job
+}
+
+func (j *shareJob) fail(err error) { j.err = err }
+
+// failure returns the error of the job, or else that of its first partition with one.
+func (j *shareJob) failure() error {
+	err := j.err
+	for i := range j.partitions {
+		err = cmp.Or(err, j.partitions[i].Err)
+	}
+	return err
+}
+
+// start begins a job.
+func (s *shareMembership) start(now time.Time, job *shareJob, fx *effects) {
+	job.owner, job.epoch, s.states.job = s, s.epoch, job
+	s.journal.respond(s.journal.end(), job, fx)
+	s.journal.flush(now, fx)
+}
+
+func (s *shareMembership) writePartitions() {
+	s.states.resize()
+	s.journal.add(groupKey(keySharePartitions, s.groupID), sharePartitionsValue(s.states.partitions))
+}
+
+// forgetDeletedTopics drops the topics that do not exist any more. The share coordinator deletes their
+// states by itself.
+func (s *shareMembership) forgetDeletedTopics() {
+	view, ready := s.env.topics()
+	before := len(s.states.partitions)
+	maps.DeleteFunc(s.states.partitions, func(id protocol.TopicID, _ *shareTopicState) bool {
+		_, exists := view.TopicByID(id)
+		return ready && !exists
+	})
+	if len(s.states.partitions) < before {
+		s.writePartitions()
+	}
+}
+
+// initialize begins to initialize the subscribed partitions that need it, unless a job is under way or
+// has failed a moment ago. The topics are stale again afterwards in both cases.
+func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscription, left room, fx *effects) {
+	if s.states.job != nil || !s.states.retryAt.IsZero() {
+		return
+	}
+	job, listed := &shareJob{kind: shareInitialize}, false
+	space := s.recordSpace()
+	for _, sub := range subscriptions {
+		t, known := sub.topic, s.states.partitions[sub.topic.ID]
+		if known != nil && known.deleting {
+			continue
+		}
+		if unlisted := unlistedPartitions(t, known); len(unlisted) > 0 {
+			size := shareTopicRecordBytes(t.Name, len(unlisted))
+			if size > space || !left.allows(memorySize(size+shareStateBytes), fx) {
+				fx.Do(shareFailed{errShareTooLarge})
+				s.retryLater(now)
+				continue
+			}
+			s.states.partitions.begin(t.Name, ShareTopic{t.ID, unlisted})
+			known, listed, space, left = s.states.partitions[t.ID], true, space-size, left-room(size+shareStateBytes)
+		}
+		if known == nil {
+			continue
+		}
+		partitions := known.initializing
+		if job.awaited = job.awaited || len(partitions) > 0; s.states.verify {
+			partitions = slices.Concat(partitions, known.initialized)
+		}
+		for _, n := range partitions {
+			job.partitions = append(job.partitions, ShareOffset{Topic: t.Name, TopicID: t.ID, Partition: n})
+		}
+	}
+	if s.states.verify = false; listed {
+		s.writePartitions()
+	}
+	if len(job.partitions) > 0 {
+		s.start(now, job, fx)
+	}
+}
+
+// recordSpace is by how many bytes the record of the partitions may grow. It must fit into one batch.
+func (s *shareMembership) recordSpace() int {
+	return s.env.recordLimit(s.groupID) - s.states.partitions.recordBytes()
+}
+
+var errShareTooLarge = apierror.New(kerr.PolicyViolation, "The partitions of the share group exceed max.message.bytes of __consumer_offsets, or the groups use all of gracchus.group.memory.bytes.")
+
+// unlistedPartitions returns the partitions of a topic that are not in known, which may be nil.
+func unlistedPartitions(t *cluster.Topic, known *shareTopicState) (numbers []int32) {
+	for i := range t.Partitions {
+		if n := t.Partitions[i].ID; known == nil || !known.has(n) {
+			numbers = append(numbers, n)
+		}
+	}
+	return numbers
+}
+
+func (s *shareMembership) retryLater(now time.Time) {
+	if st := &s.states; st.retryAt.IsZero() {
+		st.wait = min(max(2*st.wait, minShareRetry), s.env.Broker.Share.InitializeRetry)
+		st.retryAt = now.Add(st.wait)
+	}
+}
+
+// resumeDeletion continues a deletion that has failed, or that another coordinator has begun.
+func (s *shareMembership) resumeDeletion(now time.Time, fx *effects) {
+	job := &shareJob{kind: shareDelete}
+	for _, id := range s.states.partitions.ids() {
+		if s.states.partitions[id].deleting {
+			job.topics = append(job.topics, id)
+		}
+	}
+	if len(job.topics) == 0 {
+		return
+	}
+	if view, ready := s.env.topics(); !ready || s.states.job != nil {
+		s.retryLater(now)
+	} else {
+		job.addPartitions(view)
+		s.start(now, job, fx)
+	}
+}
+
+// addPartitions adds all partitions of the job's topics. The record of a deletion does not list them.
+func (j *shareJob) addPartitions(view *cluster.Snapshot) {
+	for _, id := range j.topics {
+		if t, exists := view.TopicByID(id); exists {
+			for _, n := range unlistedPartitions(t, nil) {
+				j.partitions = append(j.partitions, ShareOffset{Topic: t.Name, TopicID: id, Partition: n})
+			}
+		}
+	}
+}
+
+// operatorRefusal returns why an operator may not change states now.
+func (s *shareMembership) operatorRefusal() error {
+	_, ready := s.env.topics()
+	switch {
+	case len(s.members) > 0:
+		return kerr.NonEmptyGroup
+	case s.journal.failure != nil:
+		return s.journal.failure
+	case !ready, s.states.job != nil:
+		return errLoading
+	}
+	return nil
+}
+
+// replace begins a job that sets start offsets. The group's epoch becomes at least minEpoch.
+func (s *shareMembership) replace(now time.Time, job *shareJob, minEpoch int32, left room, fx *effects) error {
+	if err := s.operatorRefusal(); err != nil {
+		return err
+	}
+	var partitions []sharePartition
+	names, size := map[protocol.TopicID]string{}, 0
+	for _, p := range job.partitions {
+		known := s.states.partitions[p.TopicID]
+		if known != nil && known.deleting {
+			return errLoading
+		}
+		if _, counted := names[p.TopicID]; !counted && known == nil {
+			size += shareTopicRecordBytes(p.Topic, 0)
+		}
+		if known == nil || !known.has(p.Partition) {
+			size += 4
+		}
+		partitions, names[p.TopicID] = append(partitions, sharePartition{p.TopicID, p.Partition}), p.Topic
+	}
+	if size > s.recordSpace() || !left.allows(memorySize(size), fx) {
+		return errShareTooLarge
+	}
+	for _, t := range shareTopicsOf(partitions) {
+		s.states.partitions.begin(names[t.ID], t)
+	}
+	s.epoch = max(s.epoch, minEpoch)
+	s.writeEpoch() // a coordinator that was replaced cannot write it, and so changes no state
+	s.writePartitions()
+	s.start(now, job, fx)
+	return nil
+}
+
+// deleteTopics begins a job that deletes the states of its topics, which are listed.
+func (s *shareMembership) deleteTopics(now time.Time, job *shareJob, fx *effects) {
+	view, _ := s.env.topics()
+	for _, id := range job.topics {
+		s.states.partitions[id] = &shareTopicState{name: s.states.partitions[id].name, deleting: true}
+	}
+	job.addPartitions(view)
+	s.writePartitions()
+	s.start(now, job, fx)
+}
+
+// jobDone is the step after a job. If it returns true, the caller must end the group, and respond.
+func (s *shareMembership) jobDone(now time.Time, job *shareJob, fx *effects) (end bool) {
+	s.states.job, job.finished, s.topicsStale = nil, true, true
+	if err := job.failure(); err == nil {
+		s.states.wait = 0
+	} else {
+		s.states.verify = s.states.verify || job.kind == shareInitialize
+		s.retryLater(now)
+		fx.Do(shareFailed{err})
+	}
+	if job.endsGroup && job.failure() == nil {
+		return true
+	}
+	if job.err == nil && s.record(job) {
+		s.writePartitions()
+		s.assignedAt = time.Time{}
+	}
+	if job.done != nil {
+		s.journal.respond(s.journal.end(), job, fx)
+	}
+	if view, ready := s.env.topics(); ready && !s.heldUntil.IsZero() {
+		s.rehash(shareSubscriptions(view, s.sortedMembers()), cause{}, fx)
+		s.releaseHeld(now, fx)
+	}
+	s.journal.flush(now, fx)
+	return false
+}
+
+// record notes what a job has achieved, and reports whether that is a change.
+func (s *shareMembership) record(job *shareJob) (changed bool) {
+	var succeeded []sharePartition
+	failed := map[protocol.TopicID]bool{}
+	for _, p := range job.partitions {
+		if p.Err == nil {
+			succeeded = append(succeeded, sharePartition{p.TopicID, p.Partition})
+		} else {
+			failed[p.TopicID] = true
+		}
+	}
+	for _, id := range job.topics {
+		if !failed[id] {
+			delete(s.states.partitions, id)
+			changed = true
+		}
+	}
+	if job.kind != shareDelete {
+		for _, t := range shareTopicsOf(succeeded) {
+			changed = s.states.partitions.complete(t) || changed
+		}
+	}
+	return changed
+}

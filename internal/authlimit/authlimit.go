@@ -1,0 +1,145 @@
+// Package authlimit limits how many passwords the clients of the HTTP port can guess.
+package authlimit
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"sync"
+	"time"
+)
+
+const (
+	// Window is the time in which failures are counted.
+	Window = time.Minute
+	// MaxPerAddress is the number of failures of one address in a Window.
+	MaxPerAddress = 10
+	// maxTotal is the number of failures of all addresses in a Window. It does not stop addresses that have
+	// authenticated lately. Otherwise others could keep Prometheus out.
+	maxTotal = 200
+
+	rememberFor   = time.Hour
+	maxRemembered = 1000
+)
+
+// ErrTooManyFailures means that the password was not checked.
+var ErrTooManyFailures = errors.New("too many failed authentications")
+
+// Limit counts failed authentications. The zero value is ready. It is safe for concurrent use.
+type Limit struct {
+	mu        sync.Mutex
+	began     time.Time // of the window
+	total     tally
+	byAddress map[netip.Prefix]tally
+	succeeded map[netip.Prefix]time.Time
+	changed   chan struct{} // closed when an attempt ends; nil if nobody waits
+}
+
+// tally counts attempts. The sum of both fields never exceeds the limit, so parallel attempts gain nothing.
+type tally struct{ failed, running int }
+
+// Result is how an attempt ended.
+type Result int
+
+// The results of attempts.
+const (
+	Failed    Result = iota // the user name or the password is wrong
+	Succeeded               // both are right
+	Unchecked               // the broker could not check them
+)
+
+// Begin admits an attempt of the client at host:port. It waits while running attempts could still reach the
+// limit. The caller checks the password, and then calls end once.
+func (l *Limit) Begin(ctx context.Context, client string) (end func(Result), err error) {
+	address := addressOf(client)
+	for {
+		wait, err := l.admit(address)
+		if err != nil {
+			return nil, err
+		}
+		if wait == nil {
+			return func(r Result) { l.end(address, r) }, nil
+		}
+		select {
+		case <-wait:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// addressOf returns what counts as one address. An IPv6 host usually has a whole /64 network.
+func addressOf(client string) netip.Prefix {
+	hostPort, _ := netip.ParseAddrPort(client) // clients without an IP address count as one
+	ip, bits := hostPort.Addr().Unmap(), 64
+	if ip.Is4() {
+		bits = 32
+	}
+	prefix, _ := ip.Prefix(bits) // the bits fit the address
+	return prefix
+}
+
+// admit counts a running attempt, or returns a channel to wait for.
+func (l *Limit) admit(address netip.Prefix) (wait <-chan struct{}, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	now := time.Now()
+	if now.Sub(l.began) >= Window {
+		l.beginWindow(now)
+	}
+	own, total := l.byAddress[address], l.total
+	if _, known := l.succeeded[address]; known {
+		total = tally{}
+	}
+	switch {
+	case own.failed >= MaxPerAddress, total.failed >= maxTotal:
+		return nil, ErrTooManyFailures
+	case own.failed+own.running >= MaxPerAddress, total.failed+total.running >= maxTotal:
+		if l.changed == nil {
+			l.changed = make(chan struct{})
+		}
+		return l.changed, nil
+	}
+	own.running++
+	l.total.running++
+	l.byAddress[address] = own
+	return nil, nil
+}
+
+// beginWindow forgets the failures. The caller holds mu.
+func (l *Limit) beginWindow(now time.Time) {
+	running, succeeded := map[netip.Prefix]tally{}, map[netip.Prefix]time.Time{}
+	for address, t := range l.byAddress {
+		if t.running > 0 {
+			running[address] = tally{running: t.running}
+		}
+	}
+	for address, at := range l.succeeded {
+		if now.Sub(at) < rememberFor {
+			succeeded[address] = at
+		}
+	}
+	l.began, l.total.failed, l.byAddress, l.succeeded = now, 0, running, succeeded
+}
+
+func (l *Limit) end(address netip.Prefix, r Result) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	own := l.byAddress[address]
+	own.running--
+	l.total.running--
+	switch _, known := l.succeeded[address]; {
+	case r == Failed:
+		own.failed++
+		l.total.failed++
+	case r == Succeeded && (known || len(l.succeeded) < maxRemembered):
+		l.succeeded[address] = time.Now()
+	}
+	if l.byAddress[address] = own; own == (tally{}) {
+		delete(l.byAddress, address)
+	}
+	if l.changed != nil {
+		close(l.changed)
+		l.changed = nil
+	}
+}

@@ -1,0 +1,242 @@
+package coordinator
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/growstack"
+	"github.com/gracchus-mq/gracchus/internal/loglimit"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// appenderConfig is what an appender needs. All fields are required.
+type appenderConfig struct {
+	log       Log
+	topic     string // for messages
+	partition int32
+	epoch     int32 // in which the leadership began
+	batches   *BatchBuilder
+	acks      int16         // Config.Acks
+	timeout   time.Duration // how long to wait for an acknowledgement; a later one is ignored
+	logger    *slog.Logger
+	failures  *loglimit.Limit // lines about batches that were not written
+	spawn     func(func())    // calls a function in a goroutine
+}
+
+// appender appends writes to one partition in the order in which they were queued. It appends
+// one batch at a time, and waits until that batch is acknowledged or times out. Writes of the
+// same kind that are queued meanwhile share the next batch.
+//
+// Concurrency: enqueue is called with the mutex of an entry held, and takes mu under it.
+// Nothing is called with mu held, except for starting goroutines. The caller of enqueue that
+// finds the appender idle calls run.
+type appender struct {
+	appenderConfig
+
+	mu     sync.Mutex
+	queue  []queuedWrite
+	busy   bool          // run has been called, or is about to be
+	batch  *batch        // the batch that is being appended
+	spare  []queuedWrite // memory for the next queue
+	closed bool
+	// reporting has the base offsets of the acknowledged batches whose entries are taking their steps.
+	// There can be several, because the next batch does not wait for that.
+	reporting []int64
+	// newest is the base offset of the newest batch that was acknowledged, or the log end offset of
+	// the load.
+	newest int64
+}
+
+// queuedWrite is a write and the entry that continues after it.
+type queuedWrite struct {
+	entry writer
+	Write
+}
+
+// writer is an Entry.
+type writer interface {
+	written(w Write, base int64, err error)
+}
+
+// batch is the writes that are appended together.
+type batch struct {
+	writes []queuedWrite
+	sent   bool        // it was given to the log, or is about to be
+	timer  *time.Timer // limits the wait for the acknowledgement; nil before the log has the batch
+}
+
+func newAppender(cfg appenderConfig) *appender { return &appender{appenderConfig: cfg} }
+
+// enqueue queues the writes of an entry. If idle is true, the caller has to call run when it
+// holds no lock. If closed is true, nothing was queued, and the caller has to fail the writes
+// with kerr.NotCoordinator. If inCallback is true, or if the disk hangs, another goroutine calls
+// run.
+func (a *appender) enqueue(e writer, writes []Write, inCallback bool) (idle, closed bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.closed {
+		return false, true
+	}
+	for _, w := range writes {
+		a.queue = append(a.queue, queuedWrite{e, w})
+	}
+	idle = !a.busy
+	a.busy = true
+	if idle && (inCallback || a.log.Hangs(a.partition)) {
+		a.spawn(func() { growstack.ForAppend(); a.run() })
+		return false, false
+	}
+	return idle, false
+}
+
+// run appends the next batch.
+func (a *appender) run() {
+	maxBytes := a.log.MaxBatchBytes(a.partition)
+	b := a.take(maxBytes)
+	if b == nil {
+		return
+	}
+	records, err := a.build(b, maxBytes)
+	if err == nil && !a.markSent(b) {
+		err = kerr.NotCoordinator
+	}
+	if err != nil {
+		a.finish(b, -1, err)
+		return
+	}
+	acks := a.acks
+	if b.writes[0].Kind().Unacknowledged {
+		acks = 0
+	}
+	a.log.Append(a.partition, a.epoch, records, acks, func(base int64, err error) { a.finish(b, base, err) })
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.batch == b {
+		b.timer = time.AfterFunc(a.timeout, func() {
+			a.finish(b, -1, fmt.Errorf("append to partition %d of %s: not acknowledged within %v: %w", a.partition, a.topic, a.timeout, kerr.RequestTimedOut))
+		})
+	}
+}
+
+// take takes the writes of the next batch: as many of one kind as fit into maxBytes, and at
+// least one.
+func (a *appender) take(maxBytes int) *batch {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.queue) == 0 { // the appender was closed
+		a.busy = false
+		return nil
+	}
+	kind := a.queue[0].Kind()
+	size := record.HeaderSize + a.queue[0].Size()
+	n := 1
+	for ; n < len(a.queue) && a.queue[n].Kind() == kind; n++ {
+		if size += a.queue[n].Size(); size > maxBytes {
+			break
+		}
+	}
+	b := &batch{}
+	if n == len(a.queue) {
+		b.writes, a.queue, a.spare = a.queue, a.spare, nil
+	} else {
+		b.writes = append(b.writes, a.queue[:n]...)
+		a.queue = append(a.queue[:0], a.queue[n:]...)
+	}
+	a.batch = b
+	return b
+}
+
+func (a *appender) build(b *batch, maxBytes int) (record.Batch, error) {
+	a.batches.Reset()
+	for i := range b.writes {
+		b.writes[i].AppendTo(a.batches)
+	}
+	return a.batches.Build(b.writes[0].Kind(), maxBytes)
+}
+
+// markSent marks a batch as sent. It may be finished at any time from then on. It returns
+// false if the appender is closed.
+func (a *appender) markSent(b *batch) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	b.sent = !a.closed
+	return b.sent
+}
+
+// finish ends a batch, unless it has ended already, and reports the result to the entries.
+func (a *appender) finish(b *batch, base int64, err error) {
+	a.mu.Lock()
+	if a.batch != b {
+		a.mu.Unlock()
+		return
+	}
+	a.batch = nil
+	if b.timer != nil {
+		b.timer.Stop()
+	}
+	if err == nil {
+		a.reporting, a.newest = append(a.reporting, base), base
+	}
+	a.busy = len(a.queue) > 0
+	if a.busy {
+		a.spawn(a.run) // this may be the goroutine that moves the high watermark
+	}
+	a.mu.Unlock()
+	if err != nil && a.failures.Allow() {
+		a.logger.Warn("could not write a batch of a coordinator", "topic", a.topic, "partition", a.partition, "writes", len(b.writes), "err", err)
+	}
+	for _, w := range b.writes {
+		w.entry.written(w.Write, base, err)
+	}
+	clear(b.writes)
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err == nil {
+		a.reporting = slices.DeleteFunc(a.reporting, func(other int64) bool { return other == base })
+	}
+	if a.spare == nil && cap(b.writes) <= 1<<10 { // the next queue reuses the memory
+		a.spare = b.writes[:0]
+	}
+}
+
+// loaded is called when the records below end have been loaded, before the first write.
+func (a *appender) loaded(end int64) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.newest = end
+}
+
+// reportedBelow returns an offset below which the state machines know of every acknowledged record.
+func (a *appender) reportedBelow() int64 {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if len(a.reporting) > 0 {
+		return a.reporting[0]
+	}
+	return a.newest
+}
+
+// close ends the appender. All writes that are not acknowledged yet fail with
+// kerr.NotCoordinator.
+func (a *appender) close() {
+	a.mu.Lock()
+	a.closed = true
+	failed := a.queue
+	a.queue = nil
+	if b := a.batch; b != nil && b.sent { // otherwise run finds that the appender is closed
+		a.batch = nil
+		failed = append(b.writes[:len(b.writes):len(b.writes)], failed...)
+		if b.timer != nil {
+			b.timer.Stop()
+		}
+	}
+	a.mu.Unlock()
+	for _, w := range failed {
+		w.entry.written(w.Write, -1, kerr.NotCoordinator)
+	}
+}

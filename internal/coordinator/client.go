@@ -1,0 +1,60 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+)
+
+// Sender sends requests to brokers: *peer.Pool.
+type Sender interface {
+	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
+}
+
+// Client sends requests to the coordinator of a key, which may be any broker, also this one. All
+// fields are required. Safe for concurrent use.
+type Client struct {
+	Topic   string // of the coordinator
+	View    *cluster.View
+	Sender  Sender
+	Purpose peer.Purpose
+	Timeout time.Duration // of one request
+}
+
+// Find returns the broker that coordinates a key, as far as this broker knows. The error is
+// kerr.CoordinatorNotAvailable.
+func (c *Client) Find(key string) (broker int32, err error) {
+	topic, known := c.View.Snapshot().Topic(c.Topic)
+	if !known {
+		return -1, kerr.CoordinatorNotAvailable
+	}
+	p, known := topic.Partition(PartitionFor(key, int32(len(topic.Partitions))))
+	if !known || p.Leader < 0 {
+		return -1, kerr.CoordinatorNotAvailable
+	}
+	return p.Leader, nil
+}
+
+// Send sends a request to the coordinator of a key, once. If the coordinator has moved, the response
+// has NOT_COORDINATOR. Errors are those of Find, or wrap kerr.NetworkException if there is no
+// response.
+func (c *Client) Send(ctx context.Context, key string, req kmsg.Request) (kmsg.Response, error) {
+	broker, err := c.Find(key)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	resp, err := c.Sender.Send(ctx, peer.Target{Broker: broker, Purpose: c.Purpose}, req)
+	if err != nil {
+		// The cause is only text. It may wrap another of Kafka's errors, which is not the coordinator's.
+		return nil, fmt.Errorf("no response from the coordinator on broker %d: %v: %w", broker, err, kerr.NetworkException)
+	}
+	return resp, nil
+}

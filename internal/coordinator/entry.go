@@ -1,0 +1,178 @@
+package coordinator
+
+import (
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Entry is one key and its state machine. Its mutex is held during each step, from Begin to
+// End:
+//
+//	var fx coordinator.Effects[A]
+//	m, now := e.Begin()
+//	m.join(now, request, &fx)
+//	e.End(&fx)
+type Entry[M StateMachine[A], A any] struct {
+	Key       string
+	Partition *Partition[M, A]
+
+	mu      sync.Mutex
+	machine M
+	charged Usage // what the limit has counted
+	timer   *time.Timer
+	timerAt time.Time // when the timer fires; zero if it is not set
+}
+
+// Lock returns the state machine, to be read until Unlock is called.
+func (e *Entry[M, A]) Lock() M {
+	e.mu.Lock()
+	return e.machine
+}
+
+// Unlock ends what Lock began.
+func (e *Entry[M, A]) Unlock() { e.mu.Unlock() }
+
+// Begin begins a step. It returns the state machine and the time.
+func (e *Entry[M, A]) Begin() (M, time.Time) {
+	e.mu.Lock()
+	e.machine.SetRoom(e.Partition.runtime.limit.room())
+	return e.machine, time.Now()
+}
+
+// End ends a step and does what it asks for.
+func (e *Entry[M, A]) End(fx *Effects[A]) { e.end(fx, false) }
+
+// end queues the writes before it releases the mutex, so that the log has them in the order
+// of the steps, and does everything else afterwards. A callback of the log must not append.
+// If inCallback is true, another goroutine appends the writes.
+func (e *Entry[M, A]) end(fx *Effects[A], inCallback bool) {
+	p := e.Partition
+	idle, closed := false, false
+	if len(fx.Writes) > 0 {
+		e.noteTransactions(fx.Writes)
+		idle, closed = p.appender.enqueue(e, fx.Writes, inCallback)
+	}
+	dead := e.machine.Dead()
+	e.charge(dead)
+	e.setTimer(dead)
+	e.mu.Unlock()
+	if dead {
+		p.remove(e)
+	}
+	if fx.NoRoom {
+		p.runtime.limit.refused()
+	}
+	for _, a := range fx.Actions {
+		p.runtime.cfg.Do(e, a)
+	}
+	if idle {
+		p.appender.run()
+	}
+	if closed {
+		for _, w := range fx.Writes {
+			e.written(w, -1, kerr.NotCoordinator)
+		}
+	}
+}
+
+// noteTransactions notes the transactions that writes belong to, so that the entry gets their
+// markers.
+func (e *Entry[M, A]) noteTransactions(writes []Write) {
+	for _, w := range writes {
+		if kind := w.Kind(); kind.Transactional {
+			e.Partition.transactions.add(kind.ProducerID, e.Key)
+		}
+	}
+}
+
+// charge tells the limit what the state uses now.
+func (e *Entry[M, A]) charge(dead bool) {
+	usage := Usage{}
+	if !dead {
+		usage = e.machine.Usage()
+	}
+	if usage != e.charged {
+		e.Partition.runtime.limit.charge(e.charged, usage)
+		e.charged = usage
+	}
+}
+
+// setTimer makes the timer call tick when something is due. It changes a running timer only
+// if the timer has to fire earlier. If the timer fires too early, tick finds nothing to do and
+// sets it again. So a heartbeat, which postpones a deadline, does not touch the timer.
+func (e *Entry[M, A]) setTimer(dead bool) {
+	if dead {
+		if e.timer != nil {
+			e.timer.Stop()
+		}
+		e.timerAt = time.Time{}
+		return
+	}
+	due := e.machine.NextTick()
+	if due.IsZero() || !e.timerAt.IsZero() && !due.Before(e.timerAt) {
+		return
+	}
+	e.timerAt = due
+	if e.timer == nil {
+		e.timer = time.AfterFunc(time.Until(due), e.tick)
+	} else {
+		e.timer.Reset(time.Until(due))
+	}
+}
+
+func (e *Entry[M, A]) tick() {
+	var fx Effects[A]
+	m, now := e.Begin()
+	e.timerAt = time.Time{}
+	if !m.Dead() {
+		m.Tick(now, &fx)
+	}
+	e.End(&fx)
+}
+
+// loaded takes the first step after a load.
+func (e *Entry[M, A]) loaded() {
+	e.step(func(m M, now time.Time, fx *Effects[A]) {
+		if t := e.Partition.runtime.cfg.Transactions; t != nil {
+			for producerID := range t.Open(m) {
+				e.Partition.transactions.add(producerID, e.Key)
+			}
+		}
+		m.Loaded(now, fx)
+	})
+}
+
+// step takes a step unless the key is dead.
+func (e *Entry[M, A]) step(f func(m M, now time.Time, fx *Effects[A])) {
+	var fx Effects[A]
+	m, now := e.Begin()
+	if !m.Dead() {
+		f(m, now, &fx)
+	}
+	e.End(&fx)
+}
+
+// written takes the step that follows when a write is durable or has failed. It may be called
+// in a callback of the log.
+func (e *Entry[M, A]) written(w Write, base int64, err error) {
+	pool := &e.Partition.runtime.effects
+	fx, _ := pool.Get().(*Effects[A])
+	if fx == nil {
+		fx = &Effects[A]{}
+	}
+	m, now := e.Begin()
+	m.Written(now, w, base, err, fx)
+	e.end(fx, true)
+	fx.reset()
+	pool.Put(fx)
+}
+
+// resign ends the state machine because the leadership has ended.
+func (e *Entry[M, A]) resign() {
+	var fx Effects[A]
+	m, now := e.Begin()
+	m.Resign(now, &fx)
+	e.End(&fx)
+}

@@ -1,0 +1,86 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// RoleChange is a change of this broker's role in a partition.
+type RoleChange struct {
+	Partition protocol.TopicPartition
+	Epoch     int32 // the leader epoch; after a deletion or a failure the last known one
+	Leader    bool  // this broker leads the partition now
+	Deleted   bool  // this broker's replica was deleted
+}
+
+// RoleChanged is called for every change of this broker's role in any partition, in the
+// order of the changes. It does not wait for a partition to be loaded.
+func (r *Runtime[M, A]) RoleChanged(e RoleChange) {
+	if e.Partition.Topic != r.cfg.Topic {
+		return
+	}
+	if ended := r.changeRole(e); ended != nil {
+		n := ended.resign()
+		r.logger.Log(context.Background(), levelOf(n), fmt.Sprintf("no longer coordinates the %s of a partition", r.cfg.Keys), "partition", ended.Number, "epoch", e.Epoch, r.cfg.Keys, n)
+	}
+}
+
+// levelOf is the level of a line about a partition with n keys. There are 50 partitions,
+// most of them often empty.
+func levelOf(n int) slog.Level {
+	if n == 0 {
+		return slog.LevelDebug
+	}
+	return slog.LevelInfo
+}
+
+// changeRole begins or ends a leadership, and returns the one that has ended.
+func (r *Runtime[M, A]) changeRole(e RoleChange) (ended *Partition[M, A]) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	number := e.Partition.Partition
+	if newest, known := r.epochs[number]; known && e.Epoch < newest && !e.Deleted {
+		return nil
+	}
+	r.epochs[number] = e.Epoch
+	if e.Deleted {
+		delete(r.epochs, number) // the next topic of that name begins with epoch 0
+	}
+	led := r.Partitions()
+	p := led[number]
+	if (p != nil) == e.Leader {
+		return nil // the same leadership continues in another epoch
+	}
+	next := maps.Clone(led)
+	if p != nil {
+		delete(next, number)
+	} else {
+		begun := r.newPartition(number, e.Epoch)
+		next[number] = begun
+		if r.started {
+			r.background.Go(func() { r.load(begun) })
+		}
+	}
+	r.led.Store(&next)
+	return p
+}
+
+// Partitions returns the partitions that this broker leads, by number. The map must not be
+// changed.
+func (r *Runtime[M, A]) Partitions() map[int32]*Partition[M, A] { return *r.led.Load() }
+
+// AwaitLoaded waits until the partitions that this broker leads now are loaded, or ctx ends.
+func (r *Runtime[M, A]) AwaitLoaded(ctx context.Context) {
+	for _, p := range r.Partitions() {
+		select {
+		case <-p.served:
+		case <-p.ctx.Done():
+		case <-ctx.Done():
+			return
+		}
+	}
+}

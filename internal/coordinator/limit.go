@@ -1,0 +1,46 @@
+package coordinator
+
+import (
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/gracchus-mq/gracchus/internal/loglimit"
+)
+
+// limit bounds the memory and the waiting requests of all keys of a coordinator together. At the
+// limit, the coordinator refuses requests that would make a state grow. Two things may exceed it:
+// requests that are already being handled, and states that are loaded from the log, because they
+// must be served. Safe for concurrent use.
+type limit struct {
+	max      Usage
+	property string // the name of the setting for max.Bytes
+	keys     string // what the keys are, for the log; see Config.Keys
+	bytes    atomic.Int64
+	requests atomic.Int64
+	logger   *slog.Logger
+	refusals loglimit.Limit // lines about refused requests
+}
+
+// room returns by how much the states may grow. It is negative if they exceed the limit.
+func (l *limit) room() Usage {
+	return Usage{Bytes: l.max.Bytes - int(l.bytes.Load()), Requests: l.max.Requests - int(l.requests.Load())}
+}
+
+// charge counts the change of one state's usage.
+func (l *limit) charge(before, now Usage) {
+	if now.Bytes != before.Bytes {
+		l.bytes.Add(int64(now.Bytes - before.Bytes))
+	}
+	if now.Requests != before.Requests {
+		l.requests.Add(int64(now.Requests - before.Requests))
+	}
+}
+
+// refused logs that a request was refused. It does not log the key, because clients may
+// choose very long ones.
+func (l *limit) refused() {
+	if l.refusals.Allow() {
+		l.logger.Warn(fmt.Sprintf("refused a request because the %s use all the memory that is allowed for them", l.keys), "bytes", l.bytes.Load(), l.property, l.max.Bytes)
+	}
+}

@@ -1,0 +1,203 @@
+package coordinator
+
+import (
+	"fmt"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+const (
+	loadRetry    = time.Second // after a load has failed; doubled each time
+	loadRetryMax = 30 * time.Second
+	// lateReplicas is how long a load waits for replicas before the broker logs a warning.
+	lateReplicas = 10 * time.Second
+	// maxDecompressed is the largest size of a decompressed batch, in bytes.
+	maxDecompressed = 1 << 30
+)
+
+// Loader builds the state machines of one partition from its records.
+type Loader[M any] interface {
+	// Add adds a record. It must not keep r.Key or r.Value. A record for which it returns an
+	// error is skipped.
+	Add(r Record) error
+	// Finish returns the state machines by key.
+	Finish(now time.Time) map[string]M
+}
+
+// TransactionLoader is a Loader of a topic that producers write to in transactions.
+type TransactionLoader interface {
+	// EndTransaction ends the transaction of a producer: its records so far are valid, or
+	// aborted.
+	EndTransaction(producerID int64, commit bool)
+}
+
+// Record is a record of the log.
+type Record struct {
+	Key, Value    []byte // Value is nil in a tombstone
+	Offset        int64
+	BatchOffset   int64 // of the first record of its batch
+	Transactional bool
+	ProducerID    int64 // if Transactional
+}
+
+// Replay gives the records of a log to a loader.
+type Replay[M any] struct {
+	Loader Loader[M]
+	// Skipped counts the records that the loader did not understand. FirstSkipped is the
+	// error of the first one.
+	Skipped      int
+	FirstSkipped error
+}
+
+// Add reads an entry of the log: a batch, or a message in a format of Kafka 0.10 or earlier.
+// It returns an error if the entry cannot be read.
+func (p *Replay[M]) Add(entry record.Batch) error {
+	if entry.Magic() < 2 {
+		return p.addMessage(record.Message(entry))
+	}
+	if err := entry.CheckCRC(); err != nil {
+		return err
+	}
+	if entry.IsControl() {
+		m, ok, err := record.ParseMarker(entry)
+		if loader, transactional := p.Loader.(TransactionLoader); ok && transactional {
+			loader.EndTransaction(entry.ProducerID(), m.Type == record.ControlCommit)
+		}
+		return err
+	}
+	from := Record{BatchOffset: entry.BaseOffset(), Transactional: entry.IsTransactional(), ProducerID: entry.ProducerID()}
+	for r, err := range entry.Records(maxDecompressed) {
+		if err != nil {
+			return err
+		}
+		from.Key, from.Value, from.Offset = r.Key, r.Value, entry.Offset(r)
+		p.addRecord(from)
+	}
+	return nil
+}
+
+func (p *Replay[M]) addMessage(m record.Message) error {
+	if err := m.CheckCRC(); err != nil {
+		return err
+	}
+	for r, err := range m.Records(maxDecompressed) {
+		if err != nil {
+			return err
+		}
+		p.addRecord(Record{Key: r.Key, Value: r.Value, Offset: r.Offset, BatchOffset: r.Offset})
+	}
+	return nil
+}
+
+func (p *Replay[M]) addRecord(r Record) {
+	if err := p.Loader.Add(r); err != nil {
+		if p.Skipped == 0 {
+			p.FirstSkipped = fmt.Errorf("offset %d: %w", r.Offset, err)
+		}
+		p.Skipped++
+	}
+}
+
+// loads limits how many partitions are loaded at a time, so that one processor stays free.
+type loads chan struct{}
+
+func newLoads() loads { return make(loads, max(1, runtime.GOMAXPROCS(0)-1)) }
+
+// load loads a partition and then serves it. If the log cannot be read, it tries again until
+// the leadership ends, and meanwhile clients get COORDINATOR_LOAD_IN_PROGRESS.
+// Kafka serves what it has read so far, and so forgets committed offsets and decided
+// transactions.
+func (r *Runtime[M, A]) load(p *Partition[M, A]) {
+	logger := r.logger.With("partition", p.Number, "epoch", p.Epoch)
+	if err := r.awaitReplicas(p); err != nil {
+		logger.Info(fmt.Sprintf("lost the leadership of a partition of %s before it was loaded", r.cfg.Topic), "err", err)
+		return
+	}
+	for wait := loadRetry; ; wait = min(2*wait, loadRetryMax) {
+		err := r.tryLoad(p)
+		if err == nil || p.Resigned() {
+			return
+		}
+		logger.Error(fmt.Sprintf("cannot load a partition of %s; its %s have to wait", r.cfg.Topic, r.cfg.Keys), "err", err, "retry", wait)
+		select {
+		case <-p.ctx.Done():
+			return
+		case <-time.After(wait):
+		}
+	}
+}
+
+// awaitReplicas waits until all in-sync replicas have what the log has now. The newest records
+// may exist on this broker only. If clients were told what these records say, the next leader
+// might not have them and might tell clients something else. Kafka does not wait. Errors are
+// those of Log.NotifyCommitted.
+func (r *Runtime[M, A]) awaitReplicas(p *Partition[M, A]) error {
+	late := time.AfterFunc(lateReplicas, func() {
+		r.logger.Warn(fmt.Sprintf("the %s of a partition of %s wait, because its in-sync replicas are late or too few", r.cfg.Keys, r.cfg.Topic), "partition", p.Number, "epoch", p.Epoch)
+	})
+	defer late.Stop()
+	done := make(chan error, 1)
+	r.cfg.Log.NotifyCommitted(p.Number, p.Epoch, func(err error) { done <- err })
+	select {
+	case err := <-done:
+		return err
+	case <-p.ctx.Done():
+		return p.ctx.Err()
+	}
+}
+
+// tryLoad waits until the partition may be loaded, and loads it.
+func (r *Runtime[M, A]) tryLoad(p *Partition[M, A]) error {
+	select {
+	case r.loads <- struct{}{}:
+		defer func() { <-r.loads }()
+	case <-p.ctx.Done():
+		return p.ctx.Err()
+	}
+	began := time.Now()
+	if _, err := r.partitionCount(p.ctx); err != nil {
+		return err
+	}
+	replay := Replay[M]{Loader: r.cfg.NewLoader()}
+	end, err := readAll(p.ctx, r.cfg.Log, p.Number, r.cfg.LoadBufferBytes, replay.Add)
+	if err != nil {
+		return err
+	}
+	p.appender.loaded(end)
+	machines := replay.Loader.Finish(time.Now())
+	n := len(machines)
+	if !p.serve(machines) {
+		return nil
+	}
+	took := time.Since(began)
+	r.loadTimes.add(took)
+	r.logger.Log(p.ctx, levelOf(n), fmt.Sprintf("coordinates the %s of a partition", r.cfg.Keys), "partition", p.Number, "epoch", p.Epoch, r.cfg.Keys, n, "took", took)
+	if replay.Skipped > 0 {
+		r.logger.Warn(fmt.Sprintf("skipped records of %s that are not understood", r.cfg.Topic), "partition", p.Number, "records", replay.Skipped, "first", replay.FirstSkipped)
+	}
+	return nil
+}
+
+// loadTimes are the times that loads have taken.
+type loadTimes struct {
+	mu           sync.Mutex
+	count        uint64
+	sum, longest time.Duration
+}
+
+func (t *loadTimes) add(took time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.count++
+	t.sum += took
+	t.longest = max(t.longest, took)
+}
+
+func (t *loadTimes) get() (count uint64, sum, longest time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.count, t.sum, t.longest
+}

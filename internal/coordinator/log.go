@@ -1,0 +1,80 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// Log is the coordinator's topic on this broker. replica.TopicLog implements it.
+type Log interface {
+	// Append appends one batch to a partition. It may change the batch and does not keep it.
+	// It calls done once: with the offset of the batch's first record when the batch is
+	// acknowledged, or with an error. It may call done before it returns, and holds no lock
+	// then. It may never call done if another broker has become the leader.
+	//
+	// Append does nothing unless this broker has led the partition without a break since
+	// epoch. The error wraps kerr.NotLeaderForPartition, or is one that a Produce request
+	// would get.
+	Append(partition, epoch int32, batch record.Batch, acks int16, done func(base int64, err error))
+	// Hangs reports whether the partition's disk is known to hang. Append may then take long to
+	// return.
+	Hangs(partition int32) bool
+	// MaxBatchBytes is the size of the largest batch that the partition accepts.
+	MaxBatchBytes(partition int32) int
+	// Bounds returns the first offset of a partition's log, and the offset of the record
+	// that is appended next.
+	Bounds(partition int32) (start, end int64, err error)
+	// Read appends whole batches of a partition to dst. It begins with the batch that has
+	// the first record at or after from, ends before end, and reads at least one batch and
+	// about maxBytes. At the end of the log it appends nothing.
+	Read(dst []byte, partition int32, from, end int64, maxBytes int32) ([]byte, error)
+	// DeleteRecords moves the log start offset of a partition to offset, or to the high watermark if
+	// that is lower. It never moves it back. It fails as Append does, and for a topic whose
+	// cleanup.policy has no delete.
+	DeleteRecords(partition, epoch int32, offset int64) error
+	// NotifyCommitted calls done once: with nil when all in-sync replicas, and at least
+	// min.insync.replicas, have what the partition has now, or with an error when the
+	// leadership that began in epoch ends. It may call done before it returns, and holds no
+	// lock then.
+	NotifyCommitted(partition, epoch int32, done func(error))
+	// ConfirmLeader returns nil if this broker has led the partition since epoch, and no
+	// other broker had become the leader when ConfirmLeader was called. It may ask other
+	// brokers. Otherwise, or if that is not known when ctx ends, the error wraps
+	// kerr.NotLeaderForPartition.
+	ConfirmLeader(ctx context.Context, partition, epoch int32) error
+}
+
+// readAll calls add for every entry that a partition has now, in order. An entry is a batch,
+// or a message of the formats before 2, and must not be kept. About bufferBytes are read at a
+// time. It returns the log end offset. Errors are those of the log, of add, of bytes that are no entry, and of ctx.
+func readAll(ctx context.Context, log Log, partition, bufferBytes int32, add func(entry record.Batch) error) (end int64, err error) {
+	at, end, err := log.Bounds(partition)
+	if err != nil {
+		return 0, err
+	}
+	var buf []byte
+	for at < end && ctx.Err() == nil {
+		if buf, err = log.Read(buf[:0], partition, at, end, bufferBytes); err != nil {
+			return 0, err
+		}
+		if len(buf) == 0 {
+			break // compaction has removed the last records
+		}
+		for rest := buf; len(rest) > 0; {
+			var entry record.Batch
+			if entry, rest, err = record.NextEntry(rest); err != nil {
+				return 0, fmt.Errorf("after offset %d: %w", at, err)
+			}
+			if entry.BaseOffset() >= end {
+				return end, nil
+			}
+			if err := add(entry); err != nil {
+				return 0, err
+			}
+			at = record.EntryEnd(entry)
+		}
+	}
+	return end, ctx.Err()
+}

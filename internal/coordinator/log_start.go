@@ -1,0 +1,49 @@
+package coordinator
+
+import (
+	"fmt"
+	"time"
+)
+
+// LogStart makes the runtime delete the records that no state needs any more. It is for a topic
+// that is not compacted, because its states consist of several records with one key.
+type LogStart[M any] struct {
+	Interval time.Duration
+	// OldestNeeded returns the offset of the first batch that a load needs to build the state. It
+	// returns false if the log has no record of the state yet.
+	OldestNeeded func(m M) (base int64, ok bool)
+}
+
+// advanceLogStarts moves the log start offset of each partition that is served to the oldest batch
+// that one of its states needs.
+func (r *Runtime[M, A]) advanceLogStarts() {
+	for _, p := range r.Partitions() {
+		start, ok := p.oldestNeeded(r.cfg.LogStart.OldestNeeded)
+		if !ok {
+			continue
+		}
+		if err := r.cfg.Log.DeleteRecords(p.Number, p.Epoch, start); err != nil && !p.Resigned() {
+			r.logger.Warn(fmt.Sprintf("cannot delete old records of %s", r.cfg.Topic), "partition", p.Number, "offset", start, "err", err)
+		}
+	}
+}
+
+// oldestNeeded returns the offset below which the log can be deleted. It returns false if the
+// partition is not served, because its entries are incomplete then.
+func (p *Partition[M, A]) oldestNeeded(of func(M) (int64, bool)) (start int64, ok bool) {
+	if p.Loading() {
+		return 0, false
+	}
+	// This comes before the entries are listed: a state cannot name a record that is still being
+	// written, and a key that is created meanwhile is not in the list.
+	start = p.appender.reportedBelow()
+	for _, e := range p.Entries() {
+		if m := e.Lock(); !m.Dead() {
+			if base, ok := of(m); ok {
+				start = min(start, base)
+			}
+		}
+		e.Unlock()
+	}
+	return start, !p.Resigned()
+}

@@ -1,0 +1,185 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Get returns the entry of a key, nil if there is none. Errors are those of Partition and
+// Partition.Get.
+func (r *Runtime[M, A]) Get(key string) (*Entry[M, A], error) {
+	p, err := r.Partition(key)
+	if err != nil {
+		return nil, err
+	}
+	return p.Get(key)
+}
+
+// GetOrCreate returns the entry of a key, and creates it if there is none. Errors are those
+// of Partition and Partition.GetOrCreate.
+func (r *Runtime[M, A]) GetOrCreate(key string) (*Entry[M, A], error) {
+	p, err := r.Partition(key)
+	if err != nil {
+		return nil, err
+	}
+	return p.GetOrCreate(key)
+}
+
+// Partition returns the partition that a key belongs to. Errors are
+// kerr.CoordinatorNotAvailable if the coordinator does not run, CoordinatorLoadInProgress
+// while the number of partitions is unknown, and NotCoordinator.
+func (r *Runtime[M, A]) Partition(key string) (*Partition[M, A], error) {
+	if !r.running.Load() {
+		return nil, kerr.CoordinatorNotAvailable
+	}
+	led, n := r.Partitions(), r.count.Load()
+	if len(led) == 0 {
+		return nil, kerr.NotCoordinator
+	}
+	if n == 0 {
+		return nil, kerr.CoordinatorLoadInProgress // each load reads the number first
+	}
+	if p := led[PartitionFor(key, n)]; p != nil {
+		return p, nil
+	}
+	return nil, kerr.NotCoordinator
+}
+
+// Get returns the entry of a key, nil if there is none. Errors are
+// kerr.CoordinatorLoadInProgress and NotCoordinator.
+func (p *Partition[M, A]) Get(key string) (*Entry[M, A], error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if err := p.unserved(); err != nil {
+		return nil, err
+	}
+	return p.entries[key], nil
+}
+
+// GetOrCreate returns the entry of a key, which Config.New makes if there is none. Errors
+// are those of Get, and kerr.CoordinatorNotAvailable if there is no room for another key.
+func (p *Partition[M, A]) GetOrCreate(key string) (*Entry[M, A], error) {
+	if e, err := p.Get(key); e != nil || err != nil {
+		return e, err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err := p.unserved(); err != nil {
+		return nil, err
+	}
+	if e := p.entries[key]; e != nil {
+		return e, nil
+	}
+	if p.runtime.limit.room().Bytes <= 0 {
+		p.runtime.limit.refused()
+		return nil, kerr.CoordinatorNotAvailable
+	}
+	e := &Entry[M, A]{Key: key, Partition: p, machine: p.runtime.cfg.New(key)}
+	p.entries[key] = e
+	return e, nil
+}
+
+// unserved returns why requests are refused: kerr.CoordinatorLoadInProgress or
+// NotCoordinator. mu is held.
+func (p *Partition[M, A]) unserved() error {
+	switch p.phase {
+	case loading:
+		return kerr.CoordinatorLoadInProgress
+	case resigned:
+		return kerr.NotCoordinator
+	}
+	return nil
+}
+
+// peek returns the entry of a key, nil if there is none. Unlike Get, it finds what was loaded
+// before it is served.
+func (p *Partition[M, A]) peek(key string) *Entry[M, A] {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.entries[key]
+}
+
+// Entries iterates over the keys of all partitions that this broker leads, in no order.
+func (r *Runtime[M, A]) Entries() iter.Seq[*Entry[M, A]] {
+	return func(yield func(*Entry[M, A]) bool) {
+		for _, p := range r.Partitions() {
+			for _, e := range p.Entries() {
+				if !yield(e) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Entries returns the entries in no order. There are none while the log is read.
+func (p *Partition[M, A]) Entries() []*Entry[M, A] {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return slices.AppendSeq(make([]*Entry[M, A], 0, len(p.entries)), maps.Values(p.entries))
+}
+
+// remove removes an entry that is dead, unless its key has a new one.
+func (p *Partition[M, A]) remove(e *Entry[M, A]) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.entries[e.Key] == e {
+		delete(p.entries, e.Key)
+	}
+}
+
+// PartitionFor returns the number of the partition that a key belongs to. Errors are those
+// of Config.PartitionCount, and kerr.CoordinatorNotAvailable if the topic does not exist.
+func (r *Runtime[M, A]) PartitionFor(ctx context.Context, key string) (int32, error) {
+	n, err := r.partitionCount(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return PartitionFor(key, n), nil
+}
+
+// partitionCount returns the number of partitions of the topic. It is read once and then
+// kept until the topic is deleted, because the partition of a key must not change. Kafka
+// takes the number from its own configuration if there is no topic yet when it starts. If
+// the topic then gets another number of partitions, Kafka does not find some keys.
+func (r *Runtime[M, A]) partitionCount(ctx context.Context) (int32, error) {
+	if n := r.count.Load(); n > 0 {
+		return n, nil
+	}
+	n, err := r.cfg.PartitionCount(ctx)
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("read the number of partitions of %s: %w", r.cfg.Topic, err)
+	case n <= 0:
+		return 0, fmt.Errorf("there is no %s: %w", r.cfg.Topic, kerr.CoordinatorNotAvailable)
+	}
+	r.count.CompareAndSwap(0, n)
+	return n, nil
+}
+
+// PartitionFor returns the partition of a key in a topic with so many partitions, as Kafka
+// does: the absolute value of Java's String.hashCode, modulo the number of partitions.
+func PartitionFor(key string, partitions int32) int32 {
+	h := javaHash(key)
+	if h < 0 {
+		h = -h // −2³¹ stays −2³¹; Kafka takes 0 instead
+	}
+	return max(h, 0) % partitions
+}
+
+// javaHash is Java's String.hashCode, which hashes UTF-16 code units.
+func javaHash(s string) (h int32) {
+	for _, r := range s {
+		if r >= 0x10000 {
+			h = 31*h + 0xd800 + (r-0x10000)>>10
+			r = 0xdc00 + (r-0x10000)&0x3ff
+		}
+		h = 31*h + r
+	}
+	return h
+}

@@ -1,0 +1,78 @@
+package coordinator
+
+import (
+	"iter"
+	"sync"
+	"time"
+)
+
+// Marker is the end of a producer's transaction in a partition of the topic.
+type Marker struct {
+	ProducerID int64
+	Commit     bool
+	Offset     int64 // records before it belong to this transaction or an earlier one
+}
+
+// Transactions are the steps of a coordinator whose writes can be part of a producer's transaction.
+// Its Loader must be a TransactionLoader.
+type Transactions[M, A any] struct {
+	// Open returns the producers that have an open transaction in a state that was loaded.
+	Open func(m M) iter.Seq[int64]
+	// End is the step for a marker. Only states that have written in the transaction take it, and
+	// they may get the same marker again. End reports whether the producer has more records in the
+	// state, or is writing some: those that follow the marker.
+	End func(m M, now time.Time, marker Marker, fx *Effects[A]) (open bool)
+}
+
+// MarkerWritten must be called when a marker is in a partition of the topic and cannot be lost. When
+// it returns, the state machines have taken their steps, or will before they serve requests. It may
+// be called in a callback of the log, and more than once for a marker.
+func (r *Runtime[M, A]) MarkerWritten(partition int32, marker Marker) {
+	p := r.Partitions()[partition]
+	if p == nil || r.cfg.Transactions == nil {
+		return
+	}
+	p.afterLoaded(func() {
+		for key := range p.transactions.take(marker.ProducerID) {
+			e := p.peek(key)
+			if e == nil {
+				continue
+			}
+			var fx Effects[A]
+			m, now := e.Begin()
+			if !m.Dead() && r.cfg.Transactions.End(m, now, marker, &fx) {
+				p.transactions.add(marker.ProducerID, key)
+			}
+			e.end(&fx, true)
+		}
+	})
+}
+
+// openTransactions knows which keys of a partition have records in a producer's open transaction, so
+// that a marker costs only a step of these. Safe for concurrent use.
+type openTransactions struct {
+	mu   sync.Mutex
+	keys map[int64]map[string]struct{} // by producer id
+}
+
+// add adds a key. The caller holds the mutex of its entry.
+func (t *openTransactions) add(producerID int64, key string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.keys == nil {
+		t.keys = map[int64]map[string]struct{}{}
+	}
+	if t.keys[producerID] == nil {
+		t.keys[producerID] = map[string]struct{}{}
+	}
+	t.keys[producerID][key] = struct{}{}
+}
+
+// take removes the keys of a producer's transaction, and returns them.
+func (t *openTransactions) take(producerID int64) map[string]struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	keys := t.keys[producerID]
+	delete(t.keys, producerID)
+	return keys
+}

@@ -1,0 +1,45 @@
+package coordinator
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// MetadataChange says that topics or partitions were created or deleted. A change of leaders or
+// replicas is none.
+type MetadataChange struct {
+	Snapshot *cluster.Snapshot // the cluster after the change
+	// Created are the topics that are new or have new partitions. A topic that replaces another one
+	// of the same name is new, and the partitions of the old one are in Deleted.
+	Created []string
+	Deleted []protocol.TopicPartition
+}
+
+// MetadataStep is what a state machine does about a MetadataChange.
+type MetadataStep[M, A any] func(m M, now time.Time, fx *Effects[A])
+
+// MetadataChanged takes the step of Config.OnMetadata with every state machine. It must be called
+// on every broker, in the order of the changes. It does not wait for a partition that is loading:
+// the state machines of that one take the step before they serve requests.
+func (r *Runtime[M, A]) MetadataChanged(change MetadataChange) {
+	if slices.ContainsFunc(change.Deleted, func(tp protocol.TopicPartition) bool { return tp.Topic == r.cfg.Topic }) {
+		r.count.Store(0) // the next topic of that name may have another number of partitions
+	}
+	if r.cfg.OnMetadata == nil {
+		return
+	}
+	step := r.cfg.OnMetadata(change)
+	if step == nil {
+		return
+	}
+	for _, p := range r.Partitions() {
+		p.afterLoaded(func() {
+			for _, e := range p.Entries() {
+				e.step(step)
+			}
+		})
+	}
+}

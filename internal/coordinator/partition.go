@@ -1,0 +1,138 @@
+package coordinator
+
+import (
+	"context"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Partition is one partition of the topic while this broker leads it, with the state
+// machines of its keys. It is loaded, then served, then resigned. Each leadership has its own
+// Partition. So a load or an acknowledgement that comes after the end of a leadership cannot
+// change the next one.
+type Partition[M StateMachine[A], A any] struct {
+	Number int32
+	Epoch  int32 // the leader epoch in which the leadership began
+
+	runtime      *Runtime[M, A]
+	appender     *appender
+	transactions openTransactions
+	ctx          context.Context // ends with the leadership
+	cancel       context.CancelFunc
+	served       chan struct{} // closed when the phase becomes serving
+
+	mu        sync.RWMutex
+	phase     phase
+	entries   map[string]*Entry[M, A]
+	afterLoad []func()
+}
+
+type phase int8
+
+const (
+	loading phase = iota
+	serving
+	resigned
+)
+
+func (r *Runtime[M, A]) newPartition(number, epoch int32) *Partition[M, A] {
+	p := &Partition[M, A]{Number: number, Epoch: epoch, runtime: r, served: make(chan struct{})}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	p.appender = newAppender(appenderConfig{
+		log: r.cfg.Log, topic: r.cfg.Topic, partition: number, epoch: epoch, timeout: r.cfg.AppendTimeout,
+		batches: NewBatchBuilder(r.cfg.Codec, r.cfg.CompressLarge), acks: r.cfg.Acks,
+		logger: r.logger, failures: &r.appendFailures, spawn: r.background.Go,
+	})
+	return p
+}
+
+// Loading reports whether the partition is still being loaded.
+func (p *Partition[M, A]) Loading() bool {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	return p.phase == loading
+}
+
+// afterLoaded calls f when the partition is loaded and before it is served, or at once if it
+// is served already. f is not called if the leadership ends before.
+func (p *Partition[M, A]) afterLoaded(f func()) {
+	p.mu.Lock()
+	phase := p.phase
+	if phase == loading {
+		p.afterLoad = append(p.afterLoad, f)
+	}
+	p.mu.Unlock()
+	if phase == serving {
+		f()
+	}
+}
+
+// Go calls f in a goroutine that Stop waits for. The context ends with the leadership. If it
+// has ended already, the error is kerr.NotCoordinator and f is not called.
+func (p *Partition[M, A]) Go(f func(context.Context)) error {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	if p.phase == resigned {
+		return kerr.NotCoordinator
+	}
+	p.runtime.background.Go(func() { f(p.ctx) })
+	return nil
+}
+
+// Resigned reports whether the leadership has ended.
+func (p *Partition[M, A]) Resigned() bool { return p.ctx.Err() != nil }
+
+// serve begins to serve the state machines that were loaded. It returns false if the
+// leadership ends before.
+func (p *Partition[M, A]) serve(machines map[string]M) bool {
+	entries := make(map[string]*Entry[M, A], len(machines))
+	for key, m := range machines {
+		entries[key] = &Entry[M, A]{Key: key, Partition: p, machine: m}
+	}
+	p.mu.Lock()
+	if p.phase == resigned {
+		p.mu.Unlock()
+		return false
+	}
+	p.entries = entries
+	p.mu.Unlock()
+	for _, e := range p.Entries() {
+		e.loaded()
+	}
+	for {
+		p.mu.Lock()
+		waiting := p.afterLoad
+		p.afterLoad = nil
+		if p.phase == loading && len(waiting) == 0 {
+			p.phase = serving
+			close(p.served)
+		}
+		phase := p.phase
+		p.mu.Unlock()
+		if phase != loading {
+			return phase == serving
+		}
+		for _, f := range waiting {
+			f()
+		}
+	}
+}
+
+// resign ends the leadership: all waiting requests get kerr.NotCoordinator. It
+// returns how many keys there were.
+func (p *Partition[M, A]) resign() int {
+	p.cancel()
+	p.mu.Lock()
+	entries := p.entries
+	p.phase, p.entries, p.afterLoad = resigned, nil, nil
+	p.mu.Unlock()
+	p.appender.close()
+	for _, e := range entries {
+		e.resign()
+	}
+	if p.runtime.cfg.Resigned != nil {
+		p.runtime.cfg.Resigned(p)
+	}
+	return len(entries)
+}

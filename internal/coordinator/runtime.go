@@ -1,0 +1,142 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/loglimit"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// Config defines a coordinator. What is not marked as optional is required.
+type Config[M StateMachine[A], A any] struct {
+	Topic string // for example __consumer_offsets
+	Keys  string // what the broker's log calls the keys, for example "groups"
+
+	// New returns the state machine of a key that is not in the log.
+	New func(key string) M
+	// NewLoader returns a loader for the records of a partition.
+	NewLoader func() Loader[M]
+	// Do does what a step has asked for. It must not block: it may be called by the goroutine
+	// that acknowledges a write.
+	Do func(e *Entry[M, A], a A)
+	// Resigned is called when a leadership has ended, after all its state machines have
+	// resigned. Optional.
+	Resigned func(p *Partition[M, A])
+	Scans    []Scan[M, A]
+	// OnMetadata returns the step that every state machine takes for a change, or nil if the change
+	// concerns none of them. Optional.
+	OnMetadata   func(MetadataChange) MetadataStep[M, A]
+	Transactions *Transactions[M, A] // nil if no write is part of a transaction
+	LogStart     *LogStart[M]        // nil if the topic is compacted
+	// LogSuppressed is called once in each loglimit.Window, to log how many of the coordinator's own
+	// lines were left out. Optional.
+	LogSuppressed func()
+
+	// PartitionCount reads how many partitions the topic has, 0 if it does not exist. It may
+	// block.
+	PartitionCount  func(ctx context.Context) (int32, error)
+	Log             Log
+	Acks            int16         // that writes wait for: −1 (all in-sync replicas), 0 or 1
+	AppendTimeout   time.Duration // how long a write waits for its acknowledgement
+	LoadBufferBytes int32         // how much of the log is read at a time
+	Codec           record.Codec  // of the batches
+	CompressLarge   bool          // compress batches that would be larger than the topic accepts
+	Max             Usage         // what all keys may use together
+	MaxBytesSetting string        // the name of the setting for Max.Bytes, for the broker's log
+	Logger          *slog.Logger  // nil discards
+}
+
+// Runtime coordinates the keys whose partitions of an internal topic this broker leads. Safe
+// for concurrent use.
+type Runtime[M StateMachine[A], A any] struct {
+	cfg            Config[M, A]
+	logger         *slog.Logger
+	limit          limit
+	appendFailures loglimit.Limit // log lines about batches that were not written
+	loads          loads
+	loadTimes      loadTimes
+	background     sync.WaitGroup
+	effects        sync.Pool // of *Effects[A], for steps that follow a write
+	stop           context.CancelFunc
+
+	count   atomic.Int32                               // of partitions; 0 while it is not known
+	led     atomic.Pointer[map[int32]*Partition[M, A]] // replaced, never changed
+	running atomic.Bool
+
+	mu      sync.Mutex // held while leaderships begin and end
+	started bool
+	epochs  map[int32]int32 // the newest known leader epoch, by partition
+}
+
+// New returns a runtime that coordinates nothing yet. RoleChanged must get every change from this
+// broker's first role on.
+func New[M StateMachine[A], A any](cfg Config[M, A]) *Runtime[M, A] {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	r := &Runtime[M, A]{cfg: cfg, logger: cfg.Logger, epochs: map[int32]int32{}, loads: newLoads()}
+	r.limit.max, r.limit.property, r.limit.keys, r.limit.logger = cfg.Max, cfg.MaxBytesSetting, cfg.Keys, cfg.Logger
+	r.led.Store(&map[int32]*Partition[M, A]{})
+	return r
+}
+
+// Start begins to serve requests, to load the partitions that this broker leads already,
+// and to scan. The context limits the start only. Errors are those of Config.PartitionCount.
+func (r *Runtime[M, A]) Start(ctx context.Context) error {
+	if _, err := r.partitionCount(ctx); err != nil && !errors.Is(err, kerr.CoordinatorNotAvailable) {
+		return err
+	}
+	ctx, r.stop = context.WithCancel(context.Background())
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.started = true
+	for _, p := range r.Partitions() {
+		r.background.Go(func() { r.load(p) })
+	}
+	r.running.Store(true)
+	for _, s := range r.cfg.Scans {
+		r.background.Go(func() { every(ctx, s.Interval, func() { s.Done(r.Each(s.Step)) }) })
+	}
+	if s := r.cfg.LogStart; s != nil {
+		r.background.Go(func() { every(ctx, s.Interval, r.advanceLogStarts) })
+	}
+	r.background.Go(func() { every(ctx, loglimit.Window, r.logSuppressed) })
+	return nil
+}
+
+// Stop responds to all waiting requests with kerr.NotCoordinator, and later ones with
+// kerr.CoordinatorNotAvailable. It returns when all goroutines have ended.
+func (r *Runtime[M, A]) Stop() {
+	if r.stop != nil {
+		r.stop()
+	}
+	r.running.Store(false)
+	r.mu.Lock()
+	r.started = false
+	led := *r.led.Swap(&map[int32]*Partition[M, A]{})
+	r.mu.Unlock()
+	for _, p := range led {
+		p.resign()
+	}
+	r.background.Wait()
+}
+
+// Running reports whether the coordinator was started and not stopped.
+func (r *Runtime[M, A]) Running() bool { return r.running.Load() }
+
+// Usage is what all keys use together.
+func (r *Runtime[M, A]) Usage() Usage {
+	return Usage{Bytes: int(r.limit.bytes.Load()), Requests: int(r.limit.requests.Load())}
+}
+
+// LoadTimes are the times that loading partitions has taken since New.
+func (r *Runtime[M, A]) LoadTimes() (count uint64, sum, longest time.Duration) {
+	return r.loadTimes.get()
+}

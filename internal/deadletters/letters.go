@@ -1,0 +1,109 @@
+// Package deadletters counts the dead letters of share groups, and sends them back to their topics.
+// It is a Kafka client, and no promised API.
+//
+// Letters stay in the dead letter topic. The committed offsets of the consumer group [PositionGroup]
+// say up to where they were sent back. [Resender] writes the records and these offsets in one
+// transaction, so a run can end at any moment, and a new run fences an earlier one.
+//
+// That is not enough for a share group with read_uncommitted, which is the default: its workers also
+// get the records of an aborted transaction. So an earlier transaction notes where the target partitions
+// end. The run after an interruption reads them from there, and leaves out the letters that it finds.
+package deadletters
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/share/status"
+)
+
+const positionPrefix = "gracchus.resend."
+
+// PositionGroup returns the consumer group whose offsets say which dead letters of a share group were
+// sent back. It is also the transactional id.
+func PositionGroup(shareGroup string) string { return positionPrefix + shareGroup }
+
+// IsPositionGroup reports whether a group has the name of a [PositionGroup].
+func IsPositionGroup(group string) bool { return strings.HasPrefix(group, positionPrefix) }
+
+// SourceHeader is the header of a record that was sent back. It names the letter as topic:partition:offset.
+const SourceHeader = "gracchus.resent.from"
+
+// Outcome says what happens to a letter.
+type Outcome string
+
+// The outcomes.
+const (
+	Sent        Outcome = "sent"
+	SentBefore  Outcome = "sent-before"  // by a run that was interrupted
+	Duplicate   Outcome = "duplicate"    // an earlier letter of this run has the same record
+	Old         Outcome = "old"          // see Resender.OldBefore
+	NoCopy      Outcome = "no-copy"      // the letter has no key, value or header of its record
+	OtherTopic  Outcome = "other-topic"  // the group does not read the partition that the letter names
+	NotALetter  Outcome = "not-a-letter" // the broker's headers are missing or malformed
+	notOurGroup Outcome = ""
+)
+
+// Letter is a record of a dead letter topic.
+type Letter struct {
+	Partition int32   `json:"partition"` // of the dead letter topic
+	Offset    int64   `json:"offset"`
+	Outcome   Outcome `json:"outcome"`
+
+	// The record that failed, and why. They are empty for NotALetter.
+	Topic           string `json:"topic"`
+	SourcePartition int32  `json:"sourcePartition"`
+	SourceOffset    int64  `json:"sourceOffset"`
+	Deliveries      int    `json:"deliveries"`
+	Message         string `json:"message"`
+}
+
+// parse reads the headers of a letter. The outcome is Sent if the letter belongs to the group and has a
+// copy of its record.
+func parse(r *kgo.Record, group string) Letter {
+	headers, own := map[string]string{}, 0
+	for _, h := range r.Headers {
+		if strings.HasPrefix(h.Key, status.HeaderPrefix) {
+			headers[h.Key] = string(h.Value)
+		} else {
+			own++
+		}
+	}
+	l := Letter{Partition: r.Partition, Offset: r.Offset, Outcome: NotALetter}
+	owner, hasOwner := headers[status.HeaderGroup]
+	if hasOwner && owner != group {
+		l.Outcome = notOurGroup
+		return l
+	}
+	partition, partitionErr := strconv.ParseUint(headers[status.HeaderPartition], 10, 31)
+	offset, offsetErr := strconv.ParseUint(headers[status.HeaderOffset], 10, 63)
+	if !hasOwner || headers[status.HeaderTopic] == "" || partitionErr != nil || offsetErr != nil {
+		return l
+	}
+	l.Topic, l.SourcePartition, l.SourceOffset, l.Message = headers[status.HeaderTopic], int32(partition), int64(offset), headers[status.HeaderMessage]
+	l.Deliveries, _ = strconv.Atoi(headers[status.HeaderDeliveryCount]) // only for people
+	l.Outcome = Sent
+	if r.Key == nil && r.Value == nil && own == 0 {
+		l.Outcome = NoCopy
+	}
+	return l
+}
+
+// original returns the record that a letter holds.
+func original(r *kgo.Record, l Letter) *kgo.Record {
+	o := &kgo.Record{Topic: l.Topic, Partition: l.SourcePartition, Key: r.Key, Value: r.Value}
+	for _, h := range r.Headers {
+		if !strings.HasPrefix(h.Key, status.HeaderPrefix) && h.Key != SourceHeader {
+			o.Headers = append(o.Headers, h)
+		}
+	}
+	o.Headers = append(o.Headers, kgo.RecordHeader{Key: SourceHeader, Value: []byte(sourcePrefix(r.Topic, r.Partition) + strconv.FormatInt(r.Offset, 10))})
+	return o
+}
+
+func sourcePrefix(topic string, partition int32) string {
+	return fmt.Sprintf("%s:%d:", topic, partition)
+}

@@ -1,0 +1,371 @@
+package deadletters
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Resender sends the dead letters of a share group back to the partitions where their records were.
+type Resender struct {
+	Group string
+	Topic string // the dead letter topic
+	// Targets has the partitions that the group reads. Anybody who may write to the dead letter topic
+	// can name other topics in a letter, so nothing is sent there.
+	Targets kadm.TopicsSet
+	// ReadCommitted says that the group's workers get no records of aborted transactions.
+	ReadCommitted bool
+
+	Admin *kadm.Client
+	// Producer is a client with [ProducerOptions]. Without it, Run is a preview that changes nothing.
+	Producer *kgo.Client
+	// Read calls deliver with the records of a partition from next to before end, with read_uncommitted.
+	Read func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error
+	// Timeout is how long each request or transaction may take.
+	Timeout time.Duration
+
+	Max int64 // letters to send; 0 means all
+	// Until limits the run to the letters of a preview: it has an end offset for each partition. Nil means all.
+	Until map[int32]int64
+	// OldBefore is now minus the brokers' retention of offsets. If a partition has no position, an earlier
+	// run may have sent a letter from before this time, and its position has expired. Such a letter is Old.
+	OldBefore time.Time
+	// Pass has the outcomes Old and OtherTopic if the run passes such letters. Otherwise they stop their partition.
+	Pass []Outcome
+	// Report gets each letter, after the transaction that has sent or passed it.
+	Report func(Letter)
+
+	// Set by Run.
+	sent int64
+	seen map[[sha256.Size]byte]bool
+}
+
+// OffsetsRetention returns how long a broker keeps committed offsets, or the default if the user may not ask.
+func OffsetsRetention(ctx context.Context, admin *kadm.Client, broker int32) time.Duration {
+	const most = 50 * 365 * 24 * 60 // fits into a Duration
+	described, _ := admin.DescribeBrokerConfigs(ctx, broker)
+	for _, resource := range described {
+		for _, c := range resource.Configs {
+			if minutes, err := strconv.ParseInt(c.MaybeValue(), 10, 32); err == nil && c.Key == "offsets.retention.minutes" {
+				return time.Duration(min(minutes, most)) * time.Minute
+			}
+		}
+	}
+	return 7 * 24 * time.Hour
+}
+
+// StoppedError is a letter at which a partition has stopped. The next run begins with it.
+type StoppedError struct{ Letter }
+
+func (e *StoppedError) Error() string {
+	return fmt.Sprintf("the letter at offset %d of partition %d is %s", e.Offset, e.Partition, e.Outcome)
+}
+
+var errEnough = errors.New("all letters that were asked for are sent")
+
+// Run handles the letters that are there now. After a *StoppedError it goes on with the other partitions.
+// A preview does not stop. If ctx ends, Run finishes the open transaction.
+func (r *Resender) Run(ctx context.Context) (err error) {
+	spans, err := r.begin(ctx)
+	if err != nil {
+		return err
+	}
+	if r.Producer != nil {
+		// A position becomes visible a moment after its commit. Until then, a preview would list the letters again.
+		defer func() {
+			if err == nil {
+				_, _ = r.begin(ctx)
+			}
+		}()
+	}
+	r.sent, r.seen = 0, map[[sha256.Size]byte]bool{}
+	var stopped []error
+	for _, s := range spans {
+		if r.Until != nil {
+			s.end = min(s.end, r.Until[s.partition])
+		}
+		if s.next >= s.end {
+			continue
+		}
+		p := partitionRun{Resender: r, span: s}
+		switch err := p.run(ctx); {
+		case errors.Is(err, errEnough):
+			return errors.Join(stopped...)
+		case errors.As(err, new(*StoppedError)):
+			stopped = append(stopped, err)
+		case err != nil:
+			return err
+		}
+	}
+	return errors.Join(stopped...)
+}
+
+// begin ends the transaction of an earlier run, and returns what is left to do.
+func (r *Resender) begin(ctx context.Context) (spans []span, err error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	if r.Producer != nil {
+		if _, _, err := r.Producer.ProducerID(ctx); err != nil {
+			return nil, err
+		}
+		ctx = kadm.RequireStable(ctx)
+	}
+	err = retry(ctx, func(ctx context.Context) error {
+		positions, err := r.Admin.FetchOffsets(ctx, PositionGroup(r.Group))
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return err
+		}
+		spans, err = listLogs(ctx, r.Admin, r.Topic).unsent(r.Topic, positions)
+		return err
+	})
+	return spans, err
+}
+
+// ends has the end offsets of target partitions, by topic. As the metadata of a position, it says that
+// these partitions may have records from there on that belong to later letters.
+type ends map[string]map[int32]int64
+
+// note adds an end, unless the partition has an earlier one.
+func (e ends) note(topic string, partition int32, offset int64) {
+	if e[topic] == nil {
+		e[topic] = map[int32]int64{}
+	}
+	if _, noted := e[topic][partition]; !noted {
+		e[topic][partition] = offset
+	}
+}
+
+func (e ends) String() string {
+	if len(e) == 0 {
+		return ""
+	}
+	text, _ := json.Marshal(e) // maps of numbers cannot fail
+	return string(text)
+}
+
+// The limits of one transaction.
+const (
+	maxLetters = 1000
+	// maxBytes keeps a batch below the usual max.message.bytes. A larger record goes alone.
+	maxBytes = 256 << 10
+	// maxEndsBytes keeps the ends of two transactions below the default of offset.metadata.max.bytes.
+	maxEndsBytes = 1500
+)
+
+// maxSeen is how many records a run remembers, to find duplicate letters.
+const maxSeen = 100_000
+
+// partitionRun handles the letters of one partition.
+type partitionRun struct {
+	*Resender
+	span
+
+	// What an interrupted run has left.
+	earlierEnds ends
+	sentBefore  map[int64]bool // offsets of letters
+
+	// The next transaction.
+	letters   []Letter
+	records   []*kgo.Record
+	targets   kadm.TopicsSet
+	bytes     int
+	endsBytes int
+}
+
+func (p *partitionRun) run(ctx context.Context) error {
+	if err := p.findSent(ctx); err != nil {
+		return fmt.Errorf("looking for the records of an interrupted run: %w", err)
+	}
+	err := p.Read(ctx, p.Topic, p.partition, p.next, p.end, func(records []*kgo.Record) error {
+		for _, record := range records {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			if err := p.add(ctx, record); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	return p.flush(ctx, p.end)
+}
+
+// findSent reads what an interrupted run has written to the targets.
+func (p *partitionRun) findSent(ctx context.Context) error {
+	p.sentBefore = map[int64]bool{}
+	if p.metadata == "" || p.ReadCommitted {
+		return nil
+	}
+	if err := json.Unmarshal([]byte(p.metadata), &p.earlierEnds); err != nil {
+		return fmt.Errorf("the metadata of the offset of group %s: %w", PositionGroup(p.Group), err)
+	}
+	maps.DeleteFunc(p.earlierEnds, func(topic string, _ map[int32]int64) bool { return p.Targets[topic] == nil })
+	if len(p.earlierEnds) == 0 {
+		return nil
+	}
+	now, err := p.listEnds(ctx, slices.Collect(maps.Keys(p.earlierEnds)))
+	if err != nil {
+		return err
+	}
+	prefix := sourcePrefix(p.Topic, p.partition)
+	for topic, partitions := range p.earlierEnds {
+		for partition, from := range partitions {
+			err := p.Read(ctx, topic, partition, from, now[topic][partition].Offset, func(records []*kgo.Record) error {
+				for _, record := range records {
+					for _, h := range record.Headers {
+						text, ours := strings.CutPrefix(string(h.Value), prefix)
+						if offset, err := strconv.ParseInt(text, 10, 64); h.Key == SourceHeader && ours && err == nil && offset >= p.next {
+							p.sentBefore[offset] = true
+						}
+					}
+				}
+				return nil
+			})
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (p *partitionRun) listEnds(ctx context.Context, topics []string) (listed kadm.ListedOffsets, err error) {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	err = retry(ctx, func(ctx context.Context) error {
+		listed, err = p.Admin.ListEndOffsets(ctx, topics...)
+		return cmp.Or(err, listed.Error())
+	})
+	return listed, err
+}
+
+// judge decides what happens to a letter.
+func (p *partitionRun) judge(record *kgo.Record) Letter {
+	l := parse(record, p.Group)
+	switch {
+	case l.Outcome != Sent:
+	case !p.Targets.Lookup(l.Topic, l.SourcePartition):
+		l.Outcome = OtherTopic
+	case !p.positioned && record.Timestamp.Before(p.OldBefore):
+		l.Outcome = Old
+	case p.isDuplicate(record, l):
+		l.Outcome = Duplicate
+	case p.sentBefore[l.Offset]:
+		l.Outcome = SentBefore
+	}
+	return l
+}
+
+// isDuplicate finds the second letter that a leader writes if it fails between a letter and its state.
+func (p *partitionRun) isDuplicate(record *kgo.Record, l Letter) bool {
+	h := sha256.New()
+	fmt.Fprintln(h, l.Topic, l.SourcePartition, l.SourceOffset, len(record.Key)) // the contents differ if the topic was created again
+	h.Write(record.Key)
+	h.Write(record.Value)
+	sum := [sha256.Size]byte(h.Sum(nil))
+	if p.seen[sum] {
+		return true
+	}
+	if len(p.seen) >= maxSeen {
+		clear(p.seen)
+	}
+	p.seen[sum] = true
+	return false
+}
+
+// add adds a letter to the next transaction, and commits that when it is full.
+func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
+	l := p.judge(record)
+	switch {
+	case p.Producer == nil || slices.Contains(p.Pass, l.Outcome):
+	case l.Outcome == Old: // with a position, the next run would not see that the letter is old
+		p.sent -= int64(len(p.records))
+		return &StoppedError{l}
+	case l.Outcome == OtherTopic:
+		return cmp.Or[error](p.flush(ctx, l.Offset), &StoppedError{l})
+	}
+	size := len(record.Key) + len(record.Value)
+	for _, h := range record.Headers {
+		size += len(h.Key) + len(h.Value)
+	}
+	if len(p.letters) >= maxLetters || p.bytes > 0 && p.bytes+size > maxBytes || p.endsBytes >= maxEndsBytes {
+		if err := p.flush(ctx, l.Offset); err != nil {
+			return err
+		}
+	}
+	if l.Outcome != notOurGroup {
+		p.letters, p.bytes = append(p.letters, l), p.bytes+size
+	}
+	if l.Outcome != Sent {
+		return nil
+	}
+	p.records = append(p.records, original(record, l))
+	if p.targets[l.Topic] == nil {
+		p.endsBytes += len(l.Topic)
+	}
+	if !p.targets.Lookup(l.Topic, l.SourcePartition) {
+		p.endsBytes += len(`"":{"1234":123456789012},`)
+		p.targets.Add(l.Topic, l.SourcePartition)
+	}
+	if p.sent++; p.sent == p.Max {
+		return cmp.Or(p.flush(ctx, l.Offset+1), errEnough)
+	}
+	return nil
+}
+
+// flush sends the records, and moves the position to next.
+func (p *partitionRun) flush(ctx context.Context, next int64) error {
+	if p.Producer != nil && next > p.next {
+		if err := p.send(context.WithoutCancel(ctx), next); err != nil {
+			return err
+		}
+	}
+	for _, l := range p.letters {
+		p.Report(l)
+	}
+	p.next, p.letters, p.records, p.targets, p.bytes, p.endsBytes = next, nil, nil, nil, 0, 0
+	return nil
+}
+
+func (p *partitionRun) send(ctx context.Context, next int64) error {
+	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+	defer cancel()
+	group := PositionGroup(p.Group)
+	if len(p.sentBefore) == 0 {
+		p.earlierEnds = nil
+	}
+	if len(p.records) > 0 && !p.ReadCommitted {
+		now, err := p.listEnds(ctx, p.targets.Topics())
+		if err != nil {
+			return err
+		}
+		noted := ends{}
+		for topic, partitions := range p.earlierEnds {
+			noted[topic] = maps.Clone(partitions)
+		}
+		p.targets.Each(func(topic string, partition int32) { noted.note(topic, partition, now[topic][partition].Offset) })
+		if err := commit(ctx, p.Producer, group, nil, position{p.Topic, p.partition, p.next, noted.String()}); err != nil {
+			return err
+		}
+	}
+	maps.DeleteFunc(p.sentBefore, func(offset int64, _ bool) bool { return offset < next })
+	if len(p.sentBefore) == 0 {
+		p.earlierEnds = nil
+	}
+	return commit(ctx, p.Producer, group, p.records, position{p.Topic, p.partition, next, p.earlierEnds.String()})
+}

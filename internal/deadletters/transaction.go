@@ -1,0 +1,132 @@
+package deadletters
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+)
+
+// ProducerOptions returns the options of Resender.Producer for a share group.
+func ProducerOptions(shareGroup string) []kgo.Opt {
+	// Package kgo commits offsets only for members of a group, so this package sends those requests
+	// itself. In version 1 of transactions, they do not change the producer's epoch.
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.Produce.Int16(), 11)
+	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
+	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 4)
+	return []kgo.Opt{
+		kgo.MaxVersions(versions), kgo.TransactionalID(PositionGroup(shareGroup)), kgo.TransactionTimeout(time.Minute),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.BrokerMaxWriteBytes(1 << 30), kgo.ProducerBatchMaxBytes(1<<30 - 1<<20), // the topic has the limit
+	}
+}
+
+// position is a committed offset of the [PositionGroup].
+type position struct {
+	topic     string
+	partition int32
+	offset    int64
+	metadata  string
+}
+
+// commit writes records and a position in one transaction.
+func commit(ctx context.Context, cl *kgo.Client, group string, records []*kgo.Record, p position) (err error) {
+	if err := cl.BeginTransaction(); err != nil {
+		return err
+	}
+	defer func() {
+		if err != nil && cl.AbortBufferedRecords(ctx) == nil {
+			_ = cl.EndTransaction(ctx, kgo.TryAbort) // else the next run or the timeout aborts it
+		}
+	}()
+	for _, result := range cl.ProduceSync(ctx, records...) {
+		if result.Err != nil {
+			return fmt.Errorf("topic %s: %w", result.Record.Topic, result.Err)
+		}
+	}
+	id, epoch, err := cl.ProducerID(ctx)
+	if err != nil {
+		return err
+	}
+	t := transaction{cl, group, id, epoch}
+	if err := retry(ctx, t.addOffsets); err != nil {
+		return err
+	}
+	if err := retry(ctx, func(ctx context.Context) error { return t.commitOffset(ctx, p) }); err != nil {
+		return err
+	}
+	if len(records) == 0 { // kgo ends only transactions with records
+		if err := retry(ctx, t.end); err != nil {
+			return err
+		}
+	}
+	return cl.EndTransaction(ctx, kgo.TryCommit)
+}
+
+// transaction sends the requests of an open transaction. The group is also its transactional id.
+type transaction struct {
+	cl    *kgo.Client
+	group string
+	id    int64
+	epoch int16
+}
+
+func (t transaction) addOffsets(ctx context.Context) error {
+	req := kmsg.NewPtrAddOffsetsToTxnRequest()
+	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.group, t.group, t.id, t.epoch
+	resp, err := req.RequestWith(ctx, t.cl)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+func (t transaction) commitOffset(ctx context.Context, p position) error {
+	partition := kmsg.NewTxnOffsetCommitRequestTopicPartition()
+	partition.Partition, partition.Offset, partition.Metadata = p.partition, p.offset, &p.metadata
+	req := kmsg.NewPtrTxnOffsetCommitRequest()
+	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.group, t.group, t.id, t.epoch
+	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: p.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{partition}}}
+	resp, err := req.RequestWith(ctx, t.cl)
+	if err != nil {
+		return err
+	}
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	return err
+}
+
+func (t transaction) end(ctx context.Context) error {
+	req := kmsg.NewPtrEndTxnRequest()
+	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = t.group, t.id, t.epoch, true
+	resp, err := req.RequestWith(ctx, t.cl)
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
+
+// retry calls ask again after errors that end by themselves, until ctx ends.
+func retry(ctx context.Context, ask func(context.Context) error) error {
+	for {
+		err := ask(ctx)
+		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) || errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return err
+		}
+		select {
+		case <-time.After(20 * time.Millisecond):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package diagnose
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"syscall"
+)
+
+// Broker is a broker at the address that clients get for it.
+type Broker struct {
+	ID      int32
+	Address string // host:port from advertised.listeners
+	Err     error  // why the broker did not respond there; nil if it did
+}
+
+// Brokers finds brokers that cannot be reached at their advertised addresses. A client that gets
+// such an address connects, and then hangs. bootstrap is the host:port through which the client
+// found the brokers, or empty.
+func Brokers(bootstrap string, brokers []Broker) []Problem {
+	var problems []Problem
+	for _, b := range brokers {
+		if b.Err == nil {
+			continue
+		}
+		host, port, err := net.SplitHostPort(b.Address)
+		if err != nil {
+			host = b.Address
+		}
+		p := Problem{Level: Failure, Check: "unreachable-broker",
+			What: fmt.Sprintf("Broker %d does not respond at %s, the address that clients get for it: %v.", b.ID, b.Address, b.Err)}
+		from, _, _ := net.SplitHostPort(bootstrap)
+		var unknown *net.DNSError
+		var unknownCA x509.UnknownAuthorityError
+		var name x509.HostnameError
+		switch {
+		case from != "" && onlyLocal(host) && !onlyLocal(from):
+			p.What = fmt.Sprintf("Broker %d tells clients to connect to %s, which is the client's own machine.", b.ID, b.Address)
+			p.Do = fmt.Sprintf("Set advertised.listeners of broker %d to a name that its clients can reach, such as %s.", b.ID, net.JoinHostPort(from, port))
+		case errors.As(b.Err, &unknown):
+			p.Do = fmt.Sprintf("Make the name %s known here, or set advertised.listeners of broker %d to a name that all clients know.", host, b.ID)
+		case errors.Is(b.Err, syscall.ECONNREFUSED):
+			p.Do = fmt.Sprintf("Start broker %d, or correct the port in its advertised.listeners.", b.ID)
+		case errors.As(b.Err, &name):
+			p.Do = fmt.Sprintf("Give broker %d a certificate for %s, or set its advertised.listeners to a name in its certificate.", b.ID, host)
+		case errors.As(b.Err, &unknownCA):
+			p.Do = "Put the CA that signed the broker's certificate into the client's trust store."
+		case errors.Is(b.Err, os.ErrDeadlineExceeded) || isTimeout(b.Err) || errors.Is(b.Err, syscall.EHOSTUNREACH) || errors.Is(b.Err, syscall.ENETUNREACH):
+			p.Do = fmt.Sprintf("Open the way to %s in firewalls and routes, or restart broker %d if it hangs.", b.Address, b.ID)
+		default:
+			p.Do = fmt.Sprintf("Read the log of broker %d, and compare its listeners with the client's security settings.", b.ID)
+		}
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// WrongBroker reports a broker at whose address a stranger responds, such as "another cluster".
+func WrongBroker(b Broker, stranger string) Problem {
+	return Problem{Level: Failure, Check: "wrong-broker",
+		What: fmt.Sprintf("Clients get the address %s for broker %d, but %s responds there.", b.Address, b.ID, stranger),
+		Do:   fmt.Sprintf("Set advertised.listeners of broker %d to an address that leads to this broker from here.", b.ID)}
+}
+
+// BrokerNames returns "broker 3" or "brokers 2, 3".
+func BrokerNames(ids []int32) string { return listOf(ids).String() }
+
+func isTimeout(err error) bool {
+	var timeout interface{ Timeout() bool }
+	return errors.As(err, &timeout) && timeout.Timeout()
+}
+
+// onlyLocal reports whether a host means the machine that uses it.
+func onlyLocal(host string) bool {
+	ip := net.ParseIP(host)
+	return host == "localhost" || ip != nil && (ip.IsLoopback() || ip.IsUnspecified())
+}

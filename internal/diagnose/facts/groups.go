@@ -1,0 +1,243 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The types of groups, as Kafka names them.
+const (
+	ClassicGroup  = "classic"
+	ConsumerGroup = "consumer" // with the protocol of KIP-848
+	ShareGroup    = "share"    // a queue
+)
+
+// Group is a group of any type.
+type Group struct {
+	Name, Type, State string
+	ProtocolType      string // such as consumer or connect
+	Coordinator       int32
+
+	// Only [DescribeGroups] sets the other fields.
+	Assignor               string
+	Epoch, AssignmentEpoch int32 // not of classic groups
+	Members                []GroupMember
+	Err                    error  // kerr.GroupIDNotFound if there is no such group
+	ErrMessage             string // what the broker adds to Err
+}
+
+// GroupMember is a member of a group.
+type GroupMember struct {
+	ID, InstanceID, Client, Host string
+	Epoch                        int32 // not in classic groups
+	Classic                      bool  // a member of a consumer group that uses the classic protocol
+	Assigned                     kadm.TopicsSet
+	Target                       kadm.TopicsSet // only in consumer groups
+}
+
+// ListGroups returns the groups in these states, or all groups, sorted by name. After an error it
+// returns the groups of the brokers that have responded.
+func ListGroups(ctx context.Context, client *kgo.Client, states ...string) ([]Group, error) {
+	req := kmsg.NewPtrListGroupsRequest()
+	req.StatesFilter = states
+	return listedGroups(client.RequestSharded(ctx, req))
+}
+
+// ListGroupsAt is ListGroups for a caller that knows the brokers. ListGroups first asks any broker for them, and
+// finds nothing if that one does not respond.
+func ListGroupsAt(ctx context.Context, client *kgo.Client, brokers []int32) ([]Group, error) {
+	shards := make([]kgo.ResponseShard, len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range brokers {
+		asking.Go(func() {
+			s := &shards[i]
+			s.Meta.NodeID, s.Req = id, kmsg.NewPtrListGroupsRequest()
+			s.Resp, s.Err = client.Broker(int(id)).Request(ctx, s.Req)
+		})
+	}
+	asking.Wait()
+	return listedGroups(shards)
+}
+
+func listedGroups(shards []kgo.ResponseShard) ([]Group, error) {
+	byName := map[string]Group{} // a group is on two brokers while its coordinator changes
+	failed := &kadm.ShardErrors{Name: kmsg.ListGroups.Name()}
+	for _, shard := range shards {
+		err := shard.Err
+		if err == nil {
+			err = kerr.ErrorForCode(shard.Resp.(*kmsg.ListGroupsResponse).ErrorCode)
+		}
+		if err != nil {
+			failed.Errs = append(failed.Errs, kadm.ShardError{Req: shard.Req, Err: err, Broker: shard.Meta})
+			continue
+		}
+		for _, g := range shard.Resp.(*kmsg.ListGroupsResponse).Groups {
+			kind := cmp.Or(strings.ToLower(g.GroupType), ClassicGroup) // brokers before Kafka 3.8 name no type
+			byName[g.Group] = Group{Name: g.Group, Type: kind, State: g.GroupState, ProtocolType: g.ProtocolType, Coordinator: shard.Meta.NodeID}
+		}
+	}
+	groups := make([]Group, 0, len(byName))
+	for _, g := range byName {
+		groups = append(groups, g)
+	}
+	slices.SortFunc(groups, func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
+	if len(failed.Errs) == 0 {
+		return groups, nil
+	}
+	failed.AllFailed = len(failed.Errs) == len(shards)
+	return groups, failed
+}
+
+// DescribeGroups describes groups of all types. The result has an entry for each name.
+//
+// Each type has a request of its own. A coordinator gets only those that it knows.
+func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) map[string]Group {
+	groups := map[string]Group{}
+	if len(names) == 0 {
+		return groups
+	}
+	admin := kadm.NewClient(client)
+	describeClassicGroups(ctx, admin, names, groups)
+	keys := coordinatorKeys{client: client}
+	if unknown := keys.unknownGroups(ctx, groups, kmsg.ConsumerGroupDescribe); len(unknown) > 0 {
+		describeConsumerGroups(ctx, admin, unknown, groups)
+	}
+	if unknown := keys.unknownGroups(ctx, groups, kmsg.ShareGroupDescribe); len(unknown) > 0 {
+		describeShareGroups(ctx, admin, unknown, groups)
+	}
+	return groups
+}
+
+var errUndescribed = errors.New("the response lacks the group")
+
+func describeClassicGroups(ctx context.Context, admin *kadm.Client, names []string, groups map[string]Group) {
+	described, err := admin.DescribeGroups(ctx, names...)
+	for _, name := range names {
+		d, found := described[name]
+		g := Group{Name: name, Type: ClassicGroup, State: d.State, ProtocolType: d.ProtocolType, Coordinator: d.Coordinator.NodeID, Assignor: d.Protocol, Err: d.Err, ErrMessage: d.ErrMessage}
+		switch {
+		case !found:
+			g.Err = cmp.Or(err, errUndescribed)
+		case d.Err == nil && d.State == "Dead":
+			g.Err = kerr.GroupIDNotFound
+		}
+		for _, m := range d.Members {
+			member := GroupMember{ID: m.MemberID, InstanceID: text(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: kadm.TopicsSet{}}
+			if a, ok := m.Assigned.AsConsumer(); ok {
+				for _, t := range a.Topics {
+					member.Assigned.Add(t.Topic, t.Partitions...)
+				}
+			}
+			g.Members = append(g.Members, member)
+		}
+		groups[name] = g
+	}
+}
+
+func describeConsumerGroups(ctx context.Context, admin *kadm.Client, names []string, groups map[string]Group) {
+	described, err := admin.DescribeConsumerGroups(ctx, names...)
+	for _, name := range names {
+		d, found := described[name]
+		if !found {
+			d.Err = cmp.Or(err, errUndescribed)
+		}
+		if d.Err != nil {
+			groups[name] = groups[name].failed(d.Err)
+			continue
+		}
+		g := Group{Name: name, Type: ConsumerGroup, State: d.State, ProtocolType: "consumer", Coordinator: d.Coordinator.NodeID, Assignor: d.AssignorName, Epoch: d.Epoch, AssignmentEpoch: d.AssignmentEpoch}
+		for _, m := range d.Members {
+			g.Members = append(g.Members, GroupMember{
+				ID: m.MemberID, InstanceID: text(m.InstanceID), Client: m.ClientID, Host: m.ClientHost,
+				Epoch: m.MemberEpoch, Classic: m.MemberType == 0, Assigned: m.Assignment, Target: m.TargetAssignment,
+			})
+		}
+		groups[name] = g
+	}
+}
+
+func describeShareGroups(ctx context.Context, admin *kadm.Client, names []string, groups map[string]Group) {
+	described, err := admin.DescribeShareGroups(ctx, names...)
+	for _, name := range names {
+		d, found := described[name]
+		if !found {
+			d.Err = cmp.Or(err, errUndescribed)
+		}
+		if d.Err != nil {
+			groups[name] = groups[name].failed(d.Err)
+			continue
+		}
+		g := Group{Name: name, Type: ShareGroup, State: d.GroupState, ProtocolType: "share", Coordinator: d.Coordinator.NodeID, Assignor: d.Assignor, Epoch: d.GroupEpoch, AssignmentEpoch: d.AssignmentEpoch}
+		for _, m := range d.Members {
+			g.Members = append(g.Members, GroupMember{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Epoch: m.MemberEpoch, Assigned: m.Assignment})
+		}
+		groups[name] = g
+	}
+}
+
+// failed returns the group with the error of a request for one type. Kafka 3.9 lists requests for
+// types that it does not have, and refuses them. Only a classic group can have an empty name.
+func (g Group) failed(err error) Group {
+	if !errors.Is(err, kerr.UnsupportedVersion) && !errors.Is(err, kerr.InvalidGroupID) {
+		g.Err, g.ErrMessage = err, ""
+	}
+	return g
+}
+
+// coordinatorKeys remembers which requests the coordinators know.
+type coordinatorKeys struct {
+	client *kgo.Client
+	known  map[int32]*kmsg.ApiVersionsResponse
+	errs   map[int32]error
+}
+
+// unknownGroups returns the groups that were not found so far, and whose coordinators know a request.
+func (c *coordinatorKeys) unknownGroups(ctx context.Context, groups map[string]Group, key kmsg.Key) (names []string) {
+	if c.known == nil {
+		c.known, c.errs = map[int32]*kmsg.ApiVersionsResponse{}, map[int32]error{}
+	}
+	for name, g := range groups {
+		if !errors.Is(g.Err, kerr.GroupIDNotFound) {
+			continue
+		}
+		if _, asked := c.known[g.Coordinator]; !asked {
+			c.known[g.Coordinator], c.errs[g.Coordinator] = Versions(ctx, c.client.Broker(int(g.Coordinator)))
+		}
+		if err := c.errs[g.Coordinator]; err != nil {
+			groups[name] = g.failed(err)
+		} else if Knows(c.known[g.Coordinator], key, 0) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// Versions asks a broker which requests and features it has.
+func Versions(ctx context.Context, broker kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "gracchus", "1"
+	return req.RequestWith(ctx, broker)
+}
+
+// Knows reports whether a broker knows this version of a request, or a later one.
+func Knows(versions *kmsg.ApiVersionsResponse, key kmsg.Key, version int16) bool {
+	return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == key.Int16() && k.MaxVersion >= version
+	})
+}
+
+func text(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}

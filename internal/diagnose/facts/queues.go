@@ -1,0 +1,298 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/deadletters"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/share/status"
+)
+
+// Queues returns the state of share groups, which [DescribeGroups] has described, in their order.
+// Each step waits for the brokers for the time of patience. What it could not find out is unknown in
+// the result, and Queue.Gaps says why.
+func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience time.Duration) []diagnose.Queue {
+	if len(groups) == 0 {
+		return nil
+	}
+	queues := make([]diagnose.Queue, len(groups))
+	r := queueReader{client: client, admin: kadm.NewClient(client), queues: map[string]*diagnose.Queue{}}
+	for i, g := range groups {
+		queues[i] = diagnose.Queue{Name: g.Name, Workers: len(g.Members), Coordinator: g.Coordinator, Dead: diagnose.Unknown}
+		r.queues[g.Name] = &queues[i]
+	}
+	for _, steps := range [][]func(context.Context){
+		{r.readOffsets, r.readSettings},
+		{r.readTopics},
+		{r.readReports, r.readEnds, r.readDeadLetterTopics, r.countDead},
+	} {
+		limited, cancel := context.WithTimeout(ctx, patience)
+		var asking sync.WaitGroup
+		for _, step := range steps {
+			asking.Go(func() { step(limited) })
+		}
+		asking.Wait()
+		cancel()
+	}
+	return queues
+}
+
+// queueReader fills in queues. Steps that run at the same time write different fields, but for Gaps.
+type queueReader struct {
+	client *kgo.Client
+	admin  *kadm.Client
+	queues map[string]*diagnose.Queue
+
+	mu sync.Mutex // guards the Gaps of all queues
+}
+
+// gap notes that something is unknown about a queue. It keeps the first cause.
+func (r *queueReader) gap(q *diagnose.Queue, what string, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.ContainsFunc(q.Gaps, func(g diagnose.Gap) bool { return g.What == what }) {
+		q.Gaps = append(q.Gaps, diagnose.Gap{What: what, Err: err})
+	}
+}
+
+// readOffsets gives the queues their partitions.
+func (r *queueReader) readOffsets(ctx context.Context) {
+	described, err := r.admin.DescribeShareGroupOffsets(ctx, slices.Collect(maps.Keys(r.queues))...)
+	for name, q := range r.queues {
+		d, found := described[name]
+		if !found {
+			d.Err = cmp.Or(err, errUndescribed)
+		}
+		if d.Err != nil {
+			q.Err = d.Err
+			continue
+		}
+		for _, o := range d.Offsets.Sorted() {
+			p := diagnose.QueuePartition{Topic: o.Topic, Partition: o.Partition, Leader: -1, StartOffset: o.StartOffset, EndOffset: diagnose.Unknown, Lag: o.Lag}
+			if o.Err != nil {
+				p.StartOffset, p.Lag = diagnose.Unknown, diagnose.Unknown
+				r.gap(q, "the lag of some partitions", o.Err)
+			}
+			q.Partitions = append(q.Partitions, p)
+		}
+	}
+}
+
+// readSettings asks the coordinators, because other brokers of a mixed cluster may not know group settings.
+func (r *queueReader) readSettings(ctx context.Context) {
+	coordinated := map[int32][]string{}
+	for name, q := range r.queues {
+		coordinated[q.Coordinator] = append(coordinated[q.Coordinator], name)
+	}
+	r.describeAt(ctx, coordinated, nil, func(_ int32, q *diagnose.Queue, settings map[string]string, err error) {
+		if err != nil {
+			r.gap(q, "the settings", err)
+			return
+		}
+		maps.DeleteFunc(settings, func(name, _ string) bool {
+			return strings.HasPrefix(name, "consumer.") || strings.HasPrefix(name, "streams.")
+		})
+		q.Settings, q.DeadLetterTopic = settings, strings.TrimSpace(settings[groupconfig.DeadLetterTopic])
+	})
+}
+
+// describeAt asks brokers for the settings of groups. It calls found for each broker and group, one call at a time.
+func (r *queueReader) describeAt(ctx context.Context, groups map[int32][]string, names []string, found func(broker int32, q *diagnose.Queue, settings map[string]string, err error)) {
+	var asking sync.WaitGroup
+	var mu sync.Mutex
+	for broker, asked := range groups {
+		asking.Go(func() {
+			resources, failure := describeResources(ctx, r.client.Broker(int(broker)), kmsg.ConfigResourceTypeGroupConfig, asked, names)
+			mu.Lock()
+			defer mu.Unlock()
+			for _, name := range asked {
+				resource, described := resources[name]
+				err := kerr.ErrorForCode(resource.ErrorCode)
+				if !described {
+					err = cmp.Or(failure, errUndescribed)
+				}
+				settings := map[string]string{}
+				for _, c := range resource.Configs {
+					settings[c.Name] = text(c.Value)
+				}
+				found(broker, r.queues[name], settings, err)
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// readTopics finds the leaders of the partitions, and the dead letter topics that do not exist.
+func (r *queueReader) readTopics(ctx context.Context) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.topics(), r.deadLetterTopics()...)))) {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	if len(req.Topics) == 0 {
+		return
+	}
+	resp, err := req.RequestWith(ctx, r.client)
+	if err != nil {
+		for _, q := range r.queues {
+			r.gap(q, "the leaders of the partitions", err)
+		}
+		return
+	}
+	leaders, missing := map[string]map[int32]int32{}, map[string]bool{}
+	for _, t := range resp.Topics {
+		name := text(t.Topic)
+		leaders[name], missing[name] = map[int32]int32{}, t.ErrorCode == kerr.UnknownTopicOrPartition.Code
+		for _, p := range t.Partitions {
+			leaders[name][p.Partition] = p.Leader
+		}
+	}
+	for _, q := range r.queues {
+		q.DeadLetterTopicMissing = missing[q.DeadLetterTopic]
+		for i := range q.Partitions {
+			p := &q.Partitions[i]
+			if leader, known := leaders[p.Topic][p.Partition]; known {
+				p.Leader = leader
+			}
+		}
+	}
+}
+
+// topics returns the topics that the queues read.
+func (r *queueReader) topics() []string {
+	topics := map[string]bool{}
+	for _, q := range r.queues {
+		for i := range q.Partitions {
+			topics[q.Partitions[i].Topic] = true
+		}
+	}
+	return slices.Collect(maps.Keys(topics))
+}
+
+// deadLetterTopics returns the dead letter topics, without those that are known to be missing.
+func (r *queueReader) deadLetterTopics() []string {
+	topics := map[string]bool{}
+	for _, q := range r.queues {
+		if q.DeadLetterTopic != "" && !q.DeadLetterTopicMissing {
+			topics[q.DeadLetterTopic] = true
+		}
+	}
+	return slices.Collect(maps.Keys(topics))
+}
+
+var errNoReport = errors.New("only Gracchus reports them")
+
+// readReports asks the leaders what is ready, unacknowledged and waiting.
+func (r *queueReader) readReports(ctx context.Context) {
+	const what = "the states of the records"
+	led := map[int32][]string{}
+	for name, q := range r.queues {
+		for i := range q.Partitions {
+			leader := q.Partitions[i].Leader
+			if leader < 0 {
+				r.gap(q, what, kerr.LeaderNotAvailable)
+			} else if asked := led[leader]; len(asked) == 0 || asked[len(asked)-1] != name {
+				led[leader] = append(asked, name)
+			}
+		}
+	}
+	r.describeAt(ctx, led, []string{status.ConfigName}, func(leader int32, q *diagnose.Queue, settings map[string]string, err error) {
+		var reports []status.Partition
+		if value := settings[status.ConfigName]; err == nil && value == "" {
+			err = errNoReport
+		} else if err == nil {
+			err = json.Unmarshal([]byte(value), &reports)
+		}
+		if err != nil {
+			r.gap(q, what, fmt.Errorf("broker %d: %w", leader, err))
+			return
+		}
+		addReports(q, leader, reports)
+	})
+}
+
+// addReports gives the partitions of one leader their reports. A partition that the leader has not
+// loaded has only ready records.
+func addReports(q *diagnose.Queue, leader int32, reports []status.Partition) {
+	type place struct {
+		topic     string
+		partition int32
+	}
+	byPlace := map[place]*status.Partition{}
+	for i := range reports {
+		byPlace[place{reports[i].Topic, reports[i].Partition}] = &reports[i]
+	}
+	for i := range q.Partitions {
+		p := &q.Partitions[i]
+		if p.Leader != leader {
+			continue
+		}
+		if report := byPlace[place{p.Topic, p.Partition}]; report != nil {
+			p.Report, p.StartOffset, p.Lag = report, report.StartOffset, report.Lag()
+		} else if p.Lag >= 0 {
+			p.Report = &status.Partition{Ready: p.Lag}
+		}
+	}
+}
+
+func (r *queueReader) readEnds(ctx context.Context) {
+	topics := r.topics()
+	if len(topics) == 0 {
+		return
+	}
+	ends, _ := r.admin.ListEndOffsets(ctx, topics...) // a missing end is shown as such
+	for _, q := range r.queues {
+		for i := range q.Partitions {
+			p := &q.Partitions[i]
+			if end, found := ends.Lookup(p.Topic, p.Partition); found && end.Err == nil {
+				p.EndOffset = end.Offset
+			}
+		}
+	}
+}
+
+// readDeadLetterTopics finds the dead letter topics that take no letters. If the user may not read
+// their settings, blocked letters still show the mistake.
+func (r *queueReader) readDeadLetterTopics(ctx context.Context) {
+	var coordinator int32 // of any share group, because it knows the setting
+	for _, q := range r.queues {
+		coordinator = q.Coordinator
+	}
+	described, _ := describeTopics(ctx, r.client.Broker(int(coordinator)), r.deadLetterTopics(), groupconfig.TopicEnable)
+	for _, q := range r.queues {
+		q.DeadLetterTopicDisabled = slices.ContainsFunc(described[q.DeadLetterTopic].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+			return c.Name == groupconfig.TopicEnable && strings.EqualFold(strings.TrimSpace(text(c.Value)), "false")
+		})
+	}
+}
+
+// countDead counts the letters that were not sent back.
+func (r *queueReader) countDead(ctx context.Context) {
+	topics := map[string]string{}
+	for name, q := range r.queues {
+		if q.DeadLetterTopic != "" && !q.DeadLetterTopicMissing {
+			topics[name] = q.DeadLetterTopic
+		}
+	}
+	for name, count := range deadletters.Count(ctx, r.admin, topics) {
+		if q := r.queues[name]; count.Err != nil {
+			r.gap(q, "the number of dead letters", count.Err)
+		} else {
+			q.Dead = count.Letters
+		}
+	}
+}

@@ -1,0 +1,184 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// RelayQuery says where to look for relay topics.
+type RelayQuery struct {
+	Client *kgo.Client
+	// Metadata has the topics to look at, and the brokers to ask. Topics with an error are left out.
+	Metadata *kmsg.MetadataResponse
+	// SettingsFrom is the broker that is asked for the settings. If it is nil, a broker with the
+	// relay feature is chosen.
+	SettingsFrom kmsg.Requestor
+	// Patience is how long each broker may take. The default is 5 seconds.
+	Patience time.Duration
+}
+
+func (q RelayQuery) patience() time.Duration { return cmp.Or(q.Patience, 5*time.Second) }
+
+// Relays returns the relay topics among the topics of the query, sorted by name, with the reports of
+// their leaders. It lists every partition, also one without a leader or a report.
+//
+// The error is the reason why the settings of some topics are not known, so that relay topics may be
+// missing. The others are returned all the same.
+func Relays(ctx context.Context, q RelayQuery) ([]diagnose.RelayTopic, error) {
+	topics, err := RelaySettings(ctx, q)
+	if len(topics) == 0 {
+		return topics, err
+	}
+	var asking sync.WaitGroup
+	for leader, led := range listPartitions(topics, q.Metadata) {
+		asking.Go(func() { askLeader(ctx, q, leader, led) })
+	}
+	findMissing(ctx, q, topics)
+	asking.Wait()
+	return topics, err
+}
+
+// ledPartitions are the partitions of one leader, by topic.
+type ledPartitions map[string][]*diagnose.RelayPartition
+
+// listPartitions gives the topics their partitions, and returns them by leader.
+func listPartitions(topics []diagnose.RelayTopic, metadata *kmsg.MetadataResponse) map[int32]ledPartitions {
+	partitions := map[string][]kmsg.MetadataResponseTopicPartition{}
+	for _, t := range metadata.Topics {
+		if t.Topic != nil {
+			partitions[*t.Topic] = t.Partitions
+		}
+	}
+	byLeader := map[int32]ledPartitions{}
+	for i := range topics {
+		t := &topics[i]
+		for _, p := range partitions[t.Name] {
+			t.Partitions = append(t.Partitions, diagnose.RelayPartition{Partition: status.Partition{Partition: p.Partition}, Leader: p.Leader})
+		}
+		slices.SortFunc(t.Partitions, func(a, b diagnose.RelayPartition) int {
+			return cmp.Compare(a.Partition.Partition, b.Partition.Partition)
+		})
+		for j := range t.Partitions {
+			p := &t.Partitions[j]
+			if p.Leader < 0 {
+				p.State, p.Error = diagnose.RelayNoLeader, "the partition has no leader"
+				continue
+			}
+			if byLeader[p.Leader] == nil {
+				byLeader[p.Leader] = ledPartitions{}
+			}
+			byLeader[p.Leader][t.Name] = append(byLeader[p.Leader][t.Name], p)
+		}
+	}
+	return byLeader
+}
+
+// askLeader fills in the reports of one leader.
+func askLeader(ctx context.Context, q RelayQuery, leader int32, led ledPartitions) {
+	ctx, cancel := context.WithTimeout(ctx, q.patience())
+	defer cancel()
+	var names []string
+	for name := range led {
+		names = append(names, name)
+	}
+	var resources map[string]kmsg.DescribeConfigsResponseResource
+	err := errors.New("it is not reachable")
+	if slices.ContainsFunc(q.Metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == leader }) {
+		resources, err = describeTopics(ctx, q.Client.Broker(int(leader)), names, status.ConfigName)
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = errors.New("it does not respond")
+	}
+	for name, partitions := range led {
+		resource, described := resources[name]
+		reports, failure := parseReports(resource)
+		if !described {
+			failure = cmp.Or(err, errors.New("its response lacks the topic"))
+		}
+		for _, p := range partitions {
+			report, reported := reports[p.Partition.Partition]
+			switch {
+			case errors.Is(failure, errUnsupported):
+				p.State, p.Error = diagnose.RelayUnsupported, fmt.Sprintf("broker %d does not support relay topics, and passes nothing on", leader)
+			case failure != nil:
+				p.State, p.Error = diagnose.RelayNoReport, fmt.Sprintf("broker %d gives no report: %v", leader, failure)
+			case !reported:
+				p.State, p.Error = diagnose.RelayNoReport, fmt.Sprintf("broker %d gives no report: it does not lead the partition at the moment", leader)
+			default:
+				p.Partition = report
+			}
+		}
+	}
+}
+
+var errUnsupported = errors.New("the broker does not support relay topics")
+
+// parseReports returns a leader's reports by partition.
+func parseReports(r kmsg.DescribeConfigsResponseResource) (map[int32]status.Partition, error) {
+	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+		return nil, err
+	}
+	for _, c := range r.Configs {
+		if c.Name != status.ConfigName || c.Value == nil {
+			continue
+		}
+		var list []status.Partition
+		if err := json.Unmarshal([]byte(*c.Value), &list); err != nil {
+			return nil, err
+		}
+		reports := map[int32]status.Partition{}
+		for _, p := range list {
+			reports[p.Partition] = p
+		}
+		return reports, nil
+	}
+	return nil, errUnsupported
+}
+
+// findMissing notes the named topics that do not exist. Without a response, none counts as missing.
+func findMissing(ctx context.Context, q RelayQuery, topics []diagnose.RelayTopic) {
+	req := kmsg.NewPtrMetadataRequest()
+	missing := map[string]bool{}
+	for i := range topics {
+		for _, name := range topics[i].NamedTopics() {
+			if _, listed := missing[name]; !listed {
+				missing[name] = false
+				req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+			}
+		}
+	}
+	if len(req.Topics) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.patience())
+	defer cancel()
+	resp, err := req.RequestWith(ctx, cmp.Or[kmsg.Requestor](q.SettingsFrom, q.Client))
+	if err != nil {
+		return
+	}
+	for _, t := range resp.Topics {
+		if t.Topic != nil {
+			missing[*t.Topic] = t.ErrorCode == kerr.UnknownTopicOrPartition.Code
+		}
+	}
+	for i := range topics {
+		for _, name := range topics[i].NamedTopics() {
+			if missing[name] {
+				topics[i].Missing = append(topics[i].Missing, name)
+			}
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+)
+
+// RelaySettings is like [Relays], but it does not ask the leaders. The topics have no partitions, and
+// no named topic counts as missing.
+func RelaySettings(ctx context.Context, q RelayQuery) ([]diagnose.RelayTopic, error) {
+	topics := []diagnose.RelayTopic{}
+	var names []string
+	for _, t := range q.Metadata.Topics {
+		if t.Topic != nil && !t.IsInternal && (t.ErrorCode == 0 || len(t.Partitions) > 0) {
+			names = append(names, *t.Topic)
+		}
+	}
+	if len(names) == 0 {
+		return topics, nil
+	}
+	from := q.SettingsFrom
+	if from == nil {
+		var err error
+		if from, err = chooseBroker(ctx, q); err != nil {
+			return topics, err
+		}
+	}
+	// Only relay topics have a failed topic. Kafka lists that name too, but hides the value.
+	marked, err := describeTopics(ctx, from, names, relayconfig.FailedTopic)
+	err = cmp.Or(err, firstError(marked))
+	names = slices.DeleteFunc(names, func(name string) bool {
+		return !slices.ContainsFunc(marked[name].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool { return c.Name == relayconfig.FailedTopic })
+	})
+	described, failure := describeTopics(ctx, from, names)
+	for _, name := range slices.Sorted(maps.Keys(described)) {
+		if described[name].ErrorCode == 0 {
+			topics = append(topics, relayTopic(described[name]))
+		}
+	}
+	return topics, cmp.Or(err, failure, firstError(described))
+}
+
+// relayTopic reads the settings of a relay topic.
+func relayTopic(r kmsg.DescribeConfigsResponseResource) diagnose.RelayTopic {
+	t := diagnose.RelayTopic{
+		Name: r.ResourceName, Routes: []diagnose.RelayRoute{}, Config: map[string]string{}, Missing: []string{}, Partitions: []diagnose.RelayPartition{},
+	}
+	for _, c := range r.Configs {
+		switch {
+		case !strings.HasPrefix(c.Name, relayconfig.Prefix):
+		case c.Value == nil:
+			t.Error = "the brokers do not support relay topics, and hide their settings"
+			return t
+		case c.Source != kmsg.ConfigSourceDefaultConfig:
+			t.Config[c.Name] = *c.Value
+		}
+	}
+	// Parse would refuse the settings of a later release.
+	for _, name := range slices.Sorted(maps.Keys(t.Config)) {
+		if target, isRoute := strings.CutPrefix(name, relayconfig.RoutePrefix); isRoute {
+			t.Routes = append(t.Routes, diagnose.RelayRoute{Target: target, Condition: strings.TrimSpace(t.Config[name])})
+		}
+	}
+	t.AlternateTopic = strings.TrimSpace(t.Config[relayconfig.AlternateTopic])
+	t.FailedTopic = strings.TrimSpace(t.Config[relayconfig.FailedTopic])
+	t.CheckTopic = strings.TrimSpace(t.Config[relayconfig.CheckTopic])
+	return t
+}
+
+// chooseBroker returns the first broker that announces the relay feature, or else any that responds.
+func chooseBroker(ctx context.Context, q RelayQuery) (kmsg.Requestor, error) {
+	ctx, cancel := context.WithTimeout(ctx, q.patience())
+	defer cancel()
+	type result struct {
+		broker    kmsg.Requestor
+		supported bool
+		err       error
+	}
+	results := make(chan result, len(q.Metadata.Brokers))
+	for _, b := range q.Metadata.Brokers {
+		go func() {
+			r := result{broker: q.Client.Broker(int(b.NodeID))}
+			r.supported, r.err = supportsRelay(ctx, r.broker)
+			results <- r
+		}()
+	}
+	var chosen kmsg.Requestor
+	err := errors.New("no broker is reachable")
+	for range q.Metadata.Brokers {
+		switch r := <-results; {
+		case r.supported:
+			return r.broker, nil
+		case r.err == nil:
+			chosen = r.broker
+		default:
+			err = r.err
+		}
+	}
+	if chosen == nil {
+		return nil, err
+	}
+	return chosen, nil
+}
+
+// supportsRelay asks a broker whether it supports relay topics.
+func supportsRelay(ctx context.Context, broker kmsg.Requestor) (bool, error) {
+	resp, err := Versions(ctx, broker)
+	if err != nil {
+		return false, err
+	}
+	return slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == feature.Relay }), nil
+}
+
+// describeTopics returns the settings with these names, or all settings, by topic. After an error, it
+// returns what it has got so far.
+func describeTopics(ctx context.Context, broker kmsg.Requestor, topics []string, settings ...string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
+	return describeResources(ctx, broker, kmsg.ConfigResourceTypeTopic, topics, settings)
+}
+
+// describeResources is like describeTopics, for any kind of resource.
+func describeResources(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigResourceType, names, settings []string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
+	found := map[string]kmsg.DescribeConfigsResponseResource{}
+	for batch := range slices.Chunk(names, 1000) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range batch {
+			resource := kmsg.NewDescribeConfigsRequestResource()
+			resource.ResourceType, resource.ResourceName, resource.ConfigNames = kind, name, settings
+			req.Resources = append(req.Resources, resource)
+		}
+		resp, err := req.RequestWith(ctx, broker)
+		if err != nil {
+			return found, err
+		}
+		for _, r := range resp.Resources {
+			found[r.ResourceName] = r
+		}
+	}
+	return found, nil
+}
+
+// firstError returns the error of the first topic that has one. A topic that was deleted meanwhile has none.
+func firstError(resources map[string]kmsg.DescribeConfigsResponseResource) error {
+	for _, name := range slices.Sorted(maps.Keys(resources)) {
+		if err := kerr.ErrorForCode(resources[name].ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return fmt.Errorf("the settings of topic %s: %w", name, err)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,217 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/report"
+)
+
+// Why a broker's report, or a part of it, is missing.
+var (
+	ErrNoReports   = errors.New("brokers of Kafka and of earlier Gracchus releases do not report this")
+	ErrNoHistory   = errors.New("a broker keeps a history only while its HTTP port (metrics.listener) is open")
+	ErrOtherBroker = errors.New("another broker responds at the address")
+	ErrHiddenTopic = errors.New("this needs the DESCRIBE right on all topics of the group")
+	errHidden      = errors.New("this user has no DESCRIBE right on the cluster")
+)
+
+// Reported is the report of one broker.
+type Reported[T any] struct {
+	Broker int32
+	Report T
+	Err    error
+}
+
+// Reports asks brokers for a report, all at once. The result is sorted by broker.
+func Reports[T any](ctx context.Context, client *kgo.Client, brokers []int32, q report.Query) []Reported[T] {
+	all := make([]Reported[T], len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range slices.Sorted(slices.Values(brokers)) {
+		asking.Go(func() {
+			all[i].Broker = id
+			all[i].Err = readReport(ctx, client.Broker(int(id)), id, q, &all[i].Report)
+		})
+	}
+	asking.Wait()
+	return all
+}
+
+func readReport(ctx context.Context, broker kmsg.Requestor, id int32, q report.Query, into any) error {
+	name := strconv.Itoa(int(id))
+	resources, err := describeResources(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, []string{q.ConfigName()})
+	if err != nil {
+		return err
+	}
+	switch err := kerr.ErrorForCode(resources[name].ErrorCode); {
+	case errors.Is(err, kerr.InvalidRequest):
+		return ErrOtherBroker
+	case errors.Is(err, kerr.ClusterAuthorizationFailed): // it takes the name for that of a setting
+		return ErrNoReports
+	case err != nil:
+		return err
+	}
+	for _, c := range resources[name].Configs {
+		if c.Name == q.ConfigName() && c.Value != nil {
+			return json.Unmarshal([]byte(*c.Value), into)
+		}
+	}
+	return ErrNoReports
+}
+
+// Findings has what the brokers of a cluster know to be wrong.
+type Findings struct {
+	// Own has the problems of each broker that has checked itself: of its disks, certificates, open files and
+	// ZooKeeper. A broker without problems has an empty entry.
+	Own       map[int32][]diagnose.Problem
+	Restore   []diagnose.Problem
+	Lag       []diagnose.Problem
+	LagKnown  bool            // every broker has checked the lag of all groups that the user may describe
+	Disks     []diagnose.Disk // of the brokers that are not in Own
+	Dirs      int             // the number of log directories that were checked
+	Strangers []int32         // the brokers at whose address another one responds
+	Gaps      []diagnose.Gap  // what was not checked
+}
+
+// BrokerFindings asks brokers what is wrong. A broker that gives no report, such as one of Kafka, is asked for
+// what Kafka's protocol tells.
+func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Findings {
+	const own, lag, both = "ZooKeeper, slow disks, certificates and open files of", "the lag of the groups on", "ZooKeeper, slow disks, certificates, open files and growing lag on"
+	f := Findings{Own: map[int32][]diagnose.Problem{}, LagKnown: len(brokers) > 0}
+	var gaps brokerGaps
+	var growing []diagnose.Group
+	var others []int32 // they respond, but have not checked themselves
+	for _, r := range Reports[report.Findings](ctx, client, brokers, report.Query{Kind: report.Problems}) {
+		switch {
+		case errors.Is(r.Err, ErrOtherBroker):
+			f.Strangers = append(f.Strangers, r.Broker)
+		case errors.Is(r.Err, ErrNoReports):
+			gaps.add(both, r.Broker, r.Err)
+			others = append(others, r.Broker)
+		case r.Err != nil:
+			gaps.add("the disks, ZooKeeper, certificates, open files and growing lag on", r.Broker, r.Err)
+		case r.Report.Hidden:
+			gaps.add(own, r.Broker, errHidden)
+			others = append(others, r.Broker)
+		default:
+			f.Dirs += r.Report.Dirs
+			if f.Own[r.Broker] = r.Report.Own; f.Restore == nil {
+				f.Restore = r.Report.Restore
+			}
+		}
+		if r.Report.Unwatched {
+			gaps.add(lag, r.Broker, ErrNoHistory)
+		}
+		if r.Report.HiddenGroups {
+			gaps.add("the lag of some groups on", r.Broker, ErrHiddenTopic)
+		}
+		f.LagKnown = f.LagKnown && r.Err == nil && !r.Report.Unwatched && !r.Report.HiddenGroups
+		growing = append(growing, r.Report.Growing...)
+	}
+	f.Lag = lagProblems(growing)
+	f.readDisks(ctx, client, others, &gaps)
+	f.Dirs += len(f.Disks)
+	f.Gaps = gaps.list()
+	if len(f.Own) == 0 {
+		f.readRestore(ctx, client, others)
+	}
+	return f
+}
+
+// Problems returns all problems of the findings.
+func (f *Findings) Problems() []diagnose.Problem {
+	problems := slices.Clone(f.Restore)
+	for _, id := range slices.Sorted(maps.Keys(f.Own)) {
+		problems = append(problems, f.Own[id]...)
+	}
+	return slices.Concat(problems, diagnose.Disks(f.Disks), f.Lag)
+}
+
+// lagProblems names the groups with the most lag first.
+func lagProblems(groups []diagnose.Group) []diagnose.Problem {
+	groups = slices.DeleteFunc(groups, func(g diagnose.Group) bool { return len(g.Lags) == 0 })
+	slices.SortFunc(groups, func(a, b diagnose.Group) int {
+		return cmp.Or(cmp.Compare(b.Lags[len(b.Lags)-1], a.Lags[len(a.Lags)-1]), cmp.Compare(a.Name, b.Name))
+	})
+	seen := map[string]bool{} // a group is on two brokers while its coordinator changes
+	return diagnose.Groups(slices.DeleteFunc(groups, func(g diagnose.Group) bool {
+		twice := seen[g.Name]
+		seen[g.Name] = true
+		return twice
+	}))
+}
+
+func (f *Findings) readDisks(ctx context.Context, client *kgo.Client, brokers []int32, gaps *brokerGaps) {
+	responses, errs := make([]*kmsg.DescribeLogDirsResponse, len(brokers)), make([]error, len(brokers))
+	var asking sync.WaitGroup
+	for i, id := range brokers {
+		asking.Go(func() {
+			req := kmsg.NewPtrDescribeLogDirsRequest()
+			req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no topic, only the directories
+			if responses[i], errs[i] = req.RequestWith(ctx, client.Broker(int(id))); errs[i] == nil {
+				errs[i] = kerr.ErrorForCode(responses[i].ErrorCode)
+			}
+		})
+	}
+	asking.Wait()
+	for i, id := range brokers {
+		if errs[i] != nil {
+			gaps.add("log directories of", id, errs[i])
+			continue
+		}
+		for _, d := range responses[i].Dirs {
+			f.Disks = append(f.Disks, diagnose.Disk{Broker: id, Path: d.Dir, Total: d.TotalBytes, Free: d.UsableBytes, Err: kerr.ErrorForCode(d.ErrorCode)})
+		}
+	}
+}
+
+// readRestore asks what waits for the operator after a restore. One Gracchus broker knows it for all.
+func (f *Findings) readRestore(ctx context.Context, client *kgo.Client, brokers []int32) {
+	var failure error
+	for _, id := range brokers {
+		problems, known, err := Restore(ctx, client.Broker(int(id)), id)
+		if known {
+			f.Restore = problems
+			return
+		}
+		failure = cmp.Or(failure, err)
+	}
+	if failure != nil {
+		f.Gaps = append(f.Gaps, diagnose.Gap{What: "topics that wait for a decision after a restore", Err: failure})
+	}
+}
+
+// brokerGaps collects what is unknown. Brokers with the same cause share a gap.
+type brokerGaps []brokerGap
+
+type brokerGap struct {
+	diagnose.Gap
+	brokers []int32
+}
+
+func (all *brokerGaps) add(what string, broker int32, err error) {
+	i := slices.IndexFunc(*all, func(g brokerGap) bool { return g.What == what && g.Err.Error() == err.Error() })
+	if i < 0 {
+		i, *all = len(*all), append(*all, brokerGap{Gap: diagnose.Gap{What: what, Err: err}})
+	}
+	(*all)[i].brokers = append((*all)[i].brokers, broker)
+}
+
+func (all *brokerGaps) list() (gaps []diagnose.Gap) {
+	for _, g := range *all {
+		gaps = append(gaps, diagnose.Gap{What: fmt.Sprintf("%s %s", g.What, diagnose.BrokerNames(g.brokers)), Err: g.Err})
+	}
+	return gaps
+}

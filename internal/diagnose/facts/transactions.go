@@ -1,0 +1,234 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Transactions is what a cluster says about its transactions.
+type Transactions struct {
+	List []diagnose.Transaction
+	// Silent says why some partitions were not examined. Their leader is missing, which is a problem of its own.
+	Silent error
+	// Err says why something else is missing.
+	Err error
+}
+
+// HeldBack returns the transactions that are open in the partitions of a Metadata response. Each of its
+// steps may take patience.
+//
+// A transaction hangs if a leader reports it both before and after its coordinator has said that it does not
+// have the partition. A coordinator adds a partition before its first record, and removes it after the marker.
+func HeldBack(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, patience time.Duration) Transactions {
+	return transactions(ctx, client, metadata, patience, false)
+}
+
+// AllTransactions is like HeldBack, and also returns all other transactional ids.
+func AllTransactions(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, patience time.Duration) Transactions {
+	return transactions(ctx, client, metadata, patience, true)
+}
+
+func transactions(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, patience time.Duration, all bool) Transactions {
+	step, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	leaders := openPartitions(step, client, metadata)
+	found := Transactions{Silent: leaders.silent, Err: leaders.err}
+	var producers []int64 // none means all
+	if !all {
+		for _, o := range leaders.open {
+			producers = append(producers, o.producerID)
+		}
+		if producers = slices.Compact(producers); len(producers) == 0 {
+			return found
+		}
+	}
+	step, cancel = context.WithTimeout(ctx, patience)
+	defer cancel()
+	var incomplete error
+	if found.List, incomplete = coordinated(step, client, producers); all {
+		found.Err = cmp.Or(found.Err, incomplete)
+	}
+	if orphans := addOffsets(found.List, leaders.open); len(orphans) > 0 {
+		step, cancel = context.WithTimeout(ctx, patience)
+		defer cancel()
+		orphans, err := stillOpen(step, client, orphans)
+		found.List, found.Err = append(found.List, orphaned(step, client, orphans, found.List, incomplete)...), cmp.Or(found.Err, err)
+	}
+	if !all {
+		found.List = slices.DeleteFunc(found.List, func(t diagnose.Transaction) bool { return t.HeldBack() == 0 })
+	}
+	return found
+}
+
+// coordinated returns the transactional ids of these producers, or of all, sorted. After an error some may be missing.
+func coordinated(ctx context.Context, client *kgo.Client, producers []int64) ([]diagnose.Transaction, error) {
+	admin := kadm.NewClient(client)
+	listed, err := admin.ListTransactions(ctx, producers, nil)
+	if len(listed) == 0 {
+		return nil, err
+	}
+	described, describeErr := admin.DescribeTransactions(ctx, listed.TransactionalIDs()...)
+	err = cmp.Or(err, describeErr)
+	var list []diagnose.Transaction
+	for _, d := range described.Sorted() {
+		if d.Err != nil {
+			if !errors.Is(d.Err, kerr.TransactionalIDNotFound) { // it has expired meanwhile
+				err = cmp.Or(err, fmt.Errorf("transactional id %s: %w", d.TxnID, d.Err))
+			}
+			continue
+		}
+		t := diagnose.Transaction{ID: d.TxnID, ProducerID: d.ProducerID, Epoch: d.ProducerEpoch, State: d.State, Coordinator: d.Coordinator, Timeout: time.Duration(d.TimeoutMillis) * time.Millisecond}
+		if t.Open() {
+			t.Since = time.UnixMilli(d.StartTimestamp)
+			d.Topics.Each(func(topic string, partition int32) {
+				t.Partitions = append(t.Partitions, diagnose.TransactionPartition{Topic: topic, Partition: partition, FirstOffset: diagnose.Unknown})
+			})
+			slices.SortFunc(t.Partitions, comparePartitions)
+		}
+		list = append(list, t)
+	}
+	return list, err
+}
+
+func comparePartitions(a, b diagnose.TransactionPartition) int {
+	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+}
+
+// addOffsets gives the transactions what the leaders know. It returns the partitions that belong to none of them.
+func addOffsets(list []diagnose.Transaction, open []openPartition) (orphans []openPartition) {
+	byProducer := map[int64][]diagnose.TransactionPartition{}
+	for _, t := range list {
+		byProducer[t.ProducerID] = t.Partitions
+	}
+	for _, o := range open {
+		partitions := byProducer[o.producerID]
+		if i, found := slices.BinarySearchFunc(partitions, o.TransactionPartition, comparePartitions); found {
+			partitions[i] = o.TransactionPartition
+		} else {
+			orphans = append(orphans, o)
+		}
+	}
+	return orphans
+}
+
+// orphaned returns a transaction for each producer of the orphans, which are sorted by producer. incomplete
+// says why known may lack some transactional ids.
+func orphaned(ctx context.Context, client *kgo.Client, orphans []openPartition, known []diagnose.Transaction, incomplete error) (list []diagnose.Transaction) {
+	owners := map[int64]string{}
+	for _, t := range known {
+		owners[t.ProducerID] = t.ID
+	}
+	doubt := ""
+	if slices.ContainsFunc(orphans, func(o openPartition) bool { return owners[o.producerID] == "" }) {
+		if incomplete == nil {
+			incomplete = checkNoneHidden(ctx, client)
+		}
+		if incomplete != nil {
+			doubt = "its transactional id was not found, but " + whyHidden(incomplete)
+		}
+	}
+	for _, o := range orphans {
+		if len(list) == 0 || list[len(list)-1].ProducerID != o.producerID {
+			t := diagnose.Transaction{ID: owners[o.producerID], ProducerID: o.producerID, Epoch: o.Epoch, State: diagnose.Hanging, Coordinator: -1}
+			if t.ID == "" && doubt != "" {
+				t.State, t.Doubt = diagnose.UnknownOwner, doubt
+			}
+			list = append(list, t)
+		}
+		t := &list[len(list)-1]
+		t.Partitions = append(t.Partitions, o.TransactionPartition)
+		if last := time.UnixMilli(o.lastMS); o.lastMS >= 0 && last.After(t.Since) {
+			t.Since = last
+		}
+	}
+	return list
+}
+
+var errHiddenIDs = errors.New("ACLs may hide it from this user")
+
+func whyHidden(err error) string {
+	if errors.Is(err, errHiddenIDs) {
+		return err.Error()
+	}
+	return "not all coordinators have responded"
+}
+
+// checkNoneHidden returns nil if ListTransactions shows this user all transactional ids. It leaves out ids without
+// an error: those without a coordinator, and those that the user may not describe.
+func checkNoneHidden(ctx context.Context, client *kgo.Client) error {
+	if err := checkNoneDenied(ctx, client); err != nil {
+		return err
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(protocol.TransactionStateTopic)}}
+	metadata, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return err
+	}
+	for _, t := range metadata.Topics {
+		switch err := kerr.ErrorForCode(t.ErrorCode); {
+		case errors.Is(err, kerr.TopicAuthorizationFailed):
+			return errHiddenIDs
+		case err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition):
+			return err
+		}
+		for _, p := range t.Partitions {
+			if !slices.ContainsFunc(metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == p.Leader }) {
+				return kerr.CoordinatorNotAvailable
+			}
+		}
+	}
+	return nil
+}
+
+// checkNoneDenied returns nil if the user may describe every transactional id. Ids that match the same ACLs
+// get the same decision. So it tries one id for each pattern, and one that matches no pattern.
+func checkNoneDenied(ctx context.Context, client *kgo.Client) error {
+	acls := kmsg.NewPtrDescribeACLsRequest()
+	acls.ResourceType, acls.ResourcePatternType = kmsg.ACLResourceTypeTransactionalId, kmsg.ACLResourcePatternTypeAny
+	acls.Operation, acls.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	patterns, err := acls.RequestWith(ctx, client)
+	switch {
+	case err != nil:
+		return err
+	case patterns.ErrorCode == kerr.SecurityDisabled.Code:
+		return nil
+	case patterns.ErrorCode != 0:
+		return errHiddenIDs
+	}
+	const unused = "~gracchus-check-of-rights"
+	req := kmsg.NewPtrDescribeTransactionsRequest()
+	req.TransactionalIDs = []string{unused}
+	for _, r := range patterns.Resources {
+		if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
+			r.ResourceName += unused
+		}
+		req.TransactionalIDs = append(req.TransactionalIDs, r.ResourceName)
+	}
+	for _, broker := range client.DiscoveredBrokers() { // each checks the rights, also of ids that it does not coordinate
+		resp, failed := req.RequestWith(ctx, broker)
+		if err = failed; err != nil {
+			continue
+		}
+		for _, t := range resp.TransactionStates {
+			if t.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
+				return errHiddenIDs
+			}
+		}
+		return nil
+	}
+	return cmp.Or(err, error(kerr.BrokerNotAvailable))
+}

@@ -1,0 +1,42 @@
+package diagnose
+
+// GroupsBeforeKafka has what Kafka 3.9 does not know of a cluster's groups. All lists are sorted.
+type GroupsBeforeKafka struct {
+	Consumer   []string // groups with members that use the consumer protocol
+	Share      []string // share groups with members
+	IdleShare  []string // share groups without members
+	Configured []string // groups with settings of their own
+	// DeadLetterTopics have the setting errors.deadletterqueue.group.enable.
+	DeadLetterTopics []string
+	// TransactionalIDs are the ids that the coordinators know while version 2 of transactions is on.
+	TransactionalIDs []string
+	// Unknown means that not all brokers have listed their groups.
+	Unknown bool
+}
+
+// Problems returns what would not work if Kafka 3.9 replaced the brokers.
+func (g *GroupsBeforeKafka) Problems() (all []Problem) {
+	add := func(level Level, check string, names []string, one, many, what, do string) {
+		if n := len(names); n > 0 {
+			all = append(all, Problem{Level: level, Check: check, What: number(n, one, many) + " " + what, Do: do, Affected: names[:min(n, maxAffected)], Total: n})
+		}
+	}
+	add(Failure, "consumer-protocol", g.Consumer, "group uses", "groups use", "the consumer protocol. Kafka 3.9 keeps the offsets, but refuses these members, and Java's consumers then stop for good.",
+		"Restart the consumers with group.protocol=classic, one after the other.")
+	add(Failure, "share-group-members", g.Share, "share group has", "share groups have", "members. Kafka 3.9 has no share groups, so they would get no more records.",
+		"Let the members finish their records, and stop them. gracchus group describe shows what is left.")
+	add(Warning, "share-group-state", g.IdleShare, "share group has", "share groups have", "a state that Kafka 3.9 keeps, but does not use. Retention can delete records that are not acknowledged yet.",
+		"If you come back to Gracchus, leave the topic __share_group_state as it is. Otherwise delete these groups now.")
+	add(Warning, "group-settings", g.Configured, "group has", "groups have", "settings that Kafka 3.9 ignores.",
+		"You need not change them: they apply again when Gracchus returns.")
+	add(Warning, "dead-letter-settings", g.DeadLetterTopics, "topic has", "topics have", "the setting errors.deadletterqueue.group.enable. Kafka 3.9 serves such a topic, "+
+		"but refuses every change of its configuration that keeps this setting.", "Delete the setting, unless you come back to Gracchus.")
+	add(Warning, "transactions-version-2", g.TransactionalIDs, "transactional id", "transactional ids", "may use version 2 of transactions. "+
+		"If such a producer goes on with Kafka 3.9, its records can be committed or aborted with the wrong transaction.",
+		"Stop transactional producers with Java 4 or franz-go, and start them again when the first Kafka broker runs.")
+	if g.Unknown {
+		all = append(all, Problem{Level: Warning, Check: "groups-unknown", What: "Not all brokers have listed their groups, so some may use the consumer protocol or be share groups.",
+			Do: "Read above why, and repeat the check."})
+	}
+	return all
+}

@@ -1,0 +1,59 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Group is a consumer group and its lag over time.
+type Group struct {
+	Name    string `json:"name"`
+	Members int    `json:"members"` // negative if unknown
+	// Lags has the number of records that the group was behind, the oldest value first, with the
+	// same time between all values. Over is the time from the first to the last.
+	Lags []int64       `json:"lags"`
+	Over time.Duration `json:"overNs"`
+}
+
+// Groups with less lag, or less growth, are not worth a problem.
+const (
+	leastLag    = 100
+	leastGrowth = 0.1 // of the earlier lag
+)
+
+// Groups finds groups whose lag grows. Groups with the same cause are one problem.
+func Groups(groups []Group) []Problem {
+	type cause struct {
+		idle bool
+		over time.Duration
+	}
+	var found causes[cause]
+	for _, g := range groups {
+		if Grows(g.Lags) {
+			found.add(cause{g.Members == 0, g.Over.Round(time.Minute)}, func() string { return g.Name })
+		}
+	}
+	return found.problems(func(c cause, n int) Problem {
+		over := fmt.Sprintf("over the last %s", number(int(c.over.Minutes()), "minute", "minutes"))
+		if c.idle {
+			return Problem{Level: Warning, Check: "growing-lag",
+				What: fmt.Sprintf("%s no consumers, and the lag has grown %s.", number(n, "group has", "groups have"), over),
+				Do:   "Start the consumers, or delete the group if nobody needs it any more."}
+		}
+		return Problem{Level: Warning, Check: "growing-lag",
+			What: fmt.Sprintf("%s slower than the producers: the lag has grown %s.", number(n, "group is", "groups are"), over),
+			Do:   "Look for errors in the consumers' logs, then start more consumers, up to one for each partition."}
+	})
+}
+
+// Grows reports whether lag grows. It compares the lowest values of the first, middle and last
+// third. So a consumer that falls behind and catches up again does not count.
+func Grows(lags []int64) bool {
+	third := len(lags) / 3
+	if third == 0 {
+		return false
+	}
+	first, middle, last := slices.Min(lags[:third]), slices.Min(lags[third:len(lags)-third]), slices.Min(lags[len(lags)-third:])
+	return first < middle && middle < last && last >= leastLag && float64(last-first) >= leastGrowth*float64(first)
+}

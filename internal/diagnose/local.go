@@ -1,0 +1,26 @@
+package diagnose
+
+import (
+	"fmt"
+	"time"
+)
+
+// Local has what only a broker itself knows about it.
+type Local struct {
+	Broker       int32
+	Disks        []Disk
+	ZooKeeper    ZooKeeper
+	Certificates []Certificate
+	Restore      []Problem // the result of Restore, for the whole cluster
+	OpenFiles    int64     // negative if unknown
+	MaxOpenFiles int64     // 0 if unknown
+}
+
+// Problems finds what is wrong with the broker itself, which does not include Restore.
+func (l *Local) Problems(now time.Time) []Problem {
+	problems := ZooKeepers([]ZooKeeper{l.ZooKeeper})
+	problems = append(problems, Disks(l.Disks)...)
+	problems = append(problems, Certificates(now, l.Certificates)...)
+	name := fmt.Sprintf("Broker %d", l.Broker)
+	return append(problems, openFiles(name, name, "", l.OpenFiles, l.MaxOpenFiles)...)
+}

@@ -1,0 +1,102 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Migration is what matters about a Kafka cluster whose brokers are to be replaced by Gracchus.
+type Migration struct {
+	// KRaft means that the cluster has begun to move to KRaft.
+	KRaft bool
+	// OldFeatures means that the controller has written the finalized features as releases before 3.3 do.
+	OldFeatures bool
+	// Running has the brokers that run. Silent are those of them that did not respond.
+	Running, Silent []int32
+	Releases        map[int32]string // of Kafka, such as "3.6", by broker
+	Protocols       map[int32]string // inter.broker.protocol.version, by broker
+	// Refused has the sentences of Gracchus about settings with which it does not start, and
+	// TopicsRefused the configurations of topics that it does not support.
+	Refused, TopicsRefused []Finding
+	Directories            []Finding // log directories in which the service would not find Kafka's records
+	Tiered                 []string  // topics with remote.storage.enable=true
+	Reassigning            []string  // partitions whose replicas are being moved
+}
+
+// Finding is something that was found in one place: a file, a broker or a topic.
+type Finding struct{ Text, Where string }
+
+const upgradeFirst = "Upgrade all brokers to Kafka 3.9 first, with the present release as inter.broker.protocol.version. Then set it to 3.9 on each, and restart them one after the other."
+
+// Problems returns what would not work after the migration, or during it.
+func (m *Migration) Problems() []Problem {
+	var all []Problem
+	if m.KRaft {
+		all = append(all, Problem{Level: Failure, Check: "kraft", What: "The cluster has begun to move to KRaft, and Gracchus keeps the state of the cluster in ZooKeeper.",
+			Do: "Return to ZooKeeper first, as Kafka's documentation for the migration to KRaft describes."})
+	}
+	if len(m.Running) == 0 {
+		all = append(all, Problem{Level: Warning, Check: "no-broker", What: "No broker runs, so their releases, their settings and their replicas are unknown.",
+			Do: "Start the cluster, and repeat the check."})
+	}
+	if n := len(m.Silent); n > 0 {
+		all = append(all, Problem{Level: Warning, Check: "silent-broker", What: fmt.Sprintf("The releases and settings of %s are unknown, because it gave no response.", listOf(m.Silent)),
+			Do: "Read above why. If they want TLS or authentication, repeat the check with --command-config."})
+	}
+	older := func(check string, values map[int32]string, what string) {
+		var found causes[string]
+		for _, id := range slices.Sorted(maps.Keys(values)) {
+			if before(values[id], 3, 9) {
+				found.add(values[id], func() string { return brokerName(id) })
+			}
+		}
+		all = append(all, found.problems(func(value string, total int) Problem {
+			return Problem{Level: Failure, Check: check, What: fmt.Sprintf(what, number(total, "broker has", "brokers have"), value), Do: upgradeFirst}
+		})...)
+	}
+	older("old-kafka", m.Releases, "%s Kafka %s, and Gracchus works beside Kafka 3.9 only.")
+	older("old-protocol", m.Protocols, "%s inter.broker.protocol.version=%s, and Gracchus speaks that of Kafka 3.9.")
+	if m.OldFeatures && len(m.Protocols) == 0 {
+		all = append(all, Problem{Level: Failure, Check: "old-protocol", What: "The controller has an inter.broker.protocol.version before 3.3, and Gracchus speaks that of Kafka 3.9.", Do: upgradeFirst})
+	}
+	for _, kind := range []struct {
+		check, what, do string
+		findings        []Finding
+	}{
+		{"refused-setting", "Gracchus does not start with this setting: %s.", "Change the setting, or keep Kafka if you need it.", m.Refused},
+		{"log-directory", "The service of Gracchus would not find the records in a log directory: %s.", "Stop the broker, and correct log.dirs before you replace it.", m.Directories},
+		{"refused-topic-setting", "Gracchus does not support this configuration of topics: %s.", "Change it with gracchus config alter topic, or keep Kafka if you need it.", m.TopicsRefused},
+	} {
+		var found causes[string]
+		for _, f := range kind.findings {
+			found.add(f.Text, func() string { return f.Where })
+		}
+		all = append(all, found.problems(func(text string, _ int) Problem {
+			return Problem{Level: Failure, Check: kind.check, What: fmt.Sprintf(kind.what, text), Do: kind.do}
+		})...)
+	}
+	if n := len(m.Tiered); n > 0 { // the check's name is from before this problem had its own advice
+		all = append(all, Problem{Level: Failure, Check: "refused-topic-setting",
+			What: number(n, "topic has", "topics have") + " remote.storage.enable=true. Gracchus cannot read tiered storage, and does not start in this cluster.",
+			Do:   "Keep Kafka, or copy the records to topics without tiered storage and delete the tiered ones.", Affected: m.Tiered[:min(n, maxAffected)], Total: n})
+	}
+	if n := len(m.Reassigning); n > 0 {
+		all = append(all, Problem{Level: Warning, Check: "reassignment", What: fmt.Sprintf("Replicas of %s being moved.", number(n, "partition are", "partitions are")),
+			Do: "Wait until the moves are complete: gracchus cluster moves shows them.", Affected: m.Reassigning[:min(n, maxAffected)], Total: n})
+	}
+	return all
+}
+
+func brokerName(id int32) string { return fmt.Sprintf("broker %d", id) }
+
+// before reports whether a version such as "3.6-IV2" or "0.10.2" is before major.minor.
+func before(version string, major, minor int) bool {
+	version, _, _ = strings.Cut(version, "-")
+	parts := append(strings.Split(version, "."), "0")
+	first, err1 := strconv.Atoi(parts[0])
+	second, err2 := strconv.Atoi(parts[1])
+	return err1 == nil && err2 == nil && (first < major || first == major && second < minor)
+}

@@ -1,0 +1,159 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Partition has the state of a partition, as Kafka's Metadata response describes it.
+type Partition struct {
+	Topic    string
+	ID       int32
+	Leader   int32 // negative if there is none
+	Replicas []int32
+	ISR      []int32
+	// Offline has the replicas that cannot be used, because their broker does not run or their log
+	// directory has failed.
+	Offline []int32
+	// Adding has the replicas that a reassignment adds. They are not in sync yet, which is no
+	// problem.
+	Adding []int32
+	// MinISR is min.insync.replicas of the topic, 0 if unknown.
+	MinISR int
+}
+
+func (p *Partition) name() string { return fmt.Sprintf("%s-%d", p.Topic, p.ID) }
+
+// partitionCause is why partitions have a problem, and the brokers that are the reason.
+type partitionCause struct {
+	kind    partitionKind
+	brokers brokerList
+}
+
+type partitionKind int
+
+const (
+	notElected     partitionKind = iota // no leader, although a replica could lead
+	restored                            // no leader since a restore; it waits for brokers, or for the operator
+	leaderDown                          // no leader, because brokers do not run
+	leaderDisk                          // no leader, because log directories have failed
+	tooFewReplicas                      // the topic has fewer replicas than its minimum ISR
+	belowMinimum                        // fewer replicas are in sync than the minimum ISR
+	replicaDown                         // not in sync, because a broker does not run
+	replicaDisk                         // not in sync, because a log directory has failed
+	replicaBehind                       // not in sync, although the broker runs
+)
+
+// Partitions finds partitions without a leader, with fewer in-sync replicas than
+// min.insync.replicas, and with replicas that are not in sync. running has the ids of the brokers
+// that run. Partitions with the same cause are one problem.
+func Partitions(running []int32, partitions []Partition) []Problem {
+	var found causes[partitionCause]
+	runs := map[int32]bool{}
+	for _, id := range running {
+		runs[id] = true
+	}
+	for i := range partitions {
+		p := &partitions[i]
+		add := func(kind partitionKind, brokers []int32) {
+			found.add(partitionCause{kind, listOf(brokers)}, p.name)
+		}
+		if p.Leader < 0 {
+			add(whyOffline(p, runs))
+			continue
+		}
+		missing := slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool {
+			return slices.Contains(p.ISR, r) || slices.Contains(p.Adding, r)
+		})
+		if len(p.Replicas) < p.MinISR {
+			add(tooFewReplicas, nil)
+		}
+		// Brokers never ask for more in-sync replicas than a partition has replicas.
+		if len(p.ISR) < min(p.MinISR, len(p.Replicas)) {
+			add(belowMinimum, slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return slices.Contains(p.ISR, r) }))
+		}
+		for _, r := range missing {
+			switch {
+			case !runs[r]:
+				add(replicaDown, []int32{r})
+			case slices.Contains(p.Offline, r):
+				add(replicaDisk, []int32{r})
+			default:
+				add(replicaBehind, []int32{r})
+			}
+		}
+	}
+	problems := found.problems(partitionCause.describe)
+	Sort(problems)
+	return problems
+}
+
+// whyOffline returns why a partition has no leader. Only an in-sync replica may lead.
+func whyOffline(p *Partition, runs map[int32]bool) (partitionKind, []int32) {
+	if len(p.ISR) == 0 { // only a restore writes an empty ISR
+		return restored, slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return runs[r] })
+	}
+	var down, failed []int32
+	for _, r := range p.ISR {
+		switch {
+		case !runs[r]:
+			down = append(down, r)
+		case slices.Contains(p.Offline, r):
+			failed = append(failed, r)
+		default:
+			return notElected, nil
+		}
+	}
+	switch {
+	case len(down) > 0:
+		return leaderDown, down
+	case len(failed) > 0:
+		return leaderDisk, failed
+	}
+	return notElected, nil
+}
+
+func (c partitionCause) describe(n int) Problem {
+	b, id := c.brokers, string(c.brokers)
+	switch c.kind {
+	case notElected:
+		return Problem{Level: Failure, Check: "offline-partitions",
+			What: number(n, "partition has", "partitions have") + " no leader, although a replica could lead.",
+			Do:   "Read the log of the controller, which chooses leaders, and make sure that it reaches ZooKeeper."}
+	case restored:
+		p := Problem{Level: Failure, Check: "offline-partitions",
+			What: number(n, "partition has", "partitions have") + " had no leader since a restore.",
+			Do:   "Run gracchus restore --pending to see what they wait for."}
+		if b != "" {
+			p.Do = fmt.Sprintf("Start %v, because the replica with the most records must lead; if that is impossible, run gracchus topic elect --unclean TOPIC.", b)
+		}
+		return p
+	case leaderDown:
+		return Problem{Level: Failure, Check: "offline-partitions",
+			What: fmt.Sprintf("%s no leader, because only %v %s all records and %s not run.", number(n, "partition has", "partitions have"), b, b.either("has", "have"), b.either("does", "do")),
+			Do:   b.either(fmt.Sprintf("Start %v.", b), fmt.Sprintf("Start one of the %v.", b))}
+	case leaderDisk:
+		return Problem{Level: Failure, Check: "offline-partitions",
+			What: fmt.Sprintf("%s no leader, because a log directory of %v has failed and no other broker has all records.", number(n, "partition has", "partitions have"), b),
+			Do:   fmt.Sprintf("Repair the disk, then restart %v.", b)}
+	case tooFewReplicas:
+		return Problem{Level: Warning, Check: "under-min-isr",
+			What: fmt.Sprintf("%s fewer replicas than min.insync.replicas. Producers with acks=all get no error, but their records have fewer copies than the setting asks for.", number(n, "partition has", "partitions have")),
+			Do:   "Lower min.insync.replicas of the topic, or add replicas with gracchus topic alter TOPIC --replication-factor N."}
+	case belowMinimum:
+		return Problem{Level: Failure, Check: "under-min-isr",
+			What: fmt.Sprintf("%s fewer in-sync replicas than min.insync.replicas, so producers with acks=all get errors. The replicas of %v are missing.", number(n, "partition has", "partitions have"), b),
+			Do:   fmt.Sprintf("Bring %v back into sync: the other problems here say why %s not.", b, b.either("it is", "they are"))}
+	case replicaDown:
+		return Problem{Level: Warning, Check: "under-replicated",
+			What: fmt.Sprintf("Broker %s does not run, so %s one replica less.", id, number(n, "partition has", "partitions have")),
+			Do:   fmt.Sprintf("Start broker %s, or move its partitions with gracchus cluster decommission %s if it is lost.", id, id)}
+	case replicaDisk:
+		return Problem{Level: Warning, Check: "under-replicated",
+			What: fmt.Sprintf("A log directory of broker %s has failed, so %s one replica less.", id, number(n, "partition has", "partitions have")),
+			Do:   fmt.Sprintf("Repair the disk, then restart broker %s.", id)}
+	}
+	return Problem{Level: Warning, Check: "under-replicated",
+		What: fmt.Sprintf("Broker %s runs, but its replicas of %s are behind their leaders.", id, number(n, "partition", "partitions")),
+		Do:   fmt.Sprintf("Wait if broker %s has started lately; otherwise check its log, its disks and its network.", id)}
+}

@@ -1,0 +1,171 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/share/status"
+)
+
+// Unknown is an offset or a count that could not be found out.
+const Unknown = -1
+
+// Queue is a share group with the state of its records.
+type Queue struct {
+	Name        string
+	Workers     int
+	Coordinator int32
+	Partitions  []QueuePartition  // sorted
+	Settings    map[string]string // nil if they are unknown
+
+	DeadLetterTopic         string // "" if there is none
+	DeadLetterTopicMissing  bool
+	DeadLetterTopicDisabled bool // its settings do not allow dead letters
+	// Dead is the number of offsets in the dead letter topic that nobody has sent back. It includes
+	// the letters of other queues that use this topic.
+	Dead int64
+
+	Err  error // why the partitions are unknown
+	Gaps []Gap
+}
+
+// Gap is something that is unknown, such as a part of a queue.
+type Gap struct {
+	What string // such as "the settings"
+	Err  error
+}
+
+// QueuePartition is a partition that a share group reads. StartOffset and Lag are also Unknown before
+// the group's first fetch.
+type QueuePartition struct {
+	Topic                       string
+	Partition                   int32
+	Leader                      int32 // negative if there is none
+	StartOffset, EndOffset, Lag int64
+	Report                      *status.Partition // nil if the leader has given none
+}
+
+// QueueTotal has the sums of a queue's partitions. A sum is Unknown if no partition has a value.
+type QueueTotal struct {
+	Lag, Ready, Unacknowledged, Waiting, Discarded int64
+}
+
+// Total returns the sums.
+func (q *Queue) Total() QueueTotal {
+	t := QueueTotal{Unknown, Unknown, Unknown, Unknown, Unknown}
+	add := func(sum *int64, n int64) { *sum = max(*sum, 0) + n }
+	for _, p := range q.Partitions {
+		if p.Lag >= 0 {
+			add(&t.Lag, p.Lag)
+		}
+		if r := p.Report; r != nil {
+			add(&t.Ready, r.Ready)
+			add(&t.Unacknowledged, r.Unacknowledged)
+			add(&t.Waiting, r.Waiting)
+			add(&t.Discarded, r.Discarded)
+		}
+	}
+	return t
+}
+
+// Topics returns the topics of a queue, sorted.
+func (q *Queue) Topics() (topics []string) {
+	for _, p := range q.Partitions {
+		topics = append(topics, p.Topic)
+	}
+	return slices.Compact(topics)
+}
+
+// Queues finds what keeps share groups from working their records off.
+func Queues(queues []Queue) []Problem {
+	var problems []Problem
+	var idle causes[bool]
+	var lag int64
+	for i := range queues {
+		q := &queues[i]
+		problems = append(problems, deadLetterProblems(q)...)
+		if total := q.Total(); q.Workers == 0 && total.Lag > 0 {
+			idle.add(true, func() string { return q.Name })
+			lag += total.Lag
+		}
+	}
+	return append(problems, idle.problems(func(_ bool, n int) Problem {
+		return Problem{Level: Warning, Check: "queue-without-workers",
+			What: fmt.Sprintf("%s no workers, and %s for one.", number(n, "queue has", "queues have"), number(int(lag), "record waits", "records wait")),
+			Do:   "Start the workers, or delete the group with gracchus group delete if nobody needs it any more."}
+	})...)
+}
+
+// deadLetterProblems returns at most one problem: why the dead letter topic takes no letters.
+func deadLetterProblems(q *Queue) []Problem {
+	var blocked []string
+	var letters int64
+	var cause string
+	for _, p := range q.Partitions {
+		if p.Report != nil && p.Report.Blocked != nil {
+			blocked = append(blocked, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+			letters += p.Report.Blocked.Letters
+			cause = strings.TrimSuffix(p.Report.Blocked.Error, ".")
+		}
+	}
+	p := Problem{Level: Warning, Affected: blocked[:min(len(blocked), maxAffected)], Total: len(blocked)}
+	effect := "records that fail will wait for it"
+	if len(blocked) > 0 {
+		p.Level, effect = Failure, number(int(letters), "dead letter waits", "dead letters wait")
+	}
+	const enable = "errors.deadletterqueue.group.enable=true"
+	switch topic := q.DeadLetterTopic; {
+	case q.DeadLetterTopicMissing:
+		p.Check = "queue-dead-letter-topic"
+		p.What = fmt.Sprintf("The dead letter topic %s of queue %s does not exist, so %s.", topic, q.Name, effect)
+		p.Do = fmt.Sprintf("Create it with gracchus topic create %s --config %s.", topic, enable)
+	case q.DeadLetterTopicDisabled:
+		p.Check = "queue-dead-letter-topic"
+		p.What = fmt.Sprintf("The dead letter topic %s of queue %s does not allow dead letters, so %s.", topic, q.Name, effect)
+		p.Do = fmt.Sprintf("Allow them with gracchus config alter topic %s --add-config %s.", topic, enable)
+	case len(blocked) > 0:
+		p.Check = "queue-blocked"
+		p.What = fmt.Sprintf("The brokers cannot write %s of queue %s: %s.", number(int(letters), "dead letter", "dead letters"), q.Name, cause)
+		p.Do = "Remove the cause that the error names; the letters wait and then follow."
+	default:
+		return nil
+	}
+	return []Problem{p}
+}
+
+// shareStateTopic stores what the workers of all queues have acknowledged.
+const shareStateTopic = "__share_group_state"
+
+// QueueState says what missing replicas of the topic __share_group_state mean for queues. [Partitions]
+// finds the causes. brokers is the number of brokers that run.
+func QueueState(brokers int, partitions []Partition) []Problem {
+	type kind int
+	const stopped, behind, single kind = 0, 1, 2
+	var found causes[kind]
+	for i := range partitions {
+		switch p := &partitions[i]; {
+		case p.Topic != shareStateTopic:
+		case p.Leader < 0 || len(p.ISR) < min(p.MinISR, len(p.Replicas)):
+			found.add(stopped, p.name)
+		case len(p.ISR) < len(p.Replicas)-len(p.Adding):
+			found.add(behind, p.name)
+		case len(p.Replicas) == 1 && brokers > 1:
+			found.add(single, p.name)
+		}
+	}
+	return found.problems(func(k kind, n int) Problem {
+		p := Problem{Level: Warning, Check: "queue-state", Do: "Bring the missing replicas back: the other problems here say why they are missing."}
+		subject := number(n, "partition of "+shareStateTopic+" has", "partitions of "+shareStateTopic+" have")
+		switch k {
+		case stopped:
+			p.Level, p.What = Failure, subject+" no leader or too few in-sync replicas, so workers of queues cannot acknowledge some records."
+		case behind:
+			p.What = subject + " replicas that are not in sync, so another failure can stop queues."
+		default:
+			p.What = subject + " only one replica, so queues stop when its broker stops."
+			p.Do = "Add replicas with gracchus topic alter " + shareStateTopic + " --replication-factor N."
+		}
+		return p
+	})
+}

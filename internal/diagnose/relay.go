@@ -1,0 +1,162 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+const (
+	// A target blocks for a moment whenever its leader changes. After this time it is a failure.
+	blockedFailure = 10 * time.Second
+	// leastOverdue is how late a timer or a check must be for a warning.
+	leastOverdue = 30 * time.Second
+)
+
+// Relays finds what keeps relay topics from passing records on. It leaves partitions without a leader
+// to [Partitions].
+func Relays(topics []RelayTopic) []Problem {
+	problems := relayLeaders(topics)
+	relays := map[string]bool{}
+	for _, t := range topics {
+		relays[t.Name] = true
+	}
+	for i := range topics {
+		t := &topics[i]
+		problems = slices.Concat(problems, unusableTopics(t, relays), blockedTargets(t), lateRecords(t))
+	}
+	return problems
+}
+
+func (t *RelayTopic) partitionName(p RelayPartition) func() string {
+	return func() string { return fmt.Sprintf("%s-%d", t.Name, p.Partition.Partition) }
+}
+
+// relayLeaders finds the partitions whose leaders do not work on them.
+func relayLeaders(topics []RelayTopic) []Problem {
+	type cause struct {
+		state, text string
+		leader      int32
+	}
+	var found causes[cause]
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if p.State == status.Paused || p.State == RelayUnsupported || p.State == RelayNoReport {
+				found.add(cause{p.State, p.Error, p.Leader}, t.partitionName(p))
+			}
+		}
+	}
+	return found.problems(func(c cause, n int) Problem {
+		partitions := number(n, "relay partition", "relay partitions")
+		switch c.state {
+		case status.Paused:
+			return Problem{Level: Failure, Check: "relay-paused",
+				What: fmt.Sprintf("Broker %d has paused %s, and passes none of their records on: %s.", c.leader, partitions, c.text),
+				Do:   fmt.Sprintf("Remove that cause; the log of broker %d has the details, and the broker goes on by itself.", c.leader)}
+		case RelayUnsupported:
+			return Problem{Level: Failure, Check: "relay-unsupported",
+				What: fmt.Sprintf("Broker %d leads %s but does not support relay topics, so it stores their records and passes none on.", c.leader, partitions),
+				Do:   fmt.Sprintf("Run a current release of Gracchus on broker %d, or move these partitions to brokers that run one.", c.leader)}
+		}
+		return Problem{Level: Warning, Check: "relay-no-report",
+			What: fmt.Sprintf("The state of %s is not known, because %s.", partitions, c.text),
+			Do:   fmt.Sprintf("Look again in a moment; if this stays, look at the log of broker %d.", c.leader)}
+	})
+}
+
+// unusableTopics finds named topics that were deleted, or have become relay topics.
+func unusableTopics(t *RelayTopic, relays map[string]bool) (problems []Problem) {
+	for _, name := range t.NamedTopics() {
+		role, effect, other := "target", "its copies go to the failed topic", fmt.Sprintf("gracchus relay route remove %s %s", t.Name, name)
+		switch name {
+		case t.FailedTopic:
+			role, effect, other = "failed topic", "records that fail stay pending", ""
+		case t.CheckTopic:
+			role, effect, other = "check topic", "no check reaches the service", ""
+		case t.AlternateTopic:
+			role, other = "alternate topic", ""
+		}
+		if other == "" {
+			other = "name another topic with gracchus config alter topic " + t.Name
+		} else {
+			other = "remove the route with " + other
+		}
+		switch {
+		case t.IsMissing(name):
+			problems = append(problems, Problem{Level: Failure, Check: "relay-missing-topic",
+				What: fmt.Sprintf("The %s %s of relay topic %s does not exist, so %s.", role, name, t.Name, effect),
+				Do:   fmt.Sprintf("Create it with gracchus topic create %s, or %s.", name, other)})
+		case relays[name]:
+			problems = append(problems, Problem{Level: Failure, Check: "relay-missing-topic",
+				What: fmt.Sprintf("The %s %s of relay topic %s has become a relay topic, so %s.", role, name, t.Name, effect),
+				Do:   fmt.Sprintf("Relay topics do not form chains: %s.", other)})
+		}
+	}
+	return problems
+}
+
+// blockedTargets returns a problem for each topic that does not take its copies.
+func blockedTargets(t *RelayTopic) (problems []Problem) {
+	type target struct {
+		first      status.Blocked
+		copies     int64
+		overdueMS  int64 // by the leaders' clocks
+		partitions []string
+	}
+	var targets []*target
+	byName := map[string]*target{}
+	for _, p := range t.Partitions {
+		for _, b := range p.Blocked {
+			if t.IsMissing(b.Topic) {
+				continue
+			}
+			one := byName[b.Topic]
+			if one == nil {
+				one = &target{first: b}
+				byName[b.Topic], targets = one, append(targets, one)
+			}
+			// The list begins with the queue that has waited longest.
+			one.overdueMS = max(one.overdueMS, p.OverdueMS-(b.SinceMS-p.Blocked[0].SinceMS))
+			one.copies += b.Copies
+			one.partitions = append(one.partitions, BlockedName(b))
+		}
+	}
+	for _, one := range targets {
+		names := slices.Compact(slices.Sorted(slices.Values(one.partitions)))
+		p := Problem{Level: Warning, Check: "relay-blocked", Affected: names[:min(len(names), maxAffected)], Total: len(names),
+			What: fmt.Sprintf("Topic %s does not take %s from relay topic %s: %s.", one.first.Topic, number(int(one.copies), "copy", "copies"), t.Name, one.first.Error),
+			Do:   "Remove the cause that the error names, such as a missing leader or a setting that refuses the records; the copies wait and then follow."}
+		if one.overdueMS >= blockedFailure.Milliseconds() {
+			p.Level = Failure
+		}
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// lateRecords finds checks that nobody answers, and timers that are late although no target blocks.
+func lateRecords(t *RelayTopic) []Problem {
+	var unanswered, overdue causes[bool]
+	var overdueMS int64
+	for _, p := range t.Partitions {
+		if p.Unanswered > 0 {
+			unanswered.add(true, t.partitionName(p))
+		}
+		if len(p.Blocked) == 0 && p.OverdueMS >= leastOverdue.Milliseconds() {
+			overdue.add(true, t.partitionName(p))
+			overdueMS = max(overdueMS, p.OverdueMS)
+		}
+	}
+	total, _ := t.Total()
+	return slices.Concat(unanswered.problems(func(bool, int) Problem {
+		return Problem{Level: Warning, Check: "relay-unanswered",
+			What: fmt.Sprintf("Nobody answers the checks of %s in relay topic %s; a message without a decision expires.", number(int(total.Unanswered), "half message", "half messages"), t.Name),
+			Do:   fmt.Sprintf("Run an instance of the service that reads %s and sends each commit or rollback to the partition in the header relay.source.", t.CheckTopic)}
+	}), overdue.problems(func(bool, int) Problem {
+		return Problem{Level: Warning, Check: "relay-overdue",
+			What: fmt.Sprintf("Timers or checks of relay topic %s are up to %v late.", t.Name, time.Duration(overdueMS/1000)*time.Second),
+			Do:   "Look for an open transaction or missing replicas in these partitions; if there is none, the leader is overloaded and the topic needs more partitions."}
+	}))
+}

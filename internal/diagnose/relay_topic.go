@@ -1,0 +1,90 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// RelayTopic is a relay topic with its settings and the reports of its leaders. "gracchus relay
+// describe --json" prints it, so the JSON names are promised.
+type RelayTopic struct {
+	Name string `json:"name"`
+	// Error says why the settings are not known. The routes and the named topics are empty then.
+	Error          string       `json:"error,omitempty"`
+	Routes         []RelayRoute `json:"routes"`
+	AlternateTopic string       `json:"alternateTopic,omitempty"`
+	FailedTopic    string       `json:"failedTopic"`
+	CheckTopic     string       `json:"checkTopic,omitempty"`
+	// Config has the relay settings that are set for the topic, without the defaults.
+	Config map[string]string `json:"config"`
+	// Missing has the named topics that do not exist. It leaves out those that the user may not see.
+	Missing    []string         `json:"missingTopics"`
+	Partitions []RelayPartition `json:"partitions"`
+}
+
+// RelayRoute copies the records that meet a condition to a target topic.
+type RelayRoute struct {
+	Target    string `json:"target"`
+	Condition string `json:"condition"`
+}
+
+// RelayPartition is the report of a leader. If there is no report, State and Error say why.
+type RelayPartition struct {
+	status.Partition
+	Leader int32 `json:"leader"` // −1 if there is none
+}
+
+// The values of RelayPartition.State for a partition without a report.
+const (
+	RelayNoLeader    = "no-leader"
+	RelayUnsupported = "unsupported" // the leader is a broker of Kafka or of an earlier release
+	RelayNoReport    = "no-report"   // the leader does not respond, or has not begun to lead
+)
+
+// Counted reports whether the partition's counts are known. Otherwise they are 0, but records may be pending.
+func (p *RelayPartition) Counted() bool { return p.State == status.Running }
+
+// Total adds up the counts of the partitions, and has the longest OverdueMS. uncounted is the number
+// of partitions whose counts are not known.
+func (t *RelayTopic) Total() (sum status.Partition, uncounted int) {
+	sum.Failed = map[string]int64{}
+	for _, p := range t.Partitions {
+		if !p.Counted() {
+			uncounted++
+			continue
+		}
+		sum.Undecided += p.Undecided
+		sum.Waiting += p.Waiting
+		sum.Ready += p.Ready
+		sum.Unread += p.Unread
+		sum.Unanswered += p.Unanswered
+		sum.OverdueMS = max(sum.OverdueMS, p.OverdueMS)
+		for name, n := range p.Failed {
+			sum.Failed[name] += n
+		}
+	}
+	return sum, uncounted
+}
+
+// NamedTopics returns the targets and the alternate, failed and check topics, sorted and each once.
+func (t *RelayTopic) NamedTopics() []string {
+	names := []string{t.AlternateTopic, t.FailedTopic, t.CheckTopic}
+	for _, r := range t.Routes {
+		names = append(names, r.Target)
+	}
+	slices.Sort(names)
+	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" })
+}
+
+// IsMissing reports whether a named topic does not exist.
+func (t *RelayTopic) IsMissing(topic string) bool { return slices.Contains(t.Missing, topic) }
+
+// BlockedName returns the name of a blocked partition, or of its topic if the partitions are not known.
+func BlockedName(b status.Blocked) string {
+	if b.Partition < 0 {
+		return b.Topic
+	}
+	return fmt.Sprintf("%s-%d", b.Topic, b.Partition)
+}

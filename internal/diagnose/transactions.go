@@ -1,0 +1,126 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// The states of transactions that no coordinator reports. The others have Kafka's names.
+const (
+	// Hanging is the state of a transaction that is open in partitions, and that no coordinator will end.
+	Hanging = "Hanging"
+	// UnknownOwner is the state of a transaction that is open in partitions, and that may belong to a
+	// transactional id that could not be seen.
+	UnknownOwner = "Unknown"
+)
+
+// Transaction is the latest transaction of a transactional id, or one that only partitions know.
+type Transaction struct {
+	ID          string // the transactional id; "" if there is none, or it is unknown
+	ProducerID  int64
+	Epoch       int16
+	State       string
+	Coordinator int32         // negative if there is none
+	Timeout     time.Duration // 0 if unknown
+	// Since is when it began. Without a coordinator it is the timestamp of its last record, which the
+	// producer has chosen. It is zero if unknown, and if the transaction is not open.
+	Since      time.Time
+	Partitions []TransactionPartition
+	Doubt      string // why the state is UnknownOwner
+}
+
+// TransactionPartition is a partition of an open transaction.
+type TransactionPartition struct {
+	Topic     string
+	Partition int32
+	// FirstOffset is that of the transaction's first record, where read_committed consumers wait. It
+	// is Unknown if there is no such record, or the leader did not say. The other fields are then not set.
+	FirstOffset      int64
+	EndOffset        int64
+	Epoch            int16 // of the producer
+	CoordinatorEpoch int32 // of the producer's last marker; −1 if there is none
+}
+
+// Open reports whether the transaction has begun and is not complete.
+func (t *Transaction) Open() bool {
+	return t.State == "Ongoing" || t.State == Hanging || t.State == UnknownOwner || t.Ending()
+}
+
+// Ending reports whether the coordinator has decided, and writes the markers.
+func (t *Transaction) Ending() bool {
+	return slices.Contains([]string{"PrepareCommit", "PrepareAbort", "PrepareEpochFence"}, t.State)
+}
+
+// HeldBack returns the number of offsets that read_committed consumers cannot read yet.
+func (t *Transaction) HeldBack() (n int64) {
+	for _, p := range t.Partitions {
+		n += p.HeldBack()
+	}
+	return n
+}
+
+// HeldBack returns the number of offsets from the transaction's first record to the end of the partition.
+func (p *TransactionPartition) HeldBack() int64 {
+	if p.FirstOffset < 0 {
+		return 0
+	}
+	return max(p.EndOffset-p.FirstOffset, 0)
+}
+
+// LongTransaction is the age from which an open transaction is a problem.
+const LongTransaction = 30 * time.Second
+
+// mostTransactions is how many transactions get a problem of their own.
+const mostTransactions = 10
+
+// Transactions finds the transactions that hold back read_committed consumers: those that hang, and
+// those that have been open for long.
+func Transactions(now time.Time, transactions []Transaction) []Problem {
+	var problems []Problem
+	for i := range transactions {
+		t := &transactions[i]
+		if t.HeldBack() > 0 && (t.State == Hanging || !t.Since.IsZero() && now.Sub(t.Since) >= LongTransaction) {
+			problems = append(problems, t.problem(now))
+		}
+	}
+	Sort(problems)
+	if len(problems) <= mostTransactions+1 {
+		return problems
+	}
+	rest := problems[mostTransactions:]
+	return append(problems[:mostTransactions], Problem{Level: rest[0].Level, Check: rest[0].Check,
+		What: fmt.Sprintf("%d more transactions hold back consumers with read_committed.", len(rest)),
+		Do:   "Run gracchus txn list --open to see all of them."})
+}
+
+func (t *Transaction) problem(now time.Time) Problem {
+	p := Problem{Level: Warning, Check: "long-transaction"}
+	for _, part := range t.Partitions {
+		if part.HeldBack() == 0 {
+			continue
+		}
+		if p.Total++; p.Total <= maxAffected {
+			p.Affected = append(p.Affected, fmt.Sprintf("%s-%d", part.Topic, part.Partition))
+		}
+	}
+	age := now.Sub(t.Since).Round(time.Second)
+	waits := fmt.Sprintf("consumers with read_committed wait for it in %s", number(p.Total, "partition", "partitions"))
+	abort := fmt.Sprintf("gracchus txn abort --producer-id %d", t.ProducerID) // a transactional id would need quotes for a shell
+	switch {
+	case t.State == Hanging:
+		p.Level, p.Check = Failure, "hanging-transaction"
+		p.What = fmt.Sprintf("A transaction of producer %d hangs: no coordinator will end it, and %s.", t.ProducerID, waits)
+		p.Do = "Abort it with " + abort + "."
+	case t.State == UnknownOwner:
+		p.What = fmt.Sprintf("A transaction of producer %d is open, its last record is %v old, and %s. It may hang: %s.", t.ProducerID, age, waits, t.Doubt)
+		p.Do = "Run gracchus txn list --open while all brokers run, as a user with DESCRIBE on all transactional ids."
+	case t.Ending():
+		p.What = fmt.Sprintf("The transaction of %q began %v ago, and its coordinator is still ending it: %s.", t.ID, age, waits)
+		p.Do = "Make sure that these partitions have a leader and enough in-sync replicas."
+	default:
+		p.What = fmt.Sprintf("The transaction of %q has been open for %v, and %s.", t.ID, age, waits)
+		p.Do = fmt.Sprintf("Look at its producer. If that is gone, wait for the timeout of %v, or run %s.", t.Timeout, abort)
+	}
+	return p
+}

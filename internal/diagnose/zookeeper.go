@@ -1,0 +1,53 @@
+package diagnose
+
+import (
+	"fmt"
+	"time"
+)
+
+// ZooKeeper is a broker's connection to ZooKeeper.
+type ZooKeeper struct {
+	Broker  int32
+	Servers string        // zookeeper.connect
+	Lost    time.Duration // how long there has been no connection, 0 if there is one
+	Err     error         // why, if known
+	Latency time.Duration // of the last requests, 0 if unknown
+}
+
+// slowZooKeeper is the time of a request from which on ZooKeeper counts as slow.
+const slowZooKeeper = 500 * time.Millisecond
+
+// ZooKeepers finds brokers without a working connection to ZooKeeper.
+func ZooKeepers(connections []ZooKeeper) []Problem {
+	var problems []Problem
+	for _, z := range connections {
+		switch {
+		case z.Lost > 0 || z.Err != nil:
+			what := fmt.Sprintf("Broker %d has no connection to ZooKeeper at %s", z.Broker, z.Servers)
+			if z.Lost > 0 {
+				what += fmt.Sprintf(" for %v", z.Lost.Round(time.Second))
+			}
+			if z.Err != nil {
+				what += fmt.Sprintf(": %v", z.Err)
+			}
+			problems = append(problems, Problem{Level: Failure, Check: "zookeeper", What: what + ".",
+				Do: "Start ZooKeeper, or repair the network to it: without it, no other broker can take over partitions, and topics cannot change."})
+		case z.Latency >= slowZooKeeper:
+			problems = append(problems, Problem{Level: Warning, Check: "zookeeper",
+				What: fmt.Sprintf("ZooKeeper at %s responds to broker %d only after %v.", z.Servers, z.Broker, z.Latency.Round(time.Millisecond)),
+				Do:   "Give ZooKeeper a disk of its own, and check its load and the network to it."})
+		}
+	}
+	return problems
+}
+
+// OpenZooKeeper reports a ZooKeeper in which everybody can change users and ACLs. address is "" if
+// there is none.
+func OpenZooKeeper(address string) []Problem {
+	if address == "" {
+		return nil
+	}
+	return []Problem{{Level: Warning, Check: "open-zookeeper",
+		What: fmt.Sprintf("ZooKeeper at %s is open: everybody who can connect to it, such as any user of its machine, can change passwords and ACLs.", address),
+		Do:   "Make ZooKeeper require authentication, or protect the znodes with zookeeper.set.acl=true and gracchus protect-znodes. docs/security.md shows how."}}
+}

@@ -1,0 +1,45 @@
+// Package feature lists the features that work only while every broker of a cluster has them.
+//
+// To add a feature, add a row to the table. Brokers then register it, agree on its level, and
+// announce both in ApiVersions.
+package feature
+
+import "slices"
+
+// The names of the features.
+const (
+	Group       = "group.version"       // level 1: consumer groups (KIP-848)
+	Relay       = "relay.version"       // level 1: relay topics
+	Share       = "share.version"       // level 1: share groups (KIP-932)
+	Transaction = "transaction.version" // level 2: transactions of version 2 (KIP-890)
+)
+
+// Range has the levels of a feature that this release supports. Level 0 means off.
+type Range struct {
+	Name     string
+	Min, Max int16
+}
+
+// table is sorted by name. Clients act on what it announces, so it has only what is built.
+var table = []Range{
+	{Name: Group, Min: 0, Max: 1},
+	{Name: Relay, Min: 0, Max: 1},
+	{Name: Share, Min: 0, Max: 1},
+	{Name: Transaction, Min: 0, Max: 2},
+}
+
+// Supported returns the features of this release, sorted by name.
+func Supported() []Range { return slices.Clone(table) }
+
+// IsSupported reports whether this release has a feature.
+func IsSupported(name string) bool {
+	return slices.ContainsFunc(table, func(r Range) bool { return r.Name == name })
+}
+
+// Finalized has the features that are on in a cluster. It is immutable.
+type Finalized struct {
+	// Epoch grows with each change. It is −1 while it is unknown.
+	Epoch int64
+	// Levels has the level of each feature that is on.
+	Levels map[string]int16
+}

@@ -1,0 +1,221 @@
+package groupconfig
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// The assignors of consumer groups.
+const (
+	Uniform = "uniform"
+	Range   = "range"
+)
+
+// Broker has the settings of a broker for consumer groups, share groups, and transactions of version 2.
+type Broker struct {
+	Defaults    Settings // of a group without settings of its own
+	Consumer    ConsumerGroups
+	Share       ShareGroups
+	State       ShareState
+	DeadLetters DeadLetters
+
+	// A broker that adds a partition to a transaction tries again while the previous transaction ends.
+	AddPartitionsBackoff    time.Duration // between two attempts
+	AddPartitionsBackoffMax time.Duration // for all attempts
+
+	// Warnings names the properties that contradict each other, and what the broker does instead.
+	Warnings []string
+
+	limits map[string]limit // of the numbers of a group, by the name of the group's setting
+}
+
+// ConsumerGroups has the settings that are the same for all consumer groups.
+type ConsumerGroups struct {
+	Enabled      bool // group.coordinator.rebalance.protocols has consumer
+	MaxSize      int32
+	Assignors    []string // Uniform, Range or both; the first is the default
+	Upgrade      bool     // a classic group with members may become a consumer group
+	Downgrade    bool     // a consumer group with members may become a classic group
+	RegexRefresh time.Duration
+}
+
+// ShareGroups has the settings that are the same for all share groups.
+type ShareGroups struct {
+	MaxSize         int32
+	MaxSessions     int32         // on this broker
+	InitializeRetry time.Duration // between two attempts to initialize a share-partition
+}
+
+// ShareState has the settings of the share coordinator and of its topic, __share_group_state.
+type ShareState struct {
+	Partitions           int32
+	ReplicationFactor    int16
+	MinISR               int32
+	SegmentBytes         int32
+	Codec                int8 // a record.Codec
+	LoadBufferBytes      int32
+	WriteTimeout         time.Duration
+	UpdatesPerSnapshot   int32
+	PruneInterval        time.Duration
+	ColdSnapshotInterval time.Duration
+	MemoryBytes          int64 // 0 means a share of the heap limit
+}
+
+// DeadLetters has the rules for dead letter topics.
+type DeadLetters struct {
+	Prefix     string // of their names
+	AutoCreate bool
+}
+
+// limit has the broker's value for a number of a group, and the bounds of the group's own value.
+type limit struct{ value, min, max int64 }
+
+// DefaultBroker returns the settings of a broker that has no properties.
+func DefaultBroker() *Broker { return NewBroker(nil) }
+
+// NewBroker reads the properties of a broker. Package config has checked each value by itself.
+//
+// Values that contradict each other do not stop the start, because earlier releases ignored them. The
+// broker's own value wins over its bounds, and Warnings says so.
+func NewBroker(properties map[string]string) *Broker {
+	p := values(properties)
+	b := &Broker{
+		Consumer: ConsumerGroups{
+			Enabled:      slices.Contains(strings.Split(p.text("group.coordinator.rebalance.protocols", "consumer"), ","), "consumer"),
+			MaxSize:      int32(p.number("group.consumer.max.size", math.MaxInt32)),
+			RegexRefresh: millis(p.number("group.consumer.regex.refresh.interval.ms", 600000)),
+		},
+		Share: ShareGroups{
+			MaxSize:         int32(p.number("group.share.max.size", 200)),
+			MaxSessions:     int32(p.number("group.share.max.share.sessions", 2000)),
+			InitializeRetry: millis(p.number("group.share.initialize.retry.interval.ms", 30000)),
+		},
+		State: shareStateOf(p),
+		DeadLetters: DeadLetters{
+			Prefix:     p.text(prefixProperty, "dlq."),
+			AutoCreate: p.text("errors.deadletterqueue.auto.create.topics.enable", "false") == "true",
+		},
+		AddPartitionsBackoff:    millis(p.number("add.partitions.to.txn.retry.backoff.ms", 20)),
+		AddPartitionsBackoffMax: millis(p.number("add.partitions.to.txn.retry.backoff.max.ms", 100)),
+		limits:                  map[string]limit{},
+	}
+	b.readAssignors(p)
+	b.readMigrationPolicy(p)
+	b.readLimits(p)
+	b.Defaults = *b.Settings(nil)
+	return b
+}
+
+const prefixProperty = "errors.deadletterqueue.topic.name.prefix"
+
+func shareStateOf(p values) ShareState {
+	const prefix = "share.coordinator."
+	return ShareState{
+		Partitions:           int32(p.number(prefix+"state.topic.num.partitions", 50)),
+		ReplicationFactor:    int16(p.number(prefix+"state.topic.replication.factor", 3)),
+		MinISR:               int32(p.number(prefix+"state.topic.min.isr", 2)),
+		SegmentBytes:         int32(p.number(prefix+"state.topic.segment.bytes", 104857600)),
+		Codec:                int8(p.number(prefix+"state.topic.compression.codec", 0)),
+		LoadBufferBytes:      int32(p.number(prefix+"load.buffer.size", 5242880)),
+		WriteTimeout:         millis(p.number(prefix+"write.timeout.ms", 5000)),
+		UpdatesPerSnapshot:   int32(p.number(prefix+"snapshot.update.records.per.snapshot", 500)),
+		PruneInterval:        millis(p.number(prefix+"state.topic.prune.interval.ms", 300000)),
+		ColdSnapshotInterval: millis(p.number(prefix+"cold.partition.snapshot.interval.ms", 300000)),
+		MemoryBytes:          p.number("gracchus.share.state.memory.bytes", 0),
+	}
+}
+
+// readAssignors also accepts the class names, which Kafka 3.9 needs.
+func (b *Broker) readAssignors(p values) {
+	const property, classes = "group.consumer.assignors", "org.apache.kafka.coordinator.group.assignor."
+	for name := range strings.SplitSeq(p.text(property, ""), ",") {
+		switch name {
+		case Uniform, classes + "UniformAssignor":
+			name = Uniform
+		case Range, classes + "RangeAssignor":
+			name = Range
+		case "":
+			continue
+		default:
+			b.warn("%s: Gracchus has no assignor %q and leaves it out; it has uniform and range", property, name)
+			continue
+		}
+		if !slices.Contains(b.Consumer.Assignors, name) {
+			b.Consumer.Assignors = append(b.Consumer.Assignors, name)
+		}
+	}
+	if len(b.Consumer.Assignors) == 0 {
+		b.Consumer.Assignors = []string{Uniform, Range}
+	}
+}
+
+func (b *Broker) readMigrationPolicy(p values) {
+	const property = "group.consumer.migration.policy"
+	switch policy := p.text(property, "bidirectional"); strings.ToLower(policy) {
+	case "bidirectional":
+		b.Consumer.Upgrade, b.Consumer.Downgrade = true, true
+	case "upgrade":
+		b.Consumer.Upgrade = true
+	case "downgrade":
+		b.Consumer.Downgrade = true
+	case "disabled":
+	default:
+		b.warn("%s: %q counts as disabled; it takes bidirectional, upgrade, downgrade or disabled", property, policy)
+	}
+}
+
+func (b *Broker) readLimits(p values) {
+	for i := range table {
+		s := &table[i]
+		if s.limit == (limit{}) {
+			continue
+		}
+		own, least, most := s.brokerProperty(""), s.brokerProperty("min."), s.brokerProperty("max.")
+		l := limit{p.number(own, s.limit.value), p.number(least, s.limit.min), p.number(most, s.limit.max)}
+		if _, given := p[own]; !given {
+			// The operator has moved a bound past the default.
+			l.value = max(min(l.value, l.max), l.min)
+		}
+		if l.value < l.min {
+			b.warn("%s=%d is below %s=%d, so the broker lowers that bound to %d", own, l.value, least, l.min, l.value)
+			l.min = l.value
+		}
+		if l.value > l.max {
+			b.warn("%s=%d is above %s=%d, so the broker raises that bound to %d", own, l.value, most, l.max, l.value)
+			l.max = l.value
+		}
+		b.limits[s.name] = l
+	}
+	for _, pair := range sessions {
+		if session, heartbeat := b.limits[pair.session].value, b.limits[pair.heartbeat].value; heartbeat >= session {
+			b.warn("group.%s=%d is not below group.%s=%d, so members send heartbeats at a third of the session timeout", pair.heartbeat, heartbeat, pair.session, session)
+		}
+	}
+}
+
+func (b *Broker) warn(format string, args ...any) {
+	b.Warnings = append(b.Warnings, fmt.Sprintf(format, args...))
+}
+
+// values has the properties that were given, by name.
+type values map[string]string
+
+func (v values) text(name, otherwise string) string {
+	if text, given := v[name]; given {
+		return text
+	}
+	return otherwise
+}
+
+func (v values) number(name string, otherwise int64) int64 {
+	if n, err := strconv.ParseInt(v[name], 10, 64); err == nil {
+		return n
+	}
+	return otherwise
+}
+
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }

@@ -1,0 +1,190 @@
+package groupconfig
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+)
+
+// Settings returns the effective settings of a group that has these values of its own.
+//
+// The values were checked when they were set, but the broker's bounds may have changed since. So numbers
+// are clamped, and a value that does not parse has its default.
+func (b *Broker) Settings(own map[string]string) *Settings {
+	settings := &Settings{}
+	for i := range table {
+		b.apply(&table[i], own, settings)
+	}
+	for _, m := range []*Membership{&settings.Consumer, &settings.Share} {
+		if m.HeartbeatInterval >= m.SessionTimeout {
+			m.HeartbeatInterval = max(m.SessionTimeout/3, millis(1)).Truncate(millis(1))
+		}
+	}
+	return settings
+}
+
+// apply puts the effective value of one setting into settings, and returns its text.
+func (b *Broker) apply(s *setting, own map[string]string, settings *Settings) string {
+	text, given := own[s.name]
+	text = strings.TrimSpace(text)
+	if s.number != nil {
+		l := b.limits[s.name]
+		n, err := strconv.ParseInt(text, 10, 64)
+		if err != nil {
+			n = l.value
+		}
+		n = max(min(n, l.max), l.min)
+		s.number(settings, n)
+		return strconv.FormatInt(n, 10)
+	}
+	if given {
+		if canonical, err := s.parse(settings, text); err == nil {
+			return canonical
+		}
+	}
+	canonical, _ := s.parse(settings, s.value) // the defaults are valid
+	return canonical
+}
+
+// maxValueBytes limits a value, which is stored with its spaces and leading zeros.
+const maxValueBytes = 1024
+
+// CheckChange returns an error that wraps kerr.InvalidConfig if a group cannot change its values from before
+// to after. It does not look at the dead letter topic itself.
+//
+// A value that stays as it is may be unknown or out of bounds: a later release may have set it, and the
+// broker's bounds may have changed.
+func (b *Broker) CheckChange(before, after map[string]string) error {
+	changed := maps.Clone(after)
+	maps.DeleteFunc(changed, func(name, value string) bool {
+		old, had := before[name]
+		return had && old == value
+	})
+	for _, name := range slices.Sorted(maps.Keys(changed)) {
+		if find(name) == nil {
+			return apierror.New(kerr.InvalidConfig, "Unknown group config name: %s", name)
+		}
+		if n := len(changed[name]); n > maxValueBytes {
+			return apierror.New(kerr.InvalidConfig, "The value of %s can have at most %d bytes, and this one has %d.", name, maxValueBytes, n)
+		}
+	}
+	numbers, err := parseAll(after)
+	if err != nil {
+		return err
+	}
+	return b.checkNumbers(numbers, changed)
+}
+
+// CheckStored returns an error if one of a group's values cannot be read. It ignores unknown names and the
+// broker's bounds.
+func CheckStored(own map[string]string) error {
+	_, err := parseAll(own)
+	return err
+}
+
+// parseAll checks each known value by itself, and returns the numbers among them.
+func parseAll(own map[string]string) (numbers map[string]int64, err error) {
+	numbers = map[string]int64{}
+	for i := range table {
+		s := &table[i]
+		text, given := own[s.name]
+		switch {
+		case !given:
+		case s.number != nil:
+			numbers[s.name], err = parseNumber(s, strings.TrimSpace(text))
+		default:
+			_, err = s.parse(&Settings{}, strings.TrimSpace(text))
+		}
+		if err != nil {
+			return nil, invalidValue(s.name, text, err)
+		}
+	}
+	return numbers, nil
+}
+
+func invalidValue(name, text string, err error) error {
+	if errors.Is(err, errOffsetReset) {
+		reason := fmt.Sprintf("Invalid value `%s` for configuration %s. The value must be either 'earliest', 'latest' or of the format 'by_duration:<PnDTnHnMn.nS>'.", text, name)
+		err = valueError(reason)
+	}
+	return apierror.New(kerr.InvalidConfig, "Invalid value %s for configuration %s: %v", text, name, err)
+}
+
+func (b *Broker) checkNumbers(numbers map[string]int64, changed map[string]string) error {
+	for i := range table {
+		s := &table[i]
+		n, given := numbers[s.name]
+		_, isNew := changed[s.name]
+		switch l := b.limits[s.name]; {
+		case !given:
+		case !isNew:
+			numbers[s.name] = max(min(n, l.max), l.min)
+		case n < l.min:
+			return apierror.New(kerr.InvalidConfig, "%s must be greater than or equal to %s", s.name, s.brokerProperty("min."))
+		case n > l.max:
+			return apierror.New(kerr.InvalidConfig, "%s must be less than or equal to %s", s.name, s.brokerProperty("max."))
+		}
+	}
+	for _, pair := range sessions {
+		session, ownSession := numbers[pair.session]
+		heartbeat, ownHeartbeat := numbers[pair.heartbeat]
+		if !ownSession {
+			session = b.limits[pair.session].value
+		}
+		if !ownHeartbeat {
+			heartbeat = b.limits[pair.heartbeat].value
+		}
+		if (ownSession || ownHeartbeat) && session <= heartbeat {
+			return apierror.New(kerr.InvalidConfig, "%s must be greater than %s", pair.session, pair.heartbeat)
+		}
+	}
+	return nil
+}
+
+// CheckDeadLetterName returns an error that wraps kerr.InvalidConfig if a dead letter topic lacks the
+// broker's prefix.
+func (b *Broker) CheckDeadLetterName(topic string) error {
+	if !strings.HasPrefix(topic, b.DeadLetters.Prefix) {
+		return apierror.New(kerr.InvalidConfig, "The name of the dead letter topic %s must start with %s (%s).", topic, b.DeadLetters.Prefix, prefixProperty)
+	}
+	return nil
+}
+
+// TakesDeadLetters reports whether a topic with these overrides has agreed to take dead letters.
+func TakesDeadLetters(overrides map[string]string) bool {
+	return strings.EqualFold(strings.TrimSpace(overrides[TopicEnable]), "true")
+}
+
+// Entry is one setting of a group as DescribeConfigs shows it.
+type Entry struct {
+	Name, Value string // the value is the effective one
+	Type        kmsg.ConfigType
+	Doc         string
+	Own         bool   // the group has a value of its own
+	Broker      string // the broker property that has the default; "" if the default is fixed
+	Default     string // the fixed default
+}
+
+// Describe lists all settings of a group that has these values of its own, in name order.
+func (b *Broker) Describe(own map[string]string) []Entry {
+	entries := make([]Entry, len(table))
+	for i := range table {
+		s := &table[i]
+		e := Entry{Name: s.name, Value: b.apply(s, own, &Settings{}), Type: s.kind, Doc: s.doc, Default: s.value}
+		_, e.Own = own[s.name]
+		if s.number != nil {
+			e.Broker = s.brokerProperty("")
+		}
+		entries[i] = e
+	}
+	slices.SortFunc(entries, func(a, b Entry) int { return strings.Compare(a.Name, b.Name) })
+	return entries
+}

@@ -1,0 +1,141 @@
+package groupconfig
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// The limits of gracchus.retry.backoff.ms.
+const (
+	maxWaits  = 32
+	maxWaitMS = 86400000
+)
+
+// valueError says why a value is wrong. It has Kafka's text where Kafka has the setting.
+type valueError string
+
+func (e valueError) Error() string { return string(e) }
+
+// errOffsetReset has a text of its own in Kafka; see invalidValue.
+var errOffsetReset = errors.New("no offset reset")
+
+func parseNumber(s *setting, text string) (int64, error) {
+	n, err := strconv.ParseInt(text, 10, 32)
+	if err != nil {
+		return 0, valueError("Not a number of type INT")
+	}
+	if n < s.floor {
+		return 0, valueError(fmt.Sprintf("Value must be at least %d", s.floor))
+	}
+	return n, nil
+}
+
+func parseBool(into *bool, text string) (string, error) {
+	text = strings.ToLower(text)
+	if text != "true" && text != "false" {
+		return "", valueError("Expected value to be either true or false")
+	}
+	*into = text == "true"
+	return text, nil
+}
+
+func parseIsolation(s *Settings, text string) (string, error) {
+	if text != "read_committed" && text != "read_uncommitted" {
+		return "", valueError("String must be one of: read_committed, read_uncommitted")
+	}
+	s.Queue.ReadCommitted = text == "read_committed"
+	return text, nil
+}
+
+func parseOffsetReset(s *Settings, text string) (string, error) {
+	iso, byDuration := strings.CutPrefix(text, "by_duration:")
+	d, valid := parseISODuration(iso)
+	switch {
+	case byDuration && valid:
+		s.Queue.OffsetReset = OffsetReset{ByDuration: true, Duration: d}
+	case text == "earliest" || text == "latest":
+		s.Queue.OffsetReset = OffsetReset{Earliest: text == "earliest"}
+	default:
+		return "", errOffsetReset
+	}
+	return text, nil
+}
+
+// parseISODuration reads PnDTnHnMn.nS like java.time.Duration, and refuses negative results. A longer time
+// than a duration can hold becomes the longest duration.
+func parseISODuration(text string) (time.Duration, bool) {
+	text = strings.ToUpper(text)
+	sign := 1.0
+	if rest, negative := strings.CutPrefix(text, "-"); negative {
+		text, sign = rest, -1
+	} else {
+		text = strings.TrimPrefix(text, "+")
+	}
+	text, isPeriod := strings.CutPrefix(text, "P")
+	days, clock, hasClock := strings.Cut(text, "T")
+	if !isPeriod || text == "" || hasClock && clock == "" {
+		return 0, false
+	}
+	var seconds float64
+	for _, part := range []struct {
+		text    *string
+		unit    string
+		seconds float64
+	}{{&days, "D", 86400}, {&clock, "H", 3600}, {&clock, "M", 60}, {&clock, "S", 1}} {
+		number, rest, found := strings.Cut(*part.text, part.unit)
+		if !found {
+			continue
+		}
+		whole, fraction, hasFraction := strings.Cut(strings.Replace(number, ",", ".", 1), ".")
+		if _, err := strconv.ParseInt(whole, 10, 64); err != nil || hasFraction && part.unit != "S" ||
+			len(fraction) > 9 || strings.Trim(fraction, "0123456789") != "" {
+			return 0, false
+		}
+		n, _ := strconv.ParseFloat(whole+"."+fraction+"0", 64) // both parts are digits
+		seconds, *part.text = seconds+n*part.seconds, rest
+	}
+	if seconds *= sign; days != "" || clock != "" || seconds < 0 {
+		return 0, false
+	}
+	if nanos := math.Round(seconds * 1e9); nanos < math.MaxInt64 {
+		return time.Duration(nanos), true
+	}
+	return math.MaxInt64, true
+}
+
+func parseDeadLetterTopic(s *Settings, text string) (string, error) {
+	switch {
+	case strings.HasPrefix(text, "__"):
+		return "", valueError("The name of a dead letter topic must not start with __")
+	case text != "" && protocol.ValidateTopicName(text) != nil:
+		return "", valueError("The name of a topic has 1 to 249 ASCII letters, digits, '.', '_' and '-'")
+	}
+	s.Queue.DeadLetterTopic = text
+	return text, nil
+}
+
+func parseBackoff(s *Settings, text string) (string, error) {
+	if text == "" {
+		return "", nil
+	}
+	if strings.Count(text, ",") >= maxWaits {
+		return "", valueError(fmt.Sprintf("The list takes at most %d waits", maxWaits))
+	}
+	items := strings.Split(text, ",")
+	waits := make([]time.Duration, len(items))
+	for i, item := range items {
+		n, err := strconv.ParseInt(strings.TrimSpace(item), 10, 64)
+		if err != nil || n < 0 || n > maxWaitMS {
+			return "", valueError(fmt.Sprintf("Each wait must be a number of milliseconds from 0 to %d", maxWaitMS))
+		}
+		waits[i], items[i] = millis(n), strconv.FormatInt(n, 10)
+	}
+	s.Queue.Backoff = waits
+	return strings.Join(items, ","), nil
+}

@@ -1,0 +1,60 @@
+// Package groupconfig has the settings of consumer groups and share groups: those of the broker, and
+// those of one group, which DescribeConfigs and IncrementalAlterConfigs know as the resource GROUP.
+//
+// The package is pure. All its values are immutable.
+package groupconfig
+
+import "time"
+
+// Settings are the effective settings of one group. They are within the bounds of the broker.
+type Settings struct {
+	Consumer Membership // for a consumer group
+	Share    Membership // for a share group
+	Queue    Queue      // for the records of a share group
+}
+
+// Membership has the times that apply to the members of a group.
+type Membership struct {
+	SessionTimeout     time.Duration
+	HeartbeatInterval  time.Duration // shorter than SessionTimeout
+	AssignmentInterval time.Duration // the least time between two runs of the assignor
+}
+
+// Queue says how a share group delivers records.
+type Queue struct {
+	LockDuration   time.Duration
+	DeliveryLimit  int16
+	MaxRecordLocks int32 // for each partition
+	OffsetReset    OffsetReset
+	ReadCommitted  bool
+	Renew          bool            // members may renew their locks
+	Backoff        []time.Duration // see Wait; empty without a back-off
+
+	DeadLetterTopic string // "" without dead letters
+	CopyRecord      bool   // a dead letter has the key, value and headers of its record
+}
+
+// OffsetReset says where a share group starts in a partition. The zero value means at the end.
+type OffsetReset struct {
+	Earliest   bool
+	ByDuration bool // at the first record that is at most Duration old
+	Duration   time.Duration
+}
+
+// Wait returns how long a record waits after the delivery with this count has failed. The first
+// delivery has the count 1.
+func (q *Queue) Wait(deliveryCount int16) time.Duration {
+	if len(q.Backoff) == 0 || deliveryCount < 1 {
+		return 0
+	}
+	return q.Backoff[min(int(deliveryCount), len(q.Backoff))-1]
+}
+
+// Lookup returns the current settings of a group, never nil. It is cheap, and safe for concurrent use.
+type Lookup = func(group string) *Settings
+
+// Default returns the settings of a group if neither the broker nor the group has any.
+func Default() *Settings { return &DefaultBroker().Defaults }
+
+// Fixed returns a Lookup that gives all groups the same settings.
+func Fixed(s *Settings) Lookup { return func(string) *Settings { return s } }

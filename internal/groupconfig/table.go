@@ -1,0 +1,111 @@
+package groupconfig
+
+import (
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Names of settings that other packages use.
+const (
+	// Of a group.
+	DeadLetterTopic = "errors.deadletterqueue.topic.name"
+	CopyRecord      = "errors.deadletterqueue.copy.record.enable"
+	RetryBackoff    = "gracchus.retry.backoff.ms"
+	AutoOffsetReset = "share.auto.offset.reset"
+
+	// TopicEnable is the setting with which a topic accepts dead letters.
+	TopicEnable = "errors.deadletterqueue.group.enable"
+)
+
+// setting is one setting of a group.
+type setting struct {
+	name string
+	kind kmsg.ConfigType
+	doc  string
+
+	// A number has a broker property for its default, and two for its bounds.
+	limit  limit // their defaults
+	floor  int64 // no bound allows less
+	number func(s *Settings, n int64)
+
+	// The other settings have a fixed default. parse returns the canonical text.
+	value string
+	parse func(s *Settings, text string) (string, error)
+}
+
+// brokerProperty returns the name of the broker property that has a number's default, or with "min." and
+// "max." its bounds.
+func (s *setting) brokerProperty(bound string) string {
+	kind, rest, _ := strings.Cut(s.name, ".")
+	return "group." + kind + "." + bound + rest
+}
+
+// sessions lists the timeouts that must be longer than an interval.
+var sessions = []struct{ session, heartbeat string }{
+	{"consumer.session.timeout.ms", "consumer.heartbeat.interval.ms"},
+	{"share.session.timeout.ms", "share.heartbeat.interval.ms"},
+}
+
+// table has the settings of a group, in the order in which Kafka checks their bounds.
+var table = []setting{
+	{name: "consumer.heartbeat.interval.ms", kind: kmsg.ConfigTypeInt, limit: limit{5000, 5000, 15000}, floor: 1,
+		number: func(s *Settings, n int64) { s.Consumer.HeartbeatInterval = millis(n) },
+		doc:    "Members of the consumer group send heartbeats at this interval, in milliseconds."},
+	{name: "consumer.session.timeout.ms", kind: kmsg.ConfigTypeInt, limit: limit{45000, 45000, 60000}, floor: 1,
+		number: func(s *Settings, n int64) { s.Consumer.SessionTimeout = millis(n) },
+		doc:    "The consumer group removes a member that has sent no heartbeat for this many milliseconds."},
+	{name: "consumer.assignment.interval.ms", kind: kmsg.ConfigTypeInt, limit: limit{1000, 0, 15000},
+		number: func(s *Settings, n int64) { s.Consumer.AssignmentInterval = millis(n) },
+		doc:    "The consumer group computes at most one assignment in this many milliseconds."},
+	{name: "share.heartbeat.interval.ms", kind: kmsg.ConfigTypeInt, limit: limit{5000, 5000, 15000}, floor: 1,
+		number: func(s *Settings, n int64) { s.Share.HeartbeatInterval = millis(n) },
+		doc:    "Members of the share group send heartbeats at this interval, in milliseconds."},
+	{name: "share.session.timeout.ms", kind: kmsg.ConfigTypeInt, limit: limit{45000, 45000, 60000}, floor: 1,
+		number: func(s *Settings, n int64) { s.Share.SessionTimeout = millis(n) },
+		doc:    "The share group removes a member that has sent no heartbeat for this many milliseconds."},
+	{name: "share.record.lock.duration.ms", kind: kmsg.ConfigTypeInt, limit: limit{30000, 15000, 60000}, floor: 1000,
+		number: func(s *Settings, n int64) { s.Queue.LockDuration = millis(n) },
+		doc:    "A member has this many milliseconds to acknowledge a record. Then the record is delivered again."},
+	{name: "share.delivery.count.limit", kind: kmsg.ConfigTypeInt, limit: limit{5, 2, 10}, floor: 2,
+		number: func(s *Settings, n int64) { s.Queue.DeliveryLimit = int16(n) },
+		doc:    "A record is delivered at most this many times."},
+	{name: "share.partition.max.record.locks", kind: kmsg.ConfigTypeInt, limit: limit{2000, 100, 4000}, floor: 100,
+		number: func(s *Settings, n int64) { s.Queue.MaxRecordLocks = int32(n) },
+		doc:    "At most this many records of a partition are in flight."},
+	{name: "share.assignment.interval.ms", kind: kmsg.ConfigTypeInt, limit: limit{1000, 0, 15000},
+		number: func(s *Settings, n int64) { s.Share.AssignmentInterval = millis(n) },
+		doc:    "The share group computes at most one assignment in this many milliseconds."},
+	{name: AutoOffsetReset, kind: kmsg.ConfigTypeString, value: "latest", parse: parseOffsetReset,
+		doc: "The share group starts here in a partition that is new to it: latest, earliest, or by_duration:PnDTnHnMnS before now."},
+	{name: "share.isolation.level", kind: kmsg.ConfigTypeString, value: "read_uncommitted", parse: parseIsolation,
+		doc: "With read_committed, the share group gets no records of open or aborted transactions. With read_uncommitted, it gets all."},
+	{name: "share.renew.acknowledge.enable", kind: kmsg.ConfigTypeBoolean, value: "true",
+		parse: func(s *Settings, text string) (string, error) { return parseBool(&s.Queue.Renew, text) },
+		doc:   "If this is true, members can renew the locks of their records."},
+	{name: DeadLetterTopic, kind: kmsg.ConfigTypeString, parse: parseDeadLetterTopic,
+		doc: "This topic gets a dead letter for each record that is rejected or reaches the delivery limit. If it is empty, there are no dead letters."},
+	{name: CopyRecord, kind: kmsg.ConfigTypeBoolean, value: "false",
+		parse: func(s *Settings, text string) (string, error) { return parseBool(&s.Queue.CopyRecord, text) },
+		doc:   "If this is true, a dead letter has the key, value and headers of its record. Otherwise it only says where the record is."},
+	{name: RetryBackoff, kind: kmsg.ConfigTypeList, parse: parseBackoff,
+		doc: "A record waits this many milliseconds after its first, second and further failed deliveries. The last value repeats."},
+}
+
+func find(name string) *setting {
+	for i := range table {
+		if table[i].name == name {
+			return &table[i]
+		}
+	}
+	return nil
+}
+
+// IsSetting reports whether a group has a setting with this name.
+func IsSetting(name string) bool { return find(name) != nil }
+
+// IsList reports whether a setting of a group is a list.
+func IsList(name string) bool {
+	s := find(name)
+	return s != nil && s.kind == kmsg.ConfigTypeList
+}

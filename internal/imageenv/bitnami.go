@@ -1,0 +1,168 @@
+package imageenv
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/jvm"
+)
+
+// bitnamiOptions matches the variables that Bitnami's scripts read themselves. Its other variables begin
+// with KAFKA_CFG_ and stand for properties.
+var bitnamiOptions = regexp.MustCompile(`^(ALLOW_PLAINTEXT_LISTENER|KAFKA_(` +
+	`MOUNTED_CONF_DIR|EXTRA_FLAGS|CERTIFICATE_PASSWORD|TLS_(TYPE|TRUSTSTORE_FILE|(\w+_)?CLIENT_AUTH|INTER_BROKER_AUTH|CONTROLLER_AUTH)|` +
+	`(INTER_BROKER|BROKER|CONTROLLER|ZOOKEEPER)_(USER|PASSWORD)|CLIENT_(USERS|PASSWORDS|LISTENER|LISTENER_NAME|SASL_MECHANISM)|` +
+	`ZOOKEEPER_(PROTOCOL|BOOTSTRAP_SCRAM_USERS|TLS_(TYPE|VERIFY_HOSTNAME|KEYSTORE_PASSWORD|TRUSTSTORE_PASSWORD|TRUSTSTORE_FILE))))$`)
+
+func isBitnamiOption(variable string) bool { return bitnamiOptions.MatchString(variable) }
+
+// bitnamiAliases has older names of Bitnami's variables, with the present ones.
+var bitnamiAliases = map[string]string{
+	"KAFKA_LOGS_DIRS":                        "KAFKA_CFG_LOG_DIRS",
+	"KAFKA_SEGMENT_BYTES":                    "KAFKA_CFG_LOG_SEGMENT_BYTES",
+	"KAFKA_MAX_MESSAGE_BYTES":                "KAFKA_CFG_MESSAGE_MAX_BYTES",
+	"KAFKA_ZOOKEEPER_CONNECT_TIMEOUT_MS":     "KAFKA_CFG_ZOOKEEPER_CONNECTION_TIMEOUT_MS",
+	"KAFKA_LOG_RETENTION_CHECK_INTERVALS_MS": "KAFKA_CFG_LOG_RETENTION_CHECK_INTERVAL_MS",
+	"KAFKA_BROKER_USER":                      clientUsers,
+	"KAFKA_BROKER_PASSWORD":                  clientPasswords,
+}
+
+// readFileVariables replaces NAME_FILE by NAME with the content of that file, as Bitnami's image does for
+// secrets. That image goes on with its default password if it cannot read the file.
+func (c *Container) readFileVariables() error {
+	for _, variable := range slices.Sorted(maps.Keys(c.env)) {
+		base, ok := strings.CutSuffix(variable, "_FILE")
+		known := isBitnamiOption(base) || slices.Contains(forJava, base) || base == jvm.Variable || base == "KAFKA_KRAFT_CLUSTER_ID" || c.in.IsProperty(propertyOf(base))
+		if !ok || !known {
+			continue
+		}
+		if file := c.env[variable]; file != "" {
+			text, err := readText(file)
+			if err != nil {
+				return fmt.Errorf("%s: %w", variable, err)
+			}
+			c.env[base] = text
+		}
+		delete(c.env, variable)
+	}
+	return nil
+}
+
+// isBitnami reports whether the container has a variable, a volume or a file that only Bitnami's image uses.
+func (c *Container) isBitnami() bool {
+	for variable := range c.env {
+		if strings.HasPrefix(variable, "KAFKA_CFG_") || isBitnamiOption(variable) || variable == "KAFKA_LOGS_DIRS" {
+			return true
+		}
+	}
+	return c.onVolume(bitnamiData) || c.mounted("certs") != "" || c.mounted("server.properties") != "" || c.mounted(jaasFile) != ""
+}
+
+// configFolders returns Bitnami's folders for configuration files. Its image copies the first over the second.
+func (c *Container) configFolders() []string {
+	return []string{cmp.Or(c.env["KAFKA_MOUNTED_CONF_DIR"], c.path("/bitnami/kafka/config")), c.path("/opt/bitnami/kafka/config")}
+}
+
+// mounted returns the path of a file in Bitnami's folders, or "".
+func (c *Container) mounted(name string) string {
+	for _, folder := range c.configFolders() {
+		if file := filepath.Join(folder, name); exists(file) {
+			return file
+		}
+	}
+	return ""
+}
+
+// prepareBitnami finds the mounted files, and renames the variables that have older names.
+func (c *Container) prepareBitnami() error {
+	if c.bitnami = c.isBitnami(); !c.bitnami {
+		return nil
+	}
+	for _, old := range slices.Sorted(maps.Keys(bitnamiAliases)) {
+		if value, ok := c.env[old]; ok {
+			present := bitnamiAliases[old]
+			if other := c.env[present]; other != "" && other != value {
+				return fmt.Errorf("%s and %s are two names of one setting, and have different values: remove one of them", old, present)
+			}
+			c.env[present] = value
+			delete(c.env, old)
+		}
+	}
+	c.bitnamiFile = c.mounted("server.properties")
+	if c.bitnamiFile != "" && c.in.File != "" && !sameFile(c.bitnamiFile, c.in.File) {
+		return fmt.Errorf("there are two files with settings, %s and %s: remove one of them", c.in.File, c.bitnamiFile)
+	}
+	c.sampleDefaults = c.bitnamiFile == ""
+	if file := c.mounted(jaasFile); file != "" {
+		c.env[jvm.Variable] += fmt.Sprintf(` "-D%s=%s"`, jvm.LoginFile, file)
+	}
+	for words := strings.Fields(strings.ReplaceAll(c.env["KAFKA_EXTRA_FLAGS"], "--override=", "--override ")); len(words) > 0; words = words[2:] {
+		if len(words) == 1 || words[0] != "--override" {
+			return fmt.Errorf("KAFKA_EXTRA_FLAGS is not accepted: it takes only --override name=value")
+		}
+		c.Overrides = append(c.Overrides, words[1])
+	}
+	return nil
+}
+
+// checkAgainstBitnamiFile returns an error if variables would change what a mounted server.properties
+// says, or would add a setting about data. Bitnami's image ignores variables beside this file, so obeying
+// them could hide or delete records.
+func (c *Container) checkAgainstBitnamiFile(found map[string]string) error {
+	if c.bitnamiFile == "" {
+		return nil
+	}
+	for _, property := range slices.Sorted(maps.Keys(found)) {
+		if c.value(property) != strings.TrimSpace(found[property]) && (c.has(property) || dataWords.MatchString(property)) {
+			return fmt.Errorf("%s differs from %s in %s. Bitnami's image ignores variables beside this file: remove the variable, or put its value into the file", c.sources[property], property, c.bitnamiFile)
+		}
+	}
+	return nil
+}
+
+// addBitnami adds the properties that Bitnami's scripts derive from their own variables.
+func (c *Container) addBitnami() error {
+	if !c.bitnami || strings.EqualFold(c.value("process.roles"), "controller") {
+		return nil
+	}
+	const allow = "ALLOW_PLAINTEXT_LISTENER"
+	if i := slices.IndexFunc(c.listeners(), func(l listener) bool { return l.protocol == "PLAINTEXT" }); i >= 0 && c.env[allow] != "" && !isYes(c.env[allow]) {
+		return fmt.Errorf("the listener %s has neither TLS nor SASL, and %s forbids that", c.listeners()[i].name, allow)
+	}
+	for _, step := range []func() error{c.addClientAuth, c.addStores, c.addUsers, c.addZooKeeperAccess} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func isYes(value string) bool {
+	return slices.Contains([]string{"1", "yes", "true"}, strings.ToLower(value))
+}
+
+// choice returns the value of a variable that has one of some values. The first one is the default.
+func (c *Container) choice(variable string, values ...string) (string, error) {
+	value := cmp.Or(c.env[variable], values[0])
+	if !slices.Contains(values, value) {
+		return "", fmt.Errorf("%s: %q is not accepted here; it takes %s", variable, value, strings.Join(values, ", "))
+	}
+	return value, nil
+}
+
+// fillFrom sets properties that the operator has not set to the value of a variable, unless that is empty.
+func (c *Container) fillFrom(variable string, properties ...string) error {
+	if c.env[variable] == "" {
+		return nil
+	}
+	value, err := c.oneValue(variable, properties[0], c.env[variable])
+	for _, property := range properties {
+		c.fill(property, value)
+	}
+	return err
+}

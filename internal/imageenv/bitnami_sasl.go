@@ -1,0 +1,166 @@
+package imageenv
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/jvm"
+	"github.com/gracchus-mq/gracchus/security/jaas"
+)
+
+const (
+	clientUsers     = "KAFKA_CLIENT_USERS"
+	clientPasswords = "KAFKA_CLIENT_PASSWORDS"
+	brokerUser      = "KAFKA_INTER_BROKER_USER"
+	brokerPassword  = "KAFKA_INTER_BROKER_PASSWORD"
+
+	jaasFile   = "kafka_jaas.conf"
+	jaasConfig = "sasl.jaas.config"
+	mechanisms = "sasl.enabled.mechanisms"
+)
+
+// defaultUser is Bitnami's user for clients and for brokers. Everybody knows the password.
+var defaultUser = User{"user", "bitnami"}
+
+// accounts are the users that Bitnami's variables name.
+type accounts struct {
+	clients []User
+	broker  User
+	// These say that a password is Bitnami's default.
+	defaultForClients, defaultForBroker bool
+}
+
+// readAccounts returns no default user for clients if the operator has own login modules.
+func (c *Container) readAccounts(ownModules bool) (a accounts, err error) {
+	if c.env[clientUsers]+c.env[clientPasswords] != "" || !ownModules {
+		const separators = ",; \t\n"
+		names, passwords := split(cmp.Or(c.env[clientUsers], defaultUser.Name), separators), split(cmp.Or(c.env[clientPasswords], defaultUser.Password), separators)
+		if len(names) != len(passwords) {
+			return a, fmt.Errorf("%s has %d users, and %s has %d passwords: commas, semicolons and spaces separate them", clientUsers, len(names), clientPasswords, len(passwords))
+		}
+		for i, name := range names {
+			a.clients = append(a.clients, User{name, passwords[i]})
+		}
+		a.defaultForClients = c.env[clientPasswords] == ""
+	}
+	a.broker = User{cmp.Or(c.env[brokerUser], defaultUser.Name), c.env[brokerPassword]}
+	if a.broker.Password == "" {
+		// The default must not replace a password that the operator has chosen for this user.
+		if i := slices.IndexFunc(a.clients, func(u User) bool { return u.Name == a.broker.Name }); i >= 0 {
+			a.broker.Password = a.clients[i].Password
+		} else {
+			a.broker.Password, a.defaultForBroker = defaultUser.Password, true
+		}
+	}
+	return a, nil
+}
+
+// addUsers sets the login modules of the listeners with SASL, and the users for SCRAM.
+func (c *Container) addUsers() error {
+	listeners := slices.DeleteFunc(c.listeners(), func(l listener) bool { return !l.hasSASL() })
+	hasClients := c.env[clientUsers]+c.env[clientPasswords] != ""
+	hasBroker := c.env[brokerUser]+c.env[brokerPassword] != ""
+	if len(listeners) == 0 {
+		if hasClients {
+			return fmt.Errorf("%s is set, but no listener uses SASL: give one the protocol SASL_PLAINTEXT or SASL_SSL, or remove the users and their passwords", clientUsers)
+		}
+		return nil
+	}
+	if c.bitnamiFile == "" && c.value(mechanisms) == "" {
+		c.Properties[mechanisms] = "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512"
+	}
+	options, err := jvm.Read(c.Getenv)
+	if err != nil {
+		return err
+	}
+	ownFile := options.Properties[jvm.LoginFile] != "" || c.bitnamiFile != ""
+	ownProperties := slices.ContainsFunc(slices.Collect(maps.Keys(c.Properties)), func(p string) bool { return strings.HasSuffix(p, "."+jaasConfig) })
+	a, err := c.readAccounts(ownFile || ownProperties)
+	if err != nil {
+		return err
+	}
+	// Bitnami's JAAS file replaces the variables. Another one does so if there are none.
+	writeModules := c.mounted(jaasFile) == "" && (!ownFile || hasClients || hasBroker)
+	ownMechanism := c.value("sasl.mechanism.inter.broker.protocol")
+	var forSCRAM []User
+	clientsUsed, brokerUsed := false, false
+	for _, l := range listeners {
+		for _, mechanism := range split(cmp.Or(c.value(l.property(mechanisms)), c.value(mechanisms)), ", ") {
+			isSCRAM := strings.HasPrefix(mechanism, "SCRAM-")
+			if !isSCRAM && mechanism != "PLAIN" {
+				continue
+			}
+			property := l.property(strings.ToLower(mechanism) + "." + jaasConfig)
+			write := writeModules && !c.has(property)
+			forBrokers := l.name == c.interBroker() && (mechanism == ownMechanism || !isSCRAM && hasBroker) && (write || isSCRAM && !a.defaultForBroker && hasBroker)
+			if write {
+				if c.Properties[property], err = c.oneValue(clientPasswords, property, a.loginModule(isSCRAM, forBrokers)); err != nil {
+					return err
+				}
+			}
+			if isSCRAM {
+				forSCRAM = append(forSCRAM, a.clients...)
+				if forBrokers {
+					forSCRAM = append(forSCRAM, a.broker)
+				}
+			}
+			clientsUsed, brokerUsed = clientsUsed || write || isSCRAM, brokerUsed || forBrokers
+		}
+	}
+	switch {
+	case hasClients && !clientsUsed:
+		return fmt.Errorf("%s has no effect, because no listener uses SCRAM, or PLAIN without a login module of your own: remove the users and their passwords", clientUsers)
+	case clientsUsed && a.defaultForClients:
+		c.warn("clients get in with Bitnami's default password, which everybody knows: set %s and %s", clientUsers, clientPasswords)
+	}
+	if brokerUsed && a.defaultForBroker {
+		c.warn("the user %s gets in with Bitnami's default password, which everybody knows: set %s", a.broker.Name, brokerPassword)
+	}
+	return c.addSCRAMUsers(forSCRAM)
+}
+
+// loginModule returns the value of sasl.jaas.config. forBrokers says that brokers authenticate with it.
+func (a accounts) loginModule(isSCRAM, forBrokers bool) string {
+	module, users := jaas.Plain, slices.Clone(a.clients)
+	var options string
+	if forBrokers {
+		options = " username=" + quote(a.broker.Name) + " password=" + quote(a.broker.Password)
+		users = append(users, a.broker)
+	}
+	if isSCRAM {
+		module, users = jaas.Scram, nil
+	}
+	for _, u := range users {
+		options += " " + quote("user_"+u.Name) + "=" + quote(u.Password)
+	}
+	return module + " required" + options + ";"
+}
+
+// quote escapes quotes for the properties file and for JAAS. Kafka does not start with them.
+func quote(text string) string { return `"` + strings.ReplaceAll(text, `"`, `\\"`) + `"` }
+
+// addSCRAMUsers sets gracchus.scram.users.
+func (c *Container) addSCRAMUsers(users []User) error {
+	passwords := map[string]string{}
+	var list []string
+	for _, u := range users {
+		switch other, seen := passwords[u.Name]; {
+		case !seen:
+			passwords[u.Name] = u.Password
+			list = append(list, escape(u.Name)+"="+escape(u.Password))
+		case other != u.Password:
+			return fmt.Errorf("the user %s has two passwords in %s and %s, and SCRAM keeps only one", u.Name, clientPasswords, brokerPassword)
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	return c.obey(clientUsers, "gracchus.scram.users", strings.Join(list, ","))
+}
+
+// escape writes all special characters as %XX.
+func escape(text string) string { return strings.ReplaceAll(url.QueryEscape(text), "+", "%20") }

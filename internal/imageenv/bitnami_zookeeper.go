@@ -1,0 +1,76 @@
+package imageenv
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+)
+
+const (
+	zooKeeperProtocol = "KAFKA_ZOOKEEPER_PROTOCOL"
+	zooKeeperUser     = "KAFKA_ZOOKEEPER_USER"
+	zooKeeperPassword = "KAFKA_ZOOKEEPER_PASSWORD"
+)
+
+// addZooKeeperAccess sets TLS and authentication for the connection to ZooKeeper.
+func (c *Container) addZooKeeperAccess() error {
+	protocol, err := c.choice(zooKeeperProtocol, "PLAINTEXT", "SASL", "SSL", "SASL_SSL")
+	if err != nil {
+		return err
+	}
+	user := User{c.env[zooKeeperUser], c.env[zooKeeperPassword]}
+	sasl, tls := strings.HasPrefix(protocol, "SASL"), strings.HasSuffix(protocol, "SSL")
+	switch connect := c.value("zookeeper.connect"); {
+	case !sasl && !tls && user == User{}:
+		return nil
+	case connect == "" || connect == "embedded":
+		return fmt.Errorf("%s and %s are for a ZooKeeper of your own: set KAFKA_CFG_ZOOKEEPER_CONNECT, or remove them", zooKeeperProtocol, zooKeeperUser)
+	case !sasl && user != User{} && c.env[zooKeeperProtocol] != "":
+		return fmt.Errorf("%s is set, but %s=%s has no authentication: set it to SASL or SASL_SSL, or remove the user", zooKeeperUser, zooKeeperProtocol, protocol)
+	case sasl || user != User{}:
+		if user.Name == "" || user.Password == "" {
+			return fmt.Errorf("authentication at ZooKeeper needs %s and %s", zooKeeperUser, zooKeeperPassword)
+		}
+		c.ZooKeeperUser = &user
+	}
+	if tls {
+		return c.addZooKeeperTLS()
+	}
+	return nil
+}
+
+func (c *Container) addZooKeeperTLS() error {
+	format, err := c.choice("KAFKA_ZOOKEEPER_TLS_TYPE", "JKS", "PEM")
+	if err != nil {
+		return err
+	}
+	if err := c.obey(zooKeeperProtocol, "zookeeper.ssl.client.enable", "true"); err != nil {
+		return err
+	}
+	const trustStore, keyStore = "zookeeper.ssl.truststore.location", "zookeeper.ssl.keystore.location"
+	trusted := cmp.Or(c.env["KAFKA_ZOOKEEPER_TLS_TRUSTSTORE_FILE"], c.certificateFile("zookeeper.truststore", format))
+	if !c.has(trustStore) && !exists(trusted) {
+		return fmt.Errorf("%s asks for TLS, and there is no trust store for ZooKeeper: mount it at %s", zooKeeperProtocol, trusted)
+	}
+	c.fill(trustStore, trusted)
+	switch keys := c.certificateFile("zookeeper.keystore", format); {
+	case c.has(keyStore) || !exists(keys):
+	case format == "PEM":
+		if err := c.fillKeyPair("gracchus.zookeeper.ssl.keystore", "zookeeper.keystore"); err != nil {
+			return err
+		}
+	default:
+		c.fill(keyStore, keys)
+	}
+	const verify = "KAFKA_ZOOKEEPER_TLS_VERIFY_HOSTNAME"
+	switch value := strings.ToLower(c.env[verify]); {
+	case value == "0" || value == "no" || value == "false":
+		c.fill("zookeeper.ssl.endpoint.identification.algorithm", "")
+	case value != "" && !isYes(value):
+		return fmt.Errorf("%s: %q is not accepted here; it takes true or false", verify, c.env[verify])
+	}
+	if err := c.fillFrom("KAFKA_ZOOKEEPER_TLS_KEYSTORE_PASSWORD", "zookeeper.ssl.keystore.password"); err != nil {
+		return err
+	}
+	return c.fillFrom("KAFKA_ZOOKEEPER_TLS_TRUSTSTORE_PASSWORD", "zookeeper.ssl.truststore.password")
+}

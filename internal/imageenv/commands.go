@@ -1,0 +1,86 @@
+package imageenv
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// commands lists the variables with a shell command that prints the value of a property. Bitnami's
+// commands win over a variable for the property, and those of wurstmeister's image do not.
+var commands = []struct {
+	variable, property string
+	wins               bool
+}{
+	{"BROKER_ID_COMMAND", "broker.id", false},
+	{"RACK_COMMAND", "broker.rack", false},
+	{"KAFKA_BROKER_ID_COMMAND", "broker.id", true},
+	{"KAFKA_NODE_ID_COMMAND", "node.id", true},
+	{"KAFKA_CONTROLLER_QUORUM_VOTERS_COMMAND", "controller.quorum.voters", true},
+}
+
+// runCommands replaces the variables that have commands by variables with their output.
+func (c *Container) runCommands() error {
+	for _, command := range commands {
+		suffix := strings.ToUpper(strings.ReplaceAll(command.property, ".", "_"))
+		plain, prefixed := "KAFKA_"+suffix, "KAFKA_CFG_"+suffix
+		if c.env[command.variable] != "" && (command.wins || c.env[plain] == "") {
+			output, err := c.run(command.variable)
+			if err != nil {
+				return err
+			}
+			delete(c.env, prefixed)
+			c.env[plain] = output
+		}
+		delete(c.env, command.variable)
+	}
+	// The output of these two replaces _{HOSTNAME_COMMAND} and _{PORT_COMMAND} in other variables.
+	for _, variable := range []string{"HOSTNAME_COMMAND", "PORT_COMMAND"} {
+		if c.env[variable] == "" {
+			continue
+		}
+		output, err := c.run(variable)
+		if err != nil {
+			return err
+		}
+		for name, value := range c.env {
+			c.env[name] = strings.ReplaceAll(value, "_{"+variable+"}", output)
+		}
+		if variable == "HOSTNAME_COMMAND" && c.env["KAFKA_ADVERTISED_HOST_NAME"]+c.env["KAFKA_LISTENERS"] == "" {
+			c.env["KAFKA_ADVERTISED_HOST_NAME"] = output
+		}
+	}
+	return nil
+}
+
+// run returns what the command in a variable prints.
+func (c *Container) run(variable string) (string, error) {
+	cmd := exec.Command("bash", "-c", c.env[variable])
+	cmd.Env, cmd.Stderr = c.in.Environ, os.Stderr
+	printed, err := cmd.Output()
+	if err != nil {
+		return "", fmt.Errorf("the command in %s has failed: %w", variable, err)
+	}
+	output := strings.TrimRight(string(printed), "\n")
+	if output == "" {
+		return "", fmt.Errorf("the command in %s has printed nothing", variable)
+	}
+	return output, nil
+}
+
+// refuseScripts returns an error if the image would run scripts of the operator before Kafka starts. They
+// usually edit Kafka's files, so their settings would be lost.
+func (c *Container) refuseScripts() error {
+	const advice = "Gracchus runs no scripts before its start: use variables for the settings, and KAFKA_CREATE_TOPICS for topics"
+	if c.env["CUSTOM_INIT_SCRIPT"] != "" {
+		return fmt.Errorf("CUSTOM_INIT_SCRIPT is set. %s", advice)
+	}
+	// Bitnami's image runs them once for each volume.
+	scripts, _ := filepath.Glob(c.path("/docker-entrypoint-initdb.d/*.sh"))
+	if len(scripts) > 0 && c.isBitnami() && !exists(c.path("/bitnami/kafka/.user_scripts_initialized")) {
+		return fmt.Errorf("%s has not run yet. %s", scripts[0], advice)
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package imageenv
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// singleBroker has the values of Kafka's sample server.properties that differ from Kafka's defaults and
+// matter here.
+var singleBroker = map[string]string{
+	"offsets.topic.replication.factor":         "1",
+	"transaction.state.log.replication.factor": "1",
+	"transaction.state.log.min.isr":            "1",
+}
+
+// AddDefaults sets the listeners and the broker id if the operator has not. dirs are the log
+// directories. kraft says that the settings were for KRaft, which has no generated ids.
+func (c *Container) AddDefaults(dirs []string, kraft bool) {
+	external := !slices.Contains([]string{"", "embedded"}, c.value("zookeeper.connect"))
+	if !c.has("listeners") && !c.has("advertised.listeners") {
+		c.Properties["listeners"] = "PLAINTEXT://:9092"
+		// Bitnami's image advertises the name of the container. With Apache's, clients on the machine
+		// reach the broker at port 9092.
+		if !c.bitnami || !external {
+			c.Properties["advertised.listeners"] = "PLAINTEXT://localhost:9092"
+		}
+	}
+	const generation = "broker.id.generation.enable"
+	switch {
+	case c.has("broker.id") || c.has("node.id"):
+		if kraft && c.value("broker.id") != "-1" {
+			c.fill(generation, "false") // otherwise, ids above 1000 would be reserved
+		}
+	case strings.EqualFold(c.value(generation), "false"), (kraft || !external) && !slices.ContainsFunc(dirs, hasMeta):
+		c.Properties["broker.id"] = "1"
+	default:
+		c.Properties["broker.id"] = "-1" // the id in the log directories, or a new one from ZooKeeper
+	}
+	if c.sampleDefaults && external {
+		var assumed []string
+		for _, property := range slices.Sorted(maps.Keys(singleBroker)) {
+			if !c.has(property) {
+				c.Properties[property] = singleBroker[property]
+				assumed = append(assumed, property+"="+singleBroker[property])
+			}
+		}
+		if len(assumed) > 0 {
+			c.Note("these properties have the defaults of the image that Gracchus replaces, which are for a single broker: %s", strings.Join(assumed, " "))
+		}
+	}
+}

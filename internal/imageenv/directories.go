@@ -1,0 +1,148 @@
+package imageenv
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+)
+
+// The default log directories of the images.
+const (
+	standardData     = "/var/lib/kafka/data" // Confluent's, and ours
+	bitnamiData      = "/bitnami/kafka/data"
+	wurstmeisterData = "/kafka/kafka-logs-" // and the host name
+)
+
+// apacheData are those of apache/kafka, without and with settings.
+var apacheData = []string{"/tmp/kraft-combined-logs", "/tmp/kafka-logs"}
+
+// Directories returns the log directories. If the operator has named none, it sets log.dirs to the default
+// of the image that the container was set up for: the one that has data, or else the one on a volume.
+func (c *Container) Directories() ([]string, error) {
+	if c.has("log.dirs") {
+		return directoriesIn(c.value("log.dirs")), nil
+	}
+	volumes, used := c.defaultDirectories()
+	if named := directoriesIn(c.value("log.dir")); len(named) > 0 {
+		// Only Apache's image obeys log.dir. The others set log.dirs, which wins.
+		if len(used) > 0 && c.sources["log.dir"] != "" && !slices.ContainsFunc(named, hasData) {
+			return nil, fmt.Errorf("%s names a new directory, but the data of a broker is in %s: set KAFKA_LOG_DIRS to the one that you mean", c.sources["log.dir"], used[0])
+		}
+		return named, nil
+	}
+	dir := c.path(standardData)
+	switch {
+	case len(used) > 1:
+		return nil, fmt.Errorf("the data of a broker is in %s: set KAFKA_LOG_DIRS to the one that you mean", strings.Join(used, ", and in "))
+	case len(used) == 1:
+		if dir = used[0]; len(volumes) > 0 && dir == c.path(standardData) {
+			c.warn("the data is in %s, and not in the volume for %s: to keep it there, stop the broker and move it", dir, volumes[0])
+		}
+	case len(volumes) > 0:
+		dir = volumes[0]
+	case c.bitnami && !c.onVolume(standardData) && exists(c.path("/bitnami")):
+		dir = c.path(bitnamiData)
+	}
+	if strings.HasPrefix(dir, c.path(wurstmeisterData)) {
+		c.sampleDefaults = true
+	}
+	if dir != c.path(standardData) {
+		c.Note("the log directory is %s, as in the image that Gracchus replaces", dir)
+	}
+	c.Properties["log.dirs"] = dir
+	return []string{dir}, nil
+}
+
+func directoriesIn(list string) (dirs []string) {
+	for _, dir := range split(list, ",") {
+		if dir = strings.TrimSpace(dir); dir != "" {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs
+}
+
+// defaultDirectories returns the default directories of the other images that are on a volume, and all
+// default directories that have data. Our own is always on a volume, because the image declares one.
+func (c *Container) defaultDirectories() (volumes, used []string) {
+	if c.onVolume(bitnamiData) {
+		volumes = append(volumes, c.path(bitnamiData))
+	}
+	candidates := []string{c.path(bitnamiData), c.path(standardData)}
+	for _, dir := range apacheData {
+		if c.onVolume(dir) {
+			candidates = append(candidates, c.path(dir))
+			if c.mounts.Of(dir).Point == dir { // a volume for all of /tmp is rarely meant for records
+				volumes = append(volumes, c.path(dir))
+			}
+		}
+	}
+	if c.onVolume("/kafka") {
+		hostname, _ := os.Hostname()
+		own := c.path(wurstmeisterData + cmp.Or(c.env["HOSTNAME"], hostname))
+		// A new container has a new host name.
+		earlier, _ := filepath.Glob(c.path(wurstmeisterData) + "*")
+		if hasData(own) {
+			earlier = []string{own}
+		}
+		candidates = append(candidates, earlier...)
+		// With other files, the volume has another purpose.
+		entries, _ := os.ReadDir(c.path("/kafka"))
+		if len(earlier) > 0 || !slices.ContainsFunc(entries, func(e os.DirEntry) bool { return e.Name() != "lost+found" }) {
+			volumes = append(volumes, own)
+		}
+	}
+	for _, dir := range candidates {
+		// One volume may be mounted at two of the paths.
+		if hasData(dir) && !slices.ContainsFunc(used, func(other string) bool { return sameFile(dir, other) }) {
+			used = append(used, dir)
+		}
+	}
+	return volumes, used
+}
+
+func (c *Container) onVolume(path string) bool { return c.mounts.Of(path).Point != "/" }
+
+func hasMeta(dir string) bool { return exists(filepath.Join(dir, "meta.properties")) }
+
+// hasData reports whether a broker or the built-in ZooKeeper has used a directory. A directory that this
+// user may not read counts, so that the start fails there.
+func hasData(dir string) bool {
+	return slices.ContainsFunc([]string{"meta.properties", "gracchus-zookeeper.db"}, func(name string) bool {
+		_, err := os.Stat(filepath.Join(dir, name))
+		return err == nil || errors.Is(err, fs.ErrPermission)
+	})
+}
+
+func sameFile(a, b string) bool {
+	first, err1 := os.Stat(a)
+	second, err2 := os.Stat(b)
+	return err1 == nil && err2 == nil && os.SameFile(first, second)
+}
+
+// CheckOwner returns an error if the files in a log directory belong to the user of another image, so
+// that this process cannot change them. Bitnami's image runs as user 1001, and wurstmeister's as root.
+func CheckOwner(dir string) error {
+	const writable = 2
+	existing := dir // a new directory belongs to the owner of its volume
+	for !exists(existing) && existing != filepath.Dir(existing) {
+		existing = filepath.Dir(existing)
+	}
+	for _, path := range []string{filepath.Join(dir, ".lock"), existing} {
+		info, err := os.Stat(path)
+		if err != nil || !errors.Is(syscall.Access(path, writable), fs.ErrPermission) {
+			continue
+		}
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok && int(stat.Uid) != os.Geteuid() && (stat.Uid != 0 || exists(dir)) {
+			return fmt.Errorf(`the log directory %s belongs to user %d, and the container runs as user %d: add user: "%[2]d" to the compose file or --user %[2]d to docker run, `+
+				"or change the owner of the files", dir, stat.Uid, os.Geteuid())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package imageenv
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	securityWords = regexp.MustCompile(`(^|[._-])(ssl|m?tls|sasl|jaas|scram|o?auth\w*|acls?|security|passwords?|secrets?|credentials|users?|username|` +
+		`keystore|truststore|cert\w*|kerberos|principal|encrypt\w*)($|[._-])`)
+	dataWords = regexp.MustCompile(`(^|[._-])(dirs?|data|retention|cleanup|flush|insync|isr|unclean|replication)($|[._-])`)
+)
+
+func concernsSecurityOrData(property string) bool {
+	return securityWords.MatchString(property) || dataWords.MatchString(property)
+}
+
+// otherPrograms are the prefixes of settings for what Kafka 3.9 does not have either: Confluent's server
+// and REST proxy, and share groups.
+var otherPrograms = []string{"confluent.", "rest.", "share.", "group.share."}
+
+// CheckUnknown returns an error if variables about security or data stand for some of these properties,
+// which the broker does not know.
+func (c *Container) CheckUnknown(properties []string) error {
+	var variables []string
+	for _, p := range properties {
+		if variable := c.sources[p]; variable != "" && concernsSecurityOrData(p) && !c.asksForNothing(p) {
+			variables = append(variables, variable)
+		}
+	}
+	if len(variables) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(variables, ", ") + ": Gracchus does not know this variable, and does not ignore it, because it seems to concern security or data: correct its name, or remove it")
+}
+
+// asksForNothing reports whether ignoring an unknown property gives what its value asks for.
+func (c *Container) asksForNothing(property string) bool {
+	switch value := strings.ToUpper(c.value(property)); {
+	case value == "", slices.ContainsFunc(otherPrograms, func(prefix string) bool { return strings.HasPrefix(property, prefix) }):
+		return true
+	case strings.HasSuffix(property, "replication.factor"):
+		return value == "1"
+	case property == "zookeeper.sasl.enabled", property == "zookeeper.sasl.client":
+		return value == "FALSE"
+	case property == "security.protocol": // a property of clients
+		return slices.ContainsFunc(c.listeners(), func(l listener) bool { return l.protocol == value })
+	}
+	return false
+}
+
+// checkListenerVariables returns an error if a variable about security is for a listener that no setting
+// names.
+func (c *Container) checkListenerVariables() error {
+	names := slices.Concat(slices.Collect(maps.Keys(c.protocols())), c.controllerNames())
+	for _, property := range slices.Sorted(maps.Keys(c.sources)) {
+		rest, ok := strings.CutPrefix(property, forListener)
+		listener, _, _ := strings.Cut(rest, ".")
+		if ok && securityWords.MatchString(rest) && !slices.Contains(names, strings.ToUpper(listener)) {
+			return fmt.Errorf("%s is for the listener %s, and there is none with this name: correct the variable, or remove it", c.sources[property], strings.ToUpper(listener))
+		}
+	}
+	return nil
+}

@@ -1,0 +1,129 @@
+// Package imageenv turns the environment of a container into the properties of a broker. It does what the
+// start scripts of apache/kafka, confluentinc/cp-kafka, bitnami/kafka and wurstmeister/kafka do with
+// their variables, paths and defaults.
+//
+// A variable that concerns security or data is obeyed, or it stops the start.
+package imageenv
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/mounts"
+)
+
+// Input describes a container.
+type Input struct {
+	Environ []string // in the form of os.Environ
+	File    string   // a server.properties, or ""
+	Root    string   // the directory that has the paths of the images: "/", except in tests
+
+	IsProperty     func(name string) bool // reports whether a broker has this property
+	ReadProperties func(file string) (map[string]string, error)
+}
+
+// Container has the settings that follow from an Input.
+type Container struct {
+	Properties map[string]string
+	Overrides  []string // name=value, from KAFKA_EXTRA_FLAGS
+	// ZooKeeperUser authenticates at ZooKeeper, unless a JAAS file has another one. It may be nil.
+	ZooKeeperUser   *User
+	Notes, Warnings []string
+
+	in      Input
+	env     map[string]string // the variables
+	sources map[string]string // by property: the variable that has set it
+	mounts  mounts.Table
+
+	bitnami     bool   // the container was set up for Bitnami's image
+	bitnamiFile string // the server.properties that is mounted at one of Bitnami's paths, or ""
+	// sampleDefaults says that the replaced image starts from Kafka's sample server.properties.
+	sampleDefaults bool
+}
+
+// User is a name with its password.
+type User struct{ Name, Password string }
+
+// Read reads the variables and the files of a container. It runs the commands in variables such as
+// KAFKA_BROKER_ID_COMMAND.
+func Read(in Input) (*Container, error) {
+	c := &Container{Properties: map[string]string{}, in: in, env: map[string]string{}, sources: map[string]string{}}
+	c.mounts = mounts.Read(c.path(mounts.OwnFile))
+	for _, variable := range in.Environ {
+		if name, value, _ := strings.Cut(variable, "="); !isServiceLink(name, value) {
+			c.env[name] = value
+		}
+	}
+	for _, step := range []func() error{
+		c.readFileVariables, c.refuseScripts, c.runCommands, c.prepareBitnami, c.readFile, c.addVariables, c.addTopics,
+		c.addSecrets, c.addListeners, c.addBitnami, c.checkListenerVariables,
+	} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// Getenv returns the value of a variable as the broker's process would have it.
+func (c *Container) Getenv(name string) string { return c.env[name] }
+
+// Source returns the name by which the operator has set a property.
+func (c *Container) Source(property string) string { return cmp.Or(c.sources[property], property) }
+
+// Note adds a line for the log.
+func (c *Container) Note(format string, args ...any) {
+	c.Notes = append(c.Notes, fmt.Sprintf(format, args...))
+}
+
+func (c *Container) warn(format string, args ...any) {
+	c.Warnings = append(c.Warnings, fmt.Sprintf(format, args...))
+}
+
+// readFile reads the server.properties.
+func (c *Container) readFile() (err error) {
+	if file := cmp.Or(c.in.File, c.bitnamiFile); file != "" {
+		c.Properties, err = c.in.ReadProperties(file)
+	}
+	return err
+}
+
+// value returns a property without the white space around it.
+func (c *Container) value(property string) string { return strings.TrimSpace(c.Properties[property]) }
+
+func (c *Container) has(property string) bool {
+	_, ok := c.Properties[property]
+	return ok
+}
+
+// fill sets a property that the operator has not set.
+func (c *Container) fill(property, value string) {
+	if !c.has(property) {
+		c.Properties[property] = value
+	}
+}
+
+// obey sets a property for a variable. It returns an error if the property has another value.
+func (c *Container) obey(variable, property, value string) error {
+	if c.has(property) && c.value(property) != value {
+		return fmt.Errorf("%s and %s contradict each other: remove one of them", variable, c.Source(property))
+	}
+	c.Properties[property], c.sources[property] = value, variable
+	return nil
+}
+
+// path returns the place of a path of the images.
+func (c *Container) path(name string) string { return filepath.Join(c.in.Root, name) }
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// split returns the items between separators, which are single characters. It drops empty items.
+func split(list, separators string) []string {
+	return strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(separators, r) })
+}

@@ -1,0 +1,91 @@
+package imageenv
+
+import (
+	"cmp"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+)
+
+const (
+	protocolMap = "listener.security.protocol.map"
+	forListener = "listener.name."
+)
+
+// listener is a listener for clients or brokers. Package config checks the settings later, so this
+// package passes over what is malformed.
+type listener struct{ name, protocol string }
+
+func (l listener) hasTLS() bool  { return strings.HasSuffix(l.protocol, "SSL") }
+func (l listener) hasSASL() bool { return strings.HasPrefix(l.protocol, "SASL") }
+
+// property returns the name of a property for this listener alone.
+func (l listener) property(name string) string {
+	return forListener + strings.ToLower(l.name) + "." + name
+}
+
+// protocols returns the security protocols by the names of listeners.
+func (c *Container) protocols() map[string]string {
+	all := map[string]string{}
+	for _, item := range split(strings.ToUpper(cmp.Or(c.value(protocolMap), "PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT,SASL_SSL:SASL_SSL")), ",") {
+		name, protocol, _ := strings.Cut(item, ":")
+		all[strings.TrimSpace(name)] = strings.TrimSpace(protocol)
+	}
+	return all
+}
+
+func (c *Container) controllerNames() []string {
+	return split(strings.ToUpper(c.value("controller.listener.names")), ", ")
+}
+
+// listeners returns the listeners without those of KRaft's controllers.
+func (c *Container) listeners() (all []listener) {
+	protocols := c.protocols()
+	for _, item := range split(strings.ToUpper(cmp.Or(c.value("listeners"), "PLAINTEXT://:9092")), ", ") {
+		if name, _, _ := strings.Cut(item, "://"); !slices.Contains(c.controllerNames(), name) {
+			all = append(all, listener{name, protocols[name]})
+		}
+	}
+	return all
+}
+
+// interBroker returns the name of the listener that brokers use among themselves.
+func (c *Container) interBroker() string {
+	return strings.ToUpper(cmp.Or(c.value("inter.broker.listener.name"), c.value("security.inter.broker.protocol"), "PLAINTEXT"))
+}
+
+// addListeners sets the listeners that the images derive from other variables.
+func (c *Container) addListeners() error {
+	c.addOldAddresses()
+	advertised, variable := c.value("advertised.listeners"), c.sources["advertised.listeners"]
+	if variable == "" || c.sources["listeners"] != "" || c.bitnamiFile != "" {
+		return nil
+	}
+	if strings.HasPrefix(variable, "KAFKA_CFG_") && strings.HasPrefix(advertised, "PLAINTEXT://") && !strings.Contains(advertised, ",") {
+		c.fill("listeners", "PLAINTEXT://:9092") // Bitnami's image keeps Kafka's port, whichever is advertised
+		return nil
+	}
+	var listeners []string
+	for _, item := range split(advertised, ", ") {
+		name, address, _ := strings.Cut(item, "://")
+		listeners = append(listeners, name+"://:"+address[strings.LastIndex(address, ":")+1:])
+	}
+	c.Properties["listeners"] = strings.Join(listeners, ",")
+	return nil
+}
+
+// addOldAddresses replaces the properties that Kafka had before listeners. wurstmeister's image takes
+// them.
+func (c *Container) addOldAddresses() {
+	old := []string{"host.name", "port", "advertised.host.name", "advertised.port"}
+	given := func(property string) bool { return c.value(property) != "" }
+	if c.bitnami || c.has("advertised.listeners") || !slices.ContainsFunc(old, given) || c.has("listeners") && !slices.ContainsFunc(old[2:], given) {
+		return
+	}
+	host, port := c.value("host.name"), cmp.Or(c.value("port"), "9092")
+	c.fill("listeners", "PLAINTEXT://"+net.JoinHostPort(host, port))
+	c.Properties["advertised.listeners"] = "PLAINTEXT://" + net.JoinHostPort(cmp.Or(c.value("advertised.host.name"), host), cmp.Or(c.value("advertised.port"), port))
+	maps.DeleteFunc(c.Properties, func(property, _ string) bool { return slices.Contains(old, property) })
+	c.sampleDefaults = true
+}

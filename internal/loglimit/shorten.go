@@ -1,0 +1,18 @@
+package loglimit
+
+import "unicode/utf8"
+
+// maxText is how many bytes of a client's text a line shows.
+const maxText = 255
+
+// Shorten limits the length of a name or another text that a client has chosen.
+func Shorten(text string) string {
+	if len(text) <= maxText {
+		return text
+	}
+	end := maxText
+	for end > maxText-utf8.UTFMax && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	return text[:end] + "…"
+}

@@ -1,0 +1,259 @@
+package metrics
+
+import (
+	"io"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+)
+
+// Kind is the type of a family in Prometheus' text format.
+type Kind string
+
+// The kinds of families. Kafka's dashboards expect quantiles as gauges with the label quantile.
+const (
+	CounterKind Kind = "counter"
+	GaugeKind   Kind = "gauge"
+	SummaryKind Kind = "summary"
+)
+
+const (
+	// flushAt is the size in bytes at which the writer passes its output on.
+	flushAt = 64 << 10
+	// workTime is about how long the writer works without a pause. Without pauses, many samples keep a
+	// processor busy for long, and Go looks for requests from the network only every 10 ms if the other
+	// processors are busy, too. With two processors, the garbage collector alone can do that.
+	workTime = 2 * time.Millisecond
+	// pause takes a millisecond if the process has nothing else to do.
+	pause = 50 * time.Microsecond
+)
+
+// Writer writes metrics in Prometheus' text format. It formats a sample in well under a
+// microsecond, so that a scrape of hundreds of thousands of samples stays short. It pauses often, so
+// call it without a lock that requests need. After a failed write, it drops everything else.
+type Writer struct {
+	out    io.Writer
+	buf    []byte
+	family string
+	totals bool // see WantsPartitions
+	err    error
+	read   func(*Sample) // see NewReader
+	sample Sample
+	passed int       // number of samples
+	rested time.Time // the end of the last pause
+}
+
+// NewWriter returns a writer to out. The caller must call Flush at the end.
+func NewWriter(out io.Writer) *Writer { return &Writer{out: out} }
+
+// Family begins a metric family. All of its samples must follow before the next family. The help
+// text is one line.
+func (w *Writer) Family(name string, kind Kind, help string) {
+	w.family = name
+	if w.read != nil {
+		return
+	}
+	w.buf = append(w.buf, "# HELP "...)
+	w.buf = append(w.buf, name...)
+	w.buf = append(w.buf, ' ')
+	w.buf = appendEscaped(w.buf, help, false)
+	w.buf = append(w.buf, "\n# TYPE "...)
+	w.buf = append(w.buf, name...)
+	w.buf = append(w.buf, ' ')
+	w.buf = append(w.buf, kind...)
+	w.buf = append(w.buf, '\n')
+}
+
+// WantsPartitions reports whether anybody reads samples with the label partition. The writer drops them
+// otherwise. Functions that write many of them can save the time.
+func (w *Writer) WantsPartitions() bool { return !w.totals }
+
+// drops reports whether a sample with these labels is dropped.
+func (w *Writer) drops(labels []string) bool {
+	if w.totals {
+		for i := 0; i < len(labels); i += 2 {
+			if labels[i] == "partition" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// Int writes a sample of the current family. Labels are names and values in turn.
+func (w *Writer) Int(value int64, labels ...string) {
+	if w.drops(labels) || w.pass(float64(value), labels) {
+		return
+	}
+	w.begin(labels)
+	w.buf = strconv.AppendInt(w.buf, value, 10)
+	w.end()
+}
+
+// Labels are the labels of a series as the output has them. To write many samples with the same labels is
+// twice as fast if they are formatted only once.
+type Labels struct {
+	text  string
+	pairs []string
+}
+
+// NewLabels formats labels. They are names and values in turn.
+func NewLabels(labels ...string) Labels {
+	var buf [128]byte // on the stack
+	return Labels{string(appendLabels(buf[:0], labels)), labels}
+}
+
+// IntOf writes a sample of the current family.
+func (w *Writer) IntOf(value int64, labels Labels) {
+	if w.pass(float64(value), labels.pairs) {
+		return
+	}
+	w.buf = append(w.buf, w.family...)
+	w.buf = append(w.buf, labels.text...)
+	w.buf = append(w.buf, ' ')
+	w.buf = strconv.AppendInt(w.buf, value, 10)
+	w.end()
+}
+
+// Float writes a sample of the current family. Labels are names and values in turn.
+func (w *Writer) Float(value float64, labels ...string) {
+	if w.drops(labels) || w.pass(value, labels) {
+		return
+	}
+	w.begin(labels)
+	switch {
+	case math.IsInf(value, 1):
+		w.buf = append(w.buf, "+Inf"...)
+	case math.IsInf(value, -1):
+		w.buf = append(w.buf, "-Inf"...)
+	default:
+		w.buf = strconv.AppendFloat(w.buf, value, 'g', -1, 64)
+	}
+	w.end()
+}
+
+// quantiles are those of Kafka's timers, as the exporters of Kafka write them.
+var quantiles = []struct {
+	label string
+	part  float64
+}{{"0.50", 0.5}, {"0.75", 0.75}, {"0.95", 0.95}, {"0.98", 0.98}, {"0.99", 0.99}, {"0.999", 0.999}}
+
+// Quantiles writes a sample with the label quantile for each quantile that Kafka has. unit is what the
+// values are divided by.
+func (w *Writer) Quantiles(d *Distribution, unit float64, labels ...string) {
+	all := append(make([]string, 0, 8), labels...)
+	for _, q := range quantiles {
+		w.Float(d.Quantile(q.part)/unit, append(all, "quantile", q.label)...)
+	}
+	if w.read != nil {
+		w.Float(d.Mean()/unit, append(all, "quantile", Mean)...)
+		w.Float(d.Quantile(1)/unit, append(all, "quantile", Highest)...)
+	}
+}
+
+// Write adds text in Prometheus' format. Readers do not get it.
+func (w *Writer) Write(text []byte) (int, error) {
+	if w.read == nil {
+		w.buf = append(w.buf, text...)
+	}
+	return len(text), nil
+}
+
+// Flush passes the rest of the output on. It returns the first error of the output.
+func (w *Writer) Flush() error {
+	if w.err == nil && len(w.buf) > 0 {
+		_, w.err = w.out.Write(w.buf)
+	}
+	w.buf = w.buf[:0]
+	return w.err
+}
+
+func (w *Writer) begin(labels []string) {
+	w.buf = append(w.buf, w.family...)
+	w.buf = append(appendLabels(w.buf, labels), ' ')
+}
+
+func appendLabels(to []byte, labels []string) []byte {
+	if len(labels) == 0 {
+		return to
+	}
+	for i := 0; i+1 < len(labels); i += 2 {
+		to = append(to, "{,"[min(i, 1)])
+		to = append(to, labels[i]...)
+		to = append(to, '=', '"')
+		to = appendEscaped(to, labels[i+1], true)
+		to = append(to, '"')
+	}
+	return append(to, '}')
+}
+
+func (w *Writer) end() {
+	w.buf = append(w.buf, '\n')
+	if len(w.buf) >= flushAt {
+		if w.Flush() == nil {
+			w.rest()
+		}
+	}
+}
+
+// rest pauses if the writer has worked for workTime.
+func (w *Writer) rest() {
+	if time.Since(w.rested) >= workTime {
+		time.Sleep(pause)
+		w.rested = time.Now()
+	}
+}
+
+// appendEscaped escapes backslashes and line ends, and in the values of labels also quotes. It replaces
+// bytes that are not UTF-8, because Prometheus would refuse all metrics.
+func appendEscaped(to []byte, s string, quotes bool) []byte {
+	plain := true
+	for i := range len(s) {
+		if c := s[i]; c == '\n' || c == '\\' || c == '"' || c >= utf8.RuneSelf {
+			plain = false
+			break
+		}
+	}
+	if plain {
+		return append(to, s...)
+	}
+	s = toUTF8(s)
+	for i := range len(s) {
+		switch c := s[i]; {
+		case c == '\n':
+			to = append(to, '\\', 'n')
+		case c == '\\' || c == '"' && quotes:
+			to = append(to, '\\', c)
+		default:
+			to = append(to, c)
+		}
+	}
+	return to
+}
+
+// toUTF8 writes each byte that is not UTF-8 as U+FFFD and two hexadecimal digits. Different texts stay
+// different, so that no series comes twice: a real U+FFFD before two such digits counts as three such bytes.
+func toUTF8(s string) string {
+	const replacement, digits = "\uFFFD", "0123456789abcdef"
+	if !strings.ContainsRune(s, utf8.RuneError) { // also finds invalid bytes
+		return s
+	}
+	var out strings.Builder
+	for len(s) > 0 {
+		r, size := utf8.DecodeRuneInString(s)
+		rest := s[size:]
+		if r == utf8.RuneError && (size == 1 || len(rest) >= 2 && strings.Trim(rest[:2], digits) == "") {
+			for _, b := range []byte(s[:size]) {
+				out.WriteString(replacement)
+				out.WriteByte(digits[b>>4])
+				out.WriteByte(digits[b&15])
+			}
+		} else {
+			out.WriteString(s[:size])
+		}
+		s = rest
+	}
+	return out.String()
+}

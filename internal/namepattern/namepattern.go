@@ -1,0 +1,102 @@
+// Package namepattern compiles the RE2 patterns with which clients select names. It limits the time and the
+// memory that a pattern takes to parse, to compile and to match.
+package namepattern
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"regexp/syntax"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+const (
+	// MaxBytes is the length of the longest pattern.
+	MaxBytes = 1 << 10
+	// maxSteps limits the size of a compiled pattern, and with it the time of a match. A short pattern
+	// with counted repetitions could have a million steps.
+	maxSteps = 2 << 10
+	// maxUnicodeClasses limits classes such as \pL. The parser copies and sorts hundreds of ranges for each.
+	maxUnicodeClasses = 16
+	// maxFolded limits the characters in ranges that ignore case. The parser visits each of them.
+	maxFolded = 1 << 16
+)
+
+// Check returns why Compile would refuse a pattern, or nil. The error's text lacks the pattern.
+func Check(text string) error {
+	switch {
+	case len(text) > MaxBytes:
+		return fmt.Errorf("it has %d bytes, but at most %d are allowed", len(text), MaxBytes)
+	case strings.Count(text, `\p`)+strings.Count(text, `\P`) > maxUnicodeClasses:
+		return fmt.Errorf("it has more than %d Unicode classes", maxUnicodeClasses)
+	case mayIgnoreCase(text) && rangeEnds(text) > maxFolded:
+		return errors.New("its ranges of characters are too large for the flag i")
+	}
+	tree, err := syntax.Parse(text, syntax.Perl)
+	if known := (*syntax.Error)(nil); errors.As(err, &known) {
+		return errors.New(known.Code.String())
+	}
+	if err == nil && steps(tree) > maxSteps {
+		return errors.New("it is too complex, so use fewer or smaller counted repetitions")
+	}
+	return err
+}
+
+// Compile returns an expression that must match the whole name.
+func Compile(text string) (*regexp.Regexp, error) {
+	if err := Check(text); err != nil {
+		return nil, err
+	}
+	// This uses the text, because printing a parsed pattern also visits each character of a range. The empty
+	// group keeps regexp from making a one-pass program, which has a copy of a class for each step.
+	const before, after = `()^(?:`, `)$`
+	if expr, err := regexp.Compile(before + text + after); err == nil {
+		return expr, nil
+	}
+	return regexp.Compile(before + text + `\E` + after) // the text ends inside \Q
+}
+
+// mayIgnoreCase reports whether the text has something that looks like the flag i.
+func mayIgnoreCase(text string) bool {
+	for _, rest := range strings.Split(text, "(?")[1:] {
+		if strings.HasPrefix(strings.TrimLeft(rest, "msU"), "i") {
+			return true
+		}
+	}
+	return false
+}
+
+// rangeEnds returns the sum of all characters that follow a hyphen. The ranges have at most that many
+// characters.
+func rangeEnds(text string) (sum uint64) {
+	const largestShortEscape = 0o777
+	for _, rest := range strings.Split(text, "-")[1:] {
+		if rest, isHex := strings.CutPrefix(rest, `\x{`); isHex {
+			digits, _, _ := strings.Cut(rest, "}")
+			end, _ := strconv.ParseUint(digits, 16, 32) // the parser refuses what is no number
+			sum += end
+		} else if end, _ := utf8.DecodeRuneInString(rest); end == '\\' {
+			sum += largestShortEscape
+		} else if rest != "" {
+			sum += uint64(end)
+		}
+	}
+	return sum
+}
+
+// steps returns about how many instructions a pattern compiles to.
+func steps(tree *syntax.Regexp) int {
+	n := 1
+	if tree.Op == syntax.OpLiteral {
+		n = len(tree.Rune)
+	}
+	for _, sub := range tree.Sub {
+		n += steps(sub)
+	}
+	if tree.Op == syntax.OpRepeat {
+		n *= max(tree.Min, tree.Max, 1)
+	}
+	return n
+}

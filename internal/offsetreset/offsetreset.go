@@ -1,0 +1,124 @@
+// Package offsetreset plans new offsets for a group, for the commands and the console. It is a Kafka client.
+package offsetreset
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Target says to which offsets a group is reset. At most one field is set. Without one, the target is the
+// present offset, or the end if there is none.
+type Target struct {
+	Earliest, Latest bool
+	Offset, Shift    *int64
+	At               *time.Time
+}
+
+// Offset is a partition of a plan. It is also the output of "gracchus group reset-offsets --json".
+type Offset struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    *int64 `json:"offset"` // the present one; null: none
+	NewOffset int64  `json:"newOffset"`
+	NewLag    int64  `json:"newLag"`
+}
+
+// ErrNoPartition is the cause of a [Failure] for a partition that its topic does not have.
+var ErrNoPartition = errors.New("there is no such partition")
+
+// Failure is a partition for which there is no plan.
+type Failure struct {
+	Topic     string
+	Partition int32 // negative for the whole topic
+	Err       error
+}
+
+func (f Failure) Error() string { return fmt.Sprintf("topic %s: %v", f.Topic, f.Err) }
+func (f Failure) Unwrap() error { return f.Err }
+
+// Plan returns the new offsets of the wanted partitions, sorted. A topic without partitions stands for all of them,
+// and wanted must have a topic. Offsets outside the log become its start or its end.
+func Plan(ctx context.Context, admin *kadm.Client, committed kadm.Offsets, wanted kadm.TopicsSet, target Target) (plan []Offset, failures []Failure, err error) {
+	topics := wanted.Topics()
+	starts, err := admin.ListStartOffsets(ctx, topics...)
+	if err != nil {
+		return nil, nil, err
+	}
+	ends, err := admin.ListEndOffsets(ctx, topics...)
+	if err != nil {
+		return nil, nil, err
+	}
+	sinces := ends
+	if target.At != nil {
+		// Times before 1970 have special meanings in the request.
+		if sinces, err = admin.ListOffsetsAfterMilli(ctx, max(target.At.UnixMilli(), 0), topics...); err != nil {
+			return nil, nil, err
+		}
+	}
+	plan = []Offset{}
+	for _, t := range ends.Offsets().Sorted() {
+		if some := wanted[t.Topic]; len(some) > 0 && !wanted.Lookup(t.Topic, t.Partition) && t.Partition >= 0 {
+			continue
+		}
+		end := ends[t.Topic][t.Partition]
+		start, hasStart := starts.Lookup(t.Topic, t.Partition)
+		since, hasSince := sinces.Lookup(t.Topic, t.Partition)
+		err := cmp.Or(end.Err, start.Err, since.Err)
+		if err == nil && (!hasStart || !hasSince) {
+			err = kerr.LeaderNotAvailable
+		}
+		if err != nil {
+			failures = append(failures, Failure{t.Topic, t.Partition, err})
+			continue
+		}
+		p := Offset{Topic: t.Topic, Partition: t.Partition}
+		if o, ok := committed.Lookup(t.Topic, t.Partition); ok && o.At >= 0 {
+			p.Offset = &o.At
+		}
+		p.NewOffset = min(max(target.of(p.Offset, start.Offset, end.Offset, since.Offset), start.Offset), end.Offset)
+		p.NewLag = end.Offset - p.NewOffset
+		plan = append(plan, p)
+	}
+	wanted.Each(func(topic string, partition int32) {
+		if _, ok := ends.Lookup(topic, partition); !ok && len(failures) == 0 {
+			failures = append(failures, Failure{topic, partition, ErrNoPartition})
+		}
+	})
+	return plan, failures, nil
+}
+
+// of returns the wanted offset, which may be outside of the log.
+func (t Target) of(committed *int64, start, end, since int64) int64 {
+	present := end
+	if committed != nil {
+		present = *committed
+	}
+	switch {
+	case t.Earliest:
+		return start
+	case t.Latest:
+		return end
+	case t.Offset != nil:
+		return *t.Offset
+	case t.At != nil:
+		return since
+	case t.Shift != nil:
+		return present + min(max(*t.Shift, -1<<62), 1<<62) // cannot overflow
+	}
+	return present
+}
+
+// Offsets returns the new offsets of a plan.
+func Offsets(plan []Offset) kadm.Offsets {
+	offsets := kadm.Offsets{}
+	for _, p := range plan {
+		offsets.AddOffset(p.Topic, p.Partition, p.NewOffset, -1)
+	}
+	return offsets
+}

@@ -1,0 +1,76 @@
+package relayconfig
+
+import "strings"
+
+// pattern is the pattern of a topic exchange. Dots separate its words.
+type pattern struct {
+	words    []word
+	minWords int // a value with fewer words cannot match
+}
+
+type word struct {
+	kind wordKind
+	text string
+}
+
+type wordKind uint8
+
+const (
+	literal  wordKind = iota
+	oneWord           // *
+	anyWords          // #
+)
+
+func parsePattern(text string) (p pattern, err error) {
+	if text == "" {
+		return p, nil
+	}
+	for part := range strings.SplitSeq(text, ".") {
+		switch part {
+		case "#":
+			if len(p.words) == 0 || p.words[len(p.words)-1].kind != anyWords {
+				p.words = append(p.words, word{kind: anyWords})
+			}
+		case "*":
+			p.words = append(p.words, word{kind: oneWord})
+			p.minWords++
+		default:
+			if part, err = unescape(part); err != nil {
+				return p, err
+			}
+			for text := range strings.SplitSeq(part, ".") { // %2E is a dot like any other
+				p.words = append(p.words, word{text: text})
+				p.minWords++
+			}
+		}
+	}
+	return p, nil
+}
+
+// matches reports whether the value matches. After a mismatch it returns only to the latest "#", so
+// it compares each word of the value with each word of the pattern at most once.
+func (p *pattern) matches(v *value) bool {
+	if len(p.words) == 1 && p.words[0].kind == anyWords {
+		return true
+	}
+	if v.tooLong || len(v.words) < p.minWords {
+		return false
+	}
+	next, afterHash, resume := 0, -1, 0
+	for i := 0; i < len(v.words); {
+		switch {
+		case next < len(p.words) && p.words[next].kind == anyWords:
+			next++
+			afterHash, resume = next, i
+		case next < len(p.words) && (p.words[next].kind == oneWord || p.words[next].text == string(v.words[i])):
+			next++
+			i++
+		case afterHash >= 0:
+			resume++
+			next, i = afterHash, resume
+		default:
+			return false
+		}
+	}
+	return next == len(p.words) || next == len(p.words)-1 && p.words[next].kind == anyWords
+}

@@ -1,0 +1,80 @@
+package relayconfig
+
+import (
+	"bytes"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// maxValueBytes is the size of the longest routing key or header value that patterns look into. A
+// longer one matches only "#".
+const maxValueBytes = 255
+
+// Subject is a record as conditions see it. It keeps its buffers from record to record. It is not
+// safe for concurrent use.
+type Subject struct {
+	names  map[string]*value // the headers that conditions name
+	record record.Record
+	number uint64 // of the current record; a header with another number is missing
+	read   bool   // names has the headers of the current record
+	key    value
+}
+
+// value is a routing key or the value of a header, split into words.
+type value struct {
+	words   [][]byte
+	tooLong bool
+	record  uint64 // see Subject.number
+}
+
+// NewSubject returns a Subject for the conditions of these routes.
+func NewSubject(routes []Route) *Subject {
+	s := &Subject{names: map[string]*value{}}
+	for _, r := range routes {
+		for _, terms := range r.Condition.alternatives {
+			for _, t := range terms {
+				if t.header != "" {
+					s.names[t.header] = new(value)
+				}
+			}
+		}
+	}
+	return s
+}
+
+// Set makes the subject stand for a record. It keeps references to the record's bytes.
+func (s *Subject) Set(routingKey []byte, r record.Record) {
+	s.record, s.read = r, false
+	s.number++
+	s.key.set(routingKey)
+}
+
+// value returns the routing key for the name "", else a header. It returns nil for a missing header.
+func (s *Subject) value(header string) *value {
+	if header == "" {
+		return &s.key
+	}
+	if !s.read { // one pass, however many terms name headers
+		s.read = true
+		for h := range s.record.Headers() {
+			if v := s.names[string(h.Key)]; v != nil {
+				v.set(h.Value)
+				v.record = s.number
+			}
+		}
+	}
+	if v := s.names[header]; v.record == s.number {
+		return v
+	}
+	return nil
+}
+
+func (v *value) set(text []byte) {
+	v.words, v.tooLong = v.words[:0], len(text) > maxValueBytes
+	if len(text) == 0 || v.tooLong {
+		return
+	}
+	for w := range bytes.SplitSeq(text, []byte{'.'}) {
+		v.words = append(v.words, w)
+	}
+}

@@ -1,0 +1,167 @@
+package schemas
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/avro"
+)
+
+// avroNames finds the definitions of records, enums and fixed types where a schema only has their names.
+type avroNames struct {
+	defined map[string]*avro.SchemaNode
+	meant   map[*avro.SchemaNode]*avro.SchemaNode
+}
+
+func (n *avroNames) add(node *avro.SchemaNode, namespace string) {
+	switch node.Type {
+	case "record", "error", "enum", "fixed":
+		name := node.Name
+		if !strings.Contains(name, ".") {
+			name = node.Namespace + "." + name
+		}
+		n.defined[name], namespace = node, name[:strings.LastIndexByte(name, '.')]
+		for i := range node.Fields {
+			n.add(&node.Fields[i].Type, namespace)
+		}
+	case "array":
+		n.add(node.Items, namespace)
+	case "map":
+		n.add(node.Values, namespace)
+	case "union":
+		for i := range node.Branches {
+			n.add(&node.Branches[i], namespace)
+		}
+	case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
+	default:
+		for _, name := range []string{namespace + "." + node.Type, node.Type, "." + node.Type} {
+			if n.meant[node] == nil {
+				n.meant[node] = n.defined[name]
+			}
+		}
+	}
+}
+
+// avroCounter walks a record before the library decodes it. The library reserves memory for the items that each
+// nested array claims, and records of nulls need no bytes at all. The walk also knows in which field a record is wrong.
+type avroCounter struct {
+	names *avroNames
+	rest  []byte
+	left  int    // values that the record may still have
+	field string // where an error is
+}
+
+var errShort = errors.New("it ends too early")
+
+func (c *avroCounter) long() (int64, error) {
+	n, size := binary.Varint(c.rest)
+	switch {
+	case size == 0:
+		return 0, errShort
+	case size < 0:
+		return 0, errors.New("a number has more than 64 bits")
+	}
+	c.rest = c.rest[size:]
+	return n, nil
+}
+
+func (c *avroCounter) skip(n int64) error {
+	if n < 0 {
+		return fmt.Errorf("it has the length %d", n)
+	}
+	if n > int64(len(c.rest)) {
+		return errShort
+	}
+	c.rest = c.rest[n:]
+	return nil
+}
+
+func (c *avroCounter) bytes() error {
+	n, err := c.long()
+	if err != nil {
+		return err
+	}
+	return c.skip(n)
+}
+
+// choice reads the index of one of so many things.
+func (c *avroCounter) choice(of int, what string) (int64, error) {
+	n, err := c.long()
+	if err == nil && (n < 0 || n >= int64(of)) {
+		err = fmt.Errorf("it has the index %d of %d %s", n, of, what)
+	}
+	return n, err
+}
+
+func (c *avroCounter) value(node *avro.SchemaNode, depth int) (err error) {
+	if depth > maxDepth {
+		return errDepth
+	}
+	if defined := c.names.meant[node]; defined != nil {
+		node = defined
+	}
+	if node.Type == "union" {
+		branch, err := c.choice(len(node.Branches), "types in a union")
+		if err != nil {
+			return err
+		}
+		return c.value(&node.Branches[branch], depth) // which is no union
+	}
+	if c.left--; c.left < 0 {
+		return errValues
+	}
+	switch node.Type {
+	case "null":
+	case "boolean":
+		err = c.skip(1)
+	case "int", "long":
+		_, err = c.long()
+	case "float":
+		err = c.skip(4)
+	case "double":
+		err = c.skip(8)
+	case "fixed":
+		err = c.skip(int64(node.Size))
+	case "bytes", "string":
+		err = c.bytes()
+	case "enum":
+		_, err = c.choice(len(node.Symbols), "symbols")
+	case "array", "map":
+		err = c.blocks(node, depth)
+	case "record", "error":
+		for i := range node.Fields {
+			if err := c.value(&node.Fields[i].Type, depth+1); err != nil {
+				c.field = fmt.Sprintf("%.50s.%s", node.Fields[i].Name, c.field)
+				return err
+			}
+		}
+	default:
+		err = fmt.Errorf("the type %q is not defined", node.Type)
+	}
+	return err
+}
+
+func (c *avroCounter) blocks(node *avro.SchemaNode, depth int) error {
+	for {
+		items, err := c.long()
+		if items < 0 { // the size of the block follows
+			items = -items
+			_, err = c.long()
+		}
+		if items <= 0 || err != nil {
+			return err
+		}
+		for ; items > 0 && err == nil; items-- {
+			if node.Type == "array" {
+				err = c.value(node.Items, depth+1)
+			} else if err = c.bytes(); err == nil {
+				err = c.value(node.Values, depth+1)
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

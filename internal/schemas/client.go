@@ -1,0 +1,208 @@
+package schemas
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/security/tlsconf"
+)
+
+// The limits of one schema with its references.
+const (
+	maxSchema     = 1 << 20
+	maxReferences = 100
+	// maxName limits full names. The libraries repeat the name of a namespace in all that it contains.
+	maxName = 500
+)
+
+var (
+	errNotFound   = errors.New("is not in the registry")
+	errLongName   = errors.New("it has a name of more than 500 bytes")
+	errHugeSchema = errors.New("with its references it has more than 1 MiB")
+)
+
+// outage is a failure that other schemas would have too.
+type outage struct{ error }
+
+// source is the text of a schema.
+type source struct {
+	name string // by which others refer to it; "" for the schema of the record
+	text string
+}
+
+// sources has a schema and all that it refers to.
+type sources struct {
+	kind  string   // the registry's schemaType
+	texts []source // each one comes after those that it refers to
+	size  int
+}
+
+// client speaks Confluent's REST API. It is not safe for concurrent use.
+type client struct {
+	settings *config.SchemaRegistry
+	http     []*http.Client // for each URL
+	current  int            // the URL that has responded last
+}
+
+func newClient(settings *config.SchemaRegistry) (*client, error) {
+	c := &client{settings: settings}
+	for _, address := range settings.URLs {
+		secure, err := tlsconf.ForURL(&settings.TLS, address)
+		if err != nil {
+			return nil, err
+		}
+		c.http = append(c.http, &http.Client{
+			Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: secure, IdleConnTimeout: 30 * time.Second, MaxResponseHeaderBytes: 64 << 10},
+			// Requests and the password go only where the operator has said.
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		})
+	}
+	return c, nil
+}
+
+func (c *client) close() {
+	for _, h := range c.http {
+		h.CloseIdleConnections()
+	}
+}
+
+// fetch gets a schema from the first URL that responds. With an error, it returns what it has got.
+func (c *client) fetch(ctx context.Context, id int32) (s *sources, err error) {
+	for range c.http {
+		limited, cancel := context.WithTimeout(ctx, c.settings.Timeout)
+		f := fetch{client: c, seen: map[reference]bool{}, got: map[string]*response{}}
+		s, err = &f.sources, f.add(limited, "", fmt.Sprintf("/schemas/ids/%d", id))
+		cancel()
+		if !errors.As(err, new(outage)) {
+			break
+		}
+		c.current = (c.current + 1) % len(c.http)
+	}
+	return s, err
+}
+
+type reference struct {
+	Name, Subject string
+	Version       int
+}
+
+type response struct {
+	Schema, SchemaType string
+	References         []reference
+	Message            string // of an error
+}
+
+// fetch collects a schema and its references.
+type fetch struct {
+	sources
+	client *client
+	seen   map[reference]bool
+	got    map[string]*response // by path
+}
+
+func (f *fetch) add(ctx context.Context, name, path string) (err error) {
+	r := f.got[path]
+	if r == nil {
+		if r, err = f.client.get(ctx, path); err != nil {
+			return err
+		}
+		f.got[path] = r
+	}
+	if f.size == 0 {
+		f.kind = r.SchemaType
+	}
+	f.size += len(r.Schema)
+	for _, ref := range r.References {
+		f.size += len(ref.Name) + len(ref.Subject)
+	}
+	if f.size > maxSchema {
+		return errHugeSchema
+	}
+	for _, ref := range r.References {
+		if f.seen[ref] { // the format decides whether it allows a circle
+			continue
+		}
+		if len(f.seen) == maxReferences {
+			return fmt.Errorf("it has more than %d references", maxReferences)
+		}
+		f.seen[ref] = true
+		version := "latest"
+		if ref.Version > 0 {
+			version = fmt.Sprint(ref.Version)
+		}
+		err := f.add(ctx, cmp.Or(ref.Name, ref.Subject, "reference"), "/subjects/"+url.PathEscape(ref.Subject)+"/versions/"+version+"?deleted=true")
+		if errors.Is(err, errNotFound) {
+			return fmt.Errorf("it refers to version %s of the subject %q, which %v", version, ref.Subject, errNotFound)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	f.texts = append(f.texts, source{name, r.Schema})
+	return nil
+}
+
+func (c *client) get(ctx context.Context, path string) (*response, error) {
+	base := c.settings.URLs[c.current]
+	down := func(format string, args ...any) error {
+		return outage{fmt.Errorf("the schema registry at %s %s", base, brief(fmt.Sprintf(format, args...)))}
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, base+path, nil)
+	if err != nil {
+		return nil, err
+	}
+	req.Header.Set("Accept", "application/vnd.schemaregistry.v1+json, application/json")
+	if c.settings.User != "" {
+		req.SetBasicAuth(c.settings.User, string(c.settings.Password))
+	}
+	const maxBody = 3 * maxSchema // JSON escapes the text
+	var body []byte
+	resp, err := c.http[c.current].Do(req)
+	if err == nil {
+		defer resp.Body.Close()
+		body, err = io.ReadAll(io.LimitReader(resp.Body, maxBody+1))
+	}
+	if failed := new(url.Error); errors.As(err, &failed) {
+		err = failed.Err // without the URL
+	}
+	switch {
+	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):
+		return nil, down("did not respond within %v", c.settings.Timeout)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return nil, down("has a certificate that is not trusted: %v; name its CA in the trust store for the registry", err)
+	case err != nil:
+		return nil, down("cannot be reached: %v", err)
+	case len(body) > maxBody:
+		return nil, errHugeSchema
+	}
+	r := new(response)
+	invalid := json.Unmarshal(body, r)
+	switch status := resp.StatusCode; {
+	case status == http.StatusUnauthorized && c.settings.User == "":
+		return nil, down("needs a user and a password")
+	case status == http.StatusUnauthorized:
+		return nil, down("refuses the user or the password")
+	case status == http.StatusForbidden:
+		return nil, fmt.Errorf("the registry does not allow this user to read it: %s %s", resp.Status, r.Message)
+	case status == http.StatusNotFound && invalid == nil:
+		return nil, errNotFound
+	case status/100 == 3:
+		return nil, down("redirects to %q; configure that address", resp.Header.Get("Location"))
+	case status == http.StatusInternalServerError && invalid == nil: // may concern only this schema
+		return nil, fmt.Errorf("the registry responds with %s: %s", resp.Status, r.Message)
+	case status != http.StatusOK:
+		return nil, down("responds with %s %s", resp.Status, r.Message)
+	case invalid != nil || r.Schema == "":
+		return nil, down("responds with something that is no schema; check the URL")
+	}
+	return r, nil
+}

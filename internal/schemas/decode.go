@@ -1,0 +1,119 @@
+// Package schemas turns Avro, Protobuf and JSON Schema records in Confluent's framing into JSON, with the schemas
+// of a registry. It is for people who look at records, so a record that it cannot decode is a result and no failure.
+//
+// Schemas and records come from others, and the package runs inside the broker. Libraries parse and decode them, but
+// a few bytes can make each library use gigabytes. So each format counts the work before or while its library does it.
+//
+// The libraries are chosen for little work at init, which every broker pays.
+package schemas
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// The limits of one record.
+const (
+	maxRecord = 4 << 20
+	maxJSON   = 8 << 20
+	maxValues = 100_000
+	maxDepth  = 100
+)
+
+var (
+	errValues = tooLarge("it has more than 100,000 values")
+	errDepth  = tooLarge("it is nested more than 100 levels deep")
+	errJSON   = tooLarge("its JSON has more than 8 MiB")
+)
+
+// tooLarge is the error of a record that is past a limit. It may fit its schema.
+type tooLarge string
+
+func (e tooLarge) Error() string { return string(e) }
+
+// unchecked is the reason why a JSON record was not compared with its schema.
+type unchecked struct{ error }
+
+// ErrNoRegistry is the error of all records if there is no registry.
+var ErrNoRegistry = errors.New("no schema registry is configured")
+
+// Decoded is a key or a value that names a schema.
+type Decoded struct {
+	ID     int32
+	Format string // Avro, Protobuf or JSON Schema; "" if the schema is unknown
+	// JSON is on one line. It is nil if the record cannot be read. A record can be readable and not fit its schema.
+	JSON []byte
+	Err  error // why JSON is nil, or how the record differs from its schema
+	// Unchecked says why a JSON record was not compared with its schema.
+	Unchecked error
+}
+
+// codec decodes the bytes after the schema id. It can return both JSON and an error. It is safe for concurrent use.
+type codec interface {
+	decode(payload []byte) ([]byte, error)
+}
+
+const frameSize = 5 // a zero, and the id
+
+// Decode returns nil if the content is not in Confluent's framing. The context only limits the wait for a schema
+// that is not known yet. r may be nil: then the result has the id and ErrNoRegistry.
+func (r *Registry) Decode(ctx context.Context, content []byte) *Decoded {
+	if len(content) < frameSize || content[0] != 0 {
+		return nil
+	}
+	d := &Decoded{ID: int32(binary.BigEndian.Uint32(content[1:])), Err: ErrNoRegistry}
+	if d.ID <= 0 {
+		return nil
+	}
+	if r != nil {
+		r.decode(ctx, d, content[frameSize:])
+	}
+	// Kafka's LongSerializer writes 8 bytes that mostly begin with a zero. Times in ms look like ids above 65,535.
+	if len(content) == 8 && d.JSON == nil && (d.ID > 0xffff || errors.Is(d.Err, errNotFound)) {
+		return nil
+	}
+	return d
+}
+
+func (r *Registry) decode(ctx context.Context, d *Decoded, payload []byte) {
+	s := r.schema(ctx, d.ID)
+	if d.Format, d.Err = s.format, s.err; d.Err != nil {
+		return
+	}
+	err := error(tooLarge("it has more than 4 MiB"))
+	if len(payload) <= maxRecord {
+		d.JSON, err = guarded(func() ([]byte, error) { return s.codec.decode(payload) })
+	}
+	var limit tooLarge
+	switch {
+	case err == nil:
+	case errors.As(err, new(unchecked)):
+		d.Unchecked = fmt.Errorf("the record was not compared with schema %d: %s", d.ID, brief(err.Error()))
+	case errors.As(err, &limit):
+		d.Err = fmt.Errorf("the record is too large to decode: %w", limit)
+	default:
+		d.Err = fmt.Errorf("the record does not fit schema %d: %s", d.ID, brief(err.Error()))
+	}
+}
+
+// guarded turns a library's panic into an error. Some panic at descriptors that they do not expect.
+func guarded[T any](f func() (T, error)) (result T, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("%v", p)
+		}
+	}()
+	return f()
+}
+
+// brief returns a message as one short line. Libraries and registries quote their input.
+func brief(message string) string {
+	const half = 150
+	if len(message) > 2*half {
+		message = message[:half] + " … " + message[len(message)-half:]
+	}
+	return strings.Join(strings.Fields(strings.ToValidUTF8(message, "")), " ")
+}

@@ -1,0 +1,173 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+const (
+	// retryAfter is how long a failure is remembered, so that a registry that is down delays few records.
+	retryAfter = 10 * time.Second
+	// keepFor is how long a schema is remembered. Ids change their meaning only if somebody replaces the registry.
+	keepFor = 10 * time.Minute
+	// maxCached limits the texts of the remembered schemas. Parsed schemas are some ten times as large.
+	maxCached   = 4 << 20
+	entryWeight = 1 << 10
+)
+
+// Registry decodes records, and remembers their schemas. It is safe for concurrent use.
+type Registry struct {
+	client  *client
+	loads   singleflight.Group
+	loading sync.Mutex // one schema is fetched and parsed at a time
+	life    context.Context
+	end     context.CancelFunc
+	now     func() time.Time
+
+	mu     sync.Mutex
+	known  map[int32]*schema
+	weight int     // of known
+	down   *schema // the last failure that concerns all ids
+}
+
+// schema is what the registry has for an id. It is immutable.
+type schema struct {
+	format  string
+	codec   codec
+	err     error
+	weight  int
+	expires time.Time
+}
+
+// New reads the certificates, and connects to nothing. Without settings it returns nil, which can be used.
+func New(settings *config.SchemaRegistry) (*Registry, error) {
+	if settings == nil {
+		return nil, nil
+	}
+	c, err := newClient(settings)
+	if err != nil {
+		return nil, fmt.Errorf("schema registry: %w", err)
+	}
+	r := &Registry{client: c, known: map[int32]*schema{}, now: time.Now}
+	r.life, r.end = context.WithCancel(context.Background())
+	return r, nil
+}
+
+// Close ends the requests, and closes the connections.
+func (r *Registry) Close() {
+	if r != nil {
+		r.end()
+		r.loading.Lock()
+		defer r.loading.Unlock()
+		r.client.close()
+	}
+}
+
+// schema returns a schema, or why there is none. If ctx ends first, the load goes on for the next caller.
+func (r *Registry) schema(ctx context.Context, id int32) *schema {
+	if s := r.cached(id); s != nil {
+		return s
+	}
+	if ctx.Err() == nil {
+		select {
+		case loaded := <-r.loads.DoChan(strconv.Itoa(int(id)), func() (any, error) { return r.load(id), nil }):
+			return loaded.Val.(*schema)
+		case <-ctx.Done():
+		}
+	}
+	return &schema{err: fmt.Errorf("the schema registry is slow: it has not sent schema %d yet", id)}
+}
+
+func (r *Registry) cached(id int32) *schema {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now, s := r.now(), r.known[id]
+	switch {
+	case s != nil && now.Before(s.expires):
+		return s
+	case r.down == nil || !now.Before(r.down.expires):
+		return nil
+	case s != nil && s.err == nil: // an old schema is better than none
+		return s
+	}
+	return r.down
+}
+
+func (r *Registry) load(id int32) *schema {
+	r.loading.Lock()
+	defer r.loading.Unlock()
+	if s := r.cached(id); s != nil {
+		return s
+	}
+	s, keep := &schema{weight: entryWeight}, retryAfter
+	sources, err := r.client.fetch(r.life, id)
+	if err == nil {
+		keep = keepFor
+		if s.format, s.codec, err = compile(sources); err == nil {
+			s.weight += sources.size
+		}
+	}
+	switch {
+	case err == nil:
+	case errors.Is(err, errNotFound):
+		s.err = fmt.Errorf("schema %d %w", id, errNotFound)
+	case errors.As(err, new(outage)):
+		s.err = err
+	default:
+		s.err = fmt.Errorf("schema %d cannot be used: %s", id, brief(err.Error()))
+	}
+	s.expires = r.now().Add(keep)
+	return r.remember(id, s)
+}
+
+// remember returns the schema to use.
+func (r *Registry) remember(id int32, s *schema) *schema {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	old := r.known[id]
+	if errors.As(s.err, new(outage)) {
+		r.down = s
+		if old != nil && old.err == nil {
+			return old
+		}
+		return s
+	}
+	if old != nil {
+		r.weight -= old.weight
+		delete(r.known, id)
+	}
+	for other, dropped := range r.known { // in a random order
+		if r.weight+s.weight <= maxCached {
+			break
+		}
+		r.weight -= dropped.weight
+		delete(r.known, other)
+	}
+	r.known[id] = s
+	r.weight += s.weight
+	return s
+}
+
+func compile(s *sources) (format string, c codec, err error) {
+	var build func([]source) (codec, error)
+	switch s.kind {
+	case "", "AVRO":
+		format, build = "Avro", newAvro
+	case "PROTOBUF":
+		format, build = "Protobuf", newProtobuf
+	case "JSON":
+		format, build = "JSON Schema", newJSONSchema
+	default:
+		return "", nil, fmt.Errorf("its type %q is not supported, only AVRO, PROTOBUF and JSON", s.kind)
+	}
+	c, err = guarded(func() (codec, error) { return build(s.texts) })
+	return format, c, err
+}

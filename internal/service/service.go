@@ -1,0 +1,90 @@
+// Package service finds log directories that a systemd service cannot use safely.
+//
+// With PrivateTmp=yes, a service has its own /tmp and /var/tmp. It does not see what Kafka has written
+// there, and systemd deletes what it writes there when it stops.
+package service
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/mounts"
+)
+
+var temporary = []string{"/tmp", "/var/tmp"}
+
+const moveDirectory = "move it to a permanent place, such as /var/lib/gracchus, while no broker uses it"
+
+// CheckPrivateTmp returns an error if this process is a service, and a path lies in its private /tmp or
+// /var/tmp. property is the setting that has the paths.
+func CheckPrivateTmp(property string, paths ...string) error {
+	// Programs that a service starts, such as the tests of a CI runner, use its /tmp on purpose.
+	if main := os.Getenv("SYSTEMD_EXEC_PID"); main != "" && main != strconv.Itoa(os.Getpid()) {
+		return nil
+	}
+	return checkMounts(mounts.Read(mounts.OwnFile), os.Getenv("INVOCATION_ID") != "", property, paths)
+}
+
+func checkMounts(table mounts.Table, bySystemd bool, property string, paths []string) error {
+	for _, path := range paths {
+		m := table.Of(resolve(path))
+		// systemd mounts a directory of the machine's /tmp, or one of a tmpfs that only the service has.
+		private := strings.Contains(m.Root, "/systemd-private-") || bySystemd && m.Type == "tmpfs" && m.Root != "/"
+		if private && slices.Contains(temporary, m.Point) {
+			return fmt.Errorf("%s: %s is in the private %s of this service (PrivateTmp=yes). The service does not see the machine's %[2]s, "+
+				"and systemd deletes what it writes there: %s", property, path, m.Point, moveDirectory)
+		}
+	}
+	return nil
+}
+
+// Unusable returns a sentence about each log directory in which the service of the packages would not
+// find Kafka's records. file has the settings. A directory that shares a temporary folder with the file
+// is a trial and gets no sentence: the service could not read the file either.
+func Unusable(dirs []string, file string) (sentences []string) {
+	for _, dir := range dirs {
+		switch folder := temporaryFolder(resolve(dir)); {
+		case !filepath.IsAbs(dir):
+			sentences = append(sentences, fmt.Sprintf("%s is relative, and the service starts in /var/lib/gracchus: write the full path", dir))
+		case folder != "" && (file == "" || folder != temporaryFolder(resolve(file))):
+			sentences = append(sentences, fmt.Sprintf("%s is in %s, and the service has a private one (PrivateTmp=yes): %s", dir, filepath.Dir(folder), moveDirectory))
+		}
+	}
+	return sentences
+}
+
+// temporaryFolder returns the entry of /tmp or /var/tmp in which a path lies, or "".
+func temporaryFolder(path string) string {
+	for _, dir := range temporary {
+		if mounts.Below(path, dir) {
+			first, _, _ := strings.Cut(strings.TrimPrefix(path[len(dir):], "/"), "/")
+			return dir + "/" + first
+		}
+	}
+	return ""
+}
+
+// resolve returns an absolute path without symbolic links. It also follows a link whose target is missing.
+func resolve(path string) string {
+	const maxLinks = 40
+	path, _ = filepath.Abs(path)
+	done, rest := "/", strings.Split(path, "/")
+	for links := 0; len(rest) > 0; {
+		next := filepath.Join(done, rest[0])
+		rest = rest[1:]
+		target, err := os.Readlink(next)
+		if err != nil || links == maxLinks {
+			done = next
+			continue
+		}
+		if links++; filepath.IsAbs(target) {
+			done = "/"
+		}
+		rest = append(strings.Split(target, "/"), rest...)
+	}
+	return done
+}

@@ -1,0 +1,179 @@
+package lag
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/share/state"
+	"github.com/gracchus-mq/gracchus/share/status"
+)
+
+// QueueReporter reports on the share groups that this broker coordinates.
+type QueueReporter struct {
+	*Reporter
+	States   *state.Client
+	BrokerID int32
+	// Status returns the reports of the partitions that this broker leads.
+	Status func(group string) []status.Partition
+}
+
+// Queue is a share group with its lag.
+type Queue struct {
+	Group   string
+	Workers int
+	// Lags is sorted by partition. Committed is the start offset. Lag does not count the later records that
+	// are done, and is Unknown before the group's first fetch.
+	Lags []Lag
+}
+
+// Queues returns the share groups, sorted by name. If a broker does not respond before ctx ends, the lag of
+// its partitions is Unknown.
+func (r *QueueReporter) Queues(ctx context.Context) []Queue {
+	groups := r.Groups.ShareGroups()
+	if len(groups) == 0 {
+		return nil
+	}
+	type result struct {
+		queue, partition int
+		state.Summary
+		err error
+	}
+	total := 0
+	for _, g := range groups {
+		total += len(g.Partitions)
+	}
+	results := make(chan result, total) // late results must not block
+	queues, ends, asked := make([]Queue, len(groups)), map[protocol.TopicPartition]int64{}, 0
+	snapshot := r.View.Snapshot()
+	for i, g := range groups {
+		q := &queues[i]
+		q.Group, q.Workers = g.ID, g.Members
+		for _, key := range g.Partitions {
+			topic, exists := snapshot.TopicByID(key.TopicID)
+			if !exists {
+				continue
+			}
+			tp, j := protocol.TopicPartition{Topic: topic.Name, Partition: key.Partition}, len(q.Lags)
+			q.Lags = append(q.Lags, Lag{Group: g.ID, TopicPartition: tp, Committed: Unknown, End: Unknown, Lag: Unknown})
+			ends[tp], asked = Unknown, asked+1
+			r.States.ReadSummary(key, func(s state.Summary, err error) { results <- result{i, j, s, err} })
+		}
+	}
+	r.FetchEnds(ctx, ends)
+	for ; asked > 0 && (len(results) > 0 || ctx.Err() == nil); asked-- {
+		select {
+		case got := <-results:
+			l := &queues[got.queue].Lags[got.partition]
+			if l.End = ends[l.TopicPartition]; got.err == nil && got.StartOffset >= 0 && l.End != Unknown {
+				l.Committed, l.Lag = got.StartOffset, max(l.End-got.StartOffset-int64(max(got.Complete, 0)), 0)
+			}
+		case <-ctx.Done():
+			asked++ // those that are there still count
+		}
+	}
+	for _, q := range queues {
+		slices.SortFunc(q.Lags, func(a, b Lag) int { return a.TopicPartition.Compare(b.TopicPartition) })
+	}
+	return queues
+}
+
+// Totals returns the sums of the leaders' reports for each share group. A group is nil if one of its leaders
+// has not reported before ctx ends. With ACLs, other leaders report only if the brokers' user has
+// DESCRIBE_CONFIGS on the group.
+func (r *QueueReporter) Totals(ctx context.Context) map[string]*status.Partition {
+	queues := r.Queues(ctx)
+	if len(queues) == 0 {
+		return nil
+	}
+	snapshot := r.View.Snapshot()
+	leaderOf := func(l Lag) int32 {
+		if p, known := snapshot.Partition(l.TopicPartition); known {
+			return p.Leader
+		}
+		return -1
+	}
+	led := map[int32][]string{}
+	for _, q := range queues {
+		for _, l := range q.Lags {
+			if leader := leaderOf(l); leader >= 0 {
+				led[leader] = slices.Compact(append(led[leader], q.Group))
+			}
+		}
+	}
+	reports := map[int32]groupReports{}
+	var asking sync.WaitGroup
+	var mu sync.Mutex // guards reports
+	for leader, groups := range led {
+		asking.Go(func() {
+			found := r.reports(ctx, leader, groups)
+			mu.Lock()
+			defer mu.Unlock()
+			reports[leader] = found
+		})
+	}
+	asking.Wait()
+	totals := make(map[string]*status.Partition, len(queues))
+	for _, q := range queues {
+		total := &status.Partition{}
+		for _, l := range q.Lags {
+			own, reported := reports[leaderOf(l)][q.Group]
+			if !reported {
+				total = nil
+				break
+			}
+			p, loaded := own[l.TopicPartition]
+			if !loaded {
+				p.Ready = max(l.Lag, 0)
+			}
+			total.Ready, total.Unacknowledged, total.Waiting = total.Ready+p.Ready, total.Unacknowledged+p.Unacknowledged, total.Waiting+p.Waiting
+			total.Accepted, total.Redelivered = total.Accepted+p.Accepted, total.Redelivered+p.Redelivered
+			total.DeadLetters, total.Discarded = total.DeadLetters+p.DeadLetters, total.Discarded+p.Discarded
+		}
+		totals[q.Group] = total
+	}
+	return totals
+}
+
+// groupReports has the reports of one leader, by group.
+type groupReports map[string]map[protocol.TopicPartition]status.Partition
+
+func (g groupReports) add(group string, partitions []status.Partition) {
+	g[group] = make(map[protocol.TopicPartition]status.Partition, len(partitions))
+	for _, p := range partitions {
+		g[group][protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p
+	}
+}
+
+// reports asks one leader. It returns the groups for which it got a report.
+func (r *QueueReporter) reports(ctx context.Context, leader int32, groups []string) groupReports {
+	found := groupReports{}
+	if leader == r.BrokerID {
+		for _, group := range groups {
+			found.add(group, r.Status(group))
+		}
+		return found
+	}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, group := range groups {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{status.ConfigName}})
+	}
+	response, err := r.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForReports}, req)
+	if err != nil {
+		return nil
+	}
+	for _, resource := range response.(*kmsg.DescribeConfigsResponse).Resources {
+		for _, c := range resource.Configs {
+			var partitions []status.Partition
+			if c.Name == status.ConfigName && c.Value != nil && json.Unmarshal([]byte(*c.Value), &partitions) == nil {
+				found.add(resource.ResourceName, partitions)
+			}
+		}
+	}
+	return found
+}

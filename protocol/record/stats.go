@@ -1,0 +1,132 @@
+package record
+
+import (
+	"encoding/binary"
+	"math"
+
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// recordStats has what a leader must know about a batch's records before it appends them.
+type recordStats struct {
+	minTimestamp, maxTimestamp int64 // ms since 1970
+	offsetsInOrder             bool  // the deltas are 0, 1, 2, ...
+	keyed                      bool  // no key is null
+}
+
+// emptyStats returns the statistics of an empty batch.
+func emptyStats() recordStats {
+	return recordStats{minTimestamp: math.MaxInt64, maxTimestamp: NoTimestamp, offsetsInOrder: true, keyed: true}
+}
+
+// readStats reads the records of an uncompressed payload. For a batch of small records this is
+// most of the leader's work.
+func readStats(payload []byte, count int32, baseTimestamp int64) (recordStats, error) {
+	s := emptyStats()
+	w := walker{rest: payload, left: count}
+	var r Record
+	for {
+		s.addPlain(&w, count-w.left, baseTimestamp)
+		index := count - w.left
+		if !w.next(&r) {
+			return s, w.err()
+		}
+		s.minTimestamp = min(s.minTimestamp, baseTimestamp+r.TimestampDelta)
+		s.maxTimestamp = max(s.maxTimestamp, baseTimestamp+r.TimestampDelta)
+		s.offsetsInOrder = s.offsetsInOrder && r.OffsetDelta == index
+		s.keyed = s.keyed && r.Key != nil
+	}
+}
+
+// word is the number of bytes that are read at once.
+const word = 8
+
+// addPlain reads the records from index on while they are plain, as most records are. A plain
+// record has no headers and short numbers: at most two bytes, three for the offset. At least one
+// more word must follow it. addPlain stops before any other record, and before malformed ones.
+// nextRecord reads those.
+//
+// It repeats what nextRecord does, for speed. For small records, the number of instructions per
+// record decides how fast a batch is checked.
+func (s *recordStats) addPlain(w *walker, index int32, baseTimestamp int64) {
+	const null = 1 // a length of −1 before unzigzag; half of it is 0, the right number of bytes
+	buf, end := w.rest, index+w.left
+	minTimestamp, maxTimestamp := s.minTimestamp, s.maxTimestamp
+	var displaced uint32 // not 0 if an offset is not in order
+	var nulls int        // odd if a key is null
+	at := 0              // start of the next record
+	for index < end && at <= len(buf)-word {
+		fields := binary.LittleEndian.Uint64(buf[at:])
+		length, n := shortVarint(fields)
+		p := at + n + 1 // after the attributes
+		next := at + n + length>>1
+		if n == 0 || length&1 != 0 || next > len(buf)-word {
+			break
+		}
+		// At least five bytes are left, enough for both deltas. "& 63" tells the compiler that the
+		// shift is below 64 bits, so it adds no check.
+		fields >>= 8 * (n + 1) & 63
+		timestamp, n := shortVarint(fields)
+		if n == 0 {
+			break
+		}
+		p += n
+		fields >>= 8 * n & 63
+		offset := uint32(fields & 0x7f)
+		p++
+		if fields&0x80 != 0 {
+			offset |= uint32(fields >> 1 & 0x3f80)
+			p++
+			if fields&0x8000 != 0 {
+				if fields&0x800000 != 0 {
+					break
+				}
+				offset |= uint32(fields >> 2 & 0x1fc000)
+				p++
+			}
+		}
+
+		if p >= next {
+			break
+		}
+		key, n := shortVarint(binary.LittleEndian.Uint64(buf[p:]))
+		if n == 0 || key&1 != 0 && key != null {
+			break
+		}
+		p += n + key>>1
+		if p >= next {
+			break
+		}
+		value, n := shortVarint(binary.LittleEndian.Uint64(buf[p:]))
+		if n == 0 || value&1 != 0 && value != null {
+			break
+		}
+		p += n + value>>1
+		if p != next-1 || buf[p] != 0 { // no headers
+			break
+		}
+
+		t := baseTimestamp + int64(wire.Unzigzag(uint32(timestamp)))
+		minTimestamp, maxTimestamp = min(minTimestamp, t), max(maxTimestamp, t)
+		displaced |= offset ^ uint32(index)<<1
+		nulls |= key
+		index++
+		at = next
+	}
+	w.rest, w.left = buf[at:], end-index
+	s.minTimestamp, s.maxTimestamp = minTimestamp, maxTimestamp
+	s.offsetsInOrder = s.offsetsInOrder && displaced == 0
+	s.keyed = s.keyed && nulls&1 == 0
+}
+
+// shortVarint returns the varint at the beginning of a word, before unzigzag, and its size in
+// bytes. size is 0 if it is longer than two bytes.
+func shortVarint(w uint64) (u, size int) {
+	switch {
+	case w&0x80 == 0:
+		return int(w & 0x7f), 1
+	case w&0x8000 == 0:
+		return int(w&0x7f | w>>1&0x3f80), 2
+	}
+	return 0, 0
+}

@@ -1,0 +1,119 @@
+package relay
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/header"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+)
+
+const (
+	// maxNamedRecords limits the invalid records that a response names.
+	maxNamedRecords = 100
+	// copyRoom is more than a copy adds to a record: the broker's headers, and the header of a batch.
+	// Without that room, a record could block a failed topic that has the same max.message.bytes.
+	copyRoom = 700
+)
+
+// admit is the replica.RelayCheck. It refuses a batch with an invalid record, and new records at a
+// limit of pending records.
+func (r *Relay) admit(p *replica.Partition, cfg *config.Topic, b record.Batch) error {
+	w := r.worker(p.TopicPartition())
+	settings, err := settingsOf(w, cfg)
+	if err != nil {
+		return apierror.New(kerr.PolicyViolation, "%v", err)
+	}
+	records, err := checkRecords(b, settings, cfg.MaxMessageBytes)
+	if err != nil || records == 0 || w == nil {
+		return err
+	}
+	log, err := p.Log()
+	if err != nil {
+		return err
+	}
+	pending, unread := w.gauge.pending(log.EndOffset())
+	switch {
+	case pending+records > settings.MaxPending:
+		err = apierror.New(kerr.PolicyViolation, "The partition has %d pending records, and %s is %d. Wait, or raise the limit.",
+			pending, relayconfig.MaxPending, settings.MaxPending)
+	case r.memory.pending.Load()+(unread+records)*state.RecordBytes > r.cfg.MemoryBytes:
+		err = apierror.New(kerr.PolicyViolation, "The pending records of this broker have reached gracchus.relay.memory.bytes, which is %d. "+
+			"Wait, or raise the limit.", r.cfg.MemoryBytes)
+	}
+	if err != nil && isRepeated(log, b) {
+		return nil
+	}
+	return err
+}
+
+// settingsOf parses the settings itself in the moment before a partition has its worker.
+func settingsOf(w *worker, cfg *config.Topic) (*relayconfig.Settings, error) {
+	if w != nil {
+		return w.settingsOf(cfg)
+	}
+	parsed := parseSettings(cfg)
+	return parsed.settings, parsed.err
+}
+
+// checkRecords checks the headers of all records. It returns the number of those that are no decisions.
+func checkRecords(b record.Batch, settings *relayconfig.Settings, maxMessageBytes int32) (records int64, err error) {
+	invalid := record.InvalidRecordError{Err: kerr.InvalidRecord}
+	index := int32(0)
+	limit := int(maxMessageBytes) - copyRoom
+	for r, err := range b.Records(record.MaxDecompressed(maxMessageBytes)) {
+		if errors.Is(err, record.ErrTooLarge) {
+			return 0, fmt.Errorf("%w: %w", kerr.MessageTooLarge, err)
+		} else if err != nil {
+			return 0, err
+		}
+		if len(b) > limit && size(r) > limit {
+			return 0, fmt.Errorf("record %d leaves less than %d bytes of max.message.bytes for the headers of its copies: %w", index, copyRoom, kerr.MessageTooLarge)
+		}
+		h, err := header.Parse(r)
+		if err == nil {
+			err = h.Allowed(b.MaxTimestamp(), settings)
+		}
+		if err != nil {
+			if invalid.Total++; invalid.Total <= maxNamedRecords {
+				invalid.RecordErrors = append(invalid.RecordErrors, record.RecordError{BatchIndex: index, Message: err.Error()})
+			}
+		}
+		if !h.Action.IsDecision() {
+			records++
+		}
+		index++
+	}
+	if invalid.Total > 0 {
+		return 0, &invalid
+	}
+	return records, nil
+}
+
+// size returns about the bytes that a record takes in a batch.
+func size(r record.Record) int {
+	const lengths = 4
+	n := len(r.Key) + len(r.Value)
+	for h := range r.Headers() {
+		n += len(h.Key) + len(h.Value) + lengths
+	}
+	return n
+}
+
+// isRepeated reports whether the log has the batch already, because its producer has missed the
+// response. A refusal would tell the producer that its records are not passed on.
+func isRepeated(log *commitlog.Log, b record.Batch) bool {
+	return b.HasProducerID() && slices.ContainsFunc(log.Producers.All(), func(p producerstate.Producer) bool {
+		return p.ID == b.ProducerID() && p.Epoch == b.ProducerEpoch() && p.LastSequence() >= b.LastSequence()
+	})
+}

@@ -1,0 +1,55 @@
+package relay
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/relay/internal/machine"
+)
+
+const (
+	// blockedAfterMS is longer than an ordinary change of a target's leader.
+	blockedAfterMS = 3000
+	// repeatAfterMS is the time between two lines about the same partition.
+	repeatAfterMS = 60_000
+	lookEveryMS   = 500
+)
+
+// blockedLog logs the queues of a partition that stay blocked, and when they flow again.
+type blockedLog struct {
+	logger   *slog.Logger
+	lookedMS int64
+	loggedMS int64 // 0 if no queue is known to be blocked
+}
+
+func (b *blockedLog) update(m *machine.Machine, s *relayconfig.Settings, nowMS int64) {
+	if b.loggedMS == 0 && nowMS >= b.lookedMS && nowMS < b.lookedMS+lookEveryMS {
+		return
+	}
+	b.lookedMS = nowMS
+	if !m.IsBlocked() {
+		if b.loggedMS != 0 {
+			b.loggedMS = 0
+			b.logger.Info("all targets of the relay partition take copies again")
+		}
+		return
+	}
+	if b.loggedMS != 0 && nowMS >= b.loggedMS && nowMS < b.loggedMS+repeatAfterMS {
+		return
+	}
+	logged := map[string]bool{}
+	for _, q := range m.Blocked() {
+		if nowMS-q.SinceMS < blockedAfterMS || logged[q.Topic] {
+			continue
+		}
+		level, what := slog.LevelWarn, "a target takes no copies; they wait"
+		if q.Topic == s.FailedTopic || q.Topic == s.CheckTopic {
+			level, what = slog.LevelError, "the failed topic or the check topic takes no records; they wait, and no half message expires"
+		}
+		b.logger.Log(context.Background(), level, what, "target", q.Topic, "target_partition", q.Partition, "copies", q.Copies,
+			"since", time.Duration(nowMS-q.SinceMS)*time.Millisecond, "err", q.Error)
+		b.loggedMS, logged[q.Topic] = nowMS, true
+	}
+}

@@ -1,0 +1,72 @@
+package relay
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/gracchus-mq/gracchus/relay/internal/machine"
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// memory is the sum of the bytes that all workers of a broker use.
+type memory struct{ pending, cached atomic.Int64 }
+
+func (m *memory) change(from, to *machine.Counts) {
+	m.pending.Add(to.Memory - from.Memory)
+	m.cached.Add(to.Cached - from.Cached)
+}
+
+// gauge has the counts of a worker for other goroutines.
+type gauge struct {
+	memory *memory // of the broker; it includes counts
+
+	mu      sync.Mutex
+	running bool
+	err     error // why the last run has ended
+	counts  machine.Counts
+}
+
+func (g *gauge) set(c machine.Counts) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.memory.change(&g.counts, &c)
+	g.running, g.err, g.counts = true, nil, c
+}
+
+// appending keeps new control records from counting as unread until the next call of set.
+func (g *gauge) appending(records int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.counts.Read += records
+}
+
+func (g *gauge) stop(err error) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.memory.change(&g.counts, &machine.Counts{})
+	g.running, g.err, g.counts = false, err, machine.Counts{}
+}
+
+// pending returns the pending records of a log that ends at end, and the unread ones among them. Both
+// are 0 while the state is not loaded.
+func (g *gauge) pending(end int64) (all, unread int64) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if !g.running {
+		return 0, 0
+	}
+	unread = max(end-g.counts.Read, 0)
+	return g.counts.Pending() + unread, unread
+}
+
+func (g *gauge) report(end int64) status.Partition {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	switch {
+	case g.running:
+		return g.counts.Report(end, nowMS())
+	case g.err != nil:
+		return status.Partition{State: status.Paused, Error: g.err.Error()}
+	}
+	return status.Partition{State: status.Loading}
+}

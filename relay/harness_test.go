@@ -1,0 +1,219 @@
+package relay_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// cluster has the relay topic in, and the topics out, checks and failed.
+type cluster struct {
+	*testing.T
+	*brokertest.Cluster
+	ctx    context.Context
+	client *kgo.Client
+	admin  *kadm.Client
+}
+
+// start starts brokers. settings are those of the relay topic, as NAME=VALUE. A name that begins with
+// a dot is a relay setting.
+func start(t *testing.T, options []brokertest.Option, settings ...string) *cluster {
+	t.Helper()
+	t.Parallel()
+	options = append(options, brokertest.Topic("out", 3), brokertest.Topic("checks", 1), brokertest.Topic("failed", 1))
+	c := &cluster{T: t, Cluster: brokertest.Start(t, options...)}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	c.ctx, c.client = ctx, c.newClient()
+	c.admin = kadm.NewClient(c.client)
+	c.create("in", append([]string{".enable=true", ".failed.topic=failed", ".check.topic=checks", ".route.out=#"}, settings...)...)
+	return c
+}
+
+func (c *cluster) must(err error) {
+	c.Helper()
+	if err != nil {
+		c.Fatal(err)
+	}
+}
+
+func (c *cluster) newClient(options ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(options, kgo.SeedBrokers(c.Addrs...), kgo.DefaultProduceTopic("in"), kgo.ProducerLinger(0),
+		kgo.MetadataMinAge(50*time.Millisecond), kgo.FetchMaxWait(200*time.Millisecond))...)
+	c.must(err)
+	c.Cleanup(client.Close)
+	return client
+}
+
+func (c *cluster) topicID(name string) [16]byte {
+	topics, err := c.admin.ListTopics(c.ctx, name)
+	c.must(err)
+	return topics[name].ID
+}
+
+func configs(settings []string) map[string]*string {
+	values := map[string]*string{}
+	for _, s := range settings {
+		name, value, _ := strings.Cut(s, "=")
+		if rest, isRelay := strings.CutPrefix(name, "."); isRelay {
+			name = relayconfig.Prefix + rest
+		}
+		values[name] = &value
+	}
+	return values
+}
+
+// create creates a topic with one partition, and a replica on each broker.
+func (c *cluster) create(topic string, settings ...string) {
+	c.Helper()
+	_, err := c.admin.CreateTopic(c.ctx, 1, int16(len(c.Addrs)), configs(settings), topic)
+	c.must(err)
+}
+
+func (c *cluster) alter(topic string, settings ...string) {
+	c.Helper()
+	var changes []kadm.AlterConfig
+	for name, value := range configs(settings) {
+		changes = append(changes, kadm.AlterConfig{Name: name, Value: value})
+	}
+	c.await("a broker that knows the topic", func() bool {
+		results, err := c.admin.AlterTopicConfigs(c.ctx, changes, topic)
+		c.must(err)
+		if errors.Is(results[0].Err, kerr.UnknownTopicOrPartition) {
+			return false
+		}
+		c.must(results[0].Err)
+		return true
+	})
+}
+
+// message returns a record with headers NAME=VALUE. Its key is its value.
+func message(value string, headers ...string) *kgo.Record {
+	r := kgo.KeyStringRecord(value, value)
+	for _, h := range headers {
+		name, value, _ := strings.Cut(h, "=")
+		r.Headers = append(r.Headers, kgo.RecordHeader{Key: name, Value: []byte(value)})
+	}
+	return r
+}
+
+func action(verb, id string) *kgo.Record { return message(id, "relay.action="+verb, "relay.id="+id) }
+
+func header(r *kgo.Record, name string) string {
+	for _, h := range r.Headers {
+		if h.Key == name {
+			return string(h.Value)
+		}
+	}
+	return ""
+}
+
+func (c *cluster) try(records ...*kgo.Record) error {
+	return c.client.ProduceSync(c.ctx, records...).FirstErr()
+}
+
+func (c *cluster) produce(records ...*kgo.Record) {
+	c.Helper()
+	c.must(c.try(records...))
+}
+
+// read returns the first n records of a topic. It waits for them.
+func (c *cluster) read(topic string, n int) (records []*kgo.Record) {
+	c.Helper()
+	client := c.newClient(kgo.ConsumeTopics(topic))
+	defer client.Close()
+	for len(records) < n {
+		fetches := client.PollRecords(c.ctx, n-len(records))
+		if c.ctx.Err() != nil {
+			c.Fatalf("%s has %d records, want %d", topic, len(records), n)
+		}
+		records = append(records, fetches.Records()...)
+	}
+	return records
+}
+
+// want checks the records of a topic, in any order. Each is its value, and then its error and target.
+func (c *cluster) want(topic string, want ...string) {
+	c.Helper()
+	var got []string
+	for _, r := range c.read(topic, len(want)) {
+		got = append(got, strings.TrimSpace(fmt.Sprintf("%.20s %s %s", r.Value, header(r, "relay.error"), header(r, "relay.target"))))
+	}
+	slices.Sort(got)
+	slices.Sort(want)
+	if !slices.Equal(got, want) {
+		c.Errorf("%s has %q, want %q", topic, got, want)
+	}
+	if n := c.size(topic); n != int64(len(want)) {
+		c.Errorf("%s has %d records, want %d", topic, n, len(want))
+	}
+}
+
+func (c *cluster) size(topic string) (records int64) {
+	c.Helper()
+	c.await("the end offsets", func() bool {
+		ends, err := c.admin.ListEndOffsets(c.ctx, topic)
+		records = 0
+		ends.Each(func(o kadm.ListedOffset) { records += o.Offset })
+		return err == nil && ends.Error() == nil
+	})
+	return records
+}
+
+func (c *cluster) await(what string, done func() bool) {
+	c.Helper()
+	for !done() {
+		select {
+		case <-time.After(10 * time.Millisecond):
+		case <-c.ctx.Done():
+			c.Fatalf("waited in vain for %s", what)
+		}
+	}
+}
+
+func (c *cluster) leader() int {
+	c.Helper()
+	m, err := c.admin.Metadata(kadm.WithAuthorizedOps(c.ctx), "in") // with this option, kadm does not use its cache
+	c.must(err)
+	return int(m.Topics["in"].Partitions[0].Leader)
+}
+
+// awaitStatus waits until the leader's report satisfies done, and returns it.
+func (c *cluster) awaitStatus(done func(status.Partition) bool) status.Partition {
+	c.Helper()
+	var report []status.Partition
+	defer func() { c.Logf("the last report is %+v", report) }()
+	c.await("a report", func() bool {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		req.Resources = []kmsg.DescribeConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "in", ConfigNames: []string{status.ConfigName}},
+		}
+		resp, err := req.RequestWith(c.ctx, c.client.Broker(c.leader()))
+		if err != nil || len(resp.Resources[0].Configs) != 1 {
+			return false
+		}
+		report = nil
+		c.must(json.Unmarshal([]byte(*resp.Resources[0].Configs[0].Value), &report))
+		return len(report) == 1 && report[0].State == status.Running && done(report[0])
+	})
+	return report[0]
+}
+
+func (c *cluster) awaitPending(n int64) status.Partition {
+	c.Helper()
+	return c.awaitStatus(func(p status.Partition) bool { return p.Pending() == n && p.Unread == 0 })
+}

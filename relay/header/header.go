@@ -1,0 +1,161 @@
+// Package header names and parses the record headers with which producers use a relay topic. It is
+// not a promised API; the names and values of the headers are promised.
+package header
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// Producers set these headers.
+const (
+	Action  = "relay.action"
+	ID      = "relay.id"
+	DelayMS = "relay.delay.ms"
+	AtMS    = "relay.at.ms"
+	Key     = "relay.key"
+)
+
+// The broker sets these headers in copies. It ignores those that a producer sends, so a copy can be
+// produced again as it is.
+const (
+	Source = "relay.source"
+	Check  = "relay.check"
+	Error  = "relay.error"
+	Target = "relay.target"
+)
+
+const (
+	prefix     = "relay."
+	maxIDBytes = 255
+	maxHeaders = 10_000 // each takes far more memory in a copy than in a compressed batch
+	absent     = -1
+)
+
+// Verb is the value of the header relay.action.
+type Verb uint8
+
+// Commit, Rollback and Cancel are the decisions.
+const (
+	None Verb = iota
+	Half
+	Commit
+	Rollback
+	Cancel
+)
+
+var verbs = map[string]Verb{"half": Half, "commit": Commit, "rollback": Rollback, "cancel": Cancel}
+
+// IsDecision reports whether the record decides about another one.
+func (v Verb) IsDecision() bool { return v >= Commit }
+
+// Values are the relay headers of one record. The slices point into the record.
+type Values struct {
+	Action     Verb
+	ID         []byte // nil if the record has none
+	RoutingKey []byte // relay.key, or else the record's key
+
+	delayMS, atMS int64
+}
+
+// optional is the last value of a header.
+type optional struct {
+	value []byte
+	given bool
+}
+
+// Parse reads the relay headers of a record. The error is a sentence for the producer.
+func Parse(r record.Record) (Values, error) {
+	v := Values{RoutingKey: r.Key}
+	if r.HeaderCount > maxHeaders {
+		return v, fmt.Errorf("the record has %d headers, and a relay topic takes at most %d", r.HeaderCount, maxHeaders)
+	}
+	var action, id, delay, at optional
+	for h := range r.Headers() {
+		if !bytes.HasPrefix(h.Key, []byte(prefix)) {
+			continue
+		}
+		switch string(h.Key) {
+		case Action:
+			action = optional{h.Value, true}
+		case ID:
+			id = optional{h.Value, true}
+		case DelayMS:
+			delay = optional{h.Value, true}
+		case AtMS:
+			at = optional{h.Value, true}
+		case Key:
+			v.RoutingKey = h.Value
+		case Source, Check, Error, Target:
+		default:
+			return v, fmt.Errorf("there is no header %.100q; names that begin with %q are reserved", h.Key, prefix)
+		}
+	}
+	v.Action, v.ID = verbs[string(action.value)], id.value
+	switch {
+	case action.given && v.Action == None:
+		return v, fmt.Errorf("%s must be half, commit, rollback or cancel, not %.50q", Action, action.value)
+	case action.given && !id.given:
+		return v, fmt.Errorf("%s needs the header %s", Action, ID)
+	case id.given && (len(id.value) == 0 || len(id.value) > maxIDBytes):
+		return v, fmt.Errorf("%s must have 1 to %d bytes, not %d", ID, maxIDBytes, len(id.value))
+	case delay.given && at.given:
+		return v, fmt.Errorf("a record cannot have both %s and %s", DelayMS, AtMS)
+	}
+	var err error
+	if v.delayMS, err = delay.milliseconds(DelayMS); err != nil {
+		return v, err
+	}
+	v.atMS, err = at.milliseconds(AtMS)
+	return v, err
+}
+
+func (o optional) milliseconds(name string) (int64, error) {
+	if !o.given {
+		return absent, nil
+	}
+	n, err := strconv.ParseUint(string(o.value), 10, 62) // the sum with a time cannot overflow
+	if err != nil {
+		return absent, fmt.Errorf("%s must be a decimal number of milliseconds that is not negative, not %.50q", name, o.value)
+	}
+	return int64(n), nil
+}
+
+// Due returns the Unix time in ms at which a record with this append time is due.
+func (v *Values) Due(appendMS int64, s *relayconfig.Settings) int64 {
+	switch {
+	case v.atMS != absent:
+		return v.atMS
+	case v.delayMS != absent:
+		return appendMS + v.delayMS
+	}
+	return appendMS + s.DelayMS
+}
+
+// Allowed returns an error if the topic's settings do not allow the record. The error is a sentence
+// for the producer.
+func (v *Values) Allowed(appendMS int64, s *relayconfig.Settings) error {
+	if v.Action.IsDecision() {
+		return nil
+	}
+	if v.Action == Half && s.CheckTopic == "" {
+		return fmt.Errorf("half messages need the topic setting %s", relayconfig.CheckTopic)
+	}
+	if delay := v.Due(appendMS, s) - appendMS; delay > s.MaxDelayMS {
+		return fmt.Errorf("the delay of %d ms is above %s, which is %d", delay, relayconfig.MaxDelayMS, s.MaxDelayMS)
+	}
+	return nil
+}
+
+// Copied reports whether a copy keeps the original's header with this name.
+func Copied(name []byte) bool {
+	switch string(name) {
+	case Action, DelayMS, AtMS, Source, Check, Error, Target:
+		return false
+	}
+	return true
+}

@@ -1,0 +1,237 @@
+package machine
+
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+const (
+	// settleMS is how long a segment stays untouched while it has pending records. Most of them finish
+	// in that time, and need no move.
+	settleMS = 10_000
+	// cleanBackoffMS is the pause after a failure.
+	cleanBackoffMS = 30_000
+	// planEveryMS limits how often the cleaner looks at the segments.
+	planEveryMS = 100
+	// scanSlots is the number of records or copies that one Step looks at.
+	scanSlots = 1 << 16
+)
+
+// cleaner frees the oldest segments when at most half of their bytes are pending. It takes these steps:
+//
+//  1. It moves their pending payloads to the end of the log.
+//  2. It writes a checkpoint, unless there is one after them.
+//  3. It waits until all that is committed.
+//  4. It asks for the new log start offset.
+//
+// It also writes the checkpoints that keep the load of a new leader short.
+type cleaner struct {
+	log      Log
+	limits   Limits
+	state    *state.State
+	journal  *journal
+	payloads *payloads
+
+	phase       cleanerPhase
+	start       int64 // the new log start offset
+	pass        *movePass
+	committedAt int64 // the high watermark that the new start waits for
+
+	segments    []Segment
+	lookedMS    int64
+	notBeforeMS int64
+}
+
+type cleanerPhase uint8
+
+const (
+	idle cleanerPhase = iota
+	moving
+	awaitingCommit
+	trimming
+)
+
+// cutZones tells the state about new segments.
+func (c *cleaner) cutZones(nowMS int64) {
+	if nowMS >= c.lookedMS && nowMS < c.lookedMS+planEveryMS {
+		return
+	}
+	known := int64(-1)
+	if len(c.segments) > 0 {
+		known = c.segments[len(c.segments)-1].End
+	}
+	c.segments, c.lookedMS = c.log.Sealed(), nowMS
+	for _, s := range c.segments {
+		if s.End > known {
+			c.state.Usage.Cut(s.End, nowMS)
+		}
+	}
+}
+
+func (c *cleaner) work(nowMS int64, e *Effects) error {
+	if c.phase == idle && c.lookedMS == nowMS {
+		c.plan(nowMS, e)
+	} else if c.phase == idle {
+		e.wakeAt(c.lookedMS + planEveryMS)
+	}
+	if c.phase == moving && c.state.Usage.Below(c.start) > 0 {
+		e.wakeAt(nowMS)
+		return c.move(nowMS)
+	}
+	if c.journal.writing.active || c.journal.checkpointIsDue() || c.phase == moving && c.journal.checkpoint < c.start {
+		e.wakeAt(nowMS)
+		return c.journal.continueCheckpoint(nowMS)
+	}
+	if c.phase != moving {
+		return nil
+	}
+	// The step also saves the position, which a new leader must not find below the new start.
+	if err := c.journal.save(nowMS); err != nil {
+		return err
+	}
+	c.phase, c.pass, c.committedAt = awaitingCommit, nil, c.journal.written
+	return nil
+}
+
+// plan chooses the highest new start that frees at least twice the bytes that it writes.
+func (c *cleaner) plan(nowMS int64, e *Effects) {
+	if nowMS < c.notBeforeMS && nowMS >= c.notBeforeMS-cleanBackoffMS {
+		e.wakeAt(c.notBeforeMS)
+		return
+	}
+	zones, segments := c.state.Usage.Zones(), c.segments
+	var freed, pending int64
+	for i := 0; i+1 < len(zones) && zones[i+1].Base <= c.state.Position; i++ {
+		end, settled := zones[i+1].Base, zones[i+1].CutMS+settleMS
+		if zones[i].Payloads > 0 && nowMS < settled && nowMS >= zones[i+1].CutMS {
+			e.wakeAt(settled)
+			return
+		}
+		for ; len(segments) > 0 && segments[0].End <= end; segments = segments[1:] {
+			if segments[0].End > zones[0].Base {
+				freed += segments[0].Bytes
+			}
+		}
+		pending += zones[i].Bytes + int64(zones[i].Payloads)*moveOverhead/2
+		written := pending
+		if c.journal.checkpoint < end {
+			written += c.state.CheckpointBytes()
+		}
+		if freed > 0 && 2*written <= freed {
+			c.phase, c.start = moving, end
+		}
+	}
+}
+
+// movePass visits all records, and then all copies.
+type movePass struct {
+	slot        state.Slot
+	recordsDone bool
+	queues      []*state.Queue
+	next        int             // the next copy of queues[0], counted as Queue.Popped is
+	shared      map[int64]int64 // the new location of payloads that have several copies
+	tooLarge    bool            // a payload cannot be moved
+}
+
+// move does the next part of a pass. A record can become a copy, and a copy can change its queue,
+// while a pass runs. The next pass finds these.
+func (c *cleaner) move(nowMS int64) error {
+	switch p := c.pass; {
+	case p == nil:
+		c.pass = &movePass{shared: map[int64]int64{}}
+		return c.moveRecords(nowMS)
+	case !p.recordsDone:
+		return c.moveRecords(nowMS)
+	case len(p.queues) > 0:
+		return c.moveCopies(nowMS)
+	case p.tooLarge:
+		c.phase, c.notBeforeMS = idle, nowMS+cleanBackoffMS
+	}
+	c.pass = nil
+	return nil
+}
+
+// take reads a payload that is to be moved, and appends it to messages.
+func (c *cleaner) take(messages []message, payload state.Copy) (_ []message, taken bool, err error) {
+	if payload.Location >= c.start {
+		return messages, false, nil
+	}
+	if !c.journal.canMove(payload.Size) {
+		c.pass.tooLarge = true
+		return messages, false, nil
+	}
+	messages = append(messages, message{})
+	return messages, true, c.payloads.readCopy(payload, &messages[len(messages)-1])
+}
+
+func (c *cleaner) moveRecords(nowMS int64) (err error) {
+	var messages []message
+	var slots []state.Slot
+	p, budget, seen := c.pass, c.limits.Read, 0
+	p.recordsDone = true
+	for slot, r := range c.state.Records.From(p.slot) {
+		if seen++; budget <= 0 || seen > scanSlots {
+			p.slot, p.recordsDone = slot, false
+			break
+		}
+		var taken bool
+		if messages, taken, err = c.take(messages, state.Copy{Location: r.Location, Size: r.Size}); err != nil {
+			return err
+		} else if taken {
+			slots, budget = append(slots, slot), budget-int(r.Size)-moveBatchBytes/2
+		}
+	}
+	if p.recordsDone {
+		p.queues = slices.Collect(c.state.Queues.All())
+	}
+	return c.journal.move(messages, nowMS, func(i int, location int64) { c.state.Records.Move(slots[i], location) })
+}
+
+func (c *cleaner) moveCopies(nowMS int64) (err error) {
+	var messages []message
+	var indexes []int
+	p, queues := c.pass, &c.state.Queues
+	q := p.queues[0]
+	i := max(p.next-q.Popped, 0)
+	for budget := c.limits.Read; i < len(q.Copies) && budget > 0; i++ {
+		budget -= state.CopyBytes
+		if location, moved := p.shared[q.Copies[i].Location]; moved {
+			queues.Move(q, i, location)
+			if err := c.journal.saveIfFull(nowMS); err != nil {
+				return err
+			}
+			continue
+		}
+		var taken bool
+		if messages, taken, err = c.take(messages, q.Copies[i]); err != nil {
+			return err
+		} else if taken {
+			indexes, budget = append(indexes, i), budget-int(q.Copies[i].Size)-moveBatchBytes/2
+		}
+	}
+	if p.next = q.Popped + i; i >= len(q.Copies) {
+		p.queues, p.next = p.queues[1:], 0
+	}
+	return c.journal.move(messages, nowMS, func(i int, location int64) {
+		if old := messages[i].location; queues.Shared(old) {
+			p.shared[old] = location
+		}
+		queues.Move(q, indexes[i], location)
+	})
+}
+
+// release asks for the new start when nothing below it is needed any more.
+func (c *cleaner) release(committed int64, e *Effects) {
+	if c.phase == awaitingCommit && committed >= c.committedAt {
+		c.phase, e.Trim = trimming, c.start
+	}
+}
+
+func (c *cleaner) trimmed(ok bool, nowMS int64) {
+	if c.phase = idle; ok {
+		c.state.Usage.Forget(c.start)
+	} else {
+		c.notBeforeMS = nowMS + cleanBackoffMS
+	}
+}

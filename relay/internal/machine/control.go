@@ -1,0 +1,114 @@
+package machine
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+// The state is in control batches without a producer id. Clients cannot write them, and consumers
+// skip them. The key of each record is controlKey. Its value begins with the version and the kind:
+//
+//	step, checkpoint   the offset at which a replay begins, then operations of package state
+//	move               source offset, append time, codec, then the record as in a batch
+//
+// Numbers are varints. A batch has one step, one part of a checkpoint, or any number of moves.
+const controlVersion = 1
+
+// controlKey is version 0 and the control type 18258.
+var controlKey = []byte{0, 0, 0x47, 0x52}
+
+type controlKind byte
+
+const (
+	kindStep controlKind = iota + 1
+	kindCheckpointBegin
+	kindCheckpointPart
+	kindMove
+)
+
+// ErrNewerFormat means that a later release has written the partition's state.
+var ErrNewerFormat = errors.New("a later release of Gracchus wrote this relay state; upgrade this broker, or move the leadership")
+
+// control is a step or a part of a checkpoint.
+type control struct {
+	kind       controlKind
+	checkpoint int64
+	operations []byte
+}
+
+func (c control) appendTo(dst []byte) []byte {
+	dst = binary.AppendVarint(append(dst, controlVersion, byte(c.kind)), c.checkpoint)
+	return append(dst, c.operations...)
+}
+
+// controlKindOf returns the kind and the rest of the first record of a batch. The kind is 0 if the
+// batch is not one of the relay's.
+func controlKindOf(b record.Batch) (kind controlKind, rest []byte, err error) {
+	if b.Magic() != 2 || !b.IsControl() || b.HasProducerID() {
+		return 0, nil, nil
+	}
+	if err := b.CheckCRC(); err != nil {
+		return 0, nil, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
+	}
+	r, _, ok := record.Cut(b.Payload())
+	switch {
+	case !ok || !bytes.Equal(r.Key, controlKey):
+		return 0, nil, nil
+	case len(r.Value) > 0 && r.Value[0] > controlVersion:
+		return 0, nil, fmt.Errorf("version %d at offset %d: %w", r.Value[0], b.BaseOffset(), ErrNewerFormat)
+	case len(r.Value) < 2 || r.Value[1] == 0 || controlKind(r.Value[1]) > kindMove:
+		return 0, nil, fmt.Errorf("offset %d: %w", b.BaseOffset(), state.ErrMalformed)
+	}
+	return controlKind(r.Value[1]), r.Value[2:], nil
+}
+
+// hasMoves reports whether a batch seems to have moves. It does not verify the checksum.
+func hasMoves(b record.Batch) bool {
+	r, _, ok := record.Cut(b.Payload())
+	return ok && bytes.Equal(r.Key, controlKey) && bytes.HasPrefix(r.Value, []byte{controlVersion, byte(kindMove)})
+}
+
+// parseControl returns the step or the part of a checkpoint in a batch. ok is false for other batches.
+func parseControl(b record.Batch) (c control, ok bool, err error) {
+	kind, rest, err := controlKindOf(b)
+	if err != nil || kind == 0 || kind == kindMove {
+		return c, false, err
+	}
+	checkpoint, n := binary.Varint(rest)
+	if n <= 0 {
+		return c, false, fmt.Errorf("offset %d: %w", b.BaseOffset(), state.ErrMalformed)
+	}
+	return control{kind, checkpoint, rest[n:]}, true, nil
+}
+
+// moveOverhead is more than a move adds to a record, with the header of its batch.
+const moveOverhead = 128
+
+func appendMove(dst []byte, m *message) []byte {
+	dst = binary.AppendVarint(append(dst, controlVersion, byte(kindMove)), m.source)
+	dst = binary.AppendVarint(dst, m.appendMS)
+	return append(append(dst, byte(m.codec)), m.encoded...)
+}
+
+// parseMove reads the value of a move into m.
+func parseMove(value []byte, m *message) (ok bool) {
+	if len(value) < 2 {
+		return false
+	}
+	value = value[2:]
+	for _, field := range []*int64{&m.source, &m.appendMS} {
+		v, n := binary.Varint(value)
+		if n <= 0 || n == len(value) {
+			return false
+		}
+		*field, value = v, value[n:]
+	}
+	m.codec, m.encoded = record.Codec(value[0]), value[1:]
+	m.Record, _, ok = record.Cut(m.encoded)
+	return ok
+}

@@ -1,0 +1,302 @@
+package machine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+const (
+	noProducerID = -1
+	// batchesUnderWay limits the bytes that are built or sent, in units of Limits.Batch.
+	batchesUnderWay = 16
+	// staleMS is the age at which a batch that waited for its step is built again. The timestamp of a
+	// copy is the time at which it is sent.
+	staleMS = 1000
+)
+
+var errNoCheckTopic = errors.New("half messages wait for their checks, but " + relayconfig.CheckTopic + " is not set")
+
+// dispatcher sends the queues to their targets, one batch at a time for each.
+type dispatcher struct {
+	limits   Limits
+	state    *state.State
+	journal  *journal
+	payloads *payloads
+	router   *router
+	copier   *copier
+
+	producerID int64
+	lanes      map[protocol.TopicPartition]*lane
+	runnable   []*lane // they can open or repeat a batch
+	committing []*lane // their batches wait for the commit of a step
+	paused     []*lane // they wait after a failure
+	// The bytes that are built or sent. Retries have a limit of their own, because their targets may hang.
+	firstAttempts, retries int
+	failing                map[*lane]bool // the lanes whose attempts have failed since their last success
+
+	failed [state.Kinds]int64 // copies that were written to the failed topic
+}
+
+// open opens and builds the next batches, and saves the step that they need.
+func (d *dispatcher) open(nowMS int64, e *Effects) error {
+	d.paused = slices.DeleteFunc(d.paused, func(l *lane) bool {
+		over := nowMS >= l.retryMS || nowMS < l.retryMS-l.backoffMS // or the clock went back
+		if over {
+			d.runnable = append(d.runnable, l)
+		}
+		return over
+	})
+	d.activate()
+	lanes := d.runnable
+	d.runnable = nil
+	var list drafts
+	first := len(d.committing)
+	for i, l := range lanes {
+		if l.underWay = &d.firstAttempts; l.err != nil {
+			l.underWay = &d.retries
+		}
+		room := batchesUnderWay*d.limits.Batch - *l.underWay
+		if room <= 0 { // the next result makes room
+			d.runnable = append(d.runnable, l)
+			continue
+		}
+		q, err := d.prepare(l, max(room/(len(lanes)-i), d.limits.Batch/32), nowMS, e)
+		if err != nil {
+			return err
+		}
+		if q != nil {
+			list = append(list, draft{queue: q, out: &l.built, bytes: l.bytes})
+		}
+		if err := d.journal.saveIfFull(nowMS); err != nil {
+			return err
+		}
+	}
+	if d.activate() { // prepare has moved copies to new queues
+		e.wakeAt(nowMS)
+	}
+	for _, l := range d.paused {
+		e.wakeAt(l.retryMS)
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	if err := d.journal.saveChanges(nowMS); err != nil {
+		return err
+	}
+	for _, l := range d.committing[first:] {
+		l.committedAt = cmp.Or(l.committedAt, d.journal.written)
+	}
+	return d.copier.build(list, nowMS)
+}
+
+// activate makes the lanes of new queues runnable, and reports whether there were any.
+func (d *dispatcher) activate() (some bool) {
+	for _, target := range d.state.Queues.TakeCreated() {
+		l := d.lanes[target]
+		if l == nil {
+			l = &lane{target: target, next: state.Batch{ProducerID: noProducerID}, maxBytes: d.limits.Batch, maxCopies: maxBatchCopies}
+			d.lanes[target] = l
+		}
+		if !l.active {
+			l.active, some = true, true
+			d.runnable = append(d.runnable, l)
+		}
+	}
+	return some
+}
+
+// prepare puts a runnable lane into its next place. It returns the queue if its open batch is to be built.
+func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*state.Queue, error) {
+	q := d.state.Queues.Get(l.target)
+	if q != nil && q.Open.Count == 0 {
+		done, err := d.redirect(l, q, nowMS)
+		switch {
+		case err != nil:
+			return nil, err
+		case !done:
+			d.runnable = append(d.runnable, l)
+			e.wakeAt(nowMS)
+			return nil, nil
+		}
+	}
+	partitions := d.router.partitions(l.target.Topic)
+	switch {
+	case q == nil || len(q.Copies) == 0:
+		l.active, l.rejected = false, 0
+		d.unblock(l)
+		return nil, nil
+	case l.rejected > 0: // a check or a failed copy has no other place to go
+		l.rejected = 0
+		d.pause(l, l.err, nowMS)
+		return nil, nil
+	case l.target.Topic == "":
+		d.pause(l, errNoCheckTopic, nowMS)
+		return nil, nil
+	case l.target.Partition == state.Unassigned || l.target.Partition >= partitions:
+		l.asked = len(q.Copies)
+		e.Sends = append(e.Sends, Send{Target: l.target})
+		return nil, nil
+	case q.Open.Count == 0:
+		b, ok := l.open(d.producerID, l.batchSize(q.Copies, maxBytes, d.copier.overhead()))
+		if !ok || d.producerID == noProducerID {
+			d.producerID, e.NeedProducerID = noProducerID, true
+			d.runnable = append(d.runnable, l)
+			return nil, nil
+		}
+		d.state.Queues.Open(q, b)
+		l.committedAt = 0
+	}
+	l.built, l.builtMS, l.bytes = builtBatch{}, nowMS, 0
+	for _, c := range q.Copies[:q.Open.Count] {
+		l.bytes += int(c.Size) + d.copier.overhead()
+	}
+	*l.underWay += l.bytes
+	d.committing = append(d.committing, l)
+	return q, nil
+}
+
+// redirect takes the first copies out of a queue while they belong into another one. done is false
+// if that needs another Step.
+func (d *dispatcher) redirect(l *lane, q *state.Queue, nowMS int64) (done bool, err error) {
+	var m message
+	for budget := d.limits.Read; len(q.Copies) > 0; l.rejected = max(l.rejected-1, 0) {
+		c := q.Copies[0]
+		topic := d.router.topicFor(c, l.target.Topic)
+		why, fails := failureKinds[l.reason]
+		fails = fails && l.rejected > 0 && c.Kind() == state.Routed
+		moves := topic != l.target.Topic ||
+			l.target.Partition == state.Unassigned && d.router.partitions(topic) > 0 ||
+			l.target.Partition != state.Unassigned && l.rejected > 0 && l.reason == NoPartition
+		if !fails && !moves {
+			break
+		}
+		if budget <= 0 {
+			return false, nil
+		}
+		budget -= d.router.cost(c.Size)
+		if err := d.payloads.readCopy(c, &m); err != nil {
+			return false, err
+		}
+		d.state.Queues.Pop(q, 1)
+		switch {
+		case fails:
+			d.router.fail(&m, why, topic)
+		case topic != l.target.Topic:
+			d.router.push(topic, &m, c)
+		default:
+			d.router.assign(topic, d.router.partitions(topic), &m, c)
+		}
+		if err := d.journal.saveIfFull(nowMS); err != nil {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+var failureKinds = map[Outcome]state.Kind{TooLarge: state.TooLarge, Refused: state.Refused, NoTopic: state.NoTarget}
+
+func (d *dispatcher) pause(l *lane, err error, nowMS int64) {
+	l.failed(err, nowMS)
+	d.paused = append(d.paused, l)
+	d.failing[l] = true
+}
+
+func (d *dispatcher) unblock(l *lane) {
+	l.err, l.sinceMS, l.backoffMS = nil, 0, 0
+	delete(d.failing, l)
+}
+
+// release sends the batches whose steps are committed.
+func (d *dispatcher) release(committed, nowMS int64, e *Effects) {
+	d.committing = slices.DeleteFunc(d.committing, func(l *lane) bool {
+		switch {
+		case l.committedAt > committed:
+			return false
+		case nowMS-l.builtMS > staleMS:
+			*l.underWay -= l.bytes
+			l.built, l.bytes = builtBatch{}, 0
+			d.runnable = append(d.runnable, l)
+			e.wakeAt(nowMS)
+		default:
+			l.asked = len(d.state.Queues.Get(l.target).Copies)
+			e.Sends = append(e.Sends, Send{Target: l.target, Batch: l.built.batch, Retry: l.err != nil})
+			l.built.batch = nil
+		}
+		return true
+	})
+}
+
+// sent applies the result of a Send.
+func (d *dispatcher) sent(r Result, nowMS int64) error {
+	l, q := d.lanes[r.Target], d.state.Queues.Get(r.Target)
+	bytes, count := l.bytes, q.Open.Count
+	*l.underWay -= bytes
+	l.bytes = 0
+	if r.Outcome == Written {
+		d.written(l, q, nowMS)
+		d.runnable = append(d.runnable, l)
+		return d.journal.saveIfFull(nowMS)
+	}
+	err := fmt.Errorf("send copies to %s: %w", r.Target.Topic, r.Err)
+	if r.Outcome != Retry && count > 0 {
+		d.state.Queues.Close(q)
+		l.restart()
+	}
+	switch r.Outcome {
+	case Retry, OutOfOrder:
+		d.pause(l, err, nowMS)
+		return nil
+	case NoTopic, NoPartition:
+		// Later copies may be for a topic that has been created since.
+		l.rejected, l.reason = l.asked, r.Outcome
+	default:
+		l.narrow(r, count, bytes)
+	}
+	l.err = err
+	d.runnable = append(d.runnable, l)
+	return nil
+}
+
+// written removes a batch from its queue. The next wait of a half message begins when its check is written.
+func (d *dispatcher) written(l *lane, q *state.Queue, nowMS int64) {
+	for _, c := range q.Copies[:q.Open.Count] {
+		d.failed[c.Kind()]++
+	}
+	d.state.Queues.Pop(q, q.Open.Count)
+	for _, c := range l.built.checks {
+		if slot, r, ok := d.state.Records.Find(c.id); ok && r.Source == c.source && r.Stage == state.Checking {
+			r.Stage, r.Due = state.Undecided, nowMS+d.router.settings.Backoff(r.Checks)
+			d.state.Records.Update(slot, r)
+		}
+	}
+	l.built = builtBatch{}
+	l.grow(d.limits.Batch)
+	d.unblock(l)
+}
+
+// backlog returns the number of unwritten copies whose targets have not failed.
+func (d *dispatcher) backlog() int {
+	copies := d.state.Queues.Copies()
+	for l := range d.failing {
+		if q := d.state.Queues.Get(l.target); q != nil {
+			copies -= len(q.Copies)
+		}
+	}
+	return copies
+}
+
+// blocks reports whether a topic is unknown, or does not take copies.
+func (d *dispatcher) blocks(topic string) bool {
+	for l := range d.failing {
+		if l.target.Topic == topic {
+			return true
+		}
+	}
+	return d.router.partitions(topic) == 0
+}

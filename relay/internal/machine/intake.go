@@ -1,0 +1,236 @@
+package machine
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/header"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+// errEnough ends a loop over batches when the work of one Step is done.
+var errEnough = errors.New("enough for one step")
+
+// intake reads the records of producers as a read_committed consumer does, and applies them to the state.
+type intake struct {
+	log      Log
+	limits   Limits
+	state    *state.State
+	journal  *journal
+	payloads *payloads
+	router   *router
+
+	budget int // work that is left in this Step
+	// The records that became pending in this Step, and are in large batches.
+	toMove []message
+	slots  []state.Slot
+}
+
+// read reads the next records below the last stable offset.
+func (in *intake) read(stable, nowMS int64, e *Effects) error {
+	in.budget = in.limits.Read
+	for in.journal.skipOwn(); in.state.Position < stable && in.budget > 0; in.journal.skipOwn() {
+		if err := in.readBatches(stable, nowMS); err != nil && !errors.Is(err, errEnough) {
+			return err
+		}
+	}
+	if in.state.Position < stable {
+		e.wakeAt(nowMS)
+	}
+	return in.moveOutOfLargeBatches(nowMS)
+}
+
+func (in *intake) readBatches(stable, nowMS int64) error {
+	from := in.state.Position
+	if o := in.payloads.cached(from); o != nil && from > o.base && !o.moves { // the last Step ended inside of it
+		return in.readRecords(o, nowMS)
+	}
+	var aborted []Aborted
+	asked := false
+	return in.payloads.readBatches(from, stable, in.budget, func(buf []byte, b record.Batch) (err error) {
+		skip := b.Magic() == 2 && b.IsControl()
+		if !skip && b.Magic() == 2 && b.IsTransactional() {
+			if !asked {
+				if aborted, err = in.log.Aborted(from, lastOffset(buf)+1); err != nil {
+					return err
+				}
+				asked = true
+			}
+			skip = slices.ContainsFunc(aborted, func(a Aborted) bool {
+				return a.ProducerID == b.ProducerID() && a.First <= b.BaseOffset() && b.BaseOffset() <= a.Last
+			})
+		}
+		if in.budget <= 0 {
+			return errEnough
+		}
+		in.journal.grown += int64(len(b))
+		if skip {
+			in.budget -= len(b)
+			in.state.Position = record.EntryEnd(b)
+			return nil
+		}
+		return in.readRecords(in.payloads.add(b), nowMS)
+	})
+}
+
+// lastOffset returns the last offset of the whole batches in buf.
+func lastOffset(buf []byte) (last int64) {
+	for b, rest, err := record.NextEntry(buf); err == nil; b, rest, err = record.NextEntry(rest) {
+		last = record.EntryEnd(b) - 1
+	}
+	return last
+}
+
+func (in *intake) readRecords(o *openBatch, nowMS int64) error {
+	var m message
+	for in.state.Position < o.end {
+		if in.budget <= 0 {
+			return errEnough
+		}
+		if err := o.message(max(in.state.Position, o.base), &m); err != nil {
+			return err
+		}
+		in.budget -= in.router.cost(m.size())
+		if o.broken {
+			in.router.fail(&m, state.Invalid, "")
+			in.state.Position = o.end
+		} else {
+			if err := in.apply(&m, len(o.payload), nowMS); err != nil {
+				return err
+			}
+			in.state.Position = m.location + 1
+		}
+		if err := in.journal.saveIfFull(nowMS); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// apply applies one record of a batch that opens to batchBytes.
+func (in *intake) apply(m *message, batchBytes int, nowMS int64) error {
+	settings := in.router.settings
+	h, err := header.Parse(m.Record)
+	if err != nil || h.Allowed(m.appendMS, settings) != nil {
+		in.router.fail(m, state.Invalid, "")
+		return nil
+	}
+	id := state.IDOf(h.ID)
+	if h.Action.IsDecision() {
+		return in.decide(m, h.Action, id, nowMS)
+	}
+	if h.ID != nil {
+		if _, _, taken := in.state.Records.Find(id); taken {
+			in.router.fail(m, state.DuplicateID, "")
+			return nil
+		}
+	}
+	r := state.Record{Source: m.source, Location: m.location, Size: m.size(), ID: id, Stage: state.Waiting, Due: h.Due(m.appendMS, settings)}
+	switch {
+	case h.Action == header.Half:
+		r.Stage, r.Due = state.Undecided, m.appendMS+settings.Backoff(0)
+	case in.isReady(r.Due, m, m.appendMS, nowMS):
+		in.router.route(m, h.RoutingKey)
+		return nil
+	}
+	slot := in.state.Records.Add(r)
+	if batchBytes > in.limits.LargeBatch && batchBytes > 4*len(m.encoded) && in.journal.canMove(m.size()) {
+		in.toMove, in.slots = append(in.toMove, *m), append(in.slots, slot)
+	}
+	return nil
+}
+
+// isReady reports whether m becomes ready by the record that was appended at appendMS. Otherwise m has
+// to wait, even if it is due now: a cancel that was in time may follow in the log, or an earlier timer
+// has to go first.
+func (in *intake) isReady(due int64, m *message, appendMS, nowMS int64) bool {
+	if due == m.appendMS { // it has no delay, so the clock does not matter
+		return true
+	}
+	_, next, waiting := in.state.Records.Next()
+	return due < min(appendMS, nowMS) && (!waiting || next.Due > due)
+}
+
+// decide applies a commit, rollback or cancel.
+func (in *intake) decide(decision *message, verb header.Verb, id state.ID, nowMS int64) error {
+	slot, r, pending := in.state.Records.Find(id)
+	var outcome state.Outcome
+	switch {
+	case !pending:
+		outcome = in.state.History.Outcome(id)
+	case r.Stage == state.Committed:
+		outcome = state.WasCommitted
+	}
+	switch {
+	case pending && verb == header.Cancel:
+		in.state.Records.Remove(slot)
+		in.state.History.Remember(id, outcome|state.WasCancelled)
+	case pending && r.Stage.IsHalf() && verb == header.Rollback:
+		in.state.Records.Remove(slot)
+		in.state.History.Remember(id, state.WasRolledBack)
+	case pending && r.Stage.IsHalf():
+		return in.commit(slot, r, decision.appendMS, nowMS)
+	case outcome&repeats[verb] != 0:
+	case outcome&contradicts[verb] != 0:
+		in.router.fail(decision, state.Conflict, "")
+	default:
+		in.router.fail(decision, state.UnknownID, "")
+	}
+	return nil
+}
+
+// The earlier outcomes that a decision repeats or contradicts.
+var (
+	repeats     = [...]state.Outcome{header.Commit: state.WasCommitted, header.Rollback: state.WasRolledBack, header.Cancel: state.WasCancelled}
+	contradicts = [...]state.Outcome{
+		header.Commit:   state.WasRolledBack | state.WasCancelled | state.WasExpired,
+		header.Rollback: state.WasCommitted | state.WasExpired,
+		header.Cancel:   0,
+	}
+)
+
+// commit makes a half message ready, or lets it wait if it is a timer.
+func (in *intake) commit(slot state.Slot, r state.Record, commitMS, nowMS int64) error {
+	var m message
+	if err := in.payloads.read(r.Location, &m); err != nil {
+		return err
+	}
+	in.budget -= len(m.encoded)
+	h, _ := header.Parse(m.Record) // it was checked when the record became pending
+	in.state.History.Remember(r.ID, state.WasCommitted)
+	if r.Stage, r.Due = state.Committed, h.Due(m.appendMS, in.router.settings); in.isReady(r.Due, &m, commitMS, nowMS) {
+		in.state.Records.Remove(slot)
+		in.router.route(&m, h.RoutingKey)
+	} else {
+		in.state.Records.Update(slot, r)
+	}
+	return nil
+}
+
+// moveOutOfLargeBatches writes pending records again in small batches. Otherwise each of them would
+// later read and decompress its whole batch. It writes them in the order in which they are due.
+func (in *intake) moveOutOfLargeBatches(nowMS int64) error {
+	type dueMove struct {
+		dueMS int64
+		index int
+	}
+	toMove, slots := in.toMove, in.slots
+	in.toMove, in.slots = nil, nil
+	order := make([]dueMove, 0, len(toMove))
+	for i := range toMove {
+		if r, ok := in.state.Records.Get(slots[i]); ok && r.Source == toMove[i].source { // no decision has removed it meanwhile
+			if !r.Stage.IsHalf() {
+				toMove[i].dueMS = r.Due
+			}
+			order = append(order, dueMove{toMove[i].dueMS, i})
+		}
+	}
+	slices.SortFunc(order, func(a, b dueMove) int { return cmp.Or(cmp.Compare(a.dueMS, b.dueMS), a.index-b.index) })
+	messages := make([]message, len(order))
+	for i, o := range order {
+		messages[i] = toMove[o.index]
+	}
+	return in.journal.move(messages, nowMS, func(i int, location int64) { in.state.Records.Move(slots[order[i].index], location) })
+}

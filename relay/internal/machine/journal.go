@@ -1,0 +1,256 @@
+package machine
+
+import (
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+const (
+	// saveLateMS is how long changes that open no batch may stay in memory only.
+	saveLateMS = 200
+	// moveBatchBytes is the size of a batch of moves. A timer that fires reads its whole batch.
+	moveBatchBytes = 2 << 10
+	// Timers that are due within togetherMS share a batch of up to togetherBytes, and so one read.
+	togetherMS    = 30
+	togetherBytes = 16 << 10
+	// appendBytes limits the batches of moves that share one append.
+	appendBytes = 256 << 10
+	// keptBytes is the size of the largest record whose buffers a journal keeps.
+	keptBytes = 32 << 10
+)
+
+// journal appends the relay's control batches to the log.
+//
+// A step is atomic, because it is one batch. So callers save only between two whole changes, such as
+// a record with all its copies.
+type journal struct {
+	log    Log
+	state  *state.State
+	limits Limits
+
+	checkpoint int64 // where a replay begins: the last complete checkpoint, or the start of a log without one
+	written    int64 // everything that the state depends on is below this offset
+	grown      int64 // bytes that were read since that checkpoint
+	unsavedMS  int64 // when the state first had unsaved changes; 0 if it has none
+
+	// own has the control batches that intake has not passed yet. It need not read them.
+	own        []span
+	ownOffsets int64
+
+	// writing is the checkpoint that is under way.
+	writing struct {
+		active bool
+		begin  int64
+		next   state.Slot
+	}
+
+	builder *record.Builder
+	value   []byte
+}
+
+type span struct {
+	base, end int64
+	bytes     int
+}
+
+// save appends the unsaved changes as a step.
+func (j *journal) save(nowMS int64) error {
+	j.unsavedMS = 0
+	_, err := j.appendControl(kindStep, j.state.TakeOperations(), nowMS)
+	return err
+}
+
+// saveIfFull saves when the changes fill a step.
+func (j *journal) saveIfFull(nowMS int64) error {
+	if j.state.Unsaved() < j.limits.Step {
+		return nil
+	}
+	return j.save(nowMS)
+}
+
+// saveChanges saves if there are changes.
+func (j *journal) saveChanges(nowMS int64) error {
+	if j.state.Unsaved() == 0 {
+		return nil
+	}
+	return j.save(nowMS)
+}
+
+// saveLate saves changes that have waited for saveLateMS.
+func (j *journal) saveLate(nowMS int64, e *Effects) error {
+	if j.state.Unsaved() == 0 {
+		return nil
+	}
+	if j.unsavedMS == 0 {
+		j.unsavedMS = nowMS
+	}
+	if nowMS-j.unsavedMS >= saveLateMS || nowMS < j.unsavedMS {
+		return j.save(nowMS)
+	}
+	e.wakeAt(j.unsavedMS + saveLateMS)
+	return nil
+}
+
+func (j *journal) appendControl(kind controlKind, operations []byte, nowMS int64) (int64, error) {
+	j.value = control{kind, j.checkpoint, operations}.appendTo(j.value[:0])
+	j.add(nowMS)
+	batch, err := j.endBatch(newBuffer(j.builder.Size()))
+	if err != nil {
+		return 0, err
+	}
+	defer Recycle(batch)
+	return j.append(batch, 1)
+}
+
+// add adds a control record with j.value to the next batch.
+func (j *journal) add(nowMS int64) {
+	if j.builder == nil {
+		j.builder = record.NewBuilder().SetControl()
+	}
+	j.builder.Append(nowMS, controlKey, j.value)
+}
+
+// endBatch appends the batch of the added records to dst.
+func (j *journal) endBatch(dst []byte) ([]byte, error) {
+	dst, err := j.builder.AppendTo(dst)
+	if j.builder.Reset(); len(j.value) > keptBytes { // an idle partition keeps no large buffers
+		j.builder, j.value = nil, nil
+	}
+	return dst, err
+}
+
+// append appends batches with so many records to the log.
+func (j *journal) append(batches []byte, records int64) (int64, error) {
+	base, err := j.log.Append(batches, records)
+	if err != nil {
+		return 0, fmt.Errorf("append the relay's state: %w", err)
+	}
+	j.written = base + records
+	j.own = append(j.own, span{base, j.written, len(batches)})
+	j.ownOffsets += records
+	return base, nil
+}
+
+// skipOwn moves the position over control batches of this leader.
+func (j *journal) skipOwn() {
+	for len(j.own) > 0 && j.own[0].base <= j.state.Position {
+		s := j.own[0]
+		if s.end > j.state.Position {
+			j.state.Position = s.end
+			j.grown += int64(s.bytes)
+		}
+		j.own, j.ownOffsets = j.own[1:], j.ownOffsets-(s.end-s.base)
+	}
+}
+
+// canMove reports whether a payload of this size fits into a control batch.
+func (j *journal) canMove(size int32) bool { return int(size)+moveOverhead <= j.log.MaxBatchBytes() }
+
+// move writes payloads again, and calls moved with the index and the new offset of each.
+func (j *journal) move(messages []message, nowMS int64, moved func(i int, location int64)) error {
+	for first := 0; first < len(messages); {
+		count, bytes := fitting(messages[first:], min(appendBytes, j.log.MaxBatchBytes()))
+		base, err := j.appendMoves(messages[first:first+count], bytes, nowMS)
+		if err != nil {
+			return err
+		}
+		for i := range count {
+			moved(first+i, base+int64(i))
+		}
+		if err := j.saveIfFull(nowMS); err != nil {
+			return err
+		}
+		first += count
+	}
+	return nil
+}
+
+// fitting returns how many of the first messages fit into limit bytes as moves, but at least one.
+// They take at most bytes.
+func fitting(messages []message, limit int) (count, bytes int) {
+	for ; count < len(messages); count++ {
+		size := int(messages[count].size()) + moveOverhead
+		if bytes+size > limit && count > 0 {
+			break
+		}
+		bytes += size
+	}
+	return count, bytes
+}
+
+// appendMoves appends messages in small batches, which take at most bytes. It returns the first offset.
+func (j *journal) appendMoves(messages []message, bytes int, nowMS int64) (base int64, err error) {
+	batches, first := newBuffer(bytes), 0
+	for i := range messages {
+		j.value = appendMove(j.value[:0], &messages[i])
+		j.add(nowMS)
+		if i+1 == len(messages) || j.builder.Size()+int(messages[i+1].size()) > batchBytesFor(&messages[first], &messages[i+1]) {
+			if batches, err = j.endBatch(batches); err != nil {
+				return 0, err
+			}
+			first = i + 1
+		}
+	}
+	defer Recycle(batches)
+	return j.append(batches, int64(len(messages)))
+}
+
+// batchBytesFor returns the size up to which a batch of moves that begins with first takes next.
+func batchBytesFor(first, next *message) int {
+	if first.dueMS > 0 && first.dueMS <= next.dueMS && next.dueMS < first.dueMS+togetherMS {
+		return togetherBytes
+	}
+	return moveBatchBytes
+}
+
+// checkpointIsDue reports whether a new leader would read much less with a new checkpoint.
+func (j *journal) checkpointIsDue() bool {
+	return j.grown >= max(j.limits.Checkpoint, 4*j.state.CheckpointBytes())
+}
+
+// continueCheckpoint begins a checkpoint, or writes its next part. Steps may come between the parts.
+// The first step after the last part names the checkpoint, and so completes it.
+func (j *journal) continueCheckpoint(nowMS int64) error {
+	w := &j.writing
+	if !w.active {
+		j.state.Queues.ForgetNames()
+	}
+	if err := j.saveChanges(nowMS); err != nil {
+		return err
+	}
+	if !w.active {
+		w.active, w.next = true, 0
+		kind := kindCheckpointBegin
+		for part := range j.state.CheckpointHead(j.limits.Step) {
+			offset, err := j.appendControl(kind, part, nowMS)
+			if err != nil {
+				return err
+			}
+			if kind == kindCheckpointBegin {
+				w.begin, kind = offset, kindCheckpointPart
+			}
+		}
+	}
+	part, next, done := j.state.CheckpointRecords(nil, w.next, j.limits.Step)
+	if w.next = next; len(part) > 0 {
+		if _, err := j.appendControl(kindCheckpointPart, part, nowMS); err != nil {
+			return err
+		}
+	}
+	if !done {
+		return nil
+	}
+	w.active, j.checkpoint, j.grown = false, w.begin, 0
+	return j.save(nowMS)
+}
+
+// writeCheckpoint writes a whole checkpoint.
+func (j *journal) writeCheckpoint(nowMS int64) error {
+	for {
+		if err := j.continueCheckpoint(nowMS); err != nil || !j.writing.active {
+			return err
+		}
+	}
+}

@@ -1,0 +1,118 @@
+package machine
+
+import (
+	"math"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+const (
+	minBackoffMS = 20
+	maxBackoffMS = 1000
+	// maxBatchCopies limits a batch, so that the changes after its result fit into one step.
+	maxBatchCopies = 4096
+	// regrowAfter is the number of written batches after which a lane tries larger ones again. The
+	// target's limit may have been raised.
+	regrowAfter = 100
+)
+
+// lane is what this leader knows about the queue of one target partition. It is not stored.
+//
+// A lane with a queue is in exactly one place: in one of the dispatcher's lists, or in a Send.
+type lane struct {
+	target protocol.TopicPartition
+	active bool // it is in one of these places
+
+	next state.Batch // the producer id, epoch and sequence number of the next new batch
+
+	built    builtBatch
+	bytes    int   // the size of the batch that is built or sent
+	underWay *int  // the dispatcher's counter that has these bytes
+	builtMS  int64 // the timestamp of its copies
+	// committedAt is the high watermark that the open batch waits for. It is 0 until its step is saved.
+	committedAt int64
+	asked       int // the length of the queue when the last Send began
+
+	// The target will not take the first rejected copies, for this reason.
+	rejected int
+	reason   Outcome
+
+	maxBytes, maxCopies int
+	written             int // batches since maxBytes changed
+
+	err       error // of the last attempt
+	sinceMS   int64 // when the attempts began to fail
+	backoffMS int64
+	retryMS   int64
+}
+
+// open returns the identity of a new batch. ok is false if the lane needs a new producer id.
+func (l *lane) open(producerID int64, count int) (b state.Batch, ok bool) {
+	if l.next.ProducerID != producerID {
+		l.next = state.Batch{ProducerID: producerID}
+	}
+	if l.next.Epoch == math.MaxInt16 {
+		return b, false
+	}
+	b, b.Count = l.next, count
+	if l.next.Sequence += int32(count); l.next.Sequence > math.MaxInt32-2*maxBatchCopies {
+		l.restart()
+	}
+	return b, true
+}
+
+// restart begins a new epoch after a batch that was not written. Its sequence numbers are never used
+// again, and the target refuses a late attempt of it once it has seen the new epoch.
+func (l *lane) restart() {
+	l.next.Epoch, l.next.Sequence = min(l.next.Epoch, math.MaxInt16-1)+1, 0
+}
+
+// batchSize returns how many of the first copies go into a new batch of at most maxBytes.
+func (l *lane) batchSize(copies []state.Copy, maxBytes, overhead int) (count int) {
+	size := 0
+	for _, c := range copies[:min(len(copies), l.maxCopies)] {
+		if size += int(c.Size) + overhead; size > min(maxBytes, l.maxBytes) && count > 0 {
+			break
+		}
+		count++
+	}
+	return count
+}
+
+// grow allows larger batches again after a success.
+func (l *lane) grow(maxBytes int) {
+	l.maxCopies = min(2*l.maxCopies, maxBatchCopies)
+	if l.written++; l.written >= regrowAfter {
+		l.maxBytes, l.written = min(2*l.maxBytes, maxBytes), 0
+	}
+}
+
+// failed notes a failed attempt, and sets the time of the next one.
+func (l *lane) failed(err error, nowMS int64) {
+	if l.err = err; l.sinceMS == 0 {
+		l.sinceMS = nowMS
+	}
+	l.backoffMS = min(max(2*l.backoffMS, minBackoffMS), maxBackoffMS)
+	l.retryMS = nowMS + l.backoffMS
+}
+
+// narrow finds the copies that made the target refuse a batch of count copies. It rejects those at the
+// beginning, or else makes the next batch smaller. So their neighbours pass, in order.
+func (l *lane) narrow(r Result, count, bytes int) {
+	l.reason, l.rejected = r.Outcome, 0
+	for l.rejected < min(len(r.Invalid), count) && int(r.Invalid[l.rejected]) == l.rejected {
+		l.rejected++
+	}
+	switch {
+	case count == 1 || l.rejected > 0:
+		l.rejected = max(l.rejected, 1)
+		l.maxCopies = min(2*l.maxCopies, maxBatchCopies)
+	case r.Outcome == TooLarge:
+		l.maxBytes, l.written, l.maxCopies = max(bytes/2, 1), 0, count/2
+	case len(r.Invalid) > 0 && r.Invalid[0] > 0 && int(r.Invalid[0]) < count:
+		l.maxCopies = int(r.Invalid[0])
+	default:
+		l.maxCopies = count / 2
+	}
+}

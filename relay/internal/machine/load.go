@@ -1,0 +1,155 @@
+package machine
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+const loadChunkBytes = 1 << 20
+
+// loaded is the state that a new leader finds in its log.
+type loaded struct {
+	state      *state.State
+	checkpoint int64 // see journal.checkpoint
+	end        int64 // of the log
+	grown      int64 // bytes since the checkpoint
+	segments   []Segment
+	lost       int // see Machine.Lost
+}
+
+// load replays the last complete checkpoint and the steps after it. It reads to the end of the log,
+// because all of a new leader's log will be committed.
+func load(ctx context.Context, log Log, nowMS int64) (*loaded, error) {
+	offsets, err := log.Offsets()
+	if err != nil {
+		return nil, err
+	}
+	scan := scanner{log: log}
+	last, found, err := scan.lastControl(ctx, offsets)
+	if err != nil {
+		return nil, err
+	}
+	l := &loaded{state: state.New(offsets.Start), checkpoint: offsets.Start, end: offsets.End}
+	switch {
+	case !found:
+	case last.checkpoint < offsets.Start:
+		l.lost, l.checkpoint = -1, last.checkpoint
+	default:
+		l.checkpoint = last.checkpoint
+		if err := l.replay(ctx, &scan); err != nil {
+			return nil, err
+		}
+	}
+	l.segments = log.Sealed()
+	for _, s := range l.segments {
+		// These segments count as settled. Otherwise leaders that change often would never free one.
+		l.state.Usage.Cut(s.End, nowMS-settleMS)
+	}
+	l.state.Index()
+	if l.lost == 0 && offsets.Start > 0 {
+		l.dropDeleted(offsets.Start)
+	}
+	return l, nil
+}
+
+func (l *loaded) replay(ctx context.Context, scan *scanner) error {
+	inCheckpoint := false // later checkpoints are not complete, and add nothing to the steps
+	return scan.each(ctx, l.checkpoint, l.end, func(b record.Batch) error {
+		l.grown += int64(len(b))
+		c, ok, err := parseControl(b)
+		if err != nil || !ok {
+			return err
+		}
+		if c.kind == kindCheckpointBegin {
+			inCheckpoint = b.BaseOffset() == l.checkpoint
+		}
+		if c.kind != kindStep && !inCheckpoint {
+			return nil
+		}
+		if err := l.state.Replay(c.operations); err != nil {
+			return fmt.Errorf("offset %d: %w", b.BaseOffset(), err)
+		}
+		return nil
+	})
+}
+
+// dropDeleted removes what refers to offsets below the log start. Only DeleteRecords at a broker that
+// does not know relay topics causes that.
+func (l *loaded) dropDeleted(start int64) {
+	s := l.state
+	for slot, r := range s.Records.From(0) {
+		if r.Location < start {
+			s.Records.Remove(slot)
+			l.lost++
+		}
+	}
+	deleted := func(c state.Copy) bool { return c.Location < start }
+	for _, q := range slices.Collect(s.Queues.All()) {
+		if !slices.ContainsFunc(q.Copies, deleted) {
+			continue
+		}
+		kept := slices.DeleteFunc(slices.Clone(q.Copies), deleted)
+		l.lost += len(q.Copies) - len(kept)
+		s.Queues.Pop(q, len(q.Copies))
+		for _, c := range kept {
+			s.Queues.Push(q.Target, c)
+		}
+	}
+	if l.lost > 0 {
+		s.Queues.ForgetNames()
+		s.TakeOperations() // they may not fit into a step; a checkpoint replaces them
+	}
+}
+
+// scanner reads ranges of the log with one buffer.
+type scanner struct {
+	log Log
+	buf []byte
+}
+
+func (s *scanner) buffer(size int) []byte { return slices.Grow(s.buf[:0], size) }
+
+func (s *scanner) each(ctx context.Context, from, end int64, use func(record.Batch) error) (err error) {
+	for from < end {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if s.buf, err = s.log.Read(s.buffer, from, end, loadChunkBytes); err != nil {
+			return err
+		}
+		err = eachBatch(s.buf, from, func(b record.Batch) error {
+			from = record.EntryEnd(b)
+			return use(b)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// lastControl finds the last step or part of a checkpoint, without its operations. It searches
+// backwards, in ranges that double.
+func (s *scanner) lastControl(ctx context.Context, offsets Offsets) (last control, found bool, err error) {
+	for end, width := offsets.End, int64(16); end > offsets.Start && !found; width *= 2 {
+		from := max(end-width, offsets.Start)
+		first := from // the base offset of the batch that has from
+		err := s.each(ctx, from, end, func(b record.Batch) error {
+			first = min(first, b.BaseOffset())
+			c, ok, err := parseControl(b)
+			if ok {
+				last, found = control{kind: c.kind, checkpoint: c.checkpoint}, true
+			}
+			return err
+		})
+		if err != nil {
+			return last, false, err
+		}
+		end = first
+	}
+	return last, found, nil
+}

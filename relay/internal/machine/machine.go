@@ -1,0 +1,203 @@
+// Package machine decides what the leader of one relay partition does next.
+//
+// A Machine has no goroutine, clock or network. Its caller passes in the time, carries out the
+// returned effects, and reports their results. The machine reads and appends to the partition's log
+// through an interface, so tests run it on a log in memory.
+//
+// One call of Step does a bounded amount of each kind of work:
+//
+//  1. intake reads committed records, and applies half messages, timers and decisions;
+//  2. timers acts on what is due;
+//  3. router has put a copy of each ready record into the queue of each target partition;
+//  4. dispatcher opens one batch for each queue;
+//  5. journal appends the changes of the state to the log, as a step;
+//  6. dispatcher releases the batches whose step is committed;
+//  7. cleaner writes checkpoints, and frees old segments.
+//
+// # Why each copy is written once
+//
+// A batch leaves only after the step that opened it is committed. So every later leader knows the
+// batch, and sends it again with the same producer id and sequence number before anything else in
+// that queue. The target drops it if it has it. A leader that was replaced cannot commit a step, so
+// it can only repeat batches that its successor knows.
+//
+// Steps that open no batch are written late. A new leader that lacks them reads the same records
+// again, and nobody has seen the first result.
+package machine
+
+import (
+	"context"
+
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+// Config has what a Machine needs.
+type Config struct {
+	Partition protocol.TopicPartition
+	Settings  *relayconfig.Settings
+	Log       Log
+	// Partitions returns the number of partitions of a topic, or 0 if this broker does not know it.
+	Partitions func(topic string) int32
+	// Pressure says which memory of the broker is used up.
+	Pressure func() Pressure
+	// Limits has the sizes of the work. Its zero value means DefaultLimits.
+	Limits Limits
+}
+
+// Pressure says which limits all relay partitions of a broker have exceeded together.
+type Pressure struct {
+	// Pending is the memory of pending records and copies. A machine with many unwritten copies then
+	// makes no new ones. Producers are refused long before, so only decisions without an effect and
+	// routes to many blocked targets can cause this.
+	Pending bool
+	// Cached is the memory of cached payloads. A machine then keeps none between two steps.
+	Cached bool
+}
+
+// manyCopies is the number of unwritten copies that a partition may have under any pressure.
+const manyCopies = 1 << 14
+
+// Limits are sizes in bytes, and the resolution of timers. Tests lower them.
+type Limits struct {
+	Read       int   // of the records that one Step reads or moves
+	Step       int   // of the operations in one control record
+	Batch      int   // of a batch of copies
+	LargeBatch int   // a pending record is moved out of a batch that opens to more
+	Checkpoint int64 // the log grows at least by this between two checkpoints
+	// TickMS is the resolution of timers. Those that are due in one tick share a step and a batch.
+	TickMS int64
+}
+
+// DefaultLimits returns the limits of a broker.
+func DefaultLimits() Limits {
+	return Limits{Read: 1 << 20, Step: 256 << 10, Batch: 512 << 10, LargeBatch: 32 << 10, Checkpoint: 64 << 20, TickMS: 10}
+}
+
+// Effects is what the caller of Step must do.
+type Effects struct {
+	Sends []Send // report each result to Sent
+	// NeedProducerID asks for a call of SetProducerID. It stays true until then.
+	NeedProducerID bool
+	// Trim, if it is above 0, is the new log start offset. Sync the log, move its start, and call Trimmed.
+	Trim int64
+	// WakeMS is the time for the next Step, or 0 if only a change of the log or a result needs one.
+	WakeMS int64
+}
+
+// wakeAt asks for a Step at this time at the latest.
+func (e *Effects) wakeAt(ms int64) {
+	if e.WakeMS == 0 || ms < e.WakeMS {
+		e.WakeMS = ms
+	}
+}
+
+// Machine is the leader of one relay partition. It is not safe for concurrent use. After an error it
+// is unusable, because its state may be ahead of the log: load a new one.
+type Machine struct {
+	log        Log
+	pressure   func() Pressure
+	state      *state.State
+	journal    *journal
+	payloads   *payloads
+	router     *router
+	intake     *intake
+	timers     *timers
+	dispatcher *dispatcher
+	cleaner    *cleaner
+
+	// Lost is the number of pending records and copies that Load dropped, because somebody else has
+	// deleted their payloads. It is −1 if the checkpoint was deleted, too.
+	Lost int
+}
+
+// Load reads the state from the log. The error wraps ErrNewerFormat if a later release wrote it.
+func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
+	if cfg.Limits == (Limits{}) {
+		cfg.Limits = DefaultLimits()
+	}
+	l, err := load(ctx, cfg.Log, nowMS)
+	if err != nil {
+		return nil, err
+	}
+	s := l.state
+	m := &Machine{log: cfg.Log, pressure: cfg.Pressure, state: s, Lost: l.lost}
+	m.journal = &journal{log: cfg.Log, state: s, limits: cfg.Limits, checkpoint: l.checkpoint, written: l.end, grown: l.grown}
+	m.payloads = &payloads{log: cfg.Log}
+	m.router = &router{queues: &s.Queues, partitions: cfg.Partitions, spread: map[string]uint32{}}
+	m.router.setSettings(cfg.Settings)
+	m.intake = &intake{log: cfg.Log, limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, router: m.router}
+	m.dispatcher = &dispatcher{
+		limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, router: m.router,
+		copier: newCopier(cfg.Partition, &s.Queues, m.payloads), producerID: noProducerID,
+		lanes: map[protocol.TopicPartition]*lane{}, failing: map[*lane]bool{},
+	}
+	m.timers = &timers{
+		limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, router: m.router,
+		loadedEnd: l.end, blocked: m.dispatcher.blocks, backlog: m.dispatcher.backlog,
+	}
+	m.cleaner = &cleaner{log: cfg.Log, limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, segments: l.segments}
+	if l.lost != 0 {
+		err = m.journal.writeCheckpoint(nowMS)
+	}
+	return m, err
+}
+
+// SetSettings applies changed settings of the topic.
+func (m *Machine) SetSettings(s *relayconfig.Settings) { m.router.setSettings(s) }
+
+// SetProducerID gives the machine an unused producer id for its new batches.
+func (m *Machine) SetProducerID(id int64) { m.dispatcher.producerID = id }
+
+// Sent reports the result of a Send.
+func (m *Machine) Sent(r Result, nowMS int64) error { return m.dispatcher.sent(r, nowMS) }
+
+// Trimmed reports the end of Effects.Trim. After a failure the machine tries again later.
+func (m *Machine) Trimmed(ok bool, nowMS int64) { m.cleaner.trimmed(ok, nowMS) }
+
+// Save appends the changes that are not in the log yet. Call it before the machine is given up.
+func (m *Machine) Save(nowMS int64) error { return m.journal.saveChanges(nowMS) }
+
+// Step does the next piece of work.
+func (m *Machine) Step(nowMS int64) (Effects, error) {
+	var e Effects
+	offsets, err := m.log.Offsets()
+	if err != nil {
+		return e, err
+	}
+	m.cleaner.cutZones(nowMS)
+	m.router.begin()
+	pressure := m.pressure()
+	if !pressure.Pending || m.state.Queues.Copies() < manyCopies {
+		m.timers.begin(nowMS, offsets.Committed)
+		if err := m.intake.read(offsets.Stable, nowMS, &e); err != nil {
+			return e, err
+		}
+		if err := m.timers.fire(nowMS, &e); err != nil {
+			return e, err
+		}
+	} else {
+		e.wakeAt(nowMS + maxSleepMS)
+	}
+	if err := m.dispatcher.open(nowMS, &e); err != nil {
+		return e, err
+	}
+	if err := m.cleaner.work(nowMS, &e); err != nil {
+		return e, err
+	}
+	if err := m.journal.saveLate(nowMS, &e); err != nil {
+		return e, err
+	}
+	// This also proves that the batches were built from this leader's log.
+	if offsets, err = m.log.Offsets(); err != nil {
+		return e, err
+	}
+	m.dispatcher.release(offsets.Committed, nowMS, &e)
+	m.cleaner.release(offsets.Committed, &e)
+	if pressure.Cached {
+		m.payloads.shrink(m.state.Position)
+	}
+	m.payloads.expire(nowMS, &e)
+	return e, nil
+}

@@ -1,0 +1,86 @@
+package machine
+
+import (
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+// message is a record of the relay partition, wherever it is stored now.
+type message struct {
+	record.Record
+	encoded  []byte // the record as in a batch
+	location int64
+	source   int64
+	appendMS int64
+	dueMS    int64        // set only to move a timer that has just arrived
+	codec    record.Codec // of the producer's batch
+	broken   bool         // see openBatch.broken
+}
+
+func (m *message) size() int32 { return int32(len(m.encoded)) }
+
+// openBatch is a decompressed batch with the place of each record.
+type openBatch struct {
+	base, end int64
+	payload   []byte
+	starts    []uint32 // of each record in payload, and then its length
+	appendMS  int64
+	codec     record.Codec
+	moves     bool
+	// broken means that the batch cannot be read. Only a broker that does not check relay topics
+	// accepts such a batch. Its one record then has the bytes of the batch as its value.
+	broken bool
+}
+
+// maxOpenBytes is more than a leader accepts for a decompressed batch of this size.
+func maxOpenBytes(b record.Batch) int { return max(256<<20, 2*len(b)) }
+
+func open(b record.Batch) *openBatch {
+	o := &openBatch{base: b.BaseOffset(), end: record.EntryEnd(b), appendMS: record.NoTimestamp}
+	if b.Magic() == 2 && b.CheckCRC() == nil {
+		o.appendMS, o.codec, o.moves = b.MaxTimestamp(), b.Codec(), b.IsControl()
+		payload, err := record.Decompress(b.Payload(), b.Codec(), maxOpenBytes(b))
+		o.starts = make([]uint32, 0, max(0, min(int(b.Count()), len(payload)))+1)
+		if err == nil && o.index(payload) && int64(o.len()) == o.end-o.base {
+			return o
+		}
+	}
+	wrapper := record.NewBuilder()
+	wrapper.Append(0, nil, b)
+	wrapped, _ := wrapper.Build() // it fails only for compression, or above 2 GiB
+	o.index(wrapped.Payload())
+	o.codec, o.moves, o.broken = record.None, false, true
+	return o
+}
+
+func (o *openBatch) index(payload []byte) bool {
+	o.payload, o.starts = payload, append(o.starts[:0], 0)
+	for rest, ok := payload, true; len(rest) > 0; o.starts = append(o.starts, uint32(len(payload)-len(rest))) {
+		if _, rest, ok = record.Cut(rest); !ok {
+			return false
+		}
+	}
+	return true
+}
+
+func (o *openBatch) len() int { return len(o.starts) - 1 }
+
+// message reads the record at an offset into m.
+func (o *openBatch) message(offset int64, m *message) error {
+	i := offset - o.base
+	if o.broken && i != 0 {
+		return errDamaged(o.base)
+	}
+	*m = message{encoded: o.payload[o.starts[i]:o.starts[i+1]], location: offset, source: offset, appendMS: o.appendMS, codec: o.codec, broken: o.broken}
+	m.Record, _, _ = record.Cut(m.encoded) // index has checked it
+	if o.moves && !parseMove(m.Value, m) {
+		return fmt.Errorf("the move at offset %d: %w", offset, state.ErrMalformed)
+	}
+	return nil
+}
+
+func errDamaged(offset int64) error {
+	return fmt.Errorf("the batch at offset %d is damaged, and has pending records", offset)
+}

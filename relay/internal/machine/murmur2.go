@@ -1,0 +1,20 @@
+package machine
+
+import "encoding/binary"
+
+// murmur2 is MurmurHash2 with the seed of Java's producer.
+func murmur2(key []byte) uint32 {
+	const seed, m = 0x9747b28c, 0x5bd1e995
+	h := seed ^ uint32(len(key))
+	for ; len(key) >= 4; key = key[4:] {
+		k := binary.LittleEndian.Uint32(key) * m
+		h = h*m ^ (k^k>>24)*m
+	}
+	if len(key) > 0 {
+		var tail [4]byte
+		copy(tail[:], key)
+		h = (h ^ binary.LittleEndian.Uint32(tail[:])) * m
+	}
+	h = (h ^ h>>13) * m
+	return h ^ h>>15
+}

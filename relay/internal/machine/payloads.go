@@ -1,0 +1,180 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sort"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+const (
+	// A generation of the cache is full at this size or number of batches.
+	generationBytes   = 4 << 20
+	generationBatches = 2048
+	// generationMS is the age at which a generation is replaced. So a partition with little traffic
+	// keeps few payloads, and an idle one none.
+	generationMS = 500
+	// Misses that follow the order of the log read ahead by this much.
+	minReadAhead = 4 << 10
+	maxReadAhead = 64 << 10
+)
+
+// payloads reads records by their offsets. It keeps the latest batches, because most records are
+// passed on soon after they were read. When the young generation is full, it replaces the old one.
+//
+// A message is valid until the end of the Step that has read it. Then its buffer can be used again.
+type payloads struct {
+	log        Log
+	young, old generation
+	youngMS    int64    // when expire first saw the young generation; 0 before that
+	retired    [][]byte // the buffers of generations that were dropped in this Step
+	last       *openBatch
+
+	loaded    int   // bytes that misses have read
+	loadedTo  int64 // the offset after the batches of the last miss
+	readAhead int   // bytes
+}
+
+// generation is a set of batches that leave the cache together.
+type generation struct {
+	ends    []int64 // of batches, ascending. A search in them reads little memory.
+	batches []*openBatch
+	buffers [][]byte // only this generation and the one before it refer to them
+	bytes   int
+}
+
+func (g *generation) find(offset int64) *openBatch {
+	i := sort.Search(len(g.ends), func(i int) bool { return g.ends[i] > offset })
+	if i == len(g.ends) || g.batches[i].base > offset {
+		return nil
+	}
+	return g.batches[i]
+}
+
+// readBatches reads batches from the log, and calls use for each. use may add the batch to the cache.
+func (p *payloads) readBatches(from, end int64, maxBytes int, use func(buf []byte, b record.Batch) error) error {
+	buf, err := p.log.Read(newBuffer, from, end, maxBytes)
+	if err != nil {
+		return err
+	}
+	err = eachBatch(buf, from, func(b record.Batch) error { return use(buf, b) })
+	p.young.buffers = append(p.young.buffers, buf)
+	p.young.bytes += cap(buf)
+	if p.young.bytes >= generationBytes {
+		p.rotate()
+	}
+	return err
+}
+
+// add opens a batch of readBatches, and keeps it.
+func (p *payloads) add(b record.Batch) *openBatch {
+	g := &p.young
+	if g.bytes >= generationBytes || len(g.batches) >= generationBatches {
+		p.rotate()
+	}
+	o := open(b)
+	i, _ := slices.BinarySearch(g.ends, o.end)
+	g.ends, g.batches = slices.Insert(g.ends, i, o.end), slices.Insert(g.batches, i, o)
+	if o.broken || o.codec != record.None { // the payload has memory of its own
+		g.bytes += len(o.payload)
+	}
+	return o
+}
+
+func (p *payloads) rotate() {
+	p.retired = append(p.retired, p.old.buffers...)
+	p.old, p.young, p.youngMS = p.young, generation{}, 0
+}
+
+func (p *payloads) bytes() int { return p.young.bytes + p.old.bytes }
+
+func (p *payloads) cached(offset int64) *openBatch {
+	if o := p.young.find(offset); o != nil {
+		return o
+	}
+	return p.old.find(offset)
+}
+
+// read reads a pending record into m. It fails if the record's batch was damaged meanwhile.
+func (p *payloads) read(location int64, m *message) error {
+	err := p.readAny(location, m)
+	if err == nil && m.broken {
+		return errDamaged(location)
+	}
+	return err
+}
+
+// readCopy reads the payload of a copy into m. That of an invalid record can be a damaged batch.
+func (p *payloads) readCopy(c state.Copy, m *message) error {
+	if c.Kind() == state.Invalid {
+		return p.readAny(c.Location, m)
+	}
+	return p.read(c.Location, m)
+}
+
+func (p *payloads) readAny(location int64, m *message) error {
+	if p.last == nil || location < p.last.base || location >= p.last.end {
+		if p.last = p.cached(location); p.last == nil {
+			if err := p.load(location); err != nil {
+				return err
+			}
+		}
+	}
+	return p.last.message(location, m)
+}
+
+// load reads the batch with this offset into last. Timers with equal delays fire in the order of the
+// log, and then it also reads the batches that follow. Timers with random delays have no use for them.
+func (p *payloads) load(offset int64) error {
+	offsets, err := p.log.Offsets()
+	if err != nil {
+		return err
+	}
+	if offset == p.loadedTo {
+		p.readAhead = min(max(2*p.readAhead, minReadAhead), maxReadAhead)
+	} else {
+		p.readAhead /= 4
+	}
+	err = p.readBatches(offset, offsets.End, p.readAhead, func(buf []byte, b record.Batch) error {
+		switch p.loadedTo = record.EntryEnd(b); {
+		case p.last == nil:
+			p.loaded += len(buf)
+			p.last = p.add(b)
+		case b.Magic() == 2 && b.Codec() == record.None && (!b.IsControl() || hasMoves(b)) && p.cached(b.BaseOffset()) == nil:
+			p.add(b)
+		}
+		return nil
+	})
+	if err == nil && (offset < p.last.base || offset >= p.last.end) {
+		err = fmt.Errorf("the log has no record at offset %d", offset)
+	}
+	return err
+}
+
+// expire replaces a generation that is too old. It ends a Step.
+func (p *payloads) expire(nowMS int64, e *Effects) {
+	p.last = nil
+	if p.youngMS != 0 && (nowMS-p.youngMS >= generationMS || nowMS < p.youngMS) {
+		p.rotate()
+	}
+	for _, buf := range p.retired {
+		Recycle(buf)
+	}
+	p.retired = nil
+	if p.bytes() > 0 || len(p.old.batches) > 0 {
+		p.youngMS = cmp.Or(p.youngMS, nowMS)
+		e.wakeAt(p.youngMS + generationMS)
+	}
+}
+
+// shrink drops all batches but the one in which intake has stopped.
+func (p *payloads) shrink(position int64) {
+	current := p.cached(position)
+	p.young, p.old, p.youngMS = generation{}, generation{}, 0
+	if current != nil && current.base < position {
+		p.young = generation{ends: []int64{current.end}, batches: []*openBatch{current}, bytes: len(current.payload)}
+	}
+}

@@ -1,0 +1,111 @@
+package machine
+
+import (
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+// router chooses the topics and partitions of copies, and puts the copies into their queues.
+type router struct {
+	queues     *state.Queues
+	partitions func(topic string) int32
+	settings   *relayconfig.Settings
+	subject    *relayconfig.Subject
+	routeBytes int               // the size of all routes
+	spread     map[string]uint32 // counts the copies without a key, by topic
+	// open has what openPartitions has returned in this Step for the target of each route, plus one.
+	open []int32
+}
+
+func (r *router) setSettings(s *relayconfig.Settings) {
+	r.settings, r.subject, r.routeBytes = s, relayconfig.NewSubject(s.Routes), 0
+	r.open = make([]int32, len(s.Routes))
+	for _, route := range s.Routes {
+		r.routeBytes += len(route.Target) + len(route.Condition.String())
+	}
+}
+
+// begin begins a Step. The partitions of the targets may have changed since the last one.
+func (r *router) begin() { clear(r.open) }
+
+// cost estimates the work for a record of this size, in the unit of Limits.Read.
+func (r *router) cost(size int32) int { return int(size) + 64 + r.routeBytes/4 }
+
+// route queues a ready record for each target whose condition it meets.
+func (r *router) route(m *message, routingKey []byte) {
+	r.subject.Set(routingKey, m.Record)
+	c, routed := state.NewCopy(m.location, m.size(), state.Routed, 0), false
+	for i := range r.settings.Routes {
+		if route := &r.settings.Routes[i]; route.Condition.Matches(r.subject) {
+			if r.open[i] == 0 {
+				r.open[i] = r.openPartitions(route.Target) + 1
+			}
+			r.assign(route.Target, r.open[i]-1, m, c)
+			routed = true
+		}
+	}
+	switch {
+	case routed:
+	case r.settings.AlternateTopic != "":
+		r.push(r.settings.AlternateTopic, m, c)
+	default:
+		r.fail(m, state.Unrouted, "")
+	}
+}
+
+// check queues a check of a half message.
+func (r *router) check(m *message, number int) {
+	r.push(r.settings.CheckTopic, m, state.NewCopy(m.location, m.size(), state.Check, number))
+}
+
+// fail queues a copy for the failed topic. target is "" if no target is at fault.
+func (r *router) fail(m *message, why state.Kind, target string) {
+	name := 0
+	if target != "" {
+		name = r.queues.NameNumber(target)
+	}
+	r.push(r.settings.FailedTopic, m, state.NewCopy(m.location, m.size(), why, name))
+}
+
+// topicFor returns the topic in which a queued copy belongs now. Checks and failed copies follow a
+// change of the settings, so that an operator can replace a broken topic.
+func (r *router) topicFor(c state.Copy, queuedFor string) string {
+	switch c.Kind() {
+	case state.Routed:
+		return queuedFor
+	case state.Check:
+		return r.settings.CheckTopic
+	}
+	return r.settings.FailedTopic
+}
+
+// push queues a copy.
+func (r *router) push(topic string, m *message, c state.Copy) {
+	r.assign(topic, r.openPartitions(topic), m, c)
+}
+
+// openPartitions returns the number of partitions that a new copy can go to. It is 0 while earlier
+// copies wait for the topic's partitions, so that the new one does not overtake them.
+func (r *router) openPartitions(topic string) int32 {
+	if r.queues.Get(protocol.TopicPartition{Topic: topic, Partition: state.Unassigned}) != nil {
+		return 0
+	}
+	return r.partitions(topic)
+}
+
+// assign queues a copy for the partition that Java's producer would choose.
+func (r *router) assign(topic string, partitions int32, m *message, c state.Copy) {
+	target := protocol.TopicPartition{Topic: topic, Partition: state.Unassigned}
+	switch n := uint32(partitions); {
+	case n == 0:
+	case n == 1:
+		target.Partition = 0
+	case m.Key != nil:
+		target.Partition = int32(murmur2(m.Key) & 0x7fffffff % n)
+	default:
+		r.spread[topic]++
+		target.Partition = int32(r.spread[topic] % n)
+	}
+	r.queues.Push(target, c)
+}

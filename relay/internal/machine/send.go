@@ -1,0 +1,40 @@
+package machine
+
+import (
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// Send asks the caller to produce a batch with acks=all. There is at most one Send for each target at
+// a time.
+type Send struct {
+	Target protocol.TopicPartition
+	// Batch belongs to the caller. It is nil if this broker does not know the target. Then the caller
+	// finds out whether the target exists, and reports NoTopic, NoPartition or Retry.
+	Batch record.Batch
+	// Retry is true if the last attempt has failed. This one may take long, too.
+	Retry bool
+}
+
+// Result is the result of a Send.
+type Result struct {
+	Target  protocol.TopicPartition
+	Outcome Outcome
+	Err     error // the reason, unless the outcome is Written
+	// Invalid has the indexes of the refused records in ascending order, as far as the target has named them.
+	Invalid []int32
+}
+
+// Outcome says what became of a batch.
+type Outcome uint8
+
+// After all outcomes but Written and Retry it is certain that the target does not have the batch.
+const (
+	Written     Outcome = iota
+	Retry               // the target may have the batch; it must get the same one again
+	OutOfOrder          // the target does not accept the sequence number or the epoch
+	TooLarge            // the batch is too large
+	Refused             // the target refuses some of the records
+	NoTopic             // the topic does not exist, or is a relay topic
+	NoPartition         // the topic was created again with fewer partitions
+)

@@ -1,0 +1,288 @@
+package machine
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/gracchus-mq/gracchus/internal/seeds"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/relay/internal/state"
+)
+
+// TestWalk runs random histories, and checks the promises at their end. In every fourth one the
+// partition gets a new leader after every step.
+func TestWalk(t *testing.T) {
+	from, n := seeds.Relay(t, 1, 8)
+	for seed := from; seed < from+n; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			w := &walk{random: rand.New(rand.NewPCG(seed, 0)), restless: seed%4 == 0}
+			w.world = newWorld(t, "route.out=#", "route.some=k1 | k2", "route.strict=k2 | k3")
+			w.topics["out"].partitions, w.topics["failed"].partitions = 3, 2
+			w.topics["some"], w.topics["strict"] = &topic{partitions: 2}, &topic{partitions: 1, maxBytes: strictBytes}
+			w.log.segmentBytes = 16 << 10
+			w.limits = Limits{Read: 200 + w.random.IntN(4000), Step: 20 + w.random.IntN(500), Batch: 2000, LargeBatch: 1000, Checkpoint: 3000, TickMS: 1 + w.random.Int64N(20)}
+			w.pressure.Cached = seed%3 == 0
+			w.load()
+			for range 2000 {
+				w.act()
+			}
+			w.finish()
+			w.check()
+		})
+	}
+}
+
+const strictBytes = 600
+
+type walk struct {
+	*world
+	random   *rand.Rand
+	restless bool
+	sent     []*sentRecord // in the order of the log
+	late     []Send        // attempts that may still reach their targets
+}
+
+// sentRecord is a record in the log.
+type sentRecord struct {
+	offset, appendMS int64
+	committedMS      int64 // 0 until it is committed
+	verb, id, key    string
+	delayMS          int64
+	large            bool
+}
+
+func (w *walk) act() {
+	switch n := w.random.IntN(100); {
+	case n < 12:
+		w.produceSome()
+	case n < 50:
+		w.step()
+		if w.restless {
+			w.changeLeader()
+			w.producer++
+			w.machine.SetProducerID(w.producer)
+		}
+	case n < 65:
+		if i := w.log.index(w.log.committed) + w.random.IntN(20); i < len(w.log.batches) {
+			w.commit(w.log.batches[i].NextOffset())
+		} else {
+			w.commit(w.log.end)
+		}
+	case n < 85:
+		w.deliver()
+	case n < 88 && len(w.late) > 0:
+		w.topics.send(w.late[w.random.IntN(len(w.late))], w.now)
+	case n < 96:
+		w.now += w.random.Int64N(400)
+	case n < 98:
+		t := w.topics[[]string{"out", "some", "checks", "failed"}[w.random.IntN(4)]]
+		t.down, t.hidden = w.random.IntN(4) == 0, w.random.IntN(8) == 0
+	default:
+		w.changeLeader()
+	}
+}
+
+func (w *walk) produceSome() {
+	var messages []msg
+	for i := range 1 + w.random.IntN(6) {
+		r := &sentRecord{offset: w.log.end + int64(i), appendMS: w.now, key: fmt.Sprint("k", w.random.IntN(5)), large: w.random.IntN(8) == 0}
+		r.id = fmt.Sprint(w.random.Uint64())
+		switch n := w.random.IntN(10); {
+		case n < 3 && len(w.sent) > 0:
+			r.verb = []string{"commit", "commit", "rollback", "cancel"}[w.random.IntN(4)]
+			r.id = w.sent[len(w.sent)-1-w.random.IntN(min(len(w.sent), 30))].id
+		case n < 6:
+			r.verb = "half"
+		}
+		m := plain(r.key, r.id, "relay.id="+r.id)
+		if r.verb != "" {
+			m.headers = append(m.headers, "relay.action="+r.verb)
+		}
+		if w.random.IntN(2) == 0 {
+			r.delayMS = 1 + w.random.Int64N([]int64{500, 5000, 50_000}[w.random.IntN(3)])
+			m.headers = append(m.headers, fmt.Sprint("relay.delay.ms=", r.delayMS))
+		}
+		if r.large { // random, so that compression does not help
+			noise := make([]byte, strictBytes)
+			for i := range noise {
+				noise[i] = byte(w.random.Uint32())
+			}
+			m.value += string(noise)
+		}
+		messages, w.sent = append(messages, m), append(w.sent, r)
+	}
+	w.append(w.batch(record.NewBuilder().SetCodec([]record.Codec{record.None, record.Snappy}[w.random.IntN(2)], 0), messages...))
+}
+
+func (w *walk) commit(offset int64) {
+	w.log.committed = offset
+	for _, r := range slices.Backward(w.sent) {
+		if r.committedMS != 0 {
+			break
+		} else if r.offset < offset {
+			r.committedMS = w.now
+		}
+	}
+}
+
+// deliver completes a Send. Its request or its response may get lost.
+func (w *walk) deliver() {
+	if len(w.sends) == 0 {
+		return
+	}
+	i := w.random.IntN(len(w.sends))
+	s := w.sends[i]
+	w.sends, w.late = slices.Delete(w.sends, i, i+1), append(w.late, s)
+	result := Result{Target: s.Target, Outcome: Retry, Err: fmt.Errorf("timed out")}
+	switch w.random.IntN(8) {
+	case 0:
+	case 1:
+		w.topics.send(s, w.now)
+	default:
+		result = w.topics.send(s, w.now)
+	}
+	w.must(w.machine.Sent(result, w.now))
+}
+
+func (w *walk) changeLeader() {
+	w.late = append(w.late, w.sends...)
+	if w.random.IntN(2) == 0 { // the new leader has everything, so it must have the same state
+		w.must(w.machine.journal.save(w.now))
+		want := describe(w.machine.state)
+		if w.load(); describe(w.machine.state) != want {
+			w.Fatalf("the new leader has\n%s\nand the old one had\n%s", describe(w.machine.state), want)
+		}
+		return
+	}
+	w.log.truncate(w.log.committed + w.random.Int64N(w.log.end-w.log.committed+1))
+	w.sent = slices.DeleteFunc(w.sent, func(r *sentRecord) bool { return r.offset >= w.log.end })
+	if w.load(); w.machine.Lost != 0 {
+		w.Fatalf("Lost is %d", w.machine.Lost)
+	}
+}
+
+func describe(s *state.State) string {
+	lines := []string{fmt.Sprint("position ", s.Position, " ready ", s.Queues.Ready(), " first ", s.Records.First(3))}
+	for slot, r := range s.Records.From(0) {
+		lines = append(lines, fmt.Sprint(slot, r))
+	}
+	for q := range s.Queues.All() {
+		lines = append(lines, fmt.Sprint(q.Target, q.Copies, q.Open))
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "\n")
+}
+
+func (w *walk) finish() {
+	for _, t := range w.topics {
+		t.down, t.hidden = false, false
+	}
+	w.commit(w.log.end)
+	w.pass(100_000)
+	for _, s := range w.late {
+		w.topics.send(s, w.now)
+	}
+	w.wantPending(0)
+	if bytes := w.log.bytes(); w.log.start == 0 || bytes > 3*int(w.log.segmentBytes) {
+		w.Errorf("the log starts at %d and keeps %d bytes", w.log.start, bytes)
+	}
+}
+
+// fate is what became of a record: its copies as TOPIC or TOPIC:ERROR or TOPIC:CHECK.
+type fate struct {
+	copies  []string
+	firstMS int64 // of the first copy in a target
+}
+
+func (w *walk) fates() map[int64]*fate {
+	fates, immediate := map[int64]*fate{}, map[int64]bool{}
+	for _, r := range w.sent {
+		fates[r.offset], immediate[r.offset] = &fate{}, r.verb == "" && r.delayMS == 0
+	}
+	for _, name := range []string{"checks", "failed", "out", "some", "strict"} {
+		last := map[int32]int64{}
+		for _, c := range w.topics[name].copies {
+			source, _ := strconv.ParseInt(strings.TrimPrefix(c.header("relay.source"), "in:7:"), 10, 64)
+			f := fates[source]
+			if f == nil {
+				w.Fatalf("%s has a copy of offset %d, which was never committed", name, source)
+			}
+			if detail := c.header("relay.error") + c.header("relay.check"); detail != "" {
+				f.copies = append(f.copies, name+":"+detail)
+				continue
+			}
+			if f.copies = append(f.copies, name); f.firstMS == 0 || c.atMS < f.firstMS {
+				f.firstMS = c.atMS
+			}
+			if immediate[source] && source < last[c.partition] {
+				w.Errorf("%s has offset %d after %d", name, source, last[c.partition])
+			} else if immediate[source] {
+				last[c.partition] = source
+			}
+		}
+	}
+	return fates
+}
+
+func (w *walk) check() {
+	fates := w.fates()
+	for i, r := range w.sent {
+		if r.verb != "" && r.verb != "half" {
+			if f := fates[r.offset].copies; len(f) > 1 || len(f) == 1 && f[0] != "failed:conflict" && f[0] != "failed:unknown-id" {
+				w.Errorf("the decision %+v has the copies %v", r, f)
+			}
+			continue
+		}
+		f := fates[r.offset]
+		checks := 0
+		for ; checks < len(f.copies) && strings.HasPrefix(f.copies[checks], "checks:"); checks++ {
+			if f.copies[checks] != fmt.Sprint("checks:", checks+1) || r.verb != "half" {
+				w.Errorf("%+v has the copies %v", r, f.copies)
+			}
+		}
+		got := strings.Join(f.copies[checks:], " ")
+		if allowed := r.allowed(w.sent[i+1:], fates); !slices.Contains(allowed, got) || got == "failed:expired" && checks != 3 {
+			w.Errorf("%+v has the copies %q after %d checks, want one of %q", r, got, checks, allowed)
+		}
+		if f.firstMS != 0 && r.delayMS > 0 && f.firstMS <= r.appendMS+r.delayMS {
+			w.Errorf("%+v came %d ms after its append", r, f.firstMS-r.appendMS)
+		}
+	}
+}
+
+// allowed returns the results that the promises allow for a record. A decision that came after the
+// earliest due time or expiry may lose, and is in the failed topic then.
+func (r *sentRecord) allowed(later []*sentRecord, fates map[int64]*fate) []string {
+	passed := map[string]string{"k1": "out some", "k2": "out some strict", "k3": "out strict"}[r.key]
+	if passed == "" {
+		passed = "out"
+	} else if short, strict := strings.CutSuffix(passed, " strict"); strict && r.large {
+		passed = "failed:too-large " + short
+	}
+	undecided := r.verb == "half"
+	for _, d := range later {
+		if d.id != r.id {
+			continue
+		}
+		failed := len(fates[d.offset].copies) > 0
+		switch {
+		case undecided && failed && d.committedMS > r.appendMS+7000:
+			return []string{"failed:expired"}
+		case undecided && d.verb != "commit":
+			return []string{""}
+		case undecided:
+			undecided = false
+		case d.verb != "cancel" || r.delayMS == 0:
+		case !failed || d.committedMS <= r.appendMS+r.delayMS:
+			return []string{""}
+		}
+	}
+	if undecided {
+		return []string{"failed:expired"}
+	}
+	return []string{passed}
+}

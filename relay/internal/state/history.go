@@ -1,0 +1,57 @@
+package state
+
+// historySize is the number of decisions that a partition remembers.
+const historySize = 100_000
+
+// Outcome is the set of decisions that had an effect on a record. The bits are stored.
+type Outcome uint8
+
+// A committed half message can still be cancelled while it waits. The others exclude each other.
+const (
+	WasCommitted Outcome = 1 << iota
+	WasRolledBack
+	WasCancelled
+	WasExpired
+)
+
+// History has the latest decisions, so that a repeated decision can be told from a wrong one.
+type History struct {
+	ops *encoder
+
+	ring   []decision
+	oldest int          // index in ring, once it is full
+	latest map[ID]int32 // the index of each id's latest decision
+}
+
+type decision struct {
+	id      ID
+	outcome Outcome
+}
+
+// Outcome returns what happened to the last record with this id, or 0 if that is unknown.
+func (h *History) Outcome(id ID) Outcome {
+	if i, ok := h.latest[id]; ok {
+		return h.ring[i].outcome
+	}
+	return 0
+}
+
+// Remember adds a decision, and forgets the oldest one if the history is full.
+func (h *History) Remember(id ID, o Outcome) {
+	h.ops.remember(id, o)
+	h.add(decision{id, o})
+}
+
+func (h *History) add(d decision) {
+	i := len(h.ring)
+	if i < historySize {
+		h.ring = append(h.ring, d)
+	} else {
+		i, h.oldest = h.oldest, (h.oldest+1)%historySize
+		if old := h.ring[i].id; h.latest[old] == int32(i) {
+			delete(h.latest, old)
+		}
+		h.ring[i] = d
+	}
+	h.latest[d.id] = int32(i)
+}

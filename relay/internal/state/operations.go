@@ -1,0 +1,186 @@
+package state
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// An operation is one byte for its type, and then its fields. Numbers are varints with zigzag
+// encoding. An id has 12 bytes. A queue is the number of a topic's name, and a partition.
+const (
+	opPosition    = iota + 1 // offset
+	opPut                    // slot, source, location − source, due, size, tag, 1 and an id or 0
+	opRemove                 // slot
+	opMove                   // slot, location
+	opRemember               // outcome, id
+	opName                   // length, bytes; the name gets the next number
+	opForgetNames            //
+	opPush                   // queue, location, size, tag
+	opOpen                   // queue, producer id, epoch, sequence, count
+	opPop                    // queue, count
+	opMoveCopy               // queue, index, location
+)
+
+type encoder struct{ buf []byte }
+
+func (e *encoder) op(kind byte, fields ...int64) {
+	e.buf = append(e.buf, kind)
+	for _, f := range fields {
+		e.buf = binary.AppendVarint(e.buf, f)
+	}
+}
+
+func (e *encoder) take() []byte {
+	ops := e.buf
+	e.buf = ops[:0]
+	return ops
+}
+
+func (e *encoder) put(s Slot, r Record) {
+	hasID := int64(0)
+	if r.ID != (ID{}) {
+		hasID = 1
+	}
+	e.op(opPut, int64(s), r.Source, r.Location-r.Source, r.Due, int64(r.Size), int64(tagOf(uint8(r.Stage), r.Checks)), hasID)
+	if hasID == 1 {
+		e.buf = append(e.buf, r.ID[:]...)
+	}
+}
+
+func (e *encoder) remember(id ID, o Outcome) {
+	e.op(opRemember, int64(o))
+	e.buf = append(e.buf, id[:]...)
+}
+
+func (e *encoder) name(topic string) {
+	e.op(opName, int64(len(topic)))
+	e.buf = append(e.buf, topic...)
+}
+
+func (e *encoder) push(q *Queue, c Copy) {
+	e.op(opPush, int64(q.name), int64(q.Target.Partition), c.Location, int64(c.Size), int64(c.tag))
+}
+
+func (e *encoder) open(q *Queue, b Batch) {
+	e.op(opOpen, int64(q.name), int64(q.Target.Partition), b.ProducerID, int64(b.Epoch), int64(b.Sequence), int64(b.Count))
+}
+
+// ErrMalformed means that stored operations cannot be replayed.
+var ErrMalformed = errors.New("malformed relay state")
+
+// decoder reads fields. After an error it returns the lowest allowed values.
+type decoder struct {
+	buf []byte
+	bad bool
+}
+
+func (d *decoder) number(least, most int64) int64 {
+	v, n := binary.Varint(d.buf)
+	if d.bad || n <= 0 || v < least || v > most {
+		d.bad = true
+		return least
+	}
+	d.buf = d.buf[n:]
+	return v
+}
+
+func (d *decoder) offset() int64 { return d.number(0, math.MaxInt64) }
+func (d *decoder) int32() int32  { return int32(d.number(0, math.MaxInt32)) }
+func (d *decoder) slot() Slot    { return Slot(d.int32()) }
+func (d *decoder) tag() tag      { return tag(d.number(0, math.MaxUint32)) }
+
+func (d *decoder) bytes(n int) []byte {
+	if d.bad || n > len(d.buf) {
+		d.bad = true
+		return make([]byte, n)
+	}
+	b := d.buf[:n]
+	d.buf = d.buf[n:]
+	return b
+}
+
+func (d *decoder) id() ID { return ID(d.bytes(len(ID{}))) }
+
+// Replay applies stored operations. Call it only before Index. After an error the state is unusable.
+//
+// The records of a checkpoint are written in parts, between later operations. So an operation may
+// name a record that the replay has not seen. It has no effect then, and a later part has the result.
+func (s *State) Replay(ops []byte) error {
+	d := &decoder{buf: ops}
+	for len(d.buf) > 0 {
+		at := len(ops) - len(d.buf)
+		s.replayOne(d.bytes(1)[0], d)
+		if d.bad {
+			return fmt.Errorf("%w: operation of type %d at byte %d", ErrMalformed, ops[at], at)
+		}
+	}
+	return nil
+}
+
+func (s *State) replayOne(kind byte, d *decoder) {
+	table, qs := &s.Records.table, &s.Queues
+	switch kind {
+	case opPosition:
+		s.Position = max(s.Position, d.offset())
+	case opPut:
+		slot := d.slot()
+		e := entry{source: d.offset(), location: d.offset(), due: d.number(math.MinInt64, math.MaxInt64), size: d.int32(), tag: d.tag()}
+		e.location += e.source
+		if d.number(0, 1) == 1 {
+			e.id = d.id()
+		}
+		if d.bad = d.bad || e.stage() == free || e.stage() > Committed; !d.bad {
+			table.set(slot, e)
+		}
+	case opRemove:
+		table.delete(d.slot())
+	case opMove:
+		if slot, location := d.slot(), d.offset(); table.has(slot) {
+			table.at(slot).location = location
+		}
+	case opRemember:
+		s.History.add(decision{outcome: Outcome(d.number(1, math.MaxUint8)), id: d.id()})
+	case opName:
+		qs.addName(string(d.bytes(int(d.number(0, protocol.MaxTopicNameLength)))))
+	case opForgetNames:
+		d.bad = len(qs.byTarget) > 0
+		qs.names, qs.numbers = nil, map[string]int{}
+	case opPush, opOpen, opPop, opMoveCopy:
+		qs.replay(kind, d)
+	default:
+		d.bad = true
+	}
+}
+
+func (qs *Queues) replay(kind byte, d *decoder) {
+	name, partition := int(d.number(1, int64(len(qs.names)))), int32(d.number(int64(Unassigned), math.MaxInt32))
+	if d.bad {
+		return
+	}
+	target := protocol.TopicPartition{Topic: qs.Name(name), Partition: partition}
+	q := qs.byTarget[target]
+	if q == nil {
+		if d.bad = kind != opPush; d.bad {
+			return
+		}
+		q = qs.create(target, name)
+	}
+	copies := int64(len(q.Copies))
+	switch kind {
+	case opPush:
+		c := Copy{Location: d.offset(), Size: d.int32(), tag: d.tag()}
+		d.bad = d.bad || c.Kind() >= Kinds || c.Kind() != Check && c.Number() > len(qs.names)
+		q.Copies = append(q.Copies, c)
+	case opOpen:
+		q.Open = Batch{ProducerID: d.offset(), Epoch: int16(d.number(0, math.MaxInt16)), Sequence: d.int32(), Count: int(d.number(0, copies))}
+	case opPop:
+		qs.drop(q, int(d.number(1, copies)))
+	case opMoveCopy:
+		i := d.number(0, copies-1)
+		q.Copies[i].Location = d.offset()
+	}
+}

@@ -1,0 +1,233 @@
+package state
+
+import (
+	"iter"
+	"maps"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Kind says why a copy is written. The numbers are stored.
+type Kind uint8
+
+// The kinds from Conflict on are copies for the failed topic.
+const (
+	Routed Kind = iota
+	Check
+	Conflict
+	UnknownID
+	DuplicateID
+	Expired
+	Unrouted
+	NoTarget
+	TooLarge
+	Refused
+	Invalid
+
+	Kinds // the number of kinds
+)
+
+var errorNames = [Kinds]string{
+	Conflict: "conflict", UnknownID: "unknown-id", DuplicateID: "duplicate-id", Expired: "expired", Unrouted: "unrouted",
+	NoTarget: "no-target", TooLarge: "too-large", Refused: "refused", Invalid: "invalid",
+}
+
+// ErrorName returns the value of the header relay.error, or "" for a copy that has not failed.
+func (k Kind) ErrorName() string { return errorNames[k] }
+
+// Copy is a copy that is not written yet. It takes 16 bytes.
+type Copy struct {
+	Location int64 // the offset of the payload
+	Size     int32 // of the payload, in bytes
+	tag      tag
+}
+
+// NewCopy returns a copy. number is the number of a check, or what Queues.NameNumber returned for
+// the target of a failed copy, or 0.
+func NewCopy(location int64, size int32, kind Kind, number int) Copy {
+	return Copy{location, size, tagOf(uint8(kind), number)}
+}
+
+// Kind says why the copy is written.
+func (c Copy) Kind() Kind { return Kind(c.tag.kind()) }
+
+// Number returns the number that NewCopy got.
+func (c Copy) Number() int { return c.tag.number() }
+
+// Unassigned is the partition of the queue for a topic whose partitions are not known yet.
+const Unassigned int32 = -1
+
+// Batch identifies the batch that is under way to a target partition. A new leader sends it again
+// with the same identity, so the target drops it if it has it.
+type Batch struct {
+	ProducerID int64
+	Epoch      int16
+	Sequence   int32
+	Count      int // the batch has the first Count copies of the queue; 0 if there is no batch
+}
+
+// Queue has the unwritten copies for one target partition. Only the methods of Queues change it.
+//
+// Invariant: 0 ≤ Open.Count ≤ len(Copies). An empty queue is removed, and never used again.
+type Queue struct {
+	Target protocol.TopicPartition
+	Copies []Copy
+	Open   Batch
+	Popped int // copies that have left the queue since this process created it
+
+	name int // the number of Target.Topic
+}
+
+// Queues are the queues of all target partitions.
+type Queues struct {
+	ops   *encoder
+	usage *Usage
+
+	byTarget map[protocol.TopicPartition]*Queue
+	created  []protocol.TopicPartition
+	copies   int
+	// ready counts the copies of each record by its location. Checks are left out, because their
+	// records are still undecided.
+	ready     map[int64]int32
+	peakReady int
+
+	// Operations and failed copies refer to topics by numbers, which begin at 1.
+	names   []string
+	numbers map[string]int
+}
+
+// Get returns the queue of a target partition, or nil if it has no copies.
+func (qs *Queues) Get(target protocol.TopicPartition) *Queue { return qs.byTarget[target] }
+
+// All iterates over the queues, in no order.
+func (qs *Queues) All() iter.Seq[*Queue] { return maps.Values(qs.byTarget) }
+
+// Copies returns the number of unwritten copies.
+func (qs *Queues) Copies() int { return qs.copies }
+
+// Ready returns the number of records that are ready and have unwritten copies.
+func (qs *Queues) Ready() int { return len(qs.ready) }
+
+// Shared reports whether several copies refer to this location.
+func (qs *Queues) Shared(location int64) bool { return qs.ready[location] > 1 }
+
+// TakeCreated returns the targets that have got a queue since the last call. The result is valid
+// until the next change.
+func (qs *Queues) TakeCreated() []protocol.TopicPartition {
+	created := qs.created
+	qs.created = created[:0]
+	return created
+}
+
+// NameNumber returns the number that stands for a topic.
+func (qs *Queues) NameNumber(topic string) int {
+	if qs.numbers[topic] == 0 {
+		qs.ops.name(topic)
+		qs.addName(topic)
+	}
+	return qs.numbers[topic]
+}
+
+// Name returns the topic that a number stands for.
+func (qs *Queues) Name(number int) string { return qs.names[number-1] }
+
+// ForgetNames frees the numbers of topics if no copy can refer to one.
+func (qs *Queues) ForgetNames() {
+	if qs.copies == 0 && len(qs.names) > 0 {
+		qs.ops.op(opForgetNames)
+		qs.names, qs.numbers = nil, map[string]int{}
+	}
+}
+
+// Push adds a copy at the end of a queue.
+func (qs *Queues) Push(target protocol.TopicPartition, c Copy) {
+	q := qs.byTarget[target]
+	if q == nil {
+		q = qs.create(target, qs.NameNumber(target.Topic))
+		qs.created = append(qs.created, target)
+	}
+	qs.ops.push(q, c)
+	q.Copies = append(q.Copies, c)
+	qs.link(c)
+}
+
+// Open notes the batch that the first copies of a queue are sent in.
+func (qs *Queues) Open(q *Queue, b Batch) {
+	qs.ops.open(q, b)
+	q.Open = b
+}
+
+// Close notes that the target has not taken the open batch. Its copies stay in the queue.
+func (qs *Queues) Close(q *Queue) { qs.Open(q, Batch{}) }
+
+// Pop removes the first n copies of a queue, and its open batch.
+func (qs *Queues) Pop(q *Queue, n int) {
+	qs.ops.op(opPop, int64(q.name), int64(q.Target.Partition), int64(n))
+	for _, c := range q.Copies[:n] {
+		qs.unlink(c)
+	}
+	qs.drop(q, n)
+}
+
+// Move notes that the payload of the i-th copy of a queue is at a new offset.
+func (qs *Queues) Move(q *Queue, i int, location int64) {
+	qs.ops.op(opMoveCopy, int64(q.name), int64(q.Target.Partition), int64(i), location)
+	qs.unlink(q.Copies[i])
+	q.Copies[i].Location = location
+	qs.link(q.Copies[i])
+}
+
+func (qs *Queues) addName(topic string) {
+	qs.names = append(qs.names, topic)
+	qs.numbers[topic] = len(qs.names)
+}
+
+func (qs *Queues) create(target protocol.TopicPartition, name int) *Queue {
+	q := &Queue{Target: target, name: name}
+	qs.byTarget[target] = q
+	return q
+}
+
+func (qs *Queues) drop(q *Queue, n int) {
+	q.Copies, q.Open = q.Copies[n:], Batch{}
+	q.Popped += n
+	if len(q.Copies) == 0 {
+		delete(qs.byTarget, q.Target)
+	}
+}
+
+// link counts a copy.
+func (qs *Queues) link(c Copy) {
+	qs.copies++
+	if c.Kind() != Check {
+		if qs.ready[c.Location]++; qs.ready[c.Location] > 1 {
+			return
+		}
+		qs.peakReady = max(qs.peakReady, len(qs.ready))
+	}
+	qs.usage.add(c.Location, c.Size)
+}
+
+func (qs *Queues) unlink(c Copy) {
+	qs.copies--
+	if c.Kind() != Check {
+		if qs.ready[c.Location]--; qs.ready[c.Location] > 0 {
+			return
+		}
+		delete(qs.ready, c.Location)
+		if len(qs.ready) == 0 && qs.peakReady > 1<<14 { // a map does not shrink
+			qs.ready, qs.peakReady = map[int64]int32{}, 0
+		}
+	}
+	qs.usage.remove(c.Location, c.Size)
+}
+
+// index counts all copies after a replay.
+func (qs *Queues) index() {
+	for target, q := range qs.byTarget {
+		qs.created = append(qs.created, target)
+		for _, c := range q.Copies {
+			qs.link(c)
+		}
+	}
+}

@@ -1,0 +1,153 @@
+package state
+
+import "iter"
+
+// Records are the undecided and waiting records of a partition.
+//
+// Invariants: every record but those in the stage Checking is in the schedule. Every record with an
+// id is in the index, and no two have the same id.
+type Records struct {
+	ops   *encoder
+	usage *Usage
+
+	table    table
+	schedule schedule
+	ids      idIndex
+
+	undecided  int
+	unanswered int // undecided records with more than one check
+}
+
+// Len returns the number of records.
+func (rs *Records) Len() int { return rs.table.len }
+
+// Undecided returns the number of half messages that wait for a decision. unanswered of them have had
+// no decision for a whole wait after a check.
+func (rs *Records) Undecided() (all, unanswered int) { return rs.undecided, rs.unanswered }
+
+// Get returns the record in a slot. ok is false if the slot is free.
+func (rs *Records) Get(s Slot) (r Record, ok bool) {
+	if !rs.table.has(s) {
+		return Record{}, false
+	}
+	return rs.table.at(s).record(), true
+}
+
+// Find returns the record with an id.
+func (rs *Records) Find(id ID) (s Slot, r Record, ok bool) {
+	if s, ok = rs.ids.find(id); ok {
+		r = rs.table.at(s).record()
+	}
+	return s, r, ok
+}
+
+// Next returns the record that is due first.
+func (rs *Records) Next() (s Slot, r Record, ok bool) {
+	if len(rs.schedule.slots) == 0 {
+		return 0, Record{}, false
+	}
+	s = rs.schedule.slots[0]
+	return s, rs.table.at(s).record(), true
+}
+
+// First returns the n records that are due first. It is for small n.
+func (rs *Records) First(n int) (first []Record) {
+	for _, s := range rs.schedule.first(n) {
+		first = append(first, rs.table.at(s).record())
+	}
+	return first
+}
+
+// From iterates over the records in the order of their slots. The loop may change the records.
+func (rs *Records) From(first Slot) iter.Seq2[Slot, Record] {
+	return func(yield func(Slot, Record) bool) {
+		for s := range rs.table.from(first) {
+			if !yield(s, rs.table.at(s).record()) {
+				return
+			}
+		}
+	}
+}
+
+// Add adds a record. No other record may have its id.
+func (rs *Records) Add(r Record) Slot {
+	s := rs.table.freeSlot()
+	rs.ops.put(s, r)
+	rs.table.set(s, pack(r))
+	rs.link(s)
+	return s
+}
+
+// Update replaces the record in a slot.
+func (rs *Records) Update(s Slot, r Record) {
+	rs.ops.put(s, r)
+	rs.unlink(s)
+	rs.table.set(s, pack(r))
+	rs.link(s)
+}
+
+// Remove removes the record in a slot.
+func (rs *Records) Remove(s Slot) {
+	rs.ops.op(opRemove, int64(s))
+	rs.unlink(s)
+	rs.table.delete(s)
+}
+
+// Move notes that the payload of the record in a slot is at a new offset.
+func (rs *Records) Move(s Slot, location int64) {
+	rs.ops.op(opMove, int64(s), location)
+	e := rs.table.at(s)
+	rs.usage.remove(e.location, e.size)
+	e.location = location
+	rs.usage.add(e.location, e.size)
+}
+
+// link adds a record of the table to the indexes and counters.
+func (rs *Records) link(s Slot) {
+	rs.linkWithoutID(s)
+	if rs.table.at(s).id != (ID{}) {
+		rs.ids.add(s)
+	}
+}
+
+func (rs *Records) linkWithoutID(s Slot) {
+	e := rs.table.at(s)
+	if e.stage() != Checking {
+		rs.schedule.add(s)
+	}
+	rs.usage.add(e.location, e.size)
+	rs.count(e, 1)
+}
+
+func (rs *Records) unlink(s Slot) {
+	e := rs.table.at(s)
+	if e.stage() != Checking {
+		rs.schedule.remove(s)
+	}
+	if e.id != (ID{}) {
+		rs.ids.remove(s)
+	}
+	rs.usage.remove(e.location, e.size)
+	rs.count(e, -1)
+}
+
+func (rs *Records) count(e *entry, delta int) {
+	if e.stage().IsHalf() {
+		rs.undecided += delta
+		if e.tag.number() > 1 {
+			rs.unanswered += delta
+		}
+	}
+}
+
+// index links all records after a replay.
+func (rs *Records) index() {
+	rs.schedule.slots = make([]Slot, 0, rs.table.len)
+	withID := 0
+	for s := range rs.table.from(0) {
+		if rs.linkWithoutID(s); rs.table.at(s).id != (ID{}) {
+			withID++
+		}
+	}
+	rs.ids.build(withID)
+}

@@ -1,0 +1,66 @@
+package state
+
+import "sort"
+
+// Usage counts the pending payloads in each part of the log. It is not stored.
+//
+// The log is cut into zones. A zone usually is a segment. It begins later than its segment if the
+// state already referred to offsets in the segment when the zone was cut.
+type Usage struct {
+	zones   []Zone // ascending; the first one covers everything below the second
+	highest int64  // the highest location that was ever counted
+}
+
+// Zone is a part of the log. It ends at the base of the next one.
+type Zone struct {
+	Base     int64
+	Payloads int
+	Bytes    int64
+	CutMS    int64 // when the zone before this one ended
+}
+
+// Zones returns the zones. The last one has no end. The caller must not change them.
+func (u *Usage) Zones() []Zone { return u.zones }
+
+// Cut begins a new zone at the base offset of a new segment, or as soon after it as possible.
+func (u *Usage) Cut(base, nowMS int64) {
+	if base = max(base, u.highest+1); base > u.zones[len(u.zones)-1].Base {
+		u.zones = append(u.zones, Zone{Base: base, CutMS: nowMS})
+	}
+}
+
+// Below returns the number of payloads in the zones that begin below an offset.
+func (u *Usage) Below(offset int64) (payloads int) {
+	for _, z := range u.zones {
+		if z.Base >= offset {
+			break
+		}
+		payloads += z.Payloads
+	}
+	return payloads
+}
+
+// Forget removes the zones that end at or below an offset. They must have no payloads.
+func (u *Usage) Forget(offset int64) {
+	for len(u.zones) > 1 && u.zones[1].Base <= offset {
+		u.zones = u.zones[1:]
+	}
+}
+
+func (u *Usage) zone(location int64) *Zone {
+	after := sort.Search(len(u.zones), func(i int) bool { return u.zones[i].Base > location })
+	return &u.zones[max(after-1, 0)]
+}
+
+func (u *Usage) add(location int64, size int32) {
+	u.highest = max(u.highest, location)
+	z := u.zone(location)
+	z.Payloads++
+	z.Bytes += int64(size)
+}
+
+func (u *Usage) remove(location int64, size int32) {
+	z := u.zone(location)
+	z.Payloads--
+	z.Bytes -= int64(size)
+}

@@ -1,0 +1,74 @@
+package relay_test
+
+import (
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// scrape returns the relay's series, without the prefix of their names and the labels of the partition in-0.
+func (c *cluster) scrape(url string) map[string]float64 {
+	c.Helper()
+	resp, err := http.Get(url)
+	c.must(err)
+	defer resp.Body.Close()
+	body, err := io.ReadAll(resp.Body)
+	c.must(err)
+	if resp.StatusCode != http.StatusOK {
+		c.Fatalf("%s: %s", resp.Status, body)
+	}
+	series := map[string]float64{}
+	for line := range strings.Lines(string(body)) {
+		if line, isRelay := strings.CutPrefix(line, "gracchus_relay_"); isRelay {
+			name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
+			series[strings.Replace(name, `topic="in",partition="0"`, "", 1)], err = strconv.ParseFloat(value, 64)
+			c.must(err)
+		}
+	}
+	return series
+}
+
+func TestMetrics(t *testing.T) {
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := socket.Addr().String()
+	socket.Close()
+	c := start(t, []brokertest.Option{brokertest.Property("metrics.listener", address)}, ".check.backoff.ms=3600000")
+	url := "http://" + address + "/metrics"
+
+	timer := func() *kgo.Record { return message("t", "relay.delay.ms=3600000") }
+	c.produce(action("half", "1"), timer(), timer(), action("commit", "unknown"))
+	c.awaitStatus(func(p status.Partition) bool { return p.Pending() == 3 && p.Failed["unknown-id"] == 1 })
+	want := map[string]float64{
+		`pending_records{,state="undecided"}`: 1, `pending_records{,state="waiting"}`: 2, `pending_records{,state="ready"}`: 0,
+		`overdue_seconds{}`: 0, `paused{}`: 0, `failed_total{,error="unknown-id"}`: 1,
+	}
+	var got map[string]float64
+	defer func() { t.Logf("the last scrape has %v", got) }()
+	c.await("the metrics", func() bool { got = c.scrape(url); return maps.Equal(got, want) })
+
+	_, err = c.admin.DeleteTopic(c.ctx, "failed")
+	c.must(err)
+	c.produce(action("commit", "a"), action("commit", "b"), action("commit", "c"), action("commit", "d"))
+	c.await("the metrics of a blocked target", func() bool {
+		got = c.scrape(url)
+		return got[`pending_records{,state="ready"}`] == 4 && got["overdue_seconds{}"] >= 0.2
+	})
+	if overdue := got["overdue_seconds{}"]; overdue > 180 { // the time limit of the test
+		t.Errorf("overdue by %v seconds", overdue)
+	}
+	if left := c.scrape(url + "?partitions=false"); len(left) > 0 {
+		t.Errorf("without partitions: %v", left)
+	}
+}

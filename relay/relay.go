@@ -1,0 +1,162 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/relay/internal/machine"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/replica/produce"
+)
+
+// Config has the settings and dependencies of a Relay.
+type Config struct {
+	BrokerID    int32
+	MemoryBytes int64 // limits the memory of all pending records
+	View        *cluster.View
+	Replicas    *replica.Replicas
+	Peers       produce.Peers
+	// NextProducerID returns an unused producer id.
+	NextProducerID func(context.Context) (int64, error)
+	// StoredPartitions returns the number of partitions that a topic has in ZooKeeper, or 0 if it does
+	// not exist.
+	StoredPartitions func(ctx context.Context, topic string) (int32, error)
+	Logger           *slog.Logger
+}
+
+// Relay runs the relay partitions that this broker leads. It is safe for concurrent use.
+type Relay struct {
+	cfg    Config
+	sender *sender
+	memory memory
+
+	// mu guards the fields below. It is never held while waiting.
+	mu      sync.RWMutex
+	workers map[protocol.TopicPartition]*worker // the latest of each partition, until it has ended
+	ctx     context.Context                     // nil before Start
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+}
+
+// New returns a Relay that checks appends to relay topics, and follows the roles of partitions.
+func New(cfg Config) (*Relay, error) {
+	if cfg.View == nil || cfg.Replicas == nil || cfg.Peers == nil || cfg.NextProducerID == nil || cfg.StoredPartitions == nil ||
+		cfg.Logger == nil || cfg.MemoryBytes <= 0 {
+		return nil, errors.New("relay: the configuration is not complete")
+	}
+	r := &Relay{cfg: cfg, sender: newSender(cfg), workers: map[protocol.TopicPartition]*worker{}}
+	cfg.Replicas.SetRelayCheck(r.admit)
+	cfg.Replicas.Subscribe(func(e replica.RoleEvent) { r.update(e.Partition) })
+	return r, nil
+}
+
+// Start starts the workers. Call it before the controller can send roles.
+func (r *Relay) Start(context.Context) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	return nil
+}
+
+// Stop ends the workers. The next leaders continue their work.
+func (r *Relay) Stop(ctx context.Context) error {
+	r.mu.Lock()
+	r.cancel()
+	r.mu.Unlock()
+	stopped := make(chan struct{})
+	go func() {
+		r.running.Wait()
+		close(stopped)
+	}()
+	select {
+	case <-stopped:
+		return nil
+	case <-ctx.Done():
+		return errors.New("relay: a partition has not stopped; its disk may hang")
+	}
+}
+
+// TopicChanged must be called after the logs of a topic have got a new configuration.
+func (r *Relay) TopicChanged(topic string) {
+	if t, ok := r.cfg.View.Snapshot().Topic(topic); ok {
+		for _, p := range t.Partitions {
+			r.update(protocol.TopicPartition{Topic: topic, Partition: p.ID})
+		}
+		return
+	}
+	for p := range r.cfg.Replicas.All() { // the roles can arrive before the metadata
+		if tp := p.TopicPartition(); tp.Topic == topic {
+			r.update(tp)
+		}
+	}
+}
+
+// update starts, wakes or stops the worker of a partition.
+func (r *Relay) update(tp protocol.TopicPartition) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	leadership, wanted := r.leadership(tp)
+	old := r.workers[tp]
+	if old != nil && wanted && old.leadership == leadership && old.ctx.Err() == nil {
+		old.wake()
+		return
+	}
+	if old != nil {
+		old.cancel()
+	}
+	if !wanted || r.ctx == nil || r.ctx.Err() != nil {
+		return
+	}
+	w := newWorker(r, leadership)
+	r.workers[tp] = w
+	r.running.Go(func() {
+		if old != nil {
+			<-old.done // two workers must not append in one leadership
+		}
+		w.run()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if r.workers[tp] == w {
+			delete(r.workers, tp)
+		}
+	})
+}
+
+// leadership returns ok if this broker leads the partition, and its topic is a relay topic.
+func (r *Relay) leadership(tp protocol.TopicPartition) (l replica.Leadership, ok bool) {
+	p, err := r.cfg.Replicas.Partition(tp)
+	if err != nil {
+		return l, false
+	}
+	if l, ok = p.Leadership(); !ok {
+		return l, false
+	}
+	log, err := l.Log()
+	return l, err == nil && log.Config().Relay != nil
+}
+
+func (r *Relay) worker(tp protocol.TopicPartition) *worker {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	return r.workers[tp]
+}
+
+// maxCachedBytes limits the payloads that all workers keep between their steps.
+const maxCachedBytes = 64 << 20
+
+func (r *Relay) pressure() machine.Pressure {
+	return machine.Pressure{Pending: r.memory.pending.Load()/2 > r.cfg.MemoryBytes, Cached: r.memory.cached.Load() > maxCachedBytes}
+}
+
+// partitions returns the number of partitions of a topic in the view, or 0 if it is not there.
+func (r *Relay) partitions(topic string) int32 {
+	t, ok := r.cfg.View.Snapshot().Topic(topic)
+	if !ok || len(t.Partitions) == 0 {
+		return 0
+	}
+	return t.Partitions[len(t.Partitions)-1].ID + 1
+}

@@ -1,0 +1,108 @@
+package relay
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// listsTimeout limits how long a report waits for busy workers. It then has counts but no lists.
+const listsTimeout = time.Second
+
+type report struct {
+	tp protocol.TopicPartition
+	w  *worker
+	status.Partition
+}
+
+// count reads the current counts. It returns false if the leadership has ended.
+func (p *report) count() bool {
+	log, err := p.w.leadership.Log()
+	if err != nil {
+		return false
+	}
+	p.Partition = p.w.gauge.report(log.EndOffset())
+	p.Partition.Partition = p.tp.Partition
+	return true
+}
+
+// reports returns the counts of all partitions of a topic, or of all topics for "", in order.
+func (r *Relay) reports(topic string) (all []report) {
+	r.mu.RLock()
+	workers := slices.Collect(maps.Values(r.workers))
+	r.mu.RUnlock()
+	for _, w := range workers {
+		tp := w.leadership.Partition().TopicPartition()
+		if p := (report{tp: tp, w: w}); (topic == "" || tp.Topic == topic) && p.count() {
+			all = append(all, p)
+		}
+	}
+	slices.SortFunc(all, func(a, b report) int {
+		return cmp.Or(cmp.Compare(a.tp.Topic, b.tp.Topic), cmp.Compare(a.tp.Partition, b.tp.Partition))
+	})
+	return all
+}
+
+// Status reports on the partitions of a relay topic that this broker leads.
+func (r *Relay) Status(ctx context.Context, topic string) []status.Partition {
+	ctx, cancel := context.WithTimeout(ctx, listsTimeout)
+	defer cancel()
+	partitions := []status.Partition{}
+	for _, p := range r.reports(topic) {
+		if p.State == status.Running {
+			response := make(chan status.Partition, 1)
+			select {
+			case p.w.requests <- response:
+				lists := <-response
+				p.count() // the counts must not be older than the lists
+				p.Blocked, p.Next = lists.Blocked, lists.Next
+			case <-p.w.done:
+			case <-ctx.Done():
+			}
+		}
+		partitions = append(partitions, p.Partition)
+	}
+	return partitions
+}
+
+// WriteMetrics writes the metrics of the relay partitions that this broker leads.
+func (r *Relay) WriteMetrics(w *metrics.Writer) {
+	all := r.reports("")
+	if len(all) == 0 {
+		return
+	}
+	each := func(write func(p *status.Partition, labels ...string)) {
+		for i := range all {
+			write(&all[i].Partition, "topic", all[i].tp.Topic, "partition", strconv.Itoa(int(all[i].tp.Partition)))
+		}
+	}
+	w.Family("gracchus_relay_pending_records", metrics.GaugeKind, "Records of a relay partition that are not passed on completely.")
+	each(func(p *status.Partition, labels ...string) {
+		w.Int(p.Undecided, append(labels, "state", status.Undecided)...)
+		w.Int(p.Waiting, append(labels, "state", status.Waiting)...)
+		w.Int(p.Ready+p.Unread, append(labels, "state", status.Ready)...)
+	})
+	w.Family("gracchus_relay_overdue_seconds", metrics.GaugeKind, "How long the most overdue timer, check or blocked queue has waited.")
+	each(func(p *status.Partition, labels ...string) { w.Float(float64(p.OverdueMS)/1000, labels...) })
+	w.Family("gracchus_relay_paused", metrics.GaugeKind, "1 if an error keeps the partition from passing records on.")
+	each(func(p *status.Partition, labels ...string) {
+		if p.State == status.Paused {
+			w.Int(1, labels...)
+		} else {
+			w.Int(0, labels...)
+		}
+	})
+	w.Family("gracchus_relay_failed_total", metrics.CounterKind, "Copies in the failed topic since this broker began to lead, by relay.error.")
+	each(func(p *status.Partition, labels ...string) {
+		for _, name := range slices.Sorted(maps.Keys(p.Failed)) {
+			w.Int(p.Failed[name], append(labels, "error", name)...)
+		}
+	})
+}

@@ -1,0 +1,126 @@
+package relay_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// startWithACLs starts a broker with the topics of start. Its client is a super user. The users alice and
+// peer have no rights yet.
+func startWithACLs(t *testing.T) *cluster {
+	t.Helper()
+	t.Parallel()
+	c := &cluster{T: t, Cluster: brokertest.Start(t,
+		brokertest.User("admin", "secret"), brokertest.User("alice", "secret"), brokertest.User("peer", "secret"),
+		brokertest.Property("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"), brokertest.Property("super.users", "User:admin"),
+		brokertest.Topic("out", 1), brokertest.Topic("checks", 1), brokertest.Topic("failed", 1))}
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	t.Cleanup(cancel)
+	c.ctx, c.client = ctx, c.clientOf("admin")
+	c.admin = kadm.NewClient(c.client)
+	c.create("in", strings.Fields(enable+".route.out=#")...)
+	return c
+}
+
+func (c *cluster) clientOf(user string, options ...kgo.Opt) *kgo.Client {
+	return c.newClient(append(options, kgo.SASL(plain.Auth{User: user, Pass: "secret"}.AsMechanism()))...)
+}
+
+func (c *cluster) allow(user string, op kadm.ACLOperation, topics ...string) {
+	c.Helper()
+	b := kadm.NewACLs().Allow("User:" + user).AllowHosts("*").Operations(op).ResourcePatternType(kadm.ACLPatternLiteral)
+	if len(topics) == 0 {
+		b.Clusters()
+	} else {
+		b.Topics(topics...)
+	}
+	results, err := c.admin.CreateACLs(c.ctx, b)
+	c.must(err)
+	for _, r := range results {
+		c.must(r.Err)
+	}
+}
+
+func TestRightsOfRoutes(t *testing.T) {
+	c := startWithACLs(t)
+	alice, denied := c.clientOf("alice"), kerr.TopicAuthorizationFailed
+	c.allow("alice", kadm.OpAlterConfigs, "in")
+	c.allow("alice", kadm.OpCreate, "new")
+	expectCreate := func(want error, part string) {
+		t.Helper()
+		for _, validateOnly := range []bool{true, false} {
+			c.expect(c.tryCreate(alice, validateOnly, "new "+enable+".route.checks=#")[0], want, part)
+		}
+	}
+	const present = enable + ".route.out=# "
+	c.expectAlter(alice, "in", present+".check.max=3", nil, "") // other people's routes stay
+	c.expectAlter(alice, "in", present+".route.checks=#", denied, "READ on the relay topic in")
+	expectCreate(denied, "READ on the relay topic new")
+
+	c.allow("alice", kadm.OpRead, "in", "new")
+	for setting, target := range map[string]string{
+		".route.checks=#": "checks", ".alternate.topic=checks": "checks", ".failed.topic=checks": "checks", ".check.topic=checks": "checks",
+		".route.out=a": "out", ".route.missing=#": "missing",
+	} {
+		c.expectAlter(alice, "in", present+setting, denied, "WRITE on the topic "+target)
+	}
+	c.allow("alice", kadm.OpWrite, "checks")
+	c.expectAlter(alice, "in", present+".route.checks=#", nil, "")
+	c.expect(c.tryAlter(alice, false, "in", ".route.out="), nil, "")
+	expectCreate(denied, "WRITE on the topic failed")
+	c.allow("alice", kadm.OpWrite, "failed")
+	expectCreate(nil, "")
+
+	// A producer needs no right to the targets.
+	c.allow("peer", kadm.OpWrite, "in")
+	c.must(c.clientOf("peer").ProduceSync(c.ctx, message("a")).FirstErr())
+	c.await("the copy", func() bool { return c.size("checks") == 1 })
+}
+
+func TestClientIDOfCopiesNeedsClusterAction(t *testing.T) {
+	c := startWithACLs(t)
+	c.allow("peer", kadm.OpClusterAction)
+	c.allow("alice", kadm.OpWrite, "checks")
+	quotas, err := c.admin.AlterClientQuotas(c.ctx, []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user"}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
+	}})
+	c.must(err)
+	c.must(quotas[0].Err)
+	for _, test := range []struct {
+		user, clientID, topic string
+		want                  error
+		throttled             bool
+	}{
+		{"peer", protocol.RelayClientID, "out", nil, false},
+		{"peer", "other", "out", kerr.TopicAuthorizationFailed, true},
+		{"alice", protocol.RelayClientID, "out", kerr.TopicAuthorizationFailed, true},
+		{"alice", protocol.RelayClientID, "checks", nil, true},
+	} {
+		b := record.NewBuilder()
+		b.Append(time.Now().UnixMilli(), nil, make([]byte, 500_000))
+		batch, err := b.Build()
+		c.must(err)
+		req := kmsg.NewPtrProduceRequest()
+		req.Acks, req.TimeoutMillis = -1, 60_000
+		req.Topics = []kmsg.ProduceRequestTopic{{TopicID: c.topicID(test.topic), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
+		resp, err := req.RequestWith(c.ctx, c.clientOf(test.user, kgo.ClientID(test.clientID)).SeedBrokers()[0])
+		c.must(err)
+		got := kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+		if !errors.Is(got, test.want) || resp.ThrottleMillis > 0 != test.throttled {
+			t.Errorf("%+v: the error is %v, and the throttle time %d ms", test, got, resp.ThrottleMillis)
+		}
+	}
+}

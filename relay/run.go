@@ -1,0 +1,208 @@
+package relay
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/growstack"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/relay/internal/machine"
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// producerIDBackoff is the pause between two attempts to get a producer id.
+const producerIDBackoff = 100 * time.Millisecond
+
+const (
+	// linger is the time from a small step to the next one. Records that arrive one at a time then share
+	// a read, a control batch and a batch of copies. A record in an idle partition does not wait.
+	linger = 2 * time.Millisecond
+	// A step is small if it sends fewer bytes than this, and leaves no work.
+	smallStepBytes = 32 << 10
+)
+
+// run drives one machine from its load to its end. It carries out each effect in a goroutine of its
+// own, so that no target and no disk holds up the others. These goroutines send their results to
+// results, and the worker's goroutine applies them.
+type run struct {
+	w       *worker
+	machine *machine.Machine
+
+	results     chan func(nowMS int64) error
+	effects     sync.WaitGroup
+	askingForID bool
+	blockedLog  blockedLog
+}
+
+func newRun(w *worker) *run {
+	return &run{w: w, results: make(chan func(int64) error, 64), blockedLog: blockedLog{logger: w.logger}}
+}
+
+func nowMS() int64 { return time.Now().UnixMilli() }
+
+// run returns when ctx ends, or with an error of the machine.
+func (r *run) run(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer r.effects.Wait()
+	defer cancel()
+	settings, err := r.settings()
+	if err != nil {
+		return err
+	}
+	if err := r.load(ctx, settings); err != nil {
+		return err
+	}
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		current, err := r.settings()
+		if err != nil {
+			return err
+		}
+		if current != settings {
+			settings = current
+			r.machine.SetSettings(settings)
+		}
+		began := time.Now()
+		now := began.UnixMilli()
+		e, err := r.machine.Step(now)
+		if err != nil {
+			return err
+		}
+		r.start(ctx, &e)
+		r.w.gauge.set(r.machine.Counts())
+		r.blockedLog.update(r.machine, settings, now)
+		if timer.Stop(); e.WakeMS != 0 {
+			timer.Reset(time.Until(time.UnixMilli(e.WakeMS)))
+		}
+		if isSmall(&e, now) {
+			time.Sleep(linger - time.Since(began))
+		}
+		if err := r.wait(ctx, timer); err != nil {
+			return err
+		}
+	}
+	return r.machine.Save(nowMS()) // the next leader need not repeat the last batches
+}
+
+func isSmall(e *machine.Effects, nowMS int64) bool {
+	bytes := 0
+	for _, s := range e.Sends {
+		bytes += len(s.Batch)
+	}
+	return bytes < smallStepBytes && (e.WakeMS == 0 || e.WakeMS > nowMS)
+}
+
+func (r *run) settings() (*relayconfig.Settings, error) {
+	log, err := r.w.leadership.Log()
+	if err != nil {
+		return nil, err
+	}
+	return r.w.settingsOf(log.Config())
+}
+
+func (r *run) load(ctx context.Context, settings *relayconfig.Settings) (err error) {
+	began := time.Now()
+	r.machine, err = machine.Load(ctx, machine.Config{
+		Partition:  r.w.leadership.Partition().TopicPartition(),
+		Settings:   settings,
+		Log:        partitionLog{r.w.leadership, r.w.gauge.appending},
+		Partitions: r.w.relay.partitions,
+		Pressure:   r.w.relay.pressure,
+	}, nowMS())
+	if err != nil {
+		return err
+	}
+	switch lost := r.machine.Lost; {
+	case lost < 0:
+		r.w.logger.Error("somebody has deleted the relay's state from the log; the remaining records are passed on again, so targets can get duplicates")
+	case lost > 0:
+		r.w.logger.Error("somebody has deleted pending records from the log; they are not passed on", "count", lost)
+	}
+	counts := r.machine.Counts()
+	r.w.gauge.set(counts)
+	r.w.logger.Info("loaded a relay partition", "pending", counts.Pending(), "took", time.Since(began).Round(time.Millisecond))
+	return nil
+}
+
+// wait waits for a reason to take the next step, and applies all results that are there.
+func (r *run) wait(ctx context.Context, timer *time.Timer) error {
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	case <-r.w.changed:
+	case response := <-r.w.requests:
+		response <- status.Partition{Blocked: r.machine.Blocked(), Next: r.machine.Next()}
+	case apply := <-r.results:
+		if err := apply(nowMS()); err != nil {
+			return err
+		}
+	}
+	for len(r.results) > 0 {
+		if err := (<-r.results)(nowMS()); err != nil {
+			return err
+		}
+	}
+	select { // the next step sees all changes until now
+	case <-r.w.changed:
+	default:
+	}
+	return nil
+}
+
+// start begins the effects of a step.
+func (r *run) start(ctx context.Context, e *machine.Effects) {
+	for _, s := range e.Sends {
+		r.background(ctx, func() func(int64) error {
+			growstack.ForAppend()
+			result := r.w.relay.sender.send(ctx, s)
+			return func(nowMS int64) error { return r.machine.Sent(result, nowMS) }
+		})
+	}
+	if e.NeedProducerID && !r.askingForID {
+		r.askingForID = true
+		r.background(ctx, func() func(int64) error { return r.getProducerID(ctx) })
+	}
+	if start := e.Trim; start > 0 {
+		r.background(ctx, func() func(int64) error { return r.trim(ctx, start) })
+	}
+}
+
+// background runs work in a new goroutine, and its result in the worker's goroutine.
+func (r *run) background(ctx context.Context, work func() (apply func(nowMS int64) error)) {
+	r.effects.Go(func() {
+		select {
+		case r.results <- work():
+		case <-ctx.Done():
+		}
+	})
+}
+
+func (r *run) getProducerID(ctx context.Context) func(int64) error {
+	id, err := r.w.relay.cfg.NextProducerID(ctx)
+	if err != nil {
+		r.w.logger.Debug("the relay has no producer id yet", "err", err)
+		select {
+		case <-time.After(producerIDBackoff):
+		case <-ctx.Done():
+		}
+	}
+	return func(int64) error {
+		if r.askingForID = false; err == nil {
+			r.machine.SetProducerID(id)
+		}
+		return nil
+	}
+}
+
+func (r *run) trim(ctx context.Context, start int64) func(int64) error {
+	err := r.w.leadership.MoveLogStart(start)
+	if _, ended := r.w.leadership.Log(); err != nil && ended == nil && ctx.Err() == nil {
+		r.w.logger.Warn("cannot delete the finished records of a relay partition; it tries again", "err", err)
+	}
+	return func(nowMS int64) error {
+		r.machine.Trimmed(err == nil, nowMS)
+		return nil
+	}
+}

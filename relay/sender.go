@@ -1,0 +1,78 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/relay/internal/machine"
+	"github.com/gracchus-mq/gracchus/replica/produce"
+)
+
+// sendTimeout limits a whole attempt.
+const sendTimeout = 5 * time.Second
+
+// sender produces batches of copies to their targets.
+type sender struct {
+	cfg     Config
+	batches produce.Sender
+}
+
+func newSender(cfg Config) *sender {
+	return &sender{cfg, produce.Sender{BrokerID: cfg.BrokerID, View: cfg.View, Replicas: cfg.Replicas, Peers: cfg.Peers}}
+}
+
+func (s *sender) send(ctx context.Context, send machine.Send) machine.Result {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	if send.Batch == nil {
+		return s.probe(ctx, send.Target)
+	}
+	invalid, err := s.batches.Send(ctx, send.Target, send.Batch, send.Retry)
+	if err == nil { // after an error, a connection may still read the batch
+		machine.Recycle(send.Batch)
+	}
+	return machine.Result{Target: send.Target, Outcome: outcomeOf(err), Err: err, Invalid: invalid}
+}
+
+// probe asks ZooKeeper whether a target exists. The view alone does not tell: it is empty after a
+// start, and learns of new topics late.
+func (s *sender) probe(ctx context.Context, target protocol.TopicPartition) machine.Result {
+	r := machine.Result{Target: target, Outcome: machine.Retry}
+	switch partitions, err := s.cfg.StoredPartitions(ctx, target.Topic); {
+	case err != nil:
+		r.Err = err
+	case partitions == 0:
+		r.Outcome, r.Err = machine.NoTopic, errors.New("the topic does not exist")
+	case target.Partition >= partitions:
+		r.Outcome, r.Err = machine.NoPartition, fmt.Errorf("the topic has only %d partitions", partitions)
+	default:
+		r.Err = errors.New("the controller has not announced the topic")
+	}
+	return r
+}
+
+// outcomeOf classifies the error of a produce. An unknown error may hide a success.
+func outcomeOf(err error) machine.Outcome {
+	if err == nil {
+		return machine.Written
+	}
+	code, _ := errors.AsType[*kerr.Error](err)
+	switch code {
+	case kerr.DuplicateSequenceNumber:
+		return machine.Written
+	case kerr.OutOfOrderSequenceNumber, kerr.InvalidProducerEpoch, kerr.UnknownProducerID:
+		return machine.OutOfOrder
+	case kerr.MessageTooLarge, kerr.RecordListTooLarge:
+		return machine.TooLarge
+	case kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.UnsupportedCompressionType, kerr.UnsupportedForMessageFormat:
+		return machine.Refused
+	case kerr.PolicyViolation, kerr.InvalidTopicException: // the target is a relay topic, or an internal topic
+		return machine.NoTopic
+	}
+	return machine.Retry
+}

@@ -1,0 +1,69 @@
+// Package status describes what the leader of a relay partition reports about it. It is not a
+// promised API.
+//
+// Clients get the report with DescribeConfigs: a broker returns the read-only setting [ConfigName]
+// of a relay topic only to a request that names it. Its value is a JSON array of [Partition], with
+// the partitions that this broker leads.
+package status
+
+// ConfigName is the name under which DescribeConfigs returns the report.
+const ConfigName = "gracchus.relay.status"
+
+// The values of Partition.State.
+const (
+	Loading = "loading" // the leader reads the partition's state
+	Running = "running"
+	Paused  = "paused" // see Partition.Error
+)
+
+// The values of Record.State, and of the label state in metrics.
+const (
+	Undecided = "undecided"
+	Waiting   = "waiting"
+	Ready     = "ready"
+)
+
+// Partition is the report about one relay partition. Times are Unix times in ms.
+type Partition struct {
+	Partition int32  `json:"partition"`
+	State     string `json:"state"`
+	Error     string `json:"error,omitempty"` // why the partition is paused
+
+	Undecided int64 `json:"undecided"` // half messages without a decision
+	Waiting   int64 `json:"waiting"`   // timers that are not due, or not yet passed on
+	Ready     int64 `json:"ready"`     // records with unwritten copies
+	Unread    int64 `json:"unread"`    // records that the leader has not read, for example behind an open transaction
+	// Unanswered is the number of undecided messages that have had no decision for a whole wait after
+	// a check.
+	Unanswered int64 `json:"unanswered"`
+	// OverdueMS is how long the most overdue timer, check or blocked queue has waited.
+	OverdueMS int64 `json:"overdueMs"`
+	// Failed counts the copies in the failed topic by their relay.error, since this broker began to lead.
+	Failed map[string]int64 `json:"failed,omitempty"`
+
+	Blocked []Blocked `json:"blocked,omitempty"` // the queues that have waited longest, at most MaxListed
+	Next    []Record  `json:"next,omitempty"`    // the records that are due first, at most MaxListed
+}
+
+// MaxListed limits the lists of a Partition.
+const MaxListed = 20
+
+// Pending returns the number of records that are not passed on completely.
+func (p *Partition) Pending() int64 { return p.Undecided + p.Waiting + p.Ready + p.Unread }
+
+// Blocked is a queue of copies that its target partition does not take.
+type Blocked struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"` // −1 if the topic's partitions are not known
+	Copies    int64  `json:"copies"`
+	SinceMS   int64  `json:"sinceMs"`
+	Error     string `json:"error"`
+}
+
+// Record is an undecided or waiting record.
+type Record struct {
+	Offset int64  `json:"offset"` // of the original; the log may have deleted it after a move
+	State  string `json:"state"`
+	DueMS  int64  `json:"dueMs"` // of a half message: its next check, or its expiry
+	Checks int    `json:"checks"`
+}

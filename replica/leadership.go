@@ -1,0 +1,79 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// RelayCheck decides whether a client may append a valid batch to a partition of a relay topic.
+type RelayCheck func(p *Partition, cfg *config.Topic, b record.Batch) error
+
+// SetRelayCheck sets the check of appends to relay topics. Call it before clients are served.
+func (r *Replicas) SetRelayCheck(check RelayCheck) { r.shared.relayCheck = check }
+
+// checkRelay checks a client's batch for a relay topic.
+func (p *Partition) checkRelay(cfg *config.Topic, b record.Batch, req AppendRequest) error {
+	switch {
+	case req.RelayCopy:
+		return fmt.Errorf("a relay topic takes no copies from another one: %w", kerr.PolicyViolation)
+	case p.shared.relayCheck == nil:
+		return nil
+	}
+	return p.shared.relayCheck(p, cfg, b)
+}
+
+// Leadership is the time in which this broker leads a partition without interruption. The relay
+// keeps its state in the partition's log during that time. All methods fail once it has ended.
+type Leadership struct {
+	partition *Partition
+	since     int32 // leader epoch
+}
+
+// Leadership returns the current leadership. ok is false if this broker does not lead.
+func (p *Partition) Leadership() (l Leadership, ok bool) {
+	r := p.role.Load()
+	return Leadership{p, r.leadingSince}, r.leads()
+}
+
+// Partition returns the partition that is led.
+func (l Leadership) Partition() *Partition { return l.partition }
+
+// Log returns the partition's log. It can be another one after a move between log directories. The
+// error wraps kerr.NotLeaderForPartition.
+func (l Leadership) Log() (*commitlog.Log, error) {
+	r := l.partition.role.Load()
+	if !r.ledSince(l.since) {
+		return nil, fmt.Errorf("%v: the leadership that began in epoch %d has ended: %w", l.partition.tp, l.since, kerr.NotLeaderForPartition)
+	}
+	return r.log, nil
+}
+
+// AppendControl appends control batches, and returns the base offset of the first. It waits neither for
+// replicas nor for the disk. The batches may exceed max.message.bytes, but together not segment.bytes.
+// They do not count as a client's traffic.
+func (l Leadership) AppendControl(batches []byte) (int64, error) {
+	result, err := l.partition.append(batches, AppendRequest{Origin: record.Coordinator, Acks: AcksNone, LedSince: l.since, relayState: true})
+	return result.BaseOffset, err
+}
+
+// MoveLogStart deletes the records below an offset. It first syncs the log, so that a power failure
+// cannot take away what has replaced them.
+func (l Leadership) MoveLogStart(offset int64) error {
+	log, err := l.Log()
+	if err != nil {
+		return err
+	}
+	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
+		return l.partition.partitionError(err)
+	}
+	if _, _, err := l.partition.deleteRecords(offset, l.since); err != nil {
+		return err
+	}
+	l.partition.watchers.notify(allChanges, nil)
+	return nil
+}

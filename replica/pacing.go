@@ -1,0 +1,60 @@
+package replica
+
+import (
+	"context"
+	"time"
+)
+
+// This file keeps moves of partitions from slowing down clients. A copy that nothing limits would use
+// all of the processor, the network or the disk, and a client's request would wait behind it. So a copy
+// pauses after each chunk for as long as the chunk took. With a throttle, only the administrator decides
+// about the speed.
+
+const (
+	// chunkBytes is about how many bytes are copied between two pauses.
+	chunkBytes = 1 << 20
+	// maxPause is for disks and leaders that do not respond for a while.
+	maxPause = 100 * time.Millisecond
+)
+
+// chunk is what was copied since the last pause.
+type chunk struct {
+	bytes  int
+	copied int64 // records
+	gained int64 // how many fewer records the copy lacks: less than copied if the original grows
+	took   time.Duration
+}
+
+func (c *chunk) add(bytes int, copied, gained int64, took time.Duration) {
+	c.bytes += bytes
+	c.copied += copied
+	c.gained += gained
+	c.took += took
+}
+
+// pause returns how long the copy has to pause now. After a whole chunk, the next one begins. There is no
+// pause if the original grows so fast that the copy might never catch up.
+func (c *chunk) pause() time.Duration {
+	if c.bytes < chunkBytes/2 {
+		return 0
+	}
+	done := *c
+	*c = chunk{}
+	if done.gained < done.copied*3/4 {
+		return 0
+	}
+	return min(done.took, maxPause)
+}
+
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	}
+}

@@ -1,0 +1,117 @@
+// Package produce writes a broker's own batches to partitions of ordinary topics, on whichever broker
+// leads them: the copies of relay topics, and dead letters. It is not a promised API.
+//
+// These batches need no ACL for the topic and count against no quota. A relay topic refuses them.
+package produce
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+const (
+	// replicationTimeout is how long a target's leader waits for its followers. It is short, because
+	// responses on a connection keep their order: other targets wait behind this one.
+	replicationTimeout = 500 * time.Millisecond
+	// produceVersion is the first version of Produce with all that copies need: zstd, and errors that
+	// name records.
+	produceVersion = 8
+)
+
+// Peers sends requests to other brokers: *peer.Pool.
+type Peers interface {
+	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
+}
+
+// Sender writes batches. It is safe for concurrent use.
+type Sender struct {
+	BrokerID int32
+	View     *cluster.View
+	Replicas *replica.Replicas
+	Peers    Peers
+}
+
+// Send makes one attempt to write a batch, and waits for the in-sync replicas. With retry it uses another
+// connection, so that a target that keeps failing holds up no other.
+//
+// invalid has the indexes of the records that the leader refuses. After an error the batch may have been
+// written all the same, and a connection may still read it.
+func (s *Sender) Send(ctx context.Context, to protocol.TopicPartition, batch []byte, retry bool) (invalid []int32, err error) {
+	switch p, known := s.View.Snapshot().Partition(to); {
+	case !known:
+		return nil, kerr.UnknownTopicOrPartition
+	case p.Leader == cluster.NoLeader:
+		return nil, kerr.LeaderNotAvailable
+	case p.Leader == s.BrokerID:
+		return s.appendHere(ctx, to, batch)
+	default:
+		return s.produce(ctx, p.Leader, to, batch, retry)
+	}
+}
+
+func (s *Sender) appendHere(ctx context.Context, to protocol.TopicPartition, batch []byte) (invalid []int32, err error) {
+	p, err := s.Replicas.Partition(to)
+	if err != nil {
+		return nil, err
+	}
+	result, err := p.Append(batch, replica.AppendRequest{Origin: record.Client, ProduceVersion: produceVersion, Acks: replica.AcksAll, RelayCopy: true, BuiltHere: true})
+	if refused, ok := errors.AsType[*record.InvalidRecordError](err); ok {
+		for _, r := range refused.RecordErrors {
+			invalid = append(invalid, r.BatchIndex)
+		}
+	}
+	if err != nil {
+		return invalid, err
+	}
+	replicated := make(chan error, 1)
+	stop, done := p.NotifyAt(result.LastOffset+1, result.LeaderEpoch, func(err error) { replicated <- err })
+	if done {
+		return nil, nil
+	}
+	select {
+	case err = <-replicated:
+		return nil, err
+	case <-ctx.Done():
+		stop()
+		return nil, kerr.RequestTimedOut
+	}
+}
+
+func (s *Sender) produce(ctx context.Context, leader int32, to protocol.TopicPartition, batch []byte, retry bool) (invalid []int32, err error) {
+	req := kmsg.NewPtrProduceRequest()
+	req.Version, req.Acks, req.TimeoutMillis = produceVersion, replica.AcksAll, int32(replicationTimeout.Milliseconds())
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: to.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.Partition, Records: batch}},
+	}}
+	link := peer.Target{Broker: leader, Purpose: peer.ForRelay}
+	if retry {
+		link.Purpose = peer.ForRelayRetries
+	}
+	response, err := s.Peers.Send(ctx, link, req)
+	if err != nil {
+		return nil, fmt.Errorf("broker %d: %v", leader, err) // not wrapped: only the partition's error code can be a refusal
+	}
+	topics := response.(*kmsg.ProduceResponse).Topics
+	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
+		return nil, fmt.Errorf("the response of broker %d is not about one partition", leader)
+	}
+	p := &topics[0].Partitions[0]
+	for _, r := range p.ErrorRecords {
+		invalid = append(invalid, r.RelativeOffset)
+	}
+	if err = kerr.ErrorForCode(p.ErrorCode); errors.Is(err, kerr.TopicAuthorizationFailed) {
+		err = fmt.Errorf("give the brokers' user the right WRITE on the topic: %w", err)
+	}
+	return invalid, err
+}

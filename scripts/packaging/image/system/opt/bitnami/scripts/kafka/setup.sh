@@ -1,0 +1,2 @@
+#!/bin/bash
+# Nothing to do: the broker reads and checks the environment variables itself.

@@ -1,0 +1,69 @@
+package pki
+
+import (
+	"bytes"
+	"encoding/asn1"
+	"encoding/binary"
+	"slices"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// SameName reports whether two distinguished names in DER format are equal as in RFC 5280, section 7.1.
+// String types, case and repeated spaces do not matter.
+func SameName(a, b []byte) bool { return bytes.Equal(a, b) || bytes.Equal(canonical(a), canonical(b)) }
+
+// canonical returns a key that is the same for equal names. Each part has its length in
+// front. So a name is in the subtree of another exactly if its key begins with the other's key.
+// A damaged name has a key that begins with 0, which no length does.
+func canonical(der []byte) []byte {
+	name, err := parseName(der)
+	if err != nil {
+		return append([]byte{0}, der...)
+	}
+	key := make([]byte, 0, len(der))
+	for _, relative := range name {
+		attributes := make([]string, len(relative))
+		for i, a := range relative {
+			attributes[i] = a.Type.String() + a.canonicalValue()
+		}
+		slices.Sort(attributes) // they are a set
+		key = binary.AppendUvarint(key, uint64(len(attributes)+1))
+		for _, a := range attributes {
+			key = append(binary.AppendUvarint(key, uint64(len(a))), a...)
+		}
+	}
+	return key
+}
+
+func (a attribute) canonicalValue() string {
+	text, ok := a.decode()
+	if !ok {
+		return "#" + string(a.Value.FullBytes)
+	}
+	words := strings.FieldsFunc(text, func(r rune) bool { return r == ' ' })
+	return "=" + strings.ToLower(strings.ToUpper(strings.Join(words, " ")))
+}
+
+// decode returns the text of a value, or false if it is not valid text.
+func (a attribute) decode() (string, bool) {
+	b := a.Value.Bytes
+	switch {
+	case !a.isText():
+		return "", false
+	case a.Value.Tag == asn1.TagBMPString:
+		units := make([]uint16, len(b)/2)
+		for i := range units {
+			units[i] = binary.BigEndian.Uint16(b[2*i:])
+		}
+		return string(utf16.Decode(units)), len(b)%2 == 0
+	case a.Value.Tag == asn1.TagT61String: // in practice Latin-1
+		runes := make([]rune, len(b))
+		for i, c := range b {
+			runes[i] = rune(c)
+		}
+		return string(runes), true
+	}
+	return string(b), utf8.Valid(b)
+}

@@ -1,0 +1,110 @@
+package pki
+
+import (
+	"crypto/x509"
+	"encoding/asn1"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// attribute is a part of a name, such as its country. A relative name has one or more of them, and
+// a whole name is a list of relative names. encoding/asn1 needs the suffix SET.
+type (
+	attribute struct {
+		Type  asn1.ObjectIdentifier
+		Value asn1.RawValue
+	}
+	relativeNameSET []attribute
+)
+
+// keywords are the attributes that Java spells out. All others appear as numbers, with their values
+// in hexadecimal.
+var keywords = map[string]string{
+	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
+	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
+}
+
+// Name returns a distinguished name as Java's X500Principal.getName writes it. ACLs
+// and super.users compare this text, so every character matters.
+func Name(der []byte) (string, error) {
+	name, err := parseName(der)
+	if err != nil {
+		return "", err
+	}
+	slices.Reverse(name)
+	var b strings.Builder
+	for i, relative := range name {
+		if i > 0 {
+			b.WriteByte(',')
+		}
+		for j, a := range relative {
+			if j > 0 {
+				b.WriteByte('+')
+			}
+			a.write(&b)
+		}
+	}
+	return b.String(), nil
+}
+
+// DisplayName returns the name of a certificate for logs and errors.
+func DisplayName(c *x509.Certificate) string {
+	if name, err := Name(c.RawSubject); err == nil && name != "" {
+		return name
+	}
+	return fmt.Sprintf("serial number %x", c.SerialNumber)
+}
+
+func parseName(der []byte) (name []relativeNameSET, err error) {
+	rest, err := asn1.Unmarshal(der, &name)
+	if err == nil && len(rest) > 0 {
+		err = errors.New("there is something after the end of the name")
+	}
+	return name, err
+}
+
+func (a attribute) write(b *strings.Builder) {
+	keyword, known := keywords[a.Type.String()]
+	if !known {
+		keyword = a.Type.String()
+	}
+	b.WriteString(keyword)
+	b.WriteByte('=')
+	if !known || !a.isText() {
+		b.WriteByte('#')
+		b.WriteString(hex.EncodeToString(a.Value.FullBytes))
+		return
+	}
+	writeEscaped(b, string(a.Value.Bytes))
+}
+
+// isText reports whether the value has one of the types that Java shows as text.
+func (a attribute) isText() bool {
+	switch a.Value.Tag {
+	case asn1.TagPrintableString, asn1.TagT61String, asn1.TagIA5String, asn1.TagGeneralString, asn1.TagBMPString, asn1.TagUTF8String:
+		return a.Value.Class == asn1.ClassUniversal
+	}
+	return false
+}
+
+// writeEscaped writes a value with a backslash before special characters, and before spaces at both
+// ends. Java reads every type of text as UTF-8.
+func writeEscaped(b *strings.Builder, value string) {
+	isSpace := func(r rune) bool { return r == ' ' || r == '\r' }
+	inner := strings.TrimFunc(value, isSpace)
+	begin := len(value) - len(strings.TrimLeftFunc(value, isSpace))
+	end := begin + len(inner)
+	for i, r := range value {
+		switch {
+		case r == 0:
+			b.WriteString(`\00`)
+			continue
+		case strings.ContainsRune(`,=+<>#;"\`, r), i < begin, i >= end:
+			b.WriteByte('\\')
+		}
+		b.WriteRune(r) // invalid bytes become U+FFFD, as in Java
+	}
+}

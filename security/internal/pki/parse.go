@@ -1,0 +1,102 @@
+// Package pki parses and verifies X.509 certificates with Java's rules. crypto/x509 does the work.
+// This package adds the checks that only Java makes, and accepts some certificates that only Java
+// accepts.
+package pki
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/asn1"
+	"errors"
+	"fmt"
+)
+
+// outline has the parts of a certificate that can be found without understanding them. The values
+// point into the parsed bytes.
+type outline struct {
+	Raw  asn1.RawContent
+	Body struct {
+		Raw                                          asn1.RawContent
+		Version                                      int `asn1:"optional,explicit,tag:0"`
+		Serial, Algorithm, Issuer, Validity, Subject asn1.RawValue
+	}
+	Algorithm asn1.RawValue
+	Signature asn1.BitString
+}
+
+func parseOutline(der []byte) (o outline, ok bool) {
+	_, err := asn1.Unmarshal(der, &o)
+	return o, err == nil
+}
+
+// IsCertificate reports whether der begins with something that has the structure of a certificate.
+func IsCertificate(der []byte) bool {
+	_, ok := parseOutline(der)
+	return ok
+}
+
+// Parse parses a certificate of a store. Like Java, it ignores bytes after the certificate (OpenSSL's
+// TRUSTED CERTIFICATE has some), and accepts any character in a PrintableString.
+func Parse(der []byte) (*x509.Certificate, error) {
+	o, ok := parseOutline(der)
+	if !ok {
+		return nil, errors.New("a certificate is damaged")
+	}
+	c, err := x509.ParseCertificate(o.Raw)
+	if err == nil {
+		return c, nil
+	}
+	if c, err = x509.ParseCertificate(withoutPrintableStrings(o.Raw)); err != nil {
+		name, _ := Name(o.Body.Subject.FullBytes)
+		return nil, fmt.Errorf("the certificate of %q cannot be parsed: %w", name, err)
+	}
+	c.Raw, c.RawTBSCertificate, c.RawIssuer, c.RawSubject = o.Raw, o.Body.Raw, o.Body.Issuer.FullBytes, o.Body.Subject.FullBytes
+	return c, nil
+}
+
+// withoutPrintableStrings returns a copy of a certificate in whose names each PrintableString is a
+// T61String, which may have any character.
+func withoutPrintableStrings(der []byte) []byte {
+	der = bytes.Clone(der)
+	o, _ := parseOutline(der)
+	for _, raw := range []asn1.RawValue{o.Body.Issuer, o.Body.Subject} {
+		name, err := parseName(raw.FullBytes)
+		if err != nil {
+			continue
+		}
+		for _, relative := range name {
+			for _, a := range relative {
+				if tag := &a.Value.FullBytes[0]; *tag == asn1.TagPrintableString {
+					*tag = asn1.TagT61String
+				}
+			}
+		}
+	}
+	return der
+}
+
+// extension returns the value of an extension, or nil if the certificate does not have it.
+func extension(c *x509.Certificate, id asn1.ObjectIdentifier) (value []byte, critical bool) {
+	for _, e := range c.Extensions {
+		if e.Id.Equal(id) {
+			return e.Value, e.Critical
+		}
+	}
+	return nil, false
+}
+
+var (
+	oidKeyUsage         = asn1.ObjectIdentifier{2, 5, 29, 15}
+	oidAlternativeNames = asn1.ObjectIdentifier{2, 5, 29, 17}
+	oidNameConstraints  = asn1.ObjectIdentifier{2, 5, 29, 30}
+	oidNetscapeType     = asn1.ObjectIdentifier{2, 16, 840, 1, 113730, 1, 1}
+)
+
+// AlternativeNames returns all subject alternative names of a certificate. The tag of each is its form.
+func AlternativeNames(c *x509.Certificate) (names []asn1.RawValue) {
+	value, _ := extension(c, oidAlternativeNames)
+	if _, err := asn1.Unmarshal(value, &names); err != nil {
+		return nil // there are none: crypto/x509 has checked the syntax
+	}
+	return names
+}

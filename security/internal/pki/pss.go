@@ -1,0 +1,146 @@
+package pki
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/ed25519"
+	"crypto/rsa"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
+	"errors"
+	"slices"
+)
+
+// crypto/x509 knows RSA-PSS only with an ordinary RSA key and a salt as long as the hash. OpenSSL 3.0
+// uses the longest salt by default, and some CAs have a key that is marked for RSA-PSS.
+
+var (
+	// OIDRSAPSS identifies RSA-PSS keys and signatures.
+	OIDRSAPSS = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 10}
+	oidMGF1   = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 1, 8}
+)
+
+// Limits of the work that a peer can cause. crypto/tls and crypto/x509 have the same.
+const (
+	maxRSABits         = 8192
+	maxSignatureChecks = 100
+)
+
+// pssPublicKey returns the key of a certificate if it is an RSA-PSS key, and otherwise nil.
+func pssPublicKey(c *x509.Certificate) *rsa.PublicKey {
+	if c.PublicKey != nil {
+		return nil
+	}
+	var info struct {
+		Algorithm pkix.AlgorithmIdentifier
+		Key       asn1.BitString
+	}
+	if _, err := asn1.Unmarshal(c.RawSubjectPublicKeyInfo, &info); err != nil || !info.Algorithm.Algorithm.Equal(OIDRSAPSS) {
+		return nil
+	}
+	key, err := x509.ParsePKCS1PublicKey(info.Key.RightAlign())
+	if err != nil || key.N.BitLen() > maxRSABits {
+		return nil
+	}
+	return key
+}
+
+var pssHashes = map[string]crypto.Hash{
+	"2.16.840.1.101.3.4.2.1": crypto.SHA256, "2.16.840.1.101.3.4.2.2": crypto.SHA384, "2.16.840.1.101.3.4.2.3": crypto.SHA512,
+}
+
+// pssOptions returns the parameters of a certificate's signature. They are nil unless it is an RSA-PSS
+// signature that crypto/x509 does not know.
+func pssOptions(c *x509.Certificate) (*rsa.PSSOptions, error) {
+	if c.SignatureAlgorithm != x509.UnknownSignatureAlgorithm {
+		return nil, nil
+	}
+	o, _ := parseOutline(c.Raw)
+	var algorithm, maskHash pkix.AlgorithmIdentifier
+	if _, err := asn1.Unmarshal(o.Algorithm.FullBytes, &algorithm); err != nil || !algorithm.Algorithm.Equal(OIDRSAPSS) {
+		return nil, nil
+	}
+	var p struct { // RFC 4055, section 3.1
+		Hash    pkix.AlgorithmIdentifier `asn1:"optional,explicit,tag:0"`
+		Mask    pkix.AlgorithmIdentifier `asn1:"optional,explicit,tag:1"`
+		Salt    int                      `asn1:"optional,explicit,tag:2,default:20"`
+		Trailer int                      `asn1:"optional,explicit,tag:3,default:1"`
+	}
+	_, err := asn1.Unmarshal(algorithm.Parameters.FullBytes, &p)
+	if err == nil {
+		_, err = asn1.Unmarshal(p.Mask.Parameters.FullBytes, &maskHash)
+	}
+	hash, known := pssHashes[p.Hash.Algorithm.String()]
+	if err != nil || !known || !p.Mask.Algorithm.Equal(oidMGF1) || !maskHash.Algorithm.Equal(p.Hash.Algorithm) || p.Salt < 0 || p.Salt > maxRSABits/8 || p.Trailer != 1 {
+		return nil, errors.New("an RSA-PSS signature must use SHA-256, SHA-384 or SHA-512, and the same hash for its mask")
+	}
+	return &rsa.PSSOptions{Hash: hash, SaltLength: p.Salt}, nil
+}
+
+// checkPSS verifies the RSA-PSS signatures that crypto/x509 does not know. It changes sent and options
+// so that crypto/x509 accepts each valid one, and still makes all its other checks.
+//
+// crypto/x509 cannot be told that a signature is valid. So the certificate is signed again with a new
+// key, and a copy of its issuer gets that key. The key signs nothing else and is then dropped.
+//
+// The error only explains a later failure: the chain may not need the certificate that it is about.
+func checkPSS(sent, anchors []*x509.Certificate, options *x509.VerifyOptions) error {
+	links, unsupported := verifiedLinks(sent, anchors)
+	keys := map[*x509.Certificate]ed25519.PublicKey{}
+	for _, l := range links {
+		if keys[l.child] == nil {
+			public, private, err := ed25519.GenerateKey(nil)
+			if err != nil {
+				return err
+			}
+			keys[l.child] = public
+			l.child.SignatureAlgorithm, l.child.Signature = x509.PureEd25519, ed25519.Sign(private, l.child.RawTBSCertificate)
+		}
+	}
+	// The issuers are copied last, because an issuer can be a child, too.
+	for _, l := range links {
+		issuer := *l.issuer
+		issuer.PublicKey, issuer.PublicKeyAlgorithm = keys[l.child], x509.Ed25519
+		issuer.Raw = slices.Concat(issuer.Raw, keys[l.child]) // a pool drops certificates with the same bytes
+		if slices.Contains(anchors, l.issuer) {
+			options.Roots = options.Roots.Clone()
+			options.Roots.AddCert(&issuer)
+		} else {
+			options.Intermediates.AddCert(&issuer)
+		}
+	}
+	return unsupported
+}
+
+// link says that the key of issuer has signed child.
+type link struct{ child, issuer *x509.Certificate }
+
+// verifiedLinks finds the issuers of the certificates whose signatures crypto/x509 does not know.
+func verifiedLinks(sent, anchors []*x509.Certificate) (links []link, unsupported error) {
+	checks := 0
+	for _, c := range sent {
+		pss, err := pssOptions(c)
+		if err != nil {
+			unsupported = err
+		}
+		if pss == nil {
+			continue
+		}
+		h := pss.Hash.New()
+		h.Write(c.RawTBSCertificate)
+		for _, issuer := range slices.Concat(anchors, sent[1:]) {
+			key, isRSA := issuer.PublicKey.(*rsa.PublicKey)
+			if !isRSA || !bytes.Equal(issuer.RawSubject, c.RawIssuer) {
+				continue
+			}
+			if checks++; checks > maxSignatureChecks {
+				return nil, errors.New("the chain has too many RSA-PSS signatures")
+			}
+			if rsa.VerifyPSS(key, pss.Hash, h.Sum(nil), c.Signature, pss) == nil {
+				links = append(links, link{c, issuer})
+			}
+		}
+	}
+	return links, unsupported
+}

@@ -1,0 +1,115 @@
+package pki
+
+import (
+	"crypto/x509"
+	"encoding/asn1"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Role is what the owner of a certificate does in a TLS handshake.
+type Role int
+
+// The roles.
+const (
+	Client           Role = iota
+	Server                // signs the key exchange
+	DecryptingServer      // decrypts it, in the cipher suites TLS_RSA_*
+)
+
+// Verifier checks certificate chains against a trust store. It is immutable.
+type Verifier struct {
+	trusted map[string]bool     // by DER form
+	anchors []*x509.Certificate // adapted copies
+	roots   *x509.CertPool      // of anchors; nil: the CAs of the system
+}
+
+// NewVerifier returns a verifier that trusts these certificates, or the CAs of the system if there
+// are none.
+func NewVerifier(trusted []*x509.Certificate) *Verifier {
+	v := &Verifier{trusted: map[string]bool{}}
+	if len(trusted) > 0 {
+		v.roots = x509.NewCertPool()
+	}
+	for _, c := range trusted {
+		anchor := v.adapt(c)
+		// Java does not look at the dates of trusted certificates either.
+		anchor.NotBefore, anchor.NotAfter = time.Time{}, time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+		v.trusted[string(c.Raw)] = true
+		v.anchors = append(v.anchors, anchor)
+		v.roots.AddCert(anchor)
+	}
+	return v
+}
+
+// adapt returns a copy of a certificate that crypto/x509 treats as Java would. Signatures are checked
+// against RawTBSCertificate, which stays as it is.
+func (v *Verifier) adapt(original *x509.Certificate) *x509.Certificate {
+	c := *original
+	if v.roots != nil { // the names of the system's CAs cannot be changed
+		c.RawSubject, c.RawIssuer = canonical(c.RawSubject), canonical(c.RawIssuer)
+	}
+	if key := pssPublicKey(&c); key != nil {
+		c.PublicKey, c.PublicKeyAlgorithm = key, x509.RSA
+	}
+	// This package handles these extensions.
+	c.UnhandledCriticalExtensions = slices.DeleteFunc(slices.Clone(c.UnhandledCriticalExtensions), func(id asn1.ObjectIdentifier) bool {
+		return id.Equal(oidNameConstraints) || id.Equal(oidAlternativeNames)
+	})
+	return &c
+}
+
+// Verify checks the certificates that a peer has sent. The first one is its own. As in Java, a
+// certificate that is in the trust store itself is accepted without further checks.
+func (v *Verifier) Verify(sent []*x509.Certificate, role Role) error {
+	if v.trusted[string(sent[0].Raw)] {
+		return nil
+	}
+	adapted := make([]*x509.Certificate, len(sent))
+	for i, c := range sent {
+		adapted[i] = v.adapt(c)
+	}
+	options := x509.VerifyOptions{Roots: v.roots, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	pssErr := checkPSS(adapted, v.anchors, &options)
+	for _, c := range adapted[1:] {
+		options.Intermediates.AddCert(c)
+	}
+	chains, err := adapted[0].Verify(options)
+	if err != nil {
+		if pssErr != nil {
+			err = fmt.Errorf("%w; %w", err, pssErr)
+		}
+		return err
+	}
+	if err := checkConstraints(chains, role); err != nil {
+		return err
+	}
+	return checkUsage(sent[0], role)
+}
+
+// checkUsage checks that the extensions of a certificate allow a role.
+func checkUsage(c *x509.Certificate, role Role) error {
+	usage, usageName := x509.KeyUsageDigitalSignature, "digitalSignature"
+	if role == DecryptingServer {
+		usage, usageName = x509.KeyUsageKeyEncipherment, "keyEncipherment"
+	}
+	if value, _ := extension(c, oidKeyUsage); value != nil && c.KeyUsage&usage == 0 {
+		return errors.New("its key usage does not include " + usageName)
+	}
+	extended, netscapeBit, side := x509.ExtKeyUsageServerAuth, 1, "servers"
+	if role == Client {
+		extended, netscapeBit, side = x509.ExtKeyUsageClientAuth, 0, "clients"
+	}
+	if uses := c.ExtKeyUsage; len(uses)+len(c.UnknownExtKeyUsage) > 0 && !slices.Contains(uses, extended) && !slices.Contains(uses, x509.ExtKeyUsageAny) {
+		return errors.New("its extended key usage does not include TLS " + side)
+	}
+	if value, _ := extension(c, oidNetscapeType); value != nil {
+		var types asn1.BitString
+		if _, err := asn1.Unmarshal(value, &types); err != nil || types.At(netscapeBit) == 0 {
+			return errors.New("its Netscape certificate type does not include TLS " + side)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,107 @@
+package keystore
+
+import (
+	"encoding/asn1"
+	"errors"
+	"math/bits"
+)
+
+// Bouncy Castle writes PKCS12 in BER, and so do EJBCA and other programs that use it. encoding/asn1
+// reads only DER.
+
+const (
+	constructed = 0x20 // the bit of a tag that says that the content is a list of values
+	tagSequence = constructed | asn1.TagSequence
+	// maxDepth limits the nesting of values. Real files have about ten levels.
+	maxDepth = 32
+)
+
+var errStructure = errors.New("the file is damaged: its ASN.1 structure is not valid")
+
+// toDER converts the first value of ber. It makes all lengths definite and as short as possible, and
+// it joins strings that are split into parts.
+func toDER(ber []byte, depth int) (der, rest []byte, err error) {
+	if len(ber) < 2 || ber[0]&0x1f == 0x1f || depth > maxDepth { // PKCS #12 has no tags above 30
+		return nil, nil, errStructure
+	}
+	tag, indefinite := ber[0], ber[1] == 0x80
+	in := ber[2:]
+	if !indefinite {
+		if in, rest, err = cutContent(ber[1:]); err != nil {
+			return nil, nil, err
+		}
+	}
+	if tag&constructed == 0 {
+		if indefinite {
+			return nil, nil, errStructure
+		}
+		return encode(tag, in), rest, nil
+	}
+	var content []byte
+	for indefinite || len(in) > 0 {
+		if indefinite && len(in) >= 2 && in[0] == 0 && in[1] == 0 {
+			rest = in[2:]
+			break
+		}
+		var child []byte
+		if child, in, err = toDER(in, depth+1); err != nil {
+			return nil, nil, err
+		}
+		content = append(content, child...)
+	}
+	if primitive := tag &^ constructed; primitive == asn1.TagOctetString || primitive == asn1.TagBMPString {
+		tag = primitive
+		if content, err = joinParts(content); err != nil {
+			return nil, nil, err
+		}
+	}
+	return encode(tag, content), rest, nil
+}
+
+// cutContent reads a definite length, and returns that many bytes.
+func cutContent(b []byte) (content, rest []byte, err error) {
+	length, b := int(b[0]), b[1:]
+	if length > 0x80 {
+		size := length & 0x7f
+		if size > len(b) {
+			return nil, nil, errStructure
+		}
+		length = 0
+		for _, digit := range b[:size] {
+			if length > len(b)>>8 {
+				return nil, nil, errStructure
+			}
+			length = length<<8 | int(digit)
+		}
+		b = b[size:]
+	}
+	if length > len(b) {
+		return nil, nil, errStructure
+	}
+	return b[:length], b[length:], nil
+}
+
+// joinParts returns the contents of a list of DER values.
+func joinParts(parts []byte) (joined []byte, err error) {
+	for len(parts) > 0 {
+		var part asn1.RawValue
+		if parts, err = asn1.Unmarshal(parts, &part); err != nil || part.IsCompound {
+			return nil, errStructure
+		}
+		joined = append(joined, part.Bytes...)
+	}
+	return joined, nil
+}
+
+func encode(tag byte, content []byte) []byte {
+	der := append(make([]byte, 0, len(content)+6), tag)
+	if len(content) < 0x80 {
+		return append(append(der, byte(len(content))), content...)
+	}
+	size := (bits.Len(uint(len(content))) + 7) / 8
+	der = append(der, 0x80|byte(size))
+	for i := size - 1; i >= 0; i-- {
+		der = append(der, byte(len(content)>>(8*i)))
+	}
+	return append(der, content...)
+}

@@ -1,0 +1,105 @@
+package quota
+
+import "time"
+
+// Client counts what one client uses: a user with a client id. One goroutine at a time uses it. A nil
+// Client has no quotas.
+type Client struct {
+	quotas         *Clients
+	user, clientID string
+
+	generation uint64 // of the quotas when the counters were found
+	found      [kinds]bool
+	counters   [kinds]*counter // nil if no quota applies
+}
+
+// NewClient returns a client without a name.
+func (q *Clients) NewClient() *Client { return &Client{quotas: q} }
+
+// Identify sets who the client is. This costs little if the names are the same as before.
+func (c *Client) Identify(user, clientID string) {
+	if c.user != user || c.clientID != clientID {
+		c.user, c.clientID = user, clientID
+		c.found = [kinds]bool{}
+	}
+}
+
+// Limited reports whether the client may have a quota of this kind. It is cheap.
+func (c *Client) Limited(kind Kind) bool { return c != nil && c.quotas.Limited(kind) }
+
+// counter returns the counter of a quota, or nil if none applies.
+func (c *Client) counter(kind Kind) *counter {
+	if generation := c.quotas.generation.Load(); generation != c.generation {
+		c.generation = generation
+		c.found = [kinds]bool{}
+	}
+	if !c.found[kind] {
+		c.counters[kind] = c.quotas.counter(kind, c.user, c.clientID)
+		c.found[kind] = true
+	}
+	return c.counters[kind]
+}
+
+// use calls f with the locked counter of a quota. It returns 0 if none applies.
+func (c *Client) use(kind Kind, f func(k *counter, now int64) time.Duration) time.Duration {
+	if !c.Limited(kind) {
+		return 0
+	}
+	for {
+		k := c.counter(kind)
+		if k == nil {
+			return 0
+		}
+		k.mu.Lock()
+		if k.dropped { // it was idle for so long that another one has taken its place
+			k.mu.Unlock()
+			c.found[kind] = false
+			continue
+		}
+		d := f(k, c.quotas.now())
+		k.mu.Unlock()
+		return d
+	}
+}
+
+// Count counts an amount and returns how long the client is throttled, 0 if it keeps its quota. For
+// Request, the amount is in per cent of a second.
+func (c *Client) Count(kind Kind, amount float64) time.Duration {
+	return c.use(kind, func(k *counter, now int64) time.Duration {
+		k.rate.Add(k.window, amount, now)
+		perSecond, window := k.rate.Measure(k.window, now)
+		d := excess(perSecond, k.limit, window)
+		switch {
+		case kind == Request: // time cannot be saved up, so longer pauses would help nobody
+			return min(d, k.window.Size)
+		case k.limit == 0: // as in Kafka, 0 bytes per second are no limit
+			return 0
+		}
+		return d
+	})
+}
+
+// Try is Count for an amount that the client does not get if it is throttled. It does not count then.
+func (c *Client) Try(kind Kind, amount float64) time.Duration {
+	return c.use(kind, func(k *counter, now int64) time.Duration {
+		before, _ := k.rate.Measure(k.window, now)
+		k.rate.Add(k.window, amount, now)
+		perSecond, window := k.rate.Measure(k.window, now)
+		d := excess(perSecond, k.limit, window)
+		if d == 0 || k.limit == 0 || before == 0 && amount > k.most() {
+			return 0 // the client would never get a batch that is larger than the whole window
+		}
+		k.rate.Add(k.window, -amount, now)
+		return d
+	})
+}
+
+// MaxBurst returns the most that the client can get at once without being throttled. ok is false if no
+// quota applies.
+func (c *Client) MaxBurst(kind Kind) (most float64, ok bool) {
+	c.use(kind, func(k *counter, _ int64) time.Duration {
+		most, ok = k.most(), k.limit > 0
+		return 0
+	})
+	return most, ok
+}

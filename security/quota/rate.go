@@ -1,0 +1,95 @@
+package quota
+
+import (
+	"math"
+	"time"
+)
+
+// Window says over which time a rate is measured: quota.window.num samples of
+// quota.window.size.seconds each. The last one is not complete.
+type Window struct {
+	Samples int
+	Size    time.Duration
+}
+
+func (w Window) sizeMS() int64 { return w.Size.Milliseconds() }
+
+// Rate measures how much is used per second. All its times are in milliseconds of one clock, which
+// does not go back.
+//
+// The result is that of Kafka's class Rate, so that a client that uses brokers of both kinds is
+// throttled in the same way. Each sample has the sum of its events. It ends after one window size,
+// when the next event comes, and counts until a whole window has passed since its last event.
+type Rate struct {
+	samples []sample
+	current int // index of the sample that gets the next event
+}
+
+type sample struct {
+	start, last int64 // the first and the last event
+	sum         float64
+}
+
+// Add counts an event at the time now.
+func (r *Rate) Add(w Window, amount float64, now int64) {
+	if len(r.samples) == 0 {
+		r.samples = append(r.samples, sample{start: now})
+	}
+	if now-r.samples[r.current].start >= w.sizeMS() {
+		r.current = (r.current + 1) % (w.Samples + 1) // one more, because old samples overlap the window
+		if r.current == len(r.samples) {
+			r.samples = append(r.samples, sample{})
+		}
+		r.samples[r.current] = sample{start: now}
+	}
+	s := &r.samples[r.current]
+	s.sum += amount
+	s.last = now
+}
+
+// Measure returns the rate per second, and the time in milliseconds over which it was measured.
+func (r *Rate) Measure(w Window, now int64) (perSecond float64, window int64) {
+	oldest := now
+	total := 0.0
+	for i := range r.samples {
+		s := &r.samples[i]
+		if now-s.last >= int64(w.Samples)*w.sizeMS() {
+			*s = sample{start: now, last: now}
+		}
+		oldest = min(oldest, s.start)
+		total += s.sum
+	}
+	window = now - oldest
+	// A client that has just come has used nothing before. Without this, its first request would
+	// have an enormous rate.
+	if missing := int64(w.Samples-1) - window/w.sizeMS(); missing > 0 {
+		window += missing * w.sizeMS()
+	}
+	window = max(window, 1)
+	return total * 1000 / float64(window), window
+}
+
+// idle reports whether the rate is the same as a new one.
+func (r *Rate) idle(w Window, now int64) bool {
+	for i := range r.samples {
+		if now-r.samples[i].last < int64(w.Samples)*w.sizeMS() {
+			return false
+		}
+	}
+	return true
+}
+
+// excess returns how long nothing may be used, so that the rate over the longer window is within the
+// limit again. It is 0 if the limit is kept.
+func excess(perSecond, limit float64, window int64) time.Duration {
+	if perSecond <= limit {
+		return 0
+	}
+	return millis((perSecond - limit) / limit * float64(window))
+}
+
+// millis converts a number of milliseconds, rounded as Java does. Throttle times have 32 bits in
+// responses.
+func millis(ms float64) time.Duration {
+	return time.Duration(math.Floor(min(ms, math.MaxInt32)+0.5)) * time.Millisecond
+}

@@ -1,0 +1,162 @@
+package share
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// batch is what the header of a batch says.
+type batch struct {
+	first, last   int64
+	pos, size     int // in the walker's range
+	producerID    int64
+	transactional bool
+	empty         bool // a control batch, or one that compaction has emptied
+}
+
+// batchWalker reads the headers of batches in order, and collects the file ranges of those to keep.
+type batchWalker struct {
+	log    *commitlog.Log
+	upTo   int64
+	cursor commitlog.Cursor
+
+	open     commitlog.Range // the rest of a segment
+	current  batch           // in open; its size is 0 before the first
+	from, to int             // the bytes of open to keep
+
+	kept      []commitlog.Range
+	keptBytes int64
+
+	buffer *[headerBlock]byte // from headerBuffers
+	block  []byte             // the bytes of open from at on
+	at     int
+}
+
+const (
+	// smallBatch is the size below which one read of several batches costs less than a read of each header.
+	smallBatch  = 4 << 10
+	headerBlock = 32 << 10
+)
+
+var headerBuffers = sync.Pool{New: func() any { return new([headerBlock]byte) }}
+
+// seek moves to the first batch that ends at offset or later. wanted is the number of records that the
+// caller still needs. ok is false if there is no such batch below upTo.
+func (w *batchWalker) seek(offset, wanted int64) (b batch, ok bool, err error) {
+	previous := w.current
+	if previous.size > 0 && offset <= previous.last {
+		return previous, true, nil
+	}
+	pos, ahead := previous.pos+previous.size, 0
+	if previous.size == 0 || offset > previous.last+1 || pos >= w.open.Len {
+		w.closeRange()
+		if w.open, err = w.log.Reader.ReadAll(w.cursor, offset, w.upTo); err != nil || w.open.Len == 0 {
+			return batch{}, false, err
+		}
+		pos = 0
+	} else if previous.size < smallBatch {
+		ahead = int(min(wanted/(previous.last-previous.first+1), headerBlock)) * previous.size
+	}
+	head, err := w.read(pos, ahead)
+	if err != nil {
+		return batch{}, false, err
+	}
+	if b, ok = parseBatch(head, offset); !ok || b.last < offset || b.size > w.open.Len-pos {
+		return batch{}, false, fmt.Errorf("the batch at offset %d is damaged: %w", offset, kerr.CorruptMessage)
+	}
+	b.pos = pos
+	w.current = b
+	return b, true, nil
+}
+
+// read returns the header at a position of the open range. If it must read the file, it reads some bytes
+// ahead.
+func (w *batchWalker) read(pos, ahead int) ([]byte, error) {
+	n := min(record.HeaderSize, w.open.Len-pos)
+	if pos < w.at || pos+n > w.at+len(w.block) {
+		if w.buffer == nil {
+			w.buffer = headerBuffers.Get().(*[headerBlock]byte)
+		}
+		w.at, w.block = pos, w.buffer[:min(n+ahead, headerBlock, w.open.Len-pos)]
+		if _, err := w.open.ReadAt(w.block, int64(pos)); err != nil {
+			w.block = nil
+			return nil, fmt.Errorf("read a batch header: %w: %w", err, kerr.KafkaStorageError)
+		}
+	}
+	return w.block[pos-w.at:][:n], nil
+}
+
+// minMessage is the size of the smallest message of format 0.
+const minMessage = 26
+
+// parseBatch reads the header of the first batch that ends at offset or later.
+func parseBatch(head record.Batch, offset int64) (b batch, ok bool) {
+	if len(head) < minMessage {
+		return b, false
+	}
+	b = batch{first: head.BaseOffset(), last: head.BaseOffset(), size: head.Size()}
+	if head.Magic() < 2 {
+		if record.Message(head).Codec() != record.None {
+			b.first = offset // a compressed message has only its last offset; clients report gaps
+		}
+		return b, b.size >= minMessage
+	}
+	if len(head) < record.HeaderSize {
+		return b, false
+	}
+	b.last, b.producerID = head.LastOffset(), head.ProducerID()
+	b.transactional, b.empty = head.IsTransactional(), head.IsControl() || head.Count() == 0
+	return b, b.size >= record.HeaderSize && b.last >= b.first
+}
+
+// sizeWithCurrent returns the bytes and the file ranges that there are after keepCurrent.
+func (w *batchWalker) sizeWithCurrent() (bytes int64, files int) {
+	from := w.from
+	if w.to == 0 {
+		from = w.current.pos
+	}
+	return w.keptBytes + int64(w.current.pos+w.current.size-from), len(w.kept) + 1
+}
+
+// keepCurrent keeps the current batch. Skipped batches between two that are kept stay in the range:
+// clients show only the records that they have acquired.
+func (w *batchWalker) keepCurrent() {
+	if w.to == 0 {
+		w.from = w.current.pos
+	}
+	w.to = w.current.pos + w.current.size
+}
+
+// setCursor remembers where an offset is. It is in the current batch, or the first after it.
+func (w *batchWalker) setCursor(offset int64) {
+	pos := w.current.pos
+	if offset > w.current.last {
+		pos += w.current.size
+	}
+	w.cursor = w.open.Cursor(offset, pos)
+}
+
+func (w *batchWalker) closeRange() {
+	if w.to > 0 {
+		w.open.Pos, w.open.Len = w.open.Pos+int64(w.from), w.to-w.from
+		w.kept, w.keptBytes = append(w.kept, w.open), w.keptBytes+int64(w.open.Len)
+	} else {
+		w.open.Release()
+	}
+	w.open, w.current, w.from, w.to, w.block = commitlog.Range{}, batch{}, 0, 0, nil
+}
+
+// finish returns the ranges of the batches to keep. The caller releases them.
+func (w *batchWalker) finish() []commitlog.Range {
+	w.closeRange()
+	if w.buffer != nil {
+		headerBuffers.Put(w.buffer)
+		w.buffer = nil
+	}
+	return w.kept
+}

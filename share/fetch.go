@@ -1,0 +1,133 @@
+package share
+
+import (
+	"time"
+)
+
+const (
+	// maxOpenFiles limits the ranges of log files in one response.
+	maxOpenFiles = 64
+	// withheldWait limits the wait of a fetch that gets no record because its member holds one in its last
+	// delivery. Clients send the acknowledgement of that record only after the response.
+	withheldWait = 20 * time.Millisecond
+)
+
+// fetch is the part of a call that acquires records. One goroutine at a time uses it.
+type fetch struct {
+	call    *Call
+	session *session // nil if the request is refused
+	limits  Limits
+	began   time.Duration
+	parts   []*partition // in the order in which they are tried
+	results []Result
+
+	records, bytes int64 // acquired so far
+	files          int
+	full           bool // the response takes no more records
+	urgent         bool // the client must hear of an error
+	withheld       bool // the last attempt has left out a record in its last delivery
+	confirming     bool // it has asked the share coordinator to confirm a leadership
+	registered     bool
+}
+
+// prepare finds the share-partitions of the session. With all, the response lists each of them. The
+// caller holds the session's lock.
+func (f *fetch) prepare(s *session, all bool, rights *rights) {
+	if f.limits.MaxRecords <= 0 || f.limits.MaxBytes <= 0 {
+		return
+	}
+	f.session = s
+	f.parts = make([]*partition, 0, len(s.entries))
+	s.turn++
+	for i := range s.entries {
+		e := s.entries[(s.turn+i)%len(s.entries)]
+		if e.forgotten {
+			continue
+		}
+		p, err := s.resolve(e, rights)
+		if err == nil {
+			f.parts = append(f.parts, p)
+		}
+		if err != nil || all || e.failed {
+			f.results = append(f.results, Result{PartitionID: e.id, Err: err})
+		}
+		// An error that the client knows does not end the wait. Otherwise it would ask without a pause.
+		f.urgent = f.urgent || err != nil && !e.failed
+		e.failed = err != nil
+	}
+}
+
+// wait returns how long the fetch may still wait.
+func (f *fetch) wait() time.Duration {
+	if f.session == nil {
+		return f.limits.MaxWait
+	}
+	left := f.limits.MaxWait - (f.session.m.now() - f.began)
+	if f.withheld {
+		return min(left, withheldWait)
+	}
+	return left
+}
+
+// attempt acquires what is there, and reports whether the fetch is over. The last attempt does not wait
+// for MinBytes.
+func (f *fetch) attempt(last bool) (over bool) {
+	if f.session == nil {
+		return last
+	}
+	if !last && !f.urgent && f.limits.MinBytes > 1 && !f.enoughBytes() {
+		return false
+	}
+	f.withheld = false
+	holdsLastAttempt := f.session.holdsLastAttempt()
+	for _, p := range f.parts {
+		r := Result{PartitionID: p.id()}
+		r.Err = p.reader.acquire(f, holdsLastAttempt || f.records > 0, &r)
+		if r.Err != nil || len(r.Deliveries) > 0 {
+			f.results = append(f.results, r)
+			f.urgent = true
+		}
+		if f.full {
+			break
+		}
+	}
+	return last || f.urgent || len(f.parts) == 0 && len(f.results) == 0
+}
+
+// enoughBytes estimates whether the partitions have MinBytes. It acquires nothing.
+func (f *fetch) enoughBytes() bool {
+	left := int64(min(f.limits.MinBytes, f.limits.MaxBytes))
+	for _, p := range f.parts {
+		if left -= p.reader.bytesAhead(left); left <= 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// register makes the share-partitions resume the call when they have records. It reports whether one has
+// changed since the last attempt.
+func (f *fetch) register() (changed bool) {
+	first := !f.registered
+	f.registered = true
+	for _, p := range f.parts {
+		switch {
+		case f.limits.MinBytes > 1:
+			if first {
+				p.watchBytes(f.call)
+				changed = true
+			}
+		case f.withheld: // it would be woken for the record that it cannot take
+			p.leave(f.call)
+		default:
+			changed = p.await(f.call) || changed
+		}
+	}
+	return changed
+}
+
+func (f *fetch) unregister() {
+	for i := 0; f.registered && i < len(f.parts); i++ {
+		f.parts[i].leave(f.call)
+	}
+}

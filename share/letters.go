@@ -1,0 +1,221 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
+)
+
+const (
+	// maxLetterWriters limits the share-partitions that hold dead letters in memory at the same time.
+	maxLetterWriters = 8
+	// One round writes at most this many letters, and ends with the record that reaches this size.
+	lettersPerRound = 500
+	roundBytes      = 512 << 10
+	// letterTimeout limits one request of a round.
+	letterTimeout = 5 * time.Second
+	// The pause after a failed round doubles between these.
+	minLetterPause, maxLetterPause = 100 * time.Millisecond, 5 * time.Second
+	// targetCheckInterval is how long a dead letter topic counts as valid after a check in ZooKeeper.
+	targetCheckInterval = time.Second
+)
+
+// letterState is what a share-partition knows of its dead letters. Its lock guards it.
+type letterState struct {
+	running bool // a letterWriter runs
+	cancel  context.CancelFunc
+
+	// The last check of the topic.
+	topic     string
+	checkedAt time.Duration
+
+	// Set while letters cannot be written.
+	err   error
+	since time.Time
+}
+
+func (s *letterState) stop() {
+	if s.cancel != nil {
+		s.cancel()
+	}
+}
+
+// letterWriter writes the dead letters of a share-partition until none is left. It never gives one up.
+type letterWriter struct {
+	p     *partition
+	q     *queue.Queue // of the round
+	rules *queue.Rules // of the round
+	retry bool         // the last round has failed
+}
+
+func writeLetters(p *partition) {
+	ctx, cancel := context.WithCancel(p.m.ctx)
+	defer cancel()
+	w := &letterWriter{p: p}
+	for pause := minLetterPause; ; {
+		letters := w.begin(cancel)
+		if len(letters) == 0 {
+			return
+		}
+		err := w.round(ctx, letters)
+		if ctx.Err() != nil {
+			return // the share-partition has ended
+		}
+		if w.report(err); err == nil {
+			pause = minLetterPause
+			continue
+		}
+		sleep(ctx, pause)
+		pause = min(2*pause, maxLetterPause)
+	}
+}
+
+// begin returns the letters of the next round. If there are none, the writer has ended.
+func (w *letterWriter) begin(cancel context.CancelFunc) (letters []queue.Letter) {
+	p := w.p
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if w.q, w.rules = p.q, p.rules(); w.q != nil {
+		letters = w.q.Letters(lettersPerRound)
+	}
+	p.letters.cancel = cancel
+	if len(letters) == 0 {
+		p.letters.running, p.letters.cancel, p.letters.err = false, nil, nil
+	}
+	return letters
+}
+
+// report keeps the result of a round for the status, and logs when letters begin and cease to be blocked.
+func (w *letterWriter) report(err error) {
+	p := w.p
+	p.mu.Lock()
+	if p.letters.err = err; err != nil && !w.retry {
+		p.letters.since = time.Now()
+	}
+	p.mu.Unlock()
+	switch {
+	case err != nil && !w.retry:
+		p.warn("cannot write dead letters; their records wait, and the broker keeps trying", "topic", w.rules.DeadLetterTopic, "err", err)
+	case err == nil && w.retry:
+		p.m.cfg.Logger.Info("dead letters are no longer blocked", "group", p.key.Group, "partition", p.name.String())
+	}
+	w.retry = err != nil
+}
+
+func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
+	if w.rules.DeadLetterTopic == "" { // the operator has turned dead letters off
+		offsets := make([]int64, len(due))
+		for i, l := range due {
+			offsets[i] = l.Offset
+		}
+		w.archive(offsets, false)
+		return nil
+	}
+	target, err := w.target(ctx)
+	if err != nil {
+		return err
+	}
+	select {
+	case w.p.m.letterSlots <- struct{}{}:
+		defer func() { <-w.p.m.letterSlots }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	log, err := w.p.leadership.Log()
+	if err != nil {
+		return err
+	}
+	letters, err := readLetters(log, due, w.rules.CopyRecord)
+	if err != nil {
+		return fmt.Errorf("read the records: %w", err)
+	}
+	var looping []int64
+	kept := letters[:0]
+	for _, l := range letters {
+		if l.hops > maxHops {
+			looping = append(looping, l.Offset)
+		} else {
+			kept = append(kept, l)
+		}
+	}
+	if len(looping) > 0 {
+		w.p.warn("records get no dead letter, because they have been dead letters too often; check the groups for a loop",
+			"records", len(looping), "first_offset", looping[0], "hops", maxHops)
+		w.archive(looping, false)
+	}
+	return w.write(ctx, target, kept)
+}
+
+// target checks the dead letter topic, and returns its partition for this share-partition.
+func (w *letterWriter) target(ctx context.Context) (protocol.TopicPartition, error) {
+	p, topic := w.p, w.rules.DeadLetterTopic
+	p.mu.Lock()
+	now := p.m.now()
+	checked := p.letters.topic == topic && now-p.letters.checkedAt < targetCheckInterval && !w.retry
+	p.mu.Unlock()
+	if !checked {
+		ctx, cancel := context.WithTimeout(ctx, letterTimeout)
+		defer cancel()
+		if err := p.m.cfg.PrepareLetters(ctx, topic); err != nil {
+			return protocol.TopicPartition{}, err
+		}
+		p.mu.Lock()
+		p.letters.topic, p.letters.checkedAt = topic, now
+		p.mu.Unlock()
+	}
+	t, ok := p.m.cfg.View.Snapshot().Topic(topic)
+	if !ok || len(t.Partitions) == 0 {
+		return protocol.TopicPartition{}, errors.New("the controller has not announced the topic")
+	}
+	count := t.Partitions[len(t.Partitions)-1].ID + 1
+	return protocol.TopicPartition{Topic: topic, Partition: p.key.Partition % count}, nil
+}
+
+// write writes letters in one batch. If that is too large, it writes each half. A single letter that is
+// too large loses the content of its record.
+func (w *letterWriter) write(ctx context.Context, target protocol.TopicPartition, letters []letter) error {
+	if len(letters) == 0 {
+		return nil
+	}
+	b := record.NewBuilder()
+	offsets := make([]int64, len(letters))
+	for i := range letters {
+		letters[i].appendTo(b, w.p.key.Group, w.p.name)
+		offsets[i] = letters[i].Offset
+	}
+	batch, err := b.Build()
+	if err != nil {
+		return err
+	}
+	bounded, cancel := context.WithTimeout(ctx, letterTimeout)
+	err = w.p.m.cfg.Produce(bounded, target, batch, w.retry)
+	cancel()
+	tooLarge := errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
+	switch half := len(letters) / 2; {
+	case err == nil:
+		w.archive(offsets, true)
+		return nil
+	case tooLarge && half > 0:
+		if err := w.write(ctx, target, letters[:half]); err != nil {
+			return err
+		}
+		return w.write(ctx, target, letters[half:])
+	case tooLarge && letters[0].content != nil:
+		letters[0].content, letters[0].note = nil, "It is too large for the dead letter topic."
+		return w.write(ctx, target, letters)
+	}
+	return fmt.Errorf("write to %v: %w", target, err)
+}
+
+func (w *letterWriter) archive(offsets []int64, written bool) {
+	w.p.mu.Lock()
+	w.q.Archive(offsets, written)
+	w.p.proceedAndUnlock()
+}

@@ -1,0 +1,223 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// Config has the settings and dependencies of a Manager.
+type Config struct {
+	MaxSessions int
+	MemoryBytes int64 // limits the memory of sessions and share-partitions
+	Settings    groupconfig.Lookup
+	View        *cluster.View
+	Replicas    *replica.Replicas
+	Store       Store
+	// PrepareLetters returns nil if a topic takes dead letters. It may create the topic.
+	PrepareLetters func(ctx context.Context, topic string) error
+	// Produce writes a batch to a partition and its in-sync replicas. retry says that the last attempt
+	// has failed.
+	Produce func(ctx context.Context, to protocol.TopicPartition, batch []byte, retry bool) error
+	Logger  *slog.Logger
+}
+
+// Store keeps the state of share-partitions: *state.Client.
+type Store interface {
+	Read(key state.Key, leaderEpoch int32, done func(state.State, error))
+	Write(key state.Key, u state.Update, done func(error))
+	Check(key state.Key, stateEpoch, leaderEpoch int32, done func(error))
+	Replace(key state.Key, stateEpoch int32, startOffset int64, done func(error))
+}
+
+// Manager has the share sessions and share-partitions of a broker. It is safe for concurrent use.
+type Manager struct {
+	cfg      Config
+	began    time.Time
+	memory   budget
+	sessions sessions
+	// letterSlots has an element for each share-partition that holds dead letters in memory.
+	letterSlots chan struct{}
+
+	ctx     context.Context // ends with Stop
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu         sync.RWMutex
+	partitions map[state.Key]*partition
+}
+
+// New returns a Manager that is ready for requests.
+func New(cfg Config) (*Manager, error) {
+	if cfg.Settings == nil || cfg.View == nil || cfg.Replicas == nil || cfg.Store == nil || cfg.PrepareLetters == nil ||
+		cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
+		return nil, errors.New("share: the configuration is not complete")
+	}
+	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, maxLetterWriters)}
+	m.memory.limit = cfg.MemoryBytes
+	m.sessions.byKey = map[sessionKey]*session{}
+	m.ctx, m.cancel = context.WithCancel(context.Background())
+	return m, nil
+}
+
+// Stop drops all share-partitions. It stores nothing: the next leader delivers acquired records again.
+func (m *Manager) Stop(ctx context.Context) error {
+	m.mu.Lock()
+	m.cancel()
+	m.mu.Unlock()
+	for _, p := range m.all() {
+		p.close(errStopped)
+	}
+	stopped := make(chan struct{})
+	go func() {
+		m.running.Wait()
+		close(stopped)
+	}()
+	select {
+	case <-stopped:
+		return nil
+	case <-ctx.Done():
+		return errors.New("share: a share-partition has not stopped; its disk may hang")
+	}
+}
+
+var errStopped = fmt.Errorf("the broker stops: %w", kerr.NotLeaderForPartition)
+
+// Reset forgets what this broker knows of a share-partition, because its stored state was replaced or
+// deleted. It does not block.
+func (m *Manager) Reset(key state.Key) {
+	if p := m.loaded(key); p != nil {
+		p.reload(nil)
+	}
+}
+
+// now returns the time for queues. It does not follow changes of the wall clock.
+func (m *Manager) now() time.Duration { return time.Since(m.began) }
+
+func (m *Manager) all() []*partition {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Collect(maps.Values(m.partitions))
+}
+
+func (m *Manager) loaded(key state.Key) *partition {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return m.partitions[key]
+}
+
+// leadership returns the leadership of a partition, or the error for a client if this broker has none.
+func (m *Manager) leadership(id PartitionID) (replica.Leadership, error) {
+	p, tp, err := m.cfg.Replicas.ByTopicID(id.Topic, id.Partition)
+	if errors.Is(err, kerr.InconsistentTopicID) {
+		err = kerr.NotLeaderForPartition // the replica of a topic that was deleted
+	}
+	if err != nil {
+		return replica.Leadership{}, err
+	}
+	l, leads := p.Leadership()
+	if !leads {
+		return l, fmt.Errorf("%v is not led by this broker: %w", tp, kerr.NotLeaderForPartition)
+	}
+	return l, nil
+}
+
+// attach returns a share-partition for a session, and loads it if necessary. The session calls
+// partition.detach when it is done.
+func (m *Manager) attach(group string, id PartitionID) (*partition, error) {
+	key := state.Key{Group: group, TopicID: id.Topic, Partition: id.Partition}
+	for {
+		l, err := m.leadership(id)
+		if err != nil {
+			return nil, err
+		}
+		p, created, err := m.loadedOrNew(key, l)
+		switch {
+		case err != nil:
+			return nil, err
+		case created:
+			p.open()
+			return p, nil
+		case p.leadership != l:
+			p.checkLeadership()
+		case p.attach():
+			return p, nil
+		}
+	}
+}
+
+func (m *Manager) loadedOrNew(key state.Key, l replica.Leadership) (p *partition, created bool, err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if p = m.partitions[key]; p != nil && p.failure() == nil {
+		return p, false, nil
+	}
+	if m.ctx.Err() != nil {
+		return nil, false, errStopped
+	}
+	if !m.memory.take(partitionBytes + int64(len(key.Group))) {
+		return nil, false, apierror.New(kerr.KafkaStorageError, "The broker has no memory for another share-partition. Give it more memory, or use fewer share groups.")
+	}
+	p = newPartition(m, key, l)
+	m.partitions[key] = p
+	return p, true, nil
+}
+
+// forget removes a share-partition that is closed.
+func (m *Manager) forget(p *partition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.partitions[p.key] == p {
+		delete(m.partitions, p.key)
+	}
+	m.memory.add(-partitionBytes - int64(len(p.key.Group)))
+}
+
+// spawn runs f in a goroutine for which Stop waits. After Stop it does nothing.
+func (m *Manager) spawn(f func()) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	if m.ctx.Err() == nil {
+		m.running.Go(f)
+	}
+}
+
+// The memory of the parts, in bytes, without names and the state of records.
+const (
+	sessionBytes   = 512
+	entryBytes     = 128
+	partitionBytes = 1536
+)
+
+// budget counts memory against a limit.
+type budget struct {
+	limit int64
+	used  atomic.Int64
+}
+
+// take counts n bytes if they are within the limit.
+func (b *budget) take(n int64) bool {
+	if b.used.Add(n) > b.limit {
+		b.used.Add(-n)
+		return false
+	}
+	return true
+}
+
+func (b *budget) add(n int64)    { b.used.Add(n) }
+func (b *budget) exceeded() bool { return b.used.Load() > b.limit }

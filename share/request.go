@@ -1,0 +1,100 @@
+package share
+
+import (
+	"context"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// Special epochs of a session.
+const (
+	OpenEpoch  int32 = 0
+	CloseEpoch int32 = -1
+)
+
+type (
+	// Range is a range of offsets.
+	Range = queue.Range
+	// Ack acknowledges a range of offsets. It has one type for all of them, or one for each.
+	Ack = queue.Ack
+	// Delivery is a range of records that a member has acquired, with their delivery count.
+	Delivery = queue.Delivery
+)
+
+// PartitionID names a partition as share requests do.
+type PartitionID struct {
+	Topic     protocol.TopicID
+	Partition int32
+}
+
+// Request is a ShareFetch or ShareAcknowledge request. [Manager.Handle] keeps only its names, its
+// connection and its limits.
+type Request struct {
+	Group, Member string
+	Epoch         int32
+	Connection    Connection
+	Fetch         bool // ShareFetch: the partitions are added to the session
+	Renew         bool // acknowledgements may renew locks
+	Partitions    []PartitionRequest
+	Forgotten     []PartitionID
+	Limits        Limits
+	// MayRead reports whether the client may read a topic. nil allows all.
+	MayRead func(topic string) bool
+}
+
+// Connection is the connection of a request. A session ends with the connection that has opened it.
+type Connection struct {
+	Number   uint64
+	Context  context.Context // ends with the connection
+	Draining <-chan struct{} // closed when the broker begins to stop
+}
+
+// PartitionRequest is one partition of a request.
+type PartitionRequest struct {
+	PartitionID
+	Acks []Ack
+}
+
+// Limits say how much a fetch acquires. With the zero value it acquires nothing.
+type Limits struct {
+	MaxWait            time.Duration
+	MinBytes, MaxBytes int32 // the first batch may exceed MaxBytes
+	MaxRecords         int32
+	Exact              bool  // else the last batch may exceed MaxRecords
+	BatchSize          int32 // a Delivery ends with the batch in which it reaches this size
+}
+
+// Response is the result of a request.
+type Response struct {
+	Err          error // of the whole request; there are no results then
+	LockDuration time.Duration
+	Results      []Result // sorted by topic and partition
+}
+
+// Result is one partition of a response.
+type Result struct {
+	PartitionID
+	Err    error // of the fetch
+	AckErr error
+	// Records has whole batches in order. The caller releases them.
+	Records    []commitlog.Range
+	Deliveries []Delivery
+}
+
+// Bytes returns the size of the records.
+func (r *Result) Bytes() (n int) {
+	for i := range r.Records {
+		n += r.Records[i].Len
+	}
+	return n
+}
+
+// Release releases the records of a result that is not sent.
+func (r *Result) Release() {
+	for i := range r.Records {
+		r.Records[i].Release()
+	}
+}

@@ -1,0 +1,36 @@
+package share
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// rights decides which topics a request may read. It asks once for successive partitions of a topic.
+type rights struct {
+	mayRead func(topic string) bool // nil allows all
+	last    string
+	allowed bool
+}
+
+func (r *rights) check(view *cluster.View, id protocol.TopicID) error {
+	t, ok := view.Snapshot().TopicByID(id)
+	if !ok {
+		return kerr.UnknownTopicID
+	}
+	return r.checkName(t.Name)
+}
+
+func (r *rights) checkName(topic string) error {
+	if r.mayRead == nil {
+		return nil
+	}
+	if topic != r.last {
+		r.last, r.allowed = topic, r.mayRead(topic)
+	}
+	if !r.allowed {
+		return kerr.TopicAuthorizationFailed
+	}
+	return nil
+}

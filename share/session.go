@@ -1,0 +1,268 @@
+package share
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
+)
+
+type sessionKey struct{ group, member string }
+
+// sessions are the share sessions of a broker.
+type sessions struct {
+	mu         sync.RWMutex // held only to use the fields
+	byKey      map[sessionKey]*session
+	lastHolder queue.Holder
+}
+
+// session is a share session: the partitions from which one member fetches on this broker.
+type session struct {
+	m          *Manager
+	key        sessionKey
+	holder     queue.Holder
+	connection uint64
+	closed     atomic.Bool
+	// lastAttempt is the share-partition that has last given it a record in its last delivery.
+	lastAttempt atomic.Pointer[partition]
+
+	mu        sync.Mutex
+	epoch     int32 // of the next request
+	entries   []*entry
+	byID      map[PartitionID]*entry
+	turn      int   // counts fetches, so that each partition is the first in turn
+	fetch     *Call // the last fetch
+	stopWatch func() bool
+}
+
+// entry is a partition of a session.
+type entry struct {
+	id   PartitionID
+	part *partition // nil if it could not be attached
+	// forgotten entries are not fetched. They stay while the member holds their records.
+	forgotten bool
+	failed    bool // the last response had an error for it
+}
+
+// maxUnknownPartitions is how many more partitions a session may have than the cluster.
+const maxUnknownPartitions = 1000
+
+var (
+	errNoSession   = apierror.New(kerr.ShareSessionNotFound, "The share session was not found. It ends with its connection; open a new one with epoch 0.")
+	errSessionRoom = apierror.New(kerr.ShareSessionLimitReached, "The broker has no memory for more share sessions and their partitions.")
+)
+
+func (t *sessions) get(key sessionKey) *session {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.byKey[key]
+}
+
+func (t *sessions) len() int {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return len(t.byKey)
+}
+
+// lockSession returns the session of a request with its lock held, and advances its epoch.
+func (m *Manager) lockSession(req *Request) (*session, error) {
+	key := sessionKey{req.Group, req.Member}
+	if req.Epoch == OpenEpoch {
+		return m.openSession(key, req)
+	}
+	s := m.sessions.get(key)
+	if s == nil {
+		return nil, errNoSession
+	}
+	s.mu.Lock()
+	switch expected := s.epoch; {
+	case s.closed.Load():
+		s.mu.Unlock()
+		return nil, errNoSession
+	case req.Epoch != CloseEpoch && req.Epoch != expected:
+		s.mu.Unlock()
+		return nil, apierror.New(kerr.InvalidShareSessionEpoch, "The share session expects epoch %d, not %d.", expected, req.Epoch)
+	}
+	s.epoch = s.epoch%math.MaxInt32 + 1
+	return s, nil
+}
+
+// openSession opens a session. If the member has one on the same connection, it keeps its records.
+func (m *Manager) openSession(key sessionKey, req *Request) (*session, error) {
+	if !req.Fetch {
+		return nil, apierror.New(kerr.InvalidShareSessionEpoch, "Only ShareFetch can open a share session.")
+	}
+	if slices.ContainsFunc(req.Partitions, func(p PartitionRequest) bool { return len(p.Acks) > 0 }) {
+		return nil, apierror.New(kerr.InvalidRequest, "A request that opens a share session cannot acknowledge records.")
+	}
+	for {
+		s, err := m.sessionOrNew(key, req.Connection)
+		if err != nil {
+			return nil, err
+		}
+		s.mu.Lock()
+		if s.connection != req.Connection.Number || s.closed.Load() {
+			s.closeAndUnlock(true)
+			continue
+		}
+		if s.stopWatch == nil {
+			draining := req.Connection.Draining
+			s.stopWatch = context.AfterFunc(req.Connection.Context, func() { s.disconnected(draining) })
+		}
+		s.epoch = 1
+		for _, e := range s.entries {
+			e.forgotten = true
+		}
+		return s, nil
+	}
+}
+
+func (m *Manager) sessionOrNew(key sessionKey, c Connection) (*session, error) {
+	t := &m.sessions
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s := t.byKey[key]; s != nil {
+		return s, nil
+	}
+	if len(t.byKey) >= m.cfg.MaxSessions {
+		return nil, apierror.New(kerr.ShareSessionLimitReached, "The broker has %d share sessions, which is its group.share.max.share.sessions.", len(t.byKey))
+	}
+	if !m.memory.take(key.bytes()) {
+		return nil, errSessionRoom
+	}
+	t.lastHolder++
+	s := &session{m: m, key: key, holder: t.lastHolder, connection: c.Number, byID: map[PartitionID]*entry{}, turn: int(t.lastHolder % 1024)}
+	t.byKey[key] = s
+	return s, nil
+}
+
+func (k sessionKey) bytes() int64 { return sessionBytes + int64(len(k.group)+len(k.member)) }
+
+// disconnected ends a session whose connection is closed. If the broker has closed it in order to stop,
+// the deliveries have not failed, and must not count towards the limit.
+func (s *session) disconnected(draining <-chan struct{}) {
+	s.mu.Lock()
+	select {
+	case <-draining:
+		s.closeAndUnlock(false)
+	default:
+		s.closeAndUnlock(true)
+	}
+}
+
+// closeAndUnlock ends the session. With release, its records become available.
+func (s *session) closeAndUnlock(release bool) {
+	if s.closed.Swap(true) {
+		s.mu.Unlock()
+		return
+	}
+	t := &s.m.sessions
+	t.mu.Lock()
+	delete(t.byKey, s.key)
+	t.mu.Unlock()
+	entries, fetch := s.entries, s.fetch
+	s.entries, s.byID, s.fetch = nil, nil, nil
+	if s.stopWatch != nil {
+		s.stopWatch()
+	}
+	s.mu.Unlock()
+
+	if fetch != nil {
+		fetch.End()
+	}
+	for _, e := range entries {
+		if e.part != nil && release {
+			e.part.endSession(s.holder)
+		}
+		e.detach()
+	}
+	s.m.memory.add(-s.key.bytes() - entryBytes*int64(len(entries)))
+}
+
+// update adds and forgets the partitions of a fetch. The caller holds mu.
+func (s *session) update(req *Request) error {
+	for i := range req.Partitions {
+		id := req.Partitions[i].PartitionID
+		if e := s.byID[id]; e != nil {
+			if e.forgotten && e.part != nil {
+				e.part.check(false)
+			}
+			e.forgotten = false
+			continue
+		}
+		if len(s.entries) >= maxUnknownPartitions+s.m.cfg.View.Snapshot().PartitionCount() {
+			return apierror.New(kerr.InvalidRequest, "The share session has %d partitions, far more than the cluster.", len(s.entries))
+		}
+		if !s.m.memory.take(entryBytes) {
+			return errSessionRoom
+		}
+		e := &entry{id: id}
+		s.entries, s.byID[id] = append(s.entries, e), e
+	}
+	for _, id := range req.Forgotten {
+		if e := s.byID[id]; e != nil {
+			e.forgotten = true
+		}
+	}
+	return nil
+}
+
+// prune removes the forgotten partitions of which the member holds nothing. The caller holds mu.
+func (s *session) prune() {
+	s.entries = slices.DeleteFunc(s.entries, func(e *entry) bool {
+		if !e.forgotten {
+			return false
+		}
+		if e.part != nil {
+			if some, _ := e.part.holds(s.holder); some {
+				return false
+			}
+		}
+		e.detach()
+		delete(s.byID, e.id)
+		s.m.memory.add(-entryBytes)
+		return true
+	})
+}
+
+// resolve returns the share-partition of an entry, or the error for the client. The caller holds mu.
+func (s *session) resolve(e *entry, rights *rights) (*partition, error) {
+	if e.part != nil && e.part.failure() != nil {
+		e.detach()
+	}
+	if e.part != nil {
+		return e.part, rights.checkName(e.part.name.Topic)
+	}
+	if err := rights.check(s.m.cfg.View, e.id.Topic); err != nil {
+		return nil, err
+	}
+	var err error
+	e.part, err = s.m.attach(s.key.group, e.id)
+	return e.part, err
+}
+
+func (e *entry) detach() {
+	if e.part != nil {
+		e.part.detach()
+		e.part = nil
+	}
+}
+
+// holdsLastAttempt reports whether the member holds a record in its last delivery.
+func (s *session) holdsLastAttempt() bool {
+	p := s.lastAttempt.Load()
+	if p == nil {
+		return false
+	}
+	_, holds := p.holds(s.holder)
+	if !holds {
+		s.lastAttempt.CompareAndSwap(p, nil)
+	}
+	return holds
+}

@@ -1,0 +1,332 @@
+package state
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/growstack"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+const (
+	// The wait before a request is repeated doubles from minRetry to maxRetry.
+	minRetry, maxRetry = 2 * time.Millisecond, 250 * time.Millisecond
+	// maxMerged is the number of batches up to which writes are merged.
+	maxMerged = 4096
+)
+
+// ClientConfig is what a Client needs. Only Logger is optional.
+type ClientConfig struct {
+	BrokerID int32
+	View     *cluster.View
+	Sender   coordinator.Sender
+	// CreateTopic creates __share_group_state. It returns nil if the topic exists or is being created.
+	CreateTopic func(ctx context.Context) error
+	Timeout     time.Duration // for how long a call is repeated
+	Logger      *slog.Logger
+}
+
+// Client reads and changes the states of share-partitions, whichever broker coordinates them. Safe
+// for concurrent use.
+//
+// Each method calls done once, with no lock held: before it returns, or from the goroutine that
+// acknowledges a write. done must not block, and may call the client. The calls for one key take
+// effect in their order. A call is repeated while its coordinator is not available. After
+// ClientConfig.Timeout its error wraps kerr.CoordinatorNotAvailable, and it is unknown whether the
+// call has had its effect.
+type Client struct {
+	cfg     ClientConfig
+	local   *Coordinator
+	finder  coordinator.Client
+	remote  *outboxes
+	creator *topicCreator
+	tasks   *tasks
+	onReset func(Key)
+
+	mu     sync.Mutex
+	queues map[Key]*queue
+}
+
+// queue is the calls for one key. One attempt is under way at a time, for the first calls.
+type queue struct {
+	calls []call // guarded by Client.mu
+
+	// These belong to the attempt.
+	name    string // the key as text
+	request Request
+	merged  int // the number of calls in the request
+	wait    time.Duration
+}
+
+type call struct {
+	op        Op
+	update    Update
+	guarded   bool
+	deadline  time.Time
+	withdrawn bool
+	// One of these is set.
+	done       func(error)
+	withResult func(Result)
+}
+
+// NewClient returns the client of the broker with this coordinator. It needs no start.
+func NewClient(cfg ClientConfig, local *Coordinator) *Client {
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	t := newTasks()
+	return &Client{
+		cfg: cfg, local: local, tasks: t, onReset: func(Key) {}, queues: map[Key]*queue{},
+		finder:  coordinator.Client{Topic: protocol.ShareGroupStateTopic, View: cfg.View},
+		remote:  &outboxes{sender: cfg.Sender, purpose: peer.ForShareState, timeout: cfg.Timeout, tasks: t, waiting: map[int32][]*Request{}},
+		creator: &topicCreator{create: cfg.CreateTopic, logger: cfg.Logger, tasks: t},
+	}
+}
+
+// Stop ends the calls that are being repeated or wait for another broker. Later calls fail.
+func (c *Client) Stop() { c.tasks.stop() }
+
+// Read returns the state to the partition's leader, and fences the leaders before it. Errors are also
+// ErrNotInitialized, kerr.FencedLeaderEpoch and kerr.UnknownTopicOrPartition.
+func (c *Client) Read(key Key, leaderEpoch int32, done func(State, error)) {
+	c.enqueue(key, call{op: OpRead, update: Update{LeaderEpoch: leaderEpoch}, withResult: func(r Result) {
+		done(State{StateEpoch: r.StateEpoch, StartOffset: r.StartOffset, Batches: r.Batches}, r.Err)
+	}})
+}
+
+// Write changes the state that Read has returned. With a nil error the change is durable. u.Batches
+// must not change until done is called. Errors are those of Read, and kerr.FencedStateEpoch.
+func (c *Client) Write(key Key, u Update, done func(error)) {
+	c.enqueue(key, call{op: OpWrite, update: u, guarded: true, done: done})
+}
+
+// Check returns the error that a Write with these epochs would get. It writes nothing.
+func (c *Client) Check(key Key, stateEpoch, leaderEpoch int32, done func(error)) {
+	c.Write(key, Update{StateEpoch: stateEpoch, LeaderEpoch: leaderEpoch, StartOffset: NoOffset}, done)
+}
+
+// Initialize creates a state without a start offset, unless there is a state.
+func (c *Client) Initialize(key Key, stateEpoch int32, done func(error)) {
+	c.enqueue(key, call{op: OpInitialize, update: Update{StateEpoch: stateEpoch, StartOffset: NoOffset}, guarded: true, done: done})
+}
+
+// Replace replaces the state by one that has only a start offset, and tells the partition's leader.
+// stateEpoch must be at least that of the old state, or −1 to keep it.
+func (c *Client) Replace(key Key, stateEpoch int32, startOffset int64, done func(error)) {
+	c.enqueue(key, call{op: OpInitialize, update: Update{StateEpoch: stateEpoch, StartOffset: startOffset}, done: c.afterReset(key, done)})
+}
+
+// Delete deletes the state, if there is one, and tells the partition's leader.
+func (c *Client) Delete(key Key, done func(error)) {
+	c.enqueue(key, call{op: OpDelete, done: c.afterReset(key, func(err error) {
+		if errors.Is(err, kerr.UnknownTopicOrPartition) { // the coordinator has no state of it
+			err = nil
+		}
+		done(err)
+	})})
+}
+
+// afterReset returns a function that tells the partition's leader of a reset, and then calls done. A
+// leader that misses it finds out by its next Check or Write.
+func (c *Client) afterReset(key Key, done func(error)) func(error) {
+	return func(err error) { c.enqueue(key, call{op: OpReset, done: func(error) { done(err) }}) }
+}
+
+// Withdraw makes the calls of Initialize, Replace and Delete for a key fail instead of being sent again.
+// A group coordinator that was replaced must not change a state that its successor already uses.
+func (c *Client) Withdraw(key Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if q := c.queues[key]; q != nil {
+		for i := range q.calls {
+			q.calls[i].withdrawn = q.calls[i].op == OpInitialize || q.calls[i].op == OpDelete
+		}
+	}
+}
+
+var errWithdrawn = apierror.New(kerr.RequestTimedOut, "The request to the share coordinator was withdrawn.")
+
+// ReadSummary returns the summary of a state. If there is no state, its start offset is NoOffset.
+func (c *Client) ReadSummary(key Key, done func(Summary, error)) {
+	c.enqueue(key, call{op: OpSummary, withResult: func(r Result) { done(r.Summary, r.Err) }})
+}
+
+// OnReset sets the function that is called when the state of a partition that this broker leads was
+// replaced or deleted. It must be set before the broker serves requests, and must not block.
+func (c *Client) OnReset(f func(Key)) { c.onReset = f }
+
+// Serve handles a request that has come to this broker.
+func (c *Client) Serve(r *Request) { c.serve(r.Key.String(), r) }
+
+func (c *Client) serve(name string, r *Request) {
+	if r.Op == OpReset {
+		c.onReset(r.Key)
+		r.Respond(Result{Summary: noState})
+		return
+	}
+	c.local.handle(name, r)
+}
+
+func (c *Client) enqueue(key Key, next call) {
+	timeout := next.op.timeout(c.cfg.Timeout)
+	next.deadline = time.Now().Add(timeout)
+	c.mu.Lock()
+	q, busy := c.queues[key]
+	if !busy {
+		q = &queue{request: Request{Key: key}}
+		c.queues[key] = q
+	}
+	q.calls = append(q.calls, next)
+	c.mu.Unlock()
+	if !busy {
+		q.name = key.String()
+		q.request.Respond = func(r Result) { c.finish(q, r) }
+		c.attempt(q)
+	}
+}
+
+// attempt sends the first calls of a queue.
+func (c *Client) attempt(q *queue) {
+	c.mu.Lock()
+	q.merge()
+	withdrawn := q.calls[0].withdrawn
+	c.mu.Unlock()
+	switch broker, err := c.receiver(q); {
+	case withdrawn:
+		c.finish(q, Result{Err: errWithdrawn})
+	case err != nil:
+		c.finish(q, Result{Err: err})
+	case broker == c.cfg.BrokerID:
+		c.serve(q.name, &q.request)
+	default:
+		c.remote.add(broker, &q.request)
+	}
+}
+
+// merge makes the request of the first call, and of the writes that directly follow a first write.
+func (q *queue) merge() {
+	first, r := q.calls[0], &q.request
+	r.Op, r.Update, r.Guarded = first.op, first.update, first.guarded
+	r.Batches = slices.Clip(r.Batches) // they belong to the caller
+	for q.merged = 1; first.op == OpWrite && q.merged < len(q.calls); q.merged++ {
+		next := q.calls[q.merged]
+		if next.op != OpWrite || next.update.StateEpoch != r.StateEpoch || next.update.LeaderEpoch != r.LeaderEpoch || len(r.Batches)+len(next.update.Batches) > maxMerged {
+			break
+		}
+		r.StartOffset, r.Batches = max(r.StartOffset, next.update.StartOffset), append(r.Batches, next.update.Batches...)
+	}
+}
+
+// receiver returns the broker that gets the request of a queue.
+func (c *Client) receiver(q *queue) (broker int32, err error) {
+	if c.tasks.stopped() {
+		return -1, kerr.CoordinatorNotAvailable
+	}
+	view := c.cfg.View.Snapshot()
+	if q.request.Op == OpReset {
+		if p, known := partitionOf(view, q.request.Key); known && p.Leader >= 0 {
+			return p.Leader, nil
+		}
+		return -1, kerr.LeaderNotAvailable // the next leader reads the state
+	}
+	if _, exists := view.Topic(protocol.ShareGroupStateTopic); !exists {
+		return -1, c.creator.begin()
+	}
+	return c.finder.Find(q.name)
+}
+
+// finish ends an attempt: it completes its calls, or repeats those that have time left.
+func (c *Client) finish(q *queue, result Result) {
+	repeat := c.repeats(q.request.Key, result.Err)
+	c.mu.Lock()
+	complete := q.calls[:q.merged]
+	if repeat {
+		now, n := time.Now(), 0
+		for n < len(q.calls) && !now.Before(q.calls[n].deadline) {
+			n++
+		}
+		complete, result.Err = q.calls[:n], unavailable(result.Err)
+	}
+	q.calls = q.calls[len(complete):]
+	c.mu.Unlock()
+	completeAll(complete, result) // the queue is still busy, so calls from here do not nest
+
+	c.mu.Lock()
+	idle := len(q.calls) == 0
+	if idle {
+		delete(c.queues, q.request.Key)
+	}
+	c.mu.Unlock()
+	if idle {
+		return
+	}
+	if q.wait = min(max(2*q.wait, minRetry), maxRetry); !repeat {
+		q.wait = 0
+	}
+	if !c.tasks.begin(func(ctx context.Context) { c.resume(ctx, q) }) {
+		c.abandon(q)
+	}
+}
+
+// resume makes the next attempt of a queue. The goroutine that acknowledges a write must not append.
+func (c *Client) resume(ctx context.Context, q *queue) {
+	if q.wait > 0 {
+		select {
+		case <-time.After(q.wait):
+		case <-c.cfg.View.Snapshot().Replaced():
+			q.wait = 0
+		case <-ctx.Done():
+		}
+	}
+	growstack.ForAppend()
+	c.attempt(q)
+}
+
+// abandon fails all calls of a queue, because the client has stopped.
+func (c *Client) abandon(q *queue) {
+	c.mu.Lock()
+	calls := q.calls
+	delete(c.queues, q.request.Key)
+	c.mu.Unlock()
+	completeAll(calls, Result{Err: kerr.CoordinatorNotAvailable})
+}
+
+func completeAll(calls []call, result Result) {
+	for _, c := range calls {
+		if c.done != nil {
+			c.done(result.Err)
+		} else {
+			c.withResult(result)
+		}
+	}
+}
+
+// repeats reports whether another attempt may succeed.
+func (c *Client) repeats(key Key, err error) bool {
+	if err == nil {
+		return false
+	}
+	if errors.Is(err, kerr.UnknownTopicOrPartition) { // the coordinator may learn of a new topic later
+		return hasPartition(c.cfg.View.Snapshot(), key)
+	}
+	return errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress) || errors.Is(err, kerr.NotCoordinator)
+}
+
+// unavailable returns the error of a call whose last attempt has failed with err.
+func unavailable(err error) error {
+	if errors.Is(err, kerr.CoordinatorNotAvailable) {
+		return err
+	}
+	return fmt.Errorf("the share coordinator has responded with %v: %w", err, kerr.CoordinatorNotAvailable)
+}

@@ -1,0 +1,206 @@
+package state
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// maxWaitingAll is the number of requests that may wait behind the writes of all share-partitions.
+const maxWaitingAll = 10_000
+
+// Settings are the settings of a Coordinator. They do not change while the broker runs.
+type Settings = groupconfig.ShareState
+
+// SettingsOf returns the settings of a broker. memoryBytes is the value of MemoryBytes unless
+// gracchus.share.state.memory.bytes is set.
+func SettingsOf(s Settings, memoryBytes int64) Settings {
+	s.MemoryBytes = cmp.Or(s.MemoryBytes, memoryBytes)
+	return s
+}
+
+// Config is what a Coordinator needs. Only Logger is optional.
+type Config struct {
+	Settings
+	// PartitionsOf reads from ZooKeeper how many partitions a topic has, 0 if it does not exist.
+	PartitionsOf func(ctx context.Context, topic string) (int32, error)
+	// TopicIDs reads the ids of all topics from ZooKeeper.
+	TopicIDs func(ctx context.Context) (map[protocol.TopicID]bool, error)
+	Logger   *slog.Logger
+}
+
+// Coordinator keeps the states of the share-partitions whose partitions of __share_group_state this
+// broker leads. Safe for concurrent use.
+type Coordinator struct {
+	coordinator.Service // states, as the broker drives it
+
+	cfg    Config
+	log    coordinator.Log
+	view   *cluster.View
+	states *coordinator.Runtime[*machine, action]
+
+	stopMaintenance context.CancelFunc
+	maintenance     sync.WaitGroup
+}
+
+type (
+	entry     = coordinator.Entry[*machine, action]
+	partition = coordinator.Partition[*machine, action]
+)
+
+// New returns a Coordinator that coordinates nothing yet. Its RoleChanged must get every change from
+// this broker's first role on.
+func New(cfg Config, log coordinator.Log, view *cluster.View) (*Coordinator, error) {
+	if cfg.PartitionsOf == nil || cfg.TopicIDs == nil || log == nil || view == nil {
+		return nil, errors.New("share coordinator: numbers of partitions, topic ids, the log and the view are required")
+	}
+	if cfg.LoadBufferBytes <= 0 || cfg.WriteTimeout <= 0 || cfg.PruneInterval <= 0 || cfg.ColdSnapshotInterval <= 0 || cfg.MemoryBytes <= 0 {
+		return nil, errors.New("share coordinator: timeout, intervals, load buffer and memory must be positive")
+	}
+	if cfg.Logger == nil {
+		cfg.Logger = slog.New(slog.DiscardHandler)
+	}
+	c := &Coordinator{cfg: cfg, log: log, view: view, stopMaintenance: func() {}}
+	c.states = coordinator.New(coordinator.Config[*machine, action]{
+		Topic: protocol.ShareGroupStateTopic,
+		Keys:  "share-partitions",
+		New: func(name string) *machine {
+			key, _ := ParseKey(name)
+			return newMachine(key, int(cfg.UpdatesPerSnapshot))
+		},
+		NewLoader: func() coordinator.Loader[*machine] { return newLoader(int(cfg.UpdatesPerSnapshot)) },
+		Do:        c.do,
+		LogStart: &coordinator.LogStart[*machine]{
+			Interval:     cfg.PruneInterval,
+			OldestNeeded: func(m *machine) (int64, bool) { return m.snapshotAt, m.exists },
+		},
+		PartitionCount:  func(ctx context.Context) (int32, error) { return cfg.PartitionsOf(ctx, protocol.ShareGroupStateTopic) },
+		Log:             log,
+		Acks:            -1,
+		AppendTimeout:   cfg.WriteTimeout,
+		LoadBufferBytes: cfg.LoadBufferBytes,
+		Codec:           record.Codec(cfg.Codec),
+		CompressLarge:   true,
+		Max:             coordinator.Usage{Bytes: int(cfg.MemoryBytes), Requests: maxWaitingAll},
+		MaxBytesSetting: "gracchus.share.state.memory.bytes",
+		Logger:          cfg.Logger,
+	})
+	c.Service = c.states
+	return c, nil
+}
+
+// Start begins to serve requests. The context limits the start only.
+func (c *Coordinator) Start(ctx context.Context) error {
+	if err := c.states.Start(ctx); err != nil {
+		return err
+	}
+	ctx, c.stopMaintenance = context.WithCancel(context.Background())
+	c.maintenance.Go(func() { c.maintain(ctx) })
+	return nil
+}
+
+// Stop responds to all waiting requests with kerr.NotCoordinator, and to later ones with
+// kerr.CoordinatorNotAvailable.
+func (c *Coordinator) Stop() {
+	c.stopMaintenance()
+	c.states.Stop()
+	c.maintenance.Wait()
+}
+
+// Handle handles a request of any Op but OpReset. The response comes before Handle returns, or from
+// the goroutine that acknowledges a write. r must not change until then.
+//
+// Errors are kerr.InvalidRequest, CoordinatorNotAvailable, CoordinatorLoadInProgress, NotCoordinator,
+// UnknownTopicOrPartition, FencedLeaderEpoch, FencedStateEpoch and ErrNotInitialized.
+func (c *Coordinator) Handle(r *Request) { c.handle(r.Key.String(), r) }
+
+// handle is Handle for a caller that has the text of the key.
+func (c *Coordinator) handle(name string, r *Request) {
+	e, err := c.entry(name, r)
+	switch {
+	case err != nil:
+		r.Respond(Result{Summary: Summary{Complete: -1}, Err: err})
+		return
+	case e == nil:
+		r.Respond(Result{Summary: noState})
+		return
+	}
+	var fx effects
+	m, now := e.Begin()
+	m.handle(now, r, &fx)
+	e.End(&fx)
+}
+
+// entry returns the entry that handles a request. Without one, err is the response.
+func (c *Coordinator) entry(name string, r *Request) (e *entry, err error) {
+	if err := r.validate(); err != nil {
+		return nil, err
+	}
+	if e, err = c.states.Get(name); err != nil {
+		return nil, err
+	}
+	switch {
+	case e != nil && r.Op == OpDelete:
+		return e, nil
+	case e == nil && (r.Op == OpRead || r.Op == OpWrite):
+		return nil, ErrNotInitialized
+	case !hasPartition(c.view.Snapshot(), r.Key):
+		return nil, kerr.UnknownTopicOrPartition
+	case e != nil:
+		return e, nil
+	case r.Op == OpInitialize:
+		return c.states.GetOrCreate(name)
+	}
+	return nil, nil
+}
+
+func hasPartition(s *cluster.Snapshot, k Key) bool {
+	_, known := partitionOf(s, k)
+	return known
+}
+
+func partitionOf(s *cluster.Snapshot, k Key) (*cluster.Partition, bool) {
+	t, known := s.TopicByID(k.TopicID)
+	if !known {
+		return nil, false
+	}
+	return t.Partition(k.Partition)
+}
+
+func (c *Coordinator) do(e *entry, a action) {
+	if !a.again {
+		a.request.Respond(a.result)
+	} else if err := e.Partition.Go(func(context.Context) { c.handle(e.Key, a.request) }); err != nil {
+		a.request.Respond(Result{Err: err})
+	}
+}
+
+// WriteMetrics writes the metrics of the coordinator, if this broker leads a partition of its topic.
+func (c *Coordinator) WriteMetrics(w *metrics.Writer) {
+	led := c.states.Partitions()
+	if len(led) == 0 {
+		return
+	}
+	var loading int64
+	for _, p := range led {
+		if p.Loading() {
+			loading++
+		}
+	}
+	w.Family("kafka_server_share_coordinator_metrics_num_partitions", metrics.GaugeKind, "Partitions of __share_group_state that this broker leads.")
+	w.Int(int64(len(led))-loading, "state", "active")
+	w.Int(loading, "state", "loading")
+	w.Family("gracchus_share_state_memory_bytes", metrics.GaugeKind, "Memory that the share coordinator uses for the states of share-partitions.")
+	w.Int(int64(c.states.Usage().Bytes))
+}

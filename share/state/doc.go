@@ -1,0 +1,12 @@
+// Package state is the share coordinator, which stores the state of share-partitions in
+// __share_group_state, and its client. It is no API for other projects.
+//
+// Each share-partition is a pure state machine (machine.go). Its state changes only when the record
+// of the change is durable (record.go). A change is an update with the batches that differ. From
+// time to time a snapshot has the whole state, and the log is cut below the oldest snapshot that is
+// still needed (maintenance.go). [Coordinator] runs the state machines on the runtime of package
+// coordinator.
+//
+// The leaders of partitions and the group coordinator use a [Client]. It calls a coordinator on the
+// same broker directly, and sends Kafka's requests 83 to 87 to the others (protocol.go).
+package state

@@ -1,0 +1,77 @@
+package state
+
+import (
+	"context"
+	"time"
+)
+
+// maintain does what lets the runtime cut the log, until ctx ends.
+func (c *Coordinator) maintain(ctx context.Context) {
+	ticker := time.NewTicker(c.cfg.ColdSnapshotInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		c.deleteOrphans(ctx)
+		for _, p := range c.states.Partitions() {
+			c.rewriteOld(p)
+		}
+	}
+}
+
+// rewriteOld writes a snapshot of each state that keeps many records from being deleted, or whose
+// last write has failed. The log must have grown by more records than there are states. So the
+// snapshots do not cause further ones, and an idle partition writes nothing.
+func (c *Coordinator) rewriteOld(p *partition) {
+	_, end, err := c.log.Bounds(p.Number)
+	if err != nil || p.Loading() {
+		return
+	}
+	entries := p.Entries()
+	oldBelow := end - int64(2*len(entries)) - int64(c.cfg.UpdatesPerSnapshot)
+	for _, e := range entries {
+		var fx effects
+		m, now := e.Begin()
+		if !m.dead && (m.uncertain || m.exists && m.snapshotAt < oldBelow) {
+			m.rewrite(now, &fx)
+		}
+		e.End(&fx)
+	}
+}
+
+// deleteOrphans deletes the states of topics that do not exist any more. This broker may not have
+// seen their deletion, and may not know all topics yet. So ZooKeeper decides.
+func (c *Coordinator) deleteOrphans(ctx context.Context) {
+	var unknown []Key
+	view := c.view.Snapshot()
+	for e := range c.states.Entries() {
+		key := e.Lock().key
+		e.Unlock()
+		if _, known := view.TopicByID(key.TopicID); !known {
+			unknown = append(unknown, key)
+		}
+	}
+	if len(unknown) == 0 {
+		return
+	}
+	ids, err := c.cfg.TopicIDs(ctx)
+	if err != nil {
+		if ctx.Err() == nil {
+			c.cfg.Logger.Warn("cannot find out whether the topics of share-partitions exist", "err", err)
+		}
+		return
+	}
+	deleted := 0
+	for _, key := range unknown {
+		if !ids[key.TopicID] {
+			deleted++
+			c.Handle(&Request{Op: OpDelete, Key: key, Respond: func(Result) {}}) // the next round repeats what fails
+		}
+	}
+	if deleted > 0 {
+		c.cfg.Logger.Info("removing the state of share-partitions whose topics were deleted", "share-partitions", deleted)
+	}
+}

@@ -1,0 +1,134 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// errRecord says that a record of __share_group_state cannot be read.
+var errRecord = errors.New("record of __share_group_state is malformed")
+
+// The types of records. A key begins with its type.
+const (
+	snapshotRecord int16 = 0 // Kafka's ShareSnapshot; without a value it deletes the state
+	updateRecord   int16 = 1 // Kafka's ShareUpdate
+)
+
+// batchRecordBytes is the size of a batch in a value.
+const batchRecordBytes = 20
+
+// unread is the leader epoch of a state that no leader has read since it was initialized.
+const unread int32 = -1
+
+// header is what a snapshot has besides its batches. An update has only the snapshot epoch, the
+// leader epoch and the start offset.
+type header struct {
+	snapshotEpoch, stateEpoch, leaderEpoch int32
+	startOffset                            int64
+	createdMS, writtenMS                   int64
+}
+
+// stored is the state of a share-partition that follows from its records.
+type stored struct {
+	header
+	batches batchList
+}
+
+// apply applies an update.
+func (s *stored) apply(u Update) {
+	s.leaderEpoch = max(s.leaderEpoch, u.LeaderEpoch)
+	s.startOffset = max(s.startOffset, u.StartOffset)
+	s.batches.dropBelow(s.startOffset)
+	for _, b := range u.Batches {
+		if b.First = max(b.First, s.startOffset); b.First <= b.Last {
+			s.batches.put(b)
+		}
+	}
+}
+
+// complete is Kafka's DeliveryCompleteCount.
+func (s *stored) complete() int32 {
+	if s.startOffset == NoOffset {
+		return -1
+	}
+	return int32(min(s.batches.final, math.MaxInt32))
+}
+
+// valid reports whether a batch is a range of offsets.
+func (b Batch) valid() bool { return 0 <= b.First && b.First <= b.Last && b.Last < math.MaxInt64 }
+
+func appendKey(dst []byte, recordType int16, k Key) []byte {
+	dst = wire.AppendString(wire.AppendInt16(dst, recordType), k.Group, false)
+	return wire.AppendInt32(append(dst, k.TopicID[:]...), k.Partition)
+}
+
+// parseKey reads a key. The error wraps errRecord.
+func parseKey(b []byte) (recordType int16, k Key, err error) {
+	r := wire.NewReader(b, false)
+	recordType = r.Int16()
+	k = Key{Group: string(r.String()), TopicID: r.UUID(), Partition: r.Int32()}
+	if r.Failed() || recordType != snapshotRecord && recordType != updateRecord {
+		return 0, Key{}, fmt.Errorf("key %x: %w", b[:min(len(b), 64)], errRecord)
+	}
+	return recordType, k, nil
+}
+
+func appendSnapshot(dst []byte, h header, batches *batchList, complete int32) []byte {
+	dst = wire.AppendInt16(slices.Grow(dst, 64+batches.count*batchRecordBytes), 0)
+	dst = wire.AppendInt32(wire.AppendInt32(wire.AppendInt32(dst, h.snapshotEpoch), h.stateEpoch), h.leaderEpoch)
+	dst = wire.AppendInt64(wire.AppendInt64(wire.AppendInt64(dst, h.startOffset), h.createdMS), h.writtenMS)
+	dst = appendBatches(dst, batches.count, batches.all())
+	if complete == -1 { // the default of a tagged field is left out
+		return wire.AppendNoTags(dst, true)
+	}
+	return wire.AppendInt32(append(dst, 1, 0, 4), complete) // one field: tag 0, with 4 bytes
+}
+
+// appendUpdate leaves out DeliveryCompleteCount, because it follows from the batches.
+func appendUpdate(dst []byte, snapshotEpoch int32, u Update) []byte {
+	dst = wire.AppendInt32(wire.AppendInt32(wire.AppendInt16(dst, 0), snapshotEpoch), u.LeaderEpoch)
+	dst = appendBatches(wire.AppendInt64(dst, u.StartOffset), len(u.Batches), slices.Values(u.Batches))
+	return wire.AppendNoTags(dst, true)
+}
+
+func appendBatches(dst []byte, n int, batches iter.Seq[Batch]) []byte {
+	dst = wire.AppendArrayLen(dst, n, true)
+	for b := range batches {
+		dst = append(wire.AppendInt64(wire.AppendInt64(dst, b.First), b.Last), byte(b.State))
+		dst = wire.AppendNoTags(wire.AppendInt16(dst, b.Count), true)
+	}
+	return dst
+}
+
+// parseValue reads a snapshot or an update. The error wraps errRecord.
+func parseValue(recordType int16, value []byte) (h header, batches []Batch, err error) {
+	version, r := coordinator.ReadValue(value, 0)
+	if version != 0 {
+		return header{}, nil, fmt.Errorf("value of version %d: %w", version, errRecord)
+	}
+	h.snapshotEpoch = r.Int32()
+	if recordType == snapshotRecord {
+		h.stateEpoch = r.Int32()
+	}
+	h.leaderEpoch, h.startOffset = r.Int32(), r.Int64()
+	if recordType == snapshotRecord {
+		h.createdMS, h.writtenMS = r.Int64(), r.Int64()
+	}
+	batches = make([]Batch, r.ArrayLen(batchRecordBytes))
+	for i := range batches {
+		batches[i] = Batch{First: r.Int64(), Last: r.Int64(), State: DeliveryState(r.Int8()), Count: r.Int16()}
+		if r.Tags(nil); !batches[i].valid() {
+			r.Fail()
+		}
+	}
+	if r.Tags(nil); r.Failed() {
+		return header{}, nil, fmt.Errorf("value %x: %w", value[:min(len(value), 64)], errRecord)
+	}
+	return h, batches, nil
+}

@@ -1,0 +1,47 @@
+package state
+
+import "strconv"
+
+// DescribeRecord returns what a record of __share_group_state says, as values for JSON. The described value is nil
+// for a tombstone.
+func DescribeRecord(key, value []byte) (describedKey, describedValue map[string]any, err error) {
+	recordType, k, err := parseKey(key)
+	if err != nil {
+		return nil, nil, err
+	}
+	describedKey = map[string]any{"kind": "share-update", "group": k.Group, "topicId": k.TopicID.String(), "partition": k.Partition}
+	if recordType == snapshotRecord {
+		describedKey["kind"] = "share-snapshot"
+	}
+	if value == nil {
+		return describedKey, nil, nil
+	}
+	h, batches, err := parseValue(recordType, value)
+	if err != nil {
+		return nil, nil, err
+	}
+	ranges := make([]describedBatch, len(batches))
+	for i, b := range batches {
+		ranges[i] = describedBatch{b.First, b.Last, stateName(b.State), b.Count}
+	}
+	describedValue = map[string]any{"snapshotEpoch": h.snapshotEpoch, "leaderEpoch": h.leaderEpoch, "startOffset": h.startOffset, "batches": ranges}
+	if recordType == snapshotRecord {
+		describedValue["stateEpoch"], describedValue["createdMs"], describedValue["writtenMs"] = h.stateEpoch, h.createdMS, h.writtenMS
+	}
+	return describedKey, describedValue, nil
+}
+
+type describedBatch struct {
+	First      int64  `json:"first"`
+	Last       int64  `json:"last"`
+	State      string `json:"state"`
+	Deliveries int16  `json:"deliveries"`
+}
+
+func stateName(s DeliveryState) string {
+	names := [...]string{Available: "available", Acquired: "acquired", Acknowledged: "acknowledged", Archiving: "archiving", Archived: "archived"}
+	if s < 0 || int(s) >= len(names) {
+		return strconv.Itoa(int(s))
+	}
+	return names[s]
+}

@@ -1,0 +1,95 @@
+package state
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/coordinator"
+)
+
+// Op is what a request does with the state of a share-partition.
+type Op int8
+
+const (
+	OpInitialize Op = iota // replaces the state by one with StateEpoch and StartOffset
+	OpRead                 // returns the state, and fences leaders before LeaderEpoch
+	OpWrite                // applies the Update
+	OpDelete
+	OpSummary
+	// OpReset goes to the leader of the partition instead of the coordinator. It says that the state
+	// was replaced or deleted.
+	OpReset
+)
+
+// timeout returns for how long a client tries. An operator waits for OpSummary and OpReset, and should
+// get a response although one broker is down.
+func (op Op) timeout(limit time.Duration) time.Duration {
+	if op == OpSummary || op == OpReset {
+		return min(limit, 3*time.Second)
+	}
+	return limit
+}
+
+// Request is a request about one share-partition.
+type Request struct {
+	Op  Op
+	Key Key
+	Update
+	// Guarded adds a condition that Kafka does not have. OpInitialize keeps a state that exists.
+	// OpWrite needs the very state epoch, and an OpRead since the state was initialized.
+	Guarded bool
+	// Respond is called once, when no lock is held. It must not block.
+	Respond func(Result)
+}
+
+// Result is the response to a Request.
+type Result struct {
+	Summary         // of OpRead and OpSummary
+	Batches []Batch // of OpRead
+	Err     error
+}
+
+// noState is the summary of a share-partition that is not initialized.
+var noState = Summary{StartOffset: NoOffset, Complete: -1}
+
+// maxUpdateBatches is the number of batches that one write may have.
+const maxUpdateBatches = 20_000
+
+// validate returns an error that wraps kerr.InvalidRequest if no state could accept the request.
+func (r *Request) validate() error {
+	switch {
+	case r.Key.Group == "" || len(r.Key.Group) > coordinator.MaxString:
+		return apierror.New(kerr.InvalidRequest, "The group id must have 1 to %d bytes.", coordinator.MaxString)
+	case r.Key.Partition < 0:
+		return apierror.New(kerr.InvalidRequest, "The partition must not be negative.")
+	case r.StartOffset < NoOffset:
+		return apierror.New(kerr.InvalidRequest, "The start offset must be at least -1.")
+	case len(r.Batches) > maxUpdateBatches:
+		return apierror.New(kerr.InvalidRequest, "A write may have at most %d batches.", maxUpdateBatches)
+	}
+	for _, b := range r.Batches {
+		if !b.valid() || b.State < Available || b.State > Archived || b.Count < 0 {
+			return apierror.New(kerr.InvalidRequest, "The batch from %d to %d with state %d and delivery count %d is not valid.", b.First, b.Last, b.State, b.Count)
+		}
+	}
+	return nil
+}
+
+// isCheck reports whether the request is a write that changes nothing. It only tests the epochs.
+func (r *Request) isCheck() bool {
+	return r.Op == OpWrite && r.Guarded && r.StartOffset == NoOffset && len(r.Batches) == 0
+}
+
+// appendError translates an error of the log for a client.
+func appendError(err error) error {
+	switch {
+	case errors.Is(err, kerr.NotCoordinator), errors.Is(err, kerr.NotLeaderForPartition), errors.Is(err, kerr.KafkaStorageError):
+		return kerr.NotCoordinator
+	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge):
+		return apierror.New(kerr.UnknownServerError, "The state is larger than max.message.bytes of __share_group_state.")
+	}
+	return kerr.CoordinatorNotAvailable
+}

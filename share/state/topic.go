@@ -1,0 +1,50 @@
+package state
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// topicCreator creates __share_group_state when the first call needs it.
+type topicCreator struct {
+	create func(context.Context) error
+	logger *slog.Logger
+	tasks  *tasks
+
+	mu       sync.Mutex
+	creating bool
+	next     time.Time // no attempt begins before
+	failure  error     // of the last attempt
+}
+
+// begin begins to create the topic, at most once a second. It returns the error for the call that
+// needs the topic.
+func (t *topicCreator) begin() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if !t.creating && !time.Now().Before(t.next) {
+		t.creating = t.tasks.begin(t.run)
+	}
+	return cmp.Or(t.failure, error(kerr.CoordinatorNotAvailable))
+}
+
+func (t *topicCreator) run(ctx context.Context) {
+	err := t.create(ctx)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err != nil && t.failure == nil && ctx.Err() == nil {
+		t.logger.Warn("cannot create a coordinator topic; share groups get no records until the topic exists", "topic", protocol.ShareGroupStateTopic, "err", err)
+	}
+	t.creating, t.next, t.failure = false, time.Now().Add(time.Second), nil
+	if err != nil {
+		t.failure = fmt.Errorf("cannot create %s: %v: %w", protocol.ShareGroupStateTopic, err, kerr.CoordinatorNotAvailable)
+	}
+}

@@ -1,0 +1,97 @@
+package state
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Key names a share-partition: one partition, as one share group consumes it.
+type Key struct {
+	Group     string
+	TopicID   protocol.TopicID
+	Partition int32
+}
+
+// String returns group:topicId:partition. That is the key in FindCoordinator, and its hash selects
+// the partition of __share_group_state.
+func (k Key) String() string {
+	return k.Group + ":" + k.TopicID.String() + ":" + strconv.Itoa(int(k.Partition))
+}
+
+// ParseKey reads the result of Key.String. The group may contain colons.
+func ParseKey(s string) (k Key, ok bool) {
+	last := strings.LastIndexByte(s, ':')
+	first := strings.LastIndexByte(s[:max(last, 0)], ':')
+	if first <= 0 {
+		return Key{}, false
+	}
+	id, idErr := protocol.ParseTopicID(s[first+1 : last])
+	partition, err := strconv.ParseInt(s[last+1:], 10, 32)
+	return Key{Group: s[:first], TopicID: id, Partition: int32(partition)}, idErr == nil && err == nil
+}
+
+// DeliveryState is the state of a record in a share-partition. The numbers are Kafka's.
+type DeliveryState int8
+
+const (
+	Available    DeliveryState = 0
+	Acquired     DeliveryState = 1 // only in the memory of the partition's leader
+	Acknowledged DeliveryState = 2
+	Archiving    DeliveryState = 3 // not delivered again, but its dead letter is not written yet
+	Archived     DeliveryState = 4
+)
+
+// Final reports whether the group is done with a record in this state.
+func (s DeliveryState) Final() bool { return s == Acknowledged || s == Archived }
+
+// Batch is a range of offsets that have the same state and delivery count.
+type Batch struct {
+	First, Last int64
+	State       DeliveryState
+	Count       int16 // of deliveries
+}
+
+// NoOffset is the start offset of a share-partition that has not been fetched yet. In an Update it
+// keeps the start offset.
+const NoOffset int64 = -1
+
+// State is what is stored of a share-partition.
+type State struct {
+	StateEpoch  int32
+	StartOffset int64 // all records below it are done
+	// Batches are sorted, do not overlap, and begin at StartOffset or later. An offset in no batch is
+	// available, and has a delivery count of 0.
+	Batches []Batch
+}
+
+// Update is a change of a State. It never makes a final record available, and never moves the start
+// offset back.
+type Update struct {
+	StateEpoch  int32 // from State
+	LeaderEpoch int32 // of the share-partition's leader
+	StartOffset int64
+	Batches     []Batch // only those that have changed
+}
+
+// Summary is a State without its batches.
+type Summary struct {
+	StateEpoch  int32
+	LeaderEpoch int32
+	StartOffset int64
+	Complete    int32 // the number of final records from StartOffset on; −1 if StartOffset is NoOffset
+}
+
+// ErrNotInitialized means that a share-partition has no state. Its group has never been assigned the
+// partition, or the state was deleted. It wraps kerr.InvalidRequest.
+var ErrNotInitialized = apierror.New(kerr.InvalidRequest, "The share partition is not initialized.")
+
+// Stale reports whether an error means that the caller's copy of a state is out of date.
+func Stale(err error) bool {
+	return errors.Is(err, kerr.FencedLeaderEpoch) || errors.Is(err, kerr.FencedStateEpoch) || errors.Is(err, ErrNotInitialized)
+}

@@ -1,0 +1,29 @@
+package share_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+)
+
+// The share coordinator has too few replicas, so the acknowledgement waits for longer than a broker may drain.
+func TestBrokerStopsWhileAnAcknowledgementWaits(t *testing.T) {
+	c := start(t, 1, nil, brokertest.Brokers(2),
+		brokertest.Property("share.coordinator.state.topic.replication.factor", "2"), brokertest.Property("share.coordinator.state.topic.min.isr", "2"))
+	leader := int(c.describe("jobs").Partitions[0].Leader)
+	c.subscribe("jobs")
+	c.batchOf("jobs", 1, 5)
+	m := c.member("m", leader, 2)
+	m.fetch(m.fetchRequest(), "0-0×1")
+	c.batchOf("jobs", 1, 5)
+	c.StopBroker(3 - leader)
+
+	req := m.fetchRequest(acks(0, 0, accept))
+	req.Version, req.ShareSessionEpoch = 2, 1
+	_, err := m.conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 99))
+	c.must(err)
+	c.await("the request", func() bool { return c.status(c.client, leader)[0].Ready == 0 })
+	c.StopBroker(leader) // it fails the test unless the broker stops cleanly
+}

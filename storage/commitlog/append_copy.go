@@ -1,0 +1,135 @@
+package commitlog
+
+import (
+	"errors"
+	"math"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// This file appends to a log that is the target of a Copy.
+
+// appendCopy appends a part of the source's segment.
+func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
+	next := c.from.segments.nextBase(r.segment, c.from.EndOffset())
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if err := a.status.checkOpen(); err != nil {
+		return 0, err
+	}
+	if err := a.checkDiskFull(); err != nil {
+		return 0, err
+	}
+	a.unchangedEmpty = false
+	if err := a.metadata.write(); err != nil {
+		return 0, a.status.failUnlessFull("writing the metadata", err)
+	}
+	if err := a.rollForCopy(r, next); err != nil {
+		return 0, err
+	}
+	s := a.segments.active()
+	position := s.size.Load()
+	file, err := s.file.acquire()
+	if err != nil {
+		return 0, a.status.storageError("copying", err)
+	}
+	defer s.file.release()
+	err = vfs.Copy(file, position, r.File, r.Pos, int64(r.Len))
+	if err != nil || c.truncated.Load() != notTruncated {
+		// The source may have been overwritten while it was read.
+		if terr := file.Truncate(position); terr != nil {
+			return 0, a.status.fail("taking back a part of a copy", errors.Join(err, terr))
+		}
+		if err != nil {
+			return 0, a.status.storageError("copying", err)
+		}
+		return 0, nil
+	}
+	end, err := a.noteCopied(s, file, position, position+int64(r.Len))
+	if err != nil {
+		return 0, err
+	}
+	if end < position+int64(r.Len) { // the range ends with an incomplete batch
+		if err := file.Truncate(end); err != nil {
+			return 0, a.status.fail("copying", err)
+		}
+	}
+	return int(end - position), a.metadata.takeEpochs(&c.from.Metadata)
+}
+
+// rollForCopy begins a new segment where the source has one, and where the active one has no room for
+// the range, which ends before the offset next. The caller holds mu.
+func (a *appender) rollForCopy(r *Range, next int64) error {
+	s := a.segments.active()
+	size, base := s.size.Load(), a.offsets.end.Load()
+	roll := !fits(s.base, next-1)
+	if size > 0 && !roll {
+		offsets, err := s.offsets.full()
+		times, err2 := s.times.full()
+		if err := errors.Join(err, err2); err != nil {
+			return a.status.fail("reading an index", err)
+		}
+		roll = r.Pos == 0 || size > math.MaxInt32-int64(r.Len) || offsets || times
+	}
+	if !roll {
+		return nil
+	}
+	if !fits(base, next-1) {
+		base = r.BaseOffset
+	}
+	if s.base == base { // an empty segment
+		return nil
+	}
+	return a.roll(base)
+}
+
+// noteCopied updates indexes, producers and offsets for the batches between two positions of the
+// active segment. It returns the position where the last whole batch ends. If it fails, the log has
+// failed.
+func (a *appender) noteCopied(s *segment, file vfs.File, from, to int64) (end int64, err error) {
+	s.synced = false
+	interval := a.cfg.Load().IndexIntervalBytes
+	last := a.offsets.end.Load() - 1
+	sc := scan(file, from, to)
+	defer sc.close()
+	end = from
+	for {
+		h, more, err := sc.next()
+		if err == nil && more {
+			err = checkOffsets(s.base, last, h)
+		}
+		if err == nil && more {
+			err = a.noteCopiedBatch(s, file, h, &sc, interval)
+		}
+		if err != nil {
+			return end, a.status.fail("copying", err)
+		}
+		if !more {
+			break
+		}
+		last, end = h.last, h.position+h.size
+	}
+	a.producers.updateFirstUnstable()
+	s.size.Store(end)
+	a.offsets.end.Store(last + 1)
+	return end, nil
+}
+
+func (a *appender) noteCopiedBatch(s *segment, file vfs.File, h header, sc *scanner, interval int32) error {
+	if err := s.addToIndexes(h, interval); err != nil {
+		return err
+	}
+	a.tail.add(s, h)
+	if h.magic < 2 {
+		return nil
+	}
+	b := record.Batch(sc.header())
+	if b.HasProducerID() && b.IsControl() {
+		b = make([]byte, h.size)
+		if err := readFull(file, b, h.position); err != nil {
+			return err
+		}
+	}
+	return a.producers.update(s, b)
+}

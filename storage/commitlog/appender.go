@@ -1,0 +1,132 @@
+package commitlog
+
+import (
+	"errors"
+	"math"
+	"sync/atomic"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// appender writes batches to the active segment, begins new segments, and tells the other parts
+// of the log about both. It trusts that the batches continue the log. Except for appendCopy, its
+// methods need a caller that holds mu.
+type appender struct {
+	mu         *appenderMutex
+	cfg        *atomic.Pointer[config.Topic]
+	status     *status
+	dir        *logDir
+	offsets    *logOffsets
+	segments   *segmentList
+	tail       *tail
+	metadata   *Metadata
+	producers  *Producers
+	flusher    *Flusher
+	checkSpace func() error // see Options
+
+	unchangedEmpty bool // the log was empty when it was loaded, and has not changed since
+}
+
+func (a *appender) checkDiskFull() error {
+	if a.checkSpace == nil {
+		return nil
+	}
+	if err := a.checkSpace(); err != nil {
+		return a.status.storageError("append", err)
+	}
+	return nil
+}
+
+// write appends whole batches that continue the log, with one write, and makes them visible to
+// readers. Everything that needs disk space is written before the batches or together with
+// them, and undone if the disk is full. What follows the batches can wait in memory. The caller
+// holds mu.
+func (a *appender) write(batches []byte, x batchRange) (AppendInfo, error) {
+	if err := a.dir.cache.awaitDescriptors(); err != nil {
+		return AppendInfo{}, a.status.storageError("append", err)
+	}
+	a.unchangedEmpty = false
+	if err := a.metadata.write(); err != nil {
+		return AppendInfo{}, a.status.failUnlessFull("writing the metadata", err)
+	}
+	if err := a.rollIfNeeded(len(batches), x); err != nil {
+		return AppendInfo{}, err
+	}
+	s := a.segments.active()
+	position := s.size.Load()
+	file, err := s.file.acquire()
+	if err != nil {
+		return AppendInfo{}, a.status.storageError("append", err)
+	}
+	s.allocateAhead(file, int64(len(batches)), int64(a.cfg.Load().SegmentBytes))
+	_, err = file.WriteAt(batches, position)
+	if err != nil {
+		// Remove what was written of the batches. Otherwise a later, shorter write would leave
+		// a rest of it behind the end of the log, or a power loss could bring whole batches
+		// back.
+		if terr := errors.Join(file.Truncate(position), file.Sync()); terr != nil {
+			err = a.status.fail("taking back a failed append", errors.Join(err, terr))
+		} else {
+			err = a.status.storageError("append", err)
+		}
+	}
+	s.file.release()
+	if err != nil {
+		return AppendInfo{}, err
+	}
+	if err := a.updateState(s, batches, position); err != nil {
+		return AppendInfo{}, err
+	}
+	s.size.Store(position + int64(len(batches)))
+	a.offsets.end.Store(x.last + 1)
+	return AppendInfo{
+		FirstOffset:    x.first,
+		LastOffset:     x.last,
+		MaxTimestamp:   x.maxTimestamp,
+		LogStartOffset: a.offsets.start.Load(),
+		Bytes:          len(batches),
+	}, nil
+}
+
+// updateState updates indexes, leader epochs, producers and tail after batches were written at
+// position. If it fails, the log has failed, because the content of the files is unknown.
+func (a *appender) updateState(s *segment, batches []byte, position int64) error {
+	cfg := a.cfg.Load()
+	s.synced = false
+	transactional := false
+	for rest := batches; len(rest) > 0; {
+		h, b, next, err := splitBatch(rest)
+		if err != nil {
+			return a.status.fail("append", err) // not reached: the batches were checked
+		}
+		h.position = position
+		if err := s.addToIndexes(h, cfg.IndexIntervalBytes); err != nil {
+			return a.status.fail("writing an index", err)
+		}
+		if h.magic < 2 {
+			if err := a.metadata.clearEpochs(); err != nil {
+				return err
+			}
+		} else {
+			if err := a.metadata.assignEpoch(h.epoch, h.base, false); err != nil {
+				return err
+			}
+			batch := record.Batch(b)
+			if err := a.producers.update(s, batch); err != nil {
+				return a.status.fail("writing the transaction index", err)
+			}
+			transactional = transactional || batch.IsTransactional()
+		}
+		a.tail.add(s, h)
+		position += h.size
+		rest = next
+	}
+	if transactional {
+		a.producers.updateFirstUnstable()
+	}
+	return nil
+}
+
+// fits reports whether an offset can be stored relative to a segment's base offset.
+func fits(base, offset int64) bool { return offset >= base && offset-base <= math.MaxInt32 }

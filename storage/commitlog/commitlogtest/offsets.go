@@ -1,0 +1,30 @@
+// Package commitlogtest has helpers for tests that use logs. It is not a promised API.
+package commitlogtest
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// CheckOffsets returns an error if the offsets of a log are out of order. Nobody may change the log
+// meanwhile.
+func CheckOffsets(l *commitlog.Log) error {
+	end := l.EndOffset()
+	for _, chain := range []struct {
+		names   string
+		offsets []int64
+	}{
+		{"0 ≤ base ≤ start ≤ last stable ≤ high watermark ≤ end", []int64{0, l.BaseOffset(), l.StartOffset(), l.LastStableOffset(), l.HighWatermark(), end}},
+		{"0 ≤ synced ≤ end", []int64{0, l.Flusher.SyncedOffset(), end}},
+		// A log that has just replaced another one may have its recovery point above the synced offset.
+		{"0 ≤ recovery point ≤ end", []int64{0, l.Flusher.RecoveryPoint(), end}},
+		{"−1 ≤ cleaned ≤ end", []int64{-1, l.Compactor.CleanedOffset(), end}},
+	} {
+		if !slices.IsSorted(chain.offsets) {
+			return fmt.Errorf("offsets of %s: want %s, but they are %v", l.Partition(), chain.names, chain.offsets)
+		}
+	}
+	return nil
+}

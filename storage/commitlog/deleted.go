@@ -1,0 +1,103 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// deletedFile is a file that was renamed and will be removed later. A reader that has just
+// found its segment can still open it, and an operator who deleted too much has some time to
+// notice.
+type deletedFile struct {
+	name string
+	at   time.Time // when it was renamed
+}
+
+// deletedFiles removes the files of segments in two steps: it renames them at once, and removes
+// them later.
+type deletedFiles struct {
+	dir       *logDir
+	snapshots *snapshots
+
+	files []deletedFile // oldest first; guarded by the log's mu
+}
+
+// dropAll removes the files of segments that are no longer in the list. It uses the given
+// order, so that a crash leaves a log without gaps.
+func (df *deletedFiles) dropAll(segments iter.Seq2[int, *segment]) (err error) {
+	for _, s := range segments {
+		if err == nil {
+			err = df.drop(s)
+		}
+		s.discard()
+	}
+	return err
+}
+
+// drop renames a segment's files and the producer snapshot at its base offset, so that they no
+// longer belong to the log, even after a crash. Ranges that are held stay readable.
+func (df *deletedFiles) drop(s *segment) error {
+	set, err := df.rename(append(s.files(), df.snapshots.file(s.base)))
+	df.add(set)
+	if err != nil {
+		return err
+	}
+	return df.dir.syncOrFail()
+}
+
+// rename renames existing files, which marks them as deleted.
+func (df *deletedFiles) rename(files []*cachedFile) (set []deletedFile, err error) {
+	for _, f := range files {
+		name := f.name()
+		err := f.setState(deletedSuffix)
+		if err == nil {
+			set = append(set, deletedFile{name: f.name(), at: time.Now()})
+			continue
+		}
+		if vfs.IsNoSpace(err) { // the longer name may need space
+			err = df.dir.remove(name)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return set, err
+		}
+	}
+	return set, nil
+}
+
+// add remembers renamed files. The caller holds mu.
+func (df *deletedFiles) add(files []deletedFile) { df.files = append(df.files, files...) }
+
+// take forgets the oldest files as long as due returns true. It returns them, and the number of
+// the others. The caller holds mu.
+func (df *deletedFiles) take(due func(deletedFile) bool) (taken []deletedFile, left int) {
+	i := 0
+	for i < len(df.files) && due(df.files[i]) {
+		i++
+	}
+	taken, df.files = df.files[:i], slices.Clone(df.files[i:])
+	return taken, len(df.files)
+}
+
+// removeAll removes all renamed files now. The caller holds mu.
+func (df *deletedFiles) removeAll() error {
+	if err := df.remove(df.files); err != nil {
+		return err
+	}
+	df.files = nil
+	return nil
+}
+
+// remove removes renamed files. It needs no lock.
+func (df *deletedFiles) remove(files []deletedFile) error {
+	for _, f := range files {
+		if err := df.dir.remove(f.name); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,125 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// logDir is a partition's directory. It can be renamed while files in it are opened.
+type logDir struct {
+	fs     vfs.FS
+	cache  *FileCache
+	status *status
+	// changed means that names in the directory may not be durable. Whoever creates, renames or
+	// removes a file sets it, and the next Sync clears it. It is guarded by the log's mu.
+	changed bool
+
+	mu        sync.RWMutex
+	path      string
+	abandoned bool // the log may not use the directory any more
+}
+
+// remove removes a file if it exists, unless the directory is abandoned.
+func (d *logDir) remove(name string) error {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	if d.abandoned {
+		return nil
+	}
+	if err := d.fs.Remove(filepath.Join(d.path, name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// open opens a file for reading and writing. It fails if the directory is abandoned, because
+// another log may use the name.
+func (d *logDir) open(name string, flag int) (vfs.File, error) {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	path := filepath.Join(d.path, name)
+	if d.abandoned {
+		return nil, &fs.PathError{Op: "open", Path: path, Err: fs.ErrClosed}
+	}
+	return d.fs.OpenFile(path, os.O_RDWR|flag, 0o644)
+}
+
+// setModTime sets a file's modification time, unless the directory is abandoned.
+func (d *logDir) setModTime(f *cachedFile, modified time.Time) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	if d.abandoned {
+		return fs.ErrClosed
+	}
+	return d.fs.SetModTime(filepath.Join(d.path, f.name()), modified)
+}
+
+func (d *logDir) join(name string) string {
+	d.mu.RLock()
+	defer d.mu.RUnlock()
+	return filepath.Join(d.path, name)
+}
+
+func (d *logDir) String() string { return d.join("") }
+
+// listFiles lists the directory, and creates it if it is missing.
+func (d *logDir) listFiles() ([]diskFile, error) {
+	path := d.join("")
+	entries, err := d.fs.ReadDir(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		d.changed = true
+		return nil, d.fs.MkdirAll(path, 0o755)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var files []diskFile
+	for _, e := range entries {
+		f, ok := parseFileName(e.Name())
+		unfinished, tmp := strings.CutSuffix(e.Name(), ".tmp")
+		switch _, index := parseFileName(unfinished); {
+		case ok && !e.IsDir():
+			files = append(files, f)
+		case tmp && (index || unfinished == epochsFile || unfinished == metadataFile):
+			if err := d.fs.Remove(d.join(e.Name())); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return files, nil
+}
+
+// syncOrFail makes the names in the directory durable. If it cannot, the log fails.
+func (d *logDir) syncOrFail() error {
+	if err := d.fs.SyncDir(d.join("")); err != nil {
+		return d.status.fail("syncing the directory", err)
+	}
+	return nil
+}
+
+// rename renames the directory. Open files stay usable.
+func (d *logDir) rename(path string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if err := d.fs.Rename(d.path, path); err != nil {
+		return err
+	}
+	d.path = filepath.Clean(path)
+	return nil
+}
+
+// abandon waits for operations on names that are under way, and prevents further ones.
+func (d *logDir) abandon() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.abandoned = true
+}

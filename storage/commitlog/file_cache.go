@@ -1,0 +1,223 @@
+package commitlog
+
+import (
+	"fmt"
+	"math"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// FileCache limits the number of open file descriptors of all logs together. A broker may have
+// ten thousand partitions with three files per segment, most of them idle.
+//
+// A file can be opened again, but a connection cannot. So the cache can share its descriptors
+// with connections (see [FileBudget]), and closes idle files when these need more.
+//
+// It uses the clock algorithm, which is close to least recently used. A hand moves around the
+// ring of open files. It skips files that were used since its last visit and closes the first
+// other one.
+//
+// Concurrency: acquiring and releasing an open file only touches the file's own atomic counter.
+// mu guards the ring and the counts, and is not held while files are opened or closed.
+type FileCache struct {
+	budget FileBudget
+	// excess is by how much open and lent exceed budget.Shared, or 0. It is above 0 only if all
+	// files were in use when another one was opened. It changes with mu held.
+	excess atomic.Int64
+
+	mu      sync.Mutex
+	ring    []*cachedFile
+	hand    int
+	open    int       // len(ring) plus files that are being opened
+	scanned time.Time // when exceeds last looked for idle files
+	lent    int       // descriptors of connections; at most budget.Shared − budget.MinFiles
+}
+
+// FileBudget divides the descriptors of a process between log files and connections.
+type FileBudget struct {
+	// MaxFiles is how many files stay open at most. Files in use are never closed, however many
+	// there are.
+	MaxFiles int
+	// Shared is the number of descriptors for files and connections together.
+	Shared int
+	// MinFiles is the part of Shared that connections never get.
+	MinFiles int
+	// MaxExcess is by how much files in use may exceed Shared before appends wait.
+	MaxExcess int
+}
+
+// NewFileCache returns a cache that keeps at most max descriptors open, however many connections
+// there are.
+func NewFileCache(max int) *FileCache {
+	return NewSharedFileCache(FileBudget{MaxFiles: max, Shared: math.MaxInt})
+}
+
+// NewSharedFileCache returns a cache that shares descriptors with connections.
+func NewSharedFileCache(b FileBudget) *FileCache { return &FileCache{budget: b} }
+
+// Open returns the number of open files.
+func (c *FileCache) Open() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.open
+}
+
+// Borrow takes a descriptor for a connection, and closes an idle file if necessary. It returns
+// false if connections have their whole share, or all other descriptors belong to files in use.
+func (c *FileCache) Borrow() bool {
+	c.mu.Lock()
+	if c.lent >= c.budget.Shared-c.budget.MinFiles {
+		c.mu.Unlock()
+		return false
+	}
+	idle := c.shrink(c.budget.Shared - c.lent - 1)
+	ok := c.open+c.lent < c.budget.Shared
+	if ok {
+		c.count(0, 1)
+	}
+	c.mu.Unlock()
+	closeAll(idle)
+	return ok
+}
+
+// Return ends one Borrow, after its connection was closed.
+func (c *FileCache) Return() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.count(0, -1)
+}
+
+// CloseIdle closes up to a quarter of the files, and reports whether any was idle. Call it when the
+// process has run out of descriptors, because something outside the budget has taken them.
+func (c *FileCache) CloseIdle() bool {
+	c.mu.Lock()
+	idle := c.shrink(c.open * 3 / 4)
+	c.mu.Unlock()
+	closeAll(idle)
+	return len(idle) > 0
+}
+
+// exceeds reports whether the files in use and the connections have more than n descriptors above
+// their share. It takes no lock unless that was so at the last change.
+func (c *FileCache) exceeds(n int) bool {
+	if c.excess.Load() <= int64(n) {
+		return false
+	}
+	var idle []vfs.File
+	c.mu.Lock()
+	if now := time.Now(); now.Sub(c.scanned) >= descriptorPoll { // thousands of appends may ask
+		c.scanned, idle = now, c.shrink(c.budget.Shared-c.lent)
+	}
+	c.mu.Unlock()
+	closeAll(idle)
+	return c.excess.Load() > int64(n)
+}
+
+// errTooManyFiles means that an append has waited in vain for other files to be released.
+var errTooManyFiles = fmt.Errorf("all log files that the broker may open are in use: %w", syscall.EMFILE)
+
+const (
+	// descriptorWait is how long an operation waits for a descriptor before it fails.
+	descriptorWait = 10 * time.Second
+	// descriptorPoll is how often it looks. Releasing a file must stay cheap, so it wakes nobody.
+	descriptorPoll = 10 * time.Millisecond
+)
+
+// awaitDescriptors waits while too many files are in use. Each append uses a file while it waits for the
+// disk, so thousands of them would otherwise take the descriptors that are reserved for other work.
+func (c *FileCache) awaitDescriptors() error {
+	for waited := time.Duration(0); c.exceeds(c.budget.MaxExcess); waited += descriptorPoll {
+		if waited >= descriptorWait {
+			return errTooManyFiles
+		}
+		time.Sleep(descriptorPoll)
+	}
+	return nil
+}
+
+// reserve makes room for one more file.
+func (c *FileCache) reserve() {
+	c.mu.Lock()
+	idle := c.shrink(min(c.budget.MaxFiles, c.budget.Shared-c.lent) - 1)
+	c.count(1, 0)
+	c.mu.Unlock()
+	closeAll(idle)
+}
+
+func (c *FileCache) unreserve() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.count(-1, 0)
+}
+
+// count adds to the numbers of files and connections. The caller holds mu.
+func (c *FileCache) count(files, connections int) {
+	c.open, c.lent = c.open+files, c.lent+connections
+	c.excess.Store(int64(max(c.open+c.lent-c.budget.Shared, 0)))
+}
+
+// shrink removes idle files until at most n files are open, or all are in use. The caller holds mu,
+// and closes the returned files after releasing it.
+func (c *FileCache) shrink(n int) (idle []vfs.File) {
+	for c.open > n {
+		f := c.evict()
+		if f == nil {
+			break
+		}
+		idle = append(idle, f)
+	}
+	return idle
+}
+
+func closeAll(files []vfs.File) {
+	for _, f := range files {
+		f.Close() // loses nothing: the data is already in the page cache
+	}
+}
+
+// evict removes one unused file from the ring, or returns nil if there is none.
+func (c *FileCache) evict() vfs.File {
+	for range 2 * len(c.ring) {
+		c.hand %= len(c.ring)
+		f := c.ring[c.hand]
+		if f.used.Swap(false) || !f.mu.TryLock() {
+			c.hand++
+			continue
+		}
+		file := f.detach()
+		f.mu.Unlock()
+		if file == nil {
+			c.hand++
+			continue
+		}
+		c.unlink(f)
+		return file
+	}
+	return nil
+}
+
+func (c *FileCache) add(f *cachedFile) {
+	c.mu.Lock()
+	f.slot = int32(len(c.ring))
+	c.ring = append(c.ring, f)
+	c.mu.Unlock()
+}
+
+func (c *FileCache) remove(f *cachedFile) {
+	c.mu.Lock()
+	c.unlink(f)
+	c.mu.Unlock()
+}
+
+func (c *FileCache) unlink(f *cachedFile) {
+	last := len(c.ring) - 1
+	c.ring[f.slot] = c.ring[last]
+	c.ring[f.slot].slot = f.slot
+	c.ring[last] = nil
+	c.ring = c.ring[:last]
+	c.count(-1, 0)
+}

@@ -1,0 +1,135 @@
+package commitlog
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// search finds the last entry for which below returns true, copies it to dst and returns its
+// number, or −1 if there is none. below must return true for the first entries and false for
+// all others.
+func (e *indexFile) search(below func(entry []byte) bool, dst []byte) (int, error) {
+	if _, err := e.len(); err != nil {
+		return -1, err
+	}
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	inFile := e.count - len(e.tail)/e.width
+	if len(e.tail) > 0 && below(e.tail[:e.width]) {
+		i := searchEntries(e.tail, e.width, below)
+		copy(dst, e.tail[i*e.width:][:e.width])
+		return inFile + i, nil
+	}
+	if inFile == 0 {
+		return -1, nil
+	}
+	file, err := e.file.acquire()
+	if err != nil {
+		return -1, err
+	}
+	defer e.file.release()
+	block := blocks.Get().(*[blockSize]byte)
+	defer blocks.Put(block)
+	i, err := e.searchFile(file, inFile, below, block, dst)
+	if err == nil {
+		e.lastFound.Store(int32(max(i, 0)))
+	}
+	return i, err
+}
+
+// searchFile searches the first inFile entries, which are in the file. The caller holds mu.
+func (e *indexFile) searchFile(file vfs.File, inFile int, below func(entry []byte) bool, block *[blockSize]byte, dst []byte) (int, error) {
+	perBlock := blockSize / e.width
+	firsts := e.firsts.Load()
+	if firsts == nil {
+		// Most readers move forward. So look first near the last result, beginning a little before it.
+		near := max(0, min(int(e.lastFound.Load()), inFile)-perBlock/8)
+		if i, is, err := e.searchBlock(file, near, inFile, below, block, dst); is || err != nil {
+			return i, err
+		}
+		e.firsts.CompareAndSwap(nil, new(blockFirsts))
+		firsts = e.firsts.Load()
+	}
+	lo, hi := 0, (inFile+perBlock-1)/perBlock // below is true for the first entries of all blocks before lo
+	for lo < hi {
+		mid := lo + (hi-lo)/2
+		first := block[:e.width]
+		if !firsts.get(mid, first) {
+			if err := readFull(file, first, int64(mid*perBlock*e.width)); err != nil {
+				return -1, err
+			}
+			firsts.put(mid, first)
+		}
+		if below(first) {
+			lo = mid + 1
+		} else {
+			hi = mid
+		}
+	}
+	if lo == 0 {
+		return -1, nil
+	}
+	i, _, err := e.searchBlock(file, (lo-1)*perBlock, inFile, below, block, dst)
+	return i, err
+}
+
+// blockFirsts remembers the first entries of the blocks of an index that searches have read. With
+// them a search reads one block, wherever the reader jumps. They take at most a 300th of the file's size.
+type blockFirsts struct {
+	mu      sync.Mutex
+	entries []byte // by block. Zeros mean that the entry is unknown.
+}
+
+// get copies the first entry of a block to dst, if it is known.
+func (f *blockFirsts) get(block int, dst []byte) (known bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at := block * len(dst)
+	return at < len(f.entries) && copy(dst, f.entries[at:]) > 0 && slices.Max(dst) != 0
+}
+
+func (f *blockFirsts) put(block int, entry []byte) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	at := block * len(entry)
+	if missing := at + len(entry) - len(f.entries); missing > 0 {
+		f.entries = append(f.entries, make([]byte, missing)...)
+	}
+	copy(f.entries[at:], entry)
+}
+
+// searchBlock searches the block of entries that begins with entry start. is reports whether
+// its result is valid for the whole file.
+func (e *indexFile) searchBlock(file vfs.File, start, inFile int, below func(entry []byte) bool, block *[blockSize]byte, dst []byte) (i int, is bool, err error) {
+	end := min(start+blockSize/e.width, inFile)
+	if start >= end {
+		return -1, false, nil
+	}
+	entries := block[:(end-start)*e.width]
+	if err := readFull(file, entries, int64(start*e.width)); err != nil {
+		return -1, false, err
+	}
+	if !below(entries[:e.width]) {
+		return -1, start == 0, nil
+	}
+	i = searchEntries(entries, e.width, below)
+	copy(dst, entries[i*e.width:][:e.width])
+	return start + i, start+i+1 < end || end == inFile, nil
+}
+
+// searchEntries returns the number of the last entry for which below returns true. It must be
+// true for the first one.
+func searchEntries(entries []byte, width int, below func([]byte) bool) int {
+	lo, hi := 1, len(entries)/width
+	for lo < hi {
+		mid := lo + (hi-lo)/2
+		if below(entries[mid*width:][:width]) {
+			lo = mid + 1
+		} else {
+			hi = mid
+		}
+	}
+	return lo - 1
+}

@@ -1,0 +1,75 @@
+package commitlog
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// Options describe the log to open.
+type Options struct {
+	FS vfs.FS
+	// Dir is the partition's directory. It is created if it is missing. The caller makes its
+	// name durable in the parent directory.
+	Dir       string
+	Partition protocol.TopicPartition
+	Config    *config.Topic
+
+	// Clean means that the log directory had a clean stop. Then indexes and snapshots are
+	// trusted, and nothing is scanned.
+	Clean bool
+	// RecoveryPoint, StartOffset and HighWatermark are the log's entries in the checkpoint
+	// files, or 0. They are limited to the range of the log.
+	RecoveryPoint, StartOffset, HighWatermark int64
+	// CleanedOffset is the log's entry in the cleaner's checkpoint, or −1; see
+	// [Compactor.CleanedOffset].
+	CleanedOffset int64
+
+	// Files is shared by all logs of a broker.
+	Files *FileCache
+	// ProducerIDExpiration is producer.id.expiration.ms.
+	ProducerIDExpiration time.Duration
+	// VerifyTransactions returns the current transaction.partition.verification.enable. nil
+	// verifies nothing.
+	VerifyTransactions func() bool
+	// OnTruncate, if set, is called when the recovery point, the start offset or the cleaned
+	// offset may have decreased, and before anything is appended. It must write their
+	// checkpoints. Otherwise, after a later crash, a recovery point could be above what is
+	// durable, or a log that ends below its start offset would be taken for lost. It is called
+	// with the log's locks held, and may only read the log's offsets.
+	OnTruncate func() error
+	// CheckSpace, if set, is called before every append. It returns an error if the disk is full.
+	// Then the append fails without changing anything.
+	CheckSpace func() error
+	// Disk describes the state of the log directory. Optional.
+	Disk   Disk
+	Logger *slog.Logger // nil discards all messages
+}
+
+// Disk describes the state of a log directory.
+type Disk interface {
+	// Path returns the directory's path.
+	Path() string
+	// Hangs reports whether writes to the directory are pending and none has completed for a
+	// while. Code that also serves other logs should not wait for this one.
+	Hangs() bool
+	// Stalled reports whether that has lasted so long that other brokers should lead.
+	Stalled() bool
+	// BeginAppend is called before an append of a client's records, and EndAppend after it.
+	// BeginAppend returns an error if too many bytes already wait for the disk, because waiting
+	// records take memory that all clients share. The error wraps kerr.KafkaStorageError.
+	BeginAppend(bytes int) error
+	EndAppend(bytes int)
+}
+
+// unknownDisk is used if nothing is known about the disk.
+type unknownDisk struct{}
+
+func (unknownDisk) Path() string          { return "" }
+func (unknownDisk) Hangs() bool           { return false }
+func (unknownDisk) Stalled() bool         { return false }
+func (unknownDisk) BeginAppend(int) error { return nil }
+func (unknownDisk) EndAppend(int)         {}

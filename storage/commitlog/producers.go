@@ -1,0 +1,216 @@
+package commitlog
+
+import (
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+)
+
+// noUnstableOffset means that no transaction holds back the last stable offset.
+const noUnstableOffset = math.MaxInt64
+
+// noOpenTransaction is the value of openSince if no transaction is open.
+const noOpenTransaction int64 = math.MaxInt64
+
+// Producers is the part of a log that tracks idempotent and transactional producers. It keeps
+// their state in step with the batches, stores it in snapshots, and finds the first offset that
+// an unfinished transaction holds back.
+type Producers struct {
+	mu       *appenderMutex
+	status   *status
+	dir      *logDir
+	offsets  *logOffsets
+	segments *segmentList
+
+	// Guarded by mu.
+	state      *producerstate.State
+	snapshots  snapshots
+	unstableHW int64      // the greatest high watermark passed to state; at most the end offset
+	successor  *Producers // of the copy that has replaced this log, see Copy.Finish
+
+	// These summarize state for readers that must not wait for mu.
+	firstUnstable    atomic.Int64 // below the end offset, or noUnstableOffset
+	unstableOutdated atomic.Bool  // firstUnstable does not consider the current high watermark yet
+	openSince        atomic.Int64 // see OpenSince; noOpenTransaction if there is no unstable offset
+	count            atomic.Int64
+}
+
+// updateStableOffset updates the last stable offset after the high watermark has moved. If an
+// append is under way, that append does it at its end. Until then the offset is too low; see
+// StableOffsetPending.
+func (p *Producers) updateStableOffset() {
+	if p.firstUnstable.Load() == noUnstableOffset {
+		return
+	}
+	p.unstableOutdated.Store(true)
+	if p.mu.TryLock() {
+		p.mu.Unlock()
+	}
+}
+
+// StableOffsetPending reports whether the last stable offset does not consider the current high
+// watermark yet, because a change of the log is under way.
+func (p *Producers) StableOffsetPending() bool { return p.unstableOutdated.Load() }
+
+// AwaitStableOffset waits for the end of that change, and so for the disk.
+func (p *Producers) AwaitStableOffset() {
+	p.mu.Lock()
+	defer p.mu.Unlock() // Unlock updates the offset
+}
+
+// updateFirstUnstable updates firstUnstable. The caller holds mu.
+func (p *Producers) updateFirstUnstable() {
+	p.unstableHW = max(p.unstableHW, p.offsets.highWatermark.Load())
+	first, ok := p.state.FirstUnstableOffset(p.unstableHW)
+	if !ok {
+		first = noUnstableOffset
+	}
+	p.firstUnstable.Store(first)
+	since := noOpenTransaction
+	if t, open := p.state.OldestTransaction(); open {
+		since = t.Timestamp
+	}
+	p.openSince.Store(since)
+}
+
+// All returns copies of the states of all producers, in no order.
+func (p *Producers) All() []producerstate.Producer {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.Producers()
+}
+
+// HasOpenTransaction reports whether the producer has a transaction here without a marker.
+func (p *Producers) HasOpenTransaction(producerID int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.HasOpenTransaction(producerID)
+}
+
+// OldestTransaction calls producerstate.State.OldestTransaction. It takes no lock if no
+// transaction is open.
+func (p *Producers) OldestTransaction() (t producerstate.OpenTransaction, ok bool) {
+	if p.firstUnstable.Load() == noUnstableOffset {
+		return producerstate.OpenTransaction{}, false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.OldestTransaction()
+}
+
+// OpenSince returns the timestamp of the oldest open transaction, as OldestTransaction does, in
+// ms. It never waits for an append. ok is false if no transaction is open.
+func (p *Producers) OpenSince() (timestampMS int64, ok bool) {
+	since := p.openSince.Load()
+	return since, since != noOpenTransaction
+}
+
+// Count returns the number of producers whose state the log keeps.
+func (p *Producers) Count() int64 { return p.count.Load() }
+
+// BeginVerification calls producerstate.State.BeginVerification.
+func (p *Producers) BeginVerification(producerID int64, epoch int16, sequence int32, now time.Time) *producerstate.Verification {
+	p = p.lockCurrent()
+	defer p.mu.Unlock()
+	return p.state.BeginVerification(producerID, epoch, sequence, now.UnixMilli())
+}
+
+// BeginAdd calls producerstate.State.BeginAdd.
+func (p *Producers) BeginAdd(producerID int64, epoch int16, sequence int32, period producerstate.Period, now time.Time) (*producerstate.Verification, error) {
+	p = p.lockCurrent()
+	defer p.mu.Unlock()
+	return p.state.BeginAdd(producerID, epoch, sequence, period, now.UnixMilli())
+}
+
+// EndVerification calls producerstate.State.EndVerification.
+func (p *Producers) EndVerification(producerID int64, v *producerstate.Verification, open bool) (current bool) {
+	p = p.lockCurrent()
+	defer p.mu.Unlock()
+	return p.state.EndVerification(producerID, v, open)
+}
+
+// Expire removes the producers that have been inactive for longer than expiration, and has this
+// limit from now on.
+func (p *Producers) Expire(now time.Time, expiration time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.state.SetExpiration(expiration)
+	p.state.Expire(now.UnixMilli())
+}
+
+// update updates the producers' state after a batch. If the batch aborts a transaction, it
+// updates the transaction index, too.
+func (p *Producers) update(s *segment, b record.Batch) error {
+	ended := p.state.Append(b)
+	if ended == nil || !ended.Aborted {
+		return nil
+	}
+	p.dir.changed = p.dir.changed || !s.txns.exists()
+	return s.txns.add(ended)
+}
+
+// truncateStart forgets what is only needed for offsets below start. The caller holds mu.
+func (p *Producers) truncateStart(start int64) { p.state.TruncateBefore(start) }
+
+// truncateEnd sets the state to that at the log's new end. The caller holds mu.
+func (p *Producers) truncateEnd(end int64) error {
+	p.unstableHW = min(p.unstableHW, end)
+	return p.rebuild(end)
+}
+
+// reset forgets all producers, because the log is empty and ends at offset. The caller holds mu.
+func (p *Producers) reset(offset int64) {
+	p.state.Reset(offset)
+	p.unstableHW = offset
+	p.firstUnstable.Store(noUnstableOffset)
+	p.openSince.Store(noOpenTransaction)
+}
+
+// takeOver exchanges the state with that of the log that this one replaces, because producers that
+// are about to append have been verified in that state. The caller holds mu of both logs.
+func (p *Producers) takeOver(from *Producers) {
+	p.state, from.state = from.state, p.state
+	from.successor = p
+	p.unstableHW = from.unstableHW
+}
+
+// lockCurrent locks the log that has replaced this one, or this one, and returns its producers.
+func (p *Producers) lockCurrent() *Producers {
+	for {
+		p.mu.Lock()
+		next := p.successor
+		if next == nil {
+			return p
+		}
+		p.mu.Unlock()
+		p = next
+	}
+}
+
+// appenderMutex is the mutex of a log's appender. Unlock also updates the last stable offset
+// for goroutines that did not want to wait for the mutex, and the number of producers.
+type appenderMutex struct {
+	sync.Mutex
+	producers *Producers
+}
+
+func (m *appenderMutex) Unlock() {
+	p := m.producers
+	for {
+		if n := int64(p.state.Len()); n != p.count.Load() {
+			p.count.Store(n)
+		}
+		if p.unstableOutdated.Load() && p.unstableOutdated.Swap(false) {
+			p.updateFirstUnstable()
+		}
+		m.Mutex.Unlock()
+		// Another goroutine may have found the mutex locked meanwhile.
+		if !p.unstableOutdated.Load() || !m.Mutex.TryLock() {
+			return
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// This file stores the producers' state in snapshots, and rebuilds it from them and the batches.
+
+// load loads the producers' state. After a clean stop without any snapshot there were
+// no producers, so the log need not be scanned.
+func (p *Producers) load(clean bool) error {
+	defer func() { p.count.Store(int64(p.state.Len())) }()
+	offsets, err := p.snapshots.list()
+	if err != nil {
+		return err
+	}
+	end := p.offsets.end.Load()
+	if clean && len(offsets) == 0 {
+		p.state.Reset(end)
+		p.snapshots.last = end
+		return nil
+	}
+	if p.state.EndOffset() == end && end > 0 {
+		p.updateFirstUnstable() // recovery has already built the state
+	} else if err := p.rebuild(end); err != nil {
+		return err
+	}
+	if clean {
+		return nil
+	}
+	return p.tryTakeSnapshot(end)
+}
+
+// takeSnapshot writes the producers' state at offset, the end of the log, unless there is a
+// snapshot there or later. The next Sync makes it durable. Until then its checksum shows
+// whether it can be used. The caller holds mu.
+func (p *Producers) takeSnapshot(offset int64) error {
+	if offset <= p.snapshots.last {
+		return nil
+	}
+	return p.snapshots.write(offset, p.state.Encode())
+}
+
+// restoreSnapshot writes the snapshot at the beginning of a segment if it is missing.
+func (p *Producers) restoreSnapshot(offset int64) error {
+	_, err := p.dir.fs.Stat(p.dir.join(fileName(offset, snapshotSuffix)))
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return p.tryTakeSnapshot(offset)
+}
+
+// tryTakeSnapshot ignores a full disk. It is for snapshots that only save time later.
+func (p *Producers) tryTakeSnapshot(offset int64) error {
+	err := p.takeSnapshot(offset)
+	if vfs.IsNoSpace(err) {
+		return nil
+	}
+	return err
+}
+
+// rebuild sets the producers' state to that at offset upTo. It uses the newest valid
+// snapshot and the batches after it. Damaged snapshots are removed. The caller holds mu.
+func (p *Producers) rebuild(upTo int64) error {
+	from, err := p.loadSnapshot(upTo)
+	if err != nil {
+		return err
+	}
+	list := p.segments.list()
+	// If the log starts above upTo, it has nothing there, and perhaps no complete batch.
+	for i := max(0, floor(list, from)); from < upTo && i < len(list) && list[i].base < upTo; i++ {
+		if err := p.replay(list[i], from, upTo); err != nil {
+			return err
+		}
+	}
+	p.updateFirstUnstable()
+	return nil
+}
+
+// loadSnapshot loads the newest snapshot at upTo or below and returns its offset. Without one
+// it returns the log start offset.
+func (p *Producers) loadSnapshot(upTo int64) (from int64, err error) {
+	offsets, err := p.snapshots.list()
+	if err != nil {
+		return 0, err
+	}
+	for i := len(offsets) - 1; i >= 0 && offsets[i] >= p.offsets.start.Load(); i-- {
+		at := offsets[i]
+		if at > upTo {
+			continue
+		}
+		producers, err := p.snapshots.read(at)
+		if err == nil {
+			p.state.Load(producers, at, time.Now().UnixMilli())
+			return at, nil
+		}
+		if !errors.Is(err, producerstate.ErrSnapshot) {
+			return 0, err
+		}
+		p.status.logger().Warn("removing an unusable producer snapshot", "offset", at, "err", err)
+		if err := p.snapshots.drop(at); err != nil {
+			return 0, err
+		}
+		if at == p.snapshots.last {
+			p.snapshots.last = p.offsets.start.Load()
+		}
+	}
+	from = p.offsets.start.Load()
+	p.state.Reset(from)
+	return from, nil
+}
+
+// replay adds a segment's batches in [from, upTo) to the producers' state. It reads
+// only the headers of data batches, but whole markers.
+func (p *Producers) replay(s *segment, from, upTo int64) error {
+	var start int64
+	if from > s.base {
+		h, found, err := s.find(from, s.size.Load())
+		if err != nil || !found {
+			return err
+		}
+		start = h.position
+	}
+	file, err := s.file.acquire()
+	if err != nil {
+		return err
+	}
+	defer s.file.release()
+	sc := scan(file, start, s.size.Load())
+	defer sc.close()
+	for {
+		h, more, err := sc.next()
+		if err != nil || !more || h.base >= upTo {
+			return err
+		}
+		if h.magic < 2 {
+			continue
+		}
+		b := record.Batch(sc.header())
+		if b.HasProducerID() && b.IsControl() {
+			whole := make([]byte, h.size)
+			if err := readFull(file, whole, h.position); err != nil {
+				return err
+			}
+			b = whole
+		}
+		p.state.Append(b)
+	}
+}

@@ -1,0 +1,62 @@
+package commitlog
+
+import (
+	"errors"
+	"io/fs"
+	"syscall"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// Retrying returns a file system that repeats an operation if the process or the machine has no
+// descriptor for it. It closes idle files of the cache, or waits until others are closed. After ten
+// seconds it returns the error.
+//
+// The budget normally prevents this. But it does not know about everything that opens descriptors,
+// such as the program that embeds the broker. And a log stops for good if it cannot finish a roll or a
+// sync.
+func (c *FileCache) Retrying(fsys vfs.FS) vfs.FS { return retryingFS{fsys, c} }
+
+// retryingFS has its own methods for the operations that need a descriptor.
+type retryingFS struct {
+	vfs.FS
+	cache *FileCache
+}
+
+func (r retryingFS) retry(op func() error) error {
+	for deadline := time.Now().Add(descriptorWait); ; {
+		err := op()
+		noDescriptor := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+		if !noDescriptor || !time.Now().Before(deadline) {
+			return err
+		}
+		if !r.cache.CloseIdle() {
+			time.Sleep(descriptorPoll)
+		}
+	}
+}
+
+func (r retryingFS) OpenFile(name string, flag int, perm fs.FileMode) (f vfs.File, err error) {
+	err = r.retry(func() (err error) {
+		f, err = r.FS.OpenFile(name, flag, perm)
+		return err
+	})
+	return f, err
+}
+
+func (r retryingFS) ReadDir(name string) (entries []fs.DirEntry, err error) {
+	err = r.retry(func() (err error) {
+		entries, err = r.FS.ReadDir(name)
+		return err
+	})
+	return entries, err
+}
+
+func (r retryingFS) SyncDir(name string) error {
+	return r.retry(func() error { return r.FS.SyncDir(name) })
+}
+
+func (r retryingFS) RemoveAll(name string) error {
+	return r.retry(func() error { return r.FS.RemoveAll(name) })
+}

@@ -1,0 +1,105 @@
+package commitlog
+
+import (
+	"slices"
+	"sort"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+// segmentList has the segments of a log, and creates new ones.
+type segmentList struct {
+	cfg *atomic.Pointer[config.Topic]
+	dir *logDir
+
+	// current is not empty once the log is open. Base offsets ascend, and all segments but the last
+	// one are sealed. The list is replaced with the log's mu held, and never changed in place.
+	current atomic.Pointer[[]*segment]
+}
+
+// size returns the size of all segments in bytes, without indexes.
+func (sl *segmentList) size() (bytes int64) {
+	for _, s := range sl.list() {
+		bytes += s.size.Load()
+	}
+	return bytes
+}
+
+// list returns the segments in ascending order.
+func (sl *segmentList) list() []*segment { return *sl.current.Load() }
+
+// active returns the segment that is written to. The caller holds mu, or is the only user of
+// the log.
+func (sl *segmentList) active() *segment {
+	list := sl.list()
+	return list[len(list)-1]
+}
+
+// publish replaces the list. Readers that have the old one go on with it.
+func (sl *segmentList) publish(list []*segment) { sl.current.Store(&list) }
+
+// discard closes the files of all segments for good.
+func (sl *segmentList) discard() {
+	for _, s := range sl.list() {
+		s.discard()
+	}
+}
+
+// dropped reports whether retention, truncation or compaction has removed a segment from the
+// log; see retryIfReplaced.
+func (sl *segmentList) dropped(s *segment) bool { return !slices.Contains(sl.list(), s) }
+
+// retryIfReplaced calls in with the segments. If that fails and the list of segments has
+// changed meanwhile, it tries again with the new list. The files of segments that retention,
+// truncation or compaction has removed are closed or deleted, so errors about them are no
+// failures.
+func (sl *segmentList) retryIfReplaced(in func(list []*segment) error) error {
+	for {
+		list := sl.current.Load()
+		err := in(*list)
+		if err == nil || sl.current.Load() == list {
+			return err
+		}
+	}
+}
+
+// undoCreate removes the files of a segment whose creation failed with err. They must not stay,
+// because the previous segment goes on and may grow beyond the base offset of this one. It returns
+// err, or the error of a removal.
+func (sl *segmentList) undoCreate(s *segment, err error) error {
+	s.discard()
+	sl.dir.changed = true
+	for _, f := range s.files() {
+		if rerr := sl.dir.remove(f.name()); rerr != nil {
+			return rerr
+		}
+	}
+	return err
+}
+
+// newSegment returns a segment with this base offset. It does not access any file.
+func (sl *segmentList) newSegment(base int64, hasTxns bool) *segment {
+	cfg := sl.cfg.Load()
+	s := &segment{base: base, created: time.Now(), jitterMS: jitter(cfg)}
+	s.file = newCachedFile(sl.dir.cache, sl.dir, base, logSuffix)
+	s.offsets.init(newCachedFile(sl.dir.cache, sl.dir, base, indexSuffix), base, cfg.SegmentIndexBytes)
+	s.times.init(newCachedFile(sl.dir.cache, sl.dir, base, timeSuffix), base, cfg.SegmentIndexBytes)
+	s.txns.init(newCachedFile(sl.dir.cache, sl.dir, base, txnSuffix), hasTxns)
+	return s
+}
+
+// floor returns the index of the last segment whose base offset is ≤ offset, or −1.
+func floor(list []*segment, offset int64) int {
+	return sort.Search(len(list), func(i int) bool { return list[i].base > offset }) - 1
+}
+
+// nextBase returns the base offset of the segment after s, or end if there is none.
+func (sl *segmentList) nextBase(s *segment, end int64) int64 {
+	list := sl.list()
+	if i := floor(list, s.base) + 1; i < len(list) {
+		return list[i].base
+	}
+	return end
+}

@@ -1,0 +1,83 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// InspectedDir is what Inspect has found in a log directory.
+type InspectedDir struct {
+	Path string
+	Meta
+	Partitions []InspectedPartition
+	// Ignored are sub-directories that are no partitions in use: deleted ones, unfinished moves, and
+	// those that somebody has set aside.
+	Ignored []string
+}
+
+// InspectedPartition is a partition's directory.
+type InspectedPartition struct {
+	protocol.TopicPartition
+	ID    protocol.TopicID // zero if the directory does not say it
+	Epoch int32            // the latest leader epoch with records, or −1 if it is not known
+	Empty bool             // it never had a record
+}
+
+// Inspect reads which partitions are in a log directory while its broker is stopped. It opens no log and
+// changes nothing.
+func Inspect(fsys vfs.FS, path string) (InspectedDir, error) {
+	found := InspectedDir{Path: path, Meta: noMeta}
+	if err := checkUnused(fsys, path); err != nil {
+		return found, err
+	}
+	data, err := vfs.ReadFile(fsys, filepath.Join(path, metaFile), maxMetaBytes)
+	if err == nil {
+		if found.Meta, err = parseMeta(data); err != nil {
+			return found, fmt.Errorf("%s: %w", filepath.Join(path, metaFile), err)
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return found, err
+	}
+	names, err := subdirectories(fsys, path)
+	if err != nil {
+		return found, fmt.Errorf("list the log directory: %w", err)
+	}
+	for _, name := range names {
+		tp, kind, err := parseDirName(name)
+		if err != nil || kind != liveDir || foreignDir(name) {
+			found.Ignored = append(found.Ignored, name)
+			continue
+		}
+		p := InspectedPartition{TopicPartition: tp}
+		if p.ID, p.Epoch, err = commitlog.Identity(fsys, filepath.Join(path, name)); err != nil {
+			return found, err
+		}
+		if p.Empty, err = commitlog.NeverHadRecords(fsys, filepath.Join(path, name)); err != nil {
+			return found, err
+		}
+		found.Partitions = append(found.Partitions, p)
+	}
+	return found, nil
+}
+
+// checkUnused returns an error if a broker runs with the log directory.
+func checkUnused(fsys vfs.FS, path string) error {
+	file := filepath.Join(path, lockFile)
+	if _, err := fsys.Stat(file); err != nil {
+		return nil
+	}
+	lock, err := fsys.Lock(file)
+	if errors.Is(err, vfs.ErrLocked) {
+		return fmt.Errorf("a broker runs with the log directory %s: stop it first", path)
+	}
+	if err != nil {
+		return nil // a copy, or a disk that can only be read
+	}
+	return lock.Close()
+}

@@ -1,0 +1,86 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// Rename makes a log a partition of another topic.
+type Rename struct {
+	From, To protocol.TopicPartition
+	ID       protocol.TopicID // of the other topic
+}
+
+// CheckpointFiles returns the names of the files in a log directory that RenamePartitions replaces.
+func CheckpointFiles() []string { return slices.Clone(checkpointFiles[:]) }
+
+// RenamePartitions gives logs another topic while their broker is stopped. At every moment each log has its
+// checkpoints under its current name. It gets the new id before the new name.
+func RenamePartitions(fsys vfs.FS, dir string, renames []Rename) error {
+	for _, r := range renames {
+		to := filepath.Join(dir, r.To.String())
+		if _, err := fsys.Stat(to); !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("rename partition %v: %s is in the way; move it elsewhere", r.From, to)
+		}
+	}
+	err := editCheckpoints(fsys, dir, func(offsets map[protocol.TopicPartition]int64) {
+		for _, r := range renames {
+			delete(offsets, r.To)
+			if offset, ok := offsets[r.From]; ok {
+				offsets[r.To] = offset
+			}
+		}
+	})
+	if err != nil {
+		return err
+	}
+	for _, r := range renames {
+		from := filepath.Join(dir, r.From.String())
+		if err := commitlog.ReplaceTopicID(fsys, from, r.ID); err != nil {
+			return fmt.Errorf("rename partition %v: %w", r.From, err)
+		}
+		if err := fsys.Rename(from, filepath.Join(dir, r.To.String())); err != nil {
+			return fmt.Errorf("rename partition %v: %w", r.From, err)
+		}
+	}
+	if err := fsys.SyncDir(dir); err != nil {
+		return err
+	}
+	return editCheckpoints(fsys, dir, func(offsets map[protocol.TopicPartition]int64) {
+		for _, r := range renames {
+			delete(offsets, r.From)
+		}
+	})
+}
+
+// editCheckpoints changes the entries of each checkpoint file. It leaves a damaged file to the broker's recovery.
+func editCheckpoints(fsys vfs.FS, dir string, edit func(map[protocol.TopicPartition]int64)) error {
+	for _, name := range checkpointFiles {
+		path := filepath.Join(dir, name)
+		data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		offsets, err := parseCheckpoint(data)
+		if err != nil || len(offsets) == 0 {
+			continue
+		}
+		edit(offsets)
+		data = appendCheckpointHeader(nil, len(offsets))
+		for _, tp := range slices.SortedFunc(maps.Keys(offsets), protocol.TopicPartition.Compare) {
+			data = appendCheckpointEntry(data, checkpointEntry{tp, offsets[tp]})
+		}
+		if err := vfs.WriteFileAtomic(fsys, path, data); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package txn
+
+import "time"
+
+// endVersion2 handles an EndTxn request since version 5. It ends the transaction with the next
+// epoch, which the producer uses for its next transaction. So a late request of this transaction is
+// fenced.
+func (t *transaction) endVersion2(now time.Time, r *request, fx *effects) {
+	err := t.checkProducer(r.producerID, r.epoch)
+	switch {
+	case t.pendingTransition != nil:
+		t.waitForTransition(now, r, fx)
+	case t.isOneEpochBehind(r):
+		t.endAgain(now, r, fx)
+	case err != nil:
+		respond(fx, r, err)
+	case t.state.prepared(): // the request is about the next transaction
+		t.waitForTransition(now, r, fx)
+	case r.commit && t.state != Ongoing:
+		respond(fx, r, errTxnState)
+	case t.epoch >= lastEpoch && r.newProducerID == NoProducerID:
+		fx.Do(action{needsProducerID: r})
+	default:
+		t.prepareVersion2(now, r, fx)
+	}
+}
+
+// prepareVersion2 writes the decision. A producer may abort without an open transaction: it does not
+// know whether a Produce request without a response has opened one, or still will.
+func (t *transaction) prepareVersion2(now time.Time, r *request, fx *effects) {
+	to := t.logValue
+	to.state, _ = r.endStates()
+	to.setVersion(true)
+	if t.state != Ongoing {
+		to.startMS = now.UnixMilli()
+	}
+	if t.epoch >= lastEpoch {
+		to.nextID = r.newProducerID
+	}
+	to.epoch = min(t.epoch, lastEpoch) + 1
+	t.transitionTo(now, to, r, fx).previousEpoch = to.epoch - 1
+}
+
+// isOneEpochBehind reports whether the request has the epoch before the present one, and the end of a
+// version 2 transaction may have raised that. In version 1 the present epoch belongs to another producer,
+// unless it is the one that no producer gets. Before epoch 0 comes the last epoch of the previous
+// producer id.
+func (t *transaction) isOneEpochBehind(r *request) bool {
+	if !t.inLog || r.producerID < 0 || r.epoch < 0 {
+		return false
+	}
+	if r.producerID == t.producerID {
+		return r.epoch == t.epoch-1 && (t.version2 || t.epoch > lastEpoch)
+	}
+	justReplaced := t.epoch == 0 && (t.state == Empty || t.version2 && t.state != Ongoing)
+	return justReplaced && r.producerID == t.previousProducerID && r.epoch == lastEpoch
+}
+
+// endAgain handles an EndTxn request for a transaction that has ended. Either the first response was
+// lost, or the coordinator has aborted the transaction.
+func (t *transaction) endAgain(now time.Time, r *request, fx *effects) {
+	prepared, complete := r.endStates()
+	switch {
+	case t.state == Empty || t.state == Ongoing:
+		respond(fx, r, errFenced)
+	case t.state == prepared:
+		t.waitForTransition(now, r, fx)
+	case t.state != complete:
+		respond(fx, r, errTxnState)
+	case t.epoch <= lastEpoch:
+		t.respondEnded(r, fx)
+	case r.newProducerID == NoProducerID:
+		// A fence has used up the epochs, or Kafka 3.9 has completed the transaction without the
+		// next producer id. No producer may get the present epoch.
+		fx.Do(action{needsProducerID: r})
+	default:
+		to := t.logValue
+		to.producerID, to.epoch = r.newProducerID, 0
+		to.setVersion(true)
+		c := t.transitionTo(now, to, r, fx)
+		c.previousProducerID, c.previousEpoch = t.producerID, lastEpoch
+	}
+}
+
+// respondEnded responds with the producer id and epoch of the next transaction.
+func (t *transaction) respondEnded(r *request, fx *effects) {
+	id, epoch := t.nextProducer()
+	fx.Do(action{respond: r.respond, result: InitResult{ProducerID: id, Epoch: epoch}})
+}

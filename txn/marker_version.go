@@ -1,0 +1,46 @@
+package txn
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// markerVersionsTag is a tagged field of ours at the end of a WriteTxnMarkers request. It has the
+// TransactionVersion of each marker, one byte each.
+//
+// Brokers send version 1 of the request, because Kafka 3.9 and earlier releases know no other. That
+// version lacks TransactionVersion, and those brokers skip the tag. A marker without a version is
+// one of version 1. The epoch does not tell: Kafka 3.9 and operators end the transactions of version 2
+// producers without a new epoch.
+const markerVersionsTag = 10_000
+
+// tagMarkerVersions adds the tag to a request, if it has a marker of version 2.
+func tagMarkerVersions(req *kmsg.WriteTxnMarkersRequest, list []queuedMarkers) {
+	if !slices.ContainsFunc(list, func(k queuedMarkers) bool { return k.version2 }) {
+		return
+	}
+	versions := make([]byte, len(list))
+	for i, k := range list {
+		if k.version2 {
+			versions[i] = Version2
+		}
+	}
+	req.UnknownTags.Set(markerVersionsTag, versions)
+}
+
+// ReadMarkerVersions sets the TransactionVersion of the markers in a request of version 1, if one of
+// our coordinators has sent it.
+func ReadMarkerVersions(req *kmsg.WriteTxnMarkersRequest) {
+	if req.Version != 1 {
+		return
+	}
+	req.UnknownTags.Each(func(tag uint32, versions []byte) {
+		if tag != markerVersionsTag || len(versions) != len(req.Markers) {
+			return
+		}
+		for i, v := range versions {
+			req.Markers[i].TransactionVersion = int8(v)
+		}
+	})
+}

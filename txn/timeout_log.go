@@ -1,0 +1,40 @@
+package txn
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/loglimit"
+)
+
+// timedOutTransaction is a transaction that was still open after its timeout.
+type timedOutTransaction struct {
+	logValue // before the abort
+	at       time.Time
+}
+
+// timeoutLog logs the transactions that time out, at a limited rate. Safe for concurrent use.
+type timeoutLog struct {
+	logger *slog.Logger
+	lines  loglimit.Limit
+}
+
+// loggedPartitions is how many partitions of a transaction its line names.
+const loggedPartitions = 5
+
+func (l *timeoutLog) log(id string, t *timedOutTransaction) {
+	if !l.lines.Allow() {
+		return
+	}
+	l.logger.Info("aborting a transaction that has timed out; its producer is fenced",
+		"transactional_id", loglimit.Shorten(id), "producer", t.producerID, "epoch", t.epoch,
+		"timeout", time.Duration(t.timeoutMS)*time.Millisecond, "open", time.Duration(t.at.UnixMilli()-t.startMS)*time.Millisecond,
+		"partitions", len(t.partitions), "first", t.partitions[:min(len(t.partitions), loggedPartitions)])
+}
+
+// logSuppressed logs how many lines were left out since the last call.
+func (l *timeoutLog) logSuppressed() {
+	if n := l.lines.Suppressed(); n > 0 {
+		l.logger.Info("suppressed lines about transactions that have timed out, because there were too many", "lines", n)
+	}
+}

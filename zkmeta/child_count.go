@@ -1,0 +1,31 @@
+package zkmeta
+
+import "github.com/gracchus-mq/gracchus/zkmeta/session"
+
+// shortList is the number of children up to which listing them costs no more than finding out what
+// has changed.
+const shortList = 64
+
+// childCount counts the children of a node that were ever created and deleted. Two counts tell how
+// many changes lie between them. A reader that knows as many changes need not list the children.
+type childCount struct {
+	node             int64  // its czxid; 0 before the first read
+	lastChange       int64  // the last transaction that created or deleted a child
+	created, deleted uint32 // modulo 2^31
+}
+
+func countChildren(s session.Stat) childCount {
+	// The child version is the sum of creations and deletions, and the number of children is their difference.
+	return childCount{s.Czxid, s.Pzxid, uint32(s.Cversion+s.NumChildren) / 2, uint32(s.Cversion-s.NumChildren) / 2}
+}
+
+// since returns how many children were created and deleted after an earlier count of the same node.
+func (c childCount) since(earlier childCount) (created, deleted int) {
+	const mask = 1<<31 - 1
+	return int((c.created - earlier.created) & mask), int((c.deleted - earlier.deleted) & mask)
+}
+
+// createdSince reports whether a child was created after an earlier count and before this one.
+func (c childCount) createdSince(earlier childCount, child session.Stat) bool {
+	return earlier.lastChange < child.Czxid && child.Czxid <= c.lastChange
+}

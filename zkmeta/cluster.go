@@ -1,0 +1,147 @@
+package zkmeta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// Cluster reads and writes the znodes of the cluster as a whole: its id, its features and its producer ids.
+type Cluster struct{ tree }
+
+// EnsurePaths creates the persistent paths that every broker creates at start-up. It sends
+// all requests together, parents first, so that a new tree costs one fsync and not one per
+// node.
+func (c *Cluster) EnsurePaths(ctx context.Context) error {
+	if err := c.ensurePaths(ctx, persistentPaths[:]); err != nil {
+		return fmt.Errorf("create the persistent paths: %w", err)
+	}
+	return nil
+}
+
+// ID reads the cluster id. If there is none and create is set, it creates one;
+// brokers that do so at the same time all get the same id. Without create, a missing id is
+// "".
+func (c *Cluster) ID(ctx context.Context, create bool) (string, error) {
+	read := func() (string, error) {
+		r, err := c.do1(ctx, session.Get(ClusterIDPath, nil))
+		if err != nil {
+			return "", err
+		}
+		return DecodeClusterID(r.Data)
+	}
+	id, err := read()
+	if err == nil || !errors.Is(err, session.ErrNoNode) {
+		return id, err
+	}
+	if !create {
+		return "", nil
+	}
+	data, err := EncodeClusterID(NewClusterID())
+	if err != nil {
+		return "", err
+	}
+	if err := c.createRecursive(ctx, ClusterIDPath, data); err != nil && !errors.Is(err, session.ErrNodeExists) {
+		return "", fmt.Errorf("create the cluster id: %w", err)
+	}
+	// Read the stored id: another broker may have created it, or our response may have been
+	// lost.
+	return read()
+}
+
+// NextProducerIDBlock allocates the next block of producer ids for a broker. If the response
+// to the write is lost, the block may be skipped. No id is allocated twice.
+func (c *Cluster) NextProducerIDBlock(ctx context.Context, brokerID int32) (ProducerIDBlock, error) {
+	fail := func(err error) (ProducerIDBlock, error) {
+		return ProducerIDBlock{}, fmt.Errorf("allocate producer ids for broker %d: %w", brokerID, err)
+	}
+	for {
+		r, err := c.do1(ctx, session.Get(ProducerIDBlockPath, nil))
+		if errors.Is(err, session.ErrNoNode) {
+			if err = c.ensurePath(ctx, ProducerIDBlockPath); err == nil {
+				continue
+			}
+		}
+		if err != nil {
+			return fail(err)
+		}
+		var last *ProducerIDBlock
+		if r.Data != nil {
+			block, err := DecodeProducerIDBlock(r.Data)
+			if err != nil {
+				return fail(err)
+			}
+			last = &block
+		}
+		block, err := last.next(brokerID)
+		if err != nil {
+			return fail(err)
+		}
+		data, err := block.Encode()
+		if err != nil {
+			return fail(err)
+		}
+		_, err = c.do1(ctx, session.Set(ProducerIDBlockPath, data, r.Stat.Version))
+		switch {
+		case err == nil:
+			return block, nil
+		case errors.Is(err, session.ErrBadVersion):
+			// Another broker has allocated this block, or our own write succeeded and its
+			// response was lost. Take the next block.
+		default:
+			return fail(err)
+		}
+	}
+}
+
+// Feature reads the finalized features. ok is false if the node is missing. zkVersion is
+// the epoch of the features. w fires when they change.
+func (c *Cluster) Feature(ctx context.Context, w *session.Watch) (f Feature, zkVersion int32, ok bool, err error) {
+	r, ok, err := c.getOrWatch(ctx, FeaturePath, w)
+	if !ok || err != nil {
+		return Feature{}, 0, false, err
+	}
+	f, err = DecodeFeature(r.Data)
+	return f, r.Stat.Version, err == nil, err
+}
+
+// SetFeature writes the features. It creates a missing node. As in Kafka, the write is not
+// fenced: only controllers do it, and all write the same.
+func (c *Cluster) SetFeature(ctx context.Context, f Feature) (zkVersion int32, err error) {
+	data, err := f.Encode()
+	if err != nil {
+		return 0, err
+	}
+	for {
+		r, err := c.do1(ctx, session.Set(FeaturePath, data, session.AnyVersion))
+		if err == nil {
+			return r.Stat.Version, nil
+		}
+		if !errors.Is(err, session.ErrNoNode) {
+			return 0, fmt.Errorf("write the features: %w", err)
+		}
+		_, err = c.do1(ctx, session.Create(FeaturePath, data, session.Persistent))
+		if err == nil {
+			return 0, nil
+		}
+		if !errors.Is(err, session.ErrNodeExists) {
+			return 0, fmt.Errorf("write the features: %w", err)
+		}
+	}
+}
+
+// ReplaceFeature writes the features if the node still has zkVersion, and returns its new version.
+// Otherwise the error wraps session.ErrBadVersion.
+func (c *Cluster) ReplaceFeature(ctx context.Context, f Feature, zkVersion int32) (int32, error) {
+	data, err := f.Encode()
+	if err != nil {
+		return 0, err
+	}
+	r, err := c.do1(ctx, session.Set(FeaturePath, data, zkVersion))
+	if err != nil {
+		return 0, fmt.Errorf("write the features: %w", err)
+	}
+	return r.Stat.Version, nil
+}

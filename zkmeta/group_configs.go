@@ -1,0 +1,79 @@
+package zkmeta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// GroupEntities has the settings of consumer groups and share groups. Kafka 3.9 neither reads nor removes
+// them, but it logs an error for a notification that names one. So they have no notifications, and brokers
+// watch the nodes themselves.
+const GroupEntities EntityType = "groups"
+
+// GroupConfig returns the entity of a group's settings.
+func GroupConfig(group string) ConfigEntity {
+	if group == "." || group == ".." { // no znode can have these names
+		return ConfigEntity{GroupEntities, strings.Repeat("%2E", len(group))}
+	}
+	return ConfigEntity{GroupEntities, EncodeEntityName(group)}
+}
+
+// GroupOfPath returns the group whose settings are at a path. It returns false for other paths, and for
+// names that GroupConfig would not give the node.
+func GroupOfPath(path string) (string, bool) {
+	node, below := strings.CutPrefix(path, EntityTypePath(GroupEntities)+"/")
+	group, err := DecodeEntityName(node)
+	return group, below && err == nil && GroupConfig(group).name == node
+}
+
+// Groups lists the groups that have a node with settings, sorted. w fires when that list changes. It may be nil.
+func (s *Configs) Groups(ctx context.Context, w *session.Watch) ([]string, error) {
+	path := EntityTypePath(GroupEntities)
+	for {
+		_, exists, err := s.getOrWatch(ctx, path, w) // the first group creates the parent
+		var r session.Result
+		if exists {
+			r, err = s.do1(ctx, session.Children(path, w))
+		}
+		if errors.Is(err, session.ErrNoNode) {
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("list the groups with settings: %w", err)
+		}
+		var groups []string
+		for _, node := range r.Children {
+			if group, ok := GroupOfPath(path + "/" + node); ok {
+				groups = append(groups, group)
+			}
+		}
+		slices.Sort(groups)
+		return groups, nil
+	}
+}
+
+// GroupSettings is GetAll for groups. w fires when one of the nodes that exist changes. It may be nil.
+func (s *Configs) GroupSettings(ctx context.Context, groups []string, w *session.Watch) ([]ConfigEntry, error) {
+	entities := make([]ConfigEntity, len(groups))
+	for i, group := range groups {
+		entities[i] = GroupConfig(group)
+	}
+	return s.getEntries(ctx, entities, w)
+}
+
+// RemoveIfEmpty deletes the node of an entity if it has no values.
+func (s *Configs) RemoveIfEmpty(ctx context.Context, entity ConfigEntity) error {
+	r, exists, err := s.getOrWatch(ctx, entity.Path(), nil)
+	if values, malformed := decodeConfig(r.Data); exists && malformed == nil && len(values) == 0 {
+		_, err = s.do1(ctx, session.Delete(entity.Path(), r.Stat.Version))
+	}
+	if err != nil && !errors.Is(err, session.ErrNoNode) && !errors.Is(err, session.ErrBadVersion) {
+		return fmt.Errorf("remove the empty configuration of %v: %w", entity, err)
+	}
+	return nil
+}

@@ -1,0 +1,58 @@
+package session
+
+import (
+	"bufio"
+	"fmt"
+	"net"
+
+	"github.com/gracchus-mq/gracchus/security/sasl"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
+)
+
+// authenticate runs SASL on a new connection. The server then adds the identity sasl:<name> to it.
+func authenticate(nc net.Conn, in *bufio.Reader, client sasl.Client, maxPacket int) error {
+	var response []byte
+	for xid := int32(1); ; xid++ {
+		token, done, err := client.Step(response)
+		if err != nil {
+			return fmt.Errorf("%w: %w", ErrAuthFailed, err)
+		}
+		if token == nil && done {
+			return nil
+		}
+		if response, err = exchangeTokens(nc, in, xid, token, maxPacket); err != nil || done {
+			return err
+		}
+	}
+}
+
+// exchangeTokens sends a token and returns the server's response.
+func exchangeTokens(nc net.Conn, in *bufio.Reader, xid int32, token []byte, maxPacket int) ([]byte, error) {
+	if token == nil {
+		token = []byte{} // ZooKeeper fails on null
+	}
+	request := zkproto.AppendRequest(nil, zkproto.RequestHeader{XID: xid, Op: zkproto.OpSASL}, &zkproto.SASLToken{Token: token})
+	if _, err := nc.Write(request); err != nil {
+		return nil, fmt.Errorf("authenticate to zookeeper: %w", err)
+	}
+	frame, err := zkproto.ReadFrame(in, maxPacket, nil)
+	if err != nil {
+		return nil, fmt.Errorf("authenticate to zookeeper: %w", err)
+	}
+	h, body, err := zkproto.ParseResponse(frame)
+	switch {
+	case err != nil:
+		return nil, err
+	case h.XID != xid:
+		return nil, fmt.Errorf("authenticate to zookeeper: response %d belongs to another request", h.XID)
+	case h.Err == zkproto.ErrAuthFailed, h.Err == zkproto.ErrSessionClosedRequiresSASL:
+		return nil, fmt.Errorf("%w: %w", ErrAuthFailed, h.Err)
+	case h.Err != 0:
+		return nil, fmt.Errorf("authenticate to zookeeper: %w", h.Err)
+	}
+	var response zkproto.SASLToken
+	if err := zkproto.Unmarshal(body, &response); err != nil {
+		return nil, fmt.Errorf("authenticate to zookeeper: %w", err)
+	}
+	return response.Token, nil
+}

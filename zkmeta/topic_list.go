@@ -1,0 +1,101 @@
+package zkmeta
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// TopicList follows the names of the topics. One goroutine at a time may use it.
+//
+// If this process has made all changes since the last call, TopicList reads only those topics. So
+// creating a topic costs the same however many there are. After changes by others it lists all topics,
+// because ZooKeeper does not tell which have changed. It also lists them if a topic has come and gone
+// between two calls.
+type TopicList struct {
+	topics *Topics
+	names  map[string]bool
+	count  childCount
+	cursor int // in the journal. The names have the results of all writes before it.
+}
+
+// NewList returns a reader whose first Next returns all topics.
+func (s *Topics) NewList() *TopicList { return &TopicList{topics: s} }
+
+// TopicChanges is what a call of [TopicList.Next] has found. The names are sorted.
+type TopicChanges struct {
+	// Complete means that Created has all topics, old and new, and that all others are deleted.
+	Complete         bool
+	Created, Deleted []string
+}
+
+// Has reports whether a topic existed at the last call of Next.
+func (l *TopicList) Has(name string) bool { return l.names[name] }
+
+// Next returns the changes since its last successful call. w fires when a topic is created or deleted.
+func (l *TopicList) Next(ctx context.Context, w *session.Watch) (TopicChanges, error) {
+	cursor := l.topics.journal.end()
+	if changes, ok := l.readOwnChanges(ctx, w); ok {
+		l.cursor = cursor
+		return changes, nil
+	}
+	r, err := l.topics.do1(ctx, session.Children(TopicsPath, w))
+	if err != nil && !errors.Is(err, session.ErrNoNode) {
+		return TopicChanges{}, fmt.Errorf("list the topics: %w", err)
+	}
+	l.names, l.count, l.cursor = make(map[string]bool, len(r.Children)), countChildren(r.Stat), cursor
+	for _, name := range r.Children {
+		l.names[name] = true
+	}
+	slices.Sort(r.Children)
+	return TopicChanges{Complete: true, Created: r.Children}, nil
+}
+
+// readOwnChanges reads the topics in the journal. ok is false if the list is short, after an error, and
+// if ZooKeeper has counted other changes than those.
+func (l *TopicList) readOwnChanges(ctx context.Context, w *session.Watch) (changes TopicChanges, ok bool) {
+	if len(l.names) <= shortList {
+		return changes, false
+	}
+	stat, err := l.topics.zk.ChildStat(ctx, l.topics.session, TopicsPath, w)
+	count := countChildren(stat)
+	if err != nil || count.node != l.count.node {
+		return changes, false
+	}
+	if count == l.count {
+		return changes, true
+	}
+	created, deleted := count.since(l.count)
+	names := l.topics.journal.from(l.cursor)
+	if deleted == 0 {
+		names = slices.DeleteFunc(names, l.Has)
+	}
+	paths := make([]string, len(names))
+	for i, name := range names {
+		paths[i] = TopicPath(name)
+	}
+	for i, r := range l.topics.getAll(ctx, paths, nil) {
+		switch known := l.names[names[i]]; {
+		case r.Err == nil && !known && count.createdSince(l.count, r.Stat):
+			changes.Created = append(changes.Created, names[i])
+		case errors.Is(r.Err, session.ErrNoNode) && known:
+			changes.Deleted = append(changes.Deleted, names[i])
+		}
+	}
+	if len(changes.Created) != created || len(changes.Deleted) != deleted {
+		return TopicChanges{}, false
+	}
+	for _, name := range changes.Created {
+		l.names[name] = true
+	}
+	for _, name := range changes.Deleted {
+		// If the topic was deleted only after the count, another deletion was missed. The next count
+		// has a deletion then that no topic explains, and all topics are listed.
+		delete(l.names, name)
+	}
+	l.count = count
+	return changes, true
+}

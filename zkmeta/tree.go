@@ -1,0 +1,141 @@
+package zkmeta
+
+import (
+	"context"
+	"errors"
+
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// tree reads and writes znodes of any kind. The parts of a [Client] build on it.
+type tree struct {
+	zk      *session.Client
+	session session.ID // 0 means the session that is current at each call
+}
+
+// inSession returns a tree that works in one session only.
+func (z tree) inSession(id session.ID) tree { return tree{z.zk, id} }
+
+// do1 does one operation. The caller adds to the error what the operation was for.
+func (z tree) do1(ctx context.Context, op session.Op) (session.Result, error) {
+	return z.zk.Do1(ctx, z.session, op)
+}
+
+// ensurePath creates a persistent node without data, and its parents, if they are missing.
+func (z tree) ensurePath(ctx context.Context, path string) error {
+	if err := z.createRecursive(ctx, path, nil); err != nil && !errors.Is(err, session.ErrNodeExists) {
+		return err
+	}
+	return nil
+}
+
+// ensurePaths creates persistent nodes without data, and their parents, if they are missing.
+func (z tree) ensurePaths(ctx context.Context, paths []string) error {
+	var ops []session.Op
+	seen := map[string]bool{}
+	var add func(path string)
+	add = func(path string) {
+		if path == "/" || seen[path] {
+			return
+		}
+		seen[path] = true
+		add(parent(path))
+		ops = append(ops, session.Create(path, nil, session.Persistent))
+	}
+	for _, path := range paths {
+		add(path)
+	}
+	for _, r := range z.zk.Do(ctx, z.session, ops...) {
+		if r.Err != nil && !errors.Is(r.Err, session.ErrNodeExists) {
+			return r.Err
+		}
+	}
+	return nil
+}
+
+// createRecursive creates a persistent node with data. It creates missing parents without
+// data. The error wraps session.ErrNodeExists if the node exists.
+func (z tree) createRecursive(ctx context.Context, path string, data []byte) error {
+	_, err := z.do1(ctx, session.Create(path, data, session.Persistent))
+	if !errors.Is(err, session.ErrNoNode) {
+		return err
+	}
+	if err := z.ensurePath(ctx, parent(path)); err != nil {
+		return err
+	}
+	_, err = z.do1(ctx, session.Create(path, data, session.Persistent))
+	return err
+}
+
+func parent(path string) string {
+	for i := len(path) - 1; i > 0; i-- {
+		if path[i] == '/' {
+			return path[:i]
+		}
+	}
+	return "/"
+}
+
+// children lists the children of path. For a missing node it returns none, and sets no
+// watch.
+func (z tree) children(ctx context.Context, path string, w *session.Watch) ([]string, error) {
+	r, err := z.do1(ctx, session.Children(path, w))
+	if errors.Is(err, session.ErrNoNode) {
+		return nil, nil
+	}
+	return r.Children, err
+}
+
+// getOrWatch reads a node that may be missing. w fires at the next change in both cases.
+func (z tree) getOrWatch(ctx context.Context, path string, w *session.Watch) (r session.Result, ok bool, err error) {
+	for {
+		r, err = z.do1(ctx, session.Get(path, w))
+		if !errors.Is(err, session.ErrNoNode) {
+			return r, err == nil, err
+		}
+		if w == nil {
+			return session.Result{}, false, nil
+		}
+		_, err = z.do1(ctx, session.Exists(path, w))
+		if errors.Is(err, session.ErrNoNode) {
+			return session.Result{}, false, nil
+		}
+		if err != nil {
+			return session.Result{}, false, err
+		}
+		// The node was created between the two reads.
+	}
+}
+
+// getAll reads many nodes. Results are in the order of paths. w may be nil, which is faster.
+func (z tree) getAll(ctx context.Context, paths []string, w *session.Watch) []session.Result {
+	switch {
+	case len(paths) == 0:
+		return nil
+	case w == nil:
+		return z.zk.GetAll(ctx, z.session, paths)
+	}
+	ops := make([]session.Op, len(paths))
+	for i, path := range paths {
+		ops[i] = session.Get(path, w)
+	}
+	return z.zk.Do(ctx, z.session, ops...)
+}
+
+// childPaths returns the paths of the children of all parents.
+func (z tree) childPaths(ctx context.Context, parents []string) ([]string, error) {
+	ops := make([]session.Op, len(parents))
+	for i, path := range parents {
+		ops[i] = session.Children(path, nil)
+	}
+	var paths []string
+	for i, r := range z.zk.Do(ctx, z.session, ops...) {
+		if r.Err != nil && !errors.Is(r.Err, session.ErrNoNode) {
+			return nil, r.Err
+		}
+		for _, name := range r.Children {
+			paths = append(paths, parents[i]+"/"+name)
+		}
+	}
+	return paths, nil
+}

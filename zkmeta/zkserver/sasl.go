@@ -1,0 +1,57 @@
+package zkserver
+
+import (
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
+)
+
+// saslStep is the response to one token of SASL authentication.
+type saslStep struct {
+	response []byte // nil is null
+	user     string // who has authenticated, or "" if the authentication goes on
+	err      error
+}
+
+// authenticate passes a client's token to its mechanism. The reader calls it, so that the loop does not wait
+// for cryptography. Like ZooKeeper, a server without users responds with null.
+func (c *conn) authenticate(token []byte) saslStep {
+	if c.cfg.SASL == nil {
+		return saslStep{}
+	}
+	if c.auth == nil {
+		c.auth = c.cfg.SASL()
+	}
+	response, done, err := c.auth.Step(token)
+	step := saslStep{response: response, err: err}
+	if done && err == nil {
+		step.user = c.auth.Identity().Principal.Name
+		c.auth = nil
+	}
+	return step
+}
+
+// respondToSASL responds to a token, and adds the identity of a client that has authenticated. After a failure
+// the connection is closed.
+func (l *loop) respondToSASL(c *conn, xid int32, step saslStep) {
+	if step.err != nil || len(c.identities) >= maxIdentities {
+		if l.refusals.Allow() {
+			l.log.Warn("zkserver: authentication failed", "client", c.nc.RemoteAddr().String(), "err", step.err, "others_refused", l.refusals.Suppressed())
+		}
+		l.respond(c, xid, 0, nil, zkproto.ErrAuthFailed)
+		l.closeWhenSent(c)
+		return
+	}
+	if step.user != "" {
+		c.identities = append(c.identities, identity{"sasl", step.user})
+		l.log.Debug("zkserver: authenticated", "user", step.user, "client", c.nc.RemoteAddr().String())
+	}
+	l.respond(c, xid, 0, &zkproto.SASLToken{Token: step.response}, nil)
+}
+
+func (c *conn) authenticated() bool {
+	for _, w := range c.identities {
+		if w.scheme == "sasl" {
+			return true
+		}
+	}
+	return false
+}
