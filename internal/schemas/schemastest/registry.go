@@ -124,7 +124,11 @@ func (r *Registry) Add(id int32, s Schema) {
 
 // Hang makes the registry take requests and never respond.
 func (r *Registry) Hang() {
-	r.Instead.Store(new(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) { <-req.Context().Done() })))
+	r.Instead.Store(new(http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
+		<-req.Context().Done()
+		// A handler that returns sends an empty response. A client that is closing its connection can still read that.
+		panic(http.ErrAbortHandler)
+	})))
 }
 
 // Frame returns a record in Confluent's framing.
