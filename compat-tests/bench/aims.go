@@ -161,18 +161,25 @@ func aimsTable(r *Results) string {
 	var rows [][]string
 	for _, a := range aims() {
 		value, where := a.measured(r)
-		shown := number(value) // three digits, so that a narrow miss does not look like the limit
-		if a.unit != "" && !math.IsNaN(value) {
-			shown += " " + a.unit
-		}
-		limit := fmt.Sprint("≤ ", a.limit)
-		if a.atLeast {
-			limit = fmt.Sprint("≥ ", a.limit)
-		}
-		if a.unit != "" {
-			limit += " " + a.unit
-		}
-		rows = append(rows, []string{a.what, where, limit, shown, a.met(value)})
+		rows = append(rows, a.row(value, where))
+	}
+	for _, a := range flooredAims() {
+		rows = append(rows, a.row(r))
 	}
 	return table("llrrl", []string{"Aim", "Worst case", "Limit", "Measured", ""}, rows)
+}
+
+func (a aim) row(value float64, where string) []string {
+	shown := number(value) // three digits, so that a narrow miss does not look like the limit
+	if a.unit != "" && !math.IsNaN(value) {
+		shown += " " + a.unit
+	}
+	limit := fmt.Sprint("≤ ", a.limit)
+	if a.atLeast {
+		limit = fmt.Sprint("≥ ", a.limit)
+	}
+	if a.unit != "" {
+		limit += " " + a.unit
+	}
+	return []string{a.what, where, limit, shown, a.met(value)}
 }

@@ -49,7 +49,7 @@ func TestAllScenarios(t *testing.T) {
 				t.Errorf("%s, %s: nothing was measured", s.name, cell.Name)
 			}
 			for name, value := range cell.Rounds[0][ours] {
-				if value <= 0 && !slices.Contains([]string{cpuPerMinute, grown, grownPerConnection, heapPerTimer, residentPerTimer, cpuAddedMS}, name) {
+				if value <= 0 && !slices.Contains([]string{cpuPerMinute, grown, grownPerConnection, heapPerTimer, residentPerTimer, cpuAddedMS, switchesPerRequest, callsPerRequest}, name) {
 					t.Errorf("%s, %s: %s is %v, want more than 0", s.name, cell.Name, name, value)
 				}
 			}

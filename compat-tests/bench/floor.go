@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -30,6 +31,7 @@ import (
 //   - "relay TOPIC": The same for an empty partition, to which clients can produce.
 //   - "routes TOPIC TARGET,...": The same for a topic whose records are copied to targets; see floorRoutes.
 //   - "queue TOPIC": The same for a topic with a queue; see floorQueue.
+//   - "crowd PARTITIONS SYNCED": The floor answers with the address of a new listener for many clients; see floorCrowd.
 //   - "greet FILE" and "decrypt FILE": The floor answers with the address of a new listener for TLS; see
 //     tlsFloor.
 
@@ -137,6 +139,16 @@ func converse(conn net.Conn, file int, buffer []byte, s *floorServer) error {
 		}
 		s.put(words[1], p)
 		return send(socket, []byte("serving\n"), 0)
+	case words[0] == "crowd" && len(words) == 3:
+		partitions, err := strconv.Atoi(words[1])
+		if err != nil {
+			return err
+		}
+		addr, err := openFloorCrowd(s.folder, partitions, words[2] == "true")
+		if err != nil {
+			return err
+		}
+		return send(socket, []byte(addr+"\n"), 0)
 	case len(words) > 1 && (words[0] == "greet" || words[0] == "decrypt"):
 		serve := greetTLS
 		if words[0] == "decrypt" {

@@ -51,7 +51,6 @@ func openFloorLog(folder string) (*floorLog, error) {
 			return nil, err
 		}
 		l.files = append(l.files, file)
-		const upToLength = 12
 		header := make([]byte, upToLastDelta)
 		for at := int64(0); ; {
 			if _, err := file.ReadAt(header, at); err == io.EOF {
@@ -59,7 +58,7 @@ func openFloorLog(folder string) (*floorLog, error) {
 			} else if err != nil {
 				return nil, err
 			}
-			size := upToLength + int(binary.BigEndian.Uint32(header[8:]))
+			size := upToLength + 4 + int(binary.BigEndian.Uint32(header[upToLength:]))
 			if size <= upToLastDelta { // the rest of the file is preallocated
 				break
 			}

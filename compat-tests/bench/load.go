@@ -187,6 +187,18 @@ func createTopics(addr string, partitions int, topics ...string) error {
 	})
 }
 
+// createTopicWith is createTopics for a topic with its own configuration.
+func createTopicWith(addr string, partitions int, topic string, config map[string]string) error {
+	values := map[string]*string{}
+	for name, value := range config {
+		values[name] = &value
+	}
+	return withAdmin(addr, func(ctx context.Context, admin *kadm.Client) error {
+		_, err := admin.CreateTopic(ctx, int32(partitions), -1, values, topic)
+		return err
+	})
+}
+
 func deleteTopics(addr string, topics ...string) error {
 	return withAdmin(addr, func(ctx context.Context, admin *kadm.Client) error {
 		deleted, err := admin.DeleteTopics(ctx, topics...)

@@ -48,6 +48,11 @@ type scale struct {
 
 	queuedMessages int // in a turn of a queue without batches, and in its short backlog
 	longBacklog    int // messages
+
+	clients   int           // producers of a crowd, and their partitions; a multiple of 20
+	crowd     time.Duration // duration of a turn of a crowd
+	crowdHeat time.Duration // how long Kafka gets the requests of a crowd without pauses before the measurements
+	diskless  bool          // crowds have their files in memory, so that a busy disk does not hold them up
 }
 
 // scales returns the scales by name. tiny only checks that the benchmark works.
@@ -61,6 +66,7 @@ func scales() map[string]scale {
 			handshakeHeat: 15000, transactionHeat: 2000, transactions: 2 * time.Second,
 			batchedMessages: 100000, singleMessages: 20000, jvmHeat: 35 * time.Second, timerDelay: time.Second, waitingTimers: 10e6,
 			queuedMessages: 5000, longBacklog: 1e6,
+			clients: 1000, crowd: 1500 * time.Millisecond, crowdHeat: 15 * time.Second,
 		},
 		"full": {
 			name: "full", rounds: 5, warmUps: 4, every: 1, heat: 200e6, smallBatches: 60e6, largeBatches: 250e6, writing: 17, reading: 25, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
@@ -70,6 +76,7 @@ func scales() map[string]scale {
 			handshakeHeat: 15000, transactionHeat: 2000, transactions: 4 * time.Second,
 			batchedMessages: 200000, singleMessages: 50000, jvmHeat: 2 * time.Minute, timerDelay: time.Second, waitingTimers: 10e6,
 			queuedMessages: 5000, longBacklog: 1e6,
+			clients: 1000, crowd: 4 * time.Second, crowdHeat: 30 * time.Second,
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, warmUps: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, writing: 1, reading: 1, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
@@ -79,6 +86,7 @@ func scales() map[string]scale {
 			handshakeHeat: 5, transactionHeat: 20, transactions: 50 * time.Millisecond,
 			batchedMessages: 1000, singleMessages: 100, timerDelay: 50 * time.Millisecond, waitingTimers: 10000,
 			queuedMessages: 50, longBacklog: 2000,
+			clients: 40, crowd: 10 * time.Millisecond, diskless: true,
 		},
 	}
 }
@@ -107,6 +115,12 @@ func some[T fmt.Stringer](s scale, all []T) []T {
 		}
 	}
 	return chosen
+}
+
+// selected returns the loads that --only selects.
+func selected[T fmt.Stringer](s scale, all []T) []T {
+	s.every = 1
+	return some(s, all)
 }
 
 // scenario is a part of the benchmark. Each one can run alone.
@@ -138,6 +152,14 @@ func scenarios() []scenario {
 		{
 			name: "acls", about: "processor time of small requests, without ACLs and with 10,000",
 			quick: 100 * time.Second, full: 4 * time.Minute, run: aclsScenario, tables: aclsTables,
+		},
+		{
+			name: "many-clients", about: "small requests of 1,000 producers, with 200 waiting consumers, and with 50 partitions in each",
+			quick: 2 * time.Minute, full: 6 * time.Minute, run: manyClientsScenario, tables: manyClientsTables,
+		},
+		{
+			name: "synced", about: "flush.messages=1: batches a second of 100 producers, on one partition and on 100",
+			quick: 80 * time.Second, full: 4 * time.Minute, run: syncedScenario, tables: syncedTables,
 		},
 		{
 			name: "partitions", about: "10,000 partitions: creating them, idle, ten of them active, the cost of an idle fetch",

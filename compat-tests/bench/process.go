@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -71,4 +73,32 @@ func memoryOf(pid int) (memory, error) {
 		*field = kib << 10
 	}
 	return m, nil
+}
+
+// counts are events of a process since its start.
+type counts struct {
+	switches int64 // context switches of the threads that still run
+	calls    int64 // system calls like read, write and sendfile; Linux does not count send, recv and epoll
+}
+
+// countsOf leaves out what the kernel does not tell.
+func countsOf(pid int) counts {
+	c := counts{calls: sumOfFields(fmt.Sprintf("/proc/%d/io", pid), "syscr", "syscw")}
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
+	for _, status := range threads {
+		c.switches += sumOfFields(status, "voluntary_ctxt_switches", "nonvoluntary_ctxt_switches")
+	}
+	return c
+}
+
+// sumOfFields adds the numbers in the lines "name: number" of a file. It is 0 if the file is missing.
+func sumOfFields(file string, names ...string) (sum int64) {
+	content, _ := os.ReadFile(file)
+	for line := range strings.Lines(string(content)) {
+		if name, value, _ := strings.Cut(line, ":"); slices.Contains(names, name) {
+			n, _ := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+			sum += n
+		}
+	}
+	return sum
 }

@@ -128,3 +128,14 @@ func (c Cell) aimed(what, value string, aim float64) []string {
 func (c Cell) pair(value string) string {
 	return number(c.median(ours, value)) + " / " + number(c.median(kafka, value))
 }
+
+// flooredHeader is the header for rows from floored.
+var flooredHeader = []string{"", "Gracchus", "Kafka", "Floor", "Of Kafka's", "Of the floor"}
+
+// floored returns a row with one value of both brokers and of the floor.
+func (c Cell) floored(what, value string) []string {
+	return []string{
+		what, number(c.median(ours, value)), number(c.median(kafka, value)), number(c.median(theFloor, value)),
+		spread(c.ratios(ours, kafka, value)), spread(c.ratios(ours, theFloor, value)),
+	}
+}

@@ -25,10 +25,11 @@ type wire struct {
 // answerLimit is the time limit for an answer.
 const answerLimit = 60 * time.Second
 
-// versions are the request versions of a Java consumer of Kafka 3.9, and those of Kafka 4.3 for its new groups.
+// versions are the request versions of the Java clients of Kafka 3.9, and those of Kafka 4.3 for its new groups.
 var versions = map[kmsg.Key]int16{
 	kmsg.ApiVersions: 4, kmsg.FindCoordinator: 6, kmsg.JoinGroup: 9, kmsg.SyncGroup: 5, kmsg.Heartbeat: 4, kmsg.LeaveGroup: 5,
 	kmsg.OffsetCommit: 9, kmsg.OffsetFetch: 9, kmsg.Metadata: 12, kmsg.DescribeConfigs: 4, kmsg.IncrementalAlterConfigs: 1,
+	kmsg.InitProducerID: 5, kmsg.Produce: 11, kmsg.Fetch: 17,
 	kmsg.ConsumerGroupHeartbeat: 1, kmsg.ConsumerGroupDescribe: 1,
 	kmsg.ShareGroupHeartbeat: 1, kmsg.ShareFetch: 2, kmsg.ShareAcknowledge: 2, kmsg.DescribeShareGroupOffsets: 1,
 }

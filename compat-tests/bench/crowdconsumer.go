@@ -1,0 +1,104 @@
+package main
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// crowdConsumer waits for new records in a few partitions. Like Java's consumer, it has a fetch session, and
+// each fetch waits up to half a second.
+type crowdConsumer struct {
+	*frameSocket
+	first    int32
+	offsets  []int64 // the next one of each partition, from first on
+	request  *kmsg.FetchRequest
+	topic    []kmsg.FetchRequestTopic // one, with the partitions whose offsets the broker does not know yet
+	response kmsg.FetchResponse
+	frame    []byte
+}
+
+// openCrowdConsumer connects a consumer for n partitions from first on, and opens its session.
+func openCrowdConsumer(topic crowdTopic, first, n int) (*crowdConsumer, error) {
+	w, err := dial(topic.addr)
+	if err != nil {
+		return nil, err
+	}
+	c := &crowdConsumer{first: int32(first), request: kmsg.NewPtrFetchRequest(), topic: []kmsg.FetchRequestTopic{{TopicID: topic.id}}}
+	c.offsets = append(c.offsets, topic.ends[first:first+n]...)
+	for i := range n {
+		c.ask(int32(first + i))
+	}
+	c.request.MinBytes, c.request.MaxBytes, c.request.SessionEpoch, c.request.Topics = 1, 50<<20, 0, c.topic
+	answer, err := w.ask(c.request)
+	if err == nil && answer.(*kmsg.FetchResponse).SessionID == 0 {
+		err = errors.New("no fetch session was opened")
+	}
+	if err != nil {
+		return nil, errors.Join(err, w.close())
+	}
+	c.request.SessionID, c.request.MaxWaitMillis, c.response.Version = answer.(*kmsg.FetchResponse).SessionID, 500, c.request.Version
+	c.topic[0].Partitions = nil
+	c.frameSocket, err = w.detach()
+	return c, err
+}
+
+// ask adds the offset of a partition to the next fetch.
+func (c *crowdConsumer) ask(partition int32) {
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, c.offsets[partition-c.first], 1<<20
+	c.topic[0].Partitions = append(c.topic[0].Partitions, p)
+}
+
+func (c *crowdConsumer) fetch() error {
+	c.request.SessionEpoch++
+	c.request.Topics = c.topic[:min(1, len(c.topic[0].Partitions))]
+	c.frame = formatter.AppendRequest(c.frame[:0], c.request, c.request.SessionEpoch)
+	c.topic[0].Partitions = c.topic[0].Partitions[:0]
+	return send(c.fd, c.frame, 0)
+}
+
+// receive counts the batches of a response, and sends the next fetch. It fails for a gap or a duplicate.
+func (c *crowdConsumer) receive(frame []byte) (batches int64, err error) {
+	if err := c.response.UnsafeReadFrom(frame[flexibleHeader:]); err != nil {
+		return 0, err
+	}
+	if err := kerr.ErrorForCode(c.response.ErrorCode); err != nil {
+		return 0, fmt.Errorf("fetch: %w", err)
+	}
+	for _, t := range c.response.Topics {
+		for _, p := range t.Partitions {
+			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
+				return 0, fmt.Errorf("fetch from partition %d: %w", p.Partition, err)
+			}
+			n, err := countBatches(p.RecordBatches, &c.offsets[p.Partition-c.first])
+			if err != nil {
+				return 0, fmt.Errorf("partition %d: %w", p.Partition, err)
+			}
+			if batches += n; n > 0 {
+				c.ask(p.Partition)
+			}
+		}
+	}
+	return batches, c.fetch()
+}
+
+// countBatches counts whole batches, which must begin at the offset next. It moves next behind them.
+func countBatches(records []byte, next *int64) (n int64, err error) {
+	for len(records) >= upToLastDelta {
+		size := upToLength + 4 + int(binary.BigEndian.Uint32(records[upToLength:]))
+		if size > len(records) {
+			break
+		}
+		if base := int64(binary.BigEndian.Uint64(records)); base != *next {
+			return 0, fmt.Errorf("a batch begins at offset %d instead of %d", base, *next)
+		}
+		*next += int64(binary.BigEndian.Uint32(records[upToLastDelta-4:])) + 1
+		records = records[size:]
+		n++
+	}
+	return n, nil
+}

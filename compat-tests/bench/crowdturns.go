@@ -1,0 +1,170 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/sys/unix"
+)
+
+const (
+	cpuPerBatch        = "cpu µs/batch"
+	batchesASecond     = "batches/s"
+	switchesPerRequest = "context switches/request"
+	callsPerRequest    = "reads and writes/request"
+)
+
+// crowdCell measures a load at all brokers and at the floor. The topic exists at the brokers. The clients
+// stay connected through all rounds.
+func (b *bench) crowdCell(topic string, l crowdLoad, synced bool) error {
+	var turns []turn
+	var checks []func() error
+	for _, subject := range b.brokers {
+		broker := b.running[subject][0]
+		c, check, err := crowdAt(broker.Addr, topic, l)
+		if err != nil {
+			return fmt.Errorf("%v, %s: %w", l, subject, err)
+		}
+		defer c.close()
+		if subject == kafka {
+			b.progress.say(fmt.Sprintf("%v, warming up %s", l, subject))
+			if _, err := c.flatOut(during(b.scale.crowdHeat)); err != nil {
+				return fmt.Errorf("%v, warm-up of %s: %w", l, subject, err)
+			}
+		}
+		turns, checks = append(turns, b.crowdTurn(subject, broker.Pid(), c)), append(checks, check)
+	}
+	f, addr, err := b.startCrowdFloor(l.partitions, synced)
+	if err != nil {
+		return err
+	}
+	defer f.stop()
+	c, err := openCrowd(crowdTopic{addr: addr, name: topic, ends: make([]int64, l.partitions)}, l)
+	if err != nil {
+		return fmt.Errorf("%v, %s: %w", l, theFloor, err)
+	}
+	defer c.close()
+	turns = append(turns, b.crowdTurn(theFloor, f.pid(), c))
+	if _, err := b.rounds(l.name+", warm-up", 1, turns); err != nil {
+		return err
+	}
+	if err := b.writeBack(); err != nil {
+		return err
+	}
+	rounds, err := b.rounds(l.name, b.scale.rounds, turns)
+	for _, check := range checks {
+		err = errors.Join(err, check())
+	}
+	b.add(Cell{Name: l.name, Rounds: rounds})
+	return err
+}
+
+// startCrowdFloor starts a floor for many clients, and returns their address. The caller stops it.
+func (b *bench) startCrowdFloor(partitions int, synced bool) (f *floor, addr string, err error) {
+	if f, err = startFloor(b.TempDir()); err != nil {
+		return nil, "", err
+	}
+	if addr, err = f.put(fmt.Sprintf("crowd %d %t", partitions, synced)); err != nil {
+		f.stop()
+	}
+	return f, addr, err
+}
+
+// writeBack writes the files of the scenario to their disk now, so that the kernel does not do it during a turn.
+func (b *bench) writeBack() error {
+	dir, err := unix.Open(b.TempDir(), unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(unix.Syncfs(dir), unix.Close(dir))
+}
+
+// crowdAt connects a crowd to a broker. check fails unless the topic has grown by exactly the acknowledged
+// records.
+func crowdAt(addr, name string, l crowdLoad) (c *crowd, check func() error, err error) {
+	before, err := describeCrowdTopic(addr, name, l.partitions)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err = openCrowd(before, l)
+	return c, func() error {
+		after, err := describeCrowdTopic(addr, name, l.partitions)
+		if err != nil {
+			return err
+		}
+		var grown int64
+		for i := range after.ends {
+			grown += after.ends[i] - before.ends[i]
+		}
+		if grown != c.acknowledged*crowdRecords {
+			return fmt.Errorf("%v: %d records were acknowledged, but the topic has grown by %d", l, c.acknowledged*crowdRecords, grown)
+		}
+		return nil
+	}, err
+}
+
+// describeCrowdTopic waits until all partitions of a topic report their end offsets.
+func describeCrowdTopic(addr, name string, partitions int) (crowdTopic, error) {
+	t := crowdTopic{addr: addr, name: name, ends: make([]int64, partitions)}
+	err := withAdmin(addr, func(ctx context.Context, admin *kadm.Client) error {
+		for ; ; time.Sleep(20 * time.Millisecond) {
+			ends, err := admin.ListEndOffsets(ctx, name)
+			if err = errors.Join(err, ends.Error()); err == nil && len(ends[name]) == partitions {
+				ends.Each(func(o kadm.ListedOffset) { t.ends[o.Partition] = o.Offset })
+				details, err := admin.ListTopics(ctx, name)
+				t.id = details[name].ID
+				return err
+			}
+			if ctx.Err() != nil {
+				return fmt.Errorf("%s has no end offsets of %d partitions: %w", name, partitions, errors.Join(err, ctx.Err()))
+			}
+		}
+	})
+	return t, err
+}
+
+// crowdTurn measures the process that serves a crowd.
+func (b *bench) crowdTurn(subject string, pid int, c *crowd) turn {
+	send := c.atRate
+	if c.load.rate == 0 {
+		send = c.flatOut
+	}
+	return turn{subject, func() (Values, error) {
+		defer holdGarbage()()
+		before, begin := countsOf(pid), time.Now()
+		var latencies []float64
+		cpu, err := spent([]int{pid}, func() (err error) {
+			latencies, err = send(during(b.scale.crowd))
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		took, after := time.Since(begin), countsOf(pid)
+		requests := float64(len(latencies))
+		batches := requests * float64(c.load.wide)
+		return Values{
+			cpuPerBatch: cpu.Seconds() * 1e6 / batches, batchesASecond: batches / took.Seconds(),
+			p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99),
+			switchesPerRequest: float64(after.switches-before.switches) / requests,
+			callsPerRequest:    float64(after.calls-before.calls) / requests,
+		}, nil
+	}}
+}
+
+// crowdTables shows all values of the cells of a scenario with crowds.
+func crowdTables(m Measured) string {
+	var rows [][]string
+	for _, c := range m.Cells {
+		name := c.Name
+		for _, value := range []string{cpuPerBatch, batchesASecond, p50, p99, switchesPerRequest, callsPerRequest} {
+			if len(c.column(ours, value)) > 0 {
+				rows, name = append(rows, append([]string{name}, c.floored(value, value)...)), ""
+			}
+		}
+	}
+	return table("llrrrrr", append([]string{""}, flooredHeader...), rows)
+}

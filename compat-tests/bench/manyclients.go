@@ -1,0 +1,38 @@
+package main
+
+// The cells of manyClientsScenario.
+const (
+	manyProducers = "1,000 producers"
+	manyConsumers = "200 waiting consumers"
+	wideRequests  = "50 partitions in each request"
+)
+
+// manyClientsLoads all use the same topic. n is the number of its partitions.
+func manyClientsLoads(n int) []crowdLoad {
+	return []crowdLoad{
+		{name: manyProducers, producers: n, partitions: n, wide: 1, rate: 5 * n},
+		{name: manyConsumers, producers: n, partitions: n, wide: 1, consumers: n / 5, rate: 3 * n},
+		{name: wideRequests, producers: n / 10, partitions: n, wide: n / 20, rate: 4 * n / 10},
+	}
+}
+
+// manyClientsScenario measures small requests of many clients at fixed rates.
+func manyClientsScenario(b *bench) error {
+	b.inMemory = b.scale.diskless
+	topic := b.topic()
+	for _, c := range b.startAll() {
+		if err := createTopics(c.addr(), b.scale.clients, topic); err != nil {
+			return err
+		}
+	}
+	loads := selected(b.scale, manyClientsLoads(b.scale.clients))
+	for i, l := range loads {
+		b.progress.at(i, len(loads), l.name)
+		if err := b.crowdCell(topic, l, false); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func manyClientsTables(r *Results) string { return crowdTables(r.of("many-clients")) }
