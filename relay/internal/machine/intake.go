@@ -22,7 +22,8 @@ type intake struct {
 	payloads *payloads
 	router   *router
 
-	budget int // work that is left in this Step
+	budget int        // work that is left in this Step
+	group  []incoming // the next records of the batch that is being read
 	// The records that became pending in this Step, and are in large batches.
 	toMove []message
 	slots  []state.Slot
@@ -36,6 +37,7 @@ func (in *intake) read(stable, nowMS int64, e *Effects) error {
 			return err
 		}
 	}
+	clear(in.group[:cap(in.group)]) // they refer to payloads
 	if in.state.Position < stable {
 		e.wakeAt(nowMS)
 	}
@@ -83,41 +85,72 @@ func lastOffset(buf []byte) (last int64) {
 	return last
 }
 
+// incoming is a record with its parsed headers.
+type incoming struct {
+	message
+	headers header.Values
+	id      state.ID
+	valid   bool
+}
+
+// readRecords applies the records of a batch from the position on.
 func (in *intake) readRecords(o *openBatch, nowMS int64) error {
-	var m message
 	for in.state.Position < o.end {
-		if in.budget <= 0 {
-			return errEnough
-		}
-		if err := o.message(max(in.state.Position, o.base), &m); err != nil {
+		if err := in.parseGroup(o); err != nil {
 			return err
 		}
-		in.budget -= in.router.cost(m.size())
-		if o.broken {
-			in.router.fail(&m, state.Invalid, "")
-			in.state.Position = o.end
-		} else {
-			if err := in.apply(&m, len(o.payload), nowMS); err != nil {
+		for i := range in.group {
+			if in.budget <= 0 {
+				return errEnough
+			}
+			r := &in.group[i]
+			in.budget -= in.router.cost(r.size())
+			if err := in.apply(r, len(o.payload), nowMS); err != nil {
 				return err
 			}
-			in.state.Position = m.location + 1
-		}
-		if err := in.journal.saveIfFull(nowMS); err != nil {
-			return err
+			if in.state.Position = r.location + 1; o.broken {
+				in.state.Position = o.end
+			}
+			if err := in.journal.saveIfFull(nowMS); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
 }
 
+// parseGroup reads the next records of a batch into group, so that the index can prefetch their ids together.
+func (in *intake) parseGroup(o *openBatch) error {
+	first := max(in.state.Position, o.base)
+	count := int(min(o.end-first, state.PrefetchGroup))
+	if o.broken {
+		count = 1
+	}
+	in.group = slices.Grow(in.group[:0], count)[:count]
+	ids := make([]state.ID, 0, state.PrefetchGroup)
+	for i := range in.group {
+		r := &in.group[i]
+		err := o.message(first+int64(i), &r.message)
+		if err != nil {
+			return err
+		}
+		r.headers, err = header.Parse(r.Record)
+		r.valid = !o.broken && err == nil && r.headers.Allowed(r.appendMS, in.router.settings) == nil
+		if r.id = state.IDOf(r.headers.ID); r.headers.ID != nil {
+			ids = append(ids, r.id)
+		}
+	}
+	in.state.Records.Prefetch(ids)
+	return nil
+}
+
 // apply applies one record of a batch that opens to batchBytes.
-func (in *intake) apply(m *message, batchBytes int, nowMS int64) error {
-	settings := in.router.settings
-	h, err := header.Parse(m.Record)
-	if err != nil || h.Allowed(m.appendMS, settings) != nil {
+func (in *intake) apply(next *incoming, batchBytes int, nowMS int64) error {
+	m, h, id, settings := &next.message, &next.headers, next.id, in.router.settings
+	if !next.valid {
 		in.router.fail(m, state.Invalid, "")
 		return nil
 	}
-	id := state.IDOf(h.ID)
 	if h.Action.IsDecision() {
 		return in.decide(m, h.Action, id, nowMS)
 	}

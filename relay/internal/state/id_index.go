@@ -3,6 +3,7 @@ package state
 import (
 	"encoding/binary"
 	"hash/maphash"
+	"math/bits"
 	"slices"
 )
 
@@ -14,30 +15,42 @@ type idIndex struct {
 	table  *table
 	shards [64]idShard
 
-	prefetched Slot // keeps the compiler from removing the reads of prefetch
+	prefetched uint32 // keeps the compiler from removing the reads of prefetch
 }
 
-// idShard is a hash table with linear probing. A bucket has a slot plus one, or 0 if it is empty.
+// idShard is a hash table with linear probing.
+//
+// An empty bucket is 0. Any other has a slot plus one in its low bits, and a fingerprint of the id in the
+// bits that no slot needs. So a search seldom reads the entry of another id.
 type idShard struct {
-	buckets []Slot // its length is a power of two
-	len     int
+	buckets  []uint32 // its length is a power of two
+	slotMask uint32
+	len      int
 }
+
+func (shard *idShard) slot(bucket uint32) Slot { return Slot(bucket&shard.slotMask - 1) }
+
+// idHash selects the shard with its lowest bits, the first bucket with its highest, and has the fingerprint between them.
+type idHash uint64
+
+func (h idHash) home() int           { return int(h >> 33) }
+func (h idHash) fingerprint() uint32 { return uint32(h) }
 
 // seed keeps producers from choosing ids that share a bucket.
 var seed = maphash.MakeSeed()
 
-func (x *idIndex) hash(id ID) (*idShard, int) {
-	h := maphash.Comparable(seed, binary.LittleEndian.Uint64(id[:]))
-	return &x.shards[h%uint64(len(x.shards))], int(h >> 33)
-}
+func hashOf(id ID) idHash { return idHash(maphash.Comparable(seed, binary.LittleEndian.Uint64(id[:]))) }
 
-func (x *idIndex) idAt(bucket Slot) ID { return x.table.at(bucket - 1).id }
+func (x *idIndex) hashAt(s Slot) idHash { return hashOf(x.table.at(s).id) }
+
+func (x *idIndex) shard(h idHash) *idShard { return &x.shards[h%idHash(len(x.shards))] }
 
 func (x *idIndex) find(id ID) (Slot, bool) {
-	shard, i := x.hash(id)
-	for mask := len(shard.buckets) - 1; shard.len > 0 && shard.buckets[i&mask] != 0; i++ {
-		if bucket := shard.buckets[i&mask]; x.idAt(bucket) == id {
-			return bucket - 1, true
+	h := hashOf(id)
+	shard := x.shard(h)
+	for i, mask := h.home(), len(shard.buckets)-1; shard.len > 0 && shard.buckets[i&mask] != 0; i++ {
+		if bucket := shard.buckets[i&mask]; bucket^h.fingerprint() <= shard.slotMask && x.table.at(shard.slot(bucket)).id == id {
+			return shard.slot(bucket), true
 		}
 	}
 	return 0, false
@@ -50,83 +63,97 @@ func (x *idIndex) build(n int) {
 		size *= 2
 	}
 	for i := range x.shards {
-		x.shards[i].buckets = make([]Slot, size)
+		x.shards[i].widen(Slot(len(x.table.chunks) * chunkSlots))
+		x.shards[i].buckets = make([]uint32, size)
 	}
-	group := make([]Slot, 0, prefetchGroup)
+	slots, hashes := make([]Slot, 0, PrefetchGroup), make([]idHash, 0, PrefetchGroup)
 	addGroup := func() {
-		x.prefetch(group)
-		for _, s := range group {
-			x.add(s)
+		x.prefetch(hashes)
+		for i, s := range slots {
+			x.addHashed(hashes[i], s)
 		}
-		group = group[:0]
+		slots, hashes = slots[:0], hashes[:0]
 	}
 	for s := range x.table.from(0) {
 		if x.table.at(s).id == (ID{}) {
 			continue
 		}
-		if group = append(group, s); len(group) == prefetchGroup {
+		if slots, hashes = append(slots, s), append(hashes, x.hashAt(s)); len(slots) == PrefetchGroup {
 			addGroup()
 		}
 	}
 	addGroup()
 }
 
-// prefetchGroup is the number of entries whose cache misses may overlap. Among millions of ids nearly
+// PrefetchGroup is the number of ids whose cache misses may overlap. Among millions of ids nearly
 // each access is a miss, and an insertion waits for its own before the next one begins.
-const prefetchGroup = 64
+const PrefetchGroup = 64
 
-// prefetch reads the first bucket of each slot's id, in a loop without branches that depend on them.
-func (x *idIndex) prefetch(slots []Slot) {
-	var homes [prefetchGroup]*Slot
-	for i, s := range slots {
-		shard, home := x.hash(x.table.at(s).id)
-		homes[i] = &shard.buckets[home&(len(shard.buckets)-1)]
+// prefetch reads the first bucket of each hash, in a loop without branches that depend on them.
+func (x *idIndex) prefetch(hashes []idHash) {
+	var sum uint32
+	for _, h := range hashes {
+		if buckets := x.shard(h).buckets; len(buckets) > 0 {
+			sum += buckets[h.home()&(len(buckets)-1)]
+		}
 	}
-	for _, home := range homes[:len(slots)] {
-		x.prefetched += *home
-	}
+	x.prefetched = sum
 }
 
-func (x *idIndex) add(s Slot) {
-	shard, home := x.hash(x.table.at(s).id)
+func (x *idIndex) add(s Slot) { x.addHashed(x.hashAt(s), s) }
+
+func (x *idIndex) addHashed(h idHash, s Slot) {
+	shard := x.shard(h)
 	if shard.len++; shard.len > len(shard.buckets)*3/4 {
 		x.resize(shard, max(8, 2*len(shard.buckets)))
 	}
-	shard.insert(home, s+1)
+	if uint32(s) >= shard.slotMask {
+		shard.widen(s)
+	}
+	shard.insert(h, s)
 }
 
-func (shard *idShard) insert(i int, bucket Slot) {
-	mask := len(shard.buckets) - 1
+// widen takes bits from the fingerprints until the buckets have room for this slot.
+func (shard *idShard) widen(s Slot) {
+	wider := shard.slotMask | (1<<bits.Len32(uint32(s)+1) - 1)
+	for i := range shard.buckets {
+		shard.buckets[i] &^= wider ^ shard.slotMask
+	}
+	shard.slotMask = wider
+}
+
+func (shard *idShard) insert(h idHash, s Slot) {
+	i, mask := h.home(), len(shard.buckets)-1
 	for shard.buckets[i&mask] != 0 {
 		i++
 	}
-	shard.buckets[i&mask] = bucket
+	shard.buckets[i&mask] = h.fingerprint()&^shard.slotMask | uint32(s+1)
 }
 
 func (x *idIndex) resize(shard *idShard, size int) {
 	old := shard.buckets
-	shard.buckets = make([]Slot, size)
-	var ids [prefetchGroup]ID
-	for group := range slices.Chunk(slices.DeleteFunc(old, func(bucket Slot) bool { return bucket == 0 }), prefetchGroup) {
+	shard.buckets = make([]uint32, size)
+	var ids [PrefetchGroup]ID
+	for group := range slices.Chunk(slices.DeleteFunc(old, func(bucket uint32) bool { return bucket == 0 }), PrefetchGroup) {
 		for i, bucket := range group {
-			ids[i] = x.idAt(bucket)
+			ids[i] = x.table.at(shard.slot(bucket)).id
 		}
 		for i, bucket := range group {
-			_, home := x.hash(ids[i])
-			shard.insert(home, bucket)
+			shard.insert(hashOf(ids[i]), shard.slot(bucket))
 		}
 	}
 }
 
 func (x *idIndex) remove(s Slot) {
-	shard, hole := x.hash(x.table.at(s).id)
+	h := x.hashAt(s)
+	shard, hole := x.shard(h), h.home()
 	mask := len(shard.buckets) - 1
-	for shard.buckets[hole&mask] != s+1 {
+	for shard.slot(shard.buckets[hole&mask]) != s {
 		hole++
 	}
 	// A search stops at an empty bucket. So each later entry whose search passes the hole moves into it.
 	for i := hole + 1; shard.buckets[i&mask] != 0; i++ {
-		if _, home := x.hash(x.idAt(shard.buckets[i&mask])); (i-home)&mask >= i-hole {
+		if home := x.hashAt(shard.slot(shard.buckets[i&mask])).home(); (i-home)&mask >= i-hole {
 			shard.buckets[hole&mask], hole = shard.buckets[i&mask], i
 		}
 	}

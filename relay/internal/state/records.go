@@ -41,6 +41,15 @@ func (rs *Records) Find(id ID) (s Slot, r Record, ok bool) {
 	return s, r, ok
 }
 
+// Prefetch makes the next Find and Add of these ids faster. It takes at most PrefetchGroup of them.
+func (rs *Records) Prefetch(ids []ID) {
+	var hashes [PrefetchGroup]idHash
+	for i, id := range ids {
+		hashes[i] = hashOf(id)
+	}
+	rs.ids.prefetch(hashes[:len(ids)])
+}
+
 // Next returns the record that is due first.
 func (rs *Records) Next() (s Slot, r Record, ok bool) {
 	if len(rs.schedule.slots) == 0 {
