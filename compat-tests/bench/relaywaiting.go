@@ -24,6 +24,9 @@ const (
 	manyTimers = "10 million timers"
 )
 
+// bytesPerTimer is more than the memory that a timer takes in the page cache of three replicas and in two leaders.
+const bytesPerTimer = 500
+
 // These values are those of the partition's leader.
 const (
 	heapPerTimer     = "live heap B/timer"
@@ -67,6 +70,11 @@ func (b *bench) waitingOnce(subject string, timers int) (Values, error) {
 	if err != nil {
 		return nil, err
 	}
+	release, err := backFreeMemory(int64(timers)*bytesPerTimer + spare)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	values, err := b.fill(c[id-1], topics.in, timers)
 	if err != nil {
 		return nil, err
