@@ -185,11 +185,16 @@ func (c *cluster) await(what string, done func() bool) {
 	}
 }
 
-func (c *cluster) leader() int {
+// leader waits until a broker knows a leader of the relay topic, and returns it.
+func (c *cluster) leader() (id int) {
 	c.Helper()
-	m, err := c.admin.Metadata(kadm.WithAuthorizedOps(c.ctx), "in") // with this option, kadm does not use its cache
-	c.must(err)
-	return int(m.Topics["in"].Partitions[0].Leader)
+	c.await("a leader", func() bool {
+		m, err := c.admin.Metadata(kadm.WithAuthorizedOps(c.ctx), "in") // with this option, kadm does not use its cache
+		c.must(err)
+		id = int(m.Topics["in"].Partitions[0].Leader)
+		return id > 0
+	})
+	return id
 }
 
 // awaitStatus waits until the leader's report satisfies done, and returns it.

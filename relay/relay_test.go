@@ -26,7 +26,8 @@ func TestRoutesTimersAndHalfMessages(t *testing.T) {
 	c.produce(message("now"), message("later", "relay.delay.ms=300"), action("half", "yes"), action("half", "no"), action("half", "silent"),
 		message("never", "relay.delay.ms=3600000", "relay.id=never"))
 	c.read("checks", 3)
-	if p := c.awaitPending(4); p.Undecided != 3 || p.Waiting != 1 || len(p.Next) != 4 {
+	// A half message gets its next due time when the relay learns that its check is written. A consumer can be faster.
+	if p := c.awaitStatus(func(p status.Partition) bool { return p.Pending() == 4 && p.Unread == 0 && len(p.Next) == 4 }); p.Undecided != 3 || p.Waiting != 1 {
 		t.Errorf("the report is %+v", p)
 	}
 	c.produce(action("commit", "yes"), action("rollback", "no"), action("cancel", "never"), action("commit", "silent"), action("commit", "no"))
@@ -183,6 +184,49 @@ func TestTargetsThatRefuse(t *testing.T) {
 		c.want(fmt.Sprint("strict-", i), "a", "b", "c")
 	}
 	c.want("failed", failed...)
+}
+
+// Routes that match the same records share one batch. What one target does to it must not reach the next.
+func TestTargetsShareABatch(t *testing.T) {
+	c := start(t, three(), ".route.out=none")
+	here := int32(c.leader())
+	there := here%3 + 1
+	targets := []struct {
+		name, timestamps string
+		replicas         []int32
+	}{
+		{"a", "LogAppendTime", []int32{here}},
+		{"b", "CreateTime", []int32{there}},
+		{"c", "CreateTime", []int32{here, there}},
+		{"d", "CreateTime", []int32{here}},
+	}
+	for i, target := range targets {
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.TimeoutMillis = 60_000
+		req.Topics = []kmsg.CreateTopicsRequestTopic{{
+			Topic: target.name, NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: target.replicas}},
+			Configs:           []kmsg.CreateTopicsRequestTopicConfig{{Name: "message.timestamp.type", Value: &target.timestamps}},
+		}}
+		resp, err := req.RequestWith(c.ctx, c.client)
+		c.must(errors.Join(err, kerr.ErrorForCode(resp.Topics[0].ErrorCode)))
+		c.alter("in", ".route."+target.name+"=#")
+		c.awaitSettings()
+		c.produce(message(fmt.Sprint(i))) // so each target has another sequence number
+		c.awaitPending(0)
+	}
+	values := []string{"0", "1", "2", "3", "4", "5"}
+	c.produce(message("4"), message("5"))
+	c.awaitPending(0)
+	for i, target := range targets {
+		c.want(target.name, values[i:]...)
+		for j, r := range c.read(target.name, len(values[i:])) {
+			if appendTime := r.Attrs.TimestampType() == 1; appendTime != (target.timestamps == "LogAppendTime") || r.ProducerEpoch != 0 {
+				t.Errorf("record %d of %s has the timestamp type %d and the epoch %d", j, target.name, r.Attrs.TimestampType(), r.ProducerEpoch)
+			}
+		}
+	}
+	c.want("failed")
 }
 
 // awaitSettings waits until the leader of the relay topic has all earlier changes of settings. A broker

@@ -156,8 +156,12 @@ func (r *run) start(ctx context.Context, e *machine.Effects) {
 	for _, s := range e.Sends {
 		r.background(ctx, func() func(int64) error {
 			growstack.ForAppend()
-			result := r.w.relay.sender.send(ctx, s)
-			return func(nowMS int64) error { return r.machine.Sent(result, nowMS) }
+			if len(s.Also) == 0 {
+				return r.sent(r.w.relay.sender.send(ctx, s))
+			}
+			return r.sent(r.w.relay.sender.sendToAll(ctx, s, func(attempt func() machine.Result) {
+				r.background(ctx, func() func(int64) error { return r.sent(attempt()) })
+			})...)
 		})
 	}
 	if e.NeedProducerID && !r.askingForID {
@@ -166,6 +170,18 @@ func (r *run) start(ctx context.Context, e *machine.Effects) {
 	}
 	if start := e.Trim; start > 0 {
 		r.background(ctx, func() func(int64) error { return r.trim(ctx, start) })
+	}
+}
+
+// sent returns a function that reports results to the machine.
+func (r *run) sent(results ...machine.Result) func(nowMS int64) error {
+	return func(nowMS int64) error {
+		for _, result := range results {
+			if err := r.machine.Sent(result, nowMS); err != nil {
+				return err
+			}
+		}
+		return nil
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 	"github.com/gracchus-mq/gracchus/replica/produce"
 )
@@ -36,7 +37,40 @@ func (s *sender) send(ctx context.Context, send machine.Send) machine.Result {
 	if err == nil { // after an error, a connection may still read the batch
 		machine.Recycle(send.Batch)
 	}
-	return machine.Result{Target: send.Target, Outcome: outcomeOf(err), Err: err, Invalid: invalid}
+	return resultOf(send.Target, invalid, err)
+}
+
+// sendToAll sends a batch with several recipients. The partitions of this broker get it one after the other from
+// the same memory. sendToAll waits for no other broker: it passes such attempts to later, and returns the other results.
+func (s *sender) sendToAll(ctx context.Context, send machine.Send, later func(attempt func() machine.Result)) (results []machine.Result) {
+	header := [record.HeaderSize]byte(send.Batch)
+	for _, to := range send.Recipients() {
+		copy(send.Batch, header[:]) // an append changes it
+		if !s.batches.LeadsHere(to.Target) {
+			apart := send.Apart(to)
+			later(func() machine.Result { return s.send(ctx, apart) })
+			continue
+		}
+		send.Batch.ReplaceProducer(to.ProducerID, to.Epoch, to.Sequence)
+		appended := s.batches.AppendHere(to.Target, send.Batch)
+		if appended.Done() {
+			invalid, err := appended.Wait(ctx)
+			results = append(results, resultOf(to.Target, invalid, err))
+			continue
+		}
+		later(func() machine.Result {
+			ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+			defer cancel()
+			invalid, err := appended.Wait(ctx)
+			return resultOf(to.Target, invalid, err)
+		})
+	}
+	machine.Recycle(send.Batch)
+	return results
+}
+
+func resultOf(target protocol.TopicPartition, invalid []int32, err error) machine.Result {
+	return machine.Result{Target: target, Outcome: outcomeOf(err), Err: err, Invalid: invalid}
 }
 
 // probe asks ZooKeeper whether a target exists. The view alone does not tell: it is empty after a

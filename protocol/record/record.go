@@ -89,6 +89,9 @@ func Cut(payload []byte) (r Record, rest []byte, ok bool) {
 	return r, rest, ok
 }
 
+// Decode is Cut for a caller that has a place for the record.
+func (r *Record) Decode(payload []byte) (rest []byte, ok bool) { return nextRecord(payload, r) }
+
 // walker reads the records of an uncompressed payload one by one.
 type walker struct {
 	rest []byte

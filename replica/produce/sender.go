@@ -54,36 +54,62 @@ func (s *Sender) Send(ctx context.Context, to protocol.TopicPartition, batch []b
 	case p.Leader == cluster.NoLeader:
 		return nil, kerr.LeaderNotAvailable
 	case p.Leader == s.BrokerID:
-		return s.appendHere(ctx, to, batch)
+		return s.AppendHere(to, batch).Wait(ctx)
 	default:
 		return s.produce(ctx, p.Leader, to, batch, retry)
 	}
 }
 
-func (s *Sender) appendHere(ctx context.Context, to protocol.TopicPartition, batch []byte) (invalid []int32, err error) {
+// LeadsHere reports whether this broker leads a partition, as far as it knows.
+func (s *Sender) LeadsHere(to protocol.TopicPartition) bool {
+	p, known := s.View.Snapshot().Partition(to)
+	return known && p.Leader == s.BrokerID
+}
+
+// AppendHere is the first half of Send for a partition that this broker leads. It may change the header of
+// the batch, and does not keep the bytes. The caller must call Wait.
+func (s *Sender) AppendHere(to protocol.TopicPartition, batch []byte) Appended {
 	p, err := s.Replicas.Partition(to)
 	if err != nil {
-		return nil, err
+		return Appended{err: err}
 	}
 	result, err := p.Append(batch, replica.AppendRequest{Origin: record.Client, ProduceVersion: produceVersion, Acks: replica.AcksAll, RelayCopy: true, BuiltHere: true})
-	if refused, ok := errors.AsType[*record.InvalidRecordError](err); ok {
-		for _, r := range refused.RecordErrors {
-			invalid = append(invalid, r.BatchIndex)
-		}
-	}
 	if err != nil {
-		return invalid, err
+		return Appended{err: err}
 	}
 	replicated := make(chan error, 1)
 	stop, done := p.NotifyAt(result.LastOffset+1, result.LeaderEpoch, func(err error) { replicated <- err })
 	if done {
-		return nil, nil
+		return Appended{}
+	}
+	return Appended{replicated: replicated, stop: stop}
+}
+
+// Appended is the result of AppendHere.
+type Appended struct {
+	err        error
+	replicated <-chan error // nil if there is nothing to wait for
+	stop       func() bool
+}
+
+// Done reports whether the result was known at once. Then Wait does not block.
+func (a Appended) Done() bool { return a.replicated == nil }
+
+// Wait waits for the in-sync replicas, and returns what Send returns.
+func (a Appended) Wait(ctx context.Context) (invalid []int32, err error) {
+	if refused, ok := errors.AsType[*record.InvalidRecordError](a.err); ok {
+		for _, r := range refused.RecordErrors {
+			invalid = append(invalid, r.BatchIndex)
+		}
+	}
+	if a.Done() {
+		return invalid, a.err
 	}
 	select {
-	case err = <-replicated:
+	case err = <-a.replicated:
 		return nil, err
 	case <-ctx.Done():
-		stop()
+		a.stop()
 		return nil, kerr.RequestTimedOut
 	}
 }

@@ -31,7 +31,8 @@ func (c *copier) overhead() int { return len(c.sourcePrefix) + 40 }
 
 // builtBatch is a batch of copies.
 type builtBatch struct {
-	batch  record.Batch
+	batch  record.Batch // nil if another lane sends it, with this one in also
+	also   []Recipient
 	checks []check // the half messages that it asks about
 }
 
@@ -43,8 +44,7 @@ type check struct {
 // draft is a batch that is being built.
 type draft struct {
 	queue   *state.Queue
-	out     *builtBatch
-	bytes   int // about the size of the batch
+	lane    *lane // gets the batch
 	builder *record.Builder
 	equal   []draft // drafts with the same copies for other targets
 }
@@ -59,7 +59,7 @@ func (c *copier) build(list drafts, nowMS int64) error {
 	list = list.distinct()
 	for i := range list {
 		open := list[i].queue.Open
-		list[i].builder = record.NewBuilder().Use(newBuffer(record.HeaderSize+list[i].bytes)).SetProducer(open.ProducerID, open.Epoch, open.Sequence)
+		list[i].builder = record.NewBuilder().Use(newBuffer(record.HeaderSize+list[i].lane.bytes)).SetProducer(open.ProducerID, open.Epoch, open.Sequence)
 	}
 	heap.Init(&list)
 	var m message
@@ -85,15 +85,14 @@ func (c *copier) build(list drafts, nowMS int64) error {
 
 // finish hands out the batch, also for the equal drafts.
 func (d *draft) finish() (err error) {
-	if d.out.batch, err = d.builder.Take(); err != nil {
-		return err
-	}
+	built := &d.lane.built
 	for _, other := range d.equal {
-		batch, open := record.Batch(append(newBuffer(len(d.out.batch)), d.out.batch...)), other.queue.Open
-		batch.ReplaceProducer(open.ProducerID, open.Epoch, open.Sequence)
-		*other.out = builtBatch{batch, d.out.checks}
+		open := other.queue.Open
+		built.also = append(built.also, Recipient{other.queue.Target, open.ProducerID, open.Epoch, open.Sequence})
+		other.lane.built.checks = built.checks
 	}
-	return nil
+	built.batch, err = d.builder.Take()
+	return err
 }
 
 var sourceKey, checkKey, errorKey, targetKey = []byte(header.Source), []byte(header.Check), []byte(header.Error), []byte(header.Target)
@@ -117,7 +116,7 @@ func (c *copier) add(d *draft, m *message, nowMS int64) {
 	case state.Check:
 		c.headers = append(c.headers, record.Header{Key: checkKey, Value: strconv.AppendInt(nil, int64(next.Number()), 10)})
 		h, _ := header.Parse(m.Record) // it was checked when the record became pending
-		d.out.checks = append(d.out.checks, check{state.IDOf(h.ID), m.source})
+		d.lane.built.checks = append(d.lane.built.checks, check{state.IDOf(h.ID), m.source})
 	default:
 		c.headers = append(c.headers, record.Header{Key: errorKey, Value: []byte(next.Kind().ErrorName())})
 		if next.Number() > 0 {
@@ -131,16 +130,19 @@ func (c *copier) add(d *draft, m *message, nowMS int64) {
 type drafts []draft
 
 // distinct returns one draft for each list of copies, and notes the others in it. Routes that match the
-// same records give equal lists, and their batch is built and compressed once.
+// same records give equal lists, and their batch is built and compressed once. Only lanes that are
+// released together share a batch.
 func (h *drafts) distinct() drafts {
 	type ends struct {
 		first, last state.Copy
 		count       int
+		committedAt int64
+		retry       bool
 	}
 	result, seen := (*h)[:0], map[ends]int{}
 	for _, d := range *h {
 		copies := d.copies()
-		key := ends{copies[0], copies[len(copies)-1], len(copies)}
+		key := ends{copies[0], copies[len(copies)-1], len(copies), d.lane.committedAt, d.lane.err != nil}
 		if i, ok := seen[key]; ok && slices.Equal(result[i].copies(), copies) {
 			result[i].equal = append(result[i].equal, d)
 			continue

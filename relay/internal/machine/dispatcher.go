@@ -71,7 +71,7 @@ func (d *dispatcher) open(nowMS int64, e *Effects) error {
 			return err
 		}
 		if q != nil {
-			list = append(list, draft{queue: q, out: &l.built, bytes: l.bytes})
+			list = append(list, draft{queue: q, lane: l})
 		}
 		if err := d.journal.saveIfFull(nowMS); err != nil {
 			return err
@@ -190,7 +190,7 @@ func (d *dispatcher) redirect(l *lane, q *state.Queue, nowMS int64) (done bool, 
 		case topic != l.target.Topic:
 			d.router.push(topic, &m, c)
 		default:
-			d.router.assign(topic, d.router.partitions(topic), &m, c)
+			d.state.Queues.Push(d.router.choose(topic, d.router.partitions(topic), &m), c)
 		}
 		if err := d.journal.saveIfFull(nowMS); err != nil {
 			return false, err
@@ -225,8 +225,10 @@ func (d *dispatcher) release(committed, nowMS int64, e *Effects) {
 			e.wakeAt(nowMS)
 		default:
 			l.asked = len(d.state.Queues.Get(l.target).Copies)
-			e.Sends = append(e.Sends, Send{Target: l.target, Batch: l.built.batch, Retry: l.err != nil})
-			l.built.batch = nil
+			if l.built.batch != nil { // otherwise another lane has the batch, and is released now too
+				e.Sends = append(e.Sends, Send{Target: l.target, Batch: l.built.batch, Retry: l.err != nil, Also: l.built.also})
+			}
+			l.built.batch, l.built.also = nil, nil
 		}
 		return true
 	})

@@ -57,8 +57,9 @@ func open(b record.Batch) *openBatch {
 
 func (o *openBatch) index(payload []byte) bool {
 	o.payload, o.starts = payload, append(o.starts[:0], 0)
+	var r record.Record
 	for rest, ok := payload, true; len(rest) > 0; o.starts = append(o.starts, uint32(len(payload)-len(rest))) {
-		if _, rest, ok = record.Cut(rest); !ok {
+		if rest, ok = r.Decode(rest); !ok {
 			return false
 		}
 	}
@@ -73,8 +74,9 @@ func (o *openBatch) message(offset int64, m *message) error {
 	if o.broken && i != 0 {
 		return errDamaged(o.base)
 	}
-	*m = message{encoded: o.payload[o.starts[i]:o.starts[i+1]], location: offset, source: offset, appendMS: o.appendMS, codec: o.codec, broken: o.broken}
-	m.Record, _, _ = record.Cut(m.encoded) // index has checked it
+	m.encoded, m.location, m.source = o.payload[o.starts[i]:o.starts[i+1]], offset, offset
+	m.appendMS, m.dueMS, m.codec, m.broken = o.appendMS, 0, o.codec, o.broken
+	m.Decode(m.encoded) // index has checked it
 	if o.moves && !parseMove(m.Value, m) {
 		return fmt.Errorf("the move at offset %d: %w", offset, state.ErrMalformed)
 	}

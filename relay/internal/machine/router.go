@@ -14,20 +14,25 @@ type router struct {
 	subject    *relayconfig.Subject
 	routeBytes int               // the size of all routes
 	spread     map[string]uint32 // counts the copies without a key, by topic
-	// open has what openPartitions has returned in this Step for the target of each route, plus one.
-	open []int32
+	lookups    []lookup          // for each route
+}
+
+// lookup has what this Step has looked up for the target of a route.
+type lookup struct {
+	partitions int32        // what openPartitions has returned
+	queue      *state.Queue // of the last copy; nil before the first one
 }
 
 func (r *router) setSettings(s *relayconfig.Settings) {
 	r.settings, r.subject, r.routeBytes = s, relayconfig.NewSubject(s.Routes), 0
-	r.open = make([]int32, len(s.Routes))
+	r.lookups = make([]lookup, len(s.Routes))
 	for _, route := range s.Routes {
 		r.routeBytes += len(route.Target) + len(route.Condition.String())
 	}
 }
 
 // begin begins a Step. The partitions of the targets may have changed since the last one.
-func (r *router) begin() { clear(r.open) }
+func (r *router) begin() { clear(r.lookups) }
 
 // cost estimates the work for a record of this size, in the unit of Limits.Read.
 func (r *router) cost(size int32) int { return int(size) + 64 + r.routeBytes/4 }
@@ -38,10 +43,7 @@ func (r *router) route(m *message, routingKey []byte) {
 	c, routed := state.NewCopy(m.location, m.size(), state.Routed, 0), false
 	for i := range r.settings.Routes {
 		if route := &r.settings.Routes[i]; route.Condition.Matches(r.subject) {
-			if r.open[i] == 0 {
-				r.open[i] = r.openPartitions(route.Target) + 1
-			}
-			r.assign(route.Target, r.open[i]-1, m, c)
+			r.follow(route.Target, &r.lookups[i], m, c)
 			routed = true
 		}
 	}
@@ -51,6 +53,19 @@ func (r *router) route(m *message, routingKey []byte) {
 		r.push(r.settings.AlternateTopic, m, c)
 	default:
 		r.fail(m, state.Unrouted, "")
+	}
+}
+
+// follow queues a copy for the target of a route.
+func (r *router) follow(topic string, known *lookup, m *message, c state.Copy) {
+	q := known.queue
+	if q == nil {
+		known.partitions = r.openPartitions(topic)
+	}
+	if target := r.choose(topic, known.partitions, m); q != nil && len(q.Copies) > 0 && q.Target.Partition == target.Partition {
+		r.queues.Append(q, c)
+	} else {
+		known.queue = r.queues.Push(target, c)
 	}
 }
 
@@ -82,7 +97,7 @@ func (r *router) topicFor(c state.Copy, queuedFor string) string {
 
 // push queues a copy.
 func (r *router) push(topic string, m *message, c state.Copy) {
-	r.assign(topic, r.openPartitions(topic), m, c)
+	r.queues.Push(r.choose(topic, r.openPartitions(topic), m), c)
 }
 
 // openPartitions returns the number of partitions that a new copy can go to. It is 0 while earlier
@@ -94,8 +109,8 @@ func (r *router) openPartitions(topic string) int32 {
 	return r.partitions(topic)
 }
 
-// assign queues a copy for the partition that Java's producer would choose.
-func (r *router) assign(topic string, partitions int32, m *message, c state.Copy) {
+// choose returns the partition that Java's producer would choose.
+func (r *router) choose(topic string, partitions int32, m *message) protocol.TopicPartition {
 	target := protocol.TopicPartition{Topic: topic, Partition: state.Unassigned}
 	switch n := uint32(partitions); {
 	case n == 0:
@@ -107,5 +122,5 @@ func (r *router) assign(topic string, partitions int32, m *message, c state.Copy
 		r.spread[topic]++
 		target.Partition = int32(r.spread[topic] % n)
 	}
-	r.queues.Push(target, c)
+	return target
 }

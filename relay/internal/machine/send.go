@@ -14,6 +14,28 @@ type Send struct {
 	Batch record.Batch
 	// Retry is true if the last attempt has failed. This one may take long, too.
 	Retry bool
+	// Also has more targets for the same records. Each of them needs a Result of its own.
+	Also []Recipient
+}
+
+// Recipient is a target that gets the batch of another one, with its own producer fields.
+type Recipient struct {
+	Target     protocol.TopicPartition
+	ProducerID int64
+	Epoch      int16
+	Sequence   int32
+}
+
+// Apart returns a Send to one recipient, with a batch of its own.
+func (s *Send) Apart(to Recipient) Send {
+	batch := record.Batch(append(newBuffer(len(s.Batch)), s.Batch...))
+	batch.ReplaceProducer(to.ProducerID, to.Epoch, to.Sequence)
+	return Send{Target: to.Target, Batch: batch, Retry: s.Retry}
+}
+
+// Recipients returns all targets of a Send with a batch.
+func (s *Send) Recipients() []Recipient {
+	return append([]Recipient{{s.Target, s.Batch.ProducerID(), s.Batch.ProducerEpoch(), s.Batch.BaseSequence()}}, s.Also...)
 }
 
 // Result is the result of a Send.

@@ -140,7 +140,15 @@ func (w *world) step() {
 	w.Helper()
 	e, err := w.machine.Step(w.now)
 	w.must(err)
-	w.sends, w.wakeMS = append(w.sends, e.Sends...), e.WakeMS
+	for _, s := range e.Sends {
+		also := s.Also
+		s.Also = nil
+		w.sends = append(w.sends, s)
+		for _, to := range also {
+			w.sends = append(w.sends, s.Apart(to))
+		}
+	}
+	w.wakeMS = e.WakeMS
 	if e.NeedProducerID {
 		w.producer++
 		w.machine.SetProducerID(w.producer)

@@ -88,8 +88,7 @@ type Queues struct {
 	copies   int
 	// ready counts the copies of each record by its location. Checks are left out, because their
 	// records are still undecided.
-	ready     map[int64]int32
-	peakReady int
+	ready copyCounts
 
 	// Operations and failed copies refer to topics by numbers, which begin at 1.
 	names   []string
@@ -106,10 +105,10 @@ func (qs *Queues) All() iter.Seq[*Queue] { return maps.Values(qs.byTarget) }
 func (qs *Queues) Copies() int { return qs.copies }
 
 // Ready returns the number of records that are ready and have unwritten copies.
-func (qs *Queues) Ready() int { return len(qs.ready) }
+func (qs *Queues) Ready() int { return qs.ready.len }
 
 // Shared reports whether several copies refer to this location.
-func (qs *Queues) Shared(location int64) bool { return qs.ready[location] > 1 }
+func (qs *Queues) Shared(location int64) bool { return *qs.ready.at(location) > 1 }
 
 // TakeCreated returns the targets that have got a queue since the last call. The result is valid
 // until the next change.
@@ -139,13 +138,19 @@ func (qs *Queues) ForgetNames() {
 	}
 }
 
-// Push adds a copy at the end of a queue.
-func (qs *Queues) Push(target protocol.TopicPartition, c Copy) {
+// Push adds a copy at the end of a target's queue, and returns that queue.
+func (qs *Queues) Push(target protocol.TopicPartition, c Copy) *Queue {
 	q := qs.byTarget[target]
 	if q == nil {
 		q = qs.create(target, qs.NameNumber(target.Topic))
 		qs.created = append(qs.created, target)
 	}
+	qs.Append(q, c)
+	return q
+}
+
+// Append is Push for a caller that has the queue. The queue must not have become empty since.
+func (qs *Queues) Append(q *Queue, c Copy) {
 	qs.ops.push(q, c)
 	q.Copies = append(q.Copies, c)
 	qs.link(c)
@@ -199,27 +204,16 @@ func (qs *Queues) drop(q *Queue, n int) {
 // link counts a copy.
 func (qs *Queues) link(c Copy) {
 	qs.copies++
-	if c.Kind() != Check {
-		if qs.ready[c.Location]++; qs.ready[c.Location] > 1 {
-			return
-		}
-		qs.peakReady = max(qs.peakReady, len(qs.ready))
+	if c.Kind() == Check || qs.ready.add(c.Location) {
+		qs.usage.add(c.Location, c.Size)
 	}
-	qs.usage.add(c.Location, c.Size)
 }
 
 func (qs *Queues) unlink(c Copy) {
 	qs.copies--
-	if c.Kind() != Check {
-		if qs.ready[c.Location]--; qs.ready[c.Location] > 0 {
-			return
-		}
-		delete(qs.ready, c.Location)
-		if len(qs.ready) == 0 && qs.peakReady > 1<<14 { // a map does not shrink
-			qs.ready, qs.peakReady = map[int64]int32{}, 0
-		}
+	if c.Kind() == Check || qs.ready.remove(c.Location) {
+		qs.usage.remove(c.Location, c.Size)
 	}
-	qs.usage.remove(c.Location, c.Size)
 }
 
 // index counts all copies after a replay.

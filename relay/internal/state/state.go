@@ -30,7 +30,7 @@ func New(start int64) *State {
 	s.History = History{ops: &s.ops, latest: map[ID]int32{}}
 	s.Queues = Queues{
 		ops: &s.ops, usage: &s.Usage,
-		byTarget: map[protocol.TopicPartition]*Queue{}, ready: map[int64]int32{}, numbers: map[string]int{},
+		byTarget: map[protocol.TopicPartition]*Queue{}, ready: copyCounts{groups: map[int64]countGroup{}}, numbers: map[string]int{},
 	}
 	return s
 }
