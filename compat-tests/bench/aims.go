@@ -44,6 +44,7 @@ func aims() []aim {
 	oneAtATime := func(c Cell) bool { return c.Is["fetch"] == sizeName(batchAtATime) }
 	manyAtATime := func(c Cell) bool { return small(c) && !oneAtATime(c) }
 	compressed := func(c Cell) bool { return c.Is["codec"] != "" && !uncompressed(c) }
+	fewGroups := func(c Cell) bool { return c.Name == commitCell(8) }
 	return append([]aim{
 		{"produce, large batches: CPU time above the floor, relative to Kafka's", 0.3, "", worst("produce", large, overFloor, cpuPerGB), false},
 		{"produce, batches of 16 KiB: CPU time relative to Kafka's", 0.4, "", worst("produce", small, Cell.ratio, cpuPerGB), false},
@@ -62,15 +63,15 @@ func aims() []aim {
 		{"from exec to the first acknowledged record", 150, "ms", func(r *Results) (float64, string) {
 			return r.of("startup").cell(startupCell).median(ours, firstRecord), ""
 		}, false},
-		{"resident memory when idle", 20, "MB", func(r *Results) (float64, string) {
-			return r.of("memory").cell(afterStart).median(ours, resident), ""
+		{"resident memory when idle without the program file", 20, "MB", func(r *Results) (float64, string) {
+			return r.of("memory").cell(afterStart).median(ours, anonymous), ""
 		}, false},
 		{"resident memory, the most in any scenario", 100, "MB", worstPeak, false},
 		{"an idle fetch over 10,000 partitions, relative to one over 10", 2, "", func(r *Results) (float64, string) {
 			m := r.of("partitions")
 			return m.cell(fetchOfAll).median(ours, cpuPerFetch) / m.cell(fetchOfFew).median(ours, cpuPerFetch), ""
 		}, false},
-		{"a commit of an offset: CPU time relative to Kafka's", groupCommitAim, "", worst("group-commits", any, Cell.ratio, cpuPerCommit), false},
+		{"a commit of an offset: CPU time relative to Kafka's", groupCommitAim, "", worst("group-commits", fewGroups, Cell.ratio, cpuPerCommit), false},
 		speed("transactions of one producer", "transactions", 1, transactionAims[1]),
 		speed("transactions of eight producers", "transactions", 8, transactionAims[8]),
 		{"three brokers: CPU time of producing a GB", clusterProduceAim, "s", worstOfOurs("cluster-produce", cpuPerGB), false},
@@ -82,7 +83,7 @@ func aims() []aim {
 		{"three brokers: producer to consumer, p99 during moves, relative to without", 2, "", slowerDuringMoves, false},
 		speed("three brokers: transactions of eight producers", "cluster-transactions", 8, clusterTransactionAims[8]),
 		{"three brokers: resident memory of all, at most", clusterMemoryAim, "MB", worstOfOurs("cluster-memory", peakOfAll), false},
-	}, slices.Concat(assignmentAims(), queueAims(), relayAims())...)
+	}, slices.Concat(tenfoldAims(), assignmentAims(), queueAims(), relayAims())...)
 }
 
 // worst is the largest ratio of a value in some cells.

@@ -27,6 +27,12 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// mayBeZero are the values that a tiny turn may be too short for. For example, the kernel adds up the processor time
+// of a running thread only every few milliseconds.
+var mayBeZero = []string{
+	cpuPerMinute, grown, grownPerConnection, heapPerTimer, residentPerTimer, cpuAddedMS, cpuPerBatch, switchesPerRequest, callsPerRequest,
+}
+
 // TestAllScenarios runs every scenario at the smallest scale, without Kafka.
 func TestAllScenarios(t *testing.T) {
 	c := command{scale: scales()["tiny"], scenarios: scenarios(), withoutKafka: true}
@@ -49,7 +55,7 @@ func TestAllScenarios(t *testing.T) {
 				t.Errorf("%s, %s: nothing was measured", s.name, cell.Name)
 			}
 			for name, value := range cell.Rounds[0][ours] {
-				if value <= 0 && !slices.Contains([]string{cpuPerMinute, grown, grownPerConnection, heapPerTimer, residentPerTimer, cpuAddedMS, switchesPerRequest, callsPerRequest}, name) {
+				if value <= 0 && !slices.Contains(mayBeZero, name) {
 					t.Errorf("%s, %s: %s is %v, want more than 0", s.name, cell.Name, name, value)
 				}
 			}

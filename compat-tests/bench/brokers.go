@@ -36,12 +36,13 @@ const clusterSize = 3
 func (c cluster) addr() string { return c[0].Addr }
 
 // spent is the processor time that all brokers use while a function runs.
-func (c cluster) spent(do func() error) (time.Duration, error) {
-	var pids []int
+func (c cluster) spent(do func() error) (time.Duration, error) { return spent(c.pids(), do) }
+
+func (c cluster) pids() (pids []int) {
 	for _, broker := range c {
 		pids = append(pids, broker.Pid())
 	}
-	return spent(pids, do)
+	return pids
 }
 
 // memory is the sum of the resident memory of all brokers, now and at its peak. The brokers may
@@ -53,6 +54,7 @@ func (c cluster) memory() (sum memory, err error) {
 			return memory{}, err
 		}
 		sum.resident += m.resident
+		sum.anonymous += m.anonymous
 		sum.peak += m.peak
 	}
 	return sum, nil
@@ -148,7 +150,11 @@ func (b *bench) startCluster(subject string, more ...string) (cluster, error) {
 
 // startClusterOn is startCluster for brokers with several log directories.
 func (b *bench) startClusterOn(subject string, directories int, more ...string) (cluster, error) {
-	zookeeper := b.zookeeper()
+	return b.startClusterAt(b.zookeeper(), subject, directories, more...)
+}
+
+// startClusterAt is startClusterOn with a given ZooKeeper.
+func (b *bench) startClusterAt(zookeeper, subject string, directories int, more ...string) (cluster, error) {
 	var c cluster
 	for id := 1; id <= clusterSize; id++ {
 		b.progress.say(fmt.Sprintf("starting %s, broker %d", subject, id))

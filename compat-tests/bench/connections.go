@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
 const (
@@ -23,7 +21,7 @@ func connectionsScenario(b *bench) error {
 	for _, subject := range b.brokers {
 		turns = append(turns, turn{subject, func() (Values, error) {
 			broker := b.start(subject)
-			values, err := b.connectionsOnce(broker)
+			values, err := b.connectionsOnce(broker.Addr, broker.Pid())
 			if err != nil {
 				return nil, err
 			}
@@ -31,6 +29,14 @@ func connectionsScenario(b *bench) error {
 			return values, nil
 		}})
 	}
+	turns = append(turns, turn{theFloor, func() (Values, error) {
+		f, addr, err := b.startCrowdFloor(0, false)
+		if err != nil {
+			return nil, err
+		}
+		defer f.stop()
+		return b.connectionsOnce(addr, f.pid())
+	}})
 	b.progress.at(0, 1, connectionsCell)
 	rounds, err := b.rounds(connectionsCell, b.scale.long, turns)
 	if err != nil {
@@ -40,7 +46,7 @@ func connectionsScenario(b *bench) error {
 	return nil
 }
 
-func (b *bench) connectionsOnce(broker *harness.Broker) (values Values, err error) {
+func (b *bench) connectionsOnce(addr string, pid int) (values Values, err error) {
 	open := make([]*wire, 0, b.scale.connections)
 	defer func() {
 		for _, w := range open {
@@ -48,7 +54,7 @@ func (b *bench) connectionsOnce(broker *harness.Broker) (values Values, err erro
 		}
 	}()
 	another := func() error {
-		w, err := dial(broker.Addr)
+		w, err := dial(addr)
 		if err == nil {
 			open = append(open, w)
 		}
@@ -60,7 +66,7 @@ func (b *bench) connectionsOnce(broker *harness.Broker) (values Values, err erro
 		}
 	}
 	time.Sleep(b.scale.idle / 2)
-	before, err := memoryOf(broker.Pid())
+	before, err := memoryOf(pid)
 	if err != nil {
 		return nil, err
 	}
@@ -69,11 +75,11 @@ func (b *bench) connectionsOnce(broker *harness.Broker) (values Values, err erro
 			return nil, fmt.Errorf("connection %d: %w", len(open)+1, err)
 		}
 	}
-	values, err = b.idle(cluster{broker})
+	values, err = idleFor(b.scale.idle, pid)
 	if err != nil {
 		return nil, err
 	}
-	after, err := memoryOf(broker.Pid())
+	after, err := memoryOf(pid)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +99,7 @@ func connectionsTables(r *Results) string {
 		{"resident with them, MB", resident},
 		{"processor ms a minute", cpuPerMinute},
 	} {
-		rows = append(rows, []string{what.name, number(c.median(ours, what.value)), number(c.median(kafka, what.value)), spread(c.ratios(ours, kafka, what.value))})
+		rows = append(rows, c.floored(what.name, what.value))
 	}
-	return table("lrrr", []string{"", "Gracchus", "Kafka", "Of Kafka's"}, rows)
+	return table("lrrrrr", flooredHeader, rows)
 }

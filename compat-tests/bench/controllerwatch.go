@@ -11,7 +11,8 @@ import (
 
 // controllerWatch reads the current controller from ZooKeeper and notices when it is gone.
 type controllerWatch struct {
-	id   int // broker id of the controller
+	id   int    // broker id of the controller
+	root string // of the cluster's znodes
 	conn *zk.Conn
 	gone <-chan zk.Event
 }
@@ -33,7 +34,7 @@ func watchController(connect string) (*controllerWatch, error) {
 		conn.Close()
 		return nil, fmt.Errorf("/%s/controller is %q: %w", path, data, err)
 	}
-	return &controllerWatch{id: controller.BrokerID, conn: conn, gone: gone}, nil
+	return &controllerWatch{id: controller.BrokerID, root: "/" + path, conn: conn, gone: gone}, nil
 }
 
 // untilGone returns when ZooKeeper reports that the controller's znode was deleted.
@@ -48,6 +49,15 @@ func (w *controllerWatch) untilGone(limit time.Duration) (time.Time, error) {
 	case <-time.After(limit):
 		return time.Time{}, fmt.Errorf("the controller that was killed still has its znode after %v", limit)
 	}
+}
+
+// expire deletes the znodes of a killed controller, as ZooKeeper does when its session ends.
+func (w *controllerWatch) expire() error {
+	_, err := w.conn.Multi(
+		&zk.DeleteRequest{Path: w.root + "/controller", Version: -1},
+		&zk.DeleteRequest{Path: fmt.Sprint(w.root, "/brokers/ids/", w.id), Version: -1},
+	)
+	return err
 }
 
 func (w *controllerWatch) close() { w.conn.Close() }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -17,49 +18,65 @@ const (
 	callsPerRequest    = "reads and writes/request"
 )
 
-// crowdCell measures a load at all brokers and at the floor. The topic exists at the brokers. The clients
-// stay connected through all rounds.
+// crowdCell measures a load at all brokers and at the floor. The topic exists at the brokers.
 func (b *bench) crowdCell(topic string, l crowdLoad, synced bool) error {
+	rounds, err := b.crowdRounds(append(slices.Clone(b.brokers), theFloor), topic, l, synced)
+	b.add(Cell{Name: l.name, Rounds: rounds})
+	return err
+}
+
+// crowdRounds measures running brokers and the floor in turns. The clients stay connected through all rounds.
+func (b *bench) crowdRounds(subjects []string, topic string, l crowdLoad, synced bool) ([]Round, error) {
 	var turns []turn
 	var checks []func() error
-	for _, subject := range b.brokers {
-		broker := b.running[subject][0]
-		c, check, err := crowdAt(broker.Addr, topic, l)
+	for _, subject := range subjects {
+		if subject == theFloor {
+			f, addr, err := b.startCrowdFloor(l.partitions, synced)
+			if err != nil {
+				return nil, err
+			}
+			defer f.stop()
+			c, err := openCrowd(crowdTopic{addr: addr, name: topic, ends: make([]int64, l.partitions)}, l)
+			if err != nil {
+				return nil, fmt.Errorf("%v, %s: %w", l, subject, err)
+			}
+			defer c.close()
+			turns = append(turns, b.crowdTurn(subject, f.pid(), c))
+			continue
+		}
+		c, check, err := b.warmCrowd(subject, topic, l, b.scale.crowdHeat)
 		if err != nil {
-			return fmt.Errorf("%v, %s: %w", l, subject, err)
+			return nil, err
 		}
 		defer c.close()
-		if subject == kafka {
-			b.progress.say(fmt.Sprintf("%v, warming up %s", l, subject))
-			if _, err := c.flatOut(during(b.scale.crowdHeat)); err != nil {
-				return fmt.Errorf("%v, warm-up of %s: %w", l, subject, err)
-			}
-		}
-		turns, checks = append(turns, b.crowdTurn(subject, broker.Pid(), c)), append(checks, check)
+		turns, checks = append(turns, b.crowdTurn(subject, b.running[subject][0].Pid(), c)), append(checks, check)
 	}
-	f, addr, err := b.startCrowdFloor(l.partitions, synced)
-	if err != nil {
-		return err
-	}
-	defer f.stop()
-	c, err := openCrowd(crowdTopic{addr: addr, name: topic, ends: make([]int64, l.partitions)}, l)
-	if err != nil {
-		return fmt.Errorf("%v, %s: %w", l, theFloor, err)
-	}
-	defer c.close()
-	turns = append(turns, b.crowdTurn(theFloor, f.pid(), c))
 	if _, err := b.rounds(l.name+", warm-up", 1, turns); err != nil {
-		return err
+		return nil, err
 	}
 	if err := b.writeBack(); err != nil {
-		return err
+		return nil, err
 	}
 	rounds, err := b.rounds(l.name, b.scale.rounds, turns)
 	for _, check := range checks {
 		err = errors.Join(err, check())
 	}
-	b.add(Cell{Name: l.name, Rounds: rounds})
-	return err
+	return rounds, err
+}
+
+// warmCrowd is crowdAt for the first broker of a subject. Kafka then gets requests without pauses for a time.
+func (b *bench) warmCrowd(subject, topic string, l crowdLoad, heat time.Duration) (c *crowd, check func() error, err error) {
+	if c, check, err = crowdAt(b.running[subject].addr(), topic, l); err != nil {
+		return nil, nil, fmt.Errorf("%v, %s: %w", l, subject, err)
+	}
+	if subject == kafka {
+		b.progress.say(fmt.Sprintf("%v, warming up %s", l, subject))
+		if _, err := c.flatOut(during(heat)); err != nil {
+			c.close()
+			return nil, nil, fmt.Errorf("%v, warm-up of %s: %w", l, subject, err)
+		}
+	}
+	return c, check, nil
 }
 
 // startCrowdFloor starts a floor for many clients, and returns their address. The caller stops it.

@@ -36,7 +36,11 @@ func newFloorRelay() (*floorRelay, error) {
 	return &floorRelay{file: file}, os.Remove(file.Name())
 }
 
-func (p *floorRelay) close() { p.file.Close() }
+func (p *floorRelay) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.file.Close()
+}
 
 func (p *floorRelay) end() int64 {
 	p.mu.Lock()

@@ -15,17 +15,9 @@ const (
 	cpuPerCommit   = "cpu µs/commit"
 )
 
-// groupCommitAim is a fraction of Kafka's processor time. With 500 groups it is out of reach:
-// each commit arrives on a connection of its own, and the work around the request dominates.
-// These are fractions of the whole, measured in turn with commits or taken from a profile:
-//
-//	0.25  one thread that only reads and answers frames of the same size
-//	0.50  heartbeats over 500 connections
-//	0.26  the append, a third of which is the write to the file
-//	0.05  allocations
-//
-// In ten comparisons, letting other commits join an append before it is written took 0.84 to
-// 1.11 of the time. So commits share an append only if they already wait for one.
+// groupCommitAim is a fraction of Kafka's processor time, with 8 groups. With 500, each commit
+// arrives on a connection of its own, and the work around the request dominates. That cell has a
+// flooredAim.
 const groupCommitAim = 0.25
 
 // committingGroups are the numbers of groups that commit at the same time in the cells of
@@ -51,10 +43,16 @@ func groupCommitsScenario(b *bench) error {
 			return err
 		}
 	}
+	f, addr, err := b.startCrowdFloor(offsetsPartitions, false)
+	if err != nil {
+		return err
+	}
+	defer f.stop()
 	for i, n := range committingGroups {
 		name := commitCell(n)
 		b.progress.at(i, len(committingGroups), name)
 		turns := b.turns(func(c cluster) (Values, error) { return b.commitOnce(c, topic, groups[:n]) })
+		turns = append(turns, turn{theFloor, func() (Values, error) { return b.commitAtFloor(f, addr, topic, groups[:n]) }})
 		if err := b.warmUp(name, cpuPerCommit, turns); err != nil {
 			return err
 		}
@@ -94,10 +92,29 @@ func (b *bench) commitOnce(c cluster, topic string, groups []string) (Values, er
 	if err := all.join(); err != nil {
 		return nil, err
 	}
+	values, err := b.commitTurn(all, c.spent)
+	if err != nil {
+		return nil, err
+	}
+	return values, all.leave()
+}
+
+// commitAtFloor is commitOnce for the floor, which has no groups to join.
+func (b *bench) commitAtFloor(f *floor, addr, topic string, groups []string) (Values, error) {
+	all, err := openConsumers(addr, topic, groups, 1)
+	if err != nil {
+		return nil, err
+	}
+	defer all.close()
+	return b.commitTurn(all, f.spent)
+}
+
+func (b *bench) commitTurn(all *consumers, spent func(func() error) (time.Duration, error)) (Values, error) {
 	begin := time.Now()
 	var took []float64
-	cpu, err := c.spent(func() (err error) {
-		took, err = all.commit(func() bool { return time.Since(begin) < b.scale.commits })
+	var first atomic.Bool // a turn has a commit even if the machine stalls
+	cpu, err := spent(func() (err error) {
+		took, err = all.commit(func() bool { return time.Since(begin) < b.scale.commits || !first.Swap(true) })
 		return err
 	})
 	if err != nil {
@@ -109,7 +126,7 @@ func (b *bench) commitOnce(c cluster, topic string, groups []string) (Values, er
 		commitsASecond: n / lasted.Seconds(),
 		cpuPerCommit:   float64(cpu.Microseconds()) / n,
 		p50:            percentile(took, 0.5), p99: percentile(took, 0.99),
-	}, all.leave()
+	}, nil
 }
 
 // commit lets all members commit until more returns false. Each member sends its next commit as
@@ -164,10 +181,10 @@ func groupCommitsTables(r *Results) string {
 	for _, n := range committingGroups {
 		c := r.of("group-commits").cell(commitCell(n))
 		rows = append(rows, []string{
-			fmt.Sprint(n), number(c.median(ours, cpuPerCommit)), number(c.median(kafka, cpuPerCommit)), spread(c.ratios(ours, kafka, cpuPerCommit)),
+			fmt.Sprint(n), number(c.median(ours, cpuPerCommit)), number(c.median(kafka, cpuPerCommit)), number(c.median(theFloor, cpuPerCommit)), spread(c.ratios(ours, kafka, cpuPerCommit)),
 			c.pair(commitsASecond), c.pair(p50), c.pair(p99),
 		})
 	}
 	return "Processor time of a commit, µs; how many there are a second, and how long they take:\n\n" +
-		table("rrrrrrr", []string{"Groups", "Gracchus", "Kafka", "Of Kafka's", "commits/s", "p50, ms", "p99, ms"}, rows)
+		table("rrrrrrrr", []string{"Groups", "Gracchus", "Kafka", "Floor", "Of Kafka's", "commits/s", "p50, ms", "p99, ms"}, rows)
 }

@@ -10,9 +10,9 @@ const (
 // manyClientsLoads all use the same topic. n is the number of its partitions.
 func manyClientsLoads(n int) []crowdLoad {
 	return []crowdLoad{
-		{name: manyProducers, producers: n, partitions: n, wide: 1, rate: 5 * n},
-		{name: manyConsumers, producers: n, partitions: n, wide: 1, consumers: n / 5, rate: 3 * n},
-		{name: wideRequests, producers: n / 10, partitions: n, wide: n / 20, rate: 4 * n / 10},
+		{name: manyProducers, producers: n, partitions: n, wide: 1, rate: 5000},
+		{name: manyConsumers, producers: n, partitions: n, wide: 1, consumers: n / 5, rate: 3000},
+		{name: wideRequests, producers: n / 10, partitions: n, wide: n / 20, rate: 400},
 	}
 }
 

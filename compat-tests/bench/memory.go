@@ -3,8 +3,9 @@ package main
 import "time"
 
 const (
-	resident = "resident MB"
-	peak     = "peak MB"
+	resident  = "resident MB"
+	peak      = "peak MB"
+	anonymous = "resident without files MB"
 )
 
 // memoryCell is the cell with the memory of the brokers that ran until the end of a scenario.
@@ -22,7 +23,7 @@ func memoryNow(c cluster) (Values, error) {
 	if len(c) > 1 {
 		now, most = residentOfAll, peakOfAll
 	}
-	return Values{now: float64(m.resident) / 1e6, most: float64(m.peak) / 1e6}, err
+	return Values{now: float64(m.resident) / 1e6, anonymous: float64(m.anonymous) / 1e6, most: float64(m.peak) / 1e6}, err
 }
 
 func (b *bench) memoryAtTheEnd() error {
@@ -125,6 +126,7 @@ func memoryTables(r *Results) string {
 		rows = append(rows, []string{what, number(c.median(ours, value)), number(c.median(kafka, value)), spread(c.ratios(ours, kafka, value))})
 	}
 	row("resident after start, MB", afterStart, resident)
+	row("the same without the program file, MB", afterStart, anonymous)
 	row("resident after the load, MB", underLoad, resident)
 	row("at the most, MB", underLoad, peak)
 	for _, other := range r.Scenarios {

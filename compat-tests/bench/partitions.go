@@ -116,12 +116,14 @@ func (b *bench) waitingCells(many manyPartitions, part, parts int) error {
 }
 
 // idle measures the brokers' processor time while the benchmark does nothing.
-func (b *bench) idle(c cluster) (Values, error) {
-	cpu, err := c.spent(func() error {
-		time.Sleep(b.scale.idle)
+func (b *bench) idle(c cluster) (Values, error) { return idleFor(b.scale.idle, c.pids()...) }
+
+func idleFor(d time.Duration, pids ...int) (Values, error) {
+	cpu, err := spent(pids, func() error {
+		time.Sleep(d)
 		return nil
 	})
-	return Values{cpuPerMinute: float64(cpu) / float64(b.scale.idle) * 60e3}, err
+	return Values{cpuPerMinute: float64(cpu) / float64(d) * 60e3}, err
 }
 
 func partitionsTables(r *Results) string {

@@ -53,6 +53,10 @@ type scale struct {
 	crowd     time.Duration // duration of a turn of a crowd
 	crowdHeat time.Duration // how long Kafka gets the requests of a crowd without pauses before the measurements
 	diskless  bool          // crowds have their files in memory, so that a busy disk does not hold them up
+
+	backlog     int64         // bytes of values that background work reads, compacts or copies
+	grownTopics int           // topics of a cluster before it grows tenfold; each has half as many partitions as there are clients
+	longIdle    time.Duration // long enough for the periodic work of an idle broker
 }
 
 // scales returns the scales by name. tiny only checks that the benchmark works.
@@ -67,6 +71,7 @@ func scales() map[string]scale {
 			batchedMessages: 100000, singleMessages: 20000, jvmHeat: 35 * time.Second, timerDelay: time.Second, waitingTimers: 10e6,
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 1500 * time.Millisecond, crowdHeat: 15 * time.Second,
+			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second,
 		},
 		"full": {
 			name: "full", rounds: 5, warmUps: 4, every: 1, heat: 200e6, smallBatches: 60e6, largeBatches: 250e6, writing: 17, reading: 25, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
@@ -77,6 +82,7 @@ func scales() map[string]scale {
 			batchedMessages: 200000, singleMessages: 50000, jvmHeat: 2 * time.Minute, timerDelay: time.Second, waitingTimers: 10e6,
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 4 * time.Second, crowdHeat: 30 * time.Second,
+			backlog: 1e9, grownTopics: 10, longIdle: time.Minute,
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, warmUps: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, writing: 1, reading: 1, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
@@ -86,7 +92,8 @@ func scales() map[string]scale {
 			handshakeHeat: 5, transactionHeat: 20, transactions: 50 * time.Millisecond,
 			batchedMessages: 1000, singleMessages: 100, timerDelay: 50 * time.Millisecond, waitingTimers: 10000,
 			queuedMessages: 50, longBacklog: 2000,
-			clients: 40, crowd: 10 * time.Millisecond, diskless: true,
+			clients: 20, crowd: time.Millisecond, diskless: true,
+			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond,
 		},
 	}
 }
@@ -160,6 +167,14 @@ func scenarios() []scenario {
 		{
 			name: "synced", about: "flush.messages=1: batches a second of 100 producers, on one partition and on 100",
 			quick: 80 * time.Second, full: 4 * time.Minute, run: syncedScenario, tables: syncedTables,
+		},
+		{
+			name: "background", about: "p99 of a produce while a backlog is read from the disk, a topic is compacted, or a broker catches up",
+			quick: 3 * time.Minute, full: 8 * time.Minute, run: backgroundScenario, tables: backgroundTables,
+		},
+		{
+			name: "tenfold", about: "10,000 producers, 50,000 partitions and 10,000 idle topics, each beside a tenth of that",
+			quick: 3 * time.Minute, full: 5 * time.Minute, run: tenfoldScenario, tables: tenfoldTables,
 		},
 		{
 			name: "partitions", about: "10,000 partitions: creating them, idle, ten of them active, the cost of an idle fetch",

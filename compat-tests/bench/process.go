@@ -49,9 +49,9 @@ func cpuTimes(pids []int) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// memory is the resident memory of a process in bytes: the current value, and the peak since
-// the start or the last resetPeak.
-type memory struct{ resident, peak int64 }
+// memory is the resident memory of a process in bytes: the current value, its part
+// without the pages of files such as the program, and the peak since the start.
+type memory struct{ resident, anonymous, peak int64 }
 
 func memoryOf(pid int) (memory, error) {
 	file, err := os.Open(fmt.Sprintf("/proc/%d/status", pid))
@@ -62,7 +62,7 @@ func memoryOf(pid int) (memory, error) {
 	var m memory
 	for lines := bufio.NewScanner(file); lines.Scan(); {
 		name, value, _ := strings.Cut(lines.Text(), ":")
-		field := map[string]*int64{"VmRSS": &m.resident, "VmHWM": &m.peak}[name]
+		field := map[string]*int64{"VmRSS": &m.resident, "RssAnon": &m.anonymous, "VmHWM": &m.peak}[name]
 		if field == nil {
 			continue
 		}

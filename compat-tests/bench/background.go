@@ -1,0 +1,151 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync/atomic"
+)
+
+const quietP99 = "p99 ms when quiet"
+
+// backgroundAim is how many times the quiet p99 a produce may take during background work.
+const backgroundAim = 2
+
+// foreground is the load whose latency is measured.
+var foreground = crowdLoad{name: "foreground", producers: 10, partitions: 1, wide: 1, rate: 1000}
+
+// backgroundScenario measures the p99 of a produce at a quiet broker, and during each chore.
+func backgroundScenario(b *bench) error {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.NumCPU() + 2)) // each crowd keeps one while it waits
+	all := selected(b.scale, chores())
+	for i, c := range all {
+		b.progress.at(i, len(all), c.name)
+		if err := b.backgroundCell(c); err != nil {
+			return fmt.Errorf("%s: %w", c.name, err)
+		}
+	}
+	return nil
+}
+
+// backgroundCell starts new brokers for a chore. The floor serves the same load at the same time. So it shows
+// how much the chore delays any program on the machine.
+func (b *bench) backgroundCell(work chore) error {
+	b.inMemory = b.scale.diskless || work.inMemory
+	topic := b.topic()
+	f, addr, err := b.startCrowdFloor(foreground.partitions, false)
+	if err != nil {
+		return err
+	}
+	defer f.stop()
+	atFloor, err := openCrowd(crowdTopic{addr: addr, name: topic}, foreground)
+	if err != nil {
+		return err
+	}
+	defer atFloor.close()
+	var turns []turn
+	var checks []func() error
+	for _, subject := range b.brokers {
+		next, err := work.start(b, subject, topic)
+		if err != nil {
+			return fmt.Errorf("%s: %w", subject, err)
+		}
+		c, check, err := b.warmCrowd(subject, topic, foreground, b.scale.crowdHeat/3)
+		if err != nil {
+			return err
+		}
+		defer c.close()
+		if _, err := c.atRate(during(b.scale.crowd / 3)); err != nil {
+			return fmt.Errorf("warm-up of %s: %w", subject, err)
+		}
+		checks = append(checks, check)
+		turns = append(turns, turn{subject, func() (Values, error) { return b.backgroundOnce([2]*crowd{c, atFloor}, next) }})
+	}
+	rounds, err := b.rounds(work.name, b.scale.long, turns)
+	if err != nil {
+		return err
+	}
+	for _, check := range checks {
+		err = errors.Join(err, check())
+	}
+	for _, round := range rounds {
+		round[theFloor] = Values{p99: round[ours][floorP99], quietP99: round[ours][floorQuietP99]}
+		for _, subject := range b.brokers {
+			delete(round[subject], floorP99)
+			delete(round[subject], floorQuietP99)
+		}
+	}
+	for _, subject := range b.brokers {
+		b.running[subject].destroy()
+	}
+	b.add(Cell{Name: work.name, Rounds: rounds})
+	return err
+}
+
+// The values of the floor within the turn of a broker.
+const floorP99, floorQuietP99 = "floor p99 ms", "floor p99 ms when quiet"
+
+// backgroundOnce measures the crowds of a broker and of the floor. It repeats the chore until it has as many
+// latencies as without.
+func (b *bench) backgroundOnce(crowds [2]*crowd, next nextEpisode) (Values, error) {
+	var quiet, busy [2][]float64
+	measure := func(into *[2][]float64, more func() func() bool) error {
+		return together(len(crowds), func(i int) error {
+			latencies, err := crowds[i].atRate(more())
+			into[i] = append(into[i], latencies...)
+			slices.Sort(into[i])
+			return err
+		})
+	}
+	if err := b.writeBack(); err != nil {
+		return nil, err
+	}
+	release := holdGarbage()
+	err := measure(&quiet, func() func() bool { return during(b.scale.crowd) })
+	if release(); err != nil {
+		return nil, err
+	}
+	for len(busy[0]) < len(quiet[0]) {
+		e, err := next()
+		if err != nil {
+			return nil, err
+		}
+		unback, err := backFreeMemory(b.scale.backlog)
+		if err != nil {
+			return nil, err
+		}
+		release := holdGarbage()
+		var ended atomic.Bool
+		worked := make(chan error, 1)
+		go func() {
+			worked <- e.work()
+			ended.Store(true)
+		}()
+		err = measure(&busy, func() func() bool { return func() bool { return !ended.Load() } })
+		release()
+		unback()
+		if err := errors.Join(err, <-worked); err != nil {
+			return nil, err
+		}
+		if err := e.cleanUp(); err != nil {
+			return nil, err
+		}
+	}
+	return Values{
+		quietP99: percentile(quiet[0], 0.99), p99: percentile(busy[0], 0.99), p50: percentile(busy[0], 0.5),
+		floorQuietP99: percentile(quiet[1], 0.99), floorP99: percentile(busy[1], 0.99),
+	}, nil
+}
+
+func backgroundTables(r *Results) string {
+	var rows [][]string
+	for _, work := range chores() {
+		c := r.of("background").cell(work.name)
+		rows = append(rows,
+			append([]string{work.name}, c.floored("p99 when quiet, ms", quietP99)...),
+			append([]string{""}, c.floored("p99 meanwhile, ms", p99)...),
+			append([]string{""}, c.floored("p50 meanwhile, ms", p50)...))
+	}
+	return table("llrrrrr", append([]string{""}, flooredHeader...), rows)
+}

@@ -1,0 +1,231 @@
+package main
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+const (
+	untilReady  = "s until it is ready"
+	untilInSync = "s until it is in sync"
+)
+
+// scaling is something that tenfoldScenario measures at two sizes. Each size has its own cell.
+type scaling struct {
+	name string
+	aims []scalingAim
+	// measure returns the rounds of both sizes for some subjects.
+	measure func(b *bench, subjects []string) ([2][]Round, error)
+}
+
+// scalingAim limits how many times a value may grow.
+type scalingAim struct {
+	what, value string
+	limit       float64
+}
+
+func (g scaling) String() string { return g.name }
+
+// cells returns the names of its cells.
+func (g scaling) cells() [2]string { return [2]string{g.name, g.name + ", ten times as many"} }
+
+// tenfoldSizes are the factors of both sizes.
+var tenfoldSizes = [2]int{1, 10}
+
+func scalings() []scaling {
+	return []scaling{
+		{"1,000 producers", []scalingAim{{"CPU time of a request", cpuPerBatch, 1.15}}, (*bench).moreProducers},
+		{"5,000 partitions", []scalingAim{
+			{"fail-over", leadersMoved, 10}, {"start after kill -9", untilReady, 10}, {"from that start until in sync", untilInSync, 10}, {"memory", residentOfAll, 10},
+		}, (*bench).morePartitions},
+		{"1,000 idle topics", []scalingAim{{"CPU time", cpuPerMinute, 2}}, (*bench).moreTopics},
+	}
+}
+
+// tenfoldScenario compares Gracchus with itself at ten times the size. Kafka is left out.
+func tenfoldScenario(b *bench) error {
+	b.inMemory = b.scale.diskless
+	subjects := slices.DeleteFunc(slices.Clone(b.brokers), func(s string) bool { return s == kafka })
+	all := selected(b.scale, scalings())
+	for i, g := range all {
+		b.progress.at(i, len(all), g.name)
+		rounds, err := g.measure(b, subjects)
+		if err != nil {
+			return fmt.Errorf("%s: %w", g.name, err)
+		}
+		for size, name := range g.cells() {
+			b.add(Cell{Name: name, Rounds: rounds[size]})
+		}
+	}
+	return nil
+}
+
+// moreProducers keeps the partitions and the rate of requests. It measures one subject after the other,
+// because the connections of two may exceed the limit of open files.
+func (b *bench) moreProducers(subjects []string) (all [2][]Round, err error) {
+	topic := b.topic()
+	for _, subject := range subjects {
+		if err := createTopics(b.start(subject).Addr, b.scale.clients, topic); err != nil {
+			return all, err
+		}
+		defer b.running[subject].destroy()
+	}
+	for size, times := range tenfoldSizes {
+		l := manyClientsLoads(b.scale.clients)[0]
+		l.producers *= times
+		l.name = fmt.Sprint(l.producers, " producers")
+		for _, subject := range append(slices.Clone(subjects), theFloor) {
+			rounds, err := b.crowdRounds([]string{subject}, topic, l, false)
+			if err != nil {
+				return all, err
+			}
+			if all[size] == nil {
+				all[size] = rounds
+			}
+			for i, round := range rounds {
+				maps.Copy(all[size][i], round)
+			}
+		}
+	}
+	return all, nil
+}
+
+// morePartitions has one round, because the large cluster takes long to create.
+func (b *bench) morePartitions(subjects []string) (all [2][]Round, err error) {
+	for size, times := range tenfoldSizes {
+		all[size] = []Round{{}}
+		for _, subject := range subjects {
+			if all[size][0][subject], err = b.largeCluster(subject, times); err != nil {
+				return all, fmt.Errorf("%s: %w", subject, err)
+			}
+		}
+	}
+	return all, nil
+}
+
+// largeCluster creates partitions with three replicas, kills the controller, and starts it again.
+func (b *bench) largeCluster(subject string, times int) (Values, error) {
+	c, err := b.startClusterAt(harness.ZooKeeper(b), subject, 1)
+	if err != nil {
+		return nil, err
+	}
+	defer c.destroy()
+	topics := make([]string, b.scale.grownTopics*times)
+	for i := range topics {
+		b.progress.say(fmt.Sprintf("creating topic %d of %d: %s", i+1, len(topics), subject))
+		topics[i] = b.topic()
+		if err := createTopics(c.addr(), b.scale.clients/2, topics[i]); err != nil {
+			return nil, err
+		}
+	}
+	inSync := func(_ string, p kmsg.MetadataResponseTopicPartition) bool {
+		return p.Leader > 0 && len(p.ISR) == len(c)
+	}
+	if err := c.untilAll(settleLimit, topics, inSync); err != nil {
+		return nil, err
+	}
+	time.Sleep(b.scale.idle) // the followers begin to fetch
+	m, err := c.memory()
+	if err != nil {
+		return nil, err
+	}
+	values := Values{residentOfAll: float64(m.resident) / 1e6}
+	controller, err := watchController(c[0].Options.ZooKeeper)
+	if err != nil {
+		return nil, err
+	}
+	defer controller.close()
+	b.progress.say("fail-over: " + subject)
+	killed := controller.id - 1
+	c[killed].Kill()
+	begin := time.Now()
+	if err := controller.expire(); err != nil {
+		return nil, err
+	}
+	if err := c.untilLedByOthers(failoverLimit, topics, controller.id); err != nil {
+		return nil, err
+	}
+	values[leadersMoved] = time.Since(begin).Seconds()
+	err = c.without(controller.id).untilAll(settleLimit, topics, func(_ string, p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < len(c) })
+	if err != nil {
+		return nil, err
+	}
+	b.progress.say("start: " + subject)
+	begin = time.Now()
+	c[killed] = b.launch(subject, c[killed].Options)
+	values[untilReady] = time.Since(begin).Seconds()
+	err = c.untilAll(settleLimit, topics, inSync)
+	values[untilInSync] = time.Since(begin).Seconds()
+	return values, err
+}
+
+// moreTopics measures the idle brokers of both sizes at the same time. Each topic has one partition.
+func (b *bench) moreTopics(subjects []string) (all [2][]Round, err error) {
+	var brokers []cluster
+	for _, times := range tenfoldSizes {
+		for _, subject := range subjects {
+			b.progress.say(fmt.Sprintf("creating %d topics: %s", times*b.scale.clients, subject))
+			c := cluster{b.start(subject)}
+			defer c.destroy()
+			for topics := range slices.Chunk(groupNames("idle", times*b.scale.clients), 500) {
+				if err := createTopics(c.addr(), 1, topics...); err != nil {
+					return all, err
+				}
+			}
+			brokers = append(brokers, c)
+		}
+	}
+	b.progress.say("idle")
+	time.Sleep(b.scale.idle) // the work of the creation ends
+	values := make([]Values, len(brokers))
+	err = together(len(brokers), func(i int) (err error) {
+		values[i], err = idleFor(b.scale.longIdle, brokers[i].pids()...)
+		return err
+	})
+	for size := range tenfoldSizes {
+		all[size] = []Round{{}}
+		for i, subject := range subjects {
+			all[size][0][subject] = values[size*len(subjects)+i]
+		}
+	}
+	return all, err
+}
+
+// medians returns a subject's value at both sizes.
+func (g scaling) medians(r *Results, subject, value string) (small, large float64) {
+	m := r.of("tenfold")
+	return m.cell(g.cells()[0]).median(subject, value), m.cell(g.cells()[1]).median(subject, value)
+}
+
+func tenfoldAims() []aim {
+	var all []aim
+	for _, g := range scalings() {
+		for _, a := range g.aims {
+			all = append(all, aim{what: fmt.Sprintf("ten times %s: %s grows by a factor", g.name, a.what), limit: a.limit, measured: func(r *Results) (float64, string) {
+				small, large := g.medians(r, ours, a.value)
+				return large / small, ""
+			}})
+		}
+	}
+	return all
+}
+
+func tenfoldTables(r *Results) string {
+	var rows [][]string
+	for _, g := range scalings() {
+		for _, a := range g.aims {
+			for _, subject := range []string{ours, theFloor} {
+				if small, large := g.medians(r, subject, a.value); small > 0 {
+					rows = append(rows, []string{g.name, a.value, subject, number(small), number(large), ratio(large / small)})
+				}
+			}
+		}
+	}
+	return table("lllrrr", []string{"", "", "", "At this size", "At ten times", "Factor"}, rows)
+}
