@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 	"github.com/gracchus-mq/gracchus/internal/feature"
 	"github.com/gracchus-mq/gracchus/internal/offsetreset"
@@ -46,14 +48,26 @@ func startOffsets(ctx context.Context, cl cluster, name string) (offsets kadm.Of
 // setStartOffsets resets partitions of a share group. It creates a group that does not exist.
 func setStartOffsets(ctx context.Context, cl cluster, name string, plan []offsetreset.Offset) error {
 	offsets := offsetreset.Offsets(plan)
-	return awaitCoordinator(ctx, func() error {
+	alter := func() error {
 		altered, err := cl.admin.AlterShareGroupOffsets(ctx, name, offsets)
 		errs := []error{explained(err, "", "group %s", name)}
 		altered.EachError(func(topic string, partition int32, err error) {
 			errs = append(errs, explained(err, "", "partition %d of topic %s", partition, topic))
 		})
 		return errors.Join(errs...)
-	})
+	}
+	return awaitKnownPartitions(ctx, func() error { return awaitCoordinator(ctx, alter) })
+}
+
+// awaitKnownPartitions calls ask again for a few seconds while it fails for an unknown partition. Kafka's
+// coordinators learn of a new partition a moment after its leader, and no request shows when.
+func awaitKnownPartitions(ctx context.Context, ask func() error) error {
+	for begun := time.Now(); ; {
+		err := ask()
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) || time.Since(begun) >= creationWait || client.Pause(ctx, 100*time.Millisecond) != nil {
+			return err
+		}
+	}
 }
 
 // planStart returns a start for each partition of the topics in which a share group has none.
