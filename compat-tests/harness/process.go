@@ -114,6 +114,7 @@ func (p *Process) WaitFor(pattern string, limit time.Duration) []string {
 	deadline := time.After(limit)
 	seen := 0
 	for {
+		ended := p.Ended() // first, so that the lines are complete if it has
 		p.mu.Lock()
 		lines, grown := p.lines, p.grown
 		p.mu.Unlock()
@@ -122,10 +123,12 @@ func (p *Process) WaitFor(pattern string, limit time.Duration) []string {
 				return m
 			}
 		}
+		if ended {
+			p.t.Fatalf("%s ended (%v) before it said %q:\n%s", p.name, p.err, pattern, p.Tail(40))
+		}
 		select {
 		case <-grown:
 		case <-p.ended:
-			p.t.Fatalf("%s ended (%v) before it said %q:\n%s", p.name, p.err, pattern, p.Tail(40))
 		case <-deadline:
 			p.t.Fatalf("%s did not say %q within %v:\n%s", p.name, pattern, limit, p.Tail(40))
 		}
