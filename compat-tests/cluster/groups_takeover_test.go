@@ -36,7 +36,7 @@ func TestGroupsHandBack(t *testing.T) {
 				swap = func(m *harness.Member, toGuest bool) { m.UseBinary(binaries[toGuest]) }
 			}
 			t.Parallel()
-			c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 1, Properties: memberProperties(1, append(ourTurn,
+			c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 1, Session: steadySession, Properties: memberProperties(1, append(ourTurn,
 				"offsets.retention.check.interval.ms=200", "group.consumer.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
 				// Only the topics' own settings keep their records.
 				"log.retention.ms=1", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0",
@@ -46,7 +46,7 @@ func TestGroupsHandBack(t *testing.T) {
 			h.create("idle", 1, "retention.ms=-1")
 			produce(t, h.client, "idle", 1, 3)
 			h.round("stop", func() { h.broker.Terminate(time.Minute) })
-			h.round("kill", func() { h.broker.Kill() })
+			h.round("kill", func() { h.broker.Kill(); h.broker.ExpireSession() })
 		})
 	}
 }
@@ -55,8 +55,8 @@ func TestGroupsHandBack(t *testing.T) {
 const oldCommit = 7 * time.Hour
 
 var (
-	ourTurn   = []string{"offsets.retention.minutes=1440", "zookeeper.session.timeout.ms=3000"}
-	guestTurn = []string{"offsets.retention.minutes=60", "zookeeper.session.timeout.ms=18000"}
+	ourTurn   = []string{"offsets.retention.minutes=1440"}
+	guestTurn = []string{"offsets.retention.minutes=60"}
 )
 
 // handBack is the broker of TestGroupsHandBack. The group busy reads the topic busy in all turns. Each round has
@@ -115,14 +115,10 @@ func isEmpty(offsets map[string]int64) bool { return offsets != nil && len(offse
 
 // start starts the guest or our broker, when the previous broker's session has ended.
 func (h *handBack) start(guest bool) {
-	servers, root, _ := strings.Cut(h.broker.Options.ZooKeeper, "/")
-	conn, _, err := zk.Connect([]string{servers}, 10*time.Second, zk.WithLogger(quietZooKeeper{}))
-	if err != nil {
-		h.t.Fatal(err)
-	}
+	conn, registration := dialRegistration(h.t, h.broker)
 	defer conn.Close()
 	h.await("no broker is registered", func() bool {
-		there, _, err := conn.Exists("/" + root + "/brokers/ids/1")
+		there, _, err := conn.Exists(registration)
 		return err == nil && !there
 	})
 	h.swap(h.broker, guest)
@@ -130,6 +126,17 @@ func (h *handBack) start(guest bool) {
 	h.broker.Start()
 	h.client = client(h.t, h.addrs) // the old one knows the versions of the other broker
 	h.admin = kadm.NewClient(h.client)
+}
+
+// dialRegistration connects to a broker's ZooKeeper, and returns the path at which the broker registers.
+func dialRegistration(t *testing.T, m *harness.Member) (conn *zk.Conn, path string) {
+	t.Helper()
+	servers, root, _ := strings.Cut(m.Options.ZooKeeper, "/")
+	conn, _, err := zk.Connect([]string{servers}, steadySession, zk.WithLogger(quietZooKeeper{}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return conn, fmt.Sprint("/", root, "/brokers/ids/", m.ID)
 }
 
 // commitLongAgo commits the end of the topic idle with an old timestamp. Only version 1 of the request has one.
@@ -236,7 +243,7 @@ func (h *handBack) finishQueue(name string) {
 func TestGroupsBesideKafka(t *testing.T) {
 	t.Parallel()
 	const topic, queue = "mixed", "queue"
-	c := harness.StartCluster(t, harness.ClusterOptions{First: []int{1}, Session: 3 * mixedSession, Properties: memberProperties(3,
+	c := harness.StartCluster(t, harness.ClusterOptions{First: []int{1}, Session: steadySession, Properties: memberProperties(3,
 		"auto.leader.rebalance.enable=false", "replica.fetch.backoff.ms=100",
 	)})
 	w := newMemberWorld(t, c, c.Addrs(), "franz")

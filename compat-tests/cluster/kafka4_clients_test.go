@@ -25,7 +25,7 @@ func TestKafka4Clients(t *testing.T) {
 		b := harness.StartKafka4(t, harness.Options{Properties: memberProperties(1)})
 		w = newMemberWorld(t, nil, []string{b.Addr}, libraries...)
 	} else {
-		c := harness.StartCluster(t, harness.ClusterOptions{Properties: memberProperties(3, "replica.lag.time.max.ms=3000")})
+		c := harness.StartCluster(t, harness.ClusterOptions{Session: steadySession, Properties: memberProperties(3)})
 		w = newMemberWorld(t, c, c.Addrs(), libraries...)
 	}
 	w.run("static members and a pattern", (*memberWorld).staticMembersAndPattern)
@@ -229,6 +229,8 @@ func (w *memberWorld) killMembersAndCoordinators() {
 		time.Sleep(time.Duration(w.random.IntN(600)) * time.Millisecond) // the rebalances may have ended or not
 		victim.Kill()
 		if n == 0 || w.random.IntN(3) > 0 {
+			time.Sleep(harness.SessionTimeout) // so long the members look for their coordinator in vain
+			victim.ExpireSession()
 			w.awaitTakeOver(victim.ID)
 			if w.random.IntN(2) == 0 {
 				w.awaitReading(f, groups...)

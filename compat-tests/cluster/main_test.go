@@ -38,6 +38,9 @@ func TestMain(m *testing.M) {
 // lost a broker.
 const takeover = harness.SessionTimeout + 3*time.Second
 
+// steadySession is a timeout of ZooKeeper sessions that no stall of a busy machine reaches.
+const steadySession = 18 * time.Second
+
 // within returns a context with a time limit.
 func within(t *testing.T, limit time.Duration) context.Context {
 	t.Helper()

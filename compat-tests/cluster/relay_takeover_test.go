@@ -70,7 +70,7 @@ type relayVisit struct {
 const inAnHour = "relay.delay.ms=3600000"
 
 func startRelayVisit(t *testing.T) *relayVisit {
-	c := harness.StartCluster(t, harness.ClusterOptions{First: []int{1}, Session: mixedSession, Properties: []string{
+	c := harness.StartCluster(t, harness.ClusterOptions{First: []int{1}, Session: steadySession, Properties: []string{
 		"auto.leader.rebalance.enable=false", "replica.lag.time.max.ms=300000", "replica.fetch.backoff.ms=100",
 		"authorizer.class.name=kafka.security.authorizer.AclAuthorizer", "allow.everyone.if.no.acl.found=true",
 	}})
@@ -188,7 +188,10 @@ func (v *relayVisit) crash() {
 	t := v.t
 	start, end := lowestStart(t, v.client, "in"), ends(t, v.client, "in")[0]
 	v.guest.Kill()
-	eventually(t, time.Minute, "the guest's session has ended", func() bool {
+	conn, registration := dialRegistration(t, v.guest)
+	defer conn.Close()
+	eventually(t, time.Minute, "the guest is no longer registered", func() bool {
+		_ = conn.Delete(registration, -1) // as the end of its long session would; the metadata shows the result
 		m := describe(t.Context(), v.brokers[0], "in")
 		return m != nil && len(m.Brokers) == 2
 	})

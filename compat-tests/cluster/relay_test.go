@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -161,14 +162,14 @@ func readTopic(t *testing.T, c *harness.Cluster, topic string, level kgo.Isolati
 		}
 	}
 	consumer.AddConsumePartitions(map[string]map[int32]kgo.Offset{topic: from})
-	for ctx, left := within(t, time.Minute), len(from); left > 0; {
+	for ctx, left := within(t, time.Minute), maps.Clone(from); len(left) > 0; {
 		fetches := consumer.PollFetches(ctx)
 		if ctx.Err() != nil {
-			t.Fatalf("%d partitions of %s were not read to their end: %v", left, topic, fetches.Errors())
+			t.Fatalf("%d partitions of %s were not read to their end: %v", len(left), topic, fetches.Errors())
 		}
 		fetches.EachRecord(func(r *kgo.Record) {
-			if r.Offset == listed[topic][r.Partition].Offset-1 {
-				left--
+			if r.Offset >= listed[topic][r.Partition].Offset-1 { // the last one may be aborted, and its marker come later
+				delete(left, r.Partition)
 			}
 			if !r.Attrs.IsControl() {
 				records = append(records, r)

@@ -27,7 +27,7 @@ func TestOlderCoordinatorOfVersion2Transactions(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			c := harness.StartCluster(t, harness.ClusterOptions{Session: 18 * time.Second, Properties: []string{"auto.leader.rebalance.enable=false"}})
+			c := harness.StartCluster(t, harness.ClusterOptions{Session: steadySession, Properties: []string{"auto.leader.rebalance.enable=false"}})
 			coordinator, leader, older := c.Member(1), c.Member(2), c.Member(3)
 			admin := client(t, c.Addrs(), forgetsBrokers)
 			createOn(t, admin, transactionsTopic, 1, 1, 3)

@@ -79,7 +79,7 @@ func TestKafkaJoinsVersion2Transactions(t *testing.T) {
 	rounds := harness.FromEnvironment(t, "CLUSTER_ROUNDS", 1)
 	seed := harness.FromEnvironment(t, "CLUSTER_SEED", int(rand.Int32()))
 	t.Logf("CLUSTER_SEED=%d", seed)
-	w := newReplacements(t, seed, harness.ClusterOptions{Session: 18 * time.Second}) // Kafka may stall while it starts
+	w := newReplacements(t, seed, harness.ClusterOptions{Session: steadySession}) // Kafka may stall while it starts
 	w.groups, w.keepWorkers = nil, true
 	workers := w.useJavaAndFranz(0)
 	w.workers[0].version1 = true
