@@ -359,6 +359,17 @@ func (c *cluster) move(topic string, partition int32, to ...int32) {
 	})
 }
 
+// awaitDeleted waits until a broker has deleted a log.
+func (c *cluster) awaitDeleted(id int32, log string) {
+	c.t.Helper()
+	c.await(fmt.Sprintf("broker %d has deleted %s", id, log), func(*kadm.Client) error {
+		if _, err := os.Stat(filepath.Join(c.logs(id), log)); err == nil {
+			return errors.New("it is still there")
+		}
+		return nil
+	})
+}
+
 func (c *cluster) configure(topic string, configs map[string]string) {
 	c.t.Helper()
 	var changes []kadm.AlterConfig

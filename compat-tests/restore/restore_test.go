@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -27,6 +25,7 @@ func TestMovedPartition(t *testing.T) {
 	c.produce("orders")
 	file := c.backup()
 	c.move("orders", 0, 2)
+	c.awaitDeleted(1, "orders-0")
 	c.produce("orders")
 	c.restore(1, file)
 
@@ -132,12 +131,7 @@ func TestNewerTopics(t *testing.T) {
 	}
 	c.run(1, "restore", "--discard", "unwanted", "--yes")
 	maps.DeleteFunc(c.ledger, func(_, topic string) bool { return topic == "unwanted" })
-	c.await("the discarded log is deleted", func(*kadm.Client) error {
-		if _, err := os.Stat(filepath.Join(c.logs(1), "unwanted-0")); err == nil {
-			return errors.New("it is still there")
-		}
-		return nil
-	})
+	c.awaitDeleted(1, "unwanted-0")
 
 	c.rebuild(1)
 	c.checkRecords(false)
