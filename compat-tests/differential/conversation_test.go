@@ -244,9 +244,14 @@ func (c *conversation) unanswered(req kmsg.Request) {
 		c.close()
 		return
 	}
-	if errors.Is(err, os.ErrDeadlineExceeded) {
-		c.note(true, "no answer")
+	if !errors.Is(err, os.ErrDeadlineExceeded) {
+		c.ended(err, true)
 		return
 	}
-	c.ended(err, true)
+	// A slow broker may still close the connection. It does so before it responds to the next request.
+	if c.exchange(kmsg.NewPtrApiVersionsRequest(), false) == nil {
+		c.note(true, "connection closed")
+		return
+	}
+	c.note(true, "no answer")
 }

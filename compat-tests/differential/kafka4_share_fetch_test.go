@@ -314,6 +314,11 @@ func shareDeliveryCases() []spec {
 		{"the start at the end", 0, 0, func(c *conversation) {
 			w := c.queue(1, "share.auto.offset.reset", "latest")
 			c.ask(w.taking(func(r *fetch78) { r.MaxWaitMillis = 500 }))
+			if !c.target.kraft { // on a slow machine, the fetch ends before we have chosen the start; Kafka does not show its choice
+				until(c, func() kmsg.Request { return describingOffsets(w.group, w.topic, 0) }, func(r *kmsg.DescribeShareGroupOffsetsResponse) bool {
+					return r.Groups[0].Topics[0].Partitions[0].StartOffset >= 0
+				})
+			}
 			c.fill(w.topic, 0, 1)
 			c.ask(w.taking())
 		}},
