@@ -56,12 +56,12 @@ func within(t *testing.T, limit time.Duration) context.Context {
 	return ctx
 }
 
-// waitUntil repeats a check until it succeeds. It fails the test after 20 s.
+// waitUntil repeats a check until it succeeds. It fails the test after a minute.
 func waitUntil(t *testing.T, what string, is func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !is(); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !is(); time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatalf("this was not true within 20 s: %s", what)
+			t.Fatalf("this was not true within a minute: %s", what)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -130,7 +131,8 @@ func causeCheckpoint(t *testing.T, b *harness.Broker) (next int64) {
 // causeMoves produces timers in one batch of more than 32 KiB, and returns their keys. The leader moves
 // them into control batches.
 func causeMoves(t *testing.T, b *harness.Broker) (keys []string) {
-	client := franz(t, b, kgo.ManualFlushing())
+	var batched batchedRecords
+	client := franz(t, b, kgo.ManualFlushing(), kgo.WithHooks(&batched))
 	promise := kgo.AbortingFirstErrPromise(client)
 	for i := range 70 {
 		r := relayRecord(fmt.Sprintf("moved-%d relay.delay.ms=3600000", i))
@@ -138,11 +140,18 @@ func causeMoves(t *testing.T, b *harness.Broker) (keys []string) {
 		client.Produce(t.Context(), r, promise.Promise())
 		keys = append(keys, string(r.Key))
 	}
+	// The records wait for the topic's metadata. An earlier flush could send the first ones alone.
+	waitUntil(t, "all records are in the batch", func() bool { return int(batched.Load()) == len(keys) })
 	if err := client.Flush(within(t, time.Minute)); err != nil || promise.Err() != nil {
 		t.Fatal(err, promise.Err())
 	}
 	return keys
 }
+
+// batchedRecords counts the records that a client has put into batches.
+type batchedRecords struct{ atomic.Int32 }
+
+func (n *batchedRecords) OnProduceRecordPartitioned(*kgo.Record, int32) { n.Add(1) }
 
 func produceInTransaction(t *testing.T, b *harness.Broker, key string, end kgo.TransactionEndTry) {
 	client := franz(t, b, kgo.TransactionalID(key))

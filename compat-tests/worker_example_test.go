@@ -32,9 +32,11 @@ func TestWorkerExample(t *testing.T) {
 	cmd.Env = append(os.Environ(), "BROKERS="+b.Addr)
 	worker := harness.StartProcess(t, "the worker", cmd)
 	worker.WaitFor("^done resize b.png$", time.Minute)
+	failures := func() int { return strings.Count(worker.Output(), "failed broken c.png") }
 	for round := 1; round <= 2; round++ {
 		runCommands(t, b, fmt.Sprintf("gracchus consume dlq.workers --from-beginning --max-messages %d", round))
-		if n := strings.Count(worker.Output(), "failed broken c.png"); n != 3*round {
+		waitUntil(t, "the worker's output has arrived", func() bool { return failures() >= 3*round })
+		if n := failures(); n != 3*round {
 			t.Fatalf("the job has failed %d times, want %d:\n%s", n, 3*round, worker.Output())
 		}
 		if round == 1 {

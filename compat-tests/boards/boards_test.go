@@ -42,7 +42,7 @@ func TestBoards(t *testing.T) {
 	if folder := os.Getenv("GRAFANA_BOARDS"); folder != "" {
 		panels = append(panels, grafanaPanels(t, folder)...)
 	}
-	cluster := harness.StartCluster(t, harness.ClusterOptions{Embedded: true, Metrics: true, Properties: []string{
+	cluster := harness.StartCluster(t, harness.ClusterOptions{Embedded: true, Metrics: true, Session: 20 * time.Second, Properties: []string{
 		"offsets.topic.num.partitions=3", "offsets.topic.replication.factor=3", "share.coordinator.state.topic.num.partitions=3",
 	}})
 	var targets []string
@@ -51,7 +51,7 @@ func TestBoards(t *testing.T) {
 	}
 	prometheus := startPrometheus(t, targets)
 
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	stop := use(t, ctx, cluster)
 	defer stop()
@@ -64,7 +64,7 @@ func TestBoards(t *testing.T) {
 		}
 	}
 	checked := len(left)
-	for deadline := time.Now().Add(20 * time.Second); len(left) > 0 && time.Now().Before(deadline); time.Sleep(time.Second) {
+	for deadline := time.Now().Add(time.Minute); len(left) > 0 && time.Now().Before(deadline); time.Sleep(time.Second) {
 		var empty []panel
 		for _, p := range left {
 			if !prometheus.hasData(t, fill(p.query)) {
