@@ -159,6 +159,8 @@ func (c topicCreator) await(ctx context.Context, names []string) {
 			}
 		}
 	}
+	// The client has cached the first response, which may lack the topics. Those of single brokers do not replace it.
+	_, _ = metadataOf(ctx, c.cl, names)
 }
 
 func pointers(values map[string]string) map[string]*string {

@@ -1,0 +1,40 @@
+package cli
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+)
+
+// afterMetadata runs between a Metadata response and its use.
+type afterMetadata func()
+
+func (f afterMetadata) OnBrokerE2E(_ kgo.BrokerMetadata, key int16, _ kgo.BrokerE2E) {
+	if kmsg.Key(key) == kmsg.Metadata {
+		f()
+	}
+}
+
+// The first broker that is asked does not know the new topic yet. The client must not keep that response.
+func TestAwaitLeavesCurrentMetadata(t *testing.T) {
+	addr := useBroker(t).Addr
+	create := sync.OnceFunc(func() {
+		expect(t, "created topic jobs with 1 partition and 1 replica\n", "", "topic", "create", "jobs")
+	})
+	kc, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.MetadataMinAge(5*time.Minute), kgo.WithHooks(afterMetadata(create)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer kc.Close()
+	cl := cluster{&client.Client{Client: kc}, kadm.NewClient(kc)}
+	topicCreator{cl: cl}.await(t.Context(), []string{"jobs"})
+	if topics, err := cl.admin.ListTopics(t.Context(), "jobs"); err != nil || topics.Error() != nil {
+		t.Errorf("the client does not know the topic: errors %v, %v", err, topics.Error())
+	}
+}
