@@ -1,6 +1,7 @@
 package share_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,6 +25,13 @@ func TestBrokerStopsWhileAnAcknowledgementWaits(t *testing.T) {
 	req.Version, req.ShareSessionEpoch = 2, 1
 	_, err := m.conn.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 99))
 	c.must(err)
-	c.await("the request", func() bool { return c.status(c.client, leader)[0].Ready == 0 })
+	// The status may not show the request, because a leader without a coordinator soon hands out no records.
+	// But the session expects the next epoch then, and says so when it refuses a wrong one.
+	probe := c.member("m", leader, 2)
+	probe.epoch = 99
+	c.await("the request", func() bool {
+		message := probe.call(probe.fetchRequest()).(*kmsg.ShareFetchResponse).ErrorMessage
+		return message != nil && strings.Contains(*message, "expects epoch 2,")
+	})
 	c.StopBroker(leader) // it fails the test unless the broker stops cleanly
 }
