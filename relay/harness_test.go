@@ -77,11 +77,19 @@ func configs(settings []string) map[string]*string {
 	return values
 }
 
-// create creates a topic with one partition, and a replica on each broker.
+// create creates a topic with one partition, and a replica on each broker. All brokers know it afterwards.
 func (c *cluster) create(topic string, settings ...string) {
 	c.Helper()
 	_, err := c.admin.CreateTopic(c.ctx, 1, int16(len(c.Addrs)), configs(settings), topic)
 	c.must(err)
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	for _, b := range c.client.SeedBrokers() {
+		c.await("a broker that knows the new topic", func() bool {
+			resp, err := req.RequestWith(c.ctx, b)
+			return err == nil && len(resp.Topics[0].Partitions) == 1 && resp.Topics[0].Partitions[0].Leader >= 0
+		})
+	}
 }
 
 func (c *cluster) alter(topic string, settings ...string) {
@@ -221,4 +229,11 @@ func (c *cluster) awaitStatus(done func(status.Partition) bool) status.Partition
 func (c *cluster) awaitPending(n int64) status.Partition {
 	c.Helper()
 	return c.awaitStatus(func(p status.Partition) bool { return p.Pending() == n && p.Unread == 0 })
+}
+
+// awaitScheduled waits for n pending records that are all in the list of the next ones. That list can be older
+// than the counts, and lacks a half message while its check is on the way.
+func (c *cluster) awaitScheduled(n int) status.Partition {
+	c.Helper()
+	return c.awaitStatus(func(p status.Partition) bool { return p.Pending() == int64(n) && p.Unread == 0 && len(p.Next) == n })
 }

@@ -26,8 +26,7 @@ func TestRoutesTimersAndHalfMessages(t *testing.T) {
 	c.produce(message("now"), message("later", "relay.delay.ms=300"), action("half", "yes"), action("half", "no"), action("half", "silent"),
 		message("never", "relay.delay.ms=3600000", "relay.id=never"))
 	c.read("checks", 3)
-	// A half message gets its next due time when the relay learns that its check is written. A consumer can be faster.
-	if p := c.awaitStatus(func(p status.Partition) bool { return p.Pending() == 4 && p.Unread == 0 && len(p.Next) == 4 }); p.Undecided != 3 || p.Waiting != 1 {
+	if p := c.awaitScheduled(4); p.Undecided != 3 || p.Waiting != 1 {
 		t.Errorf("the report is %+v", p)
 	}
 	c.produce(action("commit", "yes"), action("rollback", "no"), action("cancel", "never"), action("commit", "silent"), action("commit", "no"))
@@ -321,7 +320,7 @@ func TestOnlyTheRelayDeletesRecords(t *testing.T) {
 		return err == nil && starts["in"][0].Offset > 0
 	})
 	c.StopBroker(c.leader())
-	if p := c.awaitPending(1); len(p.Next) != 1 || p.Next[0].Offset != 0 {
+	if p := c.awaitScheduled(1); p.Next[0].Offset != 0 {
 		t.Errorf("the next leader reports %+v", p)
 	}
 	c.produce(action("commit", "0"))
