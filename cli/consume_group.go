@@ -217,7 +217,7 @@ func (m *member) run(ctx context.Context) error {
 		m.mu.Lock()
 		reading, cancel := context.WithCancel(ctx)
 		m.interrupt = cancel
-		next := maps.Clone(m.next)
+		next, begun := maps.Clone(m.next), time.Now()
 		m.mu.Unlock()
 
 		missing, err := m.read(reading, next)
@@ -237,7 +237,7 @@ func (m *member) run(ctx context.Context) error {
 			return err
 		case missing == nil:
 			complete = time.Now()
-			if m.flags.exit && m.isQuiet() && m.hasTarget(ctx) && m.isQuiet() {
+			if m.flags.exit && m.isQuiet(begun) && m.hasTarget(ctx) && m.isQuiet(begun) {
 				return nil
 			}
 		case m.flags.exit && time.Since(complete) > m.timeout:
@@ -248,10 +248,12 @@ func (m *member) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func (m *member) isQuiet() bool {
+// isQuiet reports whether nothing has happened since the quiet time before the last read has begun. A later
+// assignment has not been read, however long ago it came.
+func (m *member) isQuiet(begun time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.joined && time.Since(m.active) > quiet && !slices.Contains(slices.Collect(maps.Values(m.next)), notFetched)
+	return m.joined && begun.Sub(m.active) > quiet && !slices.Contains(slices.Collect(maps.Values(m.next)), notFetched)
 }
 
 // hasTarget reports whether the member has all partitions that the broker means it to have. They come with a
