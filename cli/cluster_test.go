@@ -128,6 +128,26 @@ func TestProgressNamesABrokerWithoutRoomOnce(t *testing.T) {
 	}
 }
 
+// awaitTopic waits until each broker knows the partitions of a new topic.
+func awaitTopic(t *testing.T, c *brokertest.Cluster, topic string, partitions int) {
+	t.Helper()
+	for _, address := range c.Addrs {
+		client, err := kgo.NewClient(kgo.SeedBrokers(address))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+			resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client.SeedBrokers()[0])
+			if err == nil && slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == topic && len(t.Partitions) == partitions }) {
+				break
+			} else if time.Now().After(deadline) {
+				t.Fatalf("the broker at %s does not know topic %s: %v", address, topic, err)
+			}
+		}
+	}
+}
+
 // slowMoves starts three brokers with the topic ballast on broker 1. A throttle of 1kB holds its moves back for minutes.
 func slowMoves(t *testing.T) (*brokertest.Cluster, moves.Cluster) {
 	c := brokertest.Start(t, brokertest.Brokers(3), brokertest.Property("replica.fetch.max.bytes", "20000"))
@@ -143,14 +163,7 @@ func slowMoves(t *testing.T) (*brokertest.Cluster, moves.Cluster) {
 	if resp, err := (&kmsg.CreateTopicsRequest{Topics: []kmsg.CreateTopicsRequestTopic{topic}, TimeoutMillis: 60_000}).RequestWith(t.Context(), client); err != nil || resp.Topics[0].ErrorCode != 0 {
 		t.Fatal(resp, err)
 	}
-	for id, deadline := 1, time.Now().Add(time.Minute); id <= 3; time.Sleep(10 * time.Millisecond) {
-		if resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client.Broker(id)); err == nil &&
-			slices.ContainsFunc(resp.Topics, func(t kmsg.MetadataResponseTopic) bool { return *t.Topic == "ballast" && len(t.Partitions) == 1 }) {
-			id++
-		} else if time.Now().After(deadline) {
-			t.Fatalf("broker %d does not know the topic: %v", id, err)
-		}
-	}
+	awaitTopic(t, c, "ballast", 1)
 	var records []*kgo.Record
 	for range 200 {
 		records = append(records, &kgo.Record{Topic: "ballast", Value: make([]byte, 10_000)})

@@ -22,8 +22,10 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/race"
 )
 
+const shortQuiet = 200 * time.Millisecond
+
 func shortenQuiet(t *testing.T) {
-	quiet = 200 * time.Millisecond
+	quiet = shortQuiet
 	t.Cleanup(func() { quiet = quietForUsers })
 }
 
@@ -270,6 +272,7 @@ func TestGroupWithOfflinePartition(t *testing.T) {
 	t.Setenv(fileVariable, "")
 	t.Setenv(serversVariable, strings.Join(c.Addrs, ","))
 	expect(t, "created topic orders with 3 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "3", "--replication-factor", "1")
+	awaitTopic(t, c, "orders", 3)
 	for _, partition := range []string{"0", "1", "2"} {
 		expect(t, "", partition, "produce", "orders", "--partition", partition)
 	}

@@ -45,6 +45,25 @@ func runInto(ctx context.Context, out io.Writer, args ...string) result {
 	return result{err: errs.String(), code: code}
 }
 
+// drainQueue runs consume with --exit on a queue with n records, and returns the output. A leader that is slow looks
+// like an empty queue, so only the check that nothing is left has a short quiet time.
+func drainQueue(t *testing.T, n int, args ...string) string {
+	t.Helper()
+	defer func(before time.Duration) { quiet = before }(quiet)
+	args = append(slices.Clone(args), "--exit")
+	quiet = time.Minute
+	out := succeed(t, "", append(args, "--max-messages", fmt.Sprint(n))...).out
+	quiet = shortQuiet
+	return out + succeed(t, "", args...).out
+}
+
+func expectDrained(t *testing.T, want string, args ...string) {
+	t.Helper()
+	if got := drainQueue(t, strings.Count(want, "\n"), args...); got != want {
+		t.Errorf("gracchus %s --exit prints %q, want %q", strings.Join(args, " "), got, want)
+	}
+}
+
 type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
@@ -54,7 +73,6 @@ var quickGroups = []string{"group.share.assignment.interval.ms=0", "group.consum
 
 func TestQueue(t *testing.T) {
 	useBroker(t, quickGroups...)
-	shortenQuiet(t)
 	expect(t, "created topic jobs with 1 partition and 1 replica\ncreated queue workers\n", "", "group", "create-queue", "workers", "--topic", "jobs", "--max-deliveries", "2")
 	expect(t, "", "a\nb\nc\nd\ne\nf\ng\nh\n", "produce", "jobs")
 	expect(t, "workers\tjobs\t0\t0\t8\t8\t8\t0\t0\n", "", "group", "describe", "workers")
@@ -67,7 +85,7 @@ func TestQueue(t *testing.T) {
 		t.Errorf("as JSON: %+v", g)
 	}
 	expect(t, "queue workers exists already, and has these settings now\n", "", "group", "create-queue", "workers", "--topic", "jobs")
-	expect(t, "g\nh\n", "", "consume", "jobs", "--queue", "workers", "--from-beginning", "--exit")
+	expectDrained(t, "g\nh\n", "consume", "jobs", "--queue", "workers", "--from-beginning")
 
 	expect(t, "a\n", "", "consume", "jobs", "--group", "billing", "--from-beginning", "--max-messages", "1")
 	expect(t, "billing\tEmpty\tconsumer\nworkers\tEmpty\tshare\n", "", "group", "list")
@@ -112,10 +130,9 @@ func TestMistakesWithQueues(t *testing.T) {
 
 func TestWhereANewQueueBegins(t *testing.T) {
 	useBroker(t, quickGroups...)
-	shortenQuiet(t)
 	expect(t, "", "old\n", "produce", "jobs")
 	expect(t, "old\n", "", "consume", "jobs", "--queue", "all", "--from-beginning", "--max-messages", "1")
-	expect(t, "old\n", "", "consume", "jobs", "--queue", "exit", "--exit")
+	expectDrained(t, "old\n", "consume", "jobs", "--queue", "exit")
 	succeed(t, "", "group", "create-queue", "later", "--topic", "jobs", "--only-new")
 
 	var out bytes.Buffer
@@ -129,13 +146,12 @@ func TestWhereANewQueueBegins(t *testing.T) {
 	if got := <-ended; got.code != 0 || out.String() != "new\n" || !strings.Contains(got.err, "leaves out 1 older record") {
 		t.Errorf("printed %q with %+v", out.String(), got)
 	}
-	expect(t, "new\n", "", "consume", "jobs", "--queue", "later", "--exit")
+	expectDrained(t, "new\n", "consume", "jobs", "--queue", "later")
 }
 
 // The output fails in the middle of a record, blocks until Ctrl-C, or blocks for longer than the lock lasts.
 func TestQueueAcceptsOnlyWhatIsPrinted(t *testing.T) {
 	useBroker(t, append(quickGroups, "group.share.min.record.lock.duration.ms=1000")...)
-	shortenQuiet(t)
 	succeed(t, "", "group", "create-queue", "workers", "--topic", "jobs", "--retry", "1h") // what it gives back must not wait
 	expect(t, "", "a\nb\nc\nd\ne\nf\ng\n", "produce", "jobs")
 	consume := []string{"consume", "jobs", "--queue", "workers"}
@@ -165,16 +181,16 @@ func TestQueueAcceptsOnlyWhatIsPrinted(t *testing.T) {
 	}
 	expect(t, "workers\tjobs\t0\t4\t7\t3\t3\t0\t0\n", "", "group", "describe", "workers")
 
-	succeed(t, "", "group", "config", "workers", "--lock", "3s")
+	succeed(t, "", "group", "config", "workers", "--lock", "5s")
 	got = runInto(t.Context(), writerFunc(func(p []byte) (int, error) {
-		time.Sleep(3500 * time.Millisecond) // longer than the lock
+		time.Sleep(5500 * time.Millisecond) // longer than the lock
 		expect(t, "workers\tjobs\t0\t4\t7\t3\t2\t1\t0\n", "", "group", "describe", "workers")
 		return len(p), nil
 	}), append(consume, "--max-messages", "1")...)
 	if got != (result{}) {
 		t.Errorf("with a slow reader: %+v", got)
 	}
-	expect(t, "f\ng\n", "", append(consume, "--exit")...)
+	expectDrained(t, "f\ng\n", consume...)
 }
 
 func TestQueueOnThreeBrokers(t *testing.T) {
@@ -230,7 +246,6 @@ func failRecords(t *testing.T, group string, n int, status kgo.AckStatus) {
 
 func TestDeadLetters(t *testing.T) {
 	useBroker(t, quickGroups...)
-	shortenQuiet(t)
 	refused(t, exitFailed, "share.delivery.count.limit", "group", "create-queue", "workers", "--topic", "jobs", "--dead-letters", "--max-deliveries", "99")
 	refused(t, exitFailed, "dlq.", "group", "create-queue", "workers", "--topic", "jobs", "--dead-letter-topic", "failed")
 	expect(t, "", "", "topic", "list", "--exclude-internal")
@@ -251,7 +266,7 @@ func TestDeadLetters(t *testing.T) {
 	if got := succeed(t, "", append(resend, "--execute")...); got.out != "" || !strings.Contains(got.err, "no new dead letters") {
 		t.Errorf("the second run printed %+v", got)
 	}
-	if got := succeed(t, "", "consume", "jobs", "--queue", "workers", "--exit", "--format", "text").out; strings.Count(got, "\n") != 2 || !strings.HasSuffix(got, "\tk\tb\ttrace=7\tgracchus.resent.from=dlq.workers:0:1\n") {
+	if got := drainQueue(t, 2, "consume", "jobs", "--queue", "workers", "--format", "text"); strings.Count(got, "\n") != 2 || !strings.HasSuffix(got, "\tk\tb\ttrace=7\tgracchus.resent.from=dlq.workers:0:1\n") {
 		t.Errorf("the queue has %q", got)
 	}
 	awaitOutput(t, "workers\tjobs\t0\t5\t5\t0\t0\t0\t0\n", "group", "describe", "workers") // also done with the marker
@@ -265,6 +280,7 @@ func TestDeadLetters(t *testing.T) {
 	}
 
 	succeed(t, "", "topic", "delete", "dlq.workers")
+	awaitFreeName(t, "dlq.workers")
 	expect(t, "", "d\n", "produce", "jobs")
 	failRecords(t, "workers", 1, kgo.AckReject)
 	awaitOutput(t, "dlq.workers of queue workers does not exist, so 1 dead letter waits", "group", "describe", "workers")

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/internal/diagnose"
@@ -40,6 +43,20 @@ func awaitRelay(t *testing.T, name string, done func(r diagnose.RelayTopic, tota
 	}
 }
 
+// awaitFreeName waits until a deleted topic can be created again. As in Kafka, the name stays taken for a moment.
+func awaitFreeName(t *testing.T, topic string) {
+	t.Helper()
+	admin := kadm.NewClient(newKafkaClient(t))
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		results, err := admin.ValidateCreateTopics(t.Context(), 1, 1, nil, topic)
+		if err = cmp.Or(err, results.Error()); err == nil {
+			return
+		} else if time.Now().After(deadline) {
+			t.Fatalf("the name %s is not free: %v", topic, err)
+		}
+	}
+}
+
 func wantParts(t *testing.T, text string, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
@@ -62,6 +79,7 @@ func TestRelayCreate(t *testing.T) {
 	wantParts(t, got.err, "echo hello | gracchus produce orders.in --delay 5s", "gracchus consume orders --from-beginning")
 	expect(t, "relay topic orders.in exists already\n", "", create...)
 	succeed(t, "", "topic", "delete", "orders.in.failed")
+	awaitFreeName(t, "orders.in.failed")
 	awaitRelay(t, "orders.in", func(r diagnose.RelayTopic, _ status.Partition) bool { return r.IsMissing("orders.in.failed") })
 	expect(t, "created topic orders.in.failed with 2 partitions and 1 replica\nrelay topic orders.in exists already\n", "", create...)
 
@@ -223,10 +241,10 @@ func TestRelayTimersAndHalfMessages(t *testing.T) {
 	succeed(t, "soon\n", "produce", "in", "-k", "k", "--delay", "200ms")
 	expect(t, "past\nb\nsoon\n", "", "consume", "out", "--from-beginning", "--max-messages", "3")
 
-	r := awaitRelay(t, "in", func(_ diagnose.RelayTopic, p status.Partition) bool {
-		return p.Pending() == 3 && p.Failed["unrouted"] == 1
+	r := awaitRelay(t, "in", func(r diagnose.RelayTopic, p status.Partition) bool {
+		return p.Pending() == 3 && p.Failed["unrouted"] == 1 && len(r.Partitions[0].Next) == 3
 	})
-	if next := r.Partitions[0].Next; len(next) != 3 || next[0].DueMS != at || next[2].DueMS < begun.Add(7*24*time.Hour).UnixMilli() {
+	if next := r.Partitions[0].Next; next[0].DueMS != at || next[2].DueMS < begun.Add(7*24*time.Hour).UnixMilli() {
 		t.Errorf("the next records are %+v", next)
 	}
 	wantParts(t, succeed(t, "", "relay", "describe").out, "Relay topic in Route out = k Check topic in.checks Failed topic in.failed",
