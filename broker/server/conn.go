@@ -22,7 +22,8 @@ import (
 	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
-// conn is one connection. Its reader goroutine owns every field without another comment.
+// conn is one connection. Its reader goroutine owns every field without another comment. While it waits in
+// idleConns, it has no reader.
 type conn struct {
 	srv       *Server
 	number    uint64 // see Request.Connection
@@ -78,7 +79,7 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.frames = frameReader{conn: nc, waitPipeline: c.waitPipeline, pool: s.pool, max: int(s.cfg.MaxFrameBytes), limit: c.frameLimit, touch: c.touch, deadline: &c.frameDeadline, largeFrame: &c.largeFrame}
-	c.frames.transfer = &c.transfer
+	c.frames.transfer, c.frames.mayReadOn = &c.transfer, c.mayReadOn
 	c.sender = sender{conn: nc, pool: s.pool, touch: c.touch, transfer: &c.transfer}
 	if !l.Internal {
 		c.frames.budgets = c.budgetsFor
@@ -129,8 +130,13 @@ func (c *conn) frameLimit(key, _ int16) int32 {
 	return min(cfg.MaxFrameBytes, refusedFrame)
 }
 
-// serve reads and handles requests until the connection ends.
+// serve is the first reader of a connection.
 func (c *conn) serve() {
+	if c.ending() {
+		c.close()
+		c.leave()
+		return
+	}
 	if c.tls != nil {
 		if err := c.tls.handshake(); err != nil {
 			c.tls.reportHandshake(err)
@@ -138,15 +144,34 @@ func (c *conn) serve() {
 				c.tls.linger()
 			}
 			c.close()
+			c.leave()
 			return
 		}
 	}
 	err := c.authenticate(nil)
 	c.handshakeDeadline.Store(0)
-	if err == nil {
-		err = c.loop()
-		c.sendHeld() // the kernel discards it if the socket is closed with unread requests
+	if err != nil {
+		c.finish(err)
+		return
 	}
+	c.read()
+}
+
+// read handles requests until the connection ends, or idleConns takes it.
+func (c *conn) read() {
+	err := c.loop()
+	for err == errIdle {
+		if c.srv.idle.add(c) {
+			return
+		}
+		err = c.loop()
+	}
+	c.sendHeld() // the kernel discards it if the socket is closed with unread requests
+	c.finish(err)
+}
+
+// finish ends the connection. err is nil if it ends normally.
+func (c *conn) finish(err error) {
 	if err == nil {
 		// The server drains or the client has closed its side. Respond to the outstanding requests now,
 		// without waiting for more data.
@@ -164,9 +189,16 @@ func (c *conn) serve() {
 		err = &frameError{*why}
 	}
 	c.report(err)
+	c.leave()
 }
 
-// loop returns nil if the connection ends normally.
+// leave makes room for another connection. This one is closed.
+func (c *conn) leave() {
+	c.srv.descriptorsOf(c.listener).Return()
+	c.srv.conns.remove(c)
+}
+
+// loop returns nil if the connection ends normally, and errIdle if it needs no reader for now.
 func (c *conn) loop() error {
 	for {
 		if err := c.waitBeforeRead(); err != nil {
@@ -175,6 +207,8 @@ func (c *conn) loop() error {
 		frame, err := c.frames.next(c.ctx)
 		switch {
 		case err == nil:
+		case err == errIdle:
+			return err
 		case err == io.EOF:
 			return nil
 		case c.ending() && errors.Is(err, os.ErrDeadlineExceeded):
@@ -198,6 +232,7 @@ func (c *conn) loop() error {
 		if c.ending() {
 			return nil
 		}
+		c.frames.idle = c.handled <= firstRequests && c.mayIdle()
 	}
 }
 
@@ -431,6 +466,7 @@ func (c *conn) close() {
 			c.net.Close()
 		}
 		c.responses.close()
+		c.srv.idle.wake(c.number)
 	})
 	if first {
 		c.responses.endDelayed()

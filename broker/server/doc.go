@@ -23,6 +23,9 @@
 // In all other cases a flusher goroutine writes all responses that are ready with one writev,
 // and ends when there are none.
 //
+// On a server with many connections, the reader of an idle connection ends. The connection then waits in
+// one epoll set with all others, and gets a new reader for its next request. See idle_conns.go.
+//
 // Before the broker is ready, it serves only brokers, see [Server.Open].
 //
 // # Memory limits

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -59,6 +60,7 @@ type frameReader struct {
 	limit        func(key, version int16) (maxBytes int32)  // size limit by key, at most max
 	mayRead      func(ctx context.Context, key int16) error // waits until requests of the key may be read, nil if they all may
 	waitPipeline func(key int16) error                      // waits before a large frame is read
+	mayReadOn    func() bool                                // is asked when the wait for the socket was interrupted
 	touch        func()                                     // called after each read
 	deadline     *atomic.Int64                              // for the current large frame, in Unix nanoseconds
 	largeFrame   *largeFrame                                // the current large frame, for closeSlowFrames
@@ -69,6 +71,10 @@ type frameReader struct {
 	// read reads from the socket without waiting, like nowait.Read. With TLS, it decrypts.
 	read  func(socket uintptr, p []byte) (int, error)
 	ahead int // how many bytes of a body the TLS layer may have read already
+
+	// idle makes next return errIdle, once, where it would wait for the first byte of a frame.
+	idle          bool
+	betweenFrames bool // next waits for the first byte of a frame
 
 	chunk   *buffer // nil while nothing is buffered
 	wide    int64   // bytes taken from wideChunks
@@ -95,15 +101,20 @@ func (f *frameReader) init() {
 		n, err := f.read(fd, f.chunk.b[f.w:])
 		switch {
 		case err == syscall.EAGAIN:
-			f.dropChunk()
-			return false
+			if !f.idle || !f.betweenFrames {
+				f.dropChunk()
+				return false
+			}
+			f.idle, f.readErr = false, errIdle
 		case err != nil:
 			f.readErr = err
 		case n == 0:
 			f.readErr = io.EOF
 		default:
 			f.w += n
+			return true
 		}
+		f.dropChunk()
 		return true
 	}
 	f.bodyReady = func(fd uintptr) bool {
@@ -129,12 +140,24 @@ func (f *frameReader) readBody(into []byte) (int, error) {
 		return f.conn.Read(into)
 	}
 	f.into = into
-	err := f.raw.Read(f.bodyReady)
+	err := f.await(f.bodyReady)
 	f.into = nil
 	if err != nil {
 		return 0, err
 	}
 	return f.got, f.readErr
+}
+
+// await calls ready whenever the socket may be readable, until it returns true. If the wait is interrupted
+// and the connection does not end, the server has found it idle.
+func (f *frameReader) await(ready func(fd uintptr) bool) error {
+	for {
+		err := f.raw.Read(ready)
+		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) || !f.mayReadOn() {
+			return err
+		}
+		f.idle = true
+	}
 }
 
 func (f *frameReader) needChunk() {
@@ -170,7 +193,7 @@ func (f *frameReader) dropChunk() {
 func (f *frameReader) fill() error {
 	if f.raw != nil {
 		f.readErr = nil
-		if err := f.raw.Read(f.ready); err != nil {
+		if err := f.await(f.ready); err != nil {
 			return err
 		}
 		if f.readErr != nil {
@@ -206,8 +229,16 @@ func (f *frameReader) need(n int) error {
 }
 
 // next returns the next frame without its size field. The frame is valid until release. io.EOF
-// means that the peer has closed the connection between two frames.
+// means that the peer has closed the connection between two frames. After errIdle, next may be called again.
 func (f *frameReader) next(ctx context.Context) ([]byte, error) {
+	if !f.more() {
+		f.betweenFrames = true
+		err := f.need(1)
+		f.betweenFrames = false
+		if err != nil {
+			return nil, err
+		}
+	}
 	if err := f.need(4); err != nil {
 		return nil, err
 	}

@@ -34,6 +34,7 @@ type connSet struct {
 	accepted  map[string]int64 // number of all connections so far, by listener name
 	clients   int              // number of connections, without those of Internal listeners
 	hasOthers atomic.Bool      // there is more than one listener that is not Internal
+	count     atomic.Int64     // len(conns), for those who do not hold mu
 	closed    bool
 
 	removed chan struct{} // gets a token when a connection ends; Drain takes it
@@ -104,6 +105,7 @@ func (s *connSet) admit(c *conn) (evict *conn, why string) {
 	}
 	if c.listener.Internal {
 		s.conns[c] = struct{}{}
+		s.count.Add(1)
 		return nil, ""
 	}
 	limit, special := s.limits.MaxPerIPOverrides[c.host]
@@ -117,6 +119,7 @@ func (s *connSet) admit(c *conn) (evict *conn, why string) {
 		evict = s.idlest()
 	}
 	s.conns[c] = struct{}{}
+	s.count.Add(1)
 	s.perIP[c.host]++
 	s.on[c.listener.Name]++
 	s.accepted[c.listener.Name]++
@@ -141,6 +144,7 @@ func (s *connSet) remove(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.conns, c)
+	s.count.Add(-1)
 	if !c.listener.Internal {
 		s.clients--
 		s.on[c.listener.Name]--

@@ -123,8 +123,9 @@ func (c *conn) ending() bool {
 
 // drain ends the wait for the next request, and gives the client until then to read its responses.
 func (c *conn) drain(unread time.Time) {
-	c.net.SetReadDeadline(time.Unix(1, 0))
+	c.interruptRead()
 	c.net.SetWriteDeadline(unread)
+	c.srv.idle.wake(c.number)
 }
 
 // reset closes the socket of a client that has not got any response when the server stops. Clients try

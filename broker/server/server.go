@@ -65,6 +65,7 @@ type Server struct {
 	brokers           budgets // separate, so that clients cannot use them up
 	unauthenticated   budgets // separate, so that only those who are authenticated can use up the others
 	conns             *connSet
+	idle              idleConns
 	refused           refusedConns
 	failures          *failureLog
 	pendingHandshakes pendingHandshakes
@@ -125,6 +126,8 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 		ended: make(chan struct{}), opened: make(chan struct{}), draining: make(chan struct{}), drainExpired: make(chan struct{}), stopped: make(chan struct{}),
 	}
 	s.pendingHandshakes.init()
+	s.idle.spawn = s.spawn
+	s.idle.above.Store(manyConns)
 	if !cfg.BrokersOnly {
 		s.Open()
 	}
@@ -225,20 +228,12 @@ func (s *Server) accept(l *Listener) {
 		if evict != nil {
 			evict.close()
 		}
-		s.spawn(func() {
-			defer s.conns.remove(c)
-			defer descriptors.Return()
-			if c.ending() {
-				c.close()
-				return
-			}
-			c.serve()
-		})
+		s.spawn(c.serve)
 	}
 }
 
 // sweep closes connections that are idle, whose large frames arrive too slowly, or whose clients do
-// not complete the TLS handshake and authentication.
+// not complete the TLS handshake and authentication. It also ends the readers of idle connections.
 func (s *Server) sweep() {
 	tick := time.NewTicker(sweepEvery)
 	defer tick.Stop()
@@ -268,6 +263,7 @@ func (s *Server) sweep() {
 				c.close()
 			}
 		}
+		s.endIdleReaders(now)
 	}
 }
 
@@ -340,6 +336,7 @@ func (s *Server) Stop(ctx context.Context) error {
 		s.drainOnce.Do(func() { close(s.draining) })
 		close(s.stopped)
 		s.conns.close()
+		s.idle.close()
 		s.refused.close()
 		for _, l := range s.allListeners() {
 			l.Close()

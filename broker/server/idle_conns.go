@@ -1,0 +1,125 @@
+package server
+
+import (
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// The stack of a reader goroutine is most of the memory of an idle connection. So on a server with many
+// connections, the reader of an idle one ends, and the connection waits in idleConns. It gets a new reader
+// when its socket is readable, when it is closed, and when it drains.
+const (
+	// manyConns is the number of connections up to which all keep their readers.
+	manyConns = 128
+	// firstRequests is the number of requests after each of which a connection counts as idle at once. Many
+	// connections only ask for the versions and the metadata, and are never used again.
+	firstRequests = 2
+	// idleAfter is how long other connections must be silent.
+	idleAfter = 10 * time.Second
+)
+
+// errIdle means that the reader has found no byte of a further frame, and need not wait for one.
+var errIdle = errors.New("connection is idle")
+
+// idleConns has the connections that wait without a reader. It is safe for concurrent use.
+type idleConns struct {
+	spawn func(func()) // Server.spawn; it is called with mu held
+	above atomic.Int64 // manyConns, except in tests
+
+	mu     sync.Mutex
+	conns  map[uint64]*conn // by number
+	poller *poller          // nil until the first connection is added
+	closed bool
+}
+
+// add lets a connection wait for its next request. After true, its reader must end without touching the
+// connection, which may have a new reader already. After false, the reader continues.
+func (s *idleConns) add(c *conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	// Those who close or drain a connection call wake afterwards. Either they find it in the set, or this
+	// check sees what they have done.
+	if s.closed || c.ctx.Err() != nil || c.ending() {
+		return false
+	}
+	if s.poller == nil {
+		p, err := newPoller()
+		if err != nil {
+			return false
+		}
+		s.poller, s.conns = p, map[uint64]*conn{}
+		s.spawn(func() { p.run(s.wake) })
+	}
+	if err := s.poller.add(c.frames.raw, c.number); err != nil {
+		return false
+	}
+	s.conns[c.number] = c
+	return true
+}
+
+// wake starts a reader for the connection with this number, if it is in the set.
+func (s *idleConns) wake(number uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := s.conns[number]
+	if c == nil {
+		return
+	}
+	delete(s.conns, number)
+	if !s.closed {
+		s.poller.remove(c.frames.raw)
+	}
+	s.spawn(c.read)
+}
+
+// has reports whether a connection is in the set.
+func (s *idleConns) has(c *conn) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.conns[c.number] != nil
+}
+
+// close ends the poller, and refuses later connections. The caller closes those in the set.
+func (s *idleConns) close() {
+	s.mu.Lock()
+	s.closed = true
+	p := s.poller
+	s.mu.Unlock()
+	if p != nil {
+		p.close() // without mu, because it waits for calls of wake
+	}
+}
+
+// mayIdle reports whether the connection may wait without a reader.
+func (c *conn) mayIdle() bool {
+	return canPoll && c.frames.raw != nil && !c.listener.Internal && c.srv.conns.count.Load() > c.srv.idle.above.Load()
+}
+
+// endIdleReaders interrupts the readers of the connections that have been silent for idleAfter. A reader
+// that has work after all ignores this; see frameReader.await.
+func (s *Server) endIdleReaders(now time.Time) {
+	silentSince := now.Add(-idleAfter).UnixNano()
+	silent := s.conns.all(func(c *conn) bool {
+		return c.lastActive.Load() < silentSince && c.handshakeDeadline.Load() == 0 && c.mayIdle()
+	})
+	for _, c := range silent {
+		if !s.idle.has(c) {
+			c.interruptRead()
+		}
+	}
+}
+
+// interruptRead makes the current or the next read of the socket fail with os.ErrDeadlineExceeded.
+func (c *conn) interruptRead() { c.net.SetReadDeadline(time.Unix(1, 0)) }
+
+// mayReadOn undoes interruptRead. It returns false if the connection ends.
+func (c *conn) mayReadOn() bool {
+	c.net.SetReadDeadline(time.Time{})
+	if c.ending() { // checked afterwards, because a drain may interrupt at any time
+		c.interruptRead()
+		return false
+	}
+	return true
+}

@@ -1,0 +1,90 @@
+package server
+
+import (
+	"os"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// canPoll reports whether this system has a poller.
+const canPoll = true
+
+// poller tells which of many sockets are readable. It is an epoll set for which one goroutine waits as for a
+// socket, so it needs no thread. One goroutine at a time calls add and remove, and none after close.
+type poller struct {
+	file *os.File
+	raw  syscall.RawConn
+
+	// State of control, and its callback. It is created once, to save allocations.
+	operation int
+	event     unix.EpollEvent
+	err       error
+	change    func(socket uintptr)
+}
+
+func newPoller() (*poller, error) {
+	fd, err := unix.EpollCreate1(unix.EPOLL_CLOEXEC)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.SetNonblock(fd, true); err != nil {
+		unix.Close(fd)
+		return nil, err
+	}
+	file := os.NewFile(uintptr(fd), "epoll")
+	raw, err := file.SyscallConn()
+	if err == nil {
+		err = file.SetReadDeadline(time.Time{}) // fails if Go cannot wait for the file
+	}
+	if err != nil {
+		file.Close()
+		return nil, err
+	}
+	p := &poller{file: file, raw: raw}
+	p.change = func(socket uintptr) { p.err = unix.EpollCtl(fd, p.operation, int(socket), &p.event) }
+	return p, nil
+}
+
+// add makes run report a number once, when the socket has bytes, has ended or has failed. It also does so
+// if that has happened before add.
+func (p *poller) add(socket syscall.RawConn, number uint64) error {
+	p.event = unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLONESHOT, Fd: int32(number), Pad: int32(number >> 32)}
+	return p.control(unix.EPOLL_CTL_ADD, socket)
+}
+
+// remove undoes add. run may still report the socket's number once.
+func (p *poller) remove(socket syscall.RawConn) {
+	_ = p.control(unix.EPOLL_CTL_DEL, socket) // fails if the socket is closed, which removes it, too
+}
+
+func (p *poller) control(operation int, socket syscall.RawConn) error {
+	p.operation = operation
+	if err := socket.Control(p.change); err != nil {
+		return err
+	}
+	return p.err
+}
+
+// run calls readable with the numbers of readable sockets until the poller is closed.
+func (p *poller) run(readable func(number uint64)) {
+	events := make([]unix.EpollEvent, 64)
+	_ = p.raw.Read(func(set uintptr) (done bool) { // fails when the poller is closed
+		for {
+			n, err := unix.EpollWait(int(set), events, 0)
+			if err == unix.EINTR {
+				continue
+			}
+			if n <= 0 {
+				return false // the set is empty, so the next event wakes this goroutine
+			}
+			for _, e := range events[:n] {
+				readable(uint64(uint32(e.Fd)) | uint64(uint32(e.Pad))<<32)
+			}
+		}
+	})
+}
+
+// close ends run. It waits for a call of readable that is under way.
+func (p *poller) close() { p.file.Close() }
