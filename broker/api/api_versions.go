@@ -61,15 +61,31 @@ func (h *apiVersions) handle(_ context.Context, r *server.Request) error {
 	return nil
 }
 
+// supportedFeatures are the features of this broker. Responses share the lists, and do not change them.
+// supportedBefore4 is for versions before 4: older Java clients fail on a minimum of 0.
+var supportedFeatures, supportedBefore4 = supportedFrom(0), supportedFrom(1)
+
+// supportedFrom lists the features whose lowest level is at least this one.
+func supportedFrom(level int16) (list []kmsg.ApiVersionsResponseSupportedFeature) {
+	for _, f := range feature.Supported() {
+		if f.Min >= level {
+			list = append(list, kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max})
+		}
+	}
+	return list
+}
+
 // addFeatures adds the features of this broker, and the levels of those that are on in the cluster.
 func (h *apiVersions) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
+	resp.SupportedFeatures = supportedFeatures
+	if version < 4 {
+		resp.SupportedFeatures = supportedBefore4
+	}
 	finalized := h.features()
 	resp.FinalizedFeaturesEpoch = finalized.Epoch
-	for _, f := range feature.Supported() {
-		if f.Min > 0 || version >= 4 { // older Java clients fail on a minimum of 0
-			resp.SupportedFeatures = append(resp.SupportedFeatures, kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.Min, MaxVersion: f.Max})
-		}
-		if level := min(finalized.Levels[f.Name], f.Max); level > 0 {
+	resp.FinalizedFeatures = make([]kmsg.ApiVersionsResponseFinalizedFeature, 0, len(finalized.Levels))
+	for _, f := range supportedFeatures {
+		if level := min(finalized.Levels[f.Name], f.MaxVersion); level > 0 {
 			resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
 		}
 	}

@@ -141,28 +141,33 @@ func (h *fetchEncoder) send(later *server.DelayedResponse, resp fetch.Response) 
 		later.Drop()
 		return
 	}
-	send := func() {
-		response := later.NewResponse()
-		h.encode(response, &resp)
-		later.Throttle(resp.Throttled)
-		later.Send(response)
-	}
 	if _, old := messageFormat(h.version); old {
-		go later.Protect(send)() // converting takes long and may block
+		converted := resp                                                // only this copy moves to the heap
+		go later.Protect(func() { h.encodeAndSend(later, converted) })() // converting takes long and may block
 		return
 	}
-	send()
+	h.encodeAndSend(later, resp)
+}
+
+func (h *fetchEncoder) encodeAndSend(later *server.DelayedResponse, resp fetch.Response) {
+	response := later.NewResponse()
+	h.encode(response, &resp)
+	later.Throttle(resp.Throttled)
+	later.Send(response)
 }
 
 // encode encodes the response, and releases its ranges when they have been sent.
 func (h *fetchEncoder) encode(response *server.Response, resp *fetch.Response) {
 	hints := hints{snapshot: h.view.Snapshot(), listener: h.listener}
-	results := make([]fetchResult, len(resp.Results))
+	results := make([]fetchResult, 0, 1) // on the stack: a waiting fetch mostly ends with one partition
+	if len(resp.Results) > 1 {
+		results = make([]fetchResult, 0, len(resp.Results))
+	}
 	for i := range resp.Results {
-		results[i] = h.result(&resp.Results[i], &hints)
+		results = append(results, h.result(&resp.Results[i], &hints))
 	}
 	appendFetchResponse(response, h.version, h.codes.of(resp.Err), resp.SessionID, results, hints.nodes,
-		func(_ *fetchResult, err error) int16 {
+		func(err error) int16 {
 			h.codes.log.Error("cannot read records for a fetch", "err", err)
 			return h.code(h.version, kerr.KafkaStorageError)
 		})

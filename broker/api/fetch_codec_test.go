@@ -262,7 +262,7 @@ func TestFetchResponseWithUnreadableRange(t *testing.T) {
 	bad := ok
 	bad.partition, bad.records = 2, server.Range{File: strings.NewReader(""), Len: 10}
 	response := server.NewResponsePool().NewResponse()
-	appendFetchResponse(response, 12, 0, 0, []fetchResult{ok, bad, ok}, nil, func(r *fetchResult, err error) int16 { return 56 })
+	appendFetchResponse(response, 12, 0, 0, []fetchResult{ok, bad, ok}, nil, func(error) int16 { return 56 })
 	resp := kmsg.NewPtrFetchResponse()
 	resp.Version = 12
 	if err := resp.ReadFrom(encoded(t, response)); err != nil {

@@ -40,7 +40,7 @@ func (r *fetchResult) sameTopic(o *fetchResult) bool {
 // entry, as in Kafka. The response owns the ranges from then on. If a range cannot be read, failed
 // returns the partition's error code, and the partition has no records.
 func appendFetchResponse(response *server.Response, version, code int16, sessionID int32, results []fetchResult, nodes []nodeEndpoint,
-	failed func(r *fetchResult, err error) (errorCode int16)) {
+	failed func(err error) (errorCode int16)) {
 	flexible := version >= 12
 	b := response.Buf
 	if version >= 1 {
@@ -69,7 +69,7 @@ func appendFetchResponse(response *server.Response, version, code int16, session
 			start := len(response.Buf)
 			if err := appendFetchPartition(response, version, r); err != nil {
 				response.TruncateTo(start)
-				r.code = failed(r, err)
+				r.code = failed(err)
 				r.records = server.Range{}
 				appendFetchPartition(response, version, r) // cannot fail without a range
 			}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -48,12 +49,23 @@ type produceCall struct {
 	described int
 }
 
+// produceCalls has empty calls. A new one would be most of the garbage of a request.
+var produceCalls = sync.Pool{New: func() any { return new(produceCall) }}
+
+// recycle is called when the handler returns. Nothing refers to the call then.
+func (p *produceCall) recycle() {
+	*p = produceCall{}
+	produceCalls.Put(p)
+}
+
 // maxDescribed bounds the invalid records in a response. Each takes dozens of bytes there, but can
 // take less than one in the request.
 const maxDescribed = 10_000
 
 func (h *produce) handle(ctx context.Context, r *server.Request) error {
-	p := produceCall{produce: h, sender: r, hints: hints{snapshot: h.view.Snapshot(), listener: r.Listener.Name}}
+	p := produceCalls.Get().(*produceCall)
+	defer p.recycle()
+	p.produce, p.sender, p.hints = h, r, hints{snapshot: h.view.Snapshot(), listener: r.Listener.Name}
 	if err := p.req.decode(r.Header.Version, r.Body); err != nil {
 		return err
 	}
