@@ -35,7 +35,9 @@ func connectionsScenario(b *bench) error {
 			return nil, err
 		}
 		defer f.stop()
-		return b.connectionsOnce(addr, f.pid())
+		values, err := b.connectionsOnce(addr, f.pid())
+		delete(values, cpuPerMinute) // only that of Go's monitor, which never sleeps in the floor
+		return values, err
 	}})
 	b.progress.at(0, 1, connectionsCell)
 	rounds, err := b.rounds(connectionsCell, b.scale.long, turns)
