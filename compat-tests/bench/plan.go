@@ -234,7 +234,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "relay-waiting", about: "1 and 10 million waiting timers on three brokers: memory, and a new leader",
-			quick: 80 * time.Second, full: 2 * time.Minute, run: waitingScenario, tables: waitingTables,
+			quick: 150 * time.Second, full: 4 * time.Minute, run: waitingScenario, tables: waitingTables,
 		},
 		{
 			name: "cluster-produce", about: "three brokers: processor time of producing to three replicas",

@@ -41,13 +41,14 @@ func waitingScenario(b *bench) error {
 	for i, cell := range []struct {
 		name   string
 		timers int
-	}{{fewTimers, b.scale.waitingTimers / 10}, {manyTimers, b.scale.waitingTimers}} {
+		rounds int
+	}{{fewTimers, b.scale.waitingTimers / 10, b.scale.rounds}, {manyTimers, b.scale.waitingTimers, b.scale.long}} {
 		b.progress.at(i, 2, cell.name)
 		var turns []turn
 		for _, subject := range b.builds() {
 			turns = append(turns, turn{subject, func() (Values, error) { return b.waitingOnce(subject, cell.timers) }})
 		}
-		rounds, err := b.rounds(cell.name, max(1, b.scale.long-1), turns)
+		rounds, err := b.rounds(cell.name, cell.rounds, turns)
 		if err != nil {
 			return err
 		}
