@@ -198,7 +198,7 @@ func (p *Partition) flush(r *role, cfg *config.Topic, upTo int64, acks int16) er
 		return nil
 	}
 	if acks != AcksLeader {
-		p.shared.syncers.request(p)
+		p.shared.syncer.request(p)
 		return nil
 	}
 	if err := log.Flusher.Sync(upTo); err != nil {

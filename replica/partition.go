@@ -51,9 +51,9 @@ type Partition struct {
 	// awaitStableOffset.
 	awaitingStableOffset atomic.Bool
 
-	waiters    waiters
-	watchers   watchers
-	syncQueued atomic.Bool // used by syncer
+	waiters      waiters
+	watchers     watchers
+	syncRequests atomic.Int32 // requests that no finished sync covers; used by syncer
 
 	behind      atomic.Int64 // follower only: how many committed records the leader had more, in its last response
 	copyFailing atomic.Bool  // follower only: the last response could not be written to the log
@@ -65,7 +65,7 @@ type shared struct {
 	lagMax           time.Duration // replica.lag.time.max.ms
 	internalTopics   []string
 	view             *cluster.View
-	syncers          *syncers
+	syncer           *syncer
 	isrProposals     *isrProposals
 	throttles        Throttles
 	guards           guards
@@ -244,7 +244,7 @@ func (p *Partition) setRole(change func(current *role) (*role, error)) (next *ro
 	} else {
 		p.completeWaiters(next)
 		if next.localEnd() < next.log.EndOffset() {
-			p.shared.syncers.request(p) // otherwise the high watermark would wait for the next append
+			p.shared.syncer.request(p) // otherwise the high watermark would wait for the next append
 		}
 	}
 	p.watchers.notify(allChanges, nil)

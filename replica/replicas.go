@@ -101,7 +101,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		resendRoles:        cfg.ResendRoles,
 		rolesReceived:      make(chan struct{}),
 		table:              newTable(),
-		shared:             &shared{broker: cfg.BrokerID, internalTopics: cfg.InternalTopics, lagMax: cfg.Replication.LagTimeMax, view: view, syncers: newSyncers(cfg.Logger), throttles: cfg.Throttles.orUnlimited()},
+		shared:             &shared{broker: cfg.BrokerID, internalTopics: cfg.InternalTopics, lagMax: cfg.Replication.LagTimeMax, view: view, syncer: newSyncer(store.Files().Budget(), cfg.Logger), throttles: cfg.Throttles.orUnlimited()},
 	}
 	r.shared.isrLog.logger = cfg.Logger
 	r.shared.guards = guards{restore: cfg.Restore, isTiered: cfg.IsTiered}
@@ -128,7 +128,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 // Start starts the background work: syncing partitions with flush.messages, copying the
 // partitions that this broker follows, and checking the ISRs of those that it leads.
 func (r *Replicas) Start(context.Context) error {
-	r.shared.syncers.start()
+	r.shared.syncer.start()
 	r.mover.start()
 	if r.fetchers != nil {
 		r.shared.isrProposals.start()
@@ -196,7 +196,7 @@ func (r *Replicas) Stop(context.Context) error {
 		r.shared.isrProposals.stop()
 		r.shared.leadershipChecks.stop()
 	}
-	r.shared.syncers.stop()
+	r.shared.syncer.stop()
 	for p := range r.table.all() {
 		p.waiters.failAll(fmt.Errorf("%v: the broker is stopping: %w", p.tp, kerr.NotLeaderForPartition))
 	}

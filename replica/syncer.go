@@ -1,151 +1,137 @@
 package replica
 
 import (
-	"context"
 	"log/slog"
-	"maps"
-	"slices"
 	"sync"
+
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// syncers has one syncer for each log directory, so that a slow disk delays only its own
-// partitions.
-type syncers struct {
-	logger *slog.Logger
+// These limit how many partitions of a log directory are synced at the same time. The more there are,
+// the more of them storage syncs together. But each one keeps a file open, and takes one of the 256
+// places for the pending writes of a directory, which appends need, too.
+const (
+	minSyncStreams       = 4
+	maxSyncStreams       = 128
+	descriptorsPerStream = 16
+)
 
-	mu      sync.RWMutex
-	byDir   map[string]*syncer
-	started bool
-}
-
-func newSyncers(logger *slog.Logger) *syncers {
-	return &syncers{logger: logger, byDir: map[string]*syncer{}}
-}
-
-// request queues p: it is synced soon, and then its high watermark is updated.
-func (s *syncers) request(p *Partition) {
-	if log := p.role.Load().log; log != nil {
-		s.forDir(log.Disk().Path()).request(p)
-	}
-}
-
-func (s *syncers) forDir(dir string) *syncer {
-	s.mu.RLock()
-	one := s.byDir[dir]
-	s.mu.RUnlock()
-	if one != nil {
-		return one
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if one = s.byDir[dir]; one == nil {
-		one = newSyncer(s.logger)
-		s.byDir[dir] = one
-		if s.started {
-			one.start()
-		}
-	}
-	return one
-}
-
-func (s *syncers) start() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.started = true
-	for _, one := range s.byDir {
-		one.start()
-	}
-}
-
-func (s *syncers) stop() {
-	s.mu.Lock()
-	s.started = false
-	all := slices.Collect(maps.Values(s.byDir))
-	s.mu.Unlock()
-	for _, one := range all {
-		one.stop()
-	}
-}
-
-// syncStreams is how many partitions of a directory are synced at the same time. More would not
-// help: the gain comes from appends that share one fsync, and journaling file systems serialise
-// concurrent fsyncs.
-const syncStreams = 4
-
-// syncer syncs partitions with flush.messages for the produces that wait for the high
-// watermark. Appends during an fsync queue the partition again, and the next fsync covers all
-// of them.
+// syncer syncs partitions with flush.messages for the produces that wait for the high watermark.
+// Appends during an fsync queue the partition again when it ends, and the next fsync covers all of
+// them. Each log directory has its own queue, so that a slow disk delays only its own partitions.
+//
+// Concurrency: any goroutine may call request. A partition is in one queue or in one stream while
+// its syncRequests are above 0. A stream is a goroutine, which ends when its queue is empty.
 type syncer struct {
-	logger *slog.Logger
+	logger     *slog.Logger
+	maxStreams int // of one queue
 
-	mu     sync.Mutex
-	queue  []*Partition // each partition at most once
-	wakeup chan struct{}
-
-	// background syncs. Partitions that are still queued when it is stopped are synced when their
-	// logs are closed.
-	background
+	mu      sync.Mutex
+	byDir   map[string]*syncQueue
+	started bool
+	streams sync.WaitGroup
 }
 
-func newSyncer(logger *slog.Logger) *syncer {
-	return &syncer{logger: logger, wakeup: make(chan struct{}, syncStreams)}
+// syncQueue has the partitions of one log directory that wait for a stream. The syncer's mu guards it.
+type syncQueue struct {
+	partitions []*Partition
+	streams    int
 }
 
-// request queues p: it is synced soon, and then its high watermark is updated.
+func newSyncer(files commitlog.FileBudget, logger *slog.Logger) *syncer {
+	streams := min(max(files.Shared/descriptorsPerStream, minSyncStreams), maxSyncStreams)
+	return &syncer{logger: logger, maxStreams: streams, byDir: map[string]*syncQueue{}}
+}
+
+// request has p synced soon. Then its high watermark is updated.
 func (s *syncer) request(p *Partition) {
-	if p.syncQueued.Swap(true) {
-		return
+	if p.syncRequests.Add(1) == 1 {
+		s.enqueue(p)
+	}
+}
+
+// enqueue adds p to the queue of its directory.
+func (s *syncer) enqueue(p *Partition) {
+	dir := "" // a partition that is gone still passes through a stream, which ends its requests
+	if log := p.role.Load().log; log != nil {
+		dir = log.Disk().Path()
 	}
 	s.mu.Lock()
-	s.queue = append(s.queue, p)
-	s.mu.Unlock()
-	select {
-	case s.wakeup <- struct{}{}:
-	default: // enough goroutines have been signalled
+	defer s.mu.Unlock()
+	q := s.byDir[dir]
+	if q == nil {
+		q = &syncQueue{}
+		s.byDir[dir] = q
+	}
+	q.partitions = append(q.partitions, p)
+	s.addStream(q)
+}
+
+// addStream starts a stream for q unless it has enough. The caller holds mu.
+func (s *syncer) addStream(q *syncQueue) {
+	if s.started && q.streams < s.maxStreams {
+		q.streams++
+		s.streams.Go(func() { s.stream(q) })
 	}
 }
 
 func (s *syncer) start() {
-	s.background.start(slices.Repeat([]func(context.Context){s.run}, syncStreams)...)
-}
-
-func (s *syncer) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-s.wakeup:
-		}
-		for p := s.next(); p != nil && ctx.Err() == nil; p = s.next() {
-			s.sync(p)
-		}
-	}
-}
-
-func (s *syncer) next() *Partition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.queue) == 0 {
+	s.started = true
+	for _, q := range s.byDir {
+		for range q.partitions {
+			s.addStream(q)
+		}
+	}
+}
+
+// stop waits for the syncs that have begun. Partitions that are still queued are synced when their logs
+// are closed.
+func (s *syncer) stop() {
+	s.mu.Lock()
+	s.started = false
+	s.mu.Unlock()
+	s.streams.Wait()
+}
+
+func (s *syncer) stream(q *syncQueue) {
+	for p := s.next(q); p != nil; p = s.next(q) {
+		covered := p.syncRequests.Load() // a later append may come after the fsync began
+		synced := s.sync(p)
+		if p.syncRequests.Add(-covered) > 0 {
+			s.enqueue(p) // another stream syncs while this one completes the produces
+		}
+		if synced {
+			p.updateHighWatermark()
+		}
+	}
+}
+
+// next takes a partition from q. If it returns nil, the stream must end.
+func (s *syncer) next(q *syncQueue) *Partition {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.started || len(q.partitions) == 0 {
+		q.streams--
 		return nil
 	}
-	p := s.queue[0]
-	s.queue[0] = nil
-	s.queue = s.queue[1:]
+	p := q.partitions[0]
+	q.partitions[0] = nil
+	q.partitions = q.partitions[1:]
 	return p
 }
 
-func (s *syncer) sync(p *Partition) {
-	// An append from here on may have come after the fsync began, so it queues the partition
-	// again.
-	p.syncQueued.Store(false)
+// sync reports whether the records of p are durable.
+func (s *syncer) sync(p *Partition) bool {
 	log, err := p.Log()
 	if err != nil {
-		return // the partition is gone, and its produces have failed
+		return false // the partition is gone, and its produces have failed
 	}
 	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
 		// The log directory goes offline, which fails everything that waits.
 		s.logger.Error("records could not be made durable", "partition", p.tp.String(), "err", err)
-		return
+		return false
 	}
-	p.updateHighWatermark()
+	return true
 }

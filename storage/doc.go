@@ -48,6 +48,7 @@
 //	maintain.go          the periodic work of a directory
 //	compaction.go        checkpoints for compaction, and its status
 //	flush.go             fsync by time, and of sealed segments
+//	sync_rounds.go       many small fsyncs together
 //	stop.go              the clean stop
 //	state.go             small private files of the broker itself
 //	info.go              information for DescribeLogDirs

@@ -33,6 +33,8 @@ type watchedFS struct {
 	fs  vfs.FS
 	dir *directory
 
+	rounds syncRounds
+
 	namesMu           sync.Mutex // held while the names are synced
 	nameChanges       atomic.Int64
 	syncedNameChanges atomic.Int64 // the value of nameChanges when the names were last synced
@@ -231,6 +233,16 @@ type watchedFile struct {
 	vfs.File
 	fs      *watchedFS
 	records bool // the file has records, which must not use the reserve
+	// untilLarge is how many more bytes make the next sync a large one. It is 0 before the first sync,
+	// because the file may have had any amount of unsynced data when it was opened.
+	untilLarge atomic.Int32
+}
+
+// wrote counts n bytes for the next sync.
+func (f *watchedFile) wrote(n int64) {
+	if f.untilLarge.Load() > 0 {
+		f.untilLarge.Add(-int32(min(n, maxSmallSync)))
+	}
 }
 
 // holdsRecords reports whether a file has records: a segment's log file, or the one that
@@ -262,6 +274,7 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	}
 	begun := f.fs.dir.writes.begin()
 	n, err := f.File.WriteAt(p, off)
+	f.wrote(int64(n))
 	f.fs.dir.writeTimes.Observe(int64(f.fs.dir.writes.end(begun)))
 	if vfs.IsNoSpace(err) && !f.records {
 		err = f.fs.withReserve(func() error {
@@ -284,6 +297,7 @@ func (f *watchedFile) CopyRange(off int64, src vfs.File, from, n int64) int64 {
 	}
 	begun := f.fs.dir.writes.begin()
 	defer f.fs.dir.writes.end(begun)
+	f.wrote(n)
 	return kernel.CopyRange(off, src, from, n)
 }
 
@@ -323,7 +337,12 @@ func (f *watchedFile) Sync() error {
 		return err
 	}
 	begun := f.fs.dir.writes.begin()
-	err := f.File.Sync()
+	var err error
+	if f.records && f.untilLarge.Swap(maxSmallSync) > 0 {
+		err = f.fs.rounds.sync(f.File)
+	} else {
+		err = f.File.Sync()
+	}
 	f.fs.dir.syncTimes.Observe(int64(f.fs.dir.writes.end(begun)))
 	if err != nil {
 		return f.fs.check(err, fs.ErrClosed)

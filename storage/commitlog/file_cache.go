@@ -59,6 +59,9 @@ func NewFileCache(max int) *FileCache {
 // NewSharedFileCache returns a cache that shares descriptors with connections.
 func NewSharedFileCache(b FileBudget) *FileCache { return &FileCache{budget: b} }
 
+// Budget returns the limits of the cache.
+func (c *FileCache) Budget() FileBudget { return c.budget }
+
 // Open returns the number of open files.
 func (c *FileCache) Open() int {
 	c.mu.Lock()

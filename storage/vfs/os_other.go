@@ -38,3 +38,5 @@ func statfs(name string) (usable, total int64, err error) {
 	}
 	return int64(st.Bavail) * int64(st.Bsize), int64(st.Blocks) * int64(st.Bsize), nil
 }
+
+func submitSyncs([]File) (n int, await func(done func(i int, err error))) { return 0, nil }

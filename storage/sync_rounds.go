@@ -1,0 +1,70 @@
+package storage
+
+import (
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+const (
+	// maxSmallSync is how many new bytes make a file too slow for a round, which others wait for.
+	maxSmallSync = 256 << 10
+	// slowRound is how long a round holds back the next one at most. So a file that hangs stops no others.
+	slowRound = 50 * time.Millisecond
+)
+
+// syncRounds syncs the segments of one directory that are synced after every few appends, as with
+// flush.messages=1. A caller that is alone syncs its file at once. The others wait, and the next round syncs
+// all their files together. That costs much less for each file.
+//
+// A round takes only files whose callers waited before it began, so it covers all that they have written.
+//
+// Concurrency: any goroutine may call sync. The goroutine that runs the rounds ends when nobody waits.
+type syncRounds struct {
+	mu      sync.Mutex
+	single  bool         // a caller syncs its own file
+	running bool         // a goroutine will take the files
+	files   []vfs.File   // wait for the next round
+	results []chan error // one for each of files
+}
+
+// sync has the effect and the result of file.Sync.
+func (r *syncRounds) sync(file vfs.File) error {
+	r.mu.Lock()
+	if !r.single && !r.running {
+		r.single = true
+		r.mu.Unlock()
+		err := file.Sync()
+		r.mu.Lock()
+		r.single = false
+		r.mu.Unlock()
+		return err
+	}
+	result := make(chan error, 1)
+	r.files, r.results = append(r.files, file), append(r.results, result)
+	if !r.running {
+		r.running = true
+		go r.run()
+	}
+	r.mu.Unlock()
+	return <-result
+}
+
+// run runs one round after the other, until nobody waits or a slow round has got a successor.
+func (r *syncRounds) run() {
+	for {
+		r.mu.Lock()
+		files, results := r.files, r.results
+		r.files, r.results, r.running = nil, nil, len(files) > 0
+		r.mu.Unlock()
+		if len(files) == 0 {
+			return
+		}
+		successor := time.AfterFunc(slowRound, r.run)
+		vfs.SyncAll(files, func(i int, err error) { results[i] <- err })
+		if !successor.Stop() {
+			return
+		}
+	}
+}

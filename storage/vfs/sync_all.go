@@ -1,0 +1,24 @@
+package vfs
+
+import "sync"
+
+// SyncAll syncs files at the same time, so that they share commits of the file system's journal and
+// flushes of the disk's cache. Each file has its own result, which means what that of [File.Sync] means.
+//
+// It calls done once for each file, with the file's index. A slow file does not hold back the results of
+// the others. done may be called concurrently, and may close its file. SyncAll returns after the last call.
+func SyncAll(files []File, done func(i int, err error)) {
+	if len(files) == 1 {
+		done(0, files[0].Sync())
+		return
+	}
+	submitted, await := submitSyncs(files)
+	var others sync.WaitGroup
+	for i := submitted; i < len(files); i++ {
+		others.Go(func() { done(i, files[i].Sync()) })
+	}
+	if submitted > 0 {
+		await(done)
+	}
+	others.Wait()
+}
