@@ -1,17 +1,25 @@
 package replica
 
-import "maps"
-
-// Activity calls yield for each topic with partitions here, with the bytes that clients have sent to it
-// and fetched from it. It returns the number of records that clients have sent to all topics.
+// Activity calls yield for each topic with partitions here that clients have used, with the bytes that they
+// have sent to it and fetched from it. It returns the number of records that clients have sent to all topics.
 func (r *Replicas) Activity(yield func(topic string, in, out int64)) (records int64) {
+	type activity struct {
+		topic   string
+		in, out int64
+	}
+	var used []activity
 	t := &r.shared.topics
 	t.mu.Lock()
-	all, records := maps.Clone(t.all), t.gone[messagesIn]
-	t.mu.Unlock()
-	for name, of := range all {
-		yield(name, of.of[bytesIn].Value(), of.of[bytesOut].Value())
+	records = t.gone[messagesIn]
+	for name, of := range t.all {
 		records += of.of[messagesIn].Value()
+		if in, out := of.of[bytesIn].Value(), of.of[bytesOut].Value(); in > 0 || out > 0 {
+			used = append(used, activity{name, in, out})
+		}
+	}
+	t.mu.Unlock()
+	for _, a := range used {
+		yield(a.topic, a.in, a.out)
 	}
 	return records
 }

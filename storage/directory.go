@@ -56,6 +56,7 @@ type directory struct {
 
 	running sync.WaitGroup // the directory's periodic work
 
+	changes           changes
 	checkpoints       checkpoints
 	removals          removals
 	checkpointRequest chan struct{} // asks for an update of the checkpoints; holds one request

@@ -46,8 +46,11 @@
 //	checkpoints.go       write the checkpoint files; checkpoint_format.go has their format
 //	start_offsets.go     make log start offsets durable
 //	maintain.go          the periodic work of a directory
+//	changes.go           which logs have work for it
+//	compacted_logs.go    which logs the cleaner compacts
 //	compaction.go        checkpoints for compaction, and its status
 //	flush.go             fsync by time, and of sealed segments
+//	flush_list.go        the logs that flush.go must check
 //	sync_rounds.go       many small fsyncs together
 //	stop.go              the clean stop
 //	state.go             small private files of the broker itself

@@ -44,12 +44,11 @@ func (d *directory) flushSoon() {
 // little to do after a crash, and what flush.ms requires. It runs one fsync at a time. More
 // would not make the disk faster, and would delay the fsyncs that acknowledgements wait for.
 //
-// Appends do not notify the flusher. It compares two offsets of each log, often enough for the
-// smallest flush.ms. It assumes that an append came right after the last check, so no record
-// waits longer than flush.ms.
+// Appends do not wake the flusher. It compares two offsets of each log that is not idle, often
+// enough for the smallest flush.ms. It assumes that an append came right after the last check, so no
+// record waits longer than flush.ms.
 func (s *Store) flush(ctx context.Context, d *directory) {
-	var logs []*partitionLog
-	version := int64(-1) // of logs
+	list := newFlushList(s, d)
 	last := time.Now()
 	timer := time.NewTimer(sealInterval)
 	defer timer.Stop()
@@ -61,16 +60,10 @@ func (s *Store) flush(ctx context.Context, d *directory) {
 		case <-timer.C:
 		}
 		now := time.Now()
-		if current := s.logsVersion.Load(); current != version { // to list ten thousand logs takes longer than to check them
-			logs, version = s.snapshot(logs, d), current
-		}
-		next := sealInterval
-		for _, h := range logs {
+		list.addChanged()
+		for _, h := range list.logs {
 			if ctx.Err() != nil || !d.online() {
 				return
-			}
-			if every := flushEvery(h); every < 4*next {
-				next = max(every/4, minFlushTick)
 			}
 			// If the disk is full, the next round tries again.
 			if err := s.flushLog(h, last, now); err != nil && !vfs.IsNoSpace(err) && d.online() && s.isCurrent(h) {
@@ -81,8 +74,9 @@ func (s *Store) flush(ctx context.Context, d *directory) {
 				s.logger.Error("flush failed", "partition", h.tp.String(), "err", err)
 			}
 		}
+		list.removeIdle()
 		last = now
-		timer.Reset(next)
+		timer.Reset(list.interval)
 	}
 }
 
@@ -92,6 +86,16 @@ func flushEvery(h *partitionLog) time.Duration { return config.Milliseconds(h.lo
 // needsFrequentFlush reports whether the log's flush.ms is too short for the flusher's longest
 // interval.
 func needsFrequentFlush(h *partitionLog) bool { return flushEvery(h) < 4*sealInterval }
+
+// awaitsFlush reports whether flushLog will have work for a log, even if the log does not change.
+func (s *Store) awaitsFlush(h *partitionLog) bool {
+	end := h.log.EndOffset()
+	unsynced := h.log.Flusher.SyncedOffset() < end
+	return unsynced == h.unsyncedSince.IsZero() || // flushLog has not noted the change
+		unsynced && flushEvery(h) < math.MaxInt64 ||
+		h.log.Flusher.SealedUnsynced() ||
+		s.cfg.RecoveryCheckpointInterval > 0 && end != h.skippedAtEnd
+}
 
 // flushLog syncs a log if flush.ms has passed for some of its records. last is the time of the
 // flusher's previous check.

@@ -283,7 +283,7 @@ func (s *Store) options(d *directory, path string, tp protocol.TopicPartition, c
 	o.Logger = s.logger
 	o.OnTruncate = d.lowerOffsets
 	o.CheckSpace = d.space.check
-	o.Disk = d
+	o.Disk, o.Observer = d, &d.changes
 	return o
 }
 

@@ -187,8 +187,15 @@ func (s *Store) freeSpace(d *directory, now time.Time) error {
 // purge removes the files of deleted segments whose delay is over, or all of them if force is
 // set.
 func (s *Store) purge(d *directory, now time.Time, force bool) error {
+	if !d.changes.deletedFiles.Swap(false) {
+		return nil
+	}
 	for _, h := range s.snapshot(nil, d) {
-		if _, err := h.log.Retention.PurgeDeleted(now, force); err != nil && s.isCurrent(h) {
+		waiting, err := h.log.Retention.PurgeDeleted(now, force)
+		if waiting > 0 || err != nil {
+			d.changes.FilesDeleted()
+		}
+		if err != nil && s.isCurrent(h) {
 			return fmt.Errorf("remove dropped segments of %v: %w", h.tp, err)
 		}
 	}

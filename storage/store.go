@@ -58,7 +58,7 @@ type Store struct {
 
 	mu               sync.RWMutex
 	logs             map[string]map[int32]*partitionLog // by topic and partition
-	logsVersion      atomic.Int64                       // changes with logs; read without mu
+	logsVersion      atomic.Int64                       // changes after logs or their configurations; read without mu
 	moves            map[protocol.TopicPartition]*Move  // partitions with a future log
 	preferred        map[protocol.TopicPartition]string // see PreferDir
 	claims           map[protocol.TopicPartition]chan struct{}
@@ -137,6 +137,7 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 		InitialDelay:  cfg.InitialTaskDelay,
 		CheckInterval: cfg.RetentionCheck,
 		Compaction:    cfg.Compaction,
+		Compacted:     (&compactedLogs{store: s}).all,
 		Begin:         func(log *commitlog.Log) error { return s.checkpoint(log, recoveryPoints) },
 		Cleaned:       func(log *commitlog.Log) error { return s.checkpoint(log, cleanerOffsets) },
 	}, s.allLogs, logger)
@@ -251,6 +252,7 @@ func (s *Store) addLog(h *partitionLog) {
 		s.logs[h.tp.Topic] = partitions
 	}
 	partitions[h.tp.Partition] = h
+	h.dir.changes.FilesDeleted() // purge has not seen what the log has reported so far
 	s.logsVersion.Add(1)
 }
 
@@ -293,6 +295,9 @@ func (s *Store) SetTopicConfig(topic string, cfg *config.Topic) {
 	s.mu.Unlock()
 	for _, h := range logs {
 		h.log.SetConfig(cfg)
+	}
+	s.logsVersion.Add(1)
+	for _, h := range logs {
 		if needsFrequentFlush(h) {
 			h.dir.flushSoon()
 		}

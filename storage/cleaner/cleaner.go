@@ -53,6 +53,8 @@ type Config struct {
 	// Compaction returns the current settings of compaction. It is called again and again. nil
 	// disables compaction.
 	Compaction func() config.Cleaner
+	// Compacted, if set, yields the logs that may have cleanup.policy=compact. It saves looking at all logs.
+	Compacted func() iter.Seq[*commitlog.Log]
 	// Begin, if set, is called when all of a log is durable, before segments are replaced. It
 	// must write the checkpoint of the recovery point. Then the compacted part needs no
 	// recovery, and is not read again for the producers' states.

@@ -133,7 +133,11 @@ func (c *Cleaner) choose(ctx context.Context, now time.Time) (best candidate, fo
 	defer k.chooseMu.Unlock()
 	k.beginScan()
 	ratio := 0.0
-	for log := range c.logs() {
+	logs := c.cfg.Compacted
+	if logs == nil {
+		logs = c.logs
+	}
+	for log := range logs() {
 		if ctx.Err() != nil {
 			return candidate{}, false
 		}

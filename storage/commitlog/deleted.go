@@ -70,7 +70,10 @@ func (df *deletedFiles) rename(files []*cachedFile) (set []deletedFile, err erro
 }
 
 // add remembers renamed files. The caller holds mu.
-func (df *deletedFiles) add(files []deletedFile) { df.files = append(df.files, files...) }
+func (df *deletedFiles) add(files []deletedFile) {
+	df.files = append(df.files, files...)
+	df.dir.status.observer.FilesDeleted()
+}
 
 // take forgets the oldest files as long as due returns true. It returns them, and the number of
 // the others. The caller holds mu.

@@ -61,7 +61,7 @@ func newLog(o Options) *Log {
 	metadata, producers, flusher := &l.Metadata, &l.Producers, &l.Flusher
 	snaps, deleted := &l.Producers.snapshots, &l.Retention.deleted
 
-	l.status = status{partition: o.Partition, baseLogger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler))}
+	l.status = status{partition: o.Partition, baseLogger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), observer: cmp.Or[Observer](o.Observer, noObserver{})}
 	// After a crash it is unknown which names are durable.
 	l.dir = logDir{fs: o.FS, cache: o.Files, status: st, path: o.Dir, changed: !o.Clean}
 	l.segments = segmentList{cfg: cfg, dir: dir}

@@ -45,8 +45,9 @@ type Options struct {
 	// Then the append fails without changing anything.
 	CheckSpace func() error
 	// Disk describes the state of the log directory. Optional.
-	Disk   Disk
-	Logger *slog.Logger // nil discards all messages
+	Disk     Disk
+	Observer Observer     // optional
+	Logger   *slog.Logger // nil discards all messages
 }
 
 // Disk describes the state of a log directory.

@@ -192,7 +192,8 @@ func (p *Producers) lockCurrent() *Producers {
 }
 
 // appenderMutex is the mutex of a log's appender. Unlock also updates the last stable offset
-// for goroutines that did not want to wait for the mutex, and the number of producers.
+// for goroutines that did not want to wait for the mutex, and the number of producers. And it tells
+// the log's observer.
 type appenderMutex struct {
 	sync.Mutex
 	producers *Producers
@@ -200,6 +201,7 @@ type appenderMutex struct {
 
 func (m *appenderMutex) Unlock() {
 	p := m.producers
+	p.status.mayHaveChanged()
 	for {
 		if n := int64(p.state.Len()); n != p.count.Load() {
 			p.count.Store(n)

@@ -17,11 +17,13 @@ import (
 var ErrClosed = fmt.Errorf("log is closed: %w", kerr.KafkaStorageError)
 
 // status records whether a log is open, closed or has failed. It also names the partition in
-// errors and log lines.
+// errors and log lines, and to the observer.
 type status struct {
 	partition  protocol.TopicPartition
 	baseLogger *slog.Logger // see logger
 	failure    atomic.Pointer[error]
+	observer   Observer
+	observed   atomic.Bool // see ObserveNextChange
 
 	// Guarded by the log's mu.
 	closed    bool // by Finish, Close or Abandon

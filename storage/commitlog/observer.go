@@ -1,0 +1,29 @@
+package commitlog
+
+import "github.com/gracchus-mq/gracchus/protocol"
+
+// Observer learns which logs have work for it, so that it need not check idle ones. Its methods are called
+// with the log's locks held. They must not block or call the log.
+type Observer interface {
+	// LogChanged is called once after each ObserveNextChange.
+	LogChanged(protocol.TopicPartition)
+	// FilesDeleted is called when a log has new files for PurgeDeleted.
+	FilesDeleted()
+}
+
+// ObserveNextChange has the observer called after the next change of the log's end, its segments or its synced
+// offset. The call may also come without a change. To miss nothing, read the log's state after this call.
+func (l *Log) ObserveNextChange() { l.status.observed.Store(true) }
+
+// mayHaveChanged is called whenever the log's mu is released, because all these changes need mu.
+func (st *status) mayHaveChanged() {
+	if st.observed.Load() && st.observed.Swap(false) {
+		st.observer.LogChanged(st.partition)
+	}
+}
+
+// noObserver is used if nobody observes the log.
+type noObserver struct{}
+
+func (noObserver) LogChanged(protocol.TopicPartition) {}
+func (noObserver) FilesDeleted()                      {}

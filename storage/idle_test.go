@@ -1,0 +1,101 @@
+package storage
+
+import (
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
+)
+
+func TestFlusherChecksOnlyChangedLogs(t *testing.T) {
+	s := loaded(t, vfstest.NewMem(), "/a") // its flusher does not run
+	defer stop(t, s)
+	a, b := tp("a", 0), tp("b", 0)
+	mustCreate(t, s, a)
+	log := mustCreate(t, s, b)
+	list := newFlushList(s, s.dirs[0])
+	checks := func(when string, want ...protocol.TopicPartition) {
+		t.Helper()
+		list.addChanged()
+		var got []protocol.TopicPartition
+		for _, h := range list.logs {
+			got = append(got, h.tp)
+			if err := s.flushLog(h, time.Now(), time.Now()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		list.removeIdle()
+		if slices.SortFunc(got, protocol.TopicPartition.Compare); !slices.Equal(got, want) {
+			t.Errorf("%s the flusher checks %v, want %v", when, got, want)
+		}
+	}
+	checks("at first", a, b)
+	checks("while nothing changes")
+	fill(t, log, 2)
+	checks("after appends", b)
+	checks("without flush.ms")
+	cfg := smallTopic()
+	cfg.FlushMS = time.Hour.Milliseconds()
+	s.SetTopicConfig("b", cfg)
+	checks("after a new configuration", a, b)
+	checks("while records wait for flush.ms", b)
+	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
+		t.Fatal(err)
+	}
+	checks("after a sync", b)
+	checks("at last")
+}
+
+// A log that was idle for long gets its sealed segments synced and its deleted files removed.
+func TestIdleLogIsMaintainedAfterChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := started(t, kafkaIntervals("/a"), vfstest.NewMem())
+		defer stop(t, s)
+		cfg := smallTopic()
+		cfg.FileDeleteDelayMS = (3 * purgeInterval).Milliseconds()
+		log, err := s.Create(tp("t", 0), protocol.TopicID{1}, cfg, true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * time.Minute)
+		fill(t, log, 20)
+		time.Sleep(2 * sealInterval)
+		synctest.Wait()
+		if log.SegmentCount() == 1 || log.Flusher.SealedUnsynced() {
+			t.Errorf("%d segments, some unsynced: %v; want several, and the sealed ones synced", log.SegmentCount(), log.Flusher.SealedUnsynced())
+		}
+		if err := log.Retention.AdvanceStartOffset(log.AdvanceHighWatermark(log.EndOffset())); err != nil {
+			t.Fatal(err)
+		}
+		if n, err := log.Retention.DeleteExpired(time.Now()); n == 0 || err != nil {
+			t.Fatalf("%d segments were deleted, error %v; want some", n, err)
+		}
+		time.Sleep(5 * purgeInterval)
+		synctest.Wait()
+		if waiting, err := log.Retention.PurgeDeleted(time.Time{}, false); waiting != 0 || err != nil {
+			t.Errorf("%d deleted files are left, error %v; want none", waiting, err)
+		}
+		if s.dirs[0].changes.deletedFiles.Load() {
+			t.Error("the directory still looks for deleted files")
+		}
+	})
+}
+
+func TestCompactedLogsFollowThePolicy(t *testing.T) {
+	s := loaded(t, vfstest.NewMem(), "/a")
+	defer stop(t, s)
+	mustCreate(t, s, tp("other", 0))
+	log := mustCreate(t, s, tp("t", 0))
+	compacted := compactedLogs{store: s}
+	for _, compact := range []bool{false, true, false} {
+		cfg := smallTopic()
+		cfg.Compact = compact
+		s.SetTopicConfig("t", cfg)
+		if got := slices.Collect(compacted.all()); len(got) > 1 || slices.Contains(got, log) != compact {
+			t.Errorf("compact=%v: the cleaner gets %d logs, want the log only if it is compacted", compact, len(got))
+		}
+	}
+}
