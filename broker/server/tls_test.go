@@ -174,6 +174,18 @@ func TestHalfOpenHandshakes(t *testing.T) {
 	for i := range 3 * most {
 		write(t, h.dial(), hello[:len(hello)-i%2]) // half of them lack a byte
 	}
+	// The limit is so low that the rest of this crowd could still push out a good client.
+	listener := h.srv.allListeners()[0].Name
+	settled := func() bool {
+		h.srv.conns.mu.Lock()
+		defer h.srv.conns.mu.Unlock()
+		return h.srv.conns.accepted[listener] == 3*most && len(h.srv.conns.conns) <= most
+	}
+	for end := time.Now().Add(testWait); !settled(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			t.Fatalf("%d connections are open, want at most %d", len(h.srv.conns.all(nil)), most)
+		}
+	}
 	good := tls.Client(h.dial(), endpoint.Client("localhost"))
 	write(t, good, frame(protocol.Metadata, 1, 1, "x"))
 	expect(t, good, 1, "x")
