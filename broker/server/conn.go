@@ -134,7 +134,7 @@ func (c *conn) frameLimit(key, _ int16) int32 {
 func (c *conn) serve() {
 	if c.ending() {
 		c.close()
-		c.leave()
+		c.srv.forget(c)
 		return
 	}
 	if c.tls != nil {
@@ -144,7 +144,7 @@ func (c *conn) serve() {
 				c.tls.linger()
 			}
 			c.close()
-			c.leave()
+			c.srv.forget(c)
 			return
 		}
 	}
@@ -189,13 +189,7 @@ func (c *conn) finish(err error) {
 		err = &frameError{*why}
 	}
 	c.report(err)
-	c.leave()
-}
-
-// leave makes room for another connection. This one is closed.
-func (c *conn) leave() {
-	c.srv.descriptorsOf(c.listener).Return()
-	c.srv.conns.remove(c)
+	c.srv.forget(c)
 }
 
 // loop returns nil if the connection ends normally, and errIdle if it needs no reader for now.
@@ -232,7 +226,7 @@ func (c *conn) loop() error {
 		if c.ending() {
 			return nil
 		}
-		c.frames.idle = c.handled <= firstRequests && c.mayIdle()
+		c.frames.idle = c.handled <= firstRequests && c.srv.idle.accepts(c)
 	}
 }
 

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -92,9 +93,9 @@ func (s *idleConns) close() {
 	}
 }
 
-// mayIdle reports whether the connection may wait without a reader.
-func (c *conn) mayIdle() bool {
-	return canPoll && c.frames.raw != nil && !c.listener.Internal && c.srv.conns.count.Load() > c.srv.idle.above.Load()
+// accepts reports whether a connection may wait without a reader.
+func (s *idleConns) accepts(c *conn) bool {
+	return canPoll && c.frames.raw != nil && !c.listener.Internal && c.srv.conns.count.Load() > s.above.Load()
 }
 
 // endIdleReaders interrupts the readers of the connections that have been silent for idleAfter. A reader
@@ -102,23 +103,23 @@ func (c *conn) mayIdle() bool {
 func (s *Server) endIdleReaders(now time.Time) {
 	silentSince := now.Add(-idleAfter).UnixNano()
 	silent := s.conns.all(func(c *conn) bool {
-		return c.lastActive.Load() < silentSince && c.handshakeDeadline.Load() == 0 && c.mayIdle()
+		return c.lastActive.Load() < silentSince && c.handshakeDeadline.Load() == 0 && s.idle.accepts(c)
 	})
 	for _, c := range silent {
 		if !s.idle.has(c) {
-			c.interruptRead()
+			interruptRead(c.net)
 		}
 	}
 }
 
-// interruptRead makes the current or the next read of the socket fail with os.ErrDeadlineExceeded.
-func (c *conn) interruptRead() { c.net.SetReadDeadline(time.Unix(1, 0)) }
+// interruptRead makes the current or the next read of a socket fail with os.ErrDeadlineExceeded.
+func interruptRead(socket net.Conn) { socket.SetReadDeadline(time.Unix(1, 0)) }
 
 // mayReadOn undoes interruptRead. It returns false if the connection ends.
 func (c *conn) mayReadOn() bool {
 	c.net.SetReadDeadline(time.Time{})
 	if c.ending() { // checked afterwards, because a drain may interrupt at any time
-		c.interruptRead()
+		interruptRead(c.net)
 		return false
 	}
 	return true

@@ -123,7 +123,7 @@ func (c *conn) ending() bool {
 
 // drain ends the wait for the next request, and gives the client until then to read its responses.
 func (c *conn) drain(unread time.Time) {
-	c.interruptRead()
+	interruptRead(c.net)
 	c.net.SetWriteDeadline(unread)
 	c.srv.idle.wake(c.number)
 }

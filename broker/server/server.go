@@ -232,6 +232,12 @@ func (s *Server) accept(l *Listener) {
 	}
 }
 
+// forget makes room for another connection in place of a closed one.
+func (s *Server) forget(c *conn) {
+	s.descriptorsOf(c.listener).Return()
+	s.conns.remove(c)
+}
+
 // sweep closes connections that are idle, whose large frames arrive too slowly, or whose clients do
 // not complete the TLS handshake and authentication. It also ends the readers of idle connections.
 func (s *Server) sweep() {
