@@ -112,8 +112,9 @@ func TestContents(t *testing.T) {
 	c.createTopic("files", 1, map[string]*string{"max.message.bytes": &size})
 	const evil = `<script>alert(1)</script>` + "\u202e"
 	large := bytes.Repeat([]byte("grain "), 2<<20)
+	// The client compresses a batch only if that makes it smaller, and the first record may be alone in its batch.
 	c.produce([]kgo.Opt{kgo.ProducerBatchCompression(kgo.GzipCompression())},
-		&kgo.Record{Topic: "files", Key: []byte(evil), Value: []byte(evil), Headers: []kgo.RecordHeader{{Key: evil, Value: []byte(evil)}}},
+		&kgo.Record{Topic: "files", Key: []byte(evil), Value: []byte(evil + strings.Repeat("x", 1000)), Headers: []kgo.RecordHeader{{Key: evil, Value: []byte(evil)}}},
 		&kgo.Record{Topic: "files", Key: []byte{0, 0, 1, 0}, Value: []byte(`{"a":[1,{"b":"<b>"}]}`)},
 		&kgo.Record{Topic: "files", Key: []byte("gone")},
 	)
