@@ -28,6 +28,8 @@ const (
 	// headroom is how many bytes the heap may always grow above the live heap. With less, the
 	// garbage collector would run all the time without result, and use half of the processor.
 	headroom = 8 << 20
+	// largeHeap is the lasting heap goal above which the headroom grows.
+	largeHeap = 96 << 20
 )
 
 // Limit limits the heap: to somewhat more than the live heap, and to the available memory of the
@@ -86,7 +88,10 @@ func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
 		h.goal, h.since = wanted, time.Time{}
 	}
 	live := max(use.live, 1)
-	return int(heapGoal(live)*100/live) - 100, min(h.max, max(h.goal, use.live+headroom)+use.overhead)
+	// A collection takes longer the larger the heap is. With a fixed headroom, a heap that keeps growing would
+	// cost the square of its size.
+	room := max(headroom, (h.goal-largeHeap)/4)
+	return int(heapGoal(live)*100/live) - 100, min(h.max, max(h.goal, use.live+room)+use.overhead)
 }
 
 // memory is the memory usage of the process in bytes.

@@ -74,6 +74,10 @@ func TestCollected(t *testing.T) {
 		{1, 60, 3, 33, 71},
 		{growDelay, 60, 3, 33, 83},
 		{1, 16, 3, 100, usual + 3},
+		{1, 300, 0, 33, 308},
+		{growDelay, 300, 0, 33, 400},
+		{1, 450, 0, 33, 526}, // a large heap that grows on has more room
+		{1, 16, 3, 100, usual + 3},
 		{1, 900, 0, 33, 908},
 		{growDelay, 900, 0, 33, 1000}, // what there is
 	} {
