@@ -75,16 +75,17 @@ var ErrMalformed = errors.New("malformed relay state")
 // decoder reads fields. After an error it returns the lowest allowed values.
 type decoder struct {
 	buf []byte
+	at  int // of the next byte
 	bad bool
 }
 
 func (d *decoder) number(least, most int64) int64 {
-	v, n := binary.Varint(d.buf)
+	v, n := binary.Varint(d.buf[d.at:])
 	if d.bad || n <= 0 || v < least || v > most {
 		d.bad = true
 		return least
 	}
-	d.buf = d.buf[n:]
+	d.at += n
 	return v
 }
 
@@ -94,13 +95,12 @@ func (d *decoder) slot() Slot    { return Slot(d.int32()) }
 func (d *decoder) tag() tag      { return tag(d.number(0, math.MaxUint32)) }
 
 func (d *decoder) bytes(n int) []byte {
-	if d.bad || n > len(d.buf) {
+	if d.bad || n > len(d.buf)-d.at {
 		d.bad = true
 		return make([]byte, n)
 	}
-	b := d.buf[:n]
-	d.buf = d.buf[n:]
-	return b
+	d.at += n
+	return d.buf[d.at-n : d.at]
 }
 
 func (d *decoder) id() ID { return ID(d.bytes(len(ID{}))) }
@@ -111,8 +111,8 @@ func (d *decoder) id() ID { return ID(d.bytes(len(ID{}))) }
 // name a record that the replay has not seen. It has no effect then, and a later part has the result.
 func (s *State) Replay(ops []byte) error {
 	d := &decoder{buf: ops}
-	for len(d.buf) > 0 {
-		at := len(ops) - len(d.buf)
+	for d.at < len(ops) {
+		at := d.at
 		s.replayOne(d.bytes(1)[0], d)
 		if d.bad {
 			return fmt.Errorf("%w: operation of type %d at byte %d", ErrMalformed, ops[at], at)
