@@ -171,6 +171,7 @@ func TestDeletionMakesRoom(t *testing.T) {
 			}
 			doomed.AdvanceHighWatermark(doomed.EndOffset())
 			fillUp(t, log)
+			synctest.Wait() // the full disk has started a retention pass, and no second one begins while it runs
 			free(t, s, doomed)
 			time.Sleep(2*fullCheckInterval + time.Millisecond)
 			if err := appendOne(log); err != nil {
