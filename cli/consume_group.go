@@ -248,8 +248,8 @@ func (m *member) run(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// isQuiet reports whether nothing has happened since the quiet time before the last read has begun. A later
-// assignment has not been read, however long ago it came.
+// isQuiet reports whether the member had been idle for the quiet time when the last read began. That read
+// does not cover an assignment that came later.
 func (m *member) isQuiet(begun time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -31,7 +31,7 @@ func (c *copier) overhead() int { return len(c.sourcePrefix) + 40 }
 
 // builtBatch is a batch of copies.
 type builtBatch struct {
-	batch  record.Batch // nil if another lane sends it, with this one in also
+	batch  record.Batch // nil if this lane is a recipient of another lane's batch
 	also   []Recipient
 	checks []check // the half messages that it asks about
 }

@@ -30,7 +30,8 @@ type idShard struct {
 
 func (shard *idShard) slot(bucket uint32) Slot { return Slot(bucket&shard.slotMask - 1) }
 
-// idHash selects the shard with its lowest bits, the first bucket with its highest, and has the fingerprint between them.
+// idHash is the hash of an id. Its lowest bits select the shard, and its high half selects the first bucket.
+// Its low half is the fingerprint.
 type idHash uint64
 
 func (h idHash) home() int           { return int(h >> 33) }
