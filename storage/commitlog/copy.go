@@ -54,7 +54,8 @@ func (l *Log) BeginCopy(to *Log) (*Copy, error) {
 func (c *Copy) removeDifference() error {
 	from, to := c.from.Metadata.history(c.from.StartOffset()), c.to.Metadata.history(c.to.BaseOffset())
 	emptied := c.from.BaseOffset() == from.end && to.start < from.end
-	if emptied || to.start > from.start { // the source has begun again, or the copy lacks its beginning
+	// The copy starts later if a crash has taken back the start offset of the source, but not its own.
+	if emptied || c.to.StartOffset() > from.start {
 		return c.to.TruncateFullyAndStartAt(from.start)
 	}
 	common := commonEnd(from, to, c.from.HighWatermark())

@@ -90,3 +90,32 @@ func TestCopyPausesCompaction(t *testing.T) {
 	l.Compactor.Resume()
 	must(t, c.Done(0))
 }
+
+// The two directories store their start offsets at different times. After a crash, the source may start earlier
+// than its copy.
+func TestCopyTakesStartOffsetBack(t *testing.T) {
+	o := testOptions(vfstest.NewMem())
+	from := mustOpen(t, o)
+	for i := range 10 {
+		appendTo(t, from, batchOf(t, 3, int64(1000+i)), 3)
+	}
+	from.AdvanceHighWatermark(math.MaxInt64)
+	o.Dir = "/logs/t-0.x-future"
+	to := mustOpen(t, o)
+	copyAll := func() *Copy {
+		c, err := from.BeginCopy(to)
+		must(t, err)
+		for done := false; !done; {
+			_, done, err = c.Next(5000)
+			must(t, err)
+		}
+		return c
+	}
+	copyAll().End()
+	must(t, to.Retention.AdvanceStartOffset(4))
+	must(t, copyAll().Finish(noCommit))
+	if to.StartOffset() != 0 {
+		t.Fatalf("the copy starts at %d, want 0 like the log that it replaces", to.StartOffset())
+	}
+	equalLines(t, readAll(t, to, 0, to.EndOffset()), readAll(t, from, 0, from.EndOffset()))
+}

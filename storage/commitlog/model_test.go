@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/seeds"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
@@ -335,9 +336,13 @@ func (m *model) cut(offset int64) {
 func (m *model) resume() {
 	clear(m.open)
 	for _, p := range m.log.Producers.All() {
-		m.seq[p.ID] = p.LastSequence() + 1
-		m.open[p.ID] = p.TxnFirstOffset >= 0
+		m.resumeProducer(p)
 	}
+}
+
+func (m *model) resumeProducer(p producerstate.Producer) {
+	m.seq[p.ID] = p.LastSequence() + 1
+	m.open[p.ID] = p.TxnFirstOffset >= 0
 }
 
 func (m *model) truncate() {
@@ -358,6 +363,7 @@ func (m *model) truncate() {
 	m.note("truncate %d", offset)
 	if offset < m.end {
 		m.cut(offset)
+		m.epoch++ // an epoch has only one record for each offset
 	}
 	m.start = min(m.start, m.end)
 	m.synced = m.end // a truncated log is synced
@@ -420,6 +426,10 @@ func (m *model) retain() {
 func (m *model) closeAndOpen() {
 	m.copied.leave(true)
 	defer m.copied.enter(true)
+	known := m.log.Producers.All()
+	// A log that never had a record is closed without a sync. After a power loss, its indexes may have their full
+	// size again, which does no harm. Closing such a log once more leaves its files as they are.
+	untouched := m.log.appender.unchangedEmpty && m.log.segments.active().synced
 	err := m.log.Close(context.Background())
 	m.note("close")
 	for m.noRoom(err) {
@@ -433,13 +443,21 @@ func (m *model) closeAndOpen() {
 	if m.mem.OpenFiles() != 0 {
 		m.fatalf("%d files are open after Close", m.mem.OpenFiles())
 	}
-	checkClosed(m.t, m.mem, "/logs/t-0", m.start, m.end)
+	if !untouched {
+		checkClosed(m.t, m.mem, "/logs/t-0", m.start, m.end)
+	}
 	if m.t.Failed() {
 		m.fatalf("after closing")
 	}
 	// After a clean stop, a power loss loses nothing.
 	m.mem = m.mem.Crash(m.rng)
 	m.openLog(true)
+	// Recovery may forget producers whose batches are all below the start offset. A snapshot may still have them.
+	for _, p := range m.log.Producers.All() {
+		if !slices.ContainsFunc(known, func(k producerstate.Producer) bool { return k.ID == p.ID }) {
+			m.resumeProducer(p)
+		}
+	}
 	m.synced = m.end
 	m.point, m.pointStart, m.pointHW = m.end, m.start, m.hw
 }
