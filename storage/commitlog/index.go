@@ -28,12 +28,14 @@ var blocks = sync.Pool{New: func() any { return new([blockSize]byte) }}
 // Entries are written in blocks, and when the segment is sealed. On a full disk they wait in
 // memory. A crash may lose them, but then the active segment's index is rebuilt anyway.
 //
-// Concurrency: one appender, many readers. mu guards the fields.
+// Concurrency: one appender, many readers. mu guards the fields. A search does not hold it while it reads
+// the file, so appends do not wait for its disk. It holds removeMu instead.
 type indexFile struct {
 	file  *cachedFile
 	width int
 	max   int // largest number of entries
 
+	removeMu  sync.RWMutex // held for writing while entries are removed; taken before mu
 	mu        sync.RWMutex
 	inMemory  bool         // seal creates the file; until then all entries are in tail
 	lastFound atomic.Int32 // the entry that the last search in the file found; it may have been truncated since
@@ -41,6 +43,16 @@ type indexFile struct {
 	tail      []byte       // the last entries, which are not in the file yet
 	// firsts is nil until a reader jumps. It is dropped when entries are removed.
 	firsts atomic.Pointer[blockFirsts]
+}
+
+// lockForRemoval waits for all searches, and takes mu. It returns the function that undoes this.
+func (e *indexFile) lockForRemoval() (unlock func()) {
+	e.removeMu.Lock()
+	e.mu.Lock()
+	return func() {
+		e.mu.Unlock()
+		e.removeMu.Unlock()
+	}
 }
 
 // create creates the file with its full size.
@@ -152,8 +164,7 @@ func (e *indexFile) flushLocked() error {
 // keepInMemory empties the index and removes its file. Further entries stay in memory until
 // seal writes a file with all of them. So an incomplete file never exists.
 func (e *indexFile) keepInMemory() error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	defer e.lockForRemoval()()
 	e.inMemory, e.count, e.tail = true, 0, nil
 	e.firsts.Store(nil)
 	return e.file.remove()
@@ -183,8 +194,7 @@ func (e *indexFile) seal() error {
 
 // truncateEntries keeps the first n entries.
 func (e *indexFile) truncateEntries(n int) error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	defer e.lockForRemoval()()
 	e.firsts.Store(nil)
 	if n == 0 {
 		e.count, e.tail = 0, nil // the file's old content does not matter
@@ -204,8 +214,7 @@ func (e *indexFile) truncateEntries(n int) error {
 // keepWhile keeps the first entries for which valid returns true, and truncates the index after
 // them. It is for an index of which only the beginning can be trusted after a crash.
 func (e *indexFile) keepWhile(valid func(entry []byte) bool) (n int, err error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	defer e.lockForRemoval()()
 	file, room, err := e.open()
 	if err != nil {
 		return 0, err
@@ -239,8 +248,7 @@ func (e *indexFile) flush() error {
 
 // reset empties the index, whatever the file contains.
 func (e *indexFile) reset() error {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+	defer e.lockForRemoval()()
 	e.count, e.tail = 0, e.tail[:0]
 	e.firsts.Store(nil)
 	file, err := e.file.create()

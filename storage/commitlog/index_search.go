@@ -14,16 +14,11 @@ func (e *indexFile) search(below func(entry []byte) bool, dst []byte) (int, erro
 	if _, err := e.len(); err != nil {
 		return -1, err
 	}
-	e.mu.RLock()
-	defer e.mu.RUnlock()
-	inFile := e.count - len(e.tail)/e.width
-	if len(e.tail) > 0 && below(e.tail[:e.width]) {
-		i := searchEntries(e.tail, e.width, below)
-		copy(dst, e.tail[i*e.width:][:e.width])
-		return inFile + i, nil
-	}
-	if inFile == 0 {
-		return -1, nil
+	e.removeMu.RLock()
+	defer e.removeMu.RUnlock()
+	i, inFile := e.searchTail(below, dst)
+	if i >= 0 || inFile == 0 {
+		return i, nil
 	}
 	file, err := e.file.acquire()
 	if err != nil {
@@ -32,14 +27,27 @@ func (e *indexFile) search(below func(entry []byte) bool, dst []byte) (int, erro
 	defer e.file.release()
 	block := blocks.Get().(*[blockSize]byte)
 	defer blocks.Put(block)
-	i, err := e.searchFile(file, inFile, below, block, dst)
+	i, err = e.searchFile(file, inFile, below, block, dst)
 	if err == nil {
 		e.lastFound.Store(int32(max(i, 0)))
 	}
 	return i, err
 }
 
-// searchFile searches the first inFile entries, which are in the file. The caller holds mu.
+// searchTail is search for the entries in memory. It also returns the number of the others.
+func (e *indexFile) searchTail(below func(entry []byte) bool, dst []byte) (i, inFile int) {
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	inFile = e.count - len(e.tail)/e.width
+	if len(e.tail) == 0 || !below(e.tail[:e.width]) {
+		return -1, inFile
+	}
+	i = searchEntries(e.tail, e.width, below)
+	copy(dst, e.tail[i*e.width:][:e.width])
+	return inFile + i, inFile
+}
+
+// searchFile searches the first inFile entries, which are in the file. The caller holds removeMu.
 func (e *indexFile) searchFile(file vfs.File, inFile int, below func(entry []byte) bool, block *[blockSize]byte, dst []byte) (int, error) {
 	perBlock := blockSize / e.width
 	firsts := e.firsts.Load()

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -117,5 +118,40 @@ func TestIndexSearchJumps(t *testing.T) {
 		if most := searches + 2*n/perBlock; reads > most {
 			t.Errorf("%d searches made %d reads, want at most %d", searches, reads, most)
 		}
+	}
+}
+
+// A search that waits for the disk holds up no append. A truncation waits for it.
+func TestIndexSearchAtSlowDisk(t *testing.T) {
+	const n = 3 * blockSize / offsetEntrySize
+	x, fsys := evenIndex(t, n)
+	reading, resume := make(chan struct{}), make(chan struct{})
+	var first sync.Once
+	fsys.Inject(func(c vfstest.Call) error {
+		if c.Op == vfstest.OpRead {
+			first.Do(func() {
+				close(reading)
+				<-resume
+			})
+		}
+		return nil
+	})
+	var search sync.WaitGroup
+	defer search.Wait()
+	defer close(resume)
+	search.Go(func() {
+		if at, position, err := x.lookup(1004); at != 1003 || position != 100 || err != nil {
+			t.Errorf("found offset %d at %d, error %v; want 1003 at 100", at, position, err)
+		}
+	})
+	<-reading
+	if !x.mu.TryLock() {
+		t.Fatal("the search holds the lock that appends need")
+	}
+	x.mu.Unlock()
+	must(t, x.add(1001+2*n, 100*n))
+	if x.removeMu.TryLock() {
+		x.removeMu.Unlock()
+		t.Error("entries can be removed during the search")
 	}
 }
