@@ -34,7 +34,8 @@ type conn struct {
 	ctx       context.Context // ends when the connection is closed
 	cancel    context.CancelFunc
 	frames    frameReader
-	sender    sender // used by one writing goroutine at a time
+	sender    sender  // used by one writing goroutine at a time
+	backlog   backlog // like sender
 	responses responseQueue
 	request   Request // reused: handlers must not keep it
 	handled   uint64  // number of requests so far
@@ -45,7 +46,7 @@ type conn struct {
 	aclHost   string             // host in the spelling of ACLs; "" if nothing is decided by ACLs
 	rights    acl.Cache          // see updateRights
 
-	throttledUntil atomic.Int64 // the end of a quota's pause in Unix nanoseconds, 0 if there is none
+	throttledUntil pauseEnd // of a quota or of backlogRate
 
 	closeOnce sync.Once
 	responded atomic.Bool // a response has been written
@@ -81,6 +82,9 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 	c.frames = frameReader{conn: nc, waitPipeline: c.waitPipeline, pool: s.pool, max: int(s.cfg.MaxFrameBytes), limit: c.frameLimit, touch: c.touch, deadline: &c.frameDeadline, largeFrame: &c.largeFrame}
 	c.frames.transfer, c.frames.mayReadOn = &c.transfer, c.mayReadOn
 	c.sender = sender{conn: nc, pool: s.pool, touch: c.touch, transfer: &c.transfer}
+	if produce := s.routes.find(int16(protocol.Produce)); produce != nil {
+		c.backlog.produces = produce.stats
+	}
 	if !l.Internal {
 		c.frames.budgets = c.budgetsFor
 		c.frames.wideChunks = s.clients.frames

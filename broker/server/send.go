@@ -16,6 +16,11 @@ func (c *conn) write(responses []*Response) error {
 
 // writeResponses is write for responses that the response budget counts already.
 func (c *conn) writeResponses(responses []*Response) error {
+	fromDisk := c.backlog.fromDisk(responses)
+	if fromDisk > 0 && !c.follower { // producers wait for followers, which make their own pauses
+		c.throttledUntil.extend(backlogTime(fromDisk))
+	}
+	c.sender.fromDisk = fromDisk > 0
 	err := c.sender.writeAll(responses)
 	if err != nil {
 		c.close()

@@ -7,6 +7,7 @@ import (
 	"syscall"
 
 	"github.com/gracchus-mq/gracchus/internal/nowait"
+	"github.com/gracchus-mq/gracchus/internal/yield"
 )
 
 // sender writes to a connection. On a TCP socket it does not allocate, and does not involve the Go
@@ -17,6 +18,9 @@ type sender struct {
 	pool     *bufferPool     // for file ranges that the kernel cannot send
 	touch    func()          // called after each write
 	transfer *transferTime
+
+	fromDisk bool // the responses that are being sent give way to producers; see backlog
+	work     yield.Work
 
 	tls     *tlsSocket // nil without TLS
 	records *buffer    // encrypted records that are being sent, nil if there are none
@@ -158,7 +162,7 @@ var errFileEnded = errors.New("file ended")
 func (s *sender) pushFile(socket uintptr) bool {
 	defer s.transfer.end(s.transfer.begin())
 	for s.left > 0 {
-		n, err := nowait.Sendfile(socket, s.file, s.offset, s.left)
+		n, err := nowait.Sendfile(socket, s.file, s.offset, s.nextPiece(s.left))
 		if err == nil && n == 0 {
 			err = errFileEnded
 		}
@@ -170,6 +174,16 @@ func (s *sender) pushFile(socket uintptr) bool {
 		s.touch()
 	}
 	return true
+}
+
+// nextPiece is called before each read of a file range. It returns how many of n bytes to read.
+func (s *sender) nextPiece(n int) int {
+	if !s.fromDisk {
+		return n
+	}
+	s.work.Yield()
+	yield.BeforeDiskRead()
+	return min(n, backlogPiece)
 }
 
 // failed handles the error of a callback. It returns false if the callback has to wait for room in

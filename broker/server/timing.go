@@ -34,6 +34,14 @@ type requestStats struct {
 	measures [measures]metrics.Histogram
 }
 
+// count returns the number of requests so far.
+func (s *requestStats) count() (n int64) {
+	for i := range s.versions {
+		n += s.versions[i].Value()
+	}
+	return n
+}
+
 // keyStats are the statistics of an API key. Followers have their own, because their fetches say
 // nothing about those of clients. They exist from the first request on.
 type keyStats struct {

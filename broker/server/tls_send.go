@@ -63,6 +63,7 @@ func (s *sender) encryptRange(f *Range, more bool) error {
 			}
 			continue
 		}
+		size = s.nextPiece(size)
 		b := s.pool.get(size)
 		n, err := f.File.ReadAt(b.b[:size], f.Offset+int64(done))
 		if n < size {

@@ -104,11 +104,22 @@ func (c *conn) throttle(u *usage, p *Response) time.Duration {
 	if u.throttled <= 0 {
 		return 0
 	}
-	c.throttledUntil.Store(time.Now().Add(u.throttled).UnixNano())
+	c.throttledUntil.extend(u.throttled)
 	if p != nil && p.ThrottleAt > 0 {
 		putInt32(p.Buf[p.ThrottleAt:], throttleMillis(u.throttled))
 	}
 	return u.throttled
+}
+
+// pauseEnd is when a connection may be read again, in Unix nanoseconds. It is 0 without a pause.
+type pauseEnd struct{ atomic.Int64 }
+
+// extend makes the pause last at least d from now.
+func (p *pauseEnd) extend(d time.Duration) {
+	until := time.Now().Add(d).UnixNano()
+	for end := p.Load(); end < until && !p.CompareAndSwap(end, until); {
+		end = p.Load()
+	}
 }
 
 // transferTime measures the time that it takes to copy the requests and responses of a connection, and to

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/yield"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -34,6 +35,7 @@ type pass struct {
 	cfg      *config.Topic
 	limits   config.Cleaner
 	throttle *throttle
+	work     yield.Work
 	now      time.Time
 
 	keys        *keyMap
@@ -202,9 +204,10 @@ func (p *pass) chunk() int {
 	return max(p.limits.IOBytes/max(p.limits.Threads, 1)/2, minChunk)
 }
 
-// account reports bytes that were read or written to the throttle. Now and then it checks whether
-// the topic is still compacted.
+// account reports bytes that were read or written to the throttle, and lets requests go ahead. Now and
+// then it checks whether the topic is still compacted.
 func (p *pass) account(ctx context.Context, bytes int) error {
+	p.work.Yield()
 	if p.unthrottled += bytes; p.unthrottled >= p.chunk() {
 		p.throttle.account(ctx, p.unthrottled, p.limits.BytesPerSecond)
 		p.unthrottled = 0

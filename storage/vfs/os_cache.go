@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/nowait"
 	"github.com/gracchus-mq/gracchus/internal/sysmon"
+	"github.com/gracchus-mq/gracchus/internal/yield"
 )
 
 // Consumers and followers that are caught up read what was written a moment ago. It is in the
@@ -25,18 +26,22 @@ import (
 //     opened with O_NOATIME.
 
 const (
-	maxCachedRead = 64 << 10 // in bytes; for larger reads a separate attempt does not pay
+	maxCachedRead = 64 << 10 // in bytes; larger reads gain nothing if they bypass the scheduler
 	// cachedFor is how long written data is sure to be in the page cache.
 	cachedFor = 10 * time.Second
 )
 
-// ReadAt reads recently written data from the page cache.
+// ReadAt first reads what is in the page cache. Before it waits for the disk, it lets another thread take
+// over the network.
 func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 	n := 0
-	if len(p) > 0 && len(p) <= maxCachedRead && f.recentWrites.contains(off) && !f.readsMayBlock.Load() {
+	if len(p) > 0 && !f.readsMayBlock.Load() {
 		var err error
-		if n, err = f.cached(p, off); err == syscall.EOPNOTSUPP {
+		switch n, err = f.cached(p, off); {
+		case err == syscall.EOPNOTSUPP:
 			f.readsMayBlock.Store(true)
+		case n < len(p):
+			yield.BeforeDiskRead()
 		}
 	}
 	if n == len(p) {
@@ -80,22 +85,31 @@ func (w *recentWrites) contains(off int64) bool {
 
 // cachedRead has the arguments and results of a read. Its callback is created only once.
 type cachedRead struct {
-	p   []byte
-	off int64
-	n   int
-	err error
-	run func(fd uintptr)
+	p      []byte
+	off    int64
+	recent bool // the read may bypass the scheduler
+	n      int
+	err    error
+	run    func(fd uintptr)
 }
 
 var cachedReads = sync.Pool{New: func() any {
 	c := &cachedRead{}
-	c.run = func(fd uintptr) { c.n, c.err = nowait.Pread(fd, c.p, c.off) }
+	c.run = func(fd uintptr) {
+		if c.recent {
+			c.n, c.err = nowait.Pread(fd, c.p, c.off)
+		} else {
+			c.n, c.err = preadCached(fd, c.p, c.off)
+		}
+	}
 	return c
 }}
 
+// cached reads as much of p as is in the page cache.
 func (f *osFile) cached(p []byte, off int64) (int, error) {
 	c := cachedReads.Get().(*cachedRead)
 	c.p, c.off, c.n = p, off, 0
+	c.recent = len(p) <= maxCachedRead && f.recentWrites.contains(off)
 	err := f.raw.Control(c.run)
 	if err == nil {
 		err = c.err

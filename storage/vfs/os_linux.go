@@ -29,6 +29,12 @@ func lockFile(f *os.File) error {
 	return err
 }
 
+// preadCached is nowait.Pread, but tells the scheduler.
+func preadCached(fd uintptr, p []byte, off int64) (int, error) {
+	n, err := unix.Preadv2(int(fd), [][]byte{p}, off, unix.RWF_NOWAIT)
+	return max(n, 0), err
+}
+
 // syncData calls fdatasync(2), which syncs the content and the size but not the times.
 func syncData(f *os.File) error {
 	for {

@@ -25,6 +25,8 @@ func lockFile(f *os.File) error {
 	return err
 }
 
+func preadCached(uintptr, []byte, int64) (int, error) { return 0, unix.EOPNOTSUPP }
+
 func syncData(f *os.File) error { return f.Sync() }
 
 func allocate(*os.File, int64) error { return errors.ErrUnsupported }

@@ -1,0 +1,64 @@
+package server
+
+import (
+	"time"
+)
+
+// A consumer that reads a backlog from the disk could take all that the disk and a processor give. Producers
+// would then wait behind it. So while there are producers, such a consumer gets its responses in small pieces,
+// and at a bounded rate.
+const (
+	// backlogRate is how many bytes a second one consumer's connection reads from the disk at most.
+	backlogRate = 512 << 20
+	// backlogPiece is how many bytes are sent before other threads get their turn.
+	backlogPiece = 128 << 10
+	// producersLast is how long producers count as active after a request.
+	producersLast = time.Second
+)
+
+// backlog finds the responses of a connection that have to give way to producers. One goroutine at a time uses it.
+type backlog struct {
+	produces     *keyStats // nil if the server has no route for Produce
+	seen         int64     // the number of Produce requests at the last look, plus 1
+	lastProduced time.Time // when that number was last found to have grown
+}
+
+// fromDisk returns the size of the file ranges that are not in the page cache, or 0 without active producers.
+func (b *backlog) fromDisk(responses []*Response) (bytes int64) {
+	for _, p := range responses {
+		if len(p.files) == 0 || !b.producersActive() {
+			continue
+		}
+		for i := range p.files {
+			if f := &p.files[i]; !f.cached() {
+				bytes += int64(f.Len)
+			}
+		}
+	}
+	return bytes
+}
+
+func (b *backlog) producersActive() bool {
+	if b.produces == nil {
+		return false
+	}
+	now, n := time.Now(), b.produces.of(false).count()+1
+	if b.seen > 0 && n > b.seen {
+		b.lastProduced = now
+	}
+	b.seen = n
+	return now.Sub(b.lastProduced) < producersLast
+}
+
+// backlogTime returns the shortest time from a response with this many bytes from the disk to the next request.
+func backlogTime(bytes int64) time.Duration { return time.Duration(bytes) * time.Second / backlogRate }
+
+// cached reports whether the whole range is in the page cache. It also does so if that is unknown.
+func (r *Range) cached() bool {
+	src, ok := r.File.(osFile)
+	if !ok {
+		return true
+	}
+	file := src.OSFile()
+	return file == nil || inPageCache(file, r.Offset, r.Len)
+}

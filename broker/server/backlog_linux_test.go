@@ -1,0 +1,117 @@
+package server
+
+import (
+	"context"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// coldFile is a file that a test can drop from the page cache.
+type coldFile struct {
+	*os.File
+	content []byte
+}
+
+func (f *coldFile) OSFile() *os.File { return f.File }
+
+func newColdFile(t *testing.T) *coldFile {
+	t.Helper()
+	f := &coldFile{content: make([]byte, 5*backlogPiece+123)}
+	_, _ = rand.NewChaCha8([32]byte{}).Read(f.content) // never fails
+	var err error
+	if f.File, err = os.Create(filepath.Join(t.TempDir(), "log")); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { f.Close() })
+	if _, err := f.Write(f.content); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// evict drops the file from the page cache, or skips the test.
+func (f *coldFile) evict(t *testing.T) {
+	t.Helper()
+	if err := f.Sync(); err != nil {
+		t.Fatal(err)
+	}
+	if err := unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED); err != nil {
+		t.Fatal(err)
+	}
+	var stat unix.Cachestat_t
+	if err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &stat, 0); err != nil || stat.Cache > 0 {
+		t.Skipf("this system cannot drop a file from the page cache and tell so: %d pages are left, error %v", stat.Cache, err)
+	}
+}
+
+// Only ranges that come from the disk give way, and only while there are producers.
+func TestBacklogNeedsDiskAndProducers(t *testing.T) {
+	cold, cached := newColdFile(t), newColdFile(t)
+	cold.evict(t)
+	synctest.Test(t, func(t *testing.T) {
+		b := backlog{produces: &keyStats{versions: 2}}
+		responses := []*Response{{}, {files: []filePart{
+			{Range: Range{File: cold, Offset: 1, Len: 70_000}},
+			{Range: Range{File: cached, Offset: 4095, Len: len(cached.content) - 4095}},
+		}}}
+		check := func(when string, want int64) {
+			t.Helper()
+			if got := b.fromDisk(responses); got != want {
+				t.Errorf("%s, %d bytes give way, want %d", when, got, want)
+			}
+		}
+		produce := b.produces.of(false).versions[1].Inc
+		produce()
+		check("with a produce before the connection's first fetch", 0)
+		check("without producers", 0)
+		produce()
+		check("after a produce", 70_000)
+		time.Sleep(producersLast / 2)
+		check("a little later", 70_000)
+		time.Sleep(producersLast)
+		check("when the producers have stopped", 0)
+	})
+}
+
+// A backlog arrives whole, in pieces. Afterwards a consumer's connection pauses, but not a follower's.
+func TestBacklogIsPaced(t *testing.T) {
+	for _, c := range []struct {
+		network  string
+		follower bool
+	}{{"tcp", false}, {"tls", false}, {"tcp", true}} {
+		f := newColdFile(t)
+		f.evict(t)
+		type outcome struct{ pieces, paused bool }
+		sent := make(chan outcome, 1)
+		fetch := Route{Key: protocol.Fetch, Handle: func(_ context.Context, r *Request) error {
+			if c.follower {
+				r.FromFollower()
+			}
+			reader, p := r.conn, r.NewResponse()
+			reader.backlog.lastProduced = time.Now().Add(time.Hour) // the test may be slow
+			afterSend := releaseFunc(func() { sent <- outcome{reader.sender.fromDisk, reader.throttledUntil.Load() != 0} })
+			r.Send(p)
+			return p.AppendRange(Range{File: f, Len: len(f.content), Owner: afterSend})
+		}}
+		client := start(t, c.network, Config{}, Listener{}, fetch, Route{Key: protocol.Produce, Handle: echo}).dial()
+		write(t, client, frame(protocol.Fetch, 0, 1, ""))
+		expect(t, client, 1, string(f.content))
+		if got, want := <-sent, (outcome{pieces: true, paused: !c.follower}); got != want {
+			t.Errorf("%+v: %+v, want %+v", c, got, want)
+		}
+		write(t, client, frame(protocol.Produce, 0, 2, "after the pause"))
+		expect(t, client, 2, "after the pause")
+	}
+}
+
+type releaseFunc func()
+
+func (f releaseFunc) Release() { f() }

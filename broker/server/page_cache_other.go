@@ -1,0 +1,8 @@
+//go:build !linux
+
+package server
+
+import "os"
+
+// inPageCache returns true, because this system cannot tell.
+func inPageCache(*os.File, int64, int) bool { return true }
