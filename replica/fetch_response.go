@@ -70,8 +70,12 @@ func (f *fetcher) applyData(c *fetchedPartition, q *kmsg.FetchResponseTopicParti
 			follower.Record(len(q.RecordBatches), time.Now())
 		}
 	}
-	if err == nil {
-		f.reassigned.count(c, len(q.RecordBatches), behind)
+	switch {
+	case err != nil:
+	case c.catchingUp:
+		f.backlogs.count(c, len(q.RecordBatches), behind)
+	case len(q.RecordBatches) > 0:
+		defer f.checkLag(c, behind) // afterwards, because applied adds the partition to the session
 	}
 	f.applied(c, err)
 }

@@ -63,7 +63,7 @@ type fetchedPartition struct {
 	// inSession: the partition is in the leader's session. queued: it is in
 	// fetchSession.changed.
 	inSession, queued bool
-	catchingUp        bool // it comes here by a reassignment and has not caught up
+	catchingUp        bool // it belongs to the fetcher's backlogs
 	failures          int  // consecutive failures
 }
 

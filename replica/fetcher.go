@@ -50,7 +50,7 @@ type fetcher struct {
 	startMoved     []protocol.TopicPartition // reused: partitions whose log start offset has moved
 	outOfRange     []*fetchedPartition       // reused: partitions whose logs end outside of the leader's log
 	failures       int                       // consecutive failures of connections or requests
-	reassigned     reassignedPartitions
+	backlogs       backlogs
 }
 
 func newFetcher(leader int32, number int, fs *fetchers) *fetcher {
@@ -65,7 +65,7 @@ func newFetcher(leader int32, number int, fs *fetchers) *fetcher {
 		byTarget:       map[fetchTarget]*fetchedPartition{},
 		delayed:        map[*fetchedPartition]time.Time{},
 		missingRecords: map[*fetchedPartition]time.Time{},
-		reassigned:     reassignedPartitions{active: map[*fetchedPartition]struct{}{}},
+		backlogs:       backlogs{active: map[*fetchedPartition]struct{}{}},
 		conn:           leaderConn{clientID: "broker-" + strconv.Itoa(int(fs.broker)) + "-fetcher-" + strconv.Itoa(number), timeout: fs.settings.SocketTimeout},
 	}
 }
@@ -89,7 +89,7 @@ func (f *fetcher) run(ctx context.Context) {
 		now := time.Now()
 		f.retryDelayed(now)
 		f.throttle(now)
-		f.activateReassigned(now)
+		f.resumeCatchUp(now)
 		if f.session.empty() {
 			f.idle(ctx)
 			continue
@@ -156,10 +156,10 @@ func (f *fetcher) add(p *Partition, r *role) {
 	f.begin(c)
 }
 
-// begin adds a partition to the session, or queues it if a reassignment adds it.
+// begin adds a partition to the session, or queues it if it has to catch up.
 func (f *fetcher) begin(c *fetchedPartition) {
 	if c.catchingUp {
-		f.reassigned.queued = append(f.reassigned.queued, c)
+		f.backlogs.queued = append(f.backlogs.queued, c)
 	} else {
 		f.session.add(c)
 	}
@@ -188,17 +188,17 @@ func (f *fetcher) targetOf(c *fetchedPartition) fetchTarget {
 	return t
 }
 
-// leaveOut removes a partition from the session, and from the active reassigned ones.
+// leaveOut removes a partition from the session, and from those that are catching up now.
 func (f *fetcher) leaveOut(c *fetchedPartition) {
 	f.session.remove(c)
-	delete(f.reassigned.active, c)
+	delete(f.backlogs.active, c)
 }
 
 // restartSession begins a new session with all partitions that are neither delayed nor queued.
 func (f *fetcher) restartSession() {
 	f.session.reset(func(yield func(*fetchedPartition) bool) {
 		for c := range maps.Values(f.partitions) {
-			if _, waits := f.delayed[c]; !waits && f.reassigned.allow(c) && !yield(c) {
+			if _, waits := f.delayed[c]; !waits && f.backlogs.allow(c) && !yield(c) {
 				return
 			}
 		}
@@ -237,7 +237,7 @@ func (f *fetcher) idle(ctx context.Context) {
 		f.conn.close()
 		f.restartSession()
 	}
-	if first := f.reassigned.pausedUntil; len(f.delayed) > 0 || !first.IsZero() {
+	if first := f.backlogs.pausedUntil; len(f.delayed) > 0 || !first.IsZero() {
 		for _, at := range f.delayed {
 			if first.IsZero() || at.Before(first) {
 				first = at
@@ -281,7 +281,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	}
 	req := f.session.request(f.broker, f.epoch, &f.settings)
 	begun := time.Now()
-	f.limitForReassigned(req, begun)
+	f.limitForCatchUp(req, begun)
 	f.response.Version = req.Version
 	if err := f.conn.roundTrip(ctx, req, &f.response, f.settings.FetchWait); err != nil {
 		return err
@@ -303,7 +303,7 @@ func (f *fetcher) fetch(ctx context.Context) error {
 	if f.session.epoch == sessionInitial {
 		f.restartSession() // the leader keeps no session
 	}
-	f.pauseReassigned(begun)
+	f.pauseCatchUp(begun)
 	return nil
 }
 

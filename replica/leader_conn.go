@@ -18,8 +18,10 @@ const (
 	// maxResponse bounds a leader's response. One large batch can exceed
 	// replica.fetch.response.max.bytes.
 	maxResponse = 1 << 30
-	// keptResponse is the largest buffer that is kept after a small response.
+	// keptResponse is the largest buffer that is kept while responses are small.
 	keptResponse = 64 << 10
+	// keepLarge is how long a larger buffer is kept after its last use. Large and small responses often alternate.
+	keepLarge = time.Second
 )
 
 // leaderConn is a fetcher's connection to its leader. It sends one request at a time and reuses
@@ -28,10 +30,11 @@ type leaderConn struct {
 	clientID string
 	timeout  time.Duration // replica.socket.timeout.ms
 
-	netConn net.Conn    // nil if not connected
-	auth    *authn.Conn // the authentication of this connection, nil if the leader wants none
-	id      int32
-	out, in []byte
+	netConn   net.Conn    // nil if not connected
+	auth      *authn.Conn // the authentication of this connection, nil if the leader wants none
+	id        int32
+	out, in   []byte
+	lastLarge time.Time // when a response was last larger than keptResponse
 }
 
 func (l *leaderConn) open(conn net.Conn) {
@@ -66,15 +69,18 @@ func (l *leaderConn) close() {
 // After an error the connection is unusable.
 func (l *leaderConn) roundTrip(ctx context.Context, req kmsg.Request, resp kmsg.Response, patience time.Duration) error {
 	conn := l.netConn
-	conn.SetDeadline(time.Now().Add(patience + l.timeout))
+	now := time.Now()
+	conn.SetDeadline(now.Add(patience + l.timeout))
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	l.id = (l.id + 1) & 0x7fffffff
 	l.out = protocol.EncodeRequest(l.out[:0], l.id, l.clientID, req)
 	if _, err := conn.Write(l.out); err != nil {
 		return err
 	}
-	if cap(l.in) > keptResponse && len(l.in) <= keptResponse {
-		l.in = nil // the last response was small
+	if len(l.in) > keptResponse {
+		l.lastLarge = now
+	} else if cap(l.in) > keptResponse && now.Sub(l.lastLarge) > keepLarge {
+		l.in = nil
 	}
 	var err error
 	if l.in, err = protocol.ReadFrame(conn, maxResponse, l.in); err != nil {

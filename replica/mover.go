@@ -186,7 +186,7 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 		}
 		c.add(n, move.EndOffset()-at, lag-move.Lag(), time.Since(begun))
 		if !m.rate.Limited() {
-			sleep(ctx, c.pause())
+			sleep(ctx, c.pause(chunkBytes))
 		}
 	}
 	return errors.Join(move.Sync(), move.SaveOffsets())

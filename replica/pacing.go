@@ -32,15 +32,18 @@ func (c *chunk) add(bytes int, copied, gained int64, took time.Duration) {
 	c.took += took
 }
 
+// whole reports whether a chunk of about this size is complete.
+func (c *chunk) whole(size int32) bool { return c.bytes >= int(size)/2 }
+
 // pause returns how long the copy has to pause now. After a whole chunk, the next one begins. There is no
 // pause if the original grows so fast that the copy might never catch up.
-func (c *chunk) pause() time.Duration {
-	if c.bytes < chunkBytes/2 {
+func (c *chunk) pause(size int32) time.Duration {
+	if !c.whole(size) {
 		return 0
 	}
 	done := *c
 	*c = chunk{}
-	if done.gained < done.copied*3/4 {
+	if 4*done.gained < 3*done.copied {
 		return 0
 	}
 	return min(done.took, maxPause)

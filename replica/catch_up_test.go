@@ -70,10 +70,10 @@ func largeBatch(t *testing.T, base int64) []byte {
 
 // ask returns the partitions of the next request.
 func (f *fetcher) ask(now time.Time) (req *kmsg.FetchRequest, named int) {
-	f.activateReassigned(now)
+	f.resumeCatchUp(now)
 	req = f.session.request(f.broker, 70, &f.settings)
 	f.session.responded(77)
-	f.limitForReassigned(req, now)
+	f.limitForCatchUp(req, now)
 	for _, t := range req.Topics {
 		named += len(t.Partitions)
 	}
@@ -83,19 +83,19 @@ func (f *fetcher) ask(now time.Time) (req *kmsg.FetchRequest, named int) {
 // Each request adds only some of the partitions that are reassigned, and does not wait long at the leader until all
 // have had their turn.
 func TestReassignedAreFetchedInGroups(t *testing.T) {
-	const n = 2*maxActiveReassigned + 10
+	const n = 2*maxCatchingUp + 10
 	f, all := reassignedFetcher(newWorld(t), n)
-	for turn, want := range []int{maxActiveReassigned + 1, maxActiveReassigned, 10} {
+	for turn, want := range []int{maxCatchingUp + 1, maxCatchingUp, 10} {
 		req, named := f.ask(time.Now())
 		if last := turn == 2; named != want || last != (req.MaxWaitMillis == 500) {
 			t.Errorf("request %d names %d partitions and waits %d ms, want %d, and a short wait unless it is the last", turn, named, req.MaxWaitMillis, want)
 		}
-		for c := range f.reassigned.active {
+		for c := range f.backlogs.active {
 			f.respond(t, c, nil, 0)
 		}
 	}
-	if f.session.size != n+1 || len(f.reassigned.active) != 0 {
-		t.Errorf("the session has %d partitions, %d are still joining; want all %d and none", f.session.size, len(f.reassigned.active), len(all))
+	if f.session.size != n+1 || len(f.backlogs.active) != 0 {
+		t.Errorf("the session has %d partitions, %d are still joining; want all %d and none", f.session.size, len(f.backlogs.active), len(all))
 	}
 }
 
@@ -110,8 +110,8 @@ func TestReassignedPause(t *testing.T) {
 	f.respond(t, joining, largeBatch(t, 0), 10)
 	f.respond(t, inSync, copiedBatch(t, 0, 0, 1), 0)
 	begun := time.Now().Add(-20 * time.Millisecond)
-	f.pauseReassigned(begun)
-	rest := time.Until(f.reassigned.pausedUntil)
+	f.pauseCatchUp(begun)
+	rest := time.Until(f.backlogs.pausedUntil)
 	if rest < 10*time.Millisecond || rest > time.Since(begun) {
 		t.Fatalf("the pause takes %v after a request that took 20 ms", rest)
 	}
@@ -123,12 +123,12 @@ func TestReassignedPause(t *testing.T) {
 	if _, named = f.ask(time.Now()); named != 1 {
 		t.Errorf("a new session during the pause has %d partitions, want 1", named)
 	}
-	if _, named = f.ask(f.reassigned.pausedUntil); named != 1 || !joining.inSession {
+	if _, named = f.ask(f.backlogs.pausedUntil); named != 1 || !joining.inSession {
 		t.Errorf("after the pause, the request names %d partitions; want the one that is reassigned", named)
 	}
 
 	f.respond(t, joining, largeBatch(t, 1), 0)
-	f.pauseReassigned(begun)
+	f.pauseCatchUp(begun)
 	if _, named = f.ask(time.Now()); named != 1 || !joining.inSession {
 		t.Errorf("a partition that has caught up pauses: the request names %d partitions", named)
 	}
@@ -136,16 +136,16 @@ func TestReassignedPause(t *testing.T) {
 
 // Partitions that the leader holds back do not keep others waiting.
 func TestHeldBackReassignedAreRequeued(t *testing.T) {
-	const n = 2 * maxActiveReassigned
+	const n = 2 * maxCatchingUp
 	f, all := reassignedFetcher(newWorld(t), n)
 	turns := map[*fetchedPartition]int{}
 	for range 2 {
 		f.ask(time.Now())
-		for c := range f.reassigned.active {
+		for c := range f.backlogs.active {
 			turns[c]++
 			f.respond(t, c, nil, 10)
 		}
-		f.pauseReassigned(time.Now())
+		f.pauseCatchUp(time.Now())
 	}
 	for _, c := range all[:n] {
 		if turns[c] != 1 {
@@ -159,11 +159,11 @@ func TestOnlyCopyingCountsForRest(t *testing.T) {
 	f, all := reassignedFetcher(newWorld(t), 1)
 	f.ask(time.Now())
 	f.respond(t, all[0], copiedBatch(t, 0, 0, 1), 10)
-	f.pauseReassigned(time.Now())
+	f.pauseCatchUp(time.Now())
 	f.ask(time.Now())
-	f.pauseReassigned(time.Now().Add(-time.Minute))
-	if f.reassigned.chunk.took > time.Second {
-		t.Errorf("%v of work count, want nearly none", f.reassigned.chunk.took)
+	f.pauseCatchUp(time.Now().Add(-time.Minute))
+	if f.backlogs.chunk.took > time.Second {
+		t.Errorf("%v of work count, want nearly none", f.backlogs.chunk.took)
 	}
 }
 
@@ -179,7 +179,7 @@ func TestRestAfterChunk(t *testing.T) {
 		"the disk stalled":   {chunk{chunkBytes, 100, 100, time.Minute}, maxPause},
 		"the original grows": {chunk{chunkBytes, 100, 70, 3 * time.Millisecond}, 0},
 	} {
-		if got := c.chunk.pause(); got != c.want {
+		if got := c.chunk.pause(chunkBytes); got != c.want {
 			t.Errorf("%s: pauses %v, want %v", name, got, c.want)
 		}
 	}
@@ -193,8 +193,8 @@ func TestThrottledReassignedDoNotPause(t *testing.T) {
 		t.Errorf("the request asks for %d bytes, want the whole response", req.MaxBytes)
 	}
 	f.respond(t, all[0], largeBatch(t, 0), 10)
-	f.pauseReassigned(time.Now().Add(-time.Second))
-	if !f.reassigned.pausedUntil.IsZero() {
+	f.pauseCatchUp(time.Now().Add(-time.Second))
+	if !f.backlogs.pausedUntil.IsZero() {
 		t.Error("a throttled copy pauses")
 	}
 }
@@ -229,4 +229,61 @@ func TestPauseEndsWithContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	sleep(ctx, time.Hour)
+}
+
+// restartedFetcher returns a fetcher with two partitions that no reassignment adds.
+func restartedFetcher(t *testing.T) (f *fetcher, lagging, inSync *fetchedPartition) {
+	t.Helper()
+	f, all := reassignedFetcher(newWorld(t), 1)
+	f.ask(time.Now())
+	f.respond(t, all[0], nil, 0) // the reassigned one has caught up
+	return f, all[0], all[1]
+}
+
+// A partition that is behind gives way to those in sync, but only while these get records.
+func TestLaggingPartitionGivesWayToProducers(t *testing.T) {
+	f, lagging, inSync := restartedFetcher(t)
+	f.respond(t, lagging, largeBatch(t, 0), 100)
+	if req, _ := f.ask(time.Now()); lagging.catchingUp || req.MaxBytes != 10<<20 {
+		t.Fatalf("without producers, the request asks for %d bytes; want full speed", req.MaxBytes)
+	}
+
+	f.respond(t, inSync, copiedBatch(t, 0, 0, 1), 0)
+	produced := time.Now().Add(time.Hour) // the test may be slow
+	if f.backlogs.produced.IsZero() {
+		t.Fatal("records of a partition in sync do not count as producers")
+	}
+	f.backlogs.produced = produced
+	f.respond(t, lagging, largeBatch(t, 1), 99)
+	if req, named := f.ask(time.Now()); named != 2 || len(req.ForgottenTopics) != 0 || req.MaxBytes != chunkBytes/2 {
+		t.Fatalf("with producers, the request is %+v; want both partitions and half a chunk", req)
+	}
+	f.respond(t, lagging, largeBatch(t, 2), 98)
+	f.pauseCatchUp(time.Now().Add(-20 * time.Millisecond))
+	if f.backlogs.pausedUntil.IsZero() || lagging.inSession || !inSync.inSession {
+		t.Fatalf("after a chunk, the session has the lagging partition: %v, and the other: %v; want only the other", lagging.inSession, inSync.inSession)
+	}
+
+	f.ask(f.backlogs.pausedUntil)
+	f.respond(t, lagging, largeBatch(t, 3), 0)
+	f.pauseCatchUp(time.Now().Add(-20 * time.Millisecond))
+	if req, _ := f.ask(time.Now()); lagging.catchingUp || !lagging.inSession || req.MaxBytes != 10<<20 {
+		t.Errorf("after it has caught up, the session has the partition: %v, and the request asks for %d bytes", lagging.inSession, req.MaxBytes)
+	}
+}
+
+// Neither pauses nor small requests keep a follower from catching up with a fast leader.
+func TestFastLeaderEndsLimits(t *testing.T) {
+	f, all := reassignedFetcher(newWorld(t), 1)
+	for i, c := range []struct {
+		behind int64
+		want   int32
+	}{{100, chunkBytes}, {100, 10 << 20}, {105, 10 << 20}, {104, chunkBytes}} {
+		f.ask(time.Now().Add(time.Hour))
+		f.respond(t, all[0], largeBatch(t, int64(i)), c.behind)
+		f.pauseCatchUp(time.Now().Add(-time.Millisecond))
+		if req, _ := f.ask(time.Now().Add(time.Hour)); req.MaxBytes != c.want {
+			t.Errorf("after response %d, the request asks for %d bytes, want %d", i, req.MaxBytes, c.want)
+		}
+	}
 }

@@ -1,0 +1,151 @@
+package replica
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// maxCatchingUp is how many partitions of a fetcher catch up at a time. With more, it would cost too
+// much to remove them from the session for each pause.
+const maxCatchingUp = 128
+
+// queuedMaxWaitMS is how long the leader may wait for records while partitions are queued. The active ones may
+// be empty.
+const queuedMaxWaitMS = 5
+
+// producersLast is how long producers count as active after a partition in sync got records.
+const producersLast = time.Second
+
+// backlogs has the partitions of a fetcher that copy a backlog, until they have caught up. They are fetched in
+// groups and share one pause. The fetcher goes on with the partitions in sync meanwhile, because producers wait for
+// these.
+//
+// A partition that a reassignment adds to this broker always begins here. Any other one comes here only if it is
+// behind while producers are active. Otherwise it copies at full speed.
+type backlogs struct {
+	queued      []*fetchedPartition            // some may have left the fetcher, or are delayed
+	active      map[*fetchedPartition]struct{} // all of them are in the session, except during a pause
+	chunk       chunk
+	gotRecords  bool      // the last response had records for the active ones
+	hurried     bool      // their leader got records so fast that the last chunk had no pause
+	pausedUntil time.Time // zero without a pause
+	produced    time.Time // when a partition in sync last got records
+}
+
+// checkLag is called for a partition outside of backlogs that got records. behind is how many records it lacked
+// before. If it still lacks committed records, it is not in sync, and no producer waits for it.
+func (f *fetcher) checkLag(c *fetchedPartition, behind int64) {
+	switch lacks := c.p.behind.Load() > 0; {
+	case !lacks && behind == 0:
+		f.backlogs.produced = time.Now()
+	case lacks && f.backlogs.producersActive(time.Now()):
+		c.catchingUp = true
+		f.leaveOut(c)
+		f.begin(c)
+	}
+}
+
+func (r *backlogs) producersActive(now time.Time) bool { return now.Sub(r.produced) < producersLast }
+
+// chunkSize returns about how many bytes are copied between two pauses. A produce may have to wait for them.
+func (r *backlogs) chunkSize(now time.Time) int32 {
+	if r.producersActive(now) {
+		return chunkBytes / 2
+	}
+	return chunkBytes
+}
+
+// allow reports whether the partition may be in the session now.
+func (r *backlogs) allow(c *fetchedPartition) bool {
+	if !c.catchingUp {
+		return true
+	}
+	_, active := r.active[c]
+	return active && r.pausedUntil.IsZero()
+}
+
+// count counts the bytes of a response for a partition that is catching up. behind is how many records it lacked
+// before.
+func (r *backlogs) count(c *fetchedPartition, bytes int, behind int64) {
+	copied, now := c.role.log.EndOffset()-c.position.offset, c.p.behind.Load()
+	if behind == 0 { // this was the first response
+		behind = now + copied
+	}
+	r.chunk.add(bytes, copied, behind-now, 0)
+	r.gotRecords = r.gotRecords || bytes > 0
+	if now == 0 { // it may soon be in sync, and then producers wait for it
+		c.catchingUp = false
+		delete(r.active, c)
+	}
+}
+
+// resumeCatchUp ends the pause if it is over, and activates queued partitions if others have caught up.
+func (f *fetcher) resumeCatchUp(now time.Time) {
+	r := &f.backlogs
+	if now.Before(r.pausedUntil) {
+		return
+	}
+	if !r.pausedUntil.IsZero() {
+		r.pausedUntil = time.Time{}
+		for c := range r.active {
+			f.session.add(c)
+		}
+	}
+	for len(r.queued) > 0 && len(r.active) < maxCatchingUp {
+		c := r.queued[0]
+		r.queued[0] = nil
+		r.queued = r.queued[1:]
+		if _, delayed := f.delayed[c]; f.partitions[c.p] == c && !delayed {
+			r.active[c] = struct{}{}
+			f.session.add(c)
+		}
+	}
+}
+
+// limitForCatchUp lets a request wait no longer than the pause lasts, and bounds the bytes that are copied
+// before the next pause.
+func (f *fetcher) limitForCatchUp(req *kmsg.FetchRequest, now time.Time) {
+	r := &f.backlogs
+	r.gotRecords = false
+	if !r.pausedUntil.IsZero() {
+		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(r.pausedUntil.Sub(now).Milliseconds())+1)
+		return
+	}
+	if len(r.queued) > 0 {
+		req.MaxWaitMillis = min(req.MaxWaitMillis, queuedMaxWaitMS)
+	}
+	if len(r.active) > 0 && !r.hurried && !f.throttles.Follower.Limited() {
+		req.MaxBytes = min(req.MaxBytes, r.chunkSize(now))
+	}
+}
+
+// pauseCatchUp begins a pause if a whole chunk is copied. begun is the start of the last request. If the leader
+// has held all active partitions back, for example because of its throttle, they go to the end of the queue.
+func (f *fetcher) pauseCatchUp(begun time.Time) {
+	r := &f.backlogs
+	if !r.gotRecords {
+		if r.pausedUntil.IsZero() && len(r.queued) > 0 {
+			for c := range r.active {
+				f.leaveOut(c)
+				f.begin(c)
+			}
+		}
+		return
+	}
+	now := time.Now()
+	r.chunk.took += now.Sub(begun)
+	size := r.chunkSize(now)
+	if !r.chunk.whole(size) {
+		return
+	}
+	length := r.chunk.pause(size)
+	r.hurried = length == 0
+	if length == 0 || f.throttles.Follower.Limited() {
+		return
+	}
+	r.pausedUntil = now.Add(length)
+	for c := range r.active {
+		f.session.remove(c)
+	}
+}
