@@ -30,6 +30,10 @@ const (
 	headroom = 8 << 20
 	// largeHeap is the lasting heap goal above which the headroom grows.
 	largeHeap = 96 << 20
+	// stackRoom is how many times their size the stacks may grow between two collections. A collection shrinks
+	// the stacks of waiting connections, and their next requests enlarge them again. With thousands of
+	// connections, that alone would reach the memory limit and cause the next collection.
+	stackRoom = 2
 )
 
 // Limit limits the heap: to somewhat more than the live heap, and to the available memory of the
@@ -91,7 +95,7 @@ func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
 	// A collection takes longer the larger the heap is. With a fixed headroom, a heap that keeps growing would
 	// cost the square of its size.
 	room := max(headroom, (h.goal-largeHeap)/4)
-	return int(heapGoal(live)*100/live) - 100, min(h.max, max(h.goal, use.live+room)+use.overhead)
+	return int(heapGoal(live)*100/live) - 100, min(h.max, max(h.goal, use.live+room)+use.overhead+stackRoom*use.stacks)
 }
 
 // memory is the memory usage of the process in bytes.
@@ -100,16 +104,17 @@ type memory struct {
 	// overhead is the memory of the runtime outside of heap objects and free heap memory: mainly
 	// stacks, and gaps between live objects.
 	overhead int64
+	stacks   int64 // a part of overhead
 }
 
 func memoryUse() memory {
 	samples := [...]metrics.Sample{
-		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/total:bytes"},
+		{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/memory/classes/total:bytes"},
 		{Name: "/memory/classes/heap/released:bytes"}, {Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/objects:bytes"},
 	}
 	metrics.Read(samples[:])
-	use := memory{live: int64(samples[0].Value.Uint64()), overhead: int64(samples[1].Value.Uint64())}
-	for _, s := range samples[2:] {
+	use := memory{live: int64(samples[0].Value.Uint64()), stacks: int64(samples[1].Value.Uint64()), overhead: int64(samples[2].Value.Uint64())}
+	for _, s := range samples[3:] {
 		use.overhead -= int64(s.Value.Uint64())
 	}
 	use.overhead = max(use.overhead, 0)

@@ -82,7 +82,7 @@ func TestCollected(t *testing.T) {
 		{growDelay, 900, 0, 33, 1000}, // what there is
 	} {
 		now = now.Add(c.after)
-		percent, limit := h.adapt(memory{c.live * mib, c.overhead * mib}, now)
+		percent, limit := h.adapt(memory{live: c.live * mib, overhead: c.overhead * mib}, now)
 		if percent != c.percent || limit/mib != c.limit {
 			t.Errorf("step %d: %d %% and %d MiB, want %d and %d", i, percent, limit/mib, c.percent, c.limit)
 		}
@@ -133,5 +133,17 @@ func TestAfterCollection(t *testing.T) {
 		case <-time.After(2 * time.Minute):
 			t.Fatal("the function was not called after a garbage collection")
 		}
+	}
+}
+
+// Stacks that a collection has shrunk can grow again without causing the next one.
+func TestRoomForStacks(t *testing.T) {
+	h := &sizer{max: 1000 * mib}
+	use := memory{live: 60 * mib, overhead: 50 * mib, stacks: 40 * mib}
+	if _, limit := h.adapt(use, time.Unix(1, 0)); limit < heapGoal(use.live)+use.overhead+use.stacks {
+		t.Errorf("the limit is %d MiB, want room for garbage and for stacks of twice the size", limit/mib)
+	}
+	if now := memoryUse(); now.stacks <= 0 || now.stacks > now.overhead {
+		t.Errorf("this process has %d bytes of stacks in an overhead of %d", now.stacks, now.overhead)
 	}
 }
