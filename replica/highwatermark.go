@@ -11,6 +11,11 @@ func (r *role) enoughInSync() bool {
 	return enoughInSync(len(r.isr), len(r.replicas), r.log.Config().MinInsyncReplicas)
 }
 
+// idleWithoutFollowers reports whether a partition has one replica, and all its records are committed.
+func (r *role) idleWithoutFollowers() bool {
+	return r.log != nil && len(r.replicas) == 1 && r.followers == nil && r.log.HighWatermark() == r.log.EndOffset()
+}
+
 // advanceHighWatermark advances a leader's high watermark as far as possible. It returns the
 // role, and whether the high watermark moved.
 func (p *Partition) advanceHighWatermark() (r *role, moved bool) {

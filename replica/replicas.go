@@ -151,6 +151,9 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 			r.shared.isrLog.flush()
 			handOver := false
 			for p := range r.table.all() {
+				if p.role.Load().idleWithoutFollowers() {
+					continue
+				}
 				p.maybeShrinkISR(now)
 				p.maybeExpandISR()
 				p.updateHighWatermark() // a follower that lags and is not in sync no longer holds back the high watermark

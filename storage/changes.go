@@ -12,12 +12,20 @@ import (
 type changes struct {
 	// deletedFiles is set while some log may have files that wait for their removal.
 	deletedFiles atomic.Bool
+	// offsetsMoved is set if some log may have new entries for the checkpoint files.
+	offsetsMoved atomic.Bool
 
 	mu   sync.Mutex // no other lock is taken while it is held
 	logs []protocol.TopicPartition
 }
 
 func (c *changes) FilesDeleted() { c.deletedFiles.Store(true) }
+
+func (c *changes) OffsetsMoved() {
+	if !c.offsetsMoved.Load() { // all appends come here, and a write would be slower
+		c.offsetsMoved.Store(true)
+	}
+}
 
 func (c *changes) LogChanged(tp protocol.TopicPartition) {
 	c.mu.Lock()

@@ -35,8 +35,8 @@ const noEntry = -1
 // checkpoints writes the checkpoint files of one directory.
 //
 // An update compares one number per log with the entry in the file. Only if some differ, it
-// rewrites the whole file, as the format requires. An idle directory costs a few microseconds
-// per thousand partitions and no I/O.
+// rewrites the whole file, as the format requires. The periodic updates of an idle directory do
+// not even compare.
 //
 // Entries of partitions that no longer exist are remembered as stale. They must be removed
 // before a partition of the same name is created. Otherwise they would be applied to the new
@@ -50,6 +50,7 @@ type checkpoints struct {
 	unsorted bool            // logs is not sorted by name
 	stale    [checkpointKinds]map[protocol.TopicPartition]struct{}
 	damaged  [checkpointKinds]bool // the file must be rewritten even if its entries are right
+	current  [checkpointKinds]bool // updateIfMoved has found the file right, and no offset has moved since
 
 	// Buffers that every write reuses.
 	next []int64
@@ -101,6 +102,7 @@ func (c *checkpoints) add(h *partitionLog) {
 	}
 	c.logs = append(c.logs, h)
 	c.unsorted = true
+	clear(c.current[:])
 }
 
 // remove marks the logs' entries as stale. The next write removes them.
@@ -116,6 +118,7 @@ func (c *checkpoints) remove(gone ...*partitionLog) {
 		}
 	}
 	c.removed = true
+	clear(c.current[:])
 }
 
 // dropRemoved removes logs that are gone from the list. Thousands of partitions may go one after the
@@ -161,9 +164,28 @@ func (c *checkpoints) update(kinds ...checkpointKind) error {
 	return nil
 }
 
+// updateIfMoved is update for a directory that may be idle. It is not for the cleaned offsets.
+func (c *checkpoints) updateIfMoved(kind checkpointKind) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.dir.changes.offsetsMoved.Swap(false) {
+		clear(c.current[:])
+	}
+	if c.current[kind] {
+		return nil
+	}
+	err := c.updateLocked(kind)
+	c.current[kind] = err == nil
+	return err
+}
+
 func (c *checkpoints) updateFile(kind checkpointKind) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	return c.updateLocked(kind)
+}
+
+func (c *checkpoints) updateLocked(kind checkpointKind) error {
 	if err := c.dir.err(); err != nil {
 		return err
 	}

@@ -99,3 +99,40 @@ func TestCompactedLogsFollowThePolicy(t *testing.T) {
 		}
 	}
 }
+
+// Each offset of a log that was idle for long reaches its checkpoint file.
+func TestIdleLogIsCheckpointedAfterChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys := vfstest.NewMem()
+		s := started(t, kafkaIntervals("/a"), fsys)
+		defer stop(t, s)
+		name := tp("t", 0)
+		log := mustCreate(t, s, name)
+		fill(t, log, 2)
+		end := log.EndOffset()
+		for _, c := range []struct {
+			change func() error
+			kind   checkpointKind
+			want   int64
+		}{
+			{func() error { log.AdvanceHighWatermark(end); return nil }, highWatermarks, end},
+			{func() error { log.SetHighWatermark(1); return nil }, highWatermarks, 1},
+			{func() error { return log.Retention.AdvanceStartOffset(1) }, logStarts, 1},
+			{log.Flusher.Checkpoint, recoveryPoints, end},
+		} {
+			time.Sleep(3 * time.Minute)
+			synctest.Wait()
+			if s.dirs[0].changes.offsetsMoved.Load() || !s.dirs[0].checkpoints.current[c.kind] {
+				t.Errorf("the idle directory still compares the entries of %s", checkpointFiles[c.kind])
+			}
+			if err := c.change(); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(2 * time.Minute)
+			synctest.Wait()
+			if got := checkpoint(t, fsys, "/a", c.kind)[name]; got != c.want {
+				t.Errorf("%s has %d, want %d", checkpointFiles[c.kind], got, c.want)
+			}
+		}
+	})
+}

@@ -64,8 +64,8 @@ func (s *Store) Start(ctx context.Context) error {
 
 // maintain does the periodic work of one directory until ctx ends or the directory fails.
 func (s *Store) maintain(ctx context.Context, d *directory) {
-	checkpoint := func(kinds ...checkpointKind) func(time.Time) error {
-		return func(time.Time) error { return d.checkpoints.update(kinds...) }
+	checkpoint := func(kind checkpointKind) func(time.Time) error {
+		return func(time.Time) error { return d.checkpoints.updateIfMoved(kind) }
 	}
 	now := time.Now()
 	initial := s.cfg.InitialTaskDelay

@@ -128,6 +128,7 @@ func (l *Log) LastStableOffset() int64 {
 // lower offset changes nothing.
 func (l *Log) AdvanceHighWatermark(offset int64) int64 {
 	now := l.offsets.advanceHighWatermark(offset)
+	l.status.observer.OffsetsMoved()
 	l.Producers.updateStableOffset()
 	return now
 }
@@ -136,6 +137,7 @@ func (l *Log) AdvanceHighWatermark(offset int64) int64 {
 // follower's high watermark may decrease.
 func (l *Log) SetHighWatermark(offset int64) int64 {
 	now := l.offsets.setHighWatermark(offset)
+	l.status.observer.OffsetsMoved()
 	l.Producers.updateStableOffset()
 	return now
 }
@@ -150,6 +152,7 @@ func (l *Log) LostBelow() int64 { return l.offsets.lostBelow.Load() }
 func (l *Log) ClearLost() {
 	if l.offsets.lostBelow.Load() != 0 { // rarely true, so avoid the write
 		l.offsets.lostBelow.Store(0)
+		l.status.observer.OffsetsMoved()
 	}
 }
 

@@ -7,6 +7,9 @@ import "github.com/gracchus-mq/gracchus/protocol"
 type Observer interface {
 	// LogChanged is called once after each ObserveNextChange.
 	LogChanged(protocol.TopicPartition)
+	// OffsetsMoved is called after each change of an offset that the checkpoint files have, except the cleaned
+	// offset. It is also called without a change, and must be cheap.
+	OffsetsMoved()
 	// FilesDeleted is called when a log has new files for PurgeDeleted.
 	FilesDeleted()
 }
@@ -17,6 +20,7 @@ func (l *Log) ObserveNextChange() { l.status.observed.Store(true) }
 
 // mayHaveChanged is called whenever the log's mu is released, because all these changes need mu.
 func (st *status) mayHaveChanged() {
+	st.observer.OffsetsMoved()
 	if st.observed.Load() && st.observed.Swap(false) {
 		st.observer.LogChanged(st.partition)
 	}
@@ -26,4 +30,5 @@ func (st *status) mayHaveChanged() {
 type noObserver struct{}
 
 func (noObserver) LogChanged(protocol.TopicPartition) {}
+func (noObserver) OffsetsMoved()                      {}
 func (noObserver) FilesDeleted()                      {}
