@@ -3,79 +3,113 @@ package replica
 import (
 	"hash/maphash"
 	"iter"
-	"maps"
 	"sync"
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// table finds partitions by name. Every request does that, so a look-up takes no lock and
-// allocates nothing. Changes are rare and copy one of the shards.
+// table finds partitions by name. Every request does that, so a look-up takes no lock and allocates nothing.
+//
+// It is a hash table with chains. The partitions of a topic are in neighbouring buckets, so a request for many of
+// them reads few cache lines. With Go's maps, a look-up waited for the memory four times.
+//
+// Concurrency: changes hold mu. An entry is immutable, so a reader never sees half of a change.
 type table struct {
-	seed   maphash.Seed
-	shards [1024]shard // so many that a copy stays small with 100,000 partitions
+	seed    maphash.Seed
+	buckets atomic.Pointer[buckets]
+
+	mu   sync.Mutex
+	size int
 }
 
-type shard struct {
-	mu         sync.Mutex
-	partitions atomic.Pointer[map[protocol.TopicPartition]*Partition]
+// buckets are the chains of a table. Their number is a power of two, and at least twice that of the partitions.
+type buckets []atomic.Pointer[tableEntry]
+
+type tableEntry struct {
+	partition *Partition
+	next      *tableEntry
+	number    int32 // of the partition. It spares most comparisons a read of the partition itself.
 }
+
+const minBuckets = 64
 
 func newTable() *table {
 	t := &table{seed: maphash.MakeSeed()}
-	empty := &map[protocol.TopicPartition]*Partition{}
-	for i := range t.shards {
-		t.shards[i].partitions.Store(empty)
-	}
+	t.buckets.Store(new(make(buckets, minBuckets)))
 	return t
 }
 
-func (t *table) shard(tp protocol.TopicPartition) *shard {
-	return &t.shards[maphash.Comparable(t.seed, tp)%uint64(len(t.shards))]
+func (t *table) bucket(in buckets, tp protocol.TopicPartition) *atomic.Pointer[tableEntry] {
+	// The high bits count, too. Otherwise a broker with every 64th partition would use few buckets.
+	const run = 8
+	n := uint64(tp.Partition)
+	group := (maphash.String(t.seed, tp.Topic) + n/run) * 0x9e3779b97f4a7c15 >> 32
+	return &in[(group+n%run)&uint64(len(in)-1)]
 }
 
 func (t *table) get(tp protocol.TopicPartition) *Partition {
-	return (*t.shard(tp).partitions.Load())[tp]
+	for e := t.bucket(*t.buckets.Load(), tp).Load(); e != nil; e = e.next {
+		if e.number == tp.Partition && e.partition.tp.Topic == tp.Topic {
+			return e.partition
+		}
+	}
+	return nil
 }
 
 // getOrAdd returns the partition, or adds the one that create returns.
 func (t *table) getOrAdd(tp protocol.TopicPartition, create func() *Partition) *Partition {
-	s := t.shard(tp)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	old := *s.partitions.Load()
-	if p, ok := old[tp]; ok {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p := t.get(tp); p != nil {
 		return p
 	}
-	next := maps.Clone(old)
+	if old := *t.buckets.Load(); 2*t.size == len(old) {
+		larger := make(buckets, 2*len(old))
+		for p := range t.all() {
+			t.insert(larger, p)
+		}
+		t.buckets.Store(&larger)
+	}
 	p := create()
-	next[tp] = p
-	s.partitions.Store(&next)
+	t.insert(*t.buckets.Load(), p)
+	t.size++
 	return p
 }
 
+func (t *table) insert(in buckets, p *Partition) {
+	b := t.bucket(in, p.tp)
+	b.Store(&tableEntry{p, b.Load(), p.tp.Partition})
+}
+
 func (t *table) remove(tp protocol.TopicPartition) {
-	s := t.shard(tp)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	next := maps.Clone(*s.partitions.Load())
-	delete(next, tp)
-	s.partitions.Store(&next)
-}
-
-func (t *table) len() (n int) {
-	for i := range t.shards {
-		n += len(*t.shards[i].partitions.Load())
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	b := t.bucket(*t.buckets.Load(), tp)
+	var others *tableEntry
+	for e := b.Load(); e != nil; e = e.next {
+		if e.partition.tp == tp {
+			t.size--
+		} else {
+			others = &tableEntry{e.partition, others, e.number}
+		}
 	}
-	return n
+	b.Store(others)
 }
 
+func (t *table) len() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.size
+}
+
+// all yields each partition once that is in the table for the whole time. Others may be missing.
 func (t *table) all() iter.Seq[*Partition] {
 	return func(yield func(*Partition) bool) {
-		for i := range t.shards {
-			for _, p := range *t.shards[i].partitions.Load() {
-				if !yield(p) {
+		in := *t.buckets.Load()
+		for i := range in {
+			for e := in[i].Load(); e != nil; e = e.next {
+				if !yield(e.partition) {
 					return
 				}
 			}

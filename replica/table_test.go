@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"fmt"
 	"sync"
 	"testing"
 
@@ -49,5 +50,35 @@ func TestTable(t *testing.T) {
 	}
 	if count != n/2 {
 		t.Errorf("%d partitions, want %d", count, n/2)
+	}
+}
+
+// Chains stay short, whichever partitions a broker has.
+func TestTableSpreadsPartitions(t *testing.T) {
+	const n = 4096
+	for name, nth := range map[string]func(i int) protocol.TopicPartition{
+		"one topic": func(i int) protocol.TopicPartition { return protocol.TopicPartition{Topic: "t", Partition: int32(i)} },
+		"every 1024": func(i int) protocol.TopicPartition {
+			return protocol.TopicPartition{Topic: "t", Partition: int32(i << 10)}
+		},
+		"negative":    func(i int) protocol.TopicPartition { return protocol.TopicPartition{Topic: "t", Partition: int32(-i)} },
+		"many topics": func(i int) protocol.TopicPartition { return protocol.TopicPartition{Topic: fmt.Sprint(i)} },
+	} {
+		table := newTable()
+		for i := range n {
+			table.getOrAdd(nth(i), func() *Partition { return &Partition{tp: nth(i)} })
+		}
+		steps := 0
+		for i := range n {
+			if p := table.get(nth(i)); p == nil || p.tp != nth(i) {
+				t.Fatalf("%s: %v is missing", name, nth(i))
+			}
+			for e := table.bucket(*table.buckets.Load(), nth(i)).Load(); e != nil; e = e.next {
+				steps++
+			}
+		}
+		if table.len() != n || steps > 3*n {
+			t.Errorf("%s: %d partitions in chains of %.1f, want %d in chains of at most 3", name, table.len(), float64(steps)/n, n)
+		}
 	}
 }

@@ -28,9 +28,10 @@ const lockFile = ".lock"
 // offline in the middle of an operation, with a single atomic step. The store's failure loop
 // then handles the consequences.
 type directory struct {
-	path  string     // absolute
-	fs    *watchedFS // all access to the directory goes through it
-	space diskSpace
+	path       string     // absolute
+	fs         *watchedFS // all access to the directory goes through it
+	space      diskSpace
+	checkSpace func() error // space.check. All logs share one value, which then stays in the cache.
 	// writes detects a disk that hangs.
 	writes writeMonitor
 
@@ -68,6 +69,7 @@ func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *direct
 	d.writes.pending = make(chan struct{}, maxPendingWrites)
 	d.fs = &watchedFS{fs: fsys, dir: d}
 	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, logger: logger, becameFull: make(chan struct{}, 1)}
+	d.checkSpace = d.space.check
 	d.checkpoints.dir = d
 	return d
 }

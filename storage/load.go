@@ -282,7 +282,7 @@ func (s *Store) options(d *directory, path string, tp protocol.TopicPartition, c
 	o.Files, o.ProducerIDExpiration, o.VerifyTransactions = s.files, s.cfg.ProducerExpiration(), s.cfg.VerifyTransactions
 	o.Logger = s.logger
 	o.OnTruncate = d.lowerOffsets
-	o.CheckSpace = d.space.check
+	o.CheckSpace = d.checkSpace
 	o.Disk, o.Observer = d, &d.changes
 	return o
 }

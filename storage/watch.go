@@ -138,11 +138,10 @@ func (w *watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 		}
 		return nil, w.check(err, fs.ErrNotExist)
 	}
-	watched := &watchedFile{File: f, fs: w, records: holdsRecords(name)}
 	if osf, ok := f.(vfs.OSFiler); ok {
-		return &watchedOSFile{watchedFile: watched, OSFiler: osf}, nil
+		return &watchedOSFile{watchedFile{File: f, fs: w, records: holdsRecords(name)}, osf}, nil
 	}
-	return watched, nil
+	return &watchedFile{File: f, fs: w, records: holdsRecords(name)}, nil
 }
 
 func (w *watchedFS) MkdirAll(name string, perm fs.FileMode) error {
@@ -253,7 +252,7 @@ func holdsRecords(name string) bool {
 
 // watchedOSFile is a watchedFile with a real file, which sendfile can use.
 type watchedOSFile struct {
-	*watchedFile
+	watchedFile
 	vfs.OSFiler
 }
 

@@ -17,6 +17,7 @@ type segmentList struct {
 	// current is not empty once the log is open. Base offsets ascend, and all segments but the last
 	// one are sealed. The list is replaced with the log's mu held, and never changed in place.
 	current atomic.Pointer[[]*segment]
+	last    atomic.Pointer[segment] // of current. It saves appends two reads of memory that is not in the cache.
 }
 
 // size returns the size of all segments in bytes, without indexes.
@@ -30,15 +31,19 @@ func (sl *segmentList) size() (bytes int64) {
 // list returns the segments in ascending order.
 func (sl *segmentList) list() []*segment { return *sl.current.Load() }
 
-// active returns the segment that is written to. The caller holds mu, or is the only user of
-// the log.
-func (sl *segmentList) active() *segment {
-	list := sl.list()
-	return list[len(list)-1]
-}
+// active returns the segment that is written to. It may change at any time, unless the caller holds mu or is
+// the only user of the log.
+func (sl *segmentList) active() *segment { return sl.last.Load() }
 
 // publish replaces the list. Readers that have the old one go on with it.
-func (sl *segmentList) publish(list []*segment) { sl.current.Store(&list) }
+func (sl *segmentList) publish(list []*segment) {
+	var last *segment
+	if len(list) > 0 {
+		last = list[len(list)-1]
+	}
+	sl.last.Store(last)
+	sl.current.Store(&list)
+}
 
 // discard closes the files of all segments for good.
 func (sl *segmentList) discard() {
