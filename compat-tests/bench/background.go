@@ -6,9 +6,13 @@ import (
 	"runtime"
 	"slices"
 	"sync/atomic"
+	"time"
 )
 
-const quietP99 = "p99 ms when quiet"
+const (
+	quietP99   = "p99 ms when quiet"
+	choreSpeed = "MB/s of the work"
+)
 
 // backgroundAim is how many times the quiet p99 a produce may take during background work.
 const backgroundAim = 2
@@ -98,6 +102,16 @@ func (b *bench) backgroundOnce(crowds [2]*crowd, next nextEpisode) (Values, erro
 			return err
 		})
 	}
+	measureDuring := func(into *[2][]float64, work func() error) (err error) {
+		var ended atomic.Bool
+		measured := make(chan error, 1)
+		go func() { measured <- measure(into, func() func() bool { return func() bool { return !ended.Load() } }) }()
+		defer func() { // also if work ends this goroutine
+			ended.Store(true)
+			err = errors.Join(err, <-measured)
+		}()
+		return work()
+	}
 	if err := b.writeBack(); err != nil {
 		return nil, err
 	}
@@ -106,6 +120,8 @@ func (b *bench) backgroundOnce(crowds [2]*crowd, next nextEpisode) (Values, erro
 	if release(); err != nil {
 		return nil, err
 	}
+	var worked time.Duration
+	var bytes int64
 	for len(busy[0]) < len(quiet[0]) {
 		e, err := next()
 		if err != nil {
@@ -116,16 +132,15 @@ func (b *bench) backgroundOnce(crowds [2]*crowd, next nextEpisode) (Values, erro
 			return nil, err
 		}
 		release := holdGarbage()
-		var ended atomic.Bool
-		worked := make(chan error, 1)
-		go func() {
-			worked <- e.work()
-			ended.Store(true)
-		}()
-		err = measure(&busy, func() func() bool { return func() bool { return !ended.Load() } })
+		begun := time.Now()
+		if e.begin != nil {
+			err = measureDuring(new([2][]float64), func() error { e.begin(); return nil })
+		}
+		err = errors.Join(err, measureDuring(&busy, e.work))
+		worked, bytes = worked+time.Since(begun), bytes+b.scale.backlog
 		release()
 		unback()
-		if err := errors.Join(err, <-worked); err != nil {
+		if err != nil {
 			return nil, err
 		}
 		if err := e.cleanUp(); err != nil {
@@ -134,6 +149,7 @@ func (b *bench) backgroundOnce(crowds [2]*crowd, next nextEpisode) (Values, erro
 	}
 	return Values{
 		quietP99: percentile(quiet[0], 0.99), p99: percentile(busy[0], 0.99), p50: percentile(busy[0], 0.5),
+		choreSpeed:    float64(bytes) / 1e6 / worked.Seconds(),
 		floorQuietP99: percentile(quiet[1], 0.99), floorP99: percentile(busy[1], 0.99),
 	}, nil
 }
@@ -145,7 +161,8 @@ func backgroundTables(r *Results) string {
 		rows = append(rows,
 			append([]string{work.name}, c.floored("p99 when quiet, ms", quietP99)...),
 			append([]string{""}, c.floored("p99 meanwhile, ms", p99)...),
-			append([]string{""}, c.floored("p50 meanwhile, ms", p50)...))
+			append([]string{""}, c.floored("p50 meanwhile, ms", p50)...),
+			append([]string{""}, c.floored(choreSpeed, choreSpeed)...))
 	}
 	return table("llrrrrr", append([]string{""}, flooredHeader...), rows)
 }

@@ -36,7 +36,10 @@ type chore struct {
 func (c chore) String() string { return c.name }
 
 // episode is a chore that is ready to be done once. Only work is measured.
-type episode struct{ work, cleanUp func() error }
+type episode struct {
+	begin         func() // runs before work, while the producers send already; may be nil
+	work, cleanUp func() error
+}
 
 // nextEpisode prepares an episode.
 type nextEpisode func() (episode, error)
@@ -77,7 +80,7 @@ func (b *bench) startColdReads(subject, topic string) (nextEpisode, error) {
 		for _, segment := range segments {
 			err = errors.Join(err, evict(segment))
 		}
-		return episode{func() error { return skim(backlog, records) }, func() error { return nil }}, err
+		return episode{work: func() error { return skim(backlog, records) }, cleanUp: func() error { return nil }}, err
 	}, err
 }
 
@@ -144,8 +147,8 @@ func (b *bench) startCompactions(subject, topic string) (nextEpisode, error) {
 		last := segments[max(0, len(segments)-2)] // the active one is not compacted
 		before, err := os.Stat(last)
 		return episode{
-			func() error { return compact(c.addr(), name, last, before.Size()) },
-			func() error { return b.drop(c, name) },
+			work:    func() error { return compact(c.addr(), name, last, before.Size()) },
+			cleanUp: func() error { return b.drop(c, name) },
 		}, errors.Join(err, b.writeBack())
 	}, createTopics(c.addr(), 1, topic)
 }
@@ -191,8 +194,11 @@ func (b *bench) startCatchUps(subject, topic string) (nextEpisode, error) {
 		if _, err := b.fillBacklog(c.addr(), name); err != nil {
 			return episode{}, err
 		}
-		c[2] = b.launch(subject, c[2].Options)
-		return episode{func() error { return inSync(3, topic, name) }, func() error { return b.drop(c, name) }}, nil
+		return episode{
+			begin:   func() { c[2] = b.launch(subject, c[2].Options) },
+			work:    func() error { return inSync(3, topic, name) },
+			cleanUp: func() error { return b.drop(c, name) },
+		}, nil
 	}, c.createLedByFirst(topic)
 }
 

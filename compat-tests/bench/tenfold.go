@@ -171,7 +171,8 @@ func (b *bench) moreTopics(subjects []string) (all [2][]Round, err error) {
 	for _, times := range tenfoldSizes {
 		for _, subject := range subjects {
 			b.progress.say(fmt.Sprintf("creating %d topics: %s", times*b.scale.clients, subject))
-			c := cluster{b.start(subject)}
+			// Retention checks all logs every five minutes. Its first check would count too much in a short turn.
+			c := cluster{b.start(subject, "log.initial.task.delay.ms=0")}
 			defer c.destroy()
 			for topics := range slices.Chunk(groupNames("idle", times*b.scale.clients), 500) {
 				if err := createTopics(c.addr(), 1, topics...); err != nil {
