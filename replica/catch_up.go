@@ -28,17 +28,19 @@ type backlogs struct {
 	active      map[*fetchedPartition]struct{} // all of them are in the session, except during a pause
 	chunk       chunk
 	gotRecords  bool      // the last response had records for the active ones
+	otherBytes  int       // of partitions in sync, in the last response
 	hurried     bool      // their leader got records so fast that the last chunk had no pause
 	pausedUntil time.Time // zero without a pause
 	produced    time.Time // when a partition in sync last got records
 }
 
-// checkLag is called for a partition outside of backlogs that got records. behind is how many records it lacked
+// checkLag is called for a partition outside of backlogs that got bytes. behind is how many records it lacked
 // before. If it still lacks committed records, it is not in sync, and no producer waits for it.
-func (f *fetcher) checkLag(c *fetchedPartition, behind int64) {
+func (f *fetcher) checkLag(c *fetchedPartition, bytes int, behind int64) {
 	switch lacks := c.p.behind.Load() > 0; {
 	case !lacks && behind == 0:
 		f.backlogs.produced = time.Now()
+		f.backlogs.otherBytes += bytes
 	case lacks && f.backlogs.producersActive(time.Now()):
 		c.catchingUp = true
 		f.leaveOut(c)
@@ -107,7 +109,8 @@ func (f *fetcher) resumeCatchUp(now time.Time) {
 // before the next pause.
 func (f *fetcher) limitForCatchUp(req *kmsg.FetchRequest, now time.Time) {
 	r := &f.backlogs
-	r.gotRecords = false
+	others := r.otherBytes
+	r.gotRecords, r.otherBytes = false, 0
 	if !r.pausedUntil.IsZero() {
 		req.MaxWaitMillis = min(req.MaxWaitMillis, int32(r.pausedUntil.Sub(now).Milliseconds())+1)
 		return
@@ -116,7 +119,8 @@ func (f *fetcher) limitForCatchUp(req *kmsg.FetchRequest, now time.Time) {
 		req.MaxWaitMillis = min(req.MaxWaitMillis, queuedMaxWaitMS)
 	}
 	if len(r.active) > 0 && !r.hurried && !f.throttles.Follower.Limited() {
-		req.MaxBytes = min(req.MaxBytes, r.chunkSize(now))
+		// The partitions in sync share the response. If it is too small for them, the next one is larger.
+		req.MaxBytes = int32(min(int64(req.MaxBytes), int64(r.chunkSize(now))+2*int64(others)))
 	}
 }
 

@@ -248,15 +248,15 @@ func TestLaggingPartitionGivesWayToProducers(t *testing.T) {
 		t.Fatalf("without producers, the request asks for %d bytes; want full speed", req.MaxBytes)
 	}
 
-	f.respond(t, inSync, copiedBatch(t, 0, 0, 1), 0)
-	produced := time.Now().Add(time.Hour) // the test may be slow
+	batch := copiedBatch(t, 0, 0, 1)
+	f.respond(t, inSync, batch, 0)
 	if f.backlogs.produced.IsZero() {
 		t.Fatal("records of a partition in sync do not count as producers")
 	}
-	f.backlogs.produced = produced
+	f.backlogs.produced = time.Now().Add(time.Hour) // the test may be slow
 	f.respond(t, lagging, largeBatch(t, 1), 99)
-	if req, named := f.ask(time.Now()); named != 2 || len(req.ForgottenTopics) != 0 || req.MaxBytes != chunkBytes/2 {
-		t.Fatalf("with producers, the request is %+v; want both partitions and half a chunk", req)
+	if req, named := f.ask(time.Now()); named != 2 || len(req.ForgottenTopics) != 0 || int(req.MaxBytes) != chunkBytes/2+2*len(batch) {
+		t.Fatalf("with producers, the request is %+v; want both partitions, and room for half a chunk and for the producers", req)
 	}
 	f.respond(t, lagging, largeBatch(t, 2), 98)
 	f.pauseCatchUp(time.Now().Add(-20 * time.Millisecond))

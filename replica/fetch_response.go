@@ -75,7 +75,7 @@ func (f *fetcher) applyData(c *fetchedPartition, q *kmsg.FetchResponseTopicParti
 	case c.catchingUp:
 		f.backlogs.count(c, len(q.RecordBatches), behind)
 	case len(q.RecordBatches) > 0:
-		defer f.checkLag(c, behind) // afterwards, because applied adds the partition to the session
+		defer f.checkLag(c, len(q.RecordBatches), behind) // afterwards, because applied adds the partition to the session
 	}
 	f.applied(c, err)
 }

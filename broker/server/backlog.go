@@ -1,8 +1,6 @@
 package server
 
-import (
-	"time"
-)
+import "time"
 
 // A consumer that reads a backlog from the disk could take all that the disk and a processor give. Producers
 // would then wait behind it. So while there are producers, such a consumer gets its responses in small pieces,
