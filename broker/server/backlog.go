@@ -7,7 +7,7 @@ import "time"
 // and at a bounded rate.
 const (
 	// backlogRate is how many bytes a second one consumer's connection reads from the disk at most.
-	backlogRate = 512 << 20
+	backlogRate = 384 << 20
 	// backlogPiece is how many bytes are sent before other threads get their turn.
 	backlogPiece = 128 << 10
 	// producersLast is how long producers count as active after a request.
