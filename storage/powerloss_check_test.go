@@ -160,7 +160,7 @@ func (p *part) check(log *commitlog.Log) error {
 	}
 	if id := log.Metadata.TopicID(); !id.IsZero() && id != p.id {
 		return fmt.Errorf("topic id %v instead of %v", id, p.id)
-	} else if id.IsZero() && p.synced > p.current().from {
+	} else if id.IsZero() && p.synced > p.current().from && log.Size() > 0 { // a move may leave a log without records
 		return errors.New("synced records without a topic id")
 	}
 	if err := log.Metadata.SetTopicID(p.id); err != nil { // as the controller will have it

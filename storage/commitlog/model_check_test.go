@@ -137,6 +137,9 @@ func (m *model) checkEpochs() {
 	}
 	var want []epochStart
 	for _, b := range m.visible() {
+		if b.last < m.maxStart {
+			continue // its epoch may be gone, even if a gap follows
+		}
 		if n := len(want); n == 0 || want[n-1].epoch < b.epoch {
 			want = append(want, epochStart{b.epoch, b.base})
 		}

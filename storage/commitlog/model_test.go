@@ -37,7 +37,9 @@ func eachSeed(t *testing.T, usual, short uint64, test func(t *testing.T, seed ui
 	from, n := seeds.PowerLoss(t, 0, usual)
 	for i := range n {
 		t.Run(fmt.Sprintf("seed=%d", from+i), func(t *testing.T) {
-			t.Parallel()
+			if n <= 100 { // package testing keeps the memory of parallel tests until the last one ends
+				t.Parallel()
+			}
 			test(t, from+i)
 		})
 	}
