@@ -4,7 +4,6 @@ import (
 	"log/slog"
 	"sync"
 
-	"github.com/gracchus-mq/gracchus/internal/growstack"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -97,7 +96,6 @@ func (s *syncer) stop() {
 }
 
 func (s *syncer) stream(q *syncQueue) {
-	growstack.ForAppend() // sending a response needs as much
 	for p := s.next(q); p != nil; p = s.next(q) {
 		covered := p.syncRequests.Load() // a later append may come after the fsync began
 		synced := s.sync(p)
