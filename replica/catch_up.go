@@ -14,8 +14,8 @@ const maxCatchingUp = 128
 // be empty.
 const queuedMaxWaitMS = 5
 
-// producersLast is how long producers count as active after a partition in sync got records.
-const producersLast = time.Second
+// producerTimeout is how long producers count as active after a partition in sync got records.
+const producerTimeout = time.Second
 
 // backlogs has the partitions of a fetcher that copy a backlog, until they have caught up. They are fetched in
 // groups and share one pause. The fetcher goes on with the partitions in sync meanwhile, because producers wait for
@@ -48,7 +48,7 @@ func (f *fetcher) checkLag(c *fetchedPartition, bytes int, behind int64) {
 	}
 }
 
-func (r *backlogs) producersActive(now time.Time) bool { return now.Sub(r.produced) < producersLast }
+func (r *backlogs) producersActive(now time.Time) bool { return now.Sub(r.produced) < producerTimeout }
 
 // chunkSize returns about how many bytes are copied between two pauses. A produce may have to wait for them.
 func (r *backlogs) chunkSize(now time.Time) int32 {

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// This file keeps moves of partitions from slowing down clients. A copy that nothing limits would use
+// This file keeps the copying of backlogs from slowing down clients. A copy that nothing limits would use
 // all of the processor, the network or the disk, and a client's request would wait behind it. So a copy
 // pauses after each chunk for as long as the chunk took. With a throttle, only the administrator decides
 // about the speed.

@@ -12,7 +12,7 @@ import (
 // table finds partitions by name. Every request does that, so a look-up takes no lock and allocates nothing.
 //
 // It is a hash table with chains. The partitions of a topic are in neighbouring buckets, so a request for many of
-// them reads few cache lines. With Go's maps, a look-up waited for the memory four times.
+// them reads few cache lines. Go's maps would need four reads of memory for a look-up.
 //
 // Concurrency: changes hold mu. An entry is immutable, so a reader never sees half of a change.
 type table struct {
@@ -29,7 +29,7 @@ type buckets []atomic.Pointer[tableEntry]
 type tableEntry struct {
 	partition *Partition
 	next      *tableEntry
-	number    int32 // of the partition. It spares most comparisons a read of the partition itself.
+	number    int32 // the partition's number, so that a look-up skips other partitions without reading them
 }
 
 const minBuckets = 64
@@ -41,7 +41,8 @@ func newTable() *table {
 }
 
 func (t *table) bucket(in buckets, tp protocol.TopicPartition) *atomic.Pointer[tableEntry] {
-	// The high bits count, too. Otherwise a broker with every 64th partition would use few buckets.
+	// Each run of partitions gets neighbouring buckets. The multiplication scatters the runs. Otherwise a
+	// broker with every 64th partition would use few buckets.
 	const run = 8
 	n := uint64(tp.Partition)
 	group := (maphash.String(t.seed, tp.Topic) + n/run) * 0x9e3779b97f4a7c15 >> 32

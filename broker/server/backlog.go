@@ -10,8 +10,8 @@ const (
 	backlogRate = 384 << 20
 	// backlogPiece is how many bytes are sent before other threads get their turn.
 	backlogPiece = 128 << 10
-	// producersLast is how long producers count as active after a request.
-	producersLast = time.Second
+	// producerTimeout is how long producers count as active after a request.
+	producerTimeout = time.Second
 )
 
 // backlog finds the responses of a connection that have to give way to producers. One goroutine at a time uses it.
@@ -45,7 +45,7 @@ func (b *backlog) producersActive() bool {
 		b.lastProduced = now
 	}
 	b.seen = n
-	return now.Sub(b.lastProduced) < producersLast
+	return now.Sub(b.lastProduced) < producerTimeout
 }
 
 // backlogTime returns the shortest time from a response with this many bytes from the disk to the next request.
@@ -53,10 +53,6 @@ func backlogTime(bytes int64) time.Duration { return time.Duration(bytes) * time
 
 // cached reports whether the whole range is in the page cache. It also does so if that is unknown.
 func (r *Range) cached() bool {
-	src, ok := r.File.(osFile)
-	if !ok {
-		return true
-	}
-	file := src.OSFile()
+	file := r.osFile()
 	return file == nil || inPageCache(file, r.Offset, r.Len)
 }

@@ -74,9 +74,9 @@ func TestBacklogNeedsDiskAndProducers(t *testing.T) {
 		check("without producers", 0)
 		produce()
 		check("after a produce", 70_000)
-		time.Sleep(producersLast / 2)
+		time.Sleep(producerTimeout / 2)
 		check("a little later", 70_000)
-		time.Sleep(producersLast)
+		time.Sleep(producerTimeout)
 		check("when the producers have stopped", 0)
 	})
 }

@@ -35,7 +35,7 @@ type conn struct {
 	cancel    context.CancelFunc
 	frames    frameReader
 	sender    sender  // used by one writing goroutine at a time
-	backlog   backlog // like sender
+	backlog   backlog // used by the goroutine that uses sender
 	responses responseQueue
 	request   Request // reused: handlers must not keep it
 	handled   uint64  // number of requests so far
@@ -242,7 +242,7 @@ func (c *conn) waitResponses() {
 	c.responses.waitEmpty()
 }
 
-// waitBeforeRead waits before the next request is read: for the end of a quota's pause, and for
+// waitBeforeRead waits before the next request is read: for the end of a pause, and for
 // room if too many responses are outstanding.
 func (c *conn) waitBeforeRead() error {
 	if err := c.waitThrottled(); err != nil {
@@ -251,7 +251,7 @@ func (c *conn) waitBeforeRead() error {
 	return c.responses.waitRoom(c.srv.cfg.ConnectionInFlightBytes)
 }
 
-// waitThrottled waits for the end of a quota's pause.
+// waitThrottled waits for the end of a pause that a quota or backlogRate has caused.
 func (c *conn) waitThrottled() error {
 	until := c.throttledUntil.Swap(0)
 	if until == 0 {

@@ -9,8 +9,13 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/nowait"
 )
 
-// osFile is a log file that the kernel can send.
-type osFile interface{ OSFile() *os.File }
+// osFile returns the file of the operating system that has the range, or nil if there is none.
+func (r *Range) osFile() *os.File {
+	if f, ok := r.File.(interface{ OSFile() *os.File }); ok {
+		return f.OSFile()
+	}
+	return nil
+}
 
 // writeAll sends responses in order.
 func (s *sender) writeAll(responses []*Response) error {
@@ -87,10 +92,8 @@ func (s *sender) writeRange(f *Range, more bool) error {
 		return s.encryptRange(f, more)
 	}
 	if nowait.Supported && s.raw != nil {
-		if src, ok := f.File.(osFile); ok {
-			if file := src.OSFile(); file != nil {
-				return s.sendFile(file, f.Offset, f.Len)
-			}
+		if file := f.osFile(); file != nil {
+			return s.sendFile(file, f.Offset, f.Len)
 		}
 	}
 	return s.copyRange(f)

@@ -54,7 +54,8 @@ func (l *Log) BeginCopy(to *Log) (*Copy, error) {
 func (c *Copy) removeDifference() error {
 	from, to := c.from.Metadata.history(c.from.StartOffset()), c.to.Metadata.history(c.to.BaseOffset())
 	emptied := c.from.BaseOffset() == from.end && to.start < from.end
-	// The copy starts later if a crash has taken back the start offset of the source, but not its own.
+	// Begin again if the source has done so, or if the copy lacks its beginning. After a crash, the source may
+	// have an older start offset than the copy.
 	if emptied || c.to.StartOffset() > from.start {
 		return c.to.TruncateFullyAndStartAt(from.start)
 	}
