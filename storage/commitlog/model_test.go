@@ -12,7 +12,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/seeds"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/storage/producerstate"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
 
@@ -338,13 +337,9 @@ func (m *model) cut(offset int64) {
 func (m *model) resume() {
 	clear(m.open)
 	for _, p := range m.log.Producers.All() {
-		m.resumeProducer(p)
+		m.seq[p.ID] = p.LastSequence() + 1
+		m.open[p.ID] = p.TxnFirstOffset >= 0
 	}
-}
-
-func (m *model) resumeProducer(p producerstate.Producer) {
-	m.seq[p.ID] = p.LastSequence() + 1
-	m.open[p.ID] = p.TxnFirstOffset >= 0
 }
 
 func (m *model) truncate() {
@@ -428,7 +423,6 @@ func (m *model) retain() {
 func (m *model) closeAndOpen() {
 	m.copied.leave(true)
 	defer m.copied.enter(true)
-	known := m.log.Producers.All()
 	// A log that never had a record is closed without a sync. After a power loss, its indexes may have their full
 	// size again, which does no harm. Closing such a log once more leaves its files as they are.
 	untouched := m.log.appender.unchangedEmpty && m.log.segments.active().synced
@@ -454,12 +448,6 @@ func (m *model) closeAndOpen() {
 	// After a clean stop, a power loss loses nothing.
 	m.mem = m.mem.Crash(m.rng)
 	m.openLog(true)
-	// Recovery may forget producers whose batches are all below the start offset. A snapshot may still have them.
-	for _, p := range m.log.Producers.All() {
-		if !slices.ContainsFunc(known, func(k producerstate.Producer) bool { return k.ID == p.ID }) {
-			m.resumeProducer(p)
-		}
-	}
 	m.synced = m.end
 	m.point, m.pointStart, m.pointHW = m.end, m.start, m.hw
 }

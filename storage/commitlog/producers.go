@@ -165,6 +165,7 @@ func (p *Producers) truncateEnd(end int64) error {
 // reset forgets all producers, because the log is empty and ends at offset. The caller holds mu.
 func (p *Producers) reset(offset int64) {
 	p.state.Reset(offset)
+	p.snapshots.last = offset
 	p.unstableHW = offset
 	p.firstUnstable.Store(noUnstableOffset)
 	p.openSince.Store(noOpenTransaction)

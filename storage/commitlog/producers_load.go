@@ -73,7 +73,7 @@ func (p *Producers) rebuild(upTo int64) error {
 		return err
 	}
 	list := p.segments.list()
-	// If the log starts above upTo, it has nothing there, and perhaps no complete batch.
+	// If from is upTo, the segment may have no complete batch yet.
 	for i := max(0, floor(list, from)); from < upTo && i < len(list) && list[i].base < upTo; i++ {
 		if err := p.replay(list[i], from, upTo); err != nil {
 			return err
@@ -84,13 +84,14 @@ func (p *Producers) rebuild(upTo int64) error {
 }
 
 // loadSnapshot loads the newest snapshot at upTo or below and returns its offset. Without one
-// it returns the log start offset.
+// it returns the base offset of the first segment.
 func (p *Producers) loadSnapshot(upTo int64) (from int64, err error) {
 	offsets, err := p.snapshots.list()
 	if err != nil {
 		return 0, err
 	}
-	for i := len(offsets) - 1; i >= 0 && offsets[i] >= p.offsets.start.Load(); i-- {
+	first := p.snapshots.firstUsable()
+	for i := len(offsets) - 1; i >= 0 && offsets[i] >= first; i-- {
 		at := offsets[i]
 		if at > upTo {
 			continue
@@ -108,12 +109,11 @@ func (p *Producers) loadSnapshot(upTo int64) (from int64, err error) {
 			return 0, err
 		}
 		if at == p.snapshots.last {
-			p.snapshots.last = p.offsets.start.Load()
+			p.snapshots.last = first
 		}
 	}
-	from = p.offsets.start.Load()
-	p.state.Reset(from)
-	return from, nil
+	p.state.Reset(first)
+	return first, nil
 }
 
 // replay adds a segment's batches in [from, upTo) to the producers' state. It reads

@@ -3,9 +3,11 @@ package commitlog
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -158,4 +160,45 @@ func TestTornSnapshotBelowTheRecoveryPoint(t *testing.T) {
 	l := mustOpen(t, o)
 	must(t, l.Close(context.Background()))
 	checkClosed(t, o.FS, o.Dir, 0, 3)
+}
+
+// A producer outlives its records. So the log knows its sequence number after a crash and after a
+// truncation, even if the newest snapshot is below the log start offset.
+func TestProducersBelowTheStartOffsetAreKept(t *testing.T) {
+	events := map[string]func(*testing.T, *Log, Options) *Log{
+		"crash": func(t *testing.T, l *Log, o Options) *Log {
+			o.RecoveryPoint, o.StartOffset = l.Flusher.RecoveryPoint(), l.StartOffset()
+			l.Abandon()
+			return mustOpen(t, o)
+		},
+		"truncation": func(t *testing.T, l *Log, _ Options) *Log {
+			must(t, l.TruncateTo(l.EndOffset()-1))
+			return l
+		},
+	}
+	for name, event := range events {
+		for _, snapshot := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, snapshot=%t", name, snapshot), func(t *testing.T) {
+				o := testOptions(vfstest.NewMem())
+				o.Config.SegmentBytes, o.Config.IndexIntervalBytes = 1<<20, 0
+				l := mustOpen(t, o)
+				batch := idempotent(t, 1, time.Now().UnixMilli(), 7, 0, 0)
+				appendTo(t, l, batch, 0)
+				for i := range int64(6) {
+					appendTo(t, l, batchOf(t, 1, time.Now().UnixMilli()+i), 0)
+					if snapshot && i == 1 {
+						must(t, l.Flusher.Checkpoint())
+					}
+				}
+				l.SetHighWatermark(5)
+				must(t, l.Retention.AdvanceStartOffset(5))
+
+				l = event(t, l, o)
+				defer l.Abandon()
+				if info := appendTo(t, l, batch, 0); !info.Duplicate || info.FirstOffset != 0 {
+					t.Errorf("the retried batch got offset %d, want a duplicate of offset 0", info.FirstOffset)
+				}
+			})
+		}
+	}
 }

@@ -17,8 +17,8 @@ const maxSnapshotBytes = math.MaxInt32
 // snapshots manages the files with the producers' state. Each is named after the offset before
 // which it has that state.
 type snapshots struct {
-	dir     *logDir
-	offsets *logOffsets
+	dir      *logDir
+	segments *segmentList
 
 	exist atomic.Bool // false: the directory has no snapshot, and need not be listed
 	// Guarded by the log's mu.
@@ -78,13 +78,22 @@ func (sn *snapshots) list() ([]int64, error) {
 	return offsets, nil
 }
 
+// firstUsable returns the lowest offset at which a snapshot can be used: the log has all batches
+// from there on. It can be below the log start offset, because producers outlive their records.
+func (sn *snapshots) firstUsable() int64 {
+	if list := sn.segments.list(); len(list) > 0 {
+		return list[0].base
+	}
+	return 0
+}
+
 // dropIf removes the snapshots for whose offset match returns true.
 func (sn *snapshots) dropIf(match func(at int64) bool) error {
 	offsets, err := sn.list()
 	if err != nil {
 		return err
 	}
-	sn.last = sn.offsets.start.Load()
+	sn.last = sn.firstUsable()
 	for _, at := range offsets {
 		if !match(at) {
 			sn.last = max(sn.last, at)
