@@ -70,11 +70,15 @@ func (b updateBatch) request(from identity, brokerEpoch int64, brokers *brokerSe
 func (b updateBatch) leaderAndISR(from identity, brokerEpoch int64, brokers *brokerSet) kmsg.Request {
 	req := kmsg.NewPtrLeaderAndISRRequest()
 	req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = from.controllerID, from.controllerEpoch, brokerEpoch
-	topics := map[string]int{}
+	topics, sizes := map[string]int{}, map[string]int{}
+	for _, e := range b.roles {
+		sizes[e.key.Topic]++
+	}
 	for _, e := range b.roles {
 		r := e.value
 		topic := protocol.TopicEntry(&req.TopicStates, topics, r.Topic, func() kmsg.LeaderAndISRRequestTopicState {
-			return kmsg.LeaderAndISRRequestTopicState{Topic: r.Topic, TopicID: r.topicID}
+			states := make([]kmsg.LeaderAndISRRequestTopicPartition, 0, sizes[r.Topic])
+			return kmsg.LeaderAndISRRequestTopicState{Topic: r.Topic, TopicID: r.topicID, PartitionStates: states}
 		})
 		state := kmsg.NewLeaderAndISRRequestTopicPartition()
 		state.Partition = r.Partition
@@ -105,10 +109,14 @@ func (b updateBatch) updateMetadata(from identity, brokerEpoch int64, brokers *b
 	req := kmsg.NewPtrUpdateMetadataRequest()
 	req.ControllerID, req.ControllerEpoch, req.BrokerEpoch = from.controllerID, from.controllerEpoch, brokerEpoch
 	req.LiveBrokers = brokers.live
-	topics := map[topicKey]int{}
+	topics, sizes := map[topicKey]int{}, map[string]int{}
+	for _, u := range b.states {
+		sizes[u.Topic]++
+	}
 	for _, u := range b.states {
 		topic := protocol.TopicEntry(&req.TopicStates, topics, u.topic(), func() kmsg.UpdateMetadataRequestTopicState {
-			return kmsg.UpdateMetadataRequestTopicState{Topic: u.Topic, TopicID: u.topicID}
+			states := make([]kmsg.UpdateMetadataRequestTopicPartition, 0, sizes[u.Topic])
+			return kmsg.UpdateMetadataRequestTopicState{Topic: u.Topic, TopicID: u.topicID, PartitionStates: states}
 		})
 		state := kmsg.NewUpdateMetadataRequestTopicPartition()
 		state.Partition = u.Partition

@@ -65,6 +65,9 @@ type pendingUpdates struct {
 	// that the broker hosts. Kafka's brokers treat the first such request as the complete
 	// list: they checkpoint the high watermarks of these partitions and drop all others.
 	fullLeaderAndISR bool
+	// fullStates holds the states that match that request. They are sent right after it, so clients learn
+	// the new leaders at once. Otherwise newer states would replace them, and would wait for their roles.
+	fullStates []*partitionUpdate
 }
 
 // addRole adds a LeaderAndIsr update. It replaces a pending StopReplica update, unless the topic

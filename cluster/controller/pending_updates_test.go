@@ -208,6 +208,49 @@ func TestUpdateMetadataFollowsLeaderAndISR(t *testing.T) {
 	}
 }
 
+// A new controller first elects leaders, and then shrinks the ISRs. Clients learn the new leaders before
+// the broker has received its roles for the second step, also if a request is lost.
+func TestFullStatesFollowFullRoles(t *testing.T) {
+	const partitions = 3 * maxBatchPartitions
+	for _, lost := range []requestKind{kindNone, kindLeaderAndISR, kindUpdateMetadata} {
+		t.Run(fmt.Sprint("lost kind ", lost), func(t *testing.T) {
+			updates := pendingUpdates{fullLeaderAndISR: true}
+			add := func(epoch int32) {
+				for i := range partitions {
+					u := &partitionUpdate{TopicPartition: protocol.TopicPartition{Topic: fmt.Sprint("t", i)}, state: zkmeta.PartitionState{LeaderEpoch: epoch}}
+					updates.addRole(u, false)
+					updates.addState(u)
+				}
+			}
+			expect := func(kind requestKind) {
+				t.Helper()
+				b := updates.take()
+				if kind == lost {
+					updates.putBack(b)
+					b = updates.take()
+				}
+				if n := len(b.roles) + len(b.states); b.kind != kind || n != partitions {
+					t.Fatalf("got %s with %d partitions, want %s with %d", requestName(b.kind), n, requestName(kind), partitions)
+				}
+				if len(b.states) > 0 && b.states[0].state.LeaderEpoch != 1 {
+					t.Fatalf("the states have leader epoch %d, but the roles had 1", b.states[0].state.LeaderEpoch)
+				}
+			}
+			add(1)
+			expect(kindLeaderAndISR)
+			add(2)
+			expect(kindUpdateMetadata)
+			newer := 0
+			for b := updates.take(); b.kind != kindNone; b = updates.take() {
+				newer += len(b.states)
+			}
+			if newer != partitions {
+				t.Errorf("%d newer states follow, want %d", newer, partitions)
+			}
+		})
+	}
+}
+
 // A new topic does not wait until thousands of replicas have moved.
 func TestNewPartitionsComeFirst(t *testing.T) {
 	var updates pendingUpdates

@@ -80,6 +80,8 @@ const (
 	delayTopic           // the whole topic waits
 )
 
+func neverDelay(*partitionUpdate) delay { return noDelay }
+
 // take removes and returns states from the front. It returns whole topics, with at most n
 // partitions in total, but at least one topic. It stops at the first topic with a delayed
 // partition, and returns the partitions of that topic that need not wait.

@@ -33,6 +33,8 @@ type updateBatch struct {
 	states []*partitionUpdate
 	stops  []entry[protocol.TopicPartition, stop]
 	full   bool // the batch holds every partition that the broker must know at first
+	// matchesRoles is set if states is pendingUpdates.fullStates.
+	matchesRoles bool
 }
 
 // take removes and returns the content of the next request. Its kind is kindNone if there
@@ -43,6 +45,10 @@ type updateBatch struct {
 // StopReplica take turns. In this order a broker becomes leader before clients learn of it,
 // and many updates of one kind do not delay the others.
 func (p *pendingUpdates) take() updateBatch {
+	if b := p.takeFullStates(); len(b.states) > 0 {
+		p.lastKind = b.kind
+		return b
+	}
 	if p.incomplete && (p.justRegistered || !p.brokers) {
 		return updateBatch{}
 	}
@@ -52,12 +58,12 @@ func (p *pendingUpdates) take() updateBatch {
 	}
 	if p.deletedStates.len() > 0 || p.brokers && !p.justRegistered {
 		p.brokers = false
-		return updateBatch{kind: kindBrokers, states: p.deletedStates.take(maxBatchPartitions, func(*partitionUpdate) delay { return noDelay })}
+		return updateBatch{kind: kindBrokers, states: p.deletedStates.take(maxBatchPartitions, neverDelay)}
 	}
 	if p.justRegistered {
 		p.brokers, p.justRegistered = false, false
 		p.lastKind = kindStopReplica // LeaderAndIsr is next
-		return updateBatch{kind: kindUpdateMetadata, full: true, states: p.takeStates(math.MaxInt, func(*partitionUpdate) delay { return noDelay })}
+		return updateBatch{kind: kindUpdateMetadata, full: true, states: p.takeStates(math.MaxInt, neverDelay)}
 	}
 	for range 3 {
 		p.lastKind++
@@ -68,8 +74,9 @@ func (p *pendingUpdates) take() updateBatch {
 		switch p.lastKind {
 		case kindLeaderAndISR:
 			b.roles = p.takeRoles()
-			b.full = p.fullLeaderAndISR
-			p.fullLeaderAndISR = p.fullLeaderAndISR && len(b.roles) == 0
+			if b.full = p.fullLeaderAndISR; b.full && len(b.roles) > 0 {
+				p.fullLeaderAndISR, p.fullStates = false, p.takeStates(math.MaxInt, neverDelay)
+			}
 		case kindUpdateMetadata:
 			b.states = p.takeStates(maxBatchPartitions, p.delayForRole)
 		case kindStopReplica:
@@ -80,6 +87,13 @@ func (p *pendingUpdates) take() updateBatch {
 		}
 	}
 	return updateBatch{}
+}
+
+// takeFullStates removes and returns the request that follows the full LeaderAndIsr request.
+func (p *pendingUpdates) takeFullStates() updateBatch {
+	b := updateBatch{kind: kindUpdateMetadata, states: p.fullStates, matchesRoles: true}
+	p.fullStates = nil
+	return b
 }
 
 // takeRoles takes new partitions before others: a client waits for their leaders.
@@ -132,6 +146,7 @@ func (p *pendingUpdates) putBack(b updateBatch) {
 		p.brokers = true
 		p.deletedStates.putFront(b.states)
 	case kindLeaderAndISR:
+		p.putBackStates(p.takeFullStates().states) // they must not overtake their roles
 		kept := b.roles[:0]
 		for _, e := range b.roles {
 			if s, waiting := p.stops.get(e.key); waiting {
@@ -145,18 +160,11 @@ func (p *pendingUpdates) putBack(b updateBatch) {
 		p.lastKind = kindStopReplica // send the same kind again
 		p.fullLeaderAndISR = p.fullLeaderAndISR || b.full
 	case kindUpdateMetadata:
-		kept := map[*topicStates][]*partitionUpdate{}
-		var to *topicStates // for all states of one topic
-		for i, u := range b.states {
-			if i == 0 || u.topic() != b.states[i-1].topic() {
-				to = p.statesWith(u)
-			}
-			if !p.deletedStates.has(u) {
-				kept[to] = append(kept[to], u)
-			}
+		if b.matchesRoles {
+			p.fullStates = b.states
+			return
 		}
-		p.newTopics.putFront(kept[&p.newTopics])
-		p.states.putFront(kept[&p.states])
+		p.putBackStates(b.states)
 		p.justRegistered = p.justRegistered || b.full
 		p.lastKind = kindLeaderAndISR
 	case kindStopReplica:
@@ -174,6 +182,22 @@ func (p *pendingUpdates) putBack(b updateBatch) {
 		p.stops.putFront(kept, newerStop)
 		p.lastKind = kindUpdateMetadata
 	}
+}
+
+// putBackStates returns states to the front of their queues, unless their partitions have been deleted.
+func (p *pendingUpdates) putBackStates(states []*partitionUpdate) {
+	kept := map[*topicStates][]*partitionUpdate{}
+	var to *topicStates // for all states of one topic
+	for i, u := range states {
+		if i == 0 || u.topic() != states[i-1].topic() {
+			to = p.statesWith(u)
+		}
+		if !p.deletedStates.has(u) {
+			kept[to] = append(kept[to], u)
+		}
+	}
+	p.newTopics.putFront(kept[&p.newTopics])
+	p.states.putFront(kept[&p.states])
 }
 
 func requestName(k requestKind) string {
