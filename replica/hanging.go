@@ -3,11 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -32,68 +28,6 @@ import (
 //
 // If no other live replica of a partition is in sync, this broker keeps the leadership, and its
 // clients wait.
-
-// changeTimeout is how long a controller request waits for one partition before it checks
-// whether the disk hangs.
-const changeTimeout = time.Second
-
-// usualChangeTime is the longest time that a change takes unless the disk hangs or is
-// overloaded. A change that takes longer no longer counts against the limit of concurrent
-// changes.
-const usualChangeTime = 100 * time.Millisecond
-
-// partitionChanges are changes of n partitions, numbered from 0. Each can hang.
-type partitionChanges struct {
-	n  int
-	do func(i int) error
-	// hangs reports whether a change will hang or, if it has begun and not ended in time, does
-	// hang.
-	hangs        func(i int, begun bool) bool
-	timedOut     func(i int) error      // returns the result for a change that hangs
-	finishedLate func(i int, err error) // is called when a change that hung has ended after all
-}
-
-// run makes the changes, several at a time, and returns the result of each. It does not wait
-// for changes that hang; they continue in the background.
-func (c partitionChanges) run() []error {
-	errs := make([]error, c.n)
-	settled := make([]atomic.Bool, c.n) // set by the goroutine that stores the result
-	var waiting sync.WaitGroup
-	places := make(chan struct{}, 2*runtime.GOMAXPROCS(0))
-	for i := range c.n {
-		if c.hangs(i, false) {
-			errs[i] = c.timedOut(i)
-			go func() { c.finishedLate(i, c.do(i)) }()
-			continue
-		}
-		places <- struct{}{}
-		waiting.Add(1)
-		var look func()
-		look = func() {
-			if !settled[i].Load() && !c.hangs(i, true) {
-				time.AfterFunc(usualChangeTime, look)
-			} else if !settled[i].Swap(true) {
-				errs[i] = c.timedOut(i)
-				waiting.Done()
-			}
-		}
-		go func() {
-			leave := sync.OnceFunc(func() { <-places })
-			defer leave()
-			defer time.AfterFunc(usualChangeTime, leave).Stop()
-			defer time.AfterFunc(changeTimeout, look).Stop()
-			err := c.do(i)
-			if settled[i].Swap(true) {
-				c.finishedLate(i, err)
-				return
-			}
-			errs[i] = err
-			waiting.Done()
-		}()
-	}
-	waiting.Wait()
-	return errs
-}
 
 // changeHangs implements partitionChanges.hangs for partitions. It is unknown in which
 // directory a new partition is being created, so any hanging directory counts for it.

@@ -194,9 +194,9 @@ func (r *role) checkRequest(tp protocol.TopicPartition, needLeader bool, epoch i
 	case r.gone != nil:
 		return fmt.Errorf("%v: %w", tp, r.gone)
 	case epoch != NoEpoch && epoch < r.leaderEpoch:
-		return fmt.Errorf("%v: the request has leader epoch %d, the partition has %d: %w", tp, epoch, r.leaderEpoch, kerr.FencedLeaderEpoch)
+		return &epochError{tp: tp, requested: epoch, current: r.leaderEpoch, code: kerr.FencedLeaderEpoch}
 	case epoch != NoEpoch && epoch > r.leaderEpoch:
-		return fmt.Errorf("%v: the request has leader epoch %d, the partition has %d: %w", tp, epoch, r.leaderEpoch, kerr.UnknownLeaderEpoch)
+		return &epochError{tp: tp, requested: epoch, current: r.leaderEpoch, code: kerr.UnknownLeaderEpoch}
 	case r.log == nil || needLeader && !r.leads():
 		return fmt.Errorf("%v is not led by this broker: %w", tp, kerr.NotLeaderForPartition)
 	}

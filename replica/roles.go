@@ -187,7 +187,7 @@ func (r *Replicas) nextRole(c *RoleChange, current *role, configs map[string]top
 		if c.LeaderEpoch == current.leaderEpoch && current.pendingElection != nil {
 			return nil, current.electionError(c.Partition)
 		}
-		return nil, fmt.Errorf("%v: leader epoch %d, the newest seen is %d: %w", c.Partition, c.LeaderEpoch, current.leaderEpoch, kerr.StaleControllerEpoch)
+		return nil, &epochError{tp: c.Partition, requested: c.LeaderEpoch, current: current.leaderEpoch, code: kerr.StaleControllerEpoch}
 	case c.LeaderEpoch == current.leaderEpoch:
 		return nil, current.log.Metadata.SetTopicID(c.TopicID)
 	case !slices.Contains(c.Replicas, r.broker):

@@ -50,7 +50,12 @@ func (h *leaderAndISR) apply(ctx context.Context, r *server.Request, req *kmsg.L
 	return h.replicas.ApplyRoles(ctx, req.ControllerEpoch, changes)
 }
 
-func roleChanges(version int16, req *kmsg.LeaderAndISRRequest) (changes []replica.RoleChange) {
+func roleChanges(version int16, req *kmsg.LeaderAndISRRequest) []replica.RoleChange {
+	n := len(req.PartitionStates)
+	for i := range req.TopicStates {
+		n += len(req.TopicStates[i].PartitionStates)
+	}
+	changes := make([]replica.RoleChange, 0, n)
 	add := func(topic string, id protocol.TopicID, p *kmsg.LeaderAndISRRequestTopicPartition) {
 		changes = append(changes, replica.RoleChange{
 			Partition:       protocol.TopicPartition{Topic: topic, Partition: p.Partition},

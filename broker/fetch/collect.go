@@ -3,6 +3,7 @@ package fetch
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -108,9 +109,16 @@ func (c *collector) readAll(tokens []uint32) {
 			c.set.requeue(tokens[i:])
 			return
 		}
+		if n := len(c.results); n >= manyResults && n == cap(c.results) {
+			c.results = slices.Grow(c.results, len(tokens)-i)
+		}
 		c.readPartition(t)
 	}
 }
+
+// manyResults is the number of results from which readAll expects one for each partition, as after a
+// fail-over. Growing step by step would allocate five times as much.
+const manyResults = 64
 
 // readAgain reads the postponed partitions, for full responses all partitions, and those that have
 // changed since.

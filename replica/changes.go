@@ -1,0 +1,156 @@
+package replica
+
+import (
+	"runtime"
+	"sync"
+	"time"
+)
+
+// changeTimeout is how long a controller request waits for one partition before it checks
+// whether the disk hangs.
+const changeTimeout = time.Second
+
+// usualChangeTime is the longest time that a change takes unless the disk hangs or is
+// overloaded. A change that takes longer no longer counts against the limit of concurrent
+// changes.
+const usualChangeTime = 100 * time.Millisecond
+
+// partitionChanges are changes of n partitions, numbered from 0. Each can hang.
+type partitionChanges struct {
+	n  int
+	do func(i int) error
+	// hangs reports whether a change will hang or, if it has begun and not ended in time, does
+	// hang.
+	hangs        func(i int, begun bool) bool
+	timedOut     func(i int) error      // returns the result for a change that hangs
+	finishedLate func(i int, err error) // is called when a change that hung has ended after all
+}
+
+// run makes the changes, several at a time, and returns the result of each. It does not wait
+// for changes that hang; they continue in the background.
+func (c partitionChanges) run() []error {
+	if c.n == 0 {
+		return nil
+	}
+	r := &changeRun{partitionChanges: c, errs: make([]error, c.n), done: make(chan struct{}), running: map[int]runningChange{}}
+	for range min(c.n, 2*runtime.GOMAXPROCS(0)) {
+		go r.work()
+	}
+	ticker := time.NewTicker(usualChangeTime / 4)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-r.done:
+			return r.errs
+		case <-ticker.C:
+			for _, i := range r.replaceSlowWorkers() {
+				r.giveUpIfHanging(i)
+			}
+		}
+	}
+}
+
+// changeRun is one call of partitionChanges.run. A few workers make the changes, and the caller watches them.
+type changeRun struct {
+	partitionChanges
+	done chan struct{} // closed when every change has a result
+
+	mu       sync.Mutex
+	next     int                   // the first change that no worker has taken
+	running  map[int]runningChange // the changes that run waits for
+	errs     []error
+	finished int // the number of results in errs
+}
+
+type runningChange struct {
+	begin time.Time
+	slow  bool // another worker has replaced the one that makes this change
+}
+
+// work makes one change after the other. It returns when none is left, or after a slow change.
+func (r *changeRun) work() {
+	for {
+		i, ok := r.take()
+		if !ok {
+			return
+		}
+		if r.hangs(i, false) {
+			err := r.timedOut(i)
+			go func() { r.finishedLate(i, r.do(i)) }()
+			r.finish(i, err)
+			continue
+		}
+		r.begin(i)
+		err := r.do(i)
+		change, awaited := r.end(i)
+		if !awaited {
+			r.finishedLate(i, err)
+			return
+		}
+		r.finish(i, err)
+		if change.slow {
+			return
+		}
+	}
+}
+
+// take returns the next change. ok is false if none is left.
+func (r *changeRun) take() (i int, ok bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.next++
+	return r.next - 1, r.next <= r.n
+}
+
+func (r *changeRun) begin(i int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.running[i] = runningChange{begin: time.Now()}
+}
+
+// end ends the wait for a change. If awaited is true, the caller must call finish.
+func (r *changeRun) end(i int) (change runningChange, awaited bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change, awaited = r.running[i]
+	delete(r.running, i)
+	return change, awaited
+}
+
+// finish stores the result of a change.
+func (r *changeRun) finish(i int, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.errs[i] = err
+	if r.finished++; r.finished == r.n {
+		close(r.done)
+	}
+}
+
+// replaceSlowWorkers starts a worker for each change that has exceeded usualChangeTime. It returns the
+// changes that have exceeded changeTimeout.
+func (r *changeRun) replaceSlowWorkers() (overdue []int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i, change := range r.running {
+		took := time.Since(change.begin)
+		if took >= usualChangeTime && !change.slow {
+			r.running[i] = runningChange{begin: change.begin, slow: true}
+			go r.work()
+		}
+		if took >= changeTimeout {
+			overdue = append(overdue, i)
+		}
+	}
+	return overdue
+}
+
+// giveUpIfHanging stops waiting for an overdue change if its disk hangs.
+func (r *changeRun) giveUpIfHanging(i int) {
+	if !r.hangs(i, true) {
+		return
+	}
+	if _, awaited := r.end(i); awaited {
+		r.finish(i, r.timedOut(i))
+	}
+}
