@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strconv"
 )
 
 // errNoData is returned for a znode that must contain a JSON object and has missing or
@@ -26,8 +27,10 @@ func decodeObject(data []byte) (object, error) {
 	var o object
 	// Some editors write a byte order mark at the start. Jackson skips it, too.
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
-	if err := json.NewDecoder(bytes.NewReader(data)).Decode(&o); err != nil {
-		return nil, err
+	if json.Unmarshal(data, &o) != nil { // a decoder is slower, but it ignores what follows the object
+		if err := json.NewDecoder(bytes.NewReader(data)).Decode(&o); err != nil {
+			return nil, err
+		}
 	}
 	if o == nil {
 		return nil, errors.New("null instead of an object")
@@ -76,6 +79,9 @@ func (o object) scalar(key string) (string, error) {
 // int32s decodes a list of ids. A null in the list is an error: encoding/json would read it
 // as 0, which is a valid id.
 func int32s(raw json.RawMessage) ([]int32, error) {
+	if ids, ok := plainInt32s(raw); ok {
+		return ids, nil
+	}
 	var boxed []*int32
 	if err := json.Unmarshal(raw, &boxed); err != nil {
 		return nil, err
@@ -91,6 +97,24 @@ func int32s(raw json.RawMessage) ([]int32, error) {
 		ids[i] = *p
 	}
 	return ids, nil
+}
+
+// plainInt32s decodes valid JSON such as [1,2,3], which is how brokers write ids. A new controller reads
+// two such lists for each partition, and encoding/json would allocate ten times as much.
+func plainInt32s(raw json.RawMessage) (ids []int32, ok bool) {
+	list, ok := bytes.CutPrefix(raw, []byte("["))
+	if !ok {
+		return nil, false
+	}
+	ids = make([]int32, 0, bytes.Count(list, []byte(","))+1)
+	for number := range bytes.SplitSeq(bytes.TrimSuffix(list, []byte("]")), []byte(",")) {
+		id, err := strconv.ParseInt(string(number), 10, 32)
+		if err != nil {
+			return nil, false
+		}
+		ids = append(ids, int32(id))
+	}
+	return ids, true
 }
 
 // fieldInt32s decodes the required key into a list of ids.
