@@ -48,7 +48,8 @@ type RunOptions struct {
 // RunWith is Run with more options.
 func RunWith(ctx context.Context, settings *config.Settings, report config.Report, logger *slog.Logger, options RunOptions) error {
 	env := HostEnv(logger)
-	env.HeapBytes = heap.Limit(logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
+	heapBytes, started := heap.Limit(logger, memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem))
+	env.HeapBytes = heapBytes
 	sysmon.Enable()
 	logReport(logger, report)
 	b, err := New(settings, env)
@@ -66,6 +67,7 @@ func RunWith(ctx context.Context, settings *config.Settings, report config.Repor
 		return err
 	}
 	b.announceReady(report, logger)
+	started()
 	if options.Ready != nil {
 		options.Ready(b)
 	}

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"sync"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -39,7 +40,8 @@ const (
 // Limit limits the heap: to somewhat more than the live heap, and to the available memory of the
 // container or machine. If GOMEMLIMIT or GOGC is set in the environment, the Go runtime applies
 // these instead. It returns the maximum size of the heap, or math.MaxInt64 if there is no limit.
-func Limit(logger *slog.Logger, memory memlimit.Provider) int64 {
+// Until the caller calls started, the heap may double between two collections.
+func Limit(logger *slog.Logger, memory memlimit.Provider) (most int64, started func()) {
 	most, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(memory))
 	if err != nil {
 		logger.Warn("the heap has no limit, because the available memory is unknown; set GOMEMLIMIT", "err", err)
@@ -47,21 +49,27 @@ func Limit(logger *slog.Logger, memory memlimit.Provider) int64 {
 		logger.Debug("heap limit", "bytes", most)
 	}
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
-		return most
+		return most, func() {}
 	}
-	h := &sizer{max: most}
+	h := &sizer{max: most, starting: true}
 	adapt := func() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
 		percent, limit := h.adapt(memoryUse(), time.Now())
 		debug.SetGCPercent(percent)
 		debug.SetMemoryLimit(limit)
 	}
 	adapt()
 	afterCollection(adapt)
-	return most
+	return most, func() {
+		h.mu.Lock()
+		h.starting = false
+		h.mu.Unlock()
+		adapt()
+	}
 }
 
-// sizer computes after each garbage collection how far the heap may grow until the next one. One
-// goroutine uses it.
+// sizer computes after each garbage collection how far the heap may grow until the next one.
 //
 // It needs both settings of the runtime. GOGC is relative to the live heap at the last collection.
 // This may include the memory of a large request, which is needed only for a moment: GOGC alone
@@ -69,9 +77,14 @@ func Limit(logger *slog.Logger, memory memlimit.Provider) int64 {
 // low, the collector runs without end. Therefore it follows the live heap only after growDelay,
 // does not count memory that a collection cannot free, and leaves some headroom.
 type sizer struct {
-	max   int64     // limit for the available memory
-	goal  int64     // heap goal for the live heap that has lasted for growDelay
-	since time.Time // when the live heap began to need more than goal, zero if it does not
+	max int64 // limit for the available memory
+
+	mu sync.Mutex // held for adapt
+	// starting is set until the broker is ready. Its heap grows fast meanwhile, and no client sends large
+	// requests. A limit that follows late would cause a collection for every few megabytes.
+	starting bool
+	goal     int64     // heap goal for the live heap that has lasted for growDelay
+	since    time.Time // when the live heap began to need more than goal, zero if it does not
 }
 
 // heapGoal returns the heap size for a live heap of this size: a third more, or minGarbage if that is
@@ -83,6 +96,11 @@ func heapGoal(live int64) int64 {
 
 // adapt returns the new values for GOGC and the memory limit.
 func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
+	live := max(use.live, 1)
+	percent = int(heapGoal(live)*100/live) - 100
+	if h.starting {
+		return max(percent, 100), h.max
+	}
 	switch wanted := max(heapGoal(use.live), minHeapGoal); {
 	case wanted <= h.goal:
 		h.goal, h.since = wanted, time.Time{}
@@ -91,11 +109,10 @@ func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
 	case now.Sub(h.since) >= growDelay:
 		h.goal, h.since = wanted, time.Time{}
 	}
-	live := max(use.live, 1)
 	// A collection takes longer the larger the heap is. With a fixed headroom, a heap that keeps growing would
 	// cost the square of its size.
-	room := max(headroom, (h.goal-largeHeap)/4)
-	return int(heapGoal(live)*100/live) - 100, min(h.max, max(h.goal, use.live+room)+use.overhead+stackRoom*use.stacks)
+	room := max(headroom, min(h.goal/4, h.goal-largeHeap))
+	return percent, min(h.max, max(h.goal, use.live+room)+use.overhead+stackRoom*use.stacks)
 }
 
 // memory is the memory usage of the process in bytes.

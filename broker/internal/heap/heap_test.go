@@ -76,7 +76,7 @@ func TestCollected(t *testing.T) {
 		{1, 16, 3, 100, usual + 3},
 		{1, 300, 0, 33, 308},
 		{growDelay, 300, 0, 33, 400},
-		{1, 450, 0, 33, 526}, // a large heap that grows on has more room
+		{1, 450, 0, 33, 550}, // a large heap that grows on has more room
 		{1, 16, 3, 100, usual + 3},
 		{1, 900, 0, 33, 908},
 		{growDelay, 900, 0, 33, 1000}, // what there is
@@ -86,6 +86,21 @@ func TestCollected(t *testing.T) {
 		if percent != c.percent || limit/mib != c.limit {
 			t.Errorf("step %d: %d %% and %d MiB, want %d and %d", i, percent, limit/mib, c.percent, c.limit)
 		}
+	}
+}
+
+// A start loads thousands of logs. The limit does not hold it up, and then fits what it has loaded.
+func TestStart(t *testing.T) {
+	h, now := &sizer{max: 1000 * mib, starting: true}, time.Unix(1, 0)
+	if percent, _ := h.adapt(memory{live: 5 * mib}, now); percent != 300 {
+		t.Errorf("a small heap may grow by %d %%, want 300", percent)
+	}
+	if percent, limit := h.adapt(memory{live: 60 * mib}, now); percent != 100 || limit != h.max {
+		t.Errorf("during the start: %d %% and %d MiB, want 100 and 1000", percent, limit/mib)
+	}
+	h.starting = false
+	if percent, limit := h.adapt(memory{live: 60 * mib}, now); percent != 33 || limit != 80*mib {
+		t.Errorf("after the start: %d %% and %d MiB, want 33 and 80", percent, limit/mib)
 	}
 }
 
