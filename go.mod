@@ -25,7 +25,7 @@ require (
 	github.com/twmb/franz-go/pkg/kmsg v1.15.0 // codec of the requests that are not hot
 	go.etcd.io/bbolt v1.5.0 // the store of the embedded ZooKeeper
 	go.uber.org/goleak v1.3.0 // tests: goroutines left behind
-	golang.org/x/sync v0.25.0 // a bound of bytes that are in use
+	golang.org/x/sync v0.25.0 // bounds of bytes that are in use and of concurrent work
 	golang.org/x/sys v0.50.0 // open-file-description locks, statfs, fallocate
 	golang.org/x/term v0.47.0 // passwords that are typed
 	google.golang.org/protobuf v1.36.12 // decodes Protobuf records

@@ -30,15 +30,16 @@ func TestFullDisk(t *testing.T) {
 
 // TestFullDiskWhileMoving is TestFullDisk with partitions that move between log directories.
 func TestFullDiskWhileMoving(t *testing.T) {
-	refused := 0
+	refused, runs := 0, 0
 	runWhileMoving(t, func(w *world) error {
+		runs++
 		w.scarce = true
 		w.reserve = []int64{0, 16 << 10, 1 << 20}[w.rng.IntN(3)]
 		err := w.run()
 		refused += w.refused
 		return err
 	})
-	if refused == 0 {
+	if refused == 0 && runs > 1 {
 		t.Error("the disk was never full")
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -56,11 +57,14 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 			d.fail(err)
 		}
 	}
-	jobs := s.planLoading(all, onDisk)
+	jobs := s.planLoading(all)
+	if err := s.sortByCost(ctx, jobs, onDisk); err != nil {
+		return err
+	}
 	s.findMissing(jobs, onDisk)
 	progress := newLoading(jobs)
 	stopReport := s.reportProgress(progress)
-	err = parallel(ctx, s.workers(), jobs, func(f *foundDir) error {
+	err = s.openAll(ctx, jobs, func(f *foundDir) error {
 		defer progress.opened(f)
 		return s.openFound(f, onDisk[f.dir], configs[f.tp.Topic])
 	})
@@ -112,9 +116,8 @@ func (d *directory) beginLoading() (*checkpointOffsets, error) {
 	return &l, nil
 }
 
-// planLoading returns the logs to open, the most expensive ones first. It also handles the
-// directories that are not opened.
-func (s *Store) planLoading(all []*foundDir, onDisk map[*directory]*checkpointOffsets) []*foundDir {
+// planLoading returns the logs to open. It also handles the directories that are not opened.
+func (s *Store) planLoading(all []*foundDir) []*foundDir {
 	var jobs []*foundDir
 	renamed := map[*directory]bool{}
 	for _, f := range all {
@@ -132,9 +135,6 @@ func (s *Store) planLoading(all []*foundDir, onDisk map[*directory]*checkpointOf
 			// Someone set it aside and may want to look at it, so do not touch it.
 			s.logger.Warn("ignoring a partition directory with the suffix -stray", "dir", f.dir.join(f.name))
 		default:
-			if !f.dir.clean {
-				f.cost = f.recoveryCost(onDisk[f.dir][recoveryPoints][f.tp])
-			}
 			f.dir.partitionCount.Add(1)
 			jobs = append(jobs, f)
 		}
@@ -145,8 +145,19 @@ func (s *Store) planLoading(all []*foundDir, onDisk map[*directory]*checkpointOf
 			d.fail(err)
 		}
 	}
-	slices.SortStableFunc(jobs, func(a, b *foundDir) int { return cmp.Compare(b.cost, a.cost) })
 	return jobs
+}
+
+// sortByCost puts the logs first whose recovery reads the most, so that no worker begins a long one last.
+func (s *Store) sortByCost(ctx context.Context, jobs []*foundDir, onDisk map[*directory]*checkpointOffsets) error {
+	err := parallel(ctx, s.workers(), jobs, func(f *foundDir) error {
+		if !f.dir.clean {
+			f.cost = f.recoveryCost(onDisk[f.dir][recoveryPoints][f.tp])
+		}
+		return nil
+	})
+	slices.SortStableFunc(jobs, func(a, b *foundDir) int { return cmp.Compare(b.cost, a.cost) })
+	return err
 }
 
 // findMissing finds partitions that have a high watermark but no directory.
@@ -304,6 +315,33 @@ func (s *Store) finishLoading(d *directory) {
 	if err := d.checkpoints.updateAll(); err != nil {
 		d.failUnlessFull(err)
 	}
+}
+
+const (
+	// recoveryWorkers is how many logs are recovered at a time. Recovering a short log mostly waits for an
+	// fsync, and the file system combines those that wait together.
+	recoveryWorkers = 32
+	// longRecovery is the number of bytes from which recovering a log mostly reads.
+	longRecovery = 1 << 20
+)
+
+// openAll calls open for all jobs. Only a few long recoveries run at a time, because they compete for the disk.
+func (s *Store) openAll(ctx context.Context, jobs []*foundDir, open func(*foundDir) error) error {
+	workers := s.workers()
+	if slices.ContainsFunc(jobs, func(f *foundDir) bool { return !f.dir.clean }) {
+		affordable := s.files.Budget().MaxFiles / 4 // each worker needs a few file descriptors
+		workers = cmp.Or(s.cfg.LoadWorkers, max(workers, min(recoveryWorkers, affordable)))
+	}
+	reading := semaphore.NewWeighted(int64(s.workers()))
+	return parallel(ctx, workers, jobs, func(f *foundDir) error {
+		if f.cost >= longRecovery {
+			if err := reading.Acquire(ctx, 1); err != nil {
+				return context.Cause(ctx)
+			}
+			defer reading.Release(1)
+		}
+		return open(f)
+	})
 }
 
 func (s *Store) workers() int {

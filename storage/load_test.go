@@ -210,7 +210,11 @@ func TestLoadsLargestFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	var order []int32
-	for _, f := range s.planLoading(all, map[*directory]*checkpointOffsets{s.dirs[0]: l}) {
+	jobs := s.planLoading(all)
+	if err := s.sortByCost(t.Context(), jobs, map[*directory]*checkpointOffsets{s.dirs[0]: l}); err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range jobs {
 		order = append(order, f.tp.Partition)
 	}
 	if !slices.Equal(order, []int32{1, 2, 0, 3}) {

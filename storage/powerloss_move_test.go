@@ -38,7 +38,7 @@ func runWhileMoving(t *testing.T, run func(*world) error) {
 		}
 		switches += w.switches
 	}
-	if switches == 0 {
+	if switches == 0 && n > 1 { // one seed replays a failure, and need not reach every case
 		t.Error("no partition ever arrived")
 	}
 }

@@ -39,7 +39,7 @@ type Config struct {
 	Compaction func() config.Cleaner
 
 	// LoadWorkers is how many logs are opened or closed at a time. 0 means twice GOMAXPROCS for
-	// opening, and closeWorkers for closing.
+	// opening, recoveryWorkers for short recoveries, and closeWorkers for closing.
 	LoadWorkers int
 }
 

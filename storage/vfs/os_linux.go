@@ -11,11 +11,25 @@ import (
 // openNoAtime opens a file with O_NOATIME, so that reads do not store the access time. noAtime
 // is false if that is not allowed: only the file's owner may use it.
 func openNoAtime(name string, flag int, perm fs.FileMode) (f *os.File, noAtime bool, err error) {
-	if f, err = os.OpenFile(name, flag|unix.O_NOATIME, perm); !errors.Is(err, unix.EPERM) {
+	if f, err = open(name, flag|unix.O_NOATIME, perm); !errors.Is(err, unix.EPERM) {
 		return f, true, err
 	}
-	f, err = os.OpenFile(name, flag, perm)
+	f, err = open(name, flag, perm)
 	return f, false, err
+}
+
+// open is os.OpenFile for a regular file. It saves the four system calls in which os.OpenFile tries to
+// add the file to the network poller.
+func open(name string, flag int, perm fs.FileMode) (*os.File, error) {
+	for {
+		fd, err := unix.Open(name, flag|unix.O_CLOEXEC, uint32(perm.Perm()))
+		if err == nil {
+			return os.NewFile(uintptr(fd), name), nil
+		}
+		if !errors.Is(err, unix.EINTR) {
+			return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+		}
+	}
 }
 
 // lockFile takes an open file description lock on the whole file. It conflicts with the POSIX
