@@ -61,13 +61,14 @@ func headlines() []headline {
 	}
 }
 
-// peerHeadline is a row about something that Kafka 3.9 lacks. Its peer is "" if it has none.
+// peerHeadline is a row about something that is not compared with Kafka 3.9. Its peer is "" if it has none.
 type peerHeadline struct {
 	headline
 	peer string
 }
 
 func peerHeadlines() []peerHeadline {
+	partitions := scaling{name: largeClusterCell}.cells()
 	return []peerHeadline{
 		{headline{"100 members form a group: CPU ms (Kafka 4.3)", "group-assignment", formingCell, cpuMS}, kafka4},
 		{headline{"100 members form a group: until it is stable, ms (Kafka 4.3)", "group-assignment", formingCell, untilStable}, kafka4},
@@ -94,6 +95,10 @@ func peerHeadlines() []peerHeadline {
 		{headline{"10 million waiting timers: resident bytes for each", "relay-waiting", manyTimers, residentPerTimer}, ""},
 		{headline{"10 million waiting timers: until a new leader works, s", "relay-waiting", manyTimers, leaderWorks}, ""},
 		{headline{"1 million waiting timers: until a new leader works, s", "relay-waiting", fewTimers, leaderWorks}, ""},
+		{headline{"three brokers, 5,000 partitions: new leaders after the controller's death, s", "tenfold", partitions[0], leadersMoved}, ""},
+		{headline{"the same with 50,000", "tenfold", partitions[1], leadersMoved}, ""},
+		{headline{"three brokers, 5,000 partitions: start after kill -9, s", "tenfold", partitions[0], untilReady}, ""},
+		{headline{"the same with 50,000", "tenfold", partitions[1], untilReady}, ""},
 	}
 }
 

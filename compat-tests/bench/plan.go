@@ -174,7 +174,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "tenfold", about: "10,000 producers, 50,000 partitions and 10,000 idle topics, each beside a tenth of that",
-			quick: 3 * time.Minute, full: 5 * time.Minute, run: tenfoldScenario, tables: tenfoldTables,
+			quick: 5 * time.Minute, full: 8 * time.Minute, run: tenfoldScenario, tables: tenfoldTables,
 		},
 		{
 			name: "partitions", about: "10,000 partitions: creating them, idle, ten of them active, the cost of an idle fetch",

@@ -12,6 +12,8 @@ import (
 )
 
 const (
+	largeClusterCell = "5,000 partitions"
+
 	untilReady  = "s until it is ready"
 	untilInSync = "s until it is in sync"
 )
@@ -41,7 +43,7 @@ var tenfoldSizes = [2]int{1, 10}
 func scalings() []scaling {
 	return []scaling{
 		{"1,000 producers", []scalingAim{{"CPU time of a request", cpuPerBatch, 1.15}}, (*bench).moreProducers},
-		{"5,000 partitions", []scalingAim{
+		{largeClusterCell, []scalingAim{
 			{"fail-over", leadersMoved, 10}, {"start after kill -9", untilReady, 10}, {"from that start until in sync", untilInSync, 10}, {"memory", residentOfAll, 10},
 		}, (*bench).morePartitions},
 		{"1,000 idle topics", []scalingAim{{"CPU time", cpuPerMinute, 2}}, (*bench).moreTopics},
@@ -96,12 +98,14 @@ func (b *bench) moreProducers(subjects []string) (all [2][]Round, err error) {
 	return all, nil
 }
 
-// morePartitions has one round, because the large cluster takes long to create.
+// morePartitions measures one cluster after the other, because two large ones would compete.
 func (b *bench) morePartitions(subjects []string) (all [2][]Round, err error) {
 	for size, times := range tenfoldSizes {
-		all[size] = []Round{{}}
+		for range b.scale.rounds {
+			all[size] = append(all[size], Round{})
+		}
 		for _, subject := range subjects {
-			if all[size][0][subject], err = b.largeCluster(subject, times); err != nil {
+			if err := b.largeCluster(subject, times, all[size]); err != nil {
 				return all, fmt.Errorf("%s: %w", subject, err)
 			}
 		}
@@ -109,11 +113,11 @@ func (b *bench) morePartitions(subjects []string) (all [2][]Round, err error) {
 	return all, nil
 }
 
-// largeCluster creates partitions with three replicas, kills the controller, and starts it again.
-func (b *bench) largeCluster(subject string, times int) (Values, error) {
+// largeCluster creates partitions with three replicas, and fills in the subject's values of each round.
+func (b *bench) largeCluster(subject string, times int, rounds []Round) error {
 	c, err := b.startClusterAt(harness.ZooKeeper(b), subject, 1)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer c.destroy()
 	topics := make([]string, b.scale.grownTopics*times)
@@ -121,16 +125,24 @@ func (b *bench) largeCluster(subject string, times int) (Values, error) {
 		b.progress.say(fmt.Sprintf("creating topic %d of %d: %s", i+1, len(topics), subject))
 		topics[i] = b.topic()
 		if err := createTopics(c.addr(), b.scale.clients/2, topics[i]); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	inSync := func(_ string, p kmsg.MetadataResponseTopicPartition) bool {
-		return p.Leader > 0 && len(p.ISR) == len(c)
+	for _, round := range rounds {
+		if _, err := b.settle(subject, topics); err != nil {
+			return err
+		}
+		time.Sleep(b.scale.idle) // the followers begin to fetch
+		if round[subject], err = b.restartController(subject, topics); err != nil {
+			return err
+		}
 	}
-	if err := c.untilAll(settleLimit, topics, inSync); err != nil {
-		return nil, err
-	}
-	time.Sleep(b.scale.idle) // the followers begin to fetch
+	return nil
+}
+
+// restartController measures the cluster's memory, kills the controller, and starts it again.
+func (b *bench) restartController(subject string, topics []string) (Values, error) {
+	c := b.running[subject]
 	m, err := c.memory()
 	if err != nil {
 		return nil, err
@@ -160,7 +172,9 @@ func (b *bench) largeCluster(subject string, times int) (Values, error) {
 	begin = time.Now()
 	c[killed] = b.launch(subject, c[killed].Options)
 	values[untilReady] = time.Since(begin).Seconds()
-	err = c.untilAll(settleLimit, topics, inSync)
+	err = c.untilAll(settleLimit, topics, func(_ string, p kmsg.MetadataResponseTopicPartition) bool {
+		return p.Leader > 0 && len(p.ISR) == len(c)
+	})
 	values[untilInSync] = time.Since(begin).Seconds()
 	return values, err
 }
