@@ -40,7 +40,7 @@ const (
 // Limit limits the heap: to somewhat more than the live heap, and to the available memory of the
 // container or machine. If GOMEMLIMIT or GOGC is set in the environment, the Go runtime applies
 // these instead. It returns the maximum size of the heap, or math.MaxInt64 if there is no limit.
-// Until the caller calls started, the heap may double between two collections.
+// Until the caller calls started, the limit follows the live heap without delay.
 func Limit(logger *slog.Logger, memory memlimit.Provider) (most int64, started func()) {
 	most, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(memory))
 	if err != nil {
@@ -99,7 +99,7 @@ func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
 	live := max(use.live, 1)
 	percent = int(heapGoal(live)*100/live) - 100
 	if h.starting {
-		return max(percent, 100), h.max
+		return percent, h.max
 	}
 	switch wanted := max(heapGoal(use.live), minHeapGoal); {
 	case wanted <= h.goal:

@@ -95,8 +95,8 @@ func TestStart(t *testing.T) {
 	if percent, _ := h.adapt(memory{live: 5 * mib}, now); percent != 300 {
 		t.Errorf("a small heap may grow by %d %%, want 300", percent)
 	}
-	if percent, limit := h.adapt(memory{live: 60 * mib}, now); percent != 100 || limit != h.max {
-		t.Errorf("during the start: %d %% and %d MiB, want 100 and 1000", percent, limit/mib)
+	if percent, limit := h.adapt(memory{live: 60 * mib}, now); percent != 33 || limit != h.max {
+		t.Errorf("during the start: %d %% and %d MiB, want 33 and 1000", percent, limit/mib)
 	}
 	h.starting = false
 	if percent, limit := h.adapt(memory{live: 60 * mib}, now); percent != 33 || limit != 80*mib {
