@@ -27,7 +27,9 @@ func (rc *recovery) resume(s *segment, point, trusted int64) (position int64, er
 		if position > 0 || err != nil {
 			return position, err
 		}
-		rc.status.logger().Warn("checking a segment from its beginning, because its indexes do not reach the recovery point", "file", s.file.path(), "offset", point)
+		if s.size.Load() > recoveryBuffer { // a small segment may have no index entry yet, and is checked quickly
+			rc.status.logger().Warn("checking a segment from its beginning, because its indexes do not reach the recovery point", "file", s.file.path(), "offset", point)
+		}
 	}
 	rc.offsets.end.Store(s.base)
 	s.sinceIndex = 0
