@@ -39,7 +39,7 @@ func TestGroupsHandBack(t *testing.T) {
 			c := harness.StartCluster(t, harness.ClusterOptions{Brokers: 1, Session: steadySession, Properties: memberProperties(1, append(ourTurn,
 				"offsets.retention.check.interval.ms=200", "group.consumer.session.timeout.ms=3000", "group.share.session.timeout.ms=3000",
 				// Only the topics' own settings keep their records.
-				"log.retention.ms=1", "log.retention.check.interval.ms=200", "log.initial.task.delay.ms=0",
+				"log.retention.ms=1", "log.retention.check.interval.ms=200",
 			)...)})
 			h := &handBack{memberWorld: newMemberWorld(t, c, c.Addrs(), "franz"), broker: c.Member(1), swap: swap, busy: map[string]int64{}}
 			h.create("busy", 2, "retention.ms=-1")
@@ -55,8 +55,9 @@ func TestGroupsHandBack(t *testing.T) {
 const oldCommit = 7 * time.Hour
 
 var (
-	ourTurn   = []string{"offsets.retention.minutes=1440"}
-	guestTurn = []string{"offsets.retention.minutes=60"}
+	ourTurn = []string{"offsets.retention.minutes=1440", "log.initial.task.delay.ms=0"}
+	// Without a delay, Kafka's first retention check sometimes fails with "cannot be resumed since it is not paused".
+	guestTurn = []string{"offsets.retention.minutes=60", "log.initial.task.delay.ms=1000"}
 )
 
 // handBack is the broker of TestGroupsHandBack. The group busy reads the topic busy in all turns. Each round has
