@@ -95,7 +95,7 @@ func peerHeadlines() []peerHeadline {
 		{headline{"10 million waiting timers: resident bytes for each", "relay-waiting", manyTimers, residentPerTimer}, ""},
 		{headline{"10 million waiting timers: until a new leader works, s", "relay-waiting", manyTimers, leaderWorks}, ""},
 		{headline{"1 million waiting timers: until a new leader works, s", "relay-waiting", fewTimers, leaderWorks}, ""},
-		{headline{"three brokers, 5,000 partitions: new leaders after the controller's death, s", "tenfold", partitions[0], leadersMoved}, ""},
+		{headline{"three brokers, 5,000 partitions: new leaders, s", "tenfold", partitions[0], leadersMoved}, ""},
 		{headline{"the same with 50,000", "tenfold", partitions[1], leadersMoved}, ""},
 		{headline{"three brokers, 5,000 partitions: start after kill -9, s", "tenfold", partitions[0], untilReady}, ""},
 		{headline{"the same with 50,000", "tenfold", partitions[1], untilReady}, ""},
