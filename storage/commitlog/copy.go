@@ -59,12 +59,58 @@ func (c *Copy) removeDifference() error {
 	if emptied || c.to.StartOffset() > from.start {
 		return c.to.TruncateFullyAndStartAt(from.start)
 	}
-	common := commonEnd(from, to, c.from.HighWatermark())
-	if common >= to.end {
-		return nil
+	common, err := c.beforeGap(commonEnd(from, to, c.from.HighWatermark()), from.start)
+	if err != nil || common >= to.end {
+		return err
 	}
 	c.to.status.logger().Info("the copy differs from the log and is truncated", "from", to.end, "to", common)
 	return c.to.TruncateTo(common)
+}
+
+// beforeGap lowers end past the last batches of the copy that the source does not have. The epochs do not show
+// them if the source was truncated, and its next epoch begins after a gap that compaction left on the leader.
+func (c *Copy) beforeGap(end, start int64) (int64, error) {
+	for {
+		h, found, err := c.to.lastBatchBelow(end)
+		if err != nil || !found || h.last < start {
+			return end, err
+		}
+		r, err := c.from.Reader.Read(max(h.base, start), 1, math.MaxInt64, true)
+		if errors.Is(err, kerr.OffsetOutOfRange) {
+			return end, nil // retention has removed it meanwhile
+		}
+		if err != nil {
+			return end, err
+		}
+		inSource := r.Len > 0 && r.BaseOffset <= h.last
+		r.Release()
+		if inSource {
+			return end, nil
+		}
+		end = h.base
+	}
+}
+
+// lastBatchBelow returns the last batch that ends below an offset. Nobody may change the log meanwhile.
+func (l *Log) lastBatchBelow(offset int64) (last header, found bool, err error) {
+	list := l.segments.list()
+	for i := floor(list, offset-1); i >= 0 && !found && err == nil; i-- {
+		s := list[i]
+		var position int64
+		if _, position, err = s.offsets.lookup(offset - 1); err != nil {
+			break
+		}
+		_, _, err = s.file.findBatch(position, s.size.Load(), func(h header, _ []byte) bool {
+			if h.last < offset {
+				last, found = h, true
+			}
+			return h.last >= offset
+		})
+	}
+	if err != nil {
+		return header{}, false, l.status.storageError("reading", err)
+	}
+	return last, found, nil
 }
 
 // history says which leaders wrote which part of a log.

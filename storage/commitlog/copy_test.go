@@ -119,3 +119,35 @@ func TestCopyTakesStartOffsetBack(t *testing.T) {
 	}
 	equalLines(t, readAll(t, to, 0, to.EndOffset()), readAll(t, from, 0, from.EndOffset()))
 }
+
+// The source is truncated while the copy is stopped. Its next epoch begins after a gap, so both logs have the
+// same epochs for the records that only the copy has.
+func TestCopyLosesWhatFellIntoAGap(t *testing.T) {
+	o := testOptions(vfstest.NewMem())
+	from := mustOpen(t, o)
+	for i := range int64(200) {
+		appendTo(t, from, batchOf(t, 1, 1000+i), 1)
+	}
+	o.Dir = "/logs/t-0.x-future"
+	to := mustOpen(t, o)
+	copyAll := func() {
+		c, err := from.BeginCopy(to)
+		must(t, err)
+		defer c.End()
+		for done := false; !done; {
+			_, done, err = c.Next(5000)
+			must(t, err)
+		}
+	}
+	copyAll()
+
+	must(t, from.TruncateTo(100))
+	b := record.NewBuilder().SetBaseOffset(190).SetLeaderEpoch(2)
+	b.Append(2000, nil, []byte("after the gap"))
+	batch, err := b.Build()
+	must(t, err)
+	_, err = from.AppendAsFollower(batch, 2)
+	must(t, err)
+	copyAll()
+	equalLines(t, readAll(t, to, 0, 191), readAll(t, from, 0, 191))
+}
