@@ -39,6 +39,7 @@ func (ld *loader) load() error {
 	if err != nil {
 		return err
 	}
+	hadFiles := len(names) > 0
 	l.Producers.snapshots.exist.Store(slices.ContainsFunc(names, func(f diskFile) bool { return f.suffix == snapshotSuffix }))
 	if names, err = l.dir.finishReplacement(names); err != nil {
 		return err
@@ -79,7 +80,8 @@ func (ld *loader) load() error {
 			return err
 		}
 		// The recovery point was for other files. It holds for the new ones when they are durable.
-		recovered = recovered || o.RecoveryPoint > 0
+		// Files without a segment show that a crash interrupted a removal, which must not be undone later.
+		recovered = recovered || o.RecoveryPoint > 0 || hadFiles
 	}
 	return ld.finish(recovered)
 }

@@ -423,3 +423,23 @@ func TestNewFilesAtRecoveryPointAreDurable(t *testing.T) {
 		}
 	}
 }
+
+// A crash interrupts the removal of the last segment. The start shows an empty log, and a power loss does not
+// bring the records back.
+func TestInterruptedRemovalStaysDone(t *testing.T) {
+	mem := vfstest.NewMem()
+	o := testOptions(mem)
+	l := mustOpen(t, o)
+	appendTo(t, l, batchOf(t, 3, 1000), 0)
+	must(t, errors.Join(l.Flusher.Sync(3), mem.SyncDir(filepath.Dir(o.Dir)), mem.SyncDir("/")))
+	l.Abandon()
+	segment := filepath.Join(o.Dir, fileName(0, logSuffix))
+	must(t, mem.Rename(segment, segment+deletedSuffix))
+	mustOpen(t, o).Abandon()
+	for seed := range uint64(20) {
+		o.FS = mem.Crash(rand.New(rand.NewPCG(seed, 0)))
+		if end := mustOpen(t, o).EndOffset(); end != 0 {
+			t.Fatalf("seed %d: after a power loss the log ends at %d, want 0", seed, end)
+		}
+	}
+}
