@@ -3,6 +3,8 @@ package api
 import (
 	"context"
 	"regexp"
+	"slices"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,6 +24,8 @@ var softwareName = regexp.MustCompile(`^[a-zA-Z0-9](?:[a-zA-Z0-9\-.]*[a-zA-Z0-9]
 type apiVersions struct {
 	keys     []kmsg.ApiVersionsResponseApiKey // ascending
 	features func() feature.Finalized
+	// finalized is the list of the last response. Later responses share it while it is right.
+	finalized atomic.Pointer[[]kmsg.ApiVersionsResponseFinalizedFeature]
 }
 
 // announce stores the routes. It is called once, before the first request.
@@ -83,10 +87,24 @@ func (h *apiVersions) addFeatures(resp *kmsg.ApiVersionsResponse, version int16)
 	}
 	finalized := h.features()
 	resp.FinalizedFeaturesEpoch = finalized.Epoch
-	resp.FinalizedFeatures = make([]kmsg.ApiVersionsResponseFinalizedFeature, 0, len(finalized.Levels))
+	resp.FinalizedFeatures = h.finalizedList(finalized.Levels)
+}
+
+// finalizedList returns the features that are on. The caller must not change the list.
+func (h *apiVersions) finalizedList(levels map[string]int16) []kmsg.ApiVersionsResponseFinalizedFeature {
+	type entry = kmsg.ApiVersionsResponseFinalizedFeature
+	list := make([]entry, 0, 8) // on the stack
 	for _, f := range supportedFeatures {
-		if level := min(finalized.Levels[f.Name], f.MaxVersion); level > 0 {
-			resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
+		if level := min(levels[f.Name], f.MaxVersion); level > 0 {
+			list = append(list, entry{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
 		}
 	}
+	same := func(a, b entry) bool { return a.Name == b.Name && a.MaxVersionLevel == b.MaxVersionLevel }
+	if last := h.finalized.Load(); last != nil && slices.EqualFunc(*last, list, same) {
+		return *last
+	}
+	shared := make([]entry, len(list))
+	copy(shared, list)
+	h.finalized.Store(&shared)
+	return shared
 }

@@ -12,6 +12,7 @@ import (
 func TestAnnouncedFeatures(t *testing.T) {
 	highest := map[string]int16{"group.version": 1, "relay.version": 1, "share.version": 1, "transaction.version": 2}
 	all := len(feature.Supported())
+	var h apiVersions // one for all cases, because it keeps its last list
 	for _, test := range []struct {
 		version              int16
 		levels               map[string]int16
@@ -21,8 +22,9 @@ func TestAnnouncedFeatures(t *testing.T) {
 		{4, nil, all, 0},
 		{3, map[string]int16{feature.Relay: 1}, 0, 1},
 		{4, map[string]int16{feature.Relay: 9, "of.the.future": 1}, all, 1}, // left by a later release
+		{4, nil, all, 0},
 	} {
-		h := apiVersions{features: func() feature.Finalized { return feature.Finalized{Epoch: 7, Levels: test.levels} }}
+		h.features = func() feature.Finalized { return feature.Finalized{Epoch: 7, Levels: test.levels} }
 		var resp kmsg.ApiVersionsResponse
 		h.addFeatures(&resp, test.version)
 		if resp.FinalizedFeaturesEpoch != 7 || len(resp.SupportedFeatures) != test.supported || len(resp.FinalizedFeatures) != test.finalized {

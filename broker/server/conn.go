@@ -23,7 +23,7 @@ import (
 )
 
 // conn is one connection. Its reader goroutine owns every field without another comment. While it waits in
-// idleConns, it has no reader.
+// idleConns, it has no reader. It is most of the memory of an idle connection; see TestConnSize.
 type conn struct {
 	srv       *Server
 	number    uint64 // see Request.Connection
@@ -58,10 +58,10 @@ type conn struct {
 	frameDeadline     atomic.Int64
 	handshakeDeadline atomic.Int64
 	largeFrame        largeFrame // the large frame that is being read
-	holds             bool       // the kernel holds back the last response; see mayHold
 	single            [1]*Response
 	closeReason       atomic.Pointer[string] // why the server has closed the connection
 
+	holds             bool // the kernel holds back the last response; see mayHold
 	broker            bool // see Request.FromBroker
 	follower          bool // see FromFollower
 	quotaClient       *quota.Client
@@ -79,9 +79,9 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 		c.aclHost, c.rights = acl.Host(c.host), acl.Cache{}
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.frames = frameReader{conn: nc, waitPipeline: c.waitPipeline, pool: s.pool, max: int(s.cfg.MaxFrameBytes), limit: c.frameLimit, touch: c.touch, deadline: &c.frameDeadline, largeFrame: &c.largeFrame}
+	c.frames = frameReader{conn: nc, waitPipeline: c.waitPipeline, pool: s.pool, max: s.cfg.MaxFrameBytes, limit: c.frameLimit, touch: c.touch, deadline: &c.frameDeadline, largeFrame: &c.largeFrame}
 	c.frames.transfer, c.frames.mayReadOn = &c.transfer, c.mayReadOn
-	c.sender = sender{conn: nc, pool: s.pool, touch: c.touch, transfer: &c.transfer}
+	c.sender = sender{conn: nc, pool: s.pool, touch: c.frames.touch, transfer: &c.transfer}
 	if produce := s.routes.find(int16(protocol.Produce)); produce != nil {
 		c.backlog.produces = produce.stats
 	}
@@ -111,6 +111,9 @@ func newConn(s *Server, l *Listener, nc net.Conn) *conn {
 }
 
 func remoteHost(nc net.Conn) string {
+	if tcp, ok := nc.RemoteAddr().(*net.TCPAddr); ok && tcp.Zone == "" && tcp.IP != nil {
+		return tcp.IP.String()
+	}
 	addr := nc.RemoteAddr().String()
 	if host, _, err := net.SplitHostPort(addr); err == nil {
 		return host

@@ -34,12 +34,13 @@ const (
 // largeFrame describes the large frame that a connection reads, for closeSlowFrames.
 type largeFrame struct {
 	budgets atomic.Pointer[budgets] // used by the frame, nil if there is no large frame
-	number  atomic.Int64            // of large frames so far
 	have    atomic.Int64            // bytes received
+	number  atomic.Int32            // of large frames so far; it may wrap around
 	waits   atomic.Bool             // the frame waits for memory and not for the client
 
 	// The values at the last check. Only closeSlowFrames uses them.
-	seenNumber, seen int64
+	seenNumber int32
+	seen       int64
 }
 
 // frameError is a protocol violation. It closes the connection.
@@ -56,7 +57,6 @@ type frameReader struct {
 	raw          syscall.RawConn // nil if conn is not a TCP socket
 	pool         *bufferPool
 	budgets      func(key int16) *budgets                   // the budgets for a large frame, nil if frames are not counted
-	max          int                                        // size limit of all frames
 	limit        func(key, version int16) (maxBytes int32)  // size limit by key, at most max
 	mayRead      func(ctx context.Context, key int16) error // waits until requests of the key may be read, nil if they all may
 	waitPipeline func(key int16) error                      // waits before a large frame is read
@@ -75,6 +75,8 @@ type frameReader struct {
 	// idle makes next return errIdle, once, where it would wait for the first byte of a frame.
 	idle          bool
 	betweenFrames bool // next waits for the first byte of a frame
+
+	max int32 // size limit of all frames
 
 	chunk   *buffer // nil while nothing is buffered
 	wide    int64   // bytes taken from wideChunks
@@ -246,8 +248,8 @@ func (f *frameReader) next(ctx context.Context) ([]byte, error) {
 	if size < minFrame {
 		return nil, &frameError{fmt.Sprintf("a frame of %d bytes cannot hold a request header", size)}
 	}
-	if size > f.max { // checked before the key has arrived
-		return nil, &frameError{tooLarge("frame", size, f.max, "")}
+	if size > int(f.max) { // checked before the key has arrived
+		return nil, &frameError{tooLarge("frame", size, int(f.max), "")}
 	}
 	if err := f.need(8); err != nil {
 		return nil, err

@@ -25,11 +25,11 @@ type Request struct {
 
 	conn     *conn
 	route    *Route
-	outcome  outcome
 	size     int // of the frame
 	response kmsg.Response
 	version  int16 // of response
-	expected int   // size of response in bytes, 0 if unknown
+	outcome  outcome
+	expected int // size of response in bytes, 0 if unknown
 	encoded  *Response
 
 	weight         uint64 // see timing

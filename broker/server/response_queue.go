@@ -33,7 +33,7 @@ type responseQueue struct {
 	changed   sync.Cond         // signals that responses were removed, or the queue was closed
 	responses []*QueuedResponse // oldest first
 	bytes     int64             // size of the requests whose responses are in the queue
-	delayed   int               // number of delayed responses that do not exist yet
+	delayed   int32             // number of delayed responses that do not exist yet
 	flushing  bool
 	closed    bool
 }

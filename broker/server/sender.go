@@ -19,9 +19,6 @@ type sender struct {
 	touch    func()          // called after each write
 	transfer *transferTime
 
-	fromDisk bool // the responses that are being sent give way to producers; see backlog
-	work     yield.Work
-
 	tls     *tlsSocket // nil without TLS
 	records *buffer    // encrypted records that are being sent, nil if there are none
 	unsent  []byte     // the end of records that is not sent yet
@@ -29,11 +26,14 @@ type sender struct {
 	// State of the current write, and its callbacks. They are created once, to save allocations. A
 	// callback returns false to be called again when the socket has room.
 	bytes  []byte
-	more   bool
 	file   uintptr
 	offset int64
 	left   int
 	err    error // of a callback
+	more   bool
+
+	fromDisk bool // the responses that are being sent give way to producers; see backlog
+	work     yield.Work
 
 	bytesOut, bytesNow, fileOut func(socket uintptr) (done bool)
 	fileOpen                    func(file uintptr)
