@@ -100,7 +100,7 @@ func int32s(raw json.RawMessage) ([]int32, error) {
 }
 
 // plainInt32s decodes valid JSON such as [1,2,3], which is how brokers write ids. A new controller reads
-// two such lists for each partition, and encoding/json would allocate ten times as much.
+// two such lists for each partition, and encoding/json would allocate for each id.
 func plainInt32s(raw json.RawMessage) (ids []int32, ok bool) {
 	list, ok := bytes.CutPrefix(raw, []byte("["))
 	if !ok {

@@ -117,7 +117,7 @@ func (c *collector) readAll(tokens []uint32) {
 }
 
 // manyResults is the number of results from which readAll expects one for each partition, as after a
-// fail-over. Growing step by step would allocate five times as much.
+// fail-over. Growing step by step would copy the results many times.
 const manyResults = 64
 
 // readAgain reads the postponed partitions, for full responses all partitions, and those that have

@@ -23,7 +23,7 @@ import (
 )
 
 // conn is one connection. Its reader goroutine owns every field without another comment. While it waits in
-// idleConns, it has no reader. It is most of the memory of an idle connection; see TestConnSize.
+// idleConns, it has no reader. Every idle connection keeps this struct, so TestConnSize limits its size.
 type conn struct {
 	srv       *Server
 	number    uint64 // see Request.Connection

@@ -40,7 +40,7 @@ const (
 // Limit limits the heap: to somewhat more than the live heap, and to the available memory of the
 // container or machine. If GOMEMLIMIT or GOGC is set in the environment, the Go runtime applies
 // these instead. It returns the maximum size of the heap, or math.MaxInt64 if there is no limit.
-// Until the caller calls started, the limit follows the live heap without delay.
+// Until the caller calls started, only GOGC and that maximum apply.
 func Limit(logger *slog.Logger, memory memlimit.Provider) (most int64, started func()) {
 	most, err := memlimit.Set(memlimit.WithRatio(heapShare), memlimit.WithProvider(memory))
 	if err != nil {
