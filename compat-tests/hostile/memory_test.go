@@ -157,7 +157,7 @@ func TestFramesBehindFetches(t *testing.T) {
 	v := start(t)
 	v.create("attacked")
 	v.while("frames behind fetches")
-	limit := 50 << 20 // measured: 38 MiB, and 62 MiB if the broker allocates memory for the frames
+	limit := 50 << 20 // measured: 42 MiB, and 62 MiB if the broker allocates memory for the frames
 	if thorough {
 		limit = 210 << 20 // measured: 180 MiB and 238 MiB
 	}

@@ -24,7 +24,7 @@ const (
 	// heapShare is the part of the available memory that the heap may use. The rest is for the page
 	// cache, without which a broker is slow.
 	heapShare = 0.75
-	// growDelay is how long the live heap must be larger before the memory limit follows.
+	// growDelay is how long the live heap or the stacks must be larger before the memory limit follows.
 	growDelay = time.Second
 	// headroom is how many bytes the heap may always grow above the live heap. With less, the
 	// garbage collector would run all the time without result, and use half of the processor.
@@ -83,8 +83,27 @@ type sizer struct {
 	// starting is set until the broker is ready. Its heap grows fast meanwhile, and no client sends large
 	// requests. A limit that follows late would cause a collection for every few megabytes.
 	starting bool
-	goal     int64     // heap goal for the live heap that has lasted for growDelay
-	since    time.Time // when the live heap began to need more than goal, zero if it does not
+	goal     lasting // the heap goal
+	stacks   lasting
+}
+
+// lasting is a size that falls at once, but rises only when a larger size has been needed for growDelay.
+type lasting struct {
+	size  int64
+	since time.Time // when a larger size began to be needed, zero if none is
+}
+
+// follow notes the size that is needed now, and returns the lasting size.
+func (l *lasting) follow(needed int64, now time.Time) int64 {
+	switch {
+	case needed <= l.size:
+		*l = lasting{size: needed}
+	case l.since.IsZero() && l.size > 0:
+		l.since = now
+	case now.Sub(l.since) >= growDelay:
+		*l = lasting{size: needed}
+	}
+	return l.size
 }
 
 // heapGoal returns the heap size for a live heap of this size: a third more, or minGarbage if that is
@@ -101,18 +120,12 @@ func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
 	if h.starting {
 		return percent, h.max
 	}
-	switch wanted := max(heapGoal(use.live), minHeapGoal); {
-	case wanted <= h.goal:
-		h.goal, h.since = wanted, time.Time{}
-	case h.since.IsZero() && h.goal > 0:
-		h.since = now
-	case now.Sub(h.since) >= growDelay:
-		h.goal, h.since = wanted, time.Time{}
-	}
+	goal := h.goal.follow(max(heapGoal(use.live), minHeapGoal), now)
+	stacks := h.stacks.follow(use.stacks, now)
 	// A collection takes longer the larger the heap is. With a fixed headroom, a heap that keeps growing would
 	// cost the square of its size.
-	room := max(headroom, min(h.goal/4, h.goal-largeHeap))
-	return percent, min(h.max, max(h.goal, use.live+room)+use.overhead+stackRoom*use.stacks)
+	room := max(headroom, min(goal/4, goal-largeHeap))
+	return percent, min(h.max, max(goal, use.live+room)+use.overhead+stackRoom*stacks)
 }
 
 // memory is the memory usage of the process in bytes.

@@ -162,3 +162,15 @@ func TestRoomForStacks(t *testing.T) {
 		t.Errorf("this process has %d bytes of stacks in an overhead of %d", now.stacks, now.overhead)
 	}
 }
+
+// A burst of new connections gets no room for their stacks, because garbage would fill it.
+func TestRoomForStacksFollowsLate(t *testing.T) {
+	h, begin := &sizer{max: 1000 * mib}, time.Unix(1, 0)
+	h.adapt(memory{live: mib, overhead: 50 * mib, stacks: mib}, begin)
+	burst := memory{live: mib, overhead: 50 * mib, stacks: 40 * mib}
+	_, first := h.adapt(burst, begin)
+	_, later := h.adapt(burst, begin.Add(growDelay))
+	if want := int64(stackRoom * 39 * mib); later-first != want {
+		t.Errorf("the limit is %d MiB at first and %d MiB later, want a difference of %d", first/mib, later/mib, want/mib)
+	}
+}
