@@ -235,7 +235,7 @@ func (s *simulation) checkRecords(partition int32, log []byte, producers []*simP
 		for _, batch := range l.sent[:l.acked] {
 			for i := range uint32(batch.count) {
 				where, there := at[l.number][batch.first+i]
-				if !there || batch.offset >= 0 && where != batch.offset+int64(i) {
+				if !there || where != batch.offset+int64(i) {
 					found := "is not there"
 					if there {
 						found = fmt.Sprint("is at ", where)

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -28,7 +27,6 @@ type simProducer struct {
 	mu     sync.Mutex
 	sent   []sentBatch
 	acked  int // batches, all before the others
-	gaps   int // how often in a row the first of the others was out of order
 	last   error
 	failed map[string]int
 }
@@ -38,7 +36,7 @@ type sentBatch struct {
 	bytes  []byte
 	first  uint32
 	count  int32
-	offset int64 // of the first record, once it is acknowledged; −1 if that was never said
+	offset int64 // of the first record, once it is acknowledged
 }
 
 func newSimProducer(s *simulation, number uint32, partition int32) *simProducer {
@@ -95,11 +93,6 @@ func (l *simProducer) burst(stop <-chan struct{}) (done bool, err error) {
 	}
 	if err := l.wire.open(leader); err != nil {
 		return false, err
-	}
-	if l.gaps >= 3 {
-		if err := l.skip(); err != nil {
-			return false, err
-		}
 	}
 	next := l.acked // of what is sent over this connection
 	for {
@@ -184,37 +177,13 @@ func (l *simProducer) receive() error {
 	}
 	p := resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-		if errors.Is(err, kerr.OutOfOrderSequenceNumber) {
-			l.gaps++
-		}
 		return err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.sent[l.acked].offset = p.BaseOffset
 	l.acked++
-	l.gaps = 0
 	return nil
-}
-
-// skip sends the last batch instead of the first. As in Kafka, whose file format this is, a
-// snapshot of the producers has only the last batch of each. After a start from it, earlier batches
-// are out of order and not duplicates. If the last batch is a duplicate, all others are there, too.
-func (l *simProducer) skip() error {
-	l.mu.Lock()
-	acked, last := l.acked, len(l.sent)-1
-	l.acked = last
-	l.mu.Unlock()
-	err := l.wire.send(l.request(l.sent[last].bytes))
-	if err == nil {
-		err = l.receive()
-	}
-	if err != nil {
-		l.mu.Lock()
-		l.acked, l.gaps = acked, 0
-		l.mu.Unlock()
-	}
-	return err
 }
 
 // acknowledged returns the number of acknowledged batches.

@@ -62,7 +62,7 @@ func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.
 	if limit := l.Config().SegmentBytes; len(b) > int(limit) {
 		return AppendInfo{}, fmt.Errorf("a batch of %d bytes does not fit a segment of %d: %w", len(b), limit, kerr.RecordListTooLarge)
 	}
-	dup, err := l.Producers.state.Check(b, o)
+	dup, err := l.Producers.check(b, o)
 	if err != nil {
 		return AppendInfo{}, fmt.Errorf("append to %s: %w", l.status.partition, err)
 	}

@@ -72,12 +72,8 @@ func (p *Producers) rebuild(upTo int64) error {
 	if err != nil {
 		return err
 	}
-	list := p.segments.list()
-	// If from is upTo, the segment may have no complete batch yet.
-	for i := max(0, floor(list, from)); from < upTo && i < len(list) && list[i].base < upTo; i++ {
-		if err := p.replay(list[i], from, upTo); err != nil {
-			return err
-		}
+	if err := p.replay(from, upTo); err != nil {
+		return err
 	}
 	p.updateFirstUnstable()
 	return nil
@@ -116,40 +112,20 @@ func (p *Producers) loadSnapshot(upTo int64) (from int64, err error) {
 	return first, nil
 }
 
-// replay adds a segment's batches in [from, upTo) to the producers' state. It reads
-// only the headers of data batches, but whole markers.
-func (p *Producers) replay(s *segment, from, upTo int64) error {
-	var start int64
-	if from > s.base {
-		h, found, err := s.find(from, s.size.Load())
-		if err != nil || !found {
-			return err
-		}
-		start = h.position
-	}
-	file, err := s.file.acquire()
-	if err != nil {
-		return err
-	}
-	defer s.file.release()
-	sc := scan(file, start, s.size.Load())
-	defer sc.close()
-	for {
-		h, more, err := sc.next()
-		if err != nil || !more || h.base >= upTo {
-			return err
-		}
+// replay adds the batches in [from, upTo) to the producers' state. It reads only the headers of
+// data batches, but whole markers.
+func (p *Producers) replay(from, upTo int64) error {
+	return p.segments.eachBatch(from, upTo, func(s *segment, h header, b record.Batch) error {
 		if h.magic < 2 {
-			continue
+			return nil
 		}
-		b := record.Batch(sc.header())
 		if b.HasProducerID() && b.IsControl() {
-			whole := make([]byte, h.size)
-			if err := readFull(file, whole, h.position); err != nil {
+			b = make([]byte, h.size)
+			if err := s.file.with(func(f vfs.File) error { return readFull(f, b, h.position) }); err != nil {
 				return err
 			}
-			b = whole
 		}
 		p.state.Append(b)
-	}
+		return nil
+	})
 }

@@ -1,12 +1,14 @@
 package commitlog
 
 import (
+	"cmp"
 	"slices"
 	"sort"
 	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // segmentList has the segments of a log, and creates new ones.
@@ -68,6 +70,37 @@ func (sl *segmentList) retryIfReplaced(in func(list []*segment) error) error {
 			return err
 		}
 	}
+}
+
+// eachBatch calls visit for the batches that have offsets in [from, upTo), until visit returns an error.
+// head has the header of a batch in format 2, and is valid only during the call. The caller holds mu.
+func (sl *segmentList) eachBatch(from, upTo int64, visit func(s *segment, h header, head record.Batch) error) error {
+	list := sl.list()
+	// If from is upTo, the segment may have no complete batch yet.
+	for i := max(0, floor(list, from)); from < upTo && i < len(list) && list[i].base < upTo; i++ {
+		s, start := list[i], int64(0)
+		if from > s.base {
+			h, found, err := s.find(from, s.size.Load())
+			if err != nil {
+				return err
+			}
+			if !found {
+				continue
+			}
+			start = h.position
+		}
+		var visitErr error
+		_, _, err := s.file.findBatch(start, s.size.Load(), func(h header, head []byte) (stop bool) {
+			if h.base < upTo {
+				visitErr = visit(s, h, head)
+			}
+			return h.base >= upTo || visitErr != nil
+		})
+		if err := cmp.Or(err, visitErr); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // undoCreate removes the files of a segment whose creation failed with err. They must not stay,

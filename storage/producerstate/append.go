@@ -25,12 +25,7 @@ func (s *State) Append(b record.Batch) *CompletedTxn {
 func (s *State) appendData(b record.Batch) {
 	p := s.producer(b.ProducerID())
 	p.setEpoch(b.ProducerEpoch())
-	p.addBatch(CachedBatch{
-		LastSequence: b.LastSequence(),
-		OffsetDelta:  b.LastOffsetDelta(),
-		LastOffset:   b.LastOffset(),
-		Timestamp:    b.MaxTimestamp(),
-	})
+	p.addBatch(cachedBatch(b))
 	p.LastTimestamp = b.MaxTimestamp()
 	if b.IsTransactional() {
 		if v := s.verifying[p.ID]; v != nil && v.verified && v.epoch == p.Epoch {

@@ -82,6 +82,7 @@ func Decode(b []byte) ([]Producer, error) {
 		}
 		if last.LastOffset >= 0 {
 			p.addBatch(last)
+			p.incomplete = true
 		}
 		producers = append(producers, p)
 	}

@@ -26,6 +26,10 @@ type CachedBatch struct {
 	Timestamp    int64 // the batch's maximum timestamp, ms
 }
 
+func cachedBatch(b record.Batch) CachedBatch {
+	return CachedBatch{LastSequence: b.LastSequence(), OffsetDelta: b.LastOffsetDelta(), LastOffset: b.LastOffset(), Timestamp: b.MaxTimestamp()}
+}
+
 func (c CachedBatch) FirstOffset() int64 { return c.LastOffset - int64(c.OffsetDelta) }
 func (c CachedBatch) FirstSequence() int32 {
 	return record.SubtractSequence(c.LastSequence, c.OffsetDelta)
@@ -42,6 +46,8 @@ type Producer struct {
 
 	batches [cachedBatches]CachedBatch // oldest first
 	cached  int8
+	// incomplete means that batches is not full because it came from a snapshot. See MissingBefore.
+	incomplete bool
 	// addedIn is the Period in which the coordinator has last added the partition to the open
 	// transaction. It is not in snapshots.
 	addedIn Period
@@ -77,7 +83,7 @@ func (p *Producer) LastSequence() int32 {
 func (p *Producer) setEpoch(epoch int16) {
 	if p.Epoch != epoch {
 		p.Epoch = epoch
-		p.cached = 0
+		p.cached, p.incomplete = 0, false
 	}
 }
 
@@ -88,6 +94,7 @@ func (p *Producer) addBatch(b CachedBatch) {
 	}
 	p.batches[p.cached] = b
 	p.cached++
+	p.incomplete = p.incomplete && p.cached < cachedBatches
 }
 
 // transaction is an open or completed transaction of a producer.
