@@ -71,31 +71,41 @@ func (d *logDir) join(name string) string {
 
 func (d *logDir) String() string { return d.join("") }
 
-// listFiles lists the directory, and creates it if it is missing.
-func (d *logDir) listFiles() ([]diskFile, error) {
+// listing is the content of a partition's directory.
+type listing struct {
+	files                 []diskFile
+	hasTopicID, hasEpochs bool // metadataFile and epochsFile exist
+}
+
+// list lists the directory, and creates it if it is missing.
+func (d *logDir) list() (listing, error) {
 	path := d.join("")
 	entries, err := d.fs.ReadDir(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		d.changed = true
-		return nil, d.fs.MkdirAll(path, 0o755)
+		return listing{}, d.fs.MkdirAll(path, 0o755)
 	}
 	if err != nil {
-		return nil, err
+		return listing{}, err
 	}
-	var files []diskFile
+	var found listing
 	for _, e := range entries {
 		f, ok := parseFileName(e.Name())
 		unfinished, tmp := strings.CutSuffix(e.Name(), ".tmp")
 		switch _, index := parseFileName(unfinished); {
 		case ok && !e.IsDir():
-			files = append(files, f)
+			found.files = append(found.files, f)
+		case strings.EqualFold(e.Name(), metadataFile): // some file systems ignore the case
+			found.hasTopicID = true
+		case strings.EqualFold(e.Name(), epochsFile):
+			found.hasEpochs = true
 		case tmp && (index || unfinished == epochsFile || unfinished == metadataFile):
 			if err := d.fs.Remove(d.join(e.Name())); err != nil {
-				return nil, err
+				return listing{}, err
 			}
 		}
 	}
-	return files, nil
+	return found, nil
 }
 
 // syncOrFail makes the names in the directory durable. If it cannot, the log fails.

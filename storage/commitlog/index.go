@@ -38,6 +38,7 @@ type indexFile struct {
 	removeMu  sync.RWMutex // held for writing while entries are removed; taken before mu
 	mu        sync.RWMutex
 	inMemory  bool         // seal creates the file; until then all entries are in tail
+	stale     bool         // the file has content that is not part of the index; see resetLater
 	lastFound atomic.Int32 // the entry that the last search in the file found; it may have been truncated since
 	count     int          // entries in the file and in tail; −1 until it is needed
 	tail      []byte       // the last entries, which are not in the file yet
@@ -146,6 +147,12 @@ func (e *indexFile) append(entry []byte) error {
 
 // flushLocked writes the entries that are only in memory. The caller holds mu.
 func (e *indexFile) flushLocked() error {
+	if e.stale {
+		if err := e.file.truncate(0); err != nil {
+			return err
+		}
+		e.stale = false
+	}
 	if len(e.tail) == 0 {
 		return nil
 	}
@@ -257,6 +264,14 @@ func (e *indexFile) reset() error {
 	}
 	defer e.file.release()
 	return file.Truncate(0)
+}
+
+// resetLater is reset for a file that exists. The next flush or seal truncates the file. Recovery trusts
+// no entry before that.
+func (e *indexFile) resetLater() {
+	defer e.lockForRemoval()()
+	e.count, e.tail, e.stale = 0, nil, true
+	e.firsts.Store(nil)
 }
 
 // read copies entry i, which must exist, to dst.

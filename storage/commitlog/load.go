@@ -30,22 +30,26 @@ type loader struct {
 	options Options
 	// due has the base offsets of the segments that must be recovered. The value is true if their
 	// indexes are unusable.
-	due map[int64]bool
+	due    map[int64]bool
+	unused bool // see isUnused
 }
 
 func (ld *loader) load() error {
 	l, o := ld.log, ld.options
-	names, err := l.dir.listFiles()
+	found, err := l.dir.list()
 	if err != nil {
 		return err
 	}
+	names := found.files
 	hadFiles := len(names) > 0
 	l.Producers.snapshots.exist.Store(slices.ContainsFunc(names, func(f diskFile) bool { return f.suffix == snapshotSuffix }))
 	if names, err = l.dir.finishReplacement(names); err != nil {
 		return err
 	}
-	if err := l.Metadata.loadTopicID(); err != nil {
-		return err
+	if found.hasTopicID {
+		if err := l.Metadata.loadTopicID(); err != nil {
+			return err
+		}
 	}
 	if err := ld.loadSegments(names); err != nil {
 		return err
@@ -57,12 +61,13 @@ func (ld *loader) load() error {
 	if err := ld.dropStraySnapshots(); err != nil {
 		return err
 	}
-	if err := l.Metadata.loadEpochs(&l.segments); err != nil {
+	if err := l.Metadata.loadEpochs(&l.segments, found.hasEpochs); err != nil {
 		return err
 	}
+	ld.unused = ld.isUnused(found)
 	rc := recovery{
 		status: &l.status, dir: &l.dir, offsets: &l.offsets, segments: &l.segments, metadata: &l.Metadata,
-		producers: &l.Producers, deleted: &l.Retention.deleted, options: o, due: ld.due,
+		producers: &l.Producers, deleted: &l.Retention.deleted, options: o, due: ld.due, unused: ld.unused,
 	}
 	if err := rc.run(); err != nil {
 		return err
@@ -110,10 +115,23 @@ func (ld *loader) finish(recovered bool) error {
 	if err := l.Producers.load(o.Clean && !recovered); err != nil {
 		return err
 	}
-	if recovered && l.dir.changed {
+	// The last process may have removed files without a sync. They must not come back behind new records.
+	switch {
+	case !recovered || !l.dir.changed:
+	case ld.unused:
+		l.Metadata.syncDirBeforeAppend()
+	default:
 		return l.dir.syncOrFail()
 	}
 	return nil
+}
+
+// isUnused reports whether the directory is as its creation has left it: it has an empty first segment with
+// both indexes, and nothing else. Such a log is recovered without opening a file.
+func (ld *loader) isUnused(found listing) bool {
+	created := []diskFile{{suffix: indexSuffix}, {suffix: logSuffix}, {suffix: timeSuffix}}
+	return slices.Equal(found.files, created) && !found.hasTopicID && !found.hasEpochs &&
+		ld.log.segments.size() == 0 && ld.options.RecoveryPoint == 0 && ld.options.StartOffset == 0
 }
 
 // loadSegments creates the list of segments, and finds those that must be recovered.

@@ -29,7 +29,7 @@ type Metadata struct {
 	// Guarded by mu.
 	idSaved            bool // partition.metadata has the topic's id
 	unwritten          bool // the topic's id or the leader epochs are not in their files yet
-	delayed            bool // because the disk was full
+	syncDir            bool // write must also sync the directory
 	truncateUnreported bool // onTruncate must still be called
 }
 
@@ -82,16 +82,17 @@ func (m *Metadata) write() error {
 		return err
 	}
 	m.dir.changed = true
-	if m.delayed {
-		// A power loss must not restore a file with epochs of a truncated part. Their new
-		// batches would be assigned to the wrong epochs.
+	if m.syncDir {
 		if err := m.dir.fs.SyncDir(m.dir.join("")); err != nil {
 			return err
 		}
 	}
-	m.unwritten, m.delayed = false, false
+	m.unwritten, m.syncDir = false, false
 	return nil
 }
+
+// syncDirBeforeAppend makes write sync the directory. The caller holds mu, or loads the log.
+func (m *Metadata) syncDirBeforeAppend() { m.unwritten, m.syncDir = true, true }
 
 // AssignLeaderEpoch notes that the epoch begins at the end offset, if it is new.
 func (m *Metadata) AssignLeaderEpoch(epoch int32) error {
@@ -135,7 +136,9 @@ func (m *Metadata) clearEpochs() error {
 // because nothing is called durable meanwhile. The caller holds mu.
 func (m *Metadata) epochsChanged(wrote bool, err error) error {
 	if vfs.IsNoSpace(err) {
-		m.unwritten, m.delayed = true, true
+		// A power loss must not restore a file with epochs of a truncated part. Their new
+		// batches would be assigned to the wrong epochs.
+		m.syncDirBeforeAppend()
 		return nil
 	}
 	m.dir.changed = m.dir.changed || wrote
@@ -241,8 +244,11 @@ func (m *Metadata) reportTruncation() error {
 
 // loadEpochs reads the leader epochs. If their file is missing or damaged, it collects them
 // from the batches.
-func (m *Metadata) loadEpochs(segments *segmentList) error {
-	err := m.epochs.load()
+func (m *Metadata) loadEpochs(segments *segmentList, fileExists bool) error {
+	err := fs.ErrNotExist
+	if fileExists {
+		err = m.epochs.load()
+	}
 	switch {
 	case err == nil:
 		return nil

@@ -1,7 +1,6 @@
 package commitlog
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -21,7 +20,11 @@ const (
 	metadataFile = "partition.metadata"
 )
 
-func fileName(base int64, suffix string) string { return fmt.Sprintf("%020d%s", base, suffix) }
+func fileName(base int64, suffix string) string {
+	const zeros = "00000000000000000000"
+	digits := strconv.FormatInt(base, 10)
+	return zeros[len(digits):] + digits + suffix
+}
 
 // IsLogFile reports whether a file in a partition's directory belongs to the log, judging by
 // its name.

@@ -24,6 +24,7 @@ type recovery struct {
 
 	options Options
 	due     map[int64]bool // see loader; run adds the last segment if it finds it damaged
+	unused  bool           // see loader.isUnused
 }
 
 // run recovers the segments in due and finds the end of the log.
@@ -138,6 +139,10 @@ func (rc *recovery) findEnd(s *segment) (whole bool, err error) {
 // below the offset trusted.
 func (rc *recovery) recoverSegment(s *segment, point, trusted int64) (cut bool, err error) {
 	rc.dir.changed = true
+	if rc.unused {
+		s.recoverEmpty()
+		return false, nil
+	}
 	from, err := rc.resume(s, point, trusted)
 	if err != nil {
 		return false, err
@@ -175,6 +180,14 @@ func (rc *recovery) recoverSegment(s *segment, point, trusted int64) (cut bool, 
 		}
 	}
 	return cut, s.seal()
+}
+
+// recoverEmpty recovers a segment without batches. A power loss may have left entries in its indexes.
+func (s *segment) recoverEmpty() {
+	s.synced = false
+	s.setMaxTimestamp(timestampOffset{record.NoTimestamp, s.base})
+	s.offsets.resetLater()
+	s.times.resetLater()
 }
 
 // replay reads a segment from a position on and repeats what the append of its batches did. It

@@ -27,7 +27,7 @@ func (rc *recovery) resume(s *segment, point, trusted int64) (position int64, er
 		if position > 0 || err != nil {
 			return position, err
 		}
-		if s.size.Load() > recoveryBuffer { // a small segment may have no index entry yet, and is checked quickly
+		if s.size.Load() > recoveryBuffer { // a small segment is checked quickly
 			rc.status.logger().Warn("checking a segment from its beginning, because its indexes do not reach the recovery point", "file", s.file.path(), "offset", point)
 		}
 	}
@@ -50,12 +50,19 @@ func (rc *recovery) resume(s *segment, point, trusted int64) (position int64, er
 // resumeAt does the work of resume. Position 0 means that the indexes cannot be used.
 func (rc *recovery) resumeAt(s *segment, point int64) (position int64, err error) {
 	known, err := s.keepIndexes(point)
-	if err != nil || known.position == 0 {
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if err != nil {
 		return 0, err
 	}
+	unindexed := known.position == 0 // this is right only if the segment was too short for an entry
 	newest, from, ok, err := s.dropTornTimes()
-	if err != nil || !ok {
+	if err != nil || !ok && !unindexed {
 		return 0, err
+	}
+	if !ok {
+		newest = timestampOffset{record.NoTimestamp, s.base}
 	}
 	file, err := s.file.acquire()
 	if err != nil {
@@ -66,12 +73,13 @@ func (rc *recovery) resumeAt(s *segment, point int64) (position int64, err error
 	if known.position >= size {
 		return 0, nil
 	}
+	interval := rc.options.Config.IndexIntervalBytes
 	s.setMaxTimestamp(newest)
 	// An earlier recovery may have added entries that are not durable. So the time index may
 	// end before the offset index does.
 	sc := scan(file, min(from, known.position), size)
 	defer sc.close()
-	foundIndexed := false // the batch of the last offset index entry was found
+	foundIndexed := unindexed // the batch of the last offset index entry was found
 	for last := s.base - 1; ; {
 		h, more, err := sc.next()
 		if errors.Is(err, kerr.CorruptMessage) {
@@ -95,10 +103,10 @@ func (rc *recovery) resumeAt(s *segment, point int64) (position int64, err error
 		case h.position == known.position && h.last == known.last:
 			newest = s.raiseMaxTimestamp(newest, h)
 			foundIndexed, s.sinceIndex = true, h.size // the bytes until the next entry count from here
-		case !foundIndexed:
+		case !foundIndexed, unindexed && s.sinceIndex > int64(interval):
 			return 0, nil
 		default:
-			if err := s.addToIndexes(h, rc.options.Config.IndexIntervalBytes); err != nil {
+			if err := s.addToIndexes(h, interval); err != nil {
 				return 0, err
 			}
 		}
@@ -131,9 +139,6 @@ func (s *segment) keepIndexes(point int64) (known indexedBatch, err error) {
 			newest = t
 			return true
 		})
-	}
-	if errors.Is(err, fs.ErrNotExist) {
-		return indexedBatch{}, nil
 	}
 	return known, err
 }

@@ -151,6 +151,9 @@ func (s *scanner) header() []byte { return s.block[s.last-s.at:][:record.HeaderS
 // segment's file. A batch must begin at from. head has the bytes of the batch's header if it has
 // format 2. They are valid only during the call.
 func (f *cachedFile) findBatch(from, end int64, match func(h header, head []byte) bool) (h header, found bool, err error) {
+	if from >= end {
+		return header{}, false, nil
+	}
 	err = f.with(func(file vfs.File) error {
 		sc := scan(file, from, end)
 		defer sc.close()
