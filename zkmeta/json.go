@@ -27,10 +27,8 @@ func decodeObject(data []byte) (object, error) {
 	var o object
 	// Some editors write a byte order mark at the start. Jackson skips it, too.
 	data = bytes.TrimPrefix(data, []byte("\ufeff"))
-	if json.Unmarshal(data, &o) != nil { // a decoder is slower, but it ignores what follows the object
-		if err := json.NewDecoder(bytes.NewReader(data)).Decode(&o); err != nil {
-			return nil, err
-		}
+	if err := json.NewDecoder(bytes.NewReader(data)).Decode(&o); err != nil {
+		return nil, err
 	}
 	if o == nil {
 		return nil, errors.New("null instead of an object")
@@ -108,13 +106,19 @@ func plainInt32s(raw json.RawMessage) (ids []int32, ok bool) {
 	}
 	ids = make([]int32, 0, bytes.Count(list, []byte(","))+1)
 	for number := range bytes.SplitSeq(bytes.TrimSuffix(list, []byte("]")), []byte(",")) {
-		id, err := strconv.ParseInt(string(number), 10, 32)
-		if err != nil {
+		id, ok := plainInt32(number)
+		if !ok {
 			return nil, false
 		}
-		ids = append(ids, int32(id))
+		ids = append(ids, id)
 	}
 	return ids, true
+}
+
+// plainInt32 decodes a valid JSON number that has only digits and a sign.
+func plainInt32(number []byte) (n int32, ok bool) {
+	wide, err := strconv.ParseInt(string(number), 10, 32)
+	return int32(wide), err == nil
 }
 
 // fieldInt32s decodes the required key into a list of ids.

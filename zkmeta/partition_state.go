@@ -1,6 +1,8 @@
 package zkmeta
 
 import (
+	"bytes"
+	"encoding/json"
 	"fmt"
 	"strconv"
 
@@ -58,6 +60,9 @@ func (s PartitionState) Encode() ([]byte, error) {
 
 // DecodePartitionState reads the state of tp. The error is a *MalformedError.
 func DecodePartitionState(tp protocol.TopicPartition, data []byte) (PartitionState, error) {
+	if s, ok := plainPartitionState(data); ok {
+		return s, nil
+	}
 	s, err := decodePartitionState(data)
 	if err != nil {
 		return PartitionState{}, malformed(PartitionStatePath(tp), data, err)
@@ -91,6 +96,46 @@ func decodePartitionState(data []byte) (s PartitionState, err error) {
 	}
 	s.Recovering = recovery == 1
 	return s, nil
+}
+
+// plainPartitionState decodes a state as brokers write it: with the usual keys in any order, and without
+// spaces. A new controller reads all states, and decodePartitionState allocates a kilobyte for each.
+func plainPartitionState(data []byte) (s PartitionState, ok bool) {
+	rest, ok := bytes.CutPrefix(data, []byte("{"))
+	if !ok || !json.Valid(data) {
+		return s, false
+	}
+	var hasLeader, hasLeaderEpoch, hasControllerEpoch bool
+	for ok && len(rest) > 0 {
+		var key, value []byte
+		key, rest, _ = bytes.Cut(rest, []byte(":"))
+		end := bytes.IndexAny(rest, ",}")
+		if string(key) == `"isr"` {
+			end = bytes.IndexByte(rest, ']') + 1
+		}
+		if end <= 0 || end == len(rest) {
+			return s, false
+		}
+		value, rest = rest[:end], rest[end+1:]
+		switch string(key) {
+		case `"isr"`:
+			s.ISR, ok = plainInt32s(value)
+		case `"leader"`:
+			s.Leader, ok = plainInt32(value)
+			hasLeader = true
+		case `"leader_epoch"`:
+			s.LeaderEpoch, ok = plainInt32(value)
+			hasLeaderEpoch = true
+		case `"controller_epoch"`:
+			s.ControllerEpoch, ok = plainInt32(value)
+			hasControllerEpoch = true
+		case `"version"`:
+			_, ok = plainInt32(value)
+		default:
+			ok = false
+		}
+	}
+	return s, ok && hasLeader && hasLeaderEpoch && hasControllerEpoch && s.ISR != nil
 }
 
 // Equal reports whether two states are equal, including the order of the ISR.

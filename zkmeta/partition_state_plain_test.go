@@ -1,0 +1,36 @@
+package zkmeta
+
+import "testing"
+
+// The two orders of keys are those of Kafka and of this broker.
+const (
+	kafkaState = `{"controller_epoch":3,"leader":-1,"version":1,"leader_epoch":2,"isr":[4,5]}`
+	ownState   = `{"version":1,"leader":-1,"leader_epoch":2,"isr":[4,5],"controller_epoch":3}`
+)
+
+func TestPlainPartitionState(t *testing.T) {
+	want := PartitionState{Leader: -1, LeaderEpoch: 2, ISR: []int32{4, 5}, ControllerEpoch: 3}
+	for _, data := range []string{kafkaState, ownState} {
+		if got, ok := plainPartitionState([]byte(data)); !ok || !got.Equal(want) {
+			t.Errorf("%s: %+v, ok %t; want %+v", data, got, ok, want)
+		}
+	}
+}
+
+// Whatever the fast decoder accepts, the general one must read in the same way.
+func FuzzPlainPartitionState(f *testing.F) {
+	f.Add(ownState)
+	for _, more := range []string{
+		``, `,"leader":7`, `,"leader":null`, `,"leader":01`, `,"leader":1.0`, `,"Leader":7`, `,"isr":[]`, `,"isr":[[1]]`, `,"isr":null,"x":[1]`,
+		`,"leader_recovery_state":1`, `,"version":{"leader":7}`, `,"x":"\"leader\":7"`, `,"isr":[1] `, `,"leader":4294967297`,
+	} {
+		f.Add(kafkaState[:len(kafkaState)-1] + more + "}")
+	}
+	f.Add(`{"leader":1,"leader_epoch":2,"isr":[1]}`)
+	f.Fuzz(func(t *testing.T, data string) {
+		got, ok := plainPartitionState([]byte(data))
+		if want, err := decodePartitionState([]byte(data)); ok && (err != nil || !got.Equal(want)) {
+			t.Errorf("%s: %+v, want %+v and error %v", data, got, want, err)
+		}
+	})
+}
