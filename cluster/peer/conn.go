@@ -86,7 +86,7 @@ func (c *conn) write(cl *call, clientID string) {
 	}
 	c.mu.Unlock()
 
-	frame := protocol.EncodeRequest(nil, f.id, clientID, cl.req)
+	frame := protocol.EncodeRequest(make([]byte, 0, expectedSize(cl.req)), f.id, clientID, cl.req)
 	c.nc.SetWriteDeadline(f.deadline)
 	if _, err := c.nc.Write(frame); err != nil {
 		c.fail(err)
