@@ -5,9 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"runtime"
-	"runtime/debug"
 	"runtime/metrics"
-	"sync"
 	"time"
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
@@ -29,7 +27,7 @@ const (
 	// headroom is how many bytes the heap may always grow above the live heap. With less, the
 	// garbage collector would run all the time without result, and use half of the processor.
 	headroom = 8 << 20
-	// largeHeap is the lasting heap goal above which the headroom grows.
+	// largeHeap is the lasting heap goal above which the heap gets more room.
 	largeHeap = 96 << 20
 	// stackRoom is how many times their size the stacks may grow between two collections. A collection shrinks
 	// the stacks of waiting connections, and their next requests enlarge them again. With thousands of
@@ -51,20 +49,12 @@ func Limit(logger *slog.Logger, memory memlimit.Provider) (most int64, started f
 	if os.Getenv("GOGC") != "" || os.Getenv("GOMEMLIMIT") != "" {
 		return most, func() {}
 	}
-	h := &sizer{max: most, starting: true}
-	adapt := func() {
-		h.mu.Lock()
-		defer h.mu.Unlock()
-		percent, limit := h.adapt(memoryUse(), time.Now())
-		debug.SetGCPercent(percent)
-		debug.SetMemoryLimit(limit)
-	}
+	t := &tuner{sizer: sizer{max: most, starting: true}, apply: settings.apply}
+	adapt := func() { t.adapt(memoryUse()) }
 	adapt()
 	afterCollection(adapt)
 	return most, func() {
-		h.mu.Lock()
-		h.starting = false
-		h.mu.Unlock()
+		t.started()
 		adapt()
 	}
 }
@@ -79,7 +69,6 @@ func Limit(logger *slog.Logger, memory memlimit.Provider) (most int64, started f
 type sizer struct {
 	max int64 // limit for the available memory
 
-	mu sync.Mutex // held for adapt
 	// starting is set until the broker is ready. Its heap grows fast meanwhile, and no client sends large
 	// requests. A limit that follows late would cause a collection for every few megabytes.
 	starting bool
@@ -126,6 +115,19 @@ func (h *sizer) adapt(use memory, now time.Time) (percent int, limit int64) {
 	// cost the square of its size.
 	room := max(headroom, min(goal/4, goal-largeHeap))
 	return percent, min(h.max, max(goal, use.live+room)+use.overhead+stackRoom*stacks)
+}
+
+// burst returns the settings for the first burstTime after a collection. They let a large heap double.
+// The caller passes the memory use and the result of the last adapt.
+func (h *sizer) burst(use memory, usual settings) settings {
+	goal := h.goal.size
+	if h.starting {
+		goal = heapGoal(use.live)
+	}
+	if goal <= largeHeap {
+		return usual
+	}
+	return settings{percent: max(usual.percent, 100), limit: usual.limit + min(goal/2, h.max-usual.limit)}
 }
 
 // memory is the memory usage of the process in bytes.

@@ -1,0 +1,42 @@
+package heap
+
+import (
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestBurst(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var applied atomic.Pointer[settings]
+		tuner := &tuner{sizer: sizer{max: 1000 * mib, starting: true}, apply: func(s settings) { applied.Store(&s) }}
+		expect := func(when string, percent int, limitMiB int64) {
+			t.Helper()
+			synctest.Wait()
+			if s := applied.Load(); s.percent != percent || s.limit/mib != limitMiB {
+				t.Errorf("%s: %d %% and %d MiB, want %d and %d", when, s.percent, s.limit/mib, percent, limitMiB)
+			}
+		}
+		tuner.adapt(memory{live: 60 * mib})
+		expect("a small heap during the start", 33, 1000)
+		tuner.adapt(memory{live: 300 * mib})
+		expect("a large heap during the start", 100, 1000)
+
+		tuner.started()
+		tuner.adapt(memory{live: 300 * mib})
+		time.Sleep(burstTime - 1)
+		tuner.adapt(memory{live: 300 * mib})
+		time.Sleep(burstTime - 1)
+		expect("soon after the second of two collections", 100, 600)
+		time.Sleep(1)
+		expect("after the burst", 33, 400)
+
+		tuner.adapt(memory{live: 30 * mib})
+		tuner.adapt(memory{live: 300 * mib})
+		expect("a heap that is large for a moment", 33, 308)
+		time.Sleep(growDelay)
+		tuner.adapt(memory{live: 700 * mib})
+		expect("near the available memory", 100, 1000)
+	})
+}
