@@ -1,6 +1,9 @@
 package zkmeta
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 // The two orders of keys are those of Kafka and of this broker.
 const (
@@ -19,17 +22,16 @@ func TestPlainPartitionState(t *testing.T) {
 
 // Whatever the fast decoder accepts, the general one must read in the same way.
 func FuzzPlainPartitionState(f *testing.F) {
-	f.Add(ownState)
+	seed(f, func(path string) bool { return strings.HasSuffix(path, "/state") }, ownState, `{"leader":1,"leader_epoch":2,"isr":[1]}`)
 	for _, more := range []string{
 		``, `,"leader":7`, `,"leader":null`, `,"leader":01`, `,"leader":1.0`, `,"Leader":7`, `,"isr":[]`, `,"isr":[[1]]`, `,"isr":null,"x":[1]`,
 		`,"leader_recovery_state":1`, `,"version":{"leader":7}`, `,"x":"\"leader\":7"`, `,"isr":[1] `, `,"leader":4294967297`,
 	} {
-		f.Add(kafkaState[:len(kafkaState)-1] + more + "}")
+		f.Add([]byte(strings.TrimSuffix(kafkaState, "}") + more + "}"))
 	}
-	f.Add(`{"leader":1,"leader_epoch":2,"isr":[1]}`)
-	f.Fuzz(func(t *testing.T, data string) {
-		got, ok := plainPartitionState([]byte(data))
-		if want, err := decodePartitionState([]byte(data)); ok && (err != nil || !got.Equal(want)) {
+	f.Fuzz(func(t *testing.T, data []byte) {
+		got, ok := plainPartitionState(data)
+		if want, err := decodePartitionState(data); ok && (err != nil || !got.Equal(want)) {
 			t.Errorf("%s: %+v, want %+v and error %v", data, got, want, err)
 		}
 	})
