@@ -25,11 +25,11 @@ func TestBurst(t *testing.T) {
 
 		tuner.started()
 		tuner.adapt(memory{live: 300 * mib})
-		time.Sleep(burstTime - 1)
+		time.Sleep(burstTime - time.Nanosecond)
 		tuner.adapt(memory{live: 300 * mib})
-		time.Sleep(burstTime - 1)
+		time.Sleep(burstTime - time.Nanosecond)
 		expect("soon after the second of two collections", 100, 600)
-		time.Sleep(1)
+		time.Sleep(time.Nanosecond)
 		expect("after the burst", 33, 400)
 
 		tuner.adapt(memory{live: 30 * mib})
