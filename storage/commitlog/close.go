@@ -55,6 +55,9 @@ func (l *Log) Finish() (unsynced bool, err error) {
 		}
 	}()
 	l.dir.changed = l.dir.changed || s.txns.hasUnwritten()
+	if l.offsets.end.Load() == 0 && !l.appender.unchangedEmpty {
+		s.synced = false // the last Close synced nothing, so a power loss may have undone its seal
+	}
 	if !s.synced {
 		if err := s.seal(); err != nil {
 			return false, l.status.failUnlessFull("sealing a segment", err)

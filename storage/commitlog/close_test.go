@@ -2,10 +2,12 @@ package commitlog
 
 import (
 	"context"
+	"path/filepath"
 	"slices"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -40,4 +42,27 @@ func TestCloseWithoutRecords(t *testing.T) {
 	if names := small(fsys, o.Dir); len(names) != 2 {
 		t.Errorf("a log that became empty has the small files %v, want two", names)
 	}
+}
+
+// An unused log is closed without a sync, so a power loss can restore the full size of its indexes. After a
+// failed append, Close must seal them again.
+func TestCloseAfterFailedFirstAppend(t *testing.T) {
+	faults := vfstest.NewFaults(vfstest.NewMem())
+	o := testOptions(faults)
+	o.Clean = true
+	must(t, mustOpen(t, o).Close(context.Background()))
+	must(t, vfs.WriteFile(faults, filepath.Join(o.Dir, fileName(0, indexSuffix)), make([]byte, 2*offsetEntrySize), true))
+	l := mustOpen(t, o)
+	faults.Inject(func(c vfstest.Call) error {
+		if c.Op == vfstest.OpWrite {
+			return vfs.ErrNoSpace
+		}
+		return nil
+	})
+	if _, err := l.AppendAsLeader(batchOf(t, 1, 1000), 0, record.Client); !vfs.IsNoSpace(err) {
+		t.Fatalf("the append returned %v, want a full disk", err)
+	}
+	faults.Inject(func(vfstest.Call) error { return nil })
+	must(t, l.Close(context.Background()))
+	checkClosed(t, faults, o.Dir, 0, 0)
 }
