@@ -17,24 +17,30 @@ type controllerWatch struct {
 	gone <-chan zk.Event
 }
 
+// connectZooKeeper connects to the server of a connect string. root is the path of the cluster's znodes.
+func connectZooKeeper(connect string) (conn *zk.Conn, root string, err error) {
+	server, path, _ := strings.Cut(connect, "/")
+	conn, _, err = zk.Connect([]string{server}, 60*time.Second, zk.WithLogger(quietZooKeeper{}))
+	return conn, "/" + path, err
+}
+
 // watchController watches the controller of the cluster at a connect string.
 func watchController(connect string) (*controllerWatch, error) {
-	server, path, _ := strings.Cut(connect, "/")
-	conn, _, err := zk.Connect([]string{server}, 60*time.Second, zk.WithLogger(quietZooKeeper{}))
+	conn, root, err := connectZooKeeper(connect)
 	if err != nil {
 		return nil, err
 	}
-	data, _, gone, err := conn.GetW("/" + path + "/controller")
+	data, _, gone, err := conn.GetW(root + "/controller")
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("/%s/controller: %w", path, err)
+		return nil, fmt.Errorf("%s/controller: %w", root, err)
 	}
 	var controller struct{ BrokerID int }
 	if err := json.Unmarshal(data, &controller); err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("/%s/controller is %q: %w", path, data, err)
+		return nil, fmt.Errorf("%s/controller is %q: %w", root, data, err)
 	}
-	return &controllerWatch{id: controller.BrokerID, root: "/" + path, conn: conn, gone: gone}, nil
+	return &controllerWatch{id: controller.BrokerID, root: root, conn: conn, gone: gone}, nil
 }
 
 // untilGone returns when ZooKeeper reports that the controller's znode was deleted.

@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -21,14 +20,13 @@ const statesInMulti = 100
 
 // failoverFloor writes the states of a third of the partitions, and returns the seconds. No broker may run.
 func failoverFloor(connect string, topics []string, partitions int) (float64, error) {
-	server, root, _ := strings.Cut(connect, "/")
-	conn, _, err := zk.Connect([]string{server}, 60*time.Second, zk.WithLogger(quietZooKeeper{}))
+	conn, root, err := connectZooKeeper(connect)
 	if err != nil {
 		return 0, err
 	}
 	defer conn.Close()
 	path := func(topic string, partition int) string {
-		return fmt.Sprintf("/%s/brokers/topics/%s/partitions/%d/state", root, topic, partition)
+		return fmt.Sprintf("%s/brokers/topics/%s/partitions/%d/state", root, topic, partition)
 	}
 	state, _, err := conn.Get(path(topics[0], 0))
 	if err != nil {
