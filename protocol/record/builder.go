@@ -3,6 +3,7 @@ package record
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -99,11 +100,37 @@ func (b *Builder) Append(timestampMS int64, key, value []byte, headers ...Header
 	size := b.open(timestampMS, key, value, wire.VarintSize(int64(len(headers)))+headersSize(headers))
 	b.records = wire.AppendVarint(b.records, int64(len(headers)))
 	for _, h := range headers {
-		b.records = wire.AppendVarint(b.records, int64(len(h.Key)))
-		b.records = append(b.records, h.Key...)
-		b.records = appendNullable(b.records, h.Value)
+		b.appendHeader(h)
 	}
 	b.close(size)
+}
+
+// AppendCopy adds a record of another batch with those of its headers that keep accepts, and then with more.
+// It allocates nothing for a header. It calls keep twice for each.
+func (b *Builder) AppendCopy(timestampMS int64, r *Record, keep func(name []byte) bool, more ...Header) {
+	count, size := len(more), headersSize(more)
+	for h := range r.Headers() {
+		if keep(h.Key) {
+			count, size = count+1, size+h.size()
+		}
+	}
+	end := b.open(timestampMS, r.Key, r.Value, wire.VarintSize(int64(count))+size)
+	b.records = wire.AppendVarint(b.records, int64(count))
+	for h := range r.Headers() {
+		if keep(h.Key) {
+			b.appendHeader(h)
+		}
+	}
+	for _, h := range more {
+		b.appendHeader(h)
+	}
+	b.close(end)
+}
+
+func (b *Builder) appendHeader(h Header) {
+	b.records = wire.AppendVarint(b.records, int64(len(h.Key)))
+	b.records = append(b.records, h.Key...)
+	b.records = appendNullable(b.records, h.Value)
 }
 
 // appendRecord adds a record of another batch.
@@ -125,7 +152,7 @@ func (b *Builder) open(timestampMS int64, key, value []byte, headersSize int) in
 	size := 1 + wire.VarintSize(delta) + wire.VarintSize(int64(b.count)) + nullableSize(key) + nullableSize(value) + headersSize
 	b.records = wire.AppendVarint(b.records, int64(size))
 	end := len(b.records) + size
-	b.records = append(b.records, 0) // attributes
+	b.records = append(slices.Grow(b.records, size), 0) // attributes
 	b.records = wire.AppendVarint(b.records, delta)
 	b.records = wire.AppendVarint(b.records, int64(b.count))
 	b.records = appendNullable(b.records, key)
@@ -148,7 +175,12 @@ func (b *Builder) Size() int { return HeaderSize + len(b.records) }
 
 // Build returns the batch, which shares no memory with the Builder. A batch without records has no
 // timestamps.
-func (b *Builder) Build() (Batch, error) { return b.AppendTo(make([]byte, 0, b.Size())) }
+func (b *Builder) Build() (Batch, error) {
+	if Batch(b.header[:]).Codec() != None {
+		return b.AppendTo(nil) // it can be a thousand times smaller than Size
+	}
+	return b.AppendTo(make([]byte, 0, b.Size()))
+}
 
 // AppendTo appends the batch to dst.
 func (b *Builder) AppendTo(dst []byte) ([]byte, error) {
@@ -232,7 +264,11 @@ func nullableSize(v []byte) int {
 func headersSize(headers []Header) int {
 	n := 0
 	for _, h := range headers {
-		n += wire.VarintSize(int64(len(h.Key))) + len(h.Key) + nullableSize(h.Value)
+		n += h.size()
 	}
 	return n
+}
+
+func (h Header) size() int {
+	return wire.VarintSize(int64(len(h.Key))) + len(h.Key) + nullableSize(h.Value)
 }

@@ -69,6 +69,8 @@ func Compress(dst, src []byte, codec Codec, level int) ([]byte, error) {
 
 // Decompress returns the decompressed src in a new slice of at most limit bytes. For None it
 // returns src itself. It allocates at most a small multiple of limit, whatever size src claims.
+// It waits for the memory that all decompressions share, like [Batch.Records]. The caller must limit
+// how many results it keeps.
 //
 // The error wraps ErrTooLarge if the result would be larger than limit, else kerr.CorruptMessage.
 func Decompress(src []byte, codec Codec, limit int) ([]byte, error) {
@@ -78,10 +80,18 @@ func Decompress(src []byte, codec Codec, limit int) ([]byte, error) {
 		}
 		return src, nil
 	}
-	return decompress(nil, src, codec, limit)
+	buf := getScratch()
+	defer putScratch(buf)
+	var out []byte
+	err := openPayload(buf, src, codec, limit, func(payload []byte) error {
+		out = slices.Clone(payload)
+		return nil
+	})
+	return out, err
 }
 
-// decompress is like Decompress, but writes to dst[:0] and grows it as needed. codec is not None.
+// decompress writes to dst[:0] and grows it as needed. codec is not None. Only openPayload calls it, so that
+// every decompression counts towards the common limit.
 func decompress(dst, src []byte, codec Codec, limit int) ([]byte, error) {
 	var err error
 	switch codec {

@@ -102,6 +102,7 @@ type Retained struct {
 //
 // Outlines describes the limits, the errors and the rules for keep.
 func (c *Compactor) Retain(dst []byte, entry Batch, maxDecompressed int, horizon Horizon, keep func(Outline) bool) ([]byte, Retained, error) {
+	defer c.dropLargeBuffers()
 	if entry.Magic() < 2 {
 		return c.retainMessages(dst, Message(entry), maxDecompressed, keep)
 	}
@@ -128,6 +129,13 @@ func (c *Compactor) Retain(dst []byte, entry Batch, maxDecompressed int, horizon
 		return dst, Retained{}, err
 	}
 	return out, kept, nil
+}
+
+// dropLargeBuffers frees the copies of a large payload. They must not outlast its share of the common limit.
+func (c *Compactor) dropLargeBuffers() {
+	if cap(c.kept) > maxScratch || cap(c.shifted) > maxScratch {
+		c.kept, c.shifted = nil, nil
+	}
 }
 
 // filterResult is the result of filter.
@@ -223,11 +231,14 @@ func rebuild(dst []byte, b Batch, s filterResult, setHorizon bool, horizonMS int
 
 // retainMessages is Retain for formats 0 and 1, which have no horizon.
 func (c *Compactor) retainMessages(dst []byte, m Message, limit int, keep func(Outline) bool) ([]byte, Retained, error) {
-	w := messageWriter{magic: m.Magic(), codec: m.Codec(), timestamps: m.TimestampType(), inner: c.kept[:0]}
+	w := messageWriter{dst: dst, magic: m.Magic(), codec: m.Codec(), timestamps: m.TimestampType(), inner: c.kept[:0]}
 	kept, total, last := 0, 0, int64(-1)
 	err := m.open(&c.payload, limit, func(in *messageWalker) error {
 		for {
 			r, more, err := in.next()
+			if err == nil && !more && kept < total {
+				err = w.finish()
+			}
 			if err != nil || !more {
 				return err
 			}
@@ -252,12 +263,7 @@ func (c *Compactor) retainMessages(dst []byte, m Message, limit int, keep func(O
 	case kept == total:
 		return append(dst, m...), Retained{kept, true}, nil
 	}
-	w.dst = dst
-	out, err := w.finish()
-	if err != nil {
-		return dst, Retained{}, err
-	}
-	return out, Retained{Records: kept}, nil
+	return w.dst, Retained{Records: kept}, nil
 }
 
 // AppendEmpty appends a batch of format 2 without its records. It keeps offsets, sequence numbers,

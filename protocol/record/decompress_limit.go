@@ -10,7 +10,8 @@ import (
 )
 
 // A compressed batch can become a hundred times as large. Many clients together could fill the
-// memory with such batches, so all large payloads share one limit.
+// memory with such batches, so all large payloads share one limit. Whoever makes another batch from
+// a payload also builds and compresses that batch while the payload is open.
 //
 // Decompression also leaves one processor free. Without a free one, a produce waits for the time
 // slices of the others: 100 ms on two cores, instead of 15 to 30.
@@ -55,7 +56,8 @@ func openPayload(buf *[]byte, src []byte, codec Codec, limit int, use func(paylo
 		if size < mediumPayload {
 			size = min(limit, mediumPayload)
 		} else {
-			size, scratch = limit, &largeScratch
+			// Zstd may allocate all of size, so a high limit is reached in steps.
+			size, scratch = min(limit, max(largePayload, 2*size)), &largeScratch
 		}
 		err = openLarge(scratch, src, codec, size, use)
 	}

@@ -112,3 +112,55 @@ func TestFewBatchesAreOpenAtOnce(t *testing.T) {
 		})
 	}
 }
+
+// The new batch is as large as the payload until it is compressed. If the payload were closed first, any
+// number of such batches could wait for a processor.
+func TestNewBatchIsCompressedWhileThePayloadIsOpen(t *testing.T) {
+	inner := []Message{testMessage(1, 0, 0, 1, []byte("a"), nil), testMessage(1, 0, 1, 1, []byte("b"), nil)}
+	wrapper, batch := wrapped(t, Gzip, 1, inner...), bomb(t, Gzip, 10)
+	for name, convert := range map[string]func() error{
+		"down from a batch": func() error {
+			_, err := DownConvert(nil, batch, 1, 0, math.MaxInt, smallPayload)
+			return err
+		},
+		"down from a message": func() error {
+			_, err := DownConvert(nil, Batch(wrapper), 0, 0, math.MaxInt, smallPayload)
+			return err
+		},
+		"up": func() error {
+			rules := fullRules()
+			rules.ProduceVersion, rules.TargetLevel = 2, DefaultLevel
+			_, _, err := ValidateForLeader(wrapper, rules)
+			return err
+		},
+		"compaction": func() error {
+			_, _, err := new(Compactor).Retain(nil, Batch(wrapper), smallPayload, Horizon{}, func(r Outline) bool { return r.Offset == 1 })
+			return err
+		},
+	} {
+		open := false
+		gzipWriters[defaultGzipLevel] = sync.Pool{New: func() any {
+			open = len(decompressors) > 0
+			return nil
+		}}
+		if err := convert(); err != nil || !open {
+			t.Errorf("%s: the payload is open: %v; error %v", name, open, err)
+		}
+	}
+	gzipWriters[defaultGzipLevel] = sync.Pool{}
+}
+
+func TestLargePayloadLeavesNoBuffers(t *testing.T) {
+	b := NewBuilder().SetCodec(LZ4, DefaultLevel)
+	b.Append(1, []byte("old"), nil)
+	b.Append(1, []byte("new"), make([]byte, maxScratch+1))
+	batch, err := b.Build()
+	if err != nil || cap(batch) > smallPayload {
+		t.Errorf("a batch of %d bytes keeps %d; error %v", len(batch), cap(batch), err)
+	}
+	var c Compactor
+	_, _, err = c.Retain(nil, batch, largePayload, Horizon{}, func(r Outline) bool { return r.Offset == 1 })
+	if err != nil || cap(c.kept) > maxScratch {
+		t.Errorf("the compactor keeps %d bytes; error %v", cap(c.kept), err)
+	}
+}

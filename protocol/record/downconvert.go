@@ -33,23 +33,31 @@ func DownConvert(dst []byte, entry Batch, magic int8, from int64, most, maxDecom
 		return dst, errZstdMessage
 	}
 	w := messageWriter{dst: dst, magic: magic, codec: entry.Codec(), timestamps: entry.TimestampType()}
-	for r, err := range entry.Records(maxDecompressed) {
-		if err != nil {
-			return dst, err
+	err := entry.open(maxDecompressed, func(payload []byte) error {
+		in := walker{rest: payload, left: entry.Count()}
+		var r Record
+		for in.next(&r) {
+			offset := entry.Offset(r)
+			if w.codec == None && offset < from {
+				continue
+			}
+			if w.codec == None && len(w.dst) >= most {
+				return nil
+			}
+			w.add(offset, entry.Timestamp(r), r.Key, r.Value)
+			if len(w.inner) > maxDecompressed {
+				return fmt.Errorf("in message format %d: %w", magic, ErrTooLarge)
+			}
 		}
-		offset := entry.Offset(r)
-		if w.codec == None && offset < from {
-			continue
+		if err := in.err(); err != nil {
+			return err
 		}
-		if w.codec == None && len(w.dst) >= most {
-			break
-		}
-		w.add(offset, entry.Timestamp(r), r.Key, r.Value)
-		if len(w.inner) > maxDecompressed {
-			return dst, fmt.Errorf("batch at offset %d, in message format %d: %w", entry.BaseOffset(), magic, ErrTooLarge)
-		}
+		return w.finish()
+	})
+	if err != nil {
+		return dst, fmt.Errorf("batch at offset %d: %w", entry.BaseOffset(), err)
 	}
-	return w.finish()
+	return w.dst, nil
 }
 
 var errZstdMessage = fmt.Errorf("zstd in a message format before 2: %w", kerr.UnsupportedCompressionType)
@@ -62,15 +70,23 @@ func downConvertMessage(dst []byte, m Message, magic int8, from int64, maxDecomp
 		return append(dst, m...), nil
 	}
 	w := messageWriter{dst: dst, magic: magic, codec: m.Codec(), timestamps: m.TimestampType()}
-	for r, err := range m.Records(maxDecompressed) {
-		if err != nil {
-			return dst, err
+	err := m.open(new([]byte), maxDecompressed, func(in *messageWalker) error {
+		for {
+			r, more, err := in.next()
+			switch {
+			case err != nil:
+				return err
+			case !more:
+				return w.finish()
+			case w.codec != None || r.Offset >= from:
+				w.add(r.Offset, r.Timestamp, r.Key, r.Value)
+			}
 		}
-		if w.codec != None || r.Offset >= from {
-			w.add(r.Offset, r.Timestamp, r.Key, r.Value)
-		}
+	})
+	if err != nil {
+		return dst, fmt.Errorf("message at offset %d: %w", m.Offset(), err)
 	}
-	return w.finish()
+	return w.dst, nil
 }
 
 // messageWriter appends records as messages. If there is a codec, it puts all messages into one
@@ -101,16 +117,17 @@ func (w *messageWriter) add(offset, timestamp int64, key, value []byte) {
 	w.inner = appendMessage(w.inner, w.magic, w.attributes(None), offset, timestamp, key, value)
 }
 
-// finish writes the wrapper, if there is a codec, and returns dst.
-func (w *messageWriter) finish() ([]byte, error) {
+// finish appends the wrapper to dst, if there is a codec.
+func (w *messageWriter) finish() error {
 	if len(w.inner) == 0 {
-		return w.dst, nil
+		return nil
 	}
 	value, err := compressMessages(nil, w.inner, w.codec, w.magic)
 	if err != nil {
-		return w.dst, fmt.Errorf("compress messages of format %d: %w", w.magic, err)
+		return fmt.Errorf("compress messages of format %d: %w", w.magic, err)
 	}
-	return appendMessage(w.dst, w.magic, w.attributes(w.codec), w.last, w.greatest, nil, value), nil
+	w.dst = appendMessage(w.dst, w.magic, w.attributes(w.codec), w.last, w.greatest, nil, value)
+	return nil
 }
 
 func (w *messageWriter) attributes(c Codec) byte {

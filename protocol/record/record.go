@@ -1,6 +1,7 @@
 package record
 
 import (
+	"bytes"
 	"fmt"
 	"iter"
 
@@ -16,6 +17,15 @@ type Record struct {
 	HeaderCount    int32  // number of headers
 	Key, Value     []byte // nil if absent
 	headers        []byte
+}
+
+// Size returns the bytes of key, value and encoded headers.
+func (r Record) Size() int { return len(r.Key) + len(r.Value) + len(r.headers) }
+
+// Clone returns a record that shares no memory with r.
+func (r Record) Clone() Record {
+	r.Key, r.Value, r.headers = bytes.Clone(r.Key), bytes.Clone(r.Value), bytes.Clone(r.headers)
+	return r
 }
 
 // Header is one header of a record.
@@ -58,15 +68,21 @@ func (b Batch) Records(maxDecompressed int) iter.Seq2[Record, error] {
 			failed = w.err()
 			return nil
 		}
-		if codec := b.Codec(); codec == None {
-			each(b.Payload())
-		} else if err := openPayload(new([]byte), b.Payload(), codec, maxDecompressed, each); err != nil {
+		if err := b.open(maxDecompressed, each); err != nil {
 			failed = err
 		}
 		if failed != nil {
 			yield(Record{}, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), failed))
 		}
 	}
+}
+
+// open calls use with the uncompressed records, like openPayload.
+func (b Batch) open(limit int, use func(payload []byte) error) error {
+	if b.Codec() == None {
+		return use(b.Payload())
+	}
+	return openPayload(new([]byte), b.Payload(), b.Codec(), limit, use)
 }
 
 // Headers iterates over the record's headers without copying them.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -245,4 +246,22 @@ func FuzzRecords(f *testing.F) {
 			}
 		}
 	})
+}
+
+func TestAppendCopy(t *testing.T) {
+	own, dropped, added := Header{[]byte("own"), nil}, Header{[]byte("x"), []byte("1")}, Header{[]byte("x"), []byte("2")}
+	empty := slices.Repeat([]Header{{Key: []byte{}}}, 1000)
+	source, want, got := NewBuilder(), NewBuilder(), NewBuilder()
+	source.Append(1, nil, []byte{}, append(empty, dropped, own)...)
+	want.Append(2, nil, []byte{}, append(empty, own, added)...)
+	r, _, _ := Cut(source.records)
+	r = r.Clone()
+	clear(source.records)
+	allocations := testing.AllocsPerRun(1, func() {
+		got.Reset()
+		got.AppendCopy(2, &r, func(name []byte) bool { return string(name) != "x" }, added)
+	})
+	if !slices.Equal(got.records, want.records) || allocations > 2 {
+		t.Errorf("%v allocations give %q, want %q", allocations, got.records, want.records)
+	}
 }

@@ -88,6 +88,13 @@ func (r *LeaderRules) convertSet(set []byte, magic int8, codec Codec) (Batch, er
 	if r.TimestampType == LogAppendTime {
 		builder.SetLogAppendTime(r.NowMS)
 	}
+	var built Batch
+	build := func() (err error) {
+		if built, err = builder.Build(); err != nil {
+			return err
+		}
+		return r.checkSize(built)
+	}
 	for {
 		b, rest, err := nextEntry(set)
 		if err != nil {
@@ -99,24 +106,28 @@ func (r *LeaderRules) convertSet(set []byte, magic int8, codec Codec) (Batch, er
 		if b.Magic() != magic {
 			return nil, fmt.Errorf("message format %d in a set that begins with format %d: %w", b.Magic(), magic, kerr.InvalidRecord)
 		}
-		if err := r.convertMessage(builder, Message(b)); err != nil {
-			return nil, err
+		m := Message(b)
+		err = r.openMessage(m, func(w *messageWalker) error {
+			if err := r.convertRecords(builder, m, w); err != nil || m.Codec() == None {
+				return err
+			}
+			return build() // a wrapper is the only entry of its set
+		})
+		if err != nil || built != nil {
+			return built, err
 		}
 		set = rest
 	}
-	built, err := builder.Build()
-	if err != nil {
-		return nil, err
-	}
-	return built, r.checkSize(built)
+	err := build()
+	return built, err
 }
 
-// convertMessage adds the record of a message, or the records inside of a wrapper, to a batch.
-func (r *LeaderRules) convertMessage(to *Builder, m Message) error {
+// openMessage calls use with the record of a message, or with the records inside of a wrapper.
+func (r *LeaderRules) openMessage(m Message, use func(*messageWalker) error) error {
 	buf := getScratch()
 	defer putScratch(buf)
 	// Use half of the limit, because the new batch takes as much memory again.
-	err := m.open(buf, r.maxDecompressed()/2, func(w *messageWalker) error { return r.convertRecords(to, m, w) })
+	err := m.open(buf, r.maxDecompressed()/2, use)
 	if errors.Is(err, ErrTooLarge) {
 		err = fmt.Errorf("%w: %w", kerr.MessageTooLarge, err)
 	}
