@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/offsetreset"
@@ -21,7 +23,8 @@ func queueCreateCommand(c *connection) *cobra.Command {
 		Use:   "create-queue GROUP --topic TOPIC",
 		Short: "Create a queue with its topic, its retries and its dead letter topic",
 		Long: `Creates a queue: a share group that reads a topic. It also creates a missing topic. The
-queue begins with the oldest record, so records wait until a worker comes.
+queue begins with the oldest record, so records wait until a worker comes. It gets no records
+of open or aborted transactions, unless you add --config share.isolation.level=read_uncommitted.
 
 ` + queueSettingsHelp + `
 
@@ -49,7 +52,7 @@ You can repeat the command. It then changes the settings, and the queue keeps it
 				if asJSON {
 					creator.out = cmd.ErrOrStderr()
 				}
-				if err := f.createQueue(ctx, creator, name, topics, set, latest); err != nil {
+				if err := f.createQueue(ctx, creator, cmd.ErrOrStderr(), name, topics, set, latest); err != nil {
 					return err
 				}
 				if asJSON {
@@ -85,7 +88,7 @@ func checkQueueTopics(topics []string, deadLetterTopic string) error {
 
 // createQueue creates what is missing. The start offsets come before the settings, so that a worker that joins
 // meanwhile gets no older records than it should.
-func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, name string, topics []string, set []property, latest bool) error {
+func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, notes io.Writer, name string, topics []string, set []property, latest bool) error {
 	g, exists, err := checkQueues(ctx, c.cl, name)
 	if err != nil {
 		return err
@@ -99,6 +102,9 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, na
 	}
 	plan, err := planStart(ctx, c.cl, name, exists, topics, offsetreset.Target{Earliest: !latest, Latest: latest})
 	if err != nil {
+		return err
+	}
+	if err := chooseIsolation(ctx, c.cl, notes, name, exists, set); err != nil {
 		return err
 	}
 	// Only a queue without workers takes offsets. Workers begin with the oldest record by the setting.
@@ -115,5 +121,27 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, na
 	} else {
 		fmt.Fprintf(c.out, "created queue %s\n", printable(name))
 	}
+	return nil
+}
+
+// chooseIsolation gives a new queue read_committed, unless the user has chosen a level, now or before. It runs before
+// the group is created, because a repeated command leaves the level of an existing queue as it is.
+func chooseIsolation(ctx context.Context, cl cluster, notes io.Writer, name string, exists bool, set []property) error {
+	if slices.ContainsFunc(set, func(p property) bool { return p.name == groupconfig.IsolationLevel }) {
+		return nil
+	}
+	present, err := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{name})
+	if err != nil || slices.ContainsFunc(present[name], func(v configValue) bool { return v.Name == groupconfig.IsolationLevel && v.dynamic() }) {
+		return err
+	}
+	if exists {
+		fmt.Fprintf(notes, "warning: queue %s also gets the records of aborted transactions. To leave them out, add --config %s=read_committed\n", printable(name), groupconfig.IsolationLevel)
+		return nil
+	}
+	committed := []property{{groupconfig.IsolationLevel, "read_committed"}}
+	if err := alterConfigs(ctx, cl, groupEntity(name), committed, nil); err != nil {
+		return err
+	}
+	awaitGroupSettings(ctx, cl, name, committed, nil)
 	return nil
 }

@@ -13,6 +13,7 @@ const (
 	CopyRecord      = "errors.deadletterqueue.copy.record.enable"
 	RetryBackoff    = "gracchus.retry.backoff.ms"
 	AutoOffsetReset = "share.auto.offset.reset"
+	IsolationLevel  = "share.isolation.level"
 
 	// TopicEnable is the setting with which a topic accepts dead letters.
 	TopicEnable = "errors.deadletterqueue.group.enable"
@@ -78,7 +79,7 @@ var table = []setting{
 		doc:    "The share group computes at most one assignment in this many milliseconds."},
 	{name: AutoOffsetReset, kind: kmsg.ConfigTypeString, value: "latest", parse: parseOffsetReset,
 		doc: "The share group starts here in a partition that is new to it: latest, earliest, or by_duration:PnDTnHnMnS before now."},
-	{name: "share.isolation.level", kind: kmsg.ConfigTypeString, value: "read_uncommitted", parse: parseIsolation,
+	{name: IsolationLevel, kind: kmsg.ConfigTypeString, value: "read_uncommitted", parse: parseIsolation,
 		doc: "With read_committed, the share group gets no records of open or aborted transactions. With read_uncommitted, it gets all."},
 	{name: "share.renew.acknowledge.enable", kind: kmsg.ConfigTypeBoolean, value: "true",
 		parse: func(s *Settings, text string) (string, error) { return parseBool(&s.Queue.Renew, text) },
