@@ -66,11 +66,12 @@ func TestRightsOfRoutes(t *testing.T) {
 		}
 	}
 	const present = enable + ".route.out=# "
-	c.expectAlter(alice, "in", present+".check.max=3", nil, "") // other people's routes stay
+	c.expectAlter(alice, "in", present+"segment.ms=3600000", nil, "") // other people's routes stay
 	c.expectAlter(alice, "in", present+".route.checks=#", denied, "READ on the relay topic in")
 	expectCreate(denied, "READ on the relay topic new")
 
 	c.allow("alice", kadm.OpRead, "in", "new")
+	c.expectAlter(alice, "in", present+".check.max=3", nil, "") // other people's routes need no WRITE
 	for setting, target := range map[string]string{
 		".route.checks=#": "checks", ".alternate.topic=checks": "checks", ".failed.topic=checks": "checks", ".check.topic=checks": "checks",
 		".route.out=a": "out", ".route.missing=#": "missing",
@@ -88,6 +89,49 @@ func TestRightsOfRoutes(t *testing.T) {
 	c.allow("peer", kadm.OpWrite, "in")
 	c.must(c.clientOf("peer").ProduceSync(c.ctx, message("a")).FirstErr())
 	c.await("the copy", func() bool { return c.size("checks") == 1 })
+}
+
+// Each of these changes can bring records to the failed topic, or to another topic that alice may read.
+func TestSteeringNeedsRead(t *testing.T) {
+	c := startWithACLs(t)
+	alice, denied := c.clientOf("alice"), kerr.TopicAuthorizationFailed
+	c.create("rest")
+	c.create("unrelated")
+	const present = enable + ".route.out=# .alternate.topic=rest .check.topic=checks .check.max=5 "
+	c.alter("in", strings.Fields(present)...)
+	c.allow("alice", kadm.OpAlterConfigs, "in", "out", "rest", "unrelated")
+	c.allow("alice", kadm.OpDelete, "out", "unrelated")
+	remove := func(topic string) outcome {
+		deleted, err := kadm.NewClient(alice).DeleteTopics(c.ctx, topic)
+		c.must(err)
+		return outcome{deleted[topic].Err, deleted[topic].ErrMessage}
+	}
+	c.expect(c.tryAlter(alice, true, "out", "max.message.bytes=100"), nil, "") // she cannot read what fails
+
+	c.allow("alice", kadm.OpRead, "failed")
+	for _, setting := range []string{".route.out=#", ".alternate.topic=rest", ".check.topic=checks", ".check.max=5"} {
+		name, _, _ := strings.Cut(setting, "=")
+		c.expect(c.tryAlter(alice, false, "in", name+"="), denied, "READ on the relay topic in")
+		c.expect(c.tryReplace(alice, false, "in", strings.Replace(present, setting, "", 1)), denied, "READ on the relay topic in")
+	}
+	for _, setting := range []string{".check.backoff.ms=100", ".max.delay.ms=0", ".delay.ms=1", "max.message.bytes=9000000", "compression.type=uncompressed"} {
+		c.expectAlter(alice, "in", present+setting, denied, "READ on the relay topic in")
+	}
+	for _, setting := range []string{"max.message.bytes=100", "segment.bytes=100", "cleanup.policy=compact", "message.timestamp.before.max.ms=0"} {
+		c.expectAlter(alice, "out", setting, denied, "READ on out or on that relay topic")
+		c.expectAlter(alice, "rest", setting, denied, "READ on rest or on that relay topic")
+	}
+	c.expect(remove("out"), denied, "READ on out or on that relay topic")
+	c.expectAlter(alice, "in", present+"min.insync.replicas=1", nil, "")
+	c.expectAlter(alice, "out", "retention.ms=1000", nil, "")
+	c.expectAlter(alice, "unrelated", "max.message.bytes=100", nil, "")
+	c.expect(remove("unrelated"), nil, "")
+
+	c.allow("alice", kadm.OpRead, "rest")
+	c.expectAlter(alice, "rest", "max.message.bytes=100", nil, "")
+	c.allow("alice", kadm.OpRead, "in")
+	c.expect(c.tryAlter(alice, false, "in", ".alternate.topic="), nil, "")
+	c.expect(remove("out"), nil, "")
 }
 
 func TestClientIDOfCopiesNeedsClusterAction(t *testing.T) {

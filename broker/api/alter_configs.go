@@ -29,7 +29,7 @@ func (h *alterConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.
 		case kmsg.ConfigResourceTypeBroker:
 			return h.brokers.Alter(ctx, c.name == "", c.ops, req.ValidateOnly)
 		case kmsg.ConfigResourceTypeGroupConfig:
-			return h.groups.Alter(ctx, c.name, c.ops, deadLetterRights(r), req.ValidateOnly)
+			return h.groups.Alter(ctx, c.name, c.ops, deadLetterRights{r, h.view, h.shares}, req.ValidateOnly)
 		}
 		return h.topics.AlterConfigs(ctx, c.name, c.ops, relayRights(r), req.ValidateOnly)
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/apierror"
 	"github.com/gracchus-mq/gracchus/internal/loglevel"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -31,6 +32,7 @@ type configChanger struct {
 	topics   Topics
 	brokers  BrokerConfigs
 	groups   GroupConfigs
+	shares   *group.Shares
 	catchUp  func(context.Context)
 	levels   *loglevel.Levels
 }
@@ -39,6 +41,7 @@ type configChanger struct {
 // When it returns, this broker has applied the changes, unless validateOnly is set.
 func (h *configChanger) change(ctx context.Context, r *server.Request, changes []resourceChange, validateOnly bool, make func(*resourceChange) error) []error {
 	errs := checkChanges(changes)
+	targets := newTargetRights(ctx, r, h.view, h.topics)
 	written := false // a change was written to ZooKeeper; levels of loggers are not
 	for i := range changes {
 		c := &changes[i]
@@ -52,6 +55,9 @@ func (h *configChanger) change(ctx context.Context, r *server.Request, changes [
 		}
 		if errs[i] == nil {
 			errs[i] = h.checkResource(c)
+		}
+		if errs[i] == nil && c.kind == kmsg.ConfigResourceTypeTopic {
+			errs[i] = targets.checkChange(ctx, c)
 		}
 		if errs[i] == nil {
 			errs[i] = make(c)

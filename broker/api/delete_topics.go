@@ -37,6 +37,7 @@ func (h *deleteTopics) handle(ctx context.Context, r *server.Request, req *kmsg.
 		return resp, nil
 	}
 	s := h.view.Snapshot()
+	targets := newTargetRights(ctx, r, h.view, h.topics)
 	var names []string
 	places := map[string][]int{}
 	for i := range resp.Topics {
@@ -47,6 +48,10 @@ func (h *deleteTopics) handle(ctx context.Context, r *server.Request, req *kmsg.
 			t.ErrorCode = kerr.TopicAuthorizationFailed.Code
 		case ok:
 			t.Topic = &known.Name
+			if err := targets.checkBreak(known.Name); err != nil {
+				t.ErrorCode, t.ErrorMessage = h.codes.withMessage(err)
+				continue
+			}
 			if places[known.Name] == nil {
 				names = append(names, known.Name)
 			}

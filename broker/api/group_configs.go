@@ -4,13 +4,10 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/apierror"
 	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -92,15 +89,4 @@ func (d *groupDescriber) entries(ctx context.Context, r *server.Request, req *km
 		entries[i] = e
 	}
 	return entries, nil
-}
-
-// deadLetterRights returns the check of the sender's right to a dead letter topic. The broker writes the
-// letters without an ACL, so the author of the setting needs the right to write them by hand.
-func deadLetterRights(r *server.Request) dynconfig.DeadLetterRights {
-	return func(topic string) error {
-		if !r.Authorize(acl.Write, acl.Topic, topic).Allows(0) {
-			return apierror.New(kerr.TopicAuthorizationFailed, "Topic authorization failed: this change needs WRITE on the dead letter topic %s.", topic)
-		}
-		return nil
-	}
 }

@@ -29,7 +29,7 @@ func (h *incrementalAlterConfigs) handle(ctx context.Context, r *server.Request,
 		case kmsg.ConfigResourceTypeBroker:
 			return h.brokers.IncrementalAlter(ctx, c.name == "", c.ops, req.ValidateOnly)
 		case kmsg.ConfigResourceTypeGroupConfig:
-			return h.groups.IncrementalAlter(ctx, c.name, c.ops, deadLetterRights(r), req.ValidateOnly)
+			return h.groups.IncrementalAlter(ctx, c.name, c.ops, deadLetterRights{r, h.view, h.shares}, req.ValidateOnly)
 		case kmsg.ConfigResourceTypeBrokerLogger:
 			return alterLoggers(h.levels, c.ops, req.ValidateOnly)
 		}

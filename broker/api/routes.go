@@ -138,7 +138,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	configsHandler := &describeConfigs{brokerID: d.BrokerID, relay: d.Relay, shares: d.Shares, view: d.View, settings: d.Settings, topics: d.Topics, levels: d.Levels, restore: d.RestoreProblems, codes: codes,
 		groups: d.GroupConfigs, groupLimits: d.GroupLimits, reporter: d.Reporter}
 	resourcesHandler := &listConfigResources{view: d.View, groups: d.GroupConfigs, codes: codes}
-	changer := configChanger{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, catchUp: d.CatchUp, levels: d.Levels}
+	changer := configChanger{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels}
 	alterHandler := &alterConfigs{changer, codes}
 	incrementalHandler := &incrementalAlterConfigs{changer, codes}
 	describeQuotasHandler := &describeClientQuotas{quotas: d.ClientQuotas, codes: codes}
@@ -274,7 +274,7 @@ func Routes(d Deps) ([]server.Route, error) {
 		{Key: protocol.CreateTopics, Min: 0, Max: 7, MaxConcurrent: waiting, Waits: true, Handle: decoded(createHandler.handle),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Create), acl.Topic: acl.SetOf(acl.Create, acl.DescribeConfigs, acl.Read, acl.Write)}},
 		{Key: protocol.DeleteTopics, Min: 0, Max: 6, MaxConcurrent: waiting, Waits: true, Handle: decoded(deleteHandler.handle),
-			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe, acl.Delete)}},
+			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe, acl.Delete, acl.Read)}},
 		{Key: protocol.CreatePartitions, Min: 0, Max: 3, MaxConcurrent: waiting, Waits: true, Handle: decoded(expandHandler.handle),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Alter)}},
 		{Key: protocol.ElectLeaders, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(electHandler.handle),
@@ -286,7 +286,7 @@ func Routes(d Deps) ([]server.Route, error) {
 		{Key: protocol.DeleteRecords, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(deleteRecordsHandler.handle),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Delete)}},
 		{Key: protocol.DescribeConfigs, Min: 0, Max: 4, MaxConcurrent: computing, Handle: decoded(configsHandler.handle),
-			Rights: server.Rights{acl.Topic: acl.SetOf(acl.DescribeConfigs, acl.Describe), acl.Cluster: acl.SetOf(acl.DescribeConfigs, acl.Describe), acl.Group: acl.SetOf(acl.DescribeConfigs, acl.Describe)}},
+			Rights: server.Rights{acl.Topic: acl.SetOf(acl.DescribeConfigs, acl.Describe), acl.Cluster: acl.SetOf(acl.DescribeConfigs, acl.Describe, acl.ClusterAction), acl.Group: acl.SetOf(acl.DescribeConfigs, acl.Describe)}},
 		{Key: protocol.ListConfigResources, Min: 0, Max: 1, MaxConcurrent: computing, Handle: decoded(resourcesHandler.handle),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.DescribeConfigs)}},
 		{Key: protocol.AlterConfigs, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(alterHandler.handle),

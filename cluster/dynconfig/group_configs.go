@@ -28,9 +28,20 @@ type GroupConfigs struct {
 	Watcher   *GroupWatcher // this broker's, which has each change when the change returns
 }
 
-// DeadLetterRights returns an error unless the author of a change may write to a topic. It is called in the
-// goroutine of the change.
-type DeadLetterRights func(topic string) error
+// DeadLetterRights checks the rights of the author of a change. It is called in the goroutine of the change.
+type DeadLetterRights interface {
+	// CheckWrite returns an error unless the author may write to a topic.
+	CheckWrite(topic string) error
+	// CheckRead returns an error unless the author may read all topics that a share group reads now.
+	CheckRead(ctx context.Context, group string) error
+}
+
+// copiesOtherwise reports whether the new rules put copies of records into dead letters, and do so in another topic
+// or for other records than the old ones.
+func copiesOtherwise(old, now *groupconfig.Queue) bool {
+	return now.CopyRecord && now.DeadLetterTopic != "" && (!old.CopyRecord || old.DeadLetterTopic != now.DeadLetterTopic ||
+		old.DeliveryLimit != now.DeliveryLimit || old.LockDuration != now.LockDuration || old.Renew != now.Renew || old.ReadCommitted != now.ReadCommitted)
+}
 
 // Groups lists the groups that have settings, sorted.
 func (g *GroupConfigs) Groups(ctx context.Context) ([]string, error) {
@@ -90,12 +101,17 @@ func (g *GroupConfigs) update(ctx context.Context, group string, edit func(own m
 		if err := g.Limits.CheckChange(before, own); err != nil {
 			return err
 		}
+		if copiesOtherwise(&g.Limits.Settings(before).Queue, &g.Limits.Settings(own).Queue) {
+			if err := rights.CheckRead(ctx, group); err != nil {
+				return err
+			}
+		}
 		topic := strings.TrimSpace(own[groupconfig.DeadLetterTopic])
 		if topic == "" || topic == strings.TrimSpace(before[groupconfig.DeadLetterTopic]) {
 			return nil
 		}
 		// The rights come first, so that an error says nothing about a topic that the author may not use.
-		if err := rights(topic); err != nil {
+		if err := rights.CheckWrite(topic); err != nil {
 			return err
 		}
 		_, err := g.checkDeadLetterTopic(ctx, topic)

@@ -15,8 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 )
 
-// RelayRights returns an error unless the author of a change may have the records of a relay topic
-// copied to the targets. The Manager calls it in the goroutine of its own caller. nil allows everything.
+// RelayRights returns an error unless the author of a change may decide where the records of a relay topic go,
+// and have them copied to the targets. The Manager calls it in the goroutine of its own caller. nil allows everything.
 type RelayRights func(relayTopic string, targets []string) error
 
 // relayChange is a change of a topic's overrides, which may be or become those of a relay topic.
@@ -32,6 +32,15 @@ type relayChange struct {
 // enables reports whether the change makes a relay topic.
 func (c relayChange) enables() bool {
 	return relayconfig.Enabled(c.after) && !relayconfig.Enabled(c.before)
+}
+
+// steers reports whether the change can affect where records go. Removing a route does, and so does a shorter
+// wait for a decision: both send records to the failed topic.
+func (c relayChange) steers() bool {
+	before, after := relayconfig.Stored(), relayconfig.Stored() // the author need not repeat these
+	maps.Copy(before, c.before)
+	maps.Copy(after, c.after)
+	return relayconfig.SteersDifferently(before, after)
 }
 
 // targets returns the topics of the settings that the change sets or changes, and those of them that
@@ -74,7 +83,7 @@ func (m *Manager) checkRelay(ctx context.Context, c relayChange) error {
 		return err
 	}
 	changed, newlyNamed := c.targets(settings)
-	if c.rights != nil && len(changed) > 0 {
+	if c.rights != nil && c.steers() {
 		if err := c.rights(c.topic, changed); err != nil {
 			return err
 		}
