@@ -1,0 +1,81 @@
+// Package copytopic says what a topic needs if the broker copies the records of another topic to it. It must take
+// every record that its source has accepted, and keep it as safely.
+package copytopic
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// The settings that matter.
+const (
+	maxBytes      = "max.message.bytes"
+	minInsync     = "min.insync.replicas"
+	flushMessages = "flush.messages"
+	flushMS       = "flush.ms"
+	unclean       = "unclean.leader.election.enable"
+)
+
+// defaultMaxBytes is Kafka's default of max.message.bytes.
+const defaultMaxBytes = 1048588
+
+// Names returns the names of the settings that this package looks at.
+func Names() []string { return []string{maxBytes, minInsync, flushMessages, flushMS, unclean} }
+
+// Inherit returns the overrides for a new topic. source has those of its source, and so both follow the same
+// defaults. replicas is the new topic's replication factor, or −1 if it is that of the source.
+func Inherit(source map[string]string, replicas int) map[string]string {
+	own := map[string]string{}
+	for _, name := range Names() {
+		if value, set := source[name]; set {
+			own[name] = strings.TrimSpace(value)
+		}
+	}
+	if n, set := number(own, maxBytes); set { // a low limit is for producers; copies need room
+		own[maxBytes] = strconv.FormatInt(max(n, defaultMaxBytes), 10)
+	}
+	if n, set := number(own, minInsync); set && replicas > 0 { // otherwise the topic would take nothing
+		own[minInsync] = strconv.FormatInt(min(n, int64(replicas)), 10)
+	}
+	return own
+}
+
+// Topic is what is known of an existing topic.
+type Topic struct {
+	Replicas int               // 0 if it is not known
+	Settings map[string]string // the values in force, also the defaults
+}
+
+// Lacks lists where a topic falls short of its source, such as "max.message.bytes=1000 instead of 5000". It leaves out what is
+// not known.
+func Lacks(source, topic Topic) (lacks []string) {
+	if topic.Replicas > 0 && topic.Replicas < source.Replicas {
+		lacks = append(lacks, fmt.Sprintf("replication factor %d instead of %d", topic.Replicas, source.Replicas))
+	}
+	for _, name := range Names() {
+		want, wanted := number(source.Settings, name)
+		has, known := number(topic.Settings, name)
+		short := wanted && known && has < want
+		switch name {
+		case flushMessages, flushMS:
+			short = wanted && known && has > want && !flushesAll(topic.Settings)
+		case unclean:
+			short = strings.EqualFold(topic.Settings[name], "true") && strings.EqualFold(source.Settings[name], "false")
+		}
+		if short {
+			lacks = append(lacks, fmt.Sprintf("%s=%s instead of %s", name, topic.Settings[name], source.Settings[name]))
+		}
+	}
+	return lacks
+}
+
+func flushesAll(settings map[string]string) bool {
+	n, _ := number(settings, flushMessages)
+	return n == 1
+}
+
+func number(settings map[string]string, name string) (n int64, ok bool) {
+	n, err := strconv.ParseInt(strings.TrimSpace(settings[name]), 10, 64)
+	return n, err == nil
+}
