@@ -1,5 +1,7 @@
 package main
 
+import "slices"
+
 // headline is one row of the results in docs/performance.md. It shows one value of both
 // brokers. The tables of a scenario (bench tables) show the other values.
 type headline struct {
@@ -52,8 +54,8 @@ func headlines() []headline {
 		{"commit of an offset, 500 groups: CPU µs", "group-commits", commitCell(500), cpuPerCommit},
 		{"100 members join a group: ms", "group-members", joining, afterDelay},
 		{"load of a million committed offsets: ms", "group-load", startWith, answersAfter},
-		{"transactions a second, one producer", "transactions", transactionsCell(1), transactionsASecond},
-		{"transactions a second, eight producers", "transactions", transactionsCell(8), transactionsASecond},
+		{"transactions a second, one producer (version 2 against 1)", "transactions", transactionsCell(1), transactionsASecond},
+		{"the same with eight producers", "transactions", transactionsCell(8), transactionsASecond},
 		{"three brokers: produce, batches of 16 KiB, CPU s/GB", "cluster-produce", producing(smallBatch, "none"), cpuPerGB},
 		{"three brokers: producer to consumer, p99, ms", "cluster-latency", clusterLatencyCell, p99},
 		{"three brokers: new leaders after the controller's death, s", "cluster-failover", failoverCell, leadersMoved},
@@ -102,11 +104,28 @@ func peerHeadlines() []peerHeadline {
 	}
 }
 
+// withheld stands for a comparison that the stored results cannot support.
+const withheld = "withheld"
+
+// needsWarmJVM reports whether the peer's figure depends on how far its compiler is. No run proves that the
+// compiler was done, and an unfinished one can make the peer look several times worse.
+//
+// Memory and the start need no warm peer. Kafka's rate of transactions comes from the waits in its protocol.
+func (h headline) needsWarmJVM(peer string) bool {
+	if peer != kafka && peer != kafka4 && peer != rocketMQ {
+		return false
+	}
+	return h.cell != idleTLS && !slices.Contains([]string{"startup", "restart", "memory", "connections", "cluster-memory", "transactions"}, h.scenario)
+}
+
 // row compares Gracchus with a peer, if there is one.
 func (h headline) row(r *Results, peer string) []string {
 	c := r.of(h.scenario).cell(h.cell)
 	if peer == "" {
 		return []string{h.what, number(c.median(ours, h.value)), "", ""}
+	}
+	if h.needsWarmJVM(peer) {
+		return []string{h.what, number(c.median(ours, h.value)), "", withheld}
 	}
 	return []string{h.what, number(c.median(ours, h.value)), number(c.median(peer, h.value)), spread(c.ratios(ours, peer, h.value))}
 }

@@ -138,7 +138,9 @@ func TestReport(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(docs, "performance.md"), []byte(page), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := writeReport(docs, measuredOnce()); err != nil {
+	r := measuredOnce()
+	r.put(Measured{Scenario: "memory", Cells: []Cell{{Name: underLoad, Rounds: []Round{{ours: {peak: 60}, kafka: {peak: 600}}}}}})
+	if err := writeReport(docs, r); err != nil {
 		t.Fatal(err)
 	}
 	content, err := os.ReadFile(filepath.Join(docs, "performance.md"))
@@ -147,7 +149,8 @@ func TestReport(t *testing.T) {
 	}
 	for _, want := range []string{
 		" cores of ",
-		"| commit of an offset, 8 groups: CPU µs                            |     20.0 |  100 |        0.20 |",
+		"| commit of an offset, 8 groups: CPU µs                            |     20.0 |      |    withheld |",
+		"| resident under load, at most: MB                                 |     60.0 |  600 |        0.10 |",
 		"| start in an empty directory to the first acknowledged record: ms |        – |    – |           – |",
 	} {
 		if !strings.Contains(string(content), want) {
