@@ -99,7 +99,7 @@ func (p clusterPage) html() templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 6, "</dd></div></dl><section aria-labelledby=\"brokers\"><h2 id=\"brokers\">Brokers</h2><div class=\"table\" role=\"region\" aria-labelledby=\"brokers\" tabindex=\"0\"><table><thead><tr><th scope=\"col\">Id</th><th scope=\"col\">Address</th><th scope=\"col\">State</th><th scope=\"col\">Rack</th><th scope=\"col\">Kafka version</th><th scope=\"col\" class=\"n\">Leads</th><th scope=\"col\" class=\"n\">Replicas</th><th scope=\"col\" class=\"n\">Logs</th></tr></thead> <tbody>")
+		templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 6, "</dd></div></dl><section aria-labelledby=\"brokers\"><h2 id=\"brokers\">Brokers</h2><div class=\"table\" role=\"region\" aria-labelledby=\"brokers\" tabindex=\"0\"><table><thead><tr><th scope=\"col\">Id</th><th scope=\"col\">Address</th><th scope=\"col\">State</th><th scope=\"col\">Rack</th><th scope=\"col\">Version</th><th scope=\"col\" class=\"n\">Leads</th><th scope=\"col\" class=\"n\">Replicas</th><th scope=\"col\" class=\"n\">Logs</th></tr></thead> <tbody>")
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}

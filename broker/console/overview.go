@@ -5,15 +5,12 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 )
 
 const (
@@ -250,31 +247,4 @@ func (o *overview) addMetadata(m *kmsg.MetadataResponse, sizes map[string]int64,
 		o.Brokers = append(o.Brokers, *b)
 	}
 	slices.SortFunc(o.Brokers, func(a, b brokerSummary) int { return cmp.Compare(a.ID, b.ID) })
-}
-
-// optionalKeys are requests that brokers can lack without being older.
-var optionalKeys = []int16{
-	int16(kmsg.AlterReplicaLogDirs), int16(kmsg.AlterPartitionAssignments), int16(kmsg.ListPartitionReassignments),
-	int16(kmsg.UpdateFeatures), int16(kmsg.Envelope), int16(kmsg.ConsumerGroupHeartbeat), int16(kmsg.ConsumerGroupDescribe),
-	// Those of KRaft, of the metrics of clients, and of streams groups.
-	int16(kmsg.DescribeQuorum), int16(kmsg.UnregisterBroker), int16(kmsg.AddRaftVoter), int16(kmsg.RemoveRaftVoter),
-	int16(kmsg.GetTelemetrySubscriptions), int16(kmsg.PushTelemetry), int16(kmsg.StreamsGroupHeartbeat), int16(kmsg.StreamsGroupDescribe),
-}
-
-// versions returns the version of Kafka whose requests each broker understands.
-func (r *request) versions() map[int32]string {
-	all, err := r.session.versions.get(r.Context(), time.Minute, func(ctx context.Context) map[int32]string {
-		found := map[int32]string{}
-		brokers, _ := kadm.NewClient(r.client).ApiVersions(ctx) // without it, the page shows no versions
-		for id, b := range brokers {
-			if b.Err == nil {
-				found[id] = strings.TrimPrefix(b.VersionGuess(kversion.SkipKeys(optionalKeys...)), "v")
-			}
-		}
-		return found
-	})
-	if err != nil {
-		return nil
-	}
-	return all
 }

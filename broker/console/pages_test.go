@@ -23,6 +23,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/inproc"
+	"github.com/gracchus-mq/gracchus/internal/release"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
@@ -207,7 +208,7 @@ func TestPages(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	c.wants("/", "Brokers 1", "Topics 2", "Partitions 4", "Under-replicated 0", "1 "+address+" In sync Controller", "4.3", "/a", "/b", "version v1.2.3")
+	c.wants("/", "Brokers 1", "Topics 2", "Partitions 4", "Under-replicated 0", "1 "+address+" In sync Controller – Gracchus "+release.Version(), "/a", "/b", "version v1.2.3")
 	c.wants("/topics", "2 topics", "orders In sync 3 1 1,200", "__consumer_offsets Internal")
 	c.wants("/topics?q=ORD", "1 of 2 topics")
 	c.wants("/topics?q=%3Cscript%3E", "No topic has “ &lt;script&gt; ” in its name.")

@@ -6,14 +6,11 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"github.com/twmb/franz-go/pkg/kversion"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/release"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 )
 
 const (
@@ -121,32 +118,7 @@ func (c Cluster) ReadMinISR(ctx context.Context, s *State, topics []string) erro
 
 // Version returns the program and the version of a broker, such as "Kafka 3.9", or "" if the broker does not tell.
 func (c Cluster) Version(ctx context.Context, id int32) string {
-	const protocol = "inter.broker.protocol.version" // its default is the release of the broker
-	name := strconv.Itoa(int(id))
-	found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{name}, release.ConfigName, diagnose.RestoreConfig, protocol)
-	if err != nil {
-		return ""
-	}
-	values := found[name]
-	if v, ok := values[release.ConfigName]; ok {
-		return "Gracchus " + text(v.Value)
-	}
-	if _, ok := values[diagnose.RestoreConfig]; ok { // an earlier release
-		return "Gracchus"
-	}
-	for _, synonym := range values[protocol].ConfigSynonyms {
-		if synonym.Source == kmsg.ConfigSourceDefaultConfig {
-			number, _, _ := strings.Cut(text(synonym.Value), "-")
-			return "Kafka " + number
-		}
-	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "gracchus", "1"
-	resp, err := req.RequestWith(ctx, c.broker(id))
-	if err != nil || resp.ErrorCode != 0 {
-		return ""
-	}
-	return "Kafka " + strings.TrimPrefix(kversion.FromApiVersionsResponse(resp).VersionGuess(), "v")
+	return facts.BrokerVersion(ctx, c.broker(id), id)
 }

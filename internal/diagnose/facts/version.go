@@ -1,0 +1,57 @@
+package facts
+
+import (
+	"context"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/release"
+)
+
+// BrokerVersion returns the program and the version of a broker, such as "Kafka 3.9". It returns "" if the broker
+// does not tell. It needs DESCRIBE_CONFIGS on the cluster.
+func BrokerVersion(ctx context.Context, broker kmsg.Requestor, id int32) string {
+	const protocol = "inter.broker.protocol.version" // its default is the release of the broker
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.IncludeSynonyms = true
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(id)),
+		ConfigNames: []string{release.ConfigName, diagnose.RestoreConfig, protocol},
+	}}
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil || len(resp.Resources) != 1 || resp.Resources[0].ErrorCode != 0 {
+		return ""
+	}
+	values := map[string]kmsg.DescribeConfigsResponseResourceConfig{}
+	for _, c := range resp.Resources[0].Configs {
+		values[c.Name] = c
+	}
+	if version := values[release.ConfigName].Value; version != nil {
+		return "Gracchus " + *version
+	}
+	if _, ok := values[diagnose.RestoreConfig]; ok { // an earlier release
+		return "Gracchus"
+	}
+	for _, synonym := range values[protocol].ConfigSynonyms {
+		if synonym.Source == kmsg.ConfigSourceDefaultConfig && synonym.Value != nil {
+			number, _, _ := strings.Cut(*synonym.Value, "-")
+			return "Kafka " + number
+		}
+	}
+	return guessKafkaVersion(ctx, broker)
+}
+
+// guessKafkaVersion derives the version from the requests that a broker knows.
+func guessKafkaVersion(ctx context.Context, broker kmsg.Requestor) string {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "gracchus", "1"
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil || resp.ErrorCode != 0 {
+		return ""
+	}
+	return "Kafka " + strings.TrimPrefix(kversion.FromApiVersionsResponse(resp).VersionGuess(), "v")
+}
