@@ -81,7 +81,7 @@ func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) 
 		byID[b.ID] = d
 		asking.Go(func() { d.Version = cl.Version(ctx, b.ID) })
 		if b.Err != nil {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", printable(explained(b.Err, "", "the sizes of broker %d", b.ID).Error()))
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", printable(plainMissingRequest(explained(b.Err, "", "the sizes of broker %d", b.ID).Error())))
 			continue
 		}
 		d.Bytes = new(int64)

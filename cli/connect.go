@@ -80,7 +80,7 @@ func (c *connection) do(cmd *cobra.Command, action func(ctx context.Context, cl 
 	defer cancel()
 	admin := kadm.NewClient(cl.Client)
 	admin.SetTimeoutMillis(int32(min(c.timeout, time.Hour).Milliseconds()))
-	return withExitCode(cl.Explain(action(ctx, cluster{cl, admin})))
+	return withExitCode(withNeededRelease(cmd, cl.Explain(action(ctx, cluster{cl, admin}))))
 }
 
 // awaitCoordinator calls ask again as long as a group has no coordinator. This is so for a moment after a change

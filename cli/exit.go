@@ -97,7 +97,7 @@ func Fail(out io.Writer, err error) int {
 		own = &exitError{exitFailed, err}
 	}
 	if own.err != nil {
-		fmt.Fprintln(out, "gracchus:", printable(oneLine(err)))
+		fmt.Fprintln(out, "gracchus:", printable(plainMissingRequest(oneLine(err))))
 	}
 	return own.code
 }

@@ -1,5 +1,5 @@
 // Package client connects the program's commands to a cluster. It takes the settings of Kafka's own
-// tools, and works with all brokers since Kafka 0.11.
+// tools, and needs only the requests of Kafka 0.11.
 //
 // When the settings do not fit the brokers, most clients only time out. This one finds out what the
 // broker expects, and the error names the setting to change.
