@@ -188,7 +188,9 @@ func (s *Store) closeLogs(ctx context.Context, d *directory, logs []*partitionLo
 		return err
 	})
 	if unsynced > closeWorkers && ctx.Err() == nil {
-		if err := d.fs.WriteBack(d.path); err != nil {
+		if err := d.fs.WriteBack(d.path); err != nil && !d.online() {
+			errs = append(errs, fmt.Errorf("write the logs of %s to the disk: %w", d.path, err))
+		} else if err != nil {
 			s.logger.Debug("logs are synced one by one", "dir", d.path, "err", err)
 		}
 	}

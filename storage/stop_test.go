@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"errors"
 	"fmt"
 	"io/fs"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -95,5 +97,30 @@ func TestStopWritesAllBeforeItWaits(t *testing.T) {
 	grow(s, "few", 2)
 	if _, writeBacks, syncs := stopped(s); writeBacks != 0 || syncs != 2 {
 		t.Errorf("few logs: %d write-backs, %d syncs; want 0 and 2", writeBacks, syncs)
+	}
+}
+
+// failingWriteBack is a file system whose WriteBack fails, although each later sync succeeds.
+type failingWriteBack struct {
+	vfs.FS
+	err error
+}
+
+func (f failingWriteBack) WriteBack(string) error { return f.err }
+
+// A disk error of the write-back prevents a clean stop, so the next start checks the logs.
+func TestStopAfterFailedWriteBack(t *testing.T) {
+	for injected, want := range map[error]error{syscall.EIO: syscall.EIO, syscall.EPERM: nil, syscall.ENOSYS: nil} {
+		mem := vfstest.NewMem()
+		s := loaded(t, failingWriteBack{mem, injected}, "/a")
+		for i := range int32(closeWorkers + 1) {
+			fill(t, mustCreate(t, s, protocol.TopicPartition{Topic: "t", Partition: i}), 1)
+		}
+		if err := s.Stop(t.Context()); !errors.Is(err, want) {
+			t.Errorf("with %q injected, the stop returns %v, want %v", injected, err, want)
+		}
+		if _, err := mem.Stat("/a/" + cleanShutdownFile); (err == nil) != (want == nil) {
+			t.Errorf("with %q injected, the look for the marker of a clean stop returns %v", injected, err)
+		}
 	}
 }

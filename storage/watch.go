@@ -70,8 +70,11 @@ func (w *watchedFS) syncNames() error {
 	return nil
 }
 
-// WriteBack only speeds up later syncs, which report any error.
-func (w *watchedFS) WriteBack(name string) error { return w.fs.WriteBack(name) }
+// WriteBack is optional, so a system may refuse it. But a disk error counts like that of a sync, because
+// later syncs may not report it again.
+func (w *watchedFS) WriteBack(name string) error {
+	return w.check(w.fs.WriteBack(name), errors.ErrUnsupported, fs.ErrPermission, syscall.EINVAL, syscall.EINTR)
+}
 
 // check returns err and takes the directory offline because of it. The tolerated errors do not:
 // they say nothing about the disk. Neither do errors about too many open files in the process.

@@ -42,3 +42,5 @@ func statfs(name string) (usable, total int64, err error) {
 }
 
 func submitSyncs([]File) (n int, await func(done func(i int, err error))) { return 0, nil }
+
+func startWriting(File) error { return nil }

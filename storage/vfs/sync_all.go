@@ -1,6 +1,9 @@
 package vfs
 
-import "sync"
+import (
+	"cmp"
+	"sync"
+)
 
 // SyncAll syncs files at the same time, so that they share commits of the file system's journal and
 // flushes of the disk's cache. Each file has its own result, which means what that of [File.Sync] means.
@@ -12,13 +15,20 @@ func SyncAll(files []File, done func(i int, err error)) {
 		done(0, files[0].Sync())
 		return
 	}
+	// When all files have their blocks before the first sync, one commit of the journal covers them.
+	// The kernel may report an error only to this first step, so a later successful sync proves nothing.
+	early := make([]error, len(files))
+	for i, f := range files {
+		early[i] = startWriting(f)
+	}
+	finish := func(i int, err error) { done(i, cmp.Or(early[i], err)) }
 	submitted, await := submitSyncs(files)
 	var others sync.WaitGroup
 	for i := submitted; i < len(files); i++ {
-		others.Go(func() { done(i, files[i].Sync()) })
+		others.Go(func() { finish(i, files[i].Sync()) })
 	}
 	if submitted > 0 {
-		await(done)
+		await(finish)
 	}
 	others.Wait()
 }

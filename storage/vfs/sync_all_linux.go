@@ -90,6 +90,23 @@ func (c *aioContext) release() {
 	contexts.idle = append(contexts.idle, c)
 }
 
+// syncFileRange is a variable, so that tests can inject errors.
+var syncFileRange = unix.SyncFileRange
+
+// startWriting starts to write the data of a file, and does not wait for it.
+func startWriting(f File) error {
+	file, ok := f.(*osFile)
+	if !ok {
+		return nil
+	}
+	switch err := syncFileRange(int(file.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE); err {
+	case nil, unix.EINTR, unix.EINVAL, unix.ENOSYS, unix.EOPNOTSUPP, unix.EPERM, unix.EACCES:
+		return nil // the call is optional, and these errors say nothing about the disk
+	default:
+		return &fs.PathError{Op: "sync_file_range", Path: f.Name(), Err: err}
+	}
+}
+
 // submitSyncs has the kernel sync the first n files. If n is not 0, the caller must call await, which
 // passes their results to done.
 func submitSyncs(files []File) (n int, await func(done func(i int, err error))) {
@@ -114,14 +131,10 @@ func submitSyncs(files []File) (n int, await func(done func(i int, err error))) 
 	return n, func(done func(int, error)) { c.await(files[:n], done) }
 }
 
-// prepare makes a request for each file, and starts to write its data.
+// prepare makes a request for each file.
 func (c *aioContext) prepare(files []File) {
 	for i, f := range files {
-		fd := f.(*osFile).Fd()
-		// When all files have their blocks before the first sync, one commit of the journal covers them.
-		// This call does not wait for the data. So it leaves the file's write errors for the sync to report.
-		_ = unix.SyncFileRange(int(fd), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
-		c.requests[i] = aioRequest{index: uint64(i), op: opFdatasync, fd: uint32(fd)}
+		c.requests[i] = aioRequest{index: uint64(i), op: opFdatasync, fd: uint32(f.(*osFile).Fd())}
 		c.pointers[i] = &c.requests[i]
 	}
 }

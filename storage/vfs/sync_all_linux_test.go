@@ -28,3 +28,26 @@ func TestLateErrorReachesItsFile(t *testing.T) {
 		t.Errorf("results %v, want three, with EFAULT for file %d only", results, failing)
 	}
 }
+
+// The kernel may report a failed allocation only to sync_file_range. The sync after it then succeeds.
+func TestEarlyErrorReachesItsFile(t *testing.T) {
+	t.Cleanup(func() { syncFileRange = unix.SyncFileRange })
+	for injected, want := range map[error]error{unix.EIO: unix.EIO, unix.ENOSPC: unix.ENOSPC, unix.EDQUOT: unix.EDQUOT, unix.EPERM: nil, unix.ENOSYS: nil} {
+		files := writtenFiles(t, 5)
+		files[2] = struct{ File }{files[2]} // this file and the later ones are synced without io_submit
+		failing := map[int]bool{int(files[1].(*osFile).Fd()): true, int(files[4].(*osFile).Fd()): true}
+		syncFileRange = func(fd int, _, _ int64, _ int) error {
+			if failing[fd] {
+				return injected
+			}
+			return nil
+		}
+		results := make([]error, len(files))
+		SyncAll(files, func(i int, err error) { results[i] = err })
+		for i, want := range []error{nil, want, nil, nil, want} {
+			if !errors.Is(results[i], want) {
+				t.Errorf("with %q injected, file %d has the result %v, want %v", injected, i, results[i], want)
+			}
+		}
+	}
+}
