@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gracchus-mq/gracchus/internal/yield"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -115,3 +116,36 @@ func TestBacklogIsPaced(t *testing.T) {
 type releaseFunc func()
 
 func (f releaseFunc) Release() { f() }
+
+// The filter of the systemd unit refuses cachestat, and old kernels lack it.
+func TestBacklogWithoutCachestat(t *testing.T) {
+	cachestat = func(uint, *unix.CachestatRange, *unix.Cachestat_t, uint) error { return unix.EPERM }
+	t.Cleanup(func() { cachestat = unix.Cachestat })
+	f := newColdFile(t)
+	if !inPageCache(f.File, 1, len(f.content)-1) {
+		t.Error("a file that was just written counts as a backlog")
+	}
+	// A look starts a read, and a fast disk may finish it within the call. So one look of many is enough.
+	for range 20 {
+		f.evict(t)
+		if !inPageCache(f.File, 1, len(f.content)-1) {
+			return
+		}
+	}
+	t.Error("a file on the disk never counts as a backlog")
+}
+
+func TestSizeOfPieces(t *testing.T) {
+	for _, c := range []struct {
+		fromDisk   bool
+		left, want int
+	}{{true, 1 << 20, backlogPiece}, {true, 100, 100}, {false, 1 << 20, 1 << 20}} {
+		s := sender{fromDisk: c.fromDisk}
+		if got := s.nextPiece(c.left); got != c.want {
+			t.Errorf("%+v: a piece of %d bytes", c, got)
+		}
+		if yielded := s.work != (yield.Work{}); yielded != c.fromDisk {
+			t.Errorf("%+v: the sender has yielded: %t", c, yielded)
+		}
+	}
+}
