@@ -14,63 +14,53 @@ import (
 // This file finds retried batches that a producer snapshot has left out. Kafka refuses them as out of
 // order. Some clients then send them with a new epoch, so the log gets them twice.
 
-const (
-	// maxSearchedBatches limits one search, because appends wait for it.
-	maxSearchedBatches = 20_000
-	// firstSearchWindow is the number of offsets that a search reads first. Each further window is twice as large.
-	firstSearchWindow = 64
-)
-
-var errSearchLimit = errors.New("the search has read too many batches")
+// searchWindow is the number of offsets that one step of the search reads.
+const searchWindow = 1024
 
 // check is producerstate.State.Check, but it also finds duplicates that the snapshot has left out.
 // The caller holds mu.
 func (p *Producers) check(b record.Batch, o record.Origin) (*producerstate.CachedBatch, error) {
 	dup, err := p.state.Check(b, o)
-	if err == nil || o != record.Client {
+	if err == nil || o != record.Client || !p.state.NeedsSearch(b) {
 		return dup, err
 	}
-	before, missing := p.state.MissingBefore(b)
-	if !missing {
-		return nil, err
-	}
-	if err := p.addEarlierBatches(b, before); err != nil {
-		return nil, p.status.storageError("search for a duplicate", err)
+	for p.state.NeedsSearch(b) {
+		if err := p.searchStep(p.state.Search()); err != nil {
+			return nil, p.status.storageError("search for a duplicate", err)
+		}
 	}
 	return p.state.Check(b, o)
 }
 
-// addEarlierBatches searches the log backwards from an offset, and adds the batches of retry's producer
-// to the state. It stops when the state can decide whether retry is a duplicate.
-func (p *Producers) addEarlierBatches(retry record.Batch, before int64) error {
-	first, left := p.segments.list()[0].base, maxSearchedBatches
-	for window := int64(firstSearchWindow); before > first; window *= 2 {
-		from := before - min(window, before-first)
-		var found []record.Batch
-		err := p.segments.eachBatch(from, before, func(_ *segment, h header, head record.Batch) error {
-			if left--; left < 0 {
-				return errSearchLimit
-			}
-			// A batch that begins before from belongs to the next window.
-			if h.magic >= 2 && h.base >= from && head.ProducerID() == retry.ProducerID() {
-				found = append(found, bytes.Clone(head))
-			}
-			return nil
-		})
-		if errors.Is(err, errSearchLimit) || errors.Is(err, kerr.CorruptMessage) {
-			break // found lacks the end of the window
-		}
-		if err != nil {
-			return err
-		}
-		for _, b := range slices.Backward(found) {
-			p.state.AddEarlier(b)
-		}
-		if _, missing := p.state.MissingBefore(retry); !missing {
-			return nil
-		}
-		before = from
+// searchStep adds the batches of the next window to the state. The start of the log or a damaged
+// batch ends the search.
+func (p *Producers) searchStep(search *producerstate.Search) error {
+	first := p.segments.list()[0].base
+	if search.Before <= first {
+		search.Left = 0
+		return nil
 	}
-	p.state.MarkComplete(retry.ProducerID())
+	from := max(first, search.Before-int64(min(searchWindow, search.Left)))
+	next, read := from, 0
+	var found []record.Batch
+	err := p.segments.eachBatch(from, search.Before, func(_ *segment, h header, head record.Batch) error {
+		next, read = min(next, h.base), read+1 // the first batch may begin before the window
+		if h.magic >= 2 && head.HasProducerID() {
+			found = append(found, bytes.Clone(head))
+		}
+		return nil
+	})
+	if errors.Is(err, kerr.CorruptMessage) {
+		search.Left = 0
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	for _, b := range slices.Backward(found) {
+		p.state.AddEarlier(b)
+	}
+	// A window in a gap of a compacted log costs a read, too.
+	search.Before, search.Left = next, search.Left-max(read, 1)
 	return nil
 }

@@ -8,24 +8,37 @@ import (
 
 // A snapshot has only the last batch of each producer, but the producer may retry any of its last
 // five. With the methods in this file, the log adds the earlier batches when a retry needs them.
+//
+// All producers share one search. It goes backwards from the snapshot, and continues where it stopped.
+// So it reads no batch twice, however many producers retry.
 
-// MissingBefore reports whether a client's batch may repeat a batch that the snapshot has left out.
-// If so, that batch is before the returned offset.
-func (s *State) MissingBefore(b record.Batch) (offset int64, missing bool) {
-	p, ok := s.producers[b.ProducerID()]
-	if !ok || !p.incomplete || p.Epoch != b.ProducerEpoch() {
-		return 0, false
-	}
-	oldest := p.batches[0]
-	behind := record.SubtractSequence(oldest.FirstSequence(), b.LastSequence())
-	return oldest.FirstOffset(), 0 < behind && behind <= math.MaxInt32/2
+// MaxSearchedBatches limits the search after a snapshot is loaded, because appends wait for it.
+const MaxSearchedBatches = 20_000
+
+// Search is the progress of the search for earlier batches.
+type Search struct {
+	Before int64 // the batches from this offset to the snapshot have been added
+	Left   int   // how many more batches may be read; 0 ends the search
 }
 
-// AddEarlier caches a batch of the log that precedes all cached batches of its producer. The caller
-// adds the newest batch first. Only the header is read.
+// Search returns the progress of the search. The log updates it.
+func (s *State) Search() *Search { return &s.search }
+
+// NeedsSearch reports whether a client's batch may repeat a batch that the search has not found yet.
+func (s *State) NeedsSearch(b record.Batch) bool {
+	p, ok := s.producers[b.ProducerID()]
+	if s.search.Left <= 0 || !ok || !p.incomplete || p.Epoch != b.ProducerEpoch() {
+		return false
+	}
+	behind := record.SubtractSequence(p.batches[0].FirstSequence(), b.LastSequence())
+	return 0 < behind && behind <= math.MaxInt32/2
+}
+
+// AddEarlier caches a batch of the log if the snapshot has left it out. The caller adds the newest
+// batch first. Only the header is read.
 func (s *State) AddEarlier(b record.Batch) {
 	p, ok := s.producers[b.ProducerID()]
-	if !ok || !p.incomplete || b.IsControl() {
+	if !ok || !p.incomplete || b.IsControl() || b.LastOffset() >= p.batches[0].FirstOffset() {
 		return
 	}
 	if b.ProducerEpoch() != p.Epoch {
@@ -36,11 +49,4 @@ func (s *State) AddEarlier(b record.Batch) {
 	p.batches[0] = cachedBatch(b)
 	p.cached++
 	p.incomplete = p.cached < cachedBatches
-}
-
-// MarkComplete notes that no more earlier batches of a producer will be added.
-func (s *State) MarkComplete(producerID int64) {
-	if p, ok := s.producers[producerID]; ok {
-		p.incomplete = false
-	}
 }

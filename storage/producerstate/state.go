@@ -46,7 +46,7 @@ type Producer struct {
 
 	batches [cachedBatches]CachedBatch // oldest first
 	cached  int8
-	// incomplete means that batches is not full because it came from a snapshot. See MissingBefore.
+	// incomplete means that batches is not full because it came from a snapshot. See NeedsSearch.
 	incomplete bool
 	// addedIn is the Period in which the coordinator has last added the partition to the open
 	// transaction. It is not in snapshots.
@@ -125,6 +125,7 @@ type State struct {
 	// watermark. Both ascend by first offset.
 	open, completed []transaction
 	endOffset       int64
+	search          Search
 
 	verificationRequired func() bool
 	verifying            map[int64]*Verification // by producer id; nil if empty
@@ -166,6 +167,7 @@ func (s *State) Producer(id int64) (Producer, bool) {
 // expired by nowMS.
 func (s *State) Load(producers []Producer, endOffset, nowMS int64) {
 	s.Reset(endOffset)
+	s.search = Search{Before: endOffset, Left: MaxSearchedBatches}
 	for _, p := range producers {
 		if s.expired(&p, nowMS) {
 			continue
@@ -182,7 +184,7 @@ func (s *State) Reset(endOffset int64) {
 	clear(s.producers)
 	clear(s.verifying)
 	s.open, s.completed = s.open[:0], s.completed[:0]
-	s.endOffset = endOffset
+	s.endOffset, s.search = endOffset, Search{}
 }
 
 // TruncateBefore notes that the log now starts at logStart. Producers stay even if all their
