@@ -3,6 +3,9 @@ package zkmeta
 import (
 	"strings"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/internal/race"
+	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // The two orders of keys are those of Kafka and of this broker.
@@ -35,4 +38,18 @@ func FuzzPlainPartitionState(f *testing.F) {
 			t.Errorf("%s: %+v, want %+v and error %v", data, got, want, err)
 		}
 	})
+}
+
+// A controller decodes the states of all partitions when it takes over, so the usual one must be cheap.
+func TestUsualStateIsDecodedCheaply(t *testing.T) {
+	race.Skip(t, "it counts allocations")
+	data := []byte(kafkaState)
+	allocations := testing.AllocsPerRun(100, func() {
+		if _, err := DecodePartitionState(protocol.TopicPartition{Topic: "t"}, data); err != nil {
+			t.Fatal(err)
+		}
+	})
+	if allocations > 2 {
+		t.Errorf("%v allocations, want at most 2", allocations)
+	}
 }
