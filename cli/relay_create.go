@@ -16,6 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/copytopic"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -37,13 +40,15 @@ func relayCreateCommand(c *connection) *cobra.Command {
 		Short: "Create a relay topic and every topic that it needs",
 		Long: `Creates a relay topic, and those of its targets that do not exist. It also creates the
 failed topic TOPIC.failed, which gets what cannot be passed on. With --checks it creates
-the check topic TOPIC.checks, which half messages need.
+the check topic TOPIC.checks, which half messages need. The new topics get the relay
+topic's number of replicas, its limit of size and its settings for safety.
 
 ` + conditionHelp + `
 
 The command checks its arguments with the brokers before it creates anything. Topics that
 exist stay as they are, so you can repeat it after an interruption. If the relay topic
-exists with other settings, the exit code is 4.`,
+exists with other settings, the exit code is 4. After a restore, the command gives a relay
+topic its settings back if the backup lacks them.`,
 		Example: `  gracchus relay create orders.in --route 'orders=#' --checks
   gracchus relay create events --route 'audit=#' --route 'eu=order.*.eu | region:eu' -p 6 -r 3
   gracchus relay create retry --route 'jobs=#' --delay 30s`,
@@ -58,6 +63,7 @@ exists with other settings, the exit code is 4.`,
 				if err := plan.carryOut(ctx, topicCreator{cl, cmd.OutOrStdout(), f.size}); err != nil {
 					return err
 				}
+				warnOfWeakTargets(ctx, cl, cmd.ErrOrStderr(), plan.name, plan.namedTopics())
 				plan.printNext(cmd.ErrOrStderr(), c)
 				return nil
 			})
@@ -180,27 +186,46 @@ func (p *relayPlan) namedTopics() []string {
 	return slices.Compact(slices.Sorted(maps.Values(p.settings.NamedTopics())))
 }
 
+// relayPresence says what the cluster has under the name of a planned relay topic.
+type relayPresence int
+
+const (
+	relayMissing relayPresence = iota
+	relayExists
+	relayLost // a restore has brought the topic back without its settings
+)
+
 // carryOut creates the topics that do not exist. The relay topic is the last, because it needs the others.
 func (p *relayPlan) carryOut(ctx context.Context, c topicCreator) error {
-	exists, err := p.compare(ctx, c)
+	presence, err := p.presence(ctx, c.cl)
 	if err != nil {
 		return err
+	}
+	inherited, toCreate := copytopic.Inherit(p.configs, int(c.size.replicas)), p
+	if presence != relayMissing {
+		if err := p.compare(ctx, c, presence); err != nil {
+			return err
+		}
+		if c, inherited, err = c.forTargets(ctx, p.name, p.configs); err != nil {
+			return err
+		}
+		toCreate = nil
 	}
 	missing, err := c.missing(ctx, p.namedTopics())
-	if err == nil && exists {
-		err = c.validate(ctx, missing, nil)
-	} else if err == nil {
-		err = c.validate(ctx, missing, p)
+	if err == nil {
+		err = c.validate(ctx, missing, inherited, toCreate)
 	}
 	if err == nil {
-		err = c.createAll(ctx, missing)
+		err = c.createAllWith(ctx, missing, inherited)
 	}
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
-	}
-	if exists {
+	case presence == relayExists:
 		fmt.Fprintf(c.out, "relay topic %s exists already\n", p.name)
 		return nil
+	case presence == relayLost:
+		return p.giveBack(ctx, c)
 	}
 	if err := c.create(ctx, "relay topic", p.name, p.configs); err != nil {
 		return err
@@ -209,34 +234,69 @@ func (p *relayPlan) carryOut(ctx context.Context, c topicCreator) error {
 	return nil
 }
 
-// compare reports whether the relay topic exists. It returns an error if the topic differs from the plan.
-func (p *relayPlan) compare(ctx context.Context, c topicCreator) (exists bool, err error) {
-	switch _, err = relaySettings(ctx, c.cl, p.name); {
-	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		return false, nil
-	case errors.Is(err, errNotRelay):
-		return false, &exitError{exitExists, fmt.Errorf("topic %s exists already, and is not a relay topic; choose another name", p.name)}
-	case err != nil:
-		return false, err
+// giveBack gives a lost relay topic the settings of the plan.
+func (p *relayPlan) giveBack(ctx context.Context, c topicCreator) error {
+	var set []property
+	for name, value := range p.configs {
+		set = append(set, property{name, value})
 	}
+	if err := alterConfigs(ctx, c.cl, topicEntity(p.name), set, nil); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.out, "relay topic %s has its settings again; it goes on after gracchus restore --confirm %[1]s\n", p.name)
+	return nil
+}
+
+// presence returns an error if an ordinary topic has the name.
+func (p *relayPlan) presence(ctx context.Context, cl cluster) (relayPresence, error) {
+	switch _, err := relaySettings(ctx, cl, p.name); {
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return relayMissing, nil
+	case !errors.Is(err, errNotRelay):
+		return relayExists, err
+	case mayBeLostRelay(ctx, cl, p.name):
+		return relayLost, nil
+	}
+	return relayMissing, &exitError{exitExists, fmt.Errorf("topic %s exists already, and is not a relay topic; choose another name", p.name)}
+}
+
+// mayBeLostRelay asks a broker whether a restore has lost the settings of a relay topic. Its list has only the first
+// names. That is enough, because the brokers refuse relay settings for an ordinary topic with records.
+func mayBeLostRelay(ctx context.Context, cl cluster, name string) bool {
+	metadata, err := metadataOf(ctx, cl, []string{name})
+	if err != nil || len(metadata.Brokers) == 0 {
+		return false
+	}
+	id := metadata.Brokers[0].NodeID
+	problems, _, _ := facts.Restore(ctx, cl.Broker(int(id)), id)
+	return slices.ContainsFunc(problems, func(p diagnose.Problem) bool {
+		return p.Check == string(diagnose.LostRelay) && (slices.Contains(p.Affected, name) || p.Total > len(p.Affected))
+	})
+}
+
+// compare returns an error if the topic that exists differs from the plan.
+func (p *relayPlan) compare(ctx context.Context, c topicCreator, presence relayPresence) error {
 	differs := func(format string, args ...any) error {
 		return &exitError{exitExists, fmt.Errorf("relay topic %s exists already, but %s", p.name, fmt.Sprintf(format, args...))}
 	}
 	metadata, err := metadataOf(ctx, c.cl, []string{p.name})
 	if err != nil {
-		return false, err
+		return err
 	}
 	for _, t := range metadata.Topics {
 		if n := len(t.Partitions); c.size.partitions > 0 && n != int(c.size.partitions) {
-			return false, differs("with %s", count(n, "partition"))
+			return differs("with %s", count(n, "partition"))
 		}
 		if len(t.Partitions) > 0 && c.size.replicas > 0 && len(t.Partitions[0].Replicas) != int(c.size.replicas) {
-			return false, differs("with %s", count(len(t.Partitions[0].Replicas), "replica"))
+			return differs("with %s", count(len(t.Partitions[0].Replicas), "replica"))
 		}
+	}
+	if presence == relayLost {
+		return nil
 	}
 	described, err := describeConfigs(ctx, c.cl, kmsg.ConfigResourceTypeTopic, []string{p.name})
 	if err != nil {
-		return false, err
+		return err
 	}
 	present := map[string]string{}
 	for _, v := range described[p.name] {
@@ -244,10 +304,10 @@ func (p *relayPlan) compare(ctx context.Context, c topicCreator) (exists bool, e
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.configs)) {
 		if want := strings.TrimSpace(p.configs[name]); present[name] != want {
-			return false, differs("its %s is %q and not %q; change it with gracchus relay route or gracchus config alter", name, present[name], want)
+			return differs("its %s is %q and not %q; change it with gracchus relay route or gracchus config alter", name, present[name], want)
 		}
 	}
-	return true, nil
+	return nil
 }
 
 // printNext prints commands to try.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -67,7 +68,8 @@ func routeAddCommand(c *connection) *cobra.Command {
 	add := &cobra.Command{
 		Use:   "add TOPIC TARGET=CONDITION...",
 		Short: "Add routes, and create their targets",
-		Long: `Adds routes to a relay topic, and creates those of their targets that do not exist. If a
+		Long: `Adds routes to a relay topic, and creates those of their targets that do not exist. These
+get the relay topic's number of replicas, its limit of size and its settings for safety. If a
 target has a route with another condition, the exit code is 4, unless you give --replace.
 
 ` + conditionHelp,
@@ -84,7 +86,7 @@ target has a route with another condition, the exit code is 4, unless you give -
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				return addRoutes(ctx, topicCreator{cl, cmd.OutOrStdout(), size}, args[0], routes, replace)
+				return addRoutes(ctx, topicCreator{cl, cmd.OutOrStdout(), size}, cmd.ErrOrStderr(), args[0], routes, replace)
 			})
 		},
 	}
@@ -93,7 +95,7 @@ target has a route with another condition, the exit code is 4, unless you give -
 	return add
 }
 
-func addRoutes(ctx context.Context, c topicCreator, name string, routes []diagnose.RelayRoute, replace bool) error {
+func addRoutes(ctx context.Context, c topicCreator, notes io.Writer, name string, routes []diagnose.RelayRoute, replace bool) error {
 	relay, err := relaySettings(ctx, c.cl, name)
 	if err != nil {
 		return err
@@ -121,11 +123,14 @@ func addRoutes(ctx context.Context, c topicCreator, name string, routes []diagno
 		return fmt.Errorf("topic %s: %w", name, err)
 	}
 	missing, err := c.missing(ctx, targets)
+	var inherited map[string]string
 	if err == nil && len(missing) > 0 {
-		err = cmp.Or(checkRouteRights(ctx, c.cl, name, set), c.validate(ctx, missing, nil))
+		if c, inherited, err = c.forTargets(ctx, name, nil); err == nil {
+			err = cmp.Or(checkRouteRights(ctx, c.cl, name, set), c.validate(ctx, missing, inherited, nil))
+		}
 	}
 	if err == nil {
-		err = c.createAll(ctx, missing)
+		err = c.createAllWith(ctx, missing, inherited)
 	}
 	if err == nil {
 		err = alterConfigs(ctx, c.cl, topicEntity(name), set, nil)
@@ -136,6 +141,7 @@ func addRoutes(ctx context.Context, c topicCreator, name string, routes []diagno
 	for _, line := range done {
 		fmt.Fprintln(c.out, printable(line))
 	}
+	warnOfWeakTargets(ctx, c.cl, notes, name, targets)
 	return nil
 }
 

@@ -70,9 +70,9 @@ func (c topicCreator) missing(ctx context.Context, names []string) (missing []st
 	return missing, nil
 }
 
-// validate asks the brokers whether they would create these ordinary topics, and then the relay topic,
+// validate asks the brokers whether they would create these ordinary topics with configs, and then the relay topic,
 // which may be nil. Within one request, a relay topic may name the topics before it.
-func (c topicCreator) validate(ctx context.Context, names []string, relay *relayPlan) error {
+func (c topicCreator) validate(ctx context.Context, names []string, configs map[string]string, relay *relayPlan) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.ValidateOnly = true
 	add := func(name string, configs map[string]string) {
@@ -84,7 +84,7 @@ func (c topicCreator) validate(ctx context.Context, names []string, relay *relay
 		req.Topics = append(req.Topics, t)
 	}
 	for _, name := range names {
-		add(name, nil)
+		add(name, configs)
 	}
 	if relay != nil {
 		add(relay.name, relay.configs)
@@ -128,8 +128,13 @@ func (c topicCreator) create(ctx context.Context, kind, name string, configs map
 
 // createAll creates ordinary topics, and waits until the brokers know them. Somebody else may have been faster.
 func (c topicCreator) createAll(ctx context.Context, names []string) error {
+	return c.createAllWith(ctx, names, nil)
+}
+
+// createAllWith is createAll for topics with settings.
+func (c topicCreator) createAllWith(ctx context.Context, names []string, configs map[string]string) error {
 	for _, name := range names {
-		if err := c.create(ctx, "topic", name, nil); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		if err := c.create(ctx, "topic", name, configs); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
 		}
 	}

@@ -184,7 +184,8 @@ func topicAlterCommand(c *connection) *cobra.Command {
 		Short: "Add partitions to topics, or change their number of replicas",
 		Long: `Adds partitions to topics. The number of partitions can only grow.
 
-Records with the same key then go to another partition than before. To change the
+Records with the same key then go to another partition than before. So the brokers
+refuse a relay topic while it has half messages or timers with an id. To change the
 configuration of a topic, use "gracchus config alter".
 
 --replication-factor adds or removes replicas. The flags for plans belong to it.
@@ -235,7 +236,7 @@ func topicDeleteCommand(c *connection) *cobra.Command {
 	remove := &cobra.Command{
 		Use:   "delete TOPIC...",
 		Short: "Delete topics with all their records",
-		Long:  "Deletes topics with all their records. On a terminal it asks first.",
+		Long:  "Deletes topics with all their records. It warns if a relay topic needs one. On a terminal it asks first.",
 		Example: `  gracchus topic delete orders
   gracchus topic delete orders payments --yes --if-exists`,
 		Args:              atLeast(1, "the name of a topic"),
@@ -244,6 +245,9 @@ func topicDeleteCommand(c *connection) *cobra.Command {
 			what := "topic " + args[0]
 			if len(args) > 1 {
 				what = "the topics " + strings.Join(args, ", ")
+			}
+			if err := c.do(cmd, func(ctx context.Context, cl cluster) error { return warnOfRelays(ctx, cl, cmd.ErrOrStderr(), args) }); err != nil {
+				return err
 			}
 			if err := confirm(cmd, yes, "Delete %s with all records?", what); err != nil {
 				return err

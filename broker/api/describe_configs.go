@@ -58,6 +58,8 @@ func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *km
 		err := error(nil)
 		if query, isReport := h.reportQuery(req); isReport {
 			entries, err = h.report(r, q, query)
+		} else if asksAsBroker(r, q) && !seen[resource] {
+			entries = h.relayStatus(ctx, q, overrides)
 		} else if refusal := configError(r, acl.DescribeConfigs, q.ResourceType, q.ResourceName); refusal != nil {
 			err = apierror.New(refusal, "%s", errorText(refusal.Code))
 		} else if seen[resource] && described > maxRepeatedConfigs {

@@ -7,11 +7,20 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
+
+// asksAsBroker reports whether a broker asks only for the report on a relay topic. The controller does before it adds
+// partitions, and its user need not have any right to the topic.
+func asksAsBroker(r *server.Request, q *kmsg.DescribeConfigsRequestResource) bool {
+	return q.ResourceType == kmsg.ConfigResourceTypeTopic && slices.Equal(q.ConfigNames, []string{status.ConfigName}) &&
+		!r.Allows(acl.DescribeConfigs, acl.Topic, q.ResourceName) && r.FilterCluster(acl.ClusterAction)
+}
 
 // relayStatus returns the report on a relay topic as a read-only setting, if the request names it. A
 // list of all settings never has it, so tools that copy settings do not see it.

@@ -62,6 +62,9 @@ func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequ
 	if deleting {
 		return apierror.New(kerr.InvalidTopicException, "The topic is queued for deletion.")
 	}
+	if err := m.checkRelayExpansion(ctx, req); err != nil {
+		return err
+	}
 	live, _, err := m.zk.Brokers.List(ctx, nil, nil)
 	if err != nil {
 		return err

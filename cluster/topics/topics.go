@@ -26,7 +26,9 @@ type Config struct {
 	Internal func(cfg *config.Broker, topic string) (Internal, bool)
 	// CheckNewPartitions returns an error if a topic must not be created or expanded now. Optional.
 	CheckNewPartitions func(topic string) error
-	// Peers reaches the leaders. Without it, no existing topic can become a relay topic.
+	// LostRelay reports whether a restore has lost the settings of a relay topic. Optional.
+	LostRelay func(topic string) bool
+	// Peers reaches the leaders. Without it, no existing topic can become a relay topic, and no relay topic can grow.
 	Peers  logend.Sender
 	Logger *slog.Logger
 }
@@ -56,6 +58,9 @@ func New(cfg Config, zk *zkmeta.Client, view *cluster.View, settings *config.Set
 	}
 	if cfg.CheckNewPartitions == nil {
 		cfg.CheckNewPartitions = func(string) error { return nil }
+	}
+	if cfg.LostRelay == nil {
+		cfg.LostRelay = func(string) bool { return false }
 	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)

@@ -3,6 +3,7 @@ package diagnose
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/relay/status"
@@ -25,7 +26,7 @@ func Relays(topics []RelayTopic) []Problem {
 	}
 	for i := range topics {
 		t := &topics[i]
-		problems = slices.Concat(problems, unusableTopics(t, relays), blockedTargets(t), lateRecords(t))
+		problems = slices.Concat(problems, unusableTopics(t, relays), blockedTargets(t), lateRecords(t), WeakTopics(t))
 	}
 	return problems
 }
@@ -69,20 +70,7 @@ func relayLeaders(topics []RelayTopic) []Problem {
 // unusableTopics finds named topics that were deleted, or have become relay topics.
 func unusableTopics(t *RelayTopic, relays map[string]bool) (problems []Problem) {
 	for _, name := range t.NamedTopics() {
-		role, effect, other := "target", "its copies go to the failed topic", fmt.Sprintf("gracchus relay route remove %s %s", t.Name, name)
-		switch name {
-		case t.FailedTopic:
-			role, effect, other = "failed topic", "records that fail stay pending", ""
-		case t.CheckTopic:
-			role, effect, other = "check topic", "no check reaches the service", ""
-		case t.AlternateTopic:
-			role, other = "alternate topic", ""
-		}
-		if other == "" {
-			other = "name another topic with gracchus config alter topic " + t.Name
-		} else {
-			other = "remove the route with " + other
-		}
+		role, effect, other := t.RoleOf(name)
 		switch {
 		case t.IsMissing(name):
 			problems = append(problems, Problem{Level: Failure, Check: "relay-missing-topic",
@@ -93,6 +81,17 @@ func unusableTopics(t *RelayTopic, relays map[string]bool) (problems []Problem) 
 				What: fmt.Sprintf("The %s %s of relay topic %s has become a relay topic, so %s.", role, name, t.Name, effect),
 				Do:   fmt.Sprintf("Relay topics do not form chains: %s.", other)})
 		}
+	}
+	return problems
+}
+
+// WeakTopics returns a warning for each named topic that takes less than its relay topic, or keeps it less safely. The
+// relay deletes a record when its copies are written.
+func WeakTopics(t *RelayTopic) (problems []Problem) {
+	for _, weak := range t.Weak {
+		problems = append(problems, Problem{Level: Warning, Check: "relay-weak-topic",
+			What: fmt.Sprintf("Topic %s is weaker than relay topic %s, so it may refuse or lose copies: it has %s.", weak.Name, t.Name, strings.Join(weak.Lacks, ", ")),
+			Do:   fmt.Sprintf("Change settings with gracchus config alter topic %s, and replicas with gracchus topic alter %[1]s --replication-factor.", weak.Name)})
 	}
 	return problems
 }

@@ -22,6 +22,13 @@ type RelayTopic struct {
 	// Missing has the named topics that do not exist. It leaves out those that the user may not see.
 	Missing    []string         `json:"missingTopics"`
 	Partitions []RelayPartition `json:"partitions"`
+	Weak       []WeakTopic      `json:"-"`
+}
+
+// WeakTopic is a named topic that takes less than its relay topic, or keeps it less safely.
+type WeakTopic struct {
+	Name  string
+	Lacks []string // such as "min.insync.replicas=1 instead of 2"
 }
 
 // RelayRoute copies the records that meet a condition to a target topic.
@@ -76,6 +83,20 @@ func (t *RelayTopic) NamedTopics() []string {
 	}
 	slices.Sort(names)
 	return slices.DeleteFunc(slices.Compact(names), func(name string) bool { return name == "" })
+}
+
+// RoleOf says what a named topic is for, what happens without it, and how the relay topic can do without it.
+func (t *RelayTopic) RoleOf(name string) (role, effect, other string) {
+	effect, other = "its copies go to the failed topic", "name another topic with gracchus config alter topic "+t.Name
+	switch name {
+	case t.FailedTopic:
+		return "failed topic", "records that fail stay pending", other
+	case t.CheckTopic:
+		return "check topic", "no check reaches the service", other
+	case t.AlternateTopic:
+		return "alternate topic", effect, other
+	}
+	return "target", effect, fmt.Sprintf("remove the route with gracchus relay route remove %s %s", t.Name, name)
 }
 
 // IsMissing reports whether a named topic does not exist.

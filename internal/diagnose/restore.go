@@ -18,6 +18,9 @@ const (
 	StrayLogs   PendingKind = "restore-stray-logs"   // a broker has logs that the backup does not know
 	MissingLogs PendingKind = "restore-missing-logs" // no replica has a log of some partitions
 	OldSettings PendingKind = "restore-settings"     // settings of the backup would delete records
+	LostRelay   PendingKind = "restore-lost-relay"   // the backup lacks the settings of a relay topic
+	OldRelay    PendingKind = "restore-relay"        // a relay topic has its settings from the backup
+	OldQueues   PendingKind = "restore-queues"       // the settings of a topic's queues are lost, or from the backup
 )
 
 // RestoreConfig is the name of the broker configuration under which DescribeConfigs returns the result of
@@ -31,7 +34,7 @@ func Restore(pending []PendingTopic) []Problem {
 		broker int32
 	}
 	var found causes[cause]
-	for _, kind := range []PendingKind{StrayLogs, MissingLogs, OldSettings} { // the order in which to mend them
+	for _, kind := range []PendingKind{StrayLogs, MissingLogs, LostRelay, OldRelay, OldQueues, OldSettings} { // the order in which to mend them
 		for _, p := range pending {
 			if p.Kind == kind {
 				found.add(cause{kind, p.Broker}, func() string { return p.Topic })
@@ -47,6 +50,15 @@ func Restore(pending []PendingTopic) []Problem {
 		case MissingLogs:
 			p.What = fmt.Sprintf("%s partitions that are on none of their replicas: they were moved or deleted after the backup.", number(n, "restored topic has", "restored topics have"))
 			p.Do = "Start all brokers; if none has these partitions, delete the topic, or let them begin empty with gracchus restore --confirm TOPIC."
+		case LostRelay:
+			p.What = fmt.Sprintf("The backup lacks the settings of %s, so the brokers store their records and pass none on.", number(n, "relay topic", "relay topics"))
+			p.Do = "Repeat gracchus relay create with all routes and settings, and run gracchus restore --confirm TOPIC; or delete the topic with its pending records."
+		case OldRelay:
+			p.What = fmt.Sprintf("%s routes from the backup that may be outdated, so the brokers store their records and pass none on.", number(n, "relay topic has", "relay topics have"))
+			p.Do = "Check the routes that gracchus relay describe shows, correct them if necessary, and run gracchus restore --confirm TOPIC."
+		case OldQueues:
+			p.What = fmt.Sprintf("The queues of %s deliver nothing, because their settings for retries and dead letters may be lost or outdated.", number(n, "restored topic", "restored topics"))
+			p.Do = "Check the queues that gracchus restore --pending names with gracchus group config, repeat gracchus group create-queue if necessary, and run gracchus restore --confirm TOPIC."
 		default:
 			p.What = fmt.Sprintf("%s settings from the backup that delete records and may be outdated, so retention, compaction and unclean elections wait.", number(n, "restored topic has", "restored topics have"))
 			p.Do = "Check the settings that gracchus restore --pending shows, correct them if necessary, and run gracchus restore --confirm TOPIC."

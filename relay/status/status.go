@@ -33,6 +33,8 @@ type Partition struct {
 	Waiting   int64 `json:"waiting"`   // timers that are not due, or not yet passed on
 	Ready     int64 `json:"ready"`     // records with unwritten copies
 	Unread    int64 `json:"unread"`    // records that the leader has not read, for example behind an open transaction
+	// WithoutID is the number of waiting timers that have no id, so that nobody can cancel them.
+	WithoutID int64 `json:"withoutId,omitempty"`
 	// Unanswered is the number of undecided messages that have had no decision for a whole wait after
 	// a check.
 	Unanswered int64 `json:"unanswered"`

@@ -46,7 +46,7 @@ func Relays(ctx context.Context, q RelayQuery) ([]diagnose.RelayTopic, error) {
 	for leader, led := range listPartitions(topics, q.Metadata) {
 		asking.Go(func() { askLeader(ctx, q, leader, led) })
 	}
-	findMissing(ctx, q, topics)
+	RelayTargets(ctx, q, topics)
 	asking.Wait()
 	return topics, err
 }
@@ -146,39 +146,4 @@ func parseReports(r kmsg.DescribeConfigsResponseResource) (map[int32]status.Part
 		return reports, nil
 	}
 	return nil, errUnsupported
-}
-
-// findMissing notes the named topics that do not exist. Without a response, none counts as missing.
-func findMissing(ctx context.Context, q RelayQuery, topics []diagnose.RelayTopic) {
-	req := kmsg.NewPtrMetadataRequest()
-	missing := map[string]bool{}
-	for i := range topics {
-		for _, name := range topics[i].NamedTopics() {
-			if _, listed := missing[name]; !listed {
-				missing[name] = false
-				req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-			}
-		}
-	}
-	if len(req.Topics) == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, q.patience())
-	defer cancel()
-	resp, err := req.RequestWith(ctx, cmp.Or[kmsg.Requestor](q.SettingsFrom, q.Client))
-	if err != nil {
-		return
-	}
-	for _, t := range resp.Topics {
-		if t.Topic != nil {
-			missing[*t.Topic] = t.ErrorCode == kerr.UnknownTopicOrPartition.Code
-		}
-	}
-	for i := range topics {
-		for _, name := range topics[i].NamedTopics() {
-			if missing[name] {
-				topics[i].Missing = append(topics[i].Missing, name)
-			}
-		}
-	}
 }

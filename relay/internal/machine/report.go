@@ -10,7 +10,7 @@ import (
 
 // Counts are the numbers of a partition that are cheap to get after each Step.
 type Counts struct {
-	Undecided, Unanswered, Waiting, Ready int64
+	Undecided, Unanswered, Waiting, WithoutID, Ready int64
 	// Read is the log end offset without the records that the machine has not read.
 	Read   int64
 	Memory int64 // bytes of pending records and copies
@@ -27,7 +27,7 @@ func (c *Counts) Pending() int64 { return c.Undecided + c.Waiting + c.Ready }
 func (c *Counts) Report(end, nowMS int64) status.Partition {
 	p := status.Partition{
 		State: status.Running, Undecided: c.Undecided, Unanswered: c.Unanswered, Waiting: c.Waiting, Ready: c.Ready,
-		Unread: max(end-c.Read, 0),
+		WithoutID: c.WithoutID, Unread: max(end-c.Read, 0),
 	}
 	if c.DueMS != 0 {
 		p.OverdueMS = max(nowMS-c.DueMS, 0)
@@ -49,7 +49,8 @@ func (m *Machine) Counts() Counts {
 	undecided, unanswered := s.Records.Undecided()
 	c := Counts{
 		Undecided: int64(undecided), Unanswered: int64(unanswered), Waiting: int64(s.Records.Len() - undecided), Ready: int64(s.Queues.Ready()),
-		Read: s.Position + m.journal.ownOffsets, Memory: s.Memory(), Cached: int64(m.payloads.bytes()), Failed: m.dispatcher.failed,
+		WithoutID: int64(s.Records.WithoutID()),
+		Read:      s.Position + m.journal.ownOffsets, Memory: s.Memory(), Cached: int64(m.payloads.bytes()), Failed: m.dispatcher.failed,
 	}
 	if _, r, ok := s.Records.Next(); ok {
 		c.DueMS = max(r.Due, 1)

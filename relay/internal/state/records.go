@@ -16,6 +16,7 @@ type Records struct {
 
 	undecided  int
 	unanswered int // undecided records with more than one check
+	withoutID  int
 }
 
 // Len returns the number of records.
@@ -24,6 +25,9 @@ func (rs *Records) Len() int { return rs.table.len }
 // Undecided returns the number of half messages that wait for a decision. unanswered of them have had
 // no decision for a whole wait after a check.
 func (rs *Records) Undecided() (all, unanswered int) { return rs.undecided, rs.unanswered }
+
+// WithoutID returns the number of timers that have no id. No decision can come for them.
+func (rs *Records) WithoutID() int { return rs.withoutID }
 
 // Get returns the record in a slot. ok is false if the slot is free.
 func (rs *Records) Get(s Slot) (r Record, ok bool) {
@@ -141,6 +145,9 @@ func (rs *Records) unlink(s Slot) {
 }
 
 func (rs *Records) count(e *entry, delta int) {
+	if e.id == (ID{}) {
+		rs.withoutID += delta
+	}
 	if e.stage().IsHalf() {
 		rs.undecided += delta
 		if e.tag.number() > 1 {

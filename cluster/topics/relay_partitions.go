@@ -1,0 +1,116 @@
+package topics
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// checkRelayExpansion refuses new partitions for a relay topic while a decision may come for one of its records.
+// Producers choose the partition by the key, so the decision would miss its record, and a cancelled timer would fire.
+func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsRequest) error {
+	topic, known := m.view.Snapshot().Topic(req.Name)
+	if !known || int(req.Count) <= len(topic.Partitions) {
+		return nil // it is too new to have records, or planPartitions refuses the request
+	}
+	own, err := m.zk.Configs.Get(ctx, zkmeta.TopicConfig(req.Name))
+	if err != nil || !relayconfig.Enabled(own) && !m.cfg.LostRelay(req.Name) {
+		return err
+	}
+	const effect = "With more partitions, a commit, rollback or cancel would go to another partition than its record."
+	ctx, cancel := context.WithTimeout(ctx, emptyTimeout)
+	defer cancel()
+	open := map[int32]bool{} // the partitions that may have such records
+	for _, p := range topic.Partitions {
+		open[p.ID] = true
+	}
+	for unknown := error(nil); ; {
+		decidable, err := m.countDecidable(ctx, req.Name, open)
+		switch {
+		case decidable > 0:
+			return apierror.New(kerr.PolicyViolation, "The relay topic %s has half messages or timers with an id (%d). %s "+
+				"Wait until they are finished, or create a new relay topic with the same routes for new records.", req.Name, decidable, effect)
+		case len(open) == 0:
+			return nil
+		case unknown == nil || ctx.Err() == nil:
+			unknown = err
+		}
+		select {
+		case <-time.After(emptyBackoff):
+		case <-ctx.Done():
+			return apierror.New(kerr.PolicyViolation, "It is unknown whether the relay topic %s has half messages or timers with an id (%v). %s "+
+				"Pause its producers, and try again when gracchus relay describe shows no problem.", req.Name, unknown, effect)
+		}
+	}
+}
+
+// countDecidable asks the leaders of the open partitions how many records may still get a decision. It removes the
+// partitions that have none. The error says why another one is not known.
+func (m *Manager) countDecidable(ctx context.Context, topic string, open map[int32]bool) (decidable int64, unknown error) {
+	leaders := map[int32]bool{}
+	if t, known := m.view.Snapshot().Topic(topic); known {
+		for _, p := range t.Partitions {
+			if open[p.ID] && p.Leader != cluster.NoLeader {
+				leaders[p.Leader] = true
+			}
+		}
+	}
+	for leader := range leaders {
+		reports, err := m.relayReports(ctx, leader, topic)
+		if err != nil {
+			unknown = fmt.Errorf("broker %d: %w", leader, err)
+		}
+		for _, r := range reports {
+			switch n := r.Undecided + r.Waiting - r.WithoutID; {
+			case n > 0:
+				decidable += n
+			case r.State != status.Running:
+				unknown = fmt.Errorf("partition %d is %s", r.Partition, r.State)
+			case r.Unread > 0:
+				unknown = fmt.Errorf("the leader has not read all of partition %d", r.Partition)
+			default:
+				delete(open, r.Partition)
+			}
+		}
+	}
+	if unknown == nil && len(open) > 0 {
+		unknown = fmt.Errorf("no leader reports on partition %d", slices.Min(slices.Collect(maps.Keys(open))))
+	}
+	return decidable, unknown
+}
+
+// relayReports asks a broker about the partitions of a relay topic that it leads.
+func (m *Manager) relayReports(ctx context.Context, broker int32, topic string) (reports []status.Partition, err error) {
+	if m.cfg.Peers == nil {
+		return nil, errors.New("no connections to brokers")
+	}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{status.ConfigName}}}
+	resp, err := m.cfg.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return nil, err
+		}
+		if len(r.Configs) == 1 && r.Configs[0].Value != nil {
+			err = json.Unmarshal([]byte(*r.Configs[0].Value), &reports)
+		}
+	}
+	return reports, err
+}
