@@ -76,7 +76,7 @@ func (d *recordDecoder) decode(r *kgo.Record, part string, content []byte) *sche
 	if d == nil {
 		return nil
 	}
-	decoded := d.registry.Decode(d.ctx, content)
+	decoded := d.registry.Decode(d.ctx, schemas.Place{Topic: r.Topic, IsKey: part == "key"}, content)
 	switch {
 	case decoded != nil && d.offer:
 		d.offer = false

@@ -23,8 +23,14 @@ func (c *Console) decodeFor(ctx context.Context, topic *search.Topic) (done func
 		wait = min(wait, time.Until(deadline)/2) // the page must still read its messages
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
-	topic.Decoder = func(content []byte) *schemas.Decoded { return c.cfg.Schemas.Decode(ctx, content) }
+	topic.Decoder = c.decoder(ctx, topic.Name)
 	return cancel
+}
+
+func (c *Console) decoder(ctx context.Context, topic string) search.Decoder {
+	return func(content []byte, isKey bool) *schemas.Decoded {
+		return c.cfg.Schemas.Decode(ctx, schemas.Place{Topic: topic, IsKey: isKey}, content)
+	}
 }
 
 // failed reports whether something is wrong with a record, its schema or the registry.

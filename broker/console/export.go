@@ -12,7 +12,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 	"github.com/gracchus-mq/gracchus/internal/recordjson"
-	"github.com/gracchus-mq/gracchus/internal/schemas"
 )
 
 // export sends all messages that a search finds as JSON Lines, in the format of "gracchus consume".
@@ -34,7 +33,7 @@ func (c *Console) export(w http.ResponseWriter, r *request) error {
 	if r.URL.Query().Get("partition") == "" && !p.Guessed { // an export has no limit for partitions
 		q.Partitions = nil
 	}
-	topic.Decoder = func(content []byte) *schemas.Decoded { return c.cfg.Schemas.Decode(r.Context(), content) }
+	topic.Decoder = c.decoder(r.Context(), topic.Name)
 	e := &exporter{response: w, topic: topic}
 	e.lines.Out = bufio.NewWriterSize(e, 32<<10)
 	err = topic.Each(r.Context(), *q, e.message, e.undecoded)
@@ -78,7 +77,7 @@ func (e *exporter) message(m search.Message) error {
 	}
 	r := recordjson.Record{
 		Record:     &kgo.Record{Topic: e.topic.Name, Partition: m.Partition, Offset: m.Offset, Timestamp: time.UnixMilli(m.Time), Key: m.Key.Bytes, Value: m.Value.Bytes},
-		DecodedKey: e.topic.Decoder(m.Key.Bytes), DecodedValue: e.topic.Decoder(m.Value.Bytes),
+		DecodedKey: e.topic.Decoder(m.Key.Bytes, true), DecodedValue: e.topic.Decoder(m.Value.Bytes, false),
 	}
 	if m.Transaction != search.Committed {
 		r.Transaction = string(m.Transaction)

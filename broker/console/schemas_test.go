@@ -97,9 +97,10 @@ func TestDecodedMessages(t *testing.T) {
 	c.wants(message+"0", "Schema 2", "gracchus.schema.registry.url", "00000000 00 00 00 00 02")
 
 	registry := c.useRegistry(mock.URL, time.Minute)
-	for _, content := range append(values, records[0].Key) { // so that no page depends on the machine's speed
-		registry.Decode(t.Context(), content)
+	for _, content := range values { // so that no page depends on the machine's speed
+		registry.Decode(t.Context(), schemas.Place{Topic: "orders"}, content)
 	}
+	registry.Decode(t.Context(), schemas.Place{Topic: "orders", IsKey: true}, records[0].Key)
 	c.wantsInList("/messages?topic=orders", "Avro 2", "Protobuf 8", "JSON Schema 12", "-19.90", "ring twice", "Cornelia", "&#34;order-17&#34;", "plain",
 		"Not decoded", "The record does not fit schema 2: it ends too early, in the field customer.", "Does not fit", "&lt;b&gt;")
 	c.wants(message+"0", "Avro 2", `&#34;total&#34;: &#34;-19.90&#34;`, "&#34;order-17&#34;", "Its bytes: 00000000 00 00 00 00 05")
@@ -121,8 +122,21 @@ func TestDecodedMessages(t *testing.T) {
 	}
 
 	mock.Hang()
-	c.useRegistry(mock.URL, 50*time.Millisecond).Decode(t.Context(), values[0])
+	c.useRegistry(mock.URL, 50*time.Millisecond).Decode(t.Context(), schemas.Place{Topic: "orders"}, values[0])
 	c.wantsInList("/messages?topic=orders", "The schema registry", "Schema 2", "00 00 00 00 02", "plain")
+}
+
+func TestSchemasOfAContextAreFound(t *testing.T) {
+	c := startCluster(t)
+	mock := schemastest.Start(t, false)
+	mock.AddInContext("shop", "orders-key", 99, schemastest.Schema{Schema: `"int"`})
+	mock.AddInContext("shop", "orders-value", 99, schemastest.Schema{Schema: `"string"`})
+	c.createTopic("orders", 1, nil)
+	c.produce(nil, &kgo.Record{Topic: "orders", Key: schemastest.Frame(99, "\x0e"), Value: schemastest.Frame(99, "\x02a")})
+	c.useRegistry(mock.URL, time.Minute)
+	if lines := c.export("topic=orders&key=7"); len(lines) != 1 || string(lines[0].ValueDecoded) != `"a"` {
+		t.Errorf("exported %+v", lines)
+	}
 }
 
 func TestColourCodesAreText(t *testing.T) {

@@ -2,123 +2,49 @@ package schemas
 
 import (
 	"cmp"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/avro"
 )
 
-// avroCodec has a schema and its references as one record: first a null that defines the referred types, then the
-// value. The library's own way for references takes quadratic time and memory.
 type avroCodec struct {
-	schema *avro.Schema
+	schema *avro.Schema     // see newAvro
 	root   *avro.SchemaNode // of the value
-	names  avroNames
-}
-
-func newAvro(sources []source) (codec, error) {
-	type m = map[string]any
-	var fields []any
-	var own any
-	seen := map[string]bool{}
-	for _, s := range sources {
-		if depth, _ := measureJSON([]byte(s.text)); depth > 3*maxDepth { // a record takes three levels
-			return nil, errDepth
-		}
-		var schema any
-		if err := json.Unmarshal([]byte(s.text), &schema); err != nil {
-			return nil, fmt.Errorf("it is no JSON: %w", err)
-		}
-		if err := slimAvro(schema); err != nil {
-			return nil, err
-		}
-		if own = schema; s.name != "" && !seen[s.text] {
-			fields = append(fields, m{"name": fmt.Sprint("r", len(fields)), "type": schema})
-		}
-		seen[s.text] = true
-	}
-	text, err := json.Marshal(m{"type": "record", "name": "_Record", "fields": []m{
-		{"name": "references", "type": []any{"null", m{"type": "record", "name": "_References", "fields": append([]any{}, fields...)}}},
-		{"name": "value", "type": own},
-	}})
-	if err != nil {
-		return nil, err
-	}
-	// The library leaves these types as numbers and bytes. Its own conversions lose the scale of decimals, and refuse
-	// values outside of their range.
-	options := []avro.SchemaOpt{avro.WithLaxNames(nil)}
-	for _, name := range strings.Fields(`decimal big-decimal uuid duration date time-millis time-micros timestamp-millis timestamp-micros timestamp-nanos
-		local-timestamp-millis local-timestamp-micros local-timestamp-nanos`) {
-		options = append(options, avro.CustomType{LogicalType: name})
-	}
-	c := &avroCodec{names: avroNames{defined: map[string]*avro.SchemaNode{}, meant: map[*avro.SchemaNode]*avro.SchemaNode{}}}
-	if c.schema, err = avro.Parse(string(text), options...); err != nil {
-		return nil, err
-	}
-	whole := c.schema.Root()
-	c.names.add(whole, "")
-	c.root = &whole.Fields[1].Type
-	return c, nil
-}
-
-// slimAvro removes all that is not needed to read a record. The library would encode the defaults, which can double
-// with each level, and would refuse wrong ones, which registries accept.
-func slimAvro(schema any) error {
-	switch s := schema.(type) {
-	case string:
-		if len(s) > maxName {
-			return errLongName
-		}
-	case []any:
-		for _, one := range s {
-			if err := slimAvro(one); err != nil {
-				return err
-			}
-		}
-	case map[string]any:
-		for key, value := range s {
-			switch key {
-			case "type", "name", "namespace", "fields", "items", "values", "logicalType":
-				if err := slimAvro(value); err != nil {
-					return err
-				}
-			case "symbols", "size", "precision", "scale":
-			default:
-				delete(s, key)
-			}
-		}
-	}
-	return nil
+	named  map[string]*avro.SchemaNode
 }
 
 func (c *avroCodec) decode(payload []byte) ([]byte, error) {
-	if c.root.Type == "bytes" && c.root.LogicalType == "" { // Confluent's serializers write them without a length
-		return marshal(payload)
+	if c.root.Type == "bytes" { // Confluent's serializers write them without a length
+		return marshal(c.readable(payload, c.root))
 	}
-	counter := avroCounter{names: &c.names, rest: payload, left: maxValues}
+	counter := avroCounter{named: c.named, rest: payload, left: maxValues}
 	switch err := counter.value(c.root, 0); {
 	case err != nil && counter.field != "":
 		return nil, fmt.Errorf("%w, in the field %s", err, strings.TrimSuffix(counter.field, "."))
 	case err != nil:
 		return nil, err
-	case len(counter.rest) > 0:
-		return nil, fmt.Errorf("its last field ends after %d of %d bytes", len(payload)-len(counter.rest), len(payload))
 	}
 	var whole map[string]any
 	if _, err := c.schema.Decode(append([]byte{0}, payload...), &whole, avro.AliasInput(), avro.TaggedUnions()); err != nil {
 		return nil, err
 	}
-	return marshal(c.readable(whole["value"], c.root))
+	text, err := marshal(c.readable(whole["value"], c.root))
+	if err == nil && len(counter.rest) > 0 { // Confluent's deserializer ignores them, but they are a sign of a wrong schema
+		err = fmt.Errorf("its last field ends after %d of %d bytes", len(payload)-len(counter.rest), len(payload))
+	}
+	return text, err
 }
 
 // readable returns a value with its fields in the order of the schema, without the tags of unions, and with
 // logical types as text.
 func (c *avroCodec) readable(value any, node *avro.SchemaNode) any {
-	node = cmp.Or(c.names.meant[node], node)
+	node = cmp.Or(c.named[node.Type], node)
+	logicalType, _ := node.Props[logicalAttribute].(string)
 	switch v := value.(type) {
 	case map[string]any:
 		if node.Type == "union" {
@@ -142,14 +68,15 @@ func (c *avroCodec) readable(value any, node *avro.SchemaNode) any {
 			v[i] = c.readable(v[i], node.Items)
 		}
 	case int32:
-		return avroTime(int64(v), node.LogicalType)
+		return avroTime(int64(v), logicalType)
 	case int64:
-		return avroTime(v, node.LogicalType)
+		return avroTime(v, logicalType)
 	case []byte:
 		switch {
-		case node.LogicalType == "decimal":
-			return decimal(v, node.Scale)
-		case node.LogicalType == "uuid" && len(v) == 16:
+		case logicalType == "decimal":
+			scale, _ := strconv.Atoi(node.Props[scaleAttribute].(string))
+			return decimal(v, scale)
+		case logicalType == "uuid" && len(v) == 16:
 			return fmt.Sprintf("%x-%x-%x-%x-%x", v[:4], v[4:6], v[6:8], v[8:10], v[10:])
 		case v == nil:
 			return ""
@@ -158,9 +85,9 @@ func (c *avroCodec) readable(value any, node *avro.SchemaNode) any {
 	return value
 }
 
-// branch returns the type of a union that has a tag: its full name, or else its kind.
+// branch returns the type of a union that has a tag: its name, or else its kind.
 func (c *avroCodec) branch(union *avro.SchemaNode, tag string) *avro.SchemaNode {
-	named := cmp.Or(c.names.defined[tag], c.names.defined["."+tag])
+	named := c.named[tag]
 	for i := 0; named == nil && i < len(union.Branches); i++ {
 		if union.Branches[i].Type == tag {
 			return &union.Branches[i]

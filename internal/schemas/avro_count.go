@@ -4,50 +4,14 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/twmb/avro"
 )
 
-// avroNames finds the definitions of records, enums and fixed types where a schema only has their names.
-type avroNames struct {
-	defined map[string]*avro.SchemaNode
-	meant   map[*avro.SchemaNode]*avro.SchemaNode
-}
-
-func (n *avroNames) add(node *avro.SchemaNode, namespace string) {
-	switch node.Type {
-	case "record", "error", "enum", "fixed":
-		name := node.Name
-		if !strings.Contains(name, ".") {
-			name = node.Namespace + "." + name
-		}
-		n.defined[name], namespace = node, name[:strings.LastIndexByte(name, '.')]
-		for i := range node.Fields {
-			n.add(&node.Fields[i].Type, namespace)
-		}
-	case "array":
-		n.add(node.Items, namespace)
-	case "map":
-		n.add(node.Values, namespace)
-	case "union":
-		for i := range node.Branches {
-			n.add(&node.Branches[i], namespace)
-		}
-	case "null", "boolean", "int", "long", "float", "double", "bytes", "string":
-	default:
-		for _, name := range []string{namespace + "." + node.Type, node.Type, "." + node.Type} {
-			if n.meant[node] == nil {
-				n.meant[node] = n.defined[name]
-			}
-		}
-	}
-}
-
 // avroCounter walks a record before the library decodes it. The library reserves memory for the items that each
 // nested array claims, and records of nulls need no bytes at all. The walk also knows in which field a record is wrong.
 type avroCounter struct {
-	names *avroNames
+	named map[string]*avro.SchemaNode
 	rest  []byte
 	left  int    // values that the record may still have
 	field string // where an error is
@@ -99,7 +63,7 @@ func (c *avroCounter) value(node *avro.SchemaNode, depth int) (err error) {
 	if depth > maxDepth {
 		return errDepth
 	}
-	if defined := c.names.meant[node]; defined != nil {
+	if defined := c.named[node.Type]; defined != nil {
 		node = defined
 	}
 	if node.Type == "union" {
@@ -130,7 +94,7 @@ func (c *avroCounter) value(node *avro.SchemaNode, depth int) (err error) {
 		_, err = c.choice(len(node.Symbols), "symbols")
 	case "array", "map":
 		err = c.blocks(node, depth)
-	case "record", "error":
+	case "record":
 		for i := range node.Fields {
 			if err := c.value(&node.Fields[i].Type, depth+1); err != nil {
 				c.field = fmt.Sprintf("%.50s.%s", node.Fields[i].Name, c.field)
@@ -138,7 +102,7 @@ func (c *avroCounter) value(node *avro.SchemaNode, depth int) (err error) {
 			}
 		}
 	default:
-		err = fmt.Errorf("the type %q is not defined", node.Type)
+		err = schemaFault{fmt.Errorf("the type %q is not defined", node.Type)}
 	}
 	return err
 }

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
@@ -26,6 +27,7 @@ const (
 
 var (
 	errNotFound   = errors.New("is not in the registry")
+	errForbidden  = errors.New("the registry does not allow this user to read it")
 	errLongName   = errors.New("it has a name of more than 500 bytes")
 	errHugeSchema = errors.New("with its references it has more than 1 MiB")
 )
@@ -43,7 +45,7 @@ type source struct {
 type sources struct {
 	kind  string   // the registry's schemaType
 	texts []source // each one comes after those that it refers to
-	size  int
+	size  int      // of the texts; a format adds to it for what they make it keep beyond them
 }
 
 // client speaks Confluent's REST API. It is not safe for concurrent use.
@@ -76,11 +78,11 @@ func (c *client) close() {
 }
 
 // fetch gets a schema from the first URL that responds. With an error, it returns what it has got.
-func (c *client) fetch(ctx context.Context, id int32) (s *sources, err error) {
+func (c *client) fetch(ctx context.Context, id int32, subject string) (s *sources, err error) {
 	for range c.http {
 		limited, cancel := context.WithTimeout(ctx, c.settings.Timeout)
 		f := fetch{client: c, seen: map[reference]bool{}, got: map[string]*response{}}
-		s, err = &f.sources, f.add(limited, "", fmt.Sprintf("/schemas/ids/%d", id))
+		s, err = &f.sources, f.start(limited, id, subject)
 		cancel()
 		if !errors.As(err, new(outage)) {
 			break
@@ -98,6 +100,7 @@ type reference struct {
 type response struct {
 	Schema, SchemaType string
 	References         []reference
+	Subject            string
 	Message            string // of an error
 }
 
@@ -109,25 +112,43 @@ type fetch struct {
 	got    map[string]*response // by path
 }
 
-func (f *fetch) add(ctx context.Context, name, path string) (err error) {
-	r := f.got[path]
-	if r == nil {
-		if r, err = f.client.get(ctx, path); err != nil {
-			return err
-		}
+// start gets the schema of a record. With a subject, Confluent's registry looks into all contexts. Other registries
+// may then find only the schemas of that subject, and the subject may be one that the user must not read.
+func (f *fetch) start(ctx context.Context, id int32, subject string) error {
+	path := fmt.Sprintf("/schemas/ids/%d", id)
+	r, err := (*response)(nil), errNotFound
+	if subject != "" {
+		r, err = f.client.get(ctx, path+"?subject="+url.QueryEscape(subject))
+	}
+	if errors.Is(err, errNotFound) || errors.Is(err, errForbidden) {
+		r, err = f.client.get(ctx, path)
+	}
+	if err != nil {
+		return err
+	}
+	f.kind = r.SchemaType
+	return f.add(ctx, "", r.Subject, r)
+}
+
+func (f *fetch) get(ctx context.Context, path string) (r *response, err error) {
+	if r = f.got[path]; r == nil {
+		r, err = f.client.get(ctx, path)
 		f.got[path] = r
 	}
-	if f.size == 0 {
-		f.kind = r.SchemaType
-	}
+	return r, err
+}
+
+// add adds a schema of a subject after those that it refers to.
+func (f *fetch) add(ctx context.Context, name, subject string, r *response) error {
 	f.size += len(r.Schema)
 	for _, ref := range r.References {
-		f.size += len(ref.Name) + len(ref.Subject)
+		f.size += len(ref.Name) + len(ref.Subject) + len(subject)
 	}
 	if f.size > maxSchema {
 		return errHugeSchema
 	}
 	for _, ref := range r.References {
+		ref.Subject = inContextOf(subject, ref.Subject)
 		if f.seen[ref] { // the format decides whether it allows a circle
 			continue
 		}
@@ -139,7 +160,10 @@ func (f *fetch) add(ctx context.Context, name, path string) (err error) {
 		if ref.Version > 0 {
 			version = fmt.Sprint(ref.Version)
 		}
-		err := f.add(ctx, cmp.Or(ref.Name, ref.Subject, "reference"), "/subjects/"+url.PathEscape(ref.Subject)+"/versions/"+version+"?deleted=true")
+		referred, err := f.get(ctx, "/subjects/"+url.PathEscape(ref.Subject)+"/versions/"+version+"?deleted=true")
+		if err == nil {
+			err = f.add(ctx, cmp.Or(ref.Name, ref.Subject, "reference"), ref.Subject, referred)
+		}
 		if errors.Is(err, errNotFound) {
 			return fmt.Errorf("it refers to version %s of the subject %q, which %v", version, ref.Subject, errNotFound)
 		}
@@ -149,6 +173,16 @@ func (f *fetch) add(ctx context.Context, name, path string) (err error) {
 	}
 	f.texts = append(f.texts, source{name, r.Schema})
 	return nil
+}
+
+// inContextOf gives a subject without a context that of its parent. A subject with a context is ":.context:name".
+func inContextOf(parent, subject string) string {
+	rest, has := strings.CutPrefix(parent, ":.")
+	if !has || strings.HasPrefix(subject, ":.") {
+		return subject
+	}
+	name, _, _ := strings.Cut(rest, ":")
+	return ":." + name + ":" + subject
 }
 
 func (c *client) get(ctx context.Context, path string) (*response, error) {
@@ -192,7 +226,7 @@ func (c *client) get(ctx context.Context, path string) (*response, error) {
 	case status == http.StatusUnauthorized:
 		return nil, down("refuses the user or the password")
 	case status == http.StatusForbidden:
-		return nil, fmt.Errorf("the registry does not allow this user to read it: %s %s", resp.Status, r.Message)
+		return nil, fmt.Errorf("%w: %s %s", errForbidden, resp.Status, r.Message)
 	case status == http.StatusNotFound && invalid == nil:
 		return nil, errNotFound
 	case status/100 == 3:

@@ -1,8 +1,11 @@
 // Package schemas turns Avro, Protobuf and JSON Schema records in Confluent's framing into JSON, with the schemas
 // of a registry. It is for people who look at records, so a record that it cannot decode is a result and no failure.
 //
-// Schemas and records come from others, and the package runs inside the broker. Libraries parse and decode them, but
-// a few bytes can make each library use gigabytes. So each format counts the work before or while its library does it.
+// Schemas and records come from others, and the package runs inside the broker. A few bytes of them can ask for gigabytes,
+// so each format counts its work, and that of its library before the library does it.
+//
+// Registries accept schemas that break rules of their format. So only a fault that keeps a record from being read
+// counts, and its error names the schema.
 //
 // The libraries are chosen for little work at init, which every broker pays.
 package schemas
@@ -34,11 +37,32 @@ type tooLarge string
 
 func (e tooLarge) Error() string { return string(e) }
 
+// schemaFault is an error of a schema that only shows with some records.
+type schemaFault struct{ error }
+
 // unchecked is the reason why a JSON record was not compared with its schema.
 type unchecked struct{ error }
 
 // ErrNoRegistry is the error of all records if there is no registry.
 var ErrNoRegistry = errors.New("no schema registry is configured")
+
+// Place is where a key or a value is from. A registry can have several contexts, in which one id means different
+// schemas. It finds the context by the subject of the place.
+type Place struct {
+	Topic string
+	IsKey bool
+}
+
+// subject returns the name that Confluent's serializers use by default, or "" without a topic.
+func (p Place) subject() string {
+	switch {
+	case p.Topic == "":
+		return ""
+	case p.IsKey:
+		return p.Topic + "-key"
+	}
+	return p.Topic + "-value"
+}
 
 // Decoded is a key or a value that names a schema.
 type Decoded struct {
@@ -46,7 +70,7 @@ type Decoded struct {
 	Format string // Avro, Protobuf or JSON Schema; "" if the schema is unknown
 	// JSON is on one line. It is nil if the record cannot be read. A record can be readable and not fit its schema.
 	JSON []byte
-	Err  error // why JSON is nil, or how the record differs from its schema
+	Err  error // why JSON is nil, how the record differs from its schema, or what the schema lacks
 	// Unchecked says why a JSON record was not compared with its schema.
 	Unchecked error
 }
@@ -60,7 +84,7 @@ const frameSize = 5 // a zero, and the id
 
 // Decode returns nil if the content is not in Confluent's framing. The context only limits the wait for a schema
 // that is not known yet. r may be nil: then the result has the id and ErrNoRegistry.
-func (r *Registry) Decode(ctx context.Context, content []byte) *Decoded {
+func (r *Registry) Decode(ctx context.Context, from Place, content []byte) *Decoded {
 	if len(content) < frameSize || content[0] != 0 {
 		return nil
 	}
@@ -69,7 +93,7 @@ func (r *Registry) Decode(ctx context.Context, content []byte) *Decoded {
 		return nil
 	}
 	if r != nil {
-		r.decode(ctx, d, content[frameSize:])
+		r.decode(ctx, from, d, content[frameSize:])
 	}
 	// Kafka's LongSerializer writes 8 bytes that mostly begin with a zero. Times in ms look like ids above 65,535.
 	if len(content) == 8 && d.JSON == nil && (d.ID > 0xffff || errors.Is(d.Err, errNotFound)) {
@@ -78,8 +102,8 @@ func (r *Registry) Decode(ctx context.Context, content []byte) *Decoded {
 	return d
 }
 
-func (r *Registry) decode(ctx context.Context, d *Decoded, payload []byte) {
-	s := r.schema(ctx, d.ID)
+func (r *Registry) decode(ctx context.Context, from Place, d *Decoded, payload []byte) {
+	s := r.schema(ctx, schemaKey{from, d.ID})
 	if d.Format, d.Err = s.format, s.err; d.Err != nil {
 		return
 	}
@@ -92,6 +116,10 @@ func (r *Registry) decode(ctx context.Context, d *Decoded, payload []byte) {
 	case err == nil:
 	case errors.As(err, new(unchecked)):
 		d.Unchecked = fmt.Errorf("the record was not compared with schema %d: %s", d.ID, brief(err.Error()))
+	case errors.As(err, new(schemaFault)):
+		d.Err = fmt.Errorf("schema %d is faulty: %s", d.ID, brief(err.Error()))
+	case errors.As(err, new(crash)):
+		d.Err = fmt.Errorf("the decoder has failed with schema %d: %s", d.ID, brief(err.Error()))
 	case errors.As(err, &limit):
 		d.Err = fmt.Errorf("the record is too large to decode: %w", limit)
 	default:
@@ -99,11 +127,14 @@ func (r *Registry) decode(ctx context.Context, d *Decoded, payload []byte) {
 	}
 }
 
-// guarded turns a library's panic into an error. Some panic at descriptors that they do not expect.
+// crash is a panic. Nobody knows whether the schema or the record has caused it.
+type crash struct{ error }
+
+// guarded turns a panic into an error. Libraries can panic at schemas that they do not expect.
 func guarded[T any](f func() (T, error)) (result T, err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%v", p)
+			err = crash{fmt.Errorf("%v", p)}
 		}
 	}()
 	return f()

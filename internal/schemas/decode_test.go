@@ -74,7 +74,7 @@ func TestRecordsOfRealSerializers(t *testing.T) {
 		mock.Serialized.Store(serialized)
 		r := open(t, mock.URL)
 		for name, json := range want {
-			if d := r.Decode(t.Context(), mock.Records[name]); d == nil {
+			if d := r.Decode(t.Context(), Place{}, mock.Records[name]); d == nil {
 				t.Errorf("%s has no schema", name)
 			} else if string(d.JSON) != json || d.Err != nil || d.Unchecked != nil {
 				t.Errorf("%s, serialized %v: %v, %v\n got %s\nwant %s", name, serialized, d.Err, d.Unchecked, d.JSON, json)
@@ -95,7 +95,7 @@ func TestDamagedRecords(t *testing.T) {
 			if random.IntN(4) == 0 {
 				damaged = damaged[:frameSize+random.IntN(len(record)-frameSize)]
 			}
-			d := r.Decode(t.Context(), damaged)
+			d := r.Decode(t.Context(), Place{}, damaged)
 			if d.Err == nil && !json.Valid(d.JSON) || d.Err != nil && strings.Contains(d.Err.Error(), "runtime error") {
 				t.Fatalf("%s as %x: %s, %v", name, damaged, d.JSON, d.Err)
 			}
@@ -105,17 +105,17 @@ func TestDamagedRecords(t *testing.T) {
 
 func TestFraming(t *testing.T) {
 	var none *Registry
-	if d := none.Decode(t.Context(), schemastest.Frame(7, "abc")); d == nil || d.ID != 7 || !errors.Is(d.Err, ErrNoRegistry) {
+	if d := none.Decode(t.Context(), Place{}, schemastest.Frame(7, "abc")); d == nil || d.ID != 7 || !errors.Is(d.Err, ErrNoRegistry) {
 		t.Errorf("without a registry: %+v", d)
 	}
 	r := open(t, schemastest.Start(t, false).URL)
 	long := func(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
 	for _, content := range [][]byte{nil, {0, 0, 0, 1}, []byte("grain"), long(42), long(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()), schemastest.Frame(-1, "")} {
-		if a, b := none.Decode(t.Context(), content), r.Decode(t.Context(), content); a != nil || b != nil {
+		if a, b := none.Decode(t.Context(), Place{}, content), r.Decode(t.Context(), Place{}, content); a != nil || b != nil {
 			t.Errorf("%x has a schema: %+v, %+v", content, a, b)
 		}
 	}
-	if d := r.Decode(t.Context(), long(1<<32)); d != nil {
+	if d := r.Decode(t.Context(), Place{}, long(1<<32)); d != nil {
 		t.Errorf("a number that the registry does not know has a schema: %+v", d)
 	}
 }
@@ -124,7 +124,6 @@ func TestBadSchemasAndRecords(t *testing.T) {
 	const (
 		pair      = `{"type":"record","name":"P","fields":[{"name":"a","type":"int"},{"name":"b","type":["null","string"]}]}`
 		tree      = `{"type":"record","name":"T","fields":[{"name":"c","type":{"type":"array","items":"T"}}]}`
-		proto3    = `syntax="proto3"; `
 		protoTree = proto3 + `message T { repeated T c = 1; string s = 2; repeated int32 n = 3; }`
 	)
 	varint := func(n int) string { return string(binary.AppendVarint(nil, int64(n))) }
@@ -176,6 +175,9 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		{"wrong default", "", `{"type":"record","name":"R","fields":[{"name":"a","type":"int","default":null}]}`, "\x02", `{"a":1} <nil>`},
 		{"many fields", "", `{"type":"record","name":"R","fields":[` + many(2000, `{"name":"f%d","type":["null","int"],"default":null},`) + `{"name":"z","type":"null"}]}`, strings.Repeat("\x00", 2000), `"z":null} <nil>`},
 
+		{"long field name", "", `{"type":"record","name":"R","fields":[{"name":"` + long + `","type":"null"}]}`, "", "a name"},
+		{"many types", "", `[` + many(4000, `{"type":"record","name":"R%d","fields":[{"name":"a","type":["null","Z"]}]},`) + `{"type":"fixed","name":"Z","size":0}]`, "\x00\x02", `{"a":""} <nil>`},
+
 		{"long package", "PROTOBUF", proto3 + "package " + long + "; message M {" + many(3000, "int32 f%d = %[1]d;") + "}", "\x00", "a name"},
 		{"long nested names", "PROTOBUF", proto3 + strings.Repeat("message "+long[:1000]+" {", 30) + strings.Repeat("}", 30), "\x00", "a name"},
 		{"many descriptors", "PROTOBUF", base64.StdEncoding.EncodeToString(bytes.Repeat([]byte{0x22, 0}, 380_000)), "\x00", "its descriptor has more than"},
@@ -184,6 +186,10 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		{"deep Protobuf schema", "PROTOBUF", strings.Repeat("message M {", 50_000), "\x00", "levels deep"},
 		{"many tokens", "PROTOBUF", strings.Repeat(";", 1_000_000), "\x00", "punctuation"},
 		{"imports itself", "PROTOBUF", proto3 + `import "schema"; message M {}`, "\x00", "imports itself"},
+		{"option without an end", "PROTOBUF", proto3 + `message M {} option a = [`, "\x00", "syntax error"},
+		{"long options", "PROTOBUF", proto3 + `message M {} option a = ` + strings.Repeat("[", 400_000) + strings.Repeat("]", 400_000) + ";", "\x00", "{} <nil>"},
+		{"32 nested messages", "PROTOBUF", proto3 + strings.Repeat("message M {", 32) + strings.Repeat("}", 32), "\x00", "cannot be used"},
+		{"many broken rules", "PROTOBUF", proto3 + "message M {" + strings.Repeat("int32 f=0;", 20_000) + "}", "\x00", "two fields"},
 		{"no index", "PROTOBUF", protoTree, "", "lacks the indexes"},
 		{"wrong index", "PROTOBUF", protoTree, "\x02\x06", "the index 3, and the schema has 1"},
 		{"cut", "PROTOBUF", protoTree, "\x00\x12\x05a", "T is damaged"},
@@ -197,7 +203,7 @@ func TestBadSchemasAndRecords(t *testing.T) {
 			message M { confluent.type.Decimal d = 1 [(confluent.field_meta) = {params: [{key: "scale", value: "2"}]}]; }`, "\x00\x0a\x05\x0a\x01\x7b\x18\x02", `{"d":"1.23"} <nil>`},
 
 		{"no JSON", "JSON", `{}`, "{grain", "it is no JSON"},
-		{"wrong JSON", "JSON", `{"properties":{"a":{"$ref":"#/$defs/A"}},"$defs":{"A":{"type":"integer"}}}`, `{"a": "x"}`, `at /definitions/A, type: x has type "string", want "integer"`},
+		{"wrong JSON", "JSON", `{"properties":{"a":{"$ref":"#/$defs/A"}},"$defs":{"A":{"type":"integer"}}}`, `{"a": "x"}`, `at /a, type: the value has type "string", want "integer"`},
 		{"missing property", "JSON", `{"required":["a"]}`, `{}`, `required: missing properties: ["a"]`},
 		{"cents", "JSON", `{"multipleOf":0.01}`, `19.99`, `19.99 <nil> <nil>`},
 		{"no JSON Schema", "JSON", `{"type":`, `{}`, "{} <nil> the record was not compared"},
@@ -205,7 +211,12 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		{"doubling alternatives", "JSON", `{"$ref":"#/definitions/d0","definitions":{` + alternatives + `}}`, `12`, "would take too long"},
 		{"reference to a URL", "JSON", `{"$ref":"` + mock.URL + `/a.json"}`, `{}`, "cannot be followed"},
 		{"large pattern", "JSON", `{"pattern":"` + strings.Repeat("a{1000}", 500) + `"}`, `"a"`, "patterns of the schema are too large"},
-		{"long property", "JSON", `{"properties":{"` + long + `":{"properties":{` + many(3000, `"f%d":{},`) + `"z":{}}}}}`, `{}`, "the schema is too large"},
+		{"long property", "JSON", `{"properties":{"` + long + `":{"properties":{` + many(3000, `"f%d":{},`) + `"z":{}}}}}`, `{}`, `{} <nil> <nil>`},
+		{"many rules", "JSON", `{"allOf":[` + strings.Repeat(`{},`, 300_000) + `{}]}`, `{}`, "the schema is too large"},
+		{"wide ranges", "JSON", `{"pattern":"(?i)` + strings.Repeat(`[B-😀]`, 500) + `"}`, `"a"`, "patterns of the schema are too large"},
+		{"long divisor", "JSON", `{"multipleOf":` + strings.Repeat("7", 500_000) + `}`, strings.Repeat("7", 1<<20), "would take too long"},
+		{"nested ids", "JSON", strings.Repeat(`{"$id":"`+long[:1900]+`/","not":`, 90) + `{"x":[` + many(30_000, `{"$id":"%d"},`) + `0]}` + strings.Repeat("}", 90), `1`, "the schema is too large"},
+		{"many comparisons", "JSON", `{"allOf":[` + strings.Repeat(`{"uniqueItems":true},`, 1000) + `{}]}`, "[" + many(90_000, "%d,") + "0]", "would take too long"},
 		{"deep JSON", "JSON", `{"items":{"$ref":"#"}}`, strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "levels deep"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
@@ -214,7 +225,7 @@ func TestBadSchemasAndRecords(t *testing.T) {
 			record := schemastest.Frame(id, test.payload)
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			d := r.Decode(t.Context(), record)
+			d := r.Decode(t.Context(), Place{}, record)
 			runtime.ReadMemStats(&after)
 			wantText(t, d, test.want)
 			if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 150<<20 { // with the mock and the race detector

@@ -3,11 +3,25 @@ package schemas
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"math"
 	"math/big"
 	"strconv"
 	"strings"
 )
+
+// jsonObject is an object of parsed JSON.
+type jsonObject = map[string]any
+
+// parseJSON keeps the numbers as text, so that none is rounded or too large.
+func parseJSON(text string) (value any, err error) {
+	d := json.NewDecoder(strings.NewReader(text))
+	d.UseNumber()
+	if err = d.Decode(&value); err == nil && strings.TrimSpace(text[d.InputOffset():]) != "" {
+		err = errors.New("text follows the value")
+	}
+	return value, err
+}
 
 // object is a JSON object that keeps the order of the schema.
 type object []member

@@ -5,29 +5,26 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
-
-	"github.com/google/jsonschema-go/jsonschema"
 )
 
-// jsonCodec compares JSON with its schema. People can read JSON without a schema, so a schema that the library cannot
-// use is no error.
+// jsonCodec compares JSON with its schema. People can read JSON without a schema, so a schema that cannot be applied
+// is no error.
 type jsonCodec struct {
-	bundle   *bundle
-	resolved *jsonschema.Resolved
+	root     *rule
 	unusable error
 }
 
-func newJSONSchema(sources []source) (codec, error) {
-	c := new(jsonCodec)
-	if c.bundle, c.unusable = newBundle(sources); c.unusable == nil {
-		c.resolved, c.unusable = c.bundle.resolve()
+func newJSONSchema(s *sources) (codec, error) {
+	root, err := compileRules(s)
+	if err != nil {
+		return &jsonCodec{unusable: errors.New(brief(err.Error()))}, nil
 	}
-	if c.unusable != nil {
-		c = &jsonCodec{unusable: errors.New(brief(c.unusable.Error()))}
-	}
-	return c, nil
+	return &jsonCodec{root: root}, nil
 }
 
 func (c *jsonCodec) decode(payload []byte) ([]byte, error) {
@@ -50,131 +47,173 @@ func (c *jsonCodec) check(payload []byte) error {
 	case values > maxValues:
 		return unchecked{errValues}
 	}
-	var value any
-	if err := json.Unmarshal(payload, &value); err != nil { // a number is too large
-		return unchecked{err}
+	value, err := parseJSON(string(payload))
+	if err != nil {
+		return err
 	}
-	if e := (estimate{bundle: c.bundle, left: maxSteps}); !e.apply(c.bundle.root, value, 0) {
-		return unchecked{errors.New("the comparison would take too long, or the schema refers to itself without end")}
+	run := comparison{left: maxSteps}
+	switch differs := run.apply(c.root, value, nil); {
+	case run.stopped != nil:
+		return unchecked{run.stopped}
+	case differs != nil:
+		return errors.New(differs.String())
+	case run.skipped != nil:
+		return unchecked{run.skipped}
 	}
-	err := c.resolved.Validate(value)
-	if err == nil {
+	return nil
+}
+
+// maxSteps limits the comparison of one record. Alternatives that refer to further alternatives multiply the work.
+// A step stands for one keyword with one value, or for 16 bytes.
+const maxSteps = 2 << 20
+
+var errSteps = errors.New("the comparison would take too long, or the schema refers to itself without end")
+
+// comparison is the state while one record is compared with its schema.
+type comparison struct {
+	left, depth int
+	stopped     error // why the result means nothing
+	skipped     error // why a keyword was not applied
+	skips       int
+}
+
+// spend reports whether the comparison goes on.
+func (c *comparison) spend(steps int) bool {
+	if c.left -= steps; c.left < 0 && c.stopped == nil {
+		c.stopped = errSteps
+	}
+	return c.stopped == nil
+}
+
+// skip lets a value pass a keyword that cannot be applied.
+func (c *comparison) skip(why error, seen *evaluated) *misfit {
+	c.skipped = why
+	c.skips++
+	if seen != nil {
+		seen.all = true
+	}
+	return nil
+}
+
+// apply returns nil if a value fits. It then adds to seen, unless that is nil.
+func (c *comparison) apply(r *rule, value any, seen *evaluated) (differs *misfit) {
+	if c.depth > 5*maxDepth {
+		c.left = 0
+	}
+	if !c.spend(1 + len(r.checks)) {
 		return nil
 	}
-	// The library names each schema on the way. The last one is enough.
-	where, rest := "", err.Error()
-	for strings.HasPrefix(rest, "validating ") {
-		where, rest, _ = strings.Cut(strings.TrimPrefix(rest, "validating "), ": ")
+	var own *evaluated
+	if seen != nil || r.needsEvaluated {
+		own = new(evaluated)
 	}
-	if where != "root" && where != "" {
-		rest = "at " + where + ", " + rest
+	c.depth++
+	for i := 0; i < len(r.checks) && differs == nil && c.stopped == nil; i++ {
+		differs = r.checks[i](c, value, own)
 	}
-	return errors.New(rest)
+	c.depth--
+	if differs == nil && seen != nil && c.spend(len(own.steps)) {
+		seen.all = seen.all || own.all
+		seen.steps = append(seen.steps, own.steps...)
+	}
+	return differs
 }
 
-// maxSteps limits the comparison of one record. A step stands for a value, or for 16 bytes of an error message.
-const maxSteps = 1 << 20
-
-// estimate is an upper limit of the work of the library, which cannot be interrupted. Alternatives that refer to
-// further alternatives multiply it.
-type estimate struct {
-	bundle *bundle
-	left   int
+// applyAt applies a rule to a member or an item. The step is its name or its index.
+func (c *comparison) applyAt(step any, r *rule, value any, seen *evaluated) *misfit {
+	differs := c.apply(r, value, nil)
+	if differs != nil {
+		differs.path = append(differs.path, step)
+	} else if seen != nil {
+		seen.steps = append(seen.steps, step)
+	}
+	return differs
 }
 
-// apply reports whether the steps suffice to apply a schema to a value.
-func (e *estimate) apply(schema, value any, depth int) bool {
-	keywords, _ := schema.(map[string]any)
-	e.left -= depth / 8 // an error is wrapped at each level
-	if depth > 5*maxDepth || !e.weigh(value) {
-		return false
+// decides is for keywords that can fail because a value fits. A skipped keyword then leaves the result open.
+func (c *comparison) decides(r *rule, value any, seen *evaluated) (fits bool) {
+	before := c.skips
+	if fits = c.apply(r, value, seen) == nil; fits && c.skips > before && c.stopped == nil {
+		c.stopped = c.skipped
 	}
-	ok := true
-	sub := func(schema, value any) { ok = ok && e.apply(schema, value, depth+1) }
-	members, _ := value.(map[string]any)
-	items, _ := value.([]any)
-	for keyword, argument := range keywords {
-		named, _ := argument.(map[string]any)
-		switch keyword {
-		case "$ref":
-			sub(e.bundle.definitions[strings.TrimPrefix(argument.(string), definitionsPath)], value)
-		case "definitions":
-		case "allOf", "anyOf", "oneOf", "not", "if", "then", "else":
-			for _, one := range asList(argument) {
-				sub(one, value)
-			}
-		case "dependencies", "dependentSchemas":
-			for _, one := range named {
-				ok = ok && e.weigh(one)
-				sub(one, value)
-			}
-		case "properties":
-			e.left -= len(named) / 8
-			for name, member := range members {
-				if one, has := named[name]; has {
-					sub(one, member)
-				}
-			}
-		case "patternProperties":
-			for _, one := range named {
-				for name, member := range members {
-					e.left -= len(name) * e.bundle.patternSize >> 8
-					sub(one, member)
-				}
-			}
-		case "additionalProperties", "unevaluatedProperties", "propertyNames":
-			declared, _ := keywords["properties"].(map[string]any)
-			for name, member := range members {
-				if keyword == "propertyNames" {
-					sub(argument, name)
-				} else if _, has := declared[name]; !has {
-					sub(argument, member)
-				}
-			}
-		case "items", "prefixItems", "additionalItems", "unevaluatedItems", "contains":
-			each, isTuple := argument.([]any)
-			for i, item := range items {
-				if !isTuple {
-					sub(argument, item)
-				} else if i < len(each) {
-					sub(each[i], item)
-				}
-			}
-		case "pattern":
-			text, _ := value.(string)
-			e.left -= len(text) * e.bundle.patternSize >> 8
-		default:
-			ok = ok && e.weigh(argument)
-		}
-		if !ok {
-			return false
+	return fits
+}
+
+func (c *comparison) fail(format string, args ...any) *misfit {
+	c.spend(4)
+	return &misfit{format: format, args: args}
+}
+
+func (c *comparison) number(text json.Number) number {
+	c.spend(len(text) / 16)
+	return parseNumber(text)
+}
+
+func (c *comparison) matches(p *pattern, text string) bool {
+	return c.spend(1+len(text)*p.size>>8) && p.matches(text)
+}
+
+// names returns the names of an object in order, so that a record always gets the same error.
+func (c *comparison) names(members jsonObject) []string {
+	for name := range members {
+		if !c.spend(1 + len(name)/16) {
+			return nil
 		}
 	}
-	return e.left >= 0
+	return slices.Sorted(maps.Keys(members))
 }
 
-// weigh counts a value that an error message may quote.
-func (e *estimate) weigh(value any) bool {
-	e.left--
+// appendKey appends a text that only equal values share.
+func (c *comparison) appendKey(key []byte, value any) []byte {
+	if !c.spend(1) {
+		return key
+	}
 	switch v := value.(type) {
+	case json.Number:
+		n := c.number(v)
+		key = append(append(key, "-0+"[n.sign+1]), n.digits...)
+		key = strconv.AppendInt(append(key, 'e'), n.exponent, 10)
 	case string:
-		e.left -= len(v) / 16
+		c.spend(len(v) / 16)
+		key = append(strconv.AppendInt(append(key, '"'), int64(len(v)), 10), ':')
+		key = append(key, v...)
 	case []any:
-		for _, item := range v {
-			e.weigh(item)
+		key = append(key, '[')
+		for i := 0; i < len(v) && c.stopped == nil; i++ {
+			key = c.appendKey(key, v[i])
 		}
-	case map[string]any:
-		for name, member := range v {
-			e.left -= len(name) / 16
-			e.weigh(member)
+	case jsonObject:
+		key = append(key, '{')
+		for _, name := range c.names(v) {
+			key = c.appendKey(c.appendKey(key, name), v[name])
 		}
+	default:
+		key = fmt.Append(key, v)
 	}
-	return e.left >= 0
+	return append(key, ';')
 }
 
-func asList(value any) []any {
-	if list, ok := value.([]any); ok {
-		return list
+// evaluated has the members or items of a value that keywords were applied to.
+type evaluated struct {
+	steps []any
+	all   bool
+}
+
+// misfit says how a value differs from its schema. Most are dropped, so the text is made late.
+type misfit struct {
+	path   []any // from the inside out
+	format string
+	args   []any
+}
+
+func (m *misfit) String() string {
+	var where strings.Builder
+	for _, step := range slices.Backward(m.path) {
+		fmt.Fprintf(&where, "/%.50s", fmt.Sprint(step))
 	}
-	return []any{value}
+	text := fmt.Sprintf(m.format, m.args...)
+	if where.Len() == 0 {
+		return text
+	}
+	return "at " + where.String() + ", " + text
 }

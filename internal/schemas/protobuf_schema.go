@@ -1,231 +1,273 @@
 package schemas
 
 import (
-	"encoding/base64"
-	"errors"
+	"cmp"
 	"fmt"
+	"maps"
 	"strings"
 
-	"github.com/bufbuild/protocompile/parser"
-	"github.com/bufbuild/protocompile/reporter"
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 )
 
-// builtIn returns a file that registries know without a reference, or "". Linking the generated code of these
-// files would cost every broker time at its start.
-func builtIn(path string) string {
-	const google, types = `syntax="proto3"; package google.protobuf; `, `syntax="proto3"; package google.type; `
-	switch path {
-	case "google/protobuf/any.proto":
-		return google + `message Any {string type_url=1; bytes value=2;}`
-	case "google/protobuf/duration.proto":
-		return google + `message Duration {int64 seconds=1; int32 nanos=2;}`
-	case "google/protobuf/timestamp.proto":
-		return google + `message Timestamp {int64 seconds=1; int32 nanos=2;}`
-	case "google/protobuf/empty.proto":
-		return google + `message Empty {}`
-	case "google/protobuf/field_mask.proto":
-		return google + `message FieldMask {repeated string paths=1;}`
-	case "google/protobuf/struct.proto":
-		return google + `message Struct {map<string,Value> fields=1;} message ListValue {repeated Value values=1;} enum NullValue {NULL_VALUE=0;}
-			message Value {oneof kind {NullValue null_value=1; double number_value=2; string string_value=3; bool bool_value=4; Struct struct_value=5; ListValue list_value=6;}}`
-	case "google/protobuf/wrappers.proto":
-		text := google
-		for _, name := range []string{"Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes"} {
-			text += fmt.Sprintf("message %sValue {%s value=1;}", name, strings.ToLower(name))
-		}
-		return text
-	case "google/type/date.proto":
-		return types + `message Date {int32 year=1; int32 month=2; int32 day=3;}`
-	case "google/type/timeofday.proto":
-		return types + `message TimeOfDay {int32 hours=1; int32 minutes=2; int32 seconds=3; int32 nanos=4;}`
-	case "google/type/money.proto":
-		return types + `message Money {string currency_code=1; int64 units=2; int32 nanos=3;}`
-	case "google/type/latlng.proto":
-		return types + `message LatLng {double latitude=1; double longitude=2;}`
-	case "google/type/decimal.proto":
-		return types + `message Decimal {string value=1;}`
-	case "confluent/type/decimal.proto", "confluent/types/decimal.proto":
-		return `syntax="proto3"; package confluent.type; message Decimal {bytes value=1; uint32 precision=2; int32 scale=3;}`
-	}
-	return ""
+// protoType has what reading needs to know about a message or an enum. Package protodesc would describe them too, but
+// it enforces all rules of protoc, and registries do not.
+type protoType struct {
+	name string // with the package
+	file *protoFile
+
+	isEnum     bool
+	symbols    map[int32]string
+	firstValue int32
+
+	fields     []protoField
+	byNumber   map[protowire.Number]int // indexes of fields
+	extensions [][2]int32               // ranges of numbers, without their ends
+	nested     []*protoType             // only messages
+	isMapEntry bool
+	isImplied  bool  // the text of the file has a map or a group in its place
+	fault      error // why no record with this message can be read
 }
 
-// protoFiles links the files of one schema. It uses only the parser of protocompile: its compiler does much at init,
-// and needs the files of all options.
-type protoFiles struct {
+type protoField struct {
+	name     string
+	kind     protoreflect.Kind // a group is a message; 0 if the type is missing
+	typeName string
+	of       *protoType // of a message or an enum
+	oneof    *int32
+
+	repeated, required bool
+	showsDefault       bool // a writer leaves it out if it has its default value
+}
+
+type protoFile struct {
+	messages []*protoType
+	exports  map[*protoFile]bool // itself and its public imports; nil while its imports are linked
+	proto2   bool
+}
+
+// protoLinker finds the types that the files of one schema name.
+type protoLinker struct {
+	sources *sources
 	texts   map[string]string
-	linked  protoregistry.Files
-	linking map[string]bool
+	google  *descriptorpb.FileDescriptorSet // nil until a file needs it
+	files   map[string]*protoFile
+	types   map[string]*protoType
 }
 
-func newProtobuf(sources []source) (codec, error) {
+func newProtobuf(s *sources) (codec, error) {
 	const own = "schema"
-	f := &protoFiles{texts: map[string]string{}, linking: map[string]bool{}}
-	for _, s := range sources {
-		f.texts[s.name] = s.text
+	l := &protoLinker{sources: s, texts: map[string]string{}, files: map[string]*protoFile{}, types: map[string]*protoType{}}
+	for _, one := range s.texts {
+		l.texts[one.name] = one.text
 	}
-	f.texts[own] = sources[len(sources)-1].text
-	file, err := f.link(own)
+	l.texts[own] = s.texts[len(s.texts)-1].text
+	file, err := l.link(own)
 	if err != nil {
 		return nil, err
 	}
-	return &protobufCodec{file: file, all: &f.linked}, nil
+	return &protobufCodec{messages: file.messages, types: l.types}, nil
+}
+
+// describe returns nil for a file that is missing.
+func (l *protoLinker) describe(path string) (described *descriptorpb.FileDescriptorProto, isText bool, err error) {
+	if text, has := l.texts[path]; has {
+		return parseProto(path, text)
+	}
+	described, err = l.builtIn(path)
+	l.sources.size += proto.Size(described)
+	return described, false, err
 }
 
 // link returns nil for a file that is missing. Many imports are only for options, so only a field of such a file
 // is an error, and only in a record that has it.
-func (f *protoFiles) link(path string) (protoreflect.FileDescriptor, error) {
-	if file, err := f.linked.FindFileByPath(path); err == nil {
+func (l *protoLinker) link(path string) (*protoFile, error) {
+	if file := l.files[path]; file != nil {
+		if file.exports == nil {
+			return nil, fmt.Errorf("the file %q imports itself", path)
+		}
 		return file, nil
 	}
-	if f.linking[path] {
-		return nil, fmt.Errorf("the file %q imports itself", path)
-	}
-	text := builtIn(path)
-	if text == "" {
-		text = f.texts[path]
-	}
-	if text == "" {
-		return nil, nil
-	}
-	f.linking[path] = true
-	described, err := parseProto(path, text)
-	if err != nil {
+	described, isText, err := l.describe(path)
+	if described == nil || err != nil {
 		return nil, err
 	}
-	if longestName(described.GetPackage(), described.MessageType, described.EnumType, described.Service) > maxName {
-		return nil, errLongName
-	}
-	for _, imported := range described.Dependency {
-		if _, err := f.link(imported); err != nil {
+	file := &protoFile{proto2: cmp.Or(described.GetSyntax(), "proto2") == "proto2"}
+	l.files[path] = file
+	b := protoBuilder{file: file, isText: isText, own: map[string]*protoType{}, all: l.types, visible: map[*protoFile]bool{}}
+	for _, name := range described.Dependency {
+		imported, err := l.link(name)
+		if err != nil {
 			return nil, err
 		}
-	}
-	linker := protodesc.FileOptions{AllowUnresolvable: true}
-	file, err := linker.New(described, &f.linked)
-	if err == nil && file.Syntax() == protoreflect.Editions {
-		// Features apply to a field only if its kind is known, which the first link has found out.
-		file, err = linker.New(protodesc.ToFileDescriptorProto(file), &f.linked)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return file, f.linked.RegisterFile(file)
-}
-
-// parseProto reads the text of a .proto file, or its descriptor in base64, which some serializers register.
-func parseProto(path, text string) (*descriptorpb.FileDescriptorProto, error) {
-	if serialized, err := base64.StdEncoding.DecodeString(text); err == nil {
-		if len(serialized) > 128<<10 { // two bytes can describe a message
-			return nil, errors.New("its descriptor has more than 128 KiB")
+		if imported != nil && !b.visible[imported] {
+			maps.Copy(b.visible, imported.exports)
 		}
-		file := new(descriptorpb.FileDescriptorProto)
-		err := proto.UnmarshalOptions{RecursionLimit: maxDepth}.Unmarshal(serialized, file)
-		file.Name = &path
-		return file, err
 	}
-	if err := checkProtoSize(text); err != nil {
+	if err := b.build(described); err != nil {
 		return nil, err
 	}
-	errs := reporter.NewHandler(nil)
-	tree, err := parser.Parse(path, strings.NewReader(text), errs)
-	if err != nil {
-		return nil, err
+	file.exports = map[*protoFile]bool{file: true}
+	for _, i := range described.PublicDependency {
+		if i < 0 || int(i) >= len(described.Dependency) {
+			return nil, fmt.Errorf("the file %q has a public import that is no import", path)
+		}
+		if imported := l.files[described.Dependency[i]]; imported != nil && !file.exports[imported] {
+			maps.Copy(file.exports, imported.exports)
+			if len(b.own) == 0 && len(described.Dependency) == 1 { // the indexes of records then name the messages of that file
+				file.messages = imported.messages
+			}
+		}
 	}
-	result, err := parser.ResultFromAST(tree, true, errs)
-	if err != nil {
-		return nil, err
-	}
-	file := result.FileDescriptorProto()
-	file.Options = interpret(file.Options)
-	interpretAll(file.MessageType, file.EnumType)
 	return file, nil
 }
 
-// checkProtoSize limits the syntax tree, which takes some hundred bytes for each token. It also counts the
-// characters in comments, so it needs no lexer.
-func checkProtoSize(text string) error {
-	depth, marks, word := 0, 0, 0
-	for _, c := range []byte(text) {
-		if word++; c != '_' && c != '.' && (c < '0' || c > '9') && (c|' ' < 'a' || c|' ' > 'z') {
-			word = 0
-		} else if word > 4*maxName { // longestName is exact, but the parser repeats names too
-			return errLongName
+// protoBuilder makes the types of one file.
+type protoBuilder struct {
+	file     *protoFile
+	isText   bool
+	presence string // the feature field_presence of the file
+	own, all map[string]*protoType
+	visible  map[*protoFile]bool
+	scratch  []byte
+}
+
+func (b *protoBuilder) build(d *descriptorpb.FileDescriptorProto) (err error) {
+	switch d.GetSyntax() {
+	case "proto3":
+		b.presence = "IMPLICIT"
+	case "editions":
+		b.presence = presenceIn(d.GetOptions().GetFeatures(), d.GetOptions().GetUninterpretedOption())
+	}
+	if b.file.messages, err = b.declare(d.GetPackage(), d.MessageType, d.EnumType); err != nil {
+		return err
+	}
+	for _, t := range b.own {
+		for i := range t.fields {
+			f := &t.fields[i]
+			if len(f.typeName) > maxName {
+				return errLongName
+			}
+			if f.kind == 0 {
+				f.of = b.find(t.name, f.typeName)
+			}
+			if f.of != nil && f.of.isEnum {
+				f.kind = protoreflect.EnumKind
+			} else if f.of != nil {
+				f.kind = protoreflect.MessageKind
+			}
+			f.showsDefault = f.showsDefault && f.kind != 0 && f.kind != protoreflect.MessageKind
 		}
-		switch c {
-		case '{', '[', '<':
-			depth++
-		case '}', ']', '>':
-			depth = max(depth-1, 0)
-		case ';', ',', '.', ':', '=':
-		default:
-			continue
-		}
-		if marks++; marks > maxValues {
-			return errors.New("it has more than 100,000 punctuation marks")
-		}
-		if depth > 10*maxDepth {
-			return errDepth
-		}
+	}
+	for name, t := range b.own { // one file can have two paths
+		b.all[name] = cmp.Or(b.all[name], t)
 	}
 	return nil
 }
 
-// longestName returns the length of the longest full name that other names are appended to.
-func longestName(scope string, messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto, services []*descriptorpb.ServiceDescriptorProto) int {
-	longest := 0
-	for _, m := range messages {
-		longest = max(longest, longestName(m.GetName(), m.NestedType, m.EnumType, nil))
+// presenceIn returns the feature field_presence from the options of a descriptor or of a text, or "".
+func presenceIn(features *descriptorpb.FeatureSet, options []*descriptorpb.UninterpretedOption) string {
+	if presence := features.GetFieldPresence(); presence != 0 {
+		return presence.String()
 	}
-	for _, e := range enums {
-		longest = max(longest, len(e.GetName()))
-	}
-	for _, s := range services {
-		longest = max(longest, len(s.GetName()))
-	}
-	return len(scope) + 1 + longest
+	return keptOption(options, "presence")
 }
 
-func interpretAll(messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto) {
-	for _, e := range enums {
-		e.Options = interpret(e.Options)
+func (b *protoBuilder) add(scope, name string) (*protoType, error) {
+	if len(scope)+1+len(name) > maxName {
+		return nil, errLongName
 	}
-	for _, m := range messages {
-		for _, f := range m.Field {
-			f.Options = interpret(f.Options)
-		}
-		interpretAll(m.NestedType, m.EnumType)
+	t := &protoType{name: strings.TrimPrefix(scope+"."+name, "."), file: b.file}
+	if b.own[t.name] != nil {
+		return nil, fmt.Errorf("it has two types with the name %q", t.name)
 	}
+	b.own[t.name] = t
+	return t, nil
 }
 
-// interpret sets the options that change how a file is linked or a record is read: allow_alias, and the features
-// of editions. The parser leaves all options as text.
-func interpret[O interface {
-	proto.Message
-	GetUninterpretedOption() []*descriptorpb.UninterpretedOption
-}](options O) O {
-	for _, o := range options.GetUninterpretedOption() {
-		m, name := options.ProtoReflect(), o.GetName()
-		field := func(i int) protoreflect.FieldDescriptor {
-			return m.Descriptor().Fields().ByName(protoreflect.Name(name[i].GetNamePart()))
+// declare adds the types of a scope, and returns the messages.
+func (b *protoBuilder) declare(scope string, messages []*descriptorpb.DescriptorProto, enums []*descriptorpb.EnumDescriptorProto) (declared []*protoType, err error) {
+	for _, e := range enums {
+		t, err := b.add(scope, e.GetName())
+		if err != nil {
+			return nil, err
 		}
-		switch {
-		case len(name) == 0 || name[0].GetIsExtension() || field(0) == nil:
-		case name[0].GetNamePart() == "allow_alias":
-			m.Set(field(0), protoreflect.ValueOfBool(o.GetIdentifierValue() == "true"))
-		case name[0].GetNamePart() == "features" && len(name) == 2:
-			m = m.Mutable(field(0)).Message()
-			if feature := field(1); feature != nil && feature.Enum() != nil {
-				if value := feature.Enum().Values().ByName(protoreflect.Name(o.GetIdentifierValue())); value != nil {
-					m.Set(feature, protoreflect.ValueOfEnum(value.Number()))
-				}
+		t.isEnum, t.symbols = true, map[int32]string{}
+		for i, v := range e.Value {
+			if i == 0 {
+				t.firstValue = v.GetNumber()
 			}
+			t.symbols[v.GetNumber()] = cmp.Or(t.symbols[v.GetNumber()], v.GetName())
 		}
 	}
-	return options
+	for _, m := range messages {
+		t, err := b.add(scope, m.GetName())
+		if err == nil {
+			t.nested, err = b.declare(t.name, m.NestedType, m.EnumType)
+		}
+		if err != nil {
+			return nil, err
+		}
+		t.isImplied = b.isText && m.GetOptions().GetMapEntry()
+		t.isMapEntry = m.GetOptions().GetMapEntry() || keptOption(m.GetOptions().GetUninterpretedOption(), "map_entry") == "true"
+		for _, r := range m.ExtensionRange {
+			t.extensions = append(t.extensions, [2]int32{r.GetStart(), r.GetEnd()})
+		}
+		t.byNumber = make(map[protowire.Number]int, len(m.Field))
+		for _, f := range m.Field {
+			b.addField(t, f)
+		}
+		declared = append(declared, t)
+	}
+	return declared, nil
+}
+
+func (b *protoBuilder) addField(t *protoType, d *descriptorpb.FieldDescriptorProto) {
+	presence := cmp.Or(presenceIn(d.GetOptions().GetFeatures(), d.GetOptions().GetUninterpretedOption()), b.presence)
+	f := protoField{
+		name: d.GetName(), typeName: d.GetTypeName(), oneof: d.OneofIndex,
+		repeated:     d.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED,
+		required:     d.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REQUIRED || presence == "LEGACY_REQUIRED",
+		showsDefault: presence == "IMPLICIT" && d.OneofIndex == nil && !d.GetProto3Optional(),
+	}
+	switch kind := protoreflect.Kind(d.GetType()); {
+	case d.Type == nil, !kind.IsValid(), kind == protoreflect.MessageKind, kind == protoreflect.EnumKind: // the name tells
+	case kind != protoreflect.GroupKind:
+		f.kind = kind
+	case b.isText:
+		b.own[t.name+"."+f.typeName].isImplied = true
+	}
+	number := protowire.Number(d.GetNumber())
+	if _, taken := t.byNumber[number]; taken && t.fault == nil {
+		t.fault = schemaFault{fmt.Errorf("%s has two fields with the number %d", t.name, number)}
+	}
+	t.byNumber[number] = len(t.fields)
+	t.fields = append(t.fields, f)
+}
+
+// find returns the type with a name from the innermost scope that has one, or nil. It prefers files that are imported.
+func (b *protoBuilder) find(scope, name string) (found *protoType) {
+	if full, isFull := strings.CutPrefix(name, "."); isFull {
+		scope, name = "", full
+	}
+	for {
+		b.scratch = append(b.scratch[:0], scope...)
+		if scope != "" {
+			b.scratch = append(b.scratch, '.')
+		}
+		b.scratch = append(b.scratch, name...)
+		if t := b.own[string(b.scratch)]; t != nil {
+			return t
+		}
+		t := b.all[string(b.scratch)]
+		if t != nil && b.visible[t.file] {
+			return t
+		}
+		if found = cmp.Or(found, t); scope == "" {
+			return found
+		}
+		scope = scope[:max(strings.LastIndexByte(scope, '.'), 0)]
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"sync"
 	"time"
 
@@ -33,9 +32,14 @@ type Registry struct {
 	now     func() time.Time
 
 	mu     sync.Mutex
-	known  map[int32]*schema
+	known  map[schemaKey]*schema
 	weight int     // of known
 	down   *schema // the last failure that concerns all ids
+}
+
+type schemaKey struct {
+	Place
+	id int32
 }
 
 // schema is what the registry has for an id. It is immutable.
@@ -56,7 +60,7 @@ func New(settings *config.SchemaRegistry) (*Registry, error) {
 	if err != nil {
 		return nil, fmt.Errorf("schema registry: %w", err)
 	}
-	r := &Registry{client: c, known: map[int32]*schema{}, now: time.Now}
+	r := &Registry{client: c, known: map[schemaKey]*schema{}, now: time.Now}
 	r.life, r.end = context.WithCancel(context.Background())
 	return r, nil
 }
@@ -72,24 +76,24 @@ func (r *Registry) Close() {
 }
 
 // schema returns a schema, or why there is none. If ctx ends first, the load goes on for the next caller.
-func (r *Registry) schema(ctx context.Context, id int32) *schema {
-	if s := r.cached(id); s != nil {
+func (r *Registry) schema(ctx context.Context, key schemaKey) *schema {
+	if s := r.cached(key); s != nil {
 		return s
 	}
 	if ctx.Err() == nil {
 		select {
-		case loaded := <-r.loads.DoChan(strconv.Itoa(int(id)), func() (any, error) { return r.load(id), nil }):
+		case loaded := <-r.loads.DoChan(fmt.Sprint(key.id, " ", key.subject()), func() (any, error) { return r.load(key), nil }):
 			return loaded.Val.(*schema)
 		case <-ctx.Done():
 		}
 	}
-	return &schema{err: fmt.Errorf("the schema registry is slow: it has not sent schema %d yet", id)}
+	return &schema{err: fmt.Errorf("the schema registry is slow: it has not sent schema %d yet", key.id)}
 }
 
-func (r *Registry) cached(id int32) *schema {
+func (r *Registry) cached(key schemaKey) *schema {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	now, s := r.now(), r.known[id]
+	now, s := r.now(), r.known[key]
 	switch {
 	case s != nil && now.Before(s.expires):
 		return s
@@ -101,14 +105,14 @@ func (r *Registry) cached(id int32) *schema {
 	return r.down
 }
 
-func (r *Registry) load(id int32) *schema {
+func (r *Registry) load(key schemaKey) *schema {
 	r.loading.Lock()
 	defer r.loading.Unlock()
-	if s := r.cached(id); s != nil {
+	if s := r.cached(key); s != nil {
 		return s
 	}
 	s, keep := &schema{weight: entryWeight}, retryAfter
-	sources, err := r.client.fetch(r.life, id)
+	sources, err := r.client.fetch(r.life, key.id, key.subject())
 	if err == nil {
 		keep = keepFor
 		if s.format, s.codec, err = compile(sources); err == nil {
@@ -118,21 +122,21 @@ func (r *Registry) load(id int32) *schema {
 	switch {
 	case err == nil:
 	case errors.Is(err, errNotFound):
-		s.err = fmt.Errorf("schema %d %w", id, errNotFound)
+		s.err = fmt.Errorf("schema %d %w", key.id, errNotFound)
 	case errors.As(err, new(outage)):
 		s.err = err
 	default:
-		s.err = fmt.Errorf("schema %d cannot be used: %s", id, brief(err.Error()))
+		s.err = fmt.Errorf("schema %d cannot be used: %s", key.id, brief(err.Error()))
 	}
 	s.expires = r.now().Add(keep)
-	return r.remember(id, s)
+	return r.remember(key, s)
 }
 
 // remember returns the schema to use.
-func (r *Registry) remember(id int32, s *schema) *schema {
+func (r *Registry) remember(key schemaKey, s *schema) *schema {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	old := r.known[id]
+	old := r.known[key]
 	if errors.As(s.err, new(outage)) {
 		r.down = s
 		if old != nil && old.err == nil {
@@ -142,7 +146,7 @@ func (r *Registry) remember(id int32, s *schema) *schema {
 	}
 	if old != nil {
 		r.weight -= old.weight
-		delete(r.known, id)
+		delete(r.known, key)
 	}
 	for other, dropped := range r.known { // in a random order
 		if r.weight+s.weight <= maxCached {
@@ -151,13 +155,13 @@ func (r *Registry) remember(id int32, s *schema) *schema {
 		r.weight -= dropped.weight
 		delete(r.known, other)
 	}
-	r.known[id] = s
+	r.known[key] = s
 	r.weight += s.weight
 	return s
 }
 
 func compile(s *sources) (format string, c codec, err error) {
-	var build func([]source) (codec, error)
+	var build func(*sources) (codec, error)
 	switch s.kind {
 	case "", "AVRO":
 		format, build = "Avro", newAvro
@@ -168,6 +172,6 @@ func compile(s *sources) (format string, c codec, err error) {
 	default:
 		return "", nil, fmt.Errorf("its type %q is not supported, only AVRO, PROTOBUF and JSON", s.kind)
 	}
-	c, err = guarded(func() (codec, error) { return build(s.texts) })
+	c, err = guarded(func() (codec, error) { return build(s) })
 	return format, c, err
 }

@@ -24,10 +24,10 @@ func TestTLSAndPassword(t *testing.T) {
 		"needs a user and a password":           {trust},
 		"refuses the user or the password":      {trust, "basic.auth.user.info=alice:other"},
 	} {
-		wantText(t, open(t, mock.URL, properties...).Decode(t.Context(), mock.Records["avro-key"]), want)
+		wantText(t, open(t, mock.URL, properties...).Decode(t.Context(), Place{}, mock.Records["avro-key"]), want)
 	}
 	inURL := strings.Replace(mock.URL, "//", "//alice:se%3Acret@", 1)
-	wantText(t, open(t, inURL, trust).Decode(t.Context(), mock.Records["avro-key"]), `"order-17" <nil>`)
+	wantText(t, open(t, inURL, trust).Decode(t.Context(), Place{}, mock.Records["avro-key"]), `"order-17" <nil>`)
 }
 
 func TestClientCertificate(t *testing.T) {
@@ -43,7 +43,7 @@ func TestClientCertificate(t *testing.T) {
 		}
 	})))
 	r := open(t, mock.URL, "schema.registry.ssl.truststore.location="+mock.CAFile, "schema.registry.ssl.keystore.location="+file, "schema.registry.ssl.keystore.type=PEM")
-	wantText(t, r.Decode(t.Context(), mock.Records["avro-key"]), `"order-17" <nil>`)
+	wantText(t, r.Decode(t.Context(), Place{}, mock.Records["avro-key"]), `"order-17" <nil>`)
 }
 
 func TestChainOfReferences(t *testing.T) {
@@ -61,8 +61,39 @@ func TestChainOfReferences(t *testing.T) {
 		mock.Add(id, s)
 	}
 	r := open(t, mock.URL)
-	wantText(t, r.Decode(t.Context(), schemastest.Frame(103, "")), `"z":null}}}} <nil>`)
-	wantText(t, r.Decode(t.Context(), schemastest.Frame(190, "")), `"z":null`+strings.Repeat("}", 91)+" <nil>")
+	wantText(t, r.Decode(t.Context(), Place{}, schemastest.Frame(103, "")), `"z":null}}}} <nil>`)
+	wantText(t, r.Decode(t.Context(), Place{}, schemastest.Frame(190, "")), `"z":null`+strings.Repeat("}", 91)+" <nil>")
+}
+
+func TestContexts(t *testing.T) {
+	mock := schemastest.Start(t, false)
+	enum := func(name, symbol string) string {
+		return fmt.Sprintf(`{"type":"enum","name":%q,"symbols":[%q]}`, name, symbol)
+	}
+	refer := func(subject string) []schemastest.Reference {
+		return []schemastest.Reference{{Name: "E", Subject: subject, Version: 1}}
+	}
+	mock.Add(100, schemastest.Schema{Schema: enum("E", "default")})
+	mock.AddInContext("shop", "s100", 1, schemastest.Schema{Schema: enum("E", "shop")})
+	mock.AddInContext("shop", "orders-value", 100, schemastest.Schema{Schema: `"E"`, References: refer("s100")})
+	mock.AddInContext("bank", "s100", 1, schemastest.Schema{Schema: enum("E", "bank")})
+	mock.AddInContext("bank", "middle", 2, schemastest.Schema{Schema: `["E"]`, References: refer("s100")})
+	mock.AddInContext("shop", "orders-key", 100, schemastest.Schema{Schema: `"E"`, References: refer(":.bank:middle")})
+	r, record := open(t, mock.URL), schemastest.Frame(100, "\x00")
+	for from, want := range map[Place]string{{Topic: "orders"}: `"shop"`, {Topic: "orders", IsKey: true}: `"bank"`, {Topic: "other"}: `"default"`} {
+		wantText(t, r.Decode(t.Context(), from, record), fits(want))
+	}
+
+	for _, status := range []int{http.StatusNotFound, http.StatusForbidden} {
+		mock.Instead.Store(new(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Query().Has("subject") {
+				http.Error(w, `{"message":"not with this subject"}`, status)
+				return
+			}
+			fmt.Fprint(w, `{"schema":"\"int\""}`)
+		})))
+		wantText(t, open(t, mock.URL).Decode(t.Context(), Place{Topic: "orders"}, record), fits("0"))
+	}
 }
 
 func TestBadResponses(t *testing.T) {
@@ -83,13 +114,13 @@ func TestBadResponses(t *testing.T) {
 		},
 	} {
 		mock.Instead.Store(&handler)
-		wantText(t, open(t, mock.URL).Decode(t.Context(), mock.Records["avro"]), want)
+		wantText(t, open(t, mock.URL).Decode(t.Context(), Place{}, mock.Records["avro"]), want)
 	}
 	if n := elsewhere.Requests.Load(); n != 0 {
 		t.Errorf("%d requests followed a redirect", n)
 	}
 	mock.Instead.Store(new(http.HandlerFunc(http.NotFound)))
-	wantText(t, open(t, mock.URL+","+elsewhere.URL).Decode(t.Context(), mock.Records["avro-key"]), `"order-17" <nil>`)
+	wantText(t, open(t, mock.URL+","+elsewhere.URL).Decode(t.Context(), Place{}, mock.Records["avro-key"]), `"order-17" <nil>`)
 }
 
 func TestSlowRegistry(t *testing.T) {
@@ -99,7 +130,7 @@ func TestSlowRegistry(t *testing.T) {
 	now := time.Now()
 	r.now = func() time.Time { return now }
 	for id := range int32(100) {
-		wantText(t, r.Decode(t.Context(), schemastest.Frame(1+id, "")), "did not respond within 50ms")
+		wantText(t, r.Decode(t.Context(), Place{}, schemastest.Frame(1+id, "")), "did not respond within 50ms")
 	}
 	if n := mock.Requests.Load(); n > 1 {
 		t.Errorf("records waited for %d requests, want one for all", n)
@@ -107,7 +138,7 @@ func TestSlowRegistry(t *testing.T) {
 
 	impatient, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
-	wantText(t, open(t, mock.URL).Decode(impatient, mock.Records["avro"]), "the schema registry is slow")
+	wantText(t, open(t, mock.URL).Decode(impatient, Place{}, mock.Records["avro"]), "the schema registry is slow")
 }
 
 func TestSchemasAreRemembered(t *testing.T) {
@@ -118,8 +149,8 @@ func TestSchemasAreRemembered(t *testing.T) {
 	var all sync.WaitGroup
 	for range 20 {
 		all.Go(func() {
-			wantText(t, r.Decode(t.Context(), mock.Records["avro-key"]), "order-17")
-			wantText(t, r.Decode(t.Context(), schemastest.Frame(99, "\x02")), "schema 99 is not in the registry")
+			wantText(t, r.Decode(t.Context(), Place{}, mock.Records["avro-key"]), "order-17")
+			wantText(t, r.Decode(t.Context(), Place{}, schemastest.Frame(99, "\x02")), "schema 99 is not in the registry")
 		})
 	}
 	all.Wait()
@@ -128,19 +159,19 @@ func TestSchemasAreRemembered(t *testing.T) {
 	}
 	mock.Add(99, schemastest.Schema{Schema: `"int"`})
 	now = now.Add(retryAfter)
-	wantText(t, r.Decode(t.Context(), schemastest.Frame(99, "\x02")), "1 <nil>")
+	wantText(t, r.Decode(t.Context(), Place{}, schemastest.Frame(99, "\x02")), "1 <nil>")
 
 	mock.Instead.Store(new(http.HandlerFunc(http.NotFound)))
 	now = now.Add(keepFor)
-	wantText(t, r.Decode(t.Context(), mock.Records["avro-key"]), "order-17")
-	wantText(t, r.Decode(t.Context(), mock.Records["json"]), "responds with 404")
+	wantText(t, r.Decode(t.Context(), Place{}, mock.Records["avro-key"]), "order-17")
+	wantText(t, r.Decode(t.Context(), Place{}, mock.Records["json"]), "responds with 404")
 	mock.Instead.Store(nil)
 	now = now.Add(retryAfter)
-	wantText(t, r.Decode(t.Context(), mock.Records["json"]), "Cornelia")
+	wantText(t, r.Decode(t.Context(), Place{}, mock.Records["json"]), "Cornelia")
 
 	for id := int32(100); id < 106; id++ {
 		mock.Add(id, schemastest.Schema{Schema: `"int"` + strings.Repeat(" ", 900_000)})
-		wantText(t, r.Decode(t.Context(), schemastest.Frame(id, "\x02")), "1 <nil>")
+		wantText(t, r.Decode(t.Context(), Place{}, schemastest.Frame(id, "\x02")), "1 <nil>")
 	}
 	if r.weight > maxCached {
 		t.Errorf("it remembers %d bytes", r.weight)
@@ -161,6 +192,6 @@ func TestBadReferences(t *testing.T) {
 		refer(id, id+1)
 	}
 	for id, want := range map[int32]string{100: "imports itself", 102: `version 1 of the subject "s103", which is not in the registry`, 200: "more than 100 references"} {
-		wantText(t, r.Decode(t.Context(), schemastest.Frame(id, "\x00")), want)
+		wantText(t, r.Decode(t.Context(), Place{}, schemastest.Frame(id, "\x00")), want)
 	}
 }

@@ -77,7 +77,7 @@ func (c *chunk) walk(from, to int64, visit func(*raw) bool) (next int64, err err
 				return false
 			}
 			r.Offset, r.Removed = offset, removed+offset-next
-			r.decodedKey, r.decodedValue = part{}, part{}
+			r.decodedKey, r.decodedValue = part{isKey: true}, part{}
 			next, removed = offset+1, 0
 			stopped = !visit(&r)
 			return !stopped

@@ -90,17 +90,17 @@ func (r Range) content(b []byte) Content {
 }
 
 // Decoder returns a key or a value as JSON, or nil if it names no schema.
-type Decoder func(content []byte) *schemas.Decoded
+type Decoder func(content []byte, isKey bool) *schemas.Decoded
 
 // part is a key or a value that is decoded at most once.
 type part struct {
-	decoded *schemas.Decoded
-	tried   bool
+	decoded      *schemas.Decoded
+	isKey, tried bool
 }
 
 func (p *part) decode(decoder Decoder, content []byte) *schemas.Decoded {
 	if !p.tried && decoder != nil {
-		p.decoded, p.tried = decoder(content), true
+		p.decoded, p.tried = decoder(content, p.isKey), true
 	}
 	return p.decoded
 }

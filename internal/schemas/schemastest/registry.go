@@ -29,6 +29,7 @@ type Schema struct {
 	Schema     string      `json:"schema"`
 	Type       string      `json:"schemaType,omitempty"`
 	References []Reference `json:"references,omitempty"`
+	Subject    string      `json:"subject,omitempty"`
 }
 
 // Reference names a schema that another one needs.
@@ -102,7 +103,10 @@ func (r *Registry) serve(w http.ResponseWriter, req *http.Request) {
 		return
 	}
 	r.mu.Lock()
-	s, found := r.responses[req.URL.Path]
+	s, found := r.responses[req.URL.Path+"?subject="+req.URL.Query().Get("subject")]
+	if !found {
+		s, found = r.responses[req.URL.Path]
+	}
 	r.mu.Unlock()
 	if !found {
 		http.Error(w, `{"error_code":40403,"message":"Schema not found"}`, http.StatusNotFound)
@@ -120,6 +124,15 @@ func (r *Registry) Add(id int32, s Schema) {
 	defer r.mu.Unlock()
 	r.responses[fmt.Sprintf("/schemas/ids/%d", id)] = s
 	r.responses[fmt.Sprintf("/subjects/s%d/versions/1", id)] = s
+}
+
+// AddInContext adds a schema as version 1 of a subject in a context. Its id is only found with that subject.
+func (r *Registry) AddInContext(context, subject string, id int32, s Schema) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	s.Subject = ":." + context + ":" + subject
+	r.responses[fmt.Sprintf("/schemas/ids/%d?subject=%s", id, subject)] = s
+	r.responses["/subjects/"+s.Subject+"/versions/1"] = s
 }
 
 // Hang makes the registry take requests and never respond.
