@@ -21,6 +21,9 @@ func TestNoNewPartitionsWhileDecisionsMayCome(t *testing.T) {
 	const later = "relay.delay.ms=3600000"
 	c.produce(message("without an id", later), message("a", later, "relay.id=a"))
 	c.expect(c.expand(4), kerr.PolicyViolation, "half messages or timers with an id (1)")
+	if t.Failed() {
+		return
+	}
 	c.produce(action("cancel", "a"), action("half", "b"), action("half", "c"))
 	c.awaitPending(3)
 	c.expect(c.expand(4), kerr.PolicyViolation, "half messages or timers with an id (2)")
