@@ -9,7 +9,7 @@ import (
 func TestCopyCountsAgreeWithAMap(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	counts, model := copyCounts{groups: map[int64]countGroup{}}, map[int64]int{}
-	for _, span := range []int64{50, 1 << 20, 5000} {
+	for _, span := range []int64{50, 5000, 1 << 20, 50} {
 		var added []int64
 		for range 10_000 {
 			location := random.Int64N(span)
