@@ -31,6 +31,7 @@ func Command() *cobra.Command {
 		}
 	}
 	checkHelpTopic(root)
+	checkNumberFlags(root)
 	markUsageErrors(root)
 	if tool := kafkaToolName(os.Args[0]); tool != "" {
 		root.SetArgs(append([]string{"kafka-tool", tool}, os.Args[1:]...))

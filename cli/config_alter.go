@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 
@@ -211,6 +212,9 @@ func alterQuotas(ctx context.Context, cl cluster, e entity, set []property, remo
 		value, err := strconv.ParseFloat(p.value, 64)
 		if err != nil {
 			return usageError("the quota %s takes a number, not %q", p.name, p.value)
+		}
+		if value < 0 || math.IsNaN(value) || math.IsInf(value, 0) {
+			return usageError("%s=%s is no limit; --delete-config %[1]s removes the quota", p.name, p.value)
 		}
 		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: p.name, Value: value})
 	}

@@ -40,6 +40,9 @@ func addConnection(cmd *cobra.Command) *connection {
 
 // load reads the settings.
 func (c *connection) load() (*client.Config, error) {
+	if c.timeout == 0 {
+		return nil, usageError("--timeout 0 leaves the brokers no time to respond; write a span such as 30s or 1h")
+	}
 	cfg, err := client.Load(cmp.Or(c.servers, os.Getenv(serversVariable)), cmp.Or(c.file, os.Getenv(fileVariable)))
 	if err != nil {
 		return nil, &exitError{exitUsage, err}

@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -167,6 +168,9 @@ func (f *consumeFlags) check(cmd *cobra.Command) error {
 		return usageError("a queue goes on where it stopped; for another place use gracchus group reset-offsets, or leave out --queue")
 	case f.group != "" && (changed("offset") || changed("since") || changed("until") || changed("last") || changed("partition")):
 		return usageError("a group goes on where it stopped; for another place use gracchus group reset-offsets, or leave out --group")
+	}
+	if err := checkPeriod(f.since, f.until, time.Now(), cmd.ErrOrStderr()); err != nil {
+		return err
 	}
 	switch strings.ToLower(f.isolation) {
 	case "read_committed", "read_uncommitted":

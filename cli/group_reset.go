@@ -15,14 +15,13 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 	"github.com/gracchus-mq/gracchus/internal/offsetreset"
+	"github.com/gracchus-mq/gracchus/internal/timetext"
 )
 
 func groupResetCommand(c *connection) *cobra.Command {
 	var topics []string
 	var allTopics, execute, asJSON bool
-	var target offsetreset.Target
-	var offset, shift int64
-	var datetime, span string
+	var to resetFlags
 	reset := &cobra.Command{
 		Use:     "reset-offsets GROUP (--topic TOPIC | --all-topics) --to-…",
 		Aliases: []string{"reset"},
@@ -43,28 +42,9 @@ Times are ` + timeHelp + `.`,
 		Args:              exactly(1, "the name of a group"),
 		ValidArgsFunction: c.completeGroups(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			flags := cmd.Flags()
-			if flags.Changed("to-offset") {
-				target.Offset = &offset
-			}
-			if flags.Changed("shift-by") {
-				target.Shift = &shift
-			}
-			now := time.Now()
-			if datetime != "" {
-				at, err := parseTime(datetime, now)
-				if err != nil {
-					return usageError("--to-datetime: %w", err)
-				}
-				target.At = &at
-			}
-			if span != "" {
-				ago, err := parseSpan(span)
-				if err != nil {
-					return usageError("--by-duration: %w", err)
-				}
-				at := now.Add(-ago)
-				target.At = &at
+			target, err := to.target(cmd, time.Now())
+			if err != nil {
+				return err
 			}
 			wanted, err := parsePartitions(topics)
 			if err != nil {
@@ -87,6 +67,7 @@ Times are ` + timeHelp + `.`,
 				if err != nil {
 					return err
 				}
+				warnOfOutsideOffset(cmd, target, plan)
 				if execute {
 					if err := commit(ctx, cl, args[0], plan); err != nil {
 						return err
@@ -117,18 +98,64 @@ Times are ` + timeHelp + `.`,
 	flags := reset.Flags()
 	flags.StringArrayVar(&topics, "topic", nil, "a `topic`, or some of its partitions as in orders:0,2; may be repeated")
 	flags.BoolVar(&allTopics, "all-topics", false, "all topics for which the group has offsets")
-	flags.BoolVar(&target.Earliest, "to-earliest", false, "to the first record")
-	flags.BoolVar(&target.Latest, "to-latest", false, "to the end, so that only new records are read")
-	flags.Bool("to-current", false, "to the committed offset, or the end if there is none")
-	flags.Int64Var(&offset, "to-offset", 0, "to this `offset`")
-	flags.Int64Var(&shift, "shift-by", 0, "by `n` records forward, or backward if n is negative")
-	flags.StringVar(&datetime, "to-datetime", "", "to the first record since this `time`")
-	flags.StringVar(&span, "by-duration", "", "to the first record within this `time span` until now")
+	flags.BoolVar(&to.earliest, "to-earliest", false, "to the first record")
+	flags.BoolVar(&to.latest, "to-latest", false, "to the end, so that only new records are read")
+	flags.BoolVar(&to.current, "to-current", false, "to the committed offset, or the end if there is none")
+	flags.Int64Var(&to.offset, "to-offset", 0, "to this `offset`")
+	flags.Int64Var(&to.shift, "shift-by", 0, "by `n` records forward, or backward if n is negative")
+	flags.StringVar(&to.datetime, "to-datetime", "", "to the first record since this `time`")
+	flags.StringVar(&to.span, "by-duration", "", "to the first record within this `time span` until now")
 	flags.BoolVar(&execute, "execute", false, "set the offsets")
 	addJSON(reset, &asJSON)
 	oneOf(reset, "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime", "by-duration")
 	oneOf(reset, "topic", "all-topics")
 	return reset
+}
+
+// resetFlags say where a group goes on. Exactly one of them is given.
+type resetFlags struct {
+	earliest, latest, current bool
+	offset, shift             int64
+	datetime, span            string
+}
+
+func (f *resetFlags) target(cmd *cobra.Command, now time.Time) (t offsetreset.Target, err error) {
+	switch changed := cmd.Flags().Changed; {
+	case changed("to-offset"):
+		if t.Offset = &f.offset; f.offset < 0 {
+			return t, usageError("--to-offset %d is no offset; see --to-earliest, --to-latest and --shift-by", f.offset)
+		}
+	case changed("shift-by"):
+		t.Shift = &f.shift
+	case changed("to-datetime"):
+		at, err := parseTime(f.datetime, now)
+		if t.At = &at; err != nil {
+			return t, usageError("--to-datetime: %w", err)
+		}
+		if timetext.IsFuture(at, now) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s. The group skips all records before it; the column OFFSET has the way back.\n", futureText("to-datetime", at, now))
+		}
+	case changed("by-duration"):
+		ago, err := parseSpan(f.span)
+		if t.At = new(now.Add(-ago)); err != nil {
+			return t, usageError("--by-duration: %w", err)
+		}
+	case f.earliest, f.latest, f.current:
+		t.Earliest, t.Latest = f.earliest, f.latest
+	default:
+		return t, usageError("a flag with the value false says nothing about the new offsets")
+	}
+	return t, nil
+}
+
+// warnOfOutsideOffset warns if partitions do not get the offset that the user has named.
+func warnOfOutsideOffset(cmd *cobra.Command, target offsetreset.Target, plan []offsetreset.Offset) {
+	if target.Offset == nil {
+		return
+	}
+	if outside := slices.DeleteFunc(slices.Clone(plan), func(p offsetreset.Offset) bool { return p.NewOffset == *target.Offset }); len(outside) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: offset %d is outside the log of %s, so the new offset is the start or the end there.\n", *target.Offset, count(len(outside), "partition"))
+	}
 }
 
 // oneOf makes a command need exactly one of some flags.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -83,7 +84,11 @@ func kafkaToolCommand() *cobra.Command {
 			ctx := cmd.Context()
 			root := Command()
 			root.SetArgs(own)
-			if ms, err := strconv.Atoi(o.get("timeout-ms")); err == nil {
+			if o.has("timeout-ms") {
+				ms, err := strconv.ParseUint(o.get("timeout-ms"), 10, 31)
+				if err != nil {
+					return usageError("--timeout-ms %q is not accepted; it takes milliseconds from 0 to %d", o.get("timeout-ms"), math.MaxInt32)
+				}
 				idle := &idleWriter{out: os.Stdout, limit: time.Duration(ms) * time.Millisecond}
 				ctx = idle.begin(ctx)
 				root.SetOut(idle)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/timetext"
 	"github.com/gracchus-mq/gracchus/relay/header"
 )
 
@@ -47,14 +48,15 @@ func (f *timerFlags) parse(flags *pflag.FlagSet, headers []kgo.RecordHeader, now
 		f.header = kgo.RecordHeader{Key: header.DelayMS, Value: strconv.AppendInt(nil, f.waitMS, 10)}
 		return nil
 	}
-	at, ok := parsePoint(f.at)
-	if !ok {
+	at, err := timetext.Parse(f.at)
+	if errors.Is(err, timetext.ErrNoTime) {
 		return usageError("--at %q is not accepted; write %s, or give a span with --delay", f.at, pointHelp)
+	} else if err != nil {
+		return usageError("--at: %w", err)
 	}
-	const earliestMS = 100_000_000_000 // in 1973; a smaller number is probably in seconds
 	ms := at.Add(time.Millisecond - 1).UnixMilli()
-	if ms < earliestMS {
-		return usageError("--at %s is in %d; a number must be in milliseconds since 1970", f.at, at.UTC().Year())
+	if ms < timetext.LeastMS {
+		return usageError("--at %s is in %d; check the year", f.at, at.UTC().Year())
 	}
 	f.flag, f.waitMS = "--at", ms-now.UnixMilli()
 	f.header = kgo.RecordHeader{Key: header.AtMS, Value: strconv.AppendInt(nil, ms, 10)}

@@ -1,43 +1,58 @@
 package cli
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
+	"io"
 	"regexp"
 	"strconv"
 	"strings"
 	"time"
-)
 
-// The forms of points in time. Those without a zone are in UTC, as for Kafka's tools.
-var timeForms = []string{
-	time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", "2006-01-02 15:04:05Z07:00", "2006-01-02 15:04:05", "2006-01-02 15:04", time.DateOnly,
-}
+	"github.com/gracchus-mq/gracchus/internal/timetext"
+)
 
 const (
 	pointHelp = `2026-12-20T15:04:05Z, 2026-12-20 15:04 (UTC), milliseconds since 1970`
 	timeHelp  = pointHelp + `, or a time span such as 90m or 7d`
 )
 
-// parsePoint reads a point in time.
-func parsePoint(text string) (t time.Time, ok bool) {
-	for _, form := range timeForms {
-		if t, err := time.Parse(form, text); err == nil {
-			return t, true
-		}
-	}
-	ms, err := strconv.ParseInt(text, 10, 64)
-	return time.UnixMilli(ms), err == nil && ms >= 0
-}
-
 // parseTime reads a point in time, or how long ago it is.
 func parseTime(text string, now time.Time) (time.Time, error) {
-	if t, ok := parsePoint(text); ok {
-		return t, nil
+	if t, err := timetext.Parse(text); !errors.Is(err, timetext.ErrNoTime) {
+		return t, err
 	}
 	if span, err := parseSpan(text); err == nil {
-		return now.Add(-span), nil
+		return timetext.Since1970(now.Add(-span)), nil
 	}
 	return time.Time{}, fmt.Errorf("%q is no time; write %s", text, timeHelp)
+}
+
+// futureText says that the time of a flag has not come yet.
+func futureText(flag string, t, now time.Time) string {
+	return fmt.Sprintf("--%s %s is in the future (it is %s now, and a time without a zone is in UTC)", flag, t.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
+}
+
+// checkPeriod checks --since and --until, which may be empty.
+func checkPeriod(since, until string, now time.Time, warnings io.Writer) error {
+	from, err := parseTime(cmp.Or(since, "0"), now)
+	if err != nil {
+		return usageError("--since: %w", err)
+	}
+	if until != "" {
+		to, err := parseTime(until, now)
+		if err != nil {
+			return usageError("--until: %w", err)
+		}
+		if to.Before(from) {
+			return usageError("--until %s is before --since %s, so no record is between them", to.UTC().Format(time.RFC3339), from.UTC().Format(time.RFC3339))
+		}
+	}
+	if timetext.IsFuture(from, now) {
+		fmt.Fprintf(warnings, "warning: %s. A partition without such a record is read from its end.\n", futureText("since", from, now))
+	}
+	return nil
 }
 
 var (

@@ -94,7 +94,7 @@ func tokenCreateCommand(c *connection) *cobra.Command {
 		Args:    exactly(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			wanted := kadm.CreateDelegationToken{MaxLifetime: -time.Millisecond} // the brokers' maximum
-			if lifetime != "" {
+			if cmd.Flags().Changed("lifetime") {
 				if wanted.MaxLifetime, err = parseSpan(lifetime); err != nil || wanted.MaxLifetime < time.Millisecond {
 					return usageError("--lifetime %q is not accepted; write 12h or 7d", lifetime)
 				}

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/timetext"
 )
 
 // trimmedPartition is a partition of "topic trim --json".
@@ -60,9 +62,13 @@ Times are ` + timeHelp + `.`,
 					return usageError("--to-offset %d is no offset; --empty deletes all records", offset)
 				}
 			case cmd.Flags().Changed("to-datetime"):
-				at, err := parseTime(datetime, time.Now())
+				now := time.Now()
+				at, err := parseTime(datetime, now)
 				if t.at = &at; err != nil {
 					return usageError("--to-datetime: %w", err)
+				}
+				if timetext.IsFuture(at, now) {
+					return usageError("%s; to delete all records, use --empty", futureText("to-datetime", at, now))
 				}
 			case !empty:
 				return usageError("--empty=false says nothing about what to delete")

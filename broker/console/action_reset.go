@@ -11,12 +11,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 	"github.com/gracchus-mq/gracchus/internal/offsetreset"
+	"github.com/gracchus-mq/gracchus/internal/timetext"
 )
 
 // maxResetRows is how many partitions a preview lists, and the log.
@@ -200,7 +202,7 @@ func (f *resetForm) wanted(g resettable) (kadm.TopicsSet, error) {
 }
 
 func (f *resetForm) target() (offsetreset.Target, error) {
-	n, notNumber := strconv.ParseInt(strings.ReplaceAll(f.Value, ",", ""), 10, 64) // the pages write 1,000
+	n, notNumber := parseNumber(f.Value)
 	switch f.To {
 	case "earliest", "latest":
 		if f.Value != "" {
@@ -209,6 +211,9 @@ func (f *resetForm) target() (offsetreset.Target, error) {
 		return offsetreset.Target{Earliest: f.To == "earliest", Latest: f.To == "latest"}, nil
 	case "time":
 		at, err := parseTime(f.Value)
+		if err == nil && timetext.IsFuture(at, time.Now()) {
+			err = errForm("%s is in the future, so the group would skip all records. Times without a zone are in UTC. To skip all, choose the end.", quote(f.Value))
+		}
 		return offsetreset.Target{At: &at}, err
 	case "offset":
 		if notNumber != nil || n < 0 {

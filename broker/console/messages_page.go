@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/broker/console/search"
+	"github.com/gracchus-mq/gracchus/internal/timetext"
 )
 
 const (
@@ -214,7 +216,7 @@ func parseStart(values url.Values, f messageQuery, q *search.Query) error {
 	case f.Offset != "" && f.Time != "":
 		return errInput("A search begins at an offset or at a time. Empty one of the two fields.")
 	case f.Offset != "":
-		n, err := strconv.ParseInt(strings.ReplaceAll(f.Offset, ",", ""), 10, 64)
+		n, err := parseNumber(f.Offset)
 		if err != nil || n < 0 {
 			return errInput("%s is not an offset. Offsets are whole numbers from 0 on.", quote(f.Offset))
 		}
@@ -232,16 +234,23 @@ func parseStart(values url.Values, f messageQuery, q *search.Query) error {
 
 // parseTime reads a time from a form or from a log: with or without a zone, or in ms since 1970.
 func parseTime(text string) (time.Time, error) {
-	if ms, err := strconv.ParseInt(text, 10, 64); err == nil {
-		return time.UnixMilli(ms), nil
+	t, err := timetext.Parse(text)
+	if errors.Is(err, timetext.ErrNoTime) {
+		return t, errInput("%s is not a time. Write it like 2026-12-31 23:59:59, which is UTC, or in ms since 1970.", quote(text))
+	} else if err != nil {
+		return t, errInput("%v.", err)
 	}
-	text = strings.Replace(text, " ", "T", 1)
-	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return t, nil
-		}
+	return t, nil
+}
+
+var groupedNumber = regexp.MustCompile(`^[+-]?\d{1,3}(,\d{3})+$`)
+
+// parseNumber reads a whole number from a form. It may have commas between thousands, as the pages write it.
+func parseNumber(text string) (int64, error) {
+	if groupedNumber.MatchString(text) {
+		text = strings.ReplaceAll(text, ",", "")
 	}
-	return time.Time{}, errInput("%s is not a time. Write it like 2026-12-31 23:59:59, which is UTC, or in ms since 1970.", quote(text))
+	return strconv.ParseInt(text, 10, 64)
 }
 
 // fill adds what a search has found.

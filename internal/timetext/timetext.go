@@ -1,0 +1,82 @@
+// Package timetext reads the points in time that people give to the commands and the console.
+package timetext
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// ErrNoTime is the error for a text that has none of the forms of a time.
+var ErrNoTime = errors.New("the text is no time")
+
+// The forms of times. Those without a zone are in UTC, as for Kafka's tools. A space may replace the T.
+var forms = []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly}
+
+// The forms of dates that have only digits, by their length.
+var digitForms = map[int]string{4: "2006", 6: "200601", 8: "20060102", 12: "200601021504", 14: "20060102150405"}
+
+// Milliseconds since 1970 are in this range, from 1973 to 2286. Other numbers have another unit.
+const (
+	LeastMS = 100_000_000_000
+	mostMS  = 9_999_999_999_999
+)
+
+// Parse reads a date with an optional time and zone, or milliseconds since 1970. It refuses a number that probably
+// means something else, and a year long before 1970. These errors begin with the text, and say what to write.
+func Parse(text string) (time.Time, error) {
+	for _, form := range forms {
+		t, err := time.Parse(form, strings.Replace(text, " ", "T", 1))
+		if err != nil {
+			continue
+		}
+		if t.Year() < 1969 { // west of Greenwich, timestamp 0 is in 1969
+			return time.Time{}, fmt.Errorf("%s is before 1970, when the timestamps of records begin; check the year", text)
+		}
+		return Since1970(t), nil
+	}
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil {
+		return time.Time{}, ErrNoTime
+	}
+	if err := checkMilliseconds(text, int64(n)); err != nil {
+		return time.Time{}, err
+	}
+	return time.UnixMilli(int64(n)), nil
+}
+
+// Since1970 returns t, or the beginning of 1970 if that is later. Negative timestamps have special meanings in requests.
+func Since1970(t time.Time) time.Time {
+	if t.Unix() < 0 {
+		return time.UnixMilli(0)
+	}
+	return t
+}
+
+func checkMilliseconds(text string, n int64) error {
+	const rule = "a number must be in milliseconds since 1970"
+	if t, err := time.Parse(digitForms[len(text)], text); err == nil && t.Year() >= 1970 && t.Year() < 2100 {
+		return fmt.Errorf("%s looks like a date, but %s; write %s", text, rule, t.Format(time.RFC3339))
+	}
+	isMS := func(n int64) bool { return n >= LeastMS && n <= mostMS }
+	var unit string
+	var ms int64
+	switch {
+	case n == 0 || isMS(n):
+		return nil
+	case n >= 1e9 && n < 1e10:
+		unit, ms = "seconds", n*1000
+	case isMS(n / 1e3):
+		unit, ms = "microseconds", n/1e3
+	case isMS(n / 1e6):
+		unit, ms = "nanoseconds", n/1e6
+	default:
+		return fmt.Errorf("%s is in the year %d, because %s; write a date such as 2026-12-20T15:04:05Z", text, time.UnixMilli(n).UTC().Year(), rule)
+	}
+	return fmt.Errorf("%s looks like %s, but %s; write %d or %s", text, unit, rule, ms, time.UnixMilli(ms).UTC().Format(time.RFC3339Nano))
+}
+
+// IsFuture reports whether t is after now by more than the clocks of two machines usually differ.
+func IsFuture(t, now time.Time) bool { return t.After(now.Add(time.Minute)) }
