@@ -1,9 +1,8 @@
 package share
 
 import (
-	"bytes"
 	"errors"
-	"slices"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -22,24 +21,32 @@ const maxHops = 8
 // letter is a dead letter before it is written.
 type letter struct {
 	queue.Letter
-	hops    int      // 0 unless the record is a dead letter itself
-	content *content // nil if the record is not copied
-	note    string   // why the content is missing
+	hops        int           // 0 unless the record is a dead letter itself
+	content     record.Record // empty if the record is not copied, or if batch has it
+	batch       record.Batch  // the finished letter of a large record
+	note        string        // why the content is missing
+	undecodable error
 }
 
-// content is the copy of a record.
-type content struct {
-	key, value []byte
-	headers    []record.Header
+// isCopied reports whether a letter keeps the header of its record with this name.
+func isCopied(name []byte) bool {
+	switch string(name) {
+	case status.HeaderTopic, status.HeaderPartition, status.HeaderOffset, status.HeaderGroup,
+		status.HeaderDeliveryCount, status.HeaderMessage, status.HeaderHops:
+		return false
+	}
+	return true
 }
 
-var letterHeaders = []string{
-	status.HeaderTopic, status.HeaderPartition, status.HeaderOffset, status.HeaderGroup,
-	status.HeaderDeliveryCount, status.HeaderMessage, status.HeaderHops,
+// origin is the share-partition that letters come from.
+type origin struct {
+	group      string
+	source     protocol.TopicPartition
+	copyRecord bool
 }
 
-// appendTo adds the letter to a batch.
-func (l *letter) appendTo(b *record.Builder, group string, source protocol.TopicPartition) {
+// appendTo adds the letter with this content to a batch.
+func (l *letter) appendTo(b *record.Builder, o origin, content *record.Record) {
 	message := "The record has reached the delivery limit."
 	if l.Rejected {
 		message = "A consumer has rejected the record."
@@ -47,51 +54,63 @@ func (l *letter) appendTo(b *record.Builder, group string, source protocol.Topic
 	if l.note != "" {
 		message += " " + l.note
 	}
-	var c content
-	if l.content != nil {
-		c = *l.content
-	}
-	headers := slices.Clip(c.headers)
+	var headers []record.Header
 	add := func(name, value string) {
 		headers = append(headers, record.Header{Key: []byte(name), Value: []byte(value)})
 	}
-	add(status.HeaderTopic, source.Topic)
-	add(status.HeaderPartition, strconv.Itoa(int(source.Partition)))
+	add(status.HeaderTopic, o.source.Topic)
+	add(status.HeaderPartition, strconv.Itoa(int(o.source.Partition)))
 	add(status.HeaderOffset, strconv.FormatInt(l.Offset, 10))
-	add(status.HeaderGroup, group)
+	add(status.HeaderGroup, o.group)
 	add(status.HeaderDeliveryCount, strconv.Itoa(int(l.Count)))
 	add(status.HeaderMessage, message)
 	if l.hops > 0 {
 		add(status.HeaderHops, strconv.Itoa(l.hops))
 	}
-	b.Append(time.Now().UnixMilli(), c.key, c.value, headers...)
+	b.AppendCopy(time.Now().UnixMilli(), content, isCopied, headers...)
 }
 
 // fill takes what the letter needs from its record. It returns the bytes that it keeps.
-func (l *letter) fill(key, value []byte, headers []record.Header, copyRecord bool) (size int) {
-	l.note = ""
-	if copyRecord {
-		l.content = &content{key: bytes.Clone(key), value: bytes.Clone(value)}
-		size = len(key) + len(value)
+//
+// The letter of a large record is built at once, with the codec of the record's batch. So the record is
+// uncompressed only while it counts towards the broker's limit of decompressed batches.
+func (l *letter) fill(r *record.Record, codec record.Codec, o origin) (size int, err error) {
+	l.note, l.hops = "", nextHops(r)
+	switch {
+	case !o.copyRecord:
+		return 0, nil
+	case r.Size() < roundBytes:
+		l.content = r.Clone()
+	default:
+		b := record.NewBuilder().SetCodec(codec, record.DefaultLevel)
+		l.appendTo(b, o, r)
+		l.batch, err = b.Build()
 	}
-	for _, h := range headers {
-		switch name := string(h.Key); {
-		case name == status.HeaderHops:
-			hops, _ := strconv.Atoi(string(h.Value))
-			l.hops = max(l.hops, min(hops, maxHops)+1)
-		case name == status.HeaderTopic:
-			l.hops = max(l.hops, 1)
-		case copyRecord && !slices.Contains(letterHeaders, name):
-			l.content.headers = append(l.content.headers, record.Header{Key: bytes.Clone(h.Key), Value: bytes.Clone(h.Value)})
-			size += len(h.Key) + len(h.Value) + 48
+	return r.Size(), err
+}
+
+// nextHops returns the hops of a record's letter.
+func nextHops(r *record.Record) int {
+	var last []byte
+	isLetter := false
+	for h := range r.Headers() {
+		switch string(h.Key) {
+		case status.HeaderHops:
+			last, isLetter = h.Value, true
+		case status.HeaderTopic:
+			isLetter = true
 		}
 	}
-	return size
+	if !isLetter {
+		return 0
+	}
+	hops, _ := strconv.Atoi(string(last))
+	return min(max(hops, 0), maxHops) + 1
 }
 
 // readLetters reads the records of the first letters that are due, about roundBytes of them. A record
 // that is gone or cannot be decoded still gets a letter, which says so.
-func readLetters(log *commitlog.Log, due []queue.Letter, copyRecord bool) ([]letter, error) {
+func readLetters(log *commitlog.Log, due []queue.Letter, o origin) ([]letter, error) {
 	letters := make([]letter, len(due))
 	for i, l := range due {
 		letters[i] = letter{Letter: l, note: "The log no longer has it."}
@@ -121,18 +140,26 @@ func readLetters(log *commitlog.Log, due []queue.Letter, copyRecord bool) ([]let
 		if err != nil {
 			return nil, err
 		}
-		err = eachRecord(entry, record.MaxDecompressed(log.Config().MaxMessageBytes), func(offset int64, key, value []byte, headers []record.Header) bool {
+		var failed error
+		limit := record.MaxDecompressed(max(log.Config().MaxMessageBytes, int32(len(entry)))) // the setting may have been lowered
+		err = eachRecord(entry, limit, func(offset int64, r *record.Record, codec record.Codec) bool {
 			for done < len(letters) && letters[done].Offset < offset {
 				done++
 			}
 			if done < len(letters) && letters[done].Offset == offset {
-				size += letters[done].fill(key, value, headers, copyRecord)
-				done++
+				var kept int
+				kept, failed = letters[done].fill(r, codec, o)
+				size, done = size+kept, done+1
 			}
-			return done < len(letters) && size < roundBytes
+			return failed == nil && done < len(letters) && size < roundBytes
 		})
+		if failed != nil {
+			return nil, failed
+		}
 		for ; size < roundBytes && done < len(letters) && letters[done].Offset < record.EntryEnd(entry); done++ {
-			if err != nil {
+			if letters[done].undecodable = err; errors.Is(err, record.ErrTooLarge) {
+				letters[done].note = fmt.Sprintf("Its batch decompresses to more than %d MiB.", limit>>20)
+			} else if err != nil {
 				letters[done].note = "Its batch cannot be decoded."
 			}
 		}
@@ -142,23 +169,20 @@ func readLetters(log *commitlog.Log, due []queue.Letter, copyRecord bool) ([]let
 
 // eachRecord calls visit for the records of a batch or an old message, until it returns false. The
 // arguments are valid during the call.
-func eachRecord(entry record.Batch, maxDecompressed int, visit func(offset int64, key, value []byte, headers []record.Header) bool) error {
+func eachRecord(entry record.Batch, maxDecompressed int, visit func(offset int64, r *record.Record, codec record.Codec) bool) error {
+	var one record.Record
 	if entry.Magic() < 2 {
-		for r, err := range record.Message(entry).Records(maxDecompressed) {
-			if err != nil || !visit(r.Offset, r.Key, r.Value, nil) {
+		m := record.Message(entry)
+		for r, err := range m.Records(maxDecompressed) {
+			if one.Key, one.Value = r.Key, r.Value; err != nil || !visit(r.Offset, &one, m.Codec()) {
 				return err
 			}
 		}
 		return nil
 	}
-	var headers []record.Header
 	for r, err := range entry.Records(maxDecompressed) {
-		if err != nil {
+		if one = r; err != nil || !visit(entry.Offset(r), &one, entry.Codec()) {
 			return err
-		}
-		headers = slices.AppendSeq(headers[:0], r.Headers())
-		if !visit(entry.Offset(r), r.Key, r.Value, headers) {
-			break
 		}
 	}
 	return nil

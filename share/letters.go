@@ -1,15 +1,18 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/replica/produce"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
@@ -53,23 +56,35 @@ type letterWriter struct {
 	q     *queue.Queue // of the round
 	rules *queue.Rules // of the round
 	retry bool         // the last round has failed
+
+	// refused has the offsets of the letters that the topic does not take, and the number of the round that
+	// has tried each last. They wait, and the others pass them.
+	refused map[int64]int
+	refusal error // the last one
+	rounds  int
 }
 
 func writeLetters(p *partition) {
 	ctx, cancel := context.WithCancel(p.m.ctx)
 	defer cancel()
 	w := &letterWriter{p: p}
-	for pause := minLetterPause; ; {
-		letters := w.begin(cancel)
+	for pause := minLetterPause; ; w.rounds++ {
+		letters, again := w.begin(cancel)
 		if len(letters) == 0 {
 			return
 		}
+		refused := len(w.refused)
 		err := w.round(ctx, letters)
 		if ctx.Err() != nil {
 			return // the share-partition has ended
 		}
-		if w.report(err); err == nil {
+		if len(w.refused) == 0 {
+			w.refusal = nil
+		}
+		if w.report(cmp.Or(err, w.refusal)); !w.retry {
 			pause = minLetterPause
+		}
+		if err == nil && (!again || len(w.refused) < refused) {
 			continue
 		}
 		sleep(ctx, pause)
@@ -77,20 +92,46 @@ func writeLetters(p *partition) {
 	}
 }
 
-// begin returns the letters of the next round. If there are none, the writer has ended.
-func (w *letterWriter) begin(cancel context.CancelFunc) (letters []queue.Letter) {
+// begin returns the letters of the next round. If there are none, the writer has ended. again says
+// that the topic has refused them before.
+func (w *letterWriter) begin(cancel context.CancelFunc) (letters []queue.Letter, again bool) {
 	p := w.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if w.q, w.rules = p.q, p.rules(); w.q != nil {
-		letters = w.q.Letters(lettersPerRound)
+		letters, again = w.choose(w.q.Letters(lettersPerRound + len(w.refused)))
 	}
 	p.letters.cancel = cancel
 	if len(letters) == 0 {
 		p.letters.running, p.letters.cancel, p.letters.err = false, nil, nil
 	}
-	return letters
+	return letters, again
 }
+
+// choose returns the letters that the topic has not refused, or else those that have waited longest for
+// another attempt. They are in the order of their offsets.
+func (w *letterWriter) choose(all []queue.Letter) (letters []queue.Letter, again bool) {
+	refused := map[int64]int{} // without the records that have left the queue
+	for _, l := range all {
+		if round, ok := w.refused[l.Offset]; ok {
+			refused[l.Offset] = round
+		} else if len(letters) < lettersPerRound {
+			letters = append(letters, l)
+		}
+	}
+	if w.refused = refused; len(letters) > 0 {
+		return letters, false
+	}
+	slices.SortStableFunc(all, func(a, b queue.Letter) int { return refused[a.Offset] - refused[b.Offset] })
+	for _, l := range all {
+		if refused[l.Offset] == refused[all[0].Offset] {
+			letters = append(letters, l)
+		}
+	}
+	return letters, true
+}
+
+func (w *letterWriter) origin() origin { return origin{w.p.key.Group, w.p.name, w.rules.CopyRecord} }
 
 // report keeps the result of a round for the status, and logs when letters begin and cease to be blocked.
 func (w *letterWriter) report(err error) {
@@ -132,7 +173,7 @@ func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
 	if err != nil {
 		return err
 	}
-	letters, err := readLetters(log, due, w.rules.CopyRecord)
+	letters, err := readLetters(log, due, w.origin())
 	if err != nil {
 		return fmt.Errorf("read the records: %w", err)
 	}
@@ -178,43 +219,71 @@ func (w *letterWriter) target(ctx context.Context) (protocol.TopicPartition, err
 	return protocol.TopicPartition{Topic: topic, Partition: p.key.Partition % count}, nil
 }
 
-// write writes letters in one batch. If that is too large, it writes each half. A single letter that is
-// too large loses the content of its record.
-func (w *letterWriter) write(ctx context.Context, target protocol.TopicPartition, letters []letter) error {
+// write writes letters in one batch, but the letter of a large record alone. If the topic refuses the batch,
+// it writes each half.
+func (w *letterWriter) write(ctx context.Context, target protocol.TopicPartition, letters []letter) (err error) {
 	if len(letters) == 0 {
 		return nil
 	}
-	b := record.NewBuilder()
-	offsets := make([]int64, len(letters))
-	for i := range letters {
-		letters[i].appendTo(b, w.p.key.Group, w.p.name)
-		offsets[i] = letters[i].Offset
+	last := len(letters) - 1 // a large record ends its round
+	batch := letters[last].batch
+	if batch != nil && last > 0 {
+		return w.writeParts(ctx, target, letters, last)
 	}
-	batch, err := b.Build()
-	if err != nil {
-		return err
-	}
-	bounded, cancel := context.WithTimeout(ctx, letterTimeout)
-	err = w.p.m.cfg.Produce(bounded, target, batch, w.retry)
-	cancel()
-	tooLarge := errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge)
-	switch half := len(letters) / 2; {
-	case err == nil:
-		w.archive(offsets, true)
-		return nil
-	case tooLarge && half > 0:
-		if err := w.write(ctx, target, letters[:half]); err != nil {
+	if batch == nil {
+		b := record.NewBuilder()
+		for i := range letters {
+			letters[i].appendTo(b, w.origin(), &letters[i].content)
+		}
+		if batch, err = b.Build(); err != nil {
 			return err
 		}
-		return w.write(ctx, target, letters[half:])
-	case tooLarge && letters[0].content != nil:
-		letters[0].content, letters[0].note = nil, "It is too large for the dead letter topic."
-		return w.write(ctx, target, letters)
 	}
-	return fmt.Errorf("write to %v: %w", target, err)
+	bounded, cancel := context.WithTimeout(ctx, letterTimeout+produce.TransferTime(batch))
+	err = w.p.m.cfg.Produce(bounded, target, batch, w.retry)
+	cancel()
+	switch {
+	case err == nil:
+		w.written(letters)
+	case !errors.Is(err, kerr.MessageTooLarge) && !errors.Is(err, kerr.RecordListTooLarge) && !errors.Is(err, kerr.InvalidRecord):
+		return fmt.Errorf("write to %v: %w", target, err)
+	case last > 0:
+		return w.writeParts(ctx, target, letters, len(letters)/2)
+	default:
+		w.refused[letters[0].Offset] = w.rounds
+		w.refusal = fmt.Errorf("%v refuses the letter of offset %d, which has %d bytes: %w", target, letters[0].Offset, len(batch), err)
+	}
+	return nil
+}
+
+// writeParts writes the first letters, and then the others.
+func (w *letterWriter) writeParts(ctx context.Context, target protocol.TopicPartition, letters []letter, first int) error {
+	if err := w.write(ctx, target, letters[:first]); err != nil {
+		return err
+	}
+	return w.write(ctx, target, letters[first:])
+}
+
+// written finishes the records of letters, and logs those that lack their content.
+func (w *letterWriter) written(letters []letter) {
+	var offsets []int64
+	var empty []letter
+	for _, l := range letters {
+		if offsets = append(offsets, l.Offset); l.undecodable != nil && w.rules.CopyRecord {
+			empty = append(empty, l)
+		}
+	}
+	if len(empty) > 0 {
+		w.p.warn("dead letters have no copy of their records, because the broker cannot decode them; read them in their topic",
+			"records", len(empty), "first_offset", empty[0].Offset, "err", empty[0].undecodable)
+	}
+	w.archive(offsets, true)
 }
 
 func (w *letterWriter) archive(offsets []int64, written bool) {
+	for _, offset := range offsets {
+		delete(w.refused, offset)
+	}
 	w.p.mu.Lock()
 	w.q.Archive(offsets, written)
 	w.p.proceedAndUnlock()

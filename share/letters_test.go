@@ -1,6 +1,8 @@
 package share
 
 import (
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -95,10 +97,19 @@ func TestLargeLetters(t *testing.T) {
 		}
 		w.fetch("0-2×1")
 		w.ack("", ack(0, 2, queue.Reject))
-		f.wantLetters("v0 own=x", "It is too large", "v0 own=x")
+		f.wantLetters("v0 own=x topic=jobs partition=0 offset=0", "v0 own=x topic=jobs partition=0 offset=2")
+		time.Sleep(time.Hour)
+		if b := f.status().Blocked; b == nil || b.Letters != 1 || !strings.Contains(b.Error, "offset 1") {
+			f.Fatalf("the blocked letters are %+v", b)
+		}
+		f.wantLog("cannot write dead letters", 1)
+		f.mu.Lock()
+		f.maxLetters = 1 << 20
+		f.mu.Unlock()
+		time.Sleep(maxLetterPause)
+		f.wantLetters("v0 own=x topic=jobs partition=0 offset=1")
 
-		f.maxLetters = 1 << 20 // several rounds
-		for range 30 {
+		for range 30 { // several rounds
 			f.appendTo(jobs0, f.build(record.NewBuilder(), 1, 30_000))
 		}
 		w.fetch("3-32×1")
@@ -121,5 +132,54 @@ func TestLoopOfLettersEnds(t *testing.T) {
 		f.wantLetters("record. hops=1", "record. hops=8", "record. hops=1")
 		f.wantLog("too often", 1)
 		f.wantStoredStart(5)
+	})
+}
+
+func TestRefusedLettersHoldUpNoOthers(t *testing.T) {
+	withLetters(t, func(f *fixture, w *worker) {
+		const refused = lettersPerRound + 1
+		f.maxLetters, w.limits.MaxRecords = 1000, refused
+		f.appendTo(jobs0, f.build(record.NewBuilder().SetCodec(record.Zstd, record.DefaultLevel), refused, 1000))
+		w.fetch("0-500×1")
+		w.ack("", ack(0, refused-1, queue.Reject))
+		f.produce(1)
+		w.fetch("501-501×1")
+		w.ack("", ack(refused, refused, queue.Reject))
+		time.Sleep(maxLetterPause)
+		f.wantLetters("v0 topic=jobs partition=0 offset=501")
+		f.wantStoredStart(0)
+	})
+}
+
+func TestLetterAllocatesNothingForAHeader(t *testing.T) {
+	withLetters(t, func(f *fixture, _ *worker) {
+		const headers = 1_000_000
+		f.appendTo(jobs0, f.build(record.NewBuilder().SetCodec(record.LZ4, record.DefaultLevel), 1, 0, slices.Repeat([]record.Header{{Key: []byte{}}}, headers)...))
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		letters, err := readLetters(f.log(), []queue.Letter{{}}, origin{copyRecord: true})
+		runtime.ReadMemStats(&after)
+		f.must(err)
+		if n := after.TotalAlloc - before.TotalAlloc; n > 24*headers || cap(letters[0].batch) > headers/10 {
+			f.Errorf("the letter has allocated %d bytes, and keeps %d", n, cap(letters[0].batch))
+		}
+		for r, err := range letters[0].batch.Records(4 * headers) {
+			if err != nil || r.HeaderCount != headers+6 {
+				f.Errorf("the letter has %d headers; error %v", r.HeaderCount, err)
+			}
+		}
+	})
+}
+
+func TestUndecodableRecordIsLogged(t *testing.T) {
+	withLetters(t, func(f *fixture, w *worker) {
+		b := f.build(record.NewBuilder(), 1, 0)
+		b[22] |= byte(record.Gzip)              // the attributes
+		b.SetMaxTimestamp(1, record.CreateTime) // computes the checksum
+		f.appendTo(jobs0, b)
+		w.fetch("0-0×1")
+		w.ack("", ack(0, 0, queue.Reject))
+		f.wantLetters("cannot be decoded")
+		f.wantLog("have no copy", 1)
 	})
 }

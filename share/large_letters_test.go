@@ -1,0 +1,66 @@
+package share_test
+
+import (
+	"bytes"
+	"crypto/rand"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+func random(size int) []byte {
+	b := make([]byte, size)
+	rand.Read(b)
+	return b
+}
+
+// produceOne appends a batch with one record to a partition of jobs. It waits until the topic accepts its size.
+func (c *cluster) produceOne(partition int32, codec record.Codec, value []byte) {
+	c.Helper()
+	b := record.NewBuilder().SetCodec(codec, record.DefaultLevel)
+	b.Append(time.Now().UnixMilli(), nil, value)
+	batch, err := b.Build()
+	c.must(err)
+	req := kmsg.NewPtrProduceRequest()
+	req.Acks, req.TimeoutMillis = -1, 60_000
+	req.Topics = []kmsg.ProduceRequestTopic{{Topic: "jobs", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}}}}
+	leader := c.member("", int(c.describe("jobs").Partitions[partition].Leader), 9)
+	c.await("the limit of the topic", func() bool {
+		err = kerr.ErrorForCode(leader.call(req).(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode)
+		return err != kerr.MessageTooLarge
+	})
+	c.must(err)
+}
+
+// The two partitions have different leaders, so one of them sends its letters to another broker.
+func TestLetterCarriesWhatItsTopicHasAccepted(t *testing.T) {
+	c := start(t, 2, nil, brokertest.Brokers(2))
+	settings := map[string]*string{groupconfig.TopicEnable: new("true"), "compression.type": new("uncompressed")}
+	_, err := c.admin.CreateTopic(c.ctx, 1, 2, settings, "dlq.jobs")
+	c.must(err)
+	c.configure("errors.deadletterqueue.topic.name=dlq.jobs", "errors.deadletterqueue.copy.record.enable=true")
+	_, err = c.admin.AlterTopicConfigs(c.ctx, []kadm.AlterConfig{{Name: "max.message.bytes", Value: new("3000000")}}, "jobs")
+	c.must(err)
+	values := [][]byte{[]byte("small"), make([]byte, 4<<20), random(1<<20 - 100), random(2_999_900)}
+	for partition := range int32(2) {
+		for i, codec := range []record.Codec{record.None, record.Zstd, record.None, record.None} {
+			c.produceOne(partition, codec, values[i])
+		}
+	}
+	c.work(1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject })
+	c.await("a lag of 0", func() bool { return c.lag() == 0 })
+	for _, letter := range c.read("dlq.jobs", 2*len(values)) {
+		if !slices.ContainsFunc(values, func(v []byte) bool { return bytes.Equal(v, letter.Value) }) {
+			t.Errorf("a letter has %d bytes and the headers %q", len(letter.Value), letter.Headers)
+		}
+	}
+}
