@@ -11,6 +11,7 @@ import (
 func (p *parts) startRelay(ctx context.Context) (err error) {
 	p.relay, err = relay.New(relay.Config{
 		BrokerID:         p.id,
+		MaxRequestBytes:  p.cfg.Network.MaxRequestBytes,
 		MemoryBytes:      cmp.Or(p.cfg.RelayMemoryBytes, p.env.heapShare(8)),
 		View:             p.view,
 		Replicas:         p.replicas,

@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
 	batches "github.com/gracchus-mq/gracchus/replica/produce"
 	"github.com/gracchus-mq/gracchus/share"
 )
@@ -17,7 +18,7 @@ import (
 // buildShares builds the part that delivers records to share groups.
 func (p *parts) buildShares(context.Context) (err error) {
 	groups := p.configs.Groups()
-	sender := &batches.Sender{BrokerID: p.id, View: p.view, Replicas: p.replicas, Peers: p.peers}
+	sender := &batches.Sender{BrokerID: p.id, View: p.view, Replicas: p.replicas, Peers: p.peers, MaxRequestBytes: p.cfg.Network.MaxRequestBytes}
 	p.shares, err = share.New(share.Config{
 		MaxSessions:    int(groups.Limits.Share.MaxSessions),
 		MemoryBytes:    p.env.heapShare(16),
@@ -27,7 +28,7 @@ func (p *parts) buildShares(context.Context) (err error) {
 		Store:          p.coordinators.ShareClient,
 		PrepareLetters: p.prepareDeadLetterTopic,
 		Produce: func(ctx context.Context, to protocol.TopicPartition, batch []byte, retry bool) error {
-			_, err := sender.Send(ctx, to, batch, retry)
+			_, err := sender.Send(ctx, to, batch, batches.Options{Retry: retry, Oversize: record.Batch(batch).Count() == 1})
 			return err
 		},
 		Logger: p.levels.Logger(shareLogger),

@@ -22,7 +22,7 @@ const (
 	// maxNamedRecords limits the invalid records that a response names.
 	maxNamedRecords = 100
 	// copyRoom is more than a copy adds to a record: the broker's headers, and the header of a batch.
-	// Without that room, a record could block a failed topic that has the same max.message.bytes.
+	// Without that room, a record could not reach a target that has the same max.message.bytes.
 	copyRoom = 700
 )
 

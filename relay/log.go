@@ -12,6 +12,7 @@ type partitionLog struct {
 	leadership replica.Leadership
 	// appending is called with the number of control records before they are appended.
 	appending func(records int64)
+	reserve   func(bytes int) error // machine.Config.Reserve
 }
 
 func (l partitionLog) Offsets() (machine.Offsets, error) {
@@ -35,6 +36,11 @@ func (l partitionLog) Read(buffer func(size int) []byte, from, end int64, maxByt
 		return nil, err
 	}
 	defer r.Release()
+	if r.Len > machine.UnreservedBytes { // such as the move of a record that was compressed
+		if err := l.reserve(r.Len); err != nil {
+			return nil, err
+		}
+	}
 	return r.AppendTo(buffer(r.Len))
 }
 

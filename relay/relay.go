@@ -15,11 +15,12 @@ import (
 
 // Config has the settings and dependencies of a Relay.
 type Config struct {
-	BrokerID    int32
-	MemoryBytes int64 // limits the memory of all pending records
-	View        *cluster.View
-	Replicas    *replica.Replicas
-	Peers       produce.Peers
+	BrokerID        int32
+	MemoryBytes     int64 // limits the memory of all pending records
+	MaxRequestBytes int32 // socket.request.max.bytes
+	View            *cluster.View
+	Replicas        *replica.Replicas
+	Peers           produce.Peers
 	// NextProducerID returns an unused producer id.
 	NextProducerID func(context.Context) (int64, error)
 	// StoredPartitions returns the number of partitions that a topic has in ZooKeeper, or 0 if it does
@@ -33,6 +34,7 @@ type Relay struct {
 	cfg    Config
 	sender *sender
 	memory memory
+	turns  turns
 
 	// mu guards the fields below. It is never held while waiting.
 	mu      sync.RWMutex
@@ -48,7 +50,7 @@ func New(cfg Config) (*Relay, error) {
 		cfg.Logger == nil || cfg.MemoryBytes <= 0 {
 		return nil, errors.New("relay: the configuration is not complete")
 	}
-	r := &Relay{cfg: cfg, sender: newSender(cfg), workers: map[protocol.TopicPartition]*worker{}}
+	r := &Relay{cfg: cfg, sender: newSender(cfg), turns: newTurns(), workers: map[protocol.TopicPartition]*worker{}}
 	cfg.Replicas.SetRelayCheck(r.admit)
 	cfg.Replicas.Subscribe(func(e replica.RoleEvent) { r.update(e.Partition) })
 	return r, nil
@@ -148,8 +150,9 @@ func (r *Relay) worker(tp protocol.TopicPartition) *worker {
 // maxCachedBytes limits the payloads that all workers keep between their steps.
 const maxCachedBytes = 64 << 20
 
-func (r *Relay) pressure() machine.Pressure {
-	return machine.Pressure{Pending: r.memory.pending.Load()/2 > r.cfg.MemoryBytes, Cached: r.memory.cached.Load() > maxCachedBytes}
+// pressure returns the pressure if the cached payloads grow by so many bytes.
+func (r *Relay) pressure(growth int64) machine.Pressure {
+	return machine.Pressure{Pending: r.memory.pending.Load()/2 > r.cfg.MemoryBytes, Cached: r.memory.cached.Load()+growth > maxCachedBytes}
 }
 
 // partitions returns the number of partitions of a topic in the view, or 0 if it is not there.

@@ -28,6 +28,7 @@ const (
 type run struct {
 	w       *worker
 	machine *machine.Machine
+	turn    turn
 
 	results     chan func(nowMS int64) error
 	effects     sync.WaitGroup
@@ -46,6 +47,8 @@ func (r *run) run(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer r.effects.Wait()
 	defer cancel()
+	r.turn = turn{ctx: ctx, turns: r.w.relay.turns}
+	defer r.turn.end()
 	settings, err := r.settings()
 	if err != nil {
 		return err
@@ -72,6 +75,7 @@ func (r *run) run(ctx context.Context) error {
 		}
 		r.start(ctx, &e)
 		r.w.gauge.set(r.machine.Counts())
+		r.turn.end() // the gauge counts what the machine still holds
 		r.blockedLog.update(r.machine, settings, now)
 		if timer.Stop(); e.WakeMS != 0 {
 			timer.Reset(time.Until(time.UnixMilli(e.WakeMS)))
@@ -107,7 +111,8 @@ func (r *run) load(ctx context.Context, settings *relayconfig.Settings) (err err
 	r.machine, err = machine.Load(ctx, machine.Config{
 		Partition:  r.w.leadership.Partition().TopicPartition(),
 		Settings:   settings,
-		Log:        partitionLog{r.w.leadership, r.w.gauge.appending},
+		Log:        partitionLog{r.w.leadership, r.w.gauge.appending, r.turn.reserve},
+		Reserve:    r.turn.reserve,
 		Partitions: r.w.relay.partitions,
 		Pressure:   r.w.relay.pressure,
 	}, nowMS())
@@ -122,6 +127,7 @@ func (r *run) load(ctx context.Context, settings *relayconfig.Settings) (err err
 	}
 	counts := r.machine.Counts()
 	r.w.gauge.set(counts)
+	r.turn.end()
 	r.w.logger.Info("loaded a relay partition", "pending", counts.Pending(), "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }

@@ -24,16 +24,20 @@ type sender struct {
 }
 
 func newSender(cfg Config) *sender {
-	return &sender{cfg, produce.Sender{BrokerID: cfg.BrokerID, View: cfg.View, Replicas: cfg.Replicas, Peers: cfg.Peers}}
+	return &sender{cfg, produce.Sender{BrokerID: cfg.BrokerID, View: cfg.View, Replicas: cfg.Replicas, Peers: cfg.Peers, MaxRequestBytes: cfg.MaxRequestBytes}}
+}
+
+func optionsOf(send machine.Send) produce.Options {
+	return produce.Options{Retry: send.Retry, Oversize: send.Oversize}
 }
 
 func (s *sender) send(ctx context.Context, send machine.Send) machine.Result {
-	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout+produce.TransferTime(send.Batch))
 	defer cancel()
 	if send.Batch == nil {
 		return s.probe(ctx, send.Target)
 	}
-	invalid, err := s.batches.Send(ctx, send.Target, send.Batch, send.Retry)
+	invalid, err := s.batches.Send(ctx, send.Target, send.Batch, optionsOf(send))
 	if err == nil { // after an error, a connection may still read the batch
 		machine.Recycle(send.Batch)
 	}
@@ -52,7 +56,7 @@ func (s *sender) sendToAll(ctx context.Context, send machine.Send, later func(at
 			continue
 		}
 		send.Batch.ReplaceProducer(to.ProducerID, to.Epoch, to.Sequence)
-		appended := s.batches.AppendHere(to.Target, send.Batch)
+		appended := s.batches.AppendHere(to.Target, send.Batch, optionsOf(send))
 		if appended.Done() {
 			invalid, err := appended.Wait(ctx)
 			results = append(results, resultOf(to.Target, invalid, err))

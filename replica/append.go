@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,6 +44,9 @@ type AppendRequest struct {
 	Wakeups *Wakeups
 	// RelayCopy means that a relay sends the batch. A relay topic refuses it, so relays form no loops.
 	RelayCopy bool
+	// Oversize lets the batch exceed max.message.bytes. It has one record that another topic has accepted,
+	// and that has no other place to go, such as a dead letter.
+	Oversize bool
 	// BuiltHere means that this broker has just built the batch, so its checksum and its records are right.
 	BuiltHere bool
 
@@ -96,6 +101,9 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 	b, appendTime := record.Batch(records), record.NoTimestamp
 	if !req.relayState {
 		b, appendTime, err = record.ValidateForLeader(records, leaderRules(p.tp, cfg, req, time.Now().UnixMilli()))
+	}
+	if req.Oversize && errors.Is(err, kerr.MessageTooLarge) {
+		b, appendTime, err = record.ValidateForLeader(records, oversizeRules(p.tp, cfg, req, time.Now().UnixMilli()))
 	}
 	if err != nil {
 		return AppendResult{}, fmt.Errorf("append to %v: %w", p.tp, err)
@@ -252,5 +260,13 @@ func leaderRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendReques
 			rules.TargetLevel = int(cfg.CompressionZstdLevel)
 		}
 	}
+	return rules
+}
+
+// oversizeRules returns the rules for a batch that may exceed max.message.bytes, and does. It keeps its codec,
+// because another one can make it a thousand times as large.
+func oversizeRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendRequest, nowMS int64) record.LeaderRules {
+	rules := leaderRules(tp, cfg, req, nowMS)
+	rules.MaxMessageBytes, rules.MaxDecompressed, rules.TargetCodec = math.MaxInt32, math.MaxInt32, record.CompressionProducer
 	return rules
 }

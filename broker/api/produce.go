@@ -77,6 +77,7 @@ func (h *produce) handle(ctx context.Context, r *server.Request) error {
 		Wakeups:         &p.wakeups,
 		RelayCopy:       r.IsRelayCopy(),
 	}
+	p.append.Oversize = p.append.RelayCopy && string(p.req.transactionalID) == protocol.OversizeID
 	defer p.wakeups.Run() // after all appends, so that a fetch gets all records of the request
 	transactional, err := p.req.transactional()
 	switch {

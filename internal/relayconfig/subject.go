@@ -49,6 +49,15 @@ func (s *Subject) Set(routingKey []byte, r record.Record) {
 	s.key.set(routingKey)
 }
 
+// Clear drops all references to the bytes of records.
+func (s *Subject) Clear() {
+	s.record = record.Record{}
+	clear(s.key.words[:cap(s.key.words)])
+	for _, v := range s.names {
+		clear(v.words[:cap(v.words)])
+	}
+}
+
 // value returns the routing key for the name "", else a header. It returns nil for a missing header.
 func (s *Subject) value(header string) *value {
 	if header == "" {

@@ -27,6 +27,8 @@ const (
 	// produceVersion is the first version of Produce with all that copies need: zstd, and errors that
 	// name records.
 	produceVersion = 8
+	// requestOverhead is more than a request adds to its batch.
+	requestOverhead = 400
 )
 
 // Peers sends requests to other brokers: *peer.Pool.
@@ -40,23 +42,38 @@ type Sender struct {
 	View     *cluster.View
 	Replicas *replica.Replicas
 	Peers    Peers
+	// MaxRequestBytes is socket.request.max.bytes, which the other brokers are taken to share. 0 means no limit.
+	MaxRequestBytes int32
 }
 
-// Send makes one attempt to write a batch, and waits for the in-sync replicas. With retry it uses another
-// connection, so that a target that keeps failing holds up no other.
+// Options say how a batch is sent.
+type Options struct {
+	// Retry uses another connection, so that a target that keeps failing holds up no other.
+	Retry bool
+	// Oversize is replica.AppendRequest.Oversize.
+	Oversize bool
+}
+
+// TransferTime returns the time that a large batch needs in addition to a timeout, at 5 MB/s. Without it, each
+// attempt could end too early.
+func TransferTime(batch []byte) time.Duration {
+	return time.Duration(len(batch)>>20) * 200 * time.Millisecond
+}
+
+// Send makes one attempt to write a batch, and waits for the in-sync replicas.
 //
 // invalid has the indexes of the records that the leader refuses. After an error the batch may have been
 // written all the same, and a connection may still read it.
-func (s *Sender) Send(ctx context.Context, to protocol.TopicPartition, batch []byte, retry bool) (invalid []int32, err error) {
+func (s *Sender) Send(ctx context.Context, to protocol.TopicPartition, batch []byte, o Options) (invalid []int32, err error) {
 	switch p, known := s.View.Snapshot().Partition(to); {
 	case !known:
 		return nil, kerr.UnknownTopicOrPartition
 	case p.Leader == cluster.NoLeader:
 		return nil, kerr.LeaderNotAvailable
 	case p.Leader == s.BrokerID:
-		return s.AppendHere(to, batch).Wait(ctx)
+		return s.AppendHere(to, batch, o).Wait(ctx)
 	default:
-		return s.produce(ctx, p.Leader, to, batch, retry)
+		return s.produce(ctx, p.Leader, to, batch, o)
 	}
 }
 
@@ -68,12 +85,14 @@ func (s *Sender) LeadsHere(to protocol.TopicPartition) bool {
 
 // AppendHere is the first half of Send for a partition that this broker leads. It may change the header of
 // the batch, and does not keep the bytes. The caller must call Wait.
-func (s *Sender) AppendHere(to protocol.TopicPartition, batch []byte) Appended {
+func (s *Sender) AppendHere(to protocol.TopicPartition, batch []byte, o Options) Appended {
 	p, err := s.Replicas.Partition(to)
 	if err != nil {
 		return Appended{err: err}
 	}
-	result, err := p.Append(batch, replica.AppendRequest{Origin: record.Client, ProduceVersion: produceVersion, Acks: replica.AcksAll, RelayCopy: true, BuiltHere: true})
+	result, err := p.Append(batch, replica.AppendRequest{
+		Origin: record.Client, ProduceVersion: produceVersion, Acks: replica.AcksAll, RelayCopy: true, Oversize: o.Oversize, BuiltHere: true,
+	})
 	if err != nil {
 		return Appended{err: err}
 	}
@@ -114,14 +133,20 @@ func (a Appended) Wait(ctx context.Context) (invalid []int32, err error) {
 	}
 }
 
-func (s *Sender) produce(ctx context.Context, leader int32, to protocol.TopicPartition, batch []byte, retry bool) (invalid []int32, err error) {
+func (s *Sender) produce(ctx context.Context, leader int32, to protocol.TopicPartition, batch []byte, o Options) (invalid []int32, err error) {
+	if s.MaxRequestBytes > 0 && len(batch) > int(s.MaxRequestBytes)-requestOverhead { // the leader would only close the connection
+		return nil, fmt.Errorf("batch of %d bytes, socket.request.max.bytes is %d: %w", len(batch), s.MaxRequestBytes, kerr.MessageTooLarge)
+	}
 	req := kmsg.NewPtrProduceRequest()
-	req.Version, req.Acks, req.TimeoutMillis = produceVersion, replica.AcksAll, int32(replicationTimeout.Milliseconds())
+	if o.Oversize {
+		req.TransactionID = new(protocol.OversizeID)
+	}
+	req.Version, req.Acks, req.TimeoutMillis = produceVersion, replica.AcksAll, int32((replicationTimeout + TransferTime(batch)).Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: to.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.Partition, Records: batch}},
 	}}
 	link := peer.Target{Broker: leader, Purpose: peer.ForRelay}
-	if retry {
+	if o.Retry {
 		link.Purpose = peer.ForRelayRetries
 	}
 	response, err := s.Peers.Send(ctx, link, req)

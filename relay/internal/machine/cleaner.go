@@ -161,8 +161,10 @@ func (c *cleaner) take(messages []message, payload state.Copy) (_ []message, tak
 		c.pass.tooLarge = true
 		return messages, false, nil
 	}
-	messages = append(messages, message{})
-	return messages, true, c.payloads.readCopy(payload, &messages[len(messages)-1])
+	var m message
+	err = c.payloads.readCopy(payload, &m)
+	m.detachForMove()
+	return append(messages, m), true, err
 }
 
 func (c *cleaner) moveRecords(nowMS int64) (err error) {

@@ -18,7 +18,7 @@ type copier struct {
 	payloads     *payloads
 	sourcePrefix string // topic:partition:
 
-	headers []record.Header
+	headers []record.Header // that the broker adds
 	text    []byte
 }
 
@@ -59,7 +59,7 @@ func (c *copier) build(list drafts, nowMS int64) error {
 	list = list.distinct()
 	for i := range list {
 		open := list[i].queue.Open
-		list[i].builder = record.NewBuilder().Use(newBuffer(record.HeaderSize+list[i].lane.bytes)).SetProducer(open.ProducerID, open.Epoch, open.Sequence)
+		list[i].builder = record.NewBuilder().SetProducer(open.ProducerID, open.Epoch, open.Sequence)
 	}
 	heap.Init(&list)
 	var m message
@@ -79,7 +79,6 @@ func (c *copier) build(list drafts, nowMS int64) error {
 			heap.Fix(&list, 0)
 		}
 	}
-	c.headers = nil // they refer to payloads
 	return nil
 }
 
@@ -92,6 +91,10 @@ func (d *draft) finish() (err error) {
 		other.lane.built.checks = built.checks
 	}
 	built.batch, err = d.builder.Take()
+	if b := built.batch; err == nil && b.Codec() != record.None && cap(b) > 2*len(b) { // its buffer had room for the uncompressed copies
+		built.batch = append(newBuffer(len(b)), b...)
+		Recycle(b)
+	}
 	return err
 }
 
@@ -100,17 +103,11 @@ var sourceKey, checkKey, errorKey, targetKey = []byte(header.Source), []byte(hea
 // add adds the draft's next copy.
 func (c *copier) add(d *draft, m *message, nowMS int64) {
 	next := d.next()
-	if d.builder.Count() == 0 {
-		d.builder.SetCodec(m.codec, record.DefaultLevel)
-	}
-	c.headers = c.headers[:0]
-	for h := range m.Headers() {
-		if header.Copied(h.Key) {
-			c.headers = append(c.headers, h)
-		}
+	if d.builder.Count() == 0 { // only now the Step has its reservation for a large buffer
+		d.builder.Use(newBuffer(record.HeaderSize + d.lane.bytes)).SetCodec(m.codec, record.DefaultLevel)
 	}
 	c.text = strconv.AppendInt(append(c.text[:0], c.sourcePrefix...), m.source, 10)
-	c.headers = append(c.headers, record.Header{Key: sourceKey, Value: c.text})
+	c.headers = append(c.headers[:0], record.Header{Key: sourceKey, Value: c.text})
 	switch next.Kind() {
 	case state.Routed:
 	case state.Check:
@@ -123,7 +120,7 @@ func (c *copier) add(d *draft, m *message, nowMS int64) {
 			c.headers = append(c.headers, record.Header{Key: targetKey, Value: []byte(c.queues.Name(next.Number()))})
 		}
 	}
-	d.builder.Append(nowMS, m.Key, m.Value, c.headers...)
+	d.builder.AppendCopy(nowMS, &m.Record, header.Copied, c.headers...)
 }
 
 // drafts is a heap, ordered by the location of the next copy.

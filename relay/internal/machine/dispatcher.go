@@ -128,10 +128,12 @@ func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*s
 	partitions := d.router.partitions(l.target.Topic)
 	switch {
 	case q == nil || len(q.Copies) == 0:
-		l.active, l.rejected = false, 0
+		l.active, l.rejected, l.stuck = false, 0, nil
 		d.unblock(l)
 		return nil, nil
-	case l.rejected > 0: // a check or a failed copy has no other place to go
+	case l.rejected > 0 && (l.reason == TooLarge || l.reason == Refused): // a check or a failed copy has no other place to go
+		return nil, d.letOthersPass(l, q, nowMS, e)
+	case l.rejected > 0:
 		l.rejected = 0
 		d.pause(l, l.err, nowMS)
 		return nil, nil
@@ -159,6 +161,39 @@ func (d *dispatcher) prepare(l *lane, maxBytes int, nowMS int64, e *Effects) (*s
 	*l.underWay += l.bytes
 	d.committing = append(d.committing, l)
 	return q, nil
+}
+
+// letOthersPass keeps the first copies of a queue, which its target has refused, and moves them behind the
+// others. It tries them again after a pause.
+func (d *dispatcher) letOthersPass(l *lane, q *state.Queue, nowMS int64, e *Effects) error {
+	again := l.stuck[q.Copies[0]]
+	if l.stuck == nil || len(l.stuck) > 2*len(q.Copies) { // the others have moved
+		l.stuck = map[state.Copy]bool{}
+	}
+	for _, c := range q.Copies[:min(l.rejected, len(q.Copies))] {
+		if c.Kind() != state.Routed {
+			l.stuck[c] = true
+		}
+	}
+	l.rejected, l.stuckOnly, l.stuckSize = 0, true, q.Copies[0].Size
+	passed := slices.IndexFunc(q.Copies, func(c state.Copy) bool { return !l.stuck[c] })
+	if again || passed < 0 {
+		d.pause(l, l.err, nowMS)
+	} else {
+		d.runnable = append(d.runnable, l)
+		e.wakeAt(nowMS)
+	}
+	if passed < 0 {
+		passed = min(len(q.Copies)-1, 1)
+	}
+	for range passed {
+		d.state.Queues.Append(q, q.Copies[0])
+		d.state.Queues.Pop(q, 1)
+		if err := d.journal.saveIfFull(nowMS); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // redirect takes the first copies out of a queue while they belong into another one. done is false
@@ -208,7 +243,7 @@ func (d *dispatcher) pause(l *lane, err error, nowMS int64) {
 }
 
 func (d *dispatcher) unblock(l *lane) {
-	l.err, l.sinceMS, l.backoffMS = nil, 0, 0
+	l.err, l.sinceMS, l.backoffMS, l.stuckOnly = nil, 0, 0, false
 	delete(d.failing, l)
 }
 
@@ -224,9 +259,11 @@ func (d *dispatcher) release(committed, nowMS int64, e *Effects) {
 			d.runnable = append(d.runnable, l)
 			e.wakeAt(nowMS)
 		default:
-			l.asked = len(d.state.Queues.Get(l.target).Copies)
+			q := d.state.Queues.Get(l.target)
+			l.asked = len(q.Copies)
+			oversize := q.Open.Count == 1 && q.Copies[0].Kind() != state.Routed
 			if l.built.batch != nil { // otherwise another lane has the batch, and is released now too
-				e.Sends = append(e.Sends, Send{Target: l.target, Batch: l.built.batch, Retry: l.err != nil, Also: l.built.also})
+				e.Sends = append(e.Sends, Send{Target: l.target, Batch: l.built.batch, Retry: l.err != nil, Oversize: oversize, Also: l.built.also})
 			}
 			l.built.batch, l.built.also = nil, nil
 		}
@@ -245,6 +282,7 @@ func (d *dispatcher) sent(r Result, nowMS int64) error {
 		d.runnable = append(d.runnable, l)
 		return d.journal.saveIfFull(nowMS)
 	}
+	l.stuckOnly = l.stuckOnly && (r.Outcome == TooLarge || r.Outcome == Refused)
 	err := fmt.Errorf("send copies to %s: %w", r.Target.Topic, r.Err)
 	if r.Outcome != Retry && count > 0 {
 		d.state.Queues.Close(q)
@@ -269,6 +307,7 @@ func (d *dispatcher) sent(r Result, nowMS int64) error {
 func (d *dispatcher) written(l *lane, q *state.Queue, nowMS int64) {
 	for _, c := range q.Copies[:q.Open.Count] {
 		d.failed[c.Kind()]++
+		delete(l.stuck, c)
 	}
 	d.state.Queues.Pop(q, q.Open.Count)
 	for _, c := range l.built.checks {
@@ -279,7 +318,9 @@ func (d *dispatcher) written(l *lane, q *state.Queue, nowMS int64) {
 	}
 	l.built = builtBatch{}
 	l.grow(d.limits.Batch)
-	d.unblock(l)
+	if len(l.stuck) == 0 {
+		d.unblock(l)
+	}
 }
 
 // backlog returns the number of unwritten copies whose targets have not failed.
@@ -293,10 +334,10 @@ func (d *dispatcher) backlog() int {
 	return copies
 }
 
-// blocks reports whether a topic is unknown, or does not take copies.
-func (d *dispatcher) blocks(topic string) bool {
+// blocks reports whether a topic is unknown, or is not likely to take a copy of this size.
+func (d *dispatcher) blocks(topic string, size int32) bool {
 	for l := range d.failing {
-		if l.target.Topic == topic {
+		if l.target.Topic == topic && !l.refusesOnlyOthers(size) {
 			return true
 		}
 	}

@@ -73,7 +73,11 @@ func (in *intake) readBatches(stable, nowMS int64) error {
 			in.state.Position = record.EntryEnd(b)
 			return nil
 		}
-		return in.readRecords(in.payloads.add(b), nowMS)
+		o, err := in.payloads.add(b)
+		if err != nil {
+			return err
+		}
+		return in.readRecords(o, nowMS)
 	})
 }
 

@@ -37,6 +37,10 @@ type lane struct {
 	// The target will not take the first rejected copies, for this reason.
 	rejected int
 	reason   Outcome
+	// stuck has the checks and failed copies that the target has refused. The others pass them.
+	stuck     map[state.Copy]bool
+	stuckOnly bool  // the last failure was such a refusal
+	stuckSize int32 // of the copy that was refused then
 
 	maxBytes, maxCopies int
 	written             int // batches since maxBytes changed
@@ -72,12 +76,17 @@ func (l *lane) restart() {
 func (l *lane) batchSize(copies []state.Copy, maxBytes, overhead int) (count int) {
 	size := 0
 	for _, c := range copies[:min(len(copies), l.maxCopies)] {
-		if size += int(c.Size) + overhead; size > min(maxBytes, l.maxBytes) && count > 0 {
+		if size += int(c.Size) + overhead; count > 0 && (size > min(maxBytes, l.maxBytes) || l.stuck[c] != l.stuck[copies[0]]) {
 			break
 		}
 		count++
 	}
 	return count
+}
+
+// refusesOnlyOthers reports whether the target works, and has refused only copies unlike one of this size.
+func (l *lane) refusesOnlyOthers(size int32) bool {
+	return l.stuckOnly && (l.reason == Refused || size < l.stuckSize/2)
 }
 
 // grow allows larger batches again after a success.

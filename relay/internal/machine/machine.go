@@ -40,8 +40,12 @@ type Config struct {
 	Log       Log
 	// Partitions returns the number of partitions of a topic, or 0 if this broker does not know it.
 	Partitions func(topic string) int32
-	// Pressure says which memory of the broker is used up.
-	Pressure func() Pressure
+	// Pressure says which memory of the broker is used up, if the cached payloads have grown by so many bytes
+	// since the last Step.
+	Pressure func(growth int64) Pressure
+	// Reserve waits until this Step may hold records of this size. The machine calls it before it decompresses
+	// or compresses, and for records above UnreservedBytes. A reservation lasts until the Step has ended.
+	Reserve func(bytes int) error
 	// Limits has the sizes of the work. Its zero value means DefaultLimits.
 	Limits Limits
 }
@@ -97,7 +101,7 @@ func (e *Effects) wakeAt(ms int64) {
 // is unusable, because its state may be ahead of the log: load a new one.
 type Machine struct {
 	log        Log
-	pressure   func() Pressure
+	pressure   func(growth int64) Pressure
 	state      *state.State
 	journal    *journal
 	payloads   *payloads
@@ -124,7 +128,7 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 	s := l.state
 	m := &Machine{log: cfg.Log, pressure: cfg.Pressure, state: s, Lost: l.lost}
 	m.journal = &journal{log: cfg.Log, state: s, limits: cfg.Limits, checkpoint: l.checkpoint, written: l.end, grown: l.grown}
-	m.payloads = &payloads{log: cfg.Log}
+	m.payloads = &payloads{log: cfg.Log, reserve: cfg.Reserve}
 	m.router = &router{queues: &s.Queues, partitions: cfg.Partitions, spread: map[string]uint32{}}
 	m.router.setSettings(cfg.Settings)
 	m.intake = &intake{log: cfg.Log, limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, router: m.router}
@@ -168,8 +172,8 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 	}
 	m.cleaner.cutZones(nowMS)
 	m.router.begin()
-	pressure := m.pressure()
-	if !pressure.Pending || m.state.Queues.Copies() < manyCopies {
+	cached := m.payloads.bytes()
+	if !m.pressure(0).Pending || m.state.Queues.Copies() < manyCopies {
 		m.timers.begin(nowMS, offsets.Committed)
 		if err := m.intake.read(offsets.Stable, nowMS, &e); err != nil {
 			return e, err
@@ -195,9 +199,10 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 	}
 	m.dispatcher.release(offsets.Committed, nowMS, &e)
 	m.cleaner.release(offsets.Committed, &e)
-	if pressure.Cached {
+	if m.pressure(int64(m.payloads.bytes() - cached)).Cached {
 		m.payloads.shrink(m.state.Position)
 	}
+	m.router.end()
 	m.payloads.expire(nowMS, &e)
 	return e, nil
 }

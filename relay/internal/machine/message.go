@@ -1,7 +1,9 @@
 package machine
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
@@ -21,6 +23,14 @@ type message struct {
 
 func (m *message) size() int32 { return int32(len(m.encoded)) }
 
+// detachForMove lets a message that is only to be moved refer to no payload. Otherwise small records could
+// keep many large batches in memory.
+func (m *message) detachForMove() {
+	if len(m.encoded) <= UnreservedBytes {
+		m.Record, m.encoded = record.Record{}, slices.Clone(m.encoded)
+	}
+}
+
 // openBatch is a decompressed batch with the place of each record.
 type openBatch struct {
 	base, end int64
@@ -37,14 +47,36 @@ type openBatch struct {
 // maxOpenBytes is more than a leader accepts for a decompressed batch of this size.
 func maxOpenBytes(b record.Batch) int { return max(256<<20, 2*len(b)) }
 
-func open(b record.Batch) *openBatch {
+// decompress returns the records of a batch. It calls reserve first, and again if they are large. ok is false if
+// they cannot be read. The error is that of reserve.
+func decompress(b record.Batch, reserve func(bytes int) error) (payload []byte, ok bool, err error) {
+	if b.Codec() == record.None {
+		return b.Payload(), true, nil
+	}
+	for _, limit := range []int{LargePayload, maxOpenBytes(b)} {
+		if err := reserve(limit); err != nil {
+			return nil, false, err
+		}
+		if payload, err := record.Decompress(b.Payload(), b.Codec(), limit); !errors.Is(err, record.ErrTooLarge) {
+			return payload, err == nil, nil
+		}
+	}
+	return nil, false, nil
+}
+
+// open opens a batch. The error is that of reserve.
+func open(b record.Batch, reserve func(bytes int) error) (*openBatch, error) {
+	const minRecordBytes = 7
 	o := &openBatch{base: b.BaseOffset(), end: record.EntryEnd(b), appendMS: record.NoTimestamp}
 	if b.Magic() == 2 && b.CheckCRC() == nil {
 		o.appendMS, o.codec, o.moves = b.MaxTimestamp(), b.Codec(), b.IsControl()
-		payload, err := record.Decompress(b.Payload(), b.Codec(), maxOpenBytes(b))
-		o.starts = make([]uint32, 0, max(0, min(int(b.Count()), len(payload)))+1)
-		if err == nil && o.index(payload) && int64(o.len()) == o.end-o.base {
-			return o
+		payload, ok, err := decompress(b, reserve)
+		if err != nil {
+			return nil, err
+		}
+		o.starts = make([]uint32, 0, max(0, min(int(b.Count()), len(payload)/minRecordBytes))+1)
+		if ok && o.index(payload) && int64(o.len()) == o.end-o.base {
+			return o, nil
 		}
 	}
 	wrapper := record.NewBuilder()
@@ -52,7 +84,7 @@ func open(b record.Batch) *openBatch {
 	wrapped, _ := wrapper.Build() // it fails only for compression, or above 2 GiB
 	o.index(wrapped.Payload())
 	o.codec, o.moves, o.broken = record.None, false, true
-	return o
+	return o, nil
 }
 
 func (o *openBatch) index(payload []byte) bool {

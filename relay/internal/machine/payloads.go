@@ -20,6 +20,16 @@ const (
 	// Misses that follow the order of the log read ahead by this much.
 	minReadAhead = 4 << 10
 	maxReadAhead = 64 << 10
+	// maxRetired limits the buffers that wait for the end of a Step to be reused.
+	maxRetired = 2 * generationBytes
+)
+
+// The sizes that matter for Config.Reserve.
+const (
+	// UnreservedBytes is the size up to which uncompressed records need no reservation.
+	UnreservedBytes = 2 << 20
+	// LargePayload is the size that a machine reserves for a compressed batch at first.
+	LargePayload = 8 << 20
 )
 
 // payloads reads records by their offsets. It keeps the latest batches, because most records are
@@ -27,11 +37,13 @@ const (
 //
 // A message is valid until the end of the Step that has read it. Then its buffer can be used again.
 type payloads struct {
-	log        Log
-	young, old generation
-	youngMS    int64    // when expire first saw the young generation; 0 before that
-	retired    [][]byte // the buffers of generations that were dropped in this Step
-	last       *openBatch
+	log          Log
+	reserve      func(bytes int) error // Config.Reserve
+	young, old   generation
+	youngMS      int64    // when expire first saw the young generation; 0 before that
+	retired      [][]byte // the buffers of generations that were dropped in this Step
+	retiredBytes int
+	last         *openBatch
 
 	loaded    int   // bytes that misses have read
 	loadedTo  int64 // the offset after the batches of the last miss
@@ -70,23 +82,44 @@ func (p *payloads) readBatches(from, end int64, maxBytes int, use func(buf []byt
 }
 
 // add opens a batch of readBatches, and keeps it.
-func (p *payloads) add(b record.Batch) *openBatch {
+func (p *payloads) add(b record.Batch) (*openBatch, error) {
 	g := &p.young
 	if g.bytes >= generationBytes || len(g.batches) >= generationBatches {
 		p.rotate()
 	}
-	o := open(b)
+	o, err := open(b, p.reserveToOpen)
+	if err != nil {
+		return nil, err
+	}
 	i, _ := slices.BinarySearch(g.ends, o.end)
 	g.ends, g.batches = slices.Insert(g.ends, i, o.end), slices.Insert(g.batches, i, o)
 	if o.broken || o.codec != record.None { // the payload has memory of its own
 		g.bytes += len(o.payload)
 	}
-	return o
+	return o, nil
+}
+
+// reserveToOpen reserves the memory for a payload. A large payload replaces the one before it.
+func (p *payloads) reserveToOpen(bytes int) error {
+	if bytes > LargePayload && p.old.bytes > LargePayload {
+		p.retire(&p.old)
+	}
+	return p.reserve(bytes)
 }
 
 func (p *payloads) rotate() {
-	p.retired = append(p.retired, p.old.buffers...)
+	p.retire(&p.old)
 	p.old, p.young, p.youngMS = p.young, generation{}, 0
+}
+
+// retire empties a generation.
+func (p *payloads) retire(g *generation) {
+	for _, buf := range g.buffers {
+		if p.retiredBytes += cap(buf); p.retiredBytes <= maxRetired {
+			p.retired = append(p.retired, buf)
+		}
+	}
+	*g = generation{}
 }
 
 func (p *payloads) bytes() int { return p.young.bytes + p.old.bytes }
@@ -123,7 +156,11 @@ func (p *payloads) readAny(location int64, m *message) error {
 			}
 		}
 	}
-	return p.last.message(location, m)
+	err := p.last.message(location, m)
+	if err == nil && (m.codec != record.None || len(m.encoded) > UnreservedBytes) { // the caller may build a batch of it
+		err = p.reserve(len(m.encoded))
+	}
+	return err
 }
 
 // load reads the batch with this offset into last. Timers with equal delays fire in the order of the
@@ -138,15 +175,17 @@ func (p *payloads) load(offset int64) error {
 	} else {
 		p.readAhead /= 4
 	}
-	err = p.readBatches(offset, offsets.End, p.readAhead, func(buf []byte, b record.Batch) error {
+	err = p.readBatches(offset, offsets.End, p.readAhead, func(buf []byte, b record.Batch) (err error) {
 		switch p.loadedTo = record.EntryEnd(b); {
 		case p.last == nil:
 			p.loaded += len(buf)
-			p.last = p.add(b)
+			if p.last, err = p.add(b); err == nil && len(p.last.payload) > UnreservedBytes {
+				p.loaded += len(p.last.payload)
+			}
 		case b.Magic() == 2 && b.Codec() == record.None && (!b.IsControl() || hasMoves(b)) && p.cached(b.BaseOffset()) == nil:
-			p.add(b)
+			_, err = p.add(b)
 		}
-		return nil
+		return err
 	})
 	if err == nil && (offset < p.last.base || offset >= p.last.end) {
 		err = fmt.Errorf("the log has no record at offset %d", offset)
@@ -163,18 +202,19 @@ func (p *payloads) expire(nowMS int64, e *Effects) {
 	for _, buf := range p.retired {
 		Recycle(buf)
 	}
-	p.retired = nil
+	p.retired, p.retiredBytes = nil, 0
 	if p.bytes() > 0 || len(p.old.batches) > 0 {
 		p.youngMS = cmp.Or(p.youngMS, nowMS)
 		e.wakeAt(p.youngMS + generationMS)
 	}
 }
 
-// shrink drops all batches but the one in which intake has stopped.
+// shrink drops all batches but the one in which intake has stopped. It drops that one too if it was
+// decompressed and is not small, because each of many partitions can have one.
 func (p *payloads) shrink(position int64) {
 	current := p.cached(position)
 	p.young, p.old, p.youngMS = generation{}, generation{}, 0
-	if current != nil && current.base < position {
+	if current != nil && current.base < position && (current.codec == record.None || len(current.payload) <= keptBytes) {
 		p.young = generation{ends: []int64{current.end}, batches: []*openBatch{current}, bytes: len(current.payload)}
 	}
 }

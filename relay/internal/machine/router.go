@@ -34,6 +34,9 @@ func (r *router) setSettings(s *relayconfig.Settings) {
 // begin begins a Step. The partitions of the targets may have changed since the last one.
 func (r *router) begin() { clear(r.lookups) }
 
+// end ends a Step. The subject must not keep the payload of the last record.
+func (r *router) end() { r.subject.Clear() }
+
 // cost estimates the work for a record of this size, in the unit of Limits.Read.
 func (r *router) cost(size int32) int { return int(size) + 64 + r.routeBytes/4 }
 

@@ -14,6 +14,9 @@ type Send struct {
 	Batch record.Batch
 	// Retry is true if the last attempt has failed. This one may take long, too.
 	Retry bool
+	// Oversize is true for a single check or failed copy. It has no other place to go, so it may exceed
+	// max.message.bytes of the target.
+	Oversize bool
 	// Also has more targets for the same records. Each of them needs a Result of its own.
 	Also []Recipient
 }
@@ -30,7 +33,7 @@ type Recipient struct {
 func (s *Send) Apart(to Recipient) Send {
 	batch := record.Batch(append(newBuffer(len(s.Batch)), s.Batch...))
 	batch.ReplaceProducer(to.ProducerID, to.Epoch, to.Sequence)
-	return Send{Target: to.Target, Batch: batch, Retry: s.Retry}
+	return Send{Target: to.Target, Batch: batch, Retry: s.Retry, Oversize: s.Oversize}
 }
 
 // Recipients returns all targets of a Send with a batch.

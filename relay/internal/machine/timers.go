@@ -21,7 +21,7 @@ type timers struct {
 	journal  *journal
 	payloads *payloads
 	router   *router
-	blocked  func(topic string) bool
+	blocked  func(topic string, size int32) bool
 	backlog  func() int // see dispatcher.backlog
 	// loadedEnd is the end of the log when the leadership began. The previous leader may have
 	// acknowledged that much, although the high watermark here is still lower.
@@ -94,7 +94,7 @@ func (t *timers) act(slot state.Slot, r state.Record, nowMS int64) error {
 		r.Checks++
 		records.Update(slot, r)
 		t.router.check(&m, r.Checks)
-	case t.blocked(settings.FailedTopic): // the message stays undecided, so that a decision still counts
+	case t.blocked(settings.FailedTopic, r.Size): // the message stays undecided, so that a decision still counts
 		r.Due = nowMS + settings.Backoff(r.Checks)
 		records.Update(slot, r)
 	default:

@@ -72,7 +72,7 @@ func (w *world) config() Config {
 	return Config{
 		Partition: protocol.TopicPartition{Topic: "in", Partition: 7}, Settings: w.settings(), Log: w.log,
 		Partitions: func(topic string) int32 { return w.topics.partitions(topic) }, Limits: w.limits,
-		Pressure: func() Pressure { return w.pressure },
+		Pressure: func(int64) Pressure { return w.pressure }, Reserve: func(int) error { return nil },
 	}
 }
 

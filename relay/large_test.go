@@ -1,0 +1,84 @@
+package relay_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"runtime"
+	"runtime/metrics"
+	"slices"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/internal/race"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// A copy is compressed at the default level, so it is larger than its original.
+func TestRecordThatFitsOnlyAtTheBestLevel(t *testing.T) {
+	random, words := rand.New(rand.NewPCG(1, 2)), make([][]byte, 100)
+	for i := range words {
+		for range 200 {
+			words[i] = append(words[i], "abcd"[random.IntN(4)])
+		}
+	}
+	var value []byte
+	for len(value) < 500_000 {
+		value = append(value, words[random.IntN(len(words))]...)
+	}
+	size := func(level int) int {
+		b := record.NewBuilder().SetCodec(record.Gzip, level)
+		b.Append(1, nil, value)
+		batch, _ := b.Build()
+		return len(batch)
+	}
+	limit := size(9) + 1000
+	if usual := size(record.DefaultLevel); usual < limit {
+		t.Fatalf("the batch has %d bytes at the default level, which fits into %d", usual, limit)
+	}
+	c := start(t, []brokertest.Option{brokertest.Property("message.max.bytes", strconv.Itoa(limit))})
+	c.must(kerr.ErrorForCode(c.produceBatch(record.NewBuilder().SetCodec(record.Gzip, 9), kgo.SliceRecord(value)).ErrorCode))
+	c.produce(action("commit", "a"))
+	c.want("failed", string(value[:20])+" too-large out", "a unknown-id")
+	if !slices.ContainsFunc(c.read("failed", 2), func(r *kgo.Record) bool { return slices.Equal(r.Value, value) }) {
+		t.Error("the failed topic lacks the whole value")
+	}
+}
+
+// It measures the heap, so it does not run in parallel.
+func TestLargeRecordsInManyPartitions(t *testing.T) {
+	race.Skip(t, "the race detector makes compression slow")
+	const partitions, size, most = 32, 12 << 20, 250 << 20
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	c := &cluster{T: t, Cluster: brokertest.Start(t, brokertest.Topic("out", 1), brokertest.Topic("checks", 1), brokertest.Topic("failed", 1)), ctx: ctx}
+	c.client = c.newClient(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(2*size), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+	c.admin = kadm.NewClient(c.client)
+	settings := []string{".enable=true", ".failed.topic=failed", ".check.topic=checks", ".check.backoff.ms=600000", ".route.out=#"}
+	_, err := c.admin.CreateTopic(c.ctx, partitions, 1, configs(settings), "in")
+	c.must(err)
+	var commits []*kgo.Record // they make all records ready at the same moment
+	value := make([]byte, size)
+	for partition := range int32(partitions) {
+		half, commit := action("half", "a"), action("commit", "a")
+		half.Value, half.Partition, commit.Partition = value, partition, partition
+		c.produce(half)
+		commits = append(commits, commit)
+	}
+	c.produce(commits...)
+	live, peak := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}, uint64(0)
+	c.await("the copies", func() bool {
+		runtime.GC()
+		metrics.Read(live)
+		peak = max(peak, live[0].Value.Uint64())
+		return c.size("out") == partitions
+	})
+	if t.Logf("the heap had %d MiB", peak>>20); peak > most {
+		t.Errorf("the heap had more than %d MiB", most>>20)
+	}
+}
