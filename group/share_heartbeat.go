@@ -217,7 +217,8 @@ func (s *shareMembership) respond(now time.Time, view *cluster.Snapshot, m *shar
 		s.assign(now, view, fx)
 	}
 	result := &response.result
-	if m.epoch != s.targetEpoch || result.HasAssignment {
+	// While the targets are out of date, they may have a deleted topic.
+	if m.epoch != s.targetEpoch || s.targetEpoch < s.epoch || result.HasAssignment {
 		result.HasAssignment = s.reconcile(view, m) || result.HasAssignment
 	}
 	result.Epoch, result.Assignment, result.Interval = m.epoch, m.assigned, settings.HeartbeatInterval
@@ -245,8 +246,8 @@ func (s *shareMembership) assign(now time.Time, view *cluster.Snapshot, fx *effe
 	fx.Do(shareRebalanced{s.epoch, len(members)})
 }
 
-// reconcile assigns a member its target, without the topics that it has dropped since. It reports
-// whether the assignment has changed.
+// reconcile assigns a member its target, without the topics that were dropped or deleted since. It
+// reports whether the assignment has changed.
 func (s *shareMembership) reconcile(view *cluster.Snapshot, m *shareMember) (changed bool) {
 	subscribes := func(id protocol.TopicID) bool {
 		t, exists := view.TopicByID(id)

@@ -64,6 +64,18 @@ func TestShareAssignmentInterval(t *testing.T) {
 	})
 }
 
+func TestShareMemberLosesDeletedTopicBeforeNextAssignment(t *testing.T) {
+	shareBubble(t, func(l *shareLab) {
+		l.world.settings.Share.AssignmentInterval = time.Second
+		l.beat("3 t[0 1]", "a", 0, "t")
+		l.setTopic("t", 0)
+		l.beat("3 none", "a", 3)
+		l.failOver()
+		time.Sleep(time.Second)
+		l.beat("4", "a", 3)
+	})
+}
+
 func TestIdleShareGroupWritesNothing(t *testing.T) {
 	shareBubble(t, func(l *shareLab) {
 		l.beat("3 t[0 1]", "a", 0, "t")
