@@ -38,7 +38,7 @@ func (c classicMembers) join(now time.Time, r *JoinRequest, newID string, left r
 		return
 	}
 	if err != nil {
-		refuseJoin(respond, r.MemberID, err, fx)
+		refuseJoin(respond, "", err, fx) // as in Kafka 4.3, only a classic group repeats the id
 		return
 	}
 	m, report.resubscribed = c.update(now, m, id, &profile, r.Reason, fx)

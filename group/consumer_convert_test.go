@@ -144,6 +144,8 @@ func TestClassicJoinOfAConsumerGroup(t *testing.T) {
 	l.same("first join", []any{name(first.Err), first.MemberID, l.g.status().members}, "[MEMBER_ID_REQUIRED new 2]")
 	is(t, "second join", join(func(r *JoinRequest) { r.MemberID, r.RequireKnownMemberID = "k", true }).Err, nil)
 	is(t, "other type", join(func(r *JoinRequest) { r.ProtocolType = "connect" }).Err, kerr.InconsistentGroupProtocol)
+	again := join(func(r *JoinRequest) { r.MemberID, r.ProtocolType = "k", "connect" })
+	l.same("the member id in a refusal", again.MemberID, "")
 	is(t, "other protocol", join(func(r *JoinRequest) { r.Protocols[0].Name = "range" }).Err, kerr.InconsistentGroupProtocol)
 	is(t, "no protocol", join(func(r *JoinRequest) { r.Protocols = nil }).Err, kerr.InconsistentGroupProtocol)
 	is(t, "malformed", join(func(r *JoinRequest) { r.Protocols[0].Metadata = nil }).Err, kerr.InconsistentGroupProtocol)
