@@ -89,7 +89,7 @@ func TestOffsetsByTopicID(t *testing.T) {
 		}
 		return append(list, fmt.Sprint(g.ErrorCode))
 	}
-	expectList(t, "fetch", fetched(), "false -1 100", "true 5 0", "false -1 29", "0")
+	expectList(t, "fetch", fetched(), "true 5 0", "false -1 100", "false -1 29", "0")
 	q := &fetch.Groups[0]
 	q.Topics, q.MemberID, q.MemberEpoch = nil, new("m"), epoch
 	expectList(t, "fetch of all", fetched(), "true 5 0", "0")

@@ -46,7 +46,7 @@ func nameFetchedTopics(s *cluster.Snapshot, q *kmsg.OffsetFetchRequestGroup) {
 }
 
 // identifyFetchedTopics completes a response that has ids. Of all offsets of a group, it leaves out those
-// whose topic has no id.
+// whose topic has no id. Refused topics come last, as in Kafka 4.3.
 func identifyFetchedTopics(s *cluster.Snapshot, q *kmsg.OffsetFetchRequestGroup, out *kmsg.OffsetFetchResponseGroup) {
 	for i := range out.Topics {
 		t := &out.Topics[i]
@@ -63,6 +63,20 @@ func identifyFetchedTopics(s *cluster.Snapshot, q *kmsg.OffsetFetchRequestGroup,
 	if q.Topics == nil {
 		out.Topics = slices.DeleteFunc(out.Topics, func(t kmsg.OffsetFetchResponseGroupTopic) bool { return protocol.TopicID(t.TopicID).IsZero() })
 	}
+	var served, refused []kmsg.OffsetFetchResponseGroupTopic
+	for _, t := range out.Topics {
+		if isRefused(&t) {
+			refused = append(refused, t)
+		} else {
+			served = append(served, t)
+		}
+	}
+	out.Topics = append(served, refused...)
+}
+
+// isRefused reports whether a topic is unknown or hidden from the sender.
+func isRefused(t *kmsg.OffsetFetchResponseGroupTopic) bool {
+	return len(t.Partitions) > 0 && (t.Partitions[0].ErrorCode == kerr.UnknownTopicID.Code || t.Partitions[0].ErrorCode == kerr.TopicAuthorizationFailed.Code)
 }
 
 // refuseOffsets replaces the offsets of a topic with an error.
