@@ -113,6 +113,9 @@ func (f *planFlags) run(cmd *cobra.Command, c *connection, job moveJob) error {
 		if len(p.NoRoom) > 0 {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the bytes stay uneven, because there is no room for more on %s. Add disks, or delete records.\n", brokersText(p.NoRoom))
 		}
+		if len(p.FewerRacks) > 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), f.fewerRacksText(p.FewerRacks))
+		}
 		if f.execute {
 			if err := f.carryOut(ctx, cmd, cl, job, &result); err != nil {
 				return err
@@ -125,6 +128,15 @@ func (f *planFlags) run(cmd *cobra.Command, c *connection, job moveJob) error {
 		}
 		return nil
 	})
+}
+
+func (f *planFlags) fewerRacksText(partitions []plan.ID) string {
+	why := "The rack of a broker that does not run is unknown, so the plan may lose a rack."
+	if f.ignoreRacks {
+		why = "With --ignore-racks, the plan does not keep them apart."
+	}
+	return fmt.Sprintf("warning: replicas will share a rack in %s, such as %s, so the failure of that rack takes several copies at once. %s When a broker runs in another rack, gracchus cluster balance separates them.",
+		count(len(partitions), "partition"), partitions[0], why)
 }
 
 func (f *planFlags) makePlan(ctx context.Context, cl moves.Cluster, job moveJob) (plan.Plan, error) {

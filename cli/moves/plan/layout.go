@@ -193,7 +193,7 @@ func (l *layout) plan(elections bool) (Plan, error) {
 		plan.Moves, plan.Bytes, after[p.ID] = append(plan.Moves, m), plan.Bytes+m.Bytes, m.To
 	}
 	slices.SortFunc(plan.Moves, func(a, b Move) int { return a.Compare(b.ID) })
-	plan.Brokers = l.changes(after)
+	plan.Brokers, plan.FewerRacks = l.changes(after), l.cluster.fewerRacks(plan.Moves)
 	return plan, nil
 }
 
@@ -214,6 +214,35 @@ func (l *layout) check(p *part) error {
 		return fmt.Errorf("too few racks: partition %s is in %d racks, and the brokers that can have it are in %d: add a broker in another rack, or add --ignore-racks", p.ID, had, has)
 	}
 	return nil
+}
+
+// fewerRacks returns the partitions that moves may leave in fewer racks than necessary. It assumes that each broker
+// that does not run had a rack of its own.
+func (c Cluster) fewerRacks(moves []Move) (partitions []ID) {
+	if !slices.ContainsFunc(c.Brokers, func(b Broker) bool { return b.Rack != "" }) {
+		return nil
+	}
+	rackOf := map[int32]string{}
+	for _, b := range c.Brokers {
+		rackOf[b.ID] = b.Rack
+	}
+	count := func(ids []int32) int {
+		known, unknown := map[string]bool{}, 0
+		for _, id := range ids {
+			if rack, runs := rackOf[id]; runs {
+				known[rack] = true
+			} else {
+				unknown++
+			}
+		}
+		return len(known) + unknown
+	}
+	for _, m := range moves {
+		if count(m.To) < min(count(m.From), len(m.To)) {
+			partitions = append(partitions, m.ID)
+		}
+	}
+	return partitions
 }
 
 // changes returns the loads of all brokers. after has the replicas of the partitions that move.

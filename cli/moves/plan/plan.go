@@ -82,6 +82,9 @@ type Plan struct {
 	Brokers []Change `json:"brokers"`
 	// NoRoom has the brokers that Balance would give more bytes if they had room.
 	NoRoom []int32 `json:"noRoom,omitempty"`
+	// FewerRacks has the partitions whose replicas share a rack afterwards, and may have been in more racks before.
+	// That happens with IgnoreRacks, and if a broker does not run, because its rack is then unknown.
+	FewerRacks []ID `json:"fewerRacks,omitempty"`
 }
 
 // UnknownBroker is the error for an id that neither runs nor has replicas.
