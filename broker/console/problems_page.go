@@ -116,6 +116,7 @@ func (c *Console) diagnose(ctx context.Context, r *request) *diagnosis {
 	slices.SortFunc(found, func(a, b []diagnose.Problem) int { return strings.Compare(a[0].What, b[0].What) })
 	slices.Sort(d.notes)
 	d.problems = slices.Concat(found...)
+	diagnose.BlameZooKeeper(d.problems)
 	diagnose.Sort(d.problems)
 	return d
 }

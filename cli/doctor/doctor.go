@@ -65,6 +65,7 @@ func Examine(ctx context.Context, cfg Config) (Report, error) {
 	} else {
 		r.examineMachine(ctx, cfg.Settings)
 	}
+	diagnose.BlameZooKeeper(r.Problems)
 	diagnose.Sort(r.Problems)
 	return r, context.Cause(ctx)
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // A throttle is a rate on each broker, and a list of replicas on each topic, both for leaders and for followers. The
@@ -82,7 +83,7 @@ type note struct {
 	before   string // "" if it was not set
 }
 
-const notePrefix = "gracchus.moves.restore"
+const notePrefix = diagnose.ThrottleNote
 
 func (n note) name() string {
 	return strings.Join([]string{notePrefix, n.kind, n.resource, n.side, n.before}, "/")

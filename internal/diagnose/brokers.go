@@ -16,6 +16,8 @@ type Broker struct {
 	Err     error  // why the broker did not respond there; nil if it did
 }
 
+const unreachableBroker = "unreachable-broker"
+
 // Brokers finds brokers that cannot be reached at their advertised addresses. A client that gets
 // such an address connects, and then hangs. bootstrap is the host:port through which the client
 // found the brokers, or empty.
@@ -29,7 +31,7 @@ func Brokers(bootstrap string, brokers []Broker) []Problem {
 		if err != nil {
 			host = b.Address
 		}
-		p := Problem{Level: Failure, Check: "unreachable-broker",
+		p := Problem{Level: Failure, Check: unreachableBroker,
 			What: fmt.Sprintf("Broker %d does not respond at %s, the address that clients get for it: %v.", b.ID, b.Address, b.Err)}
 		from, _, _ := net.SplitHostPort(bootstrap)
 		var unknown *net.DNSError

@@ -2,6 +2,7 @@ package diagnose
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -31,7 +32,7 @@ func ZooKeepers(connections []ZooKeeper) []Problem {
 				what += fmt.Sprintf(": %v", z.Err)
 			}
 			problems = append(problems, Problem{Level: Failure, Check: "zookeeper", What: what + ".",
-				Do: "Start ZooKeeper, or repair the network to it: without it, no other broker can take over partitions, and topics cannot change."})
+				Do: "Start ZooKeeper or the broker that runs it (zookeeper.connect=embedded), or repair the network to it: without it, no other broker can take over partitions, and topics cannot change."})
 		case z.Latency >= slowZooKeeper:
 			problems = append(problems, Problem{Level: Warning, Check: "zookeeper",
 				What: fmt.Sprintf("ZooKeeper at %s responds to broker %d only after %v.", z.Servers, z.Broker, z.Latency.Round(time.Millisecond)),
@@ -39,6 +40,22 @@ func ZooKeepers(connections []ZooKeeper) []Problem {
 		}
 	}
 	return problems
+}
+
+// IsLostZooKeeper reports whether the problem is that of a broker without a connection to ZooKeeper.
+func (p Problem) IsLostZooKeeper() bool { return p.Check == "zookeeper" && p.Level == Failure }
+
+// BlameZooKeeper corrects the advice about brokers that do not respond, if others have lost ZooKeeper. These keep
+// naming a broker that has stopped, so its address is probably right.
+func BlameZooKeeper(problems []Problem) {
+	if !slices.ContainsFunc(problems, Problem.IsLostZooKeeper) {
+		return
+	}
+	for i, p := range problems {
+		if p.Check == unreachableBroker {
+			problems[i].Do = "Bring ZooKeeper back first, and start this broker if it runs the embedded one: without ZooKeeper, the others keep naming a broker that has stopped."
+		}
+	}
 }
 
 // OpenZooKeeper reports a ZooKeeper in which everybody can change users and ACLs. address is "" if

@@ -78,6 +78,7 @@ type Findings struct {
 	Own       map[int32][]diagnose.Problem
 	Restore   []diagnose.Problem
 	Lag       []diagnose.Problem
+	Throttles []diagnose.Problem
 	LagKnown  bool            // every broker has checked the lag of all groups that the user may describe
 	Disks     []diagnose.Disk // of the brokers that are not in Own
 	Dirs      int             // the number of log directories that were checked
@@ -127,6 +128,7 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 	if len(f.Own) == 0 {
 		f.readRestore(ctx, client, others)
 	}
+	f.readThrottles(ctx, client, slices.Concat(others, slices.Collect(maps.Keys(f.Own))))
 	return f
 }
 
@@ -136,7 +138,7 @@ func (f *Findings) Problems() []diagnose.Problem {
 	for _, id := range slices.Sorted(maps.Keys(f.Own)) {
 		problems = append(problems, f.Own[id]...)
 	}
-	return slices.Concat(problems, diagnose.Disks(f.Disks), f.Lag)
+	return slices.Concat(problems, diagnose.Disks(f.Disks), f.Lag, f.Throttles)
 }
 
 // lagProblems names the groups with the most lag first.
@@ -174,6 +176,17 @@ func (f *Findings) readDisks(ctx context.Context, client *kgo.Client, brokers []
 		for _, d := range responses[i].Dirs {
 			f.Disks = append(f.Disks, diagnose.Disk{Broker: id, Path: d.Dir, Total: d.TotalBytes, Free: d.UsableBytes, Err: kerr.ErrorForCode(d.ErrorCode)})
 		}
+	}
+}
+
+// readThrottles looks for the throttles of moves that have ended. Brokers without ZooKeeper would not respond.
+func (f *Findings) readThrottles(ctx context.Context, client *kgo.Client, brokers []int32) {
+	if slices.ContainsFunc(f.Problems(), diagnose.Problem.IsLostZooKeeper) {
+		return
+	}
+	throttles, err := idleThrottles(ctx, client, brokers)
+	if f.Throttles = diagnose.LeftThrottles(throttles); err != nil {
+		f.Gaps = append(f.Gaps, diagnose.Gap{What: "throttles that moves have left", Err: err})
 	}
 }
 
