@@ -3,12 +3,14 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"sync"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
@@ -168,7 +170,8 @@ func clusterDecommissionCommand(c *connection) *cobra.Command {
 		Short: "Move all replicas away from brokers",
 		Long: `Moves all replicas of brokers to the others. A broker need not run, so this also
 replaces one that is lost. Stop the broker afterwards: while it runs, new topics
-and gracchus cluster balance use it.
+and gracchus cluster balance use it. The command refuses a broker that runs the
+embedded ZooKeeper, because the others cannot work without it.
 
 ` + planHelp,
 		Example: `  gracchus cluster decommission 4
@@ -186,11 +189,32 @@ and gracchus cluster balance use it.
 			ids = append(ids, int32(id))
 		}
 		return flags.run(cmd, c, moveJob{
+			prepare: func(ctx context.Context, cl moves.Cluster, s *moves.State) error {
+				return checkNoZooKeeper(ctx, cmd, cl, s, ids)
+			},
 			plan:  func(cl plan.Cluster) (plan.Plan, error) { return plan.Decommission(cl, ids) },
 			check: func(s *moves.State) error { return checkEmptied(cmd, s, ids) },
 		})
 	}
 	return cmd
+}
+
+// checkNoZooKeeper returns an error if one of the brokers runs the ZooKeeper of the cluster.
+func checkNoZooKeeper(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, s *moves.State, ids []int32) error {
+	for _, id := range ids {
+		if b := s.Broker(id); b == nil || b.Err != nil { // the plan reports the error
+			continue
+		}
+		switch runs, err := cl.RunsZooKeeper(ctx, id); {
+		case errors.Is(err, kerr.ClusterAuthorizationFailed):
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this user cannot see whether broker %d runs the cluster's ZooKeeper. Do not stop it if it has zookeeper.connect=embedded.\n", id)
+		case err != nil:
+			return err
+		case runs:
+			return fmt.Errorf("broker %d runs the cluster's only ZooKeeper (zookeeper.connect=embedded), so it must keep running: move ZooKeeper out of it first (docs/running.md), or only empty it with gracchus topic move TOPIC... --from %[1]d", id)
+		}
+	}
+	return nil
 }
 
 // checkEmptied says whether brokers can stop for good. Topics may have been created on them during the moves.

@@ -14,8 +14,8 @@ type Health interface {
 	Works(ctx context.Context) Response
 	// Serves reports whether the broker serves clients.
 	Serves(ctx context.Context) Response
-	// SafeToStop reports whether all partitions would keep their minimum of in-sync replicas if this
-	// broker stopped now.
+	// SafeToStop reports whether all partitions would keep their minimum of in-sync replicas, and the other
+	// brokers their ZooKeeper, if this broker stopped now.
 	SafeToStop(ctx context.Context) Response
 }
 

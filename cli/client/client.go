@@ -16,8 +16,9 @@ import (
 // Client is a client of a cluster.
 type Client struct {
 	*kgo.Client
-	cfg     *Config
-	brokers *brokers
+	cfg       *Config
+	brokers   *brokers
+	zooKeeper func() zooKeeperState // asks the brokers at its first call
 }
 
 // Connect returns a client that has reached a broker. If there is none, the error is a *ConnectError for
@@ -35,7 +36,7 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 		}
 		return nil, c.explainAll(context.WithoutCancel(ctx), b, err)
 	}
-	return &Client{Client: k, cfg: c, brokers: b}, nil
+	return &Client{Client: k, cfg: c, brokers: b, zooKeeper: sync.OnceValue(c.askAboutZooKeeper)}, nil
 }
 
 // explainAll explains why no server could be used. err is the error of the last one.
@@ -55,22 +56,29 @@ func (c *Config) explainAll(ctx context.Context, b *brokers, err error) error {
 	return errors.Join(all...)
 }
 
-// Explain returns the error of a request. If the reason is a broker that cannot be reached, the error
-// names it: clients connect to the addresses that the cluster gives them.
+// Explain returns the error of a request. If the reason is that the brokers have lost ZooKeeper, the error says so.
+// If it is a broker that cannot be reached, the error names it: clients connect to the addresses that the cluster
+// gives them.
 func (cl *Client) Explain(err error) error {
-	if err == nil || errors.As(err, new(*kerr.Error)) || errors.Is(err, context.Canceled) || errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError)) {
+	if err == nil || errors.Is(err, context.Canceled) || errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError)) || errors.As(err, new(*ConnectError)) {
 		return err
 	}
 	failed, _ := cl.brokers.failures()
-	if len(failed) == 0 {
+	if len(failed) == 0 || errors.As(err, new(*kerr.Error)) {
+		if mayLackZooKeeper(err) && cl.zooKeeper().lost != "" {
+			return &ConnectError{Err: err, Text: fmt.Sprintf("%v; %s", err, cl.zooKeeper().lost)}
+		}
 		return err
 	}
 	address := slices.Min(slices.Collect(maps.Keys(failed)))
-	return &ConnectError{
-		Address: address, Err: failed[address],
-		Text: fmt.Sprintf("the cluster names a broker at %s, which cannot be reached from here (%v): it must run, and its advertised.listeners must have an address that works for clients",
-			address, failed[address]),
+	text := fmt.Sprintf("the cluster names a broker at %s, which cannot be reached from here (%v): it must run, and its advertised.listeners must have an address that works for clients", address, failed[address])
+	switch z := cl.zooKeeper(); {
+	case z.lost != "":
+		text = fmt.Sprintf("%s. They also keep naming brokers that have stopped, and the one at %s cannot be reached (%v)", z.lost, address, failed[address])
+	case !z.known:
+		text += "; if it has stopped, check that the other brokers still have their ZooKeeper"
 	}
+	return &ConnectError{Address: address, Err: failed[address], Text: text}
 }
 
 // brokers remembers which brokers could not be reached. It is safe for concurrent use.

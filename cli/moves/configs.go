@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -114,6 +115,14 @@ func (c Cluster) ReadMinISR(ctx context.Context, s *State, topics []string) erro
 		p.MinISR, _ = strconv.Atoi(text(found[p.Topic][name].Value)) // other topics have none
 	}
 	return err
+}
+
+// RunsZooKeeper reports whether a broker runs the embedded ZooKeeper. That is then the only one of its cluster.
+func (c Cluster) RunsZooKeeper(ctx context.Context, id int32) (bool, error) {
+	const setting = "zookeeper.connect"
+	name := strconv.Itoa(int(id))
+	found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{name}, setting)
+	return strings.TrimSpace(text(found[name][setting].Value)) == "embedded", err
 }
 
 // Version returns the program and the version of a broker, such as "Kafka 3.9", or "" if the broker does not tell.

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -37,6 +38,8 @@ type SafetyReport struct {
 	Partitions     []AtRisk `json:"partitions"`
 	// SilentBrokers do not respond. Their replicas do not count, even if they are still in sync.
 	SilentBrokers []int32 `json:"silentBrokers"`
+	// ZooKeeperFor has the other brokers that use the embedded ZooKeeper of this one.
+	ZooKeeperFor []int32 `json:"zooKeeperFor,omitempty"`
 }
 
 // AtRisk is a partition that would fall below its minimum without this broker.
@@ -47,12 +50,15 @@ type AtRisk struct {
 	Minimum   int     `json:"minInSync"`
 }
 
-// Safety checks whether all partitions keep their minimum of in-sync replicas without this broker.
+// Safety checks whether all partitions keep their minimum of in-sync replicas without this broker, and
+// whether the other brokers keep their ZooKeeper.
 type Safety struct {
 	BrokerID int32
 	Replicas *replica.Replicas
 	Topics   *zkmeta.Topics
 	Peers    *peer.Pool
+	Brokers  *zkmeta.Brokers
+	Embedded bool // this broker runs the ZooKeeper
 }
 
 // SafeToStop implements [web.Health]. Concurrent callers share one check.
@@ -112,7 +118,26 @@ func (s *Safety) check(ctx context.Context) SafetyReport {
 	default:
 		a.Safe, a.Reason = false, fmt.Sprintf("%d partitions would fall below their minimum of in-sync replicas", a.PartitionCount)
 	}
+	if a.ZooKeeperFor, err = s.dependents(ctx); err != nil {
+		a.Safe, a.Reason = false, fmt.Sprintf("the other brokers cannot be read from ZooKeeper: %v", err)
+	} else if len(a.ZooKeeperFor) > 0 {
+		a.Safe, a.Reason = false, fmt.Sprintf("this broker runs the only ZooKeeper of %s; %s", diagnose.BrokerNames(a.ZooKeeperFor), a.Reason)
+	}
 	return a
+}
+
+// dependents returns the other brokers that run, if they use the ZooKeeper of this one.
+func (s *Safety) dependents(ctx context.Context) (ids []int32, err error) {
+	if !s.Embedded {
+		return nil, nil
+	}
+	live, _, err := s.Brokers.List(ctx, nil, nil)
+	for _, b := range live {
+		if b.ID != s.BrokerID {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids, err
 }
 
 // unresponsive returns the members of ISRs that do not respond, without this broker.
@@ -159,6 +184,9 @@ func (a SafetyReport) text() string {
 		b.WriteString("not ")
 	}
 	b.WriteString("safe to stop: " + a.Reason + "\n")
+	if len(a.ZooKeeperFor) > 0 {
+		b.WriteString("while it is stopped, no leader can be elected and no topic can change: stop it last, or start it again at once\n")
+	}
 	for _, e := range a.Partitions {
 		fmt.Fprintf(&b, "%s-%d: the minimum is %d, and without this broker in sync are %s\n", e.Topic, e.Partition, e.Minimum, brokerList(e.Left))
 	}

@@ -1,0 +1,63 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/report"
+)
+
+// zooKeeperState is what the brokers say about their connections to ZooKeeper.
+type zooKeeperState struct {
+	known bool   // a broker has told it
+	lost  string // who has lost it, and what to do; "" if nobody has
+}
+
+// zooKeeperTimeout is how long the question about ZooKeeper may delay an error.
+const zooKeeperTimeout = 3 * time.Second
+
+// mayLackZooKeeper reports whether brokers without ZooKeeper can cause an error.
+func mayLackZooKeeper(err error) bool {
+	return slices.ContainsFunc([]error{
+		context.DeadlineExceeded, os.ErrDeadlineExceeded, kerr.RequestTimedOut, kerr.NotController, kerr.UnknownServerError,
+		kerr.CoordinatorNotAvailable, kerr.LeaderNotAvailable, kerr.BrokerNotAvailable,
+	}, func(cause error) bool { return errors.Is(err, cause) })
+}
+
+// askAboutZooKeeper uses new connections, because the others may have requests that wait for ZooKeeper.
+func (c *Config) askAboutZooKeeper() (z zooKeeperState) {
+	ctx, cancel := context.WithTimeout(context.Background(), zooKeeperTimeout)
+	defer cancel()
+	k, err := kgo.NewClient(c.options(c.Dial)...)
+	if err != nil {
+		return z
+	}
+	defer k.Close()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // none
+	metadata, err := req.RequestWith(ctx, k)
+	if err != nil {
+		return z
+	}
+	var ids []int32
+	for _, b := range metadata.Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	for _, r := range facts.Reports[report.Findings](ctx, k, ids, report.Query{Kind: report.Problems}) {
+		z.known = z.known || r.Err == nil && !r.Report.Hidden
+		if i := slices.IndexFunc(r.Report.Own, diagnose.Problem.IsLostZooKeeper); i >= 0 {
+			z.lost = "ZooKeeper is missing. " + r.Report.Own[i].What + " Start ZooKeeper, or the broker that runs it (zookeeper.connect=embedded): without it, brokers can neither elect leaders nor change topics"
+			break
+		}
+	}
+	return z
+}
