@@ -76,7 +76,7 @@ func (s *Shares) send(ctx context.Context, id string, j *shareJob) bool {
 		p := &j.partitions[i]
 		switch key := (state.Key{Group: id, TopicID: p.TopicID, Partition: p.Partition}); j.kind {
 		case shareInitialize:
-			s.states.Initialize(key, j.epoch, done)
+			s.states.Initialize(key, j.epoch, p.Offset, done)
 		case shareReplace:
 			s.states.Replace(key, j.epoch, p.Offset, done)
 		case shareDelete:

@@ -60,10 +60,10 @@ func (f *fakeShareStates) all() (map[state.Key]state.Summary, int) {
 	return maps.Clone(f.states), f.calls
 }
 
-func (f *fakeShareStates) Initialize(key state.Key, epoch int32, done func(error)) {
+func (f *fakeShareStates) Initialize(key state.Key, epoch int32, offset int64, done func(error)) {
 	f.call(done, func() error {
 		if _, exists := f.states[key]; !exists {
-			f.states[key] = state.Summary{StateEpoch: epoch, StartOffset: state.NoOffset}
+			f.states[key] = state.Summary{StateEpoch: epoch, StartOffset: offset}
 		}
 		return nil
 	})

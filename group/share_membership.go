@@ -179,6 +179,9 @@ func (s *shareMembership) topicsChanged(now time.Time, change *coordinator.Metad
 		s.forgetDeletedTopics()
 		s.journal.flush(now, fx)
 	}
+	if len(change.Created) > 0 {
+		s.initializeAdded(now, fx)
+	}
 }
 
 // The following methods make shareMembership a membership. A share group has no committed offsets.
@@ -222,6 +225,7 @@ func (s *shareMembership) loaded(now time.Time, fx *effects) {
 	s.env.watched.Store(true)
 	s.states.verify = true
 	s.resumeDeletion(now, fx)
+	s.initializeAdded(now, fx)
 }
 
 func (s *shareMembership) written(now time.Time, w coordinator.Write, err error, fx *effects) {
@@ -232,6 +236,7 @@ func (s *shareMembership) tick(now time.Time, fx *effects) {
 	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
 	if due(s.nextExpiry) {
 		s.expire(now, fx)
+		s.initializeAdded(now, fx)
 	}
 	if due(s.heldUntil) {
 		s.releaseHeld(now, fx)
@@ -239,6 +244,7 @@ func (s *shareMembership) tick(now time.Time, fx *effects) {
 	if due(s.states.retryAt) {
 		s.states.retryAt, s.topicsStale = time.Time{}, true
 		s.resumeDeletion(now, fx)
+		s.initializeAdded(now, fx)
 	}
 	s.journal.flush(now, fx)
 }

@@ -18,6 +18,18 @@ type shareTopicState struct {
 	name                      string
 	initializing, initialized []int32 // only the latter are assigned
 	deleting                  bool    // both slices are empty then
+	// firstAdded is the first partition that was created after the group had begun to want the topic.
+	firstAdded int32
+}
+
+// listedEnd returns the number after the last listed partition.
+func (t *shareTopicState) listedEnd() (end int32) {
+	for _, sorted := range [][]int32{t.initializing, t.initialized} {
+		if len(sorted) > 0 {
+			end = max(end, sorted[len(sorted)-1]+1)
+		}
+	}
+	return end
 }
 
 // ids returns the ids of the topics in ascending order.
@@ -72,4 +84,4 @@ func (s sharePartitions) recordBytes() (n int) {
 }
 
 // shareTopicRecordBytes counts the name twice, because the topic may be in two lists of the record.
-func shareTopicRecordBytes(name string, partitions int) int { return 2*(24+len(name)) + 4*partitions }
+func shareTopicRecordBytes(name string, partitions int) int { return 2*(32+len(name)) + 4*partitions }

@@ -4,9 +4,11 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
@@ -57,16 +59,30 @@ func appendShareTopics(b []byte, topics []ShareTopic) []byte {
 	return b
 }
 
+// shareOwnTag is the tagged field that we add to the value of keySharePartitions. In a topic it has
+// firstAdded, unless that is the end of the listed partitions. In the value itself it has the missing topics.
+const shareOwnTag = 10000
+
+// endWithOwnTag ends a structure with that field.
+func endWithOwnTag(b, field []byte) []byte {
+	return append(wire.AppendUvarint(wire.AppendUvarint(append(b, 1), shareOwnTag), len(field)), field...)
+}
+
 // sharePartitionsValue is the value of keySharePartitions: the initializing partitions, the initialized
 // ones, and the topics that are being deleted.
-func sharePartitionsValue(s sharePartitions) []byte {
+func sharePartitionsValue(s sharePartitions, missing ...string) []byte {
 	var lists [3][]byte
 	var counts [3]int
 	for _, id := range s.ids() {
 		t := s[id]
 		for i, partitions := range [][]int32{t.initializing, t.initialized} {
 			if len(partitions) > 0 {
-				lists[i] = endShareValue(wire.AppendInt32s(wire.AppendString(append(lists[i], id[:]...), t.name, true), partitions, true))
+				lists[i] = wire.AppendInt32s(wire.AppendString(append(lists[i], id[:]...), t.name, true), partitions, true)
+				if t.firstAdded == t.listedEnd() {
+					lists[i] = endShareValue(lists[i])
+				} else {
+					lists[i] = endWithOwnTag(lists[i], wire.AppendInt32(nil, t.firstAdded))
+				}
 				counts[i]++
 			}
 		}
@@ -78,6 +94,9 @@ func sharePartitionsValue(s sharePartitions) []byte {
 	b := newShareValue()
 	for i, list := range lists {
 		b = append(wire.AppendArrayLen(b, counts[i], true), list...)
+	}
+	if len(missing) > 0 {
+		return endWithOwnTag(b, []byte(strings.Join(missing, ",")))
 	}
 	return endShareValue(b)
 }
@@ -101,7 +120,7 @@ func readShareTopics(r *wire.Reader) []ShareTopic {
 }
 
 func readSharePartitions(r *wire.Reader) sharePartitions {
-	s := sharePartitions{}
+	s, firstAdded := sharePartitions{}, map[protocol.TopicID]int32{}
 	for list := range 3 {
 		for range r.ArrayLen(18) {
 			t, name := ShareTopic{ID: r.UUID()}, string(r.String())
@@ -111,9 +130,21 @@ func readSharePartitions(r *wire.Reader) sharePartitions {
 				t.Partitions = readShareNumbers(r)
 				s.begin(name, t)
 			}
-			if r.Tags(nil); list == 1 {
+			r.Tags(func(tag int, field []byte) bool {
+				if tag == shareOwnTag && len(field) == 4 {
+					firstAdded[t.ID] = wire.Int32(field)
+				}
+				return true
+			})
+			if list == 1 {
 				s.complete(t)
 			}
+		}
+	}
+	for id, t := range s {
+		n, given := firstAdded[id]
+		if t.firstAdded = n; !given {
+			t.firstAdded = t.listedEnd()
 		}
 	}
 	return s
@@ -125,6 +156,7 @@ type storedShare struct {
 	shareEpochs
 	members    map[string]*shareMember
 	partitions sharePartitions
+	missing    []string
 	keys       map[storedShareKey]struct{} // of the records that have a value
 }
 
@@ -148,7 +180,7 @@ func replayShare(before storedMembership, key recordKey, value []byte) (storedMe
 	case len(s.keys) == 0:
 		return nil, nil
 	case k.version == keySharePartitions:
-		s.partitions = nil
+		s.partitions, s.missing = nil, nil
 	case !key.hasMember() || m == nil:
 	case !s.has(keyShareMember, m.id) && !s.has(keyShareTarget, m.id) && !s.has(keyShareCurrent, m.id):
 		delete(s.members, m.id)
@@ -167,7 +199,7 @@ func (s *storedShare) has(version int16, member string) bool {
 
 // add applies a value. It changes nothing if the value is malformed.
 func (s *storedShare) add(k storedShareKey, value []byte) error {
-	epochs, partitions, m := s.shareEpochs, s.partitions, shareMember{id: k.member}
+	epochs, partitions, missing, m := s.shareEpochs, s.partitions, s.missing, shareMember{id: k.member}
 	if known := s.members[k.member]; known != nil {
 		m = *known
 	}
@@ -195,12 +227,18 @@ func (s *storedShare) add(k storedShareKey, value []byte) error {
 		r.Int8()
 		m.assigned = readShareTopics(&r)
 	case keySharePartitions:
-		partitions = readSharePartitions(&r)
+		partitions, missing = readSharePartitions(&r), nil
 	}
-	if r.Tags(nil); r.Failed() || version != 0 {
+	r.Tags(func(tag int, field []byte) bool {
+		if k.version == keySharePartitions && tag == shareOwnTag {
+			missing = strings.Split(string(field), ",")
+		}
+		return true
+	})
+	if r.Failed() || version != 0 {
 		return fmt.Errorf("value %x of a key of version %d: %w", value[:min(len(value), 64)], k.version, errRecord)
 	}
-	s.shareEpochs, s.partitions, s.keys[k] = epochs, partitions, struct{}{}
+	s.shareEpochs, s.partitions, s.missing, s.keys[k] = epochs, partitions, missing, struct{}{}
 	if (&recordKey{version: k.version}).hasMember() {
 		s.members[m.id] = &m
 	}
@@ -214,6 +252,7 @@ func (s *storedShare) restore(groupID string, limits *Limits, _ time.Time) membe
 	m.shareEpochs, m.members = s.shareEpochs, maps.Clone(s.members)
 	m.epoch = max(m.epoch, m.targetEpoch)
 	maps.Copy(m.states.partitions, s.partitions)
+	m.states.missing = s.missing
 	m.states.resize()
 	for _, member := range m.members {
 		m.memory += member.size()

@@ -22,7 +22,7 @@ const maxShareMemberID = 36
 
 // ShareStates reaches the share coordinators: *state.Client.
 type ShareStates interface {
-	Initialize(key state.Key, stateEpoch int32, done func(error))
+	Initialize(key state.Key, stateEpoch int32, startOffset int64, done func(error))
 	Replace(key state.Key, stateEpoch int32, startOffset int64, done func(error))
 	Delete(key state.Key, done func(error))
 	Withdraw(key state.Key)

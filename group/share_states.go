@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -20,7 +19,10 @@ const minShareRetry = time.Second
 // shareStates is what a share group knows of its states at the share coordinator.
 type shareStates struct {
 	partitions sharePartitions
-	memory     memorySize
+	// missing has the names of topics that the group wants, and that did not exist: they were deleted, or a
+	// member has subscribed before they were created. The newest name is the last.
+	missing []string
+	memory  memorySize
 	// verify says that the next job initializes all subscribed partitions. That changes no state that
 	// exists, and replaces those that were lost with __share_group_state.
 	verify bool
@@ -31,7 +33,12 @@ type shareStates struct {
 }
 
 func (s *shareStates) resize() {
-	s.memory = memorySize(s.partitions.recordBytes() + len(s.partitions)*shareStateBytes)
+	s.memory = memorySize(s.recordBytes() + len(s.partitions)*shareStateBytes)
+}
+
+// recordBytes is at least the size of the record of the partitions.
+func (s *shareStates) recordBytes() int {
+	return s.partitions.recordBytes() + missingBytes(s.missing...)
 }
 
 // exclusive reports whether an operator changes states. No member may join meanwhile.
@@ -93,18 +100,22 @@ func (s *shareMembership) start(now time.Time, job *shareJob, fx *effects) {
 
 func (s *shareMembership) writePartitions() {
 	s.states.resize()
-	s.journal.add(groupKey(keySharePartitions, s.groupID), sharePartitionsValue(s.states.partitions))
+	s.journal.add(groupKey(keySharePartitions, s.groupID), sharePartitionsValue(s.states.partitions, s.states.missing...))
 }
 
-// forgetDeletedTopics drops the topics that do not exist any more. The share coordinator deletes their
-// states by itself.
+// forgetDeletedTopics drops the topics that do not exist any more, and keeps their names. The share
+// coordinator deletes their states by itself.
 func (s *shareMembership) forgetDeletedTopics() {
 	view, ready := s.env.topics()
 	before := len(s.states.partitions)
-	maps.DeleteFunc(s.states.partitions, func(id protocol.TopicID, _ *shareTopicState) bool {
-		_, exists := view.TopicByID(id)
-		return ready && !exists
-	})
+	for _, id := range s.states.partitions.ids() {
+		if _, exists := view.TopicByID(id); ready && !exists {
+			t := s.states.partitions[id]
+			if delete(s.states.partitions, id); !t.deleting {
+				s.noteMissing(t.name)
+			}
+		}
+	}
 	if len(s.states.partitions) < before {
 		s.writePartitions()
 	}
@@ -113,6 +124,7 @@ func (s *shareMembership) forgetDeletedTopics() {
 // initialize begins to initialize the subscribed partitions that need it, unless a job is under way or
 // has failed a moment ago. The topics are stale again afterwards in both cases.
 func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscription, left room, fx *effects) {
+	s.noteMissingSubscriptions(left)
 	if s.states.job != nil || !s.states.retryAt.IsZero() {
 		return
 	}
@@ -130,7 +142,7 @@ func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscri
 				s.retryLater(now)
 				continue
 			}
-			s.states.partitions.begin(t.Name, ShareTopic{t.ID, unlisted})
+			s.list(t, unlisted)
 			known, listed, space, left = s.states.partitions[t.ID], true, space-size, left-room(size+shareStateBytes)
 		}
 		if known == nil {
@@ -141,7 +153,7 @@ func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscri
 			partitions = slices.Concat(partitions, known.initialized)
 		}
 		for _, n := range partitions {
-			job.partitions = append(job.partitions, ShareOffset{Topic: t.Name, TopicID: t.ID, Partition: n})
+			job.partitions = append(job.partitions, ShareOffset{Topic: t.Name, TopicID: t.ID, Partition: n, Offset: known.startOffset(n)})
 		}
 	}
 	if s.states.verify = false; listed {
@@ -154,7 +166,7 @@ func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscri
 
 // recordSpace is by how many bytes the record of the partitions may grow. It must fit into one batch.
 func (s *shareMembership) recordSpace() int {
-	return s.env.recordLimit(s.groupID) - s.states.partitions.recordBytes()
+	return s.env.recordLimit(s.groupID) - s.states.recordBytes()
 }
 
 var errShareTooLarge = apierror.New(kerr.PolicyViolation, "The partitions of the share group exceed max.message.bytes of __consumer_offsets, or the groups use all of gracchus.group.memory.bytes.")
@@ -243,8 +255,13 @@ func (s *shareMembership) replace(now time.Time, job *shareJob, minEpoch int32, 
 	if size > s.recordSpace() || !left.allows(memorySize(size), fx) {
 		return errShareTooLarge
 	}
+	view, _ := s.env.topics()
 	for _, t := range shareTopicsOf(partitions) {
-		s.states.partitions.begin(names[t.ID], t)
+		topic, exists := view.TopicByID(t.ID)
+		if !exists { // it was deleted a moment ago
+			topic = &cluster.Topic{Name: names[t.ID], ID: t.ID}
+		}
+		s.list(topic, t.Partitions)
 	}
 	s.epoch = max(s.epoch, minEpoch)
 	s.writeEpoch() // a coordinator that was replaced cannot write it, and so changes no state
@@ -288,6 +305,7 @@ func (s *shareMembership) jobDone(now time.Time, job *shareJob, fx *effects) (en
 		s.rehash(shareSubscriptions(view, s.sortedMembers()), cause{}, fx)
 		s.releaseHeld(now, fx)
 	}
+	s.initializeAdded(now, fx)
 	s.journal.flush(now, fx)
 	return false
 }

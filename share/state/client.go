@@ -116,9 +116,9 @@ func (c *Client) Check(key Key, stateEpoch, leaderEpoch int32, done func(error))
 	c.Write(key, Update{StateEpoch: stateEpoch, LeaderEpoch: leaderEpoch, StartOffset: NoOffset}, done)
 }
 
-// Initialize creates a state without a start offset, unless there is a state.
-func (c *Client) Initialize(key Key, stateEpoch int32, done func(error)) {
-	c.enqueue(key, call{op: OpInitialize, update: Update{StateEpoch: stateEpoch, StartOffset: NoOffset}, guarded: true, done: done})
+// Initialize creates a state, unless there is one. startOffset may be NoOffset.
+func (c *Client) Initialize(key Key, stateEpoch int32, startOffset int64, done func(error)) {
+	c.enqueue(key, call{op: OpInitialize, update: Update{StateEpoch: stateEpoch, StartOffset: startOffset}, guarded: true, done: done})
 }
 
 // Replace replaces the state by one that has only a start offset, and tells the partition's leader.

@@ -44,7 +44,7 @@ func TestLifeOfAState(t *testing.T) {
 		l.open(c, key)
 		l.write(c, key, 5, accepted(3, 5), accepted(8, 9), Batch{7, 7, Available, 2})
 		l.write(c, key, 2, Batch{6, 10, Available, 1}) // a late write
-		l.is("initialize again", wait(func(done func(error)) { c.Initialize(key, 7, done) }), nil)
+		l.is("initialize again", wait(func(done func(error)) { c.Initialize(key, 7, NoOffset, done) }), nil)
 		for range 2 {
 			l.expect(c, key, "5: 5-5/2×1 6-7/0×1 8-9/2×1 10-10/0×1")
 			summary(Summary{StateEpoch: 1, LeaderEpoch: 1, StartOffset: 5, Complete: 3})
@@ -55,7 +55,7 @@ func TestLifeOfAState(t *testing.T) {
 		summary(noState)
 		_, err = read(c, keyOf(100), 1)
 		l.is("unknown partition", err, ErrNotInitialized)
-		l.is("initialize unknown partition", wait(func(done func(error)) { c.Initialize(keyOf(100), 1, done) }), kerr.UnknownTopicOrPartition)
+		l.is("initialize unknown partition", wait(func(done func(error)) { c.Initialize(keyOf(100), 1, NoOffset, done) }), kerr.UnknownTopicOrPartition)
 		l.is("delete unknown partition", wait(func(done func(error)) { c.Delete(keyOf(100), done) }), nil)
 	})
 }
@@ -98,7 +98,7 @@ func TestLeaderLearnsOfResets(t *testing.T) {
 
 		l.is("delete", wait(func(done func(error)) { c.Delete(key, done) }), nil)
 		check(ErrNotInitialized)
-		l.is("initialize", wait(func(done func(error)) { c.Initialize(key, 1, done) }), nil)
+		l.is("initialize", wait(func(done func(error)) { c.Initialize(key, 1, NoOffset, done) }), nil)
 		check(kerr.FencedStateEpoch)
 		if told != 3 {
 			t.Errorf("the leader was told %d times, want 3", told)
@@ -196,7 +196,7 @@ func TestWithdrawnCallIsNotRepeated(t *testing.T) {
 func TestFirstCallCreatesTheTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := newLab(t)
-		initialize := func(done func(error)) { l.clients[1].Initialize(keyOf(0), 1, done) }
+		initialize := func(done func(error)) { l.clients[1].Initialize(keyOf(0), 1, NoOffset, done) }
 		l.createErr.Store(new(errors.New("too few brokers")))
 		if err := wait(initialize); !errors.Is(err, kerr.CoordinatorNotAvailable) || !strings.Contains(err.Error(), "too few brokers") {
 			t.Errorf("the error is %v, and should name the cause", err)
@@ -269,7 +269,7 @@ func TestMemoryLimit(t *testing.T) {
 			}
 		}
 		l.open(c, keyOf(1))
-		l.is("new state", wait(func(done func(error)) { c.Initialize(keyOf(2), 1, done) }), kerr.CoordinatorNotAvailable)
+		l.is("new state", wait(func(done func(error)) { c.Initialize(keyOf(2), 1, NoOffset, done) }), kerr.CoordinatorNotAvailable)
 		l.write(c, keyOf(1), NoOffset, accepted(3, 3)) // small states go on
 		l.write(c, keyOf(0), offset, accepted(offset+1, offset+1))
 		l.open(c, keyOf(2))
@@ -288,7 +288,7 @@ func TestInvalidRequests(t *testing.T) {
 		l.is("start offset", <-beginWrite(c, keyOf(0), -2), kerr.InvalidRequest)
 		l.is("many batches", <-beginWrite(c, keyOf(0), 0, make([]Batch, maxUpdateBatches+1)...), kerr.InvalidRequest)
 		for _, key := range []Key{keyOf(-1), {TopicID: topicT}, {Group: strings.Repeat("g", 1<<15), TopicID: topicT}} {
-			l.is("key", wait(func(done func(error)) { c.Initialize(key, 1, done) }), kerr.InvalidRequest)
+			l.is("key", wait(func(done func(error)) { c.Initialize(key, 1, NoOffset, done) }), kerr.InvalidRequest)
 		}
 		l.expect(c, keyOf(0), "-1:")
 	})

@@ -179,7 +179,7 @@ func read(c *Client, key Key, leaderEpoch int32) (s State, err error) {
 // open initializes a key with state epoch 1, and reads it with leader epoch 1.
 func (l *lab) open(c *Client, key Key) {
 	l.t.Helper()
-	l.is("initialize", wait(func(done func(error)) { c.Initialize(key, 1, done) }), nil)
+	l.is("initialize", wait(func(done func(error)) { c.Initialize(key, 1, NoOffset, done) }), nil)
 	l.expect(c, key, "-1:")
 }
 

@@ -1,0 +1,121 @@
+package group
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// This file decides where a share group begins in a partition. share.auto.offset.reset is for the records
+// from before the group's interest in a topic. A partition that is created later has no such records, so it
+// begins at 0. Otherwise the group would skip what producers write before its first fetch.
+
+// maxMissingTopics limits shareStates.missing. The oldest names are dropped.
+const maxMissingTopics = 100
+
+// startOffset returns the start offset for a new state of a partition.
+func (t *shareTopicState) startOffset(partition int32) int64 {
+	if partition >= t.firstAdded && !hasSorted(t.initialized, partition) {
+		return 0
+	}
+	return state.NoOffset
+}
+
+// list lists partitions of a topic as initializing, unless they are listed.
+func (s *shareMembership) list(t *cluster.Topic, partitions []int32) {
+	st := &s.states
+	isNew := st.partitions[t.ID] == nil
+	st.partitions.begin(t.Name, ShareTopic{t.ID, partitions})
+	if i := slices.Index(st.missing, t.Name); i >= 0 {
+		st.missing = slices.Delete(st.missing, i, i+1)
+	} else if isNew {
+		st.partitions[t.ID].firstAdded = partitionCount(t)
+	}
+}
+
+func partitionCount(t *cluster.Topic) int32 {
+	if len(t.Partitions) == 0 {
+		return 0
+	}
+	return t.Partitions[len(t.Partitions)-1].ID + 1
+}
+
+// noteMissing remembers the name of a topic that the group wants and that does not exist. It reports
+// whether that is a change.
+func (s *shareMembership) noteMissing(name string) bool {
+	st := &s.states
+	if slices.Contains(st.missing, name) || protocol.ValidateTopicName(name) != nil || missingBytes(name) > s.recordSpace() {
+		return false
+	}
+	st.missing = append(st.missing, name)
+	st.missing = slices.Delete(st.missing, 0, max(len(st.missing)-maxMissingTopics, 0))
+	return true
+}
+
+// noteMissingSubscriptions calls noteMissing for the members' topics that do not exist.
+func (s *shareMembership) noteMissingSubscriptions(left room) {
+	view, _ := s.env.topics()
+	names := map[string]bool{}
+	for _, m := range s.sortedMembers() {
+		for _, name := range m.topics {
+			if _, exists := view.Topic(name); !exists && len(names) < maxMissingTopics {
+				names[name] = true
+			}
+		}
+	}
+	changed := false
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		if left -= room(missingBytes(name)); left >= 0 {
+			changed = s.noteMissing(name) || changed
+		}
+	}
+	if changed {
+		s.writePartitions()
+	}
+}
+
+// missingBytes is at least what names of missing topics take, in the record and in memory.
+func missingBytes(names ...string) (n int) {
+	for _, name := range names {
+		n += shareNameBytes + len(name)
+	}
+	return n
+}
+
+// initializeAdded begins to initialize the partitions that begin at 0, in a group without members. So their
+// records count as lag while they wait for a member. With members, their heartbeats do that.
+func (s *shareMembership) initializeAdded(now time.Time, fx *effects) {
+	view, ready := s.env.topics()
+	if len(s.members) > 0 || !ready || s.journal.failure != nil {
+		return
+	}
+	s.forgetDeletedTopics()
+	var topics []shareSubscription
+	for _, id := range s.states.partitions.ids() {
+		t, exists := view.TopicByID(id)
+		known := s.states.partitions[id]
+		if exists && int(partitionCount(t)-known.firstAdded) > known.initializedFrom(known.firstAdded) {
+			topics = append(topics, shareSubscription{topic: t})
+		}
+	}
+	for _, name := range s.states.missing {
+		if t, exists := view.Topic(name); exists && !t.ID.IsZero() && s.states.partitions[t.ID] == nil {
+			topics = append(topics, shareSubscription{topic: t})
+		}
+	}
+	if len(topics) > 0 {
+		s.initialize(now, topics, math.MaxInt, fx) // the size of the record limits the memory
+	}
+	s.journal.flush(now, fx)
+}
+
+// initializedFrom returns the number of initialized partitions from this one on.
+func (t *shareTopicState) initializedFrom(partition int32) int {
+	i, _ := slices.BinarySearch(t.initialized, partition)
+	return len(t.initialized) - i
+}
