@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -30,7 +31,7 @@ const (
 // A full disk has not failed. Appends of records are refused, and everything else must go on.
 // What is written for reading, deleting, starting and stopping is small, and uses the reserve:
 // a write that finds no space releases a part of the reserve and is tried again. Writes of
-// records never do. The default reserve of 16 MiB is what a clean stop writes for a thousand
+// records never do, except those of groups (see hasGroupState). The default reserve of 16 MiB is what a clean stop writes for a thousand
 // partitions: about three blocks for each partition that was written to, and the checkpoints.
 //
 // The directory counts as full from the first operation that finds no space. Appends are then
@@ -63,12 +64,30 @@ func (r *diskSpace) check() error {
 	return fmt.Errorf("log directory %s is full: %w", r.dir.path, vfs.ErrNoSpace)
 }
 
+// hasGroupState reports whether a topic has the state of groups. Nobody can read in a group or drain a queue
+// without writes to these topics. So they go on in a full directory, and may use half of the reserve.
+func hasGroupState(topic string) bool {
+	return topic == protocol.ConsumerOffsetsTopic || topic == protocol.ShareGroupStateTopic
+}
+
+// checkForGroups is check for the topics with the state of groups. After their half of the reserve, they
+// leave the steps that are released for other files alone.
+func (r *diskSpace) checkForGroups() error {
+	if err := r.check(); err != nil && r.reserveLeft() <= r.groupFloor() && r.free() <= 2*reserveStep {
+		return err
+	}
+	return nil
+}
+
+// groupFloor is the part of the reserve that groups leave for the other files.
+func (r *diskSpace) groupFloor() int64 { return r.reserveSize / 2 }
+
 // markFull marks the directory as full.
 func (r *diskSpace) markFull(err error) {
 	if r.full.Swap(true) {
 		return
 	}
-	r.logger.Error("log directory is full: appends are refused until there is space; reads, deletes and retention go on. Delete topics or records, shorten retention, or enlarge the disk",
+	r.logger.Error("log directory is full: appends are refused until there is space; reads, groups, deletes and retention go on. Delete topics or records, shorten retention, or enlarge the disk",
 		"dir", r.dir.path, "free", r.free(), "to go on", r.reserveSize-r.reserveLeft()+r.headroom(), "err", err)
 	select {
 	case r.becameFull <- struct{}{}:
@@ -77,12 +96,12 @@ func (r *diskSpace) markFull(err error) {
 }
 
 // shrinkReserve releases a part of the reserve after an operation has found no space. It
-// returns false if nothing is left.
-func (r *diskSpace) shrinkReserve(err error) bool {
+// returns false if no more than floor bytes are left.
+func (r *diskSpace) shrinkReserve(err error, floor int64) bool {
 	r.markFull(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.left == 0 || r.truncateReserve(max(0, r.left-reserveStep)) != nil {
+	if r.left <= floor || r.truncateReserve(max(floor, r.left-reserveStep)) != nil {
 		return false
 	}
 	return true

@@ -293,7 +293,9 @@ func (s *Store) options(d *directory, path string, tp protocol.TopicPartition, c
 	o.Files, o.ProducerIDExpiration, o.VerifyTransactions = s.files, s.cfg.ProducerExpiration(), s.cfg.VerifyTransactions
 	o.Logger = s.logger
 	o.OnTruncate = d.lowerOffsets
-	o.CheckSpace = d.checkSpace
+	if o.CheckSpace = d.checkSpace; hasGroupState(tp.Topic) {
+		o.CheckSpace = d.space.checkForGroups
+	}
 	o.Disk, o.Observer = d, &d.changes
 	return o
 }

@@ -99,10 +99,13 @@ func (w *watchedFS) track(op func() error) error {
 
 // withReserve runs op, which changes the directory. While op finds no space, it releases a part
 // of the reserve and runs op again.
-func (w *watchedFS) withReserve(op func() error) error {
+func (w *watchedFS) withReserve(op func() error) error { return w.withReserveAbove(0, op) }
+
+// withReserveAbove is like withReserve, but it leaves floor bytes of the reserve.
+func (w *watchedFS) withReserveAbove(floor int64, op func() error) error {
 	defer w.dir.writes.end(w.dir.writes.begin())
 	err := op()
-	for vfs.IsNoSpace(err) && w.dir.space.shrinkReserve(err) {
+	for vfs.IsNoSpace(err) && w.dir.space.shrinkReserve(err, floor) {
 		err = op()
 	}
 	return err
@@ -234,7 +237,7 @@ func (w *watchedFS) Space(name string) (usable, total int64, err error) {
 type watchedFile struct {
 	vfs.File
 	fs      *watchedFS
-	records bool // the file has records, which must not use the reserve
+	records bool // the file has records, see reserveFloor
 	// untilLarge is how many more bytes make the next sync a large one. It is 0 before the first sync,
 	// because the file may have had any amount of unsynced data when it was opened.
 	untilLarge atomic.Int32
@@ -278,8 +281,12 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.File.WriteAt(p, off)
 	f.wrote(int64(n))
 	f.fs.dir.writeTimes.Observe(int64(f.fs.dir.writes.end(begun)))
-	if vfs.IsNoSpace(err) && !f.records {
-		err = f.fs.withReserve(func() error {
+	if vfs.IsNoSpace(err) {
+		floor, mayUse := f.reserveFloor()
+		if !mayUse {
+			return n, f.fs.checkFull(err)
+		}
+		err = f.fs.withReserveAbove(floor, func() error {
 			n, err = f.File.WriteAt(p, off)
 			return err
 		})
@@ -288,6 +295,15 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 		err = f.fs.checkFull(err, fs.ErrClosed)
 	}
 	return n, err
+}
+
+// reserveFloor returns how much of the reserve a write to the file must leave, and whether it may use any.
+func (f *watchedFile) reserveFloor() (floor int64, mayUse bool) {
+	if !f.records {
+		return 0, true
+	}
+	tp, _, err := parseDirName(filepath.Base(filepath.Dir(f.Name())))
+	return f.fs.dir.space.groupFloor(), err == nil && hasGroupState(tp.Topic) && filepath.Ext(f.Name()) == ".log"
 }
 
 // CopyRange implements vfs.RangeCopier. It reports no errors: vfs.Copy repeats what has failed with
