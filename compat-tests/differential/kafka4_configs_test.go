@@ -26,6 +26,7 @@ func init() {
 		known{api: "kafka4_describe_configs", cases: `properties of the broker`, path: setting + `group\.(consumer|share)\.assignment\.interval\.ms\.ReadOnly`, reason: "we change it for one group, or with a restart"},
 		known{api: "kafka4_describe_configs", cases: `properties of the broker`, path: setting + `share\.coordinator\.cached\.buffer\.max\.bytes` + fields, reason: "we have no such buffer"},
 		known{api: "kafka4_incremental_alter_configs", cases: `refused`, responses: `3`, path: `Resources\[0\]\.ErrorMessage`, reason: "we have the text of Kafka 3.9 for all resources"},
+		known{api: "kafka4_incremental_alter_configs", cases: `values`, responses: `[3-7]|1[0-35-9]|2[0-2457]`, path: `Resources\[0\]\.ErrorMessage`, reason: "we add the broker's bounds to Kafka's text"},
 	)
 	const rights = "Group DescribeConfigs,Group AlterConfigs,Group Describe,Group Read,Cluster DescribeConfigs,Cluster AlterConfigs"
 	perGroup := func(request func(group string) kmsg.Request) aclRequest {

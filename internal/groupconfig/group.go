@@ -75,12 +75,28 @@ func (b *Broker) CheckChange(before, after map[string]string) error {
 		if n := len(changed[name]); n > maxValueBytes {
 			return apierror.New(kerr.InvalidConfig, "The value of %s can have at most %d bytes, and this one has %d.", name, maxValueBytes, n)
 		}
+		if err := b.checkNumber(find(name), changed[name]); err != nil {
+			return err
+		}
 	}
 	numbers, err := parseAll(after)
 	if err != nil {
 		return err
 	}
 	return b.checkNumbers(numbers, changed)
+}
+
+// checkNumber refuses a number that no bounds allow. Its error names the bounds of this broker.
+func (b *Broker) checkNumber(s *setting, text string) error {
+	if s.number == nil {
+		return nil
+	}
+	_, err := parseNumber(s, strings.TrimSpace(text))
+	if err == nil {
+		return nil
+	}
+	l := b.limits[s.name]
+	return invalidValue(s.name, text, fmt.Errorf("%w. This broker allows %d to %d (%s, %s)", err, l.min, l.max, s.brokerProperty("min."), s.brokerProperty("max.")))
 }
 
 // CheckStored returns an error if one of a group's values cannot be read. It ignores unknown names and the
@@ -128,9 +144,11 @@ func (b *Broker) checkNumbers(numbers map[string]int64, changed map[string]strin
 		case !isNew:
 			numbers[s.name] = max(min(n, l.max), l.min)
 		case n < l.min:
-			return apierror.New(kerr.InvalidConfig, "%s must be greater than or equal to %s", s.name, s.brokerProperty("min."))
+			return apierror.New(kerr.InvalidConfig, "%s must be greater than or equal to %s, which is %d on this broker. For %d, lower that property on all brokers.", s.name, s.brokerProperty("min."), l.min, n)
+		case n > l.max && s.ceiling > 0 && n > s.ceiling:
+			return apierror.New(kerr.InvalidConfig, "%s must be less than or equal to %s, which is %d on this broker. That property can be at most %d.", s.name, s.brokerProperty("max."), l.max, s.ceiling)
 		case n > l.max:
-			return apierror.New(kerr.InvalidConfig, "%s must be less than or equal to %s", s.name, s.brokerProperty("max."))
+			return apierror.New(kerr.InvalidConfig, "%s must be less than or equal to %s, which is %d on this broker. For %d, raise that property on all brokers.", s.name, s.brokerProperty("max."), l.max, n)
 		}
 	}
 	for _, pair := range sessions {
@@ -143,7 +161,7 @@ func (b *Broker) checkNumbers(numbers map[string]int64, changed map[string]strin
 			heartbeat = b.limits[pair.heartbeat].value
 		}
 		if (ownSession || ownHeartbeat) && session <= heartbeat {
-			return apierror.New(kerr.InvalidConfig, "%s must be greater than %s", pair.session, pair.heartbeat)
+			return apierror.New(kerr.InvalidConfig, "%s must be greater than %s, but they would be %d and %d.", pair.session, pair.heartbeat, session, heartbeat)
 		}
 	}
 	return nil

@@ -69,6 +69,13 @@ func TestChangesThatAreRefused(t *testing.T) {
 		{DeadLetterTopic, "", ""},
 		{"consumer.session.timeout.ms", "5000", "must be greater than consumer.heartbeat.interval.ms"},
 		{"consumer.session.timeout.ms", "5001", ""},
+		{"consumer.session.timeout.ms", "4000", "they would be 4000 and 5000"},
+		{"consumer.session.timeout.ms", "999", "group.consumer.min.session.timeout.ms, which is 1000 on this broker"},
+		{"share.delivery.count.limit", "20", "group.share.max.delivery.count.limit, which is 10 on this broker"},
+		{"share.delivery.count.limit", "26", "which is 10 on this broker. That property can be at most 25."},
+		{"share.record.lock.duration.ms", "300000", "group.share.max.record.lock.duration.ms, which is 60000 on this broker"},
+		{"share.record.lock.duration.ms", "500", "allows 15000 to 60000 (group.share.min.record.lock.duration.ms"},
+		{"share.record.lock.duration.ms", "3600000000", "allows 15000 to 60000"},
 	} {
 		err := b.CheckChange(nil, map[string]string{c.name: c.value})
 		if c.want == "" && err != nil || c.want != "" && (!errors.Is(err, kerr.InvalidConfig) || !strings.Contains(err.Error(), c.want)) {

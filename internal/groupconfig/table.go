@@ -26,9 +26,10 @@ type setting struct {
 	doc  string
 
 	// A number has a broker property for its default, and two for its bounds.
-	limit  limit // their defaults
-	floor  int64 // no bound allows less
-	number func(s *Settings, n int64)
+	limit   limit // their defaults
+	floor   int64 // no bound allows less
+	ceiling int64 // no bound allows more; 0 if any may
+	number  func(s *Settings, n int64)
 
 	// The other settings have a fixed default. parse returns the canonical text.
 	value string
@@ -65,13 +66,13 @@ var table = []setting{
 	{name: "share.session.timeout.ms", kind: kmsg.ConfigTypeInt, limit: limit{45000, 45000, 60000}, floor: 1,
 		number: func(s *Settings, n int64) { s.Share.SessionTimeout = millis(n) },
 		doc:    "The share group removes a member that has sent no heartbeat for this many milliseconds."},
-	{name: "share.record.lock.duration.ms", kind: kmsg.ConfigTypeInt, limit: limit{30000, 15000, 60000}, floor: 1000,
+	{name: "share.record.lock.duration.ms", kind: kmsg.ConfigTypeInt, limit: limit{30000, 15000, 60000}, floor: 1000, ceiling: 3600000,
 		number: func(s *Settings, n int64) { s.Queue.LockDuration = millis(n) },
 		doc:    "A member has this many milliseconds to acknowledge a record. Then the record is delivered again."},
-	{name: "share.delivery.count.limit", kind: kmsg.ConfigTypeInt, limit: limit{5, 2, 10}, floor: 2,
+	{name: "share.delivery.count.limit", kind: kmsg.ConfigTypeInt, limit: limit{5, 2, 10}, floor: 2, ceiling: 25,
 		number: func(s *Settings, n int64) { s.Queue.DeliveryLimit = int16(n) },
 		doc:    "A record is delivered at most this many times."},
-	{name: "share.partition.max.record.locks", kind: kmsg.ConfigTypeInt, limit: limit{2000, 100, 4000}, floor: 100,
+	{name: "share.partition.max.record.locks", kind: kmsg.ConfigTypeInt, limit: limit{2000, 100, 4000}, floor: 100, ceiling: 10000,
 		number: func(s *Settings, n int64) { s.Queue.MaxRecordLocks = int32(n) },
 		doc:    "At most this many records of a partition are in flight."},
 	{name: "share.assignment.interval.ms", kind: kmsg.ConfigTypeInt, limit: limit{1000, 0, 15000},
