@@ -28,6 +28,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/inproc"
 	"github.com/gracchus-mq/gracchus/internal/loglevel"
 	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/lag"
 	"github.com/gracchus-mq/gracchus/relay"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share"
@@ -84,6 +85,7 @@ type parts struct {
 	coordinators *coordinators.Set
 	relay        *relay.Relay
 	shares       *share.Manager
+	queueLosses  *lag.QueueLosses
 	controller   *controller.Controller
 	topics       *topics.Manager
 }
@@ -134,7 +136,7 @@ func (p *parts) phases() []phase {
 		{name: "relay", start: p.startRelay, stop: stopOf(&p.relay)},
 		{name: "share-partitions", start: p.buildShares, stop: stopOf(&p.shares)},
 		{name: "server", start: p.startServer, drain: func(ctx context.Context) error { return p.server.Drain(ctx) }, stop: stopOf(&p.server)},
-		{name: "metrics", start: p.addMetrics},
+		{name: "metrics", start: p.addMetrics, stop: closeOf(&p.queueLosses, (*lag.QueueLosses).Stop)},
 		// The coordinators stop after the server has drained, so no commit is under way. The next transaction
 		// coordinator writes the markers that are missing.
 		{name: "coordination", start: startOf(&p.coordinators), stop: stopOf(&p.coordinators)},

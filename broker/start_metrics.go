@@ -14,6 +14,7 @@ import (
 // addMetrics adds the metrics of the parts. The handlers of requests add their own.
 func (p *parts) addMetrics(context.Context) error {
 	lags, queues := &lag.Metrics{Reporter: p.lags()}, &lag.QueueMetrics{Reporter: p.queues()}
+	p.queueLosses = lag.WatchQueueLosses(p.queues(), p.levels.Logger(shareLogger))
 	p.metrics.Add(func(w *metrics.Writer) {
 		writeLags := lags.Begin() // other brokers respond meanwhile
 		writeQueues := queues.Begin()
@@ -29,6 +30,7 @@ func (p *parts) addMetrics(context.Context) error {
 		p.shares.WriteMetrics(w)
 		writeLags(w)
 		writeQueues(w)
+		p.queueLosses.WriteMetrics(w)
 	})
 	return nil
 }

@@ -74,10 +74,15 @@ func (r *Reporter) Report(ctx context.Context) []Lag {
 // FetchEnds gets the high watermarks of the partitions in ends from their leaders. It leaves the value
 // of a partition whose leader does not respond.
 func (r *Reporter) FetchEnds(ctx context.Context, ends map[protocol.TopicPartition]int64) {
+	r.fetchOffsets(ctx, replica.Latest, ends)
+}
+
+// fetchOffsets is like FetchEnds, for the offsets at replica.Latest or replica.Earliest.
+func (r *Reporter) fetchOffsets(ctx context.Context, at int64, ends map[protocol.TopicPartition]int64) {
 	led := map[int32]map[string][]int32{}
 	snapshot := r.View.Snapshot()
 	for tp := range ends {
-		if end, here := r.ownEnd(tp); here {
+		if end, here := r.ownOffset(tp, at); here {
 			ends[tp] = end
 			continue
 		}
@@ -94,7 +99,7 @@ func (r *Reporter) FetchEnds(ctx context.Context, ends map[protocol.TopicPartiti
 	var mu sync.Mutex // guards ends
 	for leader, topics := range led {
 		asking.Go(func() {
-			found := r.listOffsets(ctx, leader, topics)
+			found := r.listOffsets(ctx, leader, at, topics)
 			mu.Lock()
 			defer mu.Unlock()
 			maps.Copy(ends, found)
@@ -103,8 +108,8 @@ func (r *Reporter) FetchEnds(ctx context.Context, ends map[protocol.TopicPartiti
 	asking.Wait()
 }
 
-// ownEnd returns the high watermark of a partition that this broker leads.
-func (r *Reporter) ownEnd(tp protocol.TopicPartition) (end int64, here bool) {
+// ownOffset returns the start or the high watermark of a partition that this broker leads.
+func (r *Reporter) ownOffset(tp protocol.TopicPartition, at int64) (offset int64, here bool) {
 	if r.Replicas == nil {
 		return Unknown, false
 	}
@@ -112,13 +117,13 @@ func (r *Reporter) ownEnd(tp protocol.TopicPartition) (end int64, here bool) {
 	if err != nil {
 		return Unknown, false
 	}
-	found, err := p.ListOffsets(replica.ListOffsetsRequest{Timestamp: replica.Latest, CurrentLeaderEpoch: replica.NoEpoch, Client: true})
+	found, err := p.ListOffsets(replica.ListOffsetsRequest{Timestamp: at, CurrentLeaderEpoch: replica.NoEpoch, Client: true})
 	return found.Offset, err == nil
 }
 
 // listOffsets asks one leader. It returns the offsets that it got.
-func (r *Reporter) listOffsets(ctx context.Context, leader int32, topics map[string][]int32) map[protocol.TopicPartition]int64 {
-	const latest, consumer = -1, -1
+func (r *Reporter) listOffsets(ctx context.Context, leader int32, at int64, topics map[string][]int32) map[protocol.TopicPartition]int64 {
+	const consumer = -1
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = consumer
 	for topic, partitions := range topics {
@@ -126,7 +131,7 @@ func (r *Reporter) listOffsets(ctx context.Context, leader int32, topics map[str
 		t.Topic = topic
 		for _, n := range partitions {
 			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = n, latest
+			p.Partition, p.Timestamp = n, at
 			t.Partitions = append(t.Partitions, p)
 		}
 		req.Topics = append(req.Topics, t)

@@ -55,6 +55,7 @@ type partition struct {
 	writeAfter time.Duration // after a failure, only acknowledgements cause a write before this time
 	waiters    waiters
 	letters    letterState
+	losses     losses
 	timer      *time.Timer
 	timerAt    time.Duration
 }
@@ -125,7 +126,7 @@ func (p *partition) readable(rules *queue.Rules) (upTo int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	p.q.FollowLogStart(log.StartOffset())
+	p.followLogStart(log.StartOffset())
 	if upTo = log.HighWatermark(); rules.ReadCommitted {
 		upTo = log.LastStableOffset()
 	}
@@ -340,10 +341,11 @@ func (p *partition) setTimer(at time.Duration) {
 	}
 }
 
-// expire ends locks and back-offs, and the share-partition itself if nobody needs it.
+// expire ends locks and back-offs, and the share-partition itself if nobody needs it. It logs lost records.
 func (p *partition) expire() {
 	p.mu.Lock()
 	p.timerAt = queue.Never
+	defer p.logLosses(p.takeLosses())
 	if q, now := p.q, p.m.now(); q != nil {
 		q.Expire(p.rules(), now)
 		if p.sessions == 0 && now >= p.unusedSince+keepUnused {
@@ -370,6 +372,7 @@ func (p *partition) closeAndUnlock(err error) {
 		p.mu.Unlock()
 		return
 	}
+	defer p.logLosses(p.takeLosses())
 	acks := p.dropQueue()
 	if p.timer != nil {
 		p.timer.Stop()

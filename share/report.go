@@ -34,8 +34,11 @@ func (p *partition) report() (r report, ok bool) {
 	r = report{group: p.key.Group, counters: c, Partition: status.Partition{
 		Topic: p.name.Topic, Partition: p.name.Partition, StartOffset: p.q.Start(), EndOffset: upTo,
 		Ready: n.Available + max(0, upTo-p.q.End()), Unacknowledged: n.Acquired, Waiting: n.Waiting + n.Letters,
-		Accepted: c.Accepted, Redelivered: c.Redelivered, DeadLetters: c.DeadLetters, Discarded: c.Discarded,
+		Accepted: c.Accepted, Redelivered: c.Redelivered, DeadLetters: c.DeadLetters, Discarded: c.Discarded, Lost: c.Lost,
 	}}
+	if c.Lost > 0 {
+		r.LastLossMS = p.losses.last.UnixMilli()
+	}
 	if next := p.q.NextRetry(); next != queue.Never {
 		r.NextRetryMS = time.Now().Add(next - p.m.now()).UnixMilli()
 	}
@@ -117,6 +120,8 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	counter("gracchus_share_dead_letters_total", "Records written to the dead letter topic.", func(c *queue.Counters) int64 { return c.DeadLetters })
 	counter("gracchus_share_discarded_total", "Records that were rejected or reached the delivery limit, and got no dead letter.",
 		func(c *queue.Counters) int64 { return c.Discarded })
+	counter("gracchus_share_lost_total", "Records that retention or DeleteRecords has removed before the share group was done with them.",
+		func(c *queue.Counters) int64 { return c.Lost })
 	each("gracchus_share_blocked_dead_letters", metrics.GaugeKind, "Dead letters that cannot be written now.", func(r *report, labels ...string) {
 		if r.Blocked != nil {
 			w.Int(r.Blocked.Letters, labels...)

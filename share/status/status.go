@@ -42,6 +42,9 @@ type Partition struct {
 	Redelivered int64 `json:"redelivered"` // deliveries after a record's first
 	DeadLetters int64 `json:"deadLetters"` // written to the dead letter topic
 	Discarded   int64 `json:"discarded"`   // rejected or at the delivery limit, without a dead letter
+	// Lost counts the offsets that retention or DeleteRecords has removed before the group was done with them.
+	Lost       int64 `json:"lost,omitempty"`
+	LastLossMS int64 `json:"lastLossMs,omitempty"`
 
 	Blocked *Blocked `json:"blocked,omitempty"` // nil unless the last attempt to write dead letters failed
 }

@@ -161,17 +161,21 @@ func (q *Queue) Holds(h Holder, rules *Rules) (some, lastAttempt bool) {
 }
 
 // FollowLogStart gives up the records that the log has deleted. A member may still acknowledge those
-// that it holds, and dead letters are still written.
-func (q *Queue) FollowLogStart(logStart int64) {
+// that it holds, and dead letters are still written. It returns the number of offsets that it has given up.
+func (q *Queue) FollowLogStart(logStart int64) (lost int64) {
 	if logStart <= q.start {
-		return
+		return 0
 	}
+	lost = max(logStart-q.end, 0)
 	spans := q.within(q.start, logStart-1)
 	for i := range spans {
 		if s := &spans[i]; s.phase == available || s.phase == waiting {
 			s.finish(archived)
+			lost += s.len()
 		}
 	}
 	q.end = max(q.end, logStart)
+	q.Counters.Lost += lost
 	q.settle()
+	return lost
 }

@@ -84,6 +84,7 @@ type Counters struct {
 	Accepted, Released, Rejected, Renewed int64
 	TimedOut                              int64
 	DeadLetters, Discarded                int64
+	Lost                                  int64 // the log has deleted them before they were done
 }
 
 // Queue is the state of a share-partition. It is not safe for concurrent use.

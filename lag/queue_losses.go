@@ -1,0 +1,119 @@
+package lag
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+const (
+	lossInterval = time.Minute
+	lossPatience = 10 * time.Second
+)
+
+// QueueLosses finds the records that retention or DeleteRecords has removed from the lag of the
+// share groups that this broker coordinates.
+//
+// The leader of a partition counts lost records too, but it knows a group only from its first fetch on. So
+// this is what tells of a queue without workers.
+type QueueLosses struct {
+	reporter *QueueReporter
+	logger   *slog.Logger
+	cancel   context.CancelFunc
+	stopped  chan struct{}
+	found    atomic.Pointer[[]queueLoss] // by the latest check; only run stores it
+}
+
+type queueLoss struct {
+	queuePartition
+	records int64
+}
+
+// WatchQueueLosses checks the share groups once a minute, until Stop.
+func WatchQueueLosses(r *QueueReporter, logger *slog.Logger) *QueueLosses {
+	ctx, cancel := context.WithCancel(context.Background())
+	l := &QueueLosses{reporter: r, logger: logger, cancel: cancel, stopped: make(chan struct{})}
+	l.found.Store(new([]queueLoss))
+	go l.run(ctx)
+	return l
+}
+
+// Stop returns when the checks have ended.
+func (l *QueueLosses) Stop() {
+	l.cancel()
+	<-l.stopped
+}
+
+func (l *QueueLosses) run(ctx context.Context) {
+	defer close(l.stopped)
+	ticker := time.NewTicker(lossInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ticker.C:
+			l.check(ctx)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// check logs the losses that have grown. Where a broker does not respond, the last number stays.
+func (l *QueueLosses) check(ctx context.Context) {
+	// The log starts come first. A group that finishes records meanwhile has then lost none.
+	starts, snapshot := map[protocol.TopicPartition]int64{}, l.reporter.View.Snapshot()
+	for _, g := range l.reporter.Groups.ShareGroups() {
+		for _, key := range g.Partitions {
+			if t, exists := snapshot.TopicByID(key.TopicID); exists {
+				starts[protocol.TopicPartition{Topic: t.Name, Partition: key.Partition}] = Unknown
+			}
+		}
+	}
+	asking, cancel := context.WithTimeout(ctx, lossPatience)
+	defer cancel()
+	l.reporter.fetchOffsets(asking, replica.Earliest, starts)
+	asking, cancel = context.WithTimeout(ctx, lossPatience)
+	defer cancel()
+
+	before := map[queuePartition]int64{}
+	for _, loss := range *l.found.Load() {
+		before[loss.queuePartition] = loss.records
+	}
+	var found []queueLoss
+	for _, q := range l.reporter.Queues(asking) {
+		for _, p := range q.Lags {
+			key := queuePartition{q.Group, p.TopicPartition}
+			records := before[key]
+			if start, asked := starts[p.TopicPartition]; asked && start != Unknown && p.Lag != Unknown {
+				records = max(p.Lag-max(p.End-start, 0), 0) // the part of the lag that cannot be in the log
+			}
+			if records > before[key] {
+				l.logger.Warn("retention or DeleteRecords has removed records that wait for the workers of a share group; start workers, or raise the topic's retention",
+					"group", q.Group, "partition", p.TopicPartition.String(), "records", records-before[key], "workers", q.Workers)
+			}
+			found = append(found, queueLoss{key, records})
+		}
+	}
+	l.found.Store(&found)
+}
+
+// WriteMetrics writes the result of the latest check, by group and topic.
+func (l *QueueLosses) WriteMetrics(w *metrics.Writer) {
+	found := *l.found.Load()
+	if len(found) == 0 {
+		return
+	}
+	w.Family("gracchus_share_lag_deleted", metrics.GaugeKind, "Records of the share group's lag that retention or DeleteRecords has removed.")
+	for i := 0; i < len(found); {
+		first, sum := found[i], int64(0)
+		for ; i < len(found) && found[i].group == first.group && found[i].Topic == first.Topic; i++ {
+			sum += found[i].records
+		}
+		w.Int(sum, "group", first.group, "topic", first.Topic)
+	}
+}
