@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -87,9 +85,8 @@ Times are ` + timeHelp + `.
 		if cmd.Flags().Changed("max-messages") {
 			p.left = &f.max
 		}
-		ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+		ctx, stop := interruptible(cmd)
 		defer stop()
-		context.AfterFunc(ctx, stop) // a second signal ends the program at once
 		if p.decoder, err = decoding.decoder(ctx, cmd, c, p.isTerminal); err != nil {
 			return err
 		}
@@ -102,11 +99,13 @@ Times are ` + timeHelp + `.
 		case f.queue != "":
 			run, flush = consumeQueue, func() error { return nil } // it flushes each record, and its output may block
 		}
-		err = run(ctx, cmd, c, f, args, p)
-		if errors.Is(err, errEnough) || ctx.Err() != nil && errors.Is(err, context.Canceled) {
-			err = nil // the user has ended it
-		}
-		return withExitCode(cmp.Or(errors.Join(err, flush()), p.decoder.result()))
+		return abandonAfterSignal(ctx, "the last records may be incomplete, and a group may get them again", func() error {
+			err := run(ctx, cmd, c, f, args, p)
+			if errors.Is(err, errEnough) || ctx.Err() != nil && errors.Is(err, context.Canceled) {
+				err = nil // the user has ended it
+			}
+			return withExitCode(cmp.Or(errors.Join(err, flush()), p.decoder.result()))
+		})
 	}
 	flags := consume.Flags()
 	flags.BoolVar(&f.fromBeginning, "from-beginning", false, "begin with the oldest record")

@@ -41,7 +41,9 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connection, f cons
 		opts = append(opts, kgo.ServerSideBalancer())
 	}
 	m := &member{flags: f, timeout: c.timeout, printer: p, next: map[topicPartition]int64{}, interrupt: func() {}}
-	cl, err := c.connect(cmd, append(opts,
+	lasting, abort := client.Linger(ctx)
+	defer abort()
+	cl, err := c.connect(cmd, append(opts, kgo.WithContext(lasting),
 		kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topics...), kgo.AutoCommitMarks(), kgo.MetadataMinAge(time.Second),
 		kgo.OnPartitionsAssigned(m.assigned), kgo.AdjustFetchOffsetsFn(m.offsetsFetched), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
 	)...)
@@ -49,8 +51,9 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connection, f cons
 		return err
 	}
 	defer func() {
-		leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.timeout)
+		leaving, cancel := context.WithTimeout(lasting, c.timeout)
 		defer cancel()
+		context.AfterFunc(leaving, abort) // kgo would try for minutes to commit and to leave
 		if err := cl.CommitMarkedOffsets(leaving); err != nil {
 			fmt.Fprintln(cmd.ErrOrStderr(), "warning: the offsets of the last records are not committed:", printable(err.Error()))
 		}

@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/signal"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -183,11 +181,12 @@ func (f *produceFlags) complete(r *kgo.Record) {
 }
 
 func runProduce(cmd *cobra.Command, c *connection, f produceFlags, topic string, files []string) error {
-	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, stop := interruptible(cmd)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the program at once
 	p, err := openProducer(ctx, cmd, c, f, topic)
-	if err != nil {
+	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		return &exitError{exitFailed, errors.New("interrupted before any record was written")}
+	} else if err != nil {
 		return err
 	}
 	defer p.cl.Close()

@@ -176,7 +176,7 @@ func produceOptions(acks, compression string) (opts []kgo.Opt, err error) {
 func (p *producer) run(ctx context.Context, input <-chan numbered) error {
 	lasting, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer abort(nil)
-	go p.watch(lasting, abort)
+	go p.watch(lasting, ctx, abort)
 	var failure error
 	for failure == nil {
 		var next numbered
@@ -235,16 +235,20 @@ func (p *producer) write(ctx context.Context, n numbered) {
 	})
 }
 
-// watch aborts the writing if the brokers take no record for the time of --timeout. Records may have old
-// timestamps, by which the client would measure their age.
-func (p *producer) watch(ctx context.Context, abort context.CancelCauseFunc) {
+// watch aborts the writing if the brokers take no record for the time of --timeout, or for a few seconds once
+// interrupted has ended. Records may have old timestamps, by which the client would measure their age.
+func (p *producer) watch(ctx, interrupted context.Context, abort context.CancelCauseFunc) {
 	var before int64
-	for since := time.Now(); client.Pause(ctx, p.timeout/20) == nil; {
+	for since := time.Now(); client.Pause(ctx, min(p.timeout, client.LastRequests)/20) == nil; {
 		if now := p.written.Load() + p.lost.Load(); now != before || p.cl.BufferedProduceRecords() == 0 {
 			before, since = now, time.Now()
 		}
-		if time.Since(since) > p.timeout {
-			abort(p.cl.Explain(fmt.Errorf("the brokers have taken no record for %v: %w", p.timeout, context.DeadlineExceeded)))
+		patience := p.timeout
+		if interrupted.Err() != nil {
+			patience = min(patience, client.LastRequests)
+		}
+		if time.Since(since) > patience {
+			abort(p.cl.Explain(fmt.Errorf("the brokers have taken no record for %v: %w", patience, context.DeadlineExceeded)))
 			return
 		}
 	}

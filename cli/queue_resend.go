@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os/signal"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -135,9 +133,13 @@ func (f *resendFlags) run(cmd *cobra.Command, c *connection, r *deadletters.Rese
 	}
 	report := &resendReport{Group: r.Group, Topic: r.Topic, Executed: f.execute, Counts: map[deadletters.Outcome]int64{}, Letters: []deadletters.Letter{}}
 	r.Report = report.add
-	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+	ctx, stop := interruptible(cmd)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the program at once
+	return abandonAfterSignal(ctx, "run the command again to go on", func() error { return f.send(ctx, cmd, cl, r, report) })
+}
+
+// send sends the letters, and prints the report.
+func (f *resendFlags) send(ctx context.Context, cmd *cobra.Command, cl *client.Client, r *deadletters.Resender, report *resendReport) (err error) {
 	failure := explainResend(r, cl.Explain(r.Run(ctx)))
 	if f.asJSON {
 		err = printJSON(cmd.OutOrStdout(), report)

@@ -2,9 +2,15 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
 // stopOnSignal returns a context that ends at the first SIGTERM, SIGINT or SIGHUP. The
@@ -32,6 +38,37 @@ func stopOnSignal(parent context.Context) context.Context {
 		stop()
 	}()
 	return ctx
+}
+
+// interruptible makes the context of a command end at the first SIGTERM or SIGINT, and returns it. A second
+// signal ends the process at once.
+func interruptible(cmd *cobra.Command) (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop)
+	cmd.SetContext(ctx)
+	return ctx, stop
+}
+
+// afterSignal is how long a command may take to end after a signal. Container runtimes commonly kill it
+// after 10 seconds. Tests shorten it.
+var afterSignal = client.LastRequests + 3*time.Second
+
+// abandonAfterSignal returns the result of action. If action outlives ctx for too long, because its output
+// or a broker blocks, it returns an error that ends with the text unfinished. The process must end then.
+func abandonAfterSignal(ctx context.Context, unfinished string, action func() error) error {
+	ended := make(chan error, 1)
+	go func() { ended <- action() }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(afterSignal):
+		return &exitError{exitFailed, fmt.Errorf("interrupted, and the output or a broker has not responded for %v; %s", afterSignal, unfinished)}
+	}
 }
 
 // surviveLostReaders lets writes to stdout and stderr fail when nobody reads them any

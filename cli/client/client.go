@@ -29,8 +29,18 @@ func (c *Config) Connect(ctx context.Context, opts ...kgo.Opt) (*Client, error) 
 	if err != nil {
 		return nil, err
 	}
-	if err := k.Ping(ctx); err != nil {
-		k.Close()
+	closeOnce := sync.OnceFunc(k.Close)
+	stop := context.AfterFunc(ctx, func() { // kgo's first request on a connection ignores ctx
+		if errors.Is(ctx.Err(), context.Canceled) {
+			closeOnce()
+		}
+	})
+	err = k.Ping(ctx)
+	if !stop() && err == nil && errors.Is(ctx.Err(), context.Canceled) {
+		err = ctx.Err()
+	}
+	if err != nil {
+		closeOnce()
 		if ctx.Err() != nil && !errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return nil, ctx.Err()
 		}

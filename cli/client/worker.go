@@ -36,6 +36,7 @@ type Worker struct {
 	Quiet   time.Duration
 	Timeout time.Duration // of each request
 
+	lasting  context.Context // outlives that of Run, for the requests that acknowledge or give back
 	member   *shareMember
 	sessions map[int32]*shareSession    // by broker
 	names    map[[16]byte]string        // of topics
@@ -57,6 +58,9 @@ const (
 
 // Run works until the context ends, until Max or Quiet say so, or until an error.
 func (w *Worker) Run(ctx context.Context) error {
+	var abort context.CancelFunc
+	w.lasting, abort = Linger(ctx)
+	defer abort()
 	w.member = newShareMember(w.Reader.Client, w.Group, slices.Compact(slices.Sorted(slices.Values(w.Topics))))
 	w.sessions, w.most = map[int32]*shareSession{}, 1
 	running, fail := context.WithCancelCause(ctx)
@@ -65,7 +69,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	err := w.work(running)
 	fail(nil)
 	beating.Wait()
-	leaving, cancel := context.WithTimeout(context.WithoutCancel(ctx), min(w.Timeout, 5*time.Second))
+	leaving, cancel := context.WithTimeout(w.lasting, min(w.Timeout, LastRequests))
 	defer cancel()
 	w.member.leave(leaving)
 	for _, s := range w.sessions {
@@ -176,7 +180,7 @@ func (w *Worker) take(ctx context.Context, leader int32, wait time.Duration) err
 	if w.Max > 0 {
 		most = min(most, w.Max-w.handled)
 	}
-	asking, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Timeout+wait) // the session must live to give records back
+	asking, cancel := context.WithTimeout(w.lasting, w.Timeout+wait) // the session must live to give records back
 	defer cancel()
 	got, failure := s.fetch(asking, w.led[leader], int32(most), wait)
 	if len(got) == 0 {
@@ -227,7 +231,7 @@ func (w *Worker) handleAll(ctx context.Context, s *shareSession, f *fetched) (er
 		case <-giveUp:
 			waiting = false
 		case <-renewal.C:
-			if !s.canRenew || w.acknowledge(ctx, s, f, true) != nil { // other workers will get the records
+			if !s.canRenew || w.acknowledge(s, f, true) != nil { // other workers will get the records
 				renewal.Stop()
 				f.mu.Lock()
 				f.stopped = true
@@ -235,10 +239,10 @@ func (w *Worker) handleAll(ctx context.Context, s *shareSession, f *fetched) (er
 			}
 		}
 	}
-	_ = w.acknowledge(ctx, s, f, false) // Unacknowledged gets what matters
+	_ = w.acknowledge(s, f, false) // Unacknowledged gets what matters
 	if f.holdsRecords() {
 		// A release would begin the wait for a retry. The end of a session does not.
-		closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Timeout)
+		closing, cancel := context.WithTimeout(w.lasting, w.Timeout)
 		defer cancel()
 		s.close(closing)
 	}
@@ -249,12 +253,12 @@ func (w *Worker) handleAll(ctx context.Context, s *shareSession, f *fetched) (er
 }
 
 // acknowledge accepts what was handled, and renews the other records or stops their handling.
-func (w *Worker) acknowledge(ctx context.Context, s *shareSession, f *fetched, renew bool) error {
+func (w *Worker) acknowledge(s *shareSession, f *fetched, renew bool) error {
 	f.mu.Lock()
 	a := newAcknowledgement(f.all, renew)
 	w.handled, f.handled, f.stopped = w.handled+f.handled, 0, f.stopped || !renew
 	f.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.Timeout)
+	ctx, cancel := context.WithTimeout(w.lasting, w.Timeout)
 	defer cancel()
 	lost, err := s.acknowledge(ctx, a)
 	if lost > 0 {
