@@ -79,6 +79,9 @@ func (f *consumeFlags) startQueue(ctx context.Context, cl cluster, topics []stri
 	} else if err != nil {
 		return err
 	}
+	if !exists {
+		warnOfNewQueue(ctx, cl, notes, f.queue, topics)
+	}
 	plan, err := planStart(ctx, cl, f.queue, exists, topics, offsetreset.Target{Earliest: true})
 	wantsOldest := f.fromBeginning || f.exit
 	if err != nil && !exists && wantsOldest {
@@ -86,6 +89,7 @@ func (f *consumeFlags) startQueue(ctx context.Context, cl cluster, topics []stri
 	} else if err != nil || len(plan) == 0 { // a partition without a leader should not stop the workers of the others
 		return nil
 	}
+	warnOfLetterLoop(ctx, cl, notes, f.queue, topics)
 	settings, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{f.queue}) // a worker need not have that right
 	if slices.ContainsFunc(settings[f.queue], func(v configValue) bool {
 		return v.Name == groupconfig.AutoOffsetReset && (v.text() == "earliest" || v.dynamic() && !f.fromBeginning)

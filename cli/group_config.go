@@ -53,6 +53,9 @@ apply at once. The group need not exist yet. Classic groups have no such setting
 						return err
 					}
 				}
+				if slices.ContainsFunc(set, func(p property) bool { return p.name == groupconfig.DeadLetterTopic }) {
+					warnOfLetterLoop(ctx, cl, cmd.ErrOrStderr(), args[0], nil)
+				}
 				return showGroupSettings(ctx, cl, cmd.OutOrStdout(), args[0], all, asJSON)
 			})
 		},

@@ -116,6 +116,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, no
 	if err := f.apply(ctx, c, name, set, nil); err != nil {
 		return err
 	}
+	warnOfLetterLoop(ctx, c.cl, notes, name, topics)
 	if exists {
 		fmt.Fprintf(c.out, "queue %s exists already, and has these settings now\n", printable(name))
 	} else {

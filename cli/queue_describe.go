@@ -66,7 +66,7 @@ func (g *describedGroup) addQueue(ctx context.Context, cl cluster, found facts.G
 		})
 	}
 	for _, p := range diagnose.Queues([]diagnose.Queue{q}) {
-		if p.Level == diagnose.Failure {
+		if p.Level == diagnose.Failure || p.Check == "queue-lost-records" || p.Check == "queue-dead-letter-loop" {
 			g.warnings = append(g.warnings, p.What+" "+p.Do)
 		}
 	}

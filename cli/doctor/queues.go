@@ -41,7 +41,9 @@ func (r *Report) examineQueues(ctx context.Context, cl *client.Client) {
 			shareGroups = append(shareGroups, g)
 		}
 	}
-	r.addQueues(facts.Queues(ctx, cl.Client, shareGroups, patience))
+	queues := facts.Queues(ctx, cl.Client, shareGroups, patience)
+	facts.AddRetention(ctx, cl.Client, queues, patience)
+	r.addQueues(queues)
 }
 
 func (r *Report) addQueues(queues []diagnose.Queue) {

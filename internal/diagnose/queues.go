@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/share/status"
 )
@@ -44,6 +45,8 @@ type QueuePartition struct {
 	Leader                      int32 // negative if there is none
 	StartOffset, EndOffset, Lag int64
 	Report                      *status.Partition // nil if the leader has given none
+	LogStartOffset              int64             // or Unknown
+	Retention                   *QueueRetention   // nil if it was not asked for, or is unknown
 }
 
 // QueueTotal has the sums of a queue's partitions. A sum is Unknown if no partition has a value.
@@ -79,12 +82,13 @@ func (q *Queue) Topics() (topics []string) {
 
 // Queues finds what keeps share groups from working their records off.
 func Queues(queues []Queue) []Problem {
-	var problems []Problem
+	problems := LetterLoops(queues)
 	var idle causes[bool]
 	var lag int64
 	for i := range queues {
 		q := &queues[i]
 		problems = append(problems, deadLetterProblems(q)...)
+		problems = append(problems, lossProblems(q, time.Now())...)
 		if total := q.Total(); q.Workers == 0 && total.Lag > 0 {
 			idle.add(true, func() string { return q.Name })
 			lag += total.Lag

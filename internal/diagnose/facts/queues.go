@@ -57,12 +57,16 @@ type queueReader struct {
 	client *kgo.Client
 	admin  *kadm.Client
 	queues map[string]*diagnose.Queue
+	queueGaps
+}
 
+// queueGaps lets steps that run at the same time note gaps.
+type queueGaps struct {
 	mu sync.Mutex // guards the Gaps of all queues
 }
 
 // gap notes that something is unknown about a queue. It keeps the first cause.
-func (r *queueReader) gap(q *diagnose.Queue, what string, err error) {
+func (r *queueGaps) gap(q *diagnose.Queue, what string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.ContainsFunc(q.Gaps, func(g diagnose.Gap) bool { return g.What == what }) {
@@ -83,7 +87,7 @@ func (r *queueReader) readOffsets(ctx context.Context) {
 			continue
 		}
 		for _, o := range d.Offsets.Sorted() {
-			p := diagnose.QueuePartition{Topic: o.Topic, Partition: o.Partition, Leader: -1, StartOffset: o.StartOffset, EndOffset: diagnose.Unknown, Lag: o.Lag}
+			p := diagnose.QueuePartition{Topic: o.Topic, Partition: o.Partition, Leader: -1, StartOffset: o.StartOffset, EndOffset: diagnose.Unknown, LogStartOffset: diagnose.Unknown, Lag: o.Lag}
 			if o.Err != nil {
 				p.StartOffset, p.Lag = diagnose.Unknown, diagnose.Unknown
 				r.gap(q, "the lag of some partitions", o.Err)
@@ -255,11 +259,15 @@ func (r *queueReader) readEnds(ctx context.Context) {
 		return
 	}
 	ends, _ := r.admin.ListEndOffsets(ctx, topics...) // a missing end is shown as such
+	starts, _ := r.admin.ListStartOffsets(ctx, topics...)
 	for _, q := range r.queues {
 		for i := range q.Partitions {
 			p := &q.Partitions[i]
 			if end, found := ends.Lookup(p.Topic, p.Partition); found && end.Err == nil {
 				p.EndOffset = end.Offset
+			}
+			if start, found := starts.Lookup(p.Topic, p.Partition); found && start.Err == nil {
+				p.LogStartOffset = start.Offset
 			}
 		}
 	}

@@ -1,0 +1,85 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+)
+
+// warningPatience limits each step of a search that only serves a warning.
+const warningPatience = 2 * time.Second
+
+// visibleQueues returns the queues that the user may see, and that respond in time.
+func visibleQueues(ctx context.Context, cl cluster) []diagnose.Queue {
+	asking, cancel := context.WithTimeout(ctx, warningPatience)
+	defer cancel()
+	listed, _ := facts.ListGroups(asking, cl.Client.Client)
+	var names []string
+	for _, g := range listed {
+		if g.Type == facts.ShareGroup {
+			names = append(names, g.Name)
+		}
+	}
+	slices.Sort(names)
+	described := facts.DescribeGroups(asking, cl.Client.Client, names...)
+	var groups []facts.Group
+	for _, name := range names {
+		if g := described[name]; g.Err == nil && g.Type == facts.ShareGroup {
+			groups = append(groups, g)
+		}
+	}
+	return facts.Queues(ctx, cl.Client.Client, groups, warningPatience)
+}
+
+// warnOfNewQueue tells a worker that it creates its queue, because the name may be a mistake.
+func warnOfNewQueue(ctx context.Context, cl cluster, notes io.Writer, name string, topics []string) {
+	var others []string
+	for _, q := range visibleQueues(ctx, cl) {
+		if q.Name != name && slices.ContainsFunc(q.Topics(), func(topic string) bool { return slices.Contains(topics, topic) }) {
+			others = append(others, q.Name)
+		}
+	}
+	text := fmt.Sprintf("there is no queue %s, so this creates it.", name)
+	if len(others) > 0 {
+		text += fmt.Sprintf(" It gets the same records as %s, so they are worked on again.", strings.Join(others[:min(len(others), 5)], ", "))
+	}
+	fmt.Fprintf(notes, "warning: %s If the name is a mistake, stop this and run: gracchus group delete %s\n", printable(text), printable(shellWord(name)))
+}
+
+// warnOfLetterLoop warns if the dead letters of a queue come back to it. The queue also reads these topics,
+// or is about to.
+func warnOfLetterLoop(ctx context.Context, cl cluster, notes io.Writer, name string, topics []string) {
+	own := diagnose.Queue{Name: name}
+	settings, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{name}) // a worker need not have that right
+	for _, v := range settings[name] {
+		if v.Name == groupconfig.DeadLetterTopic {
+			own.DeadLetterTopic = strings.TrimSpace(v.text())
+		}
+	}
+	if own.DeadLetterTopic == "" {
+		return
+	}
+	for _, topic := range topics {
+		own.Partitions = append(own.Partitions, diagnose.QueuePartition{Topic: topic})
+	}
+	queues := []diagnose.Queue{own} // the first loop begins with it, if it is in one
+	for _, q := range visibleQueues(ctx, cl) {
+		if q.Name == name {
+			queues[0].Partitions = append(queues[0].Partitions, q.Partitions...)
+		} else {
+			queues = append(queues, q)
+		}
+	}
+	if loops := diagnose.LetterLoops(queues); len(loops) > 0 && loops[0].Affected[0] == name {
+		fmt.Fprintln(notes, "warning:", printable(loops[0].What), loops[0].Do)
+	}
+}

@@ -1,0 +1,138 @@
+package facts
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+)
+
+// AddRetention adds to the partitions with a lag how near their records are to their deletion. Each step
+// waits for the time of patience. Queue.Gaps says what it could not find out.
+func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Queue, patience time.Duration) {
+	r := retentionReader{admin: kadm.NewClient(client), behind: map[string][]laggingPartition{}}
+	topics := kadm.TopicsSet{}
+	for i := range queues {
+		for j := range queues[i].Partitions {
+			if p := &queues[i].Partitions[j]; p.Lag > 0 {
+				r.behind[p.Topic] = append(r.behind[p.Topic], laggingPartition{&queues[i], p})
+				topics.Add(p.Topic)
+			}
+		}
+	}
+	if len(topics) == 0 {
+		return
+	}
+	asking, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	described, err := describeTopics(asking, client, topics.Topics(), "cleanup.policy", "retention.ms", "retention.bytes")
+	byTime, bySize := map[time.Duration][]string{}, kadm.TopicsSet{}
+	for topic, partitions := range r.behind {
+		resource, found := described[topic]
+		if !found || resource.ErrorCode != 0 {
+			r.gap(topic, "the retention", cmp.Or(kerr.ErrorForCode(resource.ErrorCode), err, errUndescribed))
+			continue
+		}
+		settings := map[string]string{}
+		for _, c := range resource.Configs {
+			settings[c.Name] = text(c.Value)
+		}
+		limits := retentionOf(settings)
+		if limits.Time >= 0 {
+			byTime[limits.Time] = append(byTime[limits.Time], topic)
+		}
+		for _, p := range partitions {
+			if p.Retention = new(limits); limits.Bytes >= 0 {
+				bySize.Add(topic, p.Partition)
+			}
+		}
+	}
+
+	asking, cancel = context.WithTimeout(ctx, patience)
+	defer cancel()
+	var steps sync.WaitGroup
+	for retention, topics := range byTime {
+		steps.Go(func() { r.countOld(asking, time.Now().Add(-retention/2), topics) })
+	}
+	if len(bySize) > 0 {
+		r.readSizes(asking, bySize)
+	}
+	steps.Wait()
+}
+
+// retentionOf reads the settings of a topic.
+func retentionOf(settings map[string]string) diagnose.QueueRetention {
+	policy := settings["cleanup.policy"]
+	limits := diagnose.QueueRetention{Time: -1, Bytes: -1, Compacted: strings.Contains(policy, "compact")}
+	if !strings.Contains(policy, "delete") {
+		return limits
+	}
+	if ms, err := strconv.ParseInt(settings["retention.ms"], 10, 64); err == nil && ms >= 0 && ms < math.MaxInt64/int64(time.Millisecond) {
+		limits.Time = time.Duration(ms) * time.Millisecond
+	}
+	if n, err := strconv.ParseInt(settings["retention.bytes"], 10, 64); err == nil {
+		limits.Bytes = n
+	}
+	return limits
+}
+
+type laggingPartition struct {
+	queue *diagnose.Queue
+	*diagnose.QueuePartition
+}
+
+// retentionReader fills in QueueRetention. Steps that run at the same time write different fields.
+type retentionReader struct {
+	admin  *kadm.Client
+	behind map[string][]laggingPartition // by topic
+	gaps   queueGaps
+}
+
+// gap notes that something is unknown for the queues that lag in a topic.
+func (r *retentionReader) gap(topic, what string, err error) {
+	for _, p := range r.behind[topic] {
+		r.gaps.gap(p.queue, what, err)
+	}
+}
+
+// countOld counts the offsets between the queues' starts and the first record since a time.
+func (r *retentionReader) countOld(ctx context.Context, since time.Time, topics []string) {
+	young, err := r.admin.ListOffsetsAfterMilli(ctx, max(since.UnixMilli(), 0), topics...) // the end, if there is no such record
+	for _, topic := range topics {
+		for _, p := range r.behind[topic] {
+			if o, found := young.Lookup(topic, p.Partition); found && o.Err == nil {
+				p.Retention.Old = max(min(o.Offset, p.EndOffset)-max(p.StartOffset, p.LogStartOffset), 0)
+			} else {
+				r.gaps.gap(p.queue, "the age of the records", cmp.Or(o.Err, err, errUndescribed))
+			}
+		}
+	}
+}
+
+// readSizes takes the size of each partition's largest replica.
+func (r *retentionReader) readSizes(ctx context.Context, partitions kadm.TopicsSet) {
+	described, err := r.admin.DescribeAllLogDirs(ctx, partitions)
+	described.Each(func(dir kadm.DescribedLogDir) {
+		dir.Topics.Each(func(replica kadm.DescribedLogDirPartition) {
+			for _, p := range r.behind[replica.Topic] {
+				if p.Partition == replica.Partition && p.Retention != nil {
+					p.Retention.LogBytes = max(p.Retention.LogBytes, replica.Size)
+				}
+			}
+		})
+	})
+	if err != nil {
+		for topic := range partitions {
+			r.gap(topic, "the size of the records", err)
+		}
+	}
+}

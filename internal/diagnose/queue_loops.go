@@ -1,0 +1,64 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// LetterLoops finds the queues whose dead letters come back to them, directly or through other queues. It
+// returns one problem for each loop. Affected has its queues.
+func LetterLoops(queues []Queue) (problems []Problem) {
+	readers := map[string][]*Queue{}
+	for i := range queues {
+		for _, topic := range queues[i].Topics() {
+			readers[topic] = append(readers[topic], &queues[i])
+		}
+	}
+	reported := map[*Queue]bool{}
+	for i := range queues {
+		if reported[&queues[i]] {
+			continue
+		}
+		loop := shortestLoop(&queues[i], readers)
+		if loop == nil {
+			continue
+		}
+		p := Problem{Level: Warning, Check: "queue-dead-letter-loop", Total: len(loop),
+			Do: "Name another dead letter topic with gracchus group config GROUP --dead-letter-topic, or stop reading that topic and remove it with gracchus group delete-offsets."}
+		var steps []string
+		for j, q := range loop {
+			if reported[q] = true; j < maxAffected {
+				p.Affected = append(p.Affected, q.Name)
+				steps = append(steps, fmt.Sprintf("%s writes to %s, which %s reads", q.Name, q.DeadLetterTopic, loop[(j+1)%len(loop)].Name))
+			}
+		}
+		p.What = "Dead letters go round in a loop of queues: " + strings.Join(steps, "; ") + "."
+		if len(loop) == 1 {
+			p.What = fmt.Sprintf("Queue %s reads its own dead letter topic %s, so its workers get the records that it has given up.", loop[0].Name, loop[0].DeadLetterTopic)
+		}
+		problems = append(problems, p)
+	}
+	return problems
+}
+
+// shortestLoop returns the queues through which the letters of a queue come back to it, or nil. That queue is
+// the first.
+func shortestLoop(first *Queue, readers map[string][]*Queue) (loop []*Queue) {
+	from := map[*Queue]*Queue{}
+	for next := []*Queue{first}; len(next) > 0; next = next[1:] {
+		for _, reader := range readers[next[0].DeadLetterTopic] {
+			if reader == first {
+				for q := next[0]; q != nil; q = from[q] {
+					loop = append(loop, q)
+				}
+				slices.Reverse(loop)
+				return loop
+			}
+			if from[reader] == nil {
+				from[reader], next = next[0], append(next, reader)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,105 @@
+package diagnose
+
+import (
+	"fmt"
+	"time"
+)
+
+// QueueRetention says how near the unfinished records of a partition are to their deletion.
+type QueueRetention struct {
+	Time time.Duration // retention.ms; negative if time deletes nothing
+	// Old is the number of offsets from the queue's start on that are older than half of Time.
+	Old       int64
+	Bytes     int64 // retention.bytes; negative if size deletes nothing
+	LogBytes  int64 // the size of the partition; 0 if it is unknown
+	Compacted bool
+}
+
+// lossesCountFor is how long it is a problem that a queue has lost records.
+const lossesCountFor = 24 * time.Hour
+
+// Deleted returns the part of the lag that cannot be in the log any more.
+func (p *QueuePartition) Deleted() int64 {
+	if p.Lag <= 0 || p.LogStartOffset <= p.StartOffset || p.EndOffset < p.LogStartOffset {
+		return 0
+	}
+	return min(max(p.Lag-(p.EndOffset-p.LogStartOffset), 0), p.LogStartOffset-p.StartOffset)
+}
+
+// lost returns how many records the queue has lost lately. Workers can still finish those that they hold.
+func (p *QueuePartition) lost(now time.Time) int64 {
+	r := p.Report
+	if r == nil {
+		return p.Deleted()
+	}
+	n := max(p.Deleted()-r.Unacknowledged, 0)
+	if now.Sub(time.UnixMilli(r.LastLossMS)) < lossesCountFor {
+		n += r.Lost
+	}
+	return n
+}
+
+// unfinishedBytes estimates the size of the log from the queue's start on.
+func (p *QueuePartition) unfinishedBytes() int64 {
+	all := p.EndOffset - p.LogStartOffset
+	if p.LogStartOffset < 0 || all <= 0 {
+		return 0
+	}
+	return int64(float64(p.Retention.LogBytes) * float64(min(p.EndOffset-p.StartOffset, all)) / float64(all))
+}
+
+// lossProblems finds the records that a queue has lost or may lose soon, for each of its topics.
+func lossProblems(q *Queue, now time.Time) []Problem {
+	type kind int
+	const lost, old, large, compacted kind = 0, 1, 2, 3
+	type cause struct {
+		kind
+		topic string
+	}
+	var found causes[cause]
+	records, limits := map[cause]int64{}, map[string]*QueueRetention{}
+	for i := range q.Partitions {
+		p := &q.Partitions[i]
+		add := func(k kind, n int64) {
+			if c := (cause{k, p.Topic}); n > 0 {
+				found.add(c, func() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) })
+				records[c] += n
+			}
+		}
+		add(lost, p.lost(now))
+		r, left := p.Retention, p.Lag-p.Deleted()
+		if r == nil {
+			continue
+		}
+		limits[p.Topic] = r
+		add(old, min(r.Old, left))
+		if r.Bytes >= 0 && p.unfinishedBytes() > r.Bytes/2 {
+			add(large, left)
+		}
+		if r.Compacted {
+			add(compacted, left)
+		}
+	}
+	return found.problems(func(c cause, _ int) Problem {
+		n := number(int(records[c]), "unfinished record", "unfinished records")
+		p := Problem{Level: Warning, Check: "queue-near-retention"}
+		raise := "Start more workers, or keep the records for longer with gracchus config alter topic " + c.topic + " --add-config "
+		switch c.kind {
+		case lost:
+			p.Check = "queue-lost-records"
+			p.What = fmt.Sprintf("Queue %s has lost %s of topic %s to retention or DeleteRecords.", q.Name, n, c.topic)
+			p.Do = "Send these records again if they are needed, and start more workers or raise retention.ms and retention.bytes of the topic."
+		case old:
+			p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the age at which retention.ms=%d deletes records.", q.Name, n, c.topic, limits[c.topic].Time.Milliseconds())
+			p.Do = raise + "retention.ms=N."
+		case large:
+			p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the size at which retention.bytes=%d deletes records.", q.Name, n, c.topic, limits[c.topic].Bytes)
+			p.Do = raise + "retention.bytes=N."
+		default:
+			p.Check = "queue-compacted-topic"
+			p.What = fmt.Sprintf("Queue %s has %s in the compacted topic %s, where a later record with the same key removes an earlier one.", q.Name, n, c.topic)
+			p.Do = fmt.Sprintf("If workers must get every record, turn compaction off with gracchus config alter topic %s --add-config cleanup.policy=delete.", c.topic)
+		}
+		return p
+	})
+}
