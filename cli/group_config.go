@@ -49,7 +49,7 @@ apply at once. The group need not exist yet. Classic groups have no such setting
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
 				if len(set)+len(remove) > 0 {
-					if err := f.apply(ctx, topicCreator{cl, cmd.ErrOrStderr(), f.size}, args[0], set, remove); err != nil {
+					if err := f.apply(ctx, topicCreator{cl, cmd.ErrOrStderr(), f.size}, cmd.ErrOrStderr(), args[0], nil, set, remove); err != nil {
 						return err
 					}
 				}
@@ -147,8 +147,9 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []p
 	return append(set, others...), err
 }
 
-// apply changes the settings of a group, and prepares its dead letter topic.
-func (f *groupSettingsFlags) apply(ctx context.Context, c topicCreator, group string, set []property, remove []string) error {
+// apply changes the settings of a group, and prepares its dead letter topic. The group reads these topics too, or
+// is about to.
+func (f *groupSettingsFlags) apply(ctx context.Context, c topicCreator, notes io.Writer, group string, topics []string, set []property, remove []string) error {
 	if err := checkGroupSettings(ctx, c.cl); err != nil {
 		return err
 	}
@@ -157,9 +158,11 @@ func (f *groupSettingsFlags) apply(ctx context.Context, c topicCreator, group st
 		if err := validateGroupSettings(ctx, c.cl, group, set, remove); err != nil {
 			return err
 		}
-		if err := prepareDeadLetterTopic(ctx, c, f.deadLetterTopic); err != nil {
+		sources := slices.Compact(slices.Sorted(slices.Values(append(queueTopics(ctx, c.cl, group), topics...))))
+		if err := prepareDeadLetterTopic(ctx, c, f.deadLetterTopic, sources); err != nil {
 			return err
 		}
+		warnOfWeakLetterTopic(ctx, c.cl, notes, group, f.deadLetterTopic, sources)
 	}
 	if err := alterConfigs(ctx, c.cl, groupEntity(group), set, remove); err != nil {
 		return err
@@ -177,13 +180,13 @@ func validateGroupSettings(ctx context.Context, cl cluster, group string, set []
 }
 
 // prepareDeadLetterTopic creates a topic that takes dead letters, or lets an existing one take them.
-func prepareDeadLetterTopic(ctx context.Context, c topicCreator, name string) error {
+func prepareDeadLetterTopic(ctx context.Context, c topicCreator, name string, sources []string) error {
 	missing, err := c.missing(ctx, []string{name})
 	if err != nil {
 		return err
 	}
 	if len(missing) > 0 {
-		err := c.create(ctx, "dead letter topic", name, map[string]string{groupconfig.TopicEnable: "true"})
+		err := createLetterTopic(ctx, c, name, sources)
 		if err == nil {
 			c.await(ctx, missing)
 		}

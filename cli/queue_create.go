@@ -113,7 +113,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, no
 			return err
 		}
 	}
-	if err := f.apply(ctx, c, name, set, nil); err != nil {
+	if err := f.apply(ctx, c, notes, name, topics, set, nil); err != nil {
 		return err
 	}
 	warnOfLetterLoop(ctx, c.cl, notes, name, topics)

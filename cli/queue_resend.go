@@ -18,10 +18,13 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 )
 
+// maxLetterBytes is the size up to which a letter is decompressed. It can exceed the limits of its topic.
+const maxLetterBytes = 1 << 30
+
 // resendFlags are the flags of "group resend-dead-letters".
 type resendFlags struct {
 	execute, skipOther, asJSON bool
-	from, old                  string
+	from, old, superseded      string
 	max                        int64
 }
 
@@ -51,6 +54,8 @@ and the exit code is 1.`,
 				return usageError("--max-messages %d is not accepted; it takes a number from 1", f.max)
 			case f.old != "" && f.old != "send" && f.old != "skip":
 				return usageError("--old-letters %q is not accepted; it takes send or skip", f.old)
+			case f.superseded != "" && f.superseded != "send" && f.superseded != "skip":
+				return usageError("--superseded-letters %q is not accepted; it takes send or skip", f.superseded)
 			}
 			r := &deadletters.Resender{Group: args[0], Topic: f.from, Timeout: c.timeout, Max: f.max}
 			if err := c.do(cmd, func(ctx context.Context, cl cluster) error { return f.prepare(ctx, cl, r) }); err != nil {
@@ -65,9 +70,11 @@ and the exit code is 1.`,
 	flags.StringVar(&f.from, "from", "", "take the letters from this `topic` (default: the queue's dead letter topic)")
 	flags.BoolVar(&f.skipOther, "skip-other-topics", false, "pass letters of topics that the queue does not read, instead of stopping there")
 	flags.StringVar(&f.old, "old-letters", "", "`send` or skip letters that are so old that an earlier run may be forgotten")
+	flags.StringVar(&f.superseded, "superseded-letters", "", "send or `skip` letters that would replace a newer value in a compacted topic")
 	addJSON(resend, &f.asJSON)
 	_ = resend.RegisterFlagCompletionFunc("from", c.completeTopics(0)) // the flags exist
 	_ = resend.RegisterFlagCompletionFunc("old-letters", values("send", "skip"))
+	_ = resend.RegisterFlagCompletionFunc("superseded-letters", values("send", "skip"))
 	return resend
 }
 
@@ -107,6 +114,9 @@ func (f *resendFlags) prepare(ctx context.Context, cl cluster, r *deadletters.Re
 	if f.old == "skip" {
 		r.Pass = append(r.Pass, deadletters.Old)
 	}
+	if r.SendSuperseded = f.superseded == "send"; f.superseded == "skip" {
+		r.Pass = append(r.Pass, deadletters.Superseded)
+	}
 	if f.skipOther {
 		r.Pass = append(r.Pass, deadletters.OtherTopic)
 	}
@@ -120,14 +130,14 @@ func (f *resendFlags) run(cmd *cobra.Command, c *connection, r *deadletters.Rese
 	}
 	defer cl.Close()
 	if f.execute {
-		producer, err := c.connect(cmd, deadletters.ProducerOptions(r.Group)...)
+		producer, err := c.connect(cmd, r.ProducerOptions()...)
 		if err != nil {
 			return err
 		}
 		defer producer.Close()
 		r.Producer = producer.Client
 	}
-	reader := client.Reader{Client: cl}
+	reader := client.Reader{Client: cl, MaxBatchBytes: maxLetterBytes}
 	r.Admin, r.Read = kadm.NewClient(cl.Client), func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
 		return reader.Read(ctx, []client.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
 	}
@@ -141,6 +151,9 @@ func (f *resendFlags) run(cmd *cobra.Command, c *connection, r *deadletters.Rese
 // send sends the letters, and prints the report.
 func (f *resendFlags) send(ctx context.Context, cmd *cobra.Command, cl *client.Client, r *deadletters.Resender, report *resendReport) (err error) {
 	failure := explainResend(r, cl.Explain(r.Run(ctx)))
+	for _, topic := range r.Unchecked {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: you may not read the settings of topic %s. If it is compacted, a letter can replace a newer value.\n", printable(topic))
+	}
 	if f.asJSON {
 		err = printJSON(cmd.OutOrStdout(), report)
 	} else {
@@ -160,6 +173,11 @@ func explainResend(r *deadletters.Resender, err error) error {
 		return nil
 	case isStopped && stopped.Outcome == deadletters.Old:
 		return fmt.Errorf("partition %d of %s has letters that are older than the retention of offsets, so an earlier run may have sent them; add --old-letters send or --old-letters skip", stopped.Partition, r.Topic)
+	case isStopped && stopped.Outcome == deadletters.Superseded:
+		return fmt.Errorf("stopped at offset %d of partition %d of %s, because the key has a newer value in the compacted topic %s, or was deleted; add --superseded-letters skip, or --superseded-letters send to replace that value",
+			stopped.Offset, stopped.Partition, r.Topic, stopped.Topic)
+	case isStopped && stopped.Outcome == deadletters.TooLarge:
+		return fmt.Errorf("topic %s: %w, and run the command again", r.Topic, stopped)
 	case isStopped:
 		return fmt.Errorf("stopped at offset %d of partition %d of %s, because queue %s does not read partition %d of topic %s; --skip-other-topics passes such letters",
 			stopped.Offset, stopped.Partition, r.Topic, r.Group, stopped.SourcePartition, stopped.Topic)
@@ -214,9 +232,10 @@ func (r *resendReport) print(out, notes io.Writer, complete bool) error {
 	}{
 		{deadletters.SentBefore, "an interrupted run has sent them"},
 		{deadletters.Duplicate, "an earlier letter has the same record"},
-		{deadletters.NoCopy, "they have no copy of the record, because it was too large or " + groupconfig.CopyRecord + " was false"},
+		{deadletters.NoCopy, "they have no copy of the record, because the broker could not read it or " + groupconfig.CopyRecord + " was false"},
 		{deadletters.NotALetter, "they lack the headers of a dead letter"},
 		{deadletters.OtherTopic, "the queue does not read their topic; see --skip-other-topics"},
+		{deadletters.Superseded, "their keys have newer values in a compacted topic, or were deleted; see --superseded-letters"},
 		{deadletters.Old, "they are older than the retention of offsets, so an earlier run may have sent them; see --old-letters"},
 	} {
 		if n := r.Counts[o.outcome]; n > 0 {

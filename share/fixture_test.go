@@ -82,7 +82,7 @@ func newFixture(t *testing.T) *fixture {
 	f.m, err = New(Config{
 		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store,
 		Settings:       func(string) *groupconfig.Settings { return f.settings.Load() },
-		PrepareLetters: func(context.Context, string) error { return nil }, Produce: f.takeLetters,
+		PrepareLetters: func(context.Context, string, string) error { return nil }, Produce: f.takeLetters,
 		Logger: slog.New(slog.NewTextHandler(f, nil)),
 	})
 	f.must(err)

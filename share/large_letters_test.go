@@ -64,3 +64,29 @@ func TestLetterCarriesWhatItsTopicHasAccepted(t *testing.T) {
 		}
 	}
 }
+
+func TestCreatedDeadLetterTopicIsAsSafeAsItsSource(t *testing.T) {
+	c := start(t, 1, nil, brokertest.Brokers(2), brokertest.Property("errors.deadletterqueue.auto.create.topics.enable", "true"),
+		brokertest.Property("default.replication.factor", "1"))
+	settings := map[string]*string{"min.insync.replicas": new("2"), "flush.messages": new("1"), "max.message.bytes": new("3000000")}
+	_, err := c.admin.CreateTopic(c.ctx, 1, 2, settings, "safe")
+	c.must(err)
+	c.configure("errors.deadletterqueue.topic.name=dlq.jobs")
+	c.must(c.client.ProduceSync(c.ctx, &kgo.Record{Topic: "safe"}).FirstErr())
+	c.work(1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject }, kgo.ConsumeTopics("safe"))
+	var described kadm.ResourceConfigs
+	c.await("the dead letter topic", func() bool {
+		described, err = c.admin.DescribeTopicConfigs(c.ctx, "dlq.jobs")
+		return err == nil && described[0].Err == nil
+	})
+	for _, v := range described[0].Configs {
+		if want := settings[v.Key]; want != nil && *want != v.MaybeValue() {
+			t.Errorf("%s is %s, want %s", v.Key, v.MaybeValue(), *want)
+		}
+	}
+	var replicas []int32
+	c.await("its replicas", func() bool { replicas = c.describe("dlq.jobs").Partitions[0].Replicas; return len(replicas) > 0 })
+	if len(replicas) != 2 {
+		t.Errorf("the replicas are %v, want 2", replicas)
+	}
+}

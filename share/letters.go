@@ -204,7 +204,7 @@ func (w *letterWriter) target(ctx context.Context) (protocol.TopicPartition, err
 	if !checked {
 		ctx, cancel := context.WithTimeout(ctx, letterTimeout)
 		defer cancel()
-		if err := p.m.cfg.PrepareLetters(ctx, topic); err != nil {
+		if err := p.m.cfg.PrepareLetters(ctx, topic, p.name.Topic); err != nil {
 			return protocol.TopicPartition{}, err
 		}
 		p.mu.Lock()

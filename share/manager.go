@@ -29,8 +29,8 @@ type Config struct {
 	View        *cluster.View
 	Replicas    *replica.Replicas
 	Store       Store
-	// PrepareLetters returns nil if a topic takes dead letters. It may create the topic.
-	PrepareLetters func(ctx context.Context, topic string) error
+	// PrepareLetters returns nil if a topic takes the dead letters of source. It may create the topic.
+	PrepareLetters func(ctx context.Context, topic, source string) error
 	// Produce writes a batch to a partition and its in-sync replicas. retry says that the last attempt
 	// has failed.
 	Produce func(ctx context.Context, to protocol.TopicPartition, batch []byte, retry bool) error

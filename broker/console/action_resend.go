@@ -36,13 +36,13 @@ type resendForm struct {
 	Until        string   // JSON: by partition, the offset after the last letter of the preview
 
 	// Letters about which the user has to decide, and the decisions.
-	AskOld, AskOther bool
-	Old, Other       string
+	AskOld, AskOther, AskSuperseded bool
+	Old, Other, Superseded          string
 }
 
 // undecided reports whether a run would stop at a letter.
 func (f resendForm) undecided() bool {
-	return f.AskOld && f.Old != "skip" || f.AskOther && f.Other != "skip"
+	return f.AskOld && f.Old != "skip" || f.AskOther && f.Other != "skip" || f.AskSuperseded && f.Superseded != "skip"
 }
 
 // letterOutcomes says what happens to a letter, and why if it is not sent.
@@ -56,6 +56,7 @@ var letterOutcomes = []struct {
 	{deadletters.NoCopy, "No copy", "there is no copy of the record"},
 	{deadletters.NotALetter, "Not a letter", "the headers of a dead letter are missing"},
 	{deadletters.OtherTopic, "Other topic", "the queue does not read the partition of the record"},
+	{deadletters.Superseded, "Superseded", "the topic is compacted, and the key has a newer value or was deleted"},
 	{deadletters.Old, "Old", "after so long, an earlier run that has sent the record may be forgotten"},
 }
 
@@ -132,6 +133,9 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	if query.Get("other") == "skip" {
 		s.Pass = append(s.Pass, deadletters.OtherTopic)
 	}
+	if s.SendSuperseded = query.Get("superseded") == "send"; query.Get("superseded") == "skip" {
+		s.Pass = append(s.Pass, deadletters.Superseded)
+	}
 	return s, nil
 }
 
@@ -160,7 +164,7 @@ func (c *Console) showResend(w http.ResponseWriter, r *request) error { return c
 
 func (c *Console) resendPage(w http.ResponseWriter, r *request, failure error) error {
 	query := r.URL.Query()
-	f := resendForm{Form: c.newForm(r, failure), Group: query.Get("id"), Old: query.Get("old"), Other: query.Get("other")}
+	f := resendForm{Form: c.newForm(r, failure), Group: query.Get("id"), Old: query.Get("old"), Other: query.Get("other"), Superseded: query.Get("superseded")}
 	if err := c.previewResend(r, &f); forbidden(err) {
 		return cmp.Or[error](failure, r.denied(resendNeeds(f.Group)))
 	} else if err != nil {
@@ -184,7 +188,10 @@ func (c *Console) previewResend(r *request, f *resendForm) error {
 	})
 	text, _ := json.Marshal(until) // a map of numbers cannot fail
 	f.Topic, f.Until, f.More, f.ToSend, f.LeftOut = s.Topic, string(text), more, counts[deadletters.Sent], leftOut(counts)
-	f.AskOld, f.AskOther = counts[deadletters.Old] > 0, counts[deadletters.OtherTopic] > 0
+	f.AskOld, f.AskOther, f.AskSuperseded = counts[deadletters.Old] > 0, counts[deadletters.OtherTopic] > 0, counts[deadletters.Superseded] > 0
+	for _, topic := range s.Unchecked {
+		f.LeftOut = append(f.LeftOut, "You may not read the settings of the topic "+quote(topic)+". If it is compacted, a letter can replace a newer value.")
+	}
 	return err
 }
 
@@ -214,7 +221,7 @@ func (c *Console) resend(ctx context.Context, r *request, ch *change) (outcome, 
 	if most > 0 {
 		s.Max = min(most, maxResent)
 	}
-	producer, release, err := c.connectWith(ctx, r, deadletters.ProducerOptions(s.Group)...)
+	producer, release, err := c.connectWith(ctx, r, s.ProducerOptions()...)
 	if err != nil {
 		return outcome{}, err
 	}

@@ -23,6 +23,7 @@ func (c *Console) decodeFor(ctx context.Context, topic *search.Topic) (done func
 		wait = min(wait, time.Until(deadline)/2) // the page must still read its messages
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait)
+	topic.DecoderWaits = c.cfg.Schemas != nil
 	topic.Decoder = c.decoder(ctx, topic.Name)
 	return cancel
 }

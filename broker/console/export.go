@@ -33,6 +33,7 @@ func (c *Console) export(w http.ResponseWriter, r *request) error {
 	if r.URL.Query().Get("partition") == "" && !p.Guessed { // an export has no limit for partitions
 		q.Partitions = nil
 	}
+	topic.DecoderWaits = c.cfg.Schemas != nil
 	topic.Decoder = c.decoder(r.Context(), topic.Name)
 	e := &exporter{response: w, topic: topic}
 	e.lines.Out = bufio.NewWriterSize(e, 32<<10)

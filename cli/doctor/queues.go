@@ -43,6 +43,7 @@ func (r *Report) examineQueues(ctx context.Context, cl *client.Client) {
 	}
 	queues := facts.Queues(ctx, cl.Client, shareGroups, patience)
 	facts.AddRetention(ctx, cl.Client, queues, patience)
+	facts.AddLetterSafety(ctx, cl.Client, queues, patience)
 	r.addQueues(queues)
 }
 

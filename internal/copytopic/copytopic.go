@@ -4,6 +4,7 @@ package copytopic
 
 import (
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 )
@@ -43,8 +44,9 @@ func Inherit(source map[string]string, replicas int) map[string]string {
 
 // Topic is what is known of an existing topic.
 type Topic struct {
-	Replicas int               // 0 if it is not known
-	Settings map[string]string // the values in force, also the defaults
+	Replicas  int               // 0 if it is not known
+	Settings  map[string]string // the values in force, also the defaults
+	Overrides map[string]string // those that are set for the topic
 }
 
 // Lacks lists where a topic falls short of its source, such as "max.message.bytes=1000 instead of 5000". It leaves out what is
@@ -68,6 +70,34 @@ func Lacks(source, topic Topic) (lacks []string) {
 		}
 	}
 	return lacks
+}
+
+// LacksSafety is like [Lacks] for a dead letter topic, which takes letters of any size.
+func LacksSafety(source, topic Topic) []string {
+	source.Settings = maps.Clone(source.Settings)
+	delete(source.Settings, maxBytes)
+	return Lacks(source, topic)
+}
+
+// Strongest returns a topic with the most replicas and the strongest value of each setting among the named ones.
+func Strongest(topics map[string]Topic, names []string) Topic {
+	best := Topic{Settings: map[string]string{}, Overrides: map[string]string{}}
+	for _, name := range names {
+		t := topics[name]
+		best.Replicas = max(best.Replicas, t.Replicas)
+		for setting, value := range t.Settings {
+			before, known := best.Settings[setting]
+			if known && len(Lacks(Topic{Settings: map[string]string{setting: value}}, Topic{Settings: map[string]string{setting: before}})) == 0 {
+				continue
+			}
+			best.Settings[setting] = value
+			delete(best.Overrides, setting)
+			if _, own := t.Overrides[setting]; own {
+				best.Overrides[setting] = value
+			}
+		}
+	}
+	return best
 }
 
 func flushesAll(settings map[string]string) bool {

@@ -43,6 +43,8 @@ const (
 	Old         Outcome = "old"          // see Resender.OldBefore
 	NoCopy      Outcome = "no-copy"      // the letter has no key, value or header of its record
 	OtherTopic  Outcome = "other-topic"  // the group does not read the partition that the letter names
+	Superseded  Outcome = "superseded"   // the topic is compacted, and the record is no longer the last with its key
+	TooLarge    Outcome = "too-large"    // the topic does not take the record any more; only in a *StoppedError
 	NotALetter  Outcome = "not-a-letter" // the broker's headers are missing or malformed
 	notOurGroup Outcome = ""
 )

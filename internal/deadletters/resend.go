@@ -29,7 +29,7 @@ type Resender struct {
 	ReadCommitted bool
 
 	Admin *kadm.Client
-	// Producer is a client with [ProducerOptions]. Without it, Run is a preview that changes nothing.
+	// Producer is a client with [Resender.ProducerOptions]. Without it, Run is a preview that changes nothing.
 	Producer *kgo.Client
 	// Read calls deliver with the records of a partition from next to before end, with read_uncommitted.
 	Read func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error
@@ -42,14 +42,22 @@ type Resender struct {
 	// OldBefore is now minus the brokers' retention of offsets. If a partition has no position, an earlier
 	// run may have sent a letter from before this time, and its position has expired. Such a letter is Old.
 	OldBefore time.Time
-	// Pass has the outcomes Old and OtherTopic if the run passes such letters. Otherwise they stop their partition.
+	// SendSuperseded sends letters to compacted topics without a look for newer values, which they replace.
+	SendSuperseded bool
+	// Pass has the outcomes Old, OtherTopic and Superseded if the run passes such letters. Otherwise they stop their partition.
 	Pass []Outcome
 	// Report gets each letter, after the transaction that has sent or passed it.
 	Report func(Letter)
 
+	// Unchecked is set by Run. It has the topics of sent records with keys whose settings the user may not read.
+	// They may be compacted.
+	Unchecked []string
+
 	// Set by Run.
-	sent int64
-	seen map[[sha256.Size]byte]bool
+	settings   map[string]targetSettings // of the targets, as far as they are known
+	compressor compressor
+	sent       int64
+	seen       map[[sha256.Size]byte]bool
 }
 
 // OffsetsRetention returns how long a broker keeps committed offsets, or the default if the user may not ask.
@@ -70,6 +78,9 @@ func OffsetsRetention(ctx context.Context, admin *kadm.Client, broker int32) tim
 type StoppedError struct{ Letter }
 
 func (e *StoppedError) Error() string {
+	if e.Outcome == TooLarge {
+		return fmt.Sprintf("the letter at offset %d of partition %d is too large for topic %s; raise max.message.bytes of that topic", e.Offset, e.Partition, e.Topic)
+	}
 	return fmt.Sprintf("the letter at offset %d of partition %d is %s", e.Offset, e.Partition, e.Outcome)
 }
 
@@ -89,6 +100,9 @@ func (r *Resender) Run(ctx context.Context) (err error) {
 				_, _ = r.begin(ctx)
 			}
 		}()
+	}
+	if err := r.describeTargets(ctx); err != nil {
+		return err
 	}
 	r.sent, r.seen = 0, map[[sha256.Size]byte]bool{}
 	var stopped []error
@@ -158,7 +172,7 @@ func (e ends) String() string {
 // The limits of one transaction.
 const (
 	maxLetters = 1000
-	// maxBytes keeps a batch below the usual max.message.bytes. A larger record goes alone.
+	// maxBytes keeps a batch below the usual max.message.bytes.
 	maxBytes = 256 << 10
 	// maxEndsBytes keeps the ends of two transactions below the default of offset.metadata.max.bytes.
 	maxEndsBytes = 1500
@@ -176,6 +190,8 @@ type partitionRun struct {
 	earlierEnds ends
 	sentBefore  map[int64]bool // offsets of letters
 
+	latest map[place]latest // see lookUpKeys
+
 	// The next transaction.
 	letters   []Letter
 	records   []*kgo.Record
@@ -188,7 +204,21 @@ func (p *partitionRun) run(ctx context.Context) error {
 	if err := p.findSent(ctx); err != nil {
 		return fmt.Errorf("looking for the records of an interrupted run: %w", err)
 	}
-	err := p.Read(ctx, p.Topic, p.partition, p.next, p.end, func(records []*kgo.Record) error {
+	for p.next < p.end {
+		end, err := p.lookUpKeys(ctx)
+		if err != nil {
+			return err
+		}
+		if err := p.runTo(ctx, end); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runTo handles the letters before an offset.
+func (p *partitionRun) runTo(ctx context.Context, end int64) error {
+	err := p.Read(ctx, p.Topic, p.partition, p.next, end, func(records []*kgo.Record) error {
 		for _, record := range records {
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -202,7 +232,7 @@ func (p *partitionRun) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.flush(ctx, p.end)
+	return p.flush(ctx, end)
 }
 
 // findSent reads what an interrupted run has written to the targets.
@@ -222,16 +252,12 @@ func (p *partitionRun) findSent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	prefix := sourcePrefix(p.Topic, p.partition)
 	for topic, partitions := range p.earlierEnds {
 		for partition, from := range partitions {
 			err := p.Read(ctx, topic, partition, from, now[topic][partition].Offset, func(records []*kgo.Record) error {
 				for _, record := range records {
-					for _, h := range record.Headers {
-						text, ours := strings.CutPrefix(string(h.Value), prefix)
-						if offset, err := strconv.ParseInt(text, 10, 64); h.Key == SourceHeader && ours && err == nil && offset >= p.next {
-							p.sentBefore[offset] = true
-						}
+					if offset := p.unfinishedLetter(record); offset >= 0 {
+						p.sentBefore[offset] = true
 					}
 				}
 				return nil
@@ -242,6 +268,21 @@ func (p *partitionRun) findSent(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// unfinishedLetter returns the offset of the letter from which a record of a target was made, if the position has
+// not passed it. Otherwise it returns −1.
+func (p *partitionRun) unfinishedLetter(record *kgo.Record) int64 {
+	for _, h := range record.Headers {
+		if h.Key != SourceHeader {
+			continue
+		}
+		text, ours := strings.CutPrefix(string(h.Value), sourcePrefix(p.Topic, p.partition))
+		if offset, err := strconv.ParseInt(text, 10, 64); ours && err == nil && offset >= p.next {
+			return offset
+		}
+	}
+	return -1
 }
 
 func (p *partitionRun) listEnds(ctx context.Context, topics []string) (listed kadm.ListedOffsets, err error) {
@@ -267,6 +308,10 @@ func (p *partitionRun) judge(record *kgo.Record) Letter {
 		l.Outcome = Duplicate
 	case p.sentBefore[l.Offset]:
 		l.Outcome = SentBefore
+	case p.isSuperseded(record, l):
+		l.Outcome = Superseded
+	case record.Key != nil:
+		p.noteUnchecked(l.Topic)
 	}
 	return l
 }
@@ -296,14 +341,14 @@ func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
 	case l.Outcome == Old: // with a position, the next run would not see that the letter is old
 		p.sent -= int64(len(p.records))
 		return &StoppedError{l}
-	case l.Outcome == OtherTopic:
+	case l.Outcome == OtherTopic || l.Outcome == Superseded:
 		return cmp.Or[error](p.flush(ctx, l.Offset), &StoppedError{l})
 	}
 	size := len(record.Key) + len(record.Value)
 	for _, h := range record.Headers {
-		size += len(h.Key) + len(h.Value)
+		size += len(h.Key) + len(h.Value) + 2 // the lengths
 	}
-	if len(p.letters) >= maxLetters || p.bytes > 0 && p.bytes+size > maxBytes || p.endsBytes >= maxEndsBytes {
+	if len(p.letters) >= maxLetters || p.bytes > 0 && p.bytes+size > p.batchBytes() || p.endsBytes >= maxEndsBytes {
 		if err := p.flush(ctx, l.Offset); err != nil {
 			return err
 		}
@@ -343,13 +388,12 @@ func (p *partitionRun) flush(ctx context.Context, next int64) error {
 }
 
 func (p *partitionRun) send(ctx context.Context, next int64) error {
-	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
-	defer cancel()
-	group := PositionGroup(p.Group)
 	if len(p.sentBefore) == 0 {
 		p.earlierEnds = nil
 	}
 	if len(p.records) > 0 && !p.ReadCommitted {
+		ctx, cancel := context.WithTimeout(ctx, p.Timeout)
+		defer cancel()
 		now, err := p.listEnds(ctx, p.targets.Topics())
 		if err != nil {
 			return err
@@ -359,7 +403,7 @@ func (p *partitionRun) send(ctx context.Context, next int64) error {
 			noted[topic] = maps.Clone(partitions)
 		}
 		p.targets.Each(func(topic string, partition int32) { noted.note(topic, partition, now[topic][partition].Offset) })
-		if err := commit(ctx, p.Producer, group, nil, position{p.Topic, p.partition, p.next, noted.String()}); err != nil {
+		if err := commit(ctx, p.Producer, PositionGroup(p.Group), nil, position{p.Topic, p.partition, p.next, noted.String()}); err != nil {
 			return err
 		}
 	}
@@ -367,5 +411,5 @@ func (p *partitionRun) send(ctx context.Context, next int64) error {
 	if len(p.sentBefore) == 0 {
 		p.earlierEnds = nil
 	}
-	return commit(ctx, p.Producer, group, p.records, position{p.Topic, p.partition, next, p.earlierEnds.String()})
+	return p.commitFitting(ctx, position{p.Topic, p.partition, next, p.earlierEnds.String()})
 }

@@ -81,7 +81,7 @@ func (o *office) resender(execute bool) *deadletters.Resender {
 		Report: func(l deadletters.Letter) { o.outcomes = append(o.outcomes, fmt.Sprint(l.Offset, " ", l.Outcome)) },
 	}
 	if execute {
-		r.Producer = o.connect(deadletters.ProducerOptions("workers")...).Client
+		r.Producer = o.connect(r.ProducerOptions()...).Client
 	}
 	return r
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// ProducerOptions returns the options of Resender.Producer for a share group.
-func ProducerOptions(shareGroup string) []kgo.Opt {
+// ProducerOptions returns the options of Producer.
+func (r *Resender) ProducerOptions() []kgo.Opt {
 	// Package kgo commits offsets only for members of a group, so this package sends those requests
 	// itself. In version 1 of transactions, they do not change the producer's epoch.
 	versions := kversion.Stable()
@@ -22,8 +22,8 @@ func ProducerOptions(shareGroup string) []kgo.Opt {
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 4)
 	return []kgo.Opt{
-		kgo.MaxVersions(versions), kgo.TransactionalID(PositionGroup(shareGroup)), kgo.TransactionTimeout(time.Minute),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.MaxVersions(versions), kgo.TransactionalID(PositionGroup(r.Group)), kgo.TransactionTimeout(time.Minute),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond), kgo.WithCompressor(&r.compressor),
 		kgo.BrokerMaxWriteBytes(1 << 30), kgo.ProducerBatchMaxBytes(1<<30 - 1<<20), // the topic has the limit
 	}
 }

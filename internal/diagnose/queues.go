@@ -23,6 +23,8 @@ type Queue struct {
 	DeadLetterTopic         string // "" if there is none
 	DeadLetterTopicMissing  bool
 	DeadLetterTopicDisabled bool // its settings do not allow dead letters
+	// DeadLetterTopicLacks says where it is less safe than the queue's topics, if that was asked for.
+	DeadLetterTopicLacks []string
 	// Dead is the number of offsets in the dead letter topic that nobody has sent back. It includes
 	// the letters of other queues that use this topic.
 	Dead int64
@@ -88,6 +90,7 @@ func Queues(queues []Queue) []Problem {
 	for i := range queues {
 		q := &queues[i]
 		problems = append(problems, deadLetterProblems(q)...)
+		problems = append(problems, WeakLetterTopic(q)...)
 		problems = append(problems, lossProblems(q, time.Now())...)
 		if total := q.Total(); q.Workers == 0 && total.Lag > 0 {
 			idle.add(true, func() string { return q.Name })
@@ -136,6 +139,17 @@ func deadLetterProblems(q *Queue) []Problem {
 		return nil
 	}
 	return []Problem{p}
+}
+
+// WeakLetterTopic returns a warning if the dead letter topic is less safe than the topics of its queue.
+func WeakLetterTopic(q *Queue) []Problem {
+	if len(q.DeadLetterTopicLacks) == 0 {
+		return nil
+	}
+	return []Problem{{Level: Warning, Check: "queue-weak-dead-letter-topic",
+		What: fmt.Sprintf("The dead letter topic %s of queue %s is less safe than the queue's topics, so it may lose letters: it has %s.",
+			q.DeadLetterTopic, q.Name, strings.Join(q.DeadLetterTopicLacks, ", ")),
+		Do: fmt.Sprintf("Change settings with gracchus config alter topic %s, and replicas with gracchus topic alter %[1]s --replication-factor.", q.DeadLetterTopic)}}
 }
 
 // shareStateTopic stores what the workers of all queues have acknowledged.

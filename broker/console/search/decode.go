@@ -85,7 +85,7 @@ func (c *chunk) walk(from, to int64, visit func(*raw) bool) (next int64, err err
 		if b.Magic() < 2 {
 			m := record.Message(b)
 			r.Codec, r.TimeType = m.Codec(), m.TimestampType()
-			for one, failed := range m.Records(maxDecompressed(b)) {
+			for one, failed := range c.messageRecords(m) {
 				if err = failed; err != nil {
 					break
 				}
@@ -117,7 +117,7 @@ func (c *chunk) walk(from, to int64, visit func(*raw) bool) (next int64, err err
 			default:
 				r.Transaction = Committed
 			}
-			for one, failed := range b.Records(maxDecompressed(b)) {
+			for one, failed := range c.records(b) {
 				if err = failed; err != nil {
 					break
 				}

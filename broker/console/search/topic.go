@@ -18,9 +18,11 @@ type Topic struct {
 	Name string
 	// Decoder is optional. With it, messages have their JSON, and searches look into that too.
 	Decoder Decoder
-	client  *kgo.Client
-	id      [16]byte
-	leaders []int32 // by partition, negative if there is none
+	// DecoderWaits says that Decoder may wait for a schema registry.
+	DecoderWaits bool
+	client       *kgo.Client
+	id           [16]byte
+	leaders      []int32 // by partition, negative if there is none
 }
 
 // Open returns the topic with a name. The error wraps a *kerr.Error if there is no such topic or the
@@ -109,8 +111,9 @@ type chunk struct {
 	// decided says that all transactions in the chunk have ended.
 	decided bool
 	// used is the size of the batches that walk has read.
-	used    int64
-	decoder Decoder
+	used         int64
+	decoder      Decoder
+	decoderWaits bool
 }
 
 // The isolation levels of Fetch requests.
@@ -178,5 +181,5 @@ func (t *Topic) fetchOnce(ctx context.Context, partition int32, offset int64, ma
 	slices.SortFunc(got.AbortedTransactions, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
-	return chunk{batches: got.RecordBatches, aborted: got.AbortedTransactions, decided: isolation == committed, decoder: t.Decoder}, nil
+	return chunk{batches: got.RecordBatches, aborted: got.AbortedTransactions, decided: isolation == committed, decoder: t.Decoder, decoderWaits: t.DecoderWaits}, nil
 }

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/copytopic"
@@ -22,33 +21,9 @@ func RelayTargets(ctx context.Context, q RelayQuery, topics []diagnose.RelayTopi
 			asked[name] = true
 		}
 	}
-	names := slices.Sorted(maps.Keys(asked))
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range names {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	if len(req.Topics) == 0 {
-		return
-	}
 	ctx, cancel := context.WithTimeout(ctx, q.patience())
 	defer cancel()
-	from := cmp.Or[kmsg.Requestor](q.SettingsFrom, q.Client)
-	resp, err := req.RequestWith(ctx, from)
-	if err != nil {
-		return
-	}
-	described, _ := describeTopics(ctx, from, names, copytopic.Names()...)
-	missing, found := map[string]bool{}, map[string]copytopic.Topic{}
-	for _, t := range resp.Topics {
-		name, topic := text(t.Topic), copytopic.Topic{Settings: map[string]string{}}
-		for _, p := range t.Partitions { // a partition that moves has more
-			topic.Replicas = min(cmp.Or(topic.Replicas, len(p.Replicas)), len(p.Replicas))
-		}
-		for _, c := range described[name].Configs {
-			topic.Settings[c.Name] = text(c.Value)
-		}
-		missing[name], found[name] = t.ErrorCode == kerr.UnknownTopicOrPartition.Code, topic
-	}
+	found, missing, _ := CopyTopics(ctx, cmp.Or[kmsg.Requestor](q.SettingsFrom, q.Client), slices.Sorted(maps.Keys(asked)))
 	for i := range topics {
 		t := &topics[i]
 		for _, name := range t.NamedTopics() {

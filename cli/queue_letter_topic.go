@@ -1,0 +1,55 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/copytopic"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+)
+
+// createLetterTopic creates a dead letter topic that is as safe as the safest topic of a queue.
+func createLetterTopic(ctx context.Context, c topicCreator, name string, sources []string) error {
+	found, _, err := facts.CopyTopics(ctx, c.cl, sources)
+	if err != nil {
+		return err
+	}
+	source := copytopic.Strongest(found, sources)
+	if c.size.replicas < 0 && source.Replicas > 0 {
+		c.size.replicas = int16(source.Replicas)
+	}
+	settings := copytopic.Inherit(source.Overrides, int(c.size.replicas))
+	settings[groupconfig.TopicEnable] = "true"
+	err = c.create(ctx, "dead letter topic", name, settings)
+	if errors.Is(err, kerr.InvalidReplicationFactor) && int(c.size.replicas) == source.Replicas {
+		return fmt.Errorf("%w; it needs as many replicas as the queue's topics, so start the missing brokers, or add --replication-factor", err)
+	}
+	return err
+}
+
+// queueTopics returns the topics that a queue has read. It returns none if the queue does not exist yet, or if
+// the user may not see them.
+func queueTopics(ctx context.Context, cl cluster, name string) []string {
+	ctx, cancel := context.WithTimeout(ctx, warningPatience)
+	defer cancel()
+	offsets, _ := startOffsets(ctx, cl, name)
+	return offsets.TopicsSet().Topics()
+}
+
+// warnOfWeakLetterTopic warns if a dead letter topic is less safe than the topics of its queue.
+func warnOfWeakLetterTopic(ctx context.Context, cl cluster, notes io.Writer, queue, name string, sources []string) {
+	queues := []diagnose.Queue{{Name: queue, DeadLetterTopic: name}}
+	for _, topic := range sources {
+		queues[0].Partitions = append(queues[0].Partitions, diagnose.QueuePartition{Topic: topic})
+	}
+	facts.AddLetterSafety(ctx, cl, queues, warningPatience)
+	for _, p := range diagnose.WeakLetterTopic(&queues[0]) {
+		fmt.Fprintln(notes, "warning:", printable(p.What+" "+p.Do))
+	}
+}
