@@ -1,0 +1,151 @@
+package kafkatests
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+// An order tells a JVM to run a test. A method has one variant for each configuration of its cluster,
+// from 1. Without a method and a variant, the JVM only counts the variants of all methods.
+type order struct {
+	Class   string
+	Method  string
+	Variant int
+}
+
+// A message comes from a JVM, as JSON on its descriptor 3. It then waits for one line of JSON on its input.
+type message struct {
+	Kind string // "done" asks for the next order. See cluster.serve for the others.
+
+	Broker     int
+	Properties []string
+
+	Variants map[string]int // of each method
+	Passed   int
+	Failure  string // stack traces
+}
+
+// orderLimit is the time limit of one test.
+const orderLimit = 10 * time.Minute
+
+// A jvm runs java/Runner.java. It starts no processes itself, so none can outlive the Go test.
+type jvm struct {
+	process  *harness.Process
+	input    io.Writer
+	messages *os.File
+	decoder  *json.Decoder
+}
+
+// jvms reuses JVMs, because a start costs more than most tests.
+type jvms struct {
+	t    *testing.T // the JVMs end with this test
+	args []string
+
+	mu   sync.Mutex
+	idle []*jvm
+}
+
+// newJVMs compiles the Java classes.
+func newJVMs(t *testing.T, jars string) *jvms {
+	t.Helper()
+	dir := t.TempDir()
+	sources, err := filepath.Glob("java/*.java")
+	if err != nil {
+		t.Fatal(err)
+	}
+	classPath := dir + ":" + filepath.Join(jars, "*")
+	harness.Run(t, 10*time.Minute, exec.Command("javac", append([]string{"-J-XX:TieredStopAtLevel=1", "-J-XX:+UseSerialGC", "-proc:none",
+		"-Xlint:all,-path,-classfile", "-Werror", "-cp", classPath, "-d", dir}, sources...)...))
+
+	// With this file, Java asks no name server, and localhost has one address.
+	host, _ := os.Hostname()
+	hosts := filepath.Join(dir, "hosts")
+	if err := os.WriteFile(hosts, []byte("127.0.0.1 localhost "+host+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	level := os.Getenv("COMPAT_LOGS")
+	if level == "" {
+		level = "off"
+	}
+	return &jvms{t: t, args: []string{"-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.io.tmpdir=" + dir,
+		"-Djdk.net.hosts.file=" + hosts, "-Dorg.slf4j.simpleLogger.defaultLogLevel=" + level, "-Dorg.slf4j.simpleLogger.showDateTime=true",
+		"-cp", classPath, "org.apache.kafka.common.test.junit.Runner"}}
+}
+
+// run carries out an order, with a cluster of its own.
+func (p *jvms) run(t harness.TB, o order) message {
+	t.Helper()
+	j := p.take(t)
+	done, err := j.run(t, o)
+	if err != nil {
+		j.process.Kill()
+		return message{Failure: fmt.Sprintf("the JVM has ended or hangs: %v\n%s", err, j.process.Tail(20))}
+	}
+	if strings.Contains(done.Failure, "Thread leak detected") { // the test has left clients behind
+		j.process.Kill()
+		return done
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.idle = append(p.idle, j)
+	return done
+}
+
+func (p *jvms) take(t harness.TB) *jvm {
+	t.Helper()
+	p.mu.Lock()
+	if last := len(p.idle) - 1; last >= 0 {
+		defer p.mu.Unlock()
+		j := p.idle[last]
+		p.idle = p.idle[:last]
+		return j
+	}
+	p.mu.Unlock()
+
+	cmd := exec.Command("java", p.args...)
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	read, write, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	p.t.Cleanup(func() { read.Close() })
+	cmd.ExtraFiles = []*os.File{write}
+	j := &jvm{process: harness.StartProcess(p.t, "the JVM", cmd), input: input, messages: read, decoder: json.NewDecoder(read)}
+	write.Close()
+	if err := j.decoder.Decode(new(message)); err != nil {
+		t.Fatalf("the JVM does not start: %v\n%s", err, j.process.Tail(20))
+	}
+	return j
+}
+
+func (j *jvm) run(t harness.TB, o order) (message, error) {
+	c := &cluster{t: t, brokers: map[int]*harness.Broker{}}
+	defer c.kill()
+	if err := j.messages.SetReadDeadline(time.Now().Add(orderLimit)); err != nil {
+		return message{}, err
+	}
+	var response any = o
+	for {
+		var m message
+		if err := json.NewEncoder(j.input).Encode(response); err != nil {
+			return m, err
+		}
+		if err := j.decoder.Decode(&m); err != nil || m.Kind == "done" {
+			return m, err
+		}
+		response = c.serve(m)
+	}
+}
