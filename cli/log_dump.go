@@ -33,7 +33,8 @@ func logDumpCommand() *cobra.Command {
 		Short: "Show and verify segment files, with their indexes and snapshots",
 		Long: `Shows the batches and records of segment files, and verifies checksums, offsets, records
 and indexes. PATH is a file, the directory of a partition, or a whole log directory, of
-Gracchus or of Kafka. The command only reads, and the broker may run or not.
+Gracchus or of Kafka. The command only reads, and the broker may run or not. In a
+directory it also finds missing segments.
 
 Records of __consumer_offsets, __transaction_state and __share_group_state are decoded.
 At a damaged place it shows the cause and the first bytes, and goes on with the next
@@ -94,7 +95,7 @@ func dumpPaths(cmd *cobra.Command, d *logdump.Dump, paths []string, asJSON bool)
 	t := d.Totals
 	if asJSON {
 		errs = append(errs, p.print(logdump.Item{Type: "summary", Fields: []logdump.Field{
-			{Name: "files", Value: t.Files}, {Name: "batches", Value: t.Batches}, {Name: "records", Value: t.Records}, {Name: "damaged", Value: t.Damaged}, {Name: "unread", Value: t.Unread},
+			{Name: "files", Value: t.Files}, {Name: "batches", Value: t.Batches}, {Name: "records", Value: t.Records}, {Name: "damaged", Value: t.Damaged}, {Name: "unread", Value: t.Unread}, {Name: "gaps", Value: t.Gaps},
 		}}))
 	}
 	if err := p.Out.Flush(); err != nil {
@@ -110,6 +111,9 @@ func dumpPaths(cmd *cobra.Command, d *logdump.Dump, paths []string, asJSON bool)
 	err := errors.Join(errs...)
 	if err == nil && !asJSON {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Verified %s: nothing is damaged.\n", examined)
+		if t.Gaps > 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Compaction explains %s between segments. A lost segment would look the same there; --batches shows the lines of the type gap.\n", count(int(t.Gaps), "gap"))
+		}
 	}
 	return err
 }

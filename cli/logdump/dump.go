@@ -52,8 +52,8 @@ type Dump struct {
 
 	Totals Totals
 	path   string // of the current file
-	next   int64  // the offset after the last batch of the current directory
 	failed error  // the first error of Show
+	chain         // of the current log
 }
 
 // Totals counts what was examined.
@@ -61,7 +61,10 @@ type Totals struct {
 	Files, Batches, Records int64
 	Damaged                 int64 // places
 	Unread                  int64 // files and batches that could not be examined
+	Gaps                    int64 // between segments in compacted parts of logs, where a missing segment looks the same
 }
+
+func (t Totals) problems() int64 { return t.Damaged + t.Unread }
 
 // The suffixes of a segment's files, in the order in which they are examined.
 var suffixes = []string{".log", ".index", ".timeindex", ".txnindex", ".snapshot"}
@@ -72,6 +75,9 @@ type fileName struct {
 	suffix string // "" if it is none of a log
 	state  string // such as ".deleted"
 }
+
+// String returns the name of a file that has an offset.
+func (f fileName) String() string { return fmt.Sprintf("%020d%s%s", f.base, f.suffix, f.state) }
 
 func parseName(name string) fileName {
 	f := fileName{base: -1}
@@ -97,10 +103,10 @@ func (d *Dump) Path(path string) error {
 	if err != nil {
 		return err
 	}
-	before := d.Totals.Files
-	switch d.next = 0; {
+	before := d.Totals
+	switch d.chain = (chain{}); {
 	case info.IsDir():
-		if d.directory(path, true); d.Totals.Files == before && d.Totals.Unread == 0 {
+		if d.directory(path); d.Totals.Files == before.Files && d.Totals.problems() == before.problems() {
 			return fmt.Errorf("%s has no segment files; name a log directory, the directory of a partition, or a file in it", path)
 		}
 	case !info.Mode().IsRegular() || parseName(info.Name()).suffix == "":
@@ -111,45 +117,20 @@ func (d *Dump) Path(path string) error {
 	return d.failed
 }
 
-// directory examines the files of a partition, and with descend those of the directories in it.
-func (d *Dump) directory(dir string, descend bool) {
-	entries, err := os.ReadDir(dir)
-	if d.path = dir; err != nil && !errors.Is(err, os.ErrNotExist) {
-		d.unread(0, "%v", err)
-	}
-	var names, partitions []string
-	for _, e := range entries {
-		if f := parseName(e.Name()); e.Type().IsRegular() && f.base >= 0 && f.suffix != "" && f.state == "" {
-			names = append(names, e.Name())
-		} else if descend && strings.Contains(e.Name(), "-") { // so not lost+found
-			partitions = append(partitions, filepath.Join(dir, e.Name()))
-		}
-	}
-	rank := func(name string) string { return name[:20] + strconv.Itoa(slices.Index(suffixes, name[20:])) }
-	slices.SortFunc(names, func(a, b string) int { return strings.Compare(rank(a), rank(b)) })
-	d.next = 0
-	for _, name := range names {
-		d.file(filepath.Join(dir, name), true)
-	}
-	for _, path := range partitions {
-		if info, err := os.Stat(path); err == nil && info.IsDir() {
-			d.directory(path, false)
-		}
-	}
-}
-
-// file examines one file. A broker may have deleted a listed one.
-func (d *Dump) file(path string, listed bool) {
+// file examines one file. A broker may have deleted a listed one, and then found is false.
+func (d *Dump) file(path string, listed bool) (found bool) {
 	if d.failed != nil {
-		return
+		return false
 	}
 	d.path = path
 	f, err := openWindow(path)
 	if err != nil {
 		if !listed || !errors.Is(err, os.ErrNotExist) {
 			d.unread(0, "%v", err)
+		} else if target, err := os.Readlink(path); err == nil {
+			d.unread(0, "the symbolic link leads to %s, which does not exist", target)
 		}
-		return
+		return false
 	}
 	defer f.close()
 	d.Totals.Files++
@@ -160,11 +141,12 @@ func (d *Dump) file(path string, listed bool) {
 	case ".snapshot":
 		d.snapshot(f)
 	default:
-		d.index(f, name)
+		d.index(f, name, listed)
 	}
 	if f.err != nil {
 		d.unread(f.errAt, "%v", f.err)
 	}
+	return true
 }
 
 func (d *Dump) show(detail Detail, kind string, fields ...Field) {
@@ -182,9 +164,16 @@ func (d *Dump) damage(f *window, position, n int64, format string, args ...any) 
 		return // the bytes could not be read, which file reports
 	}
 	d.Totals.Damaged++
+	d.intact = false
 	raw := make(Raw, min(n, mostRaw))
 	read, _ := f.file.ReadAt(raw, position) // the window still has the batch
 	d.show(Problems, "damage", Field{"path", d.path}, Field{"position", position}, Field{"bytes", n}, Field{"cause", fmt.Sprintf(format, args...)}, Field{"hex", raw[:read]})
+}
+
+// missing reports a file or a part of a log that is not there.
+func (d *Dump) missing(path, format string, args ...any) {
+	d.Totals.Damaged++
+	d.show(Problems, "damage", Field{"path", path}, Field{"position", int64(0)}, Field{"bytes", int64(0)}, Field{"cause", fmt.Sprintf(format, args...)}, Field{"hex", Raw{}})
 }
 
 // unread reports something that could not be examined.

@@ -36,8 +36,8 @@ func (c *cursor) seek(accept func(header) bool) (ok bool) {
 }
 
 // index examines an index file, and compares its entries with the segment beside it. It reports only the
-// first wrong entry, because a broker builds the whole file again.
-func (d *Dump) index(f *window, name fileName) {
+// first wrong entry, because a broker builds the whole file again. listed says that the segment is examined too.
+func (d *Dump) index(f *window, name fileName, listed bool) {
 	if name.base < 0 {
 		d.unread(0, "the name of an index must be the offset of its segment, with 20 digits")
 		return
@@ -49,6 +49,11 @@ func (d *Dump) index(f *window, name fileName) {
 		c.log = log
 	}
 	x := indexCheck{cursor: c, base: name.base, offset: -1, value: -1}
+	defer func() {
+		if !listed && (x.log == nil || x.log.err != nil) {
+			d.unread(0, "the index was not compared with its segment, which is missing, unreadable or damaged; name the directory")
+		}
+	}()
 	kind, size, check := "offset-entry", int64(8), x.offsetEntry
 	if name.suffix == ".timeindex" {
 		kind, size, check = "time-entry", 12, x.timeEntry
@@ -63,6 +68,9 @@ func (d *Dump) index(f *window, name fileName) {
 			return
 		}
 		if isZero(e) && position > 0 {
+			if !damaged && hasEntriesAfter(f, position, size) {
+				d.damage(f, position, size, "the index has zeros in the place of an entry")
+			}
 			return // an active index has its full size
 		} else if isZero(e) {
 			continue
@@ -76,6 +84,17 @@ func (d *Dump) index(f *window, name fileName) {
 			d.damage(f, position, size, "%s", wrong)
 		}
 	}
+}
+
+// hasEntriesAfter reports whether entries follow an empty one. It looks only at the next block and at the last entry,
+// because an active index has megabytes of zeros.
+func hasEntriesAfter(f *window, position, size int64) bool {
+	if isZero(f.read(position, blockSize)) && isZero(f.read(f.size-size, size)) {
+		return false
+	}
+	again := make([]byte, size) // a broker may have written the entry meanwhile
+	_, err := f.file.ReadAt(again, position)
+	return err == nil && isZero(again)
 }
 
 // indexCheck has the previous entry of an index. Its methods read the next one, and say what is wrong with it.

@@ -51,14 +51,19 @@ type segment struct {
 	base   int64 // from the file's name; −1 if unknown
 	decode decoder
 	budget int64 // bytes that searches for the next batch may still checksum
+	aborts bool  // it has the marker of an aborted transaction with records
 }
 
 func (d *Dump) segment(f *window, base int64) {
 	path, _ := filepath.Abs(d.path) // without a working directory there is no decoder
-	s := segment{d, f, base, decoderOf(cmp.Or(d.Topic, filepath.Base(filepath.Dir(path)))), 8*f.size + blockSize}
-	d.next = max(d.next, base)
+	s := segment{d, f, base, decoderOf(cmp.Or(d.Topic, filepath.Base(filepath.Dir(path)))), 8*f.size + blockSize, false}
+	d.next, d.intact = max(d.next, base), base >= 0
 	for position, end := int64(0), f.size; position < end && f.err == nil && d.failed == nil; {
 		position = s.step(position)
+	}
+	// Brokers build all indexes again if the .index is missing, but they do not miss this one.
+	if stem := strings.TrimSuffix(d.path, ".log"); s.aborts && isGone(stem+".txnindex") && !isGone(stem+".index") {
+		d.missing(stem+".txnindex", "the index of aborted transactions is missing, so consumers with read_committed get their records")
 	}
 }
 
@@ -78,12 +83,20 @@ func (s *segment) step(position int64) int64 {
 	}
 	sum := s.f.checksum(h)
 	if sum == h.crc {
+		problems, fits := s.Totals.problems(), h.last <= lastOffsetOf(s.base)
+		skips := h.base > s.next && h.magic == 2 && s.intact // older formats have only the last offset
 		if h.base < s.next {
 			s.damage(s.f, position, h.size, "the batch has offset %d, but the log had reached %d: one of the two is wrong", h.base, s.next)
-		} else if h.last > lastOffsetOf(s.base) {
+		} else if !fits {
 			s.damage(s.f, position, h.size, "offset %d does not fit into a segment that begins at %d", h.last, s.base)
+		} else if skips && s.keyless { // no checksum covers the offset
+			s.damage(s.f, position, h.size, "the batch has offset %d, but the log had only reached %d and is not compacted: batches are lost, or the offset is wrong", h.base, s.next)
+			fits = false
+		} else if skips {
+			s.thinned = h.base
 		}
-		if h.last <= lastOffsetOf(s.base) {
+		s.intact = s.Totals.problems() == problems
+		if fits {
 			s.next = h.last + 1
 		}
 		s.batch(h, true)
@@ -190,11 +203,22 @@ func (s *segment) records(b record.Batch) (wrong error) {
 	if b.IsControl() {
 		m, isMarker, err := record.ParseMarker(b)
 		if wrong = err; isMarker {
+			s.aborts = s.aborts || m.Type != record.ControlCommit && s.open[b.ProducerID()]
+			delete(s.open, b.ProducerID())
 			if result := map[bool]string{true: "commit", false: "abort"}[m.Type == record.ControlCommit]; s.selected(b.BaseOffset(), b.BaseOffset()) {
 				s.show(Records, "marker", Field{"offset", b.BaseOffset()}, Field{"result", result}, Field{"producerId", b.ProducerID()}, Field{"coordinatorEpoch", m.CoordinatorEpoch})
 			}
 			return nil
 		}
+	}
+	if b.Count() <= b.LastOffsetDelta() {
+		s.thinned = b.NextOffset()
+	}
+	if b.IsTransactional() && !b.IsControl() && b.Count() > 0 {
+		if s.open == nil {
+			s.open = map[int64]bool{}
+		}
+		s.open[b.ProducerID()] = true
 	}
 	previous := int32(-1)
 	for r, err := range b.Records(s.MaxBatch) {
@@ -230,6 +254,7 @@ const mostDecoded = 4 << 20
 // record shows a record. If it does not fit its internal topic, it shows the bytes and returns why.
 func (s *segment) record(offset, timestamp int64, key, value []byte, headers Headers, isData bool) (err error) {
 	s.Totals.Records++
+	s.keyless = s.keyless || key == nil
 	var describedKey, describedValue map[string]any
 	if s.decode != nil && isData && len(value) <= mostDecoded {
 		if describedKey, describedValue, err = s.decode(key, value); err != nil {

@@ -1,0 +1,130 @@
+package logdump
+
+import (
+	"cmp"
+	"errors"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// tieredCache is the directory in which Kafka keeps indexes of segments that it has moved to remote storage.
+const tieredCache = "remote-log-index-cache"
+
+// listing has the content of a directory. Symbolic links count as what they lead to.
+type listing struct {
+	files []fileName // of a log, in the order in which they are examined
+	dirs  []string
+}
+
+// list lists a directory. ok is false if it is gone, or was reported as unread.
+func (d *Dump) list(dir string) (l listing, ok bool) {
+	entries, err := os.ReadDir(dir)
+	if d.path = dir; err != nil {
+		if !isGone(dir) {
+			d.unread(0, "%v", err)
+		}
+		return l, false
+	}
+	for _, e := range entries {
+		if f := parseName(e.Name()); f.base >= 0 && f.suffix != "" {
+			l.files = append(l.files, f) // file reports it if it is no regular file
+			continue
+		}
+		if e.Type().IsRegular() || e.Name() == "lost+found" || e.Name() == tieredCache || e.Name()[0] == '.' && !strings.Contains(e.Name(), "-") {
+			continue
+		}
+		d.path = filepath.Join(dir, e.Name())
+		if info, err := os.Stat(d.path); err == nil && info.IsDir() {
+			l.dirs = append(l.dirs, e.Name())
+		} else if err != nil && !isGone(d.path) {
+			d.unread(0, "%v", err)
+		}
+	}
+	slices.SortFunc(l.files, func(a, b fileName) int {
+		return cmp.Or(cmp.Compare(a.state, b.state), cmp.Compare(a.base, b.base), slices.Index(suffixes, a.suffix)-slices.Index(suffixes, b.suffix))
+	})
+	return l, true
+}
+
+// isGone reports whether a name does not exist. A symbolic link that leads nowhere exists.
+func isGone(path string) bool {
+	_, err := os.Lstat(path)
+	return errors.Is(err, os.ErrNotExist)
+}
+
+// directory examines the directory of a partition, or a log directory.
+func (d *Dump) directory(dir string) {
+	l, ok := d.list(dir)
+	if !ok {
+		return
+	}
+	if _, isPartition := partitionOf(dir); isPartition && len(l.dirs) == 0 || len(l.files) > 0 {
+		d.partition(dir, l, d.savedOffsets(parentOf(dir)))
+	}
+	saved := d.savedOffsets(dir)
+	for _, name := range l.dirs {
+		path := filepath.Join(dir, name)
+		below, ok := d.list(path)
+		if !ok {
+			continue
+		}
+		d.partition(path, below, saved)
+		for _, deeper := range below.dirs {
+			d.path = filepath.Join(path, deeper)
+			d.unread(0, "the directory is too deep for a partition; name its log directory")
+		}
+	}
+	d.missingPartitions(dir, l, saved)
+}
+
+func parentOf(dir string) string {
+	path, _ := filepath.Abs(dir) // without a working directory, no checkpoints are found
+	return filepath.Dir(path)
+}
+
+// partitionOf returns the partition of a directory, unless it is not in use or is a copy with another name.
+func partitionOf(dir string) (protocol.TopicPartition, bool) {
+	path, _ := filepath.Abs(dir) // as in parentOf
+	return protocol.ParseTopicPartitionDir(filepath.Base(path))
+}
+
+// savedOffsets reads the checkpoints of a log directory. Call it before the segments are read, which then reach at
+// least as far.
+func (d *Dump) savedOffsets(logDir string) storage.SavedOffsets {
+	saved, err := storage.ReadSavedOffsets(vfs.OS(), logDir)
+	if d.path = logDir; err != nil {
+		d.unread(0, "missing segments cannot be found without the checkpoints: %v", err)
+	}
+	return saved
+}
+
+// missingPartitions reports the partitions that have records according to the checkpoints, and no directory. A broker
+// removes the entries of a deleted partition a few seconds after it has renamed the directory.
+func (d *Dump) missingPartitions(logDir string, l listing, saved storage.SavedOffsets) {
+	missing := maps.Clone(saved.HighWatermarks)
+	for _, name := range l.dirs {
+		if dot := strings.LastIndexByte(name, '.'); dot > 0 && (strings.HasSuffix(name, "-delete") || strings.HasSuffix(name, "-stray")) {
+			name = name[:dot]
+		}
+		if tp, ok := protocol.ParseTopicPartitionDir(name); ok {
+			delete(missing, tp)
+		}
+	}
+	if len(missing) == 0 {
+		return
+	}
+	now, _ := storage.ReadSavedOffsets(vfs.OS(), logDir) // savedOffsets has reported the error
+	for _, tp := range slices.SortedFunc(maps.Keys(missing), protocol.TopicPartition.Compare) {
+		_, isKnown := now.RecoveryPoints[tp]
+		if path := filepath.Join(logDir, tp.String()); isKnown && now.HighWatermarks[tp] > 0 && isGone(path) {
+			d.missing(path, "the directory of the partition is missing: the checkpoints say that it had reached offset %d", now.HighWatermarks[tp])
+		}
+	}
+}

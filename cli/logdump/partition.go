@@ -1,0 +1,190 @@
+package logdump
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// chain follows the offsets of one log through its segments. It collects what tells lost records from those that
+// compaction has removed.
+type chain struct {
+	next   int64 // the offset after the last batch
+	intact bool  // next is certain: what comes just before it was not damaged, unread or deleted meanwhile
+	// thinned is the highest offset at which records are absent within a segment, as after compaction.
+	thinned int64
+	// keyless says that a record so far had no key. Compaction removes these, so it has not come further.
+	keyless bool
+	open    map[int64]bool // the producers with records in an open transaction
+	gaps    []gap
+}
+
+// gap has offsets that no batch has.
+type gap struct {
+	from, to     int64 // to is the next offset that exists
+	afterKeyless bool  // see chain.keyless
+}
+
+// partition examines the files of one log, and looks for segments that are missing.
+type partition struct {
+	*Dump
+	dir      string
+	files    []fileName
+	segments []int64 // their base offsets
+	// The offsets between which the log has had records, according to its other files. They are −1 if unknown.
+	start, end int64
+}
+
+func (d *Dump) partition(dir string, l listing, saved storage.SavedOffsets) {
+	p := partition{Dump: d, dir: dir, files: l.files}
+	for _, f := range l.files {
+		if f.suffix == ".log" && f.state == "" {
+			p.segments = append(p.segments, f.base)
+		}
+	}
+	// A broker is removing or filling these directories.
+	isWhole := !strings.HasSuffix(filepath.Clean(dir), "-delete") && !strings.HasSuffix(filepath.Clean(dir), "-future")
+	var err error
+	if p.start, p.end, err = commitlog.EpochRange(vfs.OS(), dir); err != nil && isWhole {
+		d.path = dir
+		d.unread(0, "missing segments cannot be found without the leader epochs: %v", err)
+	}
+	p.examineFiles(isWhole)
+	if isWhole {
+		p.checkEnd(saved)
+		p.checkGaps(saved)
+	}
+	// After a crash during compaction, these files can be the only ones with their records.
+	for _, f := range l.files {
+		if f.state == ".swap" {
+			d.chain = chain{}
+			d.file(p.pathOf(f), true)
+		}
+	}
+}
+
+func (p *partition) pathOf(f fileName) string { return filepath.Join(p.dir, f.String()) }
+
+// has reports whether the directory was listed with a file in a state.
+func (p *partition) has(state string, accept func(base int64) bool) bool {
+	return slices.ContainsFunc(p.files, func(f fileName) bool { return f.state == state && f.suffix == ".log" && accept(f.base) })
+}
+
+// examineFiles examines the files that are in use, and notes the gaps between the segments.
+func (p *partition) examineFiles(isWhole bool) {
+	p.chain = chain{next: max(p.start, 0), intact: p.startIsKnown()}
+	isFirst, orphan := true, int64(-1)
+	for _, f := range p.files {
+		_, hasSegment := slices.BinarySearch(p.segments, f.base)
+		switch {
+		case f.state != "":
+			continue
+		case f.suffix == ".log":
+			if p.intact && f.base > p.next {
+				p.gaps = append(p.gaps, gap{p.next, f.base, p.keyless})
+			}
+			if isFirst { // the log may start within it
+				p.next, isFirst = 0, false
+			}
+			before := p.Totals.problems()
+			found := p.file(p.pathOf(f), true)
+			p.intact = found && p.Totals.problems() == before
+			continue
+		case f.suffix != ".snapshot" && !hasSegment && f.base != orphan && isWhole && p.isOrphan(f):
+			orphan, p.intact = f.base, false
+			p.missing(p.pathOf(fileName{f.base, ".log", ""}), "the segment is missing, but its %s file is there", f.suffix)
+		}
+		intact := p.intact // a damaged index hides no gap
+		p.file(p.pathOf(f), true)
+		p.intact = intact
+	}
+	if isFirst && orphan < 0 {
+		p.next, p.intact = 0, true
+	}
+}
+
+// startIsKnown reports whether the first segment must begin at start, or before it. Retention renames a segment
+// before it changes the leader epochs, and Kafka's tiered storage keeps the epochs of segments that are elsewhere.
+func (p *partition) startIsKnown() bool {
+	return p.start >= 0 && len(p.segments) > 0 && isGone(filepath.Join(parentOf(p.dir), tieredCache)) &&
+		!p.has(".deleted", func(base int64) bool { return base <= p.start })
+}
+
+// isOrphan reports whether an index shows that its segment is lost. A broker that deletes or replaces a segment
+// renames its files one by one.
+func (p *partition) isOrphan(index fileName) bool {
+	if len(p.segments) > 0 && index.base < p.segments[0] && p.start >= p.segments[0] {
+		return false // retention has passed it
+	}
+	for _, state := range []string{".swap", "", ".deleted"} {
+		if !isGone(p.pathOf(fileName{index.base, ".log", state})) {
+			return false
+		}
+	}
+	return !isGone(p.pathOf(index))
+}
+
+// checkEnd reports a log that ends before an offset which it had reached.
+func (p *partition) checkEnd(saved storage.SavedOffsets) {
+	if !p.intact || p.reached(saved) <= p.next {
+		return
+	}
+	// A broker may have truncated the log meanwhile, or begun a segment.
+	saved, _ = storage.ReadSavedOffsets(vfs.OS(), parentOf(p.dir)) // the first reading has reported these errors
+	_, lastEpoch, _ := commitlog.EpochRange(vfs.OS(), p.dir)
+	p.end = min(p.end, lastEpoch)
+	if reached := p.reached(saved); reached > p.next && !p.hasNewSegment(gap{from: p.next, to: reached + 1}) && !isGone(p.dir) {
+		p.missing(p.dir, "the end of the log is missing: its segments end before offset %d, but its checkpoints or snapshots have offset %d", p.next, reached)
+	}
+}
+
+// reached returns the highest end offset that the checkpoints, the leader epochs and the snapshots have.
+func (p *partition) reached(saved storage.SavedOffsets) int64 {
+	end := p.end
+	if tp, ok := partitionOf(p.dir); ok {
+		end = max(end, saved.RecoveryPoints[tp], saved.HighWatermarks[tp])
+	}
+	for _, f := range p.files {
+		if f.suffix == ".snapshot" && f.state == "" && f.base > max(end, p.next) && !isGone(p.pathOf(f)) {
+			end = f.base
+		}
+	}
+	return end
+}
+
+// checkGaps reports the gaps that neither compaction nor the deletion of records explains. Gracchus leaves none between
+// segments. Kafka's compaction does, and so does a Kafka follower that copies a compacted log.
+func (p *partition) checkGaps(saved storage.SavedOffsets) {
+	var start, cleaned int64
+	if tp, ok := partitionOf(p.dir); ok {
+		start, cleaned = saved.LogStarts[tp], saved.Cleaned[tp]
+	}
+	for _, g := range p.gaps {
+		switch {
+		case g.to <= start || p.hasNewSegment(g):
+		case p.has(".swap", func(base int64) bool { return base <= g.from }): // it replaces the segments of the gap
+		case g.to == p.segments[0]: // compaction keeps the first base offset
+			p.missing(p.dir, "the first segment is missing: the leader epochs begin at offset %d, and the segments at %d", g.from, g.to)
+		case g.to <= cleaned, g.to <= p.thinned && !g.afterKeyless:
+			p.Totals.Gaps++
+			p.show(Batches, "gap", Field{"path", p.dir}, Field{"offset", g.from}, Field{"lastOffset", g.to - 1})
+		default:
+			p.missing(p.dir, "a segment or its end is missing: none has the offsets %d to %d, and nothing shows that compaction has removed them", g.from, g.to-1)
+		}
+	}
+}
+
+// hasNewSegment reports whether a segment begins in a gap that was not there when the directory was listed.
+func (p *partition) hasNewSegment(g gap) bool {
+	entries, _ := os.ReadDir(p.dir) // it was listed before
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		f := parseName(e.Name())
+		_, listed := slices.BinarySearch(p.segments, f.base)
+		return f.suffix == ".log" && f.state == "" && !listed && f.base >= g.from && f.base < g.to
+	})
+}
