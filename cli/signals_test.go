@@ -9,6 +9,10 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gracchus-mq/gracchus/brokertest"
 )
 
 // awaitEnd waits for a command that was told to end. Its --timeout is an hour.
@@ -69,9 +73,12 @@ func TestConsumeEndsAlthoughItsOutputBlocks(t *testing.T) {
 	}
 }
 
-// The broker is gone when the member wants to commit and to leave.
-func TestMemberEndsWithoutItsCoordinator(t *testing.T) {
-	kafka := useBroker(t)
+// The coordinator cannot write when the member wants to commit and to leave. Its errors ask for a retry.
+func TestMemberEndsAlthoughItCannotCommit(t *testing.T) {
+	t.Setenv(fileVariable, "")
+	kafka := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("jobs", 1),
+		brokertest.Property("offsets.topic.replication.factor", "2"), brokertest.Property("min.insync.replicas", "2"))
+	t.Setenv(serversVariable, kafka.Addr)
 	succeed(t, "a\n", "produce", "jobs")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -84,7 +91,11 @@ func TestMemberEndsWithoutItsCoordinator(t *testing.T) {
 		}), "consume", "jobs", "--group", "g", "--from-beginning", "--timeout", "1h")
 	}()
 	<-printed
-	kafka.StopBroker(1)
+	coordinator := kadm.NewClient(newKafkaClient(t)).FindGroupCoordinators(ctx, "g")["g"]
+	if coordinator.Err != nil {
+		t.Fatal(coordinator.Err)
+	}
+	kafka.StopBroker(3 - int(coordinator.NodeID))
 	interrupt()
 	if got := awaitEnd(t, ended); got.code != 0 || !strings.Contains(got.err, "are not committed") {
 		t.Errorf("got %+v", got)
