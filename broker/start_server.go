@@ -67,7 +67,8 @@ func (p *parts) startServer(ctx context.Context) error {
 func (p *parts) routes() ([]server.Route, error) {
 	var err error
 	p.topics, err = topics.New(topics.Config{
-		Internal: coordinators.InternalTopic, CheckNewPartitions: p.review.CheckNewPartitions, Peers: p.peers, Logger: p.levels.Logger(topicLogger),
+		Internal: coordinators.InternalTopic, CheckNewPartitions: p.review.CheckNewPartitions, LostRelay: p.review.LostRelay,
+		Peers: p.peers, Logger: p.levels.Logger(topicLogger),
 	}, p.zk, p.view, p.settings)
 	if err != nil {
 		return nil, err

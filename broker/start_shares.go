@@ -29,6 +29,7 @@ func (p *parts) buildShares(context.Context) (err error) {
 		View:           p.view,
 		Replicas:       p.replicas,
 		Store:          p.coordinators.ShareClient,
+		CheckHold:      p.review.CheckQueues,
 		PrepareLetters: p.prepareDeadLetterTopic,
 		Produce: func(ctx context.Context, to protocol.TopicPartition, batch []byte, retry bool) error {
 			_, err := sender.Send(ctx, to, batch, batches.Options{Retry: retry, Oversize: record.Batch(batch).Count() == 1})

@@ -71,6 +71,7 @@ func (p *parts) startConfigs(ctx context.Context) (err error) {
 		Store:           p.store,
 		ChangeListeners: p.listeners.Change,
 		Holds:           p.review.Holds,
+		LostRelay:       p.review.LostRelay,
 		Logger:          p.logger,
 		WatcherLogger:   p.levels.Logger(configLogger),
 	}, p.zk)

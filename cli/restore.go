@@ -77,8 +77,9 @@ The logs are newer than the backup, so brokers delete no records until you decid
 for each topic by name. Until then doctor and status fail. While brokers run:
 
   --pending   lists the topics that wait, and why
-  --confirm   lets the settings of these topics delete records again, and lets
-              their partitions begin empty if no replica has a log
+  --confirm   lets the settings of these topics delete records again, lets their
+              relays and queues go on, and lets their partitions begin empty if no
+              replica has a log
   --discard   deletes the stray logs of these topics: those that ZooKeeper does
               not account for, and that --from-logs would bring back
 
@@ -143,7 +144,7 @@ const afterRestore = `Next:
    topics, partitions and replicas that are newer than the backup.
 2. Start all brokers. A partition gets its leader when all of its replicas are there.
 3. Run gracchus restore --pending. Settings may have changed after the backup, so
-   retention and compaction wait until you confirm each topic.
+   retention, compaction, relay topics and queues wait until you confirm each topic.
 `
 
 func readBackup(cmd *cobra.Command, name string) ([]byte, error) {
@@ -189,11 +190,13 @@ func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings,
 const afterRebuild = `Run this command on the machines of all other brokers, too, unless you gave it
 their log directories. Then start all brokers. Set the configurations of topics,
 for example: gracchus config alter topic NAME --delete-config retention.ms,retention.bytes,cleanup.policy
+gracchus restore --pending lists the relay topics and queues that wait for their settings.
 `
 
 const unknownAfterRebuild = `
 The log directories do not say:
 - the configurations of topics: new ones keep all records (retention.ms=-1)
+- the settings of relay topics and queues: these wait until you set them again
 - ACLs, users and their passwords, quotas, delegation tokens, and configurations
   of brokers that were changed while they ran
 - which replicas are on brokers whose log directories are not here

@@ -15,6 +15,9 @@ import (
 var pendingActions = map[diagnose.PendingKind]string{
 	diagnose.StrayLogs:   "--from-logs or --discard",
 	diagnose.MissingLogs: "start all brokers, or --confirm",
+	diagnose.LostRelay:   "relay create, then --confirm",
+	diagnose.OldRelay:    "check the routes, then --confirm",
+	diagnose.OldQueues:   "check group config, then --confirm",
 	diagnose.OldSettings: "--confirm",
 }
 

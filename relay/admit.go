@@ -31,6 +31,9 @@ const (
 func (r *Relay) admit(p *replica.Partition, cfg *config.Topic, b record.Batch) error {
 	w := r.worker(p.TopicPartition())
 	settings, err := settingsOf(w, cfg)
+	if err != nil && relayconfig.IsHeld(cfg.Relay) {
+		return nil // a restore has lost the settings; the records wait for them
+	}
 	if err != nil {
 		return apierror.New(kerr.PolicyViolation, "%v", err)
 	}

@@ -17,11 +17,12 @@ const (
 	lookEveryMS   = 500
 )
 
-// blockedLog logs the queues of a partition that stay blocked, and when they flow again.
+// blockedLog logs the queues of a partition that stay blocked, when they flow again, and targets that refuse copies.
 type blockedLog struct {
-	logger   *slog.Logger
-	lookedMS int64
-	loggedMS int64 // 0 if no queue is known to be blocked
+	logger    *slog.Logger
+	lookedMS  int64
+	loggedMS  int64 // 0 if no queue is known to be blocked
+	refusedMS int64 // the time of the last line about a refusal
 }
 
 func (b *blockedLog) update(m *machine.Machine, s *relayconfig.Settings, nowMS int64) {
@@ -52,4 +53,17 @@ func (b *blockedLog) update(m *machine.Machine, s *relayconfig.Settings, nowMS i
 			"since", time.Duration(nowMS-q.SinceMS)*time.Millisecond, "err", q.Error)
 		b.loggedMS, logged[q.Topic] = nowMS, true
 	}
+}
+
+// refused logs that a target is gone or refuses a record. Copies for the failed topic and the check topic wait
+// instead, and update logs that.
+func (b *blockedLog) refused(r machine.Result, s *relayconfig.Settings, nowMS int64) {
+	if s == nil || r.Target.Topic == s.FailedTopic || r.Target.Topic == s.CheckTopic {
+		return
+	}
+	if r.Outcome != machine.NoTopic && r.Outcome != machine.Refused || nowMS >= b.refusedMS && nowMS < b.refusedMS+repeatAfterMS {
+		return
+	}
+	b.refusedMS = nowMS
+	b.logger.Warn("a target does not exist or refuses copies; they go to the failed topic", "target", r.Target.Topic, "err", r.Err)
 }

@@ -49,6 +49,10 @@ func (r *run) run(ctx context.Context) error {
 	defer cancel()
 	r.turn = turn{ctx: ctx, turns: r.w.relay.turns}
 	defer r.turn.end()
+	if err := r.w.awaitRelease(ctx); err != nil {
+		return err
+	}
+	r.w.markLog()
 	settings, err := r.settings()
 	if err != nil {
 		return err
@@ -103,7 +107,11 @@ func (r *run) settings() (*relayconfig.Settings, error) {
 	if err != nil {
 		return nil, err
 	}
-	return r.w.settingsOf(log.Config())
+	cfg := log.Config()
+	if relayconfig.IsHeld(cfg.Relay) {
+		return nil, errHeld
+	}
+	return r.w.settingsOf(cfg)
 }
 
 func (r *run) load(ctx context.Context, settings *relayconfig.Settings) (err error) {
@@ -183,6 +191,7 @@ func (r *run) start(ctx context.Context, e *machine.Effects) {
 func (r *run) sent(results ...machine.Result) func(nowMS int64) error {
 	return func(nowMS int64) error {
 		for _, result := range results {
+			r.blockedLog.refused(result, r.w.settings.Load().settings, nowMS)
 			if err := r.machine.Sent(result, nowMS); err != nil {
 				return err
 			}

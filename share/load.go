@@ -102,6 +102,11 @@ func (l *loader) read(ctx context.Context) (state.State, error) {
 		}); err != nil {
 			return state.State{}, err
 		}
+		if check := p.m.cfg.CheckHold; check != nil {
+			if err := check(ctx, p.name.Topic); err != nil {
+				return state.State{}, err
+			}
+		}
 		stored, logEnd := result, log.EndOffset()
 		if stored.StartOffset == state.NoOffset {
 			if stored.StartOffset, err = firstOffset(p.leadership.Partition(), p.rules()); err != nil {

@@ -29,6 +29,8 @@ type Config struct {
 	View        *cluster.View
 	Replicas    *replica.Replicas
 	Store       Store
+	// CheckHold returns an error if no group may get the records of a topic yet, after a restore. Optional.
+	CheckHold func(ctx context.Context, topic string) error
 	// PrepareLetters returns nil if a topic takes the dead letters of source. It may create the topic.
 	PrepareLetters func(ctx context.Context, topic, source string) error
 	// Produce writes a batch to a partition and its in-sync replicas. retry says that the last attempt

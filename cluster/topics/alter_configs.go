@@ -64,7 +64,7 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 		if err == nil {
 			err = m.checkRelay(ctx, change)
 		}
-		if err == nil && change.enables() {
+		if err == nil && change.enables() && !m.cfg.LostRelay(topic) {
 			err = m.checkEmpty(ctx, found[0])
 		}
 		addStoredRelayValues(overrides)

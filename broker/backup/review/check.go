@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -25,6 +27,7 @@ type checker struct {
 	store      *storage.Store
 	settings   *config.Settings
 	isInternal func(topic string) bool
+	logger     *slog.Logger
 }
 
 // run compares all logs at the broker's first start after a restore. Later it compares only the topics that
@@ -36,10 +39,10 @@ func (c checker) run(ctx context.Context, s *State) error {
 	if err != nil || !first && len(topics) == 0 {
 		return err
 	}
-	var own map[string]dynconfig.Overrides
+	var checkSettings func(name string, t *Topic)
 	if first {
-		if own, err = dynconfig.TopicConfigs(ctx, c.zk.Configs); err != nil {
-			return fmt.Errorf("read the topics' configurations: %w", err)
+		if checkSettings, err = c.settingsCheck(ctx, topics); err != nil {
+			return err
 		}
 	}
 	var leftovers []protocol.TopicPartition
@@ -54,8 +57,8 @@ func (c checker) run(ctx context.Context, s *State) error {
 			for _, partition := range empty {
 				leftovers = append(leftovers, protocol.TopicPartition{Topic: name, Partition: partition})
 			}
-			if first && isRestored && !restored.Confirmed && restored.Deletes == "" {
-				if restored.Deletes = deletingSettings(c.settings.Topic(own[name].Values), c.isInternal(name)); restored.Deletes != "" {
+			if first && isRestored {
+				if checkSettings(name, &restored); !slices.Equal(Encode(restored), Encode(s.Topics[name])) {
 					ops = append(ops, s.put(TopicPath(name), Encode(restored)))
 				}
 			}
@@ -76,6 +79,30 @@ func (c checker) run(ctx context.Context, s *State) error {
 		return fmt.Errorf("create the znode %s: %w", BrokerPath(c.broker), err)
 	}
 	return nil
+}
+
+// settingsCheck returns a function that notes which settings of a restored topic need the operator's confirmation.
+func (c checker) settingsCheck(ctx context.Context, topics map[string]*comparison) (func(name string, t *Topic), error) {
+	own, err := dynconfig.TopicConfigs(ctx, c.zk.Configs)
+	if err != nil {
+		return nil, fmt.Errorf("read the topics' configurations: %w", err)
+	}
+	groups, err := c.zk.Configs.Groups(ctx, nil)
+	if err != nil {
+		return nil, fmt.Errorf("list the groups that have settings: %w", err)
+	}
+	hasSettings := map[string]bool{}
+	for _, group := range groups {
+		hasSettings[group] = true
+	}
+	found, err := c.findTraces(ctx, topics)
+	return func(name string, t *Topic) {
+		if !t.Confirmed && t.Deletes == "" {
+			t.Deletes = deletingSettings(c.settings.Topic(own[name].Values), c.isInternal(name))
+		}
+		t.noteRelay(relayconfig.Enabled(own[name].Values), found.relays[name])
+		t.noteQueues(found.queues[topics[name].assignment.ID.String()], hasSettings)
+	}, err
 }
 
 // Describes reports whether t is about the topic with this id, and not about another one of the same name.

@@ -6,13 +6,15 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
 var errNoReview = errors.New("this cluster was not restored, so nothing waits for a decision")
 
-// Confirm records that the operator accepts the settings of restored topics, and that their partitions
-// without a log begin empty. It gives up no stray log. If one name is wrong, it changes nothing.
+// Confirm records that the operator accepts the settings of restored topics and of their queues, and that their
+// partitions without a log begin empty. It gives up no stray log. If one name is wrong, it changes nothing.
 func Confirm(ctx context.Context, zk *session.Client, topics []string) error {
 	return update(ctx, zk, func(s *State) (ops []session.Op, err error) {
 		if !s.Exists() {
@@ -25,13 +27,28 @@ func Confirm(ctx context.Context, zk *session.Client, topics []string) error {
 				return nil, fmt.Errorf("topic %q is only in log directories: bring it back with gracchus restore --from-logs, or give its records up with --discard", name)
 			case !restored:
 				return nil, fmt.Errorf("topic %q was not restored: gracchus restore --pending lists the topics that wait", name)
-			case !t.Confirmed:
-				t.Confirmed = true
+			case t.Relay == RelayLost:
+				if err := checkRelayIsBack(ctx, zk, name); err != nil {
+					return nil, err
+				}
+			}
+			if !t.Confirmed || t.waits() {
+				t.Confirmed, t.Relay, t.QueuesWait = true, "", false
 				ops = append(ops, s.put(TopicPath(name), Encode(t)))
 			}
 		}
 		return ops, nil
 	})
+}
+
+// checkRelayIsBack returns an error unless a topic has relay settings. As an ordinary topic it would take timers,
+// and pass none on.
+func checkRelayIsBack(ctx context.Context, zk *session.Client, topic string) error {
+	own, err := zkmeta.New(zk).Configs.Get(ctx, zkmeta.TopicConfig(topic))
+	if err == nil && !relayconfig.Enabled(own) {
+		err = fmt.Errorf("topic %q is a relay topic without its settings: first repeat gracchus relay create for it, or delete the topic with its pending records", topic)
+	}
+	return err
 }
 
 // Discard records that the operator gives up the stray logs of topics. That concerns the logs that brokers

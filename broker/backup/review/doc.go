@@ -14,6 +14,8 @@
 //   - A restored partition gets no leader while a stray log may have more records, or while none of its
 //     replicas has a log. Otherwise new records would take the offsets of the old ones.
 //   - Retention, compaction and unclean elections wait, because their settings may be outdated.
+//   - Relay topics pass nothing on, and queues deliver nothing, because their settings may be outdated or lost.
+//     The logs show which topics these are (traces.go).
 //   - A follower does not truncate records from before the restore. Its log becomes a stray log instead.
 //
 // gracchus restore --from-logs brings stray logs back (package backup). [Confirm] and [Discard] record

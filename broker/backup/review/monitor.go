@@ -86,7 +86,7 @@ func (m *Monitor) Check(ctx context.Context) error {
 	if !s.Exists() {
 		return nil
 	}
-	c := checker{broker: m.cfg.BrokerID, expectLogs: m.cfg.ExpectLogs, zk: m.zk, store: m.cfg.Store, settings: m.cfg.Settings, isInternal: m.cfg.IsInternal}
+	c := checker{broker: m.cfg.BrokerID, expectLogs: m.cfg.ExpectLogs, zk: m.zk, store: m.cfg.Store, settings: m.cfg.Settings, isInternal: m.cfg.IsInternal, logger: m.cfg.Logger}
 	if err := c.run(ctx, s); err != nil {
 		return fmt.Errorf("compare the logs with the restored state: %w", err)
 	}
@@ -190,9 +190,15 @@ func (m *Monitor) run(ctx context.Context, hooks Hooks) {
 
 // apply passes the differences between two states on.
 func (m *Monitor) apply(before, now *State, hooks Hooks) {
+	changed := func(topic string) bool {
+		if before == nil {
+			return !now.holds(topic) || now.lostRelay(topic)
+		}
+		return before.holds(topic) != now.holds(topic) || before.lostRelay(topic) != now.lostRelay(topic)
+	}
 	seen := map[string]bool{}
 	for tp := range m.cfg.Store.Logs() {
-		if !seen[tp.Topic] && (before == nil || before.holds(tp.Topic)) != now.holds(tp.Topic) {
+		if !seen[tp.Topic] && changed(tp.Topic) {
 			hooks.Reconfigure(tp.Topic)
 		}
 		seen[tp.Topic] = true
@@ -280,7 +286,7 @@ func (m *Monitor) Forget(ctx context.Context, topics []string) error {
 	for _, name := range topics {
 		if t, restored := s.Topics[name]; restored {
 			ops = append(ops, session.Delete(TopicPath(name), session.AnyVersion))
-			wasPending = wasPending || !t.Confirmed && (t.Deletes != "" || len(s.Reports[name]) > 0)
+			wasPending = wasPending || t.waits() || !t.Confirmed && len(s.Reports[name]) > 0
 		}
 	}
 	if wasPending { // other topics have no effect, so brokers need not read the review again
@@ -305,8 +311,29 @@ func (m *Monitor) Problems() []diagnose.Problem {
 	return nil
 }
 
-// Holds reports whether retention, compaction and unclean elections must leave a topic alone.
+// Holds reports whether retention, compaction, unclean elections and the relay must leave a topic alone.
 func (m *Monitor) Holds(topic string) bool { return !m.checked.Load() || m.state.Load().holds(topic) }
+
+// LostRelay reports whether a topic is a relay topic whose settings the backup lacks. It may get them again
+// although it has records.
+func (m *Monitor) LostRelay(topic string) bool { return m.state.Load().lostRelay(topic) }
+
+// refreshLimit is how long the queues of a restored cluster wait for ZooKeeper.
+const refreshLimit = 2 * time.Second
+
+// CheckQueues returns an error if share groups must not get the records of a topic yet. Call it after a share
+// coordinator has responded: that broker has reported its queues by then.
+func (m *Monitor) CheckQueues(ctx context.Context, topic string) error {
+	if t, restored := m.state.Load().Topics[topic]; restored && !t.QueuesWait {
+		ctx, cancel := context.WithTimeout(ctx, refreshLimit)
+		defer cancel()
+		_ = m.Refresh(ctx) // queues also work without ZooKeeper, and run logs the error
+	}
+	if m.state.Load().Topics[topic].QueuesWait {
+		return fmt.Errorf("the queues of topic %s wait for a decision after a restore, see gracchus restore --pending", topic)
+	}
+	return nil
+}
 
 // Waits reports whether a restored partition must stay without a leader.
 func (m *Monitor) Waits(tp protocol.TopicPartition) bool { return m.state.Load().waits(tp) }

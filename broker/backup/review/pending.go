@@ -23,9 +23,10 @@ func (s *State) hasStrays(topic string) bool {
 
 // holds reports whether the settings of a topic must not delete records.
 func (s *State) holds(topic string) bool {
-	t := s.Topics[topic]
-	return t.Deletes != "" && !t.Confirmed || s.hasStrays(topic)
+	return s.Topics[topic].waits() || s.hasStrays(topic)
 }
+
+func (s *State) lostRelay(topic string) bool { return s.Topics[topic].Relay == RelayLost }
 
 // waits reports whether a restored partition must stay without a leader.
 func (s *State) waits(tp protocol.TopicPartition) bool {
@@ -84,7 +85,18 @@ func (s *State) pendingOf(topic string) (all []diagnose.PendingTopic) {
 	if len(withoutLog) > 0 && len(all) == 0 {
 		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.MissingLogs, Detail: "no replica has a log of " + partitionList(slices.Collect(maps.Keys(withoutLog)))})
 	}
-	if t := s.Topics[topic]; t.Deletes != "" && !t.Confirmed {
+	t := s.Topics[topic]
+	if t.Relay != "" {
+		kind := diagnose.OldRelay
+		if t.Relay == RelayLost {
+			kind = diagnose.LostRelay
+		}
+		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: kind, Detail: t.describeRelay()})
+	}
+	if t.QueuesWait {
+		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.OldQueues, Detail: t.describeQueues()})
+	}
+	if t.Deletes != "" && !t.Confirmed {
 		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.OldSettings, Detail: t.Deletes})
 	}
 	return all

@@ -49,18 +49,6 @@ type Root struct {
 	Restored time.Time `json:"restored"`
 }
 
-// Topic is a topic that was restored or rebuilt.
-type Topic struct {
-	ID string `json:"id,omitempty"` // empty for a topic from before Kafka 2.8
-	// Rebuilt means that log directories have shown that ID is the topic's current id.
-	Rebuilt bool `json:"rebuilt,omitempty"`
-	// Deletes lists the settings that would delete records, such as "retention.ms=3600000".
-	Deletes string `json:"deletes,omitempty"`
-	// Confirmed means that the operator accepts these settings, and that partitions without a log begin
-	// empty.
-	Confirmed bool `json:"confirmed,omitempty"`
-}
-
 // Report says how the logs of one topic on one broker differ from the restored state.
 type Report struct {
 	Strays map[int32]Reason `json:"strays,omitempty"` // by partition

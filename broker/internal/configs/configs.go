@@ -29,7 +29,9 @@ type Config struct {
 	// error it is called again.
 	ChangeListeners func(context.Context) error
 	// Holds reports whether retention and compaction must leave a topic alone, after a restore.
-	Holds         func(topic string) bool
+	Holds func(topic string) bool
+	// LostRelay reports whether a restore has lost the relay settings of a topic that it holds.
+	LostRelay     func(topic string) bool
 	Logger        *slog.Logger
 	WatcherLogger *slog.Logger
 }

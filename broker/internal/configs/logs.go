@@ -13,6 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -42,7 +43,13 @@ func (a *Applier) effective(topic string, own map[string]string) *config.Topic {
 	held := *cfg
 	held.RetentionMS, held.RetentionBytes, held.UncleanLeaderElection = -1, -1, false
 	held.MinCompactionLagMS, held.MaxCompactionLagMS = math.MaxInt64, math.MaxInt64
-	held.Relay = nil // the relay pauses: it deletes finished records, and its routes may be outdated
+	switch {
+	case dynconfig.IsTiered(own) || a.strays.has(topic):
+		held.Relay = nil // the relay would delete finished records
+	case held.Relay != nil || a.cfg.LostRelay(topic):
+		// Also without its settings, no client may delete its records, and new timers count from their append.
+		held.Relay, held.MessageTimestampType = relayconfig.Hold(held.Relay), config.LogAppendTime
+	}
 	return &held
 }
 

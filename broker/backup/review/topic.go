@@ -1,0 +1,95 @@
+package review
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Topic is a topic that was restored or rebuilt.
+type Topic struct {
+	ID string `json:"id,omitempty"` // empty for a topic from before Kafka 2.8
+	// Rebuilt means that log directories have shown that ID is the topic's current id.
+	Rebuilt bool `json:"rebuilt,omitempty"`
+	// Deletes lists the settings that would delete records, such as "retention.ms=3600000".
+	Deletes string `json:"deletes,omitempty"`
+	// Confirmed means that the operator accepts these settings, and that partitions without a log begin
+	// empty.
+	Confirmed bool `json:"confirmed,omitempty"`
+
+	// Relay is set for a relay topic until the operator confirms it.
+	Relay RelayOrigin `json:"relay,omitempty"`
+	// Queues has the share groups that read the topic. The value says whether the backup has settings of the group.
+	Queues map[string]bool `json:"queues,omitempty"`
+	// QueuesWait means that the operator has not confirmed the topic since the last of them was found.
+	QueuesWait bool `json:"queues_wait,omitempty"`
+}
+
+// RelayOrigin says what a restore knows about the settings of a relay topic.
+type RelayOrigin string
+
+// The origins.
+const (
+	RelayRestored RelayOrigin = "restored" // they are from the backup, and may be outdated
+	RelayLost     RelayOrigin = "lost"     // only its logs say that it is a relay topic
+)
+
+// These limits keep the znode of a topic small, and its line of gracchus restore --pending short.
+const (
+	maxQueues         = 200
+	maxQueueNameBytes = 250
+	maxListedQueues   = 10
+)
+
+// waits reports whether the settings that apply to the topic's records need the operator's confirmation.
+func (t Topic) waits() bool { return t.Deletes != "" && !t.Confirmed || t.Relay != "" || t.QueuesWait }
+
+// noteRelay makes a relay topic wait. enabled says whether ZooKeeper has its settings, and inLogs whether a log is a relay's.
+func (t *Topic) noteRelay(enabled, inLogs bool) {
+	switch {
+	case t.Relay != "":
+	case enabled && !t.Confirmed:
+		t.Relay = RelayRestored
+	case !enabled && inLogs:
+		t.Relay = RelayLost
+	}
+}
+
+// noteQueues makes the queues of the topic wait if the operator has not seen one of these groups.
+func (t *Topic) noteQueues(groups []string, hasSettings map[string]bool) {
+	known := map[string]bool{}
+	maps.Copy(known, t.Queues)
+	for _, group := range groups {
+		name := strings.ToValidUTF8(group[:min(len(group), maxQueueNameBytes)], "?")
+		if _, seen := known[name]; !seen && len(known) < maxQueues {
+			known[name], t.Queues, t.QueuesWait = hasSettings[group], known, true
+		}
+	}
+}
+
+func (t Topic) describeRelay() string {
+	if t.Relay == RelayLost {
+		return "it is a relay topic, and the backup lacks its settings"
+	}
+	return "its routes and other relay settings are from the backup"
+}
+
+func (t Topic) describeQueues() string {
+	byOrigin := map[bool][]string{}
+	for _, name := range slices.Sorted(maps.Keys(t.Queues)) {
+		byOrigin[t.Queues[name]] = append(byOrigin[t.Queues[name]], name)
+	}
+	var texts []string
+	add := func(what string, names []string) {
+		if more := len(names) - maxListedQueues; more > 0 {
+			names = append(names[:maxListedQueues], fmt.Sprintf("%d more", more))
+		}
+		if len(names) > 0 {
+			texts = append(texts, what+strings.Join(names, ", "))
+		}
+	}
+	add("queues without settings in the backup: ", byOrigin[false])
+	add("queues with settings from the backup: ", byOrigin[true])
+	return strings.Join(texts, "; ")
+}

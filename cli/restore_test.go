@@ -1,0 +1,242 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/relay/status"
+)
+
+// storedBroker is a broker whose embedded ZooKeeper is in files, so that the commands for backups can open it.
+type storedBroker struct {
+	t          *testing.T
+	logs, file string // its log directory, and its server.properties
+	settings   map[string]string
+	running    *broker.Broker
+
+	mu  sync.Mutex
+	log bytes.Buffer
+}
+
+func startStoredBroker(t *testing.T) *storedBroker {
+	t.Helper()
+	t.Setenv("KAFKA_OPTS", "")
+	t.Setenv(fileVariable, "")
+	dir := t.TempDir()
+	b := &storedBroker{t: t, logs: filepath.Join(dir, "logs"), file: filepath.Join(dir, "server.properties")}
+	b.settings = map[string]string{
+		"broker.id": "1", "log.dirs": b.logs, "zookeeper.connect": "embedded", "metrics.listener": "off", "listeners": "PLAINTEXT://127.0.0.1:0",
+		"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1", "group.share.assignment.interval.ms": "0",
+	}
+	var text strings.Builder
+	for name, value := range b.settings {
+		fmt.Fprintf(&text, "%s=%s\n", name, value)
+	}
+	b.must(os.WriteFile(b.file, []byte(text.String()), 0o600))
+	t.Cleanup(b.stop)
+	b.start()
+	return b
+}
+
+func (b *storedBroker) must(err error) {
+	b.t.Helper()
+	if err != nil {
+		b.t.Fatal(err)
+	}
+}
+
+func (b *storedBroker) start() {
+	b.t.Helper()
+	settings, _, err := config.Parse(b.settings)
+	b.must(err)
+	listen := func(_ context.Context, address string) (net.Listener, error) {
+		l, err := net.Listen("tcp", address)
+		if err == nil {
+			b.t.Setenv(serversVariable, l.Addr().String())
+		}
+		return l, err
+	}
+	write := func(p []byte) (int, error) {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		return b.log.Write(p)
+	}
+	env := broker.HostEnv(slog.New(slog.NewTextHandler(writerFunc(write), nil)))
+	env.Listen = listen
+	started, err := broker.New(settings, env)
+	b.must(err)
+	b.must(started.Start(b.t.Context()))
+	b.running = started
+}
+
+func (b *storedBroker) stop() {
+	if b.running != nil {
+		b.must(b.running.Stop(context.Background()))
+		b.running = nil
+	}
+}
+
+func (b *storedBroker) logged() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.log.String()
+}
+
+// backUp takes a backup. The function that it returns stops the broker, restores the backup, and starts the broker.
+func (b *storedBroker) backUp() (restore func()) {
+	file := b.file + ".backup"
+	succeed(b.t, "", "backup", file, b.file)
+	return func() {
+		b.stop()
+		succeed(b.t, "", "restore", file, b.file, "--yes")
+		succeed(b.t, "", "restore", "--from-logs", b.file, "--yes")
+		b.start()
+	}
+}
+
+func (b *storedBroker) pending() string { return succeed(b.t, "", "restore", "--pending", b.file).out }
+
+func (b *storedBroker) confirm(topics string) {
+	succeed(b.t, "", "restore", "--confirm", topics, b.file)
+}
+
+func TestRestoreOfRelayTopics(t *testing.T) {
+	b := startStoredBroker(t)
+	succeedLine(t, "", "relay create changed --route first=#")
+	succeedLine(t, "", "topic create converted")
+	restore := b.backUp()
+	succeedLine(t, "", "relay route add changed second=#")
+	succeedLine(t, "", "relay create new --route out=#")
+	succeedLine(t, "", "relay create unused --route out=#")
+	succeedLine(t, "", "config alter topic converted --add-config gracchus.relay.enable=true,gracchus.relay.failed.topic=out")
+	succeedLine(t, "", "topic create plain --config message.timestamp.type=LogAppendTime")
+	succeedLine(t, "x\n", "produce plain")
+	succeedLine(t, "timer\n", "produce new --delay 1h -H relay.id=a")
+	succeedLine(t, "done\n", "produce new")
+	expect(t, "done\n", "", "consume", "out", "--from-beginning", "--max-messages", "1")
+	for _, name := range []string{"unused", "converted"} {
+		awaitRelay(t, name, func(r diagnose.RelayTopic, _ status.Partition) bool { return r.Partitions[0].Counted() })
+	}
+	b.must(os.RemoveAll(filepath.Join(b.logs, "new-0", "gracchus-relay"))) // as on a follower
+	restore()
+
+	pending := b.pending()
+	wantParts(t, pending, "changed restore-relay", "new restore-lost-relay", "unused restore-lost-relay", "converted restore-lost-relay")
+	if strings.Contains(pending, "plain") {
+		t.Errorf("an ordinary topic waits:\n%s", pending)
+	}
+	wantParts(t, run(t, "", "doctor").out, "The backup lacks the settings of 3 relay topics", "1 relay topic has routes from the backup")
+
+	// The outdated routes pass nothing on.
+	succeedLine(t, "both\n", "produce changed")
+	awaitRelay(t, "changed", func(r diagnose.RelayTopic, _ status.Partition) bool {
+		return r.Partitions[0].State == status.Paused && strings.Contains(r.Partitions[0].Error, "restore --pending")
+	})
+	succeedLine(t, "", "relay route add changed second=#")
+	b.confirm("changed")
+	expect(t, "both\n", "", "consume", "second", "--from-beginning", "--max-messages", "1")
+
+	succeedLine(t, "meanwhile\n", "produce new -H relay.delay.ms=1")
+	var all kadm.Offsets
+	all.AddOffset("new", 0, -1, -1)
+	deleted, err := kadm.NewClient(newKafkaClient(t)).DeleteRecords(t.Context(), all)
+	if err = cmp.Or(err, deleted["new"][0].Err); !errors.Is(err, kerr.PolicyViolation) {
+		t.Errorf("deleting pending records: %v", err)
+	}
+	refused(t, exitFailed, "first repeat gracchus relay create", "restore", "--confirm", "new", b.file)
+	refused(t, exitExists, "is not a relay topic", "relay", "create", "plain", "--route", "out=#")
+	refused(t, exitFailed, "only an empty topic", "config", "alter", "topic", "plain", "--add-config", "gracchus.relay.enable=true,gracchus.relay.failed.topic=out")
+	wantParts(t, succeedLine(t, "", "relay create new --route out=#").out, "relay topic new has its settings again")
+	b.confirm("new")
+	expect(t, "done\nmeanwhile\n", "", "consume", "out", "--from-beginning", "--max-messages", "2")
+	awaitRelay(t, "new", func(_ diagnose.RelayTopic, total status.Partition) bool {
+		return total.Waiting == 1 && total.Pending() == 1
+	})
+	expect(t, "done\nmeanwhile\n", "", "consume", "out", "--from-beginning", "--exit")
+
+	// The decisions last, and a deletion is one, too.
+	succeedLine(t, "", "topic delete unused converted")
+	awaitFreeName(t, "unused")
+	awaitFreeName(t, "converted")
+	b.stop()
+	b.start()
+	if pending := b.pending(); strings.Contains(pending, "relay") {
+		t.Errorf("relay topics still wait:\n%s", pending)
+	}
+}
+
+func TestRestoreOfQueues(t *testing.T) {
+	b := startStoredBroker(t)
+	succeedLine(t, "", "group create-queue old --topic mails --max-deliveries 2")
+	restore := b.backUp()
+	const create = "group create-queue workers --topic jobs --dead-letters"
+	succeedLine(t, "", create)
+	succeedLine(t, "", "group create-queue gone --topic other")
+	succeedLine(t, "", "group delete gone")
+	succeedLine(t, "job\n", "produce jobs")
+	restore()
+
+	pending := b.pending()
+	wantParts(t, pending, "jobs restore-queues queues without settings in the backup: workers", "mails restore-queues queues with settings from the backup: old")
+	if strings.Contains(pending, "gone") {
+		t.Errorf("a deleted queue waits:\n%s", pending)
+	}
+	wantParts(t, run(t, "", "doctor").out, "The queues of 2 restored topics deliver nothing")
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	printed, ended := make(chan string, 1), make(chan result, 1)
+	go func() {
+		out := writerFunc(func(p []byte) (int, error) { printed <- string(p); return len(p), nil })
+		ended <- runInto(ctx, out, "consume", "jobs", "--queue", "workers", "--max-messages", "1")
+	}()
+	b.awaitLog("the queues of topic jobs wait for a decision", printed)
+	succeedLine(t, "", create)
+	b.confirm("jobs")
+	if got := <-ended; got.code != 0 || <-printed != "job\n" {
+		t.Errorf("after the decision: %+v", got)
+	}
+	if pending := b.pending(); strings.Contains(pending, "jobs") || !strings.Contains(pending, "mails\trestore-queues") {
+		t.Errorf("after the decision about jobs:\n%s", pending)
+	}
+}
+
+// awaitLog waits for a text in the broker's log. The test fails if early has a value first.
+func (b *storedBroker) awaitLog(text string, early <-chan string) {
+	b.t.Helper()
+	for deadline := time.Now().Add(time.Minute); !strings.Contains(b.logged(), text); time.Sleep(10 * time.Millisecond) {
+		if len(early) > 0 {
+			b.t.Fatalf("got %q before the log has %q", <-early, text)
+		}
+		if time.Now().After(deadline) {
+			b.t.Fatalf("the log lacks %q:\n%s", text, b.logged())
+		}
+	}
+}
+
+func TestBrokerLogsADeletedTarget(t *testing.T) {
+	b := startStoredBroker(t)
+	succeedLine(t, "", "relay create in --route out=#")
+	succeedLine(t, "", "topic delete out")
+	awaitFreeName(t, "out")
+	succeedLine(t, "a\n", "produce in")
+	expect(t, "a\n", "", "consume", "in.failed", "--from-beginning", "--max-messages", "1")
+	wantParts(t, b.logged(), `msg="a target does not exist or refuses copies; they go to the failed topic"`, "target=out")
+}
