@@ -15,13 +15,15 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// maxHops is how often a dead letter can be made from a dead letter. That ends a loop of groups.
+// maxHops is how often a dead letter can be made from a dead letter. That ends a loop of groups
+// in which a client takes part, so that the path does not show it.
 const maxHops = 8
 
 // letter is a dead letter before it is written.
 type letter struct {
 	queue.Letter
 	hops        int           // 0 unless the record is a dead letter itself
+	earlier     string        // see earlierTopics
 	content     record.Record // empty if the record is not copied, or if batch has it
 	batch       record.Batch  // the finished letter of a large record
 	note        string        // why the content is missing
@@ -32,7 +34,7 @@ type letter struct {
 func isCopied(name []byte) bool {
 	switch string(name) {
 	case status.HeaderTopic, status.HeaderPartition, status.HeaderOffset, status.HeaderGroup,
-		status.HeaderDeliveryCount, status.HeaderMessage, status.HeaderHops:
+		status.HeaderDeliveryCount, status.HeaderMessage, status.HeaderHops, status.HeaderPath:
 		return false
 	}
 	return true
@@ -42,6 +44,7 @@ func isCopied(name []byte) bool {
 type origin struct {
 	group      string
 	source     protocol.TopicPartition
+	target     string // the dead letter topic
 	copyRecord bool
 }
 
@@ -66,6 +69,7 @@ func (l *letter) appendTo(b *record.Builder, o origin, content *record.Record) {
 	add(status.HeaderMessage, message)
 	if l.hops > 0 {
 		add(status.HeaderHops, strconv.Itoa(l.hops))
+		add(status.HeaderPath, l.path(o))
 	}
 	b.AppendCopy(time.Now().UnixMilli(), content, isCopied, headers...)
 }
@@ -75,7 +79,7 @@ func (l *letter) appendTo(b *record.Builder, o origin, content *record.Record) {
 // The letter of a large record is built at once, with the codec of the record's batch. So the record is
 // uncompressed only while it counts towards the broker's limit of decompressed batches.
 func (l *letter) fill(r *record.Record, codec record.Codec, o origin) (size int, err error) {
-	l.note, l.hops = "", nextHops(r)
+	l.note, l.hops, l.earlier = "", nextHops(r), earlierTopics(r, o.source.Topic)
 	switch {
 	case !o.copyRecord:
 		return 0, nil

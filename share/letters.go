@@ -131,7 +131,9 @@ func (w *letterWriter) choose(all []queue.Letter) (letters []queue.Letter, again
 	return letters, true
 }
 
-func (w *letterWriter) origin() origin { return origin{w.p.key.Group, w.p.name, w.rules.CopyRecord} }
+func (w *letterWriter) origin() origin {
+	return origin{w.p.key.Group, w.p.name, w.rules.DeadLetterTopic, w.rules.CopyRecord}
+}
 
 // report keeps the result of a round for the status, and logs when letters begin and cease to be blocked.
 func (w *letterWriter) report(err error) {
@@ -180,15 +182,15 @@ func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
 	var looping []int64
 	kept := letters[:0]
 	for _, l := range letters {
-		if l.hops > maxHops {
+		if l.loops(w.origin()) {
 			looping = append(looping, l.Offset)
 		} else {
 			kept = append(kept, l)
 		}
 	}
 	if len(looping) > 0 {
-		w.p.warn("records get no dead letter, because they have been dead letters too often; check the groups for a loop",
-			"records", len(looping), "first_offset", looping[0], "hops", maxHops)
+		w.p.warn("records get no dead letter, because they have been in the dead letter topic before, or have been dead letters too often; check the groups for a loop",
+			"records", len(looping), "first_offset", looping[0], "topic", target.Topic, "max_hops", maxHops)
 		w.archive(looping, false)
 	}
 	return w.write(ctx, target, kept)

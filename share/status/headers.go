@@ -12,4 +12,5 @@ const (
 	HeaderDeliveryCount = HeaderPrefix + "delivery.count"
 	HeaderMessage       = HeaderPrefix + "message" // why the record became a dead letter
 	HeaderHops          = HeaderPrefix + "hops"    // only in a letter made from a letter, from 1 up
+	HeaderPath          = HeaderPrefix + "path"    // with HeaderHops: the topics in which it has been a letter, with commas
 )

@@ -1,0 +1,36 @@
+package share
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/share/status"
+)
+
+// maxPathBytes is the size of the longest path that brokers write. A name has at most 249 bytes.
+const maxPathBytes = (maxHops + 2) * 250
+
+// earlierTopics returns the topics in which a record in the topic source has been a dead letter before,
+// with a comma after each. A path that ends in another topic does not count: a client has copied that
+// record, for example to try it again.
+func earlierTopics(r *record.Record, source string) string {
+	var path []byte
+	for h := range r.Headers() {
+		if string(h.Key) == status.HeaderPath && len(h.Value) <= maxPathBytes {
+			path = h.Value
+		}
+	}
+	if earlier, endsHere := strings.CutSuffix(string(path), ","+source); endsHere {
+		return earlier + ","
+	}
+	return ""
+}
+
+// path returns the value of status.HeaderPath.
+func (l *letter) path(o origin) string { return l.earlier + o.source.Topic + "," + o.target }
+
+// loops reports whether the letter would go to a topic that has its record already, or has made too many hops.
+func (l *letter) loops(o origin) bool {
+	return l.hops > maxHops || o.target == o.source.Topic || slices.Contains(strings.Split(l.earlier, ","), o.target)
+}
