@@ -59,7 +59,7 @@
 // # Full, failed and hanging disks
 //
 // A full disk has not failed. Appends fail with kerr.KafkaStorageError until there is space
-// again, and everything else goes on (see diskSpace). Clients retry such appends, while a
+// again, except those of groups, and everything else goes on (see diskSpace). Clients retry, while a
 // directory that went offline would need a restart of the broker. A network file system that
 // accepts writes and reports a full disk only in the fsync has failed.
 //

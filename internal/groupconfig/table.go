@@ -79,7 +79,7 @@ var table = []setting{
 		number: func(s *Settings, n int64) { s.Share.AssignmentInterval = millis(n) },
 		doc:    "The share group computes at most one assignment in this many milliseconds."},
 	{name: AutoOffsetReset, kind: kmsg.ConfigTypeString, value: "latest", parse: parseOffsetReset,
-		doc: "The share group starts here in a partition that is new to it: latest, earliest, or by_duration:PnDTnHnMnS before now."},
+		doc: "The share group starts here in a topic that is new to it: latest, earliest, or by_duration:PnDTnHnMnS before now."},
 	{name: IsolationLevel, kind: kmsg.ConfigTypeString, value: "read_uncommitted", parse: parseIsolation,
 		doc: "With read_committed, the share group gets no records of open or aborted transactions. With read_uncommitted, it gets all."},
 	{name: "share.renew.acknowledge.enable", kind: kmsg.ConfigTypeBoolean, value: "true",
