@@ -11,6 +11,7 @@ require (
 	github.com/cockroachdb/datadriven v1.0.3 // tests: scenario files of the state machines
 	github.com/go-jose/go-jose/v4 v4.1.9 // signatures of tokens
 	github.com/go-zookeeper/zk v1.0.4 // tests: a client of the embedded ZooKeeper
+	github.com/google/jsonschema-go v0.4.4 // compares records with JSON Schemas
 	github.com/jcmturner/gokrb5/v8 v8.4.4 // Kerberos: encryption and messages
 	github.com/klauspost/compress v1.20.3 // gzip, snappy, zstd
 	github.com/pierrec/lz4/v4 v4.1.33 // LZ4 frames
@@ -28,7 +29,7 @@ require (
 	golang.org/x/sys v0.50.0 // open-file-description locks, statfs, fallocate
 	golang.org/x/term v0.47.0 // passwords that are typed
 	google.golang.org/genproto v0.0.0-20250603155806-513f23925822 // tests: the source of the built-in files of google/type
-	google.golang.org/protobuf v1.36.12 // Protobuf's descriptors and wire format
+	google.golang.org/protobuf v1.36.12 // decodes Protobuf records
 )
 
 require (

@@ -150,6 +150,17 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		}
 		return b.String()
 	}
+	chain := "" // from d0 to d400
+	for i := range 400 {
+		chain += fmt.Sprintf(`"d%d":{"$ref":"#/definitions/d%d"},`, i, i+1)
+	}
+	afterChain := func(schema string) string {
+		return `{"$ref":"#/definitions/d0","definitions":{` + chain + `"d400":` + schema + `}}`
+	}
+	var alike strings.Builder // different items with one hash
+	for i := range 5000 {
+		fmt.Fprintf(&alike, "[%s0],", strings.NewReplacer("0", "null,", "1", "false,").Replace(fmt.Sprintf("%013b", i)))
+	}
 	mock := schemastest.Start(t, false)
 	r := open(t, mock.URL)
 	for i, test := range []struct{ name, kind, schema, payload, want string }{
@@ -190,6 +201,8 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		{"long options", "PROTOBUF", proto3 + `message M {} option a = ` + strings.Repeat("[", 400_000) + strings.Repeat("]", 400_000) + ";", "\x00", "{} <nil>"},
 		{"32 nested messages", "PROTOBUF", proto3 + strings.Repeat("message M {", 32) + strings.Repeat("}", 32), "\x00", "cannot be used"},
 		{"many broken rules", "PROTOBUF", proto3 + "message M {" + strings.Repeat("int32 f=0;", 20_000) + "}", "\x00", "two fields"},
+		{"many scopes", "PROTOBUF", proto3 + "package " + strings.Repeat("a.", 240) + "a; message M {" + many(5000, "T f%d = %[1]d;") + "}", "\x00", "the schema is too large"},
+		{"wide oneof", "PROTOBUF", proto3 + "message M { oneof o {" + many(5000, "int32 f%d = %[1]d;") + "}}", "\x00" + strings.Repeat("\x08\x01", 1<<20), "more than 100,000 values"},
 		{"no index", "PROTOBUF", protoTree, "", "lacks the indexes"},
 		{"wrong index", "PROTOBUF", protoTree, "\x02\x06", "the index 3, and the schema has 1"},
 		{"cut", "PROTOBUF", protoTree, "\x00\x12\x05a", "T is damaged"},
@@ -203,7 +216,7 @@ func TestBadSchemasAndRecords(t *testing.T) {
 			message M { confluent.type.Decimal d = 1 [(confluent.field_meta) = {params: [{key: "scale", value: "2"}]}]; }`, "\x00\x0a\x05\x0a\x01\x7b\x18\x02", `{"d":"1.23"} <nil>`},
 
 		{"no JSON", "JSON", `{}`, "{grain", "it is no JSON"},
-		{"wrong JSON", "JSON", `{"properties":{"a":{"$ref":"#/$defs/A"}},"$defs":{"A":{"type":"integer"}}}`, `{"a": "x"}`, `at /a, type: the value has type "string", want "integer"`},
+		{"wrong JSON", "JSON", `{"properties":{"a":{"$ref":"#/$defs/A"}},"$defs":{"A":{"type":"integer"}}}`, `{"a": "x"}`, `at /$defs/A, type: x has type "string", want "integer"`},
 		{"missing property", "JSON", `{"required":["a"]}`, `{}`, `required: missing properties: ["a"]`},
 		{"cents", "JSON", `{"multipleOf":0.01}`, `19.99`, `19.99 <nil> <nil>`},
 		{"no JSON Schema", "JSON", `{"type":`, `{}`, "{} <nil> the record was not compared"},
@@ -217,6 +230,13 @@ func TestBadSchemasAndRecords(t *testing.T) {
 		{"long divisor", "JSON", `{"multipleOf":` + strings.Repeat("7", 500_000) + `}`, strings.Repeat("7", 1<<20), "would take too long"},
 		{"nested ids", "JSON", strings.Repeat(`{"$id":"`+long[:1900]+`/","not":`, 90) + `{"x":[` + many(30_000, `{"$id":"%d"},`) + `0]}` + strings.Repeat("}", 90), `1`, "the schema is too large"},
 		{"many comparisons", "JSON", `{"allOf":[` + strings.Repeat(`{"uniqueItems":true},`, 1000) + `{}]}`, "[" + many(90_000, "%d,") + "0]", "would take too long"},
+		{"items with one hash", "JSON", `{"uniqueItems":true}`, "[" + alike.String() + "0]", "would take too long"},
+		{"large exponents", "JSON", `{"items":{"type":"integer"}}`, "[" + strings.Repeat("1e999999,", 1000) + "0]", "would take too long"},
+		{"long text in a deep error", "JSON", afterChain(`{"maxLength":1}`), `"` + strings.Repeat(long, 10) + `"`, "would take too long"},
+		{"many names in a deep error", "JSON", afterChain(`{"additionalProperties":false}`), "{" + many(50_000, `"%d":0,`) + `"z":0}`, "would take too long"},
+		{"many errors", "JSON", `{"items":{"anyOf":[` + strings.Repeat(`{"type":"null"},`, 9) + `{}]}}`, "[" + strings.Repeat("1,", 5000) + "0]", "0] <nil> <nil>"},
+		{"many schemas", "JSON", `{"allOf":[` + strings.Repeat(`{"minimum":0.1},`, 19_000) + `{}]}`, `1`, "1 <nil> <nil>"},
+		{"many objects", "JSON", `{"items":{"type":"object","properties":{"a":{"type":"integer"},"b":{"type":"string"}}}}`, "[" + strings.Repeat(`{"a":1,"b":"x"},`, 30_000) + "{}]", "{}] <nil> <nil>"},
 		{"deep JSON", "JSON", `{"items":{"$ref":"#"}}`, strings.Repeat("[", 5000) + strings.Repeat("]", 5000), "levels deep"},
 	} {
 		t.Run(test.name, func(t *testing.T) {

@@ -31,6 +31,16 @@ type member struct {
 	value any
 }
 
+// get returns nil if there is no such member.
+func (o object) get(name string) any {
+	for _, m := range o {
+		if m.name == name {
+			return m.value
+		}
+	}
+	return nil
+}
+
 // marshal writes objects, []any, and what package json can write. It stops at the limits, because each value can
 // repeat a long name of the schema.
 func marshal(value any) ([]byte, error) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"regexp"
 	"regexp/syntax"
 	"strconv"
 	"strings"
@@ -14,20 +13,17 @@ import (
 
 var errPatternSize = errors.New("the patterns of the schema are too large")
 
-// pattern is a regular expression of a schema.
+// javaEnd stands for $, which in Java allows a line end after it.
+const javaEnd = `(?:\r?\n?$)`
+
+// pattern is a regular expression of a schema in Go's syntax.
 type pattern struct {
-	*regexp.Regexp
+	text string
 	size int // about its instructions
 }
 
-// matches allows a line end after $, as Java does.
-func (p *pattern) matches(text string) bool {
-	line := strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
-	return p.MatchString(text) || line != text && p.MatchString(line)
-}
-
-// compilePattern takes the size of a pattern from left. Repetitions make a short one large.
-func compilePattern(text string, left *int) (*pattern, error) {
+// translatePattern takes the size of a pattern from left. Repetitions make a short one large.
+func translatePattern(text string, left *int) (*pattern, error) {
 	if len(text) > 4<<10 {
 		return nil, errors.New("a pattern of the schema has more than 4 KiB")
 	}
@@ -43,12 +39,11 @@ func compilePattern(text string, left *int) (*pattern, error) {
 		*left -= 100 * strings.Count(strings.ToLower(text), `\p`) // the parser has copied their tables
 		return nil, fmt.Errorf("the pattern %.100q is not supported: %w", text, err)
 	}
-	p := &pattern{size: patternSize(parsed)}
+	p := &pattern{translated, patternSize(parsed)}
 	if *left -= p.size; *left < 0 {
 		return nil, errPatternSize
 	}
-	p.Regexp, err = regexp.Compile(translated)
-	return p, err
+	return p, nil
 }
 
 // foldingCost counts the characters that can end a wide range. If a pattern ignores case, the parser visits each
@@ -81,14 +76,14 @@ func fromJava(text string) (string, error) {
 			return "", errors.New("it combines character classes")
 		case c == '[' || c == ']':
 			inClass = c == '['
+		case !inClass && (c == '$' || strings.HasPrefix(text, `\Z`)):
+			out.WriteString(javaEnd)
+			text = strings.TrimPrefix(text, `\`)[1:]
+			continue
 		case c != '\\' || len(text) == 1:
 		case text[1] == 'Q':
 			_, after, _ := strings.Cut(text, `\E`)
 			size = len(text) - len(after)
-		case text[1] == 'Z':
-			out.WriteString(`\z`)
-			text = text[2:]
-			continue
 		default:
 			class, size = javaEscape(text)
 		}

@@ -25,6 +25,7 @@ func TestJSONSchemaRules(t *testing.T) {
 		{`"exclusiveMinimum":` + id, next, id},
 		{`"exclusiveMaximum":-0.1`, "-0.10000000000000000001", "-1e-1"},
 		{`"maximum":1e400`, "9e399", "1e999999999"},
+		{`"oneOf":[{"type":"null"},{"type":"number","minimum":0.1,"maximum":0.3}]`, "0.1", "0.31"},
 		{`"multipleOf":10`, next, id},
 		{`"multipleOf":0.01`, "19.99", "19.991"},
 		{`"multipleOf":0.8`, "1e999999999", "2"},
@@ -83,6 +84,10 @@ func TestRulesThatAreNotApplied(t *testing.T) {
 		{name: "in not", schema: `{"not":{"pattern":"(?=x)"}}`, payload: `"a"`, want: warning},
 		{name: "in oneOf", schema: `{"oneOf":[{"pattern":"(?=x)"},true]}`, payload: `"a"`, want: warning},
 		{name: "in if", schema: `{"if":{"pattern":"(?=x)"},"then":false}`, payload: `"a"`, want: warning},
+		{name: "rounded bound in not", schema: `{"not":{"minimum":0.1}}`, payload: `0.09999999999999999999`, want: warning},
+		{name: "rounded bound in oneOf", schema: `{"oneOf":[{"maximum":1234567890123456789},{"minimum":1234567890123456790}]}`, payload: `1234567890123456789`, want: warning},
+		{name: "fraction as a divisor in if", schema: `{"if":{"multipleOf":0.5},"then":false}`, payload: `0.7`, want: warning},
+		{name: "multiple that is rounded", schema: `{"multipleOf":1000003}`, payload: `1000003000022000066`, want: warning},
 		{name: "for names", schema: `{"patternProperties":{"(?=a)":true},"additionalProperties":false}`, payload: `{"a":1}`, want: warning},
 		{name: "dynamic reference", schema: `{"$schema":"https://json-schema.org/draft/2020-12/schema","$dynamicRef":"#a","unevaluatedProperties":false}`, payload: `{"a":1}`, want: warning},
 	})

@@ -24,6 +24,7 @@ import (
 	_ "google.golang.org/genproto/googleapis/type/timeofday"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protodesc"
+	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/descriptorpb"
 	_ "google.golang.org/protobuf/types/known/anypb"
@@ -100,9 +101,10 @@ func TestBuiltInFiles(t *testing.T) {
 			t.Errorf("%s has no type", path)
 		}
 		for name, one := range types {
-			for _, f := range one.fields {
-				if f.kind == 0 {
-					t.Errorf("%s: the type of %s.%s is missing", path, name, f.name)
+			m, isMessage := one.(protoreflect.MessageDescriptor)
+			for i := 0; isMessage && i < m.Fields().Len(); i++ {
+				if f := m.Fields().Get(i); f.Kind() == 0 {
+					t.Errorf("%s: the type of %s.%s is missing", path, name, f.JSONName())
 				}
 			}
 		}

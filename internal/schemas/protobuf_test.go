@@ -73,6 +73,17 @@ func TestMessageIndexes(t *testing.T) {
 	})
 }
 
+// There are 2^40 ways from the last file to the first.
+func TestManyPublicImports(t *testing.T) {
+	var references []string
+	imports := ""
+	for i := range 41 {
+		references = append(references, fmt.Sprint(i), proto3+imports)
+		imports += fmt.Sprintf(`import public "%d";`, i)
+	}
+	testExamples(t, "PROTOBUF", []example{{name: "all", schema: proto3 + imports + "message M {}", references: references, payload: "\x00", want: fits("{}")}})
+}
+
 func TestAcceptedProtobufSchemas(t *testing.T) {
 	const one = "\x00\x08\x01"
 	var examples []example
@@ -114,6 +125,10 @@ func TestAcceptedProtobufSchemas(t *testing.T) {
 			references: []string{"a.proto", proto3 + `message A { int32 n = 1; }`, "b/a.proto", proto3 + `message A { int32 n = 1; }`}},
 		{name: "an imported type hides one that is not", schema: proto3 + `package p; import "a.proto"; message M { A a = 1; }`, payload: inner, want: fits(`{"a":{"n":1}}`),
 			references: []string{"b.proto", proto3 + `package p; message A { int32 other = 1; }`, "a.proto", proto3 + `import "b.proto"; message A { int32 n = 1; }`}},
+		{name: "a type that is not imported", schema: proto3 + `import "a.proto"; message M { B b = 1; }`, payload: inner, want: fits(`{"b":{"n":1}}`),
+			references: []string{"b.proto", proto3 + `message B { int32 n = 1; }`, "a.proto", proto3 + `import "b.proto";`}},
+		{name: "own type with a well-known name", schema: proto3 + `package google.protobuf; message Timestamp { string seconds = 1; }`, payload: "\x00", want: fits(`{"seconds":""}`)},
+		{name: "empty enum", schema: proto3 + `message M { E e = 1; } enum E {}`, payload: "\x00", want: fits(`{"e":0}`)},
 		{name: "a reference replaces a built-in file", schema: proto3 + `import "google/type/date.proto"; message M { google.type.Date d = 1; }`, payload: inner, want: fits(`{"d":{"era":1}}`),
 			references: []string{"google/type/date.proto", proto3 + `package google.type; message Date { int32 era = 1; }`}},
 		{name: "group that became a message", schema: proto2 + `message M { optional G g = 1; message G { optional int32 n = 1; } }`, payload: "\x00\x0b\x08\x01\x0c", want: fits(`{"g":{"n":1}}`)},
