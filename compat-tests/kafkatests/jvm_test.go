@@ -49,6 +49,7 @@ type jvm struct {
 // jvms reuses JVMs, because a start costs more than most tests.
 type jvms struct {
 	t    *testing.T // the JVMs end with this test
+	dir  string
 	args []string
 
 	mu   sync.Mutex
@@ -77,7 +78,7 @@ func newJVMs(t *testing.T, jars string) *jvms {
 	if level == "" {
 		level = "off"
 	}
-	return &jvms{t: t, args: []string{"-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.io.tmpdir=" + dir,
+	return &jvms{t: t, dir: dir, args: []string{"-Xmx1g", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData", "-Djava.io.tmpdir=" + dir,
 		"-Djdk.net.hosts.file=" + hosts, "-Dorg.slf4j.simpleLogger.defaultLogLevel=" + level, "-Dorg.slf4j.simpleLogger.showDateTime=true",
 		"-cp", classPath, "org.apache.kafka.common.test.junit.Runner"}}
 }
@@ -113,6 +114,7 @@ func (p *jvms) take(t harness.TB) *jvm {
 	p.mu.Unlock()
 
 	cmd := exec.Command("java", p.args...)
+	cmd.Dir = p.dir
 	input, err := cmd.StdinPipe()
 	if err != nil {
 		t.Fatal(err)

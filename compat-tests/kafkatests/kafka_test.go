@@ -119,7 +119,16 @@ func (s *suite) runTest(t *testing.T, o order) {
 	if !listed {
 		known = s.known[path.Dir(name)]
 	}
-	v := judge(known, s.attempts, func() string {
+	var v verdict
+	defer func() { // also if the harness has ended the test
+		if t.Failed() {
+			v = failed
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.verdicts[v] = append(s.verdicts[v], name)
+	}()
+	v = judge(known, s.attempts, func() string {
 		done := s.jvms.run(t, o)
 		if done.Failure == "" && done.Passed != 1 {
 			done.Failure = "JUnit has not run the test"
@@ -132,13 +141,9 @@ func (s *suite) runTest(t *testing.T, o order) {
 	if known.reason != "" {
 		t.Logf("%s: %s", v, known.reason)
 	}
-	if v == failed || t.Failed() {
-		v = failed
+	if v == failed {
 		t.Fail()
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.verdicts[v] = append(s.verdicts[v], name)
 }
 
 func shortName(t *testing.T) string { return strings.TrimPrefix(t.Name(), "TestKafka/") }
