@@ -46,6 +46,7 @@ type PlannedTopic struct {
 	Missing []int32
 
 	assignment zkmeta.TopicAssignment
+	inventedID bool // no log has said the id
 }
 
 // foundLog is a partition's directory.
@@ -176,8 +177,8 @@ func (p *Plan) identify(name string, logs []foundLog) (*PlannedTopic, error) {
 	}
 	switch stored, other := t.assignment.ID, commonestID(logs, t.assignment.ID); {
 	case stored.IsZero() && other.IsZero():
-		t.ID = protocol.NewTopicID()
-	case stored.IsZero():
+		t.ID, t.inventedID = protocol.NewTopicID(), true
+	case stored.IsZero(), !other.IsZero() && p.isInvented(name, stored):
 		t.ID = other
 	case other.IsZero() || p.isDeleting(name) || p.mayHaveRecords(name, t.assignment, logs):
 		t.ID = stored
@@ -218,6 +219,12 @@ func (p *Plan) isDeleting(name string) bool {
 func (p *Plan) isRebuilt(name string, id protocol.TopicID) bool {
 	t := p.review.Topics[name]
 	return t.Rebuilt && t.Describes(id)
+}
+
+// isInvented reports whether an earlier plan has made up this id, and no log has got it since.
+func (p *Plan) isInvented(name string, id protocol.TopicID) bool {
+	t := p.review.Topics[name]
+	return t.InventedID && t.Describes(id)
 }
 
 // mayHaveRecords reports whether there is a sign that the topic in ZooKeeper has records on any broker. If it is

@@ -157,6 +157,25 @@ func TestRebuildWithoutBackup(t *testing.T) {
 	s.check("/brokers/topics/orders/partitions/0/state", `"leader":-1,"leader_epoch":3000010,"isr":[]`)
 }
 
+// A log that never had a record does not say its topic's id. The next machine may have the records.
+func TestRebuildBeginsWithEmptyLogs(t *testing.T) {
+	s := newSite(t)
+	for _, broker := range []int32{1, 2} {
+		s.write(fmt.Sprintf("/logs%d/meta.properties", broker), fmt.Sprintf("version=0\nbroker.id=%d\ncluster.id=abc\n", broker))
+		s.write(fmt.Sprintf("/logs%d/t-%[1]d/00000000000000000000.log", broker), "")
+		s.rebuild(broker)
+	}
+	s.log(3, "t-0", idA, 4)
+	if p := s.rebuild(3); len(p.Topics) != 1 || p.Topics[0].Name != "t" {
+		t.Errorf("the plan has %+v", p.Topics)
+	}
+	s.check("/brokers/topics/t", idA.String()+`","partitions":{"0":[3],"1":[1],"2":[2]}`)
+
+	s.log(4, "t-0", idB, 4) // now the id is known
+	s.rebuild(4)
+	s.check("/brokers/topics/t", idA.String())
+}
+
 func TestRebuildOfOtherTopicID(t *testing.T) {
 	const recovered = "t.recovered-bb000000"
 	for name, c := range map[string]struct {

@@ -78,6 +78,7 @@ func (p *Plan) reviewChanges() (changed, removed []Node) {
 			restored = review.Topic{Confirmed: true} // its settings are not from a backup
 		}
 		restored.ID, restored.Rebuilt = t.ID.String(), true
+		restored.InventedID = restored.InventedID || t.inventedID
 		changed = append(changed, Node{Path: review.TopicPath(t.Name), Data: review.Encode(restored)})
 		for _, name := range []string{t.Name, t.From} {
 			if mended[name] == nil {

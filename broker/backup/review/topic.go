@@ -12,6 +12,9 @@ type Topic struct {
 	ID string `json:"id,omitempty"` // empty for a topic from before Kafka 2.8
 	// Rebuilt means that log directories have shown that ID is the topic's current id.
 	Rebuilt bool `json:"rebuilt,omitempty"`
+	// InventedID means that no log has said the id so far, as logs without records do not. The logs of another broker
+	// may have the true one. The first broker that starts ends this, because it gives the id to its logs.
+	InventedID bool `json:"invented_id,omitempty"`
 	// Deletes lists the settings that would delete records, such as "retention.ms=3600000".
 	Deletes string `json:"deletes,omitempty"`
 	// Confirmed means that the operator accepts these settings, and that partitions without a log begin
