@@ -26,7 +26,8 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		View:           p.view,
 		Peers:          p.peers,
 		PartitionsOf:   p.partitionsOf,
-		TopicIDs:       func(ctx context.Context) (map[protocol.TopicID]bool, error) { return topicIDs(ctx, p.zk.Topics) },
+		TopicIDs:       p.existingTopicIDs,
+		MayReturn:      p.review.MayReturn,
 		CreateTopic:    func(ctx context.Context, topic string) error { return createInternalTopic(ctx, p.topics, topic) },
 		NextProducerID: p.producerIDs.Next,
 		Logger:         p.levels.Logger,
@@ -47,6 +48,14 @@ func (p *parts) partitionsOf(ctx context.Context, topic string) (int32, error) {
 		return 0, found[0].Err
 	}
 	return int32(len(found[0].Partitions)), nil
+}
+
+// existingTopicIDs returns the ids of all topics. It fails while a restore may bring further ones back.
+func (p *parts) existingTopicIDs(ctx context.Context) (map[protocol.TopicID]bool, error) {
+	if err := p.review.CheckTopicsKnown(); err != nil {
+		return nil, err
+	}
+	return topicIDs(ctx, p.zk.Topics)
 }
 
 // topicIDs reads the ids of all topics from ZooKeeper.

@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/startup"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/cluster/users"
+	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/jvm"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -49,7 +50,7 @@ func (p *parts) identify(ctx context.Context) error {
 	alone := p.cfg.ZooKeeper.Embedded && p.cfg.ZooKeeper.EmbeddedListen == ""
 	p.review, err = review.Open(ctx, review.Config{
 		BrokerID: p.id, ExpectLogs: !alone && p.store.Meta().ClusterID != "", Settings: p.settings, Store: p.store, Logger: p.logger,
-		IsInternal: coordinators.IsInternalTopic,
+		IsInternal: coordinators.IsInternalTopic, ShareTopics: group.ShareTopicsOf,
 	}, p.zk)
 	if err != nil {
 		return err

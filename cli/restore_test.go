@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -188,17 +189,19 @@ func TestRestoreOfQueues(t *testing.T) {
 	restore := b.backUp()
 	const create = "group create-queue workers --topic jobs --dead-letters"
 	succeedLine(t, "", create)
+	succeedLine(t, "", "group create-queue idle --topic unused") // without records, the topic comes back with another id
 	succeedLine(t, "", "group create-queue gone --topic other")
 	succeedLine(t, "", "group delete gone")
 	succeedLine(t, "job\n", "produce jobs")
 	restore()
 
 	pending := b.pending()
-	wantParts(t, pending, "jobs restore-queues queues without settings in the backup: workers", "mails restore-queues queues with settings from the backup: old")
+	wantParts(t, pending, "jobs restore-queues queues without settings in the backup: workers", "mails restore-queues queues with settings from the backup: old",
+		"unused restore-queues queues without settings in the backup: idle")
 	if strings.Contains(pending, "gone") {
 		t.Errorf("a deleted queue waits:\n%s", pending)
 	}
-	wantParts(t, run(t, "", "doctor").out, "The queues of 2 restored topics deliver nothing")
+	wantParts(t, run(t, "", "doctor").out, "The queues of 3 restored topics deliver nothing")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -207,7 +210,7 @@ func TestRestoreOfQueues(t *testing.T) {
 		out := writerFunc(func(p []byte) (int, error) { printed <- string(p); return len(p), nil })
 		ended <- runInto(ctx, out, "consume", "jobs", "--queue", "workers", "--max-messages", "1")
 	}()
-	b.awaitLog("the queues of topic jobs wait for a decision", printed)
+	b.awaitLog(regexp.MustCompile("the queues of topic jobs wait for a decision"), printed)
 	succeedLine(t, "", create)
 	b.confirm("jobs")
 	if got := <-ended; got.code != 0 || <-printed != "job\n" {
@@ -218,10 +221,35 @@ func TestRestoreOfQueues(t *testing.T) {
 	}
 }
 
+// Brokers may start before gracchus restore --from-logs. The queue's topic then looks like a deleted one.
+func TestQueueKeepsItsPlaceWhileItsTopicIsStray(t *testing.T) {
+	b := startStoredBroker(t)
+	succeedLine(t, "", "group create-queue old --topic mails") // the backup has the topics of the coordinators
+	file := b.file + ".backup"
+	succeed(t, "", "backup", file, b.file)
+	const create = "group create-queue workers --topic jobs"
+	succeedLine(t, "", create)
+	succeedLine(t, "done\nopen\n", "produce jobs")
+	expect(t, "done\n", "", "consume", "jobs", "--queue", "workers", "--max-messages", "1")
+	b.stop()
+	succeed(t, "", "restore", file, b.file, "--yes")
+	b.settings["share.coordinator.cold.partition.snapshot.interval.ms"] = "50"
+	b.start()
+	b.awaitLog(regexp.MustCompile("the topics of share-partitions exist|removing the state of share-partitions"), nil)
+	awaitOutput(t, "workers", "group", "list") // the group is loaded
+	b.stop()
+	succeed(t, "", "restore", "--from-logs", b.file, "--yes")
+	b.start()
+	wantParts(t, b.pending(), "jobs restore-queues")
+	succeedLine(t, "", create)
+	b.confirm("jobs")
+	expect(t, "open\n", "", "consume", "jobs", "--queue", "workers", "--max-messages", "1")
+}
+
 // awaitLog waits for a text in the broker's log. The test fails if early has a value first.
-func (b *storedBroker) awaitLog(text string, early <-chan string) {
+func (b *storedBroker) awaitLog(text *regexp.Regexp, early <-chan string) {
 	b.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !strings.Contains(b.logged(), text); time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); !text.MatchString(b.logged()); time.Sleep(10 * time.Millisecond) {
 		if len(early) > 0 {
 			b.t.Fatalf("got %q before the log has %q", <-early, text)
 		}

@@ -18,6 +18,8 @@ type Environment struct {
 	Features func() feature.Finalized
 	Broker   *groupconfig.Broker // the settings of all groups
 	Group    groupconfig.Lookup  // the settings of one group
+	// MayReturn reports whether a restore may bring back a topic that does not exist. It may be nil.
+	MayReturn func(topic string) bool
 
 	watched atomic.Bool // a membership has read the topics, so groups must learn of new ones
 	// maxBatchBytes returns the largest batch that the partition of a group accepts. New sets it.

@@ -111,6 +111,9 @@ func (s *shareMembership) forgetDeletedTopics() {
 	for _, id := range s.states.partitions.ids() {
 		if _, exists := view.TopicByID(id); ready && !exists {
 			t := s.states.partitions[id]
+			if s.env.MayReturn != nil && s.env.MayReturn(t.name) {
+				continue
+			}
 			if delete(s.states.partitions, id); !t.deleting {
 				s.noteMissing(t.name)
 			}

@@ -21,13 +21,14 @@ import (
 
 // checker compares the logs of a starting broker with ZooKeeper, and reports the differences.
 type checker struct {
-	broker     int32
-	expectLogs bool
-	zk         *zkmeta.Client
-	store      *storage.Store
-	settings   *config.Settings
-	isInternal func(topic string) bool
-	logger     *slog.Logger
+	broker      int32
+	expectLogs  bool
+	zk          *zkmeta.Client
+	store       *storage.Store
+	settings    *config.Settings
+	isInternal  func(topic string) bool
+	shareTopics ShareTopics
+	logger      *slog.Logger
 }
 
 // run compares all logs at the broker's first start after a restore. Later it compares only the topics that
@@ -97,11 +98,12 @@ func (c checker) settingsCheck(ctx context.Context, topics map[string]*compariso
 	}
 	found, err := c.findTraces(ctx, topics)
 	return func(name string, t *Topic) {
+		t.InventedID = false
 		if !t.Confirmed && t.Deletes == "" {
 			t.Deletes = deletingSettings(c.settings.Topic(own[name].Values), c.isInternal(name))
 		}
 		t.noteRelay(relayconfig.Enabled(own[name].Values), found.relays[name])
-		t.noteQueues(found.queues[topics[name].assignment.ID.String()], hasSettings)
+		t.noteQueues(slices.Concat(found.queuesByID[topics[name].assignment.ID.String()], found.queuesByName[name]), hasSettings)
 	}, err
 }
 

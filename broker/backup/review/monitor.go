@@ -29,11 +29,15 @@ type Config struct {
 	// false for new log directories, and if no other broker can join.
 	ExpectLogs bool
 	// IsInternal reports whether a topic belongs to a coordinator.
-	IsInternal func(topic string) bool
-	Settings   *config.Settings
-	Store      *storage.Store
-	Logger     *slog.Logger
+	IsInternal  func(topic string) bool
+	ShareTopics ShareTopics
+	Settings    *config.Settings
+	Store       *storage.Store
+	Logger      *slog.Logger
 }
+
+// ShareTopics reads a record of __consumer_offsets: group.ShareTopicsOf.
+type ShareTopics func(key, value []byte) (group string, topics []string, ok bool)
 
 // Hooks are the calls with which a Monitor applies changes of the review.
 type Hooks struct {
@@ -86,7 +90,10 @@ func (m *Monitor) Check(ctx context.Context) error {
 	if !s.Exists() {
 		return nil
 	}
-	c := checker{broker: m.cfg.BrokerID, expectLogs: m.cfg.ExpectLogs, zk: m.zk, store: m.cfg.Store, settings: m.cfg.Settings, isInternal: m.cfg.IsInternal, logger: m.cfg.Logger}
+	c := checker{
+		broker: m.cfg.BrokerID, expectLogs: m.cfg.ExpectLogs, zk: m.zk, store: m.cfg.Store, settings: m.cfg.Settings,
+		isInternal: m.cfg.IsInternal, shareTopics: m.cfg.ShareTopics, logger: m.cfg.Logger,
+	}
 	if err := c.run(ctx, s); err != nil {
 		return fmt.Errorf("compare the logs with the restored state: %w", err)
 	}
@@ -317,6 +324,21 @@ func (m *Monitor) Holds(topic string) bool { return !m.checked.Load() || m.state
 // LostRelay reports whether a topic is a relay topic whose settings the backup lacks. It may get them again
 // although it has records.
 func (m *Monitor) LostRelay(topic string) bool { return m.state.Load().lostRelay(topic) }
+
+// MayReturn reports whether gracchus restore --from-logs can bring back a topic of this name. Its queues must not take
+// it for a deleted one.
+func (m *Monitor) MayReturn(topic string) bool { return m.state.Load().hasStrays(topic) }
+
+// CheckTopicsKnown returns an error while any topic may return.
+func (m *Monitor) CheckTopicsKnown() error {
+	s := m.state.Load()
+	for topic := range s.Reports {
+		if s.hasStrays(topic) {
+			return errors.New("brokers have logs that the restored backup does not know, see gracchus restore --pending")
+		}
+	}
+	return nil
+}
 
 // refreshLimit is how long the queues of a restored cluster wait for ZooKeeper.
 const refreshLimit = 2 * time.Second

@@ -14,18 +14,22 @@ import (
 
 // traces are what a broker's logs say about relay topics and queues. Their settings are only in ZooKeeper.
 type traces struct {
-	relays map[string]bool     // by topic
-	queues map[string][]string // the share groups that read a topic, by its id
+	relays map[string]bool // by topic
+	// These have the share groups that read a topic. The share coordinator knows its id, and must respond before a
+	// queue delivers. The group coordinator knows its name; a topic without records is rebuilt with another id.
+	queuesByID, queuesByName map[string][]string
 }
 
 // findTraces reads the traces in this broker's logs. It skips what it cannot read, so that the broker starts.
 func (c checker) findTraces(ctx context.Context, topics map[string]*comparison) (traces, error) {
-	found := traces{relays: map[string]bool{}, queues: map[string][]string{}}
+	found := traces{relays: map[string]bool{}, queuesByID: map[string][]string{}, queuesByName: map[string][]string{}}
 	for tp, log := range c.store.Logs() {
 		var err error
 		switch t := topics[tp.Topic]; {
 		case tp.Topic == protocol.ShareGroupStateTopic:
-			err = found.addQueues(ctx, log)
+			err = found.addStates(ctx, log)
+		case tp.Topic == protocol.ConsumerOffsetsTopic:
+			err = found.addGroups(ctx, log, c.shareTopics)
 		case t != nil && t.assignment != nil && !t.hasOtherID(t.logs[tp.Partition]) && !found.relays[tp.Topic]:
 			found.relays[tp.Topic], err = isRelayLog(ctx, log)
 		}
@@ -60,34 +64,57 @@ func isRelayLog(ctx context.Context, log *commitlog.Log) (is bool, err error) {
 	return is, err
 }
 
-// addQueues adds the share-partitions that have a state in a log of the share coordinator.
-func (t traces) addQueues(ctx context.Context, log *commitlog.Log) error {
+// addStates adds the share-partitions that have a state in a log of the share coordinator.
+func (t traces) addStates(ctx context.Context, log *commitlog.Log) error {
 	keys := map[state.Key]bool{}
+	err := eachRecord(ctx, log, func(r record.Record) {
+		switch key, err := state.KeyOfRecord(r.Key); {
+		case err != nil: // the coordinator reports it
+		case r.Value == nil:
+			delete(keys, key)
+		default:
+			keys[key] = true
+		}
+	})
+	for key := range keys {
+		id := key.TopicID.String()
+		t.queuesByID[id] = append(t.queuesByID[id], key.Group)
+	}
+	return err
+}
+
+// addGroups adds the share groups in a log of the group coordinator.
+func (t traces) addGroups(ctx context.Context, log *commitlog.Log, shareTopics ShareTopics) error {
+	groups := map[string][]string{}
+	err := eachRecord(ctx, log, func(r record.Record) {
+		if group, topics, ok := shareTopics(r.Key, r.Value); ok {
+			groups[group] = topics
+		}
+	})
+	for group, topics := range groups {
+		for _, topic := range topics {
+			t.queuesByName[topic] = append(t.queuesByName[topic], group)
+		}
+	}
+	return err
+}
+
+// eachRecord calls use with the records of a coordinator's log. It goes on after a batch that it cannot read.
+func eachRecord(ctx context.Context, log *commitlog.Log, use func(record.Record)) error {
 	var unreadable error
 	err := eachBatch(ctx, log, func(b record.Batch) bool {
 		if b.Magic() != 2 || b.IsControl() {
 			return true
 		}
 		for r, err := range b.Records(record.MaxDecompressed(log.Config().MaxMessageBytes)) {
-			var key state.Key
-			if err == nil {
-				key, err = state.KeyOfRecord(r.Key)
-			}
-			switch {
-			case err != nil:
+			if err != nil {
 				unreadable = err
-			case r.Value == nil:
-				delete(keys, key)
-			default:
-				keys[key] = true
+				break
 			}
+			use(r)
 		}
 		return true
 	})
-	for key := range keys {
-		id := key.TopicID.String()
-		t.queues[id] = append(t.queues[id], key.Group)
-	}
 	return errors.Join(err, unreadable)
 }
 

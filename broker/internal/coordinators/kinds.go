@@ -43,7 +43,7 @@ var kinds = []Kind{{
 	},
 	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
 		settings := group.SettingsOf(d.Config, d.HeapBytes/4)
-		settings.Env = &group.Environment{Cluster: d.View.Snapshot, Features: d.Features, Broker: d.GroupLimits, Group: d.GroupSettings}
+		settings.Env = &group.Environment{Cluster: d.View.Snapshot, Features: d.Features, Broker: d.GroupLimits, Group: d.GroupSettings, MayReturn: d.MayReturn}
 		s.Groups, err = group.New(group.Config{
 			Settings:   settings,
 			Partitions: func(ctx context.Context) (int32, error) { return d.PartitionsOf(ctx, protocol.ConsumerOffsetsTopic) },

@@ -34,6 +34,8 @@ type Deps struct {
 	PartitionsOf func(ctx context.Context, topic string) (int32, error)
 	// TopicIDs reads the ids of all topics from ZooKeeper.
 	TopicIDs func(ctx context.Context) (map[protocol.TopicID]bool, error)
+	// MayReturn reports whether a restore may bring back a topic that does not exist. nil means that none returns.
+	MayReturn func(topic string) bool
 	// CreateTopic creates a coordinator's topic. It returns nil if the topic exists or is being created.
 	CreateTopic    func(ctx context.Context, topic string) error
 	NextProducerID func(ctx context.Context) (int64, error)
