@@ -27,14 +27,13 @@ func (t *shareTopicState) startOffset(partition int32) int64 {
 }
 
 // list lists partitions of a topic as initializing, unless they are listed.
-func (s *shareMembership) list(t *cluster.Topic, partitions []int32) {
-	st := &s.states
-	isNew := st.partitions[t.ID] == nil
-	st.partitions.begin(t.Name, ShareTopic{t.ID, partitions})
-	if i := slices.Index(st.missing, t.Name); i >= 0 {
-		st.missing = slices.Delete(st.missing, i, i+1)
+func (s *shareStates) list(t *cluster.Topic, partitions []int32) {
+	isNew := s.partitions[t.ID] == nil
+	s.partitions.begin(t.Name, ShareTopic{t.ID, partitions})
+	if i := slices.Index(s.missing, t.Name); i >= 0 {
+		s.missing = slices.Delete(s.missing, i, i+1)
 	} else if isNew {
-		st.partitions[t.ID].firstAdded = partitionCount(t)
+		s.partitions[t.ID].firstAdded = partitionCount(t)
 	}
 }
 
@@ -46,37 +45,32 @@ func partitionCount(t *cluster.Topic) int32 {
 }
 
 // noteMissing remembers the name of a topic that the group wants and that does not exist. It reports
-// whether that is a change.
-func (s *shareMembership) noteMissing(name string) bool {
-	st := &s.states
-	if slices.Contains(st.missing, name) || protocol.ValidateTopicName(name) != nil || missingBytes(name) > s.recordSpace() {
+// whether that is a change. The record may grow by space bytes.
+func (s *shareStates) noteMissing(name string, space int) bool {
+	if slices.Contains(s.missing, name) || protocol.ValidateTopicName(name) != nil || missingBytes(name) > space {
 		return false
 	}
-	st.missing = append(st.missing, name)
-	st.missing = slices.Delete(st.missing, 0, max(len(st.missing)-maxMissingTopics, 0))
+	s.missing = append(s.missing, name)
+	s.missing = slices.Delete(s.missing, 0, max(len(s.missing)-maxMissingTopics, 0))
 	return true
 }
 
 // noteMissingSubscriptions calls noteMissing for the members' topics that do not exist.
-func (s *shareMembership) noteMissingSubscriptions(left room) {
-	view, _ := s.env.topics()
+func (s *shareStates) noteMissingSubscriptions(view *cluster.Snapshot, members []*shareMember, space int) (changed bool) {
 	names := map[string]bool{}
-	for _, m := range s.sortedMembers() {
+	for _, m := range members {
 		for _, name := range m.topics {
 			if _, exists := view.Topic(name); !exists && len(names) < maxMissingTopics {
 				names[name] = true
 			}
 		}
 	}
-	changed := false
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if left -= room(missingBytes(name)); left >= 0 {
-			changed = s.noteMissing(name) || changed
+		if s.noteMissing(name, space) {
+			changed, space = true, space-missingBytes(name)
 		}
 	}
-	if changed {
-		s.writePartitions()
-	}
+	return changed
 }
 
 // missingBytes is at least what names of missing topics take, in the record and in memory.

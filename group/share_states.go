@@ -115,7 +115,7 @@ func (s *shareMembership) forgetDeletedTopics() {
 				continue
 			}
 			if delete(s.states.partitions, id); !t.deleting {
-				s.noteMissing(t.name)
+				s.states.noteMissing(t.name, s.recordSpace())
 			}
 		}
 	}
@@ -127,7 +127,9 @@ func (s *shareMembership) forgetDeletedTopics() {
 // initialize begins to initialize the subscribed partitions that need it, unless a job is under way or
 // has failed a moment ago. The topics are stale again afterwards in both cases.
 func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscription, left room, fx *effects) {
-	s.noteMissingSubscriptions(left)
+	if view, _ := s.env.topics(); s.states.noteMissingSubscriptions(view, s.sortedMembers(), min(s.recordSpace(), int(left))) {
+		s.writePartitions()
+	}
 	if s.states.job != nil || !s.states.retryAt.IsZero() {
 		return
 	}
@@ -145,7 +147,7 @@ func (s *shareMembership) initialize(now time.Time, subscriptions []shareSubscri
 				s.retryLater(now)
 				continue
 			}
-			s.list(t, unlisted)
+			s.states.list(t, unlisted)
 			known, listed, space, left = s.states.partitions[t.ID], true, space-size, left-room(size+shareStateBytes)
 		}
 		if known == nil {
@@ -264,7 +266,7 @@ func (s *shareMembership) replace(now time.Time, job *shareJob, minEpoch int32, 
 		if !exists { // it was deleted a moment ago
 			topic = &cluster.Topic{Name: names[t.ID], ID: t.ID}
 		}
-		s.list(topic, t.Partitions)
+		s.states.list(topic, t.Partitions)
 	}
 	s.epoch = max(s.epoch, minEpoch)
 	s.writeEpoch() // a coordinator that was replaced cannot write it, and so changes no state
@@ -297,7 +299,7 @@ func (s *shareMembership) jobDone(now time.Time, job *shareJob, fx *effects) (en
 	if job.endsGroup && job.failure() == nil {
 		return true
 	}
-	if job.err == nil && s.record(job) {
+	if job.err == nil && s.states.record(job) {
 		s.writePartitions()
 		s.assignedAt = time.Time{}
 	}
@@ -314,7 +316,7 @@ func (s *shareMembership) jobDone(now time.Time, job *shareJob, fx *effects) (en
 }
 
 // record notes what a job has achieved, and reports whether that is a change.
-func (s *shareMembership) record(job *shareJob) (changed bool) {
+func (s *shareStates) record(job *shareJob) (changed bool) {
 	var succeeded []sharePartition
 	failed := map[protocol.TopicID]bool{}
 	for _, p := range job.partitions {
@@ -326,13 +328,13 @@ func (s *shareMembership) record(job *shareJob) (changed bool) {
 	}
 	for _, id := range job.topics {
 		if !failed[id] {
-			delete(s.states.partitions, id)
+			delete(s.partitions, id)
 			changed = true
 		}
 	}
 	if job.kind != shareDelete {
 		for _, t := range shareTopicsOf(succeeded) {
-			changed = s.states.partitions.complete(t) || changed
+			changed = s.partitions.complete(t) || changed
 		}
 	}
 	return changed
