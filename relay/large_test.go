@@ -13,9 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/internal/race"
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -47,6 +49,22 @@ func TestRecordThatFitsOnlyAtTheBestLevel(t *testing.T) {
 	c.want("failed", string(value[:20])+" too-large out", "a unknown-id")
 	if !slices.ContainsFunc(c.read("failed", 2), func(r *kgo.Record) bool { return slices.Equal(r.Value, value) }) {
 		t.Error("the failed topic lacks the whole value")
+	}
+}
+
+func TestClientCannotSendAnOversizeBatch(t *testing.T) {
+	c := start(t, []brokertest.Option{brokertest.Property("message.max.bytes", "10000")})
+	b := record.NewBuilder()
+	b.Append(time.Now().UnixMilli(), nil, make([]byte, 20_000))
+	batch, err := b.Build()
+	c.must(err)
+	req := kmsg.NewPtrProduceRequest()
+	req.Topics = []kmsg.ProduceRequestTopic{{TopicID: c.topicID("failed"), Partitions: []kmsg.ProduceRequestTopicPartition{{Records: batch}}}}
+	req.TransactionID = new(protocol.OversizeID)
+	resp, err := req.RequestWith(c.ctx, c.client.Broker(1))
+	c.must(err)
+	if p := resp.Topics[0].Partitions[0]; p.ErrorCode != kerr.MessageTooLarge.Code {
+		t.Errorf("the response is %+v", p)
 	}
 }
 

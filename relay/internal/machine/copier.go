@@ -104,7 +104,7 @@ var sourceKey, checkKey, errorKey, targetKey = []byte(header.Source), []byte(hea
 func (c *copier) add(d *draft, m *message, nowMS int64) {
 	next := d.next()
 	if d.builder.Count() == 0 { // only now the Step has its reservation for a large buffer
-		d.builder.Use(newBuffer(record.HeaderSize + d.lane.bytes)).SetCodec(m.codec, record.DefaultLevel)
+		d.builder.Use(newBuffer(record.HeaderSize+d.lane.bytes)).SetCodec(m.codec, record.DefaultLevel)
 	}
 	c.text = strconv.AppendInt(append(c.text[:0], c.sourcePrefix...), m.source, 10)
 	c.headers = append(c.headers[:0], record.Header{Key: sourceKey, Value: c.text})

@@ -199,7 +199,7 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 	}
 	m.dispatcher.release(offsets.Committed, nowMS, &e)
 	m.cleaner.release(offsets.Committed, &e)
-	if m.pressure(int64(m.payloads.bytes() - cached)).Cached {
+	if m.payloads.wasteful || m.pressure(int64(m.payloads.bytes()-cached)).Cached {
 		m.payloads.shrink(m.state.Position)
 	}
 	m.router.end()

@@ -20,6 +20,8 @@ const (
 	// Misses that follow the order of the log read ahead by this much.
 	minReadAhead = 4 << 10
 	maxReadAhead = 64 << 10
+	// fewRecords is the number of records up to which a large payload is opened again instead of being kept.
+	fewRecords = 8
 	// maxRetired limits the buffers that wait for the end of a Step to be reused.
 	maxRetired = 2 * generationBytes
 )
@@ -44,6 +46,7 @@ type payloads struct {
 	retired      [][]byte // the buffers of generations that were dropped in this Step
 	retiredBytes int
 	last         *openBatch
+	wasteful     bool // the cache has a large payload with few records
 
 	loaded    int   // bytes that misses have read
 	loadedTo  int64 // the offset after the batches of the last miss
@@ -95,6 +98,7 @@ func (p *payloads) add(b record.Batch) (*openBatch, error) {
 	g.ends, g.batches = slices.Insert(g.ends, i, o.end), slices.Insert(g.batches, i, o)
 	if o.broken || o.codec != record.None { // the payload has memory of its own
 		g.bytes += len(o.payload)
+		p.wasteful = p.wasteful || len(o.payload) > LargePayload && o.len() <= fewRecords
 	}
 	return o, nil
 }
@@ -213,7 +217,7 @@ func (p *payloads) expire(nowMS int64, e *Effects) {
 // decompressed and is not small, because each of many partitions can have one.
 func (p *payloads) shrink(position int64) {
 	current := p.cached(position)
-	p.young, p.old, p.youngMS = generation{}, generation{}, 0
+	p.young, p.old, p.youngMS, p.wasteful = generation{}, generation{}, 0, false
 	if current != nil && current.base < position && (current.codec == record.None || len(current.payload) <= keptBytes) {
 		p.young = generation{ends: []int64{current.end}, batches: []*openBatch{current}, bytes: len(current.payload)}
 	}

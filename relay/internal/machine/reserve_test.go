@@ -2,6 +2,7 @@ package machine
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,7 +16,6 @@ func (w *world) produceCompressed(messages ...msg) {
 
 func TestLargeRecordIsHeldOnlyInAStepWithAReservation(t *testing.T) {
 	w := newWorld(t)
-	w.pressure.Cached = true
 	reserved := 0
 	w.machine.payloads.reserve = func(bytes int) error {
 		reserved = max(reserved, bytes)
@@ -52,4 +52,17 @@ func TestStepEndsWithoutItsReservation(t *testing.T) {
 	w.load()
 	w.settle()
 	w.want("out", "a")
+}
+
+func TestOpenBatchLeavesTheCacheUnderPressure(t *testing.T) {
+	w := newWorld(t)
+	w.pressure.Cached = true
+	messages := slices.Repeat([]msg{plain("", strings.Repeat("x", 100_000))}, 30)
+	w.produceCompressed(messages...)
+	if w.step(); w.machine.Counts().Cached > 0 {
+		t.Errorf("the machine keeps %d bytes after a step", w.machine.Counts().Cached)
+	}
+	if w.settle(); len(w.topics["out"].copies) != len(messages) {
+		t.Errorf("the target has %d copies, want %d", len(w.topics["out"].copies), len(messages))
+	}
 }
