@@ -16,6 +16,7 @@ import (
 
 // createLetterTopic creates a dead letter topic that is as safe as the safest topic of a queue.
 func createLetterTopic(ctx context.Context, c topicCreator, name string, sources []string) error {
+	c.await(ctx, sources) // they may be new
 	found, _, err := facts.CopyTopics(ctx, c.cl, sources)
 	if err != nil {
 		return err

@@ -15,8 +15,8 @@ func TestInherit(t *testing.T) {
 }
 
 func TestLacks(t *testing.T) {
-	strong := Topic{3, map[string]string{maxBytes: "5000", minInsync: "2", flushMessages: "1", flushMS: "900", unclean: "false"}}
-	weak := Topic{1, map[string]string{maxBytes: "1000", minInsync: "1", flushMessages: "9", flushMS: "100", unclean: "true"}}
+	strong := Topic{Replicas: 3, Settings: map[string]string{maxBytes: "5000", minInsync: "2", flushMessages: "1", flushMS: "900", unclean: "false"}}
+	weak := Topic{Replicas: 1, Settings: map[string]string{maxBytes: "1000", minInsync: "1", flushMessages: "9", flushMS: "100", unclean: "true"}}
 	want := []string{
 		"replication factor 1 instead of 3", "max.message.bytes=1000 instead of 5000", "min.insync.replicas=1 instead of 2",
 		"flush.messages=9 instead of 1", "unclean.leader.election.enable=true instead of false",
