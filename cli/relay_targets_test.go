@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"context"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/internal/diagnose"
@@ -51,5 +54,19 @@ func TestDeletingWarnsOfRelays(t *testing.T) {
 		"warning: in.checks is the check topic of relay topic in")
 	if got, want := succeedLine(t, "", "topic delete in second").err, "warning: relay topic in has 1 pending record, which will never be passed on.\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// A target can be so new that only the controller knows it.
+func TestTargetThatWasJustCreated(t *testing.T) {
+	useBroker(t)
+	succeedLine(t, "", "topic create new")
+	cmd := &cobra.Command{}
+	cmd.SetContext(t.Context())
+	err := addConnection(cmd).do(cmd, func(ctx context.Context, cl cluster) error {
+		return topicCreator{cl: cl, size: topicSize{-1, -1}}.validate(ctx, []string{"new"}, nil, nil)
+	})
+	if err != nil {
+		t.Errorf("the validation of a target that exists: %v", err)
 	}
 }

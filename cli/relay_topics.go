@@ -102,6 +102,9 @@ func (c topicCreator) validate(ctx context.Context, names []string, configs map[
 	}
 	for _, t := range req.Topics { // a later error may only follow from the first
 		err := errs[t.Topic]
+		if errors.Is(err, kerr.TopicAlreadyExists) && slices.Contains(names, t.Topic) {
+			continue // the topic is so new that the first broker did not know it
+		}
 		if errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), "Unknown topic config name: "+relayconfig.Prefix) {
 			return fmt.Errorf("topic %s: the controller does not support relay topics; every broker must run a current release of Gracchus", t.Topic)
 		}
