@@ -26,6 +26,7 @@ import org.apache.kafka.common.test.ClusterInstance;
 import org.apache.kafka.common.test.api.ClusterConfig;
 import org.apache.kafka.common.test.api.TestKitDefaults;
 import org.apache.kafka.common.test.api.Type;
+import org.apache.kafka.common.utils.Time;
 import org.apache.kafka.raft.LogOffsetMetadata;
 import org.apache.kafka.server.fault.FaultHandlerException;
 import org.apache.kafka.test.TestUtils;
@@ -34,6 +35,8 @@ import org.apache.kafka.test.TestUtils;
 final class GracchusCluster implements ClusterInstance {
     static final int CONTROLLER = TestKitDefaults.CONTROLLER_ID_OFFSET;
     private static final long WAIT_MS = 60_000;
+    /** The default of reconnect.backoff.max.ms, with its jitter. */
+    private static final long MAX_RECONNECT_BACKOFF_MS = 1200;
 
     private final ClusterConfig config;
     private final Type type;
@@ -96,6 +99,8 @@ final class GracchusCluster implements ClusterInstance {
     @Override
     public void startBroker(int id) {
         members().get(id).start();
+        // Gracchus restarts so fast that clients are still in their reconnect backoff. Tests expect the next request to arrive.
+        Time.SYSTEM.sleep(MAX_RECONNECT_BACKOFF_MS);
     }
 
     @Override
