@@ -64,13 +64,16 @@ func (c *jsonCodec) check(payload []byte) error {
 		for strings.HasPrefix(rest, "validating ") {
 			path, rest, _ = strings.Cut(strings.TrimPrefix(rest, "validating "), ": ")
 		}
-		return misfitAt(path, strings.ReplaceAll(rest, strings.Trim(strconv.Quote(javaEnd), `"`), "$"))
+		return misfitAt(path, plainMisfit.Replace(rest))
 	}
 	if s.skipped != nil {
 		return unchecked{s.skipped}
 	}
 	return nil
 }
+
+// plainMisfit removes from the library's text what neither the schema nor the record has.
+var plainMisfit = strings.NewReplacer(strings.Trim(strconv.Quote(javaEnd), `"`), "$", "<invalid reflect.Value>", "null")
 
 // misfitAt takes the path of a part of the schema.
 func misfitAt(path, how string) error {

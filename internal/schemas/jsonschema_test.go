@@ -92,3 +92,7 @@ func TestRulesThatAreNotApplied(t *testing.T) {
 		{name: "dynamic reference", schema: `{"$schema":"https://json-schema.org/draft/2020-12/schema","$dynamicRef":"#a","unevaluatedProperties":false}`, payload: `{"a":1}`, want: warning},
 	})
 }
+
+func TestErrorCallsNullByItsName(t *testing.T) {
+	testExamples(t, "JSON", []example{{name: "null", schema: `{"type":"string"}`, payload: "null", want: `type: null has type "null"`}})
+}
