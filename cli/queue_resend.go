@@ -41,8 +41,8 @@ shows what it would do.
 Each letter is sent once, also if you interrupt the command and run it again. The letters
 stay in the dead letter topic. The group gracchus.resend.GROUP remembers how far it came.
 
-A letter without a copy of its record cannot be sent. The command names it and goes on,
-and the exit code is 1.`,
+A letter without a copy of its record cannot be sent, nor one without a key to a compacted
+topic. The command names it and goes on, and the exit code is 1.`,
 		Example: `  gracchus group resend-dead-letters workers
   gracchus group resend-dead-letters workers --max-messages 1 --execute
   gracchus group resend-dead-letters workers --execute`,
@@ -137,15 +137,19 @@ func (f *resendFlags) run(cmd *cobra.Command, c *connection, r *deadletters.Rese
 		defer producer.Close()
 		r.Producer = producer.Client
 	}
-	reader := client.Reader{Client: cl, MaxBatchBytes: maxLetterBytes}
-	r.Admin, r.Read = kadm.NewClient(cl.Client), func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
-		return reader.Read(ctx, []client.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
-	}
+	r.Admin, r.Read, r.ReadStable = kadm.NewClient(cl.Client), letterReader(cl, false), letterReader(cl, true)
 	report := &resendReport{Group: r.Group, Topic: r.Topic, Executed: f.execute, Counts: map[deadletters.Outcome]int64{}, Letters: []deadletters.Letter{}}
 	r.Report = report.add
 	ctx, stop := interruptible(cmd)
 	defer stop()
 	return abandonAfterSignal(ctx, "run the command again to go on", func() error { return f.send(ctx, cmd, cl, r, report) })
+}
+
+func letterReader(cl *client.Client, committed bool) deadletters.ReadFunc {
+	reader := client.Reader{Client: cl, Committed: committed, MaxBatchBytes: maxLetterBytes}
+	return func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
+		return reader.Read(ctx, []client.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
+	}
 }
 
 // send sends the letters, and prints the report.
@@ -159,7 +163,7 @@ func (f *resendFlags) send(ctx context.Context, cmd *cobra.Command, cl *client.C
 	} else {
 		err = report.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), failure == nil)
 	}
-	if n := report.Counts[deadletters.NoCopy] + report.Counts[deadletters.NotALetter]; n > 0 && f.execute {
+	if n := report.Counts[deadletters.NoCopy] + report.Counts[deadletters.NotALetter] + report.Counts[deadletters.NoKey]; n > 0 && f.execute {
 		err = errors.Join(err, fmt.Errorf("%s of topic %s cannot be sent; the next run goes on behind them", count(int(n), "record"), r.Topic))
 	}
 	return errors.Join(failure, err)
@@ -176,7 +180,7 @@ func explainResend(r *deadletters.Resender, err error) error {
 	case isStopped && stopped.Outcome == deadletters.Superseded:
 		return fmt.Errorf("stopped at offset %d of partition %d of %s, because the key has a newer value in the compacted topic %s, or was deleted; add --superseded-letters skip, or --superseded-letters send to replace that value",
 			stopped.Offset, stopped.Partition, r.Topic, stopped.Topic)
-	case isStopped && stopped.Outcome == deadletters.TooLarge:
+	case isStopped && (stopped.Outcome == deadletters.TooLarge || stopped.Outcome == deadletters.Undecided):
 		return fmt.Errorf("topic %s: %w, and run the command again", r.Topic, stopped)
 	case isStopped:
 		return fmt.Errorf("stopped at offset %d of partition %d of %s, because queue %s does not read partition %d of topic %s; --skip-other-topics passes such letters",
@@ -236,6 +240,8 @@ func (r *resendReport) print(out, notes io.Writer, complete bool) error {
 		{deadletters.NotALetter, "they lack the headers of a dead letter"},
 		{deadletters.OtherTopic, "the queue does not read their topic; see --skip-other-topics"},
 		{deadletters.Superseded, "their keys have newer values in a compacted topic, or were deleted; see --superseded-letters"},
+		{deadletters.Undecided, "their keys may get newer values in a compacted topic when an open transaction ends; --execute stops there until then"},
+		{deadletters.NoKey, "they have no key, which a compacted topic needs; --execute goes on behind them, and they stay in the dead letter topic"},
 		{deadletters.Old, "they are older than the retention of offsets, so an earlier run may have sent them; see --old-letters"},
 	} {
 		if n := r.Counts[o.outcome]; n > 0 {

@@ -57,6 +57,8 @@ var letterOutcomes = []struct {
 	{deadletters.NotALetter, "Not a letter", "the headers of a dead letter are missing"},
 	{deadletters.OtherTopic, "Other topic", "the queue does not read the partition of the record"},
 	{deadletters.Superseded, "Superseded", "the topic is compacted, and the key has a newer value or was deleted"},
+	{deadletters.Undecided, "Undecided", "the key may get a newer value when an open transaction ends; sending stops there until then"},
+	{deadletters.NoKey, "No key", "the topic is compacted, and refuses a record without a key"},
 	{deadletters.Old, "Old", "after so long, an earlier run that has sent the record may be forgotten"},
 }
 
@@ -113,13 +115,7 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	s := &deadletters.Resender{
 		Group: name, Topic: q.DeadLetterTopic, Targets: kadm.TopicsSet{}, ReadCommitted: q.Settings["share.isolation.level"] == "read_committed",
 		Admin: r.admin, Timeout: 10 * time.Second, Max: maxResent,
-		Read: func(ctx context.Context, name string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
-			topic, err := search.Open(ctx, r.client, name)
-			if err != nil {
-				return err
-			}
-			return topic.Records(ctx, partition, next, end, deliver)
-		},
+		Read: r.readWith((*search.Topic).Records), ReadStable: r.readWith((*search.Topic).StableRecords),
 	}
 	for _, p := range q.Partitions {
 		s.Targets.Add(p.Topic, p.Partition)
@@ -137,6 +133,17 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 		s.Pass = append(s.Pass, deadletters.Superseded)
 	}
 	return s, nil
+}
+
+// readWith returns a function that opens a topic and reads it with a method.
+func (r *request) readWith(read func(*search.Topic, context.Context, int32, int64, int64, func([]*kgo.Record) error) error) deadletters.ReadFunc {
+	return func(ctx context.Context, name string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
+		topic, err := search.Open(ctx, r.client, name)
+		if err != nil {
+			return err
+		}
+		return read(topic, ctx, partition, next, end, deliver)
+	}
 }
 
 // runResender runs for a limited time, as one of the requests that read messages. more says that letters may be left.

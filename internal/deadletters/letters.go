@@ -43,7 +43,9 @@ const (
 	Old         Outcome = "old"          // see Resender.OldBefore
 	NoCopy      Outcome = "no-copy"      // the letter has no key, value or header of its record
 	OtherTopic  Outcome = "other-topic"  // the group does not read the partition that the letter names
-	Superseded  Outcome = "superseded"   // the topic is compacted, and the record is no longer the last with its key
+	Superseded  Outcome = "superseded"   // the topic is compacted, and the record is no longer the last committed one with its key
+	Undecided   Outcome = "undecided"    // the topic is compacted, and a later record with the key is in or behind an open transaction
+	NoKey       Outcome = "no-key"       // the topic is compacted, so it refuses a record without a key
 	TooLarge    Outcome = "too-large"    // the topic does not take the record any more; only in a *StoppedError
 	NotALetter  Outcome = "not-a-letter" // the broker's headers are missing or malformed
 	notOurGroup Outcome = ""

@@ -18,6 +18,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
+// ReadFunc calls deliver with the records of a partition from next to before end.
+type ReadFunc func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error
+
 // Resender sends the dead letters of a share group back to the partitions where their records were.
 type Resender struct {
 	Group string
@@ -31,8 +34,8 @@ type Resender struct {
 	Admin *kadm.Client
 	// Producer is a client with [Resender.ProducerOptions]. Without it, Run is a preview that changes nothing.
 	Producer *kgo.Client
-	// Read calls deliver with the records of a partition from next to before end, with read_uncommitted.
-	Read func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error
+	// Read reads with read_uncommitted. ReadStable reads with read_committed, and never beyond the last stable offset.
+	Read, ReadStable ReadFunc
 	// Timeout is how long each request or transaction may take.
 	Timeout time.Duration
 
@@ -80,6 +83,9 @@ type StoppedError struct{ Letter }
 func (e *StoppedError) Error() string {
 	if e.Outcome == TooLarge {
 		return fmt.Sprintf("the letter at offset %d of partition %d is too large for topic %s; raise max.message.bytes of that topic", e.Offset, e.Partition, e.Topic)
+	}
+	if e.Outcome == Undecided {
+		return fmt.Sprintf("the letter at offset %d of partition %d may have a newer value in or behind an open transaction of the compacted topic %s; wait until that transaction ends", e.Offset, e.Partition, e.Topic)
 	}
 	return fmt.Sprintf("the letter at offset %d of partition %d is %s", e.Offset, e.Partition, e.Outcome)
 }
@@ -190,7 +196,7 @@ type partitionRun struct {
 	earlierEnds ends
 	sentBefore  map[int64]bool // offsets of letters
 
-	latest map[place]latest // see lookUpKeys
+	histories map[place]*keyHistory // see lookUpKeys
 
 	// The next transaction.
 	letters   []Letter
@@ -285,11 +291,15 @@ func (p *partitionRun) unfinishedLetter(record *kgo.Record) int64 {
 	return -1
 }
 
-func (p *partitionRun) listEnds(ctx context.Context, topics []string) (listed kadm.ListedOffsets, err error) {
+func (p *partitionRun) listEnds(ctx context.Context, topics []string) (kadm.ListedOffsets, error) {
+	return p.listOffsets(ctx, p.Admin.ListEndOffsets, topics)
+}
+
+func (p *partitionRun) listOffsets(ctx context.Context, list func(context.Context, ...string) (kadm.ListedOffsets, error), topics []string) (listed kadm.ListedOffsets, err error) {
 	ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 	defer cancel()
 	err = retry(ctx, func(ctx context.Context) error {
-		listed, err = p.Admin.ListEndOffsets(ctx, topics...)
+		listed, err = list(ctx, topics...)
 		return cmp.Or(err, listed.Error())
 	})
 	return listed, err
@@ -308,8 +318,10 @@ func (p *partitionRun) judge(record *kgo.Record) Letter {
 		l.Outcome = Duplicate
 	case p.sentBefore[l.Offset]:
 		l.Outcome = SentBefore
-	case p.isSuperseded(record, l):
-		l.Outcome = Superseded
+	case record.Key == nil && p.settings[l.Topic].compacted:
+		l.Outcome = NoKey
+	case p.checks(record, l):
+		l.Outcome = p.histories[place{l.Topic, l.SourcePartition}].judge(record.Key, l.SourceOffset)
 	case record.Key != nil:
 		p.noteUnchecked(l.Topic)
 	}
@@ -341,7 +353,7 @@ func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
 	case l.Outcome == Old: // with a position, the next run would not see that the letter is old
 		p.sent -= int64(len(p.records))
 		return &StoppedError{l}
-	case l.Outcome == OtherTopic || l.Outcome == Superseded:
+	case l.Outcome == OtherTopic || l.Outcome == Superseded || l.Outcome == Undecided:
 		return cmp.Or[error](p.flush(ctx, l.Offset), &StoppedError{l})
 	}
 	size := len(record.Key) + len(record.Value)
@@ -411,5 +423,5 @@ func (p *partitionRun) send(ctx context.Context, next int64) error {
 	if len(p.sentBefore) == 0 {
 		p.earlierEnds = nil
 	}
-	return p.commitFitting(ctx, position{p.Topic, p.partition, next, p.earlierEnds.String()})
+	return p.explainRefusal(p.commitFitting(ctx, position{p.Topic, p.partition, next, p.earlierEnds.String()}))
 }

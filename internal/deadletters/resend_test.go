@@ -70,14 +70,18 @@ func (o *office) post(letters ...*kgo.Record) {
 	o.must(o.cl.ProduceSync(o.t.Context(), letters...).FirstErr())
 }
 
+func (o *office) reader(committed bool) deadletters.ReadFunc {
+	return func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
+		return (&client.Reader{Client: o.cl, Committed: committed}).Read(ctx, []client.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
+	}
+}
+
 func (o *office) resender(execute bool) *deadletters.Resender {
 	o.outcomes = nil
 	r := &deadletters.Resender{
 		Group: "workers", Topic: "dlq", Targets: kadm.TopicsSet{"jobs": {0: {}, 1: {}}, "mails": {0: {}}},
 		Admin: kadm.NewClient(o.cl.Client), Timeout: time.Minute,
-		Read: func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
-			return (&client.Reader{Client: o.cl}).Read(ctx, []client.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
-		},
+		Read: o.reader(false), ReadStable: o.reader(true),
 		Report: func(l deadletters.Letter) { o.outcomes = append(o.outcomes, fmt.Sprint(l.Offset, " ", l.Outcome)) },
 	}
 	if execute {
@@ -175,9 +179,15 @@ func TestInterruptedRun(t *testing.T) {
 				r.ReadCommitted, r.Max = committed, most
 				return r.Run(t.Context())
 			}
-			setPolicy("compact") // which refuses records without a key
 			o.post(letter("jobs:0:0", "a"), letter("mails:0:0", "m"), letter("jobs:0:1", "b"))
-			if err := run(0); !errors.Is(err, kerr.InvalidRecord) {
+			first := o.resender(true)
+			read := first.Read
+			first.ReadCommitted = committed
+			first.Read = func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
+				setPolicy("compact") // which refuses records without a key; the run has read the settings already
+				return read(ctx, topic, partition, next, end, deliver)
+			}
+			if err := first.Run(t.Context()); !errors.Is(err, kerr.InvalidRecord) || !strings.Contains(err.Error(), "offset 1 of partition 0 has no key") {
 				t.Fatal("the error is", err)
 			}
 			o.wantOutcomes()

@@ -2,7 +2,6 @@ package deadletters
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -70,9 +70,6 @@ type place struct {
 	partition int32
 }
 
-// latest has, for some keys of a partition, the offset of the last record with that key, or −1.
-type latest map[[sha256.Size]byte]int64
-
 // maxKeys is how many keys a run looks up in one pass over the targets.
 const maxKeys = 100_000
 
@@ -81,20 +78,14 @@ func (p *partitionRun) checks(record *kgo.Record, l Letter) bool {
 	return !p.SendSuperseded && l.Outcome == Sent && record.Key != nil && p.settings[l.Topic].compacted && p.Targets.Lookup(l.Topic, l.SourcePartition)
 }
 
-// isSuperseded reports whether a letter's record is not the last with its key. If none has the key, compaction
-// may have removed the record together with a later tombstone.
-func (p *partitionRun) isSuperseded(record *kgo.Record, l Letter) bool {
-	return p.checks(record, l) && p.latest[place{l.Topic, l.SourcePartition}][sha256.Sum256(record.Key)] != l.SourceOffset
-}
-
 // lookUpKeys finds the last records with the keys of the next letters for compacted topics. It returns the
 // offset after these letters.
 func (p *partitionRun) lookUpKeys(ctx context.Context) (end int64, err error) {
-	p.latest, end = map[place]latest{}, p.end
+	p.histories, end = map[place]*keyHistory{}, p.end
 	if p.SendSuperseded || !slices.ContainsFunc(p.Targets.Topics(), func(topic string) bool { return p.settings[topic].compacted }) {
 		return end, nil
 	}
-	from, keys := map[place]int64{}, 0
+	keys := 0
 	err = p.Read(ctx, p.Topic, p.partition, p.next, p.end, func(records []*kgo.Record) error {
 		for _, record := range records {
 			l := parse(record, p.Group)
@@ -106,38 +97,74 @@ func (p *partitionRun) lookUpKeys(ctx context.Context) (end int64, err error) {
 				return errEnough
 			}
 			at := place{l.Topic, l.SourcePartition}
-			if p.latest[at] == nil {
-				p.latest[at], from[at] = latest{}, l.SourceOffset
+			if p.histories[at] == nil {
+				p.histories[at] = newKeyHistory()
 			}
-			p.latest[at][sha256.Sum256(record.Key)], from[at] = -1, min(from[at], l.SourceOffset)
+			p.histories[at].watch(record.Key, l.SourceOffset)
 		}
 		return nil
 	})
 	if err != nil && !errors.Is(err, errEnough) {
 		return 0, err
 	}
-	for at, first := range from {
-		if err := p.findLatest(ctx, at, first); err != nil {
+	for at, history := range p.histories {
+		if err := p.readHistory(ctx, at, history); err != nil {
 			return 0, fmt.Errorf("looking for newer values in the compacted topic %s: %w", at.topic, err)
 		}
 	}
 	return end, nil
 }
 
-// findLatest reads a target from an offset on. What an interrupted run has sent is no newer value.
-func (p *partitionRun) findLatest(ctx context.Context, at place, from int64) error {
-	now, err := p.listEnds(ctx, []string{at.topic})
-	end := now[at.topic][at.partition].Offset
-	if err != nil || from >= end {
+// readHistory reads a target from the first record of a letter on. What an interrupted run has sent is no newer value.
+func (p *partitionRun) readHistory(ctx context.Context, at place, h *keyHistory) error {
+	stables, err := p.listOffsets(ctx, p.Admin.ListCommittedOffsets, []string{at.topic})
+	if err != nil {
 		return err
 	}
-	return p.Read(ctx, at.topic, at.partition, from, end, func(records []*kgo.Record) error {
-		for _, record := range records {
-			key := sha256.Sum256(record.Key)
-			if _, wanted := p.latest[at][key]; wanted && p.unfinishedLetter(record) < 0 {
-				p.latest[at][key] = record.Offset
-			}
+	now, err := p.listEnds(ctx, []string{at.topic})
+	if err != nil {
+		return err
+	}
+	stable, end := stables[at.topic][at.partition].Offset, now[at.topic][at.partition].Offset
+	scan := func(read ReadFunc, to int64, outcome func(offset int64) Outcome) error {
+		from := min(h.firstUnseen(), stable)
+		if from >= to {
+			return nil
 		}
-		return nil
+		return read(ctx, at.topic, at.partition, from, to, func(records []*kgo.Record) error {
+			for _, record := range records {
+				if p.unfinishedLetter(record) < 0 {
+					h.see(record.Key, record.Offset, outcome(record.Offset))
+				}
+			}
+			return nil
+		})
+	}
+	if err := scan(p.ReadStable, stable, func(int64) Outcome { return Superseded }); err != nil {
+		return err
+	}
+	// This finds the records that are not stable, and those of letters that were in an aborted transaction.
+	return scan(p.Read, end, func(offset int64) Outcome {
+		if offset >= stable {
+			return Undecided
+		}
+		return Sent
 	})
+}
+
+// explainRefusal names a letter without a key if its topic has refused a record. The run did not know that the
+// topic is compacted: the user may not read its settings, or they have just changed.
+func (p *partitionRun) explainRefusal(err error) error {
+	refused, ok := errors.AsType[*produceError](err)
+	if !ok || !errors.Is(err, kerr.InvalidRecord) {
+		return err
+	}
+	sent := slices.DeleteFunc(slices.Clone(p.letters), func(l Letter) bool { return l.Outcome != Sent })
+	for i, record := range p.records {
+		if record.Topic == refused.topic && record.Key == nil {
+			return fmt.Errorf("the letter at offset %d of partition %d has no key, which a compacted topic needs; a run with DESCRIBE_CONFIGS on the topic passes such letters: %w",
+				sent[i].Offset, sent[i].Partition, err)
+		}
+	}
+	return err
 }

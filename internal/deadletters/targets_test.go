@@ -75,3 +75,46 @@ func TestRecordsThatHaveJustFittedAreSentBack(t *testing.T) {
 	}
 	o.wantRecords("other", 0, false, "first", "a          dlq:0:0", "b          dlq:0:1", "c          dlq:0:2", "gzip       dlq:0:3", "full      ")
 }
+
+func TestOnlyCommittedValuesSupersedeALetter(t *testing.T) {
+	o := newOffice(t)
+	resender := o.create("cleanup.policy", "compact")
+	producer := o.connect(kgo.TransactionalID("writer"))
+	write := func(keys ...string) (letters []*kgo.Record) {
+		o.must(producer.BeginTransaction())
+		for _, key := range keys {
+			r, err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "other", Key: []byte(key), Value: []byte(key)}).First()
+			o.must(err)
+			l := letter(fmt.Sprint("other:0:", r.Offset), key)
+			l.Key = r.Key
+			letters = append(letters, l)
+		}
+		return letters
+	}
+	o.post(write("aborted later", "committed later", "open later")...)
+	o.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+	o.post(write("aborted later", "aborted itself")[1])
+	o.must(producer.EndTransaction(t.Context(), kgo.TryAbort))
+	write("committed later")
+	o.must(producer.EndTransaction(t.Context(), kgo.TryCommit))
+	o.post(write("open later", "open itself")[1])
+
+	o.must(resender(false).Run(t.Context()))
+	o.wantOutcomes("0 sent", "1 superseded", "2 undecided", "3 sent", "4 sent")
+	r := resender(true)
+	r.Pass = []deadletters.Outcome{deadletters.Superseded}
+	if stopped, ok := errors.AsType[*deadletters.StoppedError](r.Run(t.Context())); !ok || stopped.Offset != 2 || !strings.Contains(stopped.Error(), "open transaction") {
+		t.Errorf("the run has stopped with %v, want offset 2", stopped)
+	}
+}
+
+func TestLetterWithoutKeyBlocksNoOthers(t *testing.T) {
+	o := newOffice(t)
+	resender := o.create("cleanup.policy", "compact")
+	o.post(letter("other:0:1", "no key"), letter("jobs:0:0", "a"))
+	for _, execute := range []bool{false, true} {
+		o.must(resender(execute).Run(t.Context()))
+		o.wantOutcomes("0 no-key", "1 sent")
+	}
+	o.wantRecords("jobs", 0, false, "a dlq:0:1")
+}

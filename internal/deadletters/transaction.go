@@ -36,6 +36,15 @@ type position struct {
 	metadata  string
 }
 
+// produceError says why a topic has not taken a record.
+type produceError struct {
+	topic string
+	err   error
+}
+
+func (e *produceError) Error() string { return fmt.Sprintf("topic %s: %v", e.topic, e.err) }
+func (e *produceError) Unwrap() error { return e.err }
+
 // commit writes records and a position in one transaction.
 func commit(ctx context.Context, cl *kgo.Client, group string, records []*kgo.Record, p position) (err error) {
 	if err := cl.BeginTransaction(); err != nil {
@@ -48,7 +57,7 @@ func commit(ctx context.Context, cl *kgo.Client, group string, records []*kgo.Re
 	}()
 	for _, result := range cl.ProduceSync(ctx, records...) {
 		if result.Err != nil {
-			return fmt.Errorf("topic %s: %w", result.Record.Topic, result.Err)
+			return &produceError{result.Record.Topic, result.Err}
 		}
 	}
 	id, epoch, err := cl.ProducerID(ctx)

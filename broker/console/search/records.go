@@ -17,6 +17,15 @@ const maxCopiedHeaders = 100_000
 // Records calls deliver with whole copies of the records of a partition from next to before end, also with those of
 // aborted and open transactions. It skips only what retention has deleted. A batch that it cannot read is an error.
 func (t *Topic) Records(ctx context.Context, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
+	return t.deliverRecords(ctx, partition, next, end, false, deliver)
+}
+
+// StableRecords is like Records, but leaves out aborted transactions. An open transaction before end is an error.
+func (t *Topic) StableRecords(ctx context.Context, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
+	return t.deliverRecords(ctx, partition, next, end, true, deliver)
+}
+
+func (t *Topic) deliverRecords(ctx context.Context, partition int32, next, end int64, stable bool, deliver func([]*kgo.Record) error) error {
 	for next < end {
 		c, err := t.fetch(ctx, partition, next, browseBytes)
 		if errors.Is(err, kerr.OffsetOutOfRange) {
@@ -29,11 +38,11 @@ func (t *Topic) Records(ctx context.Context, partition int32, next, end int64, d
 			return err
 		}
 		// Decompressed batches take memory that the whole broker shares, so deliver is not called during the walk.
-		records, after, err := t.copyRecords(&c, partition, next, end)
+		records, after, err := t.copyRecords(&c, partition, next, end, stable)
 		if err != nil {
 			return err
 		}
-		if after == next {
+		if after == next || stable && !c.decided {
 			return fmt.Errorf("partition %d of topic %s: offset %d: %w", partition, t.Name, next, kerr.OffsetNotAvailable)
 		}
 		if err := deliver(records); err != nil {
@@ -45,10 +54,13 @@ func (t *Topic) Records(ctx context.Context, partition int32, next, end int64, d
 }
 
 // copyRecords copies about 2 MiB of a chunk's records, and returns the offset after them.
-func (t *Topic) copyRecords(c *chunk, partition int32, from, to int64) (records []*kgo.Record, next int64, err error) {
+func (t *Topic) copyRecords(c *chunk, partition int32, from, to int64, stable bool) (records []*kgo.Record, next int64, err error) {
 	var unreadable error
 	size := 0
 	next, err = c.walk(from, to, func(r *raw) bool {
+		if stable && r.Transaction == Aborted {
+			return true
+		}
 		if unreadable = r.Unreadable; r.record.HeaderCount > maxCopiedHeaders {
 			unreadable = fmt.Errorf("it has more than %d headers", maxCopiedHeaders)
 		}
