@@ -61,7 +61,7 @@ func TestDoctorWarnsOfRetentionUnderAQueue(t *testing.T) {
 	awaitOutput(t, "has 4 unfinished records in topic jobs with more than half the size", "doctor", "--json")
 
 	succeed(t, "", "topic", "trim", "jobs", "--to-offset", "3", "--execute")
-	const lost = "Queue workers has lost 3 unfinished records of topic jobs"
+	const lost = "Queue workers has lost up to 3 unfinished records of topic jobs"
 	awaitOutput(t, lost, "doctor", "--json")
 	expect(t, "job\n", "", "consume", "jobs", "--queue", "workers", "--max-messages", "1")
 	awaitOutput(t, lost, "doctor", "--json") // now the leader has counted them

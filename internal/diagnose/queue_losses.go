@@ -26,6 +26,18 @@ func (p *QueuePartition) Deleted() int64 {
 	return min(max(p.Lag-(p.EndOffset-p.LogStartOffset), 0), p.LogStartOffset-p.StartOffset)
 }
 
+// CountDeletedAsLost moves the ready records that the log has deleted from the lag to the losses. The leader does
+// that only when a worker fetches.
+func (p *QueuePartition) CountDeletedAsLost(now time.Time) {
+	r := p.Report
+	if r == nil {
+		return
+	}
+	if n := min(p.Deleted()-r.Unacknowledged-r.Waiting, r.Ready); n > 0 {
+		p.Lag, r.Ready, r.Lost, r.LastLossMS = p.Lag-n, r.Ready-n, r.Lost+n, now.UnixMilli()
+	}
+}
+
 // lost returns how many records the queue has lost lately. Workers can still finish those that they hold.
 func (p *QueuePartition) lost(now time.Time) int64 {
 	r := p.Report
@@ -87,8 +99,8 @@ func lossProblems(q *Queue, now time.Time) []Problem {
 		switch c.kind {
 		case lost:
 			p.Check = "queue-lost-records"
-			p.What = fmt.Sprintf("Queue %s has lost %s of topic %s to retention or DeleteRecords.", q.Name, n, c.topic)
-			p.Do = "Send these records again if they are needed, and start more workers or raise retention.ms and retention.bytes of the topic."
+			p.What = fmt.Sprintf("Queue %s has lost up to %s of topic %s to retention or DeleteRecords. The count includes transaction markers and aborted records.", q.Name, n, c.topic)
+			p.Do = "If jobs are missing, send them again, and start more workers or raise retention.ms and retention.bytes of the topic."
 		case old:
 			p.What = fmt.Sprintf("Queue %s has %s in topic %s with more than half the age at which retention.ms=%d deletes records.", q.Name, n, c.topic, limits[c.topic].Time.Milliseconds())
 			p.Do = raise + "retention.ms=N."

@@ -19,9 +19,9 @@ func TestQueueLosses(t *testing.T) {
 		"large": {QueuePartition{LogStartOffset: 40, Retention: &QueueRetention{Bytes: 1000, LogBytes: 900}},
 			[]string{"warning queue-near-retention [jobs-0] Queue q has 40 unfinished records in topic jobs with more than half the size at which retention.bytes=1000"}},
 		"compacted":        {QueuePartition{Retention: &QueueRetention{Bytes: -1, Compacted: true}}, []string{"warning queue-compacted-topic"}},
-		"deleted":          {QueuePartition{LogStartOffset: 70}, []string{"warning queue-lost-records [jobs-0] Queue q has lost 10 unfinished records of topic jobs"}},
+		"deleted":          {QueuePartition{LogStartOffset: 70}, []string{"warning queue-lost-records [jobs-0] Queue q has lost up to 10 unfinished records of topic jobs"}},
 		"deleted but held": {QueuePartition{LogStartOffset: 70, Report: &status.Partition{Unacknowledged: 10}}, nil},
-		"lost lately":      {QueuePartition{Report: &status.Partition{Lost: 7, LastLossMS: lately}}, []string{"warning queue-lost-records [jobs-0] Queue q has lost 7"}},
+		"lost lately":      {QueuePartition{Report: &status.Partition{Lost: 7, LastLossMS: lately}}, []string{"warning queue-lost-records [jobs-0] Queue q has lost up to 7"}},
 		"lost long ago":    {QueuePartition{Report: &status.Partition{Lost: 7, LastLossMS: long}}, nil},
 	} {
 		p := test.partition

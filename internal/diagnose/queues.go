@@ -92,9 +92,13 @@ func Queues(queues []Queue) []Problem {
 		problems = append(problems, deadLetterProblems(q)...)
 		problems = append(problems, WeakLetterTopic(q)...)
 		problems = append(problems, lossProblems(q, time.Now())...)
-		if total := q.Total(); q.Workers == 0 && total.Lag > 0 {
+		var waiting int64
+		for j := range q.Partitions {
+			waiting += max(q.Partitions[j].Lag-q.Partitions[j].Deleted(), 0)
+		}
+		if q.Workers == 0 && waiting > 0 {
 			idle.add(true, func() string { return q.Name })
-			lag += total.Lag
+			lag += waiting
 		}
 	}
 	return append(problems, idle.problems(func(_ bool, n int) Problem {

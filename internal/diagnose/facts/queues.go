@@ -49,6 +49,11 @@ func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience ti
 		asking.Wait()
 		cancel()
 	}
+	for _, q := range r.queues {
+		for i := range q.Partitions {
+			q.Partitions[i].CountDeletedAsLost(time.Now())
+		}
+	}
 	return queues
 }
 
