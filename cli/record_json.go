@@ -193,13 +193,20 @@ func (o jsonObject) timestamp() (t time.Time, err error) {
 		return t, err
 	}
 	text, err := o.text("timestamp")
+	_, notNumber := strconv.ParseUint(string(o["timestamp"]), 10, 64)
 	switch {
+	case notNumber == nil:
+		if t, err = parseTime(string(o["timestamp"]), time.Now()); err != nil { // which refuses seconds
+			return t, fmt.Errorf("its timestamp: %w", err)
+		}
+	case err != nil:
+		return t, errors.New(`"timestamp" must be a string, a whole number of ms since 1970, or null`)
 	case len(text) > 0:
 		if t, err = time.Parse(time.RFC3339Nano, string(text)); err != nil {
 			return t, fmt.Errorf("its timestamp %.100q is none; write it as %s", text, timestampForm)
 		}
-	case err != nil, isNull(o["ts"]), string(o["ts"]) == "-1":
-		return t, err
+	case isNull(o["ts"]), string(o["ts"]) == "-1":
+		return t, nil
 	default:
 		ms, err := strconv.ParseInt(string(o["ts"]), 10, 64)
 		if err != nil {
