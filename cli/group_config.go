@@ -28,7 +28,8 @@ func groupConfigCommand(c *connection) *cobra.Command {
 		Use:   "config GROUP",
 		Short: "Show and change the settings of a group, such as retries and dead letters",
 		Long: `Shows the settings of a group, after it has made the changes that the flags ask for. They
-apply at once. The group need not exist yet. Classic groups have no such settings.
+apply at once, but a retry that already waits keeps its time. The group need not exist yet;
+then the command warns. Classic groups have no such settings.
 
 ` + queueSettingsHelp,
 		Example: `  gracchus group config workers --all
@@ -53,6 +54,9 @@ apply at once. The group need not exist yet. Classic groups have no such setting
 						return err
 					}
 				}
+				if len(set) > 0 {
+					warnOfUnknownGroup(ctx, cl, cmd.ErrOrStderr(), args[0])
+				}
 				if slices.ContainsFunc(set, func(p property) bool { return p.name == groupconfig.DeadLetterTopic }) {
 					warnOfLetterLoop(ctx, cl, cmd.ErrOrStderr(), args[0], nil)
 				}
@@ -65,6 +69,15 @@ apply at once. The group need not exist yet. Classic groups have no such setting
 	config.Flags().BoolVar(&all, "all", false, "show the defaults too")
 	addJSON(config, &asJSON)
 	return config
+}
+
+// warnOfUnknownGroup warns if settings were stored for a group that does not exist, because its name may be a mistake.
+func warnOfUnknownGroup(ctx context.Context, cl cluster, notes io.Writer, name string) {
+	ctx, cancel := warningContext(ctx)
+	defer cancel()
+	if _, err := groupState(ctx, cl, name); errors.Is(err, kerr.GroupIDNotFound) {
+		fmt.Fprintf(notes, "warning: there is no group %s. The settings apply when it is created. If the name is a mistake, remove them with --delete-config; gracchus group list shows the groups.\n", printable(name))
+	}
 }
 
 const queueSettingsHelp = `A queue delivers a record again if a worker releases it, or holds it for longer than --lock.

@@ -94,7 +94,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, no
 		return err
 	}
 	missing, err := c.missing(ctx, topics)
-	if err = cmp.Or(err, validateGroupSettings(ctx, c.cl, name, set, nil)); err != nil {
+	if err = cmp.Or(explainQueueTopic(err), validateGroupSettings(ctx, c.cl, name, set, nil)); err != nil {
 		return err
 	}
 	if err := c.createAll(ctx, missing); err != nil {

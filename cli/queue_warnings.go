@@ -40,6 +40,15 @@ func visibleQueues(ctx context.Context, cl cluster) []diagnose.Queue {
 	return facts.Queues(ctx, cl.Client.Client, groups, warningPatience)
 }
 
+// warningContext gives a search for a warning a part of the time that is left, so that the command can still work.
+func warningContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	patience := 4 * warningPatience
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(deadline)/3)
+	}
+	return context.WithTimeout(ctx, patience)
+}
+
 // warnOfNewQueue tells a worker that it creates its queue, because the name may be a mistake.
 func warnOfNewQueue(ctx context.Context, cl cluster, notes io.Writer, name string, topics []string) {
 	var others []string

@@ -46,6 +46,19 @@ type topicCreator struct {
 	size topicSize
 }
 
+// specialTopicError is an internal topic or a relay topic where an ordinary one is needed.
+type specialTopicError struct {
+	name     string
+	internal bool
+}
+
+func (e *specialTopicError) Error() string {
+	if e.internal {
+		return fmt.Sprintf("topic %s is internal, and cannot get copies", e.name)
+	}
+	return fmt.Sprintf("topic %s is a relay topic, and cannot get copies: relay topics do not form chains", e.name)
+}
+
 // missing returns those of the topics that do not exist. It returns an error if one cannot get copies.
 func (c topicCreator) missing(ctx context.Context, names []string) (missing []string, err error) {
 	q, err := relayQuery(ctx, c.cl, names)
@@ -55,7 +68,7 @@ func (c topicCreator) missing(ctx context.Context, names []string) (missing []st
 	for _, t := range q.Metadata.Topics {
 		switch name := message(t.Topic); {
 		case t.IsInternal: // also if it does not exist yet
-			return nil, fmt.Errorf("topic %s is internal, and cannot get copies", name)
+			return nil, &specialTopicError{name: name, internal: true}
 		case t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 			missing = append(missing, name)
 		case t.ErrorCode != 0 && len(t.Partitions) == 0:
@@ -64,7 +77,7 @@ func (c topicCreator) missing(ctx context.Context, names []string) (missing []st
 	}
 	// If the user may not read the settings, the brokers refuse a relay topic later.
 	if relays, _ := facts.RelaySettings(ctx, q); len(relays) > 0 {
-		return nil, fmt.Errorf("topic %s is a relay topic, and cannot get copies: relay topics do not form chains", relays[0].Name)
+		return nil, &specialTopicError{name: relays[0].Name}
 	}
 	slices.Sort(missing)
 	return missing, nil

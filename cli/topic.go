@@ -236,7 +236,7 @@ func topicDeleteCommand(c *connection) *cobra.Command {
 	remove := &cobra.Command{
 		Use:   "delete TOPIC...",
 		Short: "Delete topics with all their records",
-		Long:  "Deletes topics with all their records. It warns if a relay topic needs one. On a terminal it asks first.",
+		Long:  "Deletes topics with all their records. It warns if a queue or a relay topic needs one. On a terminal it asks first.",
 		Example: `  gracchus topic delete orders
   gracchus topic delete orders payments --yes --if-exists`,
 		Args:              atLeast(1, "the name of a topic"),
@@ -246,7 +246,10 @@ func topicDeleteCommand(c *connection) *cobra.Command {
 			if len(args) > 1 {
 				what = "the topics " + strings.Join(args, ", ")
 			}
-			if err := c.do(cmd, func(ctx context.Context, cl cluster) error { return warnOfRelays(ctx, cl, cmd.ErrOrStderr(), args) }); err != nil {
+			if err := c.do(cmd, func(ctx context.Context, cl cluster) error {
+				warnOfQueues(ctx, cl, cmd.ErrOrStderr(), args)
+				return warnOfRelays(ctx, cl, cmd.ErrOrStderr(), args)
+			}); err != nil {
 				return err
 			}
 			if err := confirm(cmd, yes, "Delete %s with all records?", what); err != nil {

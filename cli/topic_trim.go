@@ -78,6 +78,7 @@ Times are ` + timeHelp + `.`,
 				if err != nil {
 					return err
 				}
+				warnOfTrimmedJobs(ctx, cl, cmd.ErrOrStderr(), t.topic, plan)
 				if execute {
 					err = t.execute(ctx, cl, plan)
 				}
