@@ -185,7 +185,7 @@ func (a SafetyReport) text() string {
 	}
 	b.WriteString("safe to stop: " + a.Reason + "\n")
 	if len(a.ZooKeeperFor) > 0 {
-		b.WriteString("while it is stopped, no leader can be elected and no topic can change: stop it last, or start it again at once\n")
+		b.WriteString("while it is stopped, no leader can be elected, no topic can change, and new idempotent producers may be unable to start: stop it last, or start it again at once\n")
 	}
 	for _, e := range a.Partitions {
 		fmt.Fprintf(&b, "%s-%d: the minimum is %d, and without this broker in sync are %s\n", e.Topic, e.Partition, e.Minimum, brokerList(e.Left))
