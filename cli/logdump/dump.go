@@ -112,7 +112,9 @@ func (d *Dump) Path(path string) error {
 	case !info.Mode().IsRegular() || parseName(info.Name()).suffix == "":
 		return fmt.Errorf("%s is no file of a log: their names end with %s", path, strings.Join(suffixes, ", "))
 	default:
-		d.file(path, false)
+		if d.file(path, false); strings.HasSuffix(path, ".txnindex") && d.Totals.problems() == before.problems() {
+			d.checkAbortsOfIndex(path)
+		}
 	}
 	return d.failed
 }
@@ -137,7 +139,7 @@ func (d *Dump) file(path string, listed bool) (found bool) {
 	d.show(Batches, "file", Field{"path", path}, Field{"bytes", f.size})
 	switch name := parseName(filepath.Base(path)); name.suffix {
 	case ".log":
-		d.segment(f, name.base)
+		d.segment(f, name.base, listed)
 	case ".snapshot":
 		d.snapshot(f)
 	default:

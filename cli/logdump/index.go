@@ -58,7 +58,7 @@ func (d *Dump) index(f *window, name fileName, listed bool) {
 	if name.suffix == ".timeindex" {
 		kind, size, check = "time-entry", 12, x.timeEntry
 	} else if name.suffix == ".txnindex" {
-		kind, size, check = "aborted", 34, x.abortedEntry
+		kind, size, check = "aborted", abortedEntrySize, x.abortedEntry
 	}
 	damaged := false
 	for position := int64(0); position < f.size && d.failed == nil; position += size {

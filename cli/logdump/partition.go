@@ -19,9 +19,10 @@ type chain struct {
 	// thinned is the highest offset at which records are absent within a segment, as after compaction.
 	thinned int64
 	// keyless says that a record so far had no key. Compaction removes these, so it has not come further.
-	keyless bool
-	open    map[int64]bool // the producers with records in an open transaction
-	gaps    []gap
+	keyless  bool
+	open     map[int64]transaction // by producer
+	logStart int64                 // consumers get no record before this offset
+	gaps     []gap
 }
 
 // gap has offsets that no batch has.
@@ -54,7 +55,11 @@ func (d *Dump) partition(dir string, l listing, saved storage.SavedOffsets) {
 		d.path = dir
 		d.unread(0, "missing segments cannot be found without the leader epochs: %v", err)
 	}
-	p.examineFiles(isWhole)
+	var logStart int64
+	if tp, ok := partitionOf(dir); ok {
+		logStart = saved.LogStarts[tp]
+	}
+	p.examineFiles(isWhole, logStart)
 	if isWhole {
 		p.checkEnd(saved)
 		p.checkGaps(saved)
@@ -76,8 +81,8 @@ func (p *partition) has(state string, accept func(base int64) bool) bool {
 }
 
 // examineFiles examines the files that are in use, and notes the gaps between the segments.
-func (p *partition) examineFiles(isWhole bool) {
-	p.chain = chain{next: max(p.start, 0), intact: p.startIsKnown()}
+func (p *partition) examineFiles(isWhole bool, logStart int64) {
+	p.chain = chain{next: max(p.start, 0), intact: p.startIsKnown(), logStart: logStart}
 	isFirst, orphan := true, int64(-1)
 	for _, f := range p.files {
 		_, hasSegment := slices.BinarySearch(p.segments, f.base)

@@ -51,20 +51,26 @@ type segment struct {
 	base   int64 // from the file's name; −1 if unknown
 	decode decoder
 	budget int64 // bytes that searches for the next batch may still checksum
-	aborts bool  // it has the marker of an aborted transaction with records
+
+	file      segmentFile
+	aborts    *abortIndex   // nil before the first aborted transaction
+	unindexed []transaction // aborted, and not found in aborts
 }
 
-func (d *Dump) segment(f *window, base int64) {
+func (d *Dump) segment(f *window, base int64, listed bool) {
+	info, err := f.file.Stat()
+	if err != nil {
+		f.err = err
+		return
+	}
 	path, _ := filepath.Abs(d.path) // without a working directory there is no decoder
-	s := segment{d, f, base, decoderOf(cmp.Or(d.Topic, filepath.Base(filepath.Dir(path)))), 8*f.size + blockSize, false}
+	s := segment{Dump: d, f: f, base: base, decode: decoderOf(cmp.Or(d.Topic, filepath.Base(filepath.Dir(path)))), budget: 8*f.size + blockSize, file: segmentFile{d.path, info}}
 	d.next, d.intact = max(d.next, base), base >= 0
 	for position, end := int64(0), f.size; position < end && f.err == nil && d.failed == nil; {
 		position = s.step(position)
 	}
-	// Brokers build all indexes again if the .index is missing, but they do not miss this one.
-	if stem := strings.TrimSuffix(d.path, ".log"); s.aborts && isGone(stem+".txnindex") && !isGone(stem+".index") {
-		d.missing(stem+".txnindex", "the index of aborted transactions is missing, so consumers with read_committed get their records")
-	}
+	s.aborts.close()
+	s.checkAborts(listed)
 }
 
 // step examines what is at a position, and returns the next position.
@@ -159,7 +165,7 @@ func (s *segment) batch(h header, intact bool) {
 		case b == nil:
 			return
 		case h.magic == 2:
-			err = s.records(b)
+			err = s.records(b, h.position)
 		default:
 			err = s.messages(b)
 		}
@@ -199,11 +205,14 @@ func (s *segment) showBatch(h header, intact bool) {
 	s.show(Batches, "batch", fields...)
 }
 
-func (s *segment) records(b record.Batch) (wrong error) {
+func (s *segment) records(b record.Batch, position int64) (wrong error) {
 	if b.IsControl() {
 		m, isMarker, err := record.ParseMarker(b)
 		if wrong = err; isMarker {
-			s.aborts = s.aborts || m.Type != record.ControlCommit && s.open[b.ProducerID()]
+			if t, isOpen := s.open[b.ProducerID()]; isOpen && m.Type != record.ControlCommit {
+				t.marker, t.position = b.BaseOffset(), position
+				s.aborted(t)
+			}
 			delete(s.open, b.ProducerID())
 			if result := map[bool]string{true: "commit", false: "abort"}[m.Type == record.ControlCommit]; s.selected(b.BaseOffset(), b.BaseOffset()) {
 				s.show(Records, "marker", Field{"offset", b.BaseOffset()}, Field{"result", result}, Field{"producerId", b.ProducerID()}, Field{"coordinatorEpoch", m.CoordinatorEpoch})
@@ -216,9 +225,14 @@ func (s *segment) records(b record.Batch) (wrong error) {
 	}
 	if b.IsTransactional() && !b.IsControl() && b.Count() > 0 {
 		if s.open == nil {
-			s.open = map[int64]bool{}
+			s.open = map[int64]transaction{}
 		}
-		s.open[b.ProducerID()] = true
+		t, isOpen := s.open[b.ProducerID()]
+		if !isOpen {
+			t = transaction{producer: b.ProducerID(), first: b.BaseOffset()}
+		}
+		t.last, t.source = b.LastOffset(), s.file
+		s.open[t.producer] = t
 	}
 	previous := int32(-1)
 	for r, err := range b.Records(s.MaxBatch) {
