@@ -138,6 +138,11 @@ const maxLast = 100_000
 
 func (f *consumeFlags) check(cmd *cobra.Command) error {
 	changed := cmd.Flags().Changed
+	for _, name := range []string{"offset", "since", "until"} {
+		if changed(name) && cmd.Flags().Lookup(name).Value.String() == "" {
+			return usageError("--%s is empty; give it a value, or leave it out", name)
+		}
+	}
 	var starts []string
 	for _, name := range []string{"from-beginning", "offset", "since", "last"} {
 		if changed(name) {

@@ -46,6 +46,11 @@ func TestTimes(t *testing.T) {
 	now := time.Date(2026, 12, 20, 12, 0, 0, 0, time.UTC)
 	for text, want := range map[string]string{
 		"2026-12-20T10:00:00+02:00": "2026-12-20T08:00:00Z",
+		"2026-12-20T10:00:00+0100":  "2026-12-20T09:00:00Z",
+		"2026-12-20 10:00:00.5+01":  "2026-12-20T09:00:00.5Z",
+		"2026-12-20 10:00:00 -0130": "2026-12-20T11:30:00Z",
+		"2026-12-20 10:00+01:00":    "2026-12-20T09:00:00Z",
+		"2026-12-20T10:00Z":         "2026-12-20T10:00:00Z",
 		"2026-12-20T10:00:00.5":     "2026-12-20T10:00:00.5Z",
 		"2026-12-20 10:00":          "2026-12-20T10:00:00Z",
 		"2026-12-20":                "2026-12-20T00:00:00Z",
@@ -64,6 +69,23 @@ func TestTimes(t *testing.T) {
 		if got, err := parseTime(text, now); err == nil {
 			t.Errorf("%q is accepted as %v", text, got)
 		}
+	}
+}
+
+func TestEmptyAndHugeTimes(t *testing.T) {
+	useBroker(t)
+	mustRun(t, "topic", "create", "orders")
+	mustRun(t, "relay", "create", "timers", "--route", "orders=#")
+	for _, flag := range []string{"--since", "--until", "--offset"} {
+		refused(t, exitUsage, flag+" is empty", "consume", "orders", "--exit", flag+"=")
+	}
+	for _, span := range []string{"36500d", "P36500D", "876000h", "9999999999999h", "1d9999999999999h"} {
+		refused(t, exitUsage, "is too long", "produce", "timers", "--delay", span)
+	}
+	refused(t, exitUsage, "is too long", "consume", "orders", "--since", "36500d")
+	refused(t, exitFailed, " years", "produce", "timers", "--at", "9999-01-01")
+	if got := formatMS(1<<63 - 1); got != "292471208 years" {
+		t.Errorf("the longest span is %s", got)
 	}
 }
 

@@ -149,5 +149,11 @@ func relayNotes(t *diagnose.RelayTopic) (notes []string) {
 	return notes
 }
 
-// formatMS writes a span in whole seconds.
-func formatMS(ms int64) string { return (time.Duration(max(ms, 0)/1000) * time.Second).String() }
+// formatMS writes a span in whole seconds, or a very long one in years.
+func formatMS(ms int64) string {
+	const year = 365 * 24 * time.Hour
+	if ms > maxSpan.Milliseconds() {
+		return fmt.Sprintf("%d years", ms/year.Milliseconds())
+	}
+	return (time.Duration(max(ms, 0)/1000) * time.Second).String()
+}

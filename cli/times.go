@@ -25,6 +25,8 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	}
 	if span, err := parseSpan(text); err == nil {
 		return timetext.Since1970(now.Add(-span)), nil
+	} else if errors.Is(err, errLongSpan) {
+		return time.Time{}, err
 	}
 	return time.Time{}, fmt.Errorf("%q is no time; write %s", text, timeHelp)
 }
@@ -57,12 +59,14 @@ func checkPeriod(since, until string, now time.Time, warnings io.Writer) error {
 
 var (
 	days    = regexp.MustCompile(`^(\d+(?:\.\d+)?)d(.*)$`)
+	goSpan  = regexp.MustCompile(`^(?:\d+(?:\.\d+)?(?:ns|us|ms|s|m|h))+$`)
 	isoSpan = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$`)
 )
 
 // parseSpan reads Go's durations, also with days, and those of ISO 8601, which Kafka's tools take.
 func parseSpan(text string) (time.Duration, error) {
 	wrong := fmt.Errorf("%q is no time span; write 90m, 12h, 7d or PT1H30M", text)
+	tooLong := fmt.Errorf("%q %w", text, errLongSpan)
 	if parts := isoSpan.FindStringSubmatch(strings.ToUpper(text)); parts != nil && len(text) > 2 {
 		var total time.Duration
 		for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
@@ -71,7 +75,7 @@ func parseSpan(text string) (time.Duration, error) {
 			}
 			n, err := strconv.ParseFloat(parts[i+1], 64)
 			if err != nil || n > maxSpan.Seconds()/unit.Seconds() {
-				return 0, wrong
+				return 0, tooLong
 			}
 			total += time.Duration(n * float64(unit))
 		}
@@ -81,7 +85,7 @@ func parseSpan(text string) (time.Duration, error) {
 	if parts := days.FindStringSubmatch(text); parts != nil {
 		n, err := strconv.ParseFloat(parts[1], 64)
 		if err != nil || n > maxSpan.Hours()/24 {
-			return 0, wrong
+			return 0, tooLong
 		}
 		total = time.Duration(n * 24 * float64(time.Hour))
 		if text = parts[2]; text == "" {
@@ -89,7 +93,10 @@ func parseSpan(text string) (time.Duration, error) {
 		}
 	}
 	rest, err := time.ParseDuration(text)
-	if err != nil || rest < 0 || rest > maxSpan {
+	if rest > maxSpan || err != nil && goSpan.MatchString(text) {
+		return 0, tooLong
+	}
+	if err != nil || rest < 0 {
 		return 0, wrong
 	}
 	return total + rest, nil
@@ -97,3 +104,5 @@ func parseSpan(text string) (time.Duration, error) {
 
 // maxSpan keeps sums of spans within a duration.
 const maxSpan = 50 * 365 * 24 * time.Hour
+
+var errLongSpan = errors.New("is too long; a time span has at most 50 years")

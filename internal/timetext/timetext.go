@@ -13,7 +13,15 @@ import (
 var ErrNoTime = errors.New("the text is no time")
 
 // The forms of times. Those without a zone are in UTC, as for Kafka's tools. A space may replace the T.
-var forms = []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateOnly}
+var forms = func() []string {
+	all := []string{time.DateOnly}
+	for _, clock := range []string{"T15:04:05", "T15:04"} {
+		for _, zone := range []string{"", "Z07:00", "Z0700", "Z07", " Z07:00", " Z0700", " Z07"} {
+			all = append(all, time.DateOnly+clock+zone)
+		}
+	}
+	return all
+}()
 
 // The forms of dates that have only digits, by their length.
 var digitForms = map[int]string{4: "2006", 6: "200601", 8: "20060102", 12: "200601021504", 14: "20060102150405"}
@@ -27,8 +35,12 @@ const (
 // Parse reads a date with an optional time and zone, or milliseconds since 1970. It refuses a number that probably
 // means something else, and a year long before 1970. These errors begin with the text, and say what to write.
 func Parse(text string) (time.Time, error) {
+	withT := text
+	if n := len(time.DateOnly); strings.IndexByte(text, ' ') == n {
+		withT = text[:n] + "T" + text[n+1:]
+	}
 	for _, form := range forms {
-		t, err := time.Parse(form, strings.Replace(text, " ", "T", 1))
+		t, err := time.Parse(form, withT)
 		if err != nil {
 			continue
 		}
