@@ -87,6 +87,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		Controller:       p.controller,
 		RestoreProblems:  p.review.Problems,
 		Reporter:         p.reporter,
+		ZooKeeperLost:    func() bool { _, lost := p.zk.Session().DisconnectedSince(); return lost },
 		ProducerIDs:      p.producerIDs,
 		Coordinators:     p.coordinators,
 		ZooKeeperOffsets: p.zk.Offsets,

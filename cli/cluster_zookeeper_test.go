@@ -92,19 +92,27 @@ func TestBrokerThatRunsZooKeeper(t *testing.T) {
 		}
 	}
 	safeToStop(1, http.StatusServiceUnavailable, "this broker runs the only ZooKeeper of broker 2; no partition would fall")
+	safeToStop(1, http.StatusServiceUnavailable, "new idempotent producers may be unable to start")
 	safeToStop(2, http.StatusOK, "safe to stop")
 	refused(t, exitFailed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "1", "--execute")
 	refused(t, exitFailed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "2", "1")
 	mustRun(t, "cluster", "decommission", "2")
 
+	mustRun(t, "topic", "create", "events", "--replication-factor", "2")
+	awaitOutput(t, "events\t0\t", "topic", "describe", "events")
 	brokers[1].stop()
-	// The first command fails to reach broker 1, or finds no controller. The second one waits for broker 2.
-	for _, command := range []string{"topic create orders", "config describe user"} {
+	// The first command fails to reach broker 1, or finds no controller. The others wait for broker 2.
+	for _, command := range []string{"topic create orders", "config describe user", "config describe topic events"} {
 		args := strings.Fields(command + " --timeout 1s")
 		awaitOutput(t, "Broker 2 has no connection to ZooKeeper at 127.0.0.1:", args...)
 		if got := run(t, "", args...); got.code == 0 || strings.Contains(got.err, "advertised.listeners") {
 			t.Errorf("%s: %+v", command, got)
 		}
+	}
+	got := run(t, "", "doctor")
+	if !strings.Contains(got.out, "Broker 2 has no connection to ZooKeeper") || !strings.Contains(got.out, "queues: brokers without ZooKeeper cannot read settings") ||
+		strings.Contains(got.out, "timeout") || strings.Contains(got.out, "decommission") {
+		t.Errorf("doctor: %+v", got)
 	}
 }
 

@@ -38,14 +38,19 @@ type describeConfigs struct {
 	reporter Reporter                  // may be nil
 	codes    codes
 
+	zooKeeperLost func() bool // see configReads
+	turns         chan struct{}
+
 	groups      GroupConfigs
 	groupLimits *groupconfig.Broker
 }
 
 func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
-	overrides := sync.OnceValues(func() (map[string]zkmeta.ConfigEntry, error) { return h.overrides(ctx, req) })
-	groups := groupDescriber{configs: h.groups, limits: h.groupLimits, settings: h.settings}
+	reads := &configReads{request: r, lost: h.zooKeeperLost, turns: h.turns}
+	defer reads.end()
+	overrides := sync.OnceValues(func() (map[string]zkmeta.ConfigEntry, error) { return h.overrides(ctx, reads, req) })
+	groups := groupDescriber{reads: reads, configs: h.groups, limits: h.groupLimits, settings: h.settings}
 	seen := make(map[describedResource]bool, len(req.Resources))
 	described := 0
 	for i := range req.Resources {
@@ -126,7 +131,7 @@ const maxRepeatedConfigs = 5000
 
 // overrides reads the configurations of all topics in a request at once. One by one, thousands would take
 // seconds.
-func (h *describeConfigs) overrides(ctx context.Context, req *kmsg.DescribeConfigsRequest) (map[string]zkmeta.ConfigEntry, error) {
+func (h *describeConfigs) overrides(ctx context.Context, reads *configReads, req *kmsg.DescribeConfigsRequest) (map[string]zkmeta.ConfigEntry, error) {
 	var names []string
 	byName := map[string]zkmeta.ConfigEntry{}
 	snapshot := h.view.Snapshot()
@@ -139,7 +144,7 @@ func (h *describeConfigs) overrides(ctx context.Context, req *kmsg.DescribeConfi
 			byName[name] = zkmeta.ConfigEntry{}
 		}
 	}
-	found, err := h.topics.Configs(ctx, names)
+	found, err := reads.read(ctx, names, h.topics.Configs)
 	if err != nil {
 		return nil, err
 	}

@@ -19,6 +19,7 @@ const maxDescribedGroups = 2000
 
 // groupDescriber describes the resources of type GROUP in one DescribeConfigs request.
 type groupDescriber struct {
+	reads    *configReads
 	configs  GroupConfigs
 	limits   *groupconfig.Broker
 	settings *config.Settings
@@ -44,7 +45,7 @@ func (d *groupDescriber) load(ctx context.Context, r *server.Request, req *kmsg.
 	slices.Sort(groups)
 	groups = slices.Compact(groups)
 	var found []zkmeta.ConfigEntry
-	found, d.err = d.configs.Own(ctx, groups)
+	found, d.err = d.reads.read(ctx, groups, d.configs.Own)
 	d.own = make(map[string]zkmeta.ConfigEntry, len(found))
 	for i := range found {
 		d.own[groups[i]] = found[i]

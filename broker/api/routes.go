@@ -62,6 +62,8 @@ type Deps struct {
 	ACLs    ACLs            // nil without an authorizer
 	// EndOffsets sets the high watermarks of partitions on any broker. nil: share groups have no lag.
 	EndOffsets func(context.Context, map[protocol.TopicPartition]int64)
+	// ZooKeeperLost reports whether the broker has no connection to ZooKeeper. Optional.
+	ZooKeeperLost func() bool
 	// RestoreProblems returns what waits for the operator after a restore. Optional.
 	RestoreProblems func() []diagnose.Problem
 	Reporter        Reporter // nil: DescribeConfigs has no reports on the broker
@@ -136,7 +138,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	reassignmentsHandler := &listPartitionReassignments{controller: d.Controller, codes: codes}
 	deleteRecordsHandler := &deleteRecords{replicas: d.Replicas, codes: codes}
 	configsHandler := &describeConfigs{brokerID: d.BrokerID, relay: d.Relay, shares: d.Shares, view: d.View, settings: d.Settings, topics: d.Topics, levels: d.Levels, restore: d.RestoreProblems, codes: codes,
-		groups: d.GroupConfigs, groupLimits: d.GroupLimits, reporter: d.Reporter}
+		groups: d.GroupConfigs, groupLimits: d.GroupLimits, reporter: d.Reporter, zooKeeperLost: d.ZooKeeperLost}
 	resourcesHandler := &listConfigResources{view: d.View, groups: d.GroupConfigs, codes: codes}
 	changer := configChanger{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels}
 	alterHandler := &alterConfigs{changer, codes}
@@ -193,6 +195,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	// Requests in the second group may wait for ZooKeeper, for new topics (Metadata can create them)
 	// or for other replicas.
 	computing, waiting := max(runtime.GOMAXPROCS(0)-1, 1), 16
+	configsHandler.turns = make(chan struct{}, computing)
 	initHandler := newInitProducerID(d.ProducerIDs, txns, codes, waiting)
 	routes := []server.Route{
 		// Records.

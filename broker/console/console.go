@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/internal/authlimit"
+	"github.com/gracchus-mq/gracchus/internal/report"
 	"github.com/gracchus-mq/gracchus/internal/schemas"
 )
 
@@ -55,7 +56,7 @@ func ClientOptions() []kgo.Opt {
 	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 9) // later versions name topics only by their ids
 	return []kgo.Opt{
 		kgo.MaxVersions(versions),
-		kgo.ClientID("gracchus-console"),
+		kgo.ClientID(report.ConsoleClientID),
 		kgo.DisableClientMetrics(),
 		kgo.RequestRetries(2),
 		kgo.BrokerMaxReadBytes(1 << 30),   // a message can be as large as its topic allows

@@ -11,6 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/internal/report"
 )
 
 const (
@@ -119,14 +122,21 @@ func readOverview(ctx context.Context, r *request) *overview {
 		return o
 	}
 	dirs := make([]kgo.ResponseShard, len(m.Brokers))
+	lost := make([][]string, len(m.Brokers))
 	var reads sync.WaitGroup
 	for i, b := range m.Brokers {
 		reads.Go(func() {
 			dirs[i].Meta.NodeID = b.NodeID
 			dirs[i].Resp, dirs[i].Err = r.client.Broker(int(b.NodeID)).Request(ctx, kmsg.NewPtrDescribeLogDirsRequest())
+			if dirs[i].Err == nil {
+				lost[i] = lostZooKeeper(ctx, r.client, b.NodeID)
+			}
 		})
 	}
 	reads.Wait()
+	if o.Notes = slices.Sorted(slices.Values(slices.Concat(lost...))); len(o.Notes) > 0 {
+		o.Notes = append(o.Notes, "Without ZooKeeper, these pages can be out of date and lack the settings of topics and groups. The page Problems says what to do.")
+	}
 	sizes := map[string]int64{}
 	o.addDirs(dirs, sizes)
 	unreachable := map[int32]bool{}
@@ -135,6 +145,16 @@ func readOverview(ctx context.Context, r *request) *overview {
 	}
 	o.addMetadata(m, sizes, unreachable)
 	return o
+}
+
+// lostZooKeeper returns a sentence if a broker reports that it has no connection to ZooKeeper.
+func lostZooKeeper(ctx context.Context, client *kgo.Client, broker int32) (notes []string) {
+	for _, p := range facts.Reports[report.Findings](ctx, client, []int32{broker}, report.Query{Kind: report.Problems})[0].Report.Own {
+		if p.IsLostZooKeeper() {
+			notes = append(notes, p.What)
+		}
+	}
+	return notes
 }
 
 // addDirs adds the log directories of all brokers, and sums up the sizes of topics.

@@ -36,6 +36,7 @@ type network struct {
 	listeners map[string]*inproc.Listener
 	silent    atomic.Pointer[string] // an address that takes connections but never responds
 	options   []kgo.Opt
+	dialed    map[string][]net.Conn
 }
 
 func (n *network) listen(_ context.Context, address string) (net.Listener, error) {
@@ -52,7 +53,32 @@ func (n *network) dial(ctx context.Context, address string) (net.Conn, error) {
 	if l == nil {
 		return nil, fmt.Errorf("nobody listens on %s", address)
 	}
-	return l.Dial(ctx)
+	conn, err := l.Dial(ctx)
+	if err == nil {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		if n.dialed == nil {
+			n.dialed = map[string][]net.Conn{}
+		}
+		n.dialed[address] = append(n.dialed[address], conn)
+	}
+	return conn, err
+}
+
+// cut closes the connections to an address, and refuses new ones until repair is called.
+func (n *network) cut(address string) (repair func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	l := n.listeners[address]
+	delete(n.listeners, address)
+	for _, conn := range n.dialed[address] {
+		conn.Close()
+	}
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.listeners[address] = l
+	}
 }
 
 // startBroker runs a broker until the end of the test.

@@ -121,6 +121,9 @@ func readSettings(ctx context.Context, from *kgo.Broker, kind kmsg.ConfigResourc
 	if len(found) != 1 {
 		return nil, []string{"The configuration is missing: the broker did not send it."}
 	}
+	if message := found[0].ErrorMessage; found[0].ErrorCode == kerr.RequestTimedOut.Code && message != nil && *message != "" {
+		return nil, []string{"The configuration is missing. " + sentence(strings.TrimSuffix(*message, "."))} // it says what the broker lacks
+	}
 	if err := kerr.ErrorForCode(found[0].ErrorCode); err != nil {
 		return nil, []string{"The configuration is missing: " + explain(err) + "."}
 	}

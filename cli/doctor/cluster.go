@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -41,6 +42,12 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 	reached, certificates := r.examineAddresses(ctx, cfg, server, metadata)
 	r.examineBrokers(ctx, cl, reached)
 	r.examineCertificates(certificates)
+	if slices.ContainsFunc(r.Problems, diagnose.Problem.IsLostZooKeeper) {
+		r.examinePartitions(ctx, withoutZooKeeper{}, metadata, running)
+		r.skip("relay topics and queues", errNoZooKeeper)
+		r.examineTransactions(ctx, cl, metadata)
+		return nil
+	}
 	r.examinePartitions(ctx, cl, metadata, running)
 	r.examineRelays(ctx, cl, metadata, reached)
 	if len(reached) > 0 {
@@ -48,6 +55,15 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 		r.examineTransactions(ctx, cl, metadata)
 	}
 	return nil
+}
+
+var errNoZooKeeper = errors.New("brokers without ZooKeeper cannot read settings")
+
+// withoutZooKeeper refuses the requests that would wait until ZooKeeper is back.
+type withoutZooKeeper struct{}
+
+func (withoutZooKeeper) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+	return nil, errNoZooKeeper
 }
 
 // firstResponse asks the servers themselves for the cluster's brokers. Other requests may go to the
@@ -149,7 +165,7 @@ func visitBroker(ctx context.Context, cfg *client.Config, b kmsg.MetadataRespons
 }
 
 // examinePartitions looks for replicas that are missing.
-func (r *Report) examinePartitions(ctx context.Context, cl *client.Client, metadata *kmsg.MetadataResponse, running []int32) {
+func (r *Report) examinePartitions(ctx context.Context, cl kmsg.Requestor, metadata *kmsg.MetadataResponse, running []int32) {
 	partitions, err := facts.Partitions(ctx, cl, metadata)
 	if err != nil {
 		r.skip("min.insync.replicas of the topics", err)

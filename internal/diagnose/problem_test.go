@@ -152,7 +152,7 @@ func TestZooKeepers(t *testing.T) {
 		{Broker: 2, Servers: "zk:2181", Lost: 90 * time.Second, Err: errors.New("connection refused")},
 		{Broker: 3, Servers: "zk:2181", Latency: time.Second},
 	}),
-		"failure zookeeper: Broker 2 has no connection to ZooKeeper at zk:2181 for 1m30s: connection refused. -> Start ZooKeeper or the broker that runs it (zookeeper.connect=embedded), or repair the network to it: without it, no other broker can take over partitions, and topics cannot change.",
+		"failure zookeeper: Broker 2 has no connection to ZooKeeper at zk:2181 for 1m30s: connection refused. -> Start ZooKeeper or the broker that runs it (zookeeper.connect=embedded), or repair the network to it: without it, no other broker can take over partitions, topics cannot change, and new idempotent producers may be unable to start.",
 		"warning zookeeper: ZooKeeper at zk:2181 responds to broker 3 only after 1s. -> Give ZooKeeper a disk of its own, and check its load and the network to it.",
 	)
 }

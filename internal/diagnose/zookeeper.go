@@ -3,6 +3,7 @@ package diagnose
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -32,7 +33,7 @@ func ZooKeepers(connections []ZooKeeper) []Problem {
 				what += fmt.Sprintf(": %v", z.Err)
 			}
 			problems = append(problems, Problem{Level: Failure, Check: "zookeeper", What: what + ".",
-				Do: "Start ZooKeeper or the broker that runs it (zookeeper.connect=embedded), or repair the network to it: without it, no other broker can take over partitions, and topics cannot change."})
+				Do: "Start ZooKeeper or the broker that runs it (zookeeper.connect=embedded), or repair the network to it: without it, no other broker can take over partitions, topics cannot change, and new idempotent producers may be unable to start."})
 		case z.Latency >= slowZooKeeper:
 			problems = append(problems, Problem{Level: Warning, Check: "zookeeper",
 				What: fmt.Sprintf("ZooKeeper at %s responds to broker %d only after %v.", z.Servers, z.Broker, z.Latency.Round(time.Millisecond)),
@@ -45,8 +46,10 @@ func ZooKeepers(connections []ZooKeeper) []Problem {
 // IsLostZooKeeper reports whether the problem is that of a broker without a connection to ZooKeeper.
 func (p Problem) IsLostZooKeeper() bool { return p.Check == "zookeeper" && p.Level == Failure }
 
+const decommission = "gracchus cluster decommission"
+
 // BlameZooKeeper corrects the advice about brokers that do not respond, if others have lost ZooKeeper. These keep
-// naming a broker that has stopped, so its address is probably right.
+// naming a broker that has stopped, so its address is probably right. Nor can its partitions be moved.
 func BlameZooKeeper(problems []Problem) {
 	if !slices.ContainsFunc(problems, Problem.IsLostZooKeeper) {
 		return
@@ -54,6 +57,8 @@ func BlameZooKeeper(problems []Problem) {
 	for i, p := range problems {
 		if p.Check == unreachableBroker {
 			problems[i].Do = "Bring ZooKeeper back first, and start this broker if it runs the embedded one: without ZooKeeper, the others keep naming a broker that has stopped."
+		} else if strings.Contains(p.Do, decommission) {
+			problems[i].Do = "Bring ZooKeeper back first, and start this broker if it runs the embedded one: without ZooKeeper, no partition can move."
 		}
 	}
 }

@@ -15,3 +15,11 @@ func TestAdviceAboutAStoppedBrokerWithoutZooKeeper(t *testing.T) {
 		}
 	}
 }
+
+func TestNoAdviceToDecommissionWithoutZooKeeper(t *testing.T) {
+	problems := Partitions([]int32{2}, []Partition{{Topic: "a", Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2}, Offline: []int32{1}}})
+	problems = append(problems, ZooKeepers([]ZooKeeper{{Lost: time.Second}})...)
+	if BlameZooKeeper(problems); !strings.HasPrefix(problems[0].Do, "Bring ZooKeeper back first") {
+		t.Errorf("the advice is %q", problems[0].Do)
+	}
+}

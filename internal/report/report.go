@@ -15,6 +15,10 @@ import (
 
 const prefix = "gracchus.report."
 
+// ConsoleClientID is the client id of the console. A broker without ZooKeeper refuses its requests for the settings
+// of topics and groups at once. Other clients wait, as with Kafka.
+const ConsoleClientID = "gracchus-console"
+
 // Kind is a kind of report.
 type Kind string
 

@@ -1,0 +1,53 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/apierror"
+	"github.com/gracchus-mq/gracchus/internal/report"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// configReads reads the settings of topics and groups for one DescribeConfigs request. A read waits as long as
+// ZooKeeper is missing. Meanwhile the request leaves its slot to those that need no ZooKeeper, such as the report
+// which says that it is missing.
+type configReads struct {
+	request *server.Request
+	lost    func() bool   // the broker has no connection to ZooKeeper; may be nil
+	turns   chan struct{} // of all requests; limits how many have what they have read in memory
+	hasTurn bool
+}
+
+// read calls from, unless there are no names.
+func (c *configReads) read(ctx context.Context, names []string, from func(context.Context, []string) ([]zkmeta.ConfigEntry, error)) (found []zkmeta.ConfigEntry, err error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	// All pages of a console share a connection, so a request that waits would make this broker look dead.
+	if c.request.Header.ClientID == report.ConsoleClientID && c.lost != nil && c.lost() {
+		return nil, apierror.New(kerr.RequestTimedOut, "The broker has no connection to ZooKeeper")
+	}
+	c.request.Yield(func() {
+		if !c.hasTurn {
+			select {
+			case c.turns <- struct{}{}:
+				c.hasTurn = true
+			case <-ctx.Done():
+				err = ctx.Err()
+				return
+			}
+		}
+		found, err = from(ctx, names)
+	})
+	return found, err
+}
+
+// end lets the next request read.
+func (c *configReads) end() {
+	if c.hasTurn {
+		<-c.turns
+	}
+}
