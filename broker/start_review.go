@@ -9,6 +9,7 @@ import (
 // startReview applies the operator's decisions about a restored cluster while the broker runs.
 func (p *parts) startReview(context.Context) error {
 	p.zookeeper.OnSession(p.review.OnSession)
+	p.configs.OnTopicChange(p.review.OnTopicChange)
 	p.health.SetRestore(p.review.Problems)
 	p.review.Start(review.Hooks{
 		Reconfigure: p.configs.Watcher().Reload,

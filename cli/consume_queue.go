@@ -73,6 +73,13 @@ func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connection, f cons
 // startQueue says where a queue begins in partitions that it has never read. By default, brokers begin at the
 // end. So without --from-beginning and --exit it warns about the records that the queue leaves out.
 func (f *consumeFlags) startQueue(ctx context.Context, cl cluster, topics []string, notes io.Writer) error {
+	waiting := waitingQueues(ctx, cl, topics)
+	if len(waiting) > 0 && f.exit { // the queue would look empty
+		return errors.Join(waiting...)
+	}
+	for _, err := range waiting {
+		fmt.Fprintln(notes, "warning:", printable(err.Error()))
+	}
 	g, exists, err := checkQueues(ctx, cl, f.queue)
 	if errors.Is(err, errNotQueue) {
 		return fmt.Errorf("%w; read it with --group, or choose another name", err)

@@ -104,7 +104,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, no
 	if err != nil {
 		return err
 	}
-	if err := chooseIsolation(ctx, c.cl, notes, name, exists, set); err != nil {
+	if err := chooseIsolation(ctx, c.cl, notes, name, exists, topics, set); err != nil {
 		return err
 	}
 	// Only a queue without workers takes offsets. Workers begin with the oldest record by the setting.
@@ -127,7 +127,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, no
 
 // chooseIsolation gives a new queue read_committed, unless the user has chosen a level, now or before. It runs before
 // the group is created, because a repeated command leaves the level of an existing queue as it is.
-func chooseIsolation(ctx context.Context, cl cluster, notes io.Writer, name string, exists bool, set []property) error {
+func chooseIsolation(ctx context.Context, cl cluster, notes io.Writer, name string, exists bool, topics []string, set []property) error {
 	if slices.ContainsFunc(set, func(p property) bool { return p.name == groupconfig.IsolationLevel }) {
 		return nil
 	}
@@ -135,7 +135,9 @@ func chooseIsolation(ctx context.Context, cl cluster, notes io.Writer, name stri
 	if err != nil || slices.ContainsFunc(present[name], func(v configValue) bool { return v.Name == groupconfig.IsolationLevel && v.dynamic() }) {
 		return err
 	}
-	if exists {
+	// This command always sets the offset reset. A queue that has lost it in a restore counts as new.
+	configured := slices.ContainsFunc(present[name], func(v configValue) bool { return v.Name == groupconfig.AutoOffsetReset && v.dynamic() })
+	if exists && (configured || !isLostQueue(ctx, cl, name, topics)) {
 		fmt.Fprintf(notes, "warning: queue %s also gets the records of aborted transactions. To leave them out, add --config %s=read_committed\n", printable(name), groupconfig.IsolationLevel)
 		return nil
 	}

@@ -70,6 +70,9 @@ func (g *describedGroup) addQueue(ctx context.Context, cl cluster, found facts.G
 			g.warnings = append(g.warnings, p.What+" "+p.Do)
 		}
 	}
+	for _, err := range waitingQueues(ctx, cl, q.Topics()) {
+		g.warnings = append(g.warnings, err.Error())
+	}
 	for _, gap := range q.Gaps {
 		g.warnings = append(g.warnings, fmt.Sprintf("%v, so this lacks %s", explained(gap.Err, "", "group %s", q.Name), gap.What))
 	}

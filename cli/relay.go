@@ -71,7 +71,7 @@ var errNotRelay = errors.New("is not a relay topic")
 
 // checkRelays returns an error for each topic of the query that is not among the relay topics. failure is
 // the error that came with them.
-func checkRelays(q facts.RelayQuery, relays []diagnose.RelayTopic, failure error) error {
+func checkRelays(ctx context.Context, cl cluster, q facts.RelayQuery, relays []diagnose.RelayTopic, failure error) error {
 	var errs []error
 	for _, t := range q.Metadata.Topics {
 		name := message(t.Topic)
@@ -82,7 +82,11 @@ func checkRelays(q facts.RelayQuery, relays []diagnose.RelayTopic, failure error
 		case errors.Is(failure, kerr.TopicAuthorizationFailed) && len(q.Metadata.Topics) == 1:
 			return &brokerError{fmt.Sprintf("no ACL allows this user to read the settings of topic %s (DESCRIBE_CONFIGS)", name), failure}
 		case failure == nil:
-			errs = append(errs, &exitError{exitNotFound, fmt.Errorf("topic %s %w", name, errNotRelay)})
+			err := checkNotLostRelay(ctx, cl, name)
+			if err == nil {
+				err = &exitError{exitNotFound, fmt.Errorf("topic %s %w", name, errNotRelay)}
+			}
+			errs = append(errs, err)
 		}
 	}
 	return errors.Join(append(errs, failure)...)
@@ -95,7 +99,7 @@ func relaySettings(ctx context.Context, cl cluster, name string) (*diagnose.Rela
 		return nil, err
 	}
 	relays, err := facts.RelaySettings(ctx, q)
-	switch err = checkRelays(q, relays, err); {
+	switch err = checkRelays(ctx, cl, q, relays, err); {
 	case err != nil:
 		return nil, err
 	case len(relays) == 0:

@@ -17,8 +17,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/copytopic"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -252,26 +250,12 @@ func (p *relayPlan) presence(ctx context.Context, cl cluster) (relayPresence, er
 	switch _, err := relaySettings(ctx, cl, p.name); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return relayMissing, nil
+	case errors.Is(err, errLostRelay):
+		return relayLost, nil
 	case !errors.Is(err, errNotRelay):
 		return relayExists, err
-	case mayBeLostRelay(ctx, cl, p.name):
-		return relayLost, nil
 	}
 	return relayMissing, &exitError{exitExists, fmt.Errorf("topic %s exists already, and is not a relay topic; choose another name", p.name)}
-}
-
-// mayBeLostRelay asks a broker whether a restore has lost the settings of a relay topic. Its list has only the first
-// names. That is enough, because the brokers refuse relay settings for an ordinary topic with records.
-func mayBeLostRelay(ctx context.Context, cl cluster, name string) bool {
-	metadata, err := metadataOf(ctx, cl, []string{name})
-	if err != nil || len(metadata.Brokers) == 0 {
-		return false
-	}
-	id := metadata.Brokers[0].NodeID
-	problems, _, _ := facts.Restore(ctx, cl.Broker(int(id)), id)
-	return slices.ContainsFunc(problems, func(p diagnose.Problem) bool {
-		return p.Check == string(diagnose.LostRelay) && (slices.Contains(p.Affected, name) || p.Total > len(p.Affected))
-	})
 }
 
 // compare returns an error if the topic that exists differs from the plan.

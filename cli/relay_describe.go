@@ -44,13 +44,14 @@ partition may have pending records. The layout is for people; scripts should use
 					return err
 				}
 				relays, err := facts.Relays(ctx, q)
+				someLost := len(args) == 0 && warnOfLostRelays(ctx, cl, cmd.ErrOrStderr(), q)
 				switch {
 				case len(args) > 0:
-					err = checkRelays(q, relays, err)
+					err = checkRelays(ctx, cl, q, relays, err)
 				case errors.Is(err, kerr.TopicAuthorizationFailed):
 					fmt.Fprintln(cmd.ErrOrStderr(), "warning: relay topics may be missing here, because this user may not read the settings of some topics")
 					err = nil
-				case err == nil && len(relays) == 0 && !asJSON:
+				case err == nil && len(relays) == 0 && !asJSON && !someLost:
 					fmt.Fprintln(cmd.ErrOrStderr(), "There are no relay topics. See gracchus relay create --help.")
 				}
 				if asJSON {

@@ -65,6 +65,7 @@ func warnOfRelays(ctx context.Context, cl cluster, out io.Writer, deleted []stri
 		return err
 	}
 	relays, _ := facts.RelaySettings(ctx, q)
+	warnOfWaitingRelays(ctx, cl, out, deleted)
 	doomed := map[string]bool{}
 	for _, relay := range relays {
 		if doomed[relay.Name] = slices.Contains(deleted, relay.Name); doomed[relay.Name] {

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -13,12 +14,14 @@ import (
 
 // pendingActions says what mends each kind of pending topic.
 var pendingActions = map[diagnose.PendingKind]string{
-	diagnose.StrayLogs:   "--from-logs or --discard",
-	diagnose.MissingLogs: "start all brokers, or --confirm",
-	diagnose.LostRelay:   "relay create, then --confirm",
-	diagnose.OldRelay:    "check the routes, then --confirm",
-	diagnose.OldQueues:   "check group config, then --confirm",
-	diagnose.OldSettings: "--confirm",
+	diagnose.StrayLogs:      "--from-logs or --discard",
+	diagnose.MissingLogs:    "start all brokers, or --confirm",
+	diagnose.LostRelay:      "relay create, then --confirm",
+	diagnose.OldRelay:       "check the routes, then --confirm",
+	diagnose.RecreatedRelay: "--confirm",
+	diagnose.LostQueue:      "group create-queue, then --confirm",
+	diagnose.OldQueues:      "check group config, then --confirm",
+	diagnose.OldSettings:    "--confirm",
 }
 
 // reviewRestore records decisions about restored topics. Without any, it lists the topics that wait for one.
@@ -28,9 +31,21 @@ func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Set
 			return err
 		}
 	}
+	var before []broker.PendingTopic
+	if len(o.confirm) > 0 {
+		var err error
+		if before, err = broker.ReviewRestore(ctx, settings, nil, nil, errorLog()); err != nil {
+			return err
+		}
+	}
 	pending, err := broker.ReviewRestore(ctx, settings, o.confirm, o.discard, errorLog())
 	if err != nil {
 		return err
+	}
+	for _, p := range before {
+		if p.Check == string(diagnose.LostQueue) && slices.Contains(o.confirm, p.Topic) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: topic %s has %s. They now work with the brokers' defaults: rejected records are dropped, and those of aborted transactions are delivered. If they had settings, repeat gracchus group create-queue at once.\n", p.Topic, printable(p.Detail))
+		}
 	}
 	switch {
 	case len(o.confirm) > 0:

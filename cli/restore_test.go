@@ -196,12 +196,12 @@ func TestRestoreOfQueues(t *testing.T) {
 	restore()
 
 	pending := b.pending()
-	wantParts(t, pending, "jobs restore-queues queues without settings in the backup: workers", "mails restore-queues queues with settings from the backup: old",
-		"unused restore-queues queues without settings in the backup: idle")
+	wantParts(t, pending, "jobs restore-lost-queue queues without settings: workers", "mails restore-queues queues with settings from the backup: old",
+		"unused restore-lost-queue queues without settings: idle")
 	if strings.Contains(pending, "gone") {
 		t.Errorf("a deleted queue waits:\n%s", pending)
 	}
-	wantParts(t, run(t, "", "doctor").out, "The queues of 3 restored topics deliver nothing")
+	wantParts(t, run(t, "", "doctor").out, "The queues of 2 restored topics deliver nothing", "The queues of 1 restored topic deliver nothing")
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -240,7 +240,7 @@ func TestQueueKeepsItsPlaceWhileItsTopicIsStray(t *testing.T) {
 	b.stop()
 	succeed(t, "", "restore", "--from-logs", b.file, "--yes")
 	b.start()
-	wantParts(t, b.pending(), "jobs restore-queues")
+	wantParts(t, b.pending(), "jobs restore-lost-queue")
 	succeedLine(t, "", create)
 	b.confirm("jobs")
 	expect(t, "open\n", "", "consume", "jobs", "--queue", "workers", "--max-messages", "1")
@@ -267,4 +267,80 @@ func TestBrokerLogsADeletedTarget(t *testing.T) {
 	succeedLine(t, "a\n", "produce in")
 	expect(t, "a\n", "", "consume", "in.failed", "--from-beginning", "--max-messages", "1")
 	wantParts(t, b.logged(), `msg="a target does not exist or refuses copies; they go to the failed topic"`, "target=out")
+}
+
+func TestLostQueueGetsWhatANewOneGets(t *testing.T) {
+	b := startStoredBroker(t)
+	restore := b.backUp()
+	succeedLine(t, "", "group create-queue early --topic jobs")
+	succeedLine(t, "", "group create-queue late --topic jobs")
+	succeedLine(t, "done\nopen\n", "produce jobs")
+	expect(t, "done\n", "", "consume", "jobs", "--queue", "early", "--max-messages", "1")
+	restore()
+
+	repeat := func(queue string) {
+		t.Helper()
+		if got := succeedLine(t, "", "group create-queue --topic jobs "+queue); strings.Contains(got.err, "aborted") {
+			t.Errorf("queue %s: %s", queue, got.err)
+		}
+		wantParts(t, succeedLine(t, "", "group config "+queue).out, "share.isolation.level read_committed")
+	}
+	repeat("early")
+	b.confirm("jobs")
+	repeat("late")
+	expect(t, "open\n", "", "consume", "jobs", "--queue", "early", "--max-messages", "1")
+}
+
+func TestConfirmOfQueuesWithoutSettings(t *testing.T) {
+	b := startStoredBroker(t)
+	restore := b.backUp()
+	const create = "group create-queue mailers --topic mails --dead-letters"
+	succeedLine(t, "", create)
+	succeedLine(t, "", "group create-queue workers --topic jobs")
+	restore()
+
+	wantParts(t, b.pending(), "queues without settings: workers group create-queue, then --confirm")
+	refused(t, exitFailed, "its dead letter topic dlq.mailers", "restore", "--confirm", "jobs,mails", b.file)
+	wantParts(t, succeed(t, "", "restore", "--confirm", "jobs", b.file).err, "warning: topic jobs has queues without settings: workers", "rejected records are dropped")
+	succeedLine(t, "", create)
+	wantParts(t, b.pending(), "mails restore-queues queues with new settings: mailers")
+	if got := succeed(t, "", "restore", "--confirm", "mails", b.file); strings.Contains(got.err, "warning") {
+		t.Errorf("a queue with settings: %s", got.err)
+	}
+}
+
+func TestCommandsNameTheRestore(t *testing.T) {
+	b := startStoredBroker(t)
+	restore := b.backUp()
+	const create = "relay create in --route jobs=#"
+	succeedLine(t, "", create)
+	succeedLine(t, "", "group create-queue workers --topic jobs")
+	succeedLine(t, "job\n", "produce in")
+	expect(t, "job\n", "", "consume", "jobs", "--from-beginning", "--max-messages", "1")
+	restore()
+
+	const cure = "repeat gracchus relay create in with all routes and settings, then run gracchus restore --confirm in"
+	for _, line := range []string{"relay describe in", "relay route add in more=#", "produce in --delay 5s", "topic trim in --empty --execute"} {
+		t.Run(line, func(t *testing.T) { refused(t, exitFailed, cure, strings.Fields(line)...) })
+	}
+	t.Run("all relay topics", func(t *testing.T) {
+		wantParts(t, succeedLine(t, "", "relay describe").err, "The backup lacks the settings of 1 relay topic")
+	})
+	t.Run("relay created again", func(t *testing.T) {
+		succeedLine(t, "", create)
+		wantParts(t, b.pending(), "in restore-recreated-relay it has its relay settings again --confirm")
+		for deadline := time.Now().Add(20 * time.Second); !strings.Contains(run(t, "", "doctor").out, "1 relay topic has its settings again"); {
+			if time.Now().After(deadline) {
+				t.Fatalf("doctor says:\n%s", run(t, "", "doctor").out)
+			}
+		}
+	})
+	t.Run("delete", func(t *testing.T) {
+		wantParts(t, succeedLine(t, "", "topic delete in").err, "warning: relay topic in waits after a restore")
+	})
+	const waits = "the queues of topic jobs deliver nothing until you run gracchus restore --confirm jobs"
+	t.Run("describe queue", func(t *testing.T) { wantParts(t, succeedLine(t, "", "group describe workers").err, waits) })
+	t.Run("consume", func(t *testing.T) { refused(t, exitFailed, waits, "consume", "jobs", "--queue", "workers", "--exit") })
+	b.confirm("jobs")
+	expect(t, "job\n", "", "consume", "jobs", "--queue", "workers", "--exit")
 }

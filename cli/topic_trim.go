@@ -163,7 +163,7 @@ func (t *topicTrim) check(ctx context.Context, cl cluster) error {
 			}
 		}
 	}
-	return nil
+	return checkNotLostRelay(ctx, cl, t.topic)
 }
 
 // offsets returns an offset for each partition. It asks only their leaders, so that other partitions may be offline.

@@ -41,6 +41,8 @@ type describeConfigs struct {
 	zooKeeperLost func() bool // see configReads
 	turns         chan struct{}
 
+	restoredTopic func(context.Context, string) diagnose.RestoredTopic // may be nil
+
 	groups      GroupConfigs
 	groupLimits *groupconfig.Broker
 }
@@ -78,6 +80,7 @@ func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *km
 			entries, err = h.entries(q, overrides)
 			if err == nil && !seen[resource] {
 				entries = append(entries, h.relayStatus(ctx, q, overrides)...)
+				entries = append(entries, h.restoreStatus(ctx, r, q)...)
 			}
 		}
 		seen[resource] = true

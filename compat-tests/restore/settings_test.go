@@ -32,7 +32,7 @@ func TestRelayAndQueueNewerThanTheBackup(t *testing.T) {
 	c.ask("", queue)
 	c.restore(1, file)
 	c.rebuild(1, 2)
-	if p := c.pending(); !slices.Equal(p["restore-lost-relay"], []string{"in"}) || !slices.Equal(p["restore-queues"], []string{"jobs"}) {
+	if p := c.pending(); !slices.Equal(p["restore-lost-relay"], []string{"in"}) || !slices.Equal(p["restore-lost-queue"], []string{"jobs"}) {
 		t.Fatalf("these topics wait: %v", p)
 	}
 	c.awaitAdvice("gracchus relay create")

@@ -1,6 +1,9 @@
 package diagnose
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // PendingTopic is a topic that waits for the operator after gracchus restore.
 type PendingTopic struct {
@@ -15,16 +18,30 @@ type PendingKind string
 
 // The kinds.
 const (
-	StrayLogs   PendingKind = "restore-stray-logs"   // a broker has logs that the backup does not know
-	MissingLogs PendingKind = "restore-missing-logs" // no replica has a log of some partitions
-	OldSettings PendingKind = "restore-settings"     // settings of the backup would delete records
-	LostRelay   PendingKind = "restore-lost-relay"   // the backup lacks the settings of a relay topic
-	OldRelay    PendingKind = "restore-relay"        // a relay topic has its settings from the backup
-	OldQueues   PendingKind = "restore-queues"       // the settings of a topic's queues are lost, or from the backup
+	StrayLogs      PendingKind = "restore-stray-logs"      // a broker has logs that the backup does not know
+	MissingLogs    PendingKind = "restore-missing-logs"    // no replica has a log of some partitions
+	OldSettings    PendingKind = "restore-settings"        // settings of the backup would delete records
+	LostRelay      PendingKind = "restore-lost-relay"      // the backup lacks the settings of a relay topic
+	OldRelay       PendingKind = "restore-relay"           // a relay topic has its settings from the backup
+	RecreatedRelay PendingKind = "restore-recreated-relay" // a lost relay topic has settings again
+	LostQueue      PendingKind = "restore-lost-queue"      // queues of the topic have no settings
+	OldQueues      PendingKind = "restore-queues"          // queues of the topic have settings that nobody has confirmed
 )
 
+// RestoredTopic is what a broker says about one topic after a restore.
+type RestoredTopic struct {
+	Pending []PendingKind `json:"pending,omitempty"`
+	// LostQueues has the queues of the topic whose settings the backup lacks, also after the operator's decision.
+	LostQueues []string `json:"lostQueues,omitempty"`
+}
+
+// Waits reports whether the topic waits for one of these reasons.
+func (t RestoredTopic) Waits(kinds ...PendingKind) bool {
+	return slices.ContainsFunc(kinds, func(kind PendingKind) bool { return slices.Contains(t.Pending, kind) })
+}
+
 // RestoreConfig is the name of the broker configuration under which DescribeConfigs returns the result of
-// Restore as JSON. A broker returns it only if the request names it.
+// Restore as JSON. For a topic, it is a RestoredTopic. A broker returns it only if the request names it.
 const RestoreConfig = "gracchus.restore.problems"
 
 // Restore returns a failure for each kind of pending topics. Only Problem.Affected names topics.
@@ -34,7 +51,7 @@ func Restore(pending []PendingTopic) []Problem {
 		broker int32
 	}
 	var found causes[cause]
-	for _, kind := range []PendingKind{StrayLogs, MissingLogs, LostRelay, OldRelay, OldQueues, OldSettings} { // the order in which to mend them
+	for _, kind := range []PendingKind{StrayLogs, MissingLogs, LostRelay, RecreatedRelay, OldRelay, LostQueue, OldQueues, OldSettings} { // the order in which to mend them
 		for _, p := range pending {
 			if p.Kind == kind {
 				found.add(cause{kind, p.Broker}, func() string { return p.Topic })
@@ -56,8 +73,14 @@ func Restore(pending []PendingTopic) []Problem {
 		case OldRelay:
 			p.What = fmt.Sprintf("%s routes from the backup that may be outdated, so the brokers store their records and pass none on.", number(n, "relay topic has", "relay topics have"))
 			p.Do = "Check the routes that gracchus relay describe shows, correct them if necessary, and run gracchus restore --confirm TOPIC."
+		case RecreatedRelay:
+			p.What = fmt.Sprintf("%s settings again, but the brokers pass no records on before you confirm them.", number(n, "relay topic has its", "relay topics have their"))
+			p.Do = "Run gracchus restore --confirm TOPIC."
+		case LostQueue:
+			p.What = fmt.Sprintf("The queues of %s deliver nothing, because the backup lacks settings for their retries and dead letters.", number(n, "restored topic", "restored topics"))
+			p.Do = "Repeat gracchus group create-queue for the queues that gracchus restore --pending names, unless they never had settings, and run gracchus restore --confirm TOPIC."
 		case OldQueues:
-			p.What = fmt.Sprintf("The queues of %s deliver nothing, because their settings for retries and dead letters may be lost or outdated.", number(n, "restored topic", "restored topics"))
+			p.What = fmt.Sprintf("The queues of %s deliver nothing, because you have not confirmed their settings for retries and dead letters.", number(n, "restored topic", "restored topics"))
 			p.Do = "Check the queues that gracchus restore --pending names with gracchus group config, repeat gracchus group create-queue if necessary, and run gracchus restore --confirm TOPIC."
 		default:
 			p.What = fmt.Sprintf("%s settings from the backup that delete records and may be outdated, so retention, compaction and unclean elections wait.", number(n, "restored topic has", "restored topics have"))

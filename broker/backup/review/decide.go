@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gracchus-mq/gracchus/internal/relayconfig"
-	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
@@ -27,10 +25,11 @@ func Confirm(ctx context.Context, zk *session.Client, topics []string) error {
 				return nil, fmt.Errorf("topic %q is only in log directories: bring it back with gracchus restore --from-logs, or give its records up with --discard", name)
 			case !restored:
 				return nil, fmt.Errorf("topic %q was not restored: gracchus restore --pending lists the topics that wait", name)
-			case t.Relay == RelayLost:
-				if err := checkRelayIsBack(ctx, zk, name); err != nil {
-					return nil, err
-				}
+			case t.Relay == RelayLost && !s.present.relays[name]: // as an ordinary topic it would take timers, and pass none on
+				return nil, fmt.Errorf("topic %q is a relay topic without its settings: first repeat gracchus relay create for it, or delete the topic with its pending records", name)
+			}
+			if err := s.checkDeadLetters(name); err != nil {
+				return nil, err
 			}
 			if !t.Confirmed || t.waits() {
 				t.Confirmed, t.Relay, t.QueuesWait = true, "", false
@@ -41,14 +40,16 @@ func Confirm(ctx context.Context, zk *session.Client, topics []string) error {
 	})
 }
 
-// checkRelayIsBack returns an error unless a topic has relay settings. As an ordinary topic it would take timers,
-// and pass none on.
-func checkRelayIsBack(ctx context.Context, zk *session.Client, topic string) error {
-	own, err := zkmeta.New(zk).Configs.Get(ctx, zkmeta.TopicConfig(topic))
-	if err == nil && !relayconfig.Enabled(own) {
-		err = fmt.Errorf("topic %q is a relay topic without its settings: first repeat gracchus relay create for it, or delete the topic with its pending records", topic)
+// checkDeadLetters returns an error if a queue of the topic has lost its settings for dead letters. The sign is a topic
+// with the name that gracchus group create-queue --dead-letters gives. Other queues may never have had settings.
+func (s *State) checkDeadLetters(topic string) error {
+	for _, queue := range s.queuesWithoutSettings(topic) {
+		letters := "dlq." + queue
+		if _, restored := s.Topics[letters]; restored || s.hasStrays(letters) {
+			return fmt.Errorf("queue %q of topic %q has no settings, but its dead letter topic %s exists, so it would drop the records that it should put there: first repeat gracchus group create-queue for it, or give it any setting with gracchus group config", queue, topic, letters)
+		}
 	}
-	return err
+	return nil
 }
 
 // Discard records that the operator gives up the stray logs of topics. That concerns the logs that brokers

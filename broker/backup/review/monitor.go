@@ -153,6 +153,13 @@ func (m *Monitor) Stop(ctx context.Context) error {
 // OnSession must get the events of the ZooKeeper session, because a watch ends with its session.
 func (m *Monitor) OnSession(session.Event) { m.wake() }
 
+// OnTopicChange must get the topics whose configuration has changed, because a lost relay topic may have settings again.
+func (m *Monitor) OnTopicChange(topic string) {
+	if m.LostRelay(topic) {
+		m.wake()
+	}
+}
+
 func (m *Monitor) wake() {
 	select {
 	case m.wakeup <- struct{}{}:
@@ -318,6 +325,23 @@ func (m *Monitor) Problems() []diagnose.Problem {
 	return nil
 }
 
+// Describe says why a topic waits. It knows a decision that the operator has just made.
+func (m *Monitor) Describe(ctx context.Context, topic string) (t diagnose.RestoredTopic) {
+	if m.state.Load().holds(topic) {
+		m.tryRefresh(ctx)
+	}
+	s := m.state.Load()
+	for _, p := range s.pendingOf(topic) {
+		t.Pending = append(t.Pending, p.Kind)
+	}
+	for queue, inBackup := range s.Topics[topic].Queues {
+		if !inBackup {
+			t.LostQueues = append(t.LostQueues, queue)
+		}
+	}
+	return t
+}
+
 // Holds reports whether retention, compaction, unclean elections and the relay must leave a topic alone.
 func (m *Monitor) Holds(topic string) bool { return !m.checked.Load() || m.state.Load().holds(topic) }
 
@@ -343,13 +367,17 @@ func (m *Monitor) CheckTopicsKnown() error {
 // refreshLimit is how long the queues of a restored cluster wait for ZooKeeper.
 const refreshLimit = 2 * time.Second
 
+func (m *Monitor) tryRefresh(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, refreshLimit)
+	defer cancel()
+	_ = m.Refresh(ctx) // queues also work without ZooKeeper, and run logs the error
+}
+
 // CheckQueues returns an error if share groups must not get the records of a topic yet. Call it after a share
 // coordinator has responded: that broker has reported its queues by then.
 func (m *Monitor) CheckQueues(ctx context.Context, topic string) error {
 	if t, restored := m.state.Load().Topics[topic]; restored && !t.QueuesWait {
-		ctx, cancel := context.WithTimeout(ctx, refreshLimit)
-		defer cancel()
-		_ = m.Refresh(ctx) // queues also work without ZooKeeper, and run logs the error
+		m.tryRefresh(ctx)
 	}
 	if m.state.Load().Topics[topic].QueuesWait {
 		return fmt.Errorf("the queues of topic %s wait for a decision after a restore, see gracchus restore --pending", topic)

@@ -86,20 +86,53 @@ func (s *State) pendingOf(topic string) (all []diagnose.PendingTopic) {
 		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.MissingLogs, Detail: "no replica has a log of " + partitionList(slices.Collect(maps.Keys(withoutLog)))})
 	}
 	t := s.Topics[topic]
-	if t.Relay != "" {
-		kind := diagnose.OldRelay
-		if t.Relay == RelayLost {
-			kind = diagnose.LostRelay
-		}
-		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: kind, Detail: t.describeRelay()})
+	add := func(kind diagnose.PendingKind, detail string) {
+		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: kind, Detail: detail})
 	}
-	if t.QueuesWait {
-		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.OldQueues, Detail: t.describeQueues()})
+	switch {
+	case t.Relay == RelayLost && s.present.relays[topic]:
+		add(diagnose.RecreatedRelay, "it has its relay settings again")
+	case t.Relay == RelayLost:
+		add(diagnose.LostRelay, "it is a relay topic, and the backup lacks its settings")
+	case t.Relay != "":
+		add(diagnose.OldRelay, "its routes and other relay settings are from the backup")
+	}
+	if lost := s.queuesWithoutSettings(topic); len(lost) > 0 {
+		add(diagnose.LostQueue, "queues without settings: "+queueList(lost))
+	}
+	if detail := s.describeQueuesWithSettings(t); t.QueuesWait && detail != "" {
+		add(diagnose.OldQueues, detail)
 	}
 	if t.Deletes != "" && !t.Confirmed {
-		all = append(all, diagnose.PendingTopic{Topic: topic, Kind: diagnose.OldSettings, Detail: t.Deletes})
+		add(diagnose.OldSettings, t.Deletes)
 	}
 	return all
+}
+
+func (s *State) describeQueuesWithSettings(t Topic) string {
+	inBackup := map[bool][]string{}
+	for _, name := range slices.Sorted(maps.Keys(t.Queues)) {
+		if s.present.queues[name] {
+			inBackup[t.Queues[name]] = append(inBackup[t.Queues[name]], name)
+		}
+	}
+	var texts []string
+	if names := inBackup[false]; len(names) > 0 {
+		texts = append(texts, "queues with new settings: "+queueList(names))
+	}
+	if names := inBackup[true]; len(names) > 0 {
+		texts = append(texts, "queues with settings from the backup: "+queueList(names))
+	}
+	return strings.Join(texts, "; ")
+}
+
+// queueList returns the first names, with commas.
+func queueList(names []string) string {
+	const most = 10
+	if len(names) > most {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
+	}
+	return strings.Join(names, ", ")
 }
 
 var reasonTexts = map[Reason]string{

@@ -92,7 +92,8 @@ type State struct {
 	Reports map[string]map[int32]Report // by topic and broker
 	Checked map[int32]bool              // the brokers that have compared all of their logs
 
-	stats map[string]session.Stat // by path
+	stats   map[string]session.Stat // by path
+	present presentSettings
 	// problems describes Pending. Health checks ask for it often.
 	problems func() []diagnose.Problem
 }
@@ -144,11 +145,29 @@ func Read(ctx context.Context, zk *session.Client) (*State, error) {
 	return readChanged(ctx, zk, nil, nil)
 }
 
-// readChanged returns known if the review has not changed, and reads it otherwise. known and w may be nil.
+// readChanged returns known if nothing has changed, and a new state otherwise. known and w may be nil.
 func readChanged(ctx context.Context, zk *session.Client, known *State, w *session.Watch) (*State, error) {
+	stored, err := readZnodes(ctx, zk, known, w)
+	if err != nil {
+		return nil, err
+	}
+	present, err := readPresentSettings(ctx, zk, stored.Topics, w)
+	if err != nil {
+		return nil, err
+	}
+	if stored == known && present.equal(known.present) {
+		return known, nil
+	}
+	s := *stored
+	s.present = present
+	s.problems = sync.OnceValue(func() []diagnose.Problem { return diagnose.Restore(s.Pending()) })
+	return &s, nil
+}
+
+// readZnodes returns known if the znodes of the review have not changed, and reads them otherwise.
+func readZnodes(ctx context.Context, zk *session.Client, known *State, w *session.Watch) (*State, error) {
 	root, err := zk.Do1(ctx, 0, session.Get(Path, w))
 	s := &State{}
-	s.problems = sync.OnceValue(func() []diagnose.Problem { return diagnose.Restore(s.Pending()) })
 	switch {
 	case errors.Is(err, session.ErrNoNode):
 		return s, nil

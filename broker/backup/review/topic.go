@@ -1,9 +1,7 @@
 package review
 
 import (
-	"fmt"
 	"maps"
-	"slices"
 	"strings"
 )
 
@@ -38,11 +36,10 @@ const (
 	RelayLost     RelayOrigin = "lost"     // only its logs say that it is a relay topic
 )
 
-// These limits keep the znode of a topic small, and its line of gracchus restore --pending short.
+// These limits keep the znode of a topic small.
 const (
 	maxQueues         = 200
 	maxQueueNameBytes = 250
-	maxListedQueues   = 10
 )
 
 // waits reports whether the settings that apply to the topic's records need the operator's confirmation.
@@ -64,35 +61,14 @@ func (t *Topic) noteQueues(groups []string, hasSettings map[string]bool) {
 	known := map[string]bool{}
 	maps.Copy(known, t.Queues)
 	for _, group := range groups {
-		name := strings.ToValidUTF8(group[:min(len(group), maxQueueNameBytes)], "?")
+		name := queueName(group)
 		if _, seen := known[name]; !seen && len(known) < maxQueues {
 			known[name], t.Queues, t.QueuesWait = hasSettings[group], known, true
 		}
 	}
 }
 
-func (t Topic) describeRelay() string {
-	if t.Relay == RelayLost {
-		return "it is a relay topic, and the backup lacks its settings"
-	}
-	return "its routes and other relay settings are from the backup"
-}
-
-func (t Topic) describeQueues() string {
-	byOrigin := map[bool][]string{}
-	for _, name := range slices.Sorted(maps.Keys(t.Queues)) {
-		byOrigin[t.Queues[name]] = append(byOrigin[t.Queues[name]], name)
-	}
-	var texts []string
-	add := func(what string, names []string) {
-		if more := len(names) - maxListedQueues; more > 0 {
-			names = append(names[:maxListedQueues], fmt.Sprintf("%d more", more))
-		}
-		if len(names) > 0 {
-			texts = append(texts, what+strings.Join(names, ", "))
-		}
-	}
-	add("queues without settings in the backup: ", byOrigin[false])
-	add("queues with settings from the backup: ", byOrigin[true])
-	return strings.Join(texts, "; ")
+// queueName returns the name of a group in Topic.Queues.
+func queueName(group string) string {
+	return strings.ToValidUTF8(group[:min(len(group), maxQueueNameBytes)], "?")
 }

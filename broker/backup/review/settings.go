@@ -1,0 +1,65 @@
+package review
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// presentSettings says which of the relay topics and queues that wait have settings now. The operator sets them
+// with ordinary requests, which do not write to the review.
+type presentSettings struct {
+	relays map[string]bool // by topic; only lost relay topics
+	queues map[string]bool // by the name in Topic.Queues
+}
+
+func (p presentSettings) equal(other presentSettings) bool {
+	return maps.Equal(p.relays, other.relays) && maps.Equal(p.queues, other.queues)
+}
+
+// readPresentSettings reads nothing if no relay topic and no queue waits. w fires when a group gets or loses its
+// settings. It may be nil.
+func readPresentSettings(ctx context.Context, zk *session.Client, topics map[string]Topic, w *session.Watch) (presentSettings, error) {
+	p := presentSettings{relays: map[string]bool{}, queues: map[string]bool{}}
+	configs := zkmeta.New(zk).Configs
+	var lost []string
+	var entities []zkmeta.ConfigEntity
+	queuesWait := false
+	for name, t := range topics {
+		if t.Relay == RelayLost {
+			lost, entities = append(lost, name), append(entities, zkmeta.TopicConfig(name))
+		}
+		queuesWait = queuesWait || t.QueuesWait
+	}
+	if len(lost) > 0 {
+		entries, err := configs.GetAll(ctx, entities)
+		if err != nil {
+			return p, fmt.Errorf("read the configurations of relay topics: %w", err)
+		}
+		for i, e := range entries {
+			p.relays[lost[i]] = e.Err == nil && relayconfig.Enabled(e.Values)
+		}
+	}
+	if !queuesWait {
+		return p, nil
+	}
+	groups, err := configs.Groups(ctx, w)
+	for _, group := range groups {
+		p.queues[queueName(group)] = true
+	}
+	return p, err
+}
+
+// queuesWithoutSettings returns the waiting queues of a topic that have no settings now, sorted.
+func (s *State) queuesWithoutSettings(topic string) []string {
+	t := s.Topics[topic]
+	if !t.QueuesWait {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.Queues)), func(name string) bool { return s.present.queues[name] })
+}
