@@ -84,7 +84,16 @@ func (c *Console) diagnose(ctx context.Context, r *request) *diagnosis {
 		}
 		d.notes = append(d.notes, notes...)
 	}
-	checks.Go(func() { add(diagnose.Brokers("", ping(ctx, r.client, meta))) })
+	var responding []int32
+	checks.Go(func() {
+		brokers := ping(ctx, r.client, meta)
+		for _, b := range brokers {
+			if b.Err == nil {
+				responding = append(responding, b.ID)
+			}
+		}
+		add(diagnose.Brokers("", brokers))
+	})
 	reported := make(chan struct{})
 	checks.Go(func() {
 		defer close(reported)
@@ -95,9 +104,12 @@ func (c *Console) diagnose(ctx context.Context, r *request) *diagnosis {
 	case <-reported:
 	case <-time.After(headStart):
 	}
+	var partitions []diagnose.Partition
 	checks.Go(func() {
-		problems, notes := checkPartitions(ctx, r.client, meta)
-		add(problems, notes...)
+		var noMinimum error
+		if partitions, noMinimum = facts.Partitions(ctx, r.client, meta); noMinimum != nil {
+			add(nil, "Partitions were not compared with min.insync.replicas: "+explain(noMinimum)+".")
+		}
 	})
 	checks.Go(func() {
 		problems, notes := checkRelays(ctx, r, meta)
@@ -112,6 +124,8 @@ func (c *Console) diagnose(ctx context.Context, r *request) *diagnosis {
 		add(problems, notes...)
 	})
 	checks.Wait()
+	running := diagnose.Running(brokerIDs(meta), responding, slices.Concat(found...))
+	add(append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...))
 	// The order must not depend on which check ends first.
 	slices.SortFunc(found, func(a, b []diagnose.Problem) int { return strings.Compare(a[0].What, b[0].What) })
 	slices.Sort(d.notes)
@@ -136,20 +150,6 @@ func ping(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) 
 	pings.Wait()
 	slices.SortFunc(brokers, func(a, b diagnose.Broker) int { return cmp.Compare(a.ID, b.ID) })
 	return brokers
-}
-
-// checkPartitions checks all partitions that the user can see.
-func checkPartitions(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) ([]diagnose.Problem, []string) {
-	partitions, noMinimum := facts.Partitions(ctx, client, meta)
-	var running []int32
-	for _, b := range meta.Brokers {
-		running = append(running, b.NodeID)
-	}
-	var notes []string
-	if noMinimum != nil {
-		notes = append(notes, "Partitions were not compared with min.insync.replicas: "+explain(noMinimum)+".")
-	}
-	return append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...), notes
 }
 
 // checkBrokers asks all brokers what they know to be wrong.

@@ -43,7 +43,7 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 	r.examineBrokers(ctx, cl, reached)
 	r.examineCertificates(certificates)
 	if slices.ContainsFunc(r.Problems, diagnose.Problem.IsLostZooKeeper) {
-		r.examinePartitions(ctx, withoutZooKeeper{}, metadata, running)
+		r.examinePartitions(ctx, withoutZooKeeper{}, metadata, diagnose.Running(running, reached, r.Problems))
 		r.skip("relay topics and queues", errNoZooKeeper)
 		r.examineTransactions(ctx, cl, metadata)
 		return nil

@@ -46,6 +46,15 @@ func ZooKeepers(connections []ZooKeeper) []Problem {
 // IsLostZooKeeper reports whether the problem is that of a broker without a connection to ZooKeeper.
 func (p Problem) IsLostZooKeeper() bool { return p.Check == "zookeeper" && p.Level == Failure }
 
+// Running returns the brokers that count as running for [Partitions]. Brokers without ZooKeeper keep naming one that
+// has stopped, and its offline replicas would look like those of a failed disk.
+func Running(named, responding []int32, problems []Problem) []int32 {
+	if slices.ContainsFunc(problems, Problem.IsLostZooKeeper) {
+		return responding
+	}
+	return named
+}
+
 const decommission = "gracchus cluster decommission"
 
 // BlameZooKeeper corrects the advice about brokers that do not respond, if others have lost ZooKeeper. These keep

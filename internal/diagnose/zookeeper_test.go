@@ -23,3 +23,13 @@ func TestNoAdviceToDecommissionWithoutZooKeeper(t *testing.T) {
 		t.Errorf("the advice is %q", problems[0].Do)
 	}
 }
+
+func TestStoppedBrokerHasNoFailedDiskWithoutZooKeeper(t *testing.T) {
+	for want, z := range map[string]ZooKeeper{"Broker 1 does not run": {Lost: time.Second}, "A log directory of broker 1 has failed": {}} {
+		running := Running([]int32{1, 2}, []int32{2}, ZooKeepers([]ZooKeeper{z}))
+		problems := Partitions(running, []Partition{{Topic: "a", Leader: 2, Replicas: []int32{1, 2}, ISR: []int32{2}, Offline: []int32{1}}})
+		if !strings.HasPrefix(problems[0].What, want) {
+			t.Errorf("with %+v: %q", z, problems[0].What)
+		}
+	}
+}
