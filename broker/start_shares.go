@@ -14,14 +14,17 @@ func (p *parts) buildShares(context.Context) (err error) {
 	groups := p.configs.Groups()
 	sender := &batches.Sender{BrokerID: p.id, View: p.view, Replicas: p.replicas, Peers: p.peers, MaxRequestBytes: p.cfg.Network.MaxRequestBytes}
 	p.shares, err = share.New(share.Config{
-		MaxSessions:    int(groups.Limits.Share.MaxSessions),
-		MemoryBytes:    p.env.heapShare(16),
-		Settings:       groups.Watcher.Settings,
-		View:           p.view,
-		Replicas:       p.replicas,
-		Store:          p.coordinators.ShareClient,
-		CheckHold:      p.review.CheckQueues,
-		PrepareLetters: deadLetterTopics{groups, p.view, p.topics}.prepare,
+		MaxSessions: int(groups.Limits.Share.MaxSessions),
+		MemoryBytes: p.env.heapShare(16),
+		Settings:    groups.Watcher.Settings,
+		View:        p.view,
+		Replicas:    p.replicas,
+		Store:       p.coordinators.ShareClient,
+		CheckHold:   p.review.CheckQueues,
+		PrepareLetters: func(ctx context.Context, topic, source string) error {
+			// The topic manager is built later, with the server.
+			return deadLetterTopics{groups, p.view, p.topics}.prepare(ctx, topic, source)
+		},
 		Produce: func(ctx context.Context, to protocol.TopicPartition, batch []byte, retry bool) error {
 			_, err := sender.Send(ctx, to, batch, batches.Options{Retry: retry, Oversize: record.Batch(batch).Count() == 1})
 			return err
