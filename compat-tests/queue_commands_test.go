@@ -18,7 +18,7 @@ gracchus group describe workers --json  # shows "lag": 1
 gracchus group config workers  # shows share.delivery.count.limit
 gracchus group reset-offsets workers --all-topics --to-offset 2 --execute
 gracchus consume jobs --queue workers --max-messages 2  # prints: c, d
-gracchus consume jobs --queue other --from-beginning --max-messages 1  # prints: a
+gracchus consume jobs --queue other --from-beginning --max-messages 1 2>notes && grep -c 'there is no queue other' notes  # prints: a, 1
 gracchus consume jobs --group billing --group-protocol consumer --from-beginning --max-messages 1  # prints: a
 gracchus group describe billing --json  # shows "type": "consumer"
 gracchus group list --type share --quiet  # prints: other, workers
