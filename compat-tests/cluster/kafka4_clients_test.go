@@ -149,6 +149,15 @@ func (w *memberWorld) rollingChange() {
 	}
 	f.end(w.t)
 	w.awaitCommitted(f.produced(), groups...)
+
+	// A cooperative Java member that closes during a rebalance reports its partitions as lost, also with Kafka.
+	// So each group completes its rebalance before its next member stops.
+	for _, stopped := range members[1:] {
+		stopMembers(w.t, stopped...)
+		for _, group := range groups {
+			w.awaitShared(group, 6)
+		}
+	}
 }
 
 // twentyWorkers gives each library a share group with 20 members on 3 partitions. Each member must get records,
