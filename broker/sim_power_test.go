@@ -2,8 +2,11 @@ package broker
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -102,15 +105,18 @@ func (s *simulation) produceFor(number uint32, length time.Duration) (producers 
 	return producers
 }
 
+// acknowledged waits until each producer has sent batches, and all are acknowledged.
 func acknowledged(s *simulation, producers []*simProducer) bool {
-	return s.within(30*time.Second, "everything is acknowledged", func() bool {
-		for _, l := range producers {
-			if l.rest() != "" || l.acknowledged() == 0 {
-				return false
-			}
-		}
+	waits := func(l *simProducer) bool { return l.rest() != "" || l.acknowledged() == 0 }
+	if s.within(30*time.Second, "everything is acknowledged", func() bool { return !slices.ContainsFunc(producers, waits) }) {
 		return true
-	})
+	}
+	for _, l := range producers {
+		if waits(l) {
+			s.note("%s", cmp.Or(l.rest(), fmt.Sprintf("producer %d has sent nothing", l.number)))
+		}
+	}
+	return false
 }
 
 // served waits until every partition has a leader that knows its role.

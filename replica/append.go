@@ -49,6 +49,9 @@ type AppendRequest struct {
 	Oversize bool
 	// BuiltHere means that this broker has just built the batch, so its checksum and its records are right.
 	BuiltHere bool
+	// RetryExpected means that the producer will send an earlier batch again. So this one must not
+	// become the producer's first batch in the log.
+	RetryExpected bool
 
 	relayState     bool // the records are control batches of the relay, and are not validated
 	version2Marker bool // the batch is the marker of a version 2 transaction
@@ -184,6 +187,10 @@ func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commit
 	defer p.mu.RUnlock()
 	if r, err = p.roleForAppend(req); err != nil {
 		return info, r, false, err
+	}
+	if req.RetryExpected && !r.log.Producers.Has(b.ProducerID()) {
+		return info, r, false, fmt.Errorf("append to %v: producer %d sent sequence number %d before the retry of an earlier batch: %w",
+			p.tp, b.ProducerID(), b.BaseSequence(), kerr.OutOfOrderSequenceNumber)
 	}
 	switch {
 	case req.version2Marker:

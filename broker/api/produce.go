@@ -29,6 +29,7 @@ type produce struct {
 	replicas *replica.Replicas
 	guard    *txnGuard
 	codes    codes
+	retries  expectedRetries
 }
 
 // produceCall is the state of one Produce request.
@@ -224,12 +225,24 @@ func (p *produceCall) appendTo(tp protocol.TopicPartition, id protocol.TopicID) 
 			return nil, replica.AppendResult{}, kerr.UnknownTopicID
 		}
 	}
+	p.append.RetryExpected = p.retries.before(p.batch())
 	result, err := part.Append(p.req.records, p.append)
+	if err == nil {
+		p.retries.remove(p.batch())
+	}
 	return part, result, err
+}
+
+// batch returns the records of the current partition.
+func (p *produceCall) batch() sentBatch {
+	return sentBatch{p.sender.Connection(), p.req.topic, p.req.partition, p.req.records}
 }
 
 func (p *produceCall) fail(out *producePartition, err error) {
 	out.code = p.codes.of(err)
+	if kerr.IsRetriable(kerr.ErrorForCode(out.code)) {
+		p.retries.add(p.batch())
+	}
 	if p.failed == nil {
 		p.failed = err
 		p.response.response.ErrorCode = out.code

@@ -34,6 +34,7 @@ var differences = []known{
 	{api: "update_metadata", cases: `.*`, path: `Brokers\[0\]\.Rack`, to: 1, reason: "these versions have no rack, which Kafka then takes for an empty one"},
 
 	{api: "produce", cases: `a partition twice`, path: `Topics\[0\]\.Partitions(#|\[\d\](\{\}|\.(BaseOffset|LogStartOffset)))`, reason: "Kafka drops all but the last without a word"},
+	{api: "produce", cases: `idempotence: the first batch is refused`, responses: `2|3`, path: `.*\.(BaseOffset|ErrorCode)`, reason: "Kafka accepts the second batch and refuses the retry of the first; we keep their order"},
 	{api: "produce", cases: `records: (gzip|snappy|lz4|zstd) that is none`, path: `.*\.(BaseOffset|ErrorCode)`, reason: "record.validation=header does not open compressed batches"},
 	{api: "produce", cases: `records: unknown codec 7`, path: `.*\.(ErrorCode|LogStartOffset)`, reason: "Kafka fails over it (UNKNOWN_SERVER_ERROR); we say UNSUPPORTED_COMPRESSION_TYPE"},
 	{api: "produce", cases: `hostile: codec 5`, path: `.*\.(ErrorCode|LogStartOffset)`, reason: "Kafka fails over it (UNKNOWN_SERVER_ERROR); we say UNSUPPORTED_COMPRESSION_TYPE"},

@@ -173,6 +173,15 @@ func produceCases() []spec {
 			c.ask(produceTo(a, 0, newBatch("a").producer(firstInventedProducer, 3, 6).bytes()))
 			c.ask(produceTo(a, 0, newBatch("a").producer(firstInventedProducer, 2, 7).bytes()))
 		}},
+		{"idempotence: the first batch is refused", 0, 0, func(c *conversation) {
+			try := func(sequence int32) {
+				c.ask(produceTo(c.topic("a"), 0, newBatch("a").producer(firstInventedProducer, 0, sequence).bytes()))
+			}
+			try(0) // the topic does not exist yet
+			c.create("a", 1)
+			try(1)
+			try(0)
+		}},
 		{"idempotence: wrap", 0, 0, func(c *conversation) {
 			a := c.create("a", 1)
 			c.ask(produceTo(a, 0, newBatch("a", "b").producer(firstInventedProducer, 0, 2147483646).bytes()))

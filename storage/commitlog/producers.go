@@ -84,6 +84,14 @@ func (p *Producers) All() []producerstate.Producer {
 	return p.state.Producers()
 }
 
+// Has reports whether the log knows the producer.
+func (p *Producers) Has(producerID int64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	_, known := p.state.Producer(producerID)
+	return known
+}
+
 // HasOpenTransaction reports whether the producer has a transaction here without a marker.
 func (p *Producers) HasOpenTransaction(producerID int64) bool {
 	p.mu.Lock()
