@@ -3,7 +3,6 @@ package api
 import (
 	"hash/maphash"
 	"maps"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -133,6 +132,5 @@ func (e *expectedRetries) unlock() {
 
 // precedes reports whether the batch is still remembered, and comes before a sequence number.
 func (b refusedBatch) precedes(sequence int32, now time.Time) bool {
-	distance := record.SubtractSequence(sequence, b.sequence)
-	return 0 < distance && distance <= math.MaxInt32/2 && !now.After(b.expires)
+	return record.SequenceBefore(b.sequence, sequence) && !now.After(b.expires)
 }

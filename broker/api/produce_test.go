@@ -169,9 +169,7 @@ func TestIdempotentProducer(t *testing.T) {
 		t.Fatalf("got %+v, want producer 1 with epoch 0", id)
 	}
 	send := func(sequence int32) kmsg.ProduceResponseTopicPartition {
-		b := record.NewBuilder().SetProducer(id.ProducerID, 0, sequence)
-		b.Append(5, nil, []byte("x"))
-		records, _ := b.Build()
+		records := sequenced(id.ProducerID, 0, sequence)
 		return call[*kmsg.ProduceResponse](w, 11, produceOne("t", 0, -1, records)).Topics[0].Partitions[0]
 	}
 	for i, want := range []int64{0, 1} {

@@ -157,6 +157,12 @@ func SubtractSequence(sequence, delta int32) int32 {
 	return sequence - delta
 }
 
+// SequenceBefore reports whether the sequence number a comes before b. They wrap, so the shorter way counts.
+func SequenceBefore(a, b int32) bool {
+	distance := SubtractSequence(b, a)
+	return 0 < distance && distance <= math.MaxInt32/2
+}
+
 // SetBaseOffset changes the base offset in place. The checksum does not cover it.
 func (b Batch) SetBaseOffset(offset int64) {
 	wire.PutInt64(b[posBaseOffset:], offset)

@@ -1,10 +1,6 @@
 package producerstate
 
-import (
-	"math"
-
-	"github.com/gracchus-mq/gracchus/protocol/record"
-)
+import "github.com/gracchus-mq/gracchus/protocol/record"
 
 // A snapshot has only the last batch of each producer, but the producer may retry any of its last
 // five. With the methods in this file, the log adds the earlier batches when a retry needs them.
@@ -30,8 +26,7 @@ func (s *State) NeedsSearch(b record.Batch) bool {
 	if s.search.Left <= 0 || !ok || !p.incomplete || p.Epoch != b.ProducerEpoch() {
 		return false
 	}
-	behind := record.SubtractSequence(p.batches[0].FirstSequence(), b.LastSequence())
-	return 0 < behind && behind <= math.MaxInt32/2
+	return record.SequenceBefore(b.LastSequence(), p.batches[0].FirstSequence())
 }
 
 // AddEarlier caches a batch of the log if the snapshot has left it out. The caller adds the newest
