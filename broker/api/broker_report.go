@@ -51,5 +51,5 @@ func (h *describeConfigs) report(r *server.Request, resource *kmsg.DescribeConfi
 	if err != nil {
 		return nil, err
 	}
-	return []config.Entry{{Name: resource.ConfigNames[0], Value: string(value), ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, Type: kmsg.ConfigTypeString}}, nil
+	return []config.Entry{readOnlyEntry(resource.ConfigNames[0], string(value), "")}, nil
 }

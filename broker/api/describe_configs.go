@@ -132,6 +132,11 @@ type describedResource struct {
 // one request.
 const maxRepeatedConfigs = 5000
 
+// readOnlyEntry returns an entry that is no setting, but a report of the broker.
+func readOnlyEntry(name, value, doc string) config.Entry {
+	return config.Entry{Name: name, Value: value, Doc: doc, ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, Type: kmsg.ConfigTypeString}
+}
+
 // overrides reads the configurations of all topics in a request at once. One by one, thousands would take
 // seconds.
 func (h *describeConfigs) overrides(ctx context.Context, reads *configReads, req *kmsg.DescribeConfigsRequest) (map[string]zkmeta.ConfigEntry, error) {
@@ -185,14 +190,13 @@ func (h *describeConfigs) entries(q *kmsg.DescribeConfigsRequestResource, overri
 		}
 		entries := h.settings.DescribeBroker()
 		if slices.Contains(q.ConfigNames, release.ConfigName) {
-			entries = append(entries, config.Entry{Name: release.ConfigName, Value: release.Version(), Source: kmsg.ConfigSourceDefaultConfig, ReadOnly: true, Type: kmsg.ConfigTypeString})
+			entries = append(entries, readOnlyEntry(release.ConfigName, release.Version(), ""))
 		}
 		if h.restore == nil || !slices.Contains(q.ConfigNames, diagnose.RestoreConfig) {
 			return entries, nil
 		}
 		problems, err := json.Marshal(h.restore())
-		restore := config.Entry{Name: diagnose.RestoreConfig, Value: string(problems), Source: kmsg.ConfigSourceDefaultConfig, ReadOnly: true, Type: kmsg.ConfigTypeString}
-		return append(entries, restore), err
+		return append(entries, readOnlyEntry(diagnose.RestoreConfig, string(problems), "")), err
 	case kmsg.ConfigResourceTypeBrokerLogger:
 		return h.loggers(q.ResourceName)
 	case configResourceClientMetrics:

@@ -32,8 +32,5 @@ func (h *describeConfigs) relayStatus(ctx context.Context, q *kmsg.DescribeConfi
 		return nil
 	}
 	report, _ := json.Marshal(h.relay.Status(ctx, q.ResourceName)) // it has only strings and integers
-	return []config.Entry{{
-		Name: status.ConfigName, Value: string(report), ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, Type: kmsg.ConfigTypeString,
-		Doc: "The pending records of the partitions that this broker leads, as JSON.",
-	}}
+	return []config.Entry{readOnlyEntry(status.ConfigName, string(report), "The pending records of the partitions that this broker leads, as JSON.")}
 }

@@ -22,5 +22,5 @@ func (h *describeConfigs) restoreStatus(ctx context.Context, r *server.Request, 
 	t := h.restoredTopic(ctx, q.ResourceName)
 	t.LostQueues = slices.DeleteFunc(t.LostQueues, func(group string) bool { return !r.Allows(acl.Describe, acl.Group, group) })
 	report, _ := json.Marshal(t) // it has only strings
-	return []config.Entry{{Name: diagnose.RestoreConfig, Value: string(report), ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, Type: kmsg.ConfigTypeString}}
+	return []config.Entry{readOnlyEntry(diagnose.RestoreConfig, string(report), "")}
 }

@@ -22,8 +22,5 @@ func (h *describeConfigs) shareStatus(r *server.Request, q *kmsg.DescribeConfigs
 		return !r.Allows(acl.Describe, acl.Topic, p.Topic)
 	})
 	report, _ := json.Marshal(partitions) // it has only strings and integers
-	return []config.Entry{{
-		Name: status.ConfigName, Value: string(report), ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, Type: kmsg.ConfigTypeString,
-		Doc: "The unfinished records of the partitions that this broker leads, as JSON.",
-	}}
+	return []config.Entry{readOnlyEntry(status.ConfigName, string(report), "The unfinished records of the partitions that this broker leads, as JSON.")}
 }
