@@ -85,7 +85,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		Replicas:         p.replicas,
 		Topics:           p.topics,
 		Controller:       p.controller,
-		RestoredTopic:    p.review.Describe,
+		RestoredTopics:   p.review.Describe,
 		RestoreProblems:  p.review.Problems,
 		Reporter:         p.reporter,
 		ZooKeeperLost:    func() bool { _, lost := p.zk.Session().DisconnectedSince(); return lost },

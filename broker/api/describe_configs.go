@@ -41,7 +41,7 @@ type describeConfigs struct {
 	zooKeeperLost func() bool // see configReads
 	turns         chan struct{}
 
-	restoredTopic func(context.Context, string) diagnose.RestoredTopic // may be nil
+	restoredTopics func(context.Context, []string) map[string]diagnose.RestoredTopic // may be nil
 
 	groups      GroupConfigs
 	groupLimits *groupconfig.Broker
@@ -52,6 +52,7 @@ func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *km
 	reads := &configReads{request: r, lost: h.zooKeeperLost, turns: h.turns}
 	defer reads.end()
 	overrides := sync.OnceValues(func() (map[string]zkmeta.ConfigEntry, error) { return h.overrides(ctx, reads, req) })
+	restored := sync.OnceValue(func() map[string]diagnose.RestoredTopic { return h.restored(ctx, req) })
 	groups := groupDescriber{reads: reads, configs: h.groups, limits: h.groupLimits, settings: h.settings}
 	seen := make(map[describedResource]bool, len(req.Resources))
 	described := 0
@@ -80,7 +81,7 @@ func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *km
 			entries, err = h.entries(q, overrides)
 			if err == nil && !seen[resource] {
 				entries = append(entries, h.relayStatus(ctx, q, overrides)...)
-				entries = append(entries, h.restoreStatus(ctx, r, q)...)
+				entries = append(entries, h.restoreStatus(r, q, restored)...)
 			}
 		}
 		seen[resource] = true

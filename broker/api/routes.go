@@ -64,8 +64,8 @@ type Deps struct {
 	EndOffsets func(context.Context, map[protocol.TopicPartition]int64)
 	// ZooKeeperLost reports whether the broker has no connection to ZooKeeper. Optional.
 	ZooKeeperLost func() bool
-	// RestoredTopic says why a topic waits after a restore. Optional.
-	RestoredTopic func(ctx context.Context, topic string) diagnose.RestoredTopic
+	// RestoredTopics says why topics wait after a restore. Optional.
+	RestoredTopics func(ctx context.Context, topics []string) map[string]diagnose.RestoredTopic
 	// RestoreProblems returns what waits for the operator after a restore. Optional.
 	RestoreProblems func() []diagnose.Problem
 	Reporter        Reporter // nil: DescribeConfigs has no reports on the broker
@@ -140,7 +140,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	reassignmentsHandler := &listPartitionReassignments{controller: d.Controller, codes: codes}
 	deleteRecordsHandler := &deleteRecords{replicas: d.Replicas, codes: codes}
 	configsHandler := &describeConfigs{brokerID: d.BrokerID, relay: d.Relay, shares: d.Shares, view: d.View, settings: d.Settings, topics: d.Topics, levels: d.Levels, restore: d.RestoreProblems, codes: codes,
-		groups: d.GroupConfigs, groupLimits: d.GroupLimits, restoredTopic: d.RestoredTopic, reporter: d.Reporter, zooKeeperLost: d.ZooKeeperLost}
+		groups: d.GroupConfigs, groupLimits: d.GroupLimits, restoredTopics: d.RestoredTopics, reporter: d.Reporter, zooKeeperLost: d.ZooKeeperLost}
 	resourcesHandler := &listConfigResources{view: d.View, groups: d.GroupConfigs, codes: codes}
 	changer := configChanger{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels}
 	alterHandler := &alterConfigs{changer, codes}

@@ -325,21 +325,17 @@ func (m *Monitor) Problems() []diagnose.Problem {
 	return nil
 }
 
-// Describe says why a topic waits. It knows a decision that the operator has just made.
-func (m *Monitor) Describe(ctx context.Context, topic string) (t diagnose.RestoredTopic) {
-	if m.state.Load().holds(topic) {
+// Describe says why topics wait. It knows a decision that the operator has just made.
+func (m *Monitor) Describe(ctx context.Context, topics []string) map[string]diagnose.RestoredTopic {
+	if slices.ContainsFunc(topics, m.state.Load().holds) {
 		m.tryRefresh(ctx)
 	}
 	s := m.state.Load()
-	for _, p := range s.pendingOf(topic) {
-		t.Pending = append(t.Pending, p.Kind)
+	described := map[string]diagnose.RestoredTopic{}
+	for _, topic := range topics {
+		described[topic] = s.describeTopic(topic)
 	}
-	for queue, inBackup := range s.Topics[topic].Queues {
-		if !inBackup {
-			t.LostQueues = append(t.LostQueues, queue)
-		}
-	}
-	return t
+	return described
 }
 
 // Holds reports whether retention, compaction, unclean elections and the relay must leave a topic alone.

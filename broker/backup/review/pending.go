@@ -109,6 +109,18 @@ func (s *State) pendingOf(topic string) (all []diagnose.PendingTopic) {
 	return all
 }
 
+func (s *State) describeTopic(topic string) (t diagnose.RestoredTopic) {
+	for _, p := range s.pendingOf(topic) {
+		t.Pending = append(t.Pending, p.Kind)
+	}
+	for queue, inBackup := range s.Topics[topic].Queues {
+		if !inBackup {
+			t.LostQueues = append(t.LostQueues, queue)
+		}
+	}
+	return t
+}
+
 func (s *State) describeQueuesWithSettings(t Topic) string {
 	inBackup := map[bool][]string{}
 	for _, name := range slices.Sorted(maps.Keys(t.Queues)) {
