@@ -144,7 +144,7 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []p
 		set = append(set, property{groupconfig.DeadLetterTopic, ""})
 	} else if f.deadLetters || changed("dead-letter-topic") {
 		if !changed("dead-letter-topic") {
-			f.deadLetterTopic = "dlq." + group
+			f.deadLetterTopic = groupconfig.DefaultDeadLetterPrefix + group
 		}
 		if err := protocol.ValidateTopicName(f.deadLetterTopic); err != nil {
 			return nil, usageError("%q cannot be the dead letter topic: %w; name another with --dead-letter-topic", f.deadLetterTopic, err)

@@ -15,7 +15,7 @@ func warnOfQueues(ctx context.Context, cl cluster, notes io.Writer, deleted []st
 	for _, q := range visibleQueues(ctx, cl) {
 		unfinished := map[string]int64{}
 		for _, p := range q.Partitions {
-			unfinished[p.Topic] += max(p.Lag-p.Deleted(), 0)
+			unfinished[p.Topic] += p.Remaining()
 		}
 		for _, topic := range q.Topics() {
 			if n := unfinished[topic]; n > 0 && slices.Contains(deleted, topic) {

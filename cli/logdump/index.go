@@ -142,8 +142,9 @@ func (x *indexCheck) timeEntry(e []byte) (fields []Field, wrong string) {
 }
 
 func (x *indexCheck) abortedEntry(e []byte) (fields []Field, wrong string) {
-	first, last := wire.Int64(e[10:]), wire.Int64(e[18:])
-	fields = []Field{{"producerId", wire.Int64(e[2:])}, {"firstOffset", first}, {"lastOffset", last}, {"lastStableOffset", wire.Int64(e[26:])}}
+	entry := parseAborted(e)
+	first, last := entry.FirstOffset, entry.LastOffset
+	fields = []Field{{"producerId", entry.ProducerID}, {"firstOffset", first}, {"lastOffset", last}, {"lastStableOffset", entry.LastStableOffset}}
 	switch ordered := x.advance(last, last); {
 	case wire.Int16(e) != 0:
 		wrong = fmt.Sprintf("an entry has the unknown version %d", wire.Int16(e))

@@ -26,6 +26,9 @@ func (p *QueuePartition) Deleted() int64 {
 	return min(max(p.Lag-(p.EndOffset-p.LogStartOffset), 0), p.LogStartOffset-p.StartOffset)
 }
 
+// Remaining returns the part of the lag that can still be in the log.
+func (p *QueuePartition) Remaining() int64 { return max(p.Lag-p.Deleted(), 0) }
+
 // CountDeletedAsLost moves the ready records that the log has deleted from the lag to the losses. The leader does
 // that only when a worker fetches.
 func (p *QueuePartition) CountDeletedAsLost(now time.Time) {
@@ -79,7 +82,7 @@ func lossProblems(q *Queue, now time.Time) []Problem {
 			}
 		}
 		add(lost, p.lost(now))
-		r, left := p.Retention, p.Lag-p.Deleted()
+		r, left := p.Retention, p.Remaining()
 		if r == nil {
 			continue
 		}

@@ -94,7 +94,7 @@ func Queues(queues []Queue) []Problem {
 		problems = append(problems, lossProblems(q, time.Now())...)
 		var waiting int64
 		for j := range q.Partitions {
-			waiting += max(q.Partitions[j].Lag-q.Partitions[j].Deleted(), 0)
+			waiting += q.Partitions[j].Remaining()
 		}
 		if q.Workers == 0 && waiting > 0 {
 			idle.add(true, func() string { return q.Name })

@@ -15,6 +15,9 @@ const (
 	Range   = "range"
 )
 
+// DefaultDeadLetterPrefix begins the names of dead letter topics. gracchus group create-queue adds the group's name.
+const DefaultDeadLetterPrefix = "dlq."
+
 // Broker has the settings of a broker for consumer groups, share groups, and transactions of version 2.
 type Broker struct {
 	Defaults    Settings // of a group without settings of its own
@@ -96,7 +99,7 @@ func NewBroker(properties map[string]string) *Broker {
 		},
 		State: shareStateOf(p),
 		DeadLetters: DeadLetters{
-			Prefix:     p.text(prefixProperty, "dlq."),
+			Prefix:     p.text(prefixProperty, DefaultDeadLetterPrefix),
 			AutoCreate: p.text("errors.deadletterqueue.auto.create.topics.enable", "false") == "true",
 		},
 		AddPartitionsBackoff:    millis(p.number("add.partitions.to.txn.retry.backoff.ms", 20)),

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
@@ -44,7 +45,7 @@ func Confirm(ctx context.Context, zk *session.Client, topics []string) error {
 // with the name that gracchus group create-queue --dead-letters gives. Other queues may never have had settings.
 func (s *State) checkDeadLetters(topic string) error {
 	for _, queue := range s.queuesWithoutSettings(topic) {
-		letters := "dlq." + queue
+		letters := groupconfig.DefaultDeadLetterPrefix + queue
 		if _, restored := s.Topics[letters]; restored || s.hasStrays(letters) {
 			return fmt.Errorf("queue %q of topic %q has no settings, but its dead letter topic %s exists, so it would drop the records that it should put there: first repeat gracchus group create-queue for it, or give it any setting with gracchus group config", queue, topic, letters)
 		}
