@@ -41,8 +41,8 @@ shows what it would do.
 Each letter is sent once, also if you interrupt the command and run it again. The letters
 stay in the dead letter topic. The group gracchus.resend.GROUP remembers how far it came.
 
-A letter without a copy of its record cannot be sent, nor one without a key to a compacted
-topic. The command names it and goes on, and the exit code is 1.`,
+A letter without a copy of its record cannot be sent. A letter without a key cannot be sent
+to a compacted topic. The command names such letters and goes on, and the exit code is 1.`,
 		Example: `  gracchus group resend-dead-letters workers
   gracchus group resend-dead-letters workers --max-messages 1 --execute
   gracchus group resend-dead-letters workers --execute`,

@@ -12,13 +12,13 @@ import (
 )
 
 // configReads reads the settings of topics and groups for one DescribeConfigs request. A read waits as long as
-// ZooKeeper is missing. Meanwhile the request leaves its slot to those that need no ZooKeeper, such as the report
-// which says that it is missing.
+// ZooKeeper is missing. Meanwhile the server runs the requests that need no ZooKeeper, such as the report of that
+// problem.
 type configReads struct {
-	request *server.Request
-	lost    func() bool   // the broker has no connection to ZooKeeper; may be nil
-	turns   chan struct{} // of all requests; limits how many have what they have read in memory
-	hasTurn bool
+	request   *server.Request
+	lost      func() bool   // the broker has no connection to ZooKeeper; may be nil
+	semaphore chan struct{} // limits how many requests keep settings in memory
+	acquired  bool
 }
 
 // read calls from, unless there are no names.
@@ -31,10 +31,10 @@ func (c *configReads) read(ctx context.Context, names []string, from func(contex
 		return nil, apierror.New(kerr.RequestTimedOut, "The broker has no connection to ZooKeeper")
 	}
 	c.request.Yield(func() {
-		if !c.hasTurn {
+		if !c.acquired {
 			select {
-			case c.turns <- struct{}{}:
-				c.hasTurn = true
+			case c.semaphore <- struct{}{}:
+				c.acquired = true
 			case <-ctx.Done():
 				err = ctx.Err()
 				return
@@ -47,7 +47,7 @@ func (c *configReads) read(ctx context.Context, names []string, from func(contex
 
 // end lets the next request read.
 func (c *configReads) end() {
-	if c.hasTurn {
-		<-c.turns
+	if c.acquired {
+		<-c.semaphore
 	}
 }

@@ -39,7 +39,7 @@ type describeConfigs struct {
 	codes    codes
 
 	zooKeeperLost func() bool // see configReads
-	turns         chan struct{}
+	semaphore     chan struct{}
 
 	restoredTopics func(context.Context, []string) map[string]diagnose.RestoredTopic // may be nil
 
@@ -49,7 +49,7 @@ type describeConfigs struct {
 
 func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
-	reads := &configReads{request: r, lost: h.zooKeeperLost, turns: h.turns}
+	reads := &configReads{request: r, lost: h.zooKeeperLost, semaphore: h.semaphore}
 	defer reads.end()
 	overrides := sync.OnceValues(func() (map[string]zkmeta.ConfigEntry, error) { return h.overrides(ctx, reads, req) })
 	restored := sync.OnceValue(func() map[string]diagnose.RestoredTopic { return h.restored(ctx, req) })

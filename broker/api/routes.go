@@ -197,7 +197,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	// Requests in the second group may wait for ZooKeeper, for new topics (Metadata can create them)
 	// or for other replicas.
 	computing, waiting := max(runtime.GOMAXPROCS(0)-1, 1), 16
-	configsHandler.turns = make(chan struct{}, computing)
+	configsHandler.semaphore = make(chan struct{}, computing)
 	initHandler := newInitProducerID(d.ProducerIDs, txns, codes, waiting)
 	routes := []server.Route{
 		// Records.

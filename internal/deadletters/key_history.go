@@ -31,14 +31,14 @@ func (h *keyHistory) watch(key []byte, offset int64) {
 	h.last[sum], h.unseen[keyAt{sum, offset}] = lastOffsets{-1, -1}, true
 }
 
-// see notes a record of the partition. earlier is what it makes of the letters of earlier records with its key.
-func (h *keyHistory) see(key []byte, offset int64, earlier Outcome) {
+// see notes a record of the partition. Letters of earlier records with its key get the given outcome.
+func (h *keyHistory) see(key []byte, offset int64, outcome Outcome) {
 	sum := sha256.Sum256(key)
 	last, watched := h.last[sum]
 	if !watched {
 		return
 	}
-	switch earlier {
+	switch outcome {
 	case Superseded:
 		last.committed = offset
 	case Undecided:
