@@ -58,15 +58,16 @@ func (r *Runtime[M, A]) changeRole(e RoleChange) (ended *Partition[M, A]) {
 	next := maps.Clone(led)
 	if p != nil {
 		delete(next, number)
-	} else {
-		begun := r.newPartition(number, e.Epoch)
-		next[number] = begun
-		if r.started {
-			r.background.Go(func() { r.load(begun) })
-		}
+		r.led.Store(&next)
+		return p
 	}
-	r.led.Store(&next)
-	return p
+	begun := r.newPartition(number, e.Epoch)
+	next[number] = begun
+	r.led.Store(&next) // before the load, whose steps look up their partition
+	if r.started {
+		r.background.Go(func() { r.load(begun) })
+	}
+	return nil
 }
 
 // Partitions returns the partitions that this broker leads, by number. The map must not be

@@ -97,10 +97,10 @@ func (r *Runtime[M, A]) Start(ctx context.Context) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.started = true
+	r.running.Store(true) // before the loads, whose steps look up their partitions
 	for _, p := range r.Partitions() {
 		r.background.Go(func() { r.load(p) })
 	}
-	r.running.Store(true)
 	for _, s := range r.cfg.Scans {
 		r.background.Go(func() { every(ctx, s.Interval, func() { s.Done(r.Each(s.Step)) }) })
 	}

@@ -319,6 +319,34 @@ func TestAfterLoad(t *testing.T) {
 	})
 }
 
+// The first steps after a load look up their partition. The load runs in a goroutine of its own, so
+// the test needs many leaderships to see a load that begins too early.
+func TestLoadFindsItsPartition(t *testing.T) {
+	log := coordinatortest.New()
+	found := make(chan error, 1)
+	var r *counters
+	newLoader := func() Loader[*counter] {
+		_, err := r.Partition(keyIn(0))
+		found <- err
+		return counterLoader{}
+	}
+	for i := range 5000 {
+		r = newCounters(log, func(cfg *counterConfig) { cfg.NewLoader = newLoader })
+		lead(r, log, 0, 1)
+		if err := r.Start(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		atStart := <-found
+		follow(r, log, 0, 2)
+		lead(r, log, 0, 3)
+		later := <-found
+		r.Stop()
+		if atStart != nil || later != nil {
+			t.Fatalf("round %d: the lookup returns %v at the start, and %v in a later leadership", i, atStart, later)
+		}
+	}
+}
+
 // A load that ends after the leadership serves nothing.
 func TestLoadIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
