@@ -3,8 +3,8 @@ package group
 // action is what a step of a group asks for besides writes: a response to a client, or a line in
 // the broker's log (rebalance_log.go). Actions are data, so tests can inspect what a step decided.
 type action interface {
-	// run carries the action out for the group with this id. No lock is held. It must not block.
-	run(c *Coordinator, id string)
+	// run carries the action out for the entry that took the step. No lock is held. It must not block.
+	run(c *Coordinator, e *groupEntry)
 }
 
 // joinResponse responds to a JoinGroup request.
@@ -13,7 +13,7 @@ type joinResponse struct {
 	result  JoinResult
 }
 
-func (a joinResponse) run(*Coordinator, string) { a.respond(a.result) }
+func (a joinResponse) run(*Coordinator, *groupEntry) { a.respond(a.result) }
 
 // syncResponse responds to a SyncGroup request.
 type syncResponse struct {
@@ -21,10 +21,10 @@ type syncResponse struct {
 	result  SyncResult
 }
 
-func (a syncResponse) run(*Coordinator, string) { a.respond(a.result) }
+func (a syncResponse) run(*Coordinator, *groupEntry) { a.respond(a.result) }
 
 // commitResponse responds to a commit whose offsets have their results. It is the Commit itself,
 // which saves an allocation.
 type commitResponse Commit
 
-func (a *commitResponse) run(*Coordinator, string) { a.done() }
+func (a *commitResponse) run(*Coordinator, *groupEntry) { a.done() }

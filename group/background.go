@@ -17,11 +17,7 @@ type backgroundWork interface {
 // coordinator, the work is dropped.
 type backgroundAction struct{ work backgroundWork }
 
-func (a backgroundAction) run(c *Coordinator, id string) {
-	e, _ := c.groups.Get(id)
-	if e == nil {
-		return
-	}
+func (a backgroundAction) run(c *Coordinator, e *groupEntry) {
 	_ = e.Partition.Go(func(ctx context.Context) {
 		a.work.compute(ctx, c)
 		var fx effects

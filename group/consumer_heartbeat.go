@@ -54,8 +54,8 @@ type consumerResponse struct {
 	full     bool
 }
 
-func (a *consumerResponse) run(*Coordinator, string) { a.respond(a.result) }
-func (a *consumerResponse) fail(err error)           { a.result = ConsumerHeartbeatResult{Err: err} }
+func (a *consumerResponse) run(*Coordinator, *groupEntry) { a.respond(a.result) }
+func (a *consumerResponse) fail(err error)                { a.result = ConsumerHeartbeatResult{Err: err} }
 
 // consumerHeartbeat handles a heartbeat. If now is true, the caller responds with the result. Otherwise
 // an action calls respond. So a heartbeat that changes nothing allocates nothing.

@@ -141,7 +141,7 @@ func (l *consumerLab) step(f func(fx *effects)) {
 		if b, ok := a.(backgroundAction); ok {
 			l.work = append(l.work, b.work)
 		} else {
-			a.run(l.c, "g")
+			a.run(l.c, &groupEntry{Key: "g"})
 		}
 	}
 	if l.g.dead && len(l.writes) == 0 {

@@ -22,10 +22,10 @@ type epochRaised struct {
 	first bool
 }
 
-func (a epochRaised) run(c *Coordinator, id string) {
+func (a epochRaised) run(c *Coordinator, e *groupEntry) {
 	c.stats.consumerRebalances.Add(1)
 	if l := &c.rebalances; a.first && l.lines.Allow() {
-		l.consumerInfo("a group rebalances", id, a.epoch, a.attrs()...)
+		l.consumerInfo("a group rebalances", e.Key, a.epoch, a.attrs()...)
 	}
 }
 
@@ -35,9 +35,9 @@ type consumerRemoved struct {
 	cause
 }
 
-func (a consumerRemoved) run(c *Coordinator, id string) {
+func (a consumerRemoved) run(c *Coordinator, e *groupEntry) {
 	if l := &c.rebalances; l.removals.Allow() {
-		l.consumerInfo("a group lost a member during a rebalance", id, a.epoch, a.attrs()...)
+		l.consumerInfo("a group lost a member during a rebalance", e.Key, a.epoch, a.attrs()...)
 	}
 }
 
@@ -48,13 +48,13 @@ type consumersReconciled struct {
 	assignor string
 }
 
-func (a consumersReconciled) run(c *Coordinator, id string) {
+func (a consumersReconciled) run(c *Coordinator, e *groupEntry) {
 	switch l := &c.rebalances; {
 	case !l.lines.Allow():
 	case a.members == 0:
-		l.consumerInfo("a group is empty", id, a.epoch)
+		l.consumerInfo("a group is empty", e.Key, a.epoch)
 	default:
-		l.consumerInfo("a group has rebalanced", id, a.epoch, "members", a.members, "assignor", a.assignor)
+		l.consumerInfo("a group has rebalanced", e.Key, a.epoch, "members", a.members, "assignor", a.assignor)
 	}
 }
 
@@ -64,8 +64,8 @@ type protocolChanged struct {
 	members  int
 }
 
-func (a protocolChanged) run(c *Coordinator, id string) {
+func (a protocolChanged) run(c *Coordinator, e *groupEntry) {
 	if l := &c.rebalances; l.lines.Allow() {
-		l.logger.Info("a group changed its protocol", "group", loglimit.Shorten(id), "from", a.from.String(), "to", a.to.String(), "members", a.members)
+		l.logger.Info("a group changed its protocol", "group", loglimit.Shorten(e.Key), "from", a.from.String(), "to", a.to.String(), "members", a.members)
 	}
 }

@@ -73,7 +73,7 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 		Keys:         "groups",
 		New:          func(id string) *group { return newGroup(id, &c.settings.Limits) },
 		NewLoader:    func() coordinator.Loader[*group] { return newLoader(&c.settings.Limits) },
-		Do:           func(e *groupEntry, a action) { a.run(c, e.Key) },
+		Do:           func(e *groupEntry, a action) { a.run(c, e) },
 		OnMetadata:   c.metadataStep,
 		Transactions: &coordinator.Transactions[*group, action]{Open: (*group).openTransactions, End: (*group).endTransaction},
 		Scans: []coordinator.Scan[*group, action]{{

@@ -57,9 +57,9 @@ type rebalanceStarted struct {
 	cause
 }
 
-func (a rebalanceStarted) run(c *Coordinator, id string) {
+func (a rebalanceStarted) run(c *Coordinator, e *groupEntry) {
 	if l := &c.rebalances; l.lines.Allow() {
-		l.info("a group rebalances", id, a.generation, a.attrs()...)
+		l.info("a group rebalances", e.Key, a.generation, a.attrs()...)
 	}
 }
 
@@ -70,9 +70,9 @@ type memberRemoved struct {
 	cause
 }
 
-func (a memberRemoved) run(c *Coordinator, id string) {
+func (a memberRemoved) run(c *Coordinator, e *groupEntry) {
 	if l := &c.rebalances; l.removals.Allow() {
-		l.info("a group lost a member during a rebalance", id, a.generation, a.attrs()...)
+		l.info("a group lost a member during a rebalance", e.Key, a.generation, a.attrs()...)
 	}
 }
 
@@ -83,13 +83,13 @@ type rebalanceCompleted struct {
 	leader, protocol string
 }
 
-func (a rebalanceCompleted) run(c *Coordinator, id string) {
+func (a rebalanceCompleted) run(c *Coordinator, e *groupEntry) {
 	switch l := &c.rebalances; {
 	case !l.lines.Allow():
 	case a.members == 0:
-		l.info("a group is empty", id, a.generation)
+		l.info("a group is empty", e.Key, a.generation)
 	default:
-		l.info("a group has rebalanced", id, a.generation, "members", a.members, "leader", loglimit.Shorten(a.leader), "protocol", loglimit.Shorten(a.protocol))
+		l.info("a group has rebalanced", e.Key, a.generation, "members", a.members, "leader", loglimit.Shorten(a.leader), "protocol", loglimit.Shorten(a.protocol))
 	}
 }
 

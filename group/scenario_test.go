@@ -209,7 +209,7 @@ func respond(fx *effects) {
 	for _, a := range fx.Actions {
 		switch a.(type) {
 		case joinResponse, syncResponse, *commitResponse:
-			a.run(nil, "g")
+			a.run(nil, nil)
 		}
 	}
 }

@@ -48,8 +48,8 @@ type shareResponse struct {
 	result  ShareHeartbeatResult
 }
 
-func (r *shareResponse) run(*Coordinator, string) { r.respond(r.result) }
-func (r *shareResponse) fail(err error)           { r.result = ShareHeartbeatResult{Err: err} }
+func (r *shareResponse) run(*Coordinator, *groupEntry) { r.respond(r.result) }
+func (r *shareResponse) fail(err error)                { r.result = ShareHeartbeatResult{Err: err} }
 
 // heartbeat is the step for a valid request whose topics are sorted. If it returns an error, it has
 // changed nothing and does not respond.

@@ -2,21 +2,15 @@ package group
 
 import (
 	"context"
-	"errors"
 	"sync/atomic"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
 // run does a job in a goroutine, or responds to the operator of a job that is finished.
-func (j *shareJob) run(c *Coordinator, id string) {
+func (j *shareJob) run(c *Coordinator, e *groupEntry) {
 	if !j.finished {
-		p, err := c.groups.Partition(id)
-		if err == nil {
-			err = p.Go(func(ctx context.Context) { c.shares.work(ctx, id, j) })
-		}
-		if err == nil {
+		if e.Partition.Go(func(ctx context.Context) { c.shares.work(ctx, e, j) }) == nil {
 			return
 		}
 		j.err = errNotCoordinator
@@ -27,8 +21,8 @@ func (j *shareJob) run(c *Coordinator, id string) {
 }
 
 // work does a job and takes the step that follows. ctx ends with the leadership.
-func (s *Shares) work(ctx context.Context, id string, j *shareJob) {
-	if e := s.owner(ctx, id, j); e != nil && (j.err != nil || s.send(ctx, id, j)) {
+func (s *Shares) work(ctx context.Context, e *groupEntry, j *shareJob) {
+	if ctx.Err() == nil && j.belongsTo(e) && (j.err != nil || s.send(ctx, e.Key, j)) {
 		var fx effects
 		g, now := e.Begin()
 		alive := !g.dead
@@ -48,25 +42,11 @@ func (s *Shares) work(ctx context.Context, id string, j *shareJob) {
 	}
 }
 
-// owner returns the entry of the group that has begun a job, or nil if its leadership has ended. A
-// job may begin while the partition is still being loaded.
-func (s *Shares) owner(ctx context.Context, id string, j *shareJob) *groupEntry {
-	for ctx.Err() == nil {
-		e, err := s.coordinator.groups.Get(id)
-		if errors.Is(err, errLoading) {
-			time.Sleep(10 * time.Millisecond)
-			continue
-		}
-		if e == nil {
-			return nil
-		}
-		defer e.Unlock()
-		if g := e.Lock(); g.dead || g.membership != membership(j.owner) {
-			return nil
-		}
-		return e
-	}
-	return nil
+// belongsTo reports whether the entry still has the share group that began the job.
+func (j *shareJob) belongsTo(e *groupEntry) bool {
+	g := e.Lock()
+	defer e.Unlock()
+	return !g.dead && g.membership == membership(j.owner)
 }
 
 // send sends the requests of a job, and sets the errors of its partitions. It returns false if ctx

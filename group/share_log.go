@@ -10,10 +10,10 @@ type shareRebalancing struct {
 	cause
 }
 
-func (a shareRebalancing) run(c *Coordinator, id string) {
+func (a shareRebalancing) run(c *Coordinator, e *groupEntry) {
 	c.shares.rebalances.Add(1)
 	if l := &c.rebalances; l.lines.Allow() {
-		l.logger.Info("a group rebalances", append([]any{"group", loglimit.Shorten(id), "epoch", a.epoch}, a.attrs()...)...)
+		l.logger.Info("a group rebalances", append([]any{"group", loglimit.Shorten(e.Key), "epoch", a.epoch}, a.attrs()...)...)
 	}
 }
 
@@ -23,21 +23,21 @@ type shareRebalanced struct {
 	members int
 }
 
-func (a shareRebalanced) run(c *Coordinator, id string) {
+func (a shareRebalanced) run(c *Coordinator, e *groupEntry) {
 	switch l := &c.rebalances; {
 	case !l.lines.Allow():
 	case a.members == 0:
-		l.logger.Info("a group is empty", "group", loglimit.Shorten(id), "epoch", a.epoch)
+		l.logger.Info("a group is empty", "group", loglimit.Shorten(e.Key), "epoch", a.epoch)
 	default:
-		l.logger.Info("a group has rebalanced", "group", loglimit.Shorten(id), "epoch", a.epoch, "members", a.members, "assignor", ShareAssignor)
+		l.logger.Info("a group has rebalanced", "group", loglimit.Shorten(e.Key), "epoch", a.epoch, "members", a.members, "assignor", ShareAssignor)
 	}
 }
 
 // shareFailed logs that states were not created, replaced or deleted.
 type shareFailed struct{ err error }
 
-func (a shareFailed) run(c *Coordinator, id string) {
+func (a shareFailed) run(c *Coordinator, e *groupEntry) {
 	if l := &c.rebalances; l.removals.Allow() {
-		l.logger.Warn("cannot change the share-partitions of a group", "group", loglimit.Shorten(id), "err", a.err)
+		l.logger.Warn("cannot change the share-partitions of a group", "group", loglimit.Shorten(e.Key), "err", a.err)
 	}
 }

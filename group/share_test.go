@@ -270,7 +270,6 @@ func TestDeleteShareOffsetsAndGroup(t *testing.T) {
 		is(t, "delete", l.shares.Delete(ctx, l.group), kerr.CoordinatorNotAvailable)
 		l.states.set(nil, false)
 		l.failOver()
-		time.Sleep(100 * time.Millisecond)
 		l.same("states", l.stateCount(), 0)
 
 		is(t, "alter", l.alter("t", 0, 5), nil)
