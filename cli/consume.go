@@ -140,7 +140,7 @@ func (f *consumeFlags) check(cmd *cobra.Command) error {
 	changed := cmd.Flags().Changed
 	for _, name := range []string{"offset", "since", "until"} {
 		if changed(name) && cmd.Flags().Lookup(name).Value.String() == "" {
-			return usageError("--%s is empty; give it a value, or leave it out", name)
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: --%s is empty, so it has no effect.\n", name)
 		}
 	}
 	var starts []string

@@ -76,8 +76,12 @@ func TestEmptyAndHugeTimes(t *testing.T) {
 	useBroker(t)
 	mustRun(t, "topic", "create", "orders")
 	mustRun(t, "relay", "create", "timers", "--route", "orders=#")
+	expect(t, "", "a\n", "produce", "orders")
 	for _, flag := range []string{"--since", "--until", "--offset"} {
-		refused(t, exitUsage, flag+" is empty", "consume", "orders", "--exit", flag+"=")
+		want := result{"a\n", "warning: " + flag + " is empty, so it has no effect.\n", 0}
+		if got := run(t, "", "consume", "orders", "--exit", flag+"="); got != want {
+			t.Errorf("consume with an empty %s: %+v, want %+v", flag, got, want)
+		}
 	}
 	for _, span := range []string{"36500d", "P36500D", "876000h", "9999999999999h", "1d9999999999999h"} {
 		refused(t, exitUsage, "is too long", "produce", "timers", "--delay", span)
