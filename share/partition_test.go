@@ -121,6 +121,7 @@ func TestCoordinatorIsAway(t *testing.T) {
 		time.Sleep(40 * time.Second) // the lock ends all the same, and that is stored later
 		f.store.fail(nil)
 		time.Sleep(retryPause)
+		synctest.Wait() // the next attempt is due at this very moment
 		f.wantLog("cannot store", 2)
 		f.elect(2)
 		f.elect(1)
