@@ -7,6 +7,7 @@ import (
 	"net"
 	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -200,7 +201,9 @@ func TestReserve(t *testing.T) {
 func TestSlots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		gate := make(chan struct{})
+		var entered atomic.Int32
 		gated := func(ctx context.Context, r *Request) error {
+			entered.Add(1)
 			<-gate
 			return echo(ctx, r)
 		}
@@ -213,26 +216,13 @@ func TestSlots(t *testing.T) {
 		synctest.Wait()
 		write(t, c, frame(protocol.Metadata, 1, 3, "c"))
 		synctest.Wait()
-		if n := len(h.srv.routes.find(int16(protocol.Metadata)).handling); n != 2 {
-			t.Errorf("%d requests are being handled, want 2", n)
-		}
-		select {
-		case gate <- struct{}{}:
-		default:
-			t.Fatal("no request reached the handler")
-		}
-		select {
-		case gate <- struct{}{}:
-		default:
-			t.Fatal("one request reached the handler, want two")
-		}
-		select {
-		case gate <- struct{}{}:
-			t.Error("three requests were in the handler, want at most two")
-		default:
+		if n := entered.Load(); n != 2 {
+			t.Fatalf("%d requests reached the handler, want 2", n)
 		}
 		write(t, d, frame(protocol.ListOffsets, 1, 4, "d"))
 		expect(t, d, 4, "d")
+		gate <- struct{}{}
+		gate <- struct{}{}
 		expect(t, a, 1, "a")
 		expect(t, b, 2, "b")
 		close(gate)
