@@ -136,7 +136,13 @@ func TestSilentClientsAreNotLogged(t *testing.T) {
 	h := start(t, "tcp", Config{}, Listener{Protocol: "SSL", TLS: encrypted(t, nil)}, echoRoute())
 	c := h.dial()
 	c.Close()
-	for h.srv.connections.Load() == 0 || len(h.srv.conns.all(nil)) > 0 {
+	listener := h.srv.allListeners()[0].Name
+	cameAndWent := func() bool {
+		h.srv.conns.mu.Lock()
+		defer h.srv.conns.mu.Unlock()
+		return h.srv.conns.accepted[listener] == 1 && len(h.srv.conns.conns) == 0
+	}
+	for !cameAndWent() {
 		time.Sleep(time.Millisecond)
 	}
 	h.stop()
