@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -57,6 +58,10 @@ func TestCommitsShareAnAppend(t *testing.T) {
 // Writes that do not fit into a batch go into the next one. A write that is too large alone is
 // compressed, and refused if it is still too large.
 func TestBatchesHaveALimit(t *testing.T) {
+	// A pooled zstd coder has a channel, which works only in the bubble that made it. Two collections
+	// empty the pools.
+	defer runtime.GC()
+	defer runtime.GC()
 	synctest.Test(t, func(t *testing.T) {
 		log := coordinatortest.New()
 		log.MaxBatch = 500

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -59,6 +60,10 @@ type fixture struct {
 }
 
 func bubble(t *testing.T, test func(f *fixture)) {
+	// A pooled zstd coder has a channel, which works only in the bubble that made it. Two collections
+	// empty the pools.
+	defer runtime.GC()
+	defer runtime.GC()
 	synctest.Test(t, func(t *testing.T) { test(newFixture(t)) })
 }
 
