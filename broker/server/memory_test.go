@@ -216,6 +216,9 @@ func TestSlots(t *testing.T) {
 		synctest.Wait()
 		write(t, c, frame(protocol.Metadata, 1, 3, "c"))
 		synctest.Wait()
+		if n := len(h.srv.routes.find(int16(protocol.Metadata)).handling); n != 2 {
+			t.Errorf("%d requests are being handled, want 2", n)
+		}
 		if n := entered.Load(); n != 2 {
 			t.Fatalf("%d requests reached the handler, want 2", n)
 		}
