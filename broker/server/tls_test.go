@@ -130,21 +130,29 @@ func TestFailedHandshakes(t *testing.T) {
 	}
 }
 
+// awaitConnections waits until the first listener has accepted so many connections, and at most maxOpen
+// are still open.
+func (h *harness) awaitConnections(accepted int64, maxOpen int) {
+	h.t.Helper()
+	listener := h.srv.allListeners()[0].Name
+	settled := func() bool {
+		open, all := h.srv.conns.counts()
+		return all[listener] == accepted && open[listener] <= maxOpen
+	}
+	for end := time.Now().Add(testWait); !settled(); time.Sleep(time.Millisecond) {
+		if time.Now().After(end) {
+			h.t.Fatalf("%d connections are open, want at most %d of %d accepted ones", len(h.srv.conns.all(nil)), maxOpen, accepted)
+		}
+	}
+}
+
 // A client that connects and says nothing, like the health check of a load balancer, is not worth a
 // log line.
 func TestSilentClientsAreNotLogged(t *testing.T) {
 	h := start(t, "tcp", Config{}, Listener{Protocol: "SSL", TLS: encrypted(t, nil)}, echoRoute())
 	c := h.dial()
 	c.Close()
-	listener := h.srv.allListeners()[0].Name
-	cameAndWent := func() bool {
-		h.srv.conns.mu.Lock()
-		defer h.srv.conns.mu.Unlock()
-		return h.srv.conns.accepted[listener] == 1 && len(h.srv.conns.conns) == 0
-	}
-	for !cameAndWent() {
-		time.Sleep(time.Millisecond)
-	}
+	h.awaitConnections(1, 0)
 	h.stop()
 	if said := h.logs.String(); said != "" {
 		t.Errorf("logged %q", said)
@@ -181,17 +189,7 @@ func TestHalfOpenHandshakes(t *testing.T) {
 		write(t, h.dial(), hello[:len(hello)-i%2]) // half of them lack a byte
 	}
 	// The limit is so low that the rest of this crowd could still push out a good client.
-	listener := h.srv.allListeners()[0].Name
-	settled := func() bool {
-		h.srv.conns.mu.Lock()
-		defer h.srv.conns.mu.Unlock()
-		return h.srv.conns.accepted[listener] == 3*most && len(h.srv.conns.conns) <= most
-	}
-	for end := time.Now().Add(testWait); !settled(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%d connections are open, want at most %d", len(h.srv.conns.all(nil)), most)
-		}
-	}
+	h.awaitConnections(3*most, most)
 	good := tls.Client(h.dial(), endpoint.Client("localhost"))
 	write(t, good, frame(protocol.Metadata, 1, 1, "x"))
 	expect(t, good, 1, "x")
