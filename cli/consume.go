@@ -138,11 +138,6 @@ const maxLast = 100_000
 
 func (f *consumeFlags) check(cmd *cobra.Command) error {
 	changed := cmd.Flags().Changed
-	for _, name := range []string{"offset", "since", "until"} {
-		if changed(name) && cmd.Flags().Lookup(name).Value.String() == "" {
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: --%s is empty, so it has no effect.\n", name)
-		}
-	}
 	var starts []string
 	for _, name := range []string{"from-beginning", "offset", "since", "last"} {
 		if changed(name) {
@@ -172,6 +167,11 @@ func (f *consumeFlags) check(cmd *cobra.Command) error {
 		return usageError("a queue goes on where it stopped; for another place use gracchus group reset-offsets, or leave out --queue")
 	case f.group != "" && (changed("offset") || changed("since") || changed("until") || changed("last") || changed("partition")):
 		return usageError("a group goes on where it stopped; for another place use gracchus group reset-offsets, or leave out --group")
+	}
+	for _, name := range []string{"offset", "since", "until"} {
+		if changed(name) && cmd.Flags().Lookup(name).Value.String() == "" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: --%s is empty, so it has no effect.\n", name)
+		}
 	}
 	if err := checkPeriod(f.since, f.until, time.Now(), cmd.ErrOrStderr()); err != nil {
 		return err

@@ -82,6 +82,7 @@ func TestEmptyAndHugeTimes(t *testing.T) {
 		if got := run(t, "", "consume", "orders", "--exit", flag+"="); got != want {
 			t.Errorf("consume with an empty %s: %+v, want %+v", flag, got, want)
 		}
+		refused(t, exitUsage, "a group goes on where it stopped", "consume", "orders", "--group", "g", flag+"=")
 	}
 	for _, span := range []string{"36500d", "P36500D", "876000h", "9999999999999h", "1d9999999999999h"} {
 		refused(t, exitUsage, "is too long", "produce", "timers", "--delay", span)
