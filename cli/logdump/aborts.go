@@ -8,16 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/protocol/wire"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 const abortedEntrySize = 34
-
-// parseAborted reads the fields of an entry of a .txnindex. It does not check the version.
-func parseAborted(e []byte) commitlog.AbortedTxn {
-	return commitlog.AbortedTxn{ProducerID: wire.Int64(e[2:]), FirstOffset: wire.Int64(e[10:]), LastOffset: wire.Int64(e[18:]), LastStableOffset: wire.Int64(e[26:])}
-}
 
 // transaction has records in the log.
 type transaction struct {
@@ -64,7 +58,7 @@ func (x *abortIndex) has(t transaction, start int64) bool {
 		if len(e) < abortedEntrySize {
 			break
 		}
-		if entry := parseAborted(e); entry.LastOffset >= t.marker {
+		if entry := commitlog.ParseAbortedTxn(e); entry.LastOffset >= t.marker {
 			return entry.LastOffset == t.marker && entry.ProducerID == t.producer && entry.FirstOffset <= max(t.first, start)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/protocol/wire"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
@@ -142,7 +143,7 @@ func (x *indexCheck) timeEntry(e []byte) (fields []Field, wrong string) {
 }
 
 func (x *indexCheck) abortedEntry(e []byte) (fields []Field, wrong string) {
-	entry := parseAborted(e)
+	entry := commitlog.ParseAbortedTxn(e)
 	first, last := entry.FirstOffset, entry.LastOffset
 	fields = []Field{{"producerId", entry.ProducerID}, {"firstOffset", first}, {"lastOffset", last}, {"lastStableOffset", entry.LastStableOffset}}
 	switch ordered := x.advance(last, last); {

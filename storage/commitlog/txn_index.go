@@ -121,8 +121,13 @@ func parseTxn(e []byte) (AbortedTxn, error) {
 	if v := wire.Int16(e); v != 0 {
 		return AbortedTxn{}, fmt.Errorf("%w: version %d", errTxnIndex, v)
 	}
+	return ParseAbortedTxn(e), nil
+}
+
+// ParseAbortedTxn reads the fields of an entry of a .txnindex. It does not check the version.
+func ParseAbortedTxn(e []byte) AbortedTxn {
 	field := func(i int) int64 { return wire.Int64(e[2+8*i:]) }
-	return AbortedTxn{ProducerID: field(0), FirstOffset: field(1), LastOffset: field(2), LastStableOffset: field(3)}, nil
+	return AbortedTxn{ProducerID: field(0), FirstOffset: field(1), LastOffset: field(2), LastStableOffset: field(3)}
 }
 
 // each calls yield for every entry until it returns false.
