@@ -1,7 +1,7 @@
 package group
 
-// action is what a step of a group asks for besides writes: a response to a client, or a line in
-// the broker's log (rebalance_log.go). Actions are data, so tests can inspect what a step decided.
+// action is what a step of a group asks for besides writes: a response to a client, a line in the
+// broker's log, or work in a goroutine. Actions are data, so tests can inspect what a step decided.
 type action interface {
 	// run carries the action out for the entry that took the step. No lock is held. It must not block.
 	run(c *Coordinator, e *groupEntry)
