@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
 // classicMembership is the membership of the classic protocol: the members join a generation, and

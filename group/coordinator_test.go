@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator"
-	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 

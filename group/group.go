@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
 // group is one group: its committed offsets and its membership. The offsets stay when the

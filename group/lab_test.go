@@ -12,8 +12,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator"
-	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 

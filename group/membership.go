@@ -3,7 +3,7 @@ package group
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
 // State is the state of a group.

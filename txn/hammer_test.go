@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
 )
 
 // TestHammer has producers of a few ids quarrel while leadership comes and goes: for the

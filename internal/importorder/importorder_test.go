@@ -43,7 +43,7 @@ var layers = [][]string{
 	{"broker/backup/review", "group/internal/assignor"},
 	{"relay/internal/machine", "share/state"},
 	{"relay/header", "relay/internal/state", "replica/produce"},
-	{"internal/coordinator", "replica"},
+	{"coordinator", "replica"},
 	{"cluster/logend"},
 	{"cluster/acls", "cluster/peer", "cluster/producerid", "cluster/tokens", "cluster/users"},
 	{"cluster"},

@@ -3,7 +3,7 @@ package state
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
 // loader builds the state machines of one partition of __share_group_state.

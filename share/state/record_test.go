@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator"
+	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
 func kafkaRecords(t testing.TB) (records []coordinator.Record) {

@@ -1,6 +1,6 @@
 package state
 
-import "github.com/gracchus-mq/gracchus/internal/coordinator"
+import "github.com/gracchus-mq/gracchus/coordinator"
 
 // write is the records of one step: a tombstone, a snapshot, an update, or a snapshot and then an
 // update. It does not change once it is queued.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
 )
 
 // Partitions are confirmed at the same time, each for itself. Keys that are known to belong to

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/coordinator/coordinatortest"
+	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
 )
 
 // A marker reaches only the keys that have written in the producer's transaction, or that were loaded
