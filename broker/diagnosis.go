@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/web"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // diagnosis returns what only this broker knows about itself.

@@ -3,11 +3,11 @@ package broker
 import (
 	"context"
 
+	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/broker/internal/consoleclient"
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/internal/release"
-	"github.com/gracchus-mq/gracchus/internal/schemas"
 )
 
 // startConsole adds the console to the HTTP port. The console connects on the first page view.

@@ -15,9 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/internal/groupconfig"
-	"github.com/gracchus-mq/gracchus/internal/offsetreset"
 )
 
 // consumeQueue reads as a worker of a share group. It accepts a record when all of it is in the output.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/internal/schemas"
-	"github.com/gracchus-mq/gracchus/internal/schemas/schemastest"
+	"github.com/gracchus-mq/gracchus/admin/schemas"
+	"github.com/gracchus-mq/gracchus/admin/schemas/schemastest"
 )
 
 const decodedTree = `{"name":"a","children":[{"name":"b","children":[]}]}`

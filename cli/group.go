@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 // groupCommand returns the commands for consumer groups.

@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
 	"github.com/gracchus-mq/gracchus/cli/logdump"
-	"github.com/gracchus-mq/gracchus/internal/recordjson"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 

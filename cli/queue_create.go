@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/internal/groupconfig"
-	"github.com/gracchus-mq/gracchus/internal/offsetreset"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 

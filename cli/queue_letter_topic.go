@@ -8,9 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/internal/copytopic"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 )
 

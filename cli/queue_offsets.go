@@ -10,10 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 	"github.com/gracchus-mq/gracchus/internal/feature"
-	"github.com/gracchus-mq/gracchus/internal/offsetreset"
 )
 
 // checkQueues returns an error unless the brokers serve the share group, which need not exist.

@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/brokertest"
-	"github.com/gracchus-mq/gracchus/internal/deadletters"
 )
 
 // awaitOutput runs a command until it prints a text.

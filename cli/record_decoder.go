@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/internal/schemas"
+	"github.com/gracchus-mq/gracchus/admin/schemas"
 )
 
 // decodeFlags say whether "consume" decodes records.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/internal/schemas/schemastest"
+	"github.com/gracchus-mq/gracchus/admin/schemas/schemastest"
 )
 
 func TestConsumeFindsSchemasOfAContext(t *testing.T) {

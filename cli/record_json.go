@@ -15,7 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/internal/recordjson"
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
 )
 
 // "produce --format json" reads the lines of "consume --format json" and of "kcat -J". It refuses a line of which

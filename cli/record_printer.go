@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/internal/recordjson"
-	"github.com/gracchus-mq/gracchus/internal/schemas"
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
+	"github.com/gracchus-mq/gracchus/admin/schemas"
 )
 
 // recordPrinter prints records in one of the formats of "consume". It escapes long contents in pieces, because

@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 func relayDescribeCommand(c *connection) *cobra.Command {

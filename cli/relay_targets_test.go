@@ -7,8 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/brokertest"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 	"github.com/gracchus-mq/gracchus/relay/status"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/brokertest"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 	"github.com/gracchus-mq/gracchus/relay/status"
 )
 

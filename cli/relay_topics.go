@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 // errLostRelay is the error for a relay topic that looks like an ordinary one after a restore.

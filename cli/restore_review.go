@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // pendingActions says what mends each kind of pending topic.

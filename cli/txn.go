@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 )
 
 // txnCommand returns the commands for transactions.

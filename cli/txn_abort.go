@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // secondLook is the least time between the two looks at a transaction before it is aborted. For a moment

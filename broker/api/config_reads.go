@@ -5,9 +5,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/internal/apierror"
-	"github.com/gracchus-mq/gracchus/internal/report"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 

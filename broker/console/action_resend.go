@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
+	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
-	"github.com/gracchus-mq/gracchus/internal/deadletters"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 )
 
 const (

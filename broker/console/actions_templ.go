@@ -12,7 +12,7 @@ import templruntime "github.com/a-h/templ/runtime"
 import (
 	"fmt"
 
-	"github.com/gracchus-mq/gracchus/internal/deadletters"
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
 )
 
 // buttons is a row of links that look like buttons.

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
-	"github.com/gracchus-mq/gracchus/internal/report"
 )
 
 // activityPage is what activity_page.templ shows.

@@ -13,9 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/internal/authlimit"
-	"github.com/gracchus-mq/gracchus/internal/report"
-	"github.com/gracchus-mq/gracchus/internal/schemas"
 )
 
 // Config has what the console needs from the broker.

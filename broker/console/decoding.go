@@ -7,8 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
-	"github.com/gracchus-mq/gracchus/internal/schemas"
 )
 
 // schemaWait is how long a page waits for all of its schemas. After that it decodes with those that are known.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
-	"github.com/gracchus-mq/gracchus/internal/recordjson"
 )
 
 // export sends all messages that a search finds as JSON Lines, in the format of "gracchus consume".

@@ -8,10 +8,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
-	"github.com/gracchus-mq/gracchus/internal/report"
 )
 
 // histories has the histories of some brokers.

@@ -10,7 +10,7 @@ import "github.com/a-h/templ"
 import templruntime "github.com/a-h/templ/runtime"
 
 import (
-	"github.com/gracchus-mq/gracchus/internal/schemas"
+	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 

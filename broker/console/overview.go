@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
-	"github.com/gracchus-mq/gracchus/internal/report"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/relay/status"
 )
 

@@ -16,10 +16,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/schemas"
+	"github.com/gracchus-mq/gracchus/admin/schemas/schemastest"
 	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/schemas"
-	"github.com/gracchus-mq/gracchus/internal/schemas/schemastest"
 )
 
 // useRegistry replaces the console by one with a registry.

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 // versions returns the program and the version of each broker that tells them.

@@ -17,10 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
-	"github.com/gracchus-mq/gracchus/internal/report"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )
 

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"net"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 	"github.com/gracchus-mq/gracchus/security/tlsconf"
 )
 

@@ -11,9 +11,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // Config says what to examine.

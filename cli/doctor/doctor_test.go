@@ -11,11 +11,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // examine returns the report about a cluster. properties are those of the client.

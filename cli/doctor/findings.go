@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
 )
 
 // examineBrokers asks the brokers what they know to be wrong, as the console does.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // examineMachine looks at the broker with these settings on this machine.

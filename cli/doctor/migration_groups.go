@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 	"github.com/gracchus-mq/gracchus/internal/feature"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // examineOpenFiles compares the open files of the running broker with its limit. If the broker does not

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/brokertest"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 func TestRelayProblems(t *testing.T) {

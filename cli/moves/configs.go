@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose/facts"
+	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 const (

@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // A throttle is a rate on each broker, and a list of replicas on each topic, both for leaders and for followers. The

@@ -27,7 +27,7 @@ func startRegistry(t *testing.T) (address string, records map[string][]byte) {
 		Records   map[string][]byte
 		Responses map[string]json.RawMessage
 	}
-	file, err := os.ReadFile(filepath.Join(harness.Repository(), "internal/schemas/schemastest/recorded.json"))
+	file, err := os.ReadFile(filepath.Join(harness.Repository(), "admin/schemas/schemastest/recorded.json"))
 	if err := cmp.Or(err, json.Unmarshal(file, &recorded)); err != nil {
 		t.Fatal(err)
 	}

@@ -1,7 +1,7 @@
 """Records what Confluent's serializers write, and the schemas that they register at a mock of the registry.
 
 pip install 'confluent-kafka[avro,json,protobuf]==2.16.1' grpcio-tools
-python compat-tests/clients/record_schemas.py > internal/schemas/schemastest/recorded.json
+python compat-tests/clients/record_schemas.py > admin/schemas/schemastest/recorded.json
 """
 
 import base64

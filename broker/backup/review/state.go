@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 

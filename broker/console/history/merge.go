@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/report"
+	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
 // Series returns the samples for a report.

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/gracchus-mq/gracchus/internal/schemas"
+	"github.com/gracchus-mq/gracchus/admin/schemas"
 )
 
 // filter selects messages. A part that is nil selects all.

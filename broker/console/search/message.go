@@ -3,7 +3,7 @@ package search
 import (
 	"bytes"
 
-	"github.com/gracchus-mq/gracchus/internal/schemas"
+	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/schemas"
+	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 

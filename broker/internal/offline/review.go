@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/broker/backup/review"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )

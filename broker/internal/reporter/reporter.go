@@ -5,12 +5,12 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
-	"github.com/gracchus-mq/gracchus/internal/deadletters"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/report"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/schemas/schemastest"
+	"github.com/gracchus-mq/gracchus/admin/schemas/schemastest"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
 )
 

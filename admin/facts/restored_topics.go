@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
 // RestoredTopics asks why topics wait after gracchus restore. It leaves out the topics about which the broker says

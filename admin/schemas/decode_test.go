@@ -15,8 +15,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"github.com/gracchus-mq/gracchus/admin/schemas/schemastest"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/schemas/schemastest"
 )
 
 // open returns a client with the properties of a file for --command-config, as name=value.

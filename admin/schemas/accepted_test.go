@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/schemas/schemastest"
+	"github.com/gracchus-mq/gracchus/admin/schemas/schemastest"
 )
 
 // example is a record with a schema that a registry accepts.

@@ -15,8 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/report"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
 // Why a broker's report, or a part of it, is missing.

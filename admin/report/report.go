@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
 const prefix = "gracchus.report."

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/deadletters"
 	"github.com/gracchus-mq/gracchus/share/status"
 )
 

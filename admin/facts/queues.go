@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/deadletters"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 	"github.com/gracchus-mq/gracchus/share/status"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/internal/copytopic"
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
 )
 
 // CopyTopics returns how safely topics keep their records, as far as the user may see that, and which do not exist.

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/internal/deadletters"
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
 )
 
 // create creates the topic other, and returns a function that makes resenders for it.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
 // idleThrottles returns the throttles of replication, unless partitions are moving. Usually no broker has a rate, and
