@@ -12,8 +12,8 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
-	"github.com/gracchus-mq/gracchus/internal/copytopic"
-	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
 // deadLetterTopics checks and creates the dead letter topics of queues.

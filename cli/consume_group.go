@@ -19,7 +19,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
 )
 
 // quiet is how long a member of a group waits for further records before --exit ends it. It may get more

@@ -17,7 +17,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
 // consumeQueue reads as a worker of a share group. It accepts a record when all of it is in the output.

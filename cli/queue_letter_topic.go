@@ -10,8 +10,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
-	"github.com/gracchus-mq/gracchus/internal/copytopic"
-	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
 // createLetterTopic creates a dead letter topic that is as safe as the safest topic of a queue.

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/feature"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
 )
 
 // checkQueues returns an error unless the brokers serve the share group, which need not exist.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
 // maxLetterBytes is the size up to which a letter is decompressed. It can exceed the limits of its topic.

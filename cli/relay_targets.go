@@ -12,7 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
-	"github.com/gracchus-mq/gracchus/internal/copytopic"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
 )
 
 // forTargets returns the creator and the settings of new topics that get the copies of an existing relay topic.

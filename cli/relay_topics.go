@@ -15,7 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
 // topicSize has the flags for the size of the topics that a command for relays or queues creates. −1 is the brokers' default.

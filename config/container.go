@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/imageenv"
+	"github.com/gracchus-mq/gracchus/config/internal/imageenv"
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
 func parseGroups(t *testing.T, properties ...string) (*groupconfig.Broker, Report) {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/imageenv"
+	"github.com/gracchus-mq/gracchus/config/internal/imageenv"
 )
 
 // This file lets containers start with settings for KRaft. There, controllers keep the state of the

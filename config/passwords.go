@@ -3,7 +3,7 @@ package config
 import (
 	"fmt"
 
-	"github.com/gracchus-mq/gracchus/security/passwords"
+	"github.com/gracchus-mq/gracchus/config/internal/passwords"
 )
 
 // Passwords in the dynamic configuration of a broker are encrypted in ZooKeeper. In Settings they are

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/gracchus-mq/gracchus/security/passwords"
+	"github.com/gracchus-mq/gracchus/config/internal/passwords"
 )
 
 // Settings keeps the layers of all properties and returns snapshots of the result. All methods are

@@ -1,7 +1,7 @@
 package config
 
 // groupProperties are the broker properties of consumer groups, share groups, and transactions of version 2.
-// Their names, defaults and ranges are those of Kafka 4.3. Package internal/groupconfig reads them.
+// Their names, defaults and ranges are those of Kafka 4.3. Package config/groupconfig reads them.
 var groupProperties = []property{
 	{name: "group.coordinator.rebalance.protocols", kind: kindList, value: "classic,consumer", valid: listOf{"consumer", "classic", "share", "streams", "unknown"},
 		doc: "If this list lacks consumer, the broker refuses members with the consumer protocol (KIP-848). The other entries change nothing."},

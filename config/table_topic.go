@@ -3,7 +3,7 @@ package config
 import (
 	"strconv"
 
-	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
 // topicProperties are the properties that can be set for a topic, in the order in which Kafka

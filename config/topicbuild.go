@@ -3,7 +3,7 @@ package config
 import (
 	"math"
 
-	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
 // DefaultTopic returns the configuration of a topic if neither the broker nor the topic has any

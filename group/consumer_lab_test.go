@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/coordinator/coordinatortest"
-	"github.com/gracchus-mq/gracchus/internal/feature"
-	"github.com/gracchus-mq/gracchus/internal/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 	"github.com/gracchus-mq/gracchus/security/acl"

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
 )
 
 // errHeld is why a partition is paused after a restore. With outdated routes, records would miss their targets,

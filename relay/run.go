@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/growstack"
-	"github.com/gracchus-mq/gracchus/internal/relayconfig"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 	"github.com/gracchus-mq/gracchus/relay/status"
 )

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/relay/status"
 	"github.com/gracchus-mq/gracchus/replica"
 )

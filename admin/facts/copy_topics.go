@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/copytopic"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
 )
 
 // CopyTopics returns how safely topics keep their records, as far as the user may see that, and which do not exist.

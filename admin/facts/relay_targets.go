@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/internal/copytopic"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
 )
 
 // RelayTargets notes the named topics of relay topics that do not exist, and those that are weaker than their

@@ -9,8 +9,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/apierror"
 	"github.com/gracchus-mq/gracchus/internal/loglevel"
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
 // This file is about the levels of this broker's loggers (KIP-412). They last until the broker stops.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/admin/schemas"
-	"github.com/gracchus-mq/gracchus/internal/authlimit"
+	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 )
 
 // Config has what the console needs from the broker.

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/authlimit"
+	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 )
 
 // visitor is what the frame of a page shows about a request.

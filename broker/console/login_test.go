@@ -13,7 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/internal/authlimit"
+	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 )
 
 func TestOwnPath(t *testing.T) {

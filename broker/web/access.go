@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/gracchus-mq/gracchus/internal/authlimit"
+	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 )
 
 // ErrStarting is the error of [Config.Login] while the broker does not know its users yet.

@@ -14,8 +14,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/authlimit"
 	"github.com/gracchus-mq/gracchus/internal/metrics"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/apierror"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 

@@ -60,7 +60,7 @@ var layers = [][]string{
 	{"security/digestmd5", "security/kerberos", "security/keystore", "security/oauth", "security/scram"},
 	{"security/internal/pki", "security/sasl"},
 	{"config", "admin/facts", "storage/vfs"},
-	{"internal/groupconfig", "internal/relayconfig", "admin/deadletters", "security/jaas", "security/passwords"},
+	{"config/groupconfig", "config/relayconfig", "admin/deadletters", "security/jaas", "config/internal/passwords"},
 	{"security"},
 	{"protocol/record"},
 	{"protocol"},

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/javaregexp"
+	"github.com/gracchus-mq/gracchus/security/internal/javaregexp"
 )
 
 // rules turn the names of principals into the short names that ACLs have. They are those of

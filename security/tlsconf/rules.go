@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/javaregexp"
+	"github.com/gracchus-mq/gracchus/security/internal/javaregexp"
 )
 
 // rules are the parsed ssl.principal.mapping.rules. With nil, a subject stays as it is.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/groupconfig"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 

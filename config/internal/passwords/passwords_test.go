@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/security/passwords"
+	"github.com/gracchus-mq/gracchus/config/internal/passwords"
 )
 
 func encoder(t *testing.T, cfg passwords.Config) *passwords.Encoder {
