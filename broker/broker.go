@@ -24,7 +24,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/heap"
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/sysmon"
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 	"github.com/gracchus-mq/gracchus/lag"
 	"github.com/gracchus-mq/gracchus/replica"
 )

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/openfiles"
-	"github.com/gracchus-mq/gracchus/internal/loglevel"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 )
 
 // The loggers whose levels clients can change. They have the names of Kafka's loggers for the same things.

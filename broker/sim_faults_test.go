@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/simnet"
+	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 

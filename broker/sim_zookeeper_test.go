@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/simnet"
+	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
 

@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/cruisecontrol"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
-	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 // startCruiseControl begins to send metrics to Cruise Control if metric.reporters asks for it.

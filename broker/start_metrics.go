@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/health"
-	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/lag"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/doctor"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/service"
+	"github.com/gracchus-mq/gracchus/internal/sys/service"
 )
 
 func checkMigrationCommand() *cobra.Command {

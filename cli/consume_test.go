@@ -19,7 +19,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/internal/race"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 const shortQuiet = 200 * time.Millisecond

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/bom"
+	"github.com/gracchus-mq/gracchus/internal/text/bom"
 )
 
 // lines splits an input at a delimiter.

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
-	"github.com/gracchus-mq/gracchus/internal/timetext"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 	"github.com/gracchus-mq/gracchus/relay/header"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/timetext"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/timetext"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // trimmedPartition is a partition of "topic trim --json".

@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/gracchus-mq/gracchus/internal/properties"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
 	"github.com/gracchus-mq/gracchus/security/scram"
 )
 

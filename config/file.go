@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/properties"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
 // readProperties reads a properties file. It does not replace references such as "${x}".

@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/jvm"
-	"github.com/gracchus-mq/gracchus/internal/properties"
+	"github.com/gracchus-mq/gracchus/internal/java/jvm"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 

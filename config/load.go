@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/internal/properties"
-	"github.com/gracchus-mq/gracchus/internal/service"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/gracchus-mq/gracchus/internal/sys/service"
 )
 
 // withoutFile has the settings of a broker that is started without a file. It is reachable from

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/jvm"
+	"github.com/gracchus-mq/gracchus/internal/java/jvm"
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/jvm"
+	"github.com/gracchus-mq/gracchus/internal/java/jvm"
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 

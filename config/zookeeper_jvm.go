@@ -4,7 +4,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/jvm"
+	"github.com/gracchus-mq/gracchus/internal/java/jvm"
 )
 
 // zooKeeperJavaProperties maps Kafka's TLS properties for ZooKeeper to the system properties of

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/jvm"
+	"github.com/gracchus-mq/gracchus/internal/java/jvm"
 	"github.com/gracchus-mq/gracchus/security/jaas"
 )
 

@@ -1,6 +1,6 @@
 package group
 
-import "github.com/gracchus-mq/gracchus/internal/loglimit"
+import "github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 
 // The reasons for a rebalance that only consumer groups have.
 const (

@@ -3,7 +3,7 @@ package group
 import (
 	"log/slog"
 
-	"github.com/gracchus-mq/gracchus/internal/loglimit"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
 // The reasons for a rebalance, and for the removal of a member.

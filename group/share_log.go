@@ -1,6 +1,6 @@
 package group
 
-import "github.com/gracchus-mq/gracchus/internal/loglimit"
+import "github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 
 // These actions write the log lines of share groups.
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 // proposeISR proposes the ISR that decide returns; nil means no change. decide runs under

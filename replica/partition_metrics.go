@@ -4,7 +4,7 @@ import (
 	"strconv"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 // writePartitions writes the series of each partition here.

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/seeds"
+	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 

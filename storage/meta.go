@@ -7,7 +7,7 @@ import (
 	"time"
 	"unicode/utf16"
 
-	"github.com/gracchus-mq/gracchus/internal/properties"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
 // metaFile says to which broker and cluster a log directory belongs. Kafka writes one into each

@@ -3,7 +3,7 @@ package storage
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 // WriteMetrics writes the metrics of log directories and of the cleaner. It does not access a disk.

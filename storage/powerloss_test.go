@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/seeds"
+	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 )
 
 // TestPowerLoss runs random operations on a Store with several logs and simulates a power loss

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
-	"github.com/gracchus-mq/gracchus/internal/growstack"
+	"github.com/gracchus-mq/gracchus/internal/sys/growstack"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
-	"github.com/gracchus-mq/gracchus/internal/timetext"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // maxResetRows is how many partitions a preview lists, and the log.

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/broker/console/search"
-	"github.com/gracchus-mq/gracchus/internal/timetext"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/internal/metrics"
-	"github.com/gracchus-mq/gracchus/internal/sysmon"
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 // metricIDs is the number of metrics that Cruise Control knows. Their ids are the numbers below it.

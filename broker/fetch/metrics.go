@@ -1,6 +1,6 @@
 package fetch
 
-import "github.com/gracchus-mq/gracchus/internal/metrics"
+import "github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 
 // WriteMetrics writes the metrics of the fetch sessions.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {

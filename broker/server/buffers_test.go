@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/race"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 // From its second frame on, a producer reuses the buffer of the first, whatever the size of its

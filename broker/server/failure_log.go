@@ -9,7 +9,7 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/gracchus-mq/gracchus/internal/loglimit"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
 const (

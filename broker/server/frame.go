@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
 const (

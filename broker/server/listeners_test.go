@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/inproc"
+	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"sync"
 
-	"github.com/gracchus-mq/gracchus/internal/growstack"
+	"github.com/gracchus-mq/gracchus/internal/sys/growstack"
 )
 
 // errClosed is returned by all waits on a closed connection.

@@ -6,7 +6,7 @@ import (
 	"net"
 	"os"
 
-	"github.com/gracchus-mq/gracchus/internal/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
 // osFile returns the file of the operating system that has the range, or nil if there is none.

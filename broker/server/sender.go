@@ -6,8 +6,8 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/gracchus-mq/gracchus/internal/nowait"
-	"github.com/gracchus-mq/gracchus/internal/yield"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 )
 
 // sender writes to a connection. On a TCP socket it does not allocate, and does not involve the Go

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/loglimit"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/audit"
 	"github.com/gracchus-mq/gracchus/security/quota"

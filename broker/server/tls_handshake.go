@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 	"github.com/gracchus-mq/gracchus/security/tlsconf"
 )
 

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/growstack"
-	"github.com/gracchus-mq/gracchus/internal/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/growstack"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
 const (

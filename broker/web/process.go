@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/metrics"
-	"github.com/gracchus-mq/gracchus/internal/sysmon"
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 // processStart is when this process started, nearly.

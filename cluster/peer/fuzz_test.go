@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/internal/traffic"
+	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 )
 
 // FuzzResponse decodes frames that a faulty broker may send as a response to any request.

@@ -66,7 +66,7 @@ var layers = [][]string{
 	{"protocol"},
 	{"protocol/wire"},
 	{"admin/report"},
-	{"admin/diagnose", "internal/metrics"},
+	{"admin/diagnose", "internal/telemetry/metrics"},
 	{"relay/status", "share/status"},
 }
 

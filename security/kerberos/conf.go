@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/properties"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
 // conf has the settings of a krb5.conf that matter to a broker.

@@ -9,7 +9,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/traffic"
+	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 )
 
 // recordedToken is the first token of a real client, with a ticket from a real KDC.

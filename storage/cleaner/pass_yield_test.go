@@ -3,7 +3,7 @@ package cleaner
 import (
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/yield"
+	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 )
 
 // Each step of a compaction offers the processor to the threads of requests.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/seeds"
+	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 )
 
 // TestPowerLoss runs random operations on a compacted log and simulates a power loss in the

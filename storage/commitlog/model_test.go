@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/seeds"
+	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )

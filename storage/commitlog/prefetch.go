@@ -1,6 +1,6 @@
 package commitlog
 
-import "github.com/gracchus-mq/gracchus/internal/prefetch"
+import "github.com/gracchus-mq/gracchus/internal/sys/prefetch"
 
 // Prefetch begins to load the memory that an append needs. Call it before other work, such as validation.
 func (l *Log) Prefetch() {

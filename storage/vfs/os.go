@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
 // OS returns the file system of the operating system.

@@ -6,9 +6,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/nowait"
-	"github.com/gracchus-mq/gracchus/internal/sysmon"
-	"github.com/gracchus-mq/gracchus/internal/yield"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
+	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 )
 
 // Consumers and followers that are caught up read what was written a moment ago. It is in the

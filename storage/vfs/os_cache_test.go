@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 )
 
 // Only recently written data is read without telling the scheduler.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/traffic"
+	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 

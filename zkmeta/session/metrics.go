@@ -3,7 +3,7 @@ package session
 import (
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/metrics"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
 // counts say what has happened since New.

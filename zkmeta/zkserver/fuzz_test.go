@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/traffic"
+	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )

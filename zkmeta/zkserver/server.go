@@ -23,7 +23,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/loglimit"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
 // ErrStopped is returned by Serve after the server was stopped.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"net"
 
-	"github.com/gracchus-mq/gracchus/internal/nowait"
+	"github.com/gracchus-mq/gracchus/internal/sys/nowait"
 	"github.com/gracchus-mq/gracchus/security/tlsconf"
 )
 

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/jvm"
+	"github.com/gracchus-mq/gracchus/internal/java/jvm"
 )
 
 // bitnamiOptions matches the variables that Bitnami's scripts read themselves. Its other variables begin

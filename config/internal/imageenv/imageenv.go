@@ -12,7 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/mounts"
+	"github.com/gracchus-mq/gracchus/internal/sys/mounts"
 )
 
 // Input describes a container.

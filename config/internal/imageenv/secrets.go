@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/properties"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
 // secretsFolder is where the images of Apache and Confluent expect key stores and the files with their

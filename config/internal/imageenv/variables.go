@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/jvm"
-	"github.com/gracchus-mq/gracchus/internal/properties"
+	"github.com/gracchus-mq/gracchus/internal/java/jvm"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
 // forJava are variables that configure Java, or Kafka's logging library.

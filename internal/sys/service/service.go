@@ -12,7 +12,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/gracchus-mq/gracchus/internal/mounts"
+	"github.com/gracchus-mq/gracchus/internal/sys/mounts"
 )
 
 var temporary = []string{"/tmp", "/var/tmp"}

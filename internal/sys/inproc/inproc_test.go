@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/internal/inproc"
+	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
 )
 
 func TestDialReachesAccept(t *testing.T) {

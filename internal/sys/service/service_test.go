@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/mounts"
+	"github.com/gracchus-mq/gracchus/internal/sys/mounts"
 )
 
 func TestPrivateTmp(t *testing.T) {

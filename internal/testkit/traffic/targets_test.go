@@ -15,7 +15,7 @@ import (
 // of its package's tests. With made-up bytes alone, fuzzing seldom gets past the first check of a
 // decoder.
 func TestEveryFuzzTargetHasARealSeed(t *testing.T) {
-	const root = "../.."
+	const root = "../../.."
 	packages := map[string]declarations{}
 	err := filepath.WalkDir(root, func(file string, d fs.DirEntry, err error) error {
 		if err != nil || d.IsDir() || !strings.HasSuffix(file, "_test.go") {

@@ -8,7 +8,7 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/gracchus-mq/gracchus/internal/bom"
+	"github.com/gracchus-mq/gracchus/internal/text/bom"
 )
 
 // encoding is the encoding of a file without a byte order mark.

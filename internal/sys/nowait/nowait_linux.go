@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/gracchus-mq/gracchus/internal/sysmon"
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 )
 
 // Supported reports whether Pread and Sendfile are available.
