@@ -5,7 +5,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 	"github.com/gracchus-mq/gracchus/lag"
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // startHistory remembers how much this broker does, for the consoles of all brokers.
@@ -14,7 +14,7 @@ func (p *parts) startHistory(context.Context) error {
 		return nil
 	}
 	groups := func(ctx context.Context, yield func(string, int64)) { sumLags(ctx, p.lags(), yield) }
-	queues := func(ctx context.Context) map[string]*status.Partition {
+	queues := func(ctx context.Context) map[string]*sharestatus.Partition {
 		ctx, cancel := context.WithTimeout(ctx, history.Interval/4)
 		defer cancel()
 		return p.queues().Totals(ctx)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // describedQueue is what "group describe --json" adds for a share group. null means unknown.
@@ -20,10 +20,10 @@ type describedQueue struct {
 
 // queueRecords says in which states the records of the lag are.
 type queueRecords struct {
-	Ready          *int64          `json:"ready"`
-	Unacknowledged *int64          `json:"unacknowledged"`
-	Waiting        *int64          `json:"waiting"`
-	Blocked        *status.Blocked `json:"blocked,omitempty"` // of a partition
+	Ready          *int64               `json:"ready"`
+	Unacknowledged *int64               `json:"unacknowledged"`
+	Waiting        *int64               `json:"waiting"`
+	Blocked        *sharestatus.Blocked `json:"blocked,omitempty"` // of a partition
 }
 
 // known returns nil for an unknown number.

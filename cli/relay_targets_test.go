@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/brokertest"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 func succeedLine(t *testing.T, input, line string) result {
@@ -33,7 +33,7 @@ func TestNewTargetsAreAsStrongAsTheRelayTopic(t *testing.T) {
 	wantParts(t, succeedLine(t, "", "relay route add in added=#").out, "created topic added with 1 partition and 2 replicas")
 	succeedLine(t, "", "topic delete in.failed")
 	awaitFreeName(t, "in.failed")
-	awaitRelay(t, "in", func(r diagnose.RelayTopic, _ status.Partition) bool { return r.IsMissing("in.failed") })
+	awaitRelay(t, "in", func(r diagnose.RelayTopic, _ relaystatus.Partition) bool { return r.IsMissing("in.failed") })
 	wantParts(t, succeedLine(t, "", "relay create in").out, "created topic in.failed with 1 partition and 2 replicas")
 	for _, topic := range []string{"out", "in.checks", "in.failed", "added"} {
 		wantParts(t, succeedLine(t, "", "config describe topic "+topic).out, "max.message.bytes 5000000", "min.insync.replicas 2", "flush.messages 1")
@@ -46,7 +46,7 @@ func TestDeletingWarnsOfRelays(t *testing.T) {
 	useBroker(t)
 	succeedLine(t, "", "relay create in --route out=# --route second=# --checks")
 	succeedLine(t, "later\n", "produce in --delay 1h")
-	awaitRelay(t, "in", func(_ diagnose.RelayTopic, total status.Partition) bool {
+	awaitRelay(t, "in", func(_ diagnose.RelayTopic, total relaystatus.Partition) bool {
 		return total.Waiting == 1 && total.Pending() == 1
 	})
 	wantParts(t, succeedLine(t, "", "topic delete out in.checks").err,

@@ -16,7 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/brokertest"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 // succeed runs a command that must succeed.
@@ -30,7 +30,7 @@ func succeed(t *testing.T, input string, args ...string) result {
 }
 
 // awaitRelay waits until the description of a relay topic satisfies done, and returns it.
-func awaitRelay(t *testing.T, name string, done func(r diagnose.RelayTopic, total status.Partition) bool) diagnose.RelayTopic {
+func awaitRelay(t *testing.T, name string, done func(r diagnose.RelayTopic, total relaystatus.Partition) bool) diagnose.RelayTopic {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		r := decode[[]diagnose.RelayTopic](t, "relay", "describe", name, "--json")[0]
@@ -80,7 +80,7 @@ func TestRelayCreate(t *testing.T) {
 	expect(t, "relay topic orders.in exists already\n", "", create...)
 	succeed(t, "", "topic", "delete", "orders.in.failed")
 	awaitFreeName(t, "orders.in.failed")
-	awaitRelay(t, "orders.in", func(r diagnose.RelayTopic, _ status.Partition) bool { return r.IsMissing("orders.in.failed") })
+	awaitRelay(t, "orders.in", func(r diagnose.RelayTopic, _ relaystatus.Partition) bool { return r.IsMissing("orders.in.failed") })
 	expect(t, "created topic orders.in.failed with 2 partitions and 1 replica\nrelay topic orders.in exists already\n", "", create...)
 
 	// None of these creates a topic.
@@ -149,7 +149,7 @@ func TestRelayRoutes(t *testing.T) {
 
 	routesAre := func(want ...diagnose.RelayRoute) {
 		t.Helper()
-		awaitRelay(t, "in", func(r diagnose.RelayTopic, _ status.Partition) bool { return slices.Equal(r.Routes, want) })
+		awaitRelay(t, "in", func(r diagnose.RelayTopic, _ relaystatus.Partition) bool { return slices.Equal(r.Routes, want) })
 	}
 	routesAre(diagnose.RelayRoute{Target: "odd", Condition: odd})
 	expect(t, "replaced the route from in to odd, whose condition was "+odd+"\n", "", "relay", "route", "add", "in", "odd=#", "--replace")
@@ -241,7 +241,7 @@ func TestRelayTimersAndHalfMessages(t *testing.T) {
 	succeed(t, "soon\n", "produce", "in", "-k", "k", "--delay", "200ms")
 	expect(t, "past\nb\nsoon\n", "", "consume", "out", "--from-beginning", "--max-messages", "3")
 
-	r := awaitRelay(t, "in", func(r diagnose.RelayTopic, p status.Partition) bool {
+	r := awaitRelay(t, "in", func(r diagnose.RelayTopic, p relaystatus.Partition) bool {
 		return p.Pending() == 3 && p.Failed["unrouted"] == 1 && len(r.Partitions[0].Next) == 3
 	})
 	if next := r.Partitions[0].Next; next[0].DueMS != at || next[2].DueMS < begun.Add(7*24*time.Hour).UnixMilli() {
@@ -264,11 +264,11 @@ func TestRelayWithABrokerDown(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Brokers(2))
 	t.Setenv(serversVariable, c.Addrs[0])
 	succeed(t, "", "relay", "create", "in", "--route", "out=#", "-p", "2", "-r", "1")
-	r := awaitRelay(t, "in", func(r diagnose.RelayTopic, _ status.Partition) bool { _, n := r.Total(); return n == 0 })
+	r := awaitRelay(t, "in", func(r diagnose.RelayTopic, _ relaystatus.Partition) bool { _, n := r.Total(); return n == 0 })
 	stays := slices.IndexFunc(r.Partitions, func(p diagnose.RelayPartition) bool { return p.Leader == 1 })
 	c.StopBroker(2)
 	// Sooner or later a key belongs to the partition of the target that has no leader.
-	awaitRelay(t, "in", func(r diagnose.RelayTopic, _ status.Partition) bool {
+	awaitRelay(t, "in", func(r diagnose.RelayTopic, _ relaystatus.Partition) bool {
 		succeed(t, "a\n", "produce", "in", "-p", strconv.Itoa(stays), "-k", strconv.FormatInt(time.Now().UnixNano(), 10))
 		return r.Partitions[1-stays].State == diagnose.RelayNoLeader && len(r.Partitions[stays].Blocked) > 0
 	})

@@ -22,7 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 // storedBroker is a broker whose embedded ZooKeeper is in files, so that the commands for backups can open it.
@@ -133,7 +133,7 @@ func TestRestoreOfRelayTopics(t *testing.T) {
 	succeedLine(t, "done\n", "produce new")
 	expect(t, "done\n", "", "consume", "out", "--from-beginning", "--max-messages", "1")
 	for _, name := range []string{"unused", "converted"} {
-		awaitRelay(t, name, func(r diagnose.RelayTopic, _ status.Partition) bool { return r.Partitions[0].Counted() })
+		awaitRelay(t, name, func(r diagnose.RelayTopic, _ relaystatus.Partition) bool { return r.Partitions[0].Counted() })
 	}
 	b.must(os.RemoveAll(filepath.Join(b.logs, "new-0", "gracchus-relay"))) // as on a follower
 	restore()
@@ -147,8 +147,8 @@ func TestRestoreOfRelayTopics(t *testing.T) {
 
 	// The outdated routes pass nothing on.
 	succeedLine(t, "both\n", "produce changed")
-	awaitRelay(t, "changed", func(r diagnose.RelayTopic, _ status.Partition) bool {
-		return r.Partitions[0].State == status.Paused && strings.Contains(r.Partitions[0].Error, "restore --pending")
+	awaitRelay(t, "changed", func(r diagnose.RelayTopic, _ relaystatus.Partition) bool {
+		return r.Partitions[0].State == relaystatus.Paused && strings.Contains(r.Partitions[0].Error, "restore --pending")
 	})
 	succeedLine(t, "", "relay route add changed second=#")
 	b.confirm("changed")
@@ -167,7 +167,7 @@ func TestRestoreOfRelayTopics(t *testing.T) {
 	wantParts(t, succeedLine(t, "", "relay create new --route out=#").out, "relay topic new has its settings again")
 	b.confirm("new")
 	expect(t, "done\nmeanwhile\n", "", "consume", "out", "--from-beginning", "--max-messages", "2")
-	awaitRelay(t, "new", func(_ diagnose.RelayTopic, total status.Partition) bool {
+	awaitRelay(t, "new", func(_ diagnose.RelayTopic, total relaystatus.Partition) bool {
 		return total.Waiting == 1 && total.Pending() == 1
 	})
 	expect(t, "done\nmeanwhile\n", "", "consume", "out", "--from-beginning", "--exit")

@@ -10,8 +10,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/state"
-	"github.com/gracchus-mq/gracchus/share/status"
 )
 
 // QueueReporter reports on the share groups that this broker coordinates.
@@ -20,7 +20,7 @@ type QueueReporter struct {
 	States   *state.Client
 	BrokerID int32
 	// Status returns the reports of the partitions that this broker leads.
-	Status func(group string) []status.Partition
+	Status func(group string) []sharestatus.Partition
 }
 
 // Queue is a share group with its lag.
@@ -86,7 +86,7 @@ func (r *QueueReporter) Queues(ctx context.Context) []Queue {
 // Totals returns the sums of the leaders' reports for each share group. A group is nil if one of its leaders
 // has not reported before ctx ends. With ACLs, other leaders report only if the brokers' user has
 // DESCRIBE_CONFIGS on the group.
-func (r *QueueReporter) Totals(ctx context.Context) map[string]*status.Partition {
+func (r *QueueReporter) Totals(ctx context.Context) map[string]*sharestatus.Partition {
 	queues := r.Queues(ctx)
 	if len(queues) == 0 {
 		return nil
@@ -118,9 +118,9 @@ func (r *QueueReporter) Totals(ctx context.Context) map[string]*status.Partition
 		})
 	}
 	asking.Wait()
-	totals := make(map[string]*status.Partition, len(queues))
+	totals := make(map[string]*sharestatus.Partition, len(queues))
 	for _, q := range queues {
-		total := &status.Partition{}
+		total := &sharestatus.Partition{}
 		for _, l := range q.Lags {
 			own, reported := reports[leaderOf(l)][q.Group]
 			if !reported {
@@ -141,10 +141,10 @@ func (r *QueueReporter) Totals(ctx context.Context) map[string]*status.Partition
 }
 
 // groupReports has the reports of one leader, by group.
-type groupReports map[string]map[protocol.TopicPartition]status.Partition
+type groupReports map[string]map[protocol.TopicPartition]sharestatus.Partition
 
-func (g groupReports) add(group string, partitions []status.Partition) {
-	g[group] = make(map[protocol.TopicPartition]status.Partition, len(partitions))
+func (g groupReports) add(group string, partitions []sharestatus.Partition) {
+	g[group] = make(map[protocol.TopicPartition]sharestatus.Partition, len(partitions))
 	for _, p := range partitions {
 		g[group][protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p
 	}
@@ -161,7 +161,7 @@ func (r *QueueReporter) reports(ctx context.Context, leader int32, groups []stri
 	}
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, group := range groups {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{status.ConfigName}})
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{sharestatus.ConfigName}})
 	}
 	response, err := r.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForReports}, req)
 	if err != nil {
@@ -169,8 +169,8 @@ func (r *QueueReporter) reports(ctx context.Context, leader int32, groups []stri
 	}
 	for _, resource := range response.(*kmsg.DescribeConfigsResponse).Resources {
 		for _, c := range resource.Configs {
-			var partitions []status.Partition
-			if c.Name == status.ConfigName && c.Value != nil && json.Unmarshal([]byte(*c.Value), &partitions) == nil {
+			var partitions []sharestatus.Partition
+			if c.Name == sharestatus.ConfigName && c.Value != nil && json.Unmarshal([]byte(*c.Value), &partitions) == nil {
 				found.add(resource.ResourceName, partitions)
 			}
 		}

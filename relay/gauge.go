@@ -4,8 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
-	"github.com/gracchus-mq/gracchus/relay/status"
 )
 
 // memory is the sum of the bytes that all workers of a broker use.
@@ -59,14 +59,14 @@ func (g *gauge) pending(end int64) (all, unread int64) {
 	return g.counts.Pending() + unread, unread
 }
 
-func (g *gauge) report(end int64) status.Partition {
+func (g *gauge) report(end int64) relaystatus.Partition {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
 	case g.running:
 		return g.counts.Report(end, nowMS())
 	case g.err != nil:
-		return status.Partition{State: status.Paused, Error: g.err.Error()}
+		return relaystatus.Partition{State: relaystatus.Paused, Error: g.err.Error()}
 	}
-	return status.Partition{State: status.Loading}
+	return relaystatus.Partition{State: relaystatus.Loading}
 }

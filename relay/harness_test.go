@@ -17,7 +17,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 // cluster has the relay topic in, and the topics out, checks and failed.
@@ -206,14 +206,14 @@ func (c *cluster) leader() (id int) {
 }
 
 // awaitStatus waits until the leader's report satisfies done, and returns it.
-func (c *cluster) awaitStatus(done func(status.Partition) bool) status.Partition {
+func (c *cluster) awaitStatus(done func(relaystatus.Partition) bool) relaystatus.Partition {
 	c.Helper()
-	var report []status.Partition
+	var report []relaystatus.Partition
 	defer func() { c.Logf("the last report is %+v", report) }()
 	c.await("a report", func() bool {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		req.Resources = []kmsg.DescribeConfigsRequestResource{
-			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "in", ConfigNames: []string{status.ConfigName}},
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "in", ConfigNames: []string{relaystatus.ConfigName}},
 		}
 		resp, err := req.RequestWith(c.ctx, c.client.Broker(c.leader()))
 		if err != nil || len(resp.Resources[0].Configs) != 1 {
@@ -221,19 +221,21 @@ func (c *cluster) awaitStatus(done func(status.Partition) bool) status.Partition
 		}
 		report = nil
 		c.must(json.Unmarshal([]byte(*resp.Resources[0].Configs[0].Value), &report))
-		return len(report) == 1 && report[0].State == status.Running && done(report[0])
+		return len(report) == 1 && report[0].State == relaystatus.Running && done(report[0])
 	})
 	return report[0]
 }
 
-func (c *cluster) awaitPending(n int64) status.Partition {
+func (c *cluster) awaitPending(n int64) relaystatus.Partition {
 	c.Helper()
-	return c.awaitStatus(func(p status.Partition) bool { return p.Pending() == n && p.Unread == 0 })
+	return c.awaitStatus(func(p relaystatus.Partition) bool { return p.Pending() == n && p.Unread == 0 })
 }
 
 // awaitScheduled waits for n pending records that are all in the list of the next ones. That list can be older
 // than the counts, and lacks a half message while its check is on the way.
-func (c *cluster) awaitScheduled(n int) status.Partition {
+func (c *cluster) awaitScheduled(n int) relaystatus.Partition {
 	c.Helper()
-	return c.awaitStatus(func(p status.Partition) bool { return p.Pending() == int64(n) && p.Unread == 0 && len(p.Next) == n })
+	return c.awaitStatus(func(p relaystatus.Partition) bool {
+		return p.Pending() == int64(n) && p.Unread == 0 && len(p.Next) == n
+	})
 }

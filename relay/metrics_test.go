@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 // scrape returns the relay's series, without the prefix of their names and the labels of the partition in-0.
@@ -49,7 +49,7 @@ func TestMetrics(t *testing.T) {
 
 	timer := func() *kgo.Record { return message("t", "relay.delay.ms=3600000") }
 	c.produce(action("half", "1"), timer(), timer(), action("commit", "unknown"))
-	c.awaitStatus(func(p status.Partition) bool { return p.Pending() == 3 && p.Failed["unknown-id"] == 1 })
+	c.awaitStatus(func(p relaystatus.Partition) bool { return p.Pending() == 3 && p.Failed["unknown-id"] == 1 })
 	want := map[string]float64{
 		`pending_records{,state="undecided"}`: 1, `pending_records{,state="waiting"}`: 2, `pending_records{,state="ready"}`: 0,
 		`overdue_seconds{}`: 0, `paused{}`: 0, `failed_total{,error="unknown-id"}`: 1,

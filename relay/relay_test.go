@@ -15,7 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 func three() []brokertest.Option { return []brokertest.Option{brokertest.Brokers(3)} }
@@ -271,7 +271,7 @@ func TestTargetWithTooFewReplicas(t *testing.T) {
 	c.StopBroker(stopped)
 	c.awaitSettings()
 	c.produce(message("a"), message("b"))
-	p := c.awaitStatus(func(p status.Partition) bool {
+	p := c.awaitStatus(func(p relaystatus.Partition) bool {
 		return len(p.Blocked) == 1 && p.Blocked[0].Topic == "careful" && p.Blocked[0].Copies == 2
 	})
 	if p.Ready != 2 {
@@ -289,7 +289,7 @@ func TestTransactionalProducer(t *testing.T) {
 	for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
 		c.must(c.client.BeginTransaction())
 		c.produce(message(fmt.Sprint("committed ", end), "relay.delay.ms=1"))
-		c.awaitStatus(func(p status.Partition) bool { return p.Unread > 0 })
+		c.awaitStatus(func(p relaystatus.Partition) bool { return p.Unread > 0 })
 		c.want("out")
 		c.must(c.client.EndTransaction(c.ctx, end))
 	}

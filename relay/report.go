@@ -10,7 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 // listsTimeout limits how long a report waits for busy workers. It then has counts but no lists.
@@ -19,7 +19,7 @@ const listsTimeout = time.Second
 type report struct {
 	tp protocol.TopicPartition
 	w  *worker
-	status.Partition
+	relaystatus.Partition
 }
 
 // count reads the current counts. It returns false if the leadership has ended.
@@ -51,13 +51,13 @@ func (r *Relay) reports(topic string) (all []report) {
 }
 
 // Status reports on the partitions of a relay topic that this broker leads.
-func (r *Relay) Status(ctx context.Context, topic string) []status.Partition {
+func (r *Relay) Status(ctx context.Context, topic string) []relaystatus.Partition {
 	ctx, cancel := context.WithTimeout(ctx, listsTimeout)
 	defer cancel()
-	partitions := []status.Partition{}
+	partitions := []relaystatus.Partition{}
 	for _, p := range r.reports(topic) {
-		if p.State == status.Running {
-			response := make(chan status.Partition, 1)
+		if p.State == relaystatus.Running {
+			response := make(chan relaystatus.Partition, 1)
 			select {
 			case p.w.requests <- response:
 				lists := <-response
@@ -78,29 +78,29 @@ func (r *Relay) WriteMetrics(w *metrics.Writer) {
 	if len(all) == 0 {
 		return
 	}
-	each := func(write func(p *status.Partition, labels ...string)) {
+	each := func(write func(p *relaystatus.Partition, labels ...string)) {
 		for i := range all {
 			write(&all[i].Partition, "topic", all[i].tp.Topic, "partition", strconv.Itoa(int(all[i].tp.Partition)))
 		}
 	}
 	w.Family("gracchus_relay_pending_records", metrics.GaugeKind, "Records of a relay partition that are not passed on completely.")
-	each(func(p *status.Partition, labels ...string) {
-		w.Int(p.Undecided, append(labels, "state", status.Undecided)...)
-		w.Int(p.Waiting, append(labels, "state", status.Waiting)...)
-		w.Int(p.Ready+p.Unread, append(labels, "state", status.Ready)...)
+	each(func(p *relaystatus.Partition, labels ...string) {
+		w.Int(p.Undecided, append(labels, "state", relaystatus.Undecided)...)
+		w.Int(p.Waiting, append(labels, "state", relaystatus.Waiting)...)
+		w.Int(p.Ready+p.Unread, append(labels, "state", relaystatus.Ready)...)
 	})
 	w.Family("gracchus_relay_overdue_seconds", metrics.GaugeKind, "How long the most overdue timer, check or blocked queue has waited.")
-	each(func(p *status.Partition, labels ...string) { w.Float(float64(p.OverdueMS)/1000, labels...) })
+	each(func(p *relaystatus.Partition, labels ...string) { w.Float(float64(p.OverdueMS)/1000, labels...) })
 	w.Family("gracchus_relay_paused", metrics.GaugeKind, "1 if an error keeps the partition from passing records on.")
-	each(func(p *status.Partition, labels ...string) {
-		if p.State == status.Paused {
+	each(func(p *relaystatus.Partition, labels ...string) {
+		if p.State == relaystatus.Paused {
 			w.Int(1, labels...)
 		} else {
 			w.Int(0, labels...)
 		}
 	})
 	w.Family("gracchus_relay_failed_total", metrics.CounterKind, "Copies in the failed topic since this broker began to lead, by relay.error.")
-	each(func(p *status.Partition, labels ...string) {
+	each(func(p *relaystatus.Partition, labels ...string) {
 		for _, name := range slices.Sorted(maps.Keys(p.Failed)) {
 			w.Int(p.Failed[name], append(labels, "error", name)...)
 		}

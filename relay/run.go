@@ -7,8 +7,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/growstack"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
-	"github.com/gracchus-mq/gracchus/relay/status"
 )
 
 // producerIDBackoff is the pause between two attempts to get a producer id.
@@ -147,7 +147,7 @@ func (r *run) wait(ctx context.Context, timer *time.Timer) error {
 	case <-timer.C:
 	case <-r.w.changed:
 	case response := <-r.w.requests:
-		response <- status.Partition{Blocked: r.machine.Blocked(), Next: r.machine.Next()}
+		response <- relaystatus.Partition{Blocked: r.machine.Blocked(), Next: r.machine.Next()}
 	case apply := <-r.results:
 		if err := apply(nowMS()); err != nil {
 			return err

@@ -9,7 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
@@ -30,8 +30,8 @@ type worker struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when run has returned
 
-	changed  chan struct{}                // has an element if the log or the settings have changed
-	requests chan chan<- status.Partition // for the lists of a report
+	changed  chan struct{}                     // has an element if the log or the settings have changed
+	requests chan chan<- relaystatus.Partition // for the lists of a report
 	gauge    gauge
 	settings atomic.Pointer[parsedSettings]
 }
@@ -57,7 +57,7 @@ func parseSettings(cfg *config.Topic) *parsedSettings {
 func newWorker(r *Relay, leadership replica.Leadership) *worker {
 	w := &worker{
 		relay: r, leadership: leadership, logger: r.cfg.Logger.With("partition", leadership.Partition().TopicPartition().String()),
-		done: make(chan struct{}), changed: make(chan struct{}, 1), requests: make(chan chan<- status.Partition),
+		done: make(chan struct{}), changed: make(chan struct{}, 1), requests: make(chan chan<- relaystatus.Partition),
 	}
 	w.gauge.memory = &r.memory
 	w.ctx, w.cancel = context.WithCancel(r.ctx)

@@ -22,7 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 const accept, release, reject, renew = 1, 2, 3, 4
@@ -87,7 +87,7 @@ func TestRequestsOfBothVersions(t *testing.T) {
 	m.fetch(m.fetchRequest(acks(0, 2, accept), acks(1, 3, accept)), "ack:42 7-9×2")
 	m.fetch(m.fetchRequest(acks(0, 0, accept), acks(2, 3, release, accept)), "2-2×2")
 
-	want := status.Partition{Topic: "jobs", StartOffset: 2, EndOffset: 10, Unacknowledged: 4, Accepted: 5, Redelivered: 4, Discarded: 1}
+	want := sharestatus.Partition{Topic: "jobs", StartOffset: 2, EndOffset: 10, Unacknowledged: 4, Accepted: 5, Redelivered: 4, Discarded: 1}
 	if got := c.status(c.client, 1); len(got) != 1 || got[0] != want || c.lag() != 4 {
 		t.Errorf("the status is %+v and the lag %d", got, c.lag())
 	}
@@ -213,7 +213,7 @@ func TestDeadLettersAndANewLeader(t *testing.T) {
 		return b != nil && b.Letters == 1 && strings.Contains(b.Error, groupconfig.TopicEnable)
 	})
 	enable("true")
-	if letter := c.read("dlq.jobs", 1)[0]; len(letter.Value) != 5 || header(letter, status.HeaderOffset) != "0" || header(letter, status.HeaderGroup) != "g" {
+	if letter := c.read("dlq.jobs", 1)[0]; len(letter.Value) != 5 || header(letter, sharestatus.HeaderOffset) != "0" || header(letter, sharestatus.HeaderGroup) != "g" {
 		t.Errorf("the letter is %+v", letter)
 	}
 	c.await("a lag of 2", func() bool { return c.lag() == 2 })
@@ -239,7 +239,7 @@ func TestRetriesEndInADeadLetterTopicThatIsCreated(t *testing.T) {
 		return kgo.AckAccept
 	})
 	c.await("a lag of 0", func() bool { return c.lag() == 0 })
-	if letters := c.read("dlq.jobs", 1); len(letters) != 1 || number(letters[0]) != 17 || header(letters[0], status.HeaderDeliveryCount) != "3" {
+	if letters := c.read("dlq.jobs", 1); len(letters) != 1 || number(letters[0]) != 17 || header(letters[0], sharestatus.HeaderDeliveryCount) != "3" {
 		t.Errorf("the letters are %+v", letters)
 	}
 }

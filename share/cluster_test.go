@@ -18,7 +18,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // cluster has whole brokers, the topic jobs, and the share group g, which starts at the earliest offset.
@@ -113,10 +113,10 @@ func (c *cluster) produce(first, n, size int) {
 }
 
 // status returns the reports of a broker.
-func (c *cluster) status(client *kgo.Client, broker int) (report []status.Partition) {
+func (c *cluster) status(client *kgo.Client, broker int) (report []sharestatus.Partition) {
 	c.Helper()
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g", ConfigNames: []string{status.ConfigName}}}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g", ConfigNames: []string{sharestatus.ConfigName}}}
 	resp, err := req.RequestWith(c.ctx, client.Broker(broker))
 	c.must(err)
 	c.must(kerr.ErrorForCode(resp.Resources[0].ErrorCode))

@@ -24,10 +24,10 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/share/state"
-	"github.com/gracchus-mq/gracchus/share/status"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -204,7 +204,7 @@ func (f *fixture) takeLetters(_ context.Context, _ protocol.TopicPartition, batc
 		}
 		text := strings.TrimSpace(string(r.Value))
 		for h := range r.Headers() {
-			text += fmt.Sprintf(" %s=%s", strings.TrimPrefix(string(h.Key), status.HeaderPrefix), h.Value)
+			text += fmt.Sprintf(" %s=%s", strings.TrimPrefix(string(h.Key), sharestatus.HeaderPrefix), h.Value)
 		}
 		f.letters = append(f.letters, text)
 	}
@@ -223,7 +223,7 @@ func (f *fixture) wantLetters(want ...string) {
 	f.letters = nil
 }
 
-func (f *fixture) status() status.Partition {
+func (f *fixture) status() sharestatus.Partition {
 	synctest.Wait()
 	return f.m.Status("g")[0]
 }

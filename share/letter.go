@@ -10,8 +10,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
-	"github.com/gracchus-mq/gracchus/share/status"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -33,8 +33,8 @@ type letter struct {
 // isCopied reports whether a letter keeps the header of its record with this name.
 func isCopied(name []byte) bool {
 	switch string(name) {
-	case status.HeaderTopic, status.HeaderPartition, status.HeaderOffset, status.HeaderGroup,
-		status.HeaderDeliveryCount, status.HeaderMessage, status.HeaderHops, status.HeaderPath:
+	case sharestatus.HeaderTopic, sharestatus.HeaderPartition, sharestatus.HeaderOffset, sharestatus.HeaderGroup,
+		sharestatus.HeaderDeliveryCount, sharestatus.HeaderMessage, sharestatus.HeaderHops, sharestatus.HeaderPath:
 		return false
 	}
 	return true
@@ -61,15 +61,15 @@ func (l *letter) appendTo(b *record.Builder, o origin, content *record.Record) {
 	add := func(name, value string) {
 		headers = append(headers, record.Header{Key: []byte(name), Value: []byte(value)})
 	}
-	add(status.HeaderTopic, o.source.Topic)
-	add(status.HeaderPartition, strconv.Itoa(int(o.source.Partition)))
-	add(status.HeaderOffset, strconv.FormatInt(l.Offset, 10))
-	add(status.HeaderGroup, o.group)
-	add(status.HeaderDeliveryCount, strconv.Itoa(int(l.Count)))
-	add(status.HeaderMessage, message)
+	add(sharestatus.HeaderTopic, o.source.Topic)
+	add(sharestatus.HeaderPartition, strconv.Itoa(int(o.source.Partition)))
+	add(sharestatus.HeaderOffset, strconv.FormatInt(l.Offset, 10))
+	add(sharestatus.HeaderGroup, o.group)
+	add(sharestatus.HeaderDeliveryCount, strconv.Itoa(int(l.Count)))
+	add(sharestatus.HeaderMessage, message)
 	if l.hops > 0 {
-		add(status.HeaderHops, strconv.Itoa(l.hops))
-		add(status.HeaderPath, l.path(o))
+		add(sharestatus.HeaderHops, strconv.Itoa(l.hops))
+		add(sharestatus.HeaderPath, l.path(o))
 	}
 	b.AppendCopy(time.Now().UnixMilli(), content, isCopied, headers...)
 }
@@ -99,9 +99,9 @@ func nextHops(r *record.Record) int {
 	isLetter := false
 	for h := range r.Headers() {
 		switch string(h.Key) {
-		case status.HeaderHops:
+		case sharestatus.HeaderHops:
 			last, isLetter = h.Value, true
-		case status.HeaderTopic:
+		case sharestatus.HeaderTopic:
 			isLetter = true
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // maxPathBytes is the size of the longest path that brokers write. A name has at most 249 bytes.
@@ -17,7 +17,7 @@ const maxPathBytes = (maxHops + 2) * 250
 func earlierTopics(r *record.Record, source string) string {
 	var path []byte
 	for h := range r.Headers() {
-		if string(h.Key) == status.HeaderPath && len(h.Value) <= maxPathBytes {
+		if string(h.Key) == sharestatus.HeaderPath && len(h.Value) <= maxPathBytes {
 			path = h.Value
 		}
 	}
@@ -27,7 +27,7 @@ func earlierTopics(r *record.Record, source string) string {
 	return ""
 }
 
-// path returns the value of status.HeaderPath.
+// path returns the value of sharestatus.HeaderPath.
 func (l *letter) path(o origin) string { return l.earlier + o.source.Topic + "," + o.target }
 
 // loops reports whether the letter would go to a topic that has its record already, or has made too many hops.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
-	"github.com/gracchus-mq/gracchus/share/status"
 )
 
 func TestNoLetterGoesToItsOwnTopic(t *testing.T) {
@@ -24,7 +24,7 @@ func TestNoLetterGoesToItsOwnTopic(t *testing.T) {
 func TestNoLetterGoesBackToAnEarlierTopic(t *testing.T) {
 	withLetters(t, func(f *fixture, w *worker) {
 		for _, path := range []string{"dlq.jobs,jobs", "a,dlq.jobs,b,jobs", "dlq.jobs2,jobs", "dlq.jobs,copied", strings.Repeat("a", maxPathBytes) + ",jobs"} {
-			f.appendTo(jobs0, f.build(record.NewBuilder(), 1, 0, header(status.HeaderTopic, "earlier"), header(status.HeaderPath, path)))
+			f.appendTo(jobs0, f.build(record.NewBuilder(), 1, 0, header(sharestatus.HeaderTopic, "earlier"), header(sharestatus.HeaderPath, path)))
 		}
 		w.fetch("0-4×1")
 		w.ack("", ack(0, 4, queue.Reject))

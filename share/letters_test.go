@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
-	"github.com/gracchus-mq/gracchus/share/status"
 )
 
 func withLetters(t *testing.T, test func(f *fixture, w *worker)) {
@@ -33,7 +33,7 @@ func (f *fixture) failLetters(err error) {
 
 func TestContentOfLetters(t *testing.T) {
 	withLetters(t, func(f *fixture, w *worker) {
-		f.appendTo(jobs0, f.build(record.NewBuilder().SetCodec(record.Zstd, record.DefaultLevel), 3, 0, header("own", "x"), header(status.HeaderGroup, "forged")))
+		f.appendTo(jobs0, f.build(record.NewBuilder().SetCodec(record.Zstd, record.DefaultLevel), 3, 0, header("own", "x"), header(sharestatus.HeaderGroup, "forged")))
 		w.fetch("0-2×1")
 		w.fetch("2-2×2", ack(0, 2, queue.Accept, queue.Reject, queue.Release))
 		f.wantLetters("v1 own=x topic=jobs partition=0 offset=1 group=g delivery.count=1 message=A consumer has rejected the record.")
@@ -121,9 +121,9 @@ func TestLargeLetters(t *testing.T) {
 func TestLoopOfLettersEnds(t *testing.T) {
 	withLetters(t, func(f *fixture, w *worker) {
 		for _, hops := range []string{"", "7", "8", "99999999999999999999999", "-3"} {
-			headers := []record.Header{header(status.HeaderTopic, "earlier")}
+			headers := []record.Header{header(sharestatus.HeaderTopic, "earlier")}
 			if hops != "" {
-				headers = append(headers, header(status.HeaderHops, hops))
+				headers = append(headers, header(sharestatus.HeaderHops, hops))
 			}
 			f.appendTo(jobs0, f.build(record.NewBuilder(), 1, 0, headers...))
 		}

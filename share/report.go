@@ -7,14 +7,14 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
-	"github.com/gracchus-mq/gracchus/share/status"
 )
 
 // report is the state of one share-partition at one moment.
 type report struct {
 	group string
-	status.Partition
+	sharestatus.Partition
 	counters queue.Counters
 }
 
@@ -31,7 +31,7 @@ func (p *partition) report() (r report, ok bool) {
 		return r, false
 	}
 	n, c := p.q.Counts(), p.q.Counters
-	r = report{group: p.key.Group, counters: c, Partition: status.Partition{
+	r = report{group: p.key.Group, counters: c, Partition: sharestatus.Partition{
 		Topic: p.name.Topic, Partition: p.name.Partition, StartOffset: p.q.Start(), EndOffset: upTo,
 		Ready: n.Available + max(0, upTo-p.q.End()), Unacknowledged: n.Acquired, Waiting: n.Waiting + n.Letters,
 		Accepted: c.Accepted, Redelivered: c.Redelivered, DeadLetters: c.DeadLetters, Discarded: c.Discarded, Lost: c.Lost,
@@ -43,7 +43,7 @@ func (p *partition) report() (r report, ok bool) {
 		r.NextRetryMS = time.Now().Add(next - p.m.now()).UnixMilli()
 	}
 	if err := p.letters.err; err != nil && n.Letters > 0 {
-		r.Blocked = &status.Blocked{Topic: rules.DeadLetterTopic, Letters: n.Letters, SinceMS: p.letters.since.UnixMilli(), Error: err.Error()}
+		r.Blocked = &sharestatus.Blocked{Topic: rules.DeadLetterTopic, Letters: n.Letters, SinceMS: p.letters.since.UnixMilli(), Error: err.Error()}
 	}
 	return r, true
 }
@@ -65,8 +65,8 @@ func (m *Manager) reports(keep func(group string) bool) (all []report) {
 }
 
 // Status reports on the share-partitions of a group that this broker has loaded.
-func (m *Manager) Status(group string) []status.Partition {
-	partitions := []status.Partition{}
+func (m *Manager) Status(group string) []sharestatus.Partition {
+	partitions := []sharestatus.Partition{}
 	for _, r := range m.reports(func(g string) bool { return g == group }) {
 		partitions = append(partitions, r.Partition)
 	}
@@ -104,9 +104,9 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 		each(name, metrics.CounterKind, help, func(r *report, labels ...string) { w.Int(value(&r.counters), labels...) })
 	}
 	each("gracchus_share_records", metrics.GaugeKind, "Records that a share group has not finished.", func(r *report, labels ...string) {
-		w.Int(r.Ready, append(labels, "state", status.Ready)...)
-		w.Int(r.Unacknowledged, append(labels, "state", status.Unacknowledged)...)
-		w.Int(r.Waiting, append(labels, "state", status.Waiting)...)
+		w.Int(r.Ready, append(labels, "state", sharestatus.Ready)...)
+		w.Int(r.Unacknowledged, append(labels, "state", sharestatus.Unacknowledged)...)
+		w.Int(r.Waiting, append(labels, "state", sharestatus.Waiting)...)
 	})
 	counter("gracchus_share_deliveries_total", "Records handed to the members of a share group.", func(c *queue.Counters) int64 { return c.Delivered })
 	counter("gracchus_share_redeliveries_total", "Deliveries after a record's first.", func(c *queue.Counters) int64 { return c.Redelivered })

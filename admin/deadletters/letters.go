@@ -17,7 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 const positionPrefix = "gracchus.resend."
@@ -70,25 +70,25 @@ type Letter struct {
 func parse(r *kgo.Record, group string) Letter {
 	headers, own := map[string]string{}, 0
 	for _, h := range r.Headers {
-		if strings.HasPrefix(h.Key, status.HeaderPrefix) {
+		if strings.HasPrefix(h.Key, sharestatus.HeaderPrefix) {
 			headers[h.Key] = string(h.Value)
 		} else {
 			own++
 		}
 	}
 	l := Letter{Partition: r.Partition, Offset: r.Offset, Outcome: NotALetter}
-	owner, hasOwner := headers[status.HeaderGroup]
+	owner, hasOwner := headers[sharestatus.HeaderGroup]
 	if hasOwner && owner != group {
 		l.Outcome = notOurGroup
 		return l
 	}
-	partition, partitionErr := strconv.ParseUint(headers[status.HeaderPartition], 10, 31)
-	offset, offsetErr := strconv.ParseUint(headers[status.HeaderOffset], 10, 63)
-	if !hasOwner || headers[status.HeaderTopic] == "" || partitionErr != nil || offsetErr != nil {
+	partition, partitionErr := strconv.ParseUint(headers[sharestatus.HeaderPartition], 10, 31)
+	offset, offsetErr := strconv.ParseUint(headers[sharestatus.HeaderOffset], 10, 63)
+	if !hasOwner || headers[sharestatus.HeaderTopic] == "" || partitionErr != nil || offsetErr != nil {
 		return l
 	}
-	l.Topic, l.SourcePartition, l.SourceOffset, l.Message = headers[status.HeaderTopic], int32(partition), int64(offset), headers[status.HeaderMessage]
-	l.Deliveries, _ = strconv.Atoi(headers[status.HeaderDeliveryCount]) // only for people
+	l.Topic, l.SourcePartition, l.SourceOffset, l.Message = headers[sharestatus.HeaderTopic], int32(partition), int64(offset), headers[sharestatus.HeaderMessage]
+	l.Deliveries, _ = strconv.Atoi(headers[sharestatus.HeaderDeliveryCount]) // only for people
 	l.Outcome = Sent
 	if r.Key == nil && r.Value == nil && own == 0 {
 		l.Outcome = NoCopy
@@ -100,7 +100,7 @@ func parse(r *kgo.Record, group string) Letter {
 func original(r *kgo.Record, l Letter) *kgo.Record {
 	o := &kgo.Record{Topic: l.Topic, Partition: l.SourcePartition, Key: r.Key, Value: r.Value}
 	for _, h := range r.Headers {
-		if !strings.HasPrefix(h.Key, status.HeaderPrefix) && h.Key != SourceHeader {
+		if !strings.HasPrefix(h.Key, sharestatus.HeaderPrefix) && h.Key != SourceHeader {
 			o.Headers = append(o.Headers, h)
 		}
 	}

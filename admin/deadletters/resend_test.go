@@ -17,7 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // office is a broker with the topics jobs, mails and dlq.
@@ -59,7 +59,7 @@ func letter(source, value string, headers ...string) *kgo.Record {
 	if value != "" {
 		r.Value = []byte(value)
 	}
-	headers = append([]string{status.HeaderTopic, place[0], status.HeaderPartition, place[1], status.HeaderOffset, place[2], status.HeaderGroup, "workers"}, headers...)
+	headers = append([]string{sharestatus.HeaderTopic, place[0], sharestatus.HeaderPartition, place[1], sharestatus.HeaderOffset, place[2], sharestatus.HeaderGroup, "workers"}, headers...)
 	for pair := range slices.Chunk(headers, 2) {
 		r.Headers = append(r.Headers, kgo.RecordHeader{Key: pair[0], Value: []byte(pair[1])})
 	}
@@ -136,7 +136,7 @@ func TestEachLetterOnce(t *testing.T) {
 	o := newOffice(t)
 	o.post(
 		letter("jobs:1:7", "a", "trace", "x", deadletters.SourceHeader, "dlq:0:99"), letter("jobs:1:7", "a"), letter("jobs:0:1", ""),
-		letter("jobs:0:2", "theirs", status.HeaderGroup, "others"), kgo.StringRecord("no letter"), letter("jobs:-1:3", "b"),
+		letter("jobs:0:2", "theirs", sharestatus.HeaderGroup, "others"), kgo.StringRecord("no letter"), letter("jobs:-1:3", "b"),
 		letter("jobs:0:4", "c"), letter("jobs:1:7", "d"),
 	)
 	o.must(o.resender(false).Run(t.Context()))
@@ -220,7 +220,7 @@ func TestLettersThatStopARun(t *testing.T) {
 	o := newOffice(t)
 	old := letter("jobs:0:0", "old")
 	old.Timestamp = time.Now().Add(-2 * time.Hour)
-	o.post(letter("jobs:0:9", "theirs", status.HeaderGroup, "others"), old, letter("jobs:0:1", "a"), letter("payments:0:0", "forged"), letter("jobs:0:2", "b"))
+	o.post(letter("jobs:0:9", "theirs", sharestatus.HeaderGroup, "others"), old, letter("jobs:0:1", "a"), letter("payments:0:0", "forged"), letter("jobs:0:2", "b"))
 	run := func(stop deadletters.Outcome, pass ...deadletters.Outcome) {
 		t.Helper()
 		r := o.resender(true)

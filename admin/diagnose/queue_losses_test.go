@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 func TestQueueLosses(t *testing.T) {
@@ -20,9 +20,9 @@ func TestQueueLosses(t *testing.T) {
 			[]string{"warning queue-near-retention [jobs-0] Queue q has 40 unfinished records in topic jobs with more than half the size at which retention.bytes=1000"}},
 		"compacted":        {QueuePartition{Retention: &QueueRetention{Bytes: -1, Compacted: true}}, []string{"warning queue-compacted-topic"}},
 		"deleted":          {QueuePartition{LogStartOffset: 70}, []string{"warning queue-lost-records [jobs-0] Queue q has lost up to 10 unfinished records of topic jobs"}},
-		"deleted but held": {QueuePartition{LogStartOffset: 70, Report: &status.Partition{Unacknowledged: 10}}, nil},
-		"lost lately":      {QueuePartition{Report: &status.Partition{Lost: 7, LastLossMS: lately}}, []string{"warning queue-lost-records [jobs-0] Queue q has lost up to 7"}},
-		"lost long ago":    {QueuePartition{Report: &status.Partition{Lost: 7, LastLossMS: long}}, nil},
+		"deleted but held": {QueuePartition{LogStartOffset: 70, Report: &sharestatus.Partition{Unacknowledged: 10}}, nil},
+		"lost lately":      {QueuePartition{Report: &sharestatus.Partition{Lost: 7, LastLossMS: lately}}, []string{"warning queue-lost-records [jobs-0] Queue q has lost up to 7"}},
+		"lost long ago":    {QueuePartition{Report: &sharestatus.Partition{Lost: 7, LastLossMS: long}}, nil},
 	} {
 		p := test.partition
 		p.Topic, p.StartOffset, p.EndOffset, p.Lag = "jobs", 60, 100, 40

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // Unknown is an offset or a count that could not be found out.
@@ -46,9 +46,9 @@ type QueuePartition struct {
 	Partition                   int32
 	Leader                      int32 // negative if there is none
 	StartOffset, EndOffset, Lag int64
-	Report                      *status.Partition // nil if the leader has given none
-	LogStartOffset              int64             // or Unknown
-	Retention                   *QueueRetention   // nil if it was not asked for, or is unknown
+	Report                      *sharestatus.Partition // nil if the leader has given none
+	LogStartOffset              int64                  // or Unknown
+	Retention                   *QueueRetention        // nil if it was not asked for, or is unknown
 }
 
 // QueueTotal has the sums of a queue's partitions. A sum is Unknown if no partition has a value.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 func wantProblems(t *testing.T, name string, problems []Problem, want ...string) {
@@ -22,10 +22,10 @@ func wantProblems(t *testing.T, name string, problems []Problem, want ...string)
 }
 
 func TestQueues(t *testing.T) {
-	partitions := func(lag int64, blocked *status.Blocked) []QueuePartition {
-		return []QueuePartition{{Topic: "jobs", Lag: Unknown}, {Topic: "jobs", Partition: 1, Lag: lag, Report: &status.Partition{Blocked: blocked}}}
+	partitions := func(lag int64, blocked *sharestatus.Blocked) []QueuePartition {
+		return []QueuePartition{{Topic: "jobs", Lag: Unknown}, {Topic: "jobs", Partition: 1, Lag: lag, Report: &sharestatus.Partition{Blocked: blocked}}}
 	}
-	blocked := partitions(2, &status.Blocked{Letters: 2, Error: "Too few replicas."})
+	blocked := partitions(2, &sharestatus.Blocked{Letters: 2, Error: "Too few replicas."})
 	for name, test := range map[string]struct {
 		queue Queue
 		want  []string

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 const (
@@ -44,7 +44,7 @@ func relayLeaders(topics []RelayTopic) []Problem {
 	var found causes[cause]
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			if p.State == status.Paused || p.State == RelayUnsupported || p.State == RelayNoReport {
+			if p.State == relaystatus.Paused || p.State == RelayUnsupported || p.State == RelayNoReport {
 				found.add(cause{p.State, p.Error, p.Leader}, t.partitionName(p))
 			}
 		}
@@ -52,7 +52,7 @@ func relayLeaders(topics []RelayTopic) []Problem {
 	return found.problems(func(c cause, n int) Problem {
 		partitions := number(n, "relay partition", "relay partitions")
 		switch c.state {
-		case status.Paused:
+		case relaystatus.Paused:
 			return Problem{Level: Failure, Check: "relay-paused",
 				What: fmt.Sprintf("Broker %d has paused %s, and passes none of their records on: %s.", c.leader, partitions, c.text),
 				Do:   fmt.Sprintf("Remove that cause; the log of broker %d has the details, and the broker goes on by itself.", c.leader)}
@@ -99,7 +99,7 @@ func WeakTopics(t *RelayTopic) (problems []Problem) {
 // blockedTargets returns a problem for each topic that does not take its copies.
 func blockedTargets(t *RelayTopic) (problems []Problem) {
 	type target struct {
-		first      status.Blocked
+		first      relaystatus.Blocked
 		copies     int64
 		overdueMS  int64 // by the leaders' clocks
 		partitions []string

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 // RelayTopic is a relay topic with its settings and the reports of its leaders. "gracchus relay
@@ -39,7 +39,7 @@ type RelayRoute struct {
 
 // RelayPartition is the report of a leader. If there is no report, State and Error say why.
 type RelayPartition struct {
-	status.Partition
+	relaystatus.Partition
 	Leader int32 `json:"leader"` // −1 if there is none
 }
 
@@ -51,11 +51,11 @@ const (
 )
 
 // Counted reports whether the partition's counts are known. Otherwise they are 0, but records may be pending.
-func (p *RelayPartition) Counted() bool { return p.State == status.Running }
+func (p *RelayPartition) Counted() bool { return p.State == relaystatus.Running }
 
 // Total adds up the counts of the partitions, and has the longest OverdueMS. uncounted is the number
 // of partitions whose counts are not known.
-func (t *RelayTopic) Total() (sum status.Partition, uncounted int) {
+func (t *RelayTopic) Total() (sum relaystatus.Partition, uncounted int) {
 	sum.Failed = map[string]int64{}
 	for _, p := range t.Partitions {
 		if !p.Counted() {
@@ -103,7 +103,7 @@ func (t *RelayTopic) RoleOf(name string) (role, effect, other string) {
 func (t *RelayTopic) IsMissing(topic string) bool { return slices.Contains(t.Missing, topic) }
 
 // BlockedName returns the name of a blocked partition, or of its topic if the partitions are not known.
-func BlockedName(b status.Blocked) string {
+func BlockedName(b relaystatus.Blocked) string {
 	if b.Partition < 0 {
 		return b.Topic
 	}

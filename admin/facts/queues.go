@@ -20,7 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // Queues returns the state of share groups, which [DescribeGroups] has described, in their order.
@@ -219,9 +219,9 @@ func (r *queueReader) readReports(ctx context.Context) {
 			}
 		}
 	}
-	r.describeAt(ctx, led, []string{status.ConfigName}, func(leader int32, q *diagnose.Queue, settings map[string]string, err error) {
-		var reports []status.Partition
-		if value := settings[status.ConfigName]; err == nil && value == "" {
+	r.describeAt(ctx, led, []string{sharestatus.ConfigName}, func(leader int32, q *diagnose.Queue, settings map[string]string, err error) {
+		var reports []sharestatus.Partition
+		if value := settings[sharestatus.ConfigName]; err == nil && value == "" {
 			err = errNoReport
 		} else if err == nil {
 			err = json.Unmarshal([]byte(value), &reports)
@@ -236,12 +236,12 @@ func (r *queueReader) readReports(ctx context.Context) {
 
 // addReports gives the partitions of one leader their reports. A partition that the leader has not
 // loaded has only ready records.
-func addReports(q *diagnose.Queue, leader int32, reports []status.Partition) {
+func addReports(q *diagnose.Queue, leader int32, reports []sharestatus.Partition) {
 	type place struct {
 		topic     string
 		partition int32
 	}
-	byPlace := map[place]*status.Partition{}
+	byPlace := map[place]*sharestatus.Partition{}
 	for i := range reports {
 		byPlace[place{reports[i].Topic, reports[i].Partition}] = &reports[i]
 	}
@@ -253,7 +253,7 @@ func addReports(q *diagnose.Queue, leader int32, reports []status.Partition) {
 		if report := byPlace[place{p.Topic, p.Partition}]; report != nil {
 			p.Report, p.StartOffset, p.Lag = report, report.StartOffset, report.Lag()
 		} else if p.Lag >= 0 {
-			p.Report = &status.Partition{Ready: p.Lag}
+			p.Report = &sharestatus.Partition{Ready: p.Lag}
 		}
 	}
 }

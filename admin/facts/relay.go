@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 // RelayQuery says where to look for relay topics.
@@ -66,7 +66,7 @@ func listPartitions(topics []diagnose.RelayTopic, metadata *kmsg.MetadataRespons
 	for i := range topics {
 		t := &topics[i]
 		for _, p := range partitions[t.Name] {
-			t.Partitions = append(t.Partitions, diagnose.RelayPartition{Partition: status.Partition{Partition: p.Partition}, Leader: p.Leader})
+			t.Partitions = append(t.Partitions, diagnose.RelayPartition{Partition: relaystatus.Partition{Partition: p.Partition}, Leader: p.Leader})
 		}
 		slices.SortFunc(t.Partitions, func(a, b diagnose.RelayPartition) int {
 			return cmp.Compare(a.Partition.Partition, b.Partition.Partition)
@@ -97,7 +97,7 @@ func askLeader(ctx context.Context, q RelayQuery, leader int32, led ledPartition
 	var resources map[string]kmsg.DescribeConfigsResponseResource
 	err := errors.New("it is not reachable")
 	if slices.ContainsFunc(q.Metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == leader }) {
-		resources, err = describeTopics(ctx, q.Client.Broker(int(leader)), names, status.ConfigName)
+		resources, err = describeTopics(ctx, q.Client.Broker(int(leader)), names, relaystatus.ConfigName)
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = errors.New("it does not respond")
@@ -127,19 +127,19 @@ func askLeader(ctx context.Context, q RelayQuery, leader int32, led ledPartition
 var errUnsupported = errors.New("the broker does not support relay topics")
 
 // parseReports returns a leader's reports by partition.
-func parseReports(r kmsg.DescribeConfigsResponseResource) (map[int32]status.Partition, error) {
+func parseReports(r kmsg.DescribeConfigsResponseResource) (map[int32]relaystatus.Partition, error) {
 	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
 		return nil, err
 	}
 	for _, c := range r.Configs {
-		if c.Name != status.ConfigName || c.Value == nil {
+		if c.Name != relaystatus.ConfigName || c.Value == nil {
 			continue
 		}
-		var list []status.Partition
+		var list []relaystatus.Partition
 		if err := json.Unmarshal([]byte(*c.Value), &list); err != nil {
 			return nil, err
 		}
-		reports := map[int32]status.Partition{}
+		reports := map[int32]relaystatus.Partition{}
 		for _, p := range list {
 			reports[p.Partition] = p
 		}

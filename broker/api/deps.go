@@ -10,7 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/cluster/users"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -30,7 +30,7 @@ type Topics interface {
 
 // Relay reports on the partitions of relay topics: *relay.Relay.
 type Relay interface {
-	Status(ctx context.Context, topic string) []status.Partition
+	Status(ctx context.Context, topic string) []relaystatus.Partition
 }
 
 // BrokerConfigs changes the dynamic configurations of brokers: *dynconfig.BrokerConfigs.

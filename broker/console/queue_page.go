@@ -14,7 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // queuePage is what queue_page.templ shows.
@@ -94,15 +94,15 @@ func (c *Console) readLetters(r *request, q diagnose.Queue) (rows []letterRow, e
 	newest, err := c.readNewest(r, q.DeadLetterTopic, brokersHeaders)
 	for _, m := range newest {
 		header := func(name string) string { return headerText(m.lastHeaders, name) }
-		if group := header(status.HeaderGroup); group != "" && group != summary(search.Content{Bytes: []byte(q.Name), Size: len(q.Name)}).Text {
+		if group := header(sharestatus.HeaderGroup); group != "" && group != summary(search.Content{Bytes: []byte(q.Name), Size: len(q.Name)}).Text {
 			continue
 		}
 		row := letterRow{
 			Partition: m.Partition, Offset: m.Offset, Time: m.Time, Key: summary(m.Key), Value: summary(m.Value), Unreadable: m.Unreadable,
-			Deliveries: header(status.HeaderDeliveryCount), Cause: header(status.HeaderMessage),
+			Deliveries: header(sharestatus.HeaderDeliveryCount), Cause: header(sharestatus.HeaderMessage),
 		}
-		if topic := header(status.HeaderTopic); topic != "" {
-			row.Original = topic + ":" + header(status.HeaderPartition) + ":" + header(status.HeaderOffset)
+		if topic := header(sharestatus.HeaderTopic); topic != "" {
+			row.Original = topic + ":" + header(sharestatus.HeaderPartition) + ":" + header(sharestatus.HeaderOffset)
 		}
 		rows = append(rows, row)
 	}

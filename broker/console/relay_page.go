@@ -15,8 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/relay/header"
-	"github.com/gracchus-mq/gracchus/relay/status"
 )
 
 // relayPage is what relay_page.templ shows.
@@ -32,7 +32,7 @@ type relayPage struct {
 
 // pendingRow is an undecided or waiting record.
 type pendingRow struct {
-	status.Record
+	relaystatus.Record
 	Partition int32
 }
 
@@ -93,7 +93,7 @@ func nextRecords(t diagnose.RelayTopic) (next []pendingRow) {
 		}
 	}
 	slices.SortStableFunc(next, func(a, b pendingRow) int { return cmp.Compare(a.DueMS, b.DueMS) })
-	return next[:min(len(next), status.MaxListed)]
+	return next[:min(len(next), relaystatus.MaxListed)]
 }
 
 // readFailed returns the newest records of a failed topic.
@@ -129,7 +129,7 @@ func (c *Console) readNewest(r *request, name string, most int) (rows []headedMe
 		return nil, fmt.Errorf("it has more than %d partitions", maxMerged)
 	}
 	defer c.decodeFor(ctx, topic)()
-	found, err := topic.Search(ctx, search.Query{Back: true, Limit: status.MaxListed, Time: searchTime})
+	found, err := topic.Search(ctx, search.Query{Back: true, Limit: relaystatus.MaxListed, Time: searchTime})
 	if err != nil {
 		return nil, err
 	}

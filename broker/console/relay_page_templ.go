@@ -14,7 +14,7 @@ import (
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 func (p relayPage) html() templ.Component {
@@ -431,7 +431,7 @@ func (p relayPage) pending() templ.Component {
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-			if row.State == status.Undecided {
+			if row.State == relaystatus.Undecided {
 				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 28, "<span class=\"state warn\">Undecided</span>")
 				if templ_7745c5c3_Err != nil {
 					return templ_7745c5c3_Err
@@ -939,7 +939,7 @@ func relayState(p diagnose.RelayPartition) templ.Component {
 		ctx = templ.InitializeContext(ctx)
 		ctx = templ.ClearChildren(ctx)
 		switch p.State {
-		case status.Running:
+		case relaystatus.Running:
 			if len(p.Blocked) > 0 {
 				templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 80, "<span class=\"state warn\">A target blocks</span>")
 				if templ_7745c5c3_Err != nil {
@@ -951,12 +951,12 @@ func relayState(p diagnose.RelayPartition) templ.Component {
 					return templ_7745c5c3_Err
 				}
 			}
-		case status.Loading:
+		case relaystatus.Loading:
 			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 82, "<span class=\"state idle\">Loading</span>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
-		case status.Paused:
+		case relaystatus.Paused:
 			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 83, "<span class=\"state bad\">Paused</span>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err

@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 // relaysPage is what relays_page.templ shows.
@@ -24,7 +24,7 @@ type relaysPage struct {
 // relayRow is a relay topic with the sums of its partitions.
 type relayRow struct {
 	diagnose.RelayTopic
-	Sum       status.Partition
+	Sum       relaystatus.Partition
 	Uncounted int // partitions that are not in the sums
 	Problems  []diagnose.Problem
 }
@@ -51,7 +51,7 @@ func (r relayRow) overdue() string {
 	return formatOverdue(r.Sum.OverdueMS)
 }
 
-func failedCopies(p status.Partition) (sum int64) {
+func failedCopies(p relaystatus.Partition) (sum int64) {
 	for _, n := range p.Failed {
 		sum += n
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -78,7 +78,7 @@ func (m *Manager) countDecidable(ctx context.Context, topic string, open map[int
 			switch n := r.Undecided + r.Waiting - r.WithoutID; {
 			case n > 0:
 				decidable += n
-			case r.State != status.Running:
+			case r.State != relaystatus.Running:
 				unknown = fmt.Errorf("partition %d is %s", r.Partition, r.State)
 			case r.Unread > 0:
 				unknown = fmt.Errorf("the leader has not read all of partition %d", r.Partition)
@@ -94,12 +94,12 @@ func (m *Manager) countDecidable(ctx context.Context, topic string, open map[int
 }
 
 // relayReports asks a broker about the partitions of a relay topic that it leads.
-func (m *Manager) relayReports(ctx context.Context, broker int32, topic string) (reports []status.Partition, err error) {
+func (m *Manager) relayReports(ctx context.Context, broker int32, topic string) (reports []relaystatus.Partition, err error) {
 	if m.cfg.Peers == nil {
 		return nil, errors.New("no connections to brokers")
 	}
 	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{status.ConfigName}}}
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{relaystatus.ConfigName}}}
 	resp, err := m.cfg.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
 	if err != nil {
 		return nil, err

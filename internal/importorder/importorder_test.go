@@ -67,7 +67,7 @@ var layers = [][]string{
 	{"protocol/wire"},
 	{"admin/report"},
 	{"admin/diagnose", "internal/telemetry/metrics"},
-	{"relay/status", "share/status"},
+	{"protocol/relaystatus", "protocol/sharestatus"},
 }
 
 type goPackage struct {

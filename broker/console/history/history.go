@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // Interval is the time between two samples.
@@ -46,7 +46,7 @@ type Source struct {
 	Groups func(ctx context.Context, yield func(group string, lag int64))
 	// Queues returns the sums of each share group that this broker coordinates, nil if they are unknown. It
 	// ends with ctx. It is optional.
-	Queues func(ctx context.Context) map[string]*status.Partition
+	Queues func(ctx context.Context) map[string]*sharestatus.Partition
 	// Latency returns the median and the 99% quantile of the time that produce requests took since the
 	// previous call, and the 99% quantile of the work for a fetch. They are negative if there was no such
 	// request.
@@ -139,7 +139,7 @@ func (h *History) Sample(ctx context.Context, now time.Time) {
 		lags = map[string]int64{}
 		h.source.Groups(ctx, func(name string, lag int64) { lags[name] = lag })
 	}
-	var queues map[string]*status.Partition
+	var queues map[string]*sharestatus.Partition
 	if h.source.Queues != nil {
 		queues = h.source.Queues(ctx)
 	}

@@ -3,7 +3,7 @@ package history
 import (
 	"math"
 
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // The quantities of a queue.
@@ -18,12 +18,12 @@ const (
 )
 
 type queue struct {
-	last *status.Partition // the sums at the last sample; nil if they were unknown
+	last *sharestatus.Partition // the sums at the last sample; nil if they were unknown
 	*series
 }
 
 // sampleQueues adds the sums of all share groups.
-func (h *History) sampleQueues(totals map[string]*status.Partition, elapsed float64, first bool) {
+func (h *History) sampleQueues(totals map[string]*sharestatus.Partition, elapsed float64, first bool) {
 	for name := range h.queues {
 		if _, ours := totals[name]; !ours {
 			delete(h.queues, name) // it has gone, or another broker coordinates it
@@ -44,7 +44,7 @@ func (h *History) sampleQueues(totals map[string]*status.Partition, elapsed floa
 
 // queueValues returns the quantities of a sample. The counters of a partition begin again with each leader.
 // If that lowers a sum, its rate is negative, which means unknown.
-func queueValues(last, now *status.Partition, elapsed float64) []float64 {
+func queueValues(last, now *sharestatus.Partition, elapsed float64) []float64 {
 	values := []float64{math.NaN(), math.NaN(), math.NaN(), math.NaN(), math.NaN(), math.NaN()}
 	if now != nil {
 		values[Ready], values[Unacknowledged], values[Waiting] = float64(now.Ready), float64(now.Unacknowledged), float64(now.Waiting)

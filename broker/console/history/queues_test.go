@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/share/status"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 func TestQueues(t *testing.T) {
 	f := newFake()
-	var totals map[string]*status.Partition
-	f.source.Queues = func(context.Context) map[string]*status.Partition { return totals }
-	for _, sums := range []*status.Partition{
+	var totals map[string]*sharestatus.Partition
+	f.source.Queues = func(context.Context) map[string]*sharestatus.Partition { return totals }
+	for _, sums := range []*sharestatus.Partition{
 		{Ready: 5, Accepted: 1000},
 		{Ready: 3, Unacknowledged: 2, Waiting: 1, Accepted: 1100, Redelivered: 20, DeadLetters: 10, Discarded: 20},
 		nil, // a leader is silent
@@ -20,7 +20,7 @@ func TestQueues(t *testing.T) {
 		{Accepted: 10}, // a new leader
 		{Accepted: 30},
 	} {
-		totals = map[string]*status.Partition{"q": sums}
+		totals = map[string]*sharestatus.Partition{"q": sums}
 		f.sample(1)
 	}
 	s, _ := f.Queue("q", Minutes)

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/relay/status"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
 func TestCopy(t *testing.T) {
@@ -178,7 +178,7 @@ func TestExpiry(t *testing.T) {
 	if c := w.machine.Counts(); c.Undecided != 1 || c.Unanswered != 1 {
 		t.Errorf("the counts are %+v", c)
 	}
-	if got, want := w.machine.Next(), []status.Record{{State: status.Undecided, DueMS: beginMS + 7003, Checks: 3}}; !slices.Equal(got, want) {
+	if got, want := w.machine.Next(), []relaystatus.Record{{State: relaystatus.Undecided, DueMS: beginMS + 7003, Checks: 3}}; !slices.Equal(got, want) {
 		t.Errorf("the next records are %v, want %v", got, want)
 	}
 	w.pass(1)

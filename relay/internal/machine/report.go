@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
-	"github.com/gracchus-mq/gracchus/relay/status"
 )
 
 // Counts are the numbers of a partition that are cheap to get after each Step.
@@ -24,9 +24,9 @@ type Counts struct {
 func (c *Counts) Pending() int64 { return c.Undecided + c.Waiting + c.Ready }
 
 // Report returns the counts of a running partition whose log ends at end.
-func (c *Counts) Report(end, nowMS int64) status.Partition {
-	p := status.Partition{
-		State: status.Running, Undecided: c.Undecided, Unanswered: c.Unanswered, Waiting: c.Waiting, Ready: c.Ready,
+func (c *Counts) Report(end, nowMS int64) relaystatus.Partition {
+	p := relaystatus.Partition{
+		State: relaystatus.Running, Undecided: c.Undecided, Unanswered: c.Unanswered, Waiting: c.Waiting, Ready: c.Ready,
 		WithoutID: c.WithoutID, Unread: max(end-c.Read, 0),
 	}
 	if c.DueMS != 0 {
@@ -64,26 +64,26 @@ func (m *Machine) Counts() Counts {
 }
 
 // Blocked returns the queues whose targets have not taken them for the longest time.
-func (m *Machine) Blocked() (blocked []status.Blocked) {
+func (m *Machine) Blocked() (blocked []relaystatus.Blocked) {
 	for l := range m.dispatcher.failing {
 		if q := m.state.Queues.Get(l.target); q != nil {
-			blocked = append(blocked, status.Blocked{
+			blocked = append(blocked, relaystatus.Blocked{
 				Topic: l.target.Topic, Partition: l.target.Partition, Copies: int64(len(q.Copies)), SinceMS: l.sinceMS, Error: l.err.Error(),
 			})
 		}
 	}
-	slices.SortFunc(blocked, func(a, b status.Blocked) int {
+	slices.SortFunc(blocked, func(a, b relaystatus.Blocked) int {
 		return cmp.Or(cmp.Compare(a.SinceMS, b.SinceMS), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	return blocked[:min(len(blocked), status.MaxListed)]
+	return blocked[:min(len(blocked), relaystatus.MaxListed)]
 }
 
 // Next returns the undecided and waiting records that are due first.
-func (m *Machine) Next() (next []status.Record) {
-	for _, r := range m.state.Records.First(status.MaxListed) {
-		shown := status.Record{Offset: r.Source, State: status.Waiting, DueMS: r.Due, Checks: r.Checks}
+func (m *Machine) Next() (next []relaystatus.Record) {
+	for _, r := range m.state.Records.First(relaystatus.MaxListed) {
+		shown := relaystatus.Record{Offset: r.Source, State: relaystatus.Waiting, DueMS: r.Due, Checks: r.Checks}
 		if r.Stage.IsHalf() {
-			shown.State = status.Undecided
+			shown.State = relaystatus.Undecided
 		}
 		next = append(next, shown)
 	}

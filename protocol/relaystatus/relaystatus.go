@@ -1,10 +1,10 @@
-// Package status describes what the leader of a relay partition reports about it. It is not a
+// Package relaystatus describes what the leader of a relay partition reports about it. It is not a
 // promised API.
 //
 // Clients get the report with DescribeConfigs: a broker returns the read-only setting [ConfigName]
 // of a relay topic only to a request that names it. Its value is a JSON array of [Partition], with
 // the partitions that this broker leads.
-package status
+package relaystatus
 
 // ConfigName is the name under which DescribeConfigs returns the report.
 const ConfigName = "gracchus.relay.status"

@@ -1,4 +1,4 @@
-// Package status describes what the leader of a partition reports about a share group. It is not a
+// Package sharestatus describes what the leader of a partition reports about a share group. It is not a
 // promised API.
 //
 // Clients get the report with DescribeConfigs: a broker returns the read-only setting [ConfigName] of a
@@ -7,7 +7,7 @@
 //
 // A leader loads a partition's state at the group's first fetch. Until then the report does not have
 // the partition, and its whole lag is ready.
-package status
+package sharestatus
 
 // ConfigName is the name under which DescribeConfigs returns the report.
 const ConfigName = "gracchus.share.status"

@@ -1,4 +1,4 @@
-package status
+package sharestatus
 
 // HeaderPrefix begins the names of the headers that a broker adds to a dead letter.
 const HeaderPrefix = "__dlq.errors."
