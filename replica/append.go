@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/internal/sys/prefetch"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -88,7 +87,6 @@ func (p *Partition) Append(records []byte, req AppendRequest) (AppendResult, err
 }
 
 func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, error) {
-	p.prefetch()
 	if !ValidAcks(req.Acks) {
 		return AppendResult{}, fmt.Errorf("append to %v with acks=%d: %w", p.tp, req.Acks, kerr.InvalidRequiredAcks)
 	}
@@ -154,16 +152,6 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 		result.AppendTimeMS = info.MaxTimestamp
 	}
 	return result, nil
-}
-
-// prefetch begins to load the memory that an append needs, while the batch is validated.
-func (p *Partition) prefetch() {
-	prefetch.Object(p)
-	r := p.role.Load()
-	prefetch.Object(r)
-	if r.log != nil {
-		r.log.Prefetch()
-	}
 }
 
 // roleForAppend returns the role if it allows the append.

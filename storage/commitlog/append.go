@@ -55,7 +55,6 @@ func (l *Log) AppendVersion2Marker(b record.Batch, leaderEpoch int32) (info Appe
 
 // appendAsLeader is AppendAsLeader for a caller that holds mu.
 func (l *Log) appendAsLeader(b record.Batch, leaderEpoch int32, o producerstate.Origin) (AppendInfo, error) {
-	l.prefetchParts()
 	if err := l.status.checkOpen(); err != nil {
 		return AppendInfo{}, err
 	}
