@@ -1,0 +1,57 @@
+package text
+
+import "fmt"
+
+// ByteStyle selects the units and the precision of Bytes.
+type ByteStyle int
+
+// The styles of Bytes.
+const (
+	ThreeDigits ByteStyle = iota // powers of 1000 and at most three digits: "2 kB", "1.23 MB"
+	OneDecimal                   // powers of 1000 and one decimal: "2.0 kB", "123.5 MB"
+	Binary                       // powers of 1024 after a no-break space: "2.0 KiB", "118 MiB"
+)
+
+// Bytes returns a size in the largest unit that fits.
+func Bytes(n int64, style ByteStyle) string {
+	switch {
+	case style == Binary && n < 1024:
+		return fmt.Sprintf("%d\u00a0B", n)
+	case n < 1000:
+		return fmt.Sprintf("%d B", n)
+	case style == ThreeDigits:
+		value, unit := scale(float64(n), 1000, 999.5)
+		return fmt.Sprintf("%.3g %cB", value, decimalUnits[unit])
+	case style == OneDecimal:
+		value, unit := scale(float64(n), 1000, 999.95)
+		return fmt.Sprintf("%.1f %cB", value, decimalUnits[unit])
+	}
+	value, unit := scale(float64(n), 1024, 999.5)
+	if value >= 99.95 {
+		return fmt.Sprintf("%.0f\u00a0%ciB", value, binaryUnits[unit])
+	}
+	return fmt.Sprintf("%.1f\u00a0%ciB", value, binaryUnits[unit])
+}
+
+// Metric returns a number from 1000 on with at most three digits, a no-break space and a metric
+// prefix, such as "12.3 k".
+func Metric(v float64) string {
+	value, unit := scale(v, 1000, 999.5)
+	return fmt.Sprintf("%.3g\u00a0%c", value, decimalUnits[unit])
+}
+
+const (
+	decimalUnits = "kMGTPE"
+	binaryUnits  = "KMGTPE"
+)
+
+// scale divides v by base until it is below limit, and at least once. The limit is the lowest value
+// that the caller's precision rounds to 1000. scale also returns the index of the unit.
+func scale(v, base, limit float64) (value float64, unit int) {
+	value = v / base
+	for value >= limit && unit < len(decimalUnits)-1 {
+		value /= base
+		unit++
+	}
+	return value, unit
+}
