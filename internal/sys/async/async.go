@@ -1,0 +1,94 @@
+// Package async has the waits that end with a context, and the background goroutines of a part.
+package async
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Sleep waits for d. If ctx ends first, it returns the error of ctx.
+func Sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	return Wait(ctx, timer.C)
+}
+
+// Every calls f at an interval until ctx ends. The first call comes after one interval.
+func Every(ctx context.Context, interval time.Duration, f func(now time.Time)) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
+		now, err := Receive(ctx, ticker.C)
+		if err != nil {
+			return
+		}
+		f(now)
+	}
+}
+
+// Receive returns the next value of a channel. If ctx ends first, it returns the error of ctx.
+func Receive[T any](ctx context.Context, c <-chan T) (value T, err error) {
+	select {
+	case value = <-c:
+		return value, nil
+	case <-ctx.Done():
+		return value, ctx.Err()
+	}
+}
+
+// Wait is Receive for a channel whose values do not matter.
+func Wait[T any](ctx context.Context, c <-chan T) error {
+	_, err := Receive(ctx, c)
+	return err
+}
+
+// Result returns the error that a channel delivers. If ctx ends first, it returns the error of ctx.
+func Result(ctx context.Context, c <-chan error) error {
+	result, err := Receive(ctx, c)
+	if err != nil {
+		return err
+	}
+	return result
+}
+
+// WaitGroup waits for wg. If ctx ends first, it returns the error of ctx, and leaves a goroutine
+// behind that ends with wg.
+func WaitGroup(ctx context.Context, wg *sync.WaitGroup) error {
+	ended := make(chan struct{})
+	go func() {
+		wg.Wait()
+		close(ended)
+	}()
+	return Wait(ctx, ended)
+}
+
+// Acquire takes a slot of a channel that serves as a semaphore. If ctx ends first, it returns the
+// error of ctx. Otherwise the caller later frees the slot by receiving from the channel.
+func Acquire(ctx context.Context, slots chan<- struct{}) error {
+	select {
+	case slots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Signal wakes the receiver of a channel with capacity 1. It never waits: a signal that is still
+// pending also stands for this one.
+func Signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// IsClosed reports whether a channel is closed. Nobody may send on the channel.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

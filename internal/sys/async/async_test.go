@@ -1,0 +1,112 @@
+package async
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// Each wait succeeds after a second, unless its context ends earlier.
+func TestWaitsEndWithTheContext(t *testing.T) {
+	for name, wait := range map[string]func(context.Context) error{
+		"Sleep": func(ctx context.Context) error { return Sleep(ctx, time.Second) },
+		"Wait":  func(ctx context.Context) error { return Wait(ctx, time.After(time.Second)) },
+		"Result": func(ctx context.Context) error {
+			c := make(chan error, 1)
+			time.AfterFunc(time.Second, func() { c <- nil })
+			return Result(ctx, c)
+		},
+		"WaitGroup": func(ctx context.Context) error {
+			var wg sync.WaitGroup
+			wg.Go(func() { time.Sleep(time.Second) })
+			return WaitGroup(ctx, &wg)
+		},
+		"Acquire": func(ctx context.Context) error {
+			slots := make(chan struct{}, 1)
+			slots <- struct{}{}
+			time.AfterFunc(time.Second, func() { <-slots })
+			return Acquire(ctx, slots)
+		},
+	} {
+		for limit, want := range map[time.Duration]error{time.Millisecond: context.DeadlineExceeded, time.Hour: nil} {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), limit)
+				defer cancel()
+				began := time.Now()
+				if err := wait(ctx); !errors.Is(err, want) || time.Since(began) != min(limit, time.Second) {
+					t.Errorf("%s with a limit of %v: %v after %v", name, limit, err, time.Since(began))
+				}
+				time.Sleep(time.Minute)
+			})
+		}
+	}
+}
+
+func TestResultReturnsTheDeliveredError(t *testing.T) {
+	c := make(chan error, 1)
+	c <- io.EOF
+	if err := Result(t.Context(), c); err != io.EOF {
+		t.Fatal(err)
+	}
+}
+
+func TestEvery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+		defer cancel()
+		began := time.Now()
+		var calls []time.Duration
+		Every(ctx, time.Second, func(now time.Time) { calls = append(calls, now.Sub(began)) })
+		if !slices.Equal(calls, []time.Duration{time.Second, 2 * time.Second}) {
+			t.Fatal(calls)
+		}
+	})
+}
+
+func TestSignalAndIsClosed(t *testing.T) {
+	c := make(chan struct{}, 1)
+	if IsClosed(c) {
+		t.Fatal("a new channel is closed")
+	}
+	Signal(c)
+	Signal(c)
+	if len(c) != 1 {
+		t.Fatal("no signal is pending")
+	}
+	<-c
+	close(c)
+	if !IsClosed(c) {
+		t.Fatal("a closed channel is open")
+	}
+}
+
+func TestBackground(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b Background
+		if err := b.StopWithin(t.Context()); err != nil || b.Started() {
+			t.Fatalf("before Start: %v, started %v", err, b.Started())
+		}
+		lingering := func(d time.Duration) func(context.Context) {
+			return func(ctx context.Context) {
+				<-ctx.Done()
+				time.Sleep(d)
+			}
+		}
+		b.Start(lingering(0), lingering(time.Minute))
+		began := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		if err := b.StopWithin(ctx); !errors.Is(err, context.DeadlineExceeded) {
+			t.Fatalf("StopWithin returned %v while a function runs", err)
+		}
+		b.Stop()
+		if took := time.Since(began); took != time.Minute {
+			t.Fatalf("Stop returned after %v", took)
+		}
+	})
+}
