@@ -2,10 +2,8 @@ package group
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
@@ -14,34 +12,31 @@ import (
 
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
+	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
-
-var consumerWalks = flag.Int("consumer-walks", 120, "the number of seeds of TestConsumerWalk")
 
 // TestConsumerWalk lets clients of both protocols join, leave, crash and lose responses, while writes
 // fail, topics change, the log is compacted and the coordinator moves. After each step no partition has
 // two owners, and the log has the state. When the faults end, each partition gets an owner.
 func TestConsumerWalk(t *testing.T) {
-	seeds := *consumerWalks
+	walks := 120
 	if race.Enabled {
-		seeds /= 5
+		walks /= 5
 	}
 	reached := map[string]int{}
-	for seed := range uint64(seeds) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := newConsumerWalk(t, seed)
-			for range 600 {
-				w.randomStep()
-				w.check()
-				s := w.g.status()
-				reached[fmt.Sprint(s.kind, " ", s.state)]++
-			}
-			w.calmDown()
+	complete := randomwalk.Run(t, walks, func(t *testing.T, random *randomwalk.Walk) {
+		w := newConsumerWalk(t, random)
+		w.Repeat(600, func() {
+			w.randomStep()
+			w.check()
+			s := w.g.status()
+			reached[fmt.Sprint(s.kind, " ", s.state)]++
 		})
-	}
+		w.calmDown()
+	})
 	for _, state := range []string{"consumer Assigning", "consumer Reconciling", "consumer Stable", "consumer Empty", "classic Stable"} {
-		if reached[state] == 0 {
+		if complete && reached[state] == 0 {
 			t.Errorf("no walk reached the state %s", state)
 		}
 	}
@@ -49,7 +44,7 @@ func TestConsumerWalk(t *testing.T) {
 
 type consumerWalk struct {
 	*consumerLab
-	rand    *rand.Rand
+	*randomwalk.Walk
 	clients []*walkingConsumer
 	mixed   bool // some clients use the classic protocol
 	calm    bool
@@ -76,14 +71,14 @@ type walkingConsumer struct {
 	rejoin bool
 }
 
-func newConsumerWalk(t *testing.T, seed uint64) *consumerWalk {
-	w := &consumerWalk{consumerLab: newConsumerLab(t), rand: rand.New(rand.NewPCG(seed, 848)), mixed: seed%2 == 1}
+func newConsumerWalk(t *testing.T, random *randomwalk.Walk) *consumerWalk {
+	w := &consumerWalk{consumerLab: newConsumerLab(t), Walk: random, mixed: random.Seed%2 == 1}
 	w.manual = true
-	w.settings.Consumer.AssignmentInterval = time.Duration(seed%3) * time.Second
-	if seed%5 == 0 {
+	w.settings.Consumer.AssignmentInterval = time.Duration(random.Seed%3) * time.Second
+	if random.Seed%5 == 0 {
 		w.broker.Consumer.Assignors = []string{"range"}
 	}
-	if seed%4 >= 2 {
+	if random.Seed%4 >= 2 {
 		w.limits.Env.inlineAssignment = 1 // the assignor runs in the background
 	}
 	for i := range 4 {
@@ -100,7 +95,7 @@ func newConsumerWalk(t *testing.T, seed uint64) *consumerWalk {
 func (w *consumerWalk) restart(old *walkingConsumer) {
 	w.ids++
 	c := &walkingConsumer{id: fmt.Sprint("m", w.ids), instance: old.instance, topics: []string{"a"}}
-	if c.classic = w.mixed && w.rand.IntN(3) > 0; c.classic {
+	if c.classic = w.mixed && w.Rand.IntN(3) > 0; c.classic {
 		c.id, c.rejoin = "", true
 	}
 	old.crashed = true
@@ -108,47 +103,51 @@ func (w *consumerWalk) restart(old *walkingConsumer) {
 }
 
 func (w *consumerWalk) randomStep() {
-	c := w.clients[w.rand.IntN(len(w.clients))]
-	switch n := w.rand.IntN(100); {
-	case n < 42:
-		w.request(c)
-	case n < 52:
-		w.revoke(c)
-	case n < 80 && len(w.writes) > 0:
-		if w.rand.IntN(12) > 0 || w.writes[0].Kind().Unacknowledged {
-			w.finishWrite(true, nil)
-		} else if w.rand.IntN(2) == 0 {
-			w.finishWrite(true, kerr.RequestTimedOut)
-		} else {
-			w.finishWrite(false, kerr.NotEnoughReplicas)
-		}
-	case n < 84 && len(w.work) > 0:
-		w.finishWork()
-	case n < 92:
-		w.wait(time.Duration(w.rand.IntN(1500)) * time.Millisecond)
-	case n == 92:
-		w.wait(time.Duration(w.rand.IntN(50)) * time.Second)
-	case n == 93:
-		for _, write := range w.writes[:w.rand.IntN(len(w.writes)+1)] {
-			w.append(write)
-		}
-		w.checkRecords()
-		if w.rand.IntN(2) == 0 {
-			w.records = compacted(w.records)
-			w.checked = len(w.records)
-		}
-		w.failOver()
-	case n == 94:
-		w.changeTopic("b", 0)
-		w.changeTopic("b", w.rand.IntN(4))
-	case n == 95 && !c.classic:
-		c.topics, c.pattern, c.full = [][]string{{}, {"a"}, {"b"}, {"b", "a"}}[w.rand.IntN(4)], []string{"", "", "b", "[ab]"}[w.rand.IntN(4)], true
-	case n == 96, n == 97:
-		w.leave(c)
-		w.restart(c)
-	case n == 98:
-		w.restart(c)
-	}
+	c := w.clients[w.Rand.IntN(len(w.clients))]
+	w.Take(
+		randomwalk.Step(42, "request", func() { w.request(c) }),
+		randomwalk.Step(10, "revoke", func() { w.revoke(c) }),
+		randomwalk.Step(28, "finish a write", func() {
+			if w.Rand.IntN(12) > 0 || w.writes[0].Kind().Unacknowledged {
+				w.finishWrite(true, nil)
+			} else if w.Rand.IntN(2) == 0 {
+				w.finishWrite(true, kerr.RequestTimedOut)
+			} else {
+				w.finishWrite(false, kerr.NotEnoughReplicas)
+			}
+		}).If(len(w.writes) > 0),
+		randomwalk.Step(4, "finish background work", func() { w.finishWork() }).If(len(w.work) > 0),
+		randomwalk.Step(8, "wait", func() { w.wait(time.Duration(w.Rand.IntN(1500)) * time.Millisecond) }),
+		randomwalk.Step(1, "wait long", func() { w.wait(time.Duration(w.Rand.IntN(50)) * time.Second) }),
+		randomwalk.Step(1, "fail over", func() {
+			for _, write := range w.writes[:w.Rand.IntN(len(w.writes)+1)] {
+				w.append(write)
+			}
+			w.checkRecords()
+			if w.Rand.IntN(2) == 0 {
+				w.records = compacted(w.records)
+				w.checked = len(w.records)
+			}
+			w.failOver()
+		}),
+		randomwalk.Step(1, "replace a topic", func() {
+			w.changeTopic("b", 0)
+			w.changeTopic("b", w.Rand.IntN(4))
+		}),
+		randomwalk.Step(1, "subscribe", func() {
+			if !c.classic {
+				c.topics = [][]string{{}, {"a"}, {"b"}, {"b", "a"}}[w.Rand.IntN(4)]
+				c.pattern = []string{"", "", "b", "[ab]"}[w.Rand.IntN(4)]
+				c.full = true
+			}
+		}),
+		randomwalk.Step(2, "leave and restart", func() {
+			w.leave(c)
+			w.restart(c)
+		}),
+		randomwalk.Step(1, "crash and restart", func() { w.restart(c) }),
+		randomwalk.Step(1, "do nothing", func() {}),
+	)
 }
 
 func (w *consumerWalk) revoke(c *walkingConsumer) {
@@ -174,7 +173,7 @@ func (w *consumerWalk) leave(c *walkingConsumer) {
 // partitions.
 func (w *consumerWalk) receives(c *walkingConsumer, err error) bool {
 	c.waiting, c.full = false, true
-	if c.crashed || !w.calm && !c.classic && w.rand.IntN(15) == 0 {
+	if c.crashed || !w.calm && !c.classic && w.Rand.IntN(15) == 0 {
 		return false
 	}
 	for _, lost := range []error{kerr.UnknownMemberID, kerr.FencedMemberEpoch, kerr.IllegalGeneration, kerr.FencedInstanceID} {
@@ -203,7 +202,7 @@ func (w *consumerWalk) request(c *walkingConsumer) {
 		if c.full || c.epoch == 0 {
 			r = joining(c.id, c.topics...).matching(c.pattern)
 		}
-		if c.full || c.epoch == 0 || w.calm || w.rand.IntN(2) == 0 {
+		if c.full || c.epoch == 0 || w.calm || w.Rand.IntN(2) == 0 {
 			r.Owned = c.owns.byTopic()
 		}
 		r.Epoch, r.InstanceID, c.waiting, c.full = c.epoch, c.instance, true, false

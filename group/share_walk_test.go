@@ -2,9 +2,7 @@ package group
 
 import (
 	"errors"
-	"flag"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"testing"
@@ -13,11 +11,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
-
-var shareWalks = flag.Uint64("share-walks", 40, "the number of seeds of TestShareWalk")
 
 // walkingWorker is a member as its client sees it.
 type walkingWorker struct {
@@ -33,14 +30,13 @@ type walkingWorker struct {
 // fail. Every request gets a response, no partition is assigned without a state, the group settles,
 // and its deletion leaves no state.
 func TestShareWalk(t *testing.T) {
-	for seed := range *shareWalks {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			shareBubble(t, func(l *shareLab) { l.walk(rand.New(rand.NewPCG(seed, 3))) })
-		})
-	}
+	randomwalk.Run(t, 40, func(t *testing.T, random *randomwalk.Walk) {
+		shareBubble(t, func(l *shareLab) { l.walk(random) })
+	})
 }
 
-func (l *shareLab) walk(random *rand.Rand) {
+func (l *shareLab) walk(walk *randomwalk.Walk) {
+	random := walk.Rand
 	l.world.settings.Share.AssignmentInterval = time.Duration(random.IntN(2)) * time.Second
 	subscriptions := [][]string{{"t"}, {"t", "u"}, {"u"}}
 	workers := make([]*walkingWorker, 1+random.IntN(5))
@@ -54,51 +50,44 @@ func (l *shareLab) walk(random *rand.Rand) {
 		l.states.set(nil, false)
 	}
 	topicT, partitions := l.key("t", 0).TopicID, 2
-	for range 300 {
+	walk.Repeat(300, func() {
 		w := workers[random.IntN(len(workers))]
-		switch step := random.IntN(100); {
-		case step < 40:
-			l.request(w)
-		case step < 44:
-			w.topics, w.resend = subscriptions[random.IntN(len(subscriptions))], true
-		case step < 52:
-			l.send(w.id, -1)
-			*w = walkingWorker{id: w.id, topics: w.topics}
-		case step < 55:
-			w.result = nil // the response is lost
-			w.resend = true
-		case step < 63:
-			operators.Go([]func(){
-				func() { _ = l.alter("t", 0, 1) },
-				func() { _, _ = l.shares.DeleteOffsets(l.t.Context(), l.group, []protocol.TopicID{topicT}) },
-				func() { _ = l.shares.Delete(l.t.Context(), l.group) },
-			}[random.IntN(3)])
-		case step < 66:
-			l.setTopic("u", random.IntN(2)*3)
-		case step < 67:
-			partitions++
-			l.setTopic("t", partitions)
-		case step < 69:
-			l.log.Hold(true)
-		case step < 71:
-			l.log.Acknowledge(kerr.RequestTimedOut, false)
-		case step < 72:
-			l.log.Refuse(kerr.NotEnoughReplicas)
-		case step < 76:
-			l.states.set([]error{nil, kerr.CoordinatorNotAvailable}[random.IntN(2)], random.IntN(2) == 0)
-		case step < 80:
-			l.failOver()
-		case step < 90:
-			time.Sleep(time.Duration(1<<random.IntN(17)) * time.Millisecond)
-		default:
-			heal()
-		}
+		walk.Take(
+			randomwalk.Step(40, "heartbeat", func() { l.request(w) }),
+			randomwalk.Step(4, "subscribe", func() { w.topics, w.resend = subscriptions[random.IntN(len(subscriptions))], true }),
+			randomwalk.Step(8, "leave", func() {
+				l.send(w.id, -1)
+				*w = walkingWorker{id: w.id, topics: w.topics}
+			}),
+			randomwalk.Step(3, "lose a response", func() { w.result, w.resend = nil, true }),
+			randomwalk.Step(8, "alter or delete", func() {
+				operators.Go([]func(){
+					func() { _ = l.alter("t", 0, 1) },
+					func() { _, _ = l.shares.DeleteOffsets(l.t.Context(), l.group, []protocol.TopicID{topicT}) },
+					func() { _ = l.shares.Delete(l.t.Context(), l.group) },
+				}[random.IntN(3)])
+			}),
+			randomwalk.Step(3, "create or delete a topic", func() { l.setTopic("u", random.IntN(2)*3) }),
+			randomwalk.Step(1, "add a partition", func() {
+				partitions++
+				l.setTopic("t", partitions)
+			}),
+			randomwalk.Step(2, "hold appends", func() { l.log.Hold(true) }),
+			randomwalk.Step(2, "time out appends", func() { l.log.Acknowledge(kerr.RequestTimedOut, false) }),
+			randomwalk.Step(1, "refuse appends", func() { l.log.Refuse(kerr.NotEnoughReplicas) }),
+			randomwalk.Step(4, "disturb the share coordinator", func() {
+				l.states.set([]error{nil, kerr.CoordinatorNotAvailable}[random.IntN(2)], random.IntN(2) == 0)
+			}),
+			randomwalk.Step(4, "fail over", func() { l.failOver() }),
+			randomwalk.Step(10, "wait", func() { time.Sleep(time.Duration(1<<random.IntN(17)) * time.Millisecond) }),
+			randomwalk.Step(10, "heal", heal),
+		)
 		synctest.Wait()
 		for _, w := range workers {
 			l.receive(w)
 		}
 		l.checkAssignedHaveStates()
-	}
+	})
 	heal()
 	for range 25 {
 		time.Sleep(5 * time.Second)

@@ -2,9 +2,7 @@ package group
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
+	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -33,34 +32,20 @@ const (
 //   - an offset that was acknowledged is there, or a later one;
 //   - the state machine's own bookkeeping is right.
 func TestWalk(t *testing.T) {
-	seeds := uint64(300)
-	if testing.Short() {
-		seeds = 30
-	}
-	seeds /= uint64(race.Every(t))
-	for seed := range seeds {
-		w := newWalk(t, seed)
-		for range 400 {
-			w.step()
-			if t.Failed() {
-				t.Fatalf("seed %d:\n%s", seed, strings.Join(w.history[max(0, len(w.history)-40):], "\n"))
-			}
+	randomwalk.Run(t, 300/race.Every(t), func(t *testing.T, random *randomwalk.Walk) {
+		if w := newWalk(t, random); w.Repeat(400, w.step) {
+			w.settleDown()
 		}
-		w.settleDown()
-		if t.Failed() {
-			t.Fatalf("seed %d:\n%s", seed, strings.Join(w.history[max(0, len(w.history)-40):], "\n"))
-		}
-	}
+	})
 }
 
 type walk struct {
-	t       *testing.T
-	r       *rand.Rand
-	g       *group
-	limits  Limits
-	now     time.Time
-	ids     int
-	history []string
+	*randomwalk.Walk
+	t      *testing.T
+	g      *group
+	limits Limits
+	now    time.Time
+	ids    int
 
 	clients []*walkClient
 	parked  map[*walkRequest]bool
@@ -98,9 +83,9 @@ type walkWrite struct {
 	until time.Time
 }
 
-func newWalk(t *testing.T, seed uint64) *walk {
+func newWalk(t *testing.T, random *randomwalk.Walk) *walk {
 	w := &walk{
-		t: t, r: rand.New(rand.NewPCG(seed, 1)), now: epoch, parked: map[*walkRequest]bool{},
+		Walk: random, t: t, now: epoch, parked: map[*walkRequest]bool{},
 		limits:  Limits{InitialRebalanceDelay: 3 * time.Second, MaxSize: 5, OffsetMetadataMaxBytes: 10, OffsetsRetention: time.Hour},
 		leaders: map[int32]string{}, owners: map[int32]map[int32]string{},
 	}
@@ -116,30 +101,28 @@ func newWalk(t *testing.T, seed uint64) *walk {
 }
 
 func (w *walk) note(format string, args ...any) {
-	w.history = append(w.history, fmt.Sprintf("%v ", w.now.Sub(epoch))+fmt.Sprintf(format, args...))
+	w.Note("%v %s", w.now.Sub(epoch), fmt.Sprintf(format, args...))
 }
 
 func (w *walk) step() {
-	c := w.clients[w.r.IntN(len(w.clients))]
-	switch n := w.r.IntN(100); {
-	case n < 30:
-		w.join(c)
-	case n < 50:
-		w.sync(c)
-	case n < 65:
-		w.heartbeat(c)
-	case n < 72:
-		w.commit(c)
-	case n < 75:
-		w.leave(c)
-	case n < 77: // it is killed, and forgets all
-		w.note("%s dies", c.name)
-		c.id, c.gen, c.assign = "", NoGeneration, nil
-	case n < 78:
-		w.failOver()
-	default:
-		w.pass(time.Duration(w.r.Int64N(int64([]time.Duration{time.Second, 5 * time.Second, 20 * time.Second}[w.r.IntN(3)]))))
-	}
+	c := w.clients[w.Rand.IntN(len(w.clients))]
+	w.Take(
+		randomwalk.Step(30, "join", func() { w.join(c) }),
+		randomwalk.Step(20, "sync", func() { w.sync(c) }),
+		randomwalk.Step(15, "heartbeat", func() { w.heartbeat(c) }),
+		randomwalk.Step(7, "commit", func() { w.commit(c) }),
+		randomwalk.Step(3, "leave", func() { w.leave(c) }),
+		randomwalk.Step(2, "kill a client", func() {
+			w.note("%s dies", c.name)
+			c.id = ""
+			c.gen = NoGeneration
+			c.assign = nil
+		}),
+		randomwalk.Step(1, "fail over", w.failOver),
+		randomwalk.Step(22, "wait", func() {
+			w.pass(time.Duration(w.Rand.Int64N(int64([]time.Duration{time.Second, 5 * time.Second, 20 * time.Second}[w.Rand.IntN(3)]))))
+		}),
+	)
 	w.check()
 }
 
@@ -157,20 +140,20 @@ func (w *walk) answered(r *walkRequest) {
 }
 
 func (w *walk) join(c *walkClient) {
-	if c.joining != nil && w.r.IntN(10) > 0 {
+	if c.joining != nil && w.Rand.IntN(10) > 0 {
 		return // clients seldom ask twice
 	}
 	w.ids++
 	r := &JoinRequest{
-		MemberID: c.id, InstanceID: c.instance, ClientID: c.name, RequireKnownMemberID: c.twoSteps, SupportSkippingAssignment: w.r.IntN(2) == 0,
-		SessionTimeout:   time.Duration(6+w.r.IntN(10)) * time.Second,
-		RebalanceTimeout: time.Duration(w.r.Int64N(int64(walkLongestRebalance) + 1)),
+		MemberID: c.id, InstanceID: c.instance, ClientID: c.name, RequireKnownMemberID: c.twoSteps, SupportSkippingAssignment: w.Rand.IntN(2) == 0,
+		SessionTimeout:   time.Duration(6+w.Rand.IntN(10)) * time.Second,
+		RebalanceTimeout: time.Duration(w.Rand.Int64N(int64(walkLongestRebalance) + 1)),
 		ProtocolType:     "consumer", Protocols: []Protocol{{"range", subscription("t")}, {"sticky", subscription("t")}},
 	}
-	if w.r.IntN(4) == 0 {
+	if w.Rand.IntN(4) == 0 {
 		slices.Reverse(r.Protocols)
 	}
-	if w.r.IntN(20) == 0 {
+	if w.Rand.IntN(20) == 0 {
 		r.Protocols = append(r.Protocols[:1], Protocol{r.Protocols[0].Name, []byte("?")})
 	}
 	request := w.park("join of " + c.name)
@@ -210,13 +193,13 @@ func (w *walk) joined(c *walkClient, j JoinResult) {
 }
 
 func (w *walk) sync(c *walkClient) {
-	if c.id == "" || c.joining != nil || c.syncing != nil && w.r.IntN(10) > 0 {
+	if c.id == "" || c.joining != nil || c.syncing != nil && w.Rand.IntN(10) > 0 {
 		return
 	}
 	r := &SyncRequest{MemberID: c.id, InstanceID: c.instance, Generation: c.gen}
 	for p := range walkPartitions {
 		if len(c.assign) > 0 {
-			m := c.assign[w.r.IntN(len(c.assign))].ID
+			m := c.assign[w.Rand.IntN(len(c.assign))].ID
 			i := slices.IndexFunc(r.Assignments, func(a Assignment) bool { return a.MemberID == m })
 			if i < 0 {
 				i = len(r.Assignments)
@@ -293,7 +276,7 @@ func (w *walk) effects(fx *effects) {
 	for _, wr := range fx.Writes {
 		b := encodeWrite(wr, w.base)
 		w.batches = append(w.batches, b)
-		w.writes = append(w.writes, &walkWrite{wr, w.base, w.now.Add(time.Duration(w.r.Int64N(int64(5 * time.Second))))})
+		w.writes = append(w.writes, &walkWrite{wr, w.base, w.now.Add(time.Duration(w.Rand.Int64N(int64(5 * time.Second))))})
 		w.base = b.NextOffset()
 		w.note("  write %s", describeWrite(wr))
 	}
@@ -337,7 +320,7 @@ func (w *walk) pass(d time.Duration) {
 
 func (w *walk) written(wr *walkWrite) {
 	var err error
-	if w.r.IntN(20) == 0 {
+	if w.Rand.IntN(20) == 0 {
 		err = kerr.RequestTimedOut // and is in the log all the same
 	}
 	w.note("written %s: %v", describeWrite(wr.Write), err)

@@ -1,11 +1,8 @@
 package txn
 
 import (
-	"flag"
 	"fmt"
-	"math/rand/v2"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -13,11 +10,10 @@ import (
 
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
+	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
-
-var walks = flag.Uint64("walks", 480, "the number of seeds of TestWalk")
 
 // TestWalk has two producers of one id and a newcomer do what they may do, in any order,
 // while time passes, appends end late, badly or never, markers arrive when they like, and
@@ -35,33 +31,19 @@ var walks = flag.Uint64("walks", 480, "the number of seeds of TestWalk")
 //
 // Of four seeds, one uses version 1, two use version 2, and one mixes the requests of both.
 func TestWalk(t *testing.T) {
-	seeds := *walks
-	if testing.Short() {
-		seeds = 30
-	}
-	seeds /= uint64(race.Every(t))
-	for seed := range seeds {
-		w := newWalk(t, seed)
-		for range 400 {
-			w.step()
-			if t.Failed() {
-				t.Fatalf("seed %d:\n%s", seed, strings.Join(w.history[max(0, len(w.history)-60):], "\n"))
-			}
+	randomwalk.Run(t, 480/race.Every(t), func(t *testing.T, random *randomwalk.Walk) {
+		if w := newWalk(t, random); w.Repeat(400, w.step) {
+			w.settleDown()
 		}
-		w.settleDown()
-		if t.Failed() {
-			t.Fatalf("seed %d:\n%s", seed, strings.Join(w.history[max(0, len(w.history)-60):], "\n"))
-		}
-	}
+	})
 }
 
 type walk struct {
+	*randomwalk.Walk
 	t        *testing.T
-	r        *rand.Rand
 	x        *transaction
 	limits   Limits
 	now      time.Time
-	history  []string
 	nextID   int64
 	version2 func() bool // of the next request
 
@@ -103,19 +85,19 @@ type walkWrite struct {
 	until  time.Time
 }
 
-func newWalk(t *testing.T, seed uint64) *walk {
+func newWalk(t *testing.T, random *randomwalk.Walk) *walk {
 	w := &walk{
-		t: t, r: rand.New(rand.NewPCG(seed, 1)), now: epoch0, nextID: 1000,
+		Walk: random, t: t, now: epoch0, nextID: 1000,
 		limits: Limits{Expiration: 10 * time.Minute}, parked: map[*walkRequest]bool{},
 		ended: map[producer]map[protocol.TopicPartition]bool{}, told: map[producer]bool{},
 		given: map[producer]bool{}, highest: map[int64]int16{}, closed: map[producer]bool{},
 	}
-	w.version2 = func() bool { return seed%4 > 1 || seed%4 == 1 && w.r.IntN(2) == 0 }
+	w.version2 = func() bool { return w.Seed%4 > 1 || w.Seed%4 == 1 && w.Rand.IntN(2) == 0 }
 	w.x = newTransaction("x", &w.limits)
 	for i := range 3 {
 		w.clients = append(w.clients, &walkClient{name: fmt.Sprint("c", i), id: NoProducerID, epoch: NoEpoch})
 	}
-	if seed%3 == 0 { // the epochs are soon used up
+	if w.Seed%3 == 0 { // the epochs are soon used up
 		v := logValue{producerID: 999, epoch: lastEpoch - 3, timeoutMS: 1000, startMS: -1, updateMS: epoch0.UnixMilli()}
 		w.log(&transition{id: "x", to: v}, true)
 		w.durable = 1
@@ -125,39 +107,36 @@ func newWalk(t *testing.T, seed uint64) *walk {
 }
 
 func (w *walk) note(format string, args ...any) {
-	w.history = append(w.history, fmt.Sprintf("%v ", w.now.Sub(epoch0))+fmt.Sprintf(format, args...))
+	w.Note("%v %s", w.now.Sub(epoch0), fmt.Sprintf(format, args...))
 }
 
 func (w *walk) step() {
-	c := w.clients[w.r.IntN(len(w.clients))]
-	switch n := w.r.IntN(100); {
-	case n < 8:
-		w.init(c)
-	case n < 30:
-		w.add(c)
-	case n < 36:
-		w.verify(c)
-	case n < 48:
-		w.end(c)
-	case n < 62:
-		w.mark()
-	case n < 64:
-		var fx effects
-		if w.x.abortIfTimedOut(w.now, &fx) > 0 {
-			w.note("it takes too long")
-		}
-		w.effects(&fx)
-	case n < 65:
-		var fx effects
-		if w.x.expire(w.now, &fx) > 0 {
-			w.note("it expires")
-		}
-		w.effects(&fx)
-	case n < 68:
-		w.failOver()
-	default:
-		w.pass(time.Duration(w.r.Int64N(int64([]time.Duration{10 * time.Millisecond, time.Second, 20 * time.Second}[w.r.IntN(3)]))))
-	}
+	c := w.clients[w.Rand.IntN(len(w.clients))]
+	w.Take(
+		randomwalk.Step(8, "init", func() { w.init(c) }),
+		randomwalk.Step(22, "add", func() { w.add(c) }),
+		randomwalk.Step(6, "verify", func() { w.verify(c) }),
+		randomwalk.Step(12, "end", func() { w.end(c) }),
+		randomwalk.Step(14, "mark", w.mark),
+		randomwalk.Step(2, "look for a timeout", func() {
+			var fx effects
+			if w.x.abortIfTimedOut(w.now, &fx) > 0 {
+				w.note("it takes too long")
+			}
+			w.effects(&fx)
+		}),
+		randomwalk.Step(1, "look for an expiry", func() {
+			var fx effects
+			if w.x.expire(w.now, &fx) > 0 {
+				w.note("it expires")
+			}
+			w.effects(&fx)
+		}),
+		randomwalk.Step(3, "fail over", w.failOver),
+		randomwalk.Step(32, "wait", func() {
+			w.pass(time.Duration(w.Rand.Int64N(int64([]time.Duration{10 * time.Millisecond, time.Second, 20 * time.Second}[w.Rand.IntN(3)]))))
+		}),
+	)
 	w.check()
 }
 
@@ -189,7 +168,7 @@ func (w *walk) dispatch(r *request) {
 
 func (w *walk) init(c *walkClient) {
 	r := &request{op: opInit, producerID: NoProducerID, epoch: NoEpoch, timeoutMS: 30000, newProducerID: NoProducerID}
-	if w.r.IntN(2) == 0 {
+	if w.Rand.IntN(2) == 0 {
 		r.producerID, r.epoch = c.id, c.epoch
 	}
 	before := r.epoch
@@ -230,7 +209,7 @@ func (w *walk) promisedRecord(says func(logValue) bool, what string) {
 }
 
 func (w *walk) add(c *walkClient) {
-	partitions := sorted([]protocol.TopicPartition{{Topic: "t", Partition: w.r.Int32N(3)}, {Topic: "u", Partition: w.r.Int32N(2)}})
+	partitions := sorted([]protocol.TopicPartition{{Topic: "t", Partition: w.Rand.Int32N(3)}, {Topic: "u", Partition: w.Rand.Int32N(2)}})
 	pid, epoch := c.id, c.epoch
 	w.handle(c, &request{op: opAdd, producerID: pid, epoch: epoch, partitions: partitions, version2: w.version2()}, fmt.Sprint("add ", partitions), func(res InitResult) {
 		if res.Err != nil {
@@ -271,7 +250,7 @@ func (w *walk) lastDurable() logValue {
 }
 
 func (w *walk) end(c *walkClient) {
-	commit := w.r.IntN(3) > 0
+	commit := w.Rand.IntN(3) > 0
 	pid, epoch := c.id, c.epoch
 	what := map[bool]string{true: "commit", false: "abort"}[commit]
 	if w.version2() {
@@ -313,7 +292,7 @@ func (w *walk) endVersion2(c *walkClient, commit bool, what string) {
 		w.promise(producer{r.producerID, r.epoch + 1, v.startMS}, commit)
 		w.closed[producer{id: r.producerID, epoch: r.epoch}] = true
 		w.noteGiven(res)
-		if w.r.IntN(4) > 0 {
+		if w.Rand.IntN(4) > 0 {
 			c.id, c.epoch = res.ProducerID, res.Epoch
 		}
 	})
@@ -364,9 +343,9 @@ func (w *walk) mark() {
 func (w *walk) effects(fx *effects) {
 	for _, write := range fx.Writes {
 		c := write.(*transition)
-		refused := w.r.IntN(12) == 0
+		refused := w.Rand.IntN(12) == 0
 		w.note("  write %s refused=%v", describeChange(c), refused)
-		wr := &walkWrite{c, -1, w.now.Add(time.Duration(w.r.Int64N(int64(2 * time.Second))))}
+		wr := &walkWrite{c, -1, w.now.Add(time.Duration(w.Rand.Int64N(int64(2 * time.Second))))}
 		if !refused {
 			wr.record = w.log(c, true)
 		}
@@ -450,7 +429,7 @@ func (w *walk) written(wr *walkWrite) {
 	switch {
 	case wr.record < 0:
 		err = kerr.NotEnoughReplicas
-	case w.r.IntN(8) == 0:
+	case w.Rand.IntN(8) == 0:
 		err = kerr.RequestTimedOut // and is in the log all the same
 	default:
 		w.durable = max(w.durable, wr.record+1)
@@ -471,7 +450,7 @@ func (w *walk) failOver() {
 	for r := range w.parked {
 		w.t.Errorf("%s got no response from a coordinator that resigned", r.what)
 	}
-	w.durable += w.r.IntN(len(w.records) - w.durable + 1)
+	w.durable += w.Rand.IntN(len(w.records) - w.durable + 1)
 	w.batches, w.records = w.batches[:w.durable], w.records[:w.durable]
 	w.writes, w.marking = nil, nil
 	l := newLoader(&w.limits)

@@ -1,8 +1,6 @@
 package state
 
 import (
-	"flag"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -11,9 +9,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-)
 
-var walks = flag.Uint64("walks", 30, "the number of seeds of TestWalk")
+	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
+)
 
 // walkedKey is what the leader of a share-partition has written, and what was answered.
 type walkedKey struct {
@@ -24,16 +22,15 @@ type walkedKey struct {
 
 // Under random faults, an acknowledgement that was answered is never lost, and none is made up.
 func TestWalk(t *testing.T) {
-	for seed := range *walks {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			bubble(t, func(l *lab) { walk(l, rand.New(rand.NewPCG(seed, 1))) }, func(s *Settings) {
-				s.UpdatesPerSnapshot, s.PruneInterval, s.ColdSnapshotInterval = 5, 3*time.Second, 4*time.Second
-			})
+	randomwalk.Run(t, 30, func(t *testing.T, random *randomwalk.Walk) {
+		bubble(t, func(l *lab) { walk(l, random) }, func(s *Settings) {
+			s.UpdatesPerSnapshot, s.PruneInterval, s.ColdSnapshotInterval = 5, 3*time.Second, 4*time.Second
 		})
-	}
+	})
 }
 
-func walk(l *lab, random *rand.Rand) {
+func walk(l *lab, w *randomwalk.Walk) {
+	random := w.Rand
 	var keys [4]walkedKey
 	for n := range keys {
 		keys[n].written, keys[n].answered = map[int64]bool{}, map[int64]bool{}
@@ -44,31 +41,27 @@ func walk(l *lab, random *rand.Rand) {
 		l.log.Refuse(nil)
 		l.log.Acknowledge(nil, false)
 	}
-	for range 400 {
-		switch step := random.IntN(100); {
-		case step < 70:
-			n := min(random.IntN(len(keys)), random.IntN(len(keys))) // the last key is mostly idle
-			keys[n].write(l.clients[n%2], keyOf(int32(n)), random)
-		case step < 74:
-			l.log.Hold(true)
-		case step < 78:
-			l.log.Acknowledge(kerr.RequestTimedOut, false)
-		case step < 80:
-			l.log.Refuse(kerr.NotEnoughReplicas)
-		case step < 83:
-			l.lose.Store(2)
-		case step < 88:
-			l.failOver()
-		case step < 94:
-			time.Sleep(time.Duration(random.IntN(12_000)) * time.Millisecond)
-		default:
-			heal()
-			for n := range keys {
-				keys[n].check(l, keyOf(int32(n)))
-			}
-		}
+	w.Repeat(400, func() {
+		w.Take(
+			randomwalk.Step(70, "write", func() {
+				n := min(random.IntN(len(keys)), random.IntN(len(keys))) // the last key is mostly idle
+				keys[n].write(l.clients[n%2], keyOf(int32(n)), random)
+			}),
+			randomwalk.Step(4, "hold appends", func() { l.log.Hold(true) }),
+			randomwalk.Step(4, "time out appends", func() { l.log.Acknowledge(kerr.RequestTimedOut, false) }),
+			randomwalk.Step(2, "refuse appends", func() { l.log.Refuse(kerr.NotEnoughReplicas) }),
+			randomwalk.Step(3, "lose responses", func() { l.lose.Store(2) }),
+			randomwalk.Step(5, "fail over", func() { l.failOver() }),
+			randomwalk.Step(6, "wait", func() { time.Sleep(time.Duration(random.IntN(12_000)) * time.Millisecond) }),
+			randomwalk.Step(6, "heal and check", func() {
+				heal()
+				for n := range keys {
+					keys[n].check(l, keyOf(int32(n)))
+				}
+			}),
+		)
 		synctest.Wait()
-	}
+	})
 	heal()
 	l.failOver()
 	for n := range keys {

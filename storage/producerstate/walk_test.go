@@ -2,13 +2,13 @@ package producerstate
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -119,64 +119,63 @@ func (m *model) firstUnstable(hw int64) int64 {
 
 // TestRandomWalk applies the same appends to State and model, with restarts from snapshots.
 func TestRandomWalk(t *testing.T) {
-	for seed := range uint64(30) {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			r := rand.New(rand.NewPCG(seed, 3))
-			p, m := newPartition(t), &model{}
-			hw := int64(0)
-			// A snapshot has only the newest batch of a producer, and only the producer's last
-			// timestamp, which may be a marker's.
-			restarted := map[int64]bool{}
-			accepted, duplicates := 0, 0
-			for step := range 400 {
-				s := randomSpec(r, m)
-				offset := p.EndOffset()
-				wantDup, wantErr := m.check(s)
-				dup, _, err := p.client(s)
-				switch {
-				case !errors.Is(err, wantErr) || (err == nil) != (wantErr == nil):
-					if !restarted[s.pid] || wantDup == nil {
-						t.Fatalf("step %d: %+v at %d: %v, want %v", step, s, offset, err, wantErr)
-					}
-				case dup != nil:
-					duplicates++
-					sameTime := wantDup != nil && dup.Timestamp == wantDup.ts || restarted[s.pid]
-					if wantDup == nil || dup.FirstOffset() != wantDup.first || dup.LastOffset != wantDup.last || !sameTime {
-						t.Fatalf("step %d: %+v is a repetition of %+v, want %+v", step, s, dup, wantDup)
-					}
-				case wantDup != nil:
-					t.Fatalf("step %d: %+v was appended, although it repeats %+v", step, s, wantDup)
-				case err == nil:
-					accepted++
-					m.log = append(m.log, entry{s, offset, p.EndOffset() - 1})
+	randomwalk.Run(t, 30, func(t *testing.T, w *randomwalk.Walk) {
+		r := w.Rand
+		p, m := newPartition(t), &model{}
+		hw := int64(0)
+		// A snapshot has only the newest batch of a producer, and only the producer's last
+		// timestamp, which may be a marker's.
+		restarted := map[int64]bool{}
+		accepted, duplicates := 0, 0
+		for step := range 400 {
+			s := randomSpec(r, m)
+			w.Note("%+v", s)
+			offset := p.EndOffset()
+			wantDup, wantErr := m.check(s)
+			dup, _, err := p.client(s)
+			switch {
+			case !errors.Is(err, wantErr) || (err == nil) != (wantErr == nil):
+				if !restarted[s.pid] || wantDup == nil {
+					t.Fatalf("step %d: %+v at %d: %v, want %v", step, s, offset, err, wantErr)
 				}
-				if r.IntN(3) == 0 {
-					hw += r.Int64N(p.EndOffset() - hw + 1)
+			case dup != nil:
+				duplicates++
+				sameTime := wantDup != nil && dup.Timestamp == wantDup.ts || restarted[s.pid]
+				if wantDup == nil || dup.FirstOffset() != wantDup.first || dup.LastOffset != wantDup.last || !sameTime {
+					t.Fatalf("step %d: %+v is a repetition of %+v, want %+v", step, s, dup, wantDup)
 				}
-				got, ok := p.FirstUnstableOffset(hw)
-				if !ok {
-					got = -1
+			case wantDup != nil:
+				t.Fatalf("step %d: %+v was appended, although it repeats %+v", step, s, wantDup)
+			case err == nil:
+				accepted++
+				m.log = append(m.log, entry{s, offset, p.EndOffset() - 1})
+			}
+			if r.IntN(3) == 0 {
+				hw += r.Int64N(p.EndOffset() - hw + 1)
+			}
+			got, ok := p.FirstUnstableOffset(hw)
+			if !ok {
+				got = -1
+			}
+			if want := m.firstUnstable(hw); got != want {
+				t.Fatalf("step %d: first unstable offset %d at high watermark %d, want %d", step, got, hw, want)
+			}
+			if r.IntN(60) == 0 {
+				hw = p.EndOffset() // a snapshot does not hold markers that are not replicated
+				producers, err := Decode(p.Encode())
+				if err != nil {
+					t.Fatal(err)
 				}
-				if want := m.firstUnstable(hw); got != want {
-					t.Fatalf("step %d: first unstable offset %d at high watermark %d, want %d", step, got, hw, want)
-				}
-				if r.IntN(60) == 0 {
-					hw = p.EndOffset() // a snapshot does not hold markers that are not replicated
-					producers, err := Decode(p.Encode())
-					if err != nil {
-						t.Fatal(err)
-					}
-					p.Load(producers, p.EndOffset(), 0)
-					for id := range int64(4) {
-						restarted[id] = true
-					}
+				p.Load(producers, p.EndOffset(), 0)
+				for id := range int64(4) {
+					restarted[id] = true
 				}
 			}
-			if accepted < 50 || duplicates == 0 {
-				t.Errorf("%d appends and %d duplicates are too few for this test", accepted, duplicates)
-			}
-		})
-	}
+		}
+		if accepted < 50 || duplicates == 0 {
+			t.Errorf("%d appends and %d duplicates are too few for this test", accepted, duplicates)
+		}
+	})
 }
 
 // randomSpec usually continues a producer's sequence. Sometimes it repeats or skips numbers,

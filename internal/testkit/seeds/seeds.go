@@ -27,11 +27,11 @@ func Cluster(t *testing.T, from, n uint64) (uint64, uint64) {
 	return number(t, "GRACCHUS_CLUSTER_FROM", from), number(t, "GRACCHUS_CLUSTER_SEEDS", n)
 }
 
-// Relay returns the first seed and the number of seeds for a walk of the relay. They are from and n,
-// unless GRACCHUS_RELAY_FROM and GRACCHUS_RELAY_SEEDS set others.
-func Relay(t *testing.T, from, n uint64) (uint64, uint64) {
+// Walk returns the first seed and the number of seeds for a random walk. They are from and n,
+// unless GRACCHUS_WALK_FROM and GRACCHUS_WALK_SEEDS set others.
+func Walk(t *testing.T, from, n uint64) (uint64, uint64) {
 	t.Helper()
-	return number(t, "GRACCHUS_RELAY_FROM", from), number(t, "GRACCHUS_RELAY_SEEDS", n)
+	return number(t, "GRACCHUS_WALK_FROM", from), number(t, "GRACCHUS_WALK_SEEDS", n)
 }
 
 func number(t *testing.T, name string, otherwise uint64) uint64 {

@@ -2,13 +2,12 @@ package machine
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 
-	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
+	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/relay/internal/state"
 )
@@ -16,31 +15,26 @@ import (
 // TestWalk runs random histories, and checks the promises at their end. In every fourth one the
 // partition gets a new leader after every step.
 func TestWalk(t *testing.T) {
-	from, n := seeds.Relay(t, 1, 8)
-	for seed := from; seed < from+n; seed++ {
-		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			w := &walk{random: rand.New(rand.NewPCG(seed, 0)), restless: seed%4 == 0}
-			w.world = newWorld(t, "route.out=#", "route.some=k1 | k2", "route.strict=k2 | k3")
-			w.topics["out"].partitions, w.topics["failed"].partitions = 3, 2
-			w.topics["some"], w.topics["strict"] = &topic{partitions: 2}, &topic{partitions: 1, maxBytes: strictBytes}
-			w.log.segmentBytes = 16 << 10
-			w.limits = Limits{Read: 200 + w.random.IntN(4000), Step: 20 + w.random.IntN(500), Batch: 2000, LargeBatch: 1000, Checkpoint: 3000, TickMS: 1 + w.random.Int64N(20)}
-			w.pressure.Cached = seed%3 == 0
-			w.load()
-			for range 2000 {
-				w.act()
-			}
-			w.finish()
-			w.check()
-		})
-	}
+	randomwalk.Run(t, 8, func(t *testing.T, random *randomwalk.Walk) {
+		w := &walk{Walk: random, restless: random.Seed%4 == 0}
+		w.world = newWorld(t, "route.out=#", "route.some=k1 | k2", "route.strict=k2 | k3")
+		w.topics["out"].partitions, w.topics["failed"].partitions = 3, 2
+		w.topics["some"], w.topics["strict"] = &topic{partitions: 2}, &topic{partitions: 1, maxBytes: strictBytes}
+		w.log.segmentBytes = 16 << 10
+		w.limits = Limits{Read: 200 + w.Rand.IntN(4000), Step: 20 + w.Rand.IntN(500), Batch: 2000, LargeBatch: 1000, Checkpoint: 3000, TickMS: 1 + w.Rand.Int64N(20)}
+		w.pressure.Cached = w.Seed%3 == 0
+		w.load()
+		w.Repeat(2000, w.act)
+		w.finish()
+		w.check()
+	})
 }
 
 const strictBytes = 600
 
 type walk struct {
 	*world
-	random   *rand.Rand
+	*randomwalk.Walk
 	restless bool
 	sent     []*sentRecord // in the order of the log
 	late     []Send        // attempts that may still reach their targets
@@ -56,45 +50,43 @@ type sentRecord struct {
 }
 
 func (w *walk) act() {
-	switch n := w.random.IntN(100); {
-	case n < 12:
-		w.produceSome()
-	case n < 50:
-		w.step()
-		if w.restless {
-			w.changeLeader()
-			w.producer++
-			w.machine.SetProducerID(w.producer)
-		}
-	case n < 65:
-		if i := w.log.index(w.log.committed) + w.random.IntN(20); i < len(w.log.batches) {
-			w.commit(w.log.batches[i].NextOffset())
-		} else {
-			w.commit(w.log.end)
-		}
-	case n < 85:
-		w.deliver()
-	case n < 88 && len(w.late) > 0:
-		w.topics.send(w.late[w.random.IntN(len(w.late))], w.now)
-	case n < 96:
-		w.now += w.random.Int64N(400)
-	case n < 98:
-		t := w.topics[[]string{"out", "some", "checks", "failed"}[w.random.IntN(4)]]
-		t.down, t.hidden = w.random.IntN(4) == 0, w.random.IntN(8) == 0
-	default:
-		w.changeLeader()
-	}
+	w.Take(
+		randomwalk.Step(12, "produce", w.produceSome),
+		randomwalk.Step(38, "step", func() {
+			w.step()
+			if w.restless {
+				w.changeLeader()
+				w.producer++
+				w.machine.SetProducerID(w.producer)
+			}
+		}),
+		randomwalk.Step(15, "commit", func() {
+			if i := w.log.index(w.log.committed) + w.Rand.IntN(20); i < len(w.log.batches) {
+				w.commit(w.log.batches[i].NextOffset())
+			} else {
+				w.commit(w.log.end)
+			}
+		}),
+		randomwalk.Step(20, "deliver", w.deliver),
+		randomwalk.Step(3, "deliver late", func() { w.topics.send(w.late[w.Rand.IntN(len(w.late))], w.now) }).If(len(w.late) > 0),
+		randomwalk.Step(8, "wait", func() { w.now += w.Rand.Int64N(400) }),
+		randomwalk.Step(2, "disturb a target", func() {
+			t := w.topics[[]string{"out", "some", "checks", "failed"}[w.Rand.IntN(4)]]
+			t.down, t.hidden = w.Rand.IntN(4) == 0, w.Rand.IntN(8) == 0
+		}),
+		randomwalk.Step(2, "change the leader", w.changeLeader),
+	)
 }
 
 func (w *walk) produceSome() {
 	var messages []msg
-	for i := range 1 + w.random.IntN(6) {
-		r := &sentRecord{offset: w.log.end + int64(i), appendMS: w.now, key: fmt.Sprint("k", w.random.IntN(5)), large: w.random.IntN(8) == 0}
-		r.id = fmt.Sprint(w.random.Uint64())
-		switch n := w.random.IntN(10); {
+	for i := range 1 + w.Rand.IntN(6) {
+		r := &sentRecord{offset: w.log.end + int64(i), appendMS: w.now, key: fmt.Sprint("k", w.Rand.IntN(5)), large: w.Rand.IntN(8) == 0}
+		r.id = fmt.Sprint(w.Rand.Uint64())
+		switch n := w.Rand.IntN(10); {
 		case n < 3 && len(w.sent) > 0:
-			r.verb = []string{"commit", "commit", "rollback", "cancel"}[w.random.IntN(4)]
-			r.id = w.sent[len(w.sent)-1-w.random.IntN(min(len(w.sent), 30))].id
+			r.verb = []string{"commit", "commit", "rollback", "cancel"}[w.Rand.IntN(4)]
+			r.id = w.sent[len(w.sent)-1-w.Rand.IntN(min(len(w.sent), 30))].id
 		case n < 6:
 			r.verb = "half"
 		}
@@ -102,20 +94,20 @@ func (w *walk) produceSome() {
 		if r.verb != "" {
 			m.headers = append(m.headers, "relay.action="+r.verb)
 		}
-		if w.random.IntN(2) == 0 {
-			r.delayMS = 1 + w.random.Int64N([]int64{500, 5000, 50_000}[w.random.IntN(3)])
+		if w.Rand.IntN(2) == 0 {
+			r.delayMS = 1 + w.Rand.Int64N([]int64{500, 5000, 50_000}[w.Rand.IntN(3)])
 			m.headers = append(m.headers, fmt.Sprint("relay.delay.ms=", r.delayMS))
 		}
 		if r.large { // random, so that compression does not help
 			noise := make([]byte, strictBytes)
 			for i := range noise {
-				noise[i] = byte(w.random.Uint32())
+				noise[i] = byte(w.Rand.Uint32())
 			}
 			m.value += string(noise)
 		}
 		messages, w.sent = append(messages, m), append(w.sent, r)
 	}
-	w.append(w.batch(record.NewBuilder().SetCodec([]record.Codec{record.None, record.Snappy}[w.random.IntN(2)], 0), messages...))
+	w.append(w.batch(record.NewBuilder().SetCodec([]record.Codec{record.None, record.Snappy}[w.Rand.IntN(2)], 0), messages...))
 }
 
 func (w *walk) commit(offset int64) {
@@ -134,11 +126,11 @@ func (w *walk) deliver() {
 	if len(w.sends) == 0 {
 		return
 	}
-	i := w.random.IntN(len(w.sends))
+	i := w.Rand.IntN(len(w.sends))
 	s := w.sends[i]
 	w.sends, w.late = slices.Delete(w.sends, i, i+1), append(w.late, s)
 	result := Result{Target: s.Target, Outcome: Retry, Err: fmt.Errorf("timed out")}
-	switch w.random.IntN(8) {
+	switch w.Rand.IntN(8) {
 	case 0:
 	case 1:
 		w.topics.send(s, w.now)
@@ -150,7 +142,7 @@ func (w *walk) deliver() {
 
 func (w *walk) changeLeader() {
 	w.late = append(w.late, w.sends...)
-	if w.random.IntN(2) == 0 { // the new leader has everything, so it must have the same state
+	if w.Rand.IntN(2) == 0 { // the new leader has everything, so it must have the same state
 		w.must(w.machine.journal.save(w.now))
 		want := describe(w.machine.state)
 		if w.load(); describe(w.machine.state) != want {
@@ -158,7 +150,7 @@ func (w *walk) changeLeader() {
 		}
 		return
 	}
-	w.log.truncate(w.log.committed + w.random.Int64N(w.log.end-w.log.committed+1))
+	w.log.truncate(w.log.committed + w.Rand.Int64N(w.log.end-w.log.committed+1))
 	w.sent = slices.DeleteFunc(w.sent, func(r *sentRecord) bool { return r.offset >= w.log.end })
 	if w.load(); w.machine.Lost != 0 {
 		w.Fatalf("Lost is %d", w.machine.Lost)

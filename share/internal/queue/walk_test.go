@@ -1,18 +1,14 @@
 package queue
 
 import (
-	"flag"
-	"fmt"
-	"math/rand/v2"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/randomwalk"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
-
-var walks = flag.Uint64("walks", 300, "the number of seeds of TestWalks")
 
 const walkRecords = 120
 
@@ -20,7 +16,7 @@ const walkRecords = 120
 // can fail, with or without being stored, and a new leader can follow any step.
 type walk struct {
 	*testing.T
-	rand  *rand.Rand
+	*randomwalk.Walk
 	rules Rules
 	now   time.Duration
 	q     *Queue
@@ -61,30 +57,24 @@ type walkWrite struct {
 }
 
 func TestWalks(t *testing.T) {
-	for seed := range *walks {
-		if !t.Run(fmt.Sprint(seed), func(t *testing.T) { newWalk(t, seed).run() }) {
-			break
-		}
-	}
+	randomwalk.Run(t, 300, func(t *testing.T, random *randomwalk.Walk) { newWalk(t, random).run() })
 }
 
-func newWalk(t *testing.T, seed uint64) *walk {
-	w := &walk{T: t, rand: rand.New(rand.NewPCG(seed, 35)), rules: groupconfig.Default().Queue, stored: map[int64]state.Batch{}}
-	w.rules.DeadLetterTopic, w.rules.DeliveryLimit, w.rules.MaxRecordLocks = "dlq.walk", int16(2+w.rand.IntN(5)), int32(5+w.rand.IntN(40))
-	if seed%2 == 0 {
-		w.rules.Backoff = []time.Duration{0, 10 * time.Second, time.Minute}[seed%3:]
+func newWalk(t *testing.T, random *randomwalk.Walk) *walk {
+	w := &walk{T: t, Walk: random, rules: groupconfig.Default().Queue, stored: map[int64]state.Batch{}}
+	w.rules.DeadLetterTopic, w.rules.DeliveryLimit, w.rules.MaxRecordLocks = "dlq.walk", int16(2+w.Rand.IntN(5)), int32(5+w.Rand.IntN(40))
+	if w.Seed%2 == 0 {
+		w.rules.Backoff = []time.Duration{0, 10 * time.Second, time.Minute}[w.Seed%3:]
 	}
 	for i := range w.skipped {
-		w.skipped[i] = w.rand.IntN(10) == 0
+		w.skipped[i] = w.Rand.IntN(10) == 0
 	}
 	w.newLeader()
 	return w
 }
 
 func (w *walk) run() {
-	for range 800 {
-		w.step()
-	}
+	w.Repeat(800, w.step)
 	w.calm, w.logEnd = true, walkRecords
 	for i := 0; w.storedStart < walkRecords; i++ {
 		if i == 50_000 {
@@ -103,34 +93,32 @@ func (w *walk) run() {
 }
 
 func (w *walk) step() {
-	worker := w.rand.IntN(len(w.held))
-	switch n := w.rand.IntN(100); {
-	case n < 8:
-		w.logEnd = min(walkRecords, w.logEnd+w.rand.Int64N(6))
-	case n < 30:
-		w.fetch(worker)
-	case n < 52:
-		w.acknowledge(worker)
-	case n < 80:
-		w.write()
-	case n < 86:
-		w.letters()
-	case n < 92:
-		w.now += time.Duration(w.rand.IntN(20)) * time.Second
-		w.q.Expire(&w.rules, w.now)
-	case w.calm:
-	case n < 96:
-		w.q.EndSession(w.holder(worker), &w.rules, w.now)
-		for offset, h := range w.owner {
-			if h == w.holder(worker) {
-				w.owner[offset] = 0
+	worker := w.Rand.IntN(len(w.held))
+	w.Take(
+		randomwalk.Step(8, "produce", func() { w.logEnd = min(walkRecords, w.logEnd+w.Rand.Int64N(6)) }),
+		randomwalk.Step(22, "fetch", func() { w.fetch(worker) }),
+		randomwalk.Step(22, "acknowledge", func() { w.acknowledge(worker) }),
+		randomwalk.Step(28, "write", w.write),
+		randomwalk.Step(6, "write dead letters", w.letters),
+		randomwalk.Step(6, "wait", func() {
+			w.now += time.Duration(w.Rand.IntN(20)) * time.Second
+			w.q.Expire(&w.rules, w.now)
+		}),
+		randomwalk.Step(4, "end a session", func() {
+			w.q.EndSession(w.holder(worker), &w.rules, w.now)
+			for offset, h := range w.owner {
+				if h == w.holder(worker) {
+					w.owner[offset] = 0
+				}
 			}
-		}
-	case n < 99:
-		w.newLeader()
-	case w.rand.IntN(4) == 0:
-		w.logStart = min(w.logEnd, w.logStart+w.rand.Int64N(8))
-	}
+		}).If(!w.calm),
+		randomwalk.Step(3, "change the leader", w.newLeader).If(!w.calm),
+		randomwalk.Step(1, "delete records", func() {
+			if w.Rand.IntN(4) == 0 {
+				w.logStart = min(w.logEnd, w.logStart+w.Rand.Int64N(8))
+			}
+		}).If(!w.calm),
+	)
 	w.check()
 }
 
@@ -138,7 +126,7 @@ func (w *walk) holder(worker int) Holder { return w.sessions + Holder(worker) }
 
 func (w *walk) fetch(worker int) {
 	w.q.FollowLogStart(w.logStart)
-	o := w.q.Offer(Demand{Records: 1 + w.rand.Int64N(12), UpTo: w.logEnd}, &w.rules, nil)
+	o := w.q.Offer(Demand{Records: 1 + w.Rand.Int64N(12), UpTo: w.logEnd}, &w.rules, nil)
 	if _, ok := w.q.Next(w.logEnd, &w.rules); ok != (len(o.Ranges) > 0) {
 		w.Fatalf("Next says %t, but the offer is %+v", ok, o)
 	}
@@ -172,14 +160,14 @@ func (w *walk) fetch(worker int) {
 // acknowledge acknowledges some records that a worker has got. It may have lost them since.
 func (w *walk) acknowledge(worker int) {
 	held := w.held[worker]
-	w.rand.Shuffle(len(held), func(i, j int) { held[i], held[j] = held[j], held[i] })
-	n := min(len(held), 1+w.rand.IntN(5))
+	w.Rand.Shuffle(len(held), func(i, j int) { held[i], held[j] = held[j], held[i] })
+	n := min(len(held), 1+w.Rand.IntN(5))
 	offsets := slices.Compact(slices.Sorted(slices.Values(held[:n])))
 	w.held[worker] = held[n:]
 	var acks []Ack
 	var answers []answer
 	for _, offset := range offsets {
-		kind := []byte{Accept, Accept, Accept, Release, Release, Reject, Renew}[w.rand.IntN(7)]
+		kind := []byte{Accept, Accept, Accept, Release, Release, Reject, Renew}[w.Rand.IntN(7)]
 		if n := len(acks); n > 0 && acks[n-1].Last+1 == offset {
 			acks[n-1].Last, acks[n-1].Types = offset, append(acks[n-1].Types, kind)
 		} else {
@@ -237,8 +225,8 @@ func (w *walk) write() {
 		}
 		return
 	}
-	ok := w.calm || w.rand.IntN(5) > 0
-	if ok || w.rand.IntN(2) == 0 {
+	ok := w.calm || w.Rand.IntN(5) > 0
+	if ok || w.Rand.IntN(2) == 0 {
 		w.store(w.underWay)
 	}
 	if w.q.EndWrite(ok, &w.rules, w.now); ok {
@@ -261,20 +249,20 @@ func (w *walk) store(write *walkWrite) {
 
 func (w *walk) letters() {
 	var offsets []int64
-	for _, l := range w.q.Letters(1 + w.rand.IntN(5)) {
+	for _, l := range w.q.Letters(1 + w.Rand.IntN(5)) {
 		if !l.Rejected && l.Count < w.rules.DeliveryLimit {
 			w.Fatalf("letter %+v is below the limit", l)
 		}
 		w.lettered[l.Offset] = true
 		offsets = append(offsets, l.Offset)
 	}
-	if w.calm || w.rand.IntN(3) > 0 { // else the response is lost
+	if w.calm || w.Rand.IntN(3) > 0 { // else the response is lost
 		w.q.Archive(offsets, true)
 	}
 }
 
 func (w *walk) newLeader() {
-	if w.underWay != nil && w.rand.IntN(2) == 0 {
+	if w.underWay != nil && w.Rand.IntN(2) == 0 {
 		w.store(w.underWay)
 	}
 	loaded := state.State{StartOffset: w.storedStart}
