@@ -2,14 +2,13 @@ package lag
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -106,23 +105,12 @@ func (r *QueueReporter) Totals(ctx context.Context) map[string]*sharestatus.Part
 			}
 		}
 	}
-	reports := map[int32]groupReports{}
-	var asking sync.WaitGroup
-	var mu sync.Mutex // guards reports
-	for leader, groups := range led {
-		asking.Go(func() {
-			found := r.reports(ctx, leader, groups)
-			mu.Lock()
-			defer mu.Unlock()
-			reports[leader] = found
-		})
-	}
-	asking.Wait()
+	reports := r.reports(ctx, led)
 	totals := make(map[string]*sharestatus.Partition, len(queues))
 	for _, q := range queues {
 		total := &sharestatus.Partition{}
 		for _, l := range q.Lags {
-			own, reported := reports[leaderOf(l)][q.Group]
+			own, reported := reports[leaderGroup{leaderOf(l), q.Group}]
 			if !reported {
 				total = nil
 				break
@@ -140,38 +128,34 @@ func (r *QueueReporter) Totals(ctx context.Context) map[string]*sharestatus.Part
 	return totals
 }
 
-// groupReports has the reports of one leader, by group.
-type groupReports map[string]map[protocol.TopicPartition]sharestatus.Partition
-
-func (g groupReports) add(group string, partitions []sharestatus.Partition) {
-	g[group] = make(map[protocol.TopicPartition]sharestatus.Partition, len(partitions))
-	for _, p := range partitions {
-		g[group][protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p
-	}
+// leaderGroup identifies the report of one leader on one group.
+type leaderGroup struct {
+	leader int32
+	group  string
 }
 
-// reports asks one leader. It returns the groups for which it got a report.
-func (r *QueueReporter) reports(ctx context.Context, leader int32, groups []string) groupReports {
-	found := groupReports{}
-	if leader == r.BrokerID {
-		for _, group := range groups {
-			found.add(group, r.Status(group))
+// reports asks the leaders about their groups. It leaves out the reports that it does not get, and changes led.
+func (r *QueueReporter) reports(ctx context.Context, led map[int32][]string) map[leaderGroup]map[protocol.TopicPartition]sharestatus.Partition {
+	found := map[leaderGroup]map[protocol.TopicPartition]sharestatus.Partition{}
+	add := func(key leaderGroup, partitions []sharestatus.Partition) {
+		found[key] = make(map[protocol.TopicPartition]sharestatus.Partition, len(partitions))
+		for _, p := range partitions {
+			found[key][protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p
 		}
-		return found
 	}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, group := range groups {
-		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group, ConfigNames: []string{sharestatus.ConfigName}})
+	for _, group := range led[r.BrokerID] {
+		add(leaderGroup{r.BrokerID, group}, r.Status(group))
 	}
-	response, err := r.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForReports}, req)
-	if err != nil {
-		return nil
+	delete(led, r.BrokerID)
+	to := func(leader int32) configreport.Send {
+		return func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+			return r.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForReports}, req)
+		}
 	}
-	for _, resource := range response.(*kmsg.DescribeConfigsResponse).Resources {
-		for _, c := range resource.Configs {
-			var partitions []sharestatus.Partition
-			if c.Name == sharestatus.ConfigName && c.Value != nil && json.Unmarshal([]byte(*c.Value), &partitions) == nil {
-				found.add(resource.ResourceName, partitions)
+	for leader, results := range configreport.AskBrokers[[]sharestatus.Partition](ctx, to, kmsg.ConfigResourceTypeGroupConfig, sharestatus.ConfigName, led) {
+		for group, got := range results {
+			if got.Err == nil {
+				add(leaderGroup{leader, group}, got.Report)
 			}
 		}
 	}

@@ -3,7 +3,6 @@ package facts
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
@@ -108,7 +108,7 @@ func (r *queueReader) readSettings(ctx context.Context) {
 	for name, q := range r.queues {
 		coordinated[q.Coordinator] = append(coordinated[q.Coordinator], name)
 	}
-	r.describeAt(ctx, coordinated, nil, func(_ int32, q *diagnose.Queue, settings map[string]string, err error) {
+	r.describeAt(ctx, coordinated, func(q *diagnose.Queue, settings map[string]string, err error) {
 		if err != nil {
 			r.gap(q, "the settings", err)
 			return
@@ -121,12 +121,12 @@ func (r *queueReader) readSettings(ctx context.Context) {
 }
 
 // describeAt asks brokers for the settings of groups. It calls found for each broker and group, one call at a time.
-func (r *queueReader) describeAt(ctx context.Context, groups map[int32][]string, names []string, found func(broker int32, q *diagnose.Queue, settings map[string]string, err error)) {
+func (r *queueReader) describeAt(ctx context.Context, groups map[int32][]string, found func(q *diagnose.Queue, settings map[string]string, err error)) {
 	var asking sync.WaitGroup
 	var mu sync.Mutex
 	for broker, asked := range groups {
 		asking.Go(func() {
-			resources, failure := describeResources(ctx, r.client.Broker(int(broker)), kmsg.ConfigResourceTypeGroupConfig, asked, names)
+			resources, failure := describeResources(ctx, r.client.Broker(int(broker)), kmsg.ConfigResourceTypeGroupConfig, asked, nil)
 			mu.Lock()
 			defer mu.Unlock()
 			for _, name := range asked {
@@ -139,7 +139,7 @@ func (r *queueReader) describeAt(ctx context.Context, groups map[int32][]string,
 				for _, c := range resource.Configs {
 					settings[c.Name] = text(c.Value)
 				}
-				found(broker, r.queues[name], settings, err)
+				found(r.queues[name], settings, err)
 			}
 		})
 	}
@@ -219,19 +219,21 @@ func (r *queueReader) readReports(ctx context.Context) {
 			}
 		}
 	}
-	r.describeAt(ctx, led, []string{sharestatus.ConfigName}, func(leader int32, q *diagnose.Queue, settings map[string]string, err error) {
-		var reports []sharestatus.Partition
-		if value := settings[sharestatus.ConfigName]; err == nil && value == "" {
-			err = errNoReport
-		} else if err == nil {
-			err = json.Unmarshal([]byte(value), &reports)
+	to := func(leader int32) configreport.Send { return r.client.Broker(int(leader)).Request }
+	for leader, results := range configreport.AskBrokers[[]sharestatus.Partition](ctx, to, kmsg.ConfigResourceTypeGroupConfig, sharestatus.ConfigName, led) {
+		for name, got := range results {
+			switch {
+			case got.Err == nil:
+				addReports(r.queues[name], leader, got.Report)
+				continue
+			case errors.Is(got.Err, configreport.ErrNotDescribed):
+				got.Err = errUndescribed
+			case errors.Is(got.Err, configreport.ErrMissing):
+				got.Err = errNoReport
+			}
+			r.gap(r.queues[name], what, fmt.Errorf("broker %d: %w", leader, got.Err))
 		}
-		if err != nil {
-			r.gap(q, what, fmt.Errorf("broker %d: %w", leader, err))
-			return
-		}
-		addReports(q, leader, reports)
-	})
+	}
 }
 
 // addReports gives the partitions of one leader their reports. A partition that the leader has not

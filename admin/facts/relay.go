@@ -3,18 +3,18 @@ package facts
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -90,31 +90,30 @@ func listPartitions(topics []diagnose.RelayTopic, metadata *kmsg.MetadataRespons
 func askLeader(ctx context.Context, q RelayQuery, leader int32, led ledPartitions) {
 	ctx, cancel := context.WithTimeout(ctx, q.patience())
 	defer cancel()
-	var names []string
-	for name := range led {
-		names = append(names, name)
-	}
-	var resources map[string]kmsg.DescribeConfigsResponseResource
-	err := errors.New("it is not reachable")
-	if slices.ContainsFunc(q.Metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == leader }) {
-		resources, err = describeTopics(ctx, q.Client.Broker(int(leader)), names, relaystatus.ConfigName)
-	}
-	if errors.Is(err, context.DeadlineExceeded) {
-		err = errors.New("it does not respond")
-	}
-	for name, partitions := range led {
-		resource, described := resources[name]
-		reports, failure := parseReports(resource)
-		if !described {
-			failure = cmp.Or(err, errors.New("its response lacks the topic"))
+	send := q.Client.Broker(int(leader)).Request
+	if !slices.ContainsFunc(q.Metadata.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == leader }) {
+		send = func(context.Context, kmsg.Request) (kmsg.Response, error) {
+			return nil, errors.New("it is not reachable")
 		}
-		for _, p := range partitions {
+	}
+	names := slices.Collect(maps.Keys(led))
+	for name, got := range configreport.Ask[[]relaystatus.Partition](ctx, send, kmsg.ConfigResourceTypeTopic, relaystatus.ConfigName, names...) {
+		if errors.Is(got.Err, context.DeadlineExceeded) {
+			got.Err = errors.New("it does not respond")
+		} else if errors.Is(got.Err, configreport.ErrNotDescribed) {
+			got.Err = errors.New("its response lacks the topic")
+		}
+		reports := map[int32]relaystatus.Partition{}
+		for _, p := range got.Report {
+			reports[p.Partition] = p
+		}
+		for _, p := range led[name] {
 			report, reported := reports[p.Partition.Partition]
 			switch {
-			case errors.Is(failure, errUnsupported):
+			case errors.Is(got.Err, configreport.ErrMissing):
 				p.State, p.Error = diagnose.RelayUnsupported, fmt.Sprintf("broker %d does not support relay topics, and passes nothing on", leader)
-			case failure != nil:
-				p.State, p.Error = diagnose.RelayNoReport, fmt.Sprintf("broker %d gives no report: %v", leader, failure)
+			case got.Err != nil:
+				p.State, p.Error = diagnose.RelayNoReport, fmt.Sprintf("broker %d gives no report: %v", leader, got.Err)
 			case !reported:
 				p.State, p.Error = diagnose.RelayNoReport, fmt.Sprintf("broker %d gives no report: it does not lead the partition at the moment", leader)
 			default:
@@ -122,28 +121,4 @@ func askLeader(ctx context.Context, q RelayQuery, leader int32, led ledPartition
 			}
 		}
 	}
-}
-
-var errUnsupported = errors.New("the broker does not support relay topics")
-
-// parseReports returns a leader's reports by partition.
-func parseReports(r kmsg.DescribeConfigsResponseResource) (map[int32]relaystatus.Partition, error) {
-	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-		return nil, err
-	}
-	for _, c := range r.Configs {
-		if c.Name != relaystatus.ConfigName || c.Value == nil {
-			continue
-		}
-		var list []relaystatus.Partition
-		if err := json.Unmarshal([]byte(*c.Value), &list); err != nil {
-			return nil, err
-		}
-		reports := map[int32]relaystatus.Partition{}
-		for _, p := range list {
-			reports[p.Partition] = p
-		}
-		return reports, nil
-	}
-	return nil, errUnsupported
 }

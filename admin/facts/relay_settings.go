@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
 // RelaySettings is like [Relays], but it does not ask the leaders. The topics have no partitions, and
@@ -131,23 +132,7 @@ func describeTopics(ctx context.Context, broker kmsg.Requestor, topics []string,
 
 // describeResources is like describeTopics, for any kind of resource.
 func describeResources(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigResourceType, names, settings []string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
-	found := map[string]kmsg.DescribeConfigsResponseResource{}
-	for batch := range slices.Chunk(names, 1000) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range batch {
-			resource := kmsg.NewDescribeConfigsRequestResource()
-			resource.ResourceType, resource.ResourceName, resource.ConfigNames = kind, name, settings
-			req.Resources = append(req.Resources, resource)
-		}
-		resp, err := req.RequestWith(ctx, broker)
-		if err != nil {
-			return found, err
-		}
-		for _, r := range resp.Resources {
-			found[r.ResourceName] = r
-		}
-	}
-	return found, nil
+	return configreport.Describe(ctx, broker.Request, kind, names, settings)
 }
 
 // firstError returns the error of the first topic that has one. A topic that was deleted meanwhile has none.

@@ -3,7 +3,6 @@ package facts
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
 // Why a broker's report, or a part of it, is missing.
@@ -41,34 +41,24 @@ func Reports[T any](ctx context.Context, client *kgo.Client, brokers []int32, q 
 	var asking sync.WaitGroup
 	for i, id := range slices.Sorted(slices.Values(brokers)) {
 		asking.Go(func() {
-			all[i].Broker = id
-			all[i].Err = readReport(ctx, client.Broker(int(id)), id, q, &all[i].Report)
+			all[i] = readReport[T](ctx, client, id, q)
 		})
 	}
 	asking.Wait()
 	return all
 }
 
-func readReport(ctx context.Context, broker kmsg.Requestor, id int32, q report.Query, into any) error {
+func readReport[T any](ctx context.Context, client *kgo.Client, id int32, q report.Query) Reported[T] {
 	name := strconv.Itoa(int(id))
-	resources, err := describeResources(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, []string{q.ConfigName()})
-	if err != nil {
-		return err
+	got := configreport.Ask[T](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, q.ConfigName(), name)[name]
+	switch {
+	case errors.Is(got.Err, kerr.InvalidRequest):
+		got.Err = ErrOtherBroker
+	case errors.Is(got.Err, configreport.ErrMissing),
+		errors.Is(got.Err, kerr.ClusterAuthorizationFailed): // it takes the name for that of a setting
+		got.Err = ErrNoReports
 	}
-	switch err := kerr.ErrorForCode(resources[name].ErrorCode); {
-	case errors.Is(err, kerr.InvalidRequest):
-		return ErrOtherBroker
-	case errors.Is(err, kerr.ClusterAuthorizationFailed): // it takes the name for that of a setting
-		return ErrNoReports
-	case err != nil:
-		return err
-	}
-	for _, c := range resources[name].Configs {
-		if c.Name == q.ConfigName() && c.Value != nil {
-			return json.Unmarshal([]byte(*c.Value), into)
-		}
-	}
-	return ErrNoReports
+	return Reported[T]{Broker: id, Report: got.Report, Err: got.Err}
 }
 
 // Findings has what the brokers of a cluster know to be wrong.

@@ -2,36 +2,22 @@ package facts
 
 import (
 	"context"
-	"encoding/json"
+	"errors"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
 // Restore asks a broker what waits for the operator after gracchus restore, in the whole cluster. known is
 // false if the broker is one of Kafka or of an earlier release.
 func Restore(ctx context.Context, broker kmsg.Requestor, id int32) (problems []diagnose.Problem, known bool, err error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), []string{diagnose.RestoreConfig}
-	req.Resources = append(req.Resources, resource)
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return nil, false, err
+	name := strconv.Itoa(int(id))
+	got := configreport.Ask[[]diagnose.Problem](ctx, broker.Request, kmsg.ConfigResourceTypeBroker, diagnose.RestoreConfig, name)[name]
+	if errors.Is(got.Err, configreport.ErrMissing) {
+		return nil, false, nil
 	}
-	for _, r := range resp.Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return nil, false, err
-		}
-		for _, c := range r.Configs {
-			if c.Name == diagnose.RestoreConfig && c.Value != nil {
-				err := json.Unmarshal([]byte(*c.Value), &problems)
-				return problems, err == nil, err
-			}
-		}
-	}
-	return nil, false, nil
+	return got.Report, got.Err == nil, got.Err
 }

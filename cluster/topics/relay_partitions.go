@@ -2,7 +2,6 @@ package topics
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -16,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -94,23 +94,16 @@ func (m *Manager) countDecidable(ctx context.Context, topic string, open map[int
 }
 
 // relayReports asks a broker about the partitions of a relay topic that it leads.
-func (m *Manager) relayReports(ctx context.Context, broker int32, topic string) (reports []relaystatus.Partition, err error) {
+func (m *Manager) relayReports(ctx context.Context, broker int32, topic string) ([]relaystatus.Partition, error) {
 	if m.cfg.Peers == nil {
 		return nil, errors.New("no connections to brokers")
 	}
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{relaystatus.ConfigName}}}
-	resp, err := m.cfg.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
-	if err != nil {
-		return nil, err
+	send := func(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+		return m.cfg.Peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForReports}, req)
 	}
-	for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			return nil, err
-		}
-		if len(r.Configs) == 1 && r.Configs[0].Value != nil {
-			err = json.Unmarshal([]byte(*r.Configs[0].Value), &reports)
-		}
+	got := configreport.Ask[[]relaystatus.Partition](ctx, send, kmsg.ConfigResourceTypeTopic, relaystatus.ConfigName, topic)[topic]
+	if errors.Is(got.Err, configreport.ErrMissing) {
+		return nil, nil
 	}
-	return reports, err
+	return got.Report, got.Err
 }

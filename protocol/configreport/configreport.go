@@ -1,0 +1,102 @@
+// Package configreport asks brokers for the reports that Gracchus adds to DescribeConfigs. It is not a promised API.
+//
+// A report is a read-only setting of a broker, a topic or a group, and its value is JSON. A broker returns it only
+// to a request that names it. Kafka and earlier releases leave out the names that they do not know.
+// broker/api/reports.go lists the reports and their rights.
+package configreport
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// maxResources is how many resources one request names.
+const maxResources = 1000
+
+var (
+	// ErrMissing means that a broker has responded without the report.
+	ErrMissing = errors.New("the response lacks the report")
+	// ErrNotDescribed is the ErrMissing of a response that lacks the whole resource.
+	ErrNotDescribed = fmt.Errorf("%w and its resource", ErrMissing)
+)
+
+// Send sends a request to one broker.
+type Send func(context.Context, kmsg.Request) (kmsg.Response, error)
+
+// Result is the report on one resource.
+type Result[T any] struct {
+	Report T
+	Err    error // of the request, of the resource or of the decoder, or ErrMissing
+}
+
+// Ask asks a broker for the report with this name. It returns a result for each of the resources.
+func Ask[T any](ctx context.Context, send Send, kind kmsg.ConfigResourceType, name string, resources ...string) map[string]Result[T] {
+	described, err := Describe(ctx, send, kind, resources, []string{name})
+	results := make(map[string]Result[T], len(resources))
+	for _, resource := range resources {
+		if r, found := described[resource]; found {
+			results[resource] = decode[T](&r, name)
+		} else {
+			results[resource] = Result[T]{Err: cmp.Or(err, ErrNotDescribed)}
+		}
+	}
+	return results
+}
+
+// AskBrokers is Ask for several brokers at the same time. Both maps are by broker.
+func AskBrokers[T any](ctx context.Context, to func(broker int32) Send, kind kmsg.ConfigResourceType, name string, resources map[int32][]string) map[int32]map[string]Result[T] {
+	all := make(map[int32]map[string]Result[T], len(resources))
+	var mu sync.Mutex // guards all
+	var asking sync.WaitGroup
+	for broker, own := range resources {
+		asking.Go(func() {
+			results := Ask[T](ctx, to(broker), kind, name, own...)
+			mu.Lock()
+			defer mu.Unlock()
+			all[broker] = results
+		})
+	}
+	asking.Wait()
+	return all
+}
+
+// Describe returns the named settings or reports by resource. Without names, it returns all settings. After an
+// error, it returns what it has got so far.
+func Describe(ctx context.Context, send Send, kind kmsg.ConfigResourceType, resources, names []string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
+	found := map[string]kmsg.DescribeConfigsResponseResource{}
+	for batch := range slices.Chunk(resources, maxResources) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, resource := range batch {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: resource, ConfigNames: names})
+		}
+		resp, err := send(ctx, req)
+		if err != nil {
+			return found, err
+		}
+		for _, r := range resp.(*kmsg.DescribeConfigsResponse).Resources {
+			found[r.ResourceName] = r
+		}
+	}
+	return found, nil
+}
+
+func decode[T any](r *kmsg.DescribeConfigsResponseResource, name string) (result Result[T]) {
+	if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+		return Result[T]{Err: err}
+	}
+	for _, c := range r.Configs {
+		if c.Name == name && c.Value != nil {
+			result.Err = json.Unmarshal([]byte(*c.Value), &result.Report)
+			return result
+		}
+	}
+	return Result[T]{Err: ErrMissing}
+}
