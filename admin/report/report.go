@@ -13,7 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-const prefix = "gracchus.report."
+// Prefix begins the names of the settings that have the reports.
+const Prefix = "gracchus.report."
 
 // ConsoleClientID is the client id of the console. A broker without ZooKeeper refuses its requests for the settings
 // of topics and groups at once. Other clients wait, as with Kafka.
@@ -43,12 +44,12 @@ type Query struct {
 
 // ConfigName returns the name of the setting that has the report.
 func (q Query) ConfigName() string {
-	return prefix + string(q.Kind) + "." + strconv.Itoa(q.Span) + "." + q.Name
+	return Prefix + string(q.Kind) + "." + strconv.Itoa(q.Span) + "." + q.Name
 }
 
 // Parse returns the query for the name of a setting. ok is false if that is no report.
 func Parse(configName string) (q Query, ok bool) {
-	rest, ours := strings.CutPrefix(configName, prefix)
+	rest, ours := strings.CutPrefix(configName, Prefix)
 	parts := strings.SplitN(rest, ".", 3)
 	if !ours || len(parts) != 3 {
 		return Query{}, false

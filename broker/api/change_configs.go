@@ -49,7 +49,7 @@ func (h *configChanger) change(ctx context.Context, r *server.Request, changes [
 			if refusal := configError(r, acl.AlterConfigs, c.kind, c.name); refusal != nil {
 				errs[i] = refusal
 				if c.kind == kmsg.ConfigResourceTypeGroupConfig { // Kafka 4 has a text, where Kafka 3.9 has none
-					errs[i] = apierror.New(refusal, "%s", errorText(refusal.Code))
+					errs[i] = withKafkaText(refusal)
 				}
 			}
 		}
@@ -73,18 +73,14 @@ func (h *configChanger) change(ctx context.Context, r *server.Request, changes [
 // checkChanges makes the checks that Kafka makes before it looks at any resource. It returns one error
 // or nil for each change, in their order.
 func checkChanges(changes []resourceChange) []error {
-	type resource struct {
-		kind kmsg.ConfigResourceType
-		name string
-	}
-	times := make(map[resource]int, len(changes))
+	times := make(map[configResource]int, len(changes))
 	for _, c := range changes {
-		times[resource{c.kind, c.name}]++
+		times[configResource{c.kind, c.name}]++
 	}
 	errs := make([]error, len(changes))
 	for i, c := range changes {
 		switch {
-		case times[resource{c.kind, c.name}] > 1:
+		case times[configResource{c.kind, c.name}] > 1:
 			errs[i] = invalidRequest("Each resource must appear at most once.")
 		default:
 			errs[i] = checkOps(c.ops)

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
 // codes converts errors to Kafka's error codes. Only this type does. Errors without a code become
@@ -74,6 +75,9 @@ func message(err error) *string {
 	}
 	return &text
 }
+
+// withKafkaText returns the error with the message that Kafka sends for its code.
+func withKafkaText(err *kerr.Error) error { return apierror.New(err, "%s", errorText(err.Code)) }
 
 // stringPtr returns a pointer for the nullable strings of responses.
 func stringPtr(s string) *string { return &s }

@@ -21,8 +21,8 @@ type configReads struct {
 	acquired  bool
 }
 
-// read calls from, unless there are no names.
-func (c *configReads) read(ctx context.Context, names []string, from func(context.Context, []string) ([]zkmeta.ConfigEntry, error)) (found []zkmeta.ConfigEntry, err error) {
+// read returns the entries by name. It calls from, unless there are no names.
+func (c *configReads) read(ctx context.Context, names []string, from func(context.Context, []string) ([]zkmeta.ConfigEntry, error)) (byName map[string]zkmeta.ConfigEntry, err error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -30,6 +30,7 @@ func (c *configReads) read(ctx context.Context, names []string, from func(contex
 	if c.request.Header.ClientID == report.ConsoleClientID && c.lost != nil && c.lost() {
 		return nil, apierror.New(kerr.RequestTimedOut, "The broker has no connection to ZooKeeper")
 	}
+	var found []zkmeta.ConfigEntry
 	c.request.Yield(func() {
 		if !c.acquired {
 			select {
@@ -42,7 +43,14 @@ func (c *configReads) read(ctx context.Context, names []string, from func(contex
 		}
 		found, err = from(ctx, names)
 	})
-	return found, err
+	if err != nil {
+		return nil, err
+	}
+	byName = make(map[string]zkmeta.ConfigEntry, len(names))
+	for i, name := range names {
+		byName[name] = found[i]
+	}
+	return byName, nil
 }
 
 // end lets the next request read.

@@ -55,7 +55,7 @@ func (h *createACLs) handle(ctx context.Context, r *server.Request, req *kmsg.Cr
 // aclRefusal returns the error for all elements of a request that changes ACLs, or nil.
 func aclRefusal(r *server.Request, acls ACLs) error {
 	if !r.AuthorizeCluster(acl.Alter) {
-		return apierror.New(kerr.ClusterAuthorizationFailed, "%s", errorText(kerr.ClusterAuthorizationFailed.Code))
+		return withKafkaText(kerr.ClusterAuthorizationFailed)
 	}
 	if acls == nil {
 		return apierror.New(kerr.SecurityDisabled, "No Authorizer is configured.")

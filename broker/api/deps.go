@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/cluster/acls"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
@@ -31,6 +32,11 @@ type Topics interface {
 // Relay reports on the partitions of relay topics: *relay.Relay.
 type Relay interface {
 	Status(ctx context.Context, topic string) []relaystatus.Partition
+}
+
+// Reporter writes the broker's reports about itself: *reporter.Reporter.
+type Reporter interface {
+	Report(q report.Query, mayDescribe func(acl.ResourceType, string) bool) any
 }
 
 // BrokerConfigs changes the dynamic configurations of brokers: *dynconfig.BrokerConfigs.

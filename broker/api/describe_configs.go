@@ -1,8 +1,8 @@
 package api
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -18,7 +18,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/internal/release"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -26,72 +25,67 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
+// describeConfigs returns the settings of resources, and the reports of reports.go.
 type describeConfigs struct {
-	brokerID int32
-	view     *cluster.View
-	settings *config.Settings
-	topics   Topics
-	relay    Relay
-	shares   *share.Manager // may be nil
-	levels   *loglevel.Levels
-	restore  func() []diagnose.Problem // may be nil
-	reporter Reporter                  // may be nil
-	codes    codes
+	brokerID    int32
+	view        *cluster.View
+	settings    *config.Settings
+	topics      Topics
+	groups      GroupConfigs
+	groupLimits *groupconfig.Broker
+	levels      *loglevel.Levels
+	codes       codes
 
 	zooKeeperLost func() bool // see configReads
 	semaphore     chan struct{}
 
-	restoredTopics func(context.Context, []string) map[string]diagnose.RestoredTopic // may be nil
+	// The sources of the reports. Each may be nil.
+	relay           Relay
+	shares          *share.Manager
+	reporter        Reporter
+	restoreProblems func() []diagnose.Problem
+	restoredTopics  func(context.Context, []string) map[string]diagnose.RestoredTopic
+}
 
-	groups      GroupConfigs
-	groupLimits *groupconfig.Broker
+// describeRequest is one DescribeConfigs request.
+type describeRequest struct {
+	*describeConfigs
+	ctx       context.Context
+	r         *server.Request
+	req       *kmsg.DescribeConfigsRequest
+	reads     configReads
+	described int // the number of entries so far
+
+	// The first resource that needs one of these reads it for all.
+	overrides     func() (map[string]zkmeta.ConfigEntry, error)
+	restored      func() map[string]diagnose.RestoredTopic
+	groupSettings func() (groupSettings, error)
+}
+
+// describedResource is one resource of a request.
+type describedResource struct {
+	*describeRequest
+	*kmsg.DescribeConfigsRequestResource
+	repeated bool // the request has named it before
 }
 
 func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
-	reads := &configReads{request: r, lost: h.zooKeeperLost, semaphore: h.semaphore}
-	defer reads.end()
-	overrides := sync.OnceValues(func() (map[string]zkmeta.ConfigEntry, error) { return h.overrides(ctx, reads, req) })
-	restored := sync.OnceValue(func() map[string]diagnose.RestoredTopic { return h.restored(ctx, req) })
-	groups := groupDescriber{reads: reads, configs: h.groups, limits: h.groupLimits, settings: h.settings}
-	seen := make(map[describedResource]bool, len(req.Resources))
-	described := 0
+	d := &describeRequest{describeConfigs: h, ctx: ctx, r: r, req: req, reads: configReads{request: r, lost: h.zooKeeperLost, semaphore: h.semaphore}}
+	defer d.reads.end()
+	d.overrides = sync.OnceValues(d.readOverrides)
+	d.restored = sync.OnceValue(d.readRestored)
+	d.groupSettings = sync.OnceValues(d.readGroupSettings)
+	seen := make(map[configResource]bool, len(req.Resources))
 	for i := range req.Resources {
 		q := &req.Resources[i]
-		out := kmsg.NewDescribeConfigsResponseResource()
-		out.ResourceType, out.ResourceName = q.ResourceType, q.ResourceName
-		out.ErrorMessage = stringPtr("") // Kafka sends an empty string here if there is no error
-		resource := describedResource{q.ResourceType, strings.TrimSpace(q.ResourceName)}
-		var entries []config.Entry
-		err := error(nil)
-		if query, isReport := h.reportQuery(req); isReport {
-			entries, err = h.report(r, q, query)
-		} else if asksAsBroker(r, q) && !seen[resource] {
-			entries = h.relayStatus(ctx, q, overrides)
-		} else if refusal := configError(r, acl.DescribeConfigs, q.ResourceType, q.ResourceName); refusal != nil {
-			err = apierror.New(refusal, "%s", errorText(refusal.Code))
-		} else if seen[resource] && described > maxRepeatedConfigs {
-			err = invalidRequest("Resource %s is named too often", resource.name)
-		} else if q.ResourceType == kmsg.ConfigResourceTypeGroupConfig {
-			entries, err = groups.entries(ctx, r, req, q.ResourceName)
-			if err == nil && !seen[resource] {
-				entries = append(entries, h.shareStatus(r, q)...)
-			}
-		} else {
-			entries, err = h.entries(q, overrides)
-			if err == nil && !seen[resource] {
-				entries = append(entries, h.relayStatus(ctx, q, overrides)...)
-				entries = append(entries, h.restoreStatus(r, q, restored)...)
-			}
-		}
-		seen[resource] = true
-		described += len(entries)
-		if err != nil {
-			var text *string
-			if out.ErrorCode, text = h.codes.withMessage(err); text != nil {
-				out.ErrorMessage = text
-			}
-		}
+		key := configResource{q.ResourceType, strings.TrimSpace(q.ResourceName)}
+		resource := describedResource{d, q, seen[key]}
+		seen[key] = true
+		entries, err := resource.withReports()
+		d.described += len(entries)
+		out := kmsg.DescribeConfigsResponseResource{ResourceType: q.ResourceType, ResourceName: q.ResourceName, ErrorCode: h.codes.of(err)}
+		out.ErrorMessage = cmp.Or(message(err), stringPtr("")) // Kafka sends an empty string, not null
 		for _, e := range entries {
 			if len(q.ConfigNames) == 0 || slices.Contains(q.ConfigNames, e.Name) {
 				out.Configs = append(out.Configs, describeEntry(&e, req.IncludeSynonyms, req.IncludeDocumentation))
@@ -122,8 +116,8 @@ func configError(r *server.Request, op acl.Operation, kind kmsg.ConfigResourceTy
 	return nil
 }
 
-// describedResource identifies a resource that was described already.
-type describedResource struct {
+// configResource identifies a resource that has a configuration.
+type configResource struct {
 	kind kmsg.ConfigResourceType
 	name string
 }
@@ -133,44 +127,40 @@ type describedResource struct {
 // one request.
 const maxRepeatedConfigs = 5000
 
-// readOnlyEntry returns an entry that is no setting, but a report of the broker.
-func readOnlyEntry(name, value, doc string) config.Entry {
-	return config.Entry{Name: name, Value: value, Doc: doc, ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, Type: kmsg.ConfigTypeString}
-}
-
-// overrides reads the configurations of all topics in a request at once. One by one, thousands would take
-// seconds.
-func (h *describeConfigs) overrides(ctx context.Context, reads *configReads, req *kmsg.DescribeConfigsRequest) (map[string]zkmeta.ConfigEntry, error) {
-	var names []string
-	byName := map[string]zkmeta.ConfigEntry{}
-	snapshot := h.view.Snapshot()
-	for i := range req.Resources {
-		name := req.Resources[i].ResourceName
-		_, exists := snapshot.Topic(name)
-		_, known := byName[name] // a request can name a topic thousands of times
-		if exists && !known && req.Resources[i].ResourceType == kmsg.ConfigResourceTypeTopic {
-			names = append(names, name)
-			byName[name] = zkmeta.ConfigEntry{}
+// existingTopics returns the topics of the request that exist and whose names of settings match. It returns each once,
+// because a request can name a topic thousands of times.
+func (d *describeRequest) existingTopics(match func(configNames []string) bool) (names []string) {
+	snapshot := d.view.Snapshot()
+	for i := range d.req.Resources {
+		q := &d.req.Resources[i]
+		if _, exists := snapshot.Topic(q.ResourceName); exists && q.ResourceType == kmsg.ConfigResourceTypeTopic && match(q.ConfigNames) {
+			names = append(names, q.ResourceName)
 		}
 	}
-	found, err := reads.read(ctx, names, h.topics.Configs)
-	if err != nil {
-		return nil, err
-	}
-	for i, name := range names {
-		byName[name] = found[i]
-	}
-	return byName, nil
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
-// entries returns the configuration of a resource. overrides returns those of all topics in the request.
-func (h *describeConfigs) entries(q *kmsg.DescribeConfigsRequestResource, overrides func() (map[string]zkmeta.ConfigEntry, error)) ([]config.Entry, error) {
+// readOverrides reads the configurations of all topics in a request at once. One by one, thousands would take
+// seconds.
+func (d *describeRequest) readOverrides() (map[string]zkmeta.ConfigEntry, error) {
+	return d.reads.read(d.ctx, d.existingTopics(func([]string) bool { return true }), d.topics.Configs)
+}
+
+// entries returns the settings of a resource, if the sender may see them.
+func (q *describedResource) entries() ([]config.Entry, error) {
+	if refusal := configError(q.r, acl.DescribeConfigs, q.ResourceType, q.ResourceName); refusal != nil {
+		return nil, withKafkaText(refusal)
+	}
+	if q.repeated && q.described > maxRepeatedConfigs {
+		return nil, invalidRequest("Resource %s is named too often", strings.TrimSpace(q.ResourceName))
+	}
 	switch q.ResourceType {
 	case kmsg.ConfigResourceTypeTopic:
 		if err := topics.ValidateName(q.ResourceName); err != nil {
 			return nil, err
 		}
-		all, err := overrides()
+		all, err := q.overrides()
 		if err != nil {
 			return nil, err
 		}
@@ -181,25 +171,19 @@ func (h *describeConfigs) entries(q *kmsg.DescribeConfigsRequestResource, overri
 		if own.Err != nil {
 			return nil, own.Err
 		}
-		return h.settings.DescribeTopicProperties(own.Values, q.ConfigNames), nil
+		return q.settings.DescribeTopicProperties(own.Values, q.ConfigNames), nil
 	case kmsg.ConfigResourceTypeBroker:
 		if q.ResourceName == "" {
-			return h.settings.DescribeClusterDefaults(), nil
+			return q.settings.DescribeClusterDefaults(), nil
 		}
-		if err := h.checkBrokerID(q.ResourceName); err != nil {
+		if err := q.checkBrokerID(q.ResourceName); err != nil {
 			return nil, err
 		}
-		entries := h.settings.DescribeBroker()
-		if slices.Contains(q.ConfigNames, release.ConfigName) {
-			entries = append(entries, readOnlyEntry(release.ConfigName, release.Version(), ""))
-		}
-		if h.restore == nil || !slices.Contains(q.ConfigNames, diagnose.RestoreConfig) {
-			return entries, nil
-		}
-		problems, err := json.Marshal(h.restore())
-		return append(entries, readOnlyEntry(diagnose.RestoreConfig, string(problems), "")), err
+		return q.settings.DescribeBroker(), nil
+	case kmsg.ConfigResourceTypeGroupConfig:
+		return q.groupEntries(q.ResourceName)
 	case kmsg.ConfigResourceTypeBrokerLogger:
-		return h.loggers(q.ResourceName)
+		return q.loggers(q.ResourceName)
 	case configResourceClientMetrics:
 		return nil, invalidRequest("Config type client-metrics is only supported on KRaft clusters")
 	}

@@ -139,7 +139,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	reassignHandler := &alterPartitionReassignments{controller: d.Controller, codes: codes}
 	reassignmentsHandler := &listPartitionReassignments{controller: d.Controller, codes: codes}
 	deleteRecordsHandler := &deleteRecords{replicas: d.Replicas, codes: codes}
-	configsHandler := &describeConfigs{brokerID: d.BrokerID, relay: d.Relay, shares: d.Shares, view: d.View, settings: d.Settings, topics: d.Topics, levels: d.Levels, restore: d.RestoreProblems, codes: codes,
+	configsHandler := &describeConfigs{brokerID: d.BrokerID, relay: d.Relay, shares: d.Shares, view: d.View, settings: d.Settings, topics: d.Topics, levels: d.Levels, restoreProblems: d.RestoreProblems, codes: codes,
 		groups: d.GroupConfigs, groupLimits: d.GroupLimits, restoredTopics: d.RestoredTopics, reporter: d.Reporter, zooKeeperLost: d.ZooKeeperLost}
 	resourcesHandler := &listConfigResources{view: d.View, groups: d.GroupConfigs, codes: codes}
 	changer := configChanger{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels}

@@ -86,6 +86,12 @@ func newWorld(t testing.TB, properties ...string) *world {
 // newWorldWithin is newWorld with other server limits.
 func newWorldWithin(t testing.TB, limits server.Config, properties ...string) *world {
 	t.Helper()
+	return newWorldWith(t, limits, func(*Deps) {}, properties...)
+}
+
+// newWorldWith is newWorldWithin with other dependencies of the handlers.
+func newWorldWith(t testing.TB, limits server.Config, edit func(*Deps), properties ...string) *world {
+	t.Helper()
 	given := map[string]string{"zookeeper.connect": "embedded", "broker.id": "1", "log.dirs": "/data"}
 	for _, p := range properties {
 		name, value, _ := strings.Cut(p, "=")
@@ -129,14 +135,16 @@ func newWorldWithin(t testing.TB, limits server.Config, properties ...string) *w
 	err = errors.Join(w.store.Start(context.Background()), w.replicas.Start(context.Background()), w.peers.Start(context.Background()), set.Start(context.Background()))
 	check("start")
 	log := slog.New(slog.NewTextHandler(&w.logs, nil))
-	w.routes, err = Routes(Deps{
+	deps := Deps{
 		BrokerID: self, ClusterID: clusterID,
 		BrokerEpoch: func() int64 { return 30 }, Features: w.features,
 		Settings: w.settings, View: w.view, Store: w.store, Replicas: w.replicas,
 		Topics: w.topics, Controller: w.control, ProducerIDs: ids, Coordinators: set, ZooKeeperOffsets: w.old,
 		Users: &w.users, BrokerConfigs: fakeBrokerConfigs{}, ClientQuotas: fakeQuotas{}, GroupConfigs: fakeGroupConfigs{}, Logger: log,
 		Levels: loglevel.New(log.Handler()), CatchUp: func(context.Context) { w.catchUps.Add(1) },
-	})
+	}
+	edit(&deps)
+	w.routes, err = Routes(deps)
 	check("routes")
 	limits.Log = log
 	srv, err := server.New(limits, w.routes, []server.Listener{

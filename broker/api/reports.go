@@ -1,0 +1,191 @@
+package api
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/release"
+	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// configReport is a report that DescribeConfigs returns as a read-only setting. A request must name it, so tools that
+// copy all settings do not see it. Clients ask with package configreport.
+type configReport struct {
+	resource kmsg.ConfigResourceType
+	name     string // a name that ends with a dot is the prefix of many
+	doc      string
+	// repeat also gives the report to a resource that the request names again. Only cheap reports have it.
+	repeat bool
+	// rights replaces DESCRIBE_CONFIGS on the resource, if it applies to the request. The resource then gets only this
+	// report, or the error. If rights is nil or does not apply, the report follows the resource's settings.
+	rights func(*describedResource) (applies bool, err error)
+	// value returns nil if there is no such report. A string is sent as it is, and any other value as JSON.
+	value func(*describedResource) any
+}
+
+// configReports has all reports, in the order of the response.
+var configReports = []configReport{
+	{resource: kmsg.ConfigResourceTypeBroker, name: report.Prefix, rights: brokerReportRights, value: brokerReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: release.ConfigName, repeat: true, value: versionReport},
+	{resource: kmsg.ConfigResourceTypeBroker, name: diagnose.RestoreConfig, repeat: true, value: restoreReport},
+	{resource: kmsg.ConfigResourceTypeTopic, name: relaystatus.ConfigName, rights: relayReportRights, value: relayReport,
+		doc: "The pending records of the partitions that this broker leads, as JSON."},
+	{resource: kmsg.ConfigResourceTypeTopic, name: diagnose.RestoreConfig, value: restoredTopicReport},
+	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.ConfigName, value: shareReport,
+		doc: "The unfinished records of the partitions that this broker leads, as JSON."},
+}
+
+// withReports returns the settings of a resource, and the reports that the request names.
+func (q *describedResource) withReports() ([]config.Entry, error) {
+	for i := range configReports {
+		c := &configReports[i]
+		if c.rights == nil || c.askedName(q) == "" {
+			continue
+		}
+		if applies, err := c.rights(q); err != nil {
+			return nil, err
+		} else if applies {
+			return c.appendTo(nil, q)
+		}
+	}
+	entries, err := q.entries()
+	for i := 0; i < len(configReports) && err == nil; i++ {
+		entries, err = configReports[i].appendTo(entries, q)
+	}
+	return entries, err
+}
+
+// askedName returns the name under which a resource gets the report, or "" if it does not get it.
+func (c *configReport) askedName(q *describedResource) string {
+	if q.ResourceType != c.resource || q.repeated && !c.repeat {
+		return ""
+	}
+	for _, name := range q.ConfigNames {
+		if name == c.name || strings.HasSuffix(c.name, ".") && strings.HasPrefix(name, c.name) {
+			return name
+		}
+	}
+	return ""
+}
+
+// appendTo appends the report, if the resource gets it.
+func (c *configReport) appendTo(entries []config.Entry, q *describedResource) ([]config.Entry, error) {
+	e := config.Entry{Name: c.askedName(q), Doc: c.doc, ReadOnly: true, Source: kmsg.ConfigSourceDefaultConfig, Type: kmsg.ConfigTypeString}
+	if e.Name == "" {
+		return entries, nil
+	}
+	switch value := c.value(q).(type) {
+	case nil:
+		return entries, nil
+	case string:
+		e.Value = value
+	default:
+		encoded, err := json.Marshal(value)
+		if err != nil {
+			return nil, err
+		}
+		e.Value = string(encoded)
+	}
+	return append(entries, e), nil
+}
+
+// brokerQuery returns the query of a request for a report of package report. Such a request asks for nothing else, so
+// it cannot multiply the work. Before version 4, a value cannot be longer than 32 KiB.
+func brokerQuery(q *describedResource) (query report.Query, ok bool) {
+	if q.reporter == nil || !q.req.IsFlexible() || len(q.req.Resources) != 1 || len(q.ConfigNames) != 1 {
+		return query, false
+	}
+	return report.Parse(q.ConfigNames[0])
+}
+
+// brokerReportRights checks the right to the topic, group or queue of a query, and that the query is for this broker.
+func brokerReportRights(q *describedResource) (applies bool, err error) {
+	switch query, ok := brokerQuery(q); {
+	case !ok:
+		return false, nil
+	case query.Kind == report.Topic && !q.r.Authorize(acl.Describe, acl.Topic, query.Name).Allows(0):
+		return true, withKafkaText(kerr.TopicAuthorizationFailed)
+	case query.Kind == report.Group && !q.r.Authorize(acl.Describe, acl.Group, query.Name).Allows(0),
+		query.Kind == report.Queue && !q.r.Authorize(acl.DescribeConfigs, acl.Group, query.Name).Allows(0):
+		return true, withKafkaText(kerr.GroupAuthorizationFailed)
+	}
+	return true, q.checkBrokerID(q.ResourceName)
+}
+
+// brokerReport has the broker's problems or its history, as far as the client may describe them.
+func brokerReport(q *describedResource) any {
+	query, ok := brokerQuery(q)
+	if !ok {
+		return nil
+	}
+	return q.reporter.Report(query, func(t acl.ResourceType, name string) bool { return q.r.Allows(acl.Describe, t, name) })
+}
+
+// versionReport has the broker's release. The resource "" is no broker: it has the defaults of the cluster.
+func versionReport(q *describedResource) any {
+	if q.ResourceName == "" {
+		return nil
+	}
+	return release.Version()
+}
+
+// restoreReport has what waits for the operator after a restore, in the whole cluster.
+func restoreReport(q *describedResource) any {
+	if q.restoreProblems == nil || q.ResourceName == "" {
+		return nil
+	}
+	return q.restoreProblems()
+}
+
+// relayReportRights allows a broker to ask for this report alone. The controller asks before it adds partitions, and
+// its user need not have any right to the topic.
+func relayReportRights(q *describedResource) (applies bool, err error) {
+	return len(q.ConfigNames) == 1 && !q.r.Allows(acl.DescribeConfigs, acl.Topic, q.ResourceName) && q.r.FilterCluster(acl.ClusterAction), nil
+}
+
+// relayReport has the pending records of a relay topic.
+func relayReport(q *describedResource) any {
+	if q.relay == nil {
+		return nil
+	}
+	if all, _ := q.overrides(); !relayconfig.Enabled(all[q.ResourceName].Values) { // after an error, no topic is known to be one
+		return nil
+	}
+	return q.relay.Status(q.ctx, q.ResourceName)
+}
+
+// restoredTopicReport says why a topic waits after a restore. It leaves out the groups that the client may not describe.
+func restoredTopicReport(q *describedResource) any {
+	if q.restoredTopics == nil {
+		return nil
+	}
+	t := q.restored()[q.ResourceName]
+	t.LostQueues = slices.DeleteFunc(t.LostQueues, func(group string) bool { return !q.r.Allows(acl.Describe, acl.Group, group) })
+	return t
+}
+
+// readRestored describes all topics of a request at once, because that may need a read from ZooKeeper.
+func (d *describeRequest) readRestored() map[string]diagnose.RestoredTopic {
+	names := d.existingTopics(func(configNames []string) bool { return slices.Contains(configNames, diagnose.RestoreConfig) })
+	return d.restoredTopics(d.ctx, names)
+}
+
+// shareReport has the unfinished records of a share group. It leaves out the topics that the client may not describe.
+func shareReport(q *describedResource) any {
+	if q.shares == nil {
+		return nil
+	}
+	return slices.DeleteFunc(q.shares.Status(q.ResourceName), func(p sharestatus.Partition) bool {
+		return !q.r.Allows(acl.Describe, acl.Topic, p.Topic)
+	})
+}
