@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -19,23 +18,23 @@ type createForm struct {
 	Name, Partitions, Replicas, Settings string
 }
 
-func (c *Console) showCreate(w http.ResponseWriter, r *request) error {
-	return c.createPage(w, r, createForm{}, nil)
+func (a *actions) showCreate(r *request) error {
+	return a.createPage(r, createForm{}, nil)
 }
 
-func (c *Console) createPage(w http.ResponseWriter, r *request, f createForm, failure error) error {
-	f.Form = c.newForm(r, failure)
-	return c.showForm(w, r, f.Form, page{title: "Create a topic", content: f.html()})
+func (a *actions) createPage(r *request, f createForm, failure error) error {
+	f.Form = a.newForm(r, failure)
+	return r.showForm(f.Form, page{title: "Create a topic", content: f.html()})
 }
 
-func (c *Console) postCreate(w http.ResponseWriter, r *request) error {
+func (a *actions) postCreate(r *request) error {
 	f := createForm{Name: r.field("name"), Partitions: r.field("partitions"), Replicas: r.field("replicas"), Settings: r.textArea("settings")}
 	ch, err := f.change(r.admin)
 	if err == nil {
-		err = c.perform(w, r, ch)
+		err = a.perform(r, ch)
 	}
 	if err != nil {
-		return c.createPage(w, r, f, err)
+		return a.createPage(r, f, err)
 	}
 	return nil
 }

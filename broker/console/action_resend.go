@@ -129,7 +129,8 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	if query.Get("other") == "skip" {
 		s.Pass = append(s.Pass, deadletters.OtherTopic)
 	}
-	if s.SendSuperseded = query.Get("superseded") == "send"; query.Get("superseded") == "skip" {
+	s.SendSuperseded = query.Get("superseded") == "send"
+	if query.Get("superseded") == "skip" {
 		s.Pass = append(s.Pass, deadletters.Superseded)
 	}
 	return s, nil
@@ -147,10 +148,10 @@ func (r *request) readWith(read func(*search.Topic, context.Context, int32, int6
 }
 
 // runResender runs for a limited time, as one of the requests that read messages. more says that letters may be left.
-func (c *Console) runResender(ctx context.Context, s *deadletters.Resender, each func(deadletters.Letter)) (counts map[deadletters.Outcome]int64, more bool, err error) {
+func (a *actions) runResender(ctx context.Context, s *deadletters.Resender, each func(deadletters.Letter)) (counts map[deadletters.Outcome]int64, more bool, err error) {
 	limited, cancel := context.WithTimeout(ctx, resendTime)
 	defer cancel()
-	release, err := c.reading.acquire(limited)
+	release, err := a.messages.reading.acquire(limited)
 	if err != nil {
 		return nil, false, err
 	}
@@ -167,53 +168,60 @@ func (c *Console) runResender(ctx context.Context, s *deadletters.Resender, each
 	return counts, counts[deadletters.Sent] == s.Max, err
 }
 
-func (c *Console) showResend(w http.ResponseWriter, r *request) error { return c.resendPage(w, r, nil) }
+func (a *actions) showResend(r *request) error { return a.resendPage(r, nil) }
 
-func (c *Console) resendPage(w http.ResponseWriter, r *request, failure error) error {
+func (a *actions) resendPage(r *request, failure error) error {
 	query := r.URL.Query()
-	f := resendForm{Form: c.newForm(r, failure), Group: query.Get("id"), Old: query.Get("old"), Other: query.Get("other"), Superseded: query.Get("superseded")}
-	if err := c.previewResend(r, &f); forbidden(err) {
+	f := resendForm{Form: a.newForm(r, failure), Group: query.Get("id"), Old: query.Get("old"), Other: query.Get("other"), Superseded: query.Get("superseded")}
+	if err := a.previewResend(r, &f); forbidden(err) {
 		return cmp.Or[error](failure, r.denied(resendNeeds(f.Group)))
 	} else if err != nil {
 		return cmp.Or(failure, err)
 	}
-	return c.showForm(w, r, f.Form, page{title: "Send dead letters back to " + f.Group, content: f.html()})
+	return r.showForm(f.Form, page{title: "Send dead letters back to " + f.Group, content: f.html()})
 }
 
-func (c *Console) previewResend(r *request, f *resendForm) error {
+func (a *actions) previewResend(r *request, f *resendForm) error {
 	s, err := r.resender(r.Context())
 	if err != nil {
 		return err
 	}
 	until := map[int32]int64{}
-	counts, more, err := c.runResender(r.Context(), s, func(l deadletters.Letter) {
+	counts, more, err := a.runResender(r.Context(), s, func(l deadletters.Letter) {
 		until[l.Partition] = l.Offset + 1
-		if f.All++; f.All <= maxLetterRows {
+		f.All++
+		if f.All <= maxLetterRows {
 			l.Topic, l.Message = fmt.Sprintf("%.250s", l.Topic), fmt.Sprintf("%.300s", l.Message)
 			f.Letters = append(f.Letters, l)
 		}
 	})
 	text, _ := json.Marshal(until) // a map of numbers cannot fail
-	f.Topic, f.Until, f.More, f.ToSend, f.LeftOut = s.Topic, string(text), more, counts[deadletters.Sent], leftOut(counts)
-	f.AskOld, f.AskOther, f.AskSuperseded = counts[deadletters.Old] > 0, counts[deadletters.OtherTopic] > 0, counts[deadletters.Superseded] > 0
+	f.Topic = s.Topic
+	f.Until = string(text)
+	f.More = more
+	f.ToSend = counts[deadletters.Sent]
+	f.LeftOut = leftOut(counts)
+	f.AskOld = counts[deadletters.Old] > 0
+	f.AskOther = counts[deadletters.OtherTopic] > 0
+	f.AskSuperseded = counts[deadletters.Superseded] > 0
 	for _, topic := range s.Unchecked {
 		f.LeftOut = append(f.LeftOut, "You may not read the settings of the topic "+quote(topic)+". If it is compacted, a letter can replace a newer value.")
 	}
 	return err
 }
 
-func (c *Console) postResend(w http.ResponseWriter, r *request) error {
+func (a *actions) postResend(r *request) error {
 	name := r.URL.Query().Get("id")
 	ch := &change{action: "resend-dead-letters", needs: resendNeeds(name), details: []any{"group", name}}
-	ch.do = func(ctx context.Context) (outcome, error) { return c.resend(ctx, r, ch) }
-	if err := c.perform(w, r, ch); err != nil {
-		return c.resendPage(w, r, err)
+	ch.do = func(ctx context.Context) (outcome, error) { return a.resend(ctx, r, ch) }
+	if err := a.perform(r, ch); err != nil {
+		return a.resendPage(r, err)
 	}
 	return nil
 }
 
 // resend sends the letters of a preview, and none that have come since.
-func (c *Console) resend(ctx context.Context, r *request, ch *change) (outcome, error) {
+func (a *actions) resend(ctx context.Context, r *request, ch *change) (outcome, error) {
 	most, err := optionalCount(r.field("most"), "letters", 64)
 	if err != nil {
 		return outcome{}, err
@@ -228,14 +236,14 @@ func (c *Console) resend(ctx context.Context, r *request, ch *change) (outcome, 
 	if most > 0 {
 		s.Max = min(most, maxResent)
 	}
-	producer, release, err := c.connectWith(ctx, r, s.ProducerOptions()...)
+	producer, release, err := a.connectWith(ctx, r, s.ProducerOptions()...)
 	if err != nil {
 		return outcome{}, err
 	}
 	defer release()
 	s.Producer = producer
 	var handled int64
-	counts, _, err := c.runResender(ctx, s, func(deadletters.Letter) { handled++ })
+	counts, _, err := a.runResender(ctx, s, func(deadletters.Letter) { handled++ })
 	sent := counts[deadletters.Sent]
 	ch.details = append(ch.details, "topic", s.Topic, "sent", sent, "skipped", handled-sent)
 	text := "The console has sent " + counted(sent, "letter") + " back."

@@ -108,12 +108,12 @@ func (r *request) resettable(ctx context.Context, name string) (g resettable, er
 	return g, cmp.Or(err, described[name].Err)
 }
 
-func (c *Console) showReset(w http.ResponseWriter, r *request) error {
+func (a *actions) showReset(r *request) error {
 	g, err := r.resettable(r.Context(), r.URL.Query().Get("id"))
 	if err != nil {
 		return err
 	}
-	return c.resetPage(w, r, newResetForm(r, g), nil)
+	return a.resetPage(r, newResetForm(r, g), nil)
 }
 
 func newResetForm(r *request, g resettable) resetForm {
@@ -123,20 +123,20 @@ func newResetForm(r *request, g resettable) resetForm {
 	}
 }
 
-func (c *Console) resetPage(w http.ResponseWriter, r *request, f resetForm, failure error) error {
+func (a *actions) resetPage(r *request, f resetForm, failure error) error {
 	if f.Queue {
 		r.visitor.section = queuesSection
 	}
-	f.Form = c.newForm(r, failure)
-	return c.showForm(w, r, f.Form, page{title: "Reset the offsets of " + f.Group, content: f.html()})
+	f.Form = a.newForm(r, failure)
+	return r.showForm(f.Form, page{title: "Reset the offsets of " + f.Group, content: f.html()})
 }
 
 // postReset shows a preview, or sets the offsets of the preview that the form names.
-func (c *Console) postReset(w http.ResponseWriter, r *request) error {
+func (a *actions) postReset(r *request) error {
 	name := r.URL.Query().Get("id")
 	var failure error
 	if preview := r.field("preview"); preview != "" {
-		if failure = c.perform(w, r, c.resetChange(r, name, preview)); failure == nil {
+		if failure = a.perform(r, a.resetChange(r, name, preview)); failure == nil {
 			return nil
 		}
 	}
@@ -146,12 +146,12 @@ func (c *Console) postReset(w http.ResponseWriter, r *request) error {
 	}
 	f := newResetForm(r, g)
 	if failure == nil {
-		failure = c.previewReset(r, g, &f)
+		failure = a.previewReset(r, g, &f)
 	}
-	return c.resetPage(w, r, f, failure)
+	return a.resetPage(r, f, failure)
 }
 
-func (c *Console) previewReset(r *request, g resettable, f *resetForm) error {
+func (a *actions) previewReset(r *request, g resettable, f *resetForm) error {
 	wanted, wantedErr := f.wanted(g)
 	target, targetErr := f.target()
 	if err := cmp.Or(wantedErr, targetErr); err != nil {
@@ -162,7 +162,7 @@ func (c *Console) previewReset(r *request, g resettable, f *resetForm) error {
 		return err
 	}
 	f.Preview, f.Partitions = rand.Text(), int64(len(plan))
-	c.actions.previews.add(f.Preview, r.session, &resetPlan{g.Name, plan})
+	a.previews.add(f.Preview, r.session, &resetPlan{g.Name, plan})
 	for _, o := range plan {
 		row := resetRow{Topic: o.Topic, Partition: o.Partition, Now: presentOffset(o), New: o.NewOffset, Lag: o.NewLag}
 		if row.Now >= 0 {
@@ -268,10 +268,10 @@ func unchanged(err error) problem {
 }
 
 // resetChange sets exactly the offsets of a preview.
-func (c *Console) resetChange(r *request, name, preview string) *change {
+func (a *actions) resetChange(r *request, name, preview string) *change {
 	ch := &change{action: "reset-offsets", needs: resetNeeds, details: []any{"group", name}}
 	ch.do = func(ctx context.Context) (outcome, error) {
-		plan, found := c.actions.previews.get(preview, r.session)
+		plan, found := a.previews.get(preview, r.session)
 		if !found || plan.group != name {
 			return outcome{}, errForm("Nothing has changed, because the preview is too old. Look at a new one.")
 		}
@@ -286,7 +286,7 @@ func (c *Console) resetChange(r *request, name, preview string) *change {
 		if err := plan.commit(ctx, r.admin, g); err != nil {
 			return outcome{}, err
 		}
-		c.actions.previews.remove(preview)
+		a.previews.remove(preview)
 		done := outcome{Title: "The offsets are reset", section: groupsSection, Links: []view{{Title: "Show the group", Address: address("/group", nil, "id", name)}}}
 		if g.isQueue() {
 			done.section, done.Links = queuesSection, []view{{Title: "Show the queue", Address: address("/queue", nil, "id", name)}}

@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -29,17 +28,17 @@ type writeForm struct {
 	Question, Agreement string
 }
 
-func (c *Console) showWrite(w http.ResponseWriter, r *request) error {
+func (a *actions) showWrite(r *request) error {
 	f, err := newWriteForm(r)
 	if err != nil {
 		return err
 	}
-	return c.writePage(w, r, f, nil)
+	return a.writePage(r, f, nil)
 }
 
-func (c *Console) writePage(w http.ResponseWriter, r *request, f writeForm, failure error) error {
-	f.Form = c.newForm(r, failure)
-	return c.showForm(w, r, f.Form, page{title: "Write a message to " + f.Topic, content: f.html()})
+func (a *actions) writePage(r *request, f writeForm, failure error) error {
+	f.Form = a.newForm(r, failure)
+	return r.showForm(f.Form, page{title: "Write a message to " + f.Topic, content: f.html()})
 }
 
 // newWriteForm returns the form with the fields of a request.
@@ -56,25 +55,27 @@ func newWriteForm(r *request) (writeForm, error) {
 	return f, err
 }
 
-func (c *Console) postWrite(w http.ResponseWriter, r *request) error {
+func (a *actions) postWrite(r *request) error {
 	f, err := newWriteForm(r)
 	if err != nil {
 		return err
 	}
 	record, err := f.record()
 	if err != nil {
-		return c.writePage(w, r, f, err)
+		return a.writePage(r, f, err)
 	}
 	// An agreement is for one key. If the user changes the key afterwards, the console asks again.
-	if f.Agreement = digest(f.Partition, string(record.Key), f.ValueForm); r.field("agreement") != f.Agreement {
-		if f.Question = destroys(r, record); f.Question != "" {
-			return c.writePage(w, r, f, nil)
-		}
+	f.Agreement = digest(f.Partition, string(record.Key), f.ValueForm)
+	if r.field("agreement") != f.Agreement {
+		f.Question = destroys(r, record)
+	}
+	if f.Question != "" {
+		return a.writePage(r, f, nil)
 	}
 	ch := &change{action: "write-message", needs: "WRITE on the topic"}
 	ch.details = []any{"topic", f.Topic, "bytes", len(record.Key) + len(record.Value), "tombstone", record.Value == nil}
 	ch.do = func(ctx context.Context) (outcome, error) {
-		if err := c.produce(ctx, r, record); err != nil {
+		if err := a.produce(ctx, r, record); err != nil {
 			return outcome{}, err
 		}
 		ch.details = append(ch.details, "partition", record.Partition, "offset", record.Offset)
@@ -88,8 +89,8 @@ func (c *Console) postWrite(w http.ResponseWriter, r *request) error {
 			},
 		}, nil
 	}
-	if err := c.perform(w, r, ch); err != nil {
-		return c.writePage(w, r, f, err)
+	if err := a.perform(r, ch); err != nil {
+		return a.writePage(r, f, err)
 	}
 	return nil
 }
@@ -106,13 +107,15 @@ func (f writeForm) record() (*kgo.Record, error) {
 	}
 	var err error
 	if f.Key != "" {
-		if record.Key, err = bytesOf("key", f.Key, f.KeyForm); err != nil {
+		record.Key, err = bytesOf("key", f.Key, f.KeyForm)
+		if err != nil {
 			return nil, err
 		}
 	}
 	switch {
 	case f.ValueForm != "null":
-		if record.Value, err = bytesOf("value", f.Value, f.ValueForm); err != nil {
+		record.Value, err = bytesOf("value", f.Value, f.ValueForm)
+		if err != nil {
 			return nil, err
 		}
 	case f.Value != "" || f.Key == "":
@@ -168,12 +171,12 @@ func isCompacted(r *request, topic string) (compacted, known bool) {
 }
 
 // produce writes a record as the user, and sets its partition and offset.
-func (c *Console) produce(ctx context.Context, r *request, record *kgo.Record) error {
+func (a *actions) produce(ctx context.Context, r *request, record *kgo.Record) error {
 	options := []kgo.Opt{kgo.RecordDeliveryTimeout(writeTime), kgo.MetadataMinAge(100 * time.Millisecond), kgo.ProducerBatchCompression(kgo.NoCompression())}
 	if record.Partition >= 0 {
 		options = append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	producer, release, err := c.connectWith(ctx, r, options...)
+	producer, release, err := a.connectWith(ctx, r, options...)
 	if err != nil {
 		return err
 	}

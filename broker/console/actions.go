@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"slices"
@@ -16,7 +17,7 @@ import (
 )
 
 // An action changes the cluster. Its form is a GET and its change a POST of the same path. The POST goes
-// through [Console.posted], which checks where it comes from, and through [Console.perform], which makes
+// through [actions.posted], which checks where it comes from, and through [actions.perform], which makes
 // the change once and logs it.
 
 const (
@@ -25,8 +26,12 @@ const (
 	maxPreviews = 32 // of resets; each has up to all partitions of a group
 )
 
-// actions has the state of the console's actions.
+// actions shows the forms of actions, and makes their changes. It is safe for concurrent use.
 type actions struct {
+	enabled  bool
+	connect  connectFunc
+	messages *messages // limits the actions that read dead letters
+	logger   *slog.Logger
 	guard    *guard
 	results  recent[*result]
 	previews recent[*resetPlan]
@@ -34,8 +39,8 @@ type actions struct {
 	stop     context.CancelFunc
 }
 
-func newActions(hosts []string) *actions {
-	a := &actions{guard: newGuard(hosts)}
+func newActions(cfg Config, ms *messages) *actions {
+	a := &actions{enabled: cfg.Actions, connect: cfg.Connect, messages: ms, logger: cfg.Logger, guard: newGuard(cfg.ActionHosts)}
 	a.results.limit, a.previews.limit = maxResults, maxPreviews
 	a.running, a.stop = context.WithCancel(context.Background())
 	return a
@@ -49,32 +54,24 @@ const (
 	resultPath = "/actions/result"
 )
 
-type handler = func(w http.ResponseWriter, r *request) error
-
-func (c *Console) actionRoutes() []route {
-	all := []route{{path: resultPath, handle: c.allowed(c.showResult)}}
-	for _, a := range []struct {
-		path       string
-		section    section
-		show, post handler
-	}{
-		{writePath, topicsSection, c.showWrite, c.postWrite},
-		{createPath, topicsSection, c.showCreate, c.postCreate},
-		{resetPath, groupsSection, c.showReset, c.postReset},
-		{resendPath, queuesSection, c.showResend, c.postResend},
-	} {
-		all = append(all,
-			route{path: a.path, section: a.section, limit: actionLimit, handle: c.allowed(a.show)},
-			route{path: a.path, method: http.MethodPost, section: a.section, limit: actionLimit, handle: c.allowed(c.posted(a.post))})
+func (a *actions) routes() []route {
+	form := func(path string, s section, show, post handler) []route {
+		return []route{
+			{path: path, section: s, limit: actionLimit, handle: a.allowed(show)},
+			{path: path, method: http.MethodPost, section: s, limit: actionLimit, handle: a.allowed(a.posted(post))},
+		}
 	}
-	return all
+	return slices.Concat(
+		form(writePath, topicsSection, a.showWrite, a.postWrite),
+		form(createPath, topicsSection, a.showCreate, a.postCreate),
+		form(resetPath, groupsSection, a.showReset, a.postReset),
+		form(resendPath, queuesSection, a.showResend, a.postResend),
+		[]route{{path: resultPath, handle: a.allowed(a.showResult)}},
+	)
 }
 
 // actionLinks returns the actions to which a page leads.
-func (c *Console) actionLinks(u *url.URL) []view {
-	if !c.cfg.Actions {
-		return nil
-	}
+func actionLinks(u *url.URL) []view {
 	q := u.Query()
 	reset := view{Title: "Reset offsets", Address: address(resetPath, nil, "id", q.Get("id"))}
 	switch u.Path {
@@ -93,26 +90,26 @@ func (c *Console) actionLinks(u *url.URL) []view {
 }
 
 // allowed refuses a request unless actions are on.
-func (c *Console) allowed(next handler) handler {
-	return func(w http.ResponseWriter, r *request) error {
-		if !c.cfg.Actions {
+func (a *actions) allowed(next handler) handler {
+	return func(r *request) error {
+		if !a.enabled {
 			return problem{status: http.StatusForbidden, title: "Actions are off", text: "This console changes nothing. To allow actions, start the broker with metrics.listener.console.actions=true."}
 		}
-		if err := c.actions.guard.checkHost(r.Request, r.session); err != nil {
+		if err := a.guard.checkHost(r.Request, r.session); err != nil {
 			return err
 		}
-		return next(w, r)
+		return next(r)
 	}
 }
 
 // posted reads a form, and refuses it unless this console has given it to this session.
-func (c *Console) posted(next handler) handler {
-	return func(w http.ResponseWriter, r *request) error {
-		if err := c.actions.guard.readForm(w, r.Request, r.session); err != nil {
-			c.cfg.Logger.Warn("the console has refused a form", "path", r.URL.Path, "user", r.principal(), "client", r.RemoteAddr, "err", err)
+func (a *actions) posted(next handler) handler {
+	return func(r *request) error {
+		if err := a.guard.readForm(r.response, r.Request, r.session); err != nil {
+			a.logger.Warn("the console has refused a form", "path", r.URL.Path, "user", r.principal(), "client", r.RemoteAddr, "err", err)
 			return err
 		}
-		return next(w, r)
+		return next(r)
 	}
 }
 
@@ -128,8 +125,8 @@ type actionForm struct {
 }
 
 // newForm returns a form for the page of a request. failure may be nil.
-func (c *Console) newForm(r *request, failure error) actionForm {
-	f := actionForm{Address: r.URL.RequestURI(), Token: c.actions.guard.token(r.session), status: http.StatusOK}
+func (a *actions) newForm(r *request, failure error) actionForm {
+	f := actionForm{Address: r.URL.RequestURI(), Token: a.guard.token(r.session), status: http.StatusOK}
 	if failure != nil {
 		p := asProblem(failure)
 		f.Error, f.status = p.text, p.status
@@ -138,9 +135,9 @@ func (c *Console) newForm(r *request, failure error) actionForm {
 }
 
 // showForm responds with a page that never loads itself again, because that would lose the input.
-func (c *Console) showForm(w http.ResponseWriter, r *request, f actionForm, p page) error {
+func (r *request) showForm(f actionForm, p page) error {
 	p.still = true
-	c.write(w, f.status, r.visitor, p)
+	r.layout.write(r.response, f.status, r.visitor, p)
 	return nil
 }
 
@@ -178,39 +175,38 @@ type result struct {
 //
 // A double click sends a form twice, and cancels the first request. So a change goes on without its request, and
 // the same form gets the same result.
-func (c *Console) perform(w http.ResponseWriter, r *request, ch *change) error {
+func (a *actions) perform(r *request, ch *change) error {
 	id := digest(r.URL.RequestURI(), r.PostForm.Encode())
-	res, isNew := c.actions.results.add(id, r.session, &result{done: make(chan struct{})})
+	res, isNew := a.results.add(id, r.session, &result{done: make(chan struct{})})
 	if isNew {
-		c.run(r, ch, res)
+		a.run(r, ch, res)
 		if res.err != nil {
-			c.actions.results.remove(id) // the user may try again
+			a.results.remove(id) // the user may try again
 		}
 	}
 	<-res.done
 	if res.err != nil {
 		return res.err
 	}
-	http.Redirect(w, r.Request, address(resultPath, nil, "id", id), http.StatusSeeOther)
-	return nil
+	return r.redirect(address(resultPath, nil, "id", id))
 }
 
-func (c *Console) run(r *request, ch *change, res *result) {
+func (a *actions) run(r *request, ch *change, res *result) {
 	defer close(res.done)
-	ctx, cancel := context.WithTimeout(c.actions.running, actionLimit)
+	ctx, cancel := context.WithTimeout(a.running, actionLimit)
 	defer cancel()
 	var err error
 	res.outcome, err = ch.do(ctx)
 	details := slices.Concat([]any{"action", ch.action, "user", r.principal(), "client", r.RemoteAddr}, ch.details)
 	if err == nil {
-		c.cfg.Logger.Info("an action in the console has changed the cluster", details...)
+		a.logger.Info("an action in the console has changed the cluster", details...)
 		return
 	}
 	p := ch.explain(r, err)
 	if errors.As(err, new(problem)) {
 		err = errors.New(p.text)
 	}
-	c.cfg.Logger.Warn("an action in the console has failed", append(details, "err", err)...)
+	a.logger.Warn("an action in the console has failed", append(details, "err", err)...)
 	res.err = p
 }
 
@@ -234,8 +230,8 @@ func (r *request) denied(needs string) problem {
 }
 
 // connectWith returns a further client of the user. It is closed when ctx ends, which also ends a produce that waits.
-func (c *Console) connectWith(ctx context.Context, r *request, options ...kgo.Opt) (client *kgo.Client, release func(), err error) {
-	client, err = c.cfg.Connect(ctx, r.session.user, r.session.password, options...)
+func (a *actions) connectWith(ctx context.Context, r *request, options ...kgo.Opt) (client *kgo.Client, release func(), err error) {
+	client, err = a.connect(ctx, r.session.user, r.session.password, options...)
 	if err != nil {
 		return nil, nil, problem{status: http.StatusServiceUnavailable, text: "Nothing has changed, because the console cannot connect to the cluster: " + explain(err) + "."}
 	}
@@ -247,8 +243,8 @@ func (c *Console) connectWith(ctx context.Context, r *request, options ...kgo.Op
 	}, nil
 }
 
-func (c *Console) showResult(w http.ResponseWriter, r *request) error {
-	res, found := c.actions.results.get(r.URL.Query().Get("id"), r.session)
+func (a *actions) showResult(r *request) error {
+	res, found := a.results.get(r.URL.Query().Get("id"), r.session)
 	if found {
 		<-res.done
 	}
@@ -256,7 +252,7 @@ func (c *Console) showResult(w http.ResponseWriter, r *request) error {
 		return problem{status: http.StatusNotFound, title: "This result is gone", text: "The console keeps results for a short time. The log of the broker has all actions."}
 	}
 	r.visitor.section = res.outcome.section
-	return c.showForm(w, r, actionForm{status: http.StatusOK}, page{title: res.outcome.Title, content: res.outcome.html()})
+	return r.showForm(actionForm{status: http.StatusOK}, page{title: res.outcome.Title, content: res.outcome.html()})
 }
 
 // field returns a field of the form without the spaces around it.
@@ -274,7 +270,8 @@ func pairs(text, what string) (all [][2]string, err error) {
 			continue
 		}
 		name, value, found := strings.Cut(line, "=")
-		if name = strings.TrimSpace(name); !found || name == "" {
+		name = strings.TrimSpace(name)
+		if !found || name == "" {
 			return nil, errForm("%s is not %s. Write name=value, one in each line.", quote(line), what)
 		}
 		all = append(all, [2]string{name, value})

@@ -22,7 +22,7 @@ type activityPage struct {
 
 const busiestTopics = 20
 
-func (c *Console) showActivity(w http.ResponseWriter, r *request) error {
+func showActivity(r *request) error {
 	brokers, err := r.liveBrokers(r.Context())
 	if err != nil {
 		return err
@@ -61,7 +61,7 @@ func (c *Console) showActivity(w http.ResponseWriter, r *request) error {
 			newPlot("latency", "Latency", latency, seconds, span, s, []string{"99% of produces", "Half of them", "99% of fetches"}, history.ProduceP99, history.ProduceP50, history.FetchP99),
 		}
 	}
-	return c.show(w, r, page{title: title, scripts: []string{"plot.js"}, content: p.html()})
+	return r.show(page{title: title, scripts: []string{"plot.js"}, content: p.html()})
 }
 
 // busiest returns the topics with the most traffic on these brokers together.

@@ -2,7 +2,6 @@ package console
 
 import (
 	"net"
-	"net/http"
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -23,7 +22,7 @@ type clusterPage struct {
 	Bytes      int64
 }
 
-func (c *Console) showCluster(w http.ResponseWriter, r *request) error {
+func showCluster(r *request) error {
 	versions := make(chan map[int32]string, 1)
 	go func() { versions <- r.versions() }()
 	o, err := r.overview()
@@ -42,5 +41,5 @@ func (c *Console) showCluster(w http.ResponseWriter, r *request) error {
 			p.Bytes = max(p.Bytes, 0) + d.Bytes
 		}
 	}
-	return c.show(w, r, page{title: "Cluster", content: p.html()})
+	return r.show(page{title: "Cluster", content: p.html()})
 }

@@ -28,13 +28,13 @@ func configurationAddress(broker int32, search string) string {
 	return address("/configuration", nil, "broker", strconv.Itoa(int(broker)), "q", search)
 }
 
-func (c *Console) showConfiguration(w http.ResponseWriter, r *request) error {
+func showConfiguration(r *request) error {
 	o, err := r.overview()
 	if err != nil {
 		return err
 	}
 	query := r.URL.Query()
-	p := configurationPage{Broker: c.cfg.BrokerID, List: &list{Path: "/configuration", SearchLabel: "Name or value contains", Search: query.Get("q"), query: query}}
+	p := configurationPage{Broker: r.layout.brokerID, List: &list{Path: "/configuration", SearchLabel: "Name or value contains", Search: query.Get("q"), query: query}}
 	if id, err := strconv.ParseInt(query.Get("broker"), 10, 32); err == nil {
 		p.Broker = int32(id)
 	}
@@ -52,5 +52,5 @@ func (c *Console) showConfiguration(w http.ResponseWriter, r *request) error {
 	if p.Settings != nil {
 		p.Settings.only(p.List.Search)
 	}
-	return c.show(w, r, page{title: "Configuration", content: p.html()})
+	return r.show(page{title: "Configuration", content: p.html()})
 }

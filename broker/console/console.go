@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"net/http"
-	"net/url"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -75,14 +74,12 @@ const (
 
 // Console serves the pages. It is safe for concurrent use.
 type Console struct {
-	cfg       Config
-	sessions  *sessions
-	actions   *actions
-	files     files
-	mux       http.ServeMux
-	requests  semaphore // all pages
-	reading   semaphore // requests that read messages
-	downloads semaphore
+	layout   *layout
+	logins   *logins
+	messages *messages
+	actions  *actions
+	mux      http.ServeMux
+	requests semaphore // limits all pages
 }
 
 var _ http.Handler = (*Console)(nil)
@@ -90,24 +87,25 @@ var _ http.Handler = (*Console)(nil)
 // New returns the console. It connects to the cluster when somebody looks.
 func New(cfg Config) *Console {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
-	cfg.Attempts = cmp.Or(cfg.Attempts, new(authlimit.Limit))
 	if cfg.Trusts == nil {
 		cfg.Trusts = func(*http.Request) bool { return true }
 	}
-	c := &Console{
-		cfg: cfg, sessions: newSessions(cfg.Connect), files: readFiles(),
-		requests: make(semaphore, maxRequests), reading: make(semaphore, maxReaders), downloads: make(semaphore, maxReaders),
+	c := &Console{messages: newMessages(cfg.Schemas), requests: make(semaphore, maxRequests)}
+	c.layout = &layout{files: readFiles(), brokerID: cfg.BrokerID, version: cfg.Version, logins: cfg.Logins, actions: cfg.Actions, logger: cfg.Logger}
+	c.logins = &logins{
+		enabled: cfg.Logins, open: cfg.Open, trusts: cfg.Trusts, authenticate: cfg.Authenticate,
+		attempts: cmp.Or(cfg.Attempts, new(authlimit.Limit)), sessions: newSessions(cfg.Connect), layout: c.layout, logger: cfg.Logger,
 	}
-	c.actions = newActions(cfg.ActionHosts)
-	for _, r := range append(c.routes(), c.actionRoutes()...) {
+	c.actions = newActions(cfg, c.messages)
+	for _, r := range append(pageRoutes(c.messages), c.actions.routes()...) {
 		c.mux.Handle(cmp.Or(r.method, http.MethodGet)+" "+r.path, c.page(r))
 	}
-	c.mux.HandleFunc("GET /login", c.showLogin)
-	c.mux.HandleFunc("POST /login", c.logIn)
-	c.mux.HandleFunc("POST /logout", c.logOut)
-	c.mux.Handle("GET /static/{file}", c.files)
+	c.mux.HandleFunc("GET /login", c.logins.showLogin)
+	c.mux.HandleFunc("POST /login", c.logins.logIn)
+	c.mux.HandleFunc("POST /logout", c.logins.logOut)
+	c.mux.Handle("GET /static/{file}", c.layout.files)
 	c.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		c.fail(w, c.visitor(r), problem{status: http.StatusNotFound, title: "There is no such page", text: "The address is wrong, or the page has moved. The menu leads to all pages."})
+		c.layout.fail(w, c.logins.visitor(r), problem{status: http.StatusNotFound, title: "There is no such page", text: "The address is wrong, or the page has moved. The menu leads to all pages."})
 	})
 	return c
 }
@@ -115,8 +113,8 @@ func New(cfg Config) *Console {
 // Close ends all actions and sessions, and closes their connections.
 func (c *Console) Close() {
 	c.actions.stop()
-	c.sessions.close()
-	c.cfg.Schemas.Close()
+	c.logins.sessions.close()
+	c.messages.registry.Close()
 }
 
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -136,57 +134,33 @@ func (c *Console) page(rt route) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, hr *http.Request) {
 		ctx, cancel := context.WithTimeout(hr.Context(), cmp.Or(rt.limit, pageLimit))
 		defer cancel()
-		v := c.visitor(hr)
+		v := c.logins.visitor(hr)
 		v.section = rt.section
 		leave, err := c.requests.acquire(ctx)
 		if err != nil {
-			c.fail(w, v, asProblem(err))
+			c.layout.fail(w, v, asProblem(err))
 			return
 		}
 		defer leave()
-		s := c.session(hr)
+		s := c.logins.session(hr)
 		if s == nil {
-			c.refuse(w, hr, v)
+			c.logins.refuse(w, hr, v)
 			return
 		}
-		client, release, err := c.connect(ctx, s)
+		client, release, err := c.logins.connect(ctx, s)
 		if err != nil {
 			if errors.Is(err, ErrLogin) { // the user was deleted, or has another password
-				c.sessions.end(s)
-				c.refuse(w, hr, v)
+				c.logins.sessions.end(s)
+				c.logins.refuse(w, hr, v)
 				return
 			}
-			c.fail(w, v, problem{status: http.StatusServiceUnavailable, title: "The cluster does not respond", text: "The console cannot connect to it: " + explain(err) + "."})
+			c.layout.fail(w, v, problem{status: http.StatusServiceUnavailable, title: "The cluster does not respond", text: "The console cannot connect to it: " + explain(err) + "."})
 			return
 		}
 		defer release()
-		r := &request{Request: hr.WithContext(ctx), visitor: v, session: s, client: client, admin: newAdmin(client)}
-		if err := rt.handle(w, r); err != nil {
-			c.fail(w, v, asProblem(err))
+		r := &request{Request: hr.WithContext(ctx), response: w, layout: c.layout, visitor: v, session: s, client: client, admin: newAdmin(client)}
+		if err := rt.handle(r); err != nil {
+			c.layout.fail(w, v, asProblem(err))
 		}
 	})
-}
-
-// connect returns the client of a session whose password is still valid. Brokers do not close the connections
-// of a deleted user, so an open client proves nothing.
-func (c *Console) connect(ctx context.Context, s *session) (client *kgo.Client, release func(), err error) {
-	if s.id != anonymous {
-		if err := c.cfg.Authenticate(s.user, s.password); err != nil {
-			return nil, nil, err
-		}
-	}
-	return s.connect(ctx)
-}
-
-// refuse responds to somebody who may not look: with the login form, if a login helps.
-func (c *Console) refuse(w http.ResponseWriter, r *http.Request, v visitor) {
-	if c.cfg.Logins {
-		http.Redirect(w, r, "/login?to="+url.QueryEscape(r.URL.RequestURI()), http.StatusSeeOther)
-		return
-	}
-	why := "The console connects as a Kafka client, and no listener of this broker accepts it. Add a listener with PLAINTEXT, or one with SASL and PLAIN or SCRAM."
-	if !c.cfg.Trusts(r) {
-		why = "Other machines need a login. Add a listener with SASL and PLAIN or SCRAM, or open the console as localhost on the broker's own machine. For development, metrics.listener.console.open=true opens it to everybody."
-	}
-	c.fail(w, v, problem{status: http.StatusForbidden, title: "The console is closed", text: why})
 }

@@ -15,16 +15,16 @@ import (
 )
 
 // export sends all messages that a search finds as JSON Lines, in the format of "gracchus consume".
-func (c *Console) export(w http.ResponseWriter, r *request) error {
-	release, err := c.downloads.acquire(r.Context())
+func (ms *messages) export(r *request) error {
+	release, err := ms.downloads.acquire(r.Context())
 	if err != nil {
 		return err
 	}
 	defer release()
 	name := r.URL.Query().Get("topic")
-	topic, err := r.openTopic(name)
+	topic, err := search.Open(r.Context(), r.client, name)
 	if err != nil {
-		return err
+		return messageProblem(name, err)
 	}
 	p, q, err := parseMessageQuery(r.URL.Query(), topic)
 	if err != nil {
@@ -33,9 +33,8 @@ func (c *Console) export(w http.ResponseWriter, r *request) error {
 	if r.URL.Query().Get("partition") == "" && !p.Guessed { // an export has no limit for partitions
 		q.Partitions = nil
 	}
-	topic.DecoderWaits = c.cfg.Schemas != nil
-	topic.Decoder = c.decoder(r.Context(), topic.Name)
-	e := &exporter{response: w, topic: topic}
+	ms.setDecoder(r.Context(), topic)
+	e := &exporter{response: r.response, topic: topic}
 	e.lines.Out = bufio.NewWriterSize(e, 32<<10)
 	err = topic.Each(r.Context(), *q, e.message, e.undecoded)
 	if err != nil && !e.begun {
@@ -91,7 +90,8 @@ func (e *exporter) message(m search.Message) error {
 }
 
 func (e *exporter) undecoded(partition int32, offset int64, err error) {
-	if e.skipped++; e.skipped == 1 {
+	e.skipped++
+	if e.skipped == 1 {
 		e.firstSkipped = fmt.Errorf("at offset %d of partition %d: %w", offset, partition, err)
 	}
 }

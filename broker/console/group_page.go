@@ -65,7 +65,7 @@ type lagRow struct {
 	Host      string
 }
 
-func (c *Console) showGroup(w http.ResponseWriter, r *request) error {
+func showGroup(r *request) error {
 	name := r.URL.Query().Get("id")
 	var (
 		reads     sync.WaitGroup
@@ -83,8 +83,7 @@ func (c *Console) showGroup(w http.ResponseWriter, r *request) error {
 		return group.Err
 	}
 	if group.Type == facts.ShareGroup {
-		http.Redirect(w, r.Request, address("/queue", nil, "id", name), http.StatusSeeOther)
-		return nil
+		return r.redirect(address("/queue", nil, "id", name))
 	}
 	if committed.Err != nil {
 		p.Notes = append(p.Notes, "The committed offsets are missing: "+explain(committed.Err)+".")
@@ -114,7 +113,7 @@ func (c *Console) showGroup(w http.ResponseWriter, r *request) error {
 	l.SearchLabel = "Topic contains"
 	p.List = l
 	p.Plots = r.groupPlots(name, p.Broker)
-	return c.show(w, r, page{title: name, scripts: []string{"plot.js"}, content: p.html()})
+	return r.show(page{title: name, scripts: []string{"plot.js"}, content: p.html()})
 }
 
 // lagOrders are the columns by which the partitions of a group can be sorted.

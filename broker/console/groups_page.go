@@ -2,7 +2,6 @@ package console
 
 import (
 	"errors"
-	"net/http"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,7 +29,7 @@ var groupOrders = map[string]order[groupSummary]{
 	"lag":   bySize(func(g groupSummary) int64 { return g.Lag }),
 }
 
-func (c *Console) showGroups(w http.ResponseWriter, r *request) error {
+func showGroups(r *request) error {
 	all, err := r.groups()
 	if err != nil {
 		return err
@@ -55,5 +54,5 @@ func (c *Console) showGroups(w http.ResponseWriter, r *request) error {
 	if failure != nil {
 		p.Notes = append(p.Notes[:len(p.Notes):len(p.Notes)], "The members of some groups are missing: "+explain(failure)+".")
 	}
-	return c.show(w, r, page{title: "Groups", content: p.html()})
+	return r.show(page{title: "Groups", content: p.html()})
 }

@@ -4,13 +4,28 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"net/url"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/gracchus-mq/gracchus/broker/internal/authlimit"
 )
+
+// logins decides who may look, and lets users log in and out. It is safe for concurrent use.
+type logins struct {
+	enabled      bool // users can log in
+	open         bool // trusted requests need no login
+	trusts       func(*http.Request) bool
+	authenticate func(user, password string) error
+	attempts     *authlimit.Limit
+	sessions     *sessions
+	layout       *layout
+	logger       *slog.Logger
+}
 
 // visitor is what the frame of a page shows about a request.
 type visitor struct {
@@ -20,25 +35,49 @@ type visitor struct {
 	refresh int    // the browser loads the page again after so many seconds; 0: it does not
 }
 
-func (c *Console) visitor(r *http.Request) visitor {
+func (l *logins) visitor(r *http.Request) visitor {
 	v := visitor{path: r.URL.RequestURI()}
-	if s := c.session(r); s != nil {
+	if s := l.session(r); s != nil {
 		v.user = s.user
 	}
 	return v
 }
 
 // session returns the session to which a request belongs, or nil if its user has to log in first.
-func (c *Console) session(r *http.Request) *session {
+func (l *logins) session(r *http.Request) *session {
 	if cookie, err := r.Cookie(cookieName(r)); err == nil && cookie.Value != anonymous {
-		if s := c.sessions.find(cookie.Value); s != nil {
+		if s := l.sessions.find(cookie.Value); s != nil {
 			return s
 		}
 	}
-	if c.cfg.Open && c.cfg.Trusts(r) {
-		return c.sessions.anonymous()
+	if l.open && l.trusts(r) {
+		return l.sessions.anonymous()
 	}
 	return nil
+}
+
+// connect returns the client of a session whose password is still valid. Brokers do not close the connections
+// of a deleted user, so an open client proves nothing.
+func (l *logins) connect(ctx context.Context, s *session) (client *kgo.Client, release func(), err error) {
+	if s.id != anonymous {
+		if err := l.authenticate(s.user, s.password); err != nil {
+			return nil, nil, err
+		}
+	}
+	return l.sessions.connect(ctx, s)
+}
+
+// refuse responds to somebody who may not look: with the login form, if a login helps.
+func (l *logins) refuse(w http.ResponseWriter, r *http.Request, v visitor) {
+	if l.enabled {
+		http.Redirect(w, r, "/login?to="+url.QueryEscape(r.URL.RequestURI()), http.StatusSeeOther)
+		return
+	}
+	why := "The console connects as a Kafka client, and no listener of this broker accepts it. Add a listener with PLAINTEXT, or one with SASL and PLAIN or SCRAM."
+	if !l.trusts(r) {
+		why = "Other machines need a login. Add a listener with SASL and PLAIN or SCRAM, or open the console as localhost on the broker's own machine. For development, metrics.listener.console.open=true opens it to everybody."
+	}
+	l.layout.fail(w, v, problem{status: http.StatusForbidden, title: "The console is closed", text: why})
 }
 
 // cookieName contains the port, because browsers send cookies to all ports of a host. Several brokers
@@ -59,38 +98,38 @@ type loginForm struct {
 	Error string
 }
 
-func (c *Console) showLogin(w http.ResponseWriter, r *http.Request) {
-	if !c.cfg.Logins {
+func (l *logins) showLogin(w http.ResponseWriter, r *http.Request) {
+	if !l.enabled {
 		http.Redirect(w, r, "/", http.StatusSeeOther)
 		return
 	}
-	c.loginPage(w, r, http.StatusOK, loginForm{To: ownPath(r.URL.Query().Get("to"))})
+	l.loginPage(w, http.StatusOK, loginForm{To: ownPath(r.URL.Query().Get("to"))})
 }
 
-func (c *Console) loginPage(w http.ResponseWriter, r *http.Request, status int, form loginForm) {
-	c.write(w, status, visitor{}, page{title: "Log in", content: form.html()})
+func (l *logins) loginPage(w http.ResponseWriter, status int, form loginForm) {
+	l.layout.write(w, status, visitor{}, page{title: "Log in", content: form.html()})
 }
 
 // maxLoginBytes is the size of a login form with the longest names that make sense.
 const maxLoginBytes = 16 << 10
 
-func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
+func (l *logins) logIn(w http.ResponseWriter, r *http.Request) {
 	r.Body = http.MaxBytesReader(w, r.Body, maxLoginBytes)
 	if err := r.ParseForm(); err != nil {
-		c.loginPage(w, r, http.StatusBadRequest, loginForm{To: "/", Error: "The form could not be read. Try again."})
+		l.loginPage(w, http.StatusBadRequest, loginForm{To: "/", Error: "The form could not be read. Try again."})
 		return
 	}
 	form := loginForm{User: r.PostForm.Get("user"), To: ownPath(r.PostForm.Get("to"))}
 	password := r.PostForm.Get("password")
-	if !c.cfg.Logins || form.User == "" || password == "" {
+	if !l.enabled || form.User == "" || password == "" {
 		form.Error = "Enter a user name and a password."
-		c.loginPage(w, r, http.StatusBadRequest, form)
+		l.loginPage(w, http.StatusBadRequest, form)
 		return
 	}
-	end, err := c.cfg.Attempts.Begin(r.Context(), r.RemoteAddr)
+	end, err := l.attempts.Begin(r.Context(), r.RemoteAddr)
 	if err != nil {
 		form.Error = "There were too many failed logins. Try again in a minute."
-		c.loginPage(w, r, http.StatusTooManyRequests, form)
+		l.loginPage(w, http.StatusTooManyRequests, form)
 		return
 	}
 	result := authlimit.Failed
@@ -98,30 +137,30 @@ func (c *Console) logIn(w http.ResponseWriter, r *http.Request) {
 	// A client that hangs up must not turn a failure into an attempt that does not count.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), pageLimit)
 	defer cancel()
-	client, err := c.cfg.Connect(ctx, form.User, password)
+	client, err := l.sessions.dial(ctx, form.User, password)
 	switch {
 	case errors.Is(err, ErrLogin):
-		c.cfg.Logger.Warn("login at the console failed", "user", fmt.Sprintf("%.100s", form.User), "client", r.RemoteAddr)
+		l.logger.Warn("login at the console failed", "user", fmt.Sprintf("%.100s", form.User), "client", r.RemoteAddr)
 		form.Error = "The user name or the password is wrong."
-		c.loginPage(w, r, http.StatusUnauthorized, form)
+		l.loginPage(w, http.StatusUnauthorized, form)
 		return
 	case err != nil:
 		result = authlimit.Unchecked // the cluster is the reason
 		form.Error = "The cluster does not respond: " + explain(err) + "."
-		c.loginPage(w, r, http.StatusServiceUnavailable, form)
+		l.loginPage(w, http.StatusServiceUnavailable, form)
 		return
 	}
 	result = authlimit.Succeeded
-	if old := c.session(r); old != nil && old.id != anonymous {
-		c.sessions.end(old)
+	if old := l.session(r); old != nil && old.id != anonymous {
+		l.sessions.end(old)
 	}
-	http.SetCookie(w, cookie(r, c.sessions.start(form.User, password, client).id, 0))
+	http.SetCookie(w, cookie(r, l.sessions.start(form.User, password, client).id, 0))
 	http.Redirect(w, r, form.To, http.StatusSeeOther)
 }
 
-func (c *Console) logOut(w http.ResponseWriter, r *http.Request) {
-	if s := c.session(r); s != nil && s.id != anonymous {
-		c.sessions.end(s)
+func (l *logins) logOut(w http.ResponseWriter, r *http.Request) {
+	if s := l.session(r); s != nil && s.id != anonymous {
+		l.sessions.end(s)
 	}
 	http.SetCookie(w, cookie(r, "", -1))
 	http.Redirect(w, r, "/", http.StatusSeeOther)

@@ -140,7 +140,7 @@ func TestIdleSessions(t *testing.T) {
 		defer all.close()
 		use := func(s *session) {
 			t.Helper()
-			client, release, err := s.connect(t.Context())
+			client, release, err := all.connect(t.Context(), s)
 			if err != nil || client == nil {
 				t.Fatal(err)
 			}
@@ -160,11 +160,11 @@ func TestIdleSessions(t *testing.T) {
 		if all.find(s.id) != nil || all.sweeps != nil {
 			t.Error("the session has not ended")
 		}
-		if _, _, err := s.connect(t.Context()); !errors.Is(err, errEnded) {
+		if _, _, err := all.connect(t.Context(), s); !errors.Is(err, errEnded) {
 			t.Errorf("connected in a session that has ended: %v", err)
 		}
 		held := all.start("bob", "secret", nil)
-		_, release, err := held.connect(t.Context())
+		_, release, err := all.connect(t.Context(), held)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -69,7 +69,7 @@ func parsePosition(values url.Values) (position, error) {
 	return position{values.Get("topic"), int32(partition), offset}, nil
 }
 
-func (c *Console) showMessage(w http.ResponseWriter, r *request) error {
+func (ms *messages) showMessage(r *request) error {
 	values := r.URL.Query()
 	from, _ := strconv.Atoi(values.Get("from"))
 	from = min(max(from, 0), math.MaxInt32)
@@ -78,7 +78,7 @@ func (c *Console) showMessage(w http.ResponseWriter, r *request) error {
 	if from == 0 && wanted != asHex && wanted != asText {
 		cut.Value.Length = maxJSON
 	}
-	at, m, err := c.readMessage(r, cut)
+	at, m, err := ms.readMessage(r, cut)
 	if err != nil {
 		return err
 	}
@@ -118,30 +118,22 @@ func (c *Console) showMessage(w http.ResponseWriter, r *request) error {
 	list := url.Values{"topic": {at.topic}, "partition": {strconv.Itoa(int(m.Partition))}}
 	p.Earlier = address("/messages", list, "at", strconv.FormatInt(m.Offset, 10), "back", "1")
 	p.Later = address("/messages", list, "at", strconv.FormatInt(m.Offset+1, 10))
-	return c.show(w, r, page{title: fmt.Sprintf("Message %s of partition %d", formatCount(m.Offset), m.Partition), content: p.html()})
+	return r.show(page{title: fmt.Sprintf("Message %s of partition %d", formatCount(m.Offset), m.Partition), content: p.html()})
 }
 
 // readMessage returns the message at the position in the address, or the next one after it.
-func (c *Console) readMessage(r *request, cut search.Cut) (position, search.Message, error) {
+func (ms *messages) readMessage(r *request, cut search.Cut) (position, search.Message, error) {
 	at, err := parsePosition(r.URL.Query())
 	if err != nil {
 		return at, search.Message{}, err
 	}
-	release, err := c.reading.acquire(r.Context())
+	topic, done, err := ms.open(r.Context(), r.client, at.topic)
 	if err != nil {
-		return at, search.Message{}, err
+		return at, search.Message{}, messageProblem(at.topic, err)
 	}
-	defer release()
-	topic, err := r.openTopic(at.topic)
-	if err != nil {
-		return at, search.Message{}, err
-	}
-	defer c.decodeFor(r.Context(), topic)()
+	defer done()
 	m, err := topic.Message(r.Context(), at.partition, at.offset, cut)
-	if err != nil {
-		return at, m, messageProblem(at.topic, err)
-	}
-	return at, m, nil
+	return at, m, messageProblem(at.topic, err)
 }
 
 // showValue sets the part of the value that the page shows.
@@ -177,7 +169,7 @@ func asForm(c search.Content, from int, wanted form) contents {
 }
 
 // download sends a key, a value or a header as a file. Browsers save it and do not open it.
-func (c *Console) download(w http.ResponseWriter, r *request) error {
+func (ms *messages) download(r *request) error {
 	values := r.URL.Query()
 	all := search.Range{Length: math.MaxInt32}
 	var cut search.Cut
@@ -191,17 +183,17 @@ func (c *Console) download(w http.ResponseWriter, r *request) error {
 		if err != nil || n < 0 {
 			return errInput("%s is not the number of a header.", quote(values.Get("header")))
 		}
-		cut.FirstHeader, cut.Headers, cut.HeaderBytes = n, 1, all.Length
+		cut = search.Cut{FirstHeader: n, Headers: 1, HeaderBytes: all.Length}
 	default:
 		return errInput("A message has no part %s, only a key, a value and headers.", quote(part))
 	}
 	// A slow browser keeps the content in memory until it has all of it.
-	release, err := c.downloads.acquire(r.Context())
+	release, err := ms.downloads.acquire(r.Context())
 	if err != nil {
 		return err
 	}
 	defer release()
-	at, m, err := c.readMessage(r, cut)
+	at, m, err := ms.readMessage(r, cut)
 	if err != nil {
 		return err
 	}
@@ -221,13 +213,13 @@ func (c *Console) download(w http.ResponseWriter, r *request) error {
 	if isText(found.Bytes) {
 		ending = "txt"
 	}
-	h := w.Header()
+	h := r.response.Header()
 	h.Set("Content-Type", "application/octet-stream")
 	h.Set("Content-Length", strconv.Itoa(len(found.Bytes)))
 	// Names of topics have only letters, digits, dots, dashes and underscores.
 	h.Set("Content-Disposition", fmt.Sprintf(`attachment; filename="%s-%d-%d-%s.%s"`, at.topic, at.partition, at.offset, values.Get("part"), ending))
 	// Only fails if the server has no time limits.
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(downloadLimit))
-	_, _ = w.Write(found.Bytes) // only fails if the browser has gone
+	_ = http.NewResponseController(r.response).SetWriteDeadline(time.Now().Add(downloadLimit))
+	_, _ = r.response.Write(found.Bytes) // only fails if the browser has gone
 	return nil
 }

@@ -106,39 +106,26 @@ func errInput(format string, values ...any) error {
 	return problem{status: http.StatusBadRequest, title: "The search is not clear", text: fmt.Sprintf(format, values...)}
 }
 
-func (c *Console) showMessages(w http.ResponseWriter, r *request) error {
-	release, err := c.reading.acquire(r.Context())
-	if err != nil {
-		return err
-	}
-	defer release()
+func (ms *messages) showMessages(r *request) error {
 	name := r.URL.Query().Get("topic")
-	topic, err := r.openTopic(name)
+	topic, done, err := ms.open(r.Context(), r.client, name)
 	if err != nil {
-		return err
+		return messageProblem(name, err)
 	}
+	defer done()
 	p, q, err := parseMessageQuery(r.URL.Query(), topic)
 	if err != nil {
 		return err
 	}
-	defer c.decodeFor(r.Context(), topic)()
 	found, err := topic.Search(r.Context(), *q)
 	if err != nil {
 		return messageProblem(name, err)
 	}
 	p.fill(r.URL.Query(), q, found)
-	return c.show(w, r, page{title: "Messages of " + name, scripts: []string{"messages.js"}, content: p.html()})
+	return r.show(page{title: "Messages of " + name, scripts: []string{"messages.js"}, content: p.html()})
 }
 
-// openTopic returns a topic for reading its messages.
-func (r *request) openTopic(name string) (*search.Topic, error) {
-	topic, err := search.Open(r.Context(), r.client, name)
-	if err != nil {
-		return nil, messageProblem(name, err)
-	}
-	return topic, nil
-}
-
+// messageProblem returns the page for an error of a search, or the error itself if it has no such page.
 func messageProblem(topic string, err error) error {
 	switch {
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.InvalidTopicException), errors.Is(err, kerr.UnknownTopicID):
@@ -255,7 +242,9 @@ func parseNumber(text string) (int64, error) {
 
 // fill adds what a search has found.
 func (p *messagesPage) fill(values url.Values, q *search.Query, found *search.Page) {
-	p.Back, p.SeenPartition, p.SeenOffset, p.Left = q.Back, found.Partition, found.Offset, found.Left
+	p.Back = q.Back
+	p.SeenPartition, p.SeenOffset = found.Partition, found.Offset
+	p.Left = found.Left
 	for _, m := range found.Messages {
 		row := messageRow{Message: m, Key: summary(m.Key), Value: summary(m.Value)}
 		row.Address = messageAddress(p.Topic, m.Partition, m.Offset)

@@ -33,10 +33,6 @@ func asProblem(err error) problem {
 	return problem{status: status, title: "This page cannot be shown", text: sentence(explain(err))}
 }
 
-func (c *Console) fail(w http.ResponseWriter, v visitor, p problem) {
-	c.write(w, p.status, v, page{title: p.title, content: p.html()})
-}
-
 func forbidden(err error) bool {
 	for _, e := range []error{kerr.ClusterAuthorizationFailed, kerr.TopicAuthorizationFailed, kerr.GroupAuthorizationFailed, kerr.TransactionalIDAuthorizationFailed} {
 		if errors.Is(err, e) {

@@ -3,7 +3,6 @@ package console
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -51,9 +50,9 @@ const (
 	headStart = 300 * time.Millisecond
 )
 
-func (c *Console) showProblems(w http.ResponseWriter, r *request) error {
+func showProblems(r *request) error {
 	d, err := r.session.diagnosis.get(r.Context(), diagnosisTime, func(ctx context.Context) *diagnosis {
-		return c.diagnose(ctx, &request{Request: r.WithContext(ctx), session: r.session, client: r.client, admin: r.admin})
+		return readDiagnosis(ctx, &request{Request: r.WithContext(ctx), session: r.session, client: r.client, admin: r.admin})
 	})
 	if err == nil {
 		err = d.err
@@ -61,10 +60,10 @@ func (c *Console) showProblems(w http.ResponseWriter, r *request) error {
 	if err != nil {
 		return err
 	}
-	return c.show(w, r, page{title: "Problems", content: problemsPage{d.problems, d.notes}.html()})
+	return r.show(page{title: "Problems", content: problemsPage{d.problems, d.notes}.html()})
 }
 
-func (c *Console) diagnose(ctx context.Context, r *request) *diagnosis {
+func readDiagnosis(ctx context.Context, r *request) *diagnosis {
 	d := &diagnosis{}
 	meta, err := r.metadata(ctx)
 	if err != nil {

@@ -42,7 +42,7 @@ type letterRow struct {
 	Original, Deliveries, Cause string // from the broker's headers
 }
 
-func (c *Console) showQueue(w http.ResponseWriter, r *request) error {
+func showQueue(r *request, ms *messages) error {
 	name := r.URL.Query().Get("id")
 	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
 	defer cancel()
@@ -60,11 +60,12 @@ func (c *Console) showQueue(w http.ResponseWriter, r *request) error {
 	p.Shown = cut(p.List, q.Partitions)
 	if q.DeadLetterTopic != "" && !q.DeadLetterTopicMissing {
 		var err error
-		if p.Letters, err = c.readLetters(r, q); err != nil {
+		p.Letters, err = ms.readLetters(r, q)
+		if err != nil {
 			p.LettersMissing = "The dead letter topic cannot be read: " + explain(err) + "."
 		}
 	}
-	return c.show(w, r, page{title: name, scripts: []string{"plot.js"}, content: p.html()})
+	return r.show(page{title: name, scripts: []string{"plot.js"}, content: p.html()})
 }
 
 // queueRules says what a queue does with a record that fails.
@@ -89,9 +90,9 @@ func queueRules(settings map[string]string) []queueRule {
 }
 
 // readLetters returns the queue's letters among the newest records of its dead letter topic.
-func (c *Console) readLetters(r *request, q diagnose.Queue) (rows []letterRow, err error) {
+func (ms *messages) readLetters(r *request, q diagnose.Queue) (rows []letterRow, err error) {
 	const brokersHeaders = 7
-	newest, err := c.readNewest(r, q.DeadLetterTopic, brokersHeaders)
+	newest, err := ms.readNewest(r, q.DeadLetterTopic, brokersHeaders)
 	for _, m := range newest {
 		header := func(name string) string { return headerText(m.lastHeaders, name) }
 		if group := header(sharestatus.HeaderGroup); group != "" && group != summary(search.Content{Bytes: []byte(q.Name), Size: len(q.Name)}).Text {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -117,7 +116,7 @@ var queueOrders = map[string]order[queueRow]{
 	"dead":           bySize(func(q queueRow) int64 { return q.Dead }),
 }
 
-func (c *Console) showQueues(w http.ResponseWriter, r *request) error {
+func showQueues(r *request) error {
 	all, err := r.queues()
 	if err != nil {
 		return err
@@ -125,7 +124,7 @@ func (c *Console) showQueues(w http.ResponseWriter, r *request) error {
 	p := queuesPage{Total: len(all.Rows), Notes: all.Notes}
 	p.Rows, p.List = choose("/queues", r.URL.Query(), all.Rows, func(q queueRow) string { return q.Name }, queueOrders, "name")
 	p.List.SearchLabel = "Name contains"
-	return c.show(w, r, page{title: queuesSection.Title, content: p.html()})
+	return r.show(page{title: queuesSection.Title, content: p.html()})
 }
 
 // checkQueues checks the queues that the user may see.

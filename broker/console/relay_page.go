@@ -42,7 +42,7 @@ type failedRow struct {
 	Error, Target, Source string // the broker's headers
 }
 
-func (c *Console) showRelay(w http.ResponseWriter, r *request) error {
+func showRelay(r *request, ms *messages) error {
 	topic, err := r.relay(r.URL.Query().Get("name"))
 	if err != nil {
 		return err
@@ -52,10 +52,11 @@ func (c *Console) showRelay(w http.ResponseWriter, r *request) error {
 	if p.Uncounted > 0 {
 		p.Notes = []string{fmt.Sprintf("The numbers leave out %s of %s partitions, which may have pending records.", formatCount(p.Uncounted), formatCount(len(topic.Partitions)))}
 	}
-	if p.Failed, err = c.readFailed(r, topic.FailedTopic); err != nil {
+	p.Failed, err = ms.readFailed(r, topic.FailedTopic)
+	if err != nil {
 		p.FailedMissing = "The failed topic cannot be read: " + explain(err) + "."
 	}
-	return c.show(w, r, page{title: topic.Name, content: p.html()})
+	return r.show(page{title: topic.Name, content: p.html()})
 }
 
 // relay returns one relay topic. The error says if there is none.
@@ -97,9 +98,9 @@ func nextRecords(t diagnose.RelayTopic) (next []pendingRow) {
 }
 
 // readFailed returns the newest records of a failed topic.
-func (c *Console) readFailed(r *request, name string) (rows []failedRow, err error) {
+func (ms *messages) readFailed(r *request, name string) (rows []failedRow, err error) {
 	const brokersHeaders = 4
-	newest, err := c.readNewest(r, name, brokersHeaders)
+	newest, err := ms.readNewest(r, name, brokersHeaders)
 	for _, m := range newest {
 		rows = append(rows, failedRow{m.Message, headerText(m.lastHeaders, header.Error), headerText(m.lastHeaders, header.Target), headerText(m.lastHeaders, header.Source)})
 	}
@@ -113,22 +114,17 @@ type headedMessage struct {
 }
 
 // readNewest returns the newest records of a topic, each with at least its last headers.
-func (c *Console) readNewest(r *request, name string, most int) (rows []headedMessage, err error) {
+func (ms *messages) readNewest(r *request, name string, most int) (rows []headedMessage, err error) {
 	ctx, cancel := context.WithTimeout(r.Context(), pageLimit)
 	defer cancel()
-	release, err := c.reading.acquire(ctx)
+	topic, done, err := ms.open(ctx, r.client, name)
 	if err != nil {
 		return nil, err
 	}
-	defer release()
-	topic, err := search.Open(ctx, r.client, name)
-	if err != nil {
-		return nil, err
-	}
+	defer done()
 	if topic.Partitions() > maxMerged {
 		return nil, fmt.Errorf("it has more than %d partitions", maxMerged)
 	}
-	defer c.decodeFor(ctx, topic)()
 	found, err := topic.Search(ctx, search.Query{Back: true, Limit: relaystatus.MaxListed, Time: searchTime})
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"time"
 
@@ -62,7 +61,7 @@ func formatOverdue(ms int64) string {
 	return formatDuration(time.Duration(max(ms, 0)/1000) * time.Second)
 }
 
-func (c *Console) showRelays(w http.ResponseWriter, r *request) error {
+func showRelays(r *request) error {
 	meta, err := r.metadata(r.Context())
 	if err != nil {
 		return err
@@ -75,7 +74,7 @@ func (c *Console) showRelays(w http.ResponseWriter, r *request) error {
 	for _, t := range cut(p.List, topics) {
 		p.Rows = append(p.Rows, newRelayRow(t))
 	}
-	return c.show(w, r, page{title: relaysSection.Title, content: p.html()})
+	return r.show(page{title: relaysSection.Title, content: p.html()})
 }
 
 // relays returns the relay topics that the user may see among those of the metadata.

@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"context"
+	"log/slog"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -37,33 +38,56 @@ type frame struct {
 	Content  templ.Component
 }
 
-// show responds to a request with a page.
-func (c *Console) show(w http.ResponseWriter, r *request, p page) error {
+// layout writes pages with the frame around them. It does not change after New.
+type layout struct {
+	files    files
+	brokerID int32 // of the broker that serves the console
+	version  string
+	logins   bool // users can log in
+	actions  bool // pages lead to actions
+	logger   *slog.Logger
+}
+
+// show responds with a page.
+func (r *request) show(p page) error {
 	v := r.visitor
 	// Without script, a browser can only load a page again as a whole.
 	if seconds, err := strconv.Atoi(r.URL.Query().Get("refresh")); err == nil && seconds >= minRefresh && seconds <= 3600 {
 		v.refresh = seconds
-		w.Header().Set("Refresh", strconv.Itoa(seconds))
+		r.response.Header().Set("Refresh", strconv.Itoa(seconds))
 	}
-	p.actions = c.actionLinks(r.URL)
-	c.write(w, http.StatusOK, v, p)
+	if r.layout.actions {
+		p.actions = actionLinks(r.URL)
+	}
+	r.layout.write(r.response, http.StatusOK, v, p)
+	return nil
+}
+
+// redirect sends the browser to another page.
+func (r *request) redirect(address string) error {
+	http.Redirect(r.response, r.Request, address, http.StatusSeeOther)
 	return nil
 }
 
 const minRefresh = 2 // seconds
 
-func (c *Console) write(w http.ResponseWriter, status int, v visitor, p page) {
+// fail responds with the page of a problem.
+func (l *layout) fail(w http.ResponseWriter, v visitor, p problem) {
+	l.write(w, p.status, v, page{title: p.title, content: p.html()})
+}
+
+func (l *layout) write(w http.ResponseWriter, status int, v visitor, p page) {
 	f := frame{
-		Title: p.title, Section: v.section, User: v.user, CanLogIn: c.cfg.Logins && v.user == "" && v.path != "",
+		Title: p.title, Section: v.section, User: v.user, CanLogIn: l.logins && v.user == "" && v.path != "",
 		Path: v.path, Refresh: v.refresh, CanWait: status == http.StatusOK && v.path != "" && !p.still, Actions: p.actions,
-		Server: "Broker " + strconv.Itoa(int(c.cfg.BrokerID)), Now: time.Now(), Files: c.files, Scripts: p.scripts, Content: p.content,
+		Server: "Broker " + strconv.Itoa(int(l.brokerID)), Now: time.Now(), Files: l.files, Scripts: p.scripts, Content: p.content,
 	}
-	if c.cfg.Version != "" {
-		f.Server += ", version " + c.cfg.Version
+	if l.version != "" {
+		f.Server += ", version " + l.version
 	}
 	var out bytes.Buffer
 	if err := f.html().Render(context.Background(), &out); err != nil {
-		c.cfg.Logger.Error("a page of the console cannot be written", "page", v.path, "err", err)
+		l.logger.Error("a page of the console cannot be written", "page", v.path, "err", err)
 		http.Error(w, "This page cannot be written. The log of the broker says why.", http.StatusInternalServerError)
 		return
 	}
@@ -80,7 +104,8 @@ func withParameter(address, name, value string) string {
 		return address
 	}
 	q := u.Query()
-	if q.Del(name); value != "" {
+	q.Del(name)
+	if value != "" {
 		q.Set(name, value)
 	}
 	u.RawQuery = q.Encode()

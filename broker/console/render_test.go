@@ -77,7 +77,7 @@ func everyPage(t *testing.T, text string, yes bool) map[string]string {
 		"topics":        filled(topicsPage{}, text, yes).html(),
 	} {
 		w := httptest.NewRecorder()
-		c.write(w, http.StatusOK, visitor{section: topicsSection, user: text, path: "/topics?q=" + url.QueryEscape(text)}, page{title: text, content: content})
+		c.layout.write(w, http.StatusOK, visitor{section: topicsSection, user: text, path: "/topics?q=" + url.QueryEscape(text)}, page{title: text, content: content})
 		if w.Code != http.StatusOK || !strings.Contains(w.Body.String(), "</html>") {
 			t.Fatalf("%s: %d %s", name, w.Code, w.Body)
 		}

@@ -31,29 +31,31 @@ type route struct {
 	method  string        // GET if it is empty
 	section section       // the entry of the menu to which the page belongs
 	limit   time.Duration // for the whole request; pageLimit if it is 0
-	// handle responds to a request, usually with Console.show. If it returns an error, it has written
-	// nothing, and the user sees the error on a page of its own.
-	handle func(w http.ResponseWriter, r *request) error
+	handle  handler
 }
 
-func (c *Console) routes() []route {
+// handler responds to a request, usually with [request.show]. If it returns an error, it has written
+// nothing, and the user sees the error on a page of its own.
+type handler func(r *request) error
+
+func pageRoutes(ms *messages) []route {
 	return []route{
-		{path: "/{$}", section: clusterSection, handle: c.showCluster},
-		{path: "/topics", section: topicsSection, handle: c.showTopics},
-		{path: "/topic", section: topicsSection, handle: c.showTopic},
-		{path: "/messages", section: topicsSection, limit: readingLimit, handle: c.showMessages},
-		{path: "/message", section: topicsSection, limit: readingLimit, handle: c.showMessage},
-		{path: "/download", section: topicsSection, limit: downloadLimit, handle: c.download},
-		{path: "/export", section: topicsSection, limit: downloadLimit, handle: c.export},
-		{path: "/relays", section: relaysSection, handle: c.showRelays},
-		{path: "/relay", section: relaysSection, limit: readLimit + pageLimit, handle: c.showRelay},
-		{path: "/groups", section: groupsSection, handle: c.showGroups},
-		{path: "/group", section: groupsSection, handle: c.showGroup},
-		{path: "/queues", section: queuesSection, handle: c.showQueues},
-		{path: "/queue", section: queuesSection, limit: readLimit + pageLimit, handle: c.showQueue},
-		{path: "/activity", section: activitySection, handle: c.showActivity},
-		{path: "/problems", section: problemsSection, handle: c.showProblems},
-		{path: "/configuration", section: configurationSection, handle: c.showConfiguration},
+		{path: "/{$}", section: clusterSection, handle: showCluster},
+		{path: "/topics", section: topicsSection, handle: showTopics},
+		{path: "/topic", section: topicsSection, handle: showTopic},
+		{path: "/messages", section: topicsSection, limit: readingLimit, handle: ms.showMessages},
+		{path: "/message", section: topicsSection, limit: readingLimit, handle: ms.showMessage},
+		{path: "/download", section: topicsSection, limit: downloadLimit, handle: ms.download},
+		{path: "/export", section: topicsSection, limit: downloadLimit, handle: ms.export},
+		{path: "/relays", section: relaysSection, handle: showRelays},
+		{path: "/relay", section: relaysSection, limit: readLimit + pageLimit, handle: func(r *request) error { return showRelay(r, ms) }},
+		{path: "/groups", section: groupsSection, handle: showGroups},
+		{path: "/group", section: groupsSection, handle: showGroup},
+		{path: "/queues", section: queuesSection, handle: showQueues},
+		{path: "/queue", section: queuesSection, limit: readLimit + pageLimit, handle: func(r *request) error { return showQueue(r, ms) }},
+		{path: "/activity", section: activitySection, handle: showActivity},
+		{path: "/problems", section: problemsSection, handle: showProblems},
+		{path: "/configuration", section: configurationSection, handle: showConfiguration},
 	}
 }
 
@@ -61,8 +63,10 @@ func (c *Console) routes() []route {
 // route.
 type request struct {
 	*http.Request
-	visitor visitor
-	session *session
-	client  *kgo.Client // of this user; valid until the handler returns
-	admin   *kadm.Client
+	response http.ResponseWriter
+	layout   *layout
+	visitor  visitor
+	session  *session
+	client   *kgo.Client // of this user; valid until the handler returns
+	admin    *kadm.Client
 }

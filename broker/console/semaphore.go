@@ -5,10 +5,6 @@ import (
 	"net/http"
 )
 
-// maxReaders is the number of requests that read messages at a time, and also that of downloads. Each may hold
-// a whole batch in memory.
-const maxReaders = 2
-
 // semaphore limits how many requests do something at a time.
 type semaphore chan struct{}
 

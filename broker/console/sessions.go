@@ -26,7 +26,6 @@ const anonymous = ""
 // it has been idle.
 type session struct {
 	id, user, password string
-	owner              *sessions
 	opening            chan struct{} // has a token while somebody connects
 
 	metadata  cached[*metadata]
@@ -37,7 +36,7 @@ type session struct {
 	assigned  cached[*assignments]
 	diagnosis cached[*diagnosis]
 
-	// Guarded by owner.mu.
+	// Guarded by sessions.mu.
 	open     *kgo.Client // nil if there is none
 	inUse    int         // number of requests that use open
 	lastUsed time.Time
@@ -46,9 +45,12 @@ type session struct {
 
 var errEnded = errors.New("the session has ended")
 
+// connectFunc is [Config.Connect].
+type connectFunc func(ctx context.Context, user, password string, options ...kgo.Opt) (*kgo.Client, error)
+
 // sessions has the sessions by their ids. Ids are secret.
 type sessions struct {
-	dial func(ctx context.Context, user, password string, options ...kgo.Opt) (*kgo.Client, error)
+	dial connectFunc
 
 	mu     sync.Mutex
 	byID   map[string]*session
@@ -56,7 +58,7 @@ type sessions struct {
 	closed bool
 }
 
-func newSessions(dial func(ctx context.Context, user, password string, options ...kgo.Opt) (*kgo.Client, error)) *sessions {
+func newSessions(dial connectFunc) *sessions {
 	return &sessions{dial: dial, byID: map[string]*session{}}
 }
 
@@ -85,7 +87,7 @@ func (all *sessions) start(user, password string, client *kgo.Client) *session {
 }
 
 func (all *sessions) add(id, user, password string, client *kgo.Client) *session {
-	s := &session{id: id, user: user, password: password, owner: all, opening: make(chan struct{}, 1), open: client, lastUsed: time.Now()}
+	s := &session{id: id, user: user, password: password, opening: make(chan struct{}, 1), open: client, lastUsed: time.Now()}
 	all.mu.Lock()
 	if old := all.byID[id]; old != nil {
 		all.mu.Unlock()
@@ -102,33 +104,34 @@ func (all *sessions) add(id, user, password string, client *kgo.Client) *session
 	return s
 }
 
-// connect returns the client of the session, and opens it if necessary. The caller calls release when
+// connect returns the client of a session, and opens it if necessary. The caller calls release when
 // it needs the client no longer.
-func (s *session) connect(ctx context.Context) (client *kgo.Client, release func(), err error) {
+func (all *sessions) connect(ctx context.Context, s *session) (client *kgo.Client, release func(), err error) {
 	select {
 	case s.opening <- struct{}{}:
 		defer func() { <-s.opening }()
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	}
-	if client := s.take(nil); client != nil {
-		return client, s.release, nil
+	release = func() { all.release(s) }
+	if client := all.take(s, nil); client != nil {
+		return client, release, nil
 	}
-	client, err = s.owner.dial(ctx, s.user, s.password)
+	client, err = all.dial(ctx, s.user, s.password)
 	if err != nil {
 		return nil, nil, err
 	}
-	if s.take(client) == nil {
+	if all.take(s, client) == nil {
 		client.Close()
 		return nil, nil, errEnded
 	}
-	return client, s.release, nil
+	return client, release, nil
 }
 
 // take counts a user of the client. If there is none, it takes the new one.
-func (s *session) take(fresh *kgo.Client) *kgo.Client {
-	s.owner.mu.Lock()
-	defer s.owner.mu.Unlock()
+func (all *sessions) take(s *session, fresh *kgo.Client) *kgo.Client {
+	all.mu.Lock()
+	defer all.mu.Unlock()
 	if s.ended {
 		return nil
 	}
@@ -141,12 +144,12 @@ func (s *session) take(fresh *kgo.Client) *kgo.Client {
 	return s.open
 }
 
-func (s *session) release() {
-	s.owner.mu.Lock()
+func (all *sessions) release(s *session) {
+	all.mu.Lock()
 	s.inUse--
 	s.lastUsed = time.Now()
-	idle := s.owner.trim()
-	s.owner.mu.Unlock()
+	idle := all.trim()
+	all.mu.Unlock()
 	closeAll(idle)
 }
 

@@ -47,7 +47,7 @@ func (p partitionRow) Records() int64 {
 	return p.End - p.Start
 }
 
-func (c *Console) showTopic(w http.ResponseWriter, r *request) error {
+func showTopic(r *request) error {
 	name := r.URL.Query().Get("name")
 	topic, err := r.topic(name)
 	if err != nil {
@@ -111,7 +111,7 @@ func (c *Console) showTopic(w http.ResponseWriter, r *request) error {
 	}
 	p.List = &list{Path: "/topic", query: r.URL.Query()}
 	p.Partitions = cut(p.List, rows)
-	return c.show(w, r, page{title: name, scripts: []string{"plot.js"}, content: p.html()})
+	return r.show(page{title: name, scripts: []string{"plot.js"}, content: p.html()})
 }
 
 // unreachableBrokers returns the brokers that sent no response, from the error of a request to several.

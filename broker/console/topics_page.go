@@ -2,7 +2,6 @@ package console
 
 import (
 	"cmp"
-	"net/http"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 )
@@ -44,7 +43,7 @@ var topicOrders = map[string]order[topicSummary]{
 	}},
 }
 
-func (c *Console) showTopics(w http.ResponseWriter, r *request) error {
+func showTopics(r *request) error {
 	o, err := r.overview()
 	if err != nil {
 		return err
@@ -62,7 +61,7 @@ func (c *Console) showTopics(w http.ResponseWriter, r *request) error {
 	for i := range p.Topics {
 		p.Topics[i].Records = offsets.records(names[i])
 	}
-	return c.show(w, r, page{title: "Topics", content: p.html()})
+	return r.show(page{title: "Topics", content: p.html()})
 }
 
 // offsets has the first and the next offsets of topics.
