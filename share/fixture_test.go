@@ -42,7 +42,7 @@ var (
 // fixture is a Manager on real logs in memory, in a bubble of testing/synctest. Broker 1 leads both
 // partitions of the topic jobs. The group is g, and starts at the earliest offset.
 type fixture struct {
-	*testing.T
+	testing.TB
 	m        *Manager
 	view     *cluster.View
 	replicas *replica.Replicas
@@ -67,8 +67,8 @@ func bubble(t *testing.T, test func(f *fixture)) {
 	synctest.Test(t, func(t *testing.T) { test(newFixture(t)) })
 }
 
-func newFixture(t *testing.T) *fixture {
-	f := &fixture{T: t, view: cluster.NewView(), store: &fakeStore{states: map[state.Key]*fakeState{}}, maxLetters: 1 << 20, draining: make(chan struct{})}
+func newFixture(t testing.TB) *fixture {
+	f := &fixture{TB: t, view: cluster.NewView(), store: &fakeStore{states: map[state.Key]*fakeState{}}, maxLetters: 1 << 20, draining: make(chan struct{})}
 	f.settings.Store(groupconfig.Default())
 	f.set(func(q *queue.Rules) { q.OffsetReset.Earliest = true })
 	settings, _, err := config.Parse(map[string]string{"zookeeper.connect": "embedded", "broker.id": "1", "log.dirs": "/data"})
@@ -93,7 +93,7 @@ func newFixture(t *testing.T) *fixture {
 	f.must(err)
 	t.Cleanup(func() { f.must(errors.Join(f.m.Stop(ctx), f.replicas.Stop(ctx), logs.Stop(ctx))) })
 	f.view.Apply(cluster.Update{Topics: []cluster.TopicUpdate{{Name: "dlq.jobs", ID: protocol.TopicID{2}, Partitions: []cluster.Partition{{Leader: 2}}}}})
-	f.elect(1)
+	f.applyRoles(1)
 	for _, id := range []PartitionID{jobs0, jobs1} {
 		f.store.Replace(state.Key{Group: "g", TopicID: jobsID, Partition: id.Partition}, 1, state.NoOffset, f.must)
 	}
@@ -129,8 +129,14 @@ func (f *fixture) set(change func(*queue.Rules)) {
 	f.settings.Store(&s)
 }
 
-// elect makes a broker the leader of both partitions in a new epoch.
+// elect makes a broker the leader of both partitions in a new epoch, and waits for the consequences.
 func (f *fixture) elect(leader int32) {
+	f.Helper()
+	f.applyRoles(leader)
+	synctest.Wait()
+}
+
+func (f *fixture) applyRoles(leader int32) {
 	f.Helper()
 	f.epoch++
 	var roles []replica.RoleChange
@@ -143,7 +149,6 @@ func (f *fixture) elect(leader int32) {
 	f.view.Apply(cluster.Update{Brokers: []cluster.Broker{{ID: 1}, {ID: 2}}, Topics: []cluster.TopicUpdate{topic}})
 	errs, err := f.replicas.ApplyRoles(context.Background(), 1, roles)
 	f.must(errors.Join(append(errs, err)...))
-	synctest.Wait()
 }
 
 func (f *fixture) partition(id PartitionID) *replica.Partition {
