@@ -155,7 +155,7 @@ func (p *partition) hasNews(rules *queue.Rules) bool {
 	if err != nil || limit == 0 {
 		return err != nil
 	}
-	_, ok := p.q.Next(limit, rules)
+	_, ok := p.q.NextFetchOffset(limit, rules)
 	return ok
 }
 
@@ -271,7 +271,7 @@ func (p *partition) proceedAndUnlock() {
 	if p.sessions == 0 {
 		wakeAt = min(wakeAt, p.unusedSince+keepUnused)
 	}
-	write := q.Unstored() && !q.Writing()
+	write := q.NeedsWrite() && !q.Writing()
 	if write && len(p.acks) == 0 && p.m.now() < p.writeAfter {
 		write, wakeAt = false, min(wakeAt, p.writeAfter)
 	}
@@ -349,7 +349,7 @@ func (p *partition) expire() {
 	if q, now := p.q, p.m.now(); q != nil {
 		q.Expire(p.rules(), now)
 		if p.sessions == 0 && now >= p.unusedSince+keepUnused {
-			if n := q.Counts(); n.Waiting+n.Letters == 0 && !q.Unstored() && !q.Writing() {
+			if n := q.Counts(); n.Waiting+n.Letters == 0 && !q.NeedsWrite() && !q.Writing() {
 				p.closeAndUnlock(errUnused)
 				return
 			}

@@ -21,8 +21,8 @@ type logReader struct {
 	mu      sync.Mutex
 	cursor  commitlog.Cursor // at the first record that was never delivered
 	aborted abortedCache
-	ranges  []queue.Range // scratch
-	picks   []queue.Pick  // scratch
+	ranges  []queue.Range    // scratch
+	picks   []queue.LogRange // scratch
 }
 
 // acquire acquires records for a fetch, and puts them into r.
@@ -55,8 +55,8 @@ func (rd *logReader) acquireOnce(f *fetch, noLastAttempt bool, r *Result) (chang
 		return false, err
 	}
 	q := p.q
-	demand := queue.Demand{Records: int64(f.limits.MaxRecords) - f.records, UpTo: limit, NoLastAttempt: noLastAttempt}
-	offer, end, unstored := q.Offer(demand, rules, rd.ranges[:0]), q.End(), q.Unstored() && !q.Writing() && p.writeAfter == 0
+	demand := queue.Limits{MaxRecords: int64(f.limits.MaxRecords) - f.records, UpTo: limit, NoLastAttempt: noLastAttempt}
+	offer, end, unstored := q.Acquirable(demand, rules, rd.ranges[:0]), q.End(), q.NeedsWrite() && !q.Writing() && p.writeAfter == 0
 	unconfirmed := p.confirmed.expired(p.m.now())
 	p.mu.Unlock()
 	rd.ranges = offer.Ranges
@@ -125,7 +125,7 @@ func (rd *logReader) bytesAhead(enough int64) int64 {
 	limit, upTo, err := p.offerable(rules)
 	from, ok := int64(0), false
 	if limit > 0 {
-		from, ok = p.q.Next(limit, rules)
+		from, ok = p.q.NextFetchOffset(limit, rules)
 	}
 	p.mu.Unlock()
 	if err == nil && !ok {
@@ -146,7 +146,7 @@ func (rd *logReader) bytesAhead(enough int64) int64 {
 // selection chooses the batches for an offer.
 type selection struct {
 	batches batchWalker
-	offer   *queue.Offer
+	offer   *queue.Acquirable
 	newFrom int64         // records from here on were never delivered
 	aborted *abortedCache // nil unless the group reads only committed records
 	// excess is how many records more than offered may be taken to finish a batch. Without a limit, one
@@ -157,7 +157,7 @@ type selection struct {
 	minOne    bool // the first batch may exceed maxBytes
 	maxFiles  int
 
-	picks   []queue.Pick
+	picks   []queue.LogRange
 	records int64
 	hole    int64 // the offset from which on the log has no whole batch, or −1
 }
@@ -171,10 +171,10 @@ func (s *selection) run() error {
 	steps := 0
 	for _, r := range s.offer.Ranges {
 		for offset := r.First; offset <= r.Last; steps++ {
-			if s.records >= s.offer.Records || steps == maxBatchesPerOffer {
+			if s.records >= s.offer.MaxRecords || steps == maxBatchesPerOffer {
 				return nil
 			}
-			b, ok, err := s.batches.seek(offset, s.offer.Records-s.records)
+			b, ok, err := s.batches.seek(offset, s.offer.MaxRecords-s.records)
 			if err != nil {
 				return err
 			}
@@ -200,7 +200,7 @@ func (s *selection) run() error {
 					return nil
 				}
 				s.batches.keepCurrent()
-				last = min(last, offset+s.offer.Records-s.records+s.excess-1)
+				last = min(last, offset+s.offer.MaxRecords-s.records+s.excess-1)
 				s.records += last - offset + 1
 			}
 			s.pick(Range{First: offset, Last: last}, skip)
@@ -220,7 +220,7 @@ func (s *selection) pick(r Range, skip bool) {
 			return
 		}
 	}
-	s.picks = append(s.picks, queue.Pick{Range: r, Skip: skip})
+	s.picks = append(s.picks, queue.LogRange{Range: r, Skip: skip})
 }
 
 // abortedCache has the aborted transactions of a range of offsets below the last stable offset. They never

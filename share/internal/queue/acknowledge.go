@@ -65,29 +65,29 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 		// Offsets below the start are skipped. They must not come again after a fail-over either.
 		mustWrite = mustWrite || a.First < q.start && a.Last >= q.storedStart && q.storedStart < q.start
 		for first := max(a.First, q.start); first <= a.Last; {
-			kind, last := a.run(first)
-			spans := q.within(first, last)
+			ackType, last := a.run(first)
+			spans := q.spansIn(first, last)
 			for i := range spans {
-				q.mark(&spans[i], kind, rules, now)
+				q.markAck(&spans[i], ackType, rules, now)
 			}
-			mustWrite = mustWrite || kind != Renew
+			mustWrite = mustWrite || ackType != Renew
 			first = last + 1
 		}
 	}
 	q.write.wanted = q.write.wanted || mustWrite
-	q.settle()
+	q.normalize()
 	return mustWrite, nil
 }
 
 // run returns the type of an offset, and the last offset up to which all have it.
-func (a *Ack) run(offset int64) (kind byte, last int64) {
+func (a *Ack) run(offset int64) (ackType byte, last int64) {
 	if len(a.Types) == 1 {
 		return a.Types[0], a.Last
 	}
-	kind = a.Types[offset-a.First]
-	for last = offset; last < a.Last && a.Types[last+1-a.First] == kind; last++ {
+	ackType = a.Types[offset-a.First]
+	for last = offset; last < a.Last && a.Types[last+1-a.First] == ackType; last++ {
 	}
-	return kind, last
+	return ackType, last
 }
 
 // checkHeld returns an error unless the holder has all offsets of a from the start offset on.
@@ -102,7 +102,7 @@ func (q *Queue) checkHeld(h Holder, a Ack, rules *Rules) error {
 	}
 	offset := max(a.First, q.start)
 	for i := q.search(offset); offset <= a.Last; i++ {
-		if i == len(q.spans) || q.spans[i].first > offset || q.spans[i].phase != acquired || q.spans[i].holder != h || q.spans[i].ack != none {
+		if i == len(q.spans) || q.spans[i].first > offset || q.spans[i].phase != acquired || q.spans[i].holder != h || q.spans[i].ack != noAck {
 			return apierror.New(kerr.InvalidRecordState,
 				"The member does not hold offset %d. It has not acquired the record, has acknowledged it before, or its lock has expired.", offset)
 		}
@@ -111,8 +111,8 @@ func (q *Queue) checkHeld(h Holder, a Ack, rules *Rules) error {
 	return nil
 }
 
-func (q *Queue) mark(s *span, kind byte, rules *Rules, now time.Duration) {
-	switch kind {
+func (q *Queue) markAck(s *span, ackType byte, rules *Rules, now time.Duration) {
+	switch ackType {
 	case Renew:
 		s.due = now + rules.LockDuration
 		q.Counters.Renewed += s.len()
@@ -124,16 +124,17 @@ func (q *Queue) mark(s *span, kind byte, rules *Rules, now time.Duration) {
 	case Reject:
 		s.next = deadPhase(rules)
 	case Release:
-		if s.next = available; s.count >= rules.DeliveryLimit {
+		s.next = available
+		if s.count >= rules.DeliveryLimit {
 			s.next = deadPhase(rules)
 		}
 	}
-	s.ack, s.kind = marked, kind
+	s.ack, s.ackType = ackPending, ackType
 }
 
-// apply carries out an acknowledgement that is stored.
-func (q *Queue) apply(s *span, rules *Rules, now time.Duration) {
-	switch s.kind {
+// applyAck carries out an acknowledgement that is stored.
+func (q *Queue) applyAck(s *span, rules *Rules, now time.Duration) {
+	switch s.ackType {
 	case Accept:
 		q.Counters.Accepted += s.len()
 	case Release:
@@ -141,10 +142,10 @@ func (q *Queue) apply(s *span, rules *Rules, now time.Duration) {
 	case Reject:
 		q.Counters.Rejected += s.len()
 	}
-	if s.next == archived && s.kind != Gap {
+	if s.next == archived && s.ackType != Gap {
 		q.Counters.Discarded += s.len()
 	}
-	s.spanState = spanState{phase: s.next, count: s.count, along: s.along, rejected: s.kind == Reject}
+	s.spanState = spanState{phase: s.next, count: s.count, deliverySize: s.deliverySize, rejected: s.ackType == Reject}
 	if s.phase == available {
 		s.retry(rules.Wait(s.count), now)
 	}
@@ -160,7 +161,9 @@ func deadPhase(rules *Rules) phase {
 
 // retry makes a span available after a wait.
 func (s *span) retry(wait, now time.Duration) {
-	s.phase, s.holder, s.due = available, 0, 0
+	s.phase = available
+	s.holder = 0
+	s.due = 0
 	if wait > 0 {
 		s.phase, s.due = waiting, now+wait
 	}
@@ -182,15 +185,15 @@ func (q *Queue) Expire(rules *Rules, now time.Duration) {
 		case s.due > now:
 		case s.phase == waiting:
 			s.retry(0, now)
-		case s.phase == acquired && s.ack == none:
-			q.takeBack(s, rules, now)
+		case s.phase == acquired && s.ack == noAck:
+			q.releaseLock(s, rules, now)
 		}
 	}
-	q.settle()
+	q.normalize()
 }
 
-// takeBack ends a lock without an acknowledgement.
-func (q *Queue) takeBack(s *span, rules *Rules, now time.Duration) {
+// releaseLock ends a lock without an acknowledgement.
+func (q *Queue) releaseLock(s *span, rules *Rules, now time.Duration) {
 	wait := time.Duration(0)
 	if s.holder != 0 {
 		q.Counters.TimedOut += s.len()
@@ -201,19 +204,20 @@ func (q *Queue) takeBack(s *span, rules *Rules, now time.Duration) {
 		s.dirty = true
 		return
 	}
-	if s.finish(deadPhase(rules)); s.phase == archived {
+	s.finish(deadPhase(rules))
+	if s.phase == archived {
 		q.Counters.Discarded += s.len()
 	}
 }
 
-// EndSession releases what a holder has, without a back-off. Records whose acknowledgement is under way
-// are released if it fails.
+// EndSession releases what a holder has, without a back-off. Records whose acknowledgement is not stored
+// yet are released if the write fails.
 func (q *Queue) EndSession(h Holder, rules *Rules, now time.Duration) {
 	for i := range q.spans {
 		if s := &q.spans[i]; s.phase == acquired && s.holder == h {
 			s.holder, s.due = 0, now
 		}
 	}
-	q.settle()
+	q.normalize()
 	q.Expire(rules, now)
 }

@@ -8,40 +8,40 @@ type Range struct{ First, Last int64 }
 // Len returns the number of offsets.
 func (r Range) Len() int64 { return r.Last - r.First + 1 }
 
-// Demand is what a fetch asks of a queue.
-type Demand struct {
-	Records int64
-	UpTo    int64 // the end of what the group may read
+// Limits say what a fetch may acquire at most.
+type Limits struct {
+	MaxRecords int64
+	UpTo       int64 // the end of what the group may read
 	// NoLastAttempt leaves out the records that have one delivery left.
 	NoLastAttempt bool
 }
 
-// Offer says which offsets a fetch may acquire. The log decides which of them have records.
-type Offer struct {
+// Acquirable has the offsets that a fetch may acquire. The log decides which of them have records.
+type Acquirable struct {
 	Ranges []Range // in order; the last one may be long
-	// Records limits the records of all ranges. A fetch may exceed it up to the end of a batch, unless
-	// Exact is set.
-	Records int64
-	Exact   bool
-	// LastAttempt means that the offer is one record in its last delivery. The fetch gets no other.
+	// MaxRecords limits the records of all ranges. A fetch may exceed it up to the end of a batch,
+	// unless Exact is set.
+	MaxRecords int64
+	Exact      bool
+	// LastAttempt means that the fetch gets only one record, for its last delivery.
 	LastAttempt bool
-	// Withheld means that Demand.NoLastAttempt has left out a record.
+	// Withheld means that Limits.NoLastAttempt has left out a record.
 	Withheld bool
 }
 
-// suspectFrom returns the delivery count from which on a record is handed out in smaller groups.
-func suspectFrom(rules *Rules) int16 { return max(2, (rules.DeliveryLimit+1)/2) }
+// throttleFrom returns the delivery count from which on each delivery has fewer records.
+func throttleFrom(rules *Rules) int16 { return max(2, (rules.DeliveryLimit+1)/2) }
 
 // isLastAttempt reports whether the delivery after count earlier ones must have only this record.
 func isLastAttempt(count int16, rules *Rules) bool {
-	return count >= suspectFrom(rules) && count+1 >= rules.DeliveryLimit
+	return count >= throttleFrom(rules) && count+1 >= rules.DeliveryLimit
 }
 
-// room returns how many new records may be acquired.
+// freeLocks returns how many new records may be acquired.
 //
 // Usually all offsets between start and end count, as in Kafka. Then one record that waits for long
 // would stop the partition. So only unfinished records count if records can wait.
-func (q *Queue) room(rules *Rules) int64 {
+func (q *Queue) freeLocks(rules *Rules) int64 {
 	used := q.end - q.start
 	if len(rules.Backoff) > 0 || q.records[waiting]+q.records[archiving] > 0 {
 		used = q.records[available] + q.records[waiting] + q.records[acquired] + q.records[archiving]
@@ -49,8 +49,8 @@ func (q *Queue) room(rules *Rules) int64 {
 	return int64(rules.MaxRecordLocks) - used
 }
 
-// Next returns the first offset below upTo that a fetch may acquire.
-func (q *Queue) Next(upTo int64, rules *Rules) (offset int64, ok bool) {
+// NextFetchOffset returns the first offset below upTo that a fetch may acquire.
+func (q *Queue) NextFetchOffset(upTo int64, rules *Rules) (offset int64, ok bool) {
 	if q.records[available] > 0 {
 		for i := range q.spans {
 			if s := &q.spans[i]; s.phase == available {
@@ -58,50 +58,50 @@ func (q *Queue) Next(upTo int64, rules *Rules) (offset int64, ok bool) {
 			}
 		}
 	}
-	return q.end, q.end < upTo && q.room(rules) > 0
+	return q.end, q.end < upTo && q.freeLocks(rules) > 0
 }
 
-// Offer returns what a fetch may acquire: available records first, then new ones. It appends the ranges
-// to scratch. Call Acquire next; no other fetch may acquire in between.
-func (q *Queue) Offer(d Demand, rules *Rules, scratch []Range) Offer {
-	o := Offer{Ranges: scratch, Records: d.Records}
-	offered := int64(0)
-	var suspect *span // the first span of the offer, if it has failed often
+// Acquirable returns what a fetch may acquire: available records first, then new ones. It appends the
+// ranges to scratch. Call Acquire next; no other fetch may acquire in between.
+func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Acquirable {
+	a := Acquirable{Ranges: scratch, MaxRecords: limits.MaxRecords}
+	found := int64(0)
+	var throttled *span // the first span that is found, if it has failed often
 	for i := 0; i < len(q.spans) && q.records[available] > 0; i++ {
 		s := &q.spans[i]
 		switch {
 		case s.phase != available:
 			continue
-		case s.first >= d.UpTo || offered >= o.Records:
-			return o
-		case isLastAttempt(s.count, rules) && d.NoLastAttempt:
-			o.Withheld = true
+		case s.first >= limits.UpTo || found >= a.MaxRecords:
+			return a
+		case isLastAttempt(s.count, rules) && limits.NoLastAttempt:
+			a.Withheld = true
 			continue
-		case suspect != nil && s.count != suspect.count:
-			return o
-		case suspect == nil && s.count >= suspectFrom(rules):
-			if offered > 0 {
-				return o
+		case throttled != nil && s.count != throttled.count:
+			return a
+		case throttled == nil && s.count >= throttleFrom(rules):
+			if found > 0 {
+				return a
 			}
-			suspect, o.Exact = s, true
-			o.Records = min(o.Records, max(1, int64(s.along)/2))
+			throttled, a.Exact = s, true
+			a.MaxRecords = min(a.MaxRecords, max(1, int64(s.deliverySize)/2))
 			if isLastAttempt(s.count, rules) {
-				o.Records, o.LastAttempt = 1, true
+				a.MaxRecords, a.LastAttempt = 1, true
 			}
 		}
-		r := Range{s.first, min(s.last, d.UpTo-1)}
-		o.Ranges = append(o.Ranges, r)
-		offered += r.Len()
+		r := Range{s.first, min(s.last, limits.UpTo-1)}
+		a.Ranges = append(a.Ranges, r)
+		found += r.Len()
 	}
-	if room := q.room(rules); suspect == nil && offered < o.Records && room > 0 && q.end < d.UpTo {
-		o.Ranges = append(o.Ranges, Range{q.end, d.UpTo - 1})
-		o.Records = min(o.Records, offered+room)
+	if free := q.freeLocks(rules); throttled == nil && found < a.MaxRecords && free > 0 && q.end < limits.UpTo {
+		a.Ranges = append(a.Ranges, Range{q.end, limits.UpTo - 1})
+		a.MaxRecords = min(a.MaxRecords, found+free)
 	}
-	return o
+	return a
 }
 
-// Pick is a part of an offer, as the log has it.
-type Pick struct {
+// LogRange is a range of acquirable offsets that was looked up in the log.
+type LogRange struct {
 	Range
 	// Skip means that the range has nothing to deliver: a gap, a control batch or an aborted transaction.
 	Skip bool
@@ -113,30 +113,33 @@ type Delivery struct {
 	Count int16
 }
 
-// Acquire locks records for a holder, and archives the offsets to skip. The picks are in order, and
-// leave no gap after End. It returns the deliveries: at least one for each pick that is still available.
-func (q *Queue) Acquire(h Holder, picks []Pick, rules *Rules, now time.Duration) (deliveries []Delivery) {
-	along := int64(0)
-	for _, p := range picks {
-		if !p.Skip {
-			along += p.Len()
+// Acquire locks records for a holder, and archives the offsets to skip. The ranges are in order, and
+// leave out no offset after End. It returns the deliveries: at least one for each range that is still available.
+func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Duration) (deliveries []Delivery) {
+	deliverySize := int64(0)
+	for _, r := range ranges {
+		if !r.Skip {
+			deliverySize += r.Len()
 		}
 	}
-	for _, p := range picks {
-		if p.Last >= q.end {
-			q.spans = append(q.spans, span{first: q.end, last: p.Last})
-			q.end = p.Last + 1
+	for _, r := range ranges {
+		if r.Last >= q.end {
+			q.spans = append(q.spans, span{first: q.end, last: r.Last})
+			q.end = r.Last + 1
 		}
-		spans := q.within(p.First, p.Last)
+		spans := q.spansIn(r.First, r.Last)
 		for i := range spans {
 			s := &spans[i]
 			switch {
 			case s.phase != available:
-			case p.Skip:
+			case r.Skip:
 				s.finish(archived)
 			default:
-				s.phase, s.holder, s.due = acquired, h, now+rules.LockDuration
-				s.count, s.along = s.count+1, int32(min(along, 1<<30))
+				s.phase = acquired
+				s.holder = h
+				s.due = now + rules.LockDuration
+				s.count++
+				s.deliverySize = int32(min(deliverySize, 1<<30))
 				deliveries = append(deliveries, Delivery{Range{s.first, s.last}, s.count})
 				q.Counters.Delivered += s.len()
 				if s.count > 1 {
@@ -145,7 +148,7 @@ func (q *Queue) Acquire(h Holder, picks []Pick, rules *Rules, now time.Duration)
 			}
 		}
 	}
-	q.settle()
+	q.normalize()
 	return deliveries
 }
 
@@ -154,7 +157,7 @@ func (q *Queue) Holds(h Holder, rules *Rules) (some, lastAttempt bool) {
 	for i := range q.spans {
 		if s := &q.spans[i]; s.phase == acquired && s.holder == h {
 			some = true
-			lastAttempt = lastAttempt || s.ack == none && isLastAttempt(s.count-1, rules)
+			lastAttempt = lastAttempt || s.ack == noAck && isLastAttempt(s.count-1, rules)
 		}
 	}
 	return some, lastAttempt
@@ -167,7 +170,7 @@ func (q *Queue) FollowLogStart(logStart int64) (lost int64) {
 		return 0
 	}
 	lost = max(logStart-q.end, 0)
-	spans := q.within(q.start, logStart-1)
+	spans := q.spansIn(q.start, logStart-1)
 	for i := range spans {
 		if s := &spans[i]; s.phase == available || s.phase == waiting {
 			s.finish(archived)
@@ -176,6 +179,6 @@ func (q *Queue) FollowLogStart(logStart int64) (lost int64) {
 	}
 	q.end = max(q.end, logStart)
 	q.Counters.Lost += lost
-	q.settle()
+	q.normalize()
 	return lost
 }

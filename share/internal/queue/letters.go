@@ -21,7 +21,7 @@ func (q *Queue) Letters(limit int) (letters []Letter) {
 // Archive finishes records of Letters. written says whether they have got their dead letters.
 func (q *Queue) Archive(offsets []int64, written bool) {
 	for _, offset := range offsets {
-		spans := q.within(offset, offset)
+		spans := q.spansIn(offset, offset)
 		if len(spans) == 0 || spans[0].phase != archiving {
 			continue
 		}
@@ -32,5 +32,5 @@ func (q *Queue) Archive(offsets []int64, written bool) {
 			q.Counters.Discarded++
 		}
 	}
-	q.settle()
+	q.normalize()
 }

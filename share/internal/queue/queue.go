@@ -2,7 +2,7 @@
 // finished, which its members hold, and which wait.
 //
 // The package is pure: it has no goroutine, clock or I/O. Times are durations since any fixed moment.
-// The caller reads the log ([Queue.Offer], [Queue.Acquire]), stores changes ([Queue.BeginWrite],
+// The caller reads the log ([Queue.Acquirable], [Queue.Acquire]), stores changes ([Queue.BeginWrite],
 // [Queue.EndWrite]), writes dead letters ([Queue.Letters]) and calls [Queue.Expire] at
 // [Queue.Deadline].
 package queue
@@ -43,13 +43,13 @@ const (
 
 func (p phase) final() bool { return p >= acknowledged }
 
-// progress says how far a change is on its way to the share coordinator.
-type progress int8
+// ackState says whether an acknowledgement waits for the next write, or is in the write in flight.
+type ackState int8
 
 const (
-	none progress = iota
-	marked
-	writing
+	noAck ackState = iota
+	ackPending
+	ackWriting
 )
 
 // span is a range of offsets that have the same state.
@@ -59,20 +59,20 @@ type span struct {
 }
 
 type spanState struct {
-	due    time.Duration // the end of the lock or the back-off
-	holder Holder        // 0 in an acquired span: its session has ended
-	along  int32         // the number of records in its last delivery
-	count  int16         // of deliveries
-	phase  phase
+	due          time.Duration // the end of the lock or the back-off
+	holder       Holder        // 0 in an acquired span: its session has ended
+	deliverySize int32         // the number of records that the last delivery had
+	count        int16         // of deliveries
+	phase        phase
 
 	// An acknowledgement takes effect when it is stored. Until then the span stays acquired.
-	ack  progress
-	kind byte // its type
-	next phase
+	ack     ackState
+	ackType byte
+	next    phase // follows when it is stored
 
 	// Other changes take effect at once, and are stored afterwards.
 	dirty    bool
-	sending  bool // the write that is under way has the span
+	writing  bool // the write in flight has the span
 	rejected bool // else it has reached the delivery limit
 }
 
@@ -99,12 +99,12 @@ type Queue struct {
 
 	storedStart int64
 	write       struct {
-		underWay bool
+		inFlight bool
 		start    int64
 		wanted   bool // an acknowledgement waits for the next write
 	}
 
-	// settle derives these from the spans.
+	// normalize derives these from the spans.
 	records  [phases]int64
 	deadline time.Duration
 	dirty    bool
@@ -121,7 +121,7 @@ func New(stored state.State, rules *Rules, now time.Duration) *Queue {
 			q.spans = append(q.spans, span{first: q.end, last: b.First - 1})
 		}
 		s := span{first: max(b.First, q.end), last: b.Last}
-		s.count, s.along = b.Count, int32(min(s.len(), math.MaxInt32))
+		s.count, s.deliverySize = b.Count, int32(min(s.len(), math.MaxInt32))
 		q.end = b.Last + 1
 		switch {
 		case b.State.Final():
@@ -133,7 +133,7 @@ func New(stored state.State, rules *Rules, now time.Duration) *Queue {
 		}
 		q.spans = append(q.spans, s)
 	}
-	q.settle()
+	q.normalize()
 	return q
 }
 
@@ -176,9 +176,9 @@ func (q *Queue) search(offset int64) int {
 	return sort.Search(len(q.spans), func(i int) bool { return q.spans[i].last >= offset })
 }
 
-// cut makes sure that no span has both offset-1 and offset. It returns the index of the first span
+// split makes sure that no span has both offset-1 and offset. It returns the index of the first span
 // from offset on.
-func (q *Queue) cut(offset int64) int {
+func (q *Queue) split(offset int64) int {
 	i := q.search(offset)
 	if i == len(q.spans) || q.spans[i].first >= offset {
 		return i
@@ -188,26 +188,28 @@ func (q *Queue) cut(offset int64) int {
 	return i + 1
 }
 
-// within cuts the spans at the ends of a range, and returns those inside.
-func (q *Queue) within(first, last int64) []span {
-	from := q.cut(first)
-	to := q.cut(last + 1)
+// spansIn splits the spans at the ends of a range, and returns those inside.
+func (q *Queue) spansIn(first, last int64) []span {
+	from := q.split(first)
+	to := q.split(last + 1)
 	return q.spans[from:to]
 }
 
-// settle ends every change: it moves the start, drops and joins spans, and counts.
-func (q *Queue) settle() {
-	q.records, q.deadline, q.dirty = [phases]int64{}, Never, false
+// normalize ends every change. It drops and merges spans, counts their records, and moves the start offset.
+func (q *Queue) normalize() {
+	q.records = [phases]int64{}
+	q.deadline = Never
+	q.dirty = false
 	kept := q.spans[:0]
 	for i := range q.spans {
 		s := &q.spans[i]
 		// The start offset stands for the final spans at the front.
-		if s.phase.final() && (len(kept) == 0 || !s.dirty && !s.sending) {
+		if s.phase.final() && (len(kept) == 0 || !s.dirty && !s.writing) {
 			continue
 		}
 		q.records[s.phase] += s.len()
 		q.dirty = q.dirty || s.dirty
-		if s.phase == waiting || s.phase == acquired && s.ack == none {
+		if s.phase == waiting || s.phase == acquired && s.ack == noAck {
 			q.deadline = min(q.deadline, s.due)
 		}
 		if n := len(kept); n > 0 && kept[n-1].last+1 == s.first && kept[n-1].spanState == s.spanState {

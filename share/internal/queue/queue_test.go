@@ -33,15 +33,15 @@ func newScript(t *testing.T, records int64, batches ...state.Batch) *script {
 // fetch acquires up to n records, and compares them with ranges like "0-9×1".
 func (s *script) fetch(h Holder, n int64, want string) {
 	s.Helper()
-	o := s.Offer(Demand{Records: n, UpTo: s.upTo}, &s.rules, nil)
-	var picks []Pick
-	for left, i := o.Records, 0; left > 0 && i < len(o.Ranges); i++ {
+	o := s.Acquirable(Limits{MaxRecords: n, UpTo: s.upTo}, &s.rules, nil)
+	var ranges []LogRange
+	for left, i := o.MaxRecords, 0; left > 0 && i < len(o.Ranges); i++ {
 		r := o.Ranges[i]
 		r.Last = min(r.Last, r.First+left-1)
-		picks, left = append(picks, Pick{Range: r}), left-r.Len()
+		ranges, left = append(ranges, LogRange{Range: r}), left-r.Len()
 	}
 	var got []string
-	for _, d := range s.Acquire(h, picks, &s.rules, s.now) {
+	for _, d := range s.Acquire(h, ranges, &s.rules, s.now) {
 		got = append(got, fmt.Sprintf("%d-%d×%d", d.First, d.Last, d.Count))
 	}
 	if strings.Join(got, " ") != want {
@@ -130,8 +130,8 @@ func TestBadAcknowledgementsChangeNothing(t *testing.T) {
 			if err == nil {
 				_, err = s.Acknowledge(1, c.acks, &s.rules, s.now)
 			}
-			if !errors.Is(err, c.want) || s.Unstored() {
-				t.Fatalf("got %v, want %v; unstored: %t", err, c.want, s.Unstored())
+			if !errors.Is(err, c.want) || s.NeedsWrite() {
+				t.Fatalf("got %v, want %v; unstored: %t", err, c.want, s.NeedsWrite())
 			}
 			s.ack(1, 0, 4, Accept) // offsets below the start are skipped
 			s.want(6, Counts{Acquired: 2})
@@ -195,8 +195,8 @@ func TestPoisonedRecordTakesNoOtherAlong(t *testing.T) {
 		s.EndSession(1, &s.rules, s.now)
 	}
 	s.want(1, Counts{Available: 7})
-	if o := s.Offer(Demand{Records: 100, UpTo: 8, NoLastAttempt: true}, &s.rules, nil); !o.Withheld || o.Ranges[0].First != 2 {
-		t.Fatalf("offer without last attempts: %+v", o)
+	if o := s.Acquirable(Limits{MaxRecords: 100, UpTo: 8, NoLastAttempt: true}, &s.rules, nil); !o.Withheld || o.Ranges[0].First != 2 {
+		t.Fatalf("acquirable without last attempts: %+v", o)
 	}
 	s.fetch(1, 100, "1-1×6")
 	if _, last := s.Holds(1, &s.rules); !last || s.Counters.Discarded != 1 {

@@ -126,21 +126,21 @@ func (w *walk) holder(worker int) Holder { return w.sessions + Holder(worker) }
 
 func (w *walk) fetch(worker int) {
 	w.q.FollowLogStart(w.logStart)
-	o := w.q.Offer(Demand{Records: 1 + w.Rand.Int64N(12), UpTo: w.logEnd}, &w.rules, nil)
-	if _, ok := w.q.Next(w.logEnd, &w.rules); ok != (len(o.Ranges) > 0) {
-		w.Fatalf("Next says %t, but the offer is %+v", ok, o)
+	o := w.q.Acquirable(Limits{MaxRecords: 1 + w.Rand.Int64N(12), UpTo: w.logEnd}, &w.rules, nil)
+	if _, ok := w.q.NextFetchOffset(w.logEnd, &w.rules); ok != (len(o.Ranges) > 0) {
+		w.Fatalf("NextFetchOffset says %t, but Acquirable returns %+v", ok, o)
 	}
-	var picks []Pick
-	left := o.Records
+	var ranges []LogRange
+	left := o.MaxRecords
 	for _, r := range o.Ranges {
 		for offset := r.First; offset <= r.Last && left > 0; offset++ {
-			picks = append(picks, Pick{Range{offset, offset}, w.skipped[offset]})
+			ranges = append(ranges, LogRange{Range{offset, offset}, w.skipped[offset]})
 			if !w.skipped[offset] {
 				left--
 			}
 		}
 	}
-	deliveries := w.q.Acquire(w.holder(worker), picks, &w.rules, w.now)
+	deliveries := w.q.Acquire(w.holder(worker), ranges, &w.rules, w.now)
 	for _, d := range deliveries {
 		switch offset := d.First; {
 		case w.answered[offset]:
@@ -215,10 +215,10 @@ func (w *walk) answer(answers []answer) {
 // write begins or ends a write.
 func (w *walk) write() {
 	if w.underWay == nil {
-		if len(w.marked) > 0 && !w.q.Unstored() {
+		if len(w.marked) > 0 && !w.q.NeedsWrite() {
 			w.Fatal("an acknowledgement waits for a write that never comes")
 		}
-		if w.q.Unstored() {
+		if w.q.NeedsWrite() {
 			w.underWay = &walkWrite{answers: w.marked}
 			w.underWay.start, w.underWay.batches = w.q.BeginWrite(nil)
 			w.marked = nil

@@ -6,17 +6,17 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// Unstored reports whether the queue has changes that no write has taken yet.
-func (q *Queue) Unstored() bool {
+// NeedsWrite reports whether the queue has changes that no write has taken yet.
+func (q *Queue) NeedsWrite() bool {
 	stored := q.storedStart
-	if q.write.underWay {
+	if q.write.inFlight {
 		stored = q.write.start
 	}
 	return q.write.wanted || q.dirty || q.start > stored
 }
 
-// Writing reports whether a write is under way.
-func (q *Queue) Writing() bool { return q.write.underWay }
+// Writing reports whether a write is in flight.
+func (q *Queue) Writing() bool { return q.write.inFlight }
 
 // BeginWrite returns the changes to store, with the start offset that follows from them. It appends the
 // batches to scratch. Call EndWrite before the next BeginWrite.
@@ -24,11 +24,11 @@ func (q *Queue) BeginWrite(scratch []state.Batch) (start int64, batches []state.
 	start, batches = q.end, scratch
 	for i := range q.spans {
 		s := &q.spans[i]
-		b, changed := s.stored(), s.dirty || s.ack == marked
-		if s.ack == marked {
-			s.ack = writing
+		b, changed := s.stored(), s.dirty || s.ack == ackPending
+		if s.ack == ackPending {
+			s.ack = ackWriting
 		}
-		s.sending, s.dirty = s.dirty, false
+		s.writing, s.dirty = s.dirty, false
 		if !b.State.Final() {
 			start = min(start, s.first)
 		}
@@ -41,7 +41,10 @@ func (q *Queue) BeginWrite(scratch []state.Batch) (start int64, batches []state.
 			batches = append(batches, b)
 		}
 	}
-	q.write.underWay, q.write.start, q.write.wanted, q.dirty = true, start, false, false
+	q.write.inFlight = true
+	q.write.start = start
+	q.write.wanted = false
+	q.dirty = false
 	return start, batches
 }
 
@@ -49,7 +52,7 @@ func (q *Queue) BeginWrite(scratch []state.Batch) (start int64, batches []state.
 func (s *span) stored() state.Batch {
 	b := state.Batch{First: s.first, Last: s.last, State: state.Available, Count: s.count}
 	p := s.phase
-	if s.ack != none {
+	if s.ack != noAck {
 		p = s.next
 	}
 	switch p {
@@ -70,20 +73,22 @@ func (s *span) stored() state.Batch {
 func (q *Queue) EndWrite(stored bool, rules *Rules, now time.Duration) {
 	for i := range q.spans {
 		s := &q.spans[i]
-		s.dirty = s.dirty || s.sending && !stored
-		s.sending = false
+		s.dirty = s.dirty || s.writing && !stored
+		s.writing = false
 		switch {
-		case s.ack != writing:
+		case s.ack != ackWriting:
 		case stored:
-			q.apply(s, rules, now)
+			q.applyAck(s, rules, now)
 		default:
-			s.ack, s.kind, s.next = none, 0, 0
+			s.ack = noAck
+			s.ackType = 0
+			s.next = 0
 		}
 	}
 	if stored {
 		q.storedStart = max(q.storedStart, q.write.start)
 	}
-	q.write.underWay = false
-	q.settle()
+	q.write.inFlight = false
+	q.normalize()
 	q.Expire(rules, now)
 }
