@@ -7,91 +7,92 @@ import (
 	"strings"
 )
 
-// layout says where the replicas are while a plan is made.
-type layout struct {
-	cluster Cluster
-	nodes   []*node // by id
-	byID    map[int32]*node
-	targets []*node // the open nodes
-	parts   []*part // the partitions that the plan is about, the largest first
+// assignment says which brokers have the replicas while a plan is made.
+type assignment struct {
+	cluster    Cluster
+	nodes      []*node // by id
+	byID       map[int32]*node
+	targets    []*node      // the brokers that can get replicas
+	partitions []*partition // the partitions that the plan is about, the largest first
 }
 
-// node is a broker of a layout.
+// node is a broker of an assignment.
 type node struct {
 	Broker
-	runs     bool
-	open     bool    // it can get replicas
-	weight   int64   // of all its replicas, also of those that the plan is not about
-	incoming int64   // bytes that it has to copy
-	parts    []int32 // indexes of layout.parts, in order
-	has      []bool  // by the same index
-	leads    int     // the parts that prefer it as their leader
+	alive      bool
+	isTarget   bool    // it can get replicas
+	weight     int64   // of all its replicas, also of those that the plan is not about
+	incoming   int64   // bytes that it has to copy
+	partitions []int32 // indexes of assignment.partitions, in order
+	has        []bool  // by the same index
+	leaders    int     // the partitions that have it as their preferred leader
 }
 
-// part is a partition of a layout.
-type part struct {
+// partition is a partition of an assignment.
+type partition struct {
 	*Partition
 	index int32
 	// weight is the size, or 0 if the partition is too small to matter for the bytes of a broker. Such partitions
 	// are spread by their number.
-	weight int64
-	to     []*node
-	fixed  bool // it must stay as it is
+	weight   int64
+	assigned []*node // its replicas, the preferred leader first
+	pinned   bool    // it must stay as it is
 }
 
-// smallShare says which partitions have no weight: those that are this many times smaller than the average.
-const smallShare = 100
+// A partition has no weight if it is smallDivisor times smaller than the average.
+const smallDivisor = 100
 
-// newLayout returns the layout before any move. named are brokers that must exist.
-func newLayout(c Cluster, named []int32, chosen func(ID) bool) (*layout, error) {
-	l := &layout{cluster: c, byID: map[int32]*node{}}
+// newAssignment returns the assignment before any move. The named brokers must exist.
+func newAssignment(c Cluster, named []int32, chosen func(ID) bool) (*assignment, error) {
+	a := &assignment{cluster: c, byID: map[int32]*node{}}
 	for _, b := range c.Brokers {
 		if c.IgnoreRacks {
 			b.Rack = ""
 		} else if first := c.Brokers[0]; (b.Rack == "") != (first.Rack == "") {
 			return nil, fmt.Errorf("only one of the brokers %d and %d has a rack: set broker.rack on all brokers, or add --ignore-racks", first.ID, b.ID)
 		}
-		l.byID[b.ID] = &node{Broker: b, runs: true}
+		a.byID[b.ID] = &node{Broker: b, alive: true}
 	}
 	var total int64
 	for _, p := range c.Partitions {
 		total += p.Bytes
 	}
 	for i := range c.Partitions {
-		p := &part{Partition: &c.Partitions[i]}
-		if p.Bytes >= total/int64(len(c.Partitions))/smallShare {
+		p := &partition{Partition: &c.Partitions[i]}
+		if p.Bytes >= total/int64(len(c.Partitions))/smallDivisor {
 			p.weight = p.Bytes
 		}
 		for _, id := range p.Replicas {
-			if l.byID[id] == nil {
-				l.byID[id] = &node{Broker: Broker{ID: id}}
+			if a.byID[id] == nil {
+				a.byID[id] = &node{Broker: Broker{ID: id}}
 			}
-			l.byID[id].weight += p.weight
-			p.to = append(p.to, l.byID[id])
+			a.byID[id].weight += p.weight
+			p.assigned = append(p.assigned, a.byID[id])
 		}
-		if len(p.to) > 0 && chosen(p.ID) {
-			l.parts = append(l.parts, p)
+		if len(p.assigned) > 0 && chosen(p.ID) {
+			a.partitions = append(a.partitions, p)
 		}
 	}
 	for _, id := range named {
-		if l.byID[id] == nil {
+		if a.byID[id] == nil {
 			return nil, UnknownBroker(id)
 		}
 	}
-	for _, n := range l.byID {
-		n.has = make([]bool, len(l.parts))
-		l.nodes = append(l.nodes, n)
+	for _, n := range a.byID {
+		n.has = make([]bool, len(a.partitions))
+		a.nodes = append(a.nodes, n)
 	}
-	slices.SortFunc(l.nodes, func(a, b *node) int { return cmp.Compare(a.ID, b.ID) })
-	slices.SortFunc(l.parts, func(a, b *part) int { return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), a.Compare(b.ID)) })
-	for i, p := range l.parts {
+	slices.SortFunc(a.nodes, func(x, y *node) int { return cmp.Compare(x.ID, y.ID) })
+	slices.SortFunc(a.partitions, func(x, y *partition) int { return cmp.Or(cmp.Compare(y.Bytes, x.Bytes), x.Compare(y.ID)) })
+	for i, p := range a.partitions {
 		p.index = int32(i)
-		p.to[0].leads++
-		for _, n := range p.to {
-			n.parts, n.has[i] = append(n.parts, p.index), true
+		p.assigned[0].leaders++
+		for _, n := range p.assigned {
+			n.partitions = append(n.partitions, p.index)
+			n.has[i] = true
 		}
 	}
-	return l, nil
+	return a, nil
 }
 
 // Compare orders partitions by topic and number.
@@ -99,63 +100,66 @@ func (id ID) Compare(other ID) int {
 	return cmp.Or(strings.Compare(id.Topic, other.Topic), cmp.Compare(id.Partition, other.Partition))
 }
 
-// open says which brokers can get replicas, if they run.
-func (l *layout) open(may func(id int32) bool) {
-	for _, n := range l.nodes {
-		if n.open = n.runs && may(n.ID); n.open {
-			l.targets = append(l.targets, n)
+// setTargets chooses the brokers that can get replicas: those that are alive and eligible.
+func (a *assignment) setTargets(eligible func(id int32) bool) {
+	for _, n := range a.nodes {
+		n.isTarget = n.alive && eligible(n.ID)
+		if n.isTarget {
+			a.targets = append(a.targets, n)
 		}
 	}
 }
 
 // replace moves a replica. Without from it adds one, and without to it removes one.
-func (l *layout) replace(p *part, from, to *node) {
-	p.to[0].leads--
-	switch at := slices.Index(p.to, from); {
+func (a *assignment) replace(p *partition, from, to *node) {
+	p.assigned[0].leaders--
+	switch at := slices.Index(p.assigned, from); {
 	case from == nil:
-		p.to = append(p.to, to)
+		p.assigned = append(p.assigned, to)
 	case to == nil:
-		p.to = slices.Delete(p.to, at, at+1)
+		p.assigned = slices.Delete(p.assigned, at, at+1)
 	default:
-		p.to[at] = to
+		p.assigned[at] = to
 	}
-	p.to[0].leads++
+	p.assigned[0].leaders++
 	if from != nil {
-		at, _ := slices.BinarySearch(from.parts, p.index)
-		from.parts, from.has[p.index] = slices.Delete(from.parts, at, at+1), false
+		at, _ := slices.BinarySearch(from.partitions, p.index)
+		from.partitions = slices.Delete(from.partitions, at, at+1)
+		from.has[p.index] = false
 		from.weight -= p.weight
 		from.incoming -= p.bytesFor(from)
 	}
 	if to != nil {
-		at, _ := slices.BinarySearch(to.parts, p.index)
-		to.parts, to.has[p.index] = slices.Insert(to.parts, at, p.index), true
+		at, _ := slices.BinarySearch(to.partitions, p.index)
+		to.partitions = slices.Insert(to.partitions, at, p.index)
+		to.has[p.index] = true
 		to.weight += p.weight
 		to.incoming += p.bytesFor(to)
 	}
 }
 
-// lead makes a replica the preferred leader.
-func (l *layout) lead(p *part, n *node) {
-	p.to[0].leads--
-	n.leads++
-	at := slices.Index(p.to, n)
-	copy(p.to[1:], p.to[:at])
-	p.to[0] = n
+// setPreferredLeader makes a replica the preferred leader.
+func (a *assignment) setPreferredLeader(p *partition, n *node) {
+	p.assigned[0].leaders--
+	n.leaders++
+	at := slices.Index(p.assigned, n)
+	copy(p.assigned[1:], p.assigned[:at])
+	p.assigned[0] = n
 }
 
 // bytesFor returns what a broker must copy to have a replica.
-func (p *part) bytesFor(n *node) int64 {
+func (p *partition) bytesFor(n *node) int64 {
 	if slices.Contains(p.Replicas, n.ID) {
 		return 0
 	}
 	return p.Bytes
 }
 
-func (p *part) hasNewLeader() bool { return p.to[0].ID != p.Replicas[0] }
+func (p *partition) hasNewLeader() bool { return p.assigned[0].ID != p.Replicas[0] }
 
 // inRack counts the replicas in a rack, without the one on a broker.
-func (p *part) inRack(rack string, without *node) (count int) {
-	for _, n := range p.to {
+func (p *partition) inRack(rack string, without *node) (count int) {
+	for _, n := range p.assigned {
 		if n != without && n.Rack == rack {
 			count++
 		}
@@ -165,52 +169,54 @@ func (p *part) inRack(rack string, without *node) (count int) {
 
 // hasRoom reports whether the broker keeps a tenth of its free space with this replica. Replicas that leave make no
 // room, because they may leave last.
-func (n *node) hasRoom(p *part) bool {
+func (n *node) hasRoom(p *partition) bool {
 	return n.Free < 0 || slices.Contains(p.Replicas, n.ID) || n.Free > 0 && n.incoming+p.Bytes <= n.Free-n.Free/10 && n.fitsOneDirectory(p)
 }
 
-func (n *node) fitsOneDirectory(p *part) bool { return n.Largest == 0 || p.Bytes <= n.Largest }
+func (n *node) fitsOneDirectory(p *partition) bool { return n.Largest == 0 || p.Bytes <= n.Largest }
 
-// canMove reports whether a replica fits on another broker, and does not get closer to the other replicas there.
-func (p *part) canMove(from, to *node) bool {
-	return !p.fixed && !to.has[p.index] && p.inRack(to.Rack, from) <= p.inRack(from.Rack, from) && to.hasRoom(p)
+// canMove reports whether a replica fits on another broker, and shares its rack with no more replicas than before.
+func (p *partition) canMove(from, to *node) bool {
+	return !p.pinned && !to.has[p.index] && p.inRack(to.Rack, from) <= p.inRack(from.Rack, from) && to.hasRoom(p)
 }
 
 // plan returns the difference from the cluster, or says why the moves would not be safe or would not end. With
 // elections, it includes partitions that only lack their preferred leader.
-func (l *layout) plan(elections bool) (Plan, error) {
+func (a *assignment) plan(elections bool) (Plan, error) {
 	plan := Plan{Moves: []Move{}}
 	after := map[ID][]int32{}
-	for _, p := range l.parts {
-		m := Move{ID: p.ID, From: p.Replicas, To: ids(p.to)}
-		if slices.Equal(m.From, m.To) && !(elections && !p.fixed && p.to[0].open && p.Leader != m.To[0] && slices.Contains(p.ISR, m.To[0])) {
+	for _, p := range a.partitions {
+		m := Move{ID: p.ID, From: p.Replicas, To: ids(p.assigned)}
+		if slices.Equal(m.From, m.To) && !(elections && !p.pinned && p.assigned[0].isTarget && p.Leader != m.To[0] && slices.Contains(p.ISR, m.To[0])) {
 			continue
 		}
-		if err := l.check(p); err != nil {
+		if err := a.check(p); err != nil {
 			return Plan{}, err
 		}
 		m.Bytes = p.Bytes * int64(len(m.Added()))
-		plan.Moves, plan.Bytes, after[p.ID] = append(plan.Moves, m), plan.Bytes+m.Bytes, m.To
+		plan.Moves = append(plan.Moves, m)
+		plan.Bytes += m.Bytes
+		after[p.ID] = m.To
 	}
-	slices.SortFunc(plan.Moves, func(a, b Move) int { return a.Compare(b.ID) })
-	plan.Brokers, plan.FewerRacks = l.changes(after), l.cluster.fewerRacks(plan.Moves)
+	slices.SortFunc(plan.Moves, func(x, y Move) int { return x.Compare(y.ID) })
+	plan.Brokers, plan.FewerRacks = a.changes(after), a.cluster.fewerRacks(plan.Moves)
 	return plan, nil
 }
 
-func (l *layout) check(p *part) error {
+func (a *assignment) check(p *partition) error {
 	if p.Leader < 0 {
 		return fmt.Errorf("partition %s has no leader to copy from: start one of its brokers (%s), or see gracchus topic elect --help", p.ID, List(p.Replicas))
 	}
-	for _, n := range p.to {
-		if !n.runs {
+	for _, n := range p.assigned {
+		if !n.alive {
 			return fmt.Errorf("partition %s would keep its replica on broker %d, which does not run, so its move would not end: start or decommission that broker", p.ID, n.ID)
 		}
 	}
 	before := make([]*node, len(p.Replicas))
 	for i, id := range p.Replicas {
-		before[i] = l.byID[id]
+		before[i] = a.byID[id]
 	}
-	if had, has := racks(before), racks(p.to); has < min(had, len(p.to)) {
+	if had, has := racks(before), racks(p.assigned); has < min(had, len(p.assigned)) {
 		return fmt.Errorf("too few racks: partition %s is in %d racks, and the brokers that can have it are in %d: add a broker in another rack, or add --ignore-racks", p.ID, had, has)
 	}
 	return nil
@@ -246,13 +252,13 @@ func (c Cluster) fewerRacks(moves []Move) (partitions []ID) {
 }
 
 // changes returns the loads of all brokers. after has the replicas of the partitions that move.
-func (l *layout) changes(after map[ID][]int32) []Change {
-	all := make([]Change, len(l.nodes))
+func (a *assignment) changes(after map[ID][]int32) []Change {
+	all := make([]Change, len(a.nodes))
 	byID := map[int32]*Change{}
-	for i, n := range l.nodes {
+	for i, n := range a.nodes {
 		all[i].ID, byID[n.ID] = n.ID, &all[i]
 	}
-	for _, p := range l.cluster.Partitions {
+	for _, p := range a.cluster.Partitions {
 		to, leader := p.Replicas, p.Leader
 		if moved, ok := after[p.ID]; ok {
 			to, leader = moved, moved[0]
@@ -279,7 +285,7 @@ func (l *Load) Add(bytes int64, leads bool) {
 // racks counts the racks of those brokers that run. The others have no known rack.
 func racks(nodes []*node) (count int) {
 	for i, n := range nodes {
-		if n.runs && !slices.ContainsFunc(nodes[:i], func(o *node) bool { return o.runs && o.Rack == n.Rack }) {
+		if n.alive && !slices.ContainsFunc(nodes[:i], func(o *node) bool { return o.alive && o.Rack == n.Rack }) {
 			count++
 		}
 	}

@@ -92,98 +92,98 @@ type UnknownBroker int32
 
 func (id UnknownBroker) Error() string { return fmt.Sprintf("there is no broker %d", int32(id)) }
 
-// Balance spreads the replicas of each partition over the racks, and evens out bytes and leaders. The excluded
+// Balance spreads the replicas of each partition over the racks, and balances bytes and leaders. The excluded
 // brokers neither get nor lose replicas.
 func Balance(c Cluster, excluded []int32) (Plan, error) {
-	l, err := newLayout(c, excluded, everything)
+	a, err := newAssignment(c, excluded, everything)
 	if err != nil {
 		return Plan{}, err
 	}
-	for _, n := range l.nodes {
-		if !n.runs && !slices.Contains(excluded, n.ID) {
+	for _, n := range a.nodes {
+		if !n.alive && !slices.Contains(excluded, n.ID) {
 			return Plan{}, fmt.Errorf("broker %d does not run: start it, decommission it, or leave its partitions alone with --exclude %[1]d", n.ID)
 		}
 	}
-	l.open(func(id int32) bool { return !slices.Contains(excluded, id) })
-	for _, p := range l.parts {
-		p.fixed = p.Leader < 0 || slices.ContainsFunc(p.to, func(n *node) bool { return !n.runs })
+	a.setTargets(func(id int32) bool { return !slices.Contains(excluded, id) })
+	for _, p := range a.partitions {
+		p.pinned = p.Leader < 0 || slices.ContainsFunc(p.assigned, func(n *node) bool { return !n.alive })
 	}
-	l.spreadOverRacks()
-	l.evenBytes()
-	l.evenCounts(func(p *part) bool { return p.weight == 0 })
-	l.evenLeaders(func(*part) bool { return true })
-	plan, err := l.plan(true)
-	plan.NoRoom = l.tooFull()
+	a.balanceRacks()
+	a.balanceBytes()
+	a.balanceReplicas(func(p *partition) bool { return p.weight == 0 })
+	a.balanceLeaders(func(*partition) bool { return true })
+	plan, err := a.plan(true)
+	plan.NoRoom = a.brokersWithoutRoom()
 	return plan, err
 }
 
 // Decommission moves all replicas away from brokers, which need not run. No other replica moves.
 func Decommission(c Cluster, ids []int32) (Plan, error) {
-	l, err := newLayout(c, ids, everything)
+	a, err := newAssignment(c, ids, everything)
 	if err != nil {
 		return Plan{}, err
 	}
-	l.open(func(id int32) bool { return !slices.Contains(ids, id) })
-	if err := l.evacuate(func(n *node) bool { return slices.Contains(ids, n.ID) }, lessLoaded); err != nil {
+	a.setTargets(func(id int32) bool { return !slices.Contains(ids, id) })
+	if err := a.drain(func(n *node) bool { return slices.Contains(ids, n.ID) }, lessLoaded); err != nil {
 		return Plan{}, err
 	}
-	l.evenLeaders((*part).hasNewLeader)
-	return l.plan(false)
+	a.balanceLeaders((*partition).hasNewLeader)
+	return a.plan(false)
 }
 
 // Relocate moves replicas of the chosen partitions from some brokers to others. Without to, all other brokers can
 // get them. Without from, the partitions are spread evenly over the brokers of to, and leave all others.
 func Relocate(c Cluster, chosen func(ID) bool, from, to []int32) (Plan, error) {
-	l, err := newLayout(c, slices.Concat(from, to), chosen)
+	a, err := newAssignment(c, slices.Concat(from, to), chosen)
 	if err != nil {
 		return Plan{}, err
 	}
 	for _, id := range to {
-		if !l.byID[id].runs {
+		if !a.byID[id].alive {
 			return Plan{}, fmt.Errorf("broker %d does not run, so it cannot get replicas", id)
 		}
 	}
-	l.open(func(id int32) bool { return !slices.Contains(from, id) && (len(to) == 0 || slices.Contains(to, id)) })
-	leaves := func(n *node) bool { return slices.Contains(from, n.ID) || len(from) == 0 && !n.open }
-	if err := l.evacuate(leaves, fewerReplicas); err != nil {
+	a.setTargets(func(id int32) bool { return !slices.Contains(from, id) && (len(to) == 0 || slices.Contains(to, id)) })
+	leaves := func(n *node) bool { return slices.Contains(from, n.ID) || len(from) == 0 && !n.isTarget }
+	if err := a.drain(leaves, fewerReplicas); err != nil {
 		return Plan{}, err
 	}
 	switch {
 	case len(from) > 0:
-		l.evenLeaders((*part).hasNewLeader)
-	case len(l.parts) == 1 && len(l.parts[0].to) == len(to): // the operator has named the replicas
-		l.lead(l.parts[0], l.byID[to[0]])
+		a.balanceLeaders((*partition).hasNewLeader)
+	case len(a.partitions) == 1 && len(a.partitions[0].assigned) == len(to): // the operator has named the replicas
+		a.setPreferredLeader(a.partitions[0], a.byID[to[0]])
 	default:
-		l.evenCounts(func(*part) bool { return true })
-		l.evenLeaders(func(*part) bool { return true })
+		a.balanceReplicas(func(*partition) bool { return true })
+		a.balanceLeaders(func(*partition) bool { return true })
 	}
-	return l.plan(false)
+	return a.plan(false)
 }
 
 // SetReplicationFactor adds replicas to the chosen partitions, or removes some.
 func SetReplicationFactor(c Cluster, chosen func(ID) bool, factor int) (Plan, error) {
-	l, err := newLayout(c, nil, chosen)
+	a, err := newAssignment(c, nil, chosen)
 	if err != nil {
 		return Plan{}, err
 	}
-	l.open(func(int32) bool { return true })
-	for _, p := range l.parts {
-		if factor < len(p.to) && factor < max(p.MinISR, 1) {
+	a.setTargets(func(int32) bool { return true })
+	for _, p := range a.partitions {
+		if factor < len(p.assigned) && factor < max(p.MinISR, 1) {
 			return Plan{}, fmt.Errorf("topic %s has min.insync.replicas=%d, so it needs at least as many replicas: lower that setting first", p.Topic, max(p.MinISR, 1))
 		}
-		for len(p.to) > factor {
-			l.replace(p, p.leastNeeded(), nil)
+		for len(p.assigned) > factor {
+			a.replace(p, p.replicaToRemove(), nil)
 		}
-		for len(p.to) < factor {
-			n, err := l.choose(p, nil, factor, fewerReplicas)
+		for len(p.assigned) < factor {
+			n, err := a.choose(p, nil, factor, fewerReplicas)
 			if err != nil {
 				return Plan{}, err
 			}
-			l.replace(p, nil, n)
+			a.replace(p, nil, n)
 		}
 	}
-	l.evenLeaders((*part).hasNewLeader)
-	return l.plan(false)
+	a.balanceLeaders((*partition).hasNewLeader)
+	return a.plan(false)
 }
 
 func everything(ID) bool { return true }
