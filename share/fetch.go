@@ -10,6 +10,8 @@ const (
 	// withheldWait limits the wait of a fetch that gets no record because its member holds one in its last
 	// delivery. Clients send the acknowledgement of that record only after the response.
 	withheldWait = 20 * time.Millisecond
+	// confirmWait is how long a fetch waits for the share coordinator, even if its MaxWait is shorter.
+	confirmWait = 250 * time.Millisecond
 )
 
 // fetch is the part of a call that acquires records. One goroutine at a time uses it.

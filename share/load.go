@@ -59,8 +59,8 @@ func (l *loader) run() {
 			return
 		case err == nil:
 			p.q, p.stateEpoch, p.leaderEpoch = queue.New(stored, p.rules(), p.m.now()), stored.StateEpoch, l.leaderEpoch
-			p.confirmed.note(began, p.m.now(), nil)
-			p.waiters.resumeForBytes()
+			p.confirmed.Note(began, p.m.now(), nil)
+			p.resumeForBytes()
 			p.proceedAndUnlock()
 			return
 		case errors.Is(err, state.ErrNotInitialized):

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -45,7 +47,7 @@ type partition struct {
 	leaderEpoch int32
 	loads       int // counts the loads; only the last one has an effect
 	checks      int // under way; no records are acquired meanwhile
-	confirmed   confirmation
+	confirmed   machine.Confirmation
 	sessions    int
 	unusedSince time.Duration
 	bytes       int64 // of q, as the budget has it
@@ -53,7 +55,7 @@ type partition struct {
 
 	acks       []pendingAck  // wait for the next write
 	writeAfter time.Duration // after a failure, only acknowledgements cause a write before this time
-	waiters    waiters
+	waiters    machine.Waiters[*Call]
 	letters    letterState
 	losses     losses
 	timer      *time.Timer
@@ -112,7 +114,7 @@ func (p *partition) checkLeadership() {
 func (p *partition) wake() {
 	p.mu.Lock()
 	next := p.nextWaiter(p.rules())
-	p.waiters.resumeForBytes()
+	p.resumeForBytes()
 	p.mu.Unlock()
 	if next != nil {
 		next.resume()
@@ -161,10 +163,10 @@ func (p *partition) hasNews(rules *queue.Rules) bool {
 
 // nextWaiter takes the fetch that is to be woken now, or returns nil. The caller holds mu.
 func (p *partition) nextWaiter(rules *queue.Rules) *Call {
-	if !p.waiters.mayWake() || !p.hasNews(rules) {
+	if !p.waiters.MayWake() || !p.hasNews(rules) {
 		return nil
 	}
-	return p.waiters.wakeFirst()
+	return p.waiters.WakeFirst()
 }
 
 // await adds a fetch to those that wait, unless there is something for it already.
@@ -172,7 +174,7 @@ func (p *partition) await(c *Call) (changed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.awaited.Store(true) // before the high watermark is read, so that no append is missed
-	p.waiters.add(c)
+	p.waiters.Add(c)
 	return p.hasNews(p.rules())
 }
 
@@ -181,14 +183,14 @@ func (p *partition) watchBytes(c *Call) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.awaited.Store(true)
-	p.waiters.forBytes = append(p.waiters.forBytes, c)
+	p.waiters.ForBytes = append(p.waiters.ForBytes, c)
 }
 
 // leave removes a fetch from those that wait. If it has left records, the next one is woken.
 func (p *partition) leave(c *Call) {
 	p.mu.Lock()
-	p.waiters.remove(c)
-	p.awaited.Store(!p.waiters.empty())
+	p.waiters.Remove(c)
+	p.awaited.Store(!p.waiters.Empty())
 	p.proceedAndUnlock()
 }
 
@@ -299,7 +301,7 @@ func (p *partition) written(q *queue.Queue, began time.Duration, acks []pendingA
 	p.mu.Lock()
 	now := p.m.now()
 	q.EndWrite(err == nil, p.rules(), now)
-	p.confirmed.note(began, now, err)
+	p.confirmed.Note(began, now, err)
 	firstFailure := err != nil && p.writeAfter == 0
 	if p.writeAfter = 0; err != nil {
 		p.writeAfter = now + retryPause
@@ -378,7 +380,7 @@ func (p *partition) closeAndUnlock(err error) {
 		p.timer.Stop()
 	}
 	p.letters.stop()
-	p.waiters.resumeAll()
+	p.resumeAll()
 	p.mu.Unlock()
 
 	p.leadership.Partition().Unwatch(p, 0)
@@ -396,4 +398,49 @@ func (p *partition) dropQueue() (acks []pendingAck) {
 	p.q, p.bytes = nil, 0
 	p.loads++
 	return acks
+}
+
+// check asks the share coordinator whether the state is still the stored one. No records are acquired
+// meanwhile. A new session calls it, because the offsets of a group can be reset while it has no members.
+// A fetch calls it if the confirmation has expired. It would ask again at once, so it sets pause.
+func (p *partition) check(pause bool) {
+	p.mu.Lock()
+	q, stateEpoch, leaderEpoch := p.q, p.stateEpoch, p.leaderEpoch
+	if q == nil {
+		p.mu.Unlock()
+		return
+	}
+	p.checks++
+	p.mu.Unlock()
+	began := p.m.now()
+	p.m.cfg.Store.Check(p.key, stateEpoch, leaderEpoch, func(err error) {
+		end := func() {
+			p.mu.Lock()
+			p.checks--
+			p.confirmed.Note(began, p.m.now(), err)
+			p.resumeForBytes()
+			p.proceedAndUnlock()
+		}
+		if state.Stale(err) {
+			p.reload(q)
+		} else if err != nil && pause {
+			time.AfterFunc(retryPause, end)
+			return
+		}
+		end()
+	})
+}
+
+// resumeAll resumes each fetch in a goroutine of its own.
+func (p *partition) resumeAll() {
+	for _, c := range slices.Concat(p.waiters.Line, p.waiters.ForBytes) {
+		go c.resume()
+	}
+}
+
+// resumeForBytes resumes the fetches that wait for MinBytes, each in a goroutine of its own.
+func (p *partition) resumeForBytes() {
+	for _, c := range p.waiters.ForBytes {
+		go c.resume()
+	}
 }

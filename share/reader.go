@@ -57,7 +57,7 @@ func (rd *logReader) acquireOnce(f *fetch, noLastAttempt bool, r *Result) (chang
 	q := p.q
 	demand := queue.Limits{MaxRecords: int64(f.limits.MaxRecords) - f.records, UpTo: limit, NoLastAttempt: noLastAttempt}
 	offer, end, unstored := q.Acquirable(demand, rules, rd.ranges[:0]), q.End(), q.NeedsWrite() && !q.Writing() && p.writeAfter == 0
-	unconfirmed := p.confirmed.expired(p.m.now())
+	unconfirmed := p.confirmed.Expired(p.m.now())
 	p.mu.Unlock()
 	rd.ranges = offer.Ranges
 	f.withheld = f.withheld || offer.Withheld
