@@ -55,7 +55,8 @@ func (w *batchWalker) seek(offset, wanted int64) (b batch, ok bool, err error) {
 	pos, ahead := previous.pos+previous.size, 0
 	if previous.size == 0 || offset > previous.last+1 || pos >= w.open.Len {
 		w.closeRange()
-		if w.open, err = w.log.Reader.ReadAll(w.cursor, offset, w.upTo); err != nil || w.open.Len == 0 {
+		w.open, err = w.log.Reader.ReadAll(w.cursor, offset, w.upTo)
+		if err != nil || w.open.Len == 0 {
 			return batch{}, false, err
 		}
 		pos = 0
@@ -148,7 +149,10 @@ func (w *batchWalker) closeRange() {
 	} else {
 		w.open.Release()
 	}
-	w.open, w.current, w.from, w.to, w.block = commitlog.Range{}, batch{}, 0, 0, nil
+	w.open = commitlog.Range{}
+	w.current = batch{}
+	w.from, w.to = 0, 0
+	w.block = nil
 }
 
 // finish returns the ranges of the batches to keep. The caller releases them.

@@ -17,7 +17,7 @@ import (
 )
 
 // Call is a request that is under way. It has its response when its acknowledgements are stored and its
-// fetch has ended. Both proceed side by side.
+// fetch has ended. Both run side by side.
 type Call struct {
 	response Response
 	acks     []Result // of the acknowledgements; each is written by the one who stores it
@@ -75,18 +75,19 @@ func (m *Manager) Handle(req *Request) *Call {
 		previous.End() // it waits only if it came on another connection
 	}
 	for _, p := range written {
-		p.proceed()
+		p.step()
 	}
 	if c.fetch.session != nil {
 		c.fetching = !c.fetch.attempt(req.Limits.MaxWait <= 0)
-		if f := &c.fetch; f.confirming && !f.urgent { // or a member that rarely asks would never get a record
-			c.fetching, f.limits.MaxWait = true, max(f.limits.MaxWait, confirmWait)
+		if f := &c.fetch; f.checking && !f.urgent { // or a member that rarely asks would never get a record
+			c.fetching = true
+			f.limits.MaxWait = max(f.limits.MaxWait, checkWait)
 		}
 	}
 	return c
 }
 
-// acknowledge marks the acknowledgements of a request. It returns the share-partitions that must proceed
+// acknowledge marks the acknowledgements of a request. It returns the share-partitions that need a step
 // when the caller has released the session's lock.
 func (c *Call) acknowledge(s *session, req *Request, rights *rights) (marked []*partition) {
 	for i := range req.Partitions {
@@ -132,8 +133,6 @@ func (s *session) ackTarget(q *PartitionRequest, renew bool, rights *rights) (*p
 }
 
 var errNotFetched = apierror.New(kerr.UnknownTopicOrPartition, "No member of the group has fetched the partition since this broker became its leader.")
-
-var errNothingHeld = apierror.New(kerr.InvalidRecordState, "The member holds no records of the partition. They are released when its leader changes.")
 
 // pendingAck is the acknowledgements of one request for one partition, until they are stored.
 type pendingAck struct {
@@ -248,6 +247,9 @@ func (c *Call) collect() Response {
 	}
 	resp := c.response
 	resp.Results = joined
-	c.acks, c.fetch.results, c.fetch.parts = nil, nil, nil // the session keeps its last call
+	// The session keeps its last call.
+	c.acks = nil
+	c.fetch.results = nil
+	c.fetch.parts = nil
 	return resp
 }

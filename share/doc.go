@@ -3,12 +3,13 @@
 //
 // A [Manager] has a session for each member, and a share-partition for each group and partition. A
 // share-partition is loaded from the share coordinator (package state) at its first fetch, and dropped
-// with the leadership. Its state is a pure machine (package internal/queue). This package adds the log,
-// the clock, the writes to the coordinator and the dead letters. docs/share-groups.md has the design.
+// with the leadership. Its state is a pure machine (package internal/machine). This package passes events
+// to the machine, and carries out its effects: it reads the log, sets the timer, writes to the coordinator
+// and writes the dead letters. docs/share-groups.md has the design.
 //
 // A share-partition has no goroutine, except while it loads or writes dead letters. Requests, timers and
 // the callbacks of writes do its work.
 //
-// Locks are taken in this order: session.mu, Manager.mu, logReader.mu, partition.mu. Only logReader.mu
+// Locks are taken in this order: session.mu, partition.acquiring, partition.mu. Only partition.acquiring
 // is held while the log is read.
 package share

@@ -10,8 +10,8 @@ const (
 	// withheldWait limits the wait of a fetch that gets no record because its member holds one in its last
 	// delivery. Clients send the acknowledgement of that record only after the response.
 	withheldWait = 20 * time.Millisecond
-	// confirmWait is how long a fetch waits for the share coordinator, even if its MaxWait is shorter.
-	confirmWait = 250 * time.Millisecond
+	// checkWait is how long a fetch waits for the share coordinator, even if its MaxWait is shorter.
+	checkWait = 250 * time.Millisecond
 )
 
 // fetch is the part of a call that acquires records. One goroutine at a time uses it.
@@ -26,9 +26,9 @@ type fetch struct {
 	records, bytes int64 // acquired so far
 	files          int
 	full           bool // the response takes no more records
-	urgent         bool // the client must hear of an error
+	urgent         bool // it has records, or an error that the client must hear of
 	withheld       bool // the last attempt has left out a record in its last delivery
-	confirming     bool // it has asked the share coordinator to confirm a leadership
+	checking       bool // it has made a leader renew its lease at the share coordinator
 	registered     bool
 }
 
@@ -83,12 +83,7 @@ func (f *fetch) attempt(last bool) (over bool) {
 	f.withheld = false
 	holdsLastAttempt := f.session.holdsLastAttempt()
 	for _, p := range f.parts {
-		r := Result{PartitionID: p.id()}
-		r.Err = p.reader.acquire(f, holdsLastAttempt || f.records > 0, &r)
-		if r.Err != nil || len(r.Deliveries) > 0 {
-			f.results = append(f.results, r)
-			f.urgent = true
-		}
+		f.acquire(p, holdsLastAttempt || f.records > 0)
 		if f.full {
 			break
 		}
@@ -96,11 +91,34 @@ func (f *fetch) attempt(last bool) (over bool) {
 	return last || f.urgent || len(f.parts) == 0 && len(f.results) == 0
 }
 
+// acquire adds the records or the error of a share-partition to the results.
+func (f *fetch) acquire(p *partition, noLastAttempt bool) {
+	maxRecords, maxBytes := int64(f.limits.MaxRecords), int64(f.limits.MaxBytes)
+	got := p.acquire(f.session, acquireLimits{
+		records: maxRecords - f.records, bytes: maxBytes - f.bytes, files: maxOpenFiles - f.files, firstBatch: f.bytes == 0,
+		exact: f.limits.Exact, batchSize: int64(f.limits.BatchSize), noLastAttempt: noLastAttempt,
+	})
+	f.withheld = f.withheld || got.withheld
+	f.checking = f.checking || got.checking
+	if got.Err == nil && len(got.Deliveries) == 0 {
+		return
+	}
+	f.results = append(f.results, got.Result)
+	f.urgent = true
+	f.records += got.records
+	f.bytes += int64(got.Bytes())
+	f.files += len(got.Records)
+	f.full = got.lastAttempt || f.records >= maxRecords || f.bytes >= maxBytes || f.files >= maxOpenFiles
+	if got.lastAttempt {
+		f.session.lastAttempt.Store(p)
+	}
+}
+
 // enoughBytes estimates whether the partitions have MinBytes. It acquires nothing.
 func (f *fetch) enoughBytes() bool {
 	left := int64(min(f.limits.MinBytes, f.limits.MaxBytes))
 	for _, p := range f.parts {
-		if left -= p.reader.bytesAhead(left); left <= 0 {
+		if left -= p.bytesAhead(left); left <= 0 {
 			return true
 		}
 	}
@@ -116,7 +134,7 @@ func (f *fetch) register() (changed bool) {
 		switch {
 		case f.limits.MinBytes > 1:
 			if first {
-				p.watchBytes(f.call)
+				p.awaitMinBytes(f.call)
 				changed = true
 			}
 		case f.withheld: // it would be woken for the record that it cannot take

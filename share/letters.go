@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica/produce"
+	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
@@ -30,32 +31,30 @@ const (
 	targetCheckInterval = time.Second
 )
 
-// letterState is what a share-partition knows of its dead letters. Its lock guards it.
-type letterState struct {
-	running bool // a letterWriter runs
-	cancel  context.CancelFunc
-
-	// The last check of the topic.
-	topic     string
-	checkedAt time.Duration
-
-	// Set while letters cannot be written.
-	err   error
-	since time.Time
+// checkedTopic is the last successful check of a dead letter topic. It outlasts a writer.
+type checkedTopic struct {
+	name string
+	at   time.Time
 }
 
-func (s *letterState) stop() {
-	if s.cancel != nil {
-		s.cancel()
-	}
+// letterQueue is the share-partition, as its letterWriter sees it.
+type letterQueue interface {
+	nextLetters(limit int) ([]queue.Letter, machine.Generation)
+	lettersDone(g machine.Generation, offsets []int64, written bool)
+	lettersBlocked(err error)
 }
 
 // letterWriter writes the dead letters of a share-partition until none is left. It never gives one up.
+// It runs in a goroutine of its own.
 type letterWriter struct {
-	p     *partition
-	q     *queue.Queue // of the round
-	rules *queue.Rules // of the round
-	retry bool         // the last round has failed
+	*source
+	queue   letterQueue
+	slots   chan struct{} // see Manager.letterSlots
+	checked *checkedTopic
+
+	generation machine.Generation // of the round
+	settings   *queue.Rules       // of the round
+	retry      bool               // the last round has failed
 
 	// refused has the offsets of the letters that the topic does not take, and the number of the round that
 	// has tried each last. They wait, and the others pass them.
@@ -64,15 +63,15 @@ type letterWriter struct {
 	rounds  int
 }
 
-func writeLetters(p *partition) {
-	ctx, cancel := context.WithCancel(p.m.ctx)
-	defer cancel()
-	w := &letterWriter{p: p}
+func (w *letterWriter) run(ctx context.Context) {
 	for pause := minLetterPause; ; w.rounds++ {
-		letters, again := w.begin(cancel)
-		if len(letters) == 0 {
+		var due []queue.Letter
+		due, w.generation = w.queue.nextLetters(lettersPerRound + len(w.refused))
+		if len(due) == 0 {
 			return
 		}
+		w.settings = w.rules()
+		letters, again := w.choose(due)
 		refused := len(w.refused)
 		err := w.round(ctx, letters)
 		if ctx.Err() != nil {
@@ -81,7 +80,8 @@ func writeLetters(p *partition) {
 		if len(w.refused) == 0 {
 			w.refusal = nil
 		}
-		if w.report(cmp.Or(err, w.refusal)); !w.retry {
+		w.report(cmp.Or(err, w.refusal))
+		if !w.retry {
 			pause = minLetterPause
 		}
 		if err == nil && (!again || len(w.refused) < refused) {
@@ -92,24 +92,8 @@ func writeLetters(p *partition) {
 	}
 }
 
-// begin returns the letters of the next round. If there are none, the writer has ended. again says
-// that the topic has refused them before.
-func (w *letterWriter) begin(cancel context.CancelFunc) (letters []queue.Letter, again bool) {
-	p := w.p
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if w.q, w.rules = p.q, p.rules(); w.q != nil {
-		letters, again = w.choose(w.q.Letters(lettersPerRound + len(w.refused)))
-	}
-	p.letters.cancel = cancel
-	if len(letters) == 0 {
-		p.letters.running, p.letters.cancel, p.letters.err = false, nil, nil
-	}
-	return letters, again
-}
-
 // choose returns the letters that the topic has not refused, or else those that have waited longest for
-// another attempt. They are in the order of their offsets.
+// another attempt; again is true then. They are in the order of their offsets.
 func (w *letterWriter) choose(all []queue.Letter) (letters []queue.Letter, again bool) {
 	refused := map[int64]int{} // without the records that have left the queue
 	for _, l := range all {
@@ -119,7 +103,8 @@ func (w *letterWriter) choose(all []queue.Letter) (letters []queue.Letter, again
 			letters = append(letters, l)
 		}
 	}
-	if w.refused = refused; len(letters) > 0 {
+	w.refused = refused
+	if len(letters) > 0 {
 		return letters, false
 	}
 	slices.SortStableFunc(all, func(a, b queue.Letter) int { return refused[a.Offset] - refused[b.Offset] })
@@ -132,28 +117,23 @@ func (w *letterWriter) choose(all []queue.Letter) (letters []queue.Letter, again
 }
 
 func (w *letterWriter) origin() origin {
-	return origin{w.p.key.Group, w.p.name, w.rules.DeadLetterTopic, w.rules.CopyRecord}
+	return origin{w.key.Group, w.name, w.settings.DeadLetterTopic, w.settings.CopyRecord}
 }
 
-// report keeps the result of a round for the status, and logs when letters begin and cease to be blocked.
+// report passes on the result of a round. It logs when letters become blocked, and when that ends.
 func (w *letterWriter) report(err error) {
-	p := w.p
-	p.mu.Lock()
-	if p.letters.err = err; err != nil && !w.retry {
-		p.letters.since = time.Now()
-	}
-	p.mu.Unlock()
+	w.queue.lettersBlocked(err)
 	switch {
 	case err != nil && !w.retry:
-		p.warn("cannot write dead letters; their records wait, and the broker keeps trying", "topic", w.rules.DeadLetterTopic, "err", err)
+		w.warn("cannot write dead letters; their records wait, and the broker keeps trying", "topic", w.settings.DeadLetterTopic, "err", err)
 	case err == nil && w.retry:
-		p.m.cfg.Logger.Info("dead letters are no longer blocked", "group", p.key.Group, "partition", p.name.String())
+		w.cfg.Logger.Info("dead letters are no longer blocked", "group", w.key.Group, "partition", w.name.String())
 	}
 	w.retry = err != nil
 }
 
 func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
-	if w.rules.DeadLetterTopic == "" { // the operator has turned dead letters off
+	if w.settings.DeadLetterTopic == "" { // the operator has turned dead letters off
 		offsets := make([]int64, len(due))
 		for i, l := range due {
 			offsets[i] = l.Offset
@@ -166,12 +146,12 @@ func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
 		return err
 	}
 	select {
-	case w.p.m.letterSlots <- struct{}{}:
-		defer func() { <-w.p.m.letterSlots }()
+	case w.slots <- struct{}{}:
+		defer func() { <-w.slots }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	log, err := w.p.leadership.Log()
+	log, err := w.leadership.Log()
 	if err != nil {
 		return err
 	}
@@ -189,7 +169,7 @@ func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
 		}
 	}
 	if len(looping) > 0 {
-		w.p.warn("records get no dead letter, because they have been in the dead letter topic before, or have been dead letters too often; check the groups for a loop",
+		w.warn("records get no dead letter, because they have been in the dead letter topic before, or have been dead letters too often; check the groups for a loop",
 			"records", len(looping), "first_offset", looping[0], "topic", target.Topic, "max_hops", maxHops)
 		w.archive(looping, false)
 	}
@@ -198,27 +178,21 @@ func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
 
 // target checks the dead letter topic, and returns its partition for this share-partition.
 func (w *letterWriter) target(ctx context.Context) (protocol.TopicPartition, error) {
-	p, topic := w.p, w.rules.DeadLetterTopic
-	p.mu.Lock()
-	now := p.m.now()
-	checked := p.letters.topic == topic && now-p.letters.checkedAt < targetCheckInterval && !w.retry
-	p.mu.Unlock()
-	if !checked {
+	topic, now := w.settings.DeadLetterTopic, time.Now()
+	if w.checked.name != topic || now.Sub(w.checked.at) >= targetCheckInterval || w.retry {
 		ctx, cancel := context.WithTimeout(ctx, letterTimeout)
 		defer cancel()
-		if err := p.m.cfg.PrepareLetters(ctx, topic, p.name.Topic); err != nil {
+		if err := w.cfg.PrepareLetters(ctx, topic, w.name.Topic); err != nil {
 			return protocol.TopicPartition{}, err
 		}
-		p.mu.Lock()
-		p.letters.topic, p.letters.checkedAt = topic, now
-		p.mu.Unlock()
+		*w.checked = checkedTopic{topic, now}
 	}
-	t, ok := p.m.cfg.View.Snapshot().Topic(topic)
+	t, ok := w.cfg.View.Snapshot().Topic(topic)
 	if !ok || len(t.Partitions) == 0 {
 		return protocol.TopicPartition{}, errors.New("the controller has not announced the topic")
 	}
 	count := t.Partitions[len(t.Partitions)-1].ID + 1
-	return protocol.TopicPartition{Topic: topic, Partition: p.key.Partition % count}, nil
+	return protocol.TopicPartition{Topic: topic, Partition: w.key.Partition % count}, nil
 }
 
 // write writes letters in one batch, but the letter of a large record alone. If the topic refuses the batch,
@@ -242,7 +216,7 @@ func (w *letterWriter) write(ctx context.Context, target protocol.TopicPartition
 		}
 	}
 	bounded, cancel := context.WithTimeout(ctx, letterTimeout+produce.TransferTime(batch))
-	err = w.p.m.cfg.Produce(bounded, target, batch, w.retry)
+	err = w.cfg.Produce(bounded, target, batch, w.retry)
 	cancel()
 	switch {
 	case err == nil:
@@ -271,12 +245,13 @@ func (w *letterWriter) written(letters []letter) {
 	var offsets []int64
 	var empty []letter
 	for _, l := range letters {
-		if offsets = append(offsets, l.Offset); l.undecodable != nil && w.rules.CopyRecord {
+		offsets = append(offsets, l.Offset)
+		if l.undecodable != nil && w.settings.CopyRecord {
 			empty = append(empty, l)
 		}
 	}
 	if len(empty) > 0 {
-		w.p.warn("dead letters have no copy of their records, because the broker cannot decode them; read them in their topic",
+		w.warn("dead letters have no copy of their records, because the broker cannot decode them; read them in their topic",
 			"records", len(empty), "first_offset", empty[0].Offset, "err", empty[0].undecodable)
 	}
 	w.archive(offsets, true)
@@ -286,7 +261,5 @@ func (w *letterWriter) archive(offsets []int64, written bool) {
 	for _, offset := range offsets {
 		delete(w.refused, offset)
 	}
-	w.p.mu.Lock()
-	w.q.Archive(offsets, written)
-	w.p.proceedAndUnlock()
+	w.queue.lettersDone(w.generation, offsets, written)
 }

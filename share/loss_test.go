@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
@@ -31,7 +32,7 @@ func TestLostRecordsAreCountedAndLogged(t *testing.T) {
 		trim(10, 8)
 		time.Sleep(time.Second)
 		f.wantLog("had not finished", 1)
-		time.Sleep(lossLogInterval)
+		time.Sleep(machine.LossLogInterval)
 		f.wantLog("had not finished", 2)
 		f.wantLog("group=g partition=jobs-0 records=5", 1)
 

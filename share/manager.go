@@ -104,7 +104,7 @@ var errStopped = fmt.Errorf("the broker stops: %w", kerr.NotLeaderForPartition)
 // deleted. It does not block.
 func (m *Manager) Reset(key state.Key) {
 	if p := m.loaded(key); p != nil {
-		p.reload(nil)
+		p.reload()
 	}
 }
 

@@ -1,74 +1,77 @@
 package share
 
 import (
-	"slices"
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-const (
-	// retryPause is the time between two attempts to load or store a state.
-	retryPause = time.Second
-	// keepUnused is how long a share-partition stays in memory without a session. It stays longer while
-	// records wait.
-	keepUnused = 5 * time.Minute
-	// smallQueue is the memory that a queue may take even if the budget is exceeded, so that each makes
-	// progress.
-	smallQueue = 4 << 10
+type (
+	stateMachine = machine.Machine[*Call, pendingAck]
+	effects      = machine.Effects[*Call, pendingAck]
 )
 
-// partition is a share-partition: one partition that this broker leads, as one share group consumes it.
-//
-// Each change locks mu, changes the queue, and ends with proceedAndUnlock. That starts what follows from
-// the change: a write, dead letters, the timer, a fetch that waits.
-type partition struct {
-	m          *Manager
+// source says where a share-partition gets its records, its settings and its stored state. It never changes.
+type source struct {
+	cfg        *Config
 	key        state.Key
 	name       protocol.TopicPartition
 	leadership replica.Leadership
-	reader     logReader
-	closed     atomic.Pointer[error] // why it has ended; set with mu held
-	awaited    atomic.Bool           // fetches wait for records
-	onCommit   func()                // wake; a field, so that an append allocates nothing
-
-	mu          sync.Mutex
-	q           *queue.Queue // nil while it loads, and after the end
-	stateEpoch  int32
-	leaderEpoch int32
-	loads       int // counts the loads; only the last one has an effect
-	checks      int // under way; no records are acquired meanwhile
-	confirmed   machine.Confirmation
-	sessions    int
-	unusedSince time.Duration
-	bytes       int64 // of q, as the budget has it
-	hole        hole
-
-	acks       []pendingAck  // wait for the next write
-	writeAfter time.Duration // after a failure, only acknowledgements cause a write before this time
-	waiters    machine.Waiters[*Call]
-	letters    letterState
-	losses     losses
-	timer      *time.Timer
-	timerAt    time.Duration
 }
 
-// hole means that the log has no whole batch between two offsets, so there is nothing to fetch yet.
-type hole struct{ from, upTo int64 }
+func (s *source) id() PartitionID { return PartitionID{s.key.TopicID, s.key.Partition} }
+
+func (s *source) rules() *queue.Rules { return &s.cfg.Settings(s.key.Group).Queue }
+
+func (s *source) warn(msg string, args ...any) {
+	s.cfg.Logger.Warn(msg, append([]any{"group", s.key.Group, "partition", s.name.String()}, args...)...)
+}
+
+// partition is a share-partition: one partition that this broker leads, as one share group consumes it.
+//
+// Its state is a pure machine. Requests, appends, the timer and responses all pass their events to apply,
+// which carries out the effects in the goroutine of the event.
+type partition struct {
+	source
+	m        *Manager
+	ctx      context.Context // ends with the share-partition
+	cancel   context.CancelFunc
+	onCommit func() // wake; a field, so that an append allocates nothing
+
+	// These repeat facts of the machine for those who do not take mu. They change while it is held.
+	closed  atomic.Pointer[error]
+	awaited atomic.Bool // fetches wait for records
+
+	// acquiring lets one fetch at a time acquire. Acknowledgements do not wait for it, and so not for the disk.
+	acquiring sync.Mutex
+	ranges    []queue.Range // scratch
+	reader    logReader
+
+	letterTopic checkedTopic // belongs to the dead letter writer
+
+	mu      sync.Mutex // only transition takes it
+	machine stateMachine
+	timer   *time.Timer
+	timerAt time.Duration
+}
 
 // newPartition returns a share-partition that has one session. Call open next.
 func newPartition(m *Manager, key state.Key, l replica.Leadership) *partition {
-	p := &partition{m: m, key: key, name: l.Partition().TopicPartition(), leadership: l, sessions: 1, timerAt: queue.Never}
-	p.reader.p, p.onCommit = p, p.wake
+	p := &partition{
+		source:  source{cfg: &m.cfg, key: key, name: l.Partition().TopicPartition(), leadership: l},
+		m:       m,
+		machine: machine.New[*Call, pendingAck](),
+		timerAt: queue.Never,
+	}
+	p.ctx, p.cancel = context.WithCancel(m.ctx)
+	p.onCommit = p.wake
 	return p
 }
 
@@ -77,14 +80,10 @@ func (p *partition) open() {
 	if p.failure() != nil { // close may have come before Watch
 		p.leadership.Partition().Unwatch(p, 0)
 	}
-	p.reload(nil)
+	p.reload()
 }
 
-func (p *partition) id() PartitionID { return PartitionID{p.key.TopicID, p.key.Partition} }
-
-func (p *partition) rules() *queue.Rules { return &p.m.cfg.Settings(p.key.Group).Queue }
-
-// failure returns why the share-partition has ended, or nil.
+// failure returns why the share-partition has closed, or nil.
 func (p *partition) failure() error {
 	if err := p.closed.Load(); err != nil {
 		return *err
@@ -92,355 +91,115 @@ func (p *partition) failure() error {
 	return nil
 }
 
-// Changed implements replica.Watcher.
-func (p *partition) Changed(uint32, bool) func() {
-	if _, err := p.leadership.Log(); err != nil {
-		return p.checkLeadership
-	}
-	if p.awaited.Load() {
-		return p.onCommit
-	}
-	return nil
-}
-
-// checkLeadership closes the share-partition if its leadership has ended.
-func (p *partition) checkLeadership() {
-	if _, err := p.leadership.Log(); err != nil {
-		p.close(err)
-	}
-}
-
-// wake continues the fetches that wait, in this goroutine if possible.
-func (p *partition) wake() {
-	p.mu.Lock()
-	next := p.nextWaiter(p.rules())
-	p.resumeForBytes()
-	p.mu.Unlock()
-	if next != nil {
-		next.resume()
-	}
-}
-
-// readable returns the end of what the group may read. It lets the queue follow the log start. The caller
-// holds mu, and q is not nil.
-func (p *partition) readable(rules *queue.Rules) (upTo int64, err error) {
+// input reads what the machine needs for an event. Call it inside the event, so that the time and the
+// offsets never go back from one event to the next.
+func (p *partition) input() machine.Input {
+	in := machine.Input{Now: p.m.now(), Rules: p.rules(), MemoryExceeded: p.m.memory.exceeded()}
 	log, err := p.leadership.Log()
 	if err != nil {
-		return 0, err
+		in.LogErr = err
+		return in
 	}
-	p.followLogStart(log.StartOffset())
-	if upTo = log.HighWatermark(); rules.ReadCommitted {
-		upTo = log.LastStableOffset()
+	in.LogStart = log.StartOffset()
+	in.LogEnd = log.HighWatermark()
+	if in.Rules.ReadCommitted {
+		in.LogEnd = log.LastStableOffset()
 	}
-	return upTo, nil
+	return in
 }
 
-// offerable returns the end of what a fetch may acquire now, or 0, and the end of what the group may read.
-// The caller holds mu.
-func (p *partition) offerable(rules *queue.Rules) (limit, upTo int64, err error) {
-	if p.q == nil || p.checks > 0 {
-		return 0, 0, p.failure()
+// apply passes one event to the machine, and carries out its effects. The lock is held while event runs,
+// so event must not block. The effects may cause further events before apply returns.
+func (p *partition) apply(event func(*stateMachine)) {
+	e := p.transition(event)
+	if e.Closed != nil {
+		p.cancel()
+		p.leadership.Partition().Unwatch(p, 0)
+		p.m.forget(p)
 	}
-	upTo, err = p.readable(rules)
-	if limit = upTo; upTo == p.hole.upTo {
-		limit = p.hole.from
+	p.logFailures(&e)
+	if e.Request.Op != machine.None {
+		p.send(&e.Request)
 	}
-	if p.bytes > smallQueue && p.m.memory.exceeded() {
-		limit = min(limit, p.q.End())
+	for _, a := range e.Acks {
+		a.complete(e.AckErr)
 	}
-	return limit, upTo, err
+	if e.WriteLetters {
+		w := &letterWriter{source: &p.source, queue: p, slots: p.m.letterSlots, checked: &p.letterTopic}
+		p.m.spawn(func() { w.run(p.ctx) })
+	}
 }
 
-// hasNews reports whether a fetch would get records or an error. The caller holds mu.
-func (p *partition) hasNews(rules *queue.Rules) bool {
-	limit, _, err := p.offerable(rules)
-	if err != nil || limit == 0 {
-		return err != nil
-	}
-	_, ok := p.q.NextFetchOffset(limit, rules)
-	return ok
-}
-
-// nextWaiter takes the fetch that is to be woken now, or returns nil. The caller holds mu.
-func (p *partition) nextWaiter(rules *queue.Rules) *Call {
-	if !p.waiters.MayWake() || !p.hasNews(rules) {
-		return nil
-	}
-	return p.waiters.WakeFirst()
-}
-
-// await adds a fetch to those that wait, unless there is something for it already.
-func (p *partition) await(c *Call) (changed bool) {
+// transition runs an event with the lock held. It also carries out those effects that must keep the order
+// of the events. None of them blocks or causes another event in this goroutine.
+func (p *partition) transition(event func(*stateMachine)) effects {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.awaited.Store(true) // before the high watermark is read, so that no append is missed
-	p.waiters.Add(c)
-	return p.hasNews(p.rules())
-}
-
-// watchBytes resumes a fetch after each append, until it leaves.
-func (p *partition) watchBytes(c *Call) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.awaited.Store(true)
-	p.waiters.ForBytes = append(p.waiters.ForBytes, c)
-}
-
-// leave removes a fetch from those that wait. If it has left records, the next one is woken.
-func (p *partition) leave(c *Call) {
-	p.mu.Lock()
-	p.waiters.Remove(c)
-	p.awaited.Store(!p.waiters.Empty())
-	p.proceedAndUnlock()
-}
-
-// acknowledge marks acknowledgements. Without an error, a is completed when they are stored, unless
-// nothing must be stored. The caller calls proceed afterwards.
-func (p *partition) acknowledge(h queue.Holder, acks []Ack, a pendingAck) error {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if err := p.failure(); err != nil {
-		return err
+	event(&p.machine)
+	e := p.machine.TakeEffects()
+	if e.Memory != 0 {
+		p.m.memory.add(e.Memory)
 	}
-	if p.q == nil {
-		return errNothingHeld
-	}
-	mustWrite, err := p.q.Acknowledge(h, acks, p.rules(), p.m.now())
-	if mustWrite {
-		a.call.pending.Add(1)
-		p.acks = append(p.acks, a)
-	}
-	return err
-}
-
-func (p *partition) holds(h queue.Holder) (some, lastAttempt bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.q == nil {
-		return false, false
-	}
-	return p.q.Holds(h, p.rules())
-}
-
-func (p *partition) endSession(h queue.Holder) {
-	p.mu.Lock()
-	if p.q != nil {
-		p.q.EndSession(h, p.rules(), p.m.now())
-	}
-	p.proceedAndUnlock()
-}
-
-// attach adds a session. It returns false if the share-partition has ended.
-func (p *partition) attach() bool {
-	p.mu.Lock()
-	ok := p.failure() == nil
-	p.sessions++
-	p.mu.Unlock()
-	p.check(false)
-	return ok
-}
-
-func (p *partition) detach() {
-	p.mu.Lock()
-	p.sessions--
-	p.unusedSince = p.m.now()
-	p.proceedAndUnlock()
-}
-
-// proceed starts what follows from earlier changes.
-func (p *partition) proceed() {
-	p.mu.Lock()
-	p.proceedAndUnlock()
-}
-
-func (p *partition) proceedAndUnlock() {
-	q := p.q
-	if q == nil {
-		p.mu.Unlock()
-		return
-	}
-	if next := p.nextWaiter(p.rules()); next != nil {
-		go next.resume()
-	}
-	if n := q.Bytes(); n != p.bytes {
-		p.m.memory.add(n - p.bytes)
-		p.bytes = n
-	}
-	startLetters := q.Counts().Letters > 0 && !p.letters.running
-	p.letters.running = p.letters.running || startLetters
-
-	wakeAt := q.Deadline()
-	if p.sessions == 0 {
-		wakeAt = min(wakeAt, p.unusedSince+keepUnused)
-	}
-	write := q.NeedsWrite() && !q.Writing()
-	if write && len(p.acks) == 0 && p.m.now() < p.writeAfter {
-		write, wakeAt = false, min(wakeAt, p.writeAfter)
-	}
-	p.setTimer(wakeAt)
-	var update state.Update
-	var acks []pendingAck
-	if write {
-		update = state.Update{StateEpoch: p.stateEpoch, LeaderEpoch: p.leaderEpoch}
-		update.StartOffset, update.Batches = q.BeginWrite(nil)
-		acks, p.acks = p.acks, nil
-	}
-	p.mu.Unlock()
-
-	if startLetters {
-		p.m.spawn(func() { writeLetters(p) })
-	}
-	if write {
-		began := p.m.now()
-		p.m.cfg.Store.Write(p.key, update, func(err error) { p.written(q, began, acks, err) })
-	}
-}
-
-// written ends a write of the queue q, and responds to its acknowledgements.
-func (p *partition) written(q *queue.Queue, began time.Duration, acks []pendingAck, err error) {
-	p.mu.Lock()
-	now := p.m.now()
-	q.EndWrite(err == nil, p.rules(), now)
-	p.confirmed.Note(began, now, err)
-	firstFailure := err != nil && p.writeAfter == 0
-	if p.writeAfter = 0; err != nil {
-		p.writeAfter = now + retryPause
-	}
-	p.mu.Unlock()
-	switch {
-	case state.Stale(err):
-		p.reload(q)
-		err = errReplaced
-	case err != nil:
-		if firstFailure && p.failure() == nil {
-			p.warn("cannot store the state of a share-partition; acknowledgements fail meanwhile", "err", err)
+	p.setTimer(e.TickAt)
+	if e.Closed != nil {
+		p.closed.Store(new(e.Closed))
+		if p.timer != nil {
+			p.timer.Stop()
 		}
-		err = apierror.New(kerr.KafkaStorageError, "The share coordinator has not stored the acknowledgement (%v). Send it again.", err)
 	}
-	for _, a := range acks {
-		a.complete(err)
+	if e.Wake != nil {
+		go e.Wake.resume()
 	}
-	p.proceed()
+	for _, c := range e.Resume {
+		go c.resume()
+	}
+	return e
 }
 
-var errReplaced = apierror.New(kerr.NotLeaderForPartition, "The state of the share-partition was replaced, or it has a newer leader.")
-
-func (p *partition) warn(msg string, args ...any) {
-	p.m.cfg.Logger.Warn(msg, append([]any{"group", p.key.Group, "partition", p.name.String()}, args...)...)
-}
-
-// setTimer makes sure that expire runs at that time or before. The timer is not moved to a later time,
-// because nearly every acknowledgement would move it. The caller holds mu.
+// setTimer makes sure that tick runs at that time or before. The timer is not moved to a later time,
+// because nearly every acknowledgement would move it.
 func (p *partition) setTimer(at time.Duration) {
 	if at >= p.timerAt {
 		return
 	}
 	p.timerAt = at
 	if p.timer == nil {
-		p.timer = time.AfterFunc(at-p.m.now(), p.expire)
+		p.timer = time.AfterFunc(at-p.m.now(), p.tick)
 	} else {
 		p.timer.Reset(at - p.m.now())
 	}
 }
 
-// expire ends locks and back-offs, and the share-partition itself if nobody needs it. It logs lost records.
-func (p *partition) expire() {
-	p.mu.Lock()
-	p.timerAt = queue.Never
-	defer p.logLosses(p.takeLosses())
-	if q, now := p.q, p.m.now(); q != nil {
-		q.Expire(p.rules(), now)
-		if p.sessions == 0 && now >= p.unusedSince+keepUnused {
-			if n := q.Counts(); n.Waiting+n.Letters == 0 && !q.NeedsWrite() && !q.Writing() {
-				p.closeAndUnlock(errUnused)
-				return
+func (p *partition) logFailures(e *effects) {
+	if e.LoadFailure != nil {
+		p.warn("cannot load the state of a share-partition; its members get no records meanwhile", "err", e.LoadFailure)
+	}
+	if e.WriteFailure != nil {
+		p.warn("cannot store the state of a share-partition; acknowledgements fail meanwhile", "err", e.WriteFailure)
+	}
+	if e.Lost > 0 {
+		p.warn("retention or DeleteRecords has removed records that a share group had not finished; add workers, or raise the topic's retention", "records", e.Lost)
+	}
+}
+
+// send sends a request to the share coordinator. Its result is the next event.
+func (p *partition) send(r *machine.Request[pendingAck]) {
+	token := r.Token
+	switch r.Op {
+	case machine.Load:
+		p.m.spawn(func() {
+			if sleep(p.m.ctx, token.Start-p.m.now()) {
+				stored, leaderEpoch, err := p.load(p.m.ctx)
+				p.apply(func(m *stateMachine) { m.LoadDone(token, stored, leaderEpoch, err, p.input()) })
 			}
-			p.unusedSince = now
-		}
-	}
-	p.proceedAndUnlock()
-}
-
-var errUnused = apierror.New(kerr.NotLeaderForPartition, "The share-partition was dropped, because it had no session.")
-
-// close ends the share-partition. Requests that wait for it get err.
-func (p *partition) close(err error) {
-	p.mu.Lock()
-	p.closeAndUnlock(err)
-}
-
-func (p *partition) closeAndUnlock(err error) {
-	if !p.closed.CompareAndSwap(nil, &err) {
-		p.mu.Unlock()
-		return
-	}
-	defer p.logLosses(p.takeLosses())
-	acks := p.dropQueue()
-	if p.timer != nil {
-		p.timer.Stop()
-	}
-	p.letters.stop()
-	p.resumeAll()
-	p.mu.Unlock()
-
-	p.leadership.Partition().Unwatch(p, 0)
-	p.m.forget(p)
-	for _, a := range acks {
-		a.complete(err)
-	}
-}
-
-// dropQueue forgets the state. It returns the acknowledgements that will not be stored. The caller holds
-// mu.
-func (p *partition) dropQueue() (acks []pendingAck) {
-	p.m.memory.add(-p.bytes)
-	acks, p.acks = p.acks, nil
-	p.q, p.bytes = nil, 0
-	p.loads++
-	return acks
-}
-
-// check asks the share coordinator whether the state is still the stored one. No records are acquired
-// meanwhile. A new session calls it, because the offsets of a group can be reset while it has no members.
-// A fetch calls it if the confirmation has expired. It would ask again at once, so it sets pause.
-func (p *partition) check(pause bool) {
-	p.mu.Lock()
-	q, stateEpoch, leaderEpoch := p.q, p.stateEpoch, p.leaderEpoch
-	if q == nil {
-		p.mu.Unlock()
-		return
-	}
-	p.checks++
-	p.mu.Unlock()
-	began := p.m.now()
-	p.m.cfg.Store.Check(p.key, stateEpoch, leaderEpoch, func(err error) {
-		end := func() {
-			p.mu.Lock()
-			p.checks--
-			p.confirmed.Note(began, p.m.now(), err)
-			p.resumeForBytes()
-			p.proceedAndUnlock()
-		}
-		if state.Stale(err) {
-			p.reload(q)
-		} else if err != nil && pause {
-			time.AfterFunc(retryPause, end)
-			return
-		}
-		end()
-	})
-}
-
-// resumeAll resumes each fetch in a goroutine of its own.
-func (p *partition) resumeAll() {
-	for _, c := range slices.Concat(p.waiters.Line, p.waiters.ForBytes) {
-		go c.resume()
-	}
-}
-
-// resumeForBytes resumes the fetches that wait for MinBytes, each in a goroutine of its own.
-func (p *partition) resumeForBytes() {
-	for _, c := range p.waiters.ForBytes {
-		go c.resume()
+		})
+	case machine.Check:
+		p.cfg.Store.Check(p.key, r.Update.StateEpoch, r.Update.LeaderEpoch, func(err error) {
+			p.apply(func(m *stateMachine) { m.CheckDone(token, err, p.input()) })
+		})
+	case machine.Write:
+		p.cfg.Store.Write(p.key, r.Update, func(err error) {
+			p.apply(func(m *stateMachine) { m.WriteDone(token, err, p.input()) })
+		})
 	}
 }

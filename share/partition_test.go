@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -120,7 +121,7 @@ func TestCoordinatorIsAway(t *testing.T) {
 		f.store.fail(kerr.CoordinatorNotAvailable)
 		time.Sleep(40 * time.Second) // the lock ends all the same, and that is stored later
 		f.store.fail(nil)
-		time.Sleep(retryPause)
+		time.Sleep(machine.RetryPause)
 		synctest.Wait() // the next attempt is due at this very moment
 		f.wantLog("cannot store", 2)
 		f.elect(2)

@@ -8,54 +8,28 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
 // report is the state of one share-partition at one moment.
 type report struct {
 	group string
-	sharestatus.Partition
-	counters queue.Counters
-}
-
-// report returns ok if the share-partition is loaded.
-func (p *partition) report() (r report, ok bool) {
-	rules := p.rules()
-	p.mu.Lock()
-	defer p.proceedAndUnlock()
-	if p.q == nil {
-		return r, false
-	}
-	upTo, err := p.readable(rules)
-	if err != nil {
-		return r, false
-	}
-	n, c := p.q.Counts(), p.q.Counters
-	r = report{group: p.key.Group, counters: c, Partition: sharestatus.Partition{
-		Topic: p.name.Topic, Partition: p.name.Partition, StartOffset: p.q.Start(), EndOffset: upTo,
-		Ready: n.Available + max(0, upTo-p.q.End()), Unacknowledged: n.Acquired, Waiting: n.Waiting + n.Letters,
-		Accepted: c.Accepted, Redelivered: c.Redelivered, DeadLetters: c.DeadLetters, Discarded: c.Discarded, Lost: c.Lost,
-	}}
-	if c.Lost > 0 {
-		r.LastLossMS = p.losses.last.UnixMilli()
-	}
-	if next := p.q.NextRetry(); next != queue.Never {
-		r.NextRetryMS = time.Now().Add(next - p.m.now()).UnixMilli()
-	}
-	if err := p.letters.err; err != nil && n.Letters > 0 {
-		r.Blocked = &sharestatus.Blocked{Topic: rules.DeadLetterTopic, Letters: n.Letters, SinceMS: p.letters.since.UnixMilli(), Error: err.Error()}
-	}
-	return r, true
+	machine.Report
 }
 
 // reports returns the reports of the groups that keep accepts, in order.
 func (m *Manager) reports(keep func(group string) bool) (all []report) {
+	now := time.Now()
+	zero := now.Add(-now.Sub(m.began)) // m.began, unless somebody has set the clock
 	for _, p := range m.all() {
 		if !keep(p.key.Group) {
 			continue
 		}
-		if r, ok := p.report(); ok {
-			all = append(all, r)
+		if r, ok := p.report(zero); ok {
+			r.Topic = p.name.Topic
+			r.Partition.Partition = p.name.Partition
+			all = append(all, report{p.key.Group, r})
 		}
 	}
 	slices.SortFunc(all, func(a, b report) int {
@@ -101,7 +75,7 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 		}
 	}
 	counter := func(name, help string, value func(*queue.Counters) int64) {
-		each(name, metrics.CounterKind, help, func(r *report, labels ...string) { w.Int(value(&r.counters), labels...) })
+		each(name, metrics.CounterKind, help, func(r *report, labels ...string) { w.Int(value(&r.Counters), labels...) })
 	}
 	each("gracchus_share_records", metrics.GaugeKind, "Records that a share group has not finished.", func(r *report, labels ...string) {
 		w.Int(r.Ready, append(labels, "state", sharestatus.Ready)...)
@@ -112,10 +86,10 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 	counter("gracchus_share_redeliveries_total", "Deliveries after a record's first.", func(c *queue.Counters) int64 { return c.Redelivered })
 	counter("gracchus_share_lock_timeouts_total", "Records whose lock has expired.", func(c *queue.Counters) int64 { return c.TimedOut })
 	each("gracchus_share_acknowledgements_total", metrics.CounterKind, "Acknowledged records, by type.", func(r *report, labels ...string) {
-		w.Int(r.counters.Accepted, append(labels, "type", "accept")...)
-		w.Int(r.counters.Released, append(labels, "type", "release")...)
-		w.Int(r.counters.Rejected, append(labels, "type", "reject")...)
-		w.Int(r.counters.Renewed, append(labels, "type", "renew")...)
+		w.Int(r.Counters.Accepted, append(labels, "type", "accept")...)
+		w.Int(r.Counters.Released, append(labels, "type", "release")...)
+		w.Int(r.Counters.Rejected, append(labels, "type", "reject")...)
+		w.Int(r.Counters.Renewed, append(labels, "type", "renew")...)
 	})
 	counter("gracchus_share_dead_letters_total", "Records written to the dead letter topic.", func(c *queue.Counters) int64 { return c.DeadLetters })
 	counter("gracchus_share_discarded_total", "Records that were rejected or reached the delivery limit, and got no dead letter.",

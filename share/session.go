@@ -191,7 +191,7 @@ func (s *session) update(req *Request) error {
 		id := req.Partitions[i].PartitionID
 		if e := s.byID[id]; e != nil {
 			if e.forgotten && e.part != nil {
-				e.part.check(false)
+				e.part.check()
 			}
 			e.forgotten = false
 			continue

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
@@ -94,7 +95,7 @@ func TestThousandsOfSessions(t *testing.T) {
 		for _, w := range workers {
 			w.disconnect()
 		}
-		time.Sleep(keepUnused + time.Second)
+		time.Sleep(machine.KeepUnused + time.Second)
 		if n := f.m.memory.used.Load(); n != 0 || len(f.m.Groups()) != 0 {
 			f.Errorf("%d bytes and the groups %v are left", n, f.m.Groups())
 		}

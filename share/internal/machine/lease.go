@@ -1,32 +1,82 @@
 package machine
 
-import "time"
+import (
+	"time"
 
-const (
-	// confirmedFor is how long a leader hands out records after the share coordinator has accepted its
-	// epochs. A leader that was paused or cut off may have a successor, whose members have finished them.
-	confirmedFor = time.Second
+	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-// confirmation says how long the leader may hand out records.
-type Confirmation struct {
-	until time.Duration
-	// began and ended are the times of the last successful request to the share coordinator.
-	began, ended time.Duration
+// leaseDuration is how long a leader delivers records after the share coordinator has accepted its epochs.
+// A leader that was paused or cut off may have a successor, whose members have finished these records.
+const leaseDuration = time.Second
+
+// lease says whether the leader may deliver records. Each successful request to the share coordinator
+// renews it.
+type lease struct {
+	until        time.Duration
+	began, ended time.Duration // of the last successful request
+
+	checks      int           // in flight
+	pausedUntil time.Duration // 0 unless the check of a fetch has failed
 }
 
-// note counts from the time at which a request began, because its response may be old after a pause of this
-// broker. If the request before it was slow, too, then it is the coordinator that is slow. That time is added,
+// renew counts from the time at which a request began, because its response may be old after a pause of
+// this broker. If the request before it was slow, too, then the coordinator is slow. That time is added,
 // or such a queue would never deliver.
-func (c *Confirmation) Note(began, now time.Duration, err error) {
-	if err != nil {
+func (l *lease) renew(began, now time.Duration) {
+	usual := time.Duration(0)
+	if began >= l.ended {
+		usual = min(now-began, l.ended-l.began)
+	}
+	l.until = max(l.until, began+usual+leaseDuration)
+	l.began = began
+	l.ended = now
+}
+
+// suspended reports whether deliveries wait for a check, or for the pause after one.
+func (l *lease) suspended() bool { return l.checks > 0 || l.pausedUntil != 0 }
+
+// Check asks the share coordinator whether the queue is still the stored one. No records are acquired
+// meanwhile. A session that adds the partition needs it, because the offsets of a group can be reset while
+// it has no members.
+func (m *Machine[F, A]) Check(in Input) {
+	if m.queue != nil {
+		m.startCheck(in.Now, false)
+	}
+}
+
+func (m *Machine[F, A]) startCheck(now time.Duration, forFetch bool) {
+	m.lease.checks++
+	m.request(Check, now).Token.forFetch = forFetch
+}
+
+// CheckDone ends a check.
+func (m *Machine[F, A]) CheckDone(t Token[A], err error, in Input) {
+	m.lease.checks--
+	switch {
+	case err == nil:
+		m.lease.renew(t.Start, in.Now)
+	case state.Stale(err):
+		if m.isCurrent(t.generation) {
+			m.Reload(in)
+		}
+	case t.forFetch: // the fetch would ask again at once
+		m.lease.pausedUntil = in.Now + RetryPause
+		m.tickAt(m.lease.pausedUntil)
 		return
 	}
-	usual := time.Duration(0)
-	if began >= c.ended {
-		usual = min(now-began, c.ended-c.began)
-	}
-	*c = Confirmation{max(c.until, began+usual+confirmedFor), began, now}
+	m.resumeMinBytes()
+	m.Step(in)
 }
 
-func (c *Confirmation) Expired(now time.Duration) bool { return now >= c.until }
+// endPause ends the pause after a failed check, or asks for a tick at its end.
+func (m *Machine[F, A]) endPause(now time.Duration) {
+	switch {
+	case m.lease.pausedUntil == 0:
+	case now < m.lease.pausedUntil:
+		m.tickAt(m.lease.pausedUntil)
+	default:
+		m.lease.pausedUntil = 0
+		m.resumeMinBytes()
+	}
+}

@@ -1,41 +1,80 @@
-// Package machine has the pure parts of a share-partition.
 package machine
 
 import "slices"
 
-// waiters are the fetches that wait for one share-partition. Its lock guards them.
+// waiters are the fetches that wait for one share-partition.
 //
 // One fetch at a time is woken. When it leaves, the next one is woken if records are left. So a single
 // record wakes a single worker.
-type Waiters[F comparable] struct {
-	Line     []F // the one that has waited longest is the first
-	woken    F   // it has not left or come back yet
-	ForBytes []F // wait for MinBytes, and look again after each append
+type waiters[F comparable] struct {
+	fifo     []F // the one that has waited longest is the first
+	woken    F   // it has not left or come back yet; else the zero value
+	minBytes []F // wait for MinBytes, and look again after each append
 }
 
-func (w *Waiters[F]) Empty() bool   { return len(w.Line)+len(w.ForBytes) == 0 }
-func (w *Waiters[F]) MayWake() bool { return len(w.Line) > 0 && w.woken == *new(F) }
+func (w *waiters[F]) all() []F { return slices.Concat(w.fifo, w.minBytes) }
 
-func (w *Waiters[F]) Add(c F) {
-	if w.woken == c {
-		w.woken = *new(F)
-	}
-	if !slices.Contains(w.Line, c) {
-		w.Line = append(w.Line, c)
+// endWakeUp lets another fetch be woken if this one was.
+func (w *waiters[F]) endWakeUp(f F) {
+	if w.woken == f {
+		var none F
+		w.woken = none
 	}
 }
 
-func (w *Waiters[F]) Remove(c F) {
-	if w.woken == c {
-		w.woken = *new(F)
+// Await adds a fetch to those that wait, until it leaves. It reports whether the fetch should try again at once.
+func (m *Machine[F, A]) Await(f F, in Input) (ready bool) {
+	w := &m.waiters
+	w.endWakeUp(f)
+	if !slices.Contains(w.fifo, f) {
+		w.fifo = append(w.fifo, f)
 	}
-	is := func(other F) bool { return other == c }
-	w.Line, w.ForBytes = slices.DeleteFunc(w.Line, is), slices.DeleteFunc(w.ForBytes, is)
+	return m.fetchIsReady(in)
 }
 
-// wakeFirst takes the first fetch out of the line. The caller resumes it.
-func (w *Waiters[F]) WakeFirst() F {
-	w.woken = w.Line[0]
-	w.Line = slices.Delete(w.Line, 0, 1)
+// AwaitMinBytes adds a fetch that is resumed after each append, until it leaves.
+func (m *Machine[F, A]) AwaitMinBytes(f F) { m.waiters.minBytes = append(m.waiters.minBytes, f) }
+
+// Leave removes a fetch from those that wait. If it has left records, the next one is woken.
+func (m *Machine[F, A]) Leave(f F, in Input) {
+	w := &m.waiters
+	w.endWakeUp(f)
+	is := func(other F) bool { return other == f }
+	w.fifo = slices.DeleteFunc(w.fifo, is)
+	w.minBytes = slices.DeleteFunc(w.minBytes, is)
+	m.Step(in)
+}
+
+// HasWaiters reports whether fetches wait for an append.
+func (m *Machine[F, A]) HasWaiters() bool { return len(m.waiters.fifo)+len(m.waiters.minBytes) > 0 }
+
+// Appended says that the log has more committed records. It returns the fetch to wake instead of putting it
+// into Effects.Wake, so that the caller can run it in the goroutine of the append.
+func (m *Machine[F, A]) Appended(in Input) (wake F) {
+	m.resumeMinBytes()
+	return m.nextWaiter(in)
+}
+
+// fetchIsReady reports whether a fetch would get records or an error.
+func (m *Machine[F, A]) fetchIsReady(in Input) bool {
+	_, ok, err := m.NextFetchOffset(in)
+	return ok || err != nil
+}
+
+// nextWaiter takes the fetch to wake now out of the waiters, or returns the zero value.
+func (m *Machine[F, A]) nextWaiter(in Input) (none F) {
+	w := &m.waiters
+	if len(w.fifo) == 0 || w.woken != none || !m.fetchIsReady(in) {
+		return none
+	}
+	w.woken = w.fifo[0]
+	w.fifo = slices.Delete(w.fifo, 0, 1)
 	return w.woken
+}
+
+// resumeMinBytes resumes the fetches that wait for MinBytes. Close has resumed all fetches for the last time.
+func (m *Machine[F, A]) resumeMinBytes() {
+	if m.closed == nil {
+		m.effects.Resume = m.waiters.minBytes
+	}
 }

@@ -1,0 +1,40 @@
+package machine
+
+import "time"
+
+// LossLogInterval is the least time between two log lines about the lost records of a share-partition.
+const LossLogInterval = time.Minute
+
+// losses is about the records that the log has deleted before they were done.
+type losses struct {
+	last     time.Duration // when records were last lost
+	unlogged int64
+	logAfter time.Duration
+}
+
+func (l *losses) take() int64 {
+	n := l.unlogged
+	l.unlogged = 0
+	return n
+}
+
+// followLogStart lets the queue give up the records that the log has deleted.
+func (m *Machine[F, A]) followLogStart(in Input) {
+	if n := m.queue.FollowLogStart(in.LogStart); n > 0 {
+		m.losses.last = in.Now
+		m.losses.unlogged += n
+		m.tickAt(m.losses.logAfter)
+	}
+}
+
+// reportLosses asks for a log line about the lost records, or for a tick when that line is due.
+func (m *Machine[F, A]) reportLosses(now time.Duration) {
+	switch {
+	case m.losses.unlogged == 0:
+	case now < m.losses.logAfter:
+		m.tickAt(m.losses.logAfter)
+	default:
+		m.effects.Lost += m.losses.take()
+		m.losses.logAfter = now + LossLogInterval
+	}
+}

@@ -1,0 +1,196 @@
+// Package machine decides what the leader of one share-partition does next.
+//
+// A Machine has no lock, goroutine, clock or I/O. Each of its methods is an event. The caller passes in an
+// [Input] with the time, the settings and the offsets of the log. After each event it takes the [Effects]
+// and carries them out. Their results are further events.
+//
+// Package queue has the states of the records. The machine adds what surrounds them:
+//
+//   - store.go loads the queue from the share coordinator, and writes its changes;
+//   - lease.go says how long the leader may deliver records without asking the share coordinator;
+//   - fetch.go acquires and acknowledges records, and waiters.go has the fetches that wait;
+//   - letters.go has the events of the dead letter writer;
+//   - loss.go follows the start of the log.
+//
+// # Late responses
+//
+// The machine drops its queue if the stored state was replaced, and when it closes. Each drop begins a new
+// [Generation]. Work outside the machine carries the generation in which it began, and its result changes
+// no queue of another generation.
+//
+// Each acknowledgement that waits gets exactly one response. It gets the result of its write, even if the
+// queue was dropped meanwhile. If the queue is dropped before that write begins, it gets an error.
+package machine
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
+)
+
+// KeepUnused is how long a share-partition stays open without a session. It stays longer while records wait.
+const KeepUnused = 5 * time.Minute
+
+var errUnused = apierror.New(kerr.NotLeaderForPartition, "The share-partition was dropped, because it had no session.")
+
+// Input is what the machine knows of the outside at the time of an event.
+type Input struct {
+	Now   time.Duration // since any fixed moment
+	Rules *queue.Rules
+	// The group may read the offsets from LogStart to below LogEnd.
+	LogStart, LogEnd int64
+	LogErr           error // the leadership has ended, and the offsets are unknown
+	MemoryExceeded   bool  // of all sessions and share-partitions of the broker
+}
+
+// Effects is what the caller must do after an event.
+type Effects[F comparable, A any] struct {
+	// TickAt asks for a call of Tick at this time or before, unless it is queue.Never. An earlier request
+	// stays valid until that call.
+	TickAt time.Duration
+	Memory int64 // the queue has grown by so many bytes, or shrunk
+	Closed error // the share-partition has just closed for this reason
+
+	// Wake is a waiting fetch that can get records, or the zero value. It must call Await or Leave afterwards.
+	Wake F
+	// Resume has more fetches that must look again. The slice is valid until the next event.
+	Resume []F
+	// Acks have their result, which is AckErr.
+	Acks   []A
+	AckErr error
+
+	Request      Request[A] // to the share coordinator
+	WriteLetters bool       // start a writer, which calls NextLetters until it gets none
+
+	// These are for the broker's log.
+	LoadFailure, WriteFailure error
+	Lost                      int64 // records that the log has deleted before they were done
+}
+
+// Generation identifies one queue of a machine, from the start of its load until it is dropped.
+type Generation int
+
+// Machine is a share-partition on its leader. It is not safe for concurrent use.
+//
+// F identifies a fetch, and A the acknowledgements of one request. The machine only hands them back.
+type Machine[F comparable, A any] struct {
+	queue      *queue.Queue // nil while it loads, and after the close
+	generation Generation
+	closed     error
+	bytes      int64 // of the queue, as the effects have reported them
+
+	sessions    int
+	unusedSince time.Duration
+
+	store   store[A]
+	lease   lease
+	waiters waiters[F]
+	letters letters
+	losses  losses
+	gap     gap
+
+	effects Effects[F, A] // of the last event
+}
+
+// New returns a share-partition that has one session. Call Reload next.
+func New[F comparable, A any]() Machine[F, A] {
+	return Machine[F, A]{sessions: 1, effects: Effects[F, A]{TickAt: queue.Never}}
+}
+
+// TakeEffects returns the effects of the last event. Call it after each event.
+func (m *Machine[F, A]) TakeEffects() Effects[F, A] {
+	e := m.effects
+	m.effects = Effects[F, A]{TickAt: queue.Never}
+	return e
+}
+
+// Step starts the work that is due: it wakes a fetch, writes changes and dead letters, and sets the timer.
+//
+// Most events end with a step. Those of a request do not, because the request holds locks that a write
+// should not keep. Their comments say when the caller must call Step.
+func (m *Machine[F, A]) Step(in Input) {
+	if m.queue == nil {
+		return
+	}
+	m.effects.Wake = m.nextWaiter(in)
+	m.setBytes(m.queue.Bytes())
+	m.startLetters()
+	m.startWrite(in.Now)
+	m.tickAt(m.queue.Deadline())
+	if m.sessions == 0 {
+		m.tickAt(m.unusedSince + KeepUnused)
+	}
+}
+
+func (m *Machine[F, A]) tickAt(at time.Duration) { m.effects.TickAt = min(m.effects.TickAt, at) }
+
+func (m *Machine[F, A]) setBytes(n int64) {
+	m.effects.Memory += n - m.bytes
+	m.bytes = n
+}
+
+// Tick ends the locks, back-offs and pauses that are due. It closes a share-partition that nobody needs.
+func (m *Machine[F, A]) Tick(in Input) {
+	m.reportLosses(in.Now)
+	m.endPause(in.Now)
+	if m.queue == nil {
+		return
+	}
+	m.queue.Expire(in.Rules, in.Now)
+	if m.sessions == 0 && in.Now >= m.unusedSince+KeepUnused {
+		if n := m.queue.Counts(); n.Waiting+n.Letters == 0 && !m.queue.NeedsWrite() && !m.queue.Writing() {
+			m.Close(errUnused)
+			return
+		}
+		m.unusedSince = in.Now
+	}
+	m.Step(in)
+}
+
+// Attach adds a session. It returns false if the share-partition is closed.
+func (m *Machine[F, A]) Attach(in Input) bool {
+	m.sessions++
+	m.Check(in)
+	return m.closed == nil
+}
+
+// Detach removes a session. Its records stay locked unless EndSession has released them.
+func (m *Machine[F, A]) Detach(in Input) {
+	m.sessions--
+	m.unusedSince = in.Now
+	m.Step(in)
+}
+
+// EndSession releases the records of a session.
+func (m *Machine[F, A]) EndSession(h queue.Holder, in Input) {
+	if m.queue != nil {
+		m.queue.EndSession(h, in.Rules, in.Now)
+	}
+	m.Step(in)
+}
+
+// Close ends the share-partition for good. It stores nothing. Waiting and later requests get err.
+func (m *Machine[F, A]) Close(err error) {
+	if m.closed != nil {
+		return
+	}
+	m.closed = err
+	m.dropQueue(err)
+	m.effects.Closed = err
+	m.effects.Resume = m.waiters.all()
+	m.effects.Lost += m.losses.take()
+}
+
+// dropQueue forgets the queue. The acknowledgements that wait for the next write get err.
+func (m *Machine[F, A]) dropQueue(err error) {
+	m.respond(m.store.takeAcks(), err)
+	m.setBytes(0)
+	m.queue = nil
+	m.generation++
+}
+
+// isCurrent reports whether the machine still has the queue of a generation.
+func (m *Machine[F, A]) isCurrent(g Generation) bool { return g == m.generation && m.queue != nil }

@@ -1,0 +1,163 @@
+package machine
+
+import (
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+const (
+	// RetryPause is the time between two attempts to reach the share coordinator. Loads begin with less.
+	RetryPause     = time.Second
+	firstLoadPause = 50 * time.Millisecond
+	// quietLoadFailures is the number of failed loads that are normal just after an election.
+	quietLoadFailures = 3
+)
+
+var (
+	errReplaced = apierror.New(kerr.NotLeaderForPartition, "The state of the share-partition was replaced, or it has a newer leader.")
+	// errNotInitialized has Kafka's code.
+	errNotInitialized = apierror.New(kerr.UnknownServerError,
+		"The share group has no state for the partition. A member must subscribe to the topic, and get the partition assigned.")
+)
+
+// Op is the kind of a Request.
+type Op int8
+
+// The caller reports the result of each request exactly once.
+const (
+	None  Op = iota
+	Load     // read the state, and call LoadDone
+	Check    // check the epochs of the Update, and call CheckDone
+	Write    // write the Update, and call WriteDone
+)
+
+// Request is a request to the share coordinator. An event causes at most one.
+type Request[A any] struct {
+	Op     Op
+	Update state.Update
+	Token  Token[A]
+}
+
+// Token goes back to the machine with the result of its Request.
+type Token[A any] struct {
+	Start      time.Duration // the request must not begin earlier; only a load has to wait for it
+	generation Generation
+	acks       []A  // wait for this write
+	forFetch   bool // a fetch waits for this check
+}
+
+// store is the state of the loads and writes.
+type store[A any] struct {
+	stateEpoch, leaderEpoch int32
+	loadFailures            int // in this generation
+	acks                    []A // wait for the next write
+	// writeAfter is 0 unless the last write has failed. Before this time, only acknowledgements cause a write.
+	writeAfter time.Duration
+}
+
+func (s *store[A]) takeAcks() []A {
+	acks := s.acks
+	s.acks = nil
+	return acks
+}
+
+// request starts a request, and returns it so that the caller can complete it.
+func (m *Machine[F, A]) request(op Op, start time.Duration) *Request[A] {
+	m.effects.Request = Request[A]{
+		Op:     op,
+		Update: state.Update{StateEpoch: m.store.stateEpoch, LeaderEpoch: m.store.leaderEpoch},
+		Token:  Token[A]{Start: start, generation: m.generation},
+	}
+	return &m.effects.Request
+}
+
+// Reload drops the queue, and loads it again. It closes a share-partition that has no session.
+func (m *Machine[F, A]) Reload(in Input) {
+	if m.closed != nil || m.sessions == 0 {
+		m.Close(errReplaced)
+		return
+	}
+	m.dropQueue(errReplaced)
+	m.store.loadFailures = 0
+	m.request(Load, in.Now)
+}
+
+// LoadDone ends a load. It has read the state with this leader epoch, or it has failed. The machine tries
+// again as long as a session needs the state, and this broker may still be its leader.
+func (m *Machine[F, A]) LoadDone(t Token[A], stored state.State, leaderEpoch int32, err error, in Input) {
+	switch {
+	case t.generation != m.generation:
+	case err == nil:
+		m.queue = queue.New(stored, in.Rules, in.Now)
+		m.store.stateEpoch = stored.StateEpoch
+		m.store.leaderEpoch = leaderEpoch
+		m.lease.renew(t.Start, in.Now)
+		m.resumeMinBytes()
+		m.Step(in)
+	case errors.Is(err, state.ErrNotInitialized):
+		m.Close(errNotInitialized)
+	case state.Stale(err), errors.Is(err, kerr.NotLeaderForPartition), m.sessions == 0:
+		m.Close(errReplaced)
+	default:
+		if m.store.loadFailures == quietLoadFailures {
+			m.effects.LoadFailure = err
+		}
+		pause := min(RetryPause, firstLoadPause<<min(m.store.loadFailures, 5))
+		m.store.loadFailures++
+		m.request(Load, in.Now+pause)
+	}
+}
+
+// startWrite writes all changes of the queue, unless a write is in flight.
+func (m *Machine[F, A]) startWrite(now time.Duration) {
+	if !m.queue.NeedsWrite() || m.queue.Writing() {
+		return
+	}
+	if len(m.store.acks) == 0 && now < m.store.writeAfter {
+		m.tickAt(m.store.writeAfter)
+		return
+	}
+	r := m.request(Write, now)
+	r.Update.StartOffset, r.Update.Batches = m.queue.BeginWrite(nil)
+	r.Token.acks = m.store.takeAcks()
+}
+
+// WriteDone ends a write, and responds to its acknowledgements. After an error their members still hold the
+// records, unless the error says that the queue is stale.
+func (m *Machine[F, A]) WriteDone(t Token[A], err error, in Input) {
+	current := m.isCurrent(t.generation)
+	if current {
+		m.queue.EndWrite(err == nil, in.Rules, in.Now)
+	}
+	switch {
+	case err == nil:
+		m.store.writeAfter = 0
+		m.lease.renew(t.Start, in.Now)
+		m.respond(t.acks, nil)
+	case state.Stale(err):
+		m.store.writeAfter = in.Now + RetryPause
+		m.respond(t.acks, errReplaced)
+		if current {
+			m.Reload(in)
+		}
+	default:
+		if m.store.writeAfter == 0 && m.closed == nil {
+			m.effects.WriteFailure = err
+		}
+		m.store.writeAfter = in.Now + RetryPause
+		m.respond(t.acks, apierror.New(kerr.KafkaStorageError, "The share coordinator has not stored the acknowledgement (%v). Send it again.", err))
+	}
+	m.Step(in)
+}
+
+// respond gives acknowledgements their result. All those of one event have the same.
+func (m *Machine[F, A]) respond(acks []A, err error) {
+	m.effects.Acks = append(acks, m.effects.Acks...) // copies nothing in the usual case of one call
+	m.effects.AckErr = err
+}
