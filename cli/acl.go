@@ -2,14 +2,13 @@ package cli
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/spf13/cobra"
 )
 
 // aclCommand returns the commands for ACLs.
 func aclCommand() *cobra.Command {
-	acl := &cobra.Command{
+	return parent(&cobra.Command{
 		Use:     "acl",
 		Aliases: []string{"acls"},
 		Short:   "List, add and remove ACLs, which say who may do what",
@@ -28,18 +27,13 @@ An ACL allows or denies principals an operation on a resource, from some hosts:
   gracchus acl add --allow-principal User:alice --producer --topic orders
   gracchus acl add --allow-principal User:bob --consumer --topic orders --group billing
   gracchus acl remove --allow-principal User:bob --topic orders`,
-		RunE: needsCommand,
-	}
-	c := addConnection(acl)
-	acl.AddCommand(aclListCommand(c), aclAddCommand(c), aclRemoveCommand(c))
-	return acl
+	}, aclListCommand, aclAddCommand, aclRemoveCommand)
 }
 
 func aclListCommand(c *connection) *cobra.Command {
-	var asJSON bool
 	var resources aclResources
 	var principals []string
-	list := &cobra.Command{
+	list := withJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List ACLs",
 		Long: `Lists the ACLs, or only those of some resources or principals.
@@ -60,25 +54,21 @@ prefixes of it, and for all names.`,
 				if err != nil {
 					return err
 				}
-				if asJSON {
-					return printJSON(cmd.OutOrStdout(), found)
-				}
-				return printACLs(cmd, found)
+				return printResult(cmd, found, aclTable(cmd, found).print)
 			})
 		},
-	}
-	addJSON(list, &asJSON)
+	})
 	resources.addTo(list, "any")
 	list.Flags().StringArrayVar(&principals, "principal", nil, "only ACLs for this `principal`, such as User:alice; may be repeated")
 	return list
 }
 
-func printACLs(cmd *cobra.Command, acls []acl) error {
+func aclTable(cmd *cobra.Command, acls []acl) *table {
 	table := newTable(cmd.OutOrStdout(), "PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST")
 	for _, a := range acls {
 		table.add(a.Principal, a.Permission, a.Operation, a.ResourceType, a.ResourceName, a.PatternType, a.Host)
 	}
-	return table.print()
+	return table
 }
 
 func aclAddCommand(c *connection) *cobra.Command {
@@ -104,7 +94,7 @@ groups. Without an operation, ACLs are for All.`,
 				if err := createACLs(ctx, cl, acls); err != nil {
 					return err
 				}
-				return printACLs(cmd, acls)
+				return aclTable(cmd, acls).print()
 			})
 		},
 	}
@@ -114,8 +104,7 @@ groups. Without an operation, ACLs are for All.`,
 
 func aclRemoveCommand(c *connection) *cobra.Command {
 	var rules aclRules
-	var yes bool
-	remove := &cobra.Command{
+	remove := withYes(&cobra.Command{
 		Use:     "remove",
 		Aliases: []string{"delete"},
 		Short:   "Remove ACLs",
@@ -138,18 +127,17 @@ asks first.`,
 				return err
 			}
 			if len(found) == 0 {
-				return &exitError{exitNotFound, fmt.Errorf("there are no such ACLs")}
+				return exitErrorf(exitNotFound, "there are no such ACLs")
 			}
-			if err := printACLs(cmd, found); err != nil {
+			if err := aclTable(cmd, found).print(); err != nil {
 				return err
 			}
-			if err := confirm(cmd, yes, "Remove %s?", count(len(found), "ACL")); err != nil {
+			if err := confirm(cmd, "Remove %s?", count(len(found), "ACL")); err != nil {
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error { return deleteACLs(ctx, cl, found) })
 		},
-	}
+	})
 	rules.addTo(remove)
-	addYes(remove, &yes)
 	return remove
 }

@@ -45,7 +45,7 @@ it. An earlier backup of this name is replaced when the new one is complete.
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings, _, err := flags.load(fileArgument(args, 1))
 			if err != nil {
-				return &exitError{exitUsage, err}
+				return exitWith(exitUsage, err)
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), backupLimit)
 			defer cancel()
@@ -87,10 +87,10 @@ func errorLog() *slog.Logger {
 func replaceBackup(fsys vfs.FS, name string, write func(io.Writer) error) (err error) {
 	if info, err := os.Stat(name); err == nil {
 		if !info.Mode().IsRegular() {
-			return &exitError{exitUsage, fmt.Errorf("%s is no file", name)}
+			return exitErrorf(exitUsage, "%s is no file", name)
 		}
 		if begin, err := beginOf(name); err != nil || len(begin) > 0 && !backup.IsBackup(begin) {
-			return &exitError{exitUsage, errors.Join(fmt.Errorf("%s exists and is no backup; give the backup another name", name), err)}
+			return exitWith(exitUsage, errors.Join(fmt.Errorf("%s exists and is no backup; give the backup another name", name), err))
 		}
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return err

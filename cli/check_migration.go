@@ -61,7 +61,7 @@ Exit codes:
 				return err
 			}
 			if examine.Client, err = client.Load("", cmp.Or(clientFile, os.Getenv(fileVariable))); err != nil {
-				return &exitError{exitUsage, err}
+				return exitWith(exitUsage, err)
 			}
 			examine.ToKafka, examine.Logger = toKafka, errorLog()
 			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Minute)
@@ -92,7 +92,7 @@ func migrationConfig(files, overrides []string) (doctor.MigrationConfig, error) 
 	for _, file := range files {
 		settings, report, refused, err := config.Check(file, overrides)
 		if err != nil {
-			return m, &exitError{exitUsage, err}
+			return m, exitWith(exitUsage, err)
 		}
 		for _, text := range refused {
 			m.Refused = append(m.Refused, diagnose.Finding{Text: text, Where: file})

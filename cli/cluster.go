@@ -18,8 +18,7 @@ import (
 
 // clusterCommand returns the commands for the brokers of a cluster.
 func clusterCommand() *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
+	cmd := withJSON(&cobra.Command{
 		Use:   "cluster",
 		Short: "Show the brokers, balance them, or empty one",
 		Long: `Shows the brokers of a Kafka cluster with their racks, versions and sizes, and
@@ -29,7 +28,7 @@ which is the controller. The commands below it move partitions between brokers.
 		Example: `  gracchus cluster
   gracchus cluster balance
   gracchus cluster decommission 4 --execute`,
-	}
+	})
 	c := addConnection(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) > 0 {
@@ -40,13 +39,9 @@ which is the controller. The commands below it move partitions between brokers.
 			if err != nil {
 				return err
 			}
-			if asJSON {
-				return printJSON(cmd.OutOrStdout(), described)
-			}
-			return described.print(cmd)
+			return printResult(cmd, described, func() error { return described.print(cmd) })
 		})
 	}
-	addJSON(cmd, &asJSON)
 	cmd.AddCommand(clusterBalanceCommand(c), clusterDecommissionCommand(c), clusterMovesCommand(c), clusterResumeCommand(c), clusterCancelCommand(c))
 	return cmd
 }
@@ -83,7 +78,7 @@ func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) 
 		byID[b.ID] = d
 		asking.Go(func() { d.Version = cl.Version(ctx, b.ID) })
 		if b.Err != nil {
-			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", printable(plainMissingRequest(explained(b.Err, "", "the sizes of broker %d", b.ID).Error())))
+			warn(cmd.ErrOrStderr(), plainMissingRequest(explained(b.Err, "", "the sizes of broker %d", b.ID).Error()))
 			continue
 		}
 		d.Bytes = new(int64)

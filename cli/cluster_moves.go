@@ -17,8 +17,7 @@ type listedMoves struct {
 }
 
 func clusterMovesCommand(c *connection) *cobra.Command {
-	var asJSON bool
-	cmd := &cobra.Command{
+	return withJSON(&cobra.Command{
 		Use:     "moves",
 		Short:   "List the partitions that are moving",
 		Long:    "Lists the partitions that are moving, with the bytes that are left. It changes nothing.",
@@ -34,7 +33,7 @@ func clusterMovesCommand(c *connection) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				if asJSON {
+				if wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), listedMoves{progress, throttled})
 				}
 				table := newTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "FROM", "TO", "COPY", "LEFT")
@@ -58,9 +57,7 @@ func clusterMovesCommand(c *connection) *cobra.Command {
 				return nil
 			})
 		},
-	}
-	addJSON(cmd, &asJSON)
-	return cmd
+	})
 }
 
 // endedMoves is the result of "cluster resume --json" and "cluster cancel --json".
@@ -70,9 +67,8 @@ type endedMoves struct {
 }
 
 func clusterResumeCommand(c *connection) *cobra.Command {
-	var asJSON bool
 	var throttle string
-	cmd := &cobra.Command{
+	cmd := withJSON(&cobra.Command{
 		Use:   "resume",
 		Short: "Follow the running moves to their end, and remove the throttle",
 		Long: `Shows the progress of the running moves until they end. Then it removes their
@@ -96,21 +92,20 @@ any machine. --throttle changes the speed.`,
 					return err
 				}
 				left, err := finishMoves(ctx, cmd, cl, running, ended)
-				if err != nil || !asJSON {
+				if err != nil || !wantsJSON(cmd) {
 					return err
 				}
 				return printJSON(cmd.OutOrStdout(), endedMoves{append([]plan.Move{}, running...), left})
 			})
 		},
-	}
+	})
 	cmd.Flags().StringVar(&throttle, "throttle", "", "a new limit for each broker, in `bytes` a second, such as 50MB, or off")
-	addJSON(cmd, &asJSON)
 	return cmd
 }
 
 func clusterCancelCommand(c *connection) *cobra.Command {
-	var asJSON, force, yes bool
-	cmd := &cobra.Command{
+	var force bool
+	cmd := withJSON(withYes(&cobra.Command{
 		Use:   "cancel",
 		Short: "Cancel the running moves, and remove the throttle",
 		Long: `Cancels all running moves, also those of other tools, and removes the throttle.
@@ -121,7 +116,7 @@ On a terminal the command asks first.`,
 		Example: `  gracchus cluster cancel`,
 		Args:    exactly(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := confirm(cmd, yes, "Cancel all running moves, and delete what they have copied?"); err != nil {
+			if err := confirm(cmd, "Cancel all running moves, and delete what they have copied?"); err != nil {
 				return err
 			}
 			return c.withMoves(cmd, func(ctx context.Context, cl moves.Cluster) error {
@@ -140,16 +135,14 @@ On a terminal the command asks first.`,
 				if err != nil {
 					return err
 				}
-				if asJSON {
+				if wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), endedMoves{append([]plan.Move{}, cancelled...), left})
 				}
 				fmt.Fprintf(cmd.OutOrStdout(), "cancelled %s\n", count(len(cancelled), "move"))
 				return nil
 			})
 		},
-	}
+	}))
 	cmd.Flags().BoolVar(&force, "force", false, "cancel also if a partition then has fewer replicas in sync than min.insync.replicas")
-	addYes(cmd, &yes)
-	addJSON(cmd, &asJSON)
 	return cmd
 }

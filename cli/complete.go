@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gracchus-mq/gracchus/admin/facts"
 )
@@ -17,12 +16,7 @@ const completionTimeout = 2 * time.Second
 
 // complete returns a completion of names that a cluster has. Each name is offered once, for up to most
 // arguments; 0 means any number.
-func (c *connection) complete(most int, names func(ctx context.Context, admin *kadm.Client) ([]string, error)) cobra.CompletionFunc {
-	return c.completeFrom(most, func(ctx context.Context, cl cluster) ([]string, error) { return names(ctx, cl.admin) })
-}
-
-// completeFrom is like complete, for names that need more than the admin client.
-func (c *connection) completeFrom(most int, names func(ctx context.Context, cl cluster) ([]string, error)) cobra.CompletionFunc {
+func (c *connection) complete(most int, names func(ctx context.Context, cl cluster) ([]string, error)) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 		if most > 0 && len(args) >= most {
 			return nil, cobra.ShellCompDirectiveNoFileComp
@@ -38,7 +32,7 @@ func (c *connection) completeFrom(most int, names func(ctx context.Context, cl c
 			return nil, cobra.ShellCompDirectiveError
 		}
 		defer cl.Close()
-		all, err := names(ctx, cluster{cl, kadm.NewClient(cl.Client)})
+		all, err := names(ctx, newCluster(cl))
 		if err != nil && len(all) == 0 {
 			return nil, cobra.ShellCompDirectiveError
 		}
@@ -49,21 +43,21 @@ func (c *connection) completeFrom(most int, names func(ctx context.Context, cl c
 }
 
 func (c *connection) completeTopics(most int) cobra.CompletionFunc {
-	return c.complete(most, func(ctx context.Context, admin *kadm.Client) ([]string, error) {
-		topics, err := admin.ListTopics(ctx)
+	return c.complete(most, func(ctx context.Context, cl cluster) ([]string, error) {
+		topics, err := cl.admin.ListTopics(ctx)
 		return topics.Names(), err
 	})
 }
 
 func (c *connection) completeGroups(most int) cobra.CompletionFunc {
-	return c.complete(most, func(ctx context.Context, admin *kadm.Client) ([]string, error) {
-		groups, err := admin.ListGroups(ctx)
+	return c.complete(most, func(ctx context.Context, cl cluster) ([]string, error) {
+		groups, err := cl.admin.ListGroups(ctx)
 		return groups.Groups(), err
 	})
 }
 
 func (c *connection) completeQueues(most int) cobra.CompletionFunc {
-	return c.completeFrom(most, func(ctx context.Context, cl cluster) (names []string, err error) {
+	return c.complete(most, func(ctx context.Context, cl cluster) (names []string, err error) {
 		groups, err := facts.ListGroups(ctx, cl.Client.Client)
 		for _, g := range groups {
 			if g.Type == facts.ShareGroup {

@@ -33,11 +33,6 @@ properties of gracchus when you press the tab key. The packages install it.`,
 	}
 }
 
-// completeFlag sets the values that a shell offers for a flag.
-func completeFlag(cmd *cobra.Command, flag string, values ...string) {
-	complete(cmd, flag, cobra.FixedCompletions(values, cobra.ShellCompDirectiveNoFileComp))
-}
-
 // complete sets the function that returns the values of a flag.
 func complete(cmd *cobra.Command, flag string, values cobra.CompletionFunc) {
 	if err := cmd.RegisterFlagCompletionFunc(flag, values); err != nil {

@@ -19,7 +19,7 @@ import (
 
 // configCommand returns the commands for configurations that the cluster keeps.
 func configCommand() *cobra.Command {
-	config := &cobra.Command{
+	return parent(&cobra.Command{
 		Use:     "config",
 		Aliases: []string{"configs"},
 		Short:   "Show and change configurations of topics, groups and brokers, log levels, and quotas",
@@ -34,11 +34,7 @@ them, such as topics or client-id, work too.
   gracchus config alter topic orders --add-config retention.ms=86400000
   gracchus config alter broker-logger 1 --add-config kafka.request.logger=DEBUG
   gracchus config alter user alice --add-config producer_byte_rate=1048576`,
-		RunE: needsCommand,
-	}
-	c := addConnection(config)
-	config.AddCommand(configDescribeCommand(c), configAlterCommand(c))
-	return config
+	}, configDescribeCommand, configAlterCommand)
 }
 
 // kinds are the kinds of resources, by the names that the commands take. The values are those of Kafka's
@@ -293,7 +289,7 @@ func checkBrokerIsAlive(ctx context.Context, cl cluster, p entityPart) error {
 	if id, err := strconv.ParseInt(p.name, 10, 32); err == nil && slices.Contains(live, int32(id)) {
 		return nil
 	}
-	return &exitError{exitNotFound, fmt.Errorf("there is no live broker %s; the ids of the live brokers are: %s", p.name, list(live))}
+	return exitErrorf(exitNotFound, "there is no live broker %s; the ids of the live brokers are: %s", p.name, list(live))
 }
 
 // formatQuota writes a quota without a needless fraction.

@@ -30,8 +30,8 @@ type describedValue struct {
 }
 
 func configDescribeCommand(c *connection) *cobra.Command {
-	var asJSON, all bool
-	describe := &cobra.Command{
+	var all bool
+	describe := withJSON(&cobra.Command{
 		Use:   "describe KIND [NAME]",
 		Short: "Show what is configured for a topic, group, broker, user, client or IP address",
 		Long: `Shows what was set in the cluster for a topic, group or broker, the log levels of a broker,
@@ -62,19 +62,16 @@ With --all it also shows the values from the files of the brokers, and the defau
 					read = readQuotas
 				}
 				described, err := read(ctx, cl, e, all)
-				if asJSON {
-					return errors.Join(err, printJSON(cmd.OutOrStdout(), described))
-				}
-				return errors.Join(err, printConfigs(cmd.OutOrStdout(), described, e.hasQuotas()))
+				return errors.Join(err, printResult(cmd, described, configTable(cmd.OutOrStdout(), described, e.hasQuotas()).print))
 			})
 		},
-	}
-	addJSON(describe, &asJSON)
+	})
 	describe.Flags().BoolVar(&all, "all", false, "show the values from files and the defaults too")
 	return describe
 }
 
-func printConfigs(out io.Writer, described []describedConfig, areQuotas bool) error {
+// configTable returns the table of "config describe".
+func configTable(out io.Writer, described []describedConfig, areQuotas bool) *table {
 	table := newTable(out, "FOR", "NAME", "VALUE", "SET FOR")
 	if areQuotas {
 		table = newTable(out, "FOR", "NAME", "VALUE")
@@ -92,7 +89,7 @@ func printConfigs(out io.Writer, described []describedConfig, areQuotas bool) er
 			}
 		}
 	}
-	return table.print()
+	return table
 }
 
 // entityText writes an entity for the first column: "topic orders", or "user alice, client (default)".

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"time"
 
@@ -38,6 +37,16 @@ func addConnection(cmd *cobra.Command) *connection {
 	return c
 }
 
+// parent completes a command that only has others below it. They share its flags for the connection.
+func parent(cmd *cobra.Command, below ...func(*connection) *cobra.Command) *cobra.Command {
+	cmd.RunE = needsCommand
+	c := addConnection(cmd)
+	for _, command := range below {
+		cmd.AddCommand(command(c))
+	}
+	return cmd
+}
+
 // load reads the settings.
 func (c *connection) load() (*client.Config, error) {
 	if c.timeout == 0 {
@@ -45,7 +54,7 @@ func (c *connection) load() (*client.Config, error) {
 	}
 	cfg, err := client.Load(cmp.Or(c.servers, os.Getenv(serversVariable)), cmp.Or(c.file, os.Getenv(fileVariable)))
 	if err != nil {
-		return nil, &exitError{exitUsage, err}
+		return nil, exitWith(exitUsage, err)
 	}
 	return cfg, nil
 }
@@ -57,7 +66,7 @@ func (c *connection) connect(cmd *cobra.Command, opts ...kgo.Opt) (*client.Clien
 		return nil, err
 	}
 	for _, w := range cfg.Warnings() {
-		fmt.Fprintln(cmd.ErrOrStderr(), "warning:", printable(w))
+		warn(cmd.ErrOrStderr(), w)
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), c.timeout)
 	defer cancel()
@@ -70,6 +79,9 @@ type cluster struct {
 	*client.Client
 	admin *kadm.Client
 }
+
+// newCluster adds the admin client to a client.
+func newCluster(cl *client.Client) cluster { return cluster{cl, kadm.NewClient(cl.Client)} }
 
 // do connects to the cluster and calls action, which has the time of --timeout. The error has its exit code.
 func (c *connection) do(cmd *cobra.Command, action func(ctx context.Context, cl cluster) error) error {
@@ -84,6 +96,13 @@ func (c *connection) do(cmd *cobra.Command, action func(ctx context.Context, cl 
 	admin := kadm.NewClient(cl.Client)
 	admin.SetTimeoutMillis(int32(min(c.timeout, time.Hour).Milliseconds()))
 	return withExitCode(withNeededRelease(cmd, cl.Explain(action(ctx, cluster{cl, admin}))))
+}
+
+// action returns the RunE of a command that has nothing to check before it connects.
+func (c *connection) action(run func(ctx context.Context, cl cluster, cmd *cobra.Command, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return c.do(cmd, func(ctx context.Context, cl cluster) error { return run(ctx, cl, cmd, args) })
+	}
 }
 
 // awaitCoordinator calls ask again as long as a group has no coordinator. This is so for a moment after a change

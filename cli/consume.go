@@ -124,12 +124,12 @@ Times are ` + timeHelp + `.
 	flags.StringVarP(&format, "format", "f", "value", "value, text or json")
 	flags.StringVarP(&delimiter, "delimiter", "D", `\n`, "what follows each record in the formats value and text")
 	decoding.add(flags)
-	for name, completion := range map[string]cobra.CompletionFunc{
-		"group": c.completeGroups(0), "format": values("value", "text", "json"), "isolation-level": values("read_uncommitted", "read_committed"), "offset": values("earliest", "latest"),
-		"queue": c.completeQueues(0), "group-protocol": values(facts.ClassicGroup, facts.ConsumerGroup),
-	} {
-		_ = consume.RegisterFlagCompletionFunc(name, completion) // the flags exist
-	}
+	complete(consume, "group", c.completeGroups(0))
+	complete(consume, "format", values("value", "text", "json"))
+	complete(consume, "isolation-level", values("read_uncommitted", "read_committed"))
+	complete(consume, "offset", values("earliest", "latest"))
+	complete(consume, "queue", c.completeQueues(0))
+	complete(consume, "group-protocol", values(facts.ClassicGroup, facts.ConsumerGroup))
 	return consume
 }
 

@@ -34,7 +34,7 @@ func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connection, f
 		return err
 	}
 	defer cl.Close()
-	ranges := ranges{cluster: cluster{cl, kadm.NewClient(cl.Client)}, flags: f, topics: topics}
+	ranges := ranges{cluster: newCluster(cl), flags: f, topics: topics}
 	asking, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
 	spans, err := ranges.spans(asking)
@@ -98,7 +98,7 @@ func (r ranges) spans(ctx context.Context) ([]client.Span, error) {
 	for _, partition := range r.flags.partitions {
 		for _, topic := range r.topics {
 			if _, ok := ends.Lookup(topic, partition); !ok {
-				return nil, &exitError{exitNotFound, fmt.Errorf("topic %s has no partition %d", topic, partition)}
+				return nil, exitErrorf(exitNotFound, "topic %s has no partition %d", topic, partition)
 			}
 		}
 	}

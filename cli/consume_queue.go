@@ -78,7 +78,7 @@ func (f *consumeFlags) startQueue(ctx context.Context, cl cluster, topics []stri
 		return errors.Join(waiting...)
 	}
 	for _, err := range waiting {
-		fmt.Fprintln(notes, "warning:", printable(err.Error()))
+		warn(notes, err.Error())
 	}
 	g, exists, err := checkQueues(ctx, cl, f.queue)
 	if errors.Is(err, errNotQueue) {

@@ -59,7 +59,7 @@ Exit codes:
 		guess := c.servers == "" && os.Getenv(serversVariable) == "" && len(asked.Settings.Servers) == 0
 		settings, err := settingsHere(&flags, fileArgument(args, 0), guess)
 		if err != nil {
-			return &exitError{exitUsage, err}
+			return exitWith(exitUsage, err)
 		}
 		if guess && settings != nil {
 			if own := ownAddress(settings.Broker(), asked.Settings); own != "" {

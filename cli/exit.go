@@ -47,17 +47,23 @@ func (e *exitError) Error() string {
 
 func (e *exitError) Unwrap() error { return e.err }
 
-// usageError returns an error about the arguments.
-func usageError(format string, args ...any) error {
-	return &exitError{exitUsage, fmt.Errorf(format, args...)}
+// exitWith gives an error an exit code.
+func exitWith(code int, err error) error { return &exitError{code, err} }
+
+// exitErrorf is like [fmt.Errorf], with an exit code.
+func exitErrorf(code int, format string, args ...any) error {
+	return exitWith(code, fmt.Errorf(format, args...))
 }
+
+// usageError returns an error about the arguments.
+func usageError(format string, args ...any) error { return exitErrorf(exitUsage, format, args...) }
 
 // withExitCode gives an error of a cluster its exit code.
 func withExitCode(err error) error {
 	if err == nil || errors.As(err, new(*exitError)) {
 		return err
 	}
-	return &exitError{codeOf(err), err}
+	return exitWith(codeOf(err), err)
 }
 
 // codes has the errors of brokers with an exit code of their own.

@@ -13,7 +13,7 @@ import (
 
 // groupCommand returns the commands for consumer groups.
 func groupCommand() *cobra.Command {
-	group := &cobra.Command{
+	return parent(&cobra.Command{
 		Use:     "group",
 		Aliases: []string{"groups"},
 		Short:   "List, describe, configure, reset and delete consumer groups and queues",
@@ -31,12 +31,7 @@ and deletes them. A group has one of three types:
   gracchus group delete billing
   gracchus group create-queue workers --topic jobs --retry 1s,1m --dead-letters
   gracchus group resend-dead-letters workers --execute`,
-		RunE: needsCommand,
-	}
-	c := addConnection(group)
-	group.AddCommand(groupListCommand(c), groupDescribeCommand(c), groupResetCommand(c), groupDeleteOffsetsCommand(c), groupDeleteCommand(c))
-	group.AddCommand(groupConfigCommand(c), queueCreateCommand(c), queueResendCommand(c))
-	return group
+	}, groupListCommand, groupDescribeCommand, groupResetCommand, groupDeleteOffsetsCommand, groupDeleteCommand, groupConfigCommand, queueCreateCommand, queueResendCommand)
 }
 
 // listedGroup is a group of "group list --json".
@@ -50,9 +45,9 @@ type listedGroup struct {
 }
 
 func groupListCommand(c *connection) *cobra.Command {
-	var asJSON, quiet, withLag bool
+	var quiet, withLag bool
 	var states, types []string
-	list := &cobra.Command{
+	list := withJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List the groups with their states and their lag",
 		Long: `Lists the groups with their states, their types and their lag. A dash means that the lag is
@@ -82,13 +77,10 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 					}
 				}
 				table := newTable(cmd.OutOrStdout(), "GROUP", "STATE", "PROTOCOL", "TYPE", "LAG")
-				if asJSON || !quiet && (withLag || table.width > 0) {
+				if wantsJSON(cmd) || !quiet && (withLag || table.width > 0) {
 					if unknown := addLags(ctx, cl, listed); unknown > 0 {
 						fmt.Fprintf(cmd.ErrOrStderr(), "warning: the lag of %s is unknown; gracchus group describe shows more\n", count(unknown, "group"))
 					}
-				}
-				if asJSON {
-					return errors.Join(err, printJSON(cmd.OutOrStdout(), listed))
 				}
 				if quiet {
 					table = newTable(cmd.OutOrStdout(), "GROUP")
@@ -105,16 +97,15 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 						table.add(g.Name, g.State, g.ProtocolType, g.Type, g.Lag)
 					}
 				}
-				return errors.Join(err, table.print())
+				return errors.Join(err, printResult(cmd, listed, table.print))
 			})
 		},
-	}
-	addJSON(list, &asJSON)
+	})
 	list.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the names")
 	list.Flags().BoolVar(&withLag, "lag", false, "print the lag also in a pipe, as the fourth column")
 	list.Flags().StringSliceVar(&states, "state", nil, "only groups in this `state`: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling or Dead")
 	list.Flags().StringSliceVar(&types, "type", nil, "only groups of this `type`: classic, consumer or share")
-	_ = list.RegisterFlagCompletionFunc("type", values(groupTypes...)) // the flag exists
+	complete(list, "type", values(groupTypes...))
 	return list
 }
 
@@ -130,8 +121,8 @@ func containsFold(all []string, text string) bool {
 }
 
 func groupDescribeCommand(c *connection) *cobra.Command {
-	var asJSON, members bool
-	describe := &cobra.Command{
+	var members bool
+	describe := withJSON(&cobra.Command{
 		Use:   "describe GROUP...",
 		Short: "Show offsets and lag of each partition, and who reads it",
 		Long: `Shows for each partition of a group the committed offset, the end of the log, how many
@@ -145,36 +136,30 @@ ready for a worker, in flight (unacknowledged), or waiting for their next delive
   gracchus group describe billing --json | jq '.[0].lag'`,
 		Args:              atLeast(1, "the name of a group"),
 		ValidArgsFunction: c.completeGroups(0),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				groups := []describedGroup{}
-				var errs []error
-				for _, name := range args {
-					g, err := describeGroup(ctx, cl, name)
-					if err != nil {
-						errs = append(errs, err)
-						continue
-					}
-					groups = append(groups, g)
-					for _, warning := range g.warnings {
-						fmt.Fprintln(cmd.ErrOrStderr(), "warning:", printable(warning))
-					}
+		RunE: c.action(func(ctx context.Context, cl cluster, cmd *cobra.Command, args []string) error {
+			groups := []describedGroup{}
+			var errs []error
+			for _, name := range args {
+				g, err := describeGroup(ctx, cl, name)
+				if err != nil {
+					errs = append(errs, err)
+					continue
 				}
-				if asJSON {
-					return errors.Join(append(errs, printJSON(cmd.OutOrStdout(), groups))...)
+				groups = append(groups, g)
+				for _, warning := range g.warnings {
+					warn(cmd.ErrOrStderr(), warning)
 				}
-				return errors.Join(append(errs, printGroups(cmd, groups, members))...)
-			})
-		},
-	}
-	addJSON(describe, &asJSON)
+			}
+			err := printResult(cmd, groups, func() error { return printGroups(cmd, groups, members) })
+			return errors.Join(append(errs, err)...)
+		}),
+	})
 	describe.Flags().BoolVar(&members, "members", false, "show the members instead of the partitions")
 	return describe
 }
 
 func groupDeleteCommand(c *connection) *cobra.Command {
-	var yes bool
-	remove := &cobra.Command{
+	return withYes(&cobra.Command{
 		Use:               "delete GROUP...",
 		Short:             "Delete groups with their offsets",
 		Long:              "Deletes groups with their offsets. They must have no members. On a terminal it asks first.\nA group's settings and its dead letter topic stay.",
@@ -182,7 +167,7 @@ func groupDeleteCommand(c *connection) *cobra.Command {
 		Args:              atLeast(1, "the name of a group"),
 		ValidArgsFunction: c.completeGroups(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := confirm(cmd, yes, "Delete %s with all offsets?", strings.Join(args, ", ")); err != nil {
+			if err := confirm(cmd, "Delete %s with all offsets?", strings.Join(args, ", ")); err != nil {
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
@@ -201,7 +186,5 @@ func groupDeleteCommand(c *connection) *cobra.Command {
 				return errors.Join(errs...)
 			})
 		},
-	}
-	addYes(remove, &yes)
-	return remove
+	})
 }

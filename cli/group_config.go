@@ -23,8 +23,8 @@ import (
 func groupConfigCommand(c *connection) *cobra.Command {
 	var f groupSettingsFlags
 	var remove []string
-	var asJSON, all bool
-	config := &cobra.Command{
+	var all bool
+	config := withJSON(&cobra.Command{
 		Use:   "config GROUP",
 		Short: "Show and change the settings of a group, such as retries and dead letters",
 		Long: `Shows the settings of a group, after it has made the changes that the flags ask for. They
@@ -60,14 +60,13 @@ then the command warns. Classic groups have no such settings.
 				if slices.ContainsFunc(set, func(p property) bool { return p.name == groupconfig.DeadLetterTopic }) {
 					warnOfLetterLoop(ctx, cl, cmd.ErrOrStderr(), args[0], nil)
 				}
-				return showGroupSettings(ctx, cl, cmd.OutOrStdout(), args[0], all, asJSON)
+				return showGroupSettings(ctx, cl, cmd, args[0], all)
 			})
 		},
-	}
+	})
 	f.add(config, "add-config")
 	config.Flags().StringSliceVar(&remove, "delete-config", nil, "delete the setting with this `name`; may be repeated")
 	config.Flags().BoolVar(&all, "all", false, "show the defaults too")
-	addJSON(config, &asJSON)
 	return config
 }
 
@@ -240,18 +239,16 @@ func awaitGroupSettings(ctx context.Context, cl cluster, group string, set []pro
 	}
 }
 
-func showGroupSettings(ctx context.Context, cl cluster, out io.Writer, group string, all, asJSON bool) error {
+func showGroupSettings(ctx context.Context, cl cluster, cmd *cobra.Command, group string, all bool) error {
 	described, err := readConfigs(ctx, cl, groupEntity(group), all)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case asJSON:
-		return printJSON(out, described)
 	}
-	if _, shown := terminal(out); shown && len(described) == 1 && len(described[0].Config) == 0 {
-		fmt.Fprintf(out, "group %s has no settings of its own; --all shows the defaults\n", printable(group))
+	table := configTable(cmd.OutOrStdout(), described, false)
+	if table.width > 0 && !wantsJSON(cmd) && len(described) == 1 && len(described[0].Config) == 0 {
+		fmt.Fprintf(cmd.OutOrStdout(), "group %s has no settings of its own; --all shows the defaults\n", printable(group))
 	}
-	return printConfigs(out, described, false)
+	return printResult(cmd, described, table.print)
 }
 
 // checkGroupSettings returns an error if the brokers are from before group settings. They came with version 1

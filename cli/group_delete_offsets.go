@@ -22,8 +22,8 @@ type deletedOffset struct {
 
 func groupDeleteOffsetsCommand(c *connection) *cobra.Command {
 	var topics []string
-	var allTopics, yes, asJSON bool
-	remove := &cobra.Command{
+	var allTopics bool
+	remove := withJSON(withYes(&cobra.Command{
 		Use:   "delete-offsets GROUP (--topic TOPIC | --all-topics)",
 		Short: "Delete the offsets of a group for topics that it no longer reads",
 		Long: `Deletes committed offsets of a group, and prints them. Its members may run if they do not
@@ -48,26 +48,21 @@ A queue must have no workers, and forgets whole topics.`,
 			if len(wanted) == 0 && !allTopics {
 				return usageError("--all-topics=false says nothing about what to delete")
 			}
-			if err := confirm(cmd, yes, "Delete the offsets of group %s for %s?", args[0], cmp.Or(strings.Join(topics, ", "), "all topics")); err != nil {
+			if err := confirm(cmd, "Delete the offsets of group %s for %s?", args[0], cmp.Or(strings.Join(topics, ", "), "all topics")); err != nil {
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
 				deleted, err := deleteOffsets(ctx, cl, args[0], wanted)
-				if asJSON {
-					return errors.Join(err, printJSON(cmd.OutOrStdout(), append([]deletedOffset{}, deleted...)))
-				}
 				table := newTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "DELETED OFFSET")
 				for _, d := range deleted {
 					table.add(d.Topic, d.Partition, d.Offset)
 				}
-				return errors.Join(err, table.print())
+				return errors.Join(err, printResult(cmd, append([]deletedOffset{}, deleted...), table.print))
 			})
 		},
-	}
+	}))
 	remove.Flags().StringArrayVar(&topics, "topic", nil, "a `topic`, or some of its partitions as in orders:0,2; may be repeated")
 	remove.Flags().BoolVar(&allTopics, "all-topics", false, "all topics for which the group has offsets")
-	addYes(remove, &yes)
-	addJSON(remove, &asJSON)
 	oneOf(remove, "topic", "all-topics")
 	return remove
 }
@@ -125,11 +120,11 @@ func chooseOffsets(g facts.Group, present kadm.Offsets, wanted kadm.TopicsSet) (
 			return nil, fmt.Errorf("%s is a queue, which can forget only whole topics: write --topic %s", g.Name, t.Topic)
 		}
 		if len(doomed[t.Topic]) == 0 {
-			return nil, &exitError{exitNotFound, fmt.Errorf("group %s has no such offsets for topic %s", g.Name, t.Topic)}
+			return nil, exitErrorf(exitNotFound, "group %s has no such offsets for topic %s", g.Name, t.Topic)
 		}
 		for _, n := range t.Partitions {
 			if !doomed.Lookup(t.Topic, n) {
-				return nil, &exitError{exitNotFound, fmt.Errorf("group %s has no offset for partition %d of topic %s", g.Name, n, t.Topic)}
+				return nil, exitErrorf(exitNotFound, "group %s has no offset for partition %d of topic %s", g.Name, n, t.Topic)
 			}
 		}
 	}

@@ -20,9 +20,9 @@ import (
 
 func groupResetCommand(c *connection) *cobra.Command {
 	var topics []string
-	var allTopics, execute, asJSON bool
+	var allTopics, execute bool
 	var to resetFlags
-	reset := &cobra.Command{
+	reset := withJSON(&cobra.Command{
 		Use:     "reset-offsets GROUP (--topic TOPIC | --all-topics) --to-…",
 		Aliases: []string{"reset"},
 		Short:   "Set the offsets from which a group goes on",
@@ -78,23 +78,20 @@ Times are ` + timeHelp + `.`,
 				} else if isNew {
 					fmt.Fprintf(cmd.ErrOrStderr(), "warning: there is no group %s; --execute would create it. gracchus group list shows those that exist.\n", name)
 				}
-				if asJSON {
-					return printJSON(cmd.OutOrStdout(), plan)
-				}
 				table := newTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "OFFSET", "NEW OFFSET", "NEW LAG")
 				for _, p := range plan {
 					table.add(p.Topic, p.Partition, p.Offset, p.NewOffset, p.NewLag)
 				}
-				if err := table.print(); err != nil {
+				if err := printResult(cmd, plan, table.print); err != nil {
 					return err
 				}
-				if !execute {
+				if !execute && !wantsJSON(cmd) {
 					fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to set the new offsets.")
 				}
 				return nil
 			})
 		},
-	}
+	})
 	flags := reset.Flags()
 	flags.StringArrayVar(&topics, "topic", nil, "a `topic`, or some of its partitions as in orders:0,2; may be repeated")
 	flags.BoolVar(&allTopics, "all-topics", false, "all topics for which the group has offsets")
@@ -106,7 +103,6 @@ Times are ` + timeHelp + `.`,
 	flags.StringVar(&to.datetime, "to-datetime", "", "to the first record since this `time`")
 	flags.StringVar(&to.span, "by-duration", "", "to the first record within this `time span` until now")
 	flags.BoolVar(&execute, "execute", false, "set the offsets")
-	addJSON(reset, &asJSON)
 	oneOf(reset, "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime", "by-duration")
 	oneOf(reset, "topic", "all-topics")
 	return reset
@@ -234,7 +230,7 @@ func planReset(ctx context.Context, cl cluster, name string, committed kadm.Offs
 	errs := []error{err}
 	for _, f := range failures {
 		if errors.Is(f, offsetreset.ErrNoPartition) {
-			errs = append(errs, &exitError{exitNotFound, fmt.Errorf("topic %s has no partition %d", f.Topic, f.Partition)})
+			errs = append(errs, exitErrorf(exitNotFound, "topic %s has no partition %d", f.Topic, f.Partition))
 		} else {
 			errs = append(errs, explained(f.Err, "", "topic %s", f.Topic))
 		}

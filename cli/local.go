@@ -93,7 +93,7 @@ func runLocal(cmd *cobra.Command, cfg local.Config, asJSON bool) error {
 		}
 	}
 	if _, _, err := config.Load("", cfg.Properties(1)); err != nil {
-		return &exitError{exitUsage, err}
+		return exitWith(exitUsage, err)
 	}
 	program, err := os.Executable()
 	if err != nil {
@@ -152,7 +152,7 @@ func localActionCommand(action, short string, dir *string, asJSON *bool) *cobra.
 		}
 		brokers, err := local.Ask(cmd.Context(), *dir, req)
 		if errors.Is(err, local.ErrNotRunning) {
-			return &exitError{exitUnreachable, err}
+			return exitWith(exitUnreachable, err)
 		} else if err != nil {
 			return err
 		}

@@ -88,7 +88,7 @@ func dumpPaths(cmd *cobra.Command, d *logdump.Dump, paths []string, asJSON bool)
 	for _, path := range paths {
 		err := d.Path(path)
 		if errors.Is(err, os.ErrNotExist) {
-			err = &exitError{exitNotFound, fmt.Errorf("there is no file or directory %s", path)}
+			err = exitErrorf(exitNotFound, "there is no file or directory %s", path)
 		}
 		errs = append(errs, err)
 	}

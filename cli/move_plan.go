@@ -23,8 +23,8 @@ see gracchus cluster resume and gracchus cluster cancel.`
 
 // planFlags are the flags of the commands that move replicas.
 type planFlags struct {
-	execute, noWait, ignoreRacks, asJSON bool
-	throttle                             string
+	execute, noWait, ignoreRacks bool
+	throttle                     string
 }
 
 func addPlanFlags(cmd *cobra.Command) *planFlags {
@@ -34,7 +34,7 @@ func addPlanFlags(cmd *cobra.Command) *planFlags {
 	flags.StringVar(&f.throttle, "throttle", "50MB", "how many `bytes` a second each broker may copy, or off")
 	flags.BoolVar(&f.noWait, "no-wait", false, "end when the moves have begun; finish later with gracchus cluster resume")
 	flags.BoolVar(&f.ignoreRacks, "ignore-racks", false, "plan as if no broker had a rack")
-	addJSON(cmd, &f.asJSON)
+	withJSON(cmd)
 	return f
 }
 
@@ -67,9 +67,9 @@ func (c *connection) withMoves(cmd *cobra.Command, action func(ctx context.Conte
 		switch {
 		case errors.As(err, new(*exitError)):
 		case err != nil && ctx.Err() != nil:
-			return &exitError{exitFailed, errors.New("interrupted; moves that have begun continue with their throttle: finish with gracchus cluster resume, or go back with gracchus cluster cancel")}
+			return exitErrorf(exitFailed, "interrupted; moves that have begun continue with their throttle: finish with gracchus cluster resume, or go back with gracchus cluster cancel")
 		case errors.As(err, new(plan.UnknownBroker)):
-			return &exitError{exitNotFound, fmt.Errorf("%w; gracchus cluster shows the brokers", err)}
+			return exitErrorf(exitNotFound, "%w; gracchus cluster shows the brokers", err)
 		case err != nil && codeOf(err) == exitFailed: // the error names its cause, also if a broker could not be reached
 			return withExitCode(err)
 		}
@@ -105,7 +105,7 @@ func (f *planFlags) run(cmd *cobra.Command, c *connection, job moveJob) error {
 			return err
 		}
 		result := executedPlan{Plan: p, Throttle: rate, ThrottledBrokers: []int32{}}
-		if !f.asJSON {
+		if !wantsJSON(cmd) {
 			if err := printPlan(cmd, p, rate); err != nil {
 				return err
 			}
@@ -120,10 +120,10 @@ func (f *planFlags) run(cmd *cobra.Command, c *connection, job moveJob) error {
 			if err := f.carryOut(ctx, cmd, cl, job, &result); err != nil {
 				return err
 			}
-		} else if len(p.Moves) > 0 && !f.asJSON {
+		} else if len(p.Moves) > 0 && !wantsJSON(cmd) {
 			fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to move the replicas.")
 		}
-		if f.asJSON {
+		if wantsJSON(cmd) {
 			return printJSON(cmd.OutOrStdout(), result)
 		}
 		return nil

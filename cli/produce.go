@@ -89,11 +89,9 @@ other topics, because their consumers would get the records at once.
 	flags.StringVarP(&f.compression, "compression", "z", "", "none, gzip, snappy, lz4 or zstd (default none)")
 	f.timer.add(flags)
 	flags.BoolVarP(&f.verbose, "verbose", "v", false, "print the topic, partition and offset of each record")
-	for name, completion := range map[string]cobra.CompletionFunc{
-		"acks": values("all", "1", "0"), "compression": values("none", "gzip", "snappy", "lz4", "zstd"), "format": values("text", "json"),
-	} {
-		_ = produce.RegisterFlagCompletionFunc(name, completion) // the flags exist
-	}
+	complete(produce, "acks", values("all", "1", "0"))
+	complete(produce, "compression", values("none", "gzip", "snappy", "lz4", "zstd"))
+	complete(produce, "format", values("text", "json"))
 	return produce
 }
 
@@ -185,7 +183,7 @@ func runProduce(cmd *cobra.Command, c *connection, f produceFlags, topic string,
 	defer stop()
 	p, err := openProducer(ctx, cmd, c, f, topic)
 	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		return &exitError{exitFailed, errors.New("interrupted before any record was written")}
+		return exitErrorf(exitFailed, "interrupted before any record was written")
 	} else if err != nil {
 		return err
 	}

@@ -86,7 +86,7 @@ func openProducer(ctx context.Context, cmd *cobra.Command, c *connection, f prod
 
 // readTopic checks the partition, and finds the size limit of records.
 func (p *producer) readTopic(ctx context.Context, f produceFlags) error {
-	cl := cluster{p.cl, kadm.NewClient(p.cl.Client)}
+	cl := newCluster(p.cl)
 	if err := f.timer.checkTopic(ctx, cl, p.topic, p.cmd.ErrOrStderr()); err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (p *producer) readTopic(ctx context.Context, f produceFlags) error {
 	case t.Err != nil && len(t.Partitions) == 0:
 		return explained(t.Err, "", "topic %s", p.topic)
 	case f.hasPartition && int(f.partition) >= len(t.Partitions):
-		return &exitError{exitNotFound, fmt.Errorf("topic %s has no partition %d; its last one is %d", p.topic, f.partition, len(t.Partitions)-1)}
+		return exitErrorf(exitNotFound, "topic %s has no partition %d; its last one is %d", p.topic, f.partition, len(t.Partitions)-1)
 	}
 	configs, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{p.topic}) // the default stays if the user may not see them
 	for _, v := range configs[p.topic] {

@@ -11,8 +11,7 @@ import (
 
 func protectZnodesCommand() *cobra.Command {
 	var flags settingsFlags
-	var asJSON bool
-	cmd := &cobra.Command{
+	cmd := withJSON(&cobra.Command{
 		Use:   "protect-znodes [server.properties]",
 		Short: "Let only the brokers change the existing znodes of a cluster",
 		Long: `Gives the existing znodes of a cluster the ACLs that zookeeper.set.acl=true gives to
@@ -26,7 +25,7 @@ lacks that setting or is another user. You can repeat it.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings, _, err := flags.load(fileArgument(args, 0))
 			if err != nil {
-				return &exitError{exitUsage, err}
+				return exitWith(exitUsage, err)
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), backupLimit)
 			defer cancel()
@@ -34,14 +33,13 @@ lacks that setting or is another user. You can repeat it.`,
 			if err != nil {
 				return err
 			}
-			if asJSON {
+			if wantsJSON(cmd) {
 				return printJSON(cmd.OutOrStdout(), map[string]any{"place": place, "znodes": znodes})
 			}
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "protected %s in %s\n", count(znodes, "znode"), printable(place))
 			return err
 		},
-	}
+	})
 	flags.add(cmd)
-	addJSON(cmd, &asJSON)
 	return cmd
 }

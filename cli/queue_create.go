@@ -18,8 +18,8 @@ import (
 func queueCreateCommand(c *connection) *cobra.Command {
 	var f groupSettingsFlags
 	var topics []string
-	var latest, asJSON bool
-	create := &cobra.Command{
+	var latest bool
+	create := withJSON(&cobra.Command{
 		Use:   "create-queue GROUP --topic TOPIC",
 		Short: "Create a queue with its topic, its retries and its dead letter topic",
 		Long: `Creates a queue: a share group that reads a topic. It also creates a missing topic. The
@@ -49,25 +49,24 @@ You can repeat the command. It then changes the settings, and the queue keeps it
 			set = append(set, property{groupconfig.AutoOffsetReset, "earliest"})
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
 				creator := topicCreator{cl, cmd.OutOrStdout(), f.size}
-				if asJSON {
+				if wantsJSON(cmd) {
 					creator.out = cmd.ErrOrStderr()
 				}
 				if err := f.createQueue(ctx, creator, cmd.ErrOrStderr(), name, topics, set, latest); err != nil {
 					return err
 				}
-				if asJSON {
-					return showGroupSettings(ctx, cl, cmd.OutOrStdout(), name, false, true)
+				if wantsJSON(cmd) {
+					return showGroupSettings(ctx, cl, cmd, name, false)
 				}
 				c.printNext(cmd.ErrOrStderr(), "echo hello | gracchus produce "+topics[0], "gracchus consume "+topics[0]+" --queue "+shellWord(name), "gracchus group describe "+shellWord(name))
 				return nil
 			})
 		},
-	}
+	})
 	f.add(create, "config")
 	create.Flags().StringArrayVar(&topics, "topic", nil, "a `topic` that the queue reads; may be repeated")
 	create.Flags().BoolVar(&latest, "only-new", false, "leave out the records that the topic has now")
-	addJSON(create, &asJSON)
-	_ = create.RegisterFlagCompletionFunc("topic", c.completeTopics(0)) // the flag exists
+	complete(create, "topic", c.completeTopics(0))
 	return create
 }
 

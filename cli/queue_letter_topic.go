@@ -51,6 +51,6 @@ func warnOfWeakLetterTopic(ctx context.Context, cl cluster, notes io.Writer, que
 	}
 	facts.AddLetterSafety(ctx, cl, queues, warningPatience)
 	for _, p := range diagnose.WeakLetterTopic(&queues[0]) {
-		fmt.Fprintln(notes, "warning:", printable(p.What+" "+p.Do))
+		warn(notes, p.What+" "+p.Do)
 	}
 }

@@ -23,14 +23,14 @@ const maxLetterBytes = 1 << 30
 
 // resendFlags are the flags of "group resend-dead-letters".
 type resendFlags struct {
-	execute, skipOther, asJSON bool
-	from, old, superseded      string
-	max                        int64
+	execute, skipOther    bool
+	from, old, superseded string
+	max                   int64
 }
 
 func queueResendCommand(c *connection) *cobra.Command {
 	var f resendFlags
-	resend := &cobra.Command{
+	resend := withJSON(&cobra.Command{
 		Use:     "resend-dead-letters GROUP",
 		Aliases: []string{"resend"},
 		Short:   "Send the dead letters of a queue back to their topic",
@@ -63,7 +63,7 @@ to a compacted topic. The command names such letters and goes on, and the exit c
 			}
 			return withExitCode(f.run(cmd, c, r))
 		},
-	}
+	})
 	flags := resend.Flags()
 	flags.BoolVar(&f.execute, "execute", false, "send the letters")
 	flags.Int64VarP(&f.max, "max-messages", "c", 0, "end after `N` letters")
@@ -71,10 +71,9 @@ to a compacted topic. The command names such letters and goes on, and the exit c
 	flags.BoolVar(&f.skipOther, "skip-other-topics", false, "pass letters of topics that the queue does not read, instead of stopping there")
 	flags.StringVar(&f.old, "old-letters", "", "`send` or skip letters that are so old that an earlier run may be forgotten")
 	flags.StringVar(&f.superseded, "superseded-letters", "", "send or `skip` letters that would replace a newer value in a compacted topic")
-	addJSON(resend, &f.asJSON)
-	_ = resend.RegisterFlagCompletionFunc("from", c.completeTopics(0)) // the flags exist
-	_ = resend.RegisterFlagCompletionFunc("old-letters", values("send", "skip"))
-	_ = resend.RegisterFlagCompletionFunc("superseded-letters", values("send", "skip"))
+	complete(resend, "from", c.completeTopics(0))
+	complete(resend, "old-letters", values("send", "skip"))
+	complete(resend, "superseded-letters", values("send", "skip"))
 	return resend
 }
 
@@ -102,7 +101,7 @@ func (f *resendFlags) prepare(ctx context.Context, cl cluster, r *deadletters.Re
 		}
 	}
 	if r.Topic == "" {
-		return &exitError{exitNotFound, fmt.Errorf("queue %s has no dead letter topic; gracchus group config %s --dead-letters gives it one", r.Group, shellWord(r.Group))}
+		return exitErrorf(exitNotFound, "queue %s has no dead letter topic; gracchus group config %s --dead-letters gives it one", r.Group, shellWord(r.Group))
 	}
 	found, err := cl.admin.ListTopics(ctx, r.Topic)
 	if err = errors.Join(err, found[r.Topic].Err); err != nil {
@@ -158,11 +157,7 @@ func (f *resendFlags) send(ctx context.Context, cmd *cobra.Command, cl *client.C
 	for _, topic := range r.Unchecked {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: you may not read the settings of topic %s. If it is compacted, a letter can replace a newer value.\n", printable(topic))
 	}
-	if f.asJSON {
-		err = printJSON(cmd.OutOrStdout(), report)
-	} else {
-		err = report.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), failure == nil)
-	}
+	err = printResult(cmd, report, func() error { return report.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), failure == nil) })
 	if n := report.Counts[deadletters.NoCopy] + report.Counts[deadletters.NotALetter] + report.Counts[deadletters.NoKey]; n > 0 && f.execute {
 		err = errors.Join(err, fmt.Errorf("%s of topic %s cannot be sent; the next run goes on behind them", count(int(n), "record"), r.Topic))
 	}

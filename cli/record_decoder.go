@@ -57,7 +57,7 @@ func (f *decodeFlags) decoder(ctx context.Context, cmd *cobra.Command, c *connec
 		d.registry, err = schemas.New(settings)
 	}
 	if err != nil {
-		return nil, &exitError{exitUsage, err}
+		return nil, exitWith(exitUsage, err)
 	}
 	return d, nil
 }
@@ -116,7 +116,7 @@ func (d *recordDecoder) result() error {
 	if d == nil || d.failures.Load() == 0 {
 		return nil
 	}
-	return &exitError{exitFailed, fmt.Errorf("keys and values that were not decoded or do not fit their schemas: %d; all records were printed", d.failures.Load())}
+	return exitErrorf(exitFailed, "keys and values that were not decoded or do not fit their schemas: %d; all records were printed", d.failures.Load())
 }
 
 func (d *recordDecoder) close() {

@@ -17,7 +17,7 @@ import (
 
 // relayCommand returns the commands for relay topics.
 func relayCommand() *cobra.Command {
-	relay := &cobra.Command{
+	return parent(&cobra.Command{
 		Use:     "relay",
 		Aliases: []string{"relays"},
 		Short:   "Create and describe relay topics: routes, timers and half messages",
@@ -40,11 +40,7 @@ pending records, use "gracchus topic delete".
   echo | gracchus produce orders.in --key 17 -H relay.action=commit -H relay.id=a1
   gracchus relay route add orders.in 'eu-orders=order.*.eu'
   gracchus relay describe orders.in`,
-		RunE: needsCommand,
-	}
-	c := addConnection(relay)
-	relay.AddCommand(relayCreateCommand(c), relayRouteCommand(c), relayDescribeCommand(c))
-	return relay
+	}, relayCreateCommand, relayRouteCommand, relayDescribeCommand)
 }
 
 // metadataOf asks for the named topics, or for all. It creates none.
@@ -84,7 +80,7 @@ func checkRelays(ctx context.Context, cl cluster, q facts.RelayQuery, relays []d
 		case failure == nil:
 			err := checkNotLostRelay(ctx, cl, name)
 			if err == nil {
-				err = &exitError{exitNotFound, fmt.Errorf("topic %s %w", name, errNotRelay)}
+				err = exitErrorf(exitNotFound, "topic %s %w", name, errNotRelay)
 			}
 			errs = append(errs, err)
 		}
@@ -111,7 +107,7 @@ func relaySettings(ctx context.Context, cl cluster, name string) (*diagnose.Rela
 }
 
 func (c *connection) completeRelays(most int) cobra.CompletionFunc {
-	return c.completeFrom(most, func(ctx context.Context, cl cluster) (names []string, err error) {
+	return c.complete(most, func(ctx context.Context, cl cluster) (names []string, err error) {
 		q, err := relayQuery(ctx, cl, nil)
 		if err != nil {
 			return nil, err

@@ -81,7 +81,7 @@ topic its settings back if the backup lacks them.`,
 	flags.Int64Var(&f.maxPending, "max-pending", 0, "the highest `number` of pending records in each partition (default 10000000)")
 	flags.StringArrayVar(&f.configs, "config", nil, "another configuration of the relay topic, as `name=value`; may be repeated")
 	for _, name := range []string{"check-topic", "failed-topic", "alternate-topic"} {
-		_ = create.RegisterFlagCompletionFunc(name, c.completeTopics(0)) // the flags exist
+		complete(create, name, c.completeTopics(0))
 	}
 	return create
 }
@@ -255,13 +255,13 @@ func (p *relayPlan) presence(ctx context.Context, cl cluster) (relayPresence, er
 	case !errors.Is(err, errNotRelay):
 		return relayExists, err
 	}
-	return relayMissing, &exitError{exitExists, fmt.Errorf("topic %s exists already, and is not a relay topic; choose another name", p.name)}
+	return relayMissing, exitErrorf(exitExists, "topic %s exists already, and is not a relay topic; choose another name", p.name)
 }
 
 // compare returns an error if the topic that exists differs from the plan.
 func (p *relayPlan) compare(ctx context.Context, c topicCreator, presence relayPresence) error {
 	differs := func(format string, args ...any) error {
-		return &exitError{exitExists, fmt.Errorf("relay topic %s exists already, but %s", p.name, fmt.Sprintf(format, args...))}
+		return exitErrorf(exitExists, "relay topic %s exists already, but %s", p.name, fmt.Sprintf(format, args...))
 	}
 	metadata, err := metadataOf(ctx, c.cl, []string{p.name})
 	if err != nil {

@@ -18,8 +18,7 @@ import (
 )
 
 func relayDescribeCommand(c *connection) *cobra.Command {
-	var asJSON bool
-	describe := &cobra.Command{
+	return withJSON(&cobra.Command{
 		Use:   "describe [TOPIC...]",
 		Short: "Show routes, and what is undecided, waiting, overdue and failed",
 		Long: `Shows the routes of relay topics, and what the leader of each partition reports. Without
@@ -37,38 +36,34 @@ partition may have pending records. The layout is for people; scripts should use
 		Example: `  gracchus relay describe orders.in
   gracchus relay describe --json | jq '.[].partitions[] | select(.state != "running")'`,
 		ValidArgsFunction: c.completeRelays(0),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				q, err := relayQuery(ctx, cl, args)
-				if err != nil {
-					return err
-				}
-				relays, err := facts.Relays(ctx, q)
-				someLost := len(args) == 0 && warnOfLostRelays(ctx, cl, cmd.ErrOrStderr(), q)
-				switch {
-				case len(args) > 0:
-					err = checkRelays(ctx, cl, q, relays, err)
-				case errors.Is(err, kerr.TopicAuthorizationFailed):
-					fmt.Fprintln(cmd.ErrOrStderr(), "warning: relay topics may be missing here, because this user may not read the settings of some topics")
-					err = nil
-				case err == nil && len(relays) == 0 && !asJSON && !someLost:
-					fmt.Fprintln(cmd.ErrOrStderr(), "There are no relay topics. See gracchus relay create --help.")
-				}
-				if asJSON {
-					return errors.Join(err, printJSON(cmd.OutOrStdout(), relays))
-				}
-				for i := range relays {
-					if i > 0 {
-						fmt.Fprintln(cmd.OutOrStdout())
-					}
-					err = errors.Join(err, printRelay(cmd.OutOrStdout(), &relays[i]))
-				}
+		RunE: c.action(func(ctx context.Context, cl cluster, cmd *cobra.Command, args []string) error {
+			q, err := relayQuery(ctx, cl, args)
+			if err != nil {
 				return err
-			})
-		},
-	}
-	addJSON(describe, &asJSON)
-	return describe
+			}
+			relays, err := facts.Relays(ctx, q)
+			someLost := len(args) == 0 && warnOfLostRelays(ctx, cl, cmd.ErrOrStderr(), q)
+			switch {
+			case len(args) > 0:
+				err = checkRelays(ctx, cl, q, relays, err)
+			case errors.Is(err, kerr.TopicAuthorizationFailed):
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: relay topics may be missing here, because this user may not read the settings of some topics")
+				err = nil
+			case err == nil && len(relays) == 0 && !wantsJSON(cmd) && !someLost:
+				fmt.Fprintln(cmd.ErrOrStderr(), "There are no relay topics. See gracchus relay create --help.")
+			}
+			if wantsJSON(cmd) {
+				return errors.Join(err, printJSON(cmd.OutOrStdout(), relays))
+			}
+			for i := range relays {
+				if i > 0 {
+					fmt.Fprintln(cmd.OutOrStdout())
+				}
+				err = errors.Join(err, printRelay(cmd.OutOrStdout(), &relays[i]))
+			}
+			return err
+		}),
+	})
 }
 
 func printRelay(out io.Writer, t *diagnose.RelayTopic) error {

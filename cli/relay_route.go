@@ -114,7 +114,7 @@ func addRoutes(ctx context.Context, c topicCreator, notes io.Writer, name string
 		case replace:
 			done = append(done, fmt.Sprintf("replaced the route from %s to %s, whose condition was %s", name, r.Target, old))
 		default:
-			return &exitError{exitExists, fmt.Errorf("the route from %s to %s exists with the condition %q; give --replace, and join the conditions with | to keep both", name, r.Target, old)}
+			return exitErrorf(exitExists, "the route from %s to %s exists with the condition %q; give --replace, and join the conditions with | to keep both", name, r.Target, old)
 		}
 		after[setting], targets = r.Condition, append(targets, r.Target)
 		set = append(set, property{setting, r.Condition})
@@ -172,42 +172,40 @@ func routeRemoveCommand(c *connection) *cobra.Command {
 stay. Records that are ready still get their copies.`,
 		Example: `  gracchus relay route remove orders.in eu-orders`,
 		Args:    atLeast(2, "the name of the relay topic and of a target"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				relay, err := relaySettings(ctx, cl, args[0])
-				if err != nil {
-					return err
+		RunE: c.action(func(ctx context.Context, cl cluster, cmd *cobra.Command, args []string) error {
+			relay, err := relaySettings(ctx, cl, args[0])
+			if err != nil {
+				return err
+			}
+			var settings, targets []string
+			var errs []error
+			for _, target := range slices.Compact(slices.Sorted(slices.Values(args[1:]))) {
+				if _, exists := relay.Config[relayconfig.RoutePrefix+target]; exists {
+					settings, targets = append(settings, relayconfig.RoutePrefix+target), append(targets, target)
+				} else if !ifExists {
+					errs = append(errs, exitErrorf(exitNotFound, "there is no route from %s to %s", relay.Name, target))
 				}
-				var settings, targets []string
-				var errs []error
-				for _, target := range slices.Compact(slices.Sorted(slices.Values(args[1:]))) {
-					if _, exists := relay.Config[relayconfig.RoutePrefix+target]; exists {
-						settings, targets = append(settings, relayconfig.RoutePrefix+target), append(targets, target)
-					} else if !ifExists {
-						errs = append(errs, &exitError{exitNotFound, fmt.Errorf("there is no route from %s to %s", relay.Name, target)})
-					}
-				}
-				if len(errs) > 0 || len(settings) == 0 {
-					return errors.Join(errs...)
-				}
-				if err := alterConfigs(ctx, cl, topicEntity(relay.Name), nil, settings); err != nil {
-					return err
-				}
-				for _, target := range targets {
-					fmt.Fprintf(cmd.OutOrStdout(), "removed the route from %s to %s\n", relay.Name, printable(target))
-				}
-				if len(targets) == len(relay.Routes) && relay.AlternateTopic == "" {
-					fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s has no route now, so all its records go to %s\n", relay.Name, printable(relay.FailedTopic))
-				}
-				return nil
-			})
-		},
+			}
+			if len(errs) > 0 || len(settings) == 0 {
+				return errors.Join(errs...)
+			}
+			if err := alterConfigs(ctx, cl, topicEntity(relay.Name), nil, settings); err != nil {
+				return err
+			}
+			for _, target := range targets {
+				fmt.Fprintf(cmd.OutOrStdout(), "removed the route from %s to %s\n", relay.Name, printable(target))
+			}
+			if len(targets) == len(relay.Routes) && relay.AlternateTopic == "" {
+				fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s has no route now, so all its records go to %s\n", relay.Name, printable(relay.FailedTopic))
+			}
+			return nil
+		}),
 	}
 	remove.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 		if len(args) == 0 {
 			return c.completeRelays(1)(cmd, args, begun)
 		}
-		return c.completeFrom(0, func(ctx context.Context, cl cluster) (targets []string, err error) {
+		return c.complete(0, func(ctx context.Context, cl cluster) (targets []string, err error) {
 			relay, err := relaySettings(ctx, cl, args[0])
 			if err != nil {
 				return nil, err

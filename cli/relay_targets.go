@@ -53,7 +53,7 @@ func warnOfWeakTargets(ctx context.Context, cl cluster, out io.Writer, relay str
 	}
 	facts.RelayTargets(ctx, facts.RelayQuery{Client: cl.Client.Client}, topics)
 	for _, p := range diagnose.WeakTopics(&topics[0]) {
-		fmt.Fprintln(out, "warning:", printable(p.What+" "+p.Do))
+		warn(out, p.What+" "+p.Do)
 	}
 }
 

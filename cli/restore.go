@@ -18,7 +18,7 @@ import (
 
 // restoreOptions are the flags of gracchus restore.
 type restoreOptions struct {
-	fromLogs, pending, yes bool
+	fromLogs, pending      bool
 	dirs, confirm, discard []string
 }
 
@@ -94,15 +94,15 @@ An interrupted restore can be repeated. No broker starts before it is complete.`
 			actions := o.actions(cmd)
 			settings, _, err := flags.load(fileArgument(args, 1-actions))
 			if err != nil {
-				return &exitError{exitUsage, err}
+				return exitWith(exitUsage, err)
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), backupLimit)
 			defer cancel()
 			switch {
 			case actions == 0:
-				return restoreBackup(ctx, cmd, settings, args[0], o.yes)
+				return restoreBackup(ctx, cmd, settings, args[0])
 			case o.fromLogs:
-				return rebuild(ctx, cmd, settings, o.dirs, o.yes)
+				return rebuild(ctx, cmd, settings, o.dirs)
 			}
 			return reviewRestore(ctx, cmd, settings, o)
 		},
@@ -113,11 +113,10 @@ An interrupted restore can be repeated. No broker starts before it is complete.`
 	cmd.Flags().BoolVar(&o.pending, "pending", false, "list the topics that wait for a decision")
 	cmd.Flags().StringSliceVar(&o.confirm, "confirm", nil, "accept the restored settings and empty partitions of these `topics`, separated by commas")
 	cmd.Flags().StringSliceVar(&o.discard, "discard", nil, "delete the stray logs of these `topics`, separated by commas")
-	cmd.Flags().BoolVarP(&o.yes, "yes", "y", false, "do not ask")
-	return cmd
+	return withYes(cmd)
 }
 
-func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Settings, name string, yes bool) error {
+func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Settings, name string) error {
 	data, err := readBackup(cmd, name)
 	if err != nil {
 		return fmt.Errorf("read the backup: %w", err)
@@ -127,8 +126,8 @@ func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Set
 		if q.Existing != "" {
 			there = fmt.Sprintf("cluster %s with %s", q.Existing, count(q.Topics, "topic"))
 		}
-		return agree(cmd, yes, fmt.Sprintf("There is already %s in %s. Replace it with the backup of cluster %s from %s?",
-			there, q.Backup.Place, q.Backup.Cluster, q.Backup.Created.Format(time.RFC1123)))
+		return agree(cmd, "There is already %s in %s. Replace it with the backup of cluster %s from %s?",
+			there, q.Backup.Place, q.Backup.Cluster, q.Backup.Created.Format(time.RFC1123))
 	}
 	info, err := broker.Restore(ctx, settings, data, replace, errorLog())
 	if err != nil {
@@ -159,26 +158,14 @@ func readBackup(cmd *cobra.Command, name string) ([]byte, error) {
 	return backup.Read(file)
 }
 
-// agree asks before something is replaced or guessed. Without a terminal, only --yes agrees.
-func agree(cmd *cobra.Command, yes bool, question string) error {
-	if yes {
-		return nil
-	}
-	input := cmd.InOrStdin()
-	if _, asks := terminal(input); !asks {
-		return fmt.Errorf("nothing has changed. %s Add --yes if you agree", question)
-	}
-	return ask(input, cmd.ErrOrStderr(), question)
-}
-
-func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings, dirs []string, yes bool) error {
+func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings, dirs []string) error {
 	var done broker.RebuildPlan
 	err := broker.RebuildFromLogs(ctx, settings, dirs, func(plan broker.RebuildPlan) error {
 		done = plan
 		if err := showPlan(cmd, plan); err != nil || len(plan.Topics) == 0 {
 			return err
 		}
-		return agree(cmd, yes, fmt.Sprintf("Write %s to %s?", count(len(plan.Topics), "topic"), plan.Place))
+		return agree(cmd, "Write %s to %s?", count(len(plan.Topics), "topic"), plan.Place)
 	}, errorLog())
 	if err != nil || len(done.Topics) == 0 {
 		return err
@@ -232,7 +219,7 @@ func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
 	}
 	out := cmd.ErrOrStderr()
 	for _, p := range plan.Problems {
-		fmt.Fprintln(out, "warning:", printable(p))
+		warn(out, p)
 	}
 	if plan.Known > 0 {
 		fmt.Fprintf(out, "ZooKeeper has %s already, which stay as they are.\n", count(plan.Known, "topic"))

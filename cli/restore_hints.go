@@ -34,7 +34,7 @@ func warnOfLostRelays(ctx context.Context, cl cluster, out io.Writer, q facts.Re
 	problems, _, _ := facts.Restore(ctx, cl.Broker(int(id)), id) // the user may lack this right
 	for _, p := range problems {
 		if p.Check == string(diagnose.LostRelay) {
-			fmt.Fprintln(out, "warning:", printable(fmt.Sprintf("%s %s Topics: %s", p.What, p.Do, strings.Join(p.Affected, ", "))))
+			warn(out, fmt.Sprintf("%s %s Topics: %s", p.What, p.Do, strings.Join(p.Affected, ", ")))
 			return true
 		}
 	}

@@ -27,7 +27,7 @@ var pendingActions = map[diagnose.PendingKind]string{
 // reviewRestore records decisions about restored topics. Without any, it lists the topics that wait for one.
 func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Settings, o restoreOptions) error {
 	if len(o.discard) > 0 {
-		if err := agree(cmd, o.yes, fmt.Sprintf("Delete the stray logs of %s for ever?", count(len(o.discard), "topic"))); err != nil {
+		if err := agree(cmd, "Delete the stray logs of %s for ever?", count(len(o.discard), "topic")); err != nil {
 			return err
 		}
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
@@ -67,7 +66,7 @@ func abandonAfterSignal(ctx context.Context, unfinished string, action func() er
 	case err := <-ended:
 		return err
 	case <-time.After(afterSignal):
-		return &exitError{exitFailed, fmt.Errorf("interrupted, and the output or a broker has not responded for %v; %s", afterSignal, unfinished)}
+		return exitErrorf(exitFailed, "interrupted, and the output or a broker has not responded for %v; %s", afterSignal, unfinished)
 	}
 }
 

@@ -60,8 +60,8 @@ Closing the terminal (SIGHUP) also stops it cleanly, unless it runs under nohup.
 	start.Flags().StringArrayVar(&topics, "topic", nil, "create this `topic` before the broker is ready, unless it exists: orders, orders:3 with 3 partitions, or orders:3:2 with 2 replicas; may be repeated")
 	start.Flags().TextVar(&logLevel, "log-level", slog.LevelInfo, "the lowest `level` to log: debug, info, warn or error")
 	start.Flags().Var(&format, "log-format", "log all events as text or json, also in a terminal")
-	completeFlag(start, "log-level", "debug", "info", "warn", "error")
-	completeFlag(start, "log-format", string(textLog), string(jsonLog))
+	complete(start, "log-level", cobra.FixedCompletions([]string{"debug", "info", "warn", "error"}, cobra.ShellCompDirectiveNoFileComp))
+	complete(start, "log-format", cobra.FixedCompletions([]string{string(textLog), string(jsonLog)}, cobra.ShellCompDirectiveNoFileComp))
 	return start
 }
 

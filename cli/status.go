@@ -57,7 +57,7 @@ Exit codes:
 		RunE: func(cmd *cobra.Command, args []string) error {
 			asked, err := brokersToAsk(&flags, fileArgument(args, 0), address, cmp.Or(file, os.Getenv(fileVariable)))
 			if err != nil {
-				return &exitError{exitUsage, err}
+				return exitWith(exitUsage, err)
 			}
 			s, err := asked.await(cmd.Context(), safe, wait)
 			if err != nil {

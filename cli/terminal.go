@@ -72,25 +72,38 @@ func escape(r rune) string {
 }
 
 // confirm asks on a terminal whether to go on. Without a terminal, and with --yes, it does not ask.
-func confirm(cmd *cobra.Command, yes bool, format string, args ...any) error {
-	input := cmd.InOrStdin()
-	if _, asks := terminal(input); !asks || yes {
-		return nil
-	}
-	return ask(input, cmd.ErrOrStderr(), fmt.Sprintf(format, args...))
+func confirm(cmd *cobra.Command, format string, args ...any) error {
+	return ask(cmd, fmt.Sprintf(format, args...), nil)
 }
 
-func ask(input io.Reader, out io.Writer, question string) error {
-	fmt.Fprint(out, printable(question)+" [y/N] ")
-	answer, _ := bufio.NewReader(input).ReadString('\n')
+// agree asks before something is replaced or guessed. Without a terminal, only --yes agrees.
+func agree(cmd *cobra.Command, format string, args ...any) error {
+	question := fmt.Sprintf(format, args...)
+	return ask(cmd, question, fmt.Errorf("nothing has changed. %s Add --yes if you agree", question))
+}
+
+// ask returns nil if the command has got --yes, or if the user says yes.
+func ask(cmd *cobra.Command, question string, withoutTerminal error) error {
+	if yes, _ := cmd.Flags().GetBool("yes"); yes {
+		return nil
+	}
+	if _, typed := terminal(cmd.InOrStdin()); !typed {
+		return withoutTerminal
+	}
+	fmt.Fprint(cmd.ErrOrStderr(), printable(question)+" [y/N] ")
+	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 	switch strings.ToLower(strings.TrimSpace(answer)) {
 	case "y", "yes":
 		return nil
 	}
-	return &exitError{exitFailed, fmt.Errorf("nothing has changed")}
+	return exitErrorf(exitFailed, "nothing has changed")
 }
 
-// addYes adds the flag --yes.
-func addYes(cmd *cobra.Command, yes *bool) {
-	cmd.Flags().BoolVarP(yes, "yes", "y", false, "do not ask")
+// withYes adds the flag --yes to a command.
+func withYes(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolP("yes", "y", false, "do not ask")
+	return cmd
 }
+
+// warn prints a warning on one line.
+func warn(out io.Writer, text string) { fmt.Fprintln(out, "warning:", printable(text)) }

@@ -54,15 +54,12 @@ func showToken(t kadm.DelegationToken) shownToken {
 	return s
 }
 
-func printTokens(cmd *cobra.Command, asJSON bool, tokens ...shownToken) error {
-	if asJSON {
-		return printJSON(cmd.OutOrStdout(), append([]shownToken{}, tokens...))
-	}
+func printTokens(cmd *cobra.Command, tokens ...shownToken) error {
 	table := newTable(cmd.OutOrStdout(), "TOKEN", "OWNER", "RENEWERS", "EXPIRES", "LATEST")
 	for _, t := range tokens {
 		table.add(t.ID, t.Owner, strings.Join(t.Renewers, ","), t.Expires, t.Latest)
 	}
-	return table.print()
+	return printResult(cmd, append([]shownToken{}, tokens...), table.print)
 }
 
 func tokenError(err error, what string) error {
@@ -70,7 +67,7 @@ func tokenError(err error, what string) error {
 	case errors.Is(err, kerr.DelegationTokenAuthDisabled):
 		return &brokerError{"the brokers have no delegation tokens; set delegation.token.secret.key first", err}
 	case errors.Is(err, kerr.DelegationTokenRequestNotAllowed):
-		return &exitError{exitDenied, &brokerError{"tokens need a user that has authenticated, and not with a token; see --command-config", err}}
+		return exitWith(exitDenied, &brokerError{"tokens need a user that has authenticated, and not with a token; see --command-config", err})
 	}
 	return explained(err, "", "%s", what)
 }
@@ -86,8 +83,7 @@ func parsePrincipal(flag, text string) (kadm.Principal, error) {
 func tokenCreateCommand(c *connection) *cobra.Command {
 	var owner, lifetime string
 	var renewers []string
-	var asJSON bool
-	create := &cobra.Command{
+	create := withJSON(&cobra.Command{
 		Use:     "create",
 		Short:   "Create a delegation token, and print its secret",
 		Example: `  gracchus token create --lifetime 2d --renewer User:scheduler --command-config alice.properties`,
@@ -117,75 +113,64 @@ func tokenCreateCommand(c *connection) *cobra.Command {
 					return tokenError(err, "the new token")
 				}
 				t := showToken(created)
-				if t.HMAC = base64.StdEncoding.EncodeToString(created.HMAC); asJSON {
+				if t.HMAC = base64.StdEncoding.EncodeToString(created.HMAC); wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), t)
 				}
 				_, err = fmt.Fprint(cmd.OutOrStdout(), alignPairs("", [][2]string{{"id", t.ID}, {"hmac", t.HMAC}, {"owner", t.Owner}, {"expires", t.Expires}, {"latest", t.Latest}}))
 				return err
 			})
 		},
-	}
+	})
 	create.Flags().StringVar(&owner, "owner", "", "the `principal` as which clients of the token act, if it is not this user")
 	create.Flags().StringArrayVar(&renewers, "renewer", nil, "another `principal` that may renew it; may be repeated")
 	create.Flags().StringVar(&lifetime, "lifetime", "", "the `time span` after which it cannot be renewed (default: the brokers' maximum)")
-	addJSON(create, &asJSON)
 	return create
 }
 
 func tokenListCommand(c *connection) *cobra.Command {
-	var asJSON bool
-	list := &cobra.Command{
+	return withJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List the delegation tokens that this user may see, without their secrets",
 		Args:  exactly(0, ""),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				tokens, err := cl.admin.DescribeDelegationTokens(ctx)
-				if err != nil {
-					return tokenError(err, "the list of tokens")
-				}
-				var shown []shownToken
-				for _, t := range tokens {
-					shown = append(shown, showToken(t))
-				}
-				slices.SortFunc(shown, func(a, b shownToken) int { return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.ID, b.ID)) })
-				return printTokens(cmd, asJSON, shown...)
-			})
-		},
-	}
-	addJSON(list, &asJSON)
-	return list
+		RunE: c.action(func(ctx context.Context, cl cluster, cmd *cobra.Command, _ []string) error {
+			tokens, err := cl.admin.DescribeDelegationTokens(ctx)
+			if err != nil {
+				return tokenError(err, "the list of tokens")
+			}
+			var shown []shownToken
+			for _, t := range tokens {
+				shown = append(shown, showToken(t))
+			}
+			slices.SortFunc(shown, func(a, b shownToken) int { return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.ID, b.ID)) })
+			return printTokens(cmd, shown...)
+		}),
+	})
 }
 
 // tokenChangeCommand returns "renew" or "expire". They look the HMAC up, because others can read arguments.
 func tokenChangeCommand(c *connection, verb, short string) *cobra.Command {
-	var asJSON bool
-	change := &cobra.Command{
+	return withJSON(&cobra.Command{
 		Use:   verb + " TOKEN-ID",
 		Short: short,
 		Args:  exactly(1, "the id of a token"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				tokens, err := cl.admin.DescribeDelegationTokens(ctx)
-				if err != nil {
-					return tokenError(err, "token "+args[0])
-				}
-				i := slices.IndexFunc(tokens, func(t kadm.DelegationToken) bool { return t.TokenID == args[0] })
-				if i < 0 {
-					return &exitError{exitNotFound, fmt.Errorf("there is no token %s that this user may see", args[0])}
-				}
-				send := cl.admin.RenewDelegationToken
-				if verb == "expire" {
-					send = cl.admin.ExpireDelegationToken
-				}
-				// A negative time means the brokers' period for a renewal, and "at once" for an expiry.
-				if tokens[i].ExpiryTimestamp, err = send(ctx, tokens[i].HMAC, -time.Millisecond); err != nil {
-					return tokenError(err, "token "+args[0])
-				}
-				return printTokens(cmd, asJSON, showToken(tokens[i]))
-			})
-		},
-	}
-	addJSON(change, &asJSON)
-	return change
+		RunE: c.action(func(ctx context.Context, cl cluster, cmd *cobra.Command, args []string) error {
+			tokens, err := cl.admin.DescribeDelegationTokens(ctx)
+			if err != nil {
+				return tokenError(err, "token "+args[0])
+			}
+			i := slices.IndexFunc(tokens, func(t kadm.DelegationToken) bool { return t.TokenID == args[0] })
+			if i < 0 {
+				return exitErrorf(exitNotFound, "there is no token %s that this user may see", args[0])
+			}
+			send := cl.admin.RenewDelegationToken
+			if verb == "expire" {
+				send = cl.admin.ExpireDelegationToken
+			}
+			// A negative time means the brokers' period for a renewal, and "at once" for an expiry.
+			if tokens[i].ExpiryTimestamp, err = send(ctx, tokens[i].HMAC, -time.Millisecond); err != nil {
+				return tokenError(err, "token "+args[0])
+			}
+			return printTokens(cmd, showToken(tokens[i]))
+		}),
+	})
 }

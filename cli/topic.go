@@ -14,7 +14,7 @@ import (
 
 // topicCommand returns the commands for topics.
 func topicCommand() *cobra.Command {
-	topic := &cobra.Command{
+	return parent(&cobra.Command{
 		Use:     "topic",
 		Aliases: []string{"topics"},
 		Short:   "List, describe, create, change and delete topics",
@@ -26,11 +26,7 @@ func topicCommand() *cobra.Command {
   gracchus topic describe orders
   gracchus topic alter orders --partitions 6
   gracchus topic delete orders`,
-		RunE: needsCommand,
-	}
-	c := addConnection(topic)
-	topic.AddCommand(topicListCommand(c), topicDescribeCommand(c), topicCreateCommand(c), topicAlterCommand(c), topicMoveCommand(c), topicMoveDiskCommand(c), topicElectCommand(c), topicTrimCommand(c), topicDeleteCommand(c))
-	return topic
+	}, topicListCommand, topicDescribeCommand, topicCreateCommand, topicAlterCommand, topicMoveCommand, topicMoveDiskCommand, topicElectCommand, topicTrimCommand, topicDeleteCommand)
 }
 
 // listedTopic is a topic of "topic list --json".
@@ -42,8 +38,8 @@ type listedTopic struct {
 }
 
 func topicListCommand(c *connection) *cobra.Command {
-	var asJSON, quiet, excludeInternal bool
-	list := &cobra.Command{
+	var quiet, excludeInternal bool
+	list := withJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List the topics with their partitions and replicas",
 		Long: `Lists the topics with the number of their partitions and of the replicas of each.
@@ -53,46 +49,56 @@ In a pipe there is no header, and tabs separate the columns.`,
   gracchus topic list --quiet | grep orders
   gracchus topic list --json | jq '.[] | select(.replicationFactor < 3) | .name'`,
 		Args: exactly(0, ""),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				topics, err := cl.admin.ListTopicsWithInternal(ctx)
-				if err != nil {
-					return err
-				}
-				if excludeInternal {
-					topics.FilterInternal()
-				}
-				listed := []listedTopic{}
-				for _, name := range topics.Names() {
-					t := topics[name]
-					listed = append(listed, listedTopic{t.Topic, len(t.Partitions), t.Partitions.NumReplicas(), t.IsInternal})
-				}
-				if asJSON {
-					return printJSON(cmd.OutOrStdout(), listed)
-				}
-				table := newTable(cmd.OutOrStdout(), "TOPIC", "PARTITIONS", "REPLICAS")
+		RunE: c.action(func(ctx context.Context, cl cluster, cmd *cobra.Command, _ []string) error {
+			topics, err := cl.admin.ListTopicsWithInternal(ctx)
+			if err != nil {
+				return err
+			}
+			if excludeInternal {
+				topics.FilterInternal()
+			}
+			listed := []listedTopic{}
+			for _, name := range topics.Names() {
+				t := topics[name]
+				listed = append(listed, listedTopic{t.Topic, len(t.Partitions), t.Partitions.NumReplicas(), t.IsInternal})
+			}
+			table := newTable(cmd.OutOrStdout(), "TOPIC", "PARTITIONS", "REPLICAS")
+			if quiet {
+				table = newTable(cmd.OutOrStdout(), "TOPIC")
+			}
+			for _, t := range listed {
 				if quiet {
-					table = newTable(cmd.OutOrStdout(), "TOPIC")
+					table.add(t.Name)
+					continue
 				}
-				for _, t := range listed {
-					if quiet {
-						table.add(t.Name)
-						continue
-					}
-					table.add(t.Name, t.Partitions, t.ReplicationFactor)
-				}
-				return table.print()
-			})
-		},
-	}
-	addJSON(list, &asJSON)
+				table.add(t.Name, t.Partitions, t.ReplicationFactor)
+			}
+			return printResult(cmd, listed, table.print)
+		}),
+	})
 	list.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the names")
 	list.Flags().BoolVar(&excludeInternal, "exclude-internal", false, "leave out the topics of the brokers themselves, such as __consumer_offsets")
 	return list
 }
 
-func addJSON(cmd *cobra.Command, asJSON *bool) {
-	cmd.Flags().BoolVar(asJSON, "json", false, "print JSON")
+// withJSON adds the flag --json to a command.
+func withJSON(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().Bool("json", false, "print JSON")
+	return cmd
+}
+
+// wantsJSON reports whether a command has got --json.
+func wantsJSON(cmd *cobra.Command) bool {
+	wanted, _ := cmd.Flags().GetBool("json") // a command without the flag prints no JSON
+	return wanted
+}
+
+// printResult prints the result of a command as JSON if the command has got --json. Otherwise it calls printText.
+func printResult(cmd *cobra.Command, result any, printText func() error) error {
+	if wantsJSON(cmd) {
+		return printJSON(cmd.OutOrStdout(), result)
+	}
+	return printText()
 }
 
 func topicCreateCommand(c *connection) *cobra.Command {
@@ -232,8 +238,8 @@ configuration of a topic, use "gracchus config alter".
 }
 
 func topicDeleteCommand(c *connection) *cobra.Command {
-	var yes, ifExists bool
-	remove := &cobra.Command{
+	var ifExists bool
+	remove := withYes(&cobra.Command{
 		Use:   "delete TOPIC...",
 		Short: "Delete topics with all their records",
 		Long:  "Deletes topics with all their records. It warns if a queue or a relay topic needs one. On a terminal it asks first.",
@@ -252,7 +258,7 @@ func topicDeleteCommand(c *connection) *cobra.Command {
 			}); err != nil {
 				return err
 			}
-			if err := confirm(cmd, yes, "Delete %s with all records?", what); err != nil {
+			if err := confirm(cmd, "Delete %s with all records?", what); err != nil {
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
@@ -276,8 +282,7 @@ func topicDeleteCommand(c *connection) *cobra.Command {
 				})
 			})
 		},
-	}
-	addYes(remove, &yes)
+	})
 	remove.Flags().BoolVar(&ifExists, "if-exists", false, "topics that do not exist are no error")
 	return remove
 }

@@ -35,8 +35,8 @@ type describedPartition struct {
 func (p describedPartition) underReplicated() bool { return len(p.InSync) < len(p.Replicas) }
 
 func topicDescribeCommand(c *connection) *cobra.Command {
-	var asJSON, underReplicated, unavailable bool
-	describe := &cobra.Command{
+	var underReplicated, unavailable bool
+	describe := withJSON(&cobra.Command{
 		Use:   "describe [TOPIC...]",
 		Short: "Show partitions, leaders, replicas and offsets",
 		Long: `Shows the partitions of topics: their leaders, all replicas, those in sync, and the
@@ -48,25 +48,19 @@ On a terminal it also shows what is configured for each topic. See also
   gracchus topic describe --under-replicated-partitions
   gracchus topic describe orders --json | jq '.[0].partitions | map(.endOffset - .startOffset) | add'`,
 		ValidArgsFunction: c.completeTopics(0),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				topics, err := describeTopics(ctx, cl, args)
-				for i := range topics {
-					topics[i].Partitions = slices.DeleteFunc(topics[i].Partitions, func(p describedPartition) bool {
-						return underReplicated && !p.underReplicated() || unavailable && p.Leader != nil
-					})
-				}
-				if underReplicated || unavailable {
-					topics = slices.DeleteFunc(topics, func(t describedTopic) bool { return len(t.Partitions) == 0 })
-				}
-				if asJSON {
-					return errors.Join(err, printJSON(cmd.OutOrStdout(), topics))
-				}
-				return errors.Join(err, printTopics(cmd, topics))
-			})
-		},
-	}
-	addJSON(describe, &asJSON)
+		RunE: c.action(func(ctx context.Context, cl cluster, cmd *cobra.Command, args []string) error {
+			topics, err := describeTopics(ctx, cl, args)
+			for i := range topics {
+				topics[i].Partitions = slices.DeleteFunc(topics[i].Partitions, func(p describedPartition) bool {
+					return underReplicated && !p.underReplicated() || unavailable && p.Leader != nil
+				})
+			}
+			if underReplicated || unavailable {
+				topics = slices.DeleteFunc(topics, func(t describedTopic) bool { return len(t.Partitions) == 0 })
+			}
+			return errors.Join(err, printResult(cmd, topics, func() error { return printTopics(cmd, topics) }))
+		}),
+	})
 	describe.Flags().BoolVar(&underReplicated, "under-replicated-partitions", false, "only partitions with fewer replicas in sync than there should be")
 	describe.Flags().BoolVar(&unavailable, "unavailable-partitions", false, "only partitions without a leader")
 	return describe

@@ -11,8 +11,8 @@ import (
 )
 
 func topicElectCommand(c *connection) *cobra.Command {
-	var unclean, yes bool
-	elect := &cobra.Command{
+	var unclean bool
+	elect := withYes(&cobra.Command{
 		Use:   "elect [TOPIC...]",
 		Short: "Choose leaders of partitions",
 		Long: `Makes the preferred replica of each partition its leader, if it is in sync.
@@ -29,7 +29,7 @@ and Kafka the first one that runs. On a terminal the command asks first.`,
 			how := kadm.ElectPreferredReplica
 			if unclean {
 				how = kadm.ElectLiveReplica
-				if err := confirm(cmd, yes, "Give up records that only missing replicas have?"); err != nil {
+				if err := confirm(cmd, "Give up records that only missing replicas have?"); err != nil {
 					return err
 				}
 			}
@@ -48,9 +48,8 @@ and Kafka the first one that runs. On a terminal the command asks first.`,
 				return electLeaders(ctx, cmd, cl, how, partitions)
 			})
 		},
-	}
+	})
 	elect.Flags().BoolVar(&unclean, "unclean", false, "choose among the replicas that run, also if they lack records")
-	addYes(elect, &yes)
 	return elect
 }
 

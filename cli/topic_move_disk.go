@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -18,8 +17,8 @@ func topicMoveDiskCommand(c *connection) *cobra.Command {
 	var broker int32
 	var partitions []int32
 	var dir string
-	var execute, asJSON bool
-	cmd := &cobra.Command{
+	var execute bool
+	cmd := withJSON(&cobra.Command{
 		Use:   "move-disk TOPIC... --broker ID --to DIRECTORY",
 		Short: "Move replicas to another log directory of their broker",
 		Long: `Moves the replicas that one broker has of topics to another of its log directories.
@@ -47,7 +46,7 @@ and the same command follows them again. A move to the old directory cancels the
 				if err != nil {
 					return err
 				}
-				if !asJSON {
+				if !wantsJSON(cmd) {
 					if err := printDiskMoves(cmd, planned, execute); err != nil {
 						return err
 					}
@@ -57,27 +56,26 @@ and the same command follows them again. A move to the old directory cancels the
 						return err
 					}
 				}
-				if asJSON {
+				if wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), planned)
 				}
 				return nil
 			})
 		},
-	}
+	})
 	cmd.Flags().Int32Var(&broker, "broker", 0, "the `id` of the broker")
 	cmd.Flags().StringVar(&dir, "to", "", "the absolute path of a log `directory` of that broker")
 	cmd.Flags().Int32SliceVar(&partitions, "partition", nil, "`numbers` of the partitions, with commas (default all)")
 	cmd.Flags().BoolVar(&execute, "execute", false, "move the replicas")
-	addJSON(cmd, &asJSON)
 	return cmd
 }
 
 func planDiskMoves(ctx context.Context, cl moves.Cluster, s *moves.State, broker int32, chosen func(plan.ID) bool, dir string) ([]moves.DiskMove, error) {
 	if s.Broker(broker) == nil {
-		return nil, &exitError{exitNotFound, fmt.Errorf("no broker %d runs; gracchus cluster shows the brokers", broker)}
+		return nil, exitErrorf(exitNotFound, "no broker %d runs; gracchus cluster shows the brokers", broker)
 	}
 	if !slices.ContainsFunc(s.Partitions, func(p plan.Partition) bool { return chosen(p.ID) && slices.Contains(p.Replicas, broker) }) {
-		return nil, &exitError{exitNotFound, fmt.Errorf("broker %d has no replica of these partitions", broker)}
+		return nil, exitErrorf(exitNotFound, "broker %d has no replica of these partitions", broker)
 	}
 	planned, free, err := cl.DiskMoves(ctx, broker, chosen, dir)
 	var needed int64
@@ -112,7 +110,7 @@ func moveBetweenDisks(ctx context.Context, cmd *cobra.Command, cl moves.Cluster,
 		view.screen.print("")
 	}
 	if err != nil && ctx.Err() != nil {
-		return &exitError{exitFailed, errors.New("interrupted; the moves continue: the same command follows them again")}
+		return exitErrorf(exitFailed, "interrupted; the moves continue: the same command follows them again")
 	}
 	return err
 }

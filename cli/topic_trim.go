@@ -40,8 +40,8 @@ func topicTrimCommand(c *connection) *cobra.Command {
 	var t topicTrim
 	var offset int64
 	var datetime string
-	var empty, execute, asJSON bool
-	trim := &cobra.Command{
+	var empty, execute bool
+	trim := withJSON(&cobra.Command{
 		Use:   "trim TOPIC (--to-offset N | --to-datetime TIME | --empty)",
 		Short: "Delete the oldest records of a topic, or all of them",
 		Long: `Deletes the records before an offset or a time, or all records. The topic stays, and new
@@ -82,17 +82,16 @@ Times are ` + timeHelp + `.`,
 				if execute {
 					err = t.execute(ctx, cl, plan)
 				}
-				return errors.Join(err, printTrim(cmd, plan, execute, asJSON))
+				return errors.Join(err, printTrim(cmd, plan, execute))
 			})
 		},
-	}
+	})
 	flags := trim.Flags()
 	flags.Int64Var(&offset, "to-offset", 0, "delete the records before this `offset`")
 	flags.StringVar(&datetime, "to-datetime", "", "delete the records before the first one since this `time`")
 	flags.BoolVar(&empty, "empty", false, "delete all records")
 	flags.Int32SliceVarP(&t.partitions, "partition", "p", nil, "only these `partitions`, such as 0,2")
 	flags.BoolVar(&execute, "execute", false, "delete the records")
-	addJSON(trim, &asJSON)
 	oneOf(trim, "to-offset", "to-datetime", "empty")
 	return trim
 }
@@ -122,7 +121,7 @@ func (t *topicTrim) plan(ctx context.Context, cl cluster) (plan []trimmedPartiti
 		to := end
 		if t.offset != nil {
 			if to = *t.offset; to > end {
-				return nil, &exitError{exitNotFound, fmt.Errorf("partition %d of topic %s ends at offset %d, before %d; select partitions with --partition, or delete all records with --empty", n, t.topic, end, to)}
+				return nil, exitErrorf(exitNotFound, "partition %d of topic %s ends at offset %d, before %d; select partitions with --partition, or delete all records with --empty", n, t.topic, end, to)
 			}
 		} else if t.at != nil && since[n] >= 0 {
 			to = min(since[n], end)
@@ -149,7 +148,7 @@ func (t *topicTrim) check(ctx context.Context, cl cluster) error {
 	t.partitions = slices.Compact(slices.Sorted(slices.Values(t.partitions)))
 	for _, n := range t.partitions {
 		if _, exists := found.Partitions[n]; !exists {
-			return &exitError{exitNotFound, fmt.Errorf("topic %s has no partition %d", t.topic, n)}
+			return exitErrorf(exitNotFound, "topic %s has no partition %d", t.topic, n)
 		}
 	}
 	configs, _ := cl.admin.DescribeTopicConfigs(ctx, t.topic) // if the user may not see them, the brokers refuse later
@@ -220,8 +219,8 @@ func (t *topicTrim) execute(ctx context.Context, cl cluster, plan []trimmedParti
 	return nil
 }
 
-func printTrim(cmd *cobra.Command, plan []trimmedPartition, executed, asJSON bool) error {
-	if asJSON {
+func printTrim(cmd *cobra.Command, plan []trimmedPartition, executed bool) error {
+	if wantsJSON(cmd) {
 		return printJSON(cmd.OutOrStdout(), plan)
 	}
 	table := newTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "START", "NEW START", "END", "RECORDS")

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -21,7 +20,7 @@ import (
 
 // txnCommand returns the commands for transactions.
 func txnCommand() *cobra.Command {
-	txn := &cobra.Command{
+	return parent(&cobra.Command{
 		Use:     "txn",
 		Aliases: []string{"transaction", "transactions"},
 		Short:   "List, describe and abort transactions",
@@ -37,11 +36,7 @@ first record of an open transaction. Besides Kafka's states there are two more:
   gracchus txn describe billing-1
   gracchus txn abort billing-1
   gracchus txn abort --hanging`,
-		RunE: needsCommand,
-	}
-	c := addConnection(txn)
-	txn.AddCommand(txnListCommand(c), txnDescribeCommand(c), txnAbortCommand(c))
-	return txn
+	}, txnListCommand, txnDescribeCommand, txnAbortCommand)
 }
 
 // shownTransaction is a transaction of the commands' --json.
@@ -127,8 +122,8 @@ func openFor(t diagnose.Transaction) string {
 }
 
 func txnListCommand(c *connection) *cobra.Command {
-	var asJSON, open, hanging bool
-	list := &cobra.Command{
+	var open, hanging bool
+	list := withJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List transactional ids, and find transactions that hang",
 		Long: `Lists the transactional ids with their latest transaction, and the transactions that are
@@ -137,25 +132,19 @@ consumers with read_committed cannot read yet.`,
 		Example: `  gracchus txn list
   gracchus txn list --hanging --json`,
 		Args: exactly(0, ""),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				found, err := readTransactions(ctx, cl)
-				found = slices.DeleteFunc(found, func(t diagnose.Transaction) bool {
-					return open && !t.Open() || hanging && t.State != diagnose.Hanging && t.State != diagnose.UnknownOwner
-				})
-				warnOfDoubts(cmd, found)
-				if asJSON {
-					return errors.Join(err, printJSON(cmd.OutOrStdout(), showTransactions(found)))
-				}
-				table := newTable(cmd.OutOrStdout(), "TRANSACTIONAL ID", "PRODUCER", "STATE", "OPEN FOR", "PARTITIONS", "HELD BACK")
-				for _, t := range found {
-					table.add(t.ID, t.ProducerID, t.State, openFor(t), len(t.Partitions), t.HeldBack())
-				}
-				return errors.Join(err, table.print())
+		RunE: c.action(func(ctx context.Context, cl cluster, cmd *cobra.Command, _ []string) error {
+			found, err := readTransactions(ctx, cl)
+			found = slices.DeleteFunc(found, func(t diagnose.Transaction) bool {
+				return open && !t.Open() || hanging && t.State != diagnose.Hanging && t.State != diagnose.UnknownOwner
 			})
-		},
-	}
-	addJSON(list, &asJSON)
+			warnOfDoubts(cmd, found)
+			table := newTable(cmd.OutOrStdout(), "TRANSACTIONAL ID", "PRODUCER", "STATE", "OPEN FOR", "PARTITIONS", "HELD BACK")
+			for _, t := range found {
+				table.add(t.ID, t.ProducerID, t.State, openFor(t), len(t.Partitions), t.HeldBack())
+			}
+			return errors.Join(err, printResult(cmd, showTransactions(found), table.print))
+		}),
+	})
 	list.Flags().BoolVar(&open, "open", false, "only transactions that are open")
 	list.Flags().BoolVar(&hanging, "hanging", false, "only transactions in the states Hanging and Unknown")
 	return list
@@ -175,8 +164,8 @@ type txnSelection struct {
 
 func (s *txnSelection) add(cmd *cobra.Command, c *connection) {
 	cmd.Flags().Int64SliceVar(&s.producers, "producer-id", nil, "the transaction of the producer with this `id`; may be repeated")
-	cmd.ValidArgsFunction = c.complete(0, func(ctx context.Context, admin *kadm.Client) ([]string, error) {
-		listed, err := admin.ListTransactions(ctx, nil, nil)
+	cmd.ValidArgsFunction = c.complete(0, func(ctx context.Context, cl cluster) ([]string, error) {
+		listed, err := cl.admin.ListTransactions(ctx, nil, nil)
 		return listed.TransactionalIDs(), err
 	})
 }
@@ -208,9 +197,8 @@ func (s *txnSelection) of(all []diagnose.Transaction) (selected []diagnose.Trans
 }
 
 func txnDescribeCommand(c *connection) *cobra.Command {
-	var asJSON bool
 	var selection txnSelection
-	describe := &cobra.Command{
+	describe := withJSON(&cobra.Command{
 		Use:   "describe (TRANSACTIONAL-ID... | --producer-id ID)",
 		Short: "Show a transaction with its partitions, and where consumers wait",
 		Example: `  gracchus txn describe billing-1
@@ -223,14 +211,11 @@ func txnDescribeCommand(c *connection) *cobra.Command {
 				all, incomplete := readTransactions(ctx, cl)
 				found, missing := selection.of(all)
 				warnOfDoubts(cmd, found)
-				if asJSON {
-					return errors.Join(cmp.Or(incomplete, missing), printJSON(cmd.OutOrStdout(), showTransactions(found)))
-				}
-				return errors.Join(cmp.Or(incomplete, missing), printTransactions(cmd, found))
+				err := printResult(cmd, showTransactions(found), func() error { return printTransactions(cmd, found) })
+				return errors.Join(cmp.Or(incomplete, missing), err)
 			})
 		},
-	}
-	addJSON(describe, &asJSON)
+	})
 	selection.add(describe, c)
 	return describe
 }

@@ -24,12 +24,12 @@ var secondLook = time.Second
 // txnAbort is one call of "txn abort".
 type txnAbort struct {
 	txnSelection
-	hanging, force, yes, asJSON bool
+	hanging, force bool
 }
 
 func txnAbortCommand(c *connection) *cobra.Command {
 	var a txnAbort
-	abort := &cobra.Command{
+	abort := withJSON(withYes(&cobra.Command{
 		Use:   "abort (TRANSACTIONAL-ID... | --producer-id ID | --hanging)",
 		Short: "Abort transactions, so that consumers can go on",
 		Long: `Aborts transactions. Consumers with read_committed skip their records and go on.
@@ -48,12 +48,10 @@ which it hangs. This needs ALTER on the cluster.`,
 			}
 			return a.run(cmd, c)
 		},
-	}
+	}))
 	a.add(abort, c)
 	abort.Flags().BoolVar(&a.hanging, "hanging", false, "all transactions that hang")
 	abort.Flags().BoolVar(&a.force, "force", false, "also a transaction in the state Unknown; if its producer commits, it is lost in some partitions")
-	addYes(abort, &a.yes)
-	addJSON(abort, &a.asJSON)
 	return abort
 }
 
@@ -78,7 +76,7 @@ func (a *txnAbort) run(cmd *cobra.Command, c *connection) error {
 	if len(chosen) > 1 {
 		what = count(len(chosen), "transaction")
 	}
-	if err := confirm(cmd, a.yes, "Abort %s? Consumers with read_committed will never get these records.", what); err != nil {
+	if err := confirm(cmd, "Abort %s? Consumers with read_committed will never get these records.", what); err != nil {
 		return err
 	}
 	if err := client.Pause(cmd.Context(), secondLook); err != nil {
@@ -128,7 +126,7 @@ func (a *txnAbort) choose(all []diagnose.Transaction) (chosen []diagnose.Transac
 		case t.Ending():
 			return nil, fmt.Errorf("%s is in the state %s: its coordinator ends it as soon as all of its partitions have a leader and enough in-sync replicas", transactionName(t), t.State)
 		case !t.Open():
-			return nil, &exitError{exitNotFound, fmt.Errorf("%s has no open transaction: its state is %s", t.ID, t.State)}
+			return nil, exitErrorf(exitNotFound, "%s has no open transaction: its state is %s", t.ID, t.State)
 		default:
 			chosen, hangs[t.ProducerID] = append(chosen, t), t.Coordinator < 0
 		}
@@ -189,7 +187,7 @@ func writeAbortMarkers(ctx context.Context, cl cluster, t diagnose.Transaction) 
 
 // print shows the aborted transactions as they were before.
 func (a *txnAbort) print(cmd *cobra.Command, aborted []diagnose.Transaction) error {
-	if a.asJSON {
+	if wantsJSON(cmd) {
 		return printJSON(cmd.OutOrStdout(), showTransactions(aborted))
 	}
 	for _, t := range aborted {

@@ -95,7 +95,7 @@ So add it before the first start of the first broker.`,
 				if replaced {
 					change, verb = "changed", "changed the password of"
 				}
-				if flags.asJSON {
+				if wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), changedUser{args[0], []string{m.String()}, change})
 				}
 				place, isNew := users.Place()
@@ -140,7 +140,7 @@ func userListCommand(c *connection) *cobra.Command {
 					}
 					rows, listed = append(rows, [2]string{u.Name, details}), append(listed, one)
 				}
-				if flags.asJSON {
+				if wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), listed)
 				}
 				_, err = io.WriteString(cmd.OutOrStdout(), alignPairs("", rows))
@@ -171,7 +171,7 @@ Its quotas and ACLs stay.`,
 				if err != nil {
 					return err
 				}
-				if flags.asJSON {
+				if wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), changedUser{args[0], deleted, "deleted"})
 				}
 				place, _ := users.Place()

@@ -31,13 +31,12 @@ type userStore interface {
 type userFlags struct {
 	connection *connection
 	overrides  []string
-	asJSON     bool
 	settings   *config.Settings // set by load; nil if the command asks brokers
 }
 
 func (f *userFlags) add(cmd *cobra.Command) {
 	addOverrides(cmd, &f.overrides)
-	addJSON(cmd, &f.asJSON)
+	withJSON(cmd)
 }
 
 // load decides where the users are. Only flags select brokers: without them, the commands have always used ZooKeeper.
@@ -117,7 +116,7 @@ func (b brokerUsers) Delete(ctx context.Context, name, mechanism string) (delete
 		doomed = slices.DeleteFunc(doomed, func(m scram.Mechanism) bool { return m != only })
 	}
 	if len(doomed) == 0 {
-		return nil, &exitError{exitNotFound, fmt.Errorf("there is no user %s with a password for %s", name, cmp.Or(mechanism, "SCRAM"))}
+		return nil, exitErrorf(exitNotFound, "there is no user %s with a password for %s", name, cmp.Or(mechanism, "SCRAM"))
 	}
 	for _, m := range doomed { // one request each, because Kafka with KRaft refuses two changes of a user
 		altered, err := b.admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: kadm.ScramMechanism(m)}}, nil)
