@@ -50,8 +50,8 @@ func findACLs(ctx context.Context, cl cluster, filters []aclFilter) ([]acl, erro
 		if err != nil {
 			return nil, err
 		}
-		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-			return nil, explained(err, message(resp.ErrorMessage), "ACLs")
+		if err := explainedCode(resp.ErrorCode, resp.ErrorMessage, "ACLs"); err != nil {
+			return nil, err
 		}
 		for _, r := range resp.Resources {
 			for _, a := range r.ACLs {
@@ -75,7 +75,7 @@ func checkPattern(ctx context.Context, cl cluster, pattern kmsg.ACLResourcePatte
 	if pattern != kmsg.ACLResourcePatternTypePrefixed {
 		return nil
 	}
-	known, err := supports(ctx, cl, kmsg.NewPtrCreateACLsRequest(), 1)
+	known, err := supports(ctx, cl, kmsg.CreateACLs, 1)
 	if err == nil && !known {
 		err = errors.New("the brokers are older than Kafka 2.0 and have no ACLs for prefixes")
 	}
@@ -118,7 +118,7 @@ func deleteACLs(ctx context.Context, cl cluster, acls []acl) error {
 	}
 	var errs []error
 	for _, r := range resp.Results {
-		errs = append(errs, explained(kerr.ErrorForCode(r.ErrorCode), message(r.ErrorMessage), "ACLs"))
+		errs = append(errs, explainedCode(r.ErrorCode, r.ErrorMessage, "ACLs"))
 	}
 	return errors.Join(errs...)
 }

@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/brokertest"
 )
 
@@ -220,7 +218,7 @@ func TestConfigsOfOldBrokers(t *testing.T) {
 	command.SetContext(t.Context())
 	c := connection{timeout: time.Minute}
 	if err := c.do(command, func(ctx context.Context, cl cluster) error {
-		return replaceConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, "orders", []property{{"retention.ms", "3"}}, []string{"segment.ms"})
+		return topicResource("orders").replace(ctx, cl, []property{{"retention.ms", "3"}}, []string{"segment.ms"})
 	}); err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -10,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config"
@@ -56,9 +54,7 @@ type entityPart struct {
 	named bool // false: the default, or all
 }
 
-func (e entity) hasQuotas() bool {
-	return e[0].kind != "topic" && e[0].kind != "group" && e[0].kind != "broker" && e[0].kind != brokerLogger
-}
+func (e entity) hasQuotas() bool { return resourceTypes[e[0].kind] == 0 }
 
 func (e entity) String() string {
 	var words []string
@@ -107,9 +103,6 @@ func completeEntities(c *connection) cobra.CompletionFunc {
 	}
 }
 
-// property is one name=value of a flag.
-type property struct{ name, value string }
-
 var nextProperty = regexp.MustCompile(`,\s*([A-Za-z][A-Za-z0-9._-]*)=`)
 
 // propertyEnd returns the index of the comma after the first property of a text, or −1 if there is only one.
@@ -147,7 +140,7 @@ func parseConfigs(flag string, texts []string) (all []property, err error) {
 			if strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {
 				value = value[1 : len(value)-1]
 			}
-			if slices.ContainsFunc(all, func(p property) bool { return p.name == name }) {
+			if hasProperty(all, name) {
 				return nil, usageError("--%s has %s twice", flag, name)
 			}
 			all, text = append(all, property{name, value}), rest
@@ -156,34 +149,8 @@ func parseConfigs(flag string, texts []string) (all []property, err error) {
 	return all, nil
 }
 
-// configValue is one value of a configuration.
-type configValue struct {
-	kmsg.DescribeConfigsResponseResourceConfig
-}
-
-// dynamic reports whether the value was set in the cluster, and not in a broker's file.
-func (v configValue) dynamic() bool {
-	switch v.Source {
-	case -1: // brokers before Kafka 1.1
-		return !v.IsDefault && !v.ReadOnly
-	case kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceDynamicBrokerConfig, kmsg.ConfigSourceDynamicDefaultBrokerConfig, kmsg.ConfigSourceDynamicBrokerLoggerConfig, kmsg.ConfigSourceGroupConfig:
-		return true
-	}
-	return false
-}
-
-// text returns the value for people.
-func (v configValue) text() string {
-	switch {
-	case v.IsSensitive:
-		return "[hidden]"
-	case v.Value == nil:
-		return ""
-	}
-	return *v.Value
-}
-
-func (v configValue) source() string {
+// sourceOf says for what a value is set.
+func sourceOf(v configValue) string {
 	switch v.Source {
 	case kmsg.ConfigSourceDynamicTopicConfig:
 		return "topic"
@@ -204,50 +171,7 @@ func (v configValue) source() string {
 	return "set"
 }
 
-// describeConfigs returns the configurations of topics or brokers, by name. The values are in the order of
-// their names.
-func describeConfigs(ctx context.Context, cl kmsg.Requestor, kind kmsg.ConfigResourceType, names []string) (map[string][]configValue, error) {
-	req := kmsg.NewPtrDescribeConfigsRequest()
-	for _, name := range names {
-		r := kmsg.NewDescribeConfigsRequestResource()
-		r.ResourceType, r.ResourceName = kind, name
-		req.Resources = append(req.Resources, r)
-	}
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return nil, err
-	}
-	all := map[string][]configValue{}
-	var errs []error
-	for _, r := range resp.Resources {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
-			errs = append(errs, explained(err, message(r.ErrorMessage), "%s", resourceText(kind, r.ResourceName)))
-			continue
-		}
-		values := make([]configValue, len(r.Configs))
-		for i, c := range r.Configs {
-			values[i] = configValue{c}
-		}
-		slices.SortFunc(values, func(a, b configValue) int { return strings.Compare(a.Name, b.Name) })
-		all[r.ResourceName] = values
-	}
-	return all, errors.Join(errs...)
-}
-
-func resourceText(kind kmsg.ConfigResourceType, name string) string {
-	switch {
-	case kind == kmsg.ConfigResourceTypeTopic:
-		return "topic " + name
-	case kind == kmsg.ConfigResourceTypeGroupConfig:
-		return "group " + name
-	case kind == kmsg.ConfigResourceTypeBrokerLogger:
-		return "loggers of broker " + name
-	case name == "":
-		return "all brokers"
-	}
-	return "broker " + name
-}
-
+// message returns a text of a response, or "" for null.
 func message(text *string) string {
 	if text == nil {
 		return ""
@@ -255,18 +179,16 @@ func message(text *string) string {
 	return *text
 }
 
-// resourceOf returns the type and the name of a topic, a group, a broker or its loggers in Kafka's requests.
-func resourceOf(p entityPart) (kmsg.ConfigResourceType, string) {
-	switch p.kind {
-	case "topic":
-		return kmsg.ConfigResourceTypeTopic, p.name
-	case "group":
-		return kmsg.ConfigResourceTypeGroupConfig, p.name
-	case brokerLogger:
-		return kmsg.ConfigResourceTypeBrokerLogger, p.name
-	}
-	return kmsg.ConfigResourceTypeBroker, p.name
+// resourceTypes has the kinds that have a configuration. The others have quotas.
+var resourceTypes = map[string]kmsg.ConfigResourceType{
+	"topic":      kmsg.ConfigResourceTypeTopic,
+	"group":      kmsg.ConfigResourceTypeGroupConfig,
+	"broker":     kmsg.ConfigResourceTypeBroker,
+	brokerLogger: kmsg.ConfigResourceTypeBrokerLogger,
 }
+
+// resource returns the resource of an entity that has no quotas.
+func (e entity) resource() resource { return resource{resourceTypes[e[0].kind], e[0].name} }
 
 func checkBrokerID(p entityPart) error {
 	if (p.kind == "broker" || p.kind == brokerLogger) && p.named && strings.Trim(p.name, "0123456789") != "" {
@@ -295,4 +217,14 @@ func checkBrokerIsAlive(ctx context.Context, cl cluster, p entityPart) error {
 // formatQuota writes a quota without a needless fraction.
 func formatQuota(value float64) string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.6f", value), "0"), ".")
+}
+
+// checkChange returns an error if a property is both set and deleted.
+func checkChange(set []property, remove []string) error {
+	for _, p := range set {
+		if slices.Contains(remove, p.name) {
+			return usageError("%s is both set and deleted", p.name)
+		}
+	}
+	return nil
 }

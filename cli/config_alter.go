@@ -2,14 +2,11 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -73,20 +70,19 @@ Passwords of users are not here but in "gracchus user".`,
 			if len(set)+len(remove) == 0 {
 				return usageError("say what to change, with --add-config or --delete-config")
 			}
-			for _, p := range set {
-				if slices.Contains(remove, p.name) {
-					return usageError("%s is both set and deleted", p.name)
-				}
+			if err := checkChange(set, remove); err != nil {
+				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
 				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil {
 					return err
 				}
-				change := alterConfigs
 				if e.hasQuotas() {
-					change = alterQuotas
+					err = alterQuotas(ctx, cl, e, set, remove)
+				} else {
+					err = e.resource().alter(ctx, cl, set, remove)
 				}
-				if err := change(ctx, cl, e, set, remove); err != nil {
+				if err != nil {
 					return err
 				}
 				what := e.String()
@@ -104,106 +100,13 @@ Passwords of users are not here but in "gracchus user".`,
 	return alter
 }
 
-// alterConfigs changes the configuration of a topic or a broker, or the levels of its loggers.
-func alterConfigs(ctx context.Context, cl cluster, e entity, set []property, remove []string) error {
-	kind, name := resourceOf(e[0])
-	if kind == kmsg.ConfigResourceTypeGroupConfig {
-		if err := checkGroupSettings(ctx, cl); err != nil {
-			return err
-		}
-	}
-	supported, err := supports(ctx, cl, kmsg.NewPtrIncrementalAlterConfigsRequest(), 0)
-	if err != nil {
-		return err
-	}
-	if !supported && kind == kmsg.ConfigResourceTypeBrokerLogger {
-		return fmt.Errorf("%s: the brokers are older than Kafka 2.4 and cannot change log levels", resourceText(kind, name))
-	}
-	if !supported {
-		return replaceConfigs(ctx, cl, kind, name, set, remove)
-	}
-	return sendAlterRequest(ctx, cl, alterRequest(kind, name, set, remove))
-}
-
-func alterRequest(kind kmsg.ConfigResourceType, name string, set []property, remove []string) *kmsg.IncrementalAlterConfigsRequest {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	r := kmsg.NewIncrementalAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kind, name
-	for _, p := range set {
-		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: p.name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &p.value})
-	}
-	for _, name := range remove {
-		r.Configs = append(r.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
-	}
-	req.Resources = append(req.Resources, r)
-	return req
-}
-
-func sendAlterRequest(ctx context.Context, cl cluster, req *kmsg.IncrementalAlterConfigsRequest) error {
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, r := range resp.Resources {
-		errs = append(errs, explained(kerr.ErrorForCode(r.ErrorCode), message(r.ErrorMessage), "%s", resourceText(r.ResourceType, r.ResourceName)))
-	}
-	return errors.Join(errs...)
-}
-
-// replaceConfigs does the same for brokers before Kafka 2.3. They only know requests that replace the whole
-// configuration.
-func replaceConfigs(ctx context.Context, cl cluster, kind kmsg.ConfigResourceType, name string, set []property, remove []string) error {
-	present, err := describeConfigs(ctx, cl, kind, []string{name})
-	if err != nil {
-		return err
-	}
-	req := kmsg.NewPtrAlterConfigsRequest()
-	r := kmsg.NewAlterConfigsRequestResource()
-	r.ResourceType, r.ResourceName = kind, name
-	for _, v := range present[name] {
-		changes := slices.Contains(remove, v.Name) || slices.ContainsFunc(set, func(p property) bool { return p.name == v.Name })
-		if !v.dynamic() || changes {
-			continue
-		}
-		if v.IsSensitive {
-			return fmt.Errorf("%s has a secret value, %s, which this change would delete, because the brokers are older than Kafka 2.3: set it again with --add-config", resourceText(kind, name), v.Name)
-		}
-		r.Configs = append(r.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: v.Name, Value: v.Value})
-	}
-	for _, p := range set {
-		r.Configs = append(r.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: p.name, Value: &p.value})
-	}
-	req.Resources = append(req.Resources, r)
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, r := range resp.Resources {
-		errs = append(errs, explained(kerr.ErrorForCode(r.ErrorCode), message(r.ErrorMessage), "%s", resourceText(kind, name)))
-	}
-	return errors.Join(errs...)
-}
-
-// supports reports whether the brokers know a version of a request.
-func supports(ctx context.Context, cl cluster, req kmsg.Request, version int16) (bool, error) {
-	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cl)
-	if err != nil {
-		return false, err
-	}
-	return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-		return k.ApiKey == req.Key() && k.MaxVersion >= version
-	}), nil
-}
-
 // alterQuotas changes the quotas of a user, client or address.
 func alterQuotas(ctx context.Context, cl cluster, e entity, set []property, remove []string) error {
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	entry := kmsg.NewAlterClientQuotasRequestEntry()
 	for _, p := range e {
-		part := kmsg.NewAlterClientQuotasRequestEntryEntity()
-		if part.Type = p.kind; p.named {
+		part := kmsg.AlterClientQuotasRequestEntryEntity{Type: p.kind}
+		if p.named {
 			part.Name = &p.name
 		}
 		entry.Entity = append(entry.Entity, part)
@@ -226,9 +129,7 @@ func alterQuotas(ctx context.Context, cl cluster, e entity, set []property, remo
 	if err != nil {
 		return err
 	}
-	var errs []error
-	for _, r := range resp.Entries {
-		errs = append(errs, explained(kerr.ErrorForCode(r.ErrorCode), message(r.ErrorMessage), "%s", e))
-	}
-	return errors.Join(errs...)
+	return eachTopic(resp.Entries, func(r kmsg.AlterClientQuotasResponseEntry) error {
+		return explainedCode(r.ErrorCode, r.ErrorMessage, "%s", e)
+	})
 }

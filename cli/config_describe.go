@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -11,7 +13,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -93,36 +94,22 @@ func configTable(out io.Writer, described []describedConfig, areQuotas bool) *ta
 }
 
 // entityText writes an entity for the first column: "topic orders", or "user alice, client (default)".
-func entityText(e map[string]*string) string {
-	text := ""
+func entityText(names map[string]*string) string {
+	var e entity
 	for _, kind := range []string{"topic", "group", "broker", brokerLogger, "user", "client-id", "ip"} {
-		name, ok := e[kind]
-		if !ok {
-			continue
-		}
-		if text != "" {
-			text += ", "
-		}
-		if kind == "client-id" {
-			kind = "client"
-		}
-		if name == nil {
-			text += kind + " (default)"
-		} else {
-			text += kind + " " + *name
+		if name, ok := names[kind]; ok {
+			e = append(e, entityPart{kind, *cmp.Or(name, new("(default)")), true})
 		}
 	}
-	return text
+	return e.String()
 }
 
 // readConfigs returns the configurations of topics or brokers, or the levels of loggers.
 func readConfigs(ctx context.Context, cl cluster, e entity, all bool) ([]describedConfig, error) {
-	kind, name := resourceOf(e[0])
-	names := []string{name}
-	if kind == kmsg.ConfigResourceTypeGroupConfig {
-		if err := checkGroupSettings(ctx, cl); err != nil {
-			return []describedConfig{}, err
-		}
+	r := e.resource()
+	names := []string{r.Name}
+	if err := r.checkSupport(ctx, cl); err != nil {
+		return []describedConfig{}, err
 	}
 	if !e[0].named {
 		var err error
@@ -130,18 +117,17 @@ func readConfigs(ctx context.Context, cl cluster, e entity, all bool) ([]describ
 			return nil, err
 		}
 	}
-	found, err := describeConfigs(ctx, cl, kind, names)
+	found, err := describeConfigs(ctx, cl, r.Type, names)
 	described := []describedConfig{}
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		d := describedConfig{Entity: map[string]*string{e[0].kind: &name}, Config: []describedValue{}}
 		if name == "" {
 			d.Entity[e[0].kind] = nil
 		}
-		for _, v := range found[name] {
-			if !all && !v.dynamic() {
-				continue
+		for _, key := range slices.Sorted(maps.Keys(found[name])) {
+			if v := found[name][key]; all || v.dynamic() {
+				d.Config = append(d.Config, describedValue{v.Name, v.Value, sourceOf(v), v.IsSensitive, v.ReadOnly})
 			}
-			d.Config = append(d.Config, describedValue{v.Name, v.Value, v.source(), v.IsSensitive, v.ReadOnly})
 		}
 		if e[0].named || len(d.Config) > 0 {
 			described = append(described, d)
@@ -187,8 +173,8 @@ func readQuotas(ctx context.Context, cl cluster, e entity, _ bool) ([]describedC
 	if err != nil {
 		return nil, err
 	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return nil, explained(err, message(resp.ErrorMessage), "quotas of %s", e)
+	if err := explainedCode(resp.ErrorCode, resp.ErrorMessage, "quotas of %s", e); err != nil {
+		return nil, err
 	}
 	described := []describedConfig{}
 	for _, entry := range resp.Entries {
@@ -205,4 +191,17 @@ func readQuotas(ctx context.Context, cl cluster, e entity, _ bool) ([]describedC
 	}
 	slices.SortFunc(described, func(a, b describedConfig) int { return strings.Compare(entityText(a.Entity), entityText(b.Entity)) })
 	return described, nil
+}
+
+// showGroupSettings prints the settings of a group. With all it prints the defaults too.
+func showGroupSettings(ctx context.Context, cl cluster, cmd *cobra.Command, group string, all bool) error {
+	described, err := readConfigs(ctx, cl, entity{{"group", group, true}}, all)
+	if err != nil {
+		return err
+	}
+	table := configTable(cmd.OutOrStdout(), described, false)
+	if table.width > 0 && !wantsJSON(cmd) && len(described) == 1 && len(described[0].Config) == 0 {
+		fmt.Fprintf(cmd.OutOrStdout(), "group %s has no settings of its own; --all shows the defaults\n", printable(group))
+	}
+	return printResult(cmd, described, table.print)
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/client"
@@ -97,10 +95,8 @@ func (f *consumeFlags) startQueue(ctx context.Context, cl cluster, topics []stri
 		return nil
 	}
 	warnOfLetterLoop(ctx, cl, notes, f.queue, topics)
-	settings, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{f.queue}) // a worker need not have that right
-	if slices.ContainsFunc(settings[f.queue], func(v configValue) bool {
-		return v.Name == groupconfig.AutoOffsetReset && (v.text() == "earliest" || v.dynamic() && !f.fromBeginning)
-	}) {
+	settings, _ := groupResource(f.queue).describe(ctx, cl) // a worker need not have that right
+	if reset := settings[groupconfig.AutoOffsetReset]; reset.text() == "earliest" || reset.dynamic() && !f.fromBeginning {
 		return nil
 	}
 	if wantsOldest && len(g.Members) == 0 {
@@ -113,7 +109,7 @@ func (f *consumeFlags) startQueue(ctx context.Context, cl cluster, topics []stri
 	for _, p := range plan {
 		older += p.NewLag
 	}
-	if older > 0 && settings[f.queue] != nil {
+	if older > 0 && settings != nil {
 		fmt.Fprintf(notes, "warning: queue %s begins with new records, and leaves out %s. To get them, stop its workers and run: gracchus group reset-offsets %s --topic %s --to-earliest --execute\n",
 			printable(f.queue), count(int(older), "older record"), printable(shellWord(f.queue)), plan[0].Topic)
 	}

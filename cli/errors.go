@@ -68,3 +68,8 @@ func explained(err error, message, format string, args ...any) error {
 	}
 	return &brokerError{text, err}
 }
+
+// explainedCode does the same for the error code and the message of a response.
+func explainedCode(code int16, text *string, format string, args ...any) error {
+	return explained(kerr.ErrorForCode(code), message(text), format, args...)
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,9 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -43,10 +42,8 @@ then the command warns. Classic groups have no such settings.
 			if err != nil {
 				return err
 			}
-			for _, p := range set {
-				if slices.Contains(remove, p.name) {
-					return usageError("%s is both set and deleted", p.name)
-				}
+			if err := checkChange(set, remove); err != nil {
+				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
 				if len(set)+len(remove) > 0 {
@@ -57,7 +54,7 @@ then the command warns. Classic groups have no such settings.
 				if len(set) > 0 {
 					warnOfUnknownGroup(ctx, cl, cmd.ErrOrStderr(), args[0])
 				}
-				if slices.ContainsFunc(set, func(p property) bool { return p.name == groupconfig.DeadLetterTopic }) {
+				if hasProperty(set, groupconfig.DeadLetterTopic) {
 					warnOfLetterLoop(ctx, cl, cmd.ErrOrStderr(), args[0], nil)
 				}
 				return showGroupSettings(ctx, cl, cmd, args[0], all)
@@ -152,7 +149,7 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []p
 	}
 	others, err := parseConfigs(f.configFlag, f.configs)
 	for _, other := range others {
-		if slices.ContainsFunc(set, func(p property) bool { return p.name == other.name }) {
+		if hasProperty(set, other.name) {
 			return nil, usageError("--%s has %s, which another flag sets already", f.configFlag, other.name)
 		}
 	}
@@ -162,12 +159,12 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []p
 // apply changes the settings of a group, and prepares its dead letter topic. The group reads these topics too, or
 // is about to.
 func (f *groupSettingsFlags) apply(ctx context.Context, c topicCreator, notes io.Writer, group string, topics []string, set []property, remove []string) error {
-	if err := checkGroupSettings(ctx, c.cl); err != nil {
+	if err := groupResource(group).checkSupport(ctx, c.cl); err != nil {
 		return err
 	}
 	if f.deadLetterTopic != "" {
 		// A mistake in the settings should leave no topic behind.
-		if err := validateGroupSettings(ctx, c.cl, group, set, remove); err != nil {
+		if err := groupResource(group).validate(ctx, c.cl, set, remove); err != nil {
 			return err
 		}
 		sources := slices.Compact(slices.Sorted(slices.Values(append(queueTopics(ctx, c.cl, group), topics...))))
@@ -176,19 +173,7 @@ func (f *groupSettingsFlags) apply(ctx context.Context, c topicCreator, notes io
 		}
 		warnOfWeakLetterTopic(ctx, c.cl, notes, group, f.deadLetterTopic, sources)
 	}
-	if err := alterConfigs(ctx, c.cl, groupEntity(group), set, remove); err != nil {
-		return err
-	}
-	awaitGroupSettings(ctx, c.cl, group, set, remove)
-	return nil
-}
-
-func groupEntity(name string) entity { return entity{{kind: "group", name: name, named: true}} }
-
-func validateGroupSettings(ctx context.Context, cl cluster, group string, set []property, remove []string) error {
-	req := alterRequest(kmsg.ConfigResourceTypeGroupConfig, group, set, remove)
-	req.ValidateOnly = true
-	return sendAlterRequest(ctx, cl, req)
+	return alterGroup(ctx, c.cl, group, set, remove)
 }
 
 // prepareDeadLetterTopic creates a topic that takes dead letters, or lets an existing one take them.
@@ -206,57 +191,36 @@ func prepareDeadLetterTopic(ctx context.Context, c topicCreator, name string, so
 			return err
 		}
 	}
-	present, err := describeConfigs(ctx, c.cl, kmsg.ConfigResourceTypeTopic, []string{name})
-	if err != nil || slices.ContainsFunc(present[name], func(v configValue) bool { return v.Name == groupconfig.TopicEnable && v.text() == "true" }) {
+	present, err := topicResource(name).describe(ctx, c.cl)
+	if err != nil || present[groupconfig.TopicEnable].text() == "true" {
 		return err
 	}
-	if err := alterConfigs(ctx, c.cl, entity{{kind: "topic", name: name, named: true}}, []property{{groupconfig.TopicEnable, "true"}}, nil); err != nil {
+	if err := topicResource(name).alter(ctx, c.cl, []property{{groupconfig.TopicEnable, "true"}}, nil); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.out, "topic %s takes dead letters now\n", name)
 	return nil
 }
 
-// awaitGroupSettings waits a few seconds at most until each broker has a change.
-func awaitGroupSettings(ctx context.Context, cl cluster, group string, set []property, remove []string) {
+// alterGroup changes the settings of a group. It waits a few seconds at most until each broker has the change.
+func alterGroup(ctx context.Context, cl cluster, group string, set []property, remove []string) error {
+	if err := groupResource(group).alter(ctx, cl, set, remove); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, creationWait)
 	defer cancel()
-	all, err := cl.admin.BrokerMetadata(ctx)
-	if err != nil {
-		return
-	}
+	all, _ := cl.admin.BrokerMetadata(ctx) // without it, there is no broker to wait for
 	isOld := func(v configValue) bool {
 		i := slices.IndexFunc(set, func(p property) bool { return p.name == v.Name })
 		return i >= 0 && (!v.dynamic() || strings.TrimSpace(v.text()) != strings.TrimSpace(set[i].value)) || v.dynamic() && slices.Contains(remove, v.Name)
 	}
 	for _, b := range all.Brokers {
 		for {
-			own, err := describeConfigs(ctx, cl.Broker(int(b.NodeID)), kmsg.ConfigResourceTypeGroupConfig, []string{group})
-			if err != nil || !slices.ContainsFunc(own[group], isOld) || client.Pause(ctx, 20*time.Millisecond) != nil {
+			own, err := groupResource(group).describe(ctx, cl.Broker(int(b.NodeID)))
+			if err != nil || !slices.ContainsFunc(slices.Collect(maps.Values(own)), isOld) || client.Pause(ctx, 20*time.Millisecond) != nil {
 				break
 			}
 		}
 	}
-}
-
-func showGroupSettings(ctx context.Context, cl cluster, cmd *cobra.Command, group string, all bool) error {
-	described, err := readConfigs(ctx, cl, groupEntity(group), all)
-	if err != nil {
-		return err
-	}
-	table := configTable(cmd.OutOrStdout(), described, false)
-	if table.width > 0 && !wantsJSON(cmd) && len(described) == 1 && len(described[0].Config) == 0 {
-		fmt.Fprintf(cmd.OutOrStdout(), "group %s has no settings of its own; --all shows the defaults\n", printable(group))
-	}
-	return printResult(cmd, described, table.print)
-}
-
-// checkGroupSettings returns an error if the brokers are from before group settings. They came with version 1
-// of ConsumerGroupHeartbeat.
-func checkGroupSettings(ctx context.Context, cl cluster) error {
-	versions, err := facts.Versions(ctx, cl)
-	if err == nil && !facts.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) {
-		return errors.New("these brokers have no settings for groups; that needs a current release of Gracchus, or Kafka 4")
-	}
-	return err
+	return nil
 }

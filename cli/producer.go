@@ -104,12 +104,10 @@ func (p *producer) readTopic(ctx context.Context, f produceFlags) error {
 	case f.hasPartition && int(f.partition) >= len(t.Partitions):
 		return exitErrorf(exitNotFound, "topic %s has no partition %d; its last one is %d", p.topic, f.partition, len(t.Partitions)-1)
 	}
-	configs, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{p.topic}) // the default stays if the user may not see them
-	for _, v := range configs[p.topic] {
-		p.isRelay = p.isRelay || v.Name == relayconfig.FailedTopic
-		if n, err := strconv.Atoi(v.text()); err == nil && v.Name == "max.message.bytes" && n > 0 {
-			p.limit = min(max(n, 512), mostMessage) // 512 is the least that the client takes
-		}
+	settings, _ := topicResource(p.topic).describe(ctx, cl) // the default stays if the user may not see them
+	_, p.isRelay = settings[relayconfig.FailedTopic]
+	if n, err := strconv.Atoi(settings["max.message.bytes"].text()); err == nil && n > 0 {
+		p.limit = min(max(n, 512), mostMessage) // 512 is the least that the client takes
 	}
 	return nil
 }
@@ -121,12 +119,10 @@ const creationWait = 5 * time.Second
 func (p *producer) createTopic(ctx context.Context, cl cluster) (kadm.TopicDetails, error) {
 	missing := &brokerError{fmt.Sprintf("there is no topic %s; create it with: gracchus topic create %s", p.topic, p.topic), kerr.UnknownTopicOrPartition}
 	if m, err := cl.admin.BrokerMetadata(ctx); err == nil && len(m.Brokers) > 0 {
-		id := strconv.Itoa(int(m.Brokers[0].NodeID))
-		configs, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeBroker, []string{id}) // the user may not see them
-		for _, v := range configs[id] {
-			if v.Name == "auto.create.topics.enable" && v.text() == "false" {
-				return nil, missing
-			}
+		first := resource{kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(m.Brokers[0].NodeID))}
+		settings, _ := first.describe(ctx, cl) // the user may not see them
+		if settings["auto.create.topics.enable"].text() == "false" {
+			return nil, missing
 		}
 	}
 	req := kmsg.NewPtrMetadataRequest()

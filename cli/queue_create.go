@@ -5,10 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -42,7 +40,7 @@ You can repeat the command. It then changes the settings, and the queue keeps it
 			if err := checkQueueTopics(topics, f.deadLetterTopic); err != nil {
 				return err
 			}
-			if slices.ContainsFunc(set, func(p property) bool { return p.name == groupconfig.AutoOffsetReset }) {
+			if hasProperty(set, groupconfig.AutoOffsetReset) {
 				return usageError("this command sets %s itself; use --only-new, or gracchus group reset-offsets afterwards", groupconfig.AutoOffsetReset)
 			}
 			// Partitions that are added later begin with their first record, also with --only-new.
@@ -93,7 +91,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, no
 		return err
 	}
 	missing, err := c.missing(ctx, topics)
-	if err = cmp.Or(explainQueueTopic(err), validateGroupSettings(ctx, c.cl, name, set, nil)); err != nil {
+	if err = cmp.Or(explainQueueTopic(err), groupResource(name).validate(ctx, c.cl, set, nil)); err != nil {
 		return err
 	}
 	if err := c.createAll(ctx, missing); err != nil {
@@ -127,23 +125,18 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, no
 // chooseIsolation gives a new queue read_committed, unless the user has chosen a level, now or before. It runs before
 // the group is created, because a repeated command leaves the level of an existing queue as it is.
 func chooseIsolation(ctx context.Context, cl cluster, notes io.Writer, name string, exists bool, topics []string, set []property) error {
-	if slices.ContainsFunc(set, func(p property) bool { return p.name == groupconfig.IsolationLevel }) {
+	if hasProperty(set, groupconfig.IsolationLevel) {
 		return nil
 	}
-	present, err := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{name})
-	if err != nil || slices.ContainsFunc(present[name], func(v configValue) bool { return v.Name == groupconfig.IsolationLevel && v.dynamic() }) {
+	present, err := groupResource(name).describe(ctx, cl)
+	if err != nil || present[groupconfig.IsolationLevel].dynamic() {
 		return err
 	}
 	// This command always sets the offset reset. A queue that has lost it in a restore counts as new.
-	configured := slices.ContainsFunc(present[name], func(v configValue) bool { return v.Name == groupconfig.AutoOffsetReset && v.dynamic() })
+	configured := present[groupconfig.AutoOffsetReset].dynamic()
 	if exists && (configured || !isLostQueue(ctx, cl, name, topics)) {
 		fmt.Fprintf(notes, "warning: queue %s also gets the records of aborted transactions. To leave them out, add --config %s=read_committed\n", printable(name), groupconfig.IsolationLevel)
 		return nil
 	}
-	committed := []property{{groupconfig.IsolationLevel, "read_committed"}}
-	if err := alterConfigs(ctx, cl, groupEntity(name), committed, nil); err != nil {
-		return err
-	}
-	awaitGroupSettings(ctx, cl, name, committed, nil)
-	return nil
+	return alterGroup(ctx, cl, name, []property{{groupconfig.IsolationLevel, "read_committed"}}, nil)
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/cli/client"
@@ -88,18 +88,12 @@ func (f *resendFlags) prepare(ctx context.Context, cl cluster, r *deadletters.Re
 		return err
 	}
 	r.Targets = offsets.TopicsSet()
-	settings, err := describeConfigs(ctx, cl.Broker(int(g.Coordinator)), kmsg.ConfigResourceTypeGroupConfig, []string{r.Group})
+	settings, err := groupResource(r.Group).describe(ctx, cl.Broker(int(g.Coordinator)))
 	if err != nil {
 		return err
 	}
-	for _, v := range settings[r.Group] {
-		switch {
-		case v.Name == groupconfig.DeadLetterTopic && r.Topic == "":
-			r.Topic = v.text()
-		case v.Name == "share.isolation.level":
-			r.ReadCommitted = v.text() == "read_committed"
-		}
-	}
+	r.Topic = cmp.Or(r.Topic, settings[groupconfig.DeadLetterTopic].text())
+	r.ReadCommitted = settings[groupconfig.IsolationLevel].text() == "read_committed"
 	if r.Topic == "" {
 		return exitErrorf(exitNotFound, "queue %s has no dead letter topic; gracchus group config %s --dead-letters gives it one", r.Group, shellWord(r.Group))
 	}

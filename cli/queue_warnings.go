@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -67,13 +65,8 @@ func warnOfNewQueue(ctx context.Context, cl cluster, notes io.Writer, name strin
 // warnOfLetterLoop warns if the dead letters of a queue come back to it. The queue also reads these topics,
 // or is about to.
 func warnOfLetterLoop(ctx context.Context, cl cluster, notes io.Writer, name string, topics []string) {
-	own := diagnose.Queue{Name: name}
-	settings, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, []string{name}) // a worker need not have that right
-	for _, v := range settings[name] {
-		if v.Name == groupconfig.DeadLetterTopic {
-			own.DeadLetterTopic = strings.TrimSpace(v.text())
-		}
-	}
+	settings, _ := groupResource(name).describe(ctx, cl) // a worker need not have that right
+	own := diagnose.Queue{Name: name, DeadLetterTopic: strings.TrimSpace(settings[groupconfig.DeadLetterTopic].text())}
 	if own.DeadLetterTopic == "" {
 		return
 	}

@@ -14,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
@@ -238,7 +237,7 @@ func (p *relayPlan) giveBack(ctx context.Context, c topicCreator) error {
 	for name, value := range p.configs {
 		set = append(set, property{name, value})
 	}
-	if err := alterConfigs(ctx, c.cl, topicEntity(p.name), set, nil); err != nil {
+	if err := topicResource(p.name).alter(ctx, c.cl, set, nil); err != nil {
 		return err
 	}
 	fmt.Fprintf(c.out, "relay topic %s has its settings again; it goes on after gracchus restore --confirm %[1]s\n", p.name)
@@ -278,17 +277,14 @@ func (p *relayPlan) compare(ctx context.Context, c topicCreator, presence relayP
 	if presence == relayLost {
 		return nil
 	}
-	described, err := describeConfigs(ctx, c.cl, kmsg.ConfigResourceTypeTopic, []string{p.name})
+	described, err := topicResource(p.name).describe(ctx, c.cl)
 	if err != nil {
 		return err
 	}
-	present := map[string]string{}
-	for _, v := range described[p.name] {
-		present[v.Name] = strings.TrimSpace(v.text())
-	}
 	for _, name := range slices.Sorted(maps.Keys(p.configs)) {
-		if want := strings.TrimSpace(p.configs[name]); present[name] != want {
-			return differs("its %s is %q and not %q; change it with gracchus relay route or gracchus config alter", name, present[name], want)
+		present := strings.TrimSpace(described[name].text())
+		if want := strings.TrimSpace(p.configs[name]); present != want {
+			return differs("its %s is %q and not %q; change it with gracchus relay route or gracchus config alter", name, present, want)
 		}
 	}
 	return nil

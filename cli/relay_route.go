@@ -133,7 +133,7 @@ func addRoutes(ctx context.Context, c topicCreator, notes io.Writer, name string
 		err = c.createAllWith(ctx, missing, inherited)
 	}
 	if err == nil {
-		err = alterConfigs(ctx, c.cl, topicEntity(name), set, nil)
+		err = topicResource(name).alter(ctx, c.cl, set, nil)
 	}
 	if err != nil {
 		return err
@@ -161,8 +161,6 @@ func checkRouteRights(ctx context.Context, cl cluster, name string, routes []pro
 	return err
 }
 
-func topicEntity(name string) entity { return entity{{kind: "topic", name: name, named: true}} }
-
 func routeRemoveCommand(c *connection) *cobra.Command {
 	var ifExists bool
 	remove := &cobra.Command{
@@ -189,7 +187,7 @@ stay. Records that are ready still get their copies.`,
 			if len(errs) > 0 || len(settings) == 0 {
 				return errors.Join(errs...)
 			}
-			if err := alterConfigs(ctx, cl, topicEntity(relay.Name), nil, settings); err != nil {
+			if err := topicResource(relay.Name).alter(ctx, cl, nil, settings); err != nil {
 				return err
 			}
 			for _, target := range targets {

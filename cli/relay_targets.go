@@ -18,12 +18,12 @@ import (
 // forTargets returns the creator and the settings of new topics that get the copies of an existing relay topic.
 // planned has settings that the relay topic is about to get.
 func (c topicCreator) forTargets(ctx context.Context, relay string, planned map[string]string) (topicCreator, map[string]string, error) {
-	described, err := describeConfigs(ctx, c.cl, kmsg.ConfigResourceTypeTopic, []string{relay})
+	described, err := topicResource(relay).describe(ctx, c.cl)
 	if err != nil {
 		return c, nil, err
 	}
 	own := map[string]string{}
-	for _, v := range described[relay] {
+	for _, v := range described {
 		if v.Source == kmsg.ConfigSourceDynamicTopicConfig {
 			own[v.Name] = v.text()
 		}

@@ -111,7 +111,7 @@ func (c topicCreator) validate(ctx context.Context, names []string, configs map[
 	}
 	errs := map[string]error{}
 	for _, t := range resp.Topics {
-		errs[t.Topic] = explained(kerr.ErrorForCode(t.ErrorCode), message(t.ErrorMessage), "topic %s", t.Topic)
+		errs[t.Topic] = explainedCode(t.ErrorCode, t.ErrorMessage, "topic %s", t.Topic)
 	}
 	for _, t := range req.Topics { // a later error may only follow from the first
 		err := errs[t.Topic]

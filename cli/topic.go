@@ -173,11 +173,11 @@ func count(n int, what string) string {
 	return strconv.Itoa(n) + " " + what + "s"
 }
 
-// eachTopic calls do for each name, and returns all errors.
-func eachTopic(names []string, do func(name string) error) error {
+// eachTopic calls do for each item, and returns all errors.
+func eachTopic[T any](items []T, do func(T) error) error {
 	var errs []error
-	for _, name := range names {
-		errs = append(errs, do(name))
+	for _, item := range items {
+		errs = append(errs, do(item))
 	}
 	return errors.Join(errs...)
 }

@@ -116,14 +116,14 @@ func describeTopics(ctx context.Context, cl cluster, names []string) ([]describe
 	// Offsets of partitions without a leader, and configurations that the user may not see, stay empty.
 	starts, _ := cl.admin.ListStartOffsets(ctx, known...)
 	ends, _ := cl.admin.ListEndOffsets(ctx, known...)
-	configs, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
+	settings, _ := describeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
 	for _, name := range known {
 		t := found[name]
 		d := describedTopic{Name: name, Internal: t.IsInternal, ReplicationFactor: t.Partitions.NumReplicas(), Config: map[string]string{}, Partitions: []describedPartition{}}
 		if t.ID != (kadm.TopicID{}) {
 			d.ID = base64.RawURLEncoding.EncodeToString(t.ID[:])
 		}
-		for _, c := range configs[name] {
+		for _, c := range settings[name] {
 			if c.dynamic() {
 				d.Config[c.Name] = c.text()
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
@@ -151,16 +152,12 @@ func (t *topicTrim) check(ctx context.Context, cl cluster) error {
 			return exitErrorf(exitNotFound, "topic %s has no partition %d", t.topic, n)
 		}
 	}
-	configs, _ := cl.admin.DescribeTopicConfigs(ctx, t.topic) // if the user may not see them, the brokers refuse later
-	for _, resource := range configs {
-		for _, c := range resource.Configs {
-			if c.Key == "cleanup.policy" && !strings.Contains(c.MaybeValue(), "delete") {
-				return fmt.Errorf("topic %s has cleanup.policy=%s, and records can be deleted only with delete or compact,delete; see gracchus config alter topic", t.topic, c.MaybeValue())
-			}
-			if c.Key == "gracchus.relay.enable" && strings.EqualFold(c.MaybeValue(), "true") {
-				return fmt.Errorf("topic %s is a relay topic, and only the brokers delete its records", t.topic)
-			}
-		}
+	settings, _ := topicResource(t.topic).describe(ctx, cl) // if the user may not see them, the brokers refuse later
+	if policy, known := settings["cleanup.policy"]; known && !strings.Contains(policy.text(), "delete") {
+		return fmt.Errorf("topic %s has cleanup.policy=%s, and records can be deleted only with delete or compact,delete; see gracchus config alter topic", t.topic, policy.text())
+	}
+	if strings.EqualFold(settings[relayconfig.Enable].text(), "true") {
+		return fmt.Errorf("topic %s is a relay topic, and only the brokers delete its records", t.topic)
 	}
 	return checkNotLostRelay(ctx, cl, t.topic)
 }

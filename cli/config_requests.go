@@ -1,0 +1,189 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/facts"
+)
+
+// resource is something that has a configuration: a topic, a group, a broker or the loggers of a broker.
+type resource struct {
+	Type kmsg.ConfigResourceType
+	Name string // of a broker: its id, or "" for all brokers
+}
+
+// topicResource returns the resource of a topic.
+func topicResource(name string) resource { return resource{kmsg.ConfigResourceTypeTopic, name} }
+
+// groupResource returns the resource of a group.
+func groupResource(name string) resource { return resource{kmsg.ConfigResourceTypeGroupConfig, name} }
+
+// String returns the name for messages, such as "topic orders".
+func (r resource) String() string {
+	switch {
+	case r.Type == kmsg.ConfigResourceTypeTopic:
+		return "topic " + r.Name
+	case r.Type == kmsg.ConfigResourceTypeGroupConfig:
+		return "group " + r.Name
+	case r.Type == kmsg.ConfigResourceTypeBrokerLogger:
+		return "loggers of broker " + r.Name
+	case r.Name == "":
+		return "all brokers"
+	}
+	return "broker " + r.Name
+}
+
+// configValue is one value of a configuration.
+type configValue kmsg.DescribeConfigsResponseResourceConfig
+
+// dynamic reports whether the value was set in the cluster, and not in a broker's file.
+func (v configValue) dynamic() bool {
+	switch v.Source {
+	case -1: // brokers before Kafka 1.1
+		return !v.IsDefault && !v.ReadOnly
+	case kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceDynamicBrokerConfig, kmsg.ConfigSourceDynamicDefaultBrokerConfig, kmsg.ConfigSourceDynamicBrokerLoggerConfig, kmsg.ConfigSourceGroupConfig:
+		return true
+	}
+	return false
+}
+
+// text returns the value for people.
+func (v configValue) text() string {
+	if v.IsSensitive {
+		return "[hidden]"
+	}
+	return message(v.Value)
+}
+
+// configValues has the configuration of a resource by name. A missing value is empty, and not dynamic.
+type configValues map[string]configValue
+
+// describe returns the configuration of the resource.
+func (r resource) describe(ctx context.Context, from kmsg.Requestor) (configValues, error) {
+	all, err := describeConfigs(ctx, from, r.Type, []string{r.Name})
+	return all[r.Name], err
+}
+
+// describeConfigs returns the configurations of several resources by name. After an error some are missing.
+func describeConfigs(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigResourceType, names []string) (map[string]configValues, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
+	}
+	resp, err := req.RequestWith(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]configValues{}
+	return all, eachTopic(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) error {
+		if r.ErrorCode == 0 {
+			all[r.ResourceName] = configValues{}
+			for _, c := range r.Configs {
+				all[r.ResourceName][c.Name] = configValue(c)
+			}
+		}
+		return explainedCode(r.ErrorCode, r.ErrorMessage, "%s", resource{kind, r.ResourceName})
+	})
+}
+
+// property is a name with a new value.
+type property struct{ name, value string }
+
+// hasProperty reports whether one of the properties has this name.
+func hasProperty(properties []property, name string) bool {
+	return slices.ContainsFunc(properties, func(p property) bool { return p.name == name })
+}
+
+// alter sets and deletes values of the resource.
+func (r resource) alter(ctx context.Context, cl kmsg.Requestor, set []property, remove []string) error {
+	if err := r.checkSupport(ctx, cl); err != nil {
+		return err
+	}
+	switch incremental, err := supports(ctx, cl, kmsg.IncrementalAlterConfigs, 0); {
+	case err != nil:
+		return err
+	case incremental:
+		return r.alterIncrementally(ctx, cl, set, remove, false)
+	case r.Type == kmsg.ConfigResourceTypeBrokerLogger:
+		return fmt.Errorf("%s: the brokers are older than Kafka 2.4 and cannot change log levels", r)
+	}
+	return r.replace(ctx, cl, set, remove)
+}
+
+// supports reports whether the brokers know a version of a request.
+func supports(ctx context.Context, cl kmsg.Requestor, key kmsg.Key, version int16) (bool, error) {
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cl)
+	return err == nil && facts.Knows(versions, key, version), err
+}
+
+// checkSupport returns an error for a group if the brokers have no settings for groups. These came with version 1
+// of ConsumerGroupHeartbeat.
+func (r resource) checkSupport(ctx context.Context, cl kmsg.Requestor) error {
+	if r.Type != kmsg.ConfigResourceTypeGroupConfig {
+		return nil
+	}
+	versions, err := facts.Versions(ctx, cl)
+	if err == nil && !facts.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) {
+		return errors.New("these brokers have no settings for groups; that needs a current release of Gracchus, or Kafka 4")
+	}
+	return err
+}
+
+// validate asks the brokers whether they would accept a change.
+func (r resource) validate(ctx context.Context, cl kmsg.Requestor, set []property, remove []string) error {
+	return r.alterIncrementally(ctx, cl, set, remove, true)
+}
+
+func (r resource) alterIncrementally(ctx context.Context, cl kmsg.Requestor, set []property, remove []string, validateOnly bool) error {
+	changes := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: r.Type, ResourceName: r.Name}
+	for _, p := range set {
+		changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: p.name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &p.value})
+	}
+	for _, name := range remove {
+		changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{changes}, ValidateOnly: validateOnly}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return eachTopic(resp.Resources, func(result kmsg.IncrementalAlterConfigsResponseResource) error {
+		return explainedCode(result.ErrorCode, result.ErrorMessage, "%s", r)
+	})
+}
+
+// replace makes a change on brokers before Kafka 2.3. They can only replace the whole configuration.
+func (r resource) replace(ctx context.Context, cl kmsg.Requestor, set []property, remove []string) error {
+	present, err := r.describe(ctx, cl)
+	if err != nil {
+		return err
+	}
+	whole := kmsg.AlterConfigsRequestResource{ResourceType: r.Type, ResourceName: r.Name}
+	for _, name := range slices.Sorted(maps.Keys(present)) {
+		v := present[name]
+		if !v.dynamic() || slices.Contains(remove, name) || hasProperty(set, name) {
+			continue
+		}
+		if v.IsSensitive {
+			return fmt.Errorf("%s has a secret value, %s, which this change would delete, because the brokers are older than Kafka 2.3: set it again with --add-config", r, name)
+		}
+		whole.Configs = append(whole.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: name, Value: v.Value})
+	}
+	for _, p := range set {
+		whole.Configs = append(whole.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: p.name, Value: &p.value})
+	}
+	req := kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{whole}}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return eachTopic(resp.Resources, func(result kmsg.AlterConfigsResponseResource) error {
+		return explainedCode(result.ErrorCode, result.ErrorMessage, "%s", r)
+	})
+}
