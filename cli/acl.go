@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // aclCommand returns the commands for ACLs.
@@ -115,7 +116,7 @@ asks first.`,
   gracchus acl remove --topic orders --yes`,
 		Args: exactly(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			filters, err := rules.filters()
+			filters, err := rules.filters(kmsg.ACLOperationAny, "")
 			if err != nil {
 				return err
 			}

@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// acl is an ACL in Kafka's words, also of "acl list --json".
+// aclFilter says which ACLs are meant. A nil field and Any match all.
+type aclFilter = kmsg.DeleteACLsRequestFilter
+
+// acl is an ACL in Kafka's words. It is also the JSON of "gracchus acl list".
 type acl struct {
 	Principal    string `json:"principal"`
 	Permission   string `json:"permission"` // ALLOW or DENY
@@ -21,31 +23,29 @@ type acl struct {
 	PatternType  string `json:"patternType"` // LITERAL or PREFIXED
 	Host         string `json:"host"`
 
-	creation kmsg.CreateACLsRequestCreation
+	exact aclFilter // matches only this ACL
 }
 
-func newACL(r aclResource, pattern kmsg.ACLResourcePatternType, s subject, operation kmsg.ACLOperation) acl {
-	a := acl{
-		Principal: s.principal, Permission: s.permission.String(), Operation: operation.String(),
-		ResourceType: r.kind.String(), ResourceName: r.name, PatternType: pattern.String(), Host: s.host,
-		creation: kmsg.NewCreateACLsRequestCreation(),
+// newACL returns the ACL that has exactly the fields of a filter.
+func newACL(f aclFilter) acl {
+	return acl{
+		Principal: message(f.Principal), Permission: f.PermissionType.String(), Operation: f.Operation.String(), Host: message(f.Host),
+		ResourceType: f.ResourceType.String(), ResourceName: message(f.ResourceName), PatternType: f.ResourcePatternType.String(),
+		exact: f,
 	}
-	c := &a.creation
-	c.ResourceType, c.ResourceName, c.ResourcePatternType = r.kind, r.name, pattern
-	c.Principal, c.Host, c.Operation, c.PermissionType = s.principal, s.host, operation, s.permission
-	return a
 }
 
-// findACLs returns the ACLs that one of the filters matches, each once.
-func findACLs(ctx context.Context, cl cluster, filters []aclFilter) ([]acl, error) {
+// findACLs returns the ACLs that one of the filters matches, sorted and each once.
+func findACLs(ctx context.Context, cl kmsg.Requestor, filters []aclFilter) ([]acl, error) {
 	found := []acl{}
 	for _, f := range filters {
 		if err := checkPattern(ctx, cl, f.ResourcePatternType); err != nil {
 			return nil, err
 		}
-		req := kmsg.NewPtrDescribeACLsRequest()
-		req.ResourceType, req.ResourceName, req.ResourcePatternType = f.ResourceType, f.ResourceName, f.ResourcePatternType
-		req.Principal, req.Host, req.Operation, req.PermissionType = f.Principal, f.Host, f.Operation, f.PermissionType
+		req := kmsg.DescribeACLsRequest{
+			ResourceType: f.ResourceType, ResourceName: f.ResourceName, ResourcePatternType: f.ResourcePatternType,
+			Principal: f.Principal, Host: f.Host, Operation: f.Operation, PermissionType: f.PermissionType,
+		}
 		resp, err := req.RequestWith(ctx, cl)
 		if err != nil {
 			return nil, err
@@ -55,7 +55,10 @@ func findACLs(ctx context.Context, cl cluster, filters []aclFilter) ([]acl, erro
 		}
 		for _, r := range resp.Resources {
 			for _, a := range r.ACLs {
-				found = append(found, newACL(aclResource{r.ResourceType, r.ResourceName}, r.ResourcePatternType, subject{a.Principal, a.Host, a.PermissionType}, a.Operation))
+				found = append(found, newACL(aclFilter{
+					ResourceType: r.ResourceType, ResourceName: &r.ResourceName, ResourcePatternType: r.ResourcePatternType,
+					Principal: &a.Principal, Host: &a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
+				}))
 			}
 		}
 	}
@@ -71,7 +74,7 @@ func compareACLs(a, b acl) int {
 }
 
 // checkPattern refuses prefixes if the brokers are older than Kafka 2.0: they would take them for whole names.
-func checkPattern(ctx context.Context, cl cluster, pattern kmsg.ACLResourcePatternType) error {
+func checkPattern(ctx context.Context, cl kmsg.Requestor, pattern kmsg.ACLResourcePatternType) error {
 	if pattern != kmsg.ACLResourcePatternTypePrefixed {
 		return nil
 	}
@@ -82,43 +85,38 @@ func checkPattern(ctx context.Context, cl cluster, pattern kmsg.ACLResourcePatte
 	return err
 }
 
-func createACLs(ctx context.Context, cl cluster, acls []acl) error {
+// createACLs adds ACLs. It returns an error for each one that the brokers refuse.
+func createACLs(ctx context.Context, cl kmsg.Requestor, acls []acl) error {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, a := range acls {
-		if err := checkPattern(ctx, cl, a.creation.ResourcePatternType); err != nil {
+		if err := checkPattern(ctx, cl, a.exact.ResourcePatternType); err != nil {
 			return err
 		}
-		req.Creations = append(req.Creations, a.creation)
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: a.exact.ResourceType, ResourceName: a.ResourceName, ResourcePatternType: a.exact.ResourcePatternType,
+			Principal: a.Principal, Host: a.Host, Operation: a.exact.Operation, PermissionType: a.exact.PermissionType,
+		})
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return err
 	}
 	var errs []error
-	for i, r := range resp.Results {
-		if err := kerr.ErrorForCode(r.ErrorCode); err != nil && i < len(acls) {
-			errs = append(errs, explained(err, message(r.ErrorMessage), "ACL for %s on %s %s", acls[i].Principal, strings.ToLower(acls[i].ResourceType), acls[i].ResourceName))
-		}
+	for i, r := range resp.Results[:min(len(resp.Results), len(acls))] {
+		errs = append(errs, explainedCode(r.ErrorCode, r.ErrorMessage, "ACL for %s on %s %s", acls[i].Principal, strings.ToLower(acls[i].ResourceType), acls[i].ResourceName))
 	}
 	return errors.Join(errs...)
 }
 
 // deleteACLs deletes exactly these ACLs.
-func deleteACLs(ctx context.Context, cl cluster, acls []acl) error {
+func deleteACLs(ctx context.Context, cl kmsg.Requestor, acls []acl) error {
 	req := kmsg.NewPtrDeleteACLsRequest()
 	for _, a := range acls {
-		c, f := a.creation, kmsg.NewDeleteACLsRequestFilter()
-		f.ResourceType, f.ResourceName, f.ResourcePatternType = c.ResourceType, &c.ResourceName, c.ResourcePatternType
-		f.Principal, f.Host, f.Operation, f.PermissionType = &c.Principal, &c.Host, c.Operation, c.PermissionType
-		req.Filters = append(req.Filters, f)
+		req.Filters = append(req.Filters, a.exact)
 	}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return err
 	}
-	var errs []error
-	for _, r := range resp.Results {
-		errs = append(errs, explainedCode(r.ErrorCode, r.ErrorMessage, "ACLs"))
-	}
-	return errors.Join(errs...)
+	return eachTopic(resp.Results, func(r kmsg.DeleteACLsResponseResult) error { return explainedCode(r.ErrorCode, r.ErrorMessage, "ACLs") })
 }

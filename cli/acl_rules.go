@@ -70,9 +70,7 @@ func (r *aclResources) filters(principals []string) ([]aclFilter, error) {
 	if err != nil {
 		return nil, err
 	}
-	filter := kmsg.NewDeleteACLsRequestFilter()
-	filter.ResourceType, filter.ResourcePatternType = kmsg.ACLResourceTypeAny, pattern
-	filter.Operation, filter.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	filter := aclFilter{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: pattern, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}
 	filters := []aclFilter{filter}
 	if resources := r.all(); len(resources) > 0 {
 		filters = nil
@@ -97,9 +95,6 @@ func (r *aclResources) filters(principals []string) ([]aclFilter, error) {
 	}
 	return each, nil
 }
-
-// aclFilter says which ACLs are meant. nil and Any stand for all.
-type aclFilter = kmsg.DeleteACLsRequestFilter
 
 func checkPrincipal(principal string) error {
 	if kind, name, found := strings.Cut(principal, ":"); !found || kind == "" || name == "" {
@@ -128,6 +123,18 @@ func (r *aclRules) addTo(cmd *cobra.Command) {
 	flags.BoolVar(&r.consumer, "consumer", false, "what a consumer needs")
 	flags.BoolVar(&r.idempotent, "idempotent", false, "also IdempotentWrite on the cluster, which idempotent producers need before Kafka 2.8")
 }
+
+// The operations for which --producer and --consumer stand, by the type of the resource.
+var (
+	producerNeeds = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
+		kmsg.ACLResourceTypeTopic:           {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate},
+		kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe},
+	}
+	consumerNeeds = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
+		kmsg.ACLResourceTypeTopic: {kmsg.ACLOperationRead, kmsg.ACLOperationDescribe},
+		kmsg.ACLResourceTypeGroup: {kmsg.ACLOperationRead},
+	}
+)
 
 // grant is an operation on a resource.
 type grant struct {
@@ -162,20 +169,10 @@ func (r *aclRules) grants(otherwise kmsg.ACLOperation) ([]grant, error) {
 	for _, one := range resources {
 		own := slices.Clone(operations)
 		if r.producer {
-			switch one.kind {
-			case kmsg.ACLResourceTypeTopic:
-				own = append(own, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate)
-			case kmsg.ACLResourceTypeTransactionalId:
-				own = append(own, kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe)
-			}
+			own = append(own, producerNeeds[one.kind]...)
 		}
 		if r.consumer {
-			switch one.kind {
-			case kmsg.ACLResourceTypeTopic:
-				own = append(own, kmsg.ACLOperationRead, kmsg.ACLOperationDescribe)
-			case kmsg.ACLResourceTypeGroup:
-				own = append(own, kmsg.ACLOperationRead)
-			}
+			own = append(own, consumerNeeds[one.kind]...)
 		}
 		for i, operation := range own {
 			if !slices.Contains(own[:i], operation) {
@@ -223,46 +220,29 @@ func (r *aclRules) subjects(defaultHost string) ([]subject, error) {
 }
 
 // acls returns the ACLs to add.
-func (r *aclRules) acls() ([]acl, error) {
-	pattern, err := r.patternType("literal", "prefixed")
-	if err != nil {
-		return nil, err
-	}
-	grants, err := r.grants(kmsg.ACLOperationAll)
-	if err != nil {
-		return nil, err
-	}
-	subjects, err := r.subjects("*")
-	if err != nil {
-		return nil, err
-	}
-	if len(subjects) == 0 {
+func (r *aclRules) acls() (all []acl, err error) {
+	filters, err := r.filters(kmsg.ACLOperationAll, "*")
+	if err == nil && len(r.allow)+len(r.deny) == 0 {
 		return nil, usageError("say for whom the ACL is, with --allow-principal or --deny-principal")
 	}
-	var all []acl
-	for _, s := range subjects {
-		for _, g := range grants {
-			one := pattern
-			if g.kind == kmsg.ACLResourceTypeCluster {
-				one = kmsg.ACLResourcePatternTypeLiteral
-			}
-			all = append(all, newACL(g.aclResource, one, s, g.operation))
-		}
+	for _, f := range filters {
+		all = append(all, newACL(f))
 	}
-	return all, nil
+	return all, err
 }
 
-// filters returns which ACLs to remove.
-func (r *aclRules) filters() ([]aclFilter, error) {
+// filters returns a filter for each principal, host, operation and resource. The arguments apply where no flag
+// names an operation or a host. The host "" matches all hosts.
+func (r *aclRules) filters(defaultOperation kmsg.ACLOperation, defaultHost string) ([]aclFilter, error) {
 	pattern, err := r.patternType("literal", "prefixed")
 	if err != nil {
 		return nil, err
 	}
-	grants, err := r.grants(kmsg.ACLOperationAny)
+	grants, err := r.grants(defaultOperation)
 	if err != nil {
 		return nil, err
 	}
-	subjects, err := r.subjects("")
+	subjects, err := r.subjects(defaultHost)
 	if err != nil {
 		return nil, err
 	}
@@ -272,8 +252,7 @@ func (r *aclRules) filters() ([]aclFilter, error) {
 	var all []aclFilter
 	for _, s := range subjects {
 		for _, g := range grants {
-			f := kmsg.NewDeleteACLsRequestFilter()
-			f.ResourceType, f.ResourceName, f.ResourcePatternType = g.kind, &g.name, pattern
+			f := aclFilter{ResourceType: g.kind, ResourceName: &g.name, ResourcePatternType: pattern, Operation: g.operation, PermissionType: s.permission}
 			if g.kind == kmsg.ACLResourceTypeCluster {
 				f.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
 			}
@@ -283,7 +262,6 @@ func (r *aclRules) filters() ([]aclFilter, error) {
 			if s.host != "" {
 				f.Host = &s.host
 			}
-			f.Operation, f.PermissionType = g.operation, s.permission
 			all = append(all, f)
 		}
 	}

@@ -34,7 +34,7 @@ which is the controller. The commands below it move partitions between brokers.
 		if len(args) > 0 {
 			return needsCommand(cmd, args)
 		}
-		return c.withMoves(cmd, func(ctx context.Context, cl moves.Cluster) error {
+		return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
 			described, err := describeCluster(ctx, cmd, cl)
 			if err != nil {
 				return err

@@ -24,7 +24,7 @@ func clusterMovesCommand(c *connection) *cobra.Command {
 		Example: `  gracchus cluster moves`,
 		Args:    exactly(0, ""),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return c.withMoves(cmd, func(ctx context.Context, cl moves.Cluster) error {
+			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
 				progress, err := cl.Progress(ctx)
 				if err != nil {
 					return err
@@ -83,7 +83,7 @@ any machine. --throttle changes the speed.`,
 			if changesRate && err != nil {
 				return err
 			}
-			return c.withMoves(cmd, func(ctx context.Context, cl moves.Cluster) error {
+			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
 				running, ended, err := cl.Adopt(ctx)
 				if err == nil && changesRate {
 					err = cl.ChangeRate(ctx, rate)
@@ -119,7 +119,7 @@ On a terminal the command asks first.`,
 			if err := confirm(cmd, "Cancel all running moves, and delete what they have copied?"); err != nil {
 				return err
 			}
-			return c.withMoves(cmd, func(ctx context.Context, cl moves.Cluster) error {
+			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
 				cancelled, kept, err := cl.Cancel(ctx, force)
 				if err != nil {
 					return err

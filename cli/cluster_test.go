@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
 func TestParseThrottle(t *testing.T) {
@@ -46,7 +47,7 @@ func TestMovesAndTheirRefusals(t *testing.T) {
 		}
 	}
 	brokers := decode[describedCluster](t, "cluster", "--json").Brokers
-	if len(brokers) != 3 || brokers[2].Version != "Gracchus "+version() || brokers[2].Replicas != 3 || brokers[2].FreeBytes == nil {
+	if len(brokers) != 3 || brokers[2].Version != "Gracchus "+release.Version() || brokers[2].Replicas != 3 || brokers[2].FreeBytes == nil {
 		t.Errorf("the brokers are %+v", brokers)
 	}
 	succeed("config", "alter", "topic", "orders", "--add-config", "min.insync.replicas=2")

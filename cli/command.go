@@ -18,7 +18,7 @@ func Command() *cobra.Command {
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.AddCommand(startCommand())
 	root.AddCommand(statusCommand(), doctorCommand(), completionCommand(), manCommand())
-	root.AddCommand(reloadCommand(), zooKeeperCommand(), kafkaToolCommand(), kafkaBrokersCommand())
+	root.AddCommand(reloadCommand(), zooKeeperCommand(), kafkaToolCommand(Command), kafkaBrokersCommand())
 	root.AddCommand(userCommand(), backupCommand(), restoreCommand(), checkMigrationCommand())
 	produce := produceCommand()
 	root.AddCommand(topicCommand(), relayCommand(), produce, consumeCommand(), groupCommand(), configCommand(), aclCommand())

@@ -19,11 +19,8 @@ import (
 // checkTopics returns an error if one of the topics does not exist.
 func checkTopics(cmd *cobra.Command, c *connection, topics []string) error {
 	return c.do(cmd, func(ctx context.Context, cl cluster) error {
-		found, err := cl.admin.ListTopics(ctx, topics...)
-		if err != nil {
-			return err
-		}
-		return eachTopic(topics, func(name string) error { return explained(found[name].Err, "", "topic %s", name) })
+		_, err := existingTopics(ctx, cl.admin, topics)
+		return err
 	})
 }
 

@@ -23,7 +23,9 @@ func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connection, f cons
 	if err := checkTopics(cmd, c, topics); err != nil {
 		return err
 	}
-	if err := c.do(cmd, func(ctx context.Context, cl cluster) error { return f.startQueue(ctx, cl, topics, cmd.ErrOrStderr()) }); err != nil {
+	if err := c.do(cmd, func(ctx context.Context, cl cluster) error {
+		return startQueue(ctx, cl, cmd.ErrOrStderr(), f.queue, topics, f.fromBeginning, f.exit)
+	}); err != nil {
 		return err
 	}
 	cl, err := c.connect(cmd, append(client.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond))...)
@@ -70,37 +72,38 @@ func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connection, f cons
 
 // startQueue says where a queue begins in partitions that it has never read. By default, brokers begin at the
 // end. So without --from-beginning and --exit it warns about the records that the queue leaves out.
-func (f *consumeFlags) startQueue(ctx context.Context, cl cluster, topics []string, notes io.Writer) error {
+// The last two arguments are these flags of "consume".
+func startQueue(ctx context.Context, cl cluster, notes io.Writer, name string, topics []string, fromBeginning, untilEmpty bool) error {
 	waiting := waitingQueues(ctx, cl, topics)
-	if len(waiting) > 0 && f.exit { // the queue would look empty
+	if len(waiting) > 0 && untilEmpty { // the queue would look empty
 		return errors.Join(waiting...)
 	}
 	for _, err := range waiting {
 		warn(notes, err.Error())
 	}
-	g, exists, err := checkQueues(ctx, cl, f.queue)
+	g, exists, err := checkQueues(ctx, cl, name)
 	if errors.Is(err, errNotQueue) {
 		return fmt.Errorf("%w; read it with --group, or choose another name", err)
 	} else if err != nil {
 		return err
 	}
 	if !exists {
-		warnOfNewQueue(ctx, cl, notes, f.queue, topics)
+		warnOfNewQueue(ctx, cl, notes, name, topics)
 	}
-	plan, err := planStart(ctx, cl, f.queue, exists, topics, offsetreset.Target{Earliest: true})
-	wantsOldest := f.fromBeginning || f.exit
+	plan, err := planStart(ctx, cl, name, exists, topics, offsetreset.Target{Earliest: true})
+	wantsOldest := fromBeginning || untilEmpty
 	if err != nil && !exists && wantsOldest {
 		return err
 	} else if err != nil || len(plan) == 0 { // a partition without a leader should not stop the workers of the others
 		return nil
 	}
-	warnOfLetterLoop(ctx, cl, notes, f.queue, topics)
-	settings, _ := groupResource(f.queue).describe(ctx, cl) // a worker need not have that right
-	if reset := settings[groupconfig.AutoOffsetReset]; reset.text() == "earliest" || reset.dynamic() && !f.fromBeginning {
+	warnOfLetterLoop(ctx, cl, notes, name, topics)
+	settings, _ := groupResource(name).describe(ctx, cl) // a worker need not have that right
+	if reset := settings[groupconfig.AutoOffsetReset]; reset.text() == "earliest" || reset.dynamic() && !fromBeginning {
 		return nil
 	}
 	if wantsOldest && len(g.Members) == 0 {
-		if err := setStartOffsets(ctx, cl, f.queue, plan); !errors.Is(err, kerr.NonEmptyGroup) {
+		if err := setStartOffsets(ctx, cl, name, plan); !errors.Is(err, kerr.NonEmptyGroup) {
 			return err
 		}
 		return nil // another worker was faster
@@ -111,7 +114,7 @@ func (f *consumeFlags) startQueue(ctx context.Context, cl cluster, topics []stri
 	}
 	if older > 0 && settings != nil {
 		fmt.Fprintf(notes, "warning: queue %s begins with new records, and leaves out %s. To get them, stop its workers and run: gracchus group reset-offsets %s --topic %s --to-earliest --execute\n",
-			printable(f.queue), count(int(older), "older record"), printable(shellWord(f.queue)), plan[0].Topic)
+			printable(name), count(int(older), "older record"), printable(shellWord(name)), plan[0].Topic)
 	}
 	return nil
 }

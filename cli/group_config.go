@@ -120,15 +120,11 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []p
 		if !changed(s.flag) {
 			continue
 		}
-		var all []string
-		for _, text := range s.spans {
-			span, err := parseSpan(strings.TrimSpace(text))
-			if err != nil {
-				return nil, usageError("--%s: %w", s.flag, err)
-			}
-			all = append(all, strconv.FormatInt(roundUpMS(span), 10))
+		spans, err := spansFlag(s.flag, s.spans)
+		if err != nil {
+			return nil, err
 		}
-		set = append(set, property{s.name, strings.Join(all, ",")})
+		set = append(set, property{s.name, spans})
 	}
 	if changed("max-deliveries") {
 		set = append(set, property{"share.delivery.count.limit", strconv.Itoa(f.maxDeliveries)})

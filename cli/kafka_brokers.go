@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -31,7 +32,7 @@ func kafkaBrokersCommand() *cobra.Command {
 				fmt.Fprintln(cmd.OutOrStdout(), "Cluster ID:", printable(found.Cluster))
 			}
 			if versions {
-				return printVersions(ctx, cmd, cl)
+				return printVersions(ctx, cmd, cl, found.Brokers)
 			}
 			return nil
 		})
@@ -61,17 +62,13 @@ func kafkaBrokersCommand() *cobra.Command {
 }
 
 // printVersions prints what kafka-broker-api-versions prints.
-func printVersions(ctx context.Context, cmd *cobra.Command, cl cluster) error {
-	found, err := cl.admin.BrokerMetadata(ctx)
-	if err != nil {
-		return err
-	}
+func printVersions(ctx context.Context, cmd *cobra.Command, cl cluster, brokers kadm.BrokerDetails) error {
 	all, err := cl.admin.ApiVersions(ctx)
 	if err != nil {
 		return err
 	}
 	out := cmd.OutOrStdout()
-	for _, b := range found.Brokers {
+	for _, b := range brokers {
 		rack := "null"
 		if b.Rack != nil {
 			rack = printable(*b.Rack)

@@ -68,8 +68,8 @@ func kafkaToolName(program string) string {
 	return ""
 }
 
-// kafkaToolCommand runs a command of Kafka: the first argument is its name.
-func kafkaToolCommand() *cobra.Command {
+// kafkaToolCommand runs a command of Kafka: the first argument is its name. newRoot returns a new root command.
+func kafkaToolCommand(newRoot func() *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use: "kafka-tool NAME [ARGUMENT]...", Hidden: true, DisableFlagParsing: true, Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -82,7 +82,7 @@ func kafkaToolCommand() *cobra.Command {
 				return err
 			}
 			ctx := cmd.Context()
-			root := Command()
+			root := newRoot()
 			root.SetArgs(own)
 			if o.has("timeout-ms") {
 				ms, err := strconv.ParseUint(o.get("timeout-ms"), 10, 31)
@@ -274,7 +274,7 @@ func configsTool(o *kafkaOptions) ([]string, error) {
 			args = append(args, names[i])
 		}
 	}
-	for _, kind := range []string{"topic", "broker", brokerLogger, "user", "client", "ip"} {
+	for _, kind := range []string{"topic", "broker", "broker-logger", "user", "client", "ip"} {
 		if o.has(kind) {
 			args = append(args, kind, o.get(kind))
 		}

@@ -80,7 +80,7 @@ arguments, 3 no such file.`,
 
 func dumpPaths(cmd *cobra.Command, d *logdump.Dump, paths []string, asJSON bool) error {
 	p := itemPrinter{recordjson.Writer{Out: bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)}, asJSON}
-	if _, isTerminal := terminal(cmd.OutOrStdout()); isTerminal || !asJSON {
+	if terminal(cmd.OutOrStdout()) || !asJSON {
 		p.Printable = isPrintable
 	}
 	d.Show = p.print

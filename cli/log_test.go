@@ -34,8 +34,8 @@ func TestFailureAsJSON(t *testing.T) {
 	root := Command()
 	root.SetArgs([]string{"start", "--log-format", "json", "--override", "listeners=9092"})
 	root.SetErr(&out)
-	var exit *exitError
-	if err := root.Execute(); !errors.As(err, &exit) || exit.code != 1 || exit.err != nil {
+	var failure *exitError
+	if err := root.Execute(); !errors.As(err, &failure) || failure.code != 1 || failure.err != nil {
 		t.Errorf("error %v, want exit code 1 and no more text", err)
 	}
 	var got map[string]any

@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
 func manCommand() *cobra.Command {
@@ -30,7 +32,7 @@ install it.`,
 // Markdown, which loses stars, underscores and angle brackets, and makes a page of each command.
 func manual(root *cobra.Command) string {
 	m := &manPage{}
-	m.line(".TH %s 1 \"\" \"gracchus %s\" \"User Commands\"", strings.ToUpper(root.Name()), version())
+	m.line(".TH %s 1 \"\" \"gracchus %s\" \"User Commands\"", strings.ToUpper(root.Name()), release.Version())
 	m.line(".SH NAME")
 	m.line("%s \\- %s", root.Name(), roff(root.Short))
 	m.line(".SH SYNOPSIS")

@@ -49,6 +49,9 @@ func TestManualPage(t *testing.T) {
 			t.Errorf("roff takes this line for a command: %q", line)
 		}
 	}
+}
+
+func TestRoffEscapes(t *testing.T) {
 	if got := roff(`.a\b -x 'y'`); got != `\&.a\eb \-x \(aqy\(aq` {
 		t.Errorf("escaped: %s", got)
 	}

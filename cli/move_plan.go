@@ -57,8 +57,8 @@ func parseThrottle(text string) (int64, error) {
 	return int64(rate), nil
 }
 
-// withMoves is like do, for actions that may take longer than --timeout. Their context ends at Ctrl-C.
-func (c *connection) withMoves(cmd *cobra.Command, action func(ctx context.Context, cl moves.Cluster) error) error {
+// withMoves is like [connect.Flags.Do], for actions that may take longer than --timeout. Their context ends at Ctrl-C.
+func withMoves(cmd *cobra.Command, c *connection, action func(ctx context.Context, cl moves.Cluster) error) error {
 	return c.do(cmd, func(_ context.Context, cl cluster) error {
 		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
 		defer stop()
@@ -99,7 +99,7 @@ func (f *planFlags) run(cmd *cobra.Command, c *connection, job moveJob) error {
 	if err != nil {
 		return err
 	}
-	return c.withMoves(cmd, func(ctx context.Context, cl moves.Cluster) error {
+	return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
 		p, err := f.makePlan(ctx, cl, job)
 		if err != nil {
 			return err

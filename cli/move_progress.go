@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -74,8 +75,7 @@ type moveView struct {
 const progressLineInterval = 10 * time.Second
 
 func newMoveView(out io.Writer, begun []plan.Move) *moveView {
-	width := newTable(out).width
-	v := &moveView{screen: &screen{out: out, width: func() int { return width }}, onTerminal: width > 0, moves: len(begun)}
+	v := &moveView{screen: newScreen(out, slog.LevelInfo), onTerminal: terminal(out), moves: len(begun)}
 	for _, m := range begun {
 		v.bytes += m.Bytes
 	}

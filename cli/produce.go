@@ -203,7 +203,7 @@ func runProduce(cmd *cobra.Command, c *connection, f produceFlags, topic string,
 			readFiles(cmd.InOrStdin(), files, int64(p.limit), f, send)
 			return
 		}
-		if _, typed := terminal(cmd.InOrStdin()); typed {
+		if terminal(cmd.InOrStdin()) {
 			fmt.Fprintln(cmd.ErrOrStderr(), "Each line becomes a record. Ctrl-D ends the input.")
 		}
 		readLines(cmd.InOrStdin(), p.limit, f, send)

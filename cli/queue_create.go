@@ -94,7 +94,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c topicCreator, no
 	if err = cmp.Or(explainQueueTopic(err), groupResource(name).validate(ctx, c.cl, set, nil)); err != nil {
 		return err
 	}
-	if err := c.createAll(ctx, missing); err != nil {
+	if err := c.createAll(ctx, missing, nil); err != nil {
 		return err
 	}
 	plan, err := planStart(ctx, c.cl, name, exists, topics, offsetreset.Target{Earliest: !latest, Latest: latest})

@@ -203,7 +203,7 @@ func (o jsonObject) timestamp() (t time.Time, err error) {
 		return t, errors.New(`"timestamp" must be a string, a whole number of ms since 1970, or null`)
 	case len(text) > 0:
 		if t, err = time.Parse(time.RFC3339Nano, string(text)); err != nil {
-			return t, fmt.Errorf("its timestamp %.100q is none; write it as %s", text, timestampForm)
+			return t, fmt.Errorf("its timestamp %.100q is none; write it as %s", text, recordjson.TimeLayout)
 		}
 	case isNull(o["ts"]), string(o["ts"]) == "-1":
 		return t, nil

@@ -33,7 +33,7 @@ func newRecordPrinter(out io.Writer, format, delimiter string, withTopic bool) (
 	default:
 		return nil, usageError("--format %q is not accepted; it takes value, text or json", format)
 	}
-	_, p.isTerminal = terminal(out)
+	p.isTerminal = terminal(out)
 	return p, nil
 }
 
@@ -84,8 +84,6 @@ func (p *recordPrinter) write(r *kgo.Record) error {
 	_, err := p.out.WriteString(end)
 	return err
 }
-
-const timestampForm = recordjson.TimeLayout
 
 // writeShown writes a key or a value for people: as JSON if it is decoded, and else with the id of its schema.
 // Without a registry, a pipe gets only the bytes, because scripts cut these fields.

@@ -106,7 +106,7 @@ func relaySettings(ctx context.Context, cl cluster, name string) (*diagnose.Rela
 	return &relays[0], nil
 }
 
-func (c *connection) completeRelays(most int) cobra.CompletionFunc {
+func completeRelays(c *connection, most int) cobra.CompletionFunc {
 	return c.complete(most, func(ctx context.Context, cl cluster) (names []string, err error) {
 		q, err := relayQuery(ctx, cl, nil)
 		if err != nil {

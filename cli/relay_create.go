@@ -161,15 +161,11 @@ func (f *relayFlags) settings(cmd *cobra.Command) (map[string]string, error) {
 		if !cmd.Flags().Changed(s.flag) {
 			continue
 		}
-		var all []string
-		for _, text := range s.spans {
-			span, err := parseSpan(strings.TrimSpace(text))
-			if err != nil {
-				return nil, usageError("--%s: %w", s.flag, err)
-			}
-			all = append(all, strconv.FormatInt(roundUpMS(span), 10))
+		spans, err := spansFlag(s.flag, s.spans)
+		if err != nil {
+			return nil, err
 		}
-		if configs[s.name] = cmp.Or(s.value, strings.Join(all, ",")); configs[s.name] == "" {
+		if configs[s.name] = cmp.Or(s.value, spans); configs[s.name] == "" {
 			return nil, usageError("--%s is empty", s.flag)
 		}
 	}
@@ -198,7 +194,8 @@ func (p *relayPlan) carryOut(ctx context.Context, c topicCreator) error {
 	if err != nil {
 		return err
 	}
-	inherited, toCreate := copytopic.Inherit(p.configs, int(c.size.replicas)), p
+	inherited := copytopic.Inherit(p.configs, int(c.size.replicas))
+	toCreate := p.configs
 	if presence != relayMissing {
 		if err := p.compare(ctx, c, presence); err != nil {
 			return err
@@ -210,10 +207,10 @@ func (p *relayPlan) carryOut(ctx context.Context, c topicCreator) error {
 	}
 	missing, err := c.missing(ctx, p.namedTopics())
 	if err == nil {
-		err = c.validate(ctx, missing, inherited, toCreate)
+		err = c.validate(ctx, missing, inherited, p.name, toCreate)
 	}
 	if err == nil {
-		err = c.createAllWith(ctx, missing, inherited)
+		err = c.createAll(ctx, missing, inherited)
 	}
 	switch {
 	case err != nil:

@@ -35,7 +35,7 @@ no-leader, no-report, and unsupported if a broker without relay topics leads it.
 partition may have pending records. The layout is for people; scripts should use --json.`,
 		Example: `  gracchus relay describe orders.in
   gracchus relay describe --json | jq '.[].partitions[] | select(.state != "running")'`,
-		ValidArgsFunction: c.completeRelays(0),
+		ValidArgsFunction: completeRelays(c, 0),
 		RunE: c.action(func(ctx context.Context, cl cluster, cmd *cobra.Command, args []string) error {
 			q, err := relayQuery(ctx, cl, args)
 			if err != nil {

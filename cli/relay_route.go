@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -76,7 +75,7 @@ target has a route with another condition, the exit code is 4, unless you give -
 		Example: `  gracchus relay route add orders.in 'audit=#' 'eu-orders=order.*.eu | order.# & region:eu'
   gracchus relay route add orders.in 'audit=order.#' --replace`,
 		Args:              atLeast(2, "the name of the relay topic and a route, such as 'orders=#'"),
-		ValidArgsFunction: c.completeRelays(1),
+		ValidArgsFunction: completeRelays(c, 1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			routes, err := parseRoutes(args[1:])
 			if err == nil {
@@ -126,11 +125,11 @@ func addRoutes(ctx context.Context, c topicCreator, notes io.Writer, name string
 	var inherited map[string]string
 	if err == nil && len(missing) > 0 {
 		if c, inherited, err = c.forTargets(ctx, name, nil); err == nil {
-			err = cmp.Or(checkRouteRights(ctx, c.cl, name, set), c.validate(ctx, missing, inherited, nil))
+			err = cmp.Or(checkRouteRights(ctx, c.cl, name, set), c.validate(ctx, missing, inherited, name, nil))
 		}
 	}
 	if err == nil {
-		err = c.createAllWith(ctx, missing, inherited)
+		err = c.createAll(ctx, missing, inherited)
 	}
 	if err == nil {
 		err = topicResource(name).alter(ctx, c.cl, set, nil)
@@ -148,15 +147,9 @@ func addRoutes(ctx context.Context, c topicCreator, notes io.Writer, name string
 // checkRouteRights returns an error if the user may not set these routes. The brokers check the rights
 // before they look for the targets.
 func checkRouteRights(ctx context.Context, cl cluster, name string, routes []property) error {
-	var changes []kadm.AlterConfig
-	for _, p := range routes {
-		changes = append(changes, kadm.AlterConfig{Name: p.name, Value: &p.value})
-	}
-	results, err := cl.admin.ValidateAlterTopicConfigs(ctx, changes, name)
-	for _, r := range results {
-		if errors.Is(r.Err, kerr.TopicAuthorizationFailed) {
-			return explained(r.Err, r.ErrMessage, "topic %s", name)
-		}
+	err := topicResource(name).validate(ctx, cl, routes, nil)
+	if errors.As(err, new(*brokerError)) && !errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil
 	}
 	return err
 }
@@ -201,7 +194,7 @@ stay. Records that are ready still get their copies.`,
 	}
 	remove.ValidArgsFunction = func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
 		if len(args) == 0 {
-			return c.completeRelays(1)(cmd, args, begun)
+			return completeRelays(c, 1)(cmd, args, begun)
 		}
 		return c.complete(0, func(ctx context.Context, cl cluster) (targets []string, err error) {
 			relay, err := relaySettings(ctx, cl, args[0])

@@ -64,7 +64,7 @@ func TestTargetThatWasJustCreated(t *testing.T) {
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
 	err := addConnection(cmd).do(cmd, func(ctx context.Context, cl cluster) error {
-		return topicCreator{cl: cl, size: topicSize{-1, -1}}.validate(ctx, []string{"new"}, nil, nil)
+		return topicCreator{cl: cl, size: topicSize{-1, -1}}.validate(ctx, []string{"new"}, nil, "", nil)
 	})
 	if err != nil {
 		t.Errorf("the validation of a target that exists: %v", err)

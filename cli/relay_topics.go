@@ -84,13 +84,12 @@ func (c topicCreator) missing(ctx context.Context, names []string) (missing []st
 }
 
 // validate asks the brokers whether they would create these ordinary topics with configs, and then the relay topic,
-// which may be nil. Within one request, a relay topic may name the topics before it.
-func (c topicCreator) validate(ctx context.Context, names []string, configs map[string]string, relay *relayPlan) error {
+// unless relayConfigs is nil. Within one request, a relay topic may name the topics before it.
+func (c topicCreator) validate(ctx context.Context, names []string, configs map[string]string, relay string, relayConfigs map[string]string) error {
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.ValidateOnly = true
 	add := func(name string, configs map[string]string) {
-		t := kmsg.NewCreateTopicsRequestTopic()
-		t.Topic, t.NumPartitions, t.ReplicationFactor = name, c.size.partitions, c.size.replicas
+		t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: c.size.partitions, ReplicationFactor: c.size.replicas}
 		for name, value := range configs {
 			t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 		}
@@ -99,8 +98,8 @@ func (c topicCreator) validate(ctx context.Context, names []string, configs map[
 	for _, name := range names {
 		add(name, configs)
 	}
-	if relay != nil {
-		add(relay.name, relay.configs)
+	if relayConfigs != nil {
+		add(relay, relayConfigs)
 	}
 	if len(req.Topics) == 0 {
 		return nil
@@ -143,12 +142,7 @@ func (c topicCreator) create(ctx context.Context, kind, name string, configs map
 }
 
 // createAll creates ordinary topics, and waits until the brokers know them. Somebody else may have been faster.
-func (c topicCreator) createAll(ctx context.Context, names []string) error {
-	return c.createAllWith(ctx, names, nil)
-}
-
-// createAllWith is createAll for topics with settings.
-func (c topicCreator) createAllWith(ctx context.Context, names []string, configs map[string]string) error {
+func (c topicCreator) createAll(ctx context.Context, names []string, configs map[string]string) error {
 	for _, name := range names {
 		if err := c.create(ctx, "topic", name, configs); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -210,9 +209,9 @@ func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
 			state += ", from the stray logs of " + topic.From
 		}
 		if len(topic.Missing) > 0 {
-			state += ", lacks " + numbers(topic.Missing)
+			state += ", lacks " + list(topic.Missing)
 		}
-		t.add(topic.Name, topic.ID, len(topic.Partitions), numbers(slices.Sorted(maps.Keys(brokers))), state)
+		t.add(topic.Name, topic.ID, len(topic.Partitions), list(slices.Sorted(maps.Keys(brokers))), state)
 	}
 	if err := t.print(); err != nil {
 		return err
@@ -230,13 +229,4 @@ func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
 	}
 	fmt.Fprint(out, unknownAfterRebuild)
 	return nil
-}
-
-// numbers returns ids with commas, such as "1,2,3".
-func numbers(ids []int32) string {
-	var texts []string
-	for _, id := range ids {
-		texts = append(texts, fmt.Sprint(id))
-	}
-	return strings.Join(texts, ",")
 }

@@ -24,6 +24,11 @@ type screen struct {
 	attrs  bytes.Buffer // of the event that is being written
 }
 
+// newScreen returns a screen that shows the events of this level and above.
+func newScreen(out io.Writer, level slog.Level) *screen {
+	return &screen{out: out, level: level, width: func() int { return terminalWidth(out) }}
+}
+
 // showLog sets the lowest level of events that are shown.
 func (s *screen) showLog(level slog.Level) {
 	s.mu.Lock()

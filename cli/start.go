@@ -3,14 +3,12 @@ package cli
 import (
 	"context"
 	"errors"
-	"io"
 	"log/slog"
 	"os"
 	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
@@ -74,8 +72,8 @@ func startBroker(cmd *cobra.Command, flags *settingsFlags, file string, format l
 	}
 	surviveLostReaders()
 	ctx, out := stopOnSignal(cmd.Context()), cmd.ErrOrStderr()
-	terminal, isTerminal := terminalOf(out)
-	if format != "" || !isTerminal || only != nil {
+	canErase := terminal(out) && os.Getenv("TERM") != "dumb"
+	if format != "" || !canErase || only != nil {
 		logger := slog.New(format.handler(out, logLevel))
 		if only != nil {
 			return broker.RunZooKeeper(ctx, only.Listen, only.Dir, logger)
@@ -86,23 +84,11 @@ func startBroker(cmd *cobra.Command, flags *settingsFlags, file string, format l
 	if cmd.Flags().Changed("log-level") {
 		whileStarting = logLevel
 	}
-	return startOnScreen(ctx, terminal, settings, report, whileStarting, logLevel)
+	return startOnScreen(ctx, newScreen(out, whileStarting), settings, report, logLevel)
 }
 
-// terminalOf returns out as a file if it is a terminal that can erase a line.
-func terminalOf(out io.Writer) (terminal *os.File, ok bool) {
-	terminal, ok = out.(*os.File)
-	return terminal, ok && term.IsTerminal(int(terminal.Fd())) && os.Getenv("TERM") != "dumb"
-}
-
-// startOnScreen runs a broker for a person at a terminal.
-func startOnScreen(ctx context.Context, terminal *os.File, settings *config.Settings, report config.Report, whileStarting, then slog.Level) error {
-	s := &screen{out: terminal, level: whileStarting, width: func() int {
-		if width, _, err := term.GetSize(int(terminal.Fd())); err == nil && width > 0 {
-			return width
-		}
-		return 80
-	}}
+// startOnScreen runs a broker for a person at a terminal. After the start, the screen shows the events of the level then.
+func startOnScreen(ctx context.Context, s *screen, settings *config.Settings, report config.Report, then slog.Level) error {
 	context.AfterFunc(ctx, func() { s.showLog(then) })
 	starting, started := context.WithCancel(ctx)
 	var follower sync.WaitGroup

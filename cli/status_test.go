@@ -42,9 +42,9 @@ func statusOf(t *testing.T, args ...string) (output string, code int, err error)
 	root.SetOut(&out)
 	root.SetErr(io.Discard)
 	err = root.Execute()
-	var exit *exitError
-	if errors.As(err, &exit) {
-		return out.String(), exit.code, exit.err
+	var failure *exitError
+	if errors.As(err, &failure) {
+		return out.String(), failure.code, failure.err
 	}
 	if err != nil {
 		return out.String(), 1, err

@@ -2,15 +2,15 @@ package cli
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"strings"
-	"unicode/utf16"
 
-	"golang.org/x/term"
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
 )
 
 // table prints rows. On a terminal they have a header, and columns that fit its width. Elsewhere they have
@@ -23,16 +23,9 @@ type table struct {
 	rows   [][]string
 }
 
+// newTable returns an empty table with these titles.
 func newTable(out io.Writer, header ...string) *table {
-	t := &table{out: out, header: header}
-	if fd, ok := terminal(out); ok {
-		width, _, err := term.GetSize(fd)
-		if err != nil || width <= 0 {
-			width = 80
-		}
-		t.width = width
-	}
-	return t
+	return &table{out: out, width: terminalWidth(out), header: header}
 }
 
 // add adds a row. A cell that is a nil pointer or "" is shown as a dash.
@@ -56,6 +49,7 @@ func (t *table) add(cells ...any) {
 	t.rows = append(t.rows, row)
 }
 
+// print prints the rows. On a terminal, a table without rows has no header either.
 func (t *table) print() error {
 	out := bufio.NewWriter(t.out)
 	if t.width == 0 {
@@ -117,33 +111,19 @@ func (t *table) columns(gap int) (widths []int, numeric []bool) {
 	}
 }
 
-// printJSON prints a value as one document.
+// printJSON prints a value as one document. It escapes what JSON allows in texts and terminals should not get.
 func printJSON(out io.Writer, value any) error {
-	var text strings.Builder
-	encoder := json.NewEncoder(&text)
+	var document bytes.Buffer
+	encoder := json.NewEncoder(&document)
 	encoder.SetEscapeHTML(false)
 	encoder.SetIndent("", "  ")
 	if err := encoder.Encode(value); err != nil {
 		return err
 	}
-	_, err := io.WriteString(out, safeJSON(out, text.String()))
-	return err
-}
-
-// safeJSON escapes what JSON allows in texts and terminals should not get.
-func safeJSON(out io.Writer, text string) string {
-	if _, shown := terminal(out); !shown {
-		return text
+	w := recordjson.Writer{Out: bufio.NewWriter(out)}
+	if terminal(out) {
+		w.Printable = func(r rune) bool { return r == '\n' || isPrintable(r) }
 	}
-	var safe strings.Builder
-	for _, r := range text {
-		if r == '\n' || isPrintable(r) {
-			safe.WriteRune(r)
-			continue
-		}
-		for _, unit := range utf16.AppendRune(nil, r) {
-			fmt.Fprintf(&safe, `\u%04x`, unit)
-		}
-	}
-	return safe.String()
+	w.Decoded(document.Bytes())
+	return w.Out.Flush()
 }

@@ -13,15 +13,20 @@ import (
 	"golang.org/x/term"
 )
 
-// terminal returns the file of a terminal. ok is false for files and pipes.
-func terminal(stream any) (fd int, ok bool) {
+// terminalWidth returns the number of columns of a terminal. It returns 0 for files and pipes.
+func terminalWidth(stream any) int {
 	f, isFile := stream.(*os.File)
-	if !isFile {
-		return 0, false
+	if !isFile || !term.IsTerminal(int(f.Fd())) {
+		return 0
 	}
-	fd = int(f.Fd())
-	return fd, term.IsTerminal(fd)
+	if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+		return width
+	}
+	return 80
 }
+
+// terminal reports whether an input or an output is a terminal.
+func terminal(stream any) bool { return terminalWidth(stream) > 0 }
 
 // printable returns a text as one line that cannot control a terminal. Names, messages and records come
 // from others.
@@ -87,7 +92,7 @@ func ask(cmd *cobra.Command, question string, withoutTerminal error) error {
 	if yes, _ := cmd.Flags().GetBool("yes"); yes {
 		return nil
 	}
-	if _, typed := terminal(cmd.InOrStdin()); !typed {
+	if !terminal(cmd.InOrStdin()) {
 		return withoutTerminal
 	}
 	fmt.Fprint(cmd.ErrOrStderr(), printable(question)+" [y/N] ")

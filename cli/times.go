@@ -106,3 +106,16 @@ func parseSpan(text string) (time.Duration, error) {
 const maxSpan = 50 * 365 * 24 * time.Hour
 
 var errLongSpan = errors.New("is too long; a time span has at most 50 years")
+
+// spansFlag reads the time spans of a flag. It returns them in milliseconds, with commas between them.
+func spansFlag(flag string, spans []string) (string, error) {
+	var all []string
+	for _, text := range spans {
+		span, err := parseSpan(strings.TrimSpace(text))
+		if err != nil {
+			return "", usageError("--%s: %w", flag, err)
+		}
+		all = append(all, strconv.FormatInt(roundUpMS(span), 10))
+	}
+	return strings.Join(all, ","), nil
+}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,8 +103,7 @@ func printResult(cmd *cobra.Command, result any, printText func() error) error {
 }
 
 func topicCreateCommand(c *connection) *cobra.Command {
-	var partitions int32
-	var replicas int16
+	var wanted topicSize
 	var configs []string
 	var ifNotExists bool
 	create := &cobra.Command{
@@ -115,7 +115,7 @@ func topicCreateCommand(c *connection) *cobra.Command {
   gracchus topic create orders payments --if-not-exists`,
 		Args: atLeast(1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := (&topicSize{partitions, replicas}).check(cmd); err != nil {
+			if err := wanted.check(cmd); err != nil {
 				return err
 			}
 			given, err := parseConfigs("config", configs)
@@ -127,20 +127,18 @@ func topicCreateCommand(c *connection) *cobra.Command {
 				values[p.name] = &p.value
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
-				created, err := cl.admin.CreateTopics(ctx, partitions, replicas, values, args...)
+				created, err := cl.admin.CreateTopics(ctx, wanted.partitions, wanted.replicas, values, args...)
 				if err != nil {
 					return err
 				}
 				return eachTopic(args, func(name string) error {
 					r, err := created.On(name, nil)
-					if err == nil {
-						err = r.Err
-					}
+					err = cmp.Or(err, r.Err)
 					switch {
 					case ifNotExists && errors.Is(err, kerr.TopicAlreadyExists):
 						fmt.Fprintf(cmd.OutOrStdout(), "topic %s exists already\n", printable(name))
 						return nil
-					case errors.Is(err, kerr.InvalidPartitions) && partitions < 0, errors.Is(err, kerr.InvalidReplicationFactor) && replicas < 0:
+					case errors.Is(err, kerr.InvalidPartitions) && wanted.partitions < 0, errors.Is(err, kerr.InvalidReplicationFactor) && wanted.replicas < 0:
 						return explained(err, r.ErrMessage+" (brokers before Kafka 2.4 need --partitions and --replication-factor)", "topic %s", name)
 					case err != nil:
 						return explained(err, r.ErrMessage, "topic %s", name)
@@ -151,8 +149,8 @@ func topicCreateCommand(c *connection) *cobra.Command {
 			})
 		},
 	}
-	create.Flags().Int32VarP(&partitions, "partitions", "p", -1, "number of partitions")
-	create.Flags().Int16VarP(&replicas, "replication-factor", "r", -1, "number of replicas of each partition")
+	wanted.add(create)
+	create.Flags().Lookup("partitions").Usage = "number of partitions"
 	create.Flags().StringArrayVar(&configs, "config", nil, "a configuration of the topic, as `name=value`; may be repeated")
 	create.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "topics that exist are no error, and stay as they are")
 	return create
@@ -219,9 +217,7 @@ configuration of a topic, use "gracchus config alter".
 				}
 				return eachTopic(args, func(name string) error {
 					r, err := altered.On(name, nil)
-					if err == nil {
-						err = r.Err
-					}
+					err = cmp.Or(err, r.Err)
 					if err != nil {
 						return explained(err, r.ErrMessage, "topic %s", name)
 					}
@@ -268,9 +264,7 @@ func topicDeleteCommand(c *connection) *cobra.Command {
 				}
 				return eachTopic(args, func(name string) error {
 					r, err := deleted.On(name, nil)
-					if err == nil {
-						err = r.Err
-					}
+					err = cmp.Or(err, r.Err)
 					if ifExists && errors.Is(err, kerr.UnknownTopicOrPartition) {
 						return nil
 					}
@@ -285,4 +279,13 @@ func topicDeleteCommand(c *connection) *cobra.Command {
 	})
 	remove.Flags().BoolVar(&ifExists, "if-exists", false, "topics that do not exist are no error")
 	return remove
+}
+
+// existingTopics returns the named topics, and an error for each one that does not exist.
+func existingTopics(ctx context.Context, client *kadm.Client, names []string) (kadm.TopicDetails, error) {
+	found, err := client.ListTopics(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	return found, eachTopic(names, func(name string) error { return explained(found[name].Err, "", "topic %s", name) })
 }

@@ -131,8 +131,7 @@ func describeTopics(ctx context.Context, cl cluster, names []string) ([]describe
 		for _, p := range t.Partitions.Sorted() {
 			one := describedPartition{Partition: p.Partition, Replicas: nonNil(p.Replicas), InSync: nonNil(p.ISR), StartOffset: offsetOf(starts, p), EndOffset: offsetOf(ends, p)}
 			if p.Leader >= 0 {
-				leader := int64(p.Leader)
-				one.Leader = &leader
+				one.Leader = new(int64(p.Leader))
 			}
 			d.Partitions = append(d.Partitions, one)
 		}

@@ -36,11 +36,8 @@ and Kafka the first one that runs. On a terminal the command asks first.`,
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
 				var partitions kadm.TopicsSet // nil means all
 				if len(args) > 0 {
-					found, err := cl.admin.ListTopics(ctx, args...)
+					found, err := existingTopics(ctx, cl.admin, args)
 					if err != nil {
-						return err
-					}
-					if err := eachTopic(args, func(name string) error { return explained(found[name].Err, "", "topic %s", name) }); err != nil {
 						return err
 					}
 					partitions = found.TopicsSet()

@@ -34,7 +34,7 @@ and the same command follows them again. A move to the old directory cancels the
 			}
 			dir = path.Clean(dir)
 			chosen := choosePartitions(topics, partitions)
-			return c.withMoves(cmd, func(ctx context.Context, cl moves.Cluster) error {
+			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
 				s, err := cl.Read(ctx)
 				if err != nil {
 					return err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
@@ -70,7 +71,7 @@ func showTransactions(list []diagnose.Transaction) []shownTransaction {
 			s.TimeoutMS = new(t.Timeout.Milliseconds())
 		}
 		if !t.Since.IsZero() {
-			s.Since = new(t.Since.UTC().Format(timestampForm))
+			s.Since = new(t.Since.UTC().Format(recordjson.TimeLayout))
 		}
 		for _, p := range t.Partitions {
 			s.Partitions = append(s.Partitions, shownTxnPartition{p.Topic, p.Partition, known(p.FirstOffset), p.HeldBack()})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"os"
 	"slices"
 	"time"
@@ -63,8 +62,7 @@ func (f *userFlags) with(cmd *cobra.Command, create bool, do func(context.Contex
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), time.Minute)
 	defer cancel()
-	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
-	users, err := broker.OpenUsers(ctx, f.settings, create, logger)
+	users, err := broker.OpenUsers(ctx, f.settings, create, errorLog())
 	if err != nil {
 		return err
 	}

@@ -32,8 +32,5 @@ func addVersionFlag(root *cobra.Command) {
 }
 
 func printVersion(cmd *cobra.Command) {
-	fmt.Fprintf(cmd.OutOrStdout(), "gracchus %s (%s), compatible with Kafka 3.9\n", version(), runtime.Version())
+	fmt.Fprintf(cmd.OutOrStdout(), "gracchus %s (%s), compatible with Kafka 3.9\n", release.Version(), runtime.Version())
 }
-
-// version returns the version of this program.
-func version() string { return release.Version() }
