@@ -60,7 +60,8 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			if examine.Client, err = client.Load("", cmp.Or(clientFile, os.Getenv(fileVariable))); err != nil {
+			examine.Client, err = client.Load("", cmp.Or(clientFile, os.Getenv(fileVariable)))
+			if err != nil {
 				return exitWith(exitUsage, err)
 			}
 			examine.ToKafka, examine.Logger = toKafka, errorLog()

@@ -95,7 +95,8 @@ func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) 
 			if byID[id] == nil {
 				byID[id] = &describedBroker{ID: id}
 			}
-			if byID[id].Replicas++; id == p.Leader {
+			byID[id].Replicas++
+			if id == p.Leader {
 				byID[id].Leaders++
 			}
 		}

@@ -143,7 +143,8 @@ func parseConfigs(flag string, texts []string) (all []property, err error) {
 			if hasProperty(all, name) {
 				return nil, usageError("--%s has %s twice", flag, name)
 			}
-			all, text = append(all, property{name, value}), rest
+			all = append(all, property{name, value})
+			text = rest
 		}
 	}
 	return all, nil

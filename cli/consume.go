@@ -87,7 +87,8 @@ Times are ` + timeHelp + `.
 		}
 		ctx, stop := interruptible(cmd)
 		defer stop()
-		if p.decoder, err = decoding.decoder(ctx, cmd, c, p.isTerminal); err != nil {
+		p.decoder, err = decoding.decoder(ctx, cmd, c, p.isTerminal)
+		if err != nil {
 			return err
 		}
 		defer p.decoder.close()

@@ -178,7 +178,8 @@ func (m *member) offsetsFetched(_ context.Context, offsets map[string]map[int32]
 		for topic, partitions := range offsets {
 			for partition, o := range partitions {
 				if tp := (topicPartition{topic, partition}); m.next[tp] == notFetched {
-					if m.next[tp] = o.EpochOffset().Offset; m.next[tp] < 0 {
+					m.next[tp] = o.EpochOffset().Offset
+					if m.next[tp] < 0 {
 						m.next[tp] = m.withoutOffset()
 					}
 				}

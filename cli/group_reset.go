@@ -118,24 +118,27 @@ type resetFlags struct {
 func (f *resetFlags) target(cmd *cobra.Command, now time.Time) (t offsetreset.Target, err error) {
 	switch changed := cmd.Flags().Changed; {
 	case changed("to-offset"):
-		if t.Offset = &f.offset; f.offset < 0 {
+		if f.offset < 0 {
 			return t, usageError("--to-offset %d is no offset; see --to-earliest, --to-latest and --shift-by", f.offset)
 		}
+		t.Offset = &f.offset
 	case changed("shift-by"):
 		t.Shift = &f.shift
 	case changed("to-datetime"):
 		at, err := parseTime(f.datetime, now)
-		if t.At = &at; err != nil {
+		if err != nil {
 			return t, usageError("--to-datetime: %w", err)
 		}
+		t.At = &at
 		if timetext.IsFuture(at, now) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s. The group skips all records before it; the column OFFSET has the way back.\n", futureText("to-datetime", at, now))
 		}
 	case changed("by-duration"):
 		ago, err := parseSpan(f.span)
-		if t.At = new(now.Add(-ago)); err != nil {
+		if err != nil {
 			return t, usageError("--by-duration: %w", err)
 		}
+		t.At = new(now.Add(-ago))
 	case f.earliest, f.latest, f.current:
 		t.Earliest, t.Latest = f.earliest, f.latest
 	default:

@@ -121,7 +121,8 @@ func localSummary(cfg local.Config, brokers []local.Status) string {
 		if b.Console != "" {
 			text += "  console " + b.Console
 		}
-		lines, servers = append(lines, [2]string{fmt.Sprint("Broker ", b.ID), text}), append(servers, b.Address)
+		lines = append(lines, [2]string{fmt.Sprint("Broker ", b.ID), text})
+		servers = append(servers, b.Address)
 	}
 	dir := ""
 	if cfg.Dir != localDir {

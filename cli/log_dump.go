@@ -47,7 +47,8 @@ arguments, 3 no such file.`,
   gracchus log dump /var/lib/gracchus --verify`,
 		Args: atLeast(1, "a file or a directory"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch d.Detail = logdump.Records; {
+			d.Detail = logdump.Records
+			switch {
 			case d.MaxBatch < 1 || d.MaxBatch > math.MaxInt32:
 				return usageError("--max-batch-bytes takes 1 to %d", math.MaxInt32)
 			case d.Topic != "" && !logdump.Decodes(d.Topic):
@@ -196,7 +197,8 @@ func (p itemPrinter) headers(headers logdump.Headers) {
 	before := "["
 	for h := range headers {
 		p.Out.WriteString(before)
-		if before = ","; p.asJSON {
+		before = ","
+		if p.asJSON {
 			p.Header(string(h.Key), h.Value)
 			continue
 		}

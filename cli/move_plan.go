@@ -180,10 +180,12 @@ func (f *planFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.C
 		fmt.Fprintln(cmd.ErrOrStderr(), "The moves have begun. Run gracchus cluster resume to follow them and to remove the throttle.")
 		return nil
 	}
-	if result.ThrottledBrokers, err = finishMoves(ctx, cmd, cl, result.Moves, nil); err != nil {
+	result.ThrottledBrokers, err = finishMoves(ctx, cmd, cl, result.Moves, nil)
+	if err != nil {
 		return err
 	}
-	if result.Finished = true; job.check == nil {
+	result.Finished = true
+	if job.check == nil {
 		return nil
 	}
 	s, err := cl.Read(ctx)

@@ -101,7 +101,9 @@ func (v *moveView) show(now time.Time, p moves.Progress) {
 	for _, m := range p.Moves {
 		running += m.Bytes
 	}
-	v.stalled, v.moves, v.bytes = stalled, max(v.moves, len(p.Moves)), max(v.bytes, running, p.BytesLeft)
+	v.stalled = stalled
+	v.moves = max(v.moves, len(p.Moves))
+	v.bytes = max(v.bytes, running, p.BytesLeft)
 	line := fmt.Sprintf("%d of %s moved, %s of %s copied", v.moves-len(p.Moves), count(v.moves, "partition"), plan.Size(v.bytes-p.BytesLeft), plan.Size(v.bytes))
 	if timeLeft > 0 && len(p.WaitingFor) == 0 {
 		line += fmt.Sprintf(", %s/s, %s left", plan.Size(rate), secondsText(int64(timeLeft.Seconds())))

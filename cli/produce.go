@@ -98,14 +98,20 @@ other topics, because their consumers would get the records at once.
 // parse checks the flags.
 func (f *produceFlags) parse(cmd *cobra.Command) (err error) {
 	flags := cmd.Flags()
-	f.hasKey, f.hasPartition, f.hasDelimiter, f.hasNull = flags.Changed("key"), flags.Changed("partition"), flags.Changed("delimiter"), flags.Changed("null")
-	if f.format = strings.ToLower(f.format); f.format != "text" && f.format != "json" {
+	f.hasKey = flags.Changed("key")
+	f.hasPartition = flags.Changed("partition")
+	f.hasDelimiter = flags.Changed("delimiter")
+	f.hasNull = flags.Changed("null")
+	f.format = strings.ToLower(f.format)
+	if f.format != "text" && f.format != "json" {
 		return usageError("--format %q is not accepted; it takes text or json", f.format)
 	}
-	if f.keySeparator, err = parseDelimiter("key-separator", f.keySeparator); err != nil {
+	f.keySeparator, err = parseDelimiter("key-separator", f.keySeparator)
+	if err != nil {
 		return err
 	}
-	if f.delimiter, err = parseDelimiter("delimiter", f.delimiter); err != nil {
+	f.delimiter, err = parseDelimiter("delimiter", f.delimiter)
+	if err != nil {
 		return err
 	}
 	switch {

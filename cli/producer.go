@@ -71,7 +71,8 @@ func openProducer(ctx context.Context, cmd *cobra.Command, c *connection, f prod
 	if f.hasPartition {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	if p.cl, err = c.connect(cmd, opts...); err != nil {
+	p.cl, err = c.connect(cmd, opts...)
+	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
@@ -271,7 +272,8 @@ func readFiles(stdin io.Reader, files []string, limit int64, f produceFlags, sen
 		if err == nil {
 			n.record = &kgo.Record{Value: value}
 			if f.format == "json" {
-				if n.record, err = parseJSONRecord(value); err != nil {
+				n.record, err = parseJSONRecord(value)
+				if err != nil {
 					n.err = fmt.Errorf("%s: %w", name, err)
 				}
 			}

@@ -107,7 +107,8 @@ func (f *resendFlags) prepare(ctx context.Context, cl cluster, r *deadletters.Re
 	if f.old == "skip" {
 		r.Pass = append(r.Pass, deadletters.Old)
 	}
-	if r.SendSuperseded = f.superseded == "send"; f.superseded == "skip" {
+	r.SendSuperseded = f.superseded == "send"
+	if f.superseded == "skip" {
 		r.Pass = append(r.Pass, deadletters.Superseded)
 	}
 	if f.skipOther {
@@ -130,7 +131,9 @@ func (f *resendFlags) run(cmd *cobra.Command, c *connection, r *deadletters.Rese
 		defer producer.Close()
 		r.Producer = producer.Client
 	}
-	r.Admin, r.Read, r.ReadStable = kadm.NewClient(cl.Client), letterReader(cl, false), letterReader(cl, true)
+	r.Admin = kadm.NewClient(cl.Client)
+	r.Read = letterReader(cl, false)
+	r.ReadStable = letterReader(cl, true)
 	report := &resendReport{Group: r.Group, Topic: r.Topic, Executed: f.execute, Counts: map[deadletters.Outcome]int64{}, Letters: []deadletters.Letter{}}
 	r.Report = report.add
 	ctx, stop := interruptible(cmd)
@@ -197,7 +200,8 @@ type resendReport struct {
 const listedLetters = 100
 
 func (r *resendReport) add(l deadletters.Letter) {
-	if r.Counts[l.Outcome]++; r.Counts[l.Outcome] <= listedLetters {
+	r.Counts[l.Outcome]++
+	if r.Counts[l.Outcome] <= listedLetters {
 		l.Message = l.Message[:min(len(l.Message), 1000)]
 		r.Letters = append(r.Letters, l)
 	}

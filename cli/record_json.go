@@ -50,13 +50,16 @@ func parseJSONRecord(line []byte) (*kgo.Record, error) {
 		return nil, fmt.Errorf("%w; %s, or leave out --format json to write each line as a value", err, form)
 	}
 	r := &kgo.Record{}
-	if r.Key, err = o.content("key"); err != nil {
+	r.Key, err = o.content("key")
+	if err != nil {
 		return nil, err
 	}
-	if r.Value, err = o.recordValue(); err != nil {
+	r.Value, err = o.recordValue()
+	if err != nil {
 		return nil, err
 	}
-	if r.Timestamp, err = o.timestamp(); err != nil {
+	r.Timestamp, err = o.timestamp()
+	if err != nil {
 		return nil, err
 	}
 	r.Headers, err = parseHeaders(o["headers"])

@@ -47,7 +47,8 @@ func (p *recordPrinter) print(r *kgo.Record) error {
 	if p.left == nil {
 		return nil
 	}
-	if *p.left--; *p.left <= 0 {
+	*p.left--
+	if *p.left <= 0 {
 		return errEnough
 	}
 	return nil

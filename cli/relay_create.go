@@ -122,7 +122,8 @@ func (f *relayFlags) plan(cmd *cobra.Command, name string) (*relayPlan, error) {
 		configs[relayconfig.CheckTopic] = cmp.Or(configs[relayconfig.CheckTopic], name+".checks")
 	}
 	p := &relayPlan{name: name, configs: configs}
-	if p.settings, err = relayconfig.Parse(configs); err != nil {
+	p.settings, err = relayconfig.Parse(configs)
+	if err != nil {
 		return nil, usageError("%w", err)
 	}
 	switch {
@@ -165,7 +166,8 @@ func (f *relayFlags) settings(cmd *cobra.Command) (map[string]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		if configs[s.name] = cmp.Or(s.value, spans); configs[s.name] == "" {
+		configs[s.name] = cmp.Or(s.value, spans)
+		if configs[s.name] == "" {
 			return nil, usageError("--%s is empty", s.flag)
 		}
 	}

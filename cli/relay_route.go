@@ -115,7 +115,8 @@ func addRoutes(ctx context.Context, c topicCreator, notes io.Writer, name string
 		default:
 			return exitErrorf(exitExists, "the route from %s to %s exists with the condition %q; give --replace, and join the conditions with | to keep both", name, r.Target, old)
 		}
-		after[setting], targets = r.Condition, append(targets, r.Target)
+		after[setting] = r.Condition
+		targets = append(targets, r.Target)
 		set = append(set, property{setting, r.Condition})
 	}
 	if _, err := relayconfig.Parse(after); err != nil {
@@ -172,7 +173,8 @@ stay. Records that are ready still get their copies.`,
 			var errs []error
 			for _, target := range slices.Compact(slices.Sorted(slices.Values(args[1:]))) {
 				if _, exists := relay.Config[relayconfig.RoutePrefix+target]; exists {
-					settings, targets = append(settings, relayconfig.RoutePrefix+target), append(targets, target)
+					settings = append(settings, relayconfig.RoutePrefix+target)
+					targets = append(targets, target)
 				} else if !ifExists {
 					errs = append(errs, exitErrorf(exitNotFound, "there is no route from %s to %s", relay.Name, target))
 				}

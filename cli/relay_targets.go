@@ -68,7 +68,8 @@ func warnOfRelays(ctx context.Context, cl cluster, out io.Writer, deleted []stri
 	warnOfWaitingRelays(ctx, cl, out, deleted)
 	doomed := map[string]bool{}
 	for _, relay := range relays {
-		if doomed[relay.Name] = slices.Contains(deleted, relay.Name); doomed[relay.Name] {
+		doomed[relay.Name] = slices.Contains(deleted, relay.Name)
+		if doomed[relay.Name] {
 			continue
 		}
 		for _, name := range relay.NamedTopics() {

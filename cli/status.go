@@ -178,7 +178,8 @@ func (c healthClients) all(ctx context.Context) (h health, err error) {
 func (c *healthClient) all(ctx context.Context) (h health, err error) {
 	h.url = c.url
 	if c.local {
-		if h.url, err = c.consoleURL(ctx); err != nil {
+		h.url, err = c.consoleURL(ctx)
+		if err != nil {
 			return health{noResponse: err}, nil
 		}
 	}
@@ -335,7 +336,9 @@ func (h health) printJSON(out io.Writer) error {
 	if h.noResponse != nil {
 		all["error"] = h.noResponse.Error()
 	} else {
-		all["healthz"], all["readyz"], all["safe-to-stop"] = h.works.json, h.serves.json, h.safe.json
+		all["healthz"] = h.works.json
+		all["readyz"] = h.serves.json
+		all["safe-to-stop"] = h.safe.json
 	}
 	return printJSON(out, all)
 }

@@ -91,21 +91,24 @@ func tokenCreateCommand(c *connection) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			wanted := kadm.CreateDelegationToken{MaxLifetime: -time.Millisecond} // the brokers' maximum
 			if cmd.Flags().Changed("lifetime") {
-				if wanted.MaxLifetime, err = parseSpan(lifetime); err != nil || wanted.MaxLifetime < time.Millisecond {
+				wanted.MaxLifetime, err = parseSpan(lifetime)
+				if err != nil || wanted.MaxLifetime < time.Millisecond {
 					return usageError("--lifetime %q is not accepted; write 12h or 7d", lifetime)
 				}
 			}
 			for _, text := range renewers {
 				p, err := parsePrincipal("renewer", text)
-				if wanted.Renewers = append(wanted.Renewers, p); err != nil {
+				if err != nil {
 					return err
 				}
+				wanted.Renewers = append(wanted.Renewers, p)
 			}
 			if owner != "" {
 				p, err := parsePrincipal("owner", owner)
-				if wanted.Owner = &p; err != nil {
+				if err != nil {
 					return err
 				}
+				wanted.Owner = &p
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {
 				created, err := cl.admin.CreateDelegationToken(ctx, wanted)
@@ -113,7 +116,8 @@ func tokenCreateCommand(c *connection) *cobra.Command {
 					return tokenError(err, "the new token")
 				}
 				t := showToken(created)
-				if t.HMAC = base64.StdEncoding.EncodeToString(created.HMAC); wantsJSON(cmd) {
+				t.HMAC = base64.StdEncoding.EncodeToString(created.HMAC)
+				if wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), t)
 				}
 				_, err = fmt.Fprint(cmd.OutOrStdout(), alignPairs("", [][2]string{{"id", t.ID}, {"hmac", t.HMAC}, {"owner", t.Owner}, {"expires", t.Expires}, {"latest", t.Latest}}))
@@ -167,7 +171,8 @@ func tokenChangeCommand(c *connection, verb, short string) *cobra.Command {
 				send = cl.admin.ExpireDelegationToken
 			}
 			// A negative time means the brokers' period for a renewal, and "at once" for an expiry.
-			if tokens[i].ExpiryTimestamp, err = send(ctx, tokens[i].HMAC, -time.Millisecond); err != nil {
+			tokens[i].ExpiryTimestamp, err = send(ctx, tokens[i].HMAC, -time.Millisecond)
+			if err != nil {
 				return tokenError(err, "token "+args[0])
 			}
 			return printTokens(cmd, showToken(tokens[i]))

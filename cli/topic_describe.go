@@ -82,7 +82,8 @@ func printTopics(cmd *cobra.Command, topics []describedTopic) error {
 		for name, value := range t.Config {
 			set = append(set, name+"="+value)
 		}
-		if slices.Sort(set); len(set) > 0 {
+		slices.Sort(set)
+		if len(set) > 0 {
 			fmt.Fprintf(out, "%s has the configuration %s\n", printable(t.Name), printable(strings.Join(set, " ")))
 		}
 	}

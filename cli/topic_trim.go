@@ -55,19 +55,22 @@ Times are ` + timeHelp + `.`,
 		Args:              exactly(1, "the name of a topic"),
 		ValidArgsFunction: c.completeTopics(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch t.topic = args[0]; {
+			t.topic = args[0]
+			switch {
 			case t.topic == "":
 				return usageError("%s needs the name of a topic", cmd.CommandPath())
 			case cmd.Flags().Changed("to-offset"):
-				if t.offset = &offset; offset < 0 {
+				if offset < 0 {
 					return usageError("--to-offset %d is no offset; --empty deletes all records", offset)
 				}
+				t.offset = &offset
 			case cmd.Flags().Changed("to-datetime"):
 				now := time.Now()
 				at, err := parseTime(datetime, now)
-				if t.at = &at; err != nil {
+				if err != nil {
 					return usageError("--to-datetime: %w", err)
 				}
+				t.at = &at
 				if timetext.IsFuture(at, now) {
 					return usageError("%s; to delete all records, use --empty", futureText("to-datetime", at, now))
 				}
@@ -206,7 +209,8 @@ func (t *topicTrim) execute(ctx context.Context, cl cluster, plan []trimmedParti
 		if !responded && p.Records > 0 {
 			r.Err = cmp.Or(requestErr, errors.New("its leader did not respond"))
 		}
-		if p.Trimmed = r.Err == nil; !p.Trimmed {
+		p.Trimmed = r.Err == nil
+		if !p.Trimmed {
 			failed = append(failed, explained(r.Err, "", "partition %d of topic %s", p.Partition, p.Topic))
 		}
 	}

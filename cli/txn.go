@@ -205,7 +205,8 @@ func txnDescribeCommand(c *connection) *cobra.Command {
 		Example: `  gracchus txn describe billing-1
   gracchus txn describe --producer-id 4017`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if selection.ids = args; selection.empty() {
+			selection.ids = args
+			if selection.empty() {
 				return usageError("%s needs a transactional id or --producer-id; gracchus txn list shows them", cmd.CommandPath())
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error {

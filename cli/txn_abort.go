@@ -43,7 +43,8 @@ which it hangs. This needs ALTER on the cluster.`,
   gracchus txn abort --producer-id 4017
   gracchus txn abort --hanging --yes`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if a.ids = args; a.empty() != a.hanging {
+			a.ids = args
+			if a.empty() != a.hanging {
 				return usageError("%s needs either --hanging, or a transactional id or --producer-id; gracchus txn list --open shows them", cmd.CommandPath())
 			}
 			return a.run(cmd, c)
@@ -96,7 +97,8 @@ func (a *txnAbort) run(cmd *cobra.Command, c *connection) error {
 			default:
 				err = writeAbortMarkers(ctx, cl, t)
 			}
-			if errs = append(errs, err); err == nil {
+			errs = append(errs, err)
+			if err == nil {
 				aborted = append(aborted, t)
 			}
 		}
@@ -128,7 +130,8 @@ func (a *txnAbort) choose(all []diagnose.Transaction) (chosen []diagnose.Transac
 		case !t.Open():
 			return nil, exitErrorf(exitNotFound, "%s has no open transaction: its state is %s", t.ID, t.State)
 		default:
-			chosen, hangs[t.ProducerID] = append(chosen, t), t.Coordinator < 0
+			chosen = append(chosen, t)
+			hangs[t.ProducerID] = t.Coordinator < 0
 		}
 	}
 	return chosen, nil
@@ -178,7 +181,8 @@ func writeAbortMarkers(ctx context.Context, cl cluster, t diagnose.Transaction) 
 		marker.Topics.Add(p.Topic, p.Partition)
 		written, err := cl.admin.WriteTxnMarkers(ctx, marker)
 		written.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, r.Err) })
-		if errs = append(errs, explained(err, "", "%s in partition %s-%d", transactionName(t), p.Topic, p.Partition)); errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		errs = append(errs, explained(err, "", "%s in partition %s-%d", transactionName(t), p.Topic, p.Partition))
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			break
 		}
 	}

@@ -138,7 +138,8 @@ func userListCommand(c *connection) *cobra.Command {
 					if u.Err != nil {
 						details, one.Error = u.Err.Error(), u.Err.Error()
 					}
-					rows, listed = append(rows, [2]string{u.Name, details}), append(listed, one)
+					rows = append(rows, [2]string{u.Name, details})
+					listed = append(listed, one)
 				}
 				if wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), listed)

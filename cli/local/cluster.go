@@ -84,7 +84,8 @@ type cluster struct {
 
 // Run runs the cluster until ctx ends. No broker runs when it returns.
 func Run(ctx context.Context, cfg Config) (err error) {
-	if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
+	cfg.Dir, err = filepath.Abs(cfg.Dir)
+	if err != nil {
 		return err
 	}
 	if err := cfg.check(ctx); err != nil {
@@ -242,7 +243,8 @@ func (c *cluster) status() (all []Status) {
 	for i, p := range c.processes {
 		s := Status{ID: i + 1, Running: p.running(), Address: c.cfg.address(i + 1), Log: c.cfg.dataOf(i+1) + ".log"}
 		if s.Running {
-			if s.Process = p.cmd.Process.Pid; isClosed(p.ready) {
+			s.Process = p.cmd.Process.Pid
+			if isClosed(p.ready) {
 				s.Console = p.console
 			}
 		}

@@ -25,8 +25,9 @@ type listing struct {
 
 // list lists a directory. ok is false if it is gone, or was reported as unread.
 func (d *Dump) list(dir string) (l listing, ok bool) {
+	d.path = dir
 	entries, err := os.ReadDir(dir)
-	if d.path = dir; err != nil {
+	if err != nil {
 		if !isGone(dir) {
 			d.unread(0, "%v", err)
 		}
@@ -98,8 +99,9 @@ func partitionOf(dir string) (protocol.TopicPartition, bool) {
 // savedOffsets reads the checkpoints of a log directory. Call it before the segments are read, which then reach at
 // least as far.
 func (d *Dump) savedOffsets(logDir string) storage.SavedOffsets {
+	d.path = logDir
 	saved, err := storage.ReadSavedOffsets(vfs.OS(), logDir)
-	if d.path = logDir; err != nil {
+	if err != nil {
 		d.unread(0, "missing segments cannot be found without the checkpoints: %v", err)
 	}
 	return saved

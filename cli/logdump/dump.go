@@ -104,15 +104,18 @@ func (d *Dump) Path(path string) error {
 		return err
 	}
 	before := d.Totals
-	switch d.chain = (chain{}); {
+	d.chain = chain{}
+	switch {
 	case info.IsDir():
-		if d.directory(path); d.Totals.Files == before.Files && d.Totals.problems() == before.problems() {
+		d.directory(path)
+		if d.Totals.Files == before.Files && d.Totals.problems() == before.problems() {
 			return fmt.Errorf("%s has no segment files; name a log directory, the directory of a partition, or a file in it", path)
 		}
 	case !info.Mode().IsRegular() || parseName(info.Name()).suffix == "":
 		return fmt.Errorf("%s is no file of a log: their names end with %s", path, strings.Join(suffixes, ", "))
 	default:
-		if d.file(path, false); strings.HasSuffix(path, ".txnindex") && d.Totals.problems() == before.problems() {
+		d.file(path, false)
+		if strings.HasSuffix(path, ".txnindex") && d.Totals.problems() == before.problems() {
 			d.checkAbortsOfIndex(path)
 		}
 	}

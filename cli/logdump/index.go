@@ -55,12 +55,16 @@ func (d *Dump) index(f *window, name fileName, listed bool) {
 			d.unread(0, "the index was not compared with its segment, which is missing, unreadable or damaged; name the directory")
 		}
 	}()
-	kind, size, check := "offset-entry", int64(8), x.offsetEntry
-	if name.suffix == ".timeindex" {
-		kind, size, check = "time-entry", 12, x.timeEntry
-	} else if name.suffix == ".txnindex" {
-		kind, size, check = "aborted", abortedEntrySize, x.abortedEntry
-	}
+	entry := map[string]struct {
+		kind  string
+		size  int64
+		check func([]byte) ([]Field, string)
+	}{
+		".index":     {"offset-entry", 8, x.offsetEntry},
+		".timeindex": {"time-entry", 12, x.timeEntry},
+		".txnindex":  {"aborted", abortedEntrySize, x.abortedEntry},
+	}[name.suffix]
+	size := entry.size
 	damaged := false
 	for position := int64(0); position < f.size && d.failed == nil; position += size {
 		e := f.read(position, size)
@@ -76,9 +80,9 @@ func (d *Dump) index(f *window, name fileName, listed bool) {
 		} else if isZero(e) {
 			continue
 		}
-		fields, wrong := check(e)
+		fields, wrong := entry.check(e)
 		if x.offset >= d.From && x.offset <= d.To {
-			d.show(Batches, kind, fields...)
+			d.show(Batches, entry.kind, fields...)
 		}
 		if wrong != "" && !damaged {
 			damaged = true

@@ -51,7 +51,8 @@ func (d *Dump) partition(dir string, l listing, saved storage.SavedOffsets) {
 	// A broker is removing or filling these directories.
 	isWhole := !strings.HasSuffix(filepath.Clean(dir), "-delete") && !strings.HasSuffix(filepath.Clean(dir), "-future")
 	var err error
-	if p.start, p.end, err = commitlog.EpochRange(vfs.OS(), dir); err != nil && isWhole {
+	p.start, p.end, err = commitlog.EpochRange(vfs.OS(), dir)
+	if err != nil && isWhole {
 		d.path = dir
 		d.unread(0, "missing segments cannot be found without the leader epochs: %v", err)
 	}

@@ -127,7 +127,8 @@ func (s *segment) zeros(position int64) {
 		name := parseName(e.Name())
 		return name.suffix == ".log" && name.state == "" && name.base > s.base
 	})
-	if s.f.grown(); isOlder && position < s.f.size && s.f.zerosFrom(position) { // a broker may have just begun that segment
+	s.f.grown()
+	if isOlder && position < s.f.size && s.f.zerosFrom(position) { // a broker may have just begun that segment
 		s.damage(s.f, position, s.f.size-position, "the segment ends with zeros, but it is not the last one: batches may be lost")
 	} else if !isOlder {
 		s.show(Batches, "unused", Field{"position", position}, Field{"bytes", max(s.f.size-position, 0)})

@@ -127,9 +127,12 @@ func (w *window) header(position int64) (h header, why flaw) {
 	case h.end() > w.size:
 		return h, cutOff
 	case h.magic == 2:
-		h.last, h.maxTimestamp, h.crc = b.LastOffset(), b.MaxTimestamp(), b.CRC()
+		h.last = b.LastOffset()
+		h.maxTimestamp = b.MaxTimestamp()
+		h.crc = b.CRC()
 	default:
-		if h.crc = binary.BigEndian.Uint32(b[record.LogOverhead:]); h.magic == 1 {
+		h.crc = binary.BigEndian.Uint32(b[record.LogOverhead:])
+		if h.magic == 1 {
 			h.maxTimestamp = wire.Int64(b[posLegacyTimestamp:])
 		}
 	}
