@@ -5,6 +5,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // aclCommand returns the commands for ACLs.
@@ -133,7 +135,7 @@ asks first.`,
 			if err := aclTable(cmd, found).print(); err != nil {
 				return err
 			}
-			if err := confirm(cmd, "Remove %s?", count(len(found), "ACL")); err != nil {
+			if err := confirm(cmd, "Remove %s?", text.Count(len(found), "ACL")); err != nil {
 				return err
 			}
 			return c.do(cmd, func(ctx context.Context, cl cluster) error { return deleteACLs(ctx, cl, found) })

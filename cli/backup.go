@@ -16,6 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -62,7 +63,7 @@ it. An earlier backup of this name is replaced when the new one is complete.
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "saved %s of cluster %s from %s\n", count(info.Topics, "topic"), printable(info.Cluster), info.Place)
+			fmt.Fprintf(cmd.ErrOrStderr(), "saved %s of cluster %s from %s\n", text.Count(info.Topics, "topic"), printable(info.Cluster), info.Place)
 			if settings.Broker().Authorizer.ZooKeeper != nil {
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning: the ACLs are in another ZooKeeper (authorizer.zookeeper.url), and not in the file")
 			}

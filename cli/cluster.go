@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // clusterCommand returns the commands for the brokers of a cluster.
@@ -125,7 +126,7 @@ func (d describedCluster) print(cmd *cobra.Command) error {
 		return err
 	}
 	if d.Moving > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Moving: %s. See gracchus cluster moves.\n", count(d.Moving, "partition"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "Moving: %s. See gracchus cluster moves.\n", text.Count(d.Moving, "partition"))
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // listedMoves is the result of "cluster moves --json".
@@ -126,7 +127,7 @@ On a terminal the command asks first.`,
 				}
 				if len(kept) > 0 {
 					return fmt.Errorf("cancelled %s, but not %d: without its new replicas, %s would have fewer in sync than min.insync.replicas; start its old brokers, finish with gracchus cluster resume, or add --force",
-						count(len(cancelled), "move"), len(kept), kept[0].ID)
+						text.Count(len(cancelled), "move"), len(kept), kept[0].ID)
 				}
 				if err := cl.BreakLocks(ctx); err != nil {
 					return err
@@ -138,7 +139,7 @@ On a terminal the command asks first.`,
 				if wantsJSON(cmd) {
 					return printJSON(cmd.OutOrStdout(), endedMoves{append([]plan.Move{}, cancelled...), left})
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "cancelled %s\n", count(len(cancelled), "move"))
+				fmt.Fprintf(cmd.OutOrStdout(), "cancelled %s\n", text.Count(len(cancelled), "move"))
 				return nil
 			})
 		},

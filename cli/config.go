@@ -13,6 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // configCommand returns the commands for configurations that the cluster keeps.
@@ -212,7 +213,7 @@ func checkBrokerIsAlive(ctx context.Context, cl cluster, p entityPart) error {
 	if id, err := strconv.ParseInt(p.name, 10, 32); err == nil && slices.Contains(live, int32(id)) {
 		return nil
 	}
-	return exitErrorf(exitNotFound, "there is no live broker %s; the ids of the live brokers are: %s", p.name, list(live))
+	return exitErrorf(exitNotFound, "there is no live broker %s; the ids of the live brokers are: %s", p.name, text.Join(live, ","))
 }
 
 // formatQuota writes a quota without a needless fraction.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // consumeFlags says which records are read.
@@ -163,7 +164,7 @@ func (f *consumeFlags) check(cmd *cobra.Command) error {
 	case !containsFold([]string{facts.ClassicGroup, facts.ConsumerGroup}, f.protocol):
 		return usageError("--group-protocol %q is not accepted; it takes classic or consumer", f.protocol)
 	case f.queue != "" && changed("isolation-level"):
-		return usageError("all workers of a queue have one isolation level; set it with gracchus group config %s --add-config share.isolation.level=read_committed", shellWord(f.queue))
+		return usageError("all workers of a queue have one isolation level; set it with gracchus group config %s --add-config share.isolation.level=read_committed", text.ShellWord(f.queue))
 	case f.queue != "" && (changed("offset") || changed("since") || changed("until") || changed("last") || changed("partition")):
 		return usageError("a queue goes on where it stopped; for another place use gracchus group reset-offsets, or leave out --queue")
 	case f.group != "" && (changed("offset") || changed("since") || changed("until") || changed("last") || changed("partition")):

@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // consumeQueue reads as a worker of a share group. It accepts a record when all of it is in the output.
@@ -45,7 +46,7 @@ func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connection, f cons
 		},
 		Unacknowledged: func(records int, err error) {
 			unacknowledged += records
-			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the acknowledgement of %s has failed: %s\n", count(records, "printed record"), printable(err.Error()))
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the acknowledgement of %s has failed: %s\n", text.Count(records, "printed record"), printable(err.Error()))
 		},
 	}
 	if f.exit {
@@ -65,7 +66,7 @@ func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connection, f cons
 		err = explained(cl.Explain(err), "", "group %s", f.queue)
 	}
 	if unacknowledged > 0 {
-		err = errors.Join(err, fmt.Errorf("queue %s may deliver %s again", f.queue, count(unacknowledged, "printed record")))
+		err = errors.Join(err, fmt.Errorf("queue %s may deliver %s again", f.queue, text.Count(unacknowledged, "printed record")))
 	}
 	return err
 }
@@ -114,7 +115,7 @@ func startQueue(ctx context.Context, cl cluster, notes io.Writer, name string, t
 	}
 	if older > 0 && settings != nil {
 		fmt.Fprintf(notes, "warning: queue %s begins with new records, and leaves out %s. To get them, stop its workers and run: gracchus group reset-offsets %s --topic %s --to-earliest --execute\n",
-			printable(name), count(int(older), "older record"), printable(shellWord(name)), plan[0].Topic)
+			printable(name), text.Count(older, "older record"), printable(text.ShellWord(name)), plan[0].Topic)
 	}
 	return nil
 }

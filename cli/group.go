@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // groupCommand returns the commands for consumer groups.
@@ -79,7 +80,7 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 				table := newTable(cmd.OutOrStdout(), "GROUP", "STATE", "PROTOCOL", "TYPE", "LAG")
 				if wantsJSON(cmd) || !quiet && (withLag || table.width > 0) {
 					if unknown := addLags(ctx, cl, listed); unknown > 0 {
-						fmt.Fprintf(cmd.ErrOrStderr(), "warning: the lag of %s is unknown; gracchus group describe shows more\n", count(unknown, "group"))
+						fmt.Fprintf(cmd.ErrOrStderr(), "warning: the lag of %s is unknown; gracchus group describe shows more\n", text.Count(unknown, "group"))
 					}
 				}
 				if quiet {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // describedGroup is a group of "group describe --json".
@@ -196,11 +197,11 @@ func (g *describedGroup) summary() string {
 	if g.Queue != nil {
 		return g.queueSummary()
 	}
-	text := fmt.Sprintf("%s is in the state %s, with %s and a lag of %d", g.Name, g.State, count(len(g.Members), "member"), g.Lag)
+	line := fmt.Sprintf("%s is in the state %s, with %s and a lag of %d", g.Name, g.State, text.Count(len(g.Members), "member"), g.Lag)
 	if g.Type == facts.ConsumerGroup {
-		text += fmt.Sprintf("; type consumer, assignor %s, group epoch %d, assignment epoch %d", g.Assignor, *g.Epoch, *g.AssignmentEpoch)
+		line += fmt.Sprintf("; type consumer, assignor %s, group epoch %d, assignment epoch %d", g.Assignor, *g.Epoch, *g.AssignmentEpoch)
 	}
-	return text
+	return line
 }
 
 func (g *describedGroup) partitionRows() (header []string, rows [][]any) {

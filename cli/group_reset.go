@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
@@ -153,7 +154,7 @@ func warnOfOutsideOffset(cmd *cobra.Command, target offsetreset.Target, plan []o
 		return
 	}
 	if outside := slices.DeleteFunc(slices.Clone(plan), func(p offsetreset.Offset) bool { return p.NewOffset == *target.Offset }); len(outside) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "warning: offset %d is outside the log of %s, so the new offset is the start or the end there.\n", *target.Offset, count(len(outside), "partition"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: offset %d is outside the log of %s, so the new offset is the start or the end there.\n", *target.Offset, text.Count(len(outside), "partition"))
 	}
 }
 
@@ -209,9 +210,9 @@ func checkResettable(ctx context.Context, cl cluster, name string, mayCreate boo
 	case mayCreate && errors.Is(err, kerr.GroupIDNotFound):
 		return true, false, nil
 	case len(g.Members) > 0 && isQueue:
-		return false, true, fmt.Errorf("queue %s has %s: stop them first", name, count(len(g.Members), "worker"))
+		return false, true, fmt.Errorf("queue %s has %s: stop them first", name, text.Count(len(g.Members), "worker"))
 	case len(g.Members) > 0:
-		return false, false, fmt.Errorf("group %s has %s: stop them first, because they would commit their own offsets", name, count(len(g.Members), "member"))
+		return false, false, fmt.Errorf("group %s has %s: stop them first, because they would commit their own offsets", name, text.Count(len(g.Members), "member"))
 	}
 	return false, isQueue, err
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -26,7 +27,7 @@ func kafkaBrokersCommand() *cobra.Command {
 				return err
 			}
 			if len(found.Brokers) < atLeast {
-				return fmt.Errorf("the cluster has %s, and %d are wanted", count(len(found.Brokers), "broker"), atLeast)
+				return fmt.Errorf("the cluster has %s, and %d are wanted", text.Count(len(found.Brokers), "broker"), atLeast)
 			}
 			if clusterID {
 				fmt.Fprintln(cmd.OutOrStdout(), "Cluster ID:", printable(found.Cluster))

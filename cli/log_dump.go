@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/recordjson"
 	"github.com/gracchus-mq/gracchus/cli/logdump"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -102,18 +103,18 @@ func dumpPaths(cmd *cobra.Command, d *logdump.Dump, paths []string, asJSON bool)
 	if err := p.Out.Flush(); err != nil {
 		return err
 	}
-	examined := fmt.Sprintf("%s with %s", count(int(t.Files), "file"), count(int(t.Records), "record"))
+	examined := fmt.Sprintf("%s with %s", text.Count(t.Files, "file"), text.Count(t.Records, "record"))
 	if t.Damaged > 0 {
-		errs = append(errs, fmt.Errorf("found %s in %s; --verify shows only the damage", count(int(t.Damaged), "damaged place"), examined))
+		errs = append(errs, fmt.Errorf("found %s in %s; --verify shows only the damage", text.Count(t.Damaged, "damaged place"), examined))
 	}
 	if t.Unread > 0 {
-		errs = append(errs, fmt.Errorf("%s could not be examined; the lines of the type unread say why", count(int(t.Unread), "place")))
+		errs = append(errs, fmt.Errorf("%s could not be examined; the lines of the type unread say why", text.Count(t.Unread, "place")))
 	}
 	err := errors.Join(errs...)
 	if err == nil && !asJSON {
 		fmt.Fprintf(cmd.ErrOrStderr(), "Verified %s: nothing is damaged.\n", examined)
 		if t.Gaps > 0 {
-			fmt.Fprintf(cmd.ErrOrStderr(), "Compaction explains %s between segments. A lost segment would look the same there; --batches shows the lines of the type gap.\n", count(int(t.Gaps), "gap"))
+			fmt.Fprintf(cmd.ErrOrStderr(), "Compaction explains %s between segments. A lost segment would look the same there; --batches shows the lines of the type gap.\n", text.Count(t.Gaps, "gap"))
 		}
 	}
 	return err

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // planHelp is a part of the help of each command that moves replicas.
@@ -136,7 +137,7 @@ func (f *planFlags) fewerRacksText(partitions []plan.ID) string {
 		why = "With --ignore-racks, the plan does not keep them apart."
 	}
 	return fmt.Sprintf("warning: replicas will share a rack in %s, such as %s, so the failure of that rack takes several copies at once. %s When a broker runs in another rack, gracchus cluster balance separates them.",
-		count(len(partitions), "partition"), partitions[0], why)
+		text.Count(len(partitions), "partition"), partitions[0], why)
 }
 
 func (f *planFlags) makePlan(ctx context.Context, cl moves.Cluster, job moveJob) (plan.Plan, error) {
@@ -230,7 +231,7 @@ func printPlan(cmd *cobra.Command, p plan.Plan, rate int64) error {
 		lines = append(lines, [2]string{fmt.Sprint("broker ", b.ID), fmt.Sprintf("%s → %s, replicas %d → %d, leaders %d → %d",
 			plan.Size(b.Before.Bytes), plan.Size(b.After.Bytes), b.Before.Replicas, b.After.Replicas, b.Before.Leaders, b.After.Leaders)})
 	}
-	fmt.Fprintf(out, "\n%s\nThe plan changes %s, and copies %s with %s.", columns(lines), count(len(p.Moves), "partition"), count(copies, "replica"), plan.Size(p.Bytes))
+	fmt.Fprintf(out, "\n%s\nThe plan changes %s, and copies %s with %s.", columns(lines), text.Count(len(p.Moves), "partition"), text.Count(copies, "replica"), plan.Size(p.Bytes))
 	if rate > 0 && most > rate {
 		fmt.Fprintf(out, " With a throttle of %s/s, that takes about %s or more.", plan.Size(rate), secondsText(most/rate))
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // finishMoves shows the progress of moves until they end, removes the throttle, and elects the preferred leaders, also
@@ -104,7 +105,7 @@ func (v *moveView) show(now time.Time, p moves.Progress) {
 	v.stalled = stalled
 	v.moves = max(v.moves, len(p.Moves))
 	v.bytes = max(v.bytes, running, p.BytesLeft)
-	line := fmt.Sprintf("%d of %s moved, %s of %s copied", v.moves-len(p.Moves), count(v.moves, "partition"), plan.Size(v.bytes-p.BytesLeft), plan.Size(v.bytes))
+	line := fmt.Sprintf("%d of %s moved, %s of %s copied", v.moves-len(p.Moves), text.Count(v.moves, "partition"), plan.Size(v.bytes-p.BytesLeft), plan.Size(v.bytes))
 	if timeLeft > 0 && len(p.WaitingFor) == 0 {
 		line += fmt.Sprintf(", %s/s, %s left", plan.Size(rate), secondsText(int64(timeLeft.Seconds())))
 	}

@@ -77,7 +77,7 @@ func (f *timerFlags) checkTopic(ctx context.Context, cl cluster, topic string, w
 	if f.flag == "" {
 		return nil
 	}
-	relay, err := relaySettings(ctx, cl, topic)
+	found, err := relaySettings(ctx, cl, topic)
 	switch {
 	case errors.Is(err, errNotRelay):
 		return fmt.Errorf("topic %s is not a relay topic, so consumers would get the records at once; produce to a relay topic with a route to it: gracchus relay create %s.in --route '%s=#'", topic, topic, topic)
@@ -88,7 +88,7 @@ func (f *timerFlags) checkTopic(ctx context.Context, cl cluster, topic string, w
 	case err != nil:
 		return err
 	}
-	if settings, _ := relayconfig.Parse(relay.Config); settings != nil && f.waitMS > settings.MaxDelayMS { // the broker checks it too
+	if settings, _ := relayconfig.Parse(found.Config); settings != nil && f.waitMS > settings.MaxDelayMS { // the broker checks it too
 		return fmt.Errorf("topic %s allows a delay of at most %s (%s), not %s", topic, formatMS(settings.MaxDelayMS), relayconfig.MaxDelayMS, formatMS(f.waitMS))
 	}
 	if f.waitMS < 0 {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // producer writes records to one topic.
@@ -205,7 +206,7 @@ func (p *producer) run(ctx context.Context, input <-chan numbered) error {
 		return nil
 	}
 	if p.written.Load()+p.lost.Load() > 0 {
-		return fmt.Errorf("%w (%s written before)", failure, count(int(p.written.Load()), "record"))
+		return fmt.Errorf("%w (%s written before)", failure, text.Count(p.written.Load(), "record"))
 	}
 	return failure
 }

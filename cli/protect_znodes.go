@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 func protectZnodesCommand() *cobra.Command {
@@ -36,7 +37,7 @@ lacks that setting or is another user. You can repeat it.`,
 			if wantsJSON(cmd) {
 				return printJSON(cmd.OutOrStdout(), map[string]any{"place": place, "znodes": znodes})
 			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "protected %s in %s\n", count(znodes, "znode"), printable(place))
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "protected %s in %s\n", text.Count(znodes, "znode"), printable(place))
 			return err
 		},
 	})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -56,7 +57,7 @@ You can repeat the command. It then changes the settings, and the queue keeps it
 				if wantsJSON(cmd) {
 					return showGroupSettings(ctx, cl, cmd, name, false)
 				}
-				c.printNext(cmd.ErrOrStderr(), "echo hello | gracchus produce "+topics[0], "gracchus consume "+topics[0]+" --queue "+shellWord(name), "gracchus group describe "+shellWord(name))
+				c.printNext(cmd.ErrOrStderr(), "echo hello | gracchus produce "+topics[0], "gracchus consume "+topics[0]+" --queue "+text.ShellWord(name), "gracchus group describe "+text.ShellWord(name))
 				return nil
 			})
 		},

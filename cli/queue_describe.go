@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
@@ -80,11 +81,11 @@ func (g *describedGroup) addQueue(ctx context.Context, cl cluster, found facts.G
 }
 
 func (g *describedGroup) queueSummary() string {
-	text := fmt.Sprintf("%s is a queue with %s and a lag of %d", g.Name, count(len(g.Members), "worker"), g.Lag)
+	line := fmt.Sprintf("%s is a queue with %s and a lag of %d", g.Name, text.Count(len(g.Members), "worker"), g.Lag)
 	if g.Queue.Dead != nil {
-		text += fmt.Sprintf("; %s has %s", g.Queue.DeadLetterTopic, count(int(*g.Queue.Dead), "dead letter"))
+		line += fmt.Sprintf("; %s has %s", g.Queue.DeadLetterTopic, text.Count(*g.Queue.Dead, "dead letter"))
 	}
-	return text
+	return line
 }
 
 func (g *describedGroup) queueRows() (header []string, rows [][]any) {

@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // maxLetterBytes is the size up to which a letter is decompressed. It can exceed the limits of its topic.
@@ -95,7 +96,7 @@ func (f *resendFlags) prepare(ctx context.Context, cl cluster, r *deadletters.Re
 	r.Topic = cmp.Or(r.Topic, settings[groupconfig.DeadLetterTopic].text())
 	r.ReadCommitted = settings[groupconfig.IsolationLevel].text() == "read_committed"
 	if r.Topic == "" {
-		return exitErrorf(exitNotFound, "queue %s has no dead letter topic; gracchus group config %s --dead-letters gives it one", r.Group, shellWord(r.Group))
+		return exitErrorf(exitNotFound, "queue %s has no dead letter topic; gracchus group config %s --dead-letters gives it one", r.Group, text.ShellWord(r.Group))
 	}
 	found, err := cl.admin.ListTopics(ctx, r.Topic)
 	if err = errors.Join(err, found[r.Topic].Err); err != nil {
@@ -156,7 +157,7 @@ func (f *resendFlags) send(ctx context.Context, cmd *cobra.Command, cl *client.C
 	}
 	err = printResult(cmd, report, func() error { return report.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), failure == nil) })
 	if n := report.Counts[deadletters.NoCopy] + report.Counts[deadletters.NotALetter] + report.Counts[deadletters.NoKey]; n > 0 && f.execute {
-		err = errors.Join(err, fmt.Errorf("%s of topic %s cannot be sent; the next run goes on behind them", count(int(n), "record"), r.Topic))
+		err = errors.Join(err, fmt.Errorf("%s of topic %s cannot be sent; the next run goes on behind them", text.Count(n, "record"), r.Topic))
 	}
 	return errors.Join(failure, err)
 }
@@ -238,10 +239,10 @@ func (r *resendReport) print(out, notes io.Writer, complete bool) error {
 		{deadletters.Old, "they are older than the retention of offsets, so an earlier run may have sent them; see --old-letters"},
 	} {
 		if n := r.Counts[o.outcome]; n > 0 {
-			fmt.Fprintf(notes, "Left out as %s: %s; %s.\n", o.outcome, count(int(n), "letter"), o.text)
+			fmt.Fprintf(notes, "Left out as %s: %s; %s.\n", o.outcome, text.Count(n, "letter"), o.text)
 		}
 	}
-	switch sent := count(int(r.Counts[deadletters.Sent]), "letter"); {
+	switch sent := text.Count(r.Counts[deadletters.Sent], "letter"); {
 	case len(r.Counts) == 0 && complete:
 		fmt.Fprintf(notes, "Topic %s has no new dead letters of %s.\n", r.Topic, printable(r.Group))
 	case r.Executed:

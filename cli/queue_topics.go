@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // warnOfQueues says what the deletion of topics means for the queues that the user may see.
@@ -19,7 +21,7 @@ func warnOfQueues(ctx context.Context, cl cluster, notes io.Writer, deleted []st
 		}
 		for _, topic := range q.Topics() {
 			if n := unfinished[topic]; n > 0 && slices.Contains(deleted, topic) {
-				fmt.Fprintf(notes, "warning: queue %s has up to %s in topic %s, which no worker will get.\n", printable(q.Name), count(int(n), "unfinished record"), topic)
+				fmt.Fprintf(notes, "warning: queue %s has up to %s in topic %s, which no worker will get.\n", printable(q.Name), text.Count(n, "unfinished record"), topic)
 			}
 		}
 		if q.DeadLetterTopic == "" || q.DeadLetterTopicMissing || !slices.Contains(deleted, q.DeadLetterTopic) {
@@ -27,10 +29,10 @@ func warnOfQueues(ctx context.Context, cl cluster, notes io.Writer, deleted []st
 		}
 		letters := ""
 		if q.Dead > 0 {
-			letters = ", and has " + count(int(q.Dead), "letter") + " that nobody has sent back"
+			letters = ", and has " + text.Count(q.Dead, "letter") + " that nobody has sent back"
 		}
 		fmt.Fprintln(notes, printable(fmt.Sprintf("warning: %s is the dead letter topic of queue %s%s. Without it, records that fail wait, and can hold up the queue. To drop them instead, run: gracchus group config %s --dead-letters=false",
-			q.DeadLetterTopic, q.Name, letters, shellWord(q.Name))))
+			q.DeadLetterTopic, q.Name, letters, text.ShellWord(q.Name))))
 	}
 }
 
@@ -58,7 +60,7 @@ func warnOfTrimmedJobs(ctx context.Context, cl cluster, notes io.Writer, topic s
 			fmt.Fprintf(notes, "warning: queue %s has not finished up to %d of these records. It loses them without dead letters.\n", printable(q.Name), unfinished)
 		}
 		if q.DeadLetterTopic == topic && q.Dead > 0 {
-			fmt.Fprintf(notes, "warning: %s has %s of queue %s that nobody has sent back. A deleted letter cannot be sent back.\n", topic, count(int(q.Dead), "dead letter"), printable(q.Name))
+			fmt.Fprintf(notes, "warning: %s has %s of queue %s that nobody has sent back. A deleted letter cannot be sent back.\n", topic, text.Count(q.Dead, "dead letter"), printable(q.Name))
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // warningPatience limits each step of a search that only serves a warning.
@@ -55,11 +56,11 @@ func warnOfNewQueue(ctx context.Context, cl cluster, notes io.Writer, name strin
 			others = append(others, q.Name)
 		}
 	}
-	text := fmt.Sprintf("there is no queue %s, so this creates it.", name)
+	line := fmt.Sprintf("there is no queue %s, so this creates it.", name)
 	if len(others) > 0 {
-		text += fmt.Sprintf(" It gets the same records as %s, so they are worked on again.", strings.Join(others[:min(len(others), 5)], ", "))
+		line += fmt.Sprintf(" It gets the same records as %s, so they are worked on again.", strings.Join(others[:min(len(others), 5)], ", "))
 	}
-	fmt.Fprintf(notes, "warning: %s If the name is a mistake, stop this and run: gracchus group delete %s\n", printable(text), printable(shellWord(name)))
+	fmt.Fprintf(notes, "warning: %s If the name is a mistake, stop this and run: gracchus group delete %s\n", printable(line), printable(text.ShellWord(name)))
 }
 
 // warnOfLetterLoop warns if the dead letters of a queue come back to it. The queue also reads these topics,

@@ -17,6 +17,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -267,10 +268,10 @@ func (p *relayPlan) compare(ctx context.Context, c topicCreator, presence relayP
 	}
 	for _, t := range metadata.Topics {
 		if n := len(t.Partitions); c.size.partitions > 0 && n != int(c.size.partitions) {
-			return differs("with %s", count(n, "partition"))
+			return differs("with %s", text.Count(n, "partition"))
 		}
 		if len(t.Partitions) > 0 && c.size.replicas > 0 && len(t.Partitions[0].Replicas) != int(c.size.replicas) {
-			return differs("with %s", count(len(t.Partitions[0].Replicas), "replica"))
+			return differs("with %s", text.Count(len(t.Partitions[0].Replicas), "replica"))
 		}
 	}
 	if presence == relayLost {
@@ -314,21 +315,13 @@ func (p *relayPlan) printNext(out io.Writer, c *connection) {
 func (c *connection) printNext(out io.Writer, commands ...string) {
 	var flags string
 	if c.servers != "" {
-		flags += " --bootstrap-server " + shellWord(c.servers)
+		flags += " --bootstrap-server " + text.ShellWord(c.servers)
 	}
 	if c.file != "" {
-		flags += " --command-config " + shellWord(c.file)
+		flags += " --command-config " + text.ShellWord(c.file)
 	}
 	fmt.Fprintln(out, "\nTry next:")
 	for _, command := range commands {
 		fmt.Fprintln(out, " ", printable(command+flags))
 	}
-}
-
-// shellWord quotes a text for a shell, if that is necessary.
-func shellWord(text string) string {
-	if !strings.ContainsAny(text, " \t'\"\\$`&|;<>()[]{}*?#~!") {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

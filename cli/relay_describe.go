@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 func relayDescribeCommand(c *connection) *cobra.Command {
@@ -133,7 +134,7 @@ func relayNotes(t *diagnose.RelayTopic) (notes []string) {
 	}
 	total, _ := t.Total()
 	if total.Unanswered > 0 {
-		notes = append(notes, fmt.Sprintf("Unanswered: nobody has answered the checks of %s", count(int(total.Unanswered), "half message")))
+		notes = append(notes, fmt.Sprintf("Unanswered: nobody has answered the checks of %s", text.Count(total.Unanswered, "half message")))
 	}
 	var failed []string
 	for _, name := range slices.Sorted(maps.Keys(total.Failed)) {

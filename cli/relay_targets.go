@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // forTargets returns the creator and the settings of new topics that get the copies of an existing relay topic.
@@ -85,7 +86,7 @@ func warnOfRelays(ctx context.Context, cl cluster, out io.Writer, deleted []stri
 	relays, _ = facts.Relays(ctx, q)
 	for _, relay := range relays {
 		if total, _ := relay.Total(); total.Pending() > 0 {
-			fmt.Fprintf(out, "warning: relay topic %s has %s, which will never be passed on.\n", printable(relay.Name), count(int(total.Pending()), "pending record"))
+			fmt.Fprintf(out, "warning: relay topic %s has %s, which will never be passed on.\n", printable(relay.Name), text.Count(total.Pending(), "pending record"))
 		}
 	}
 	return nil

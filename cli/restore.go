@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/broker/backup"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // restoreOptions are the flags of gracchus restore.
@@ -123,7 +124,7 @@ func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Set
 	replace := func(q broker.RestoreQuestion) error {
 		there := "the rest of a cluster"
 		if q.Existing != "" {
-			there = fmt.Sprintf("cluster %s with %s", q.Existing, count(q.Topics, "topic"))
+			there = fmt.Sprintf("cluster %s with %s", q.Existing, text.Count(q.Topics, "topic"))
 		}
 		return agree(cmd, "There is already %s in %s. Replace it with the backup of cluster %s from %s?",
 			there, q.Backup.Place, q.Backup.Cluster, q.Backup.Created.Format(time.RFC1123))
@@ -132,7 +133,7 @@ func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Set
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "restored %s of cluster %s in %s, as of %s\n", count(info.Topics, "topic"), printable(info.Cluster), info.Place, info.Created.Format(time.RFC1123))
+	fmt.Fprintf(cmd.OutOrStdout(), "restored %s of cluster %s in %s, as of %s\n", text.Count(info.Topics, "topic"), printable(info.Cluster), info.Place, info.Created.Format(time.RFC1123))
 	fmt.Fprint(cmd.ErrOrStderr(), afterRestore)
 	return nil
 }
@@ -164,12 +165,12 @@ func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings,
 		if err := showPlan(cmd, plan); err != nil || len(plan.Topics) == 0 {
 			return err
 		}
-		return agree(cmd, "Write %s to %s?", count(len(plan.Topics), "topic"), plan.Place)
+		return agree(cmd, "Write %s to %s?", text.Count(len(plan.Topics), "topic"), plan.Place)
 	}, errorLog())
 	if err != nil || len(done.Topics) == 0 {
 		return err
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "Rebuilt %s of cluster %s.\n%s", count(done.Partitions, "partition"), printable(done.Cluster), afterRebuild)
+	fmt.Fprintf(cmd.ErrOrStderr(), "Rebuilt %s of cluster %s.\n%s", text.Count(done.Partitions, "partition"), printable(done.Cluster), afterRebuild)
 	return nil
 }
 
@@ -209,9 +210,9 @@ func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
 			state += ", from the stray logs of " + topic.From
 		}
 		if len(topic.Missing) > 0 {
-			state += ", lacks " + list(topic.Missing)
+			state += ", lacks " + text.Join(topic.Missing, ",")
 		}
-		t.add(topic.Name, topic.ID, len(topic.Partitions), list(slices.Sorted(maps.Keys(brokers))), state)
+		t.add(topic.Name, topic.ID, len(topic.Partitions), text.Join(slices.Sorted(maps.Keys(brokers)), ","), state)
 	}
 	if err := t.print(); err != nil {
 		return err
@@ -221,7 +222,7 @@ func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
 		warn(out, p)
 	}
 	if plan.Known > 0 {
-		fmt.Fprintf(out, "ZooKeeper has %s already, which stay as they are.\n", count(plan.Known, "topic"))
+		fmt.Fprintf(out, "ZooKeeper has %s already, which stay as they are.\n", text.Count(plan.Known, "topic"))
 	}
 	if len(plan.Topics) == 0 {
 		fmt.Fprintln(out, "There is nothing to rebuild.")

@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // pendingActions says what mends each kind of pending topic.
@@ -27,7 +28,7 @@ var pendingActions = map[diagnose.PendingKind]string{
 // reviewRestore records decisions about restored topics. Without any, it lists the topics that wait for one.
 func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Settings, o restoreOptions) error {
 	if len(o.discard) > 0 {
-		if err := agree(cmd, "Delete the stray logs of %s for ever?", count(len(o.discard), "topic")); err != nil {
+		if err := agree(cmd, "Delete the stray logs of %s for ever?", text.Count(len(o.discard), "topic")); err != nil {
 			return err
 		}
 	}
@@ -49,9 +50,9 @@ func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Set
 	}
 	switch {
 	case len(o.confirm) > 0:
-		fmt.Fprintf(cmd.OutOrStdout(), "confirmed %s\n", count(len(o.confirm), "topic"))
+		fmt.Fprintf(cmd.OutOrStdout(), "confirmed %s\n", text.Count(len(o.confirm), "topic"))
 	case len(o.discard) > 0:
-		fmt.Fprintf(cmd.OutOrStdout(), "gave up the stray logs of %s\n", count(len(o.discard), "topic"))
+		fmt.Fprintf(cmd.OutOrStdout(), "gave up the stray logs of %s\n", text.Count(len(o.discard), "topic"))
 	default:
 		t := newTable(cmd.OutOrStdout(), "TOPIC", "CHECK", "FOUND", "ACTION")
 		for _, p := range pending {

@@ -5,12 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // topicCommand returns the commands for topics.
@@ -161,14 +162,7 @@ func size(r kadm.CreateTopicResponse) string {
 	if r.NumPartitions <= 0 {
 		return ""
 	}
-	return fmt.Sprintf(" with %s and %s", count(int(r.NumPartitions), "partition"), count(int(r.ReplicationFactor), "replica"))
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return strconv.Itoa(n) + " " + what + "s"
+	return fmt.Sprintf(" with %s and %s", text.Count(int(r.NumPartitions), "partition"), text.Count(int(r.ReplicationFactor), "replica"))
 }
 
 // eachTopic calls do for each item, and returns all errors.
@@ -221,7 +215,7 @@ configuration of a topic, use "gracchus config alter".
 					if err != nil {
 						return explained(err, r.ErrMessage, "topic %s", name)
 					}
-					fmt.Fprintf(cmd.OutOrStdout(), "topic %s has %s\n", name, count(partitions, "partition"))
+					fmt.Fprintf(cmd.OutOrStdout(), "topic %s has %s\n", name, text.Count(partitions, "partition"))
 					return nil
 				})
 			})

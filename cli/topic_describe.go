@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // describedTopic is a topic of "topic describe --json".
@@ -71,7 +73,7 @@ func printTopics(cmd *cobra.Command, topics []describedTopic) error {
 	table := newTable(out, "TOPIC", "PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END")
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			table.add(t.Name, p.Partition, p.Leader, list(p.Replicas), list(p.InSync), p.StartOffset, p.EndOffset)
+			table.add(t.Name, p.Partition, p.Leader, text.Join(p.Replicas, ","), text.Join(p.InSync, ","), p.StartOffset, p.EndOffset)
 		}
 	}
 	if err := table.print(); err != nil || table.width == 0 {
@@ -88,11 +90,6 @@ func printTopics(cmd *cobra.Command, topics []describedTopic) error {
 		}
 	}
 	return nil
-}
-
-// list writes ids as 1,2,3.
-func list(ids []int32) string {
-	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
 }
 
 // describeTopics returns the named topics, or all. The error is about those that are missing.

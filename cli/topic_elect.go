@@ -8,6 +8,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 func topicElectCommand(c *connection) *cobra.Command {
@@ -67,9 +69,9 @@ func electLeaders(ctx context.Context, cmd *cobra.Command, cl cluster, how kadm.
 			}
 		}
 	}
-	fmt.Fprintf(cmd.OutOrStdout(), "%s got another leader\n", count(elected, "partition"))
+	fmt.Fprintf(cmd.OutOrStdout(), "%s got another leader\n", text.Count(elected, "partition"))
 	if len(failed) > 0 {
-		return fmt.Errorf("%s got none, such as: %w", count(len(failed), "partition"), failed[0])
+		return fmt.Errorf("%s got none, such as: %w", text.Count(len(failed), "partition"), failed[0])
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
@@ -215,7 +216,7 @@ func (t *topicTrim) execute(ctx context.Context, cl cluster, plan []trimmedParti
 		}
 	}
 	if len(failed) > 0 {
-		return fmt.Errorf("%d of %s failed, and you can repeat the command: %w", len(failed), count(len(plan), "partition"), failed[0])
+		return fmt.Errorf("%d of %s failed, and you can repeat the command: %w", len(failed), text.Count(len(plan), "partition"), failed[0])
 	}
 	return nil
 }
@@ -236,9 +237,9 @@ func printTrim(cmd *cobra.Command, plan []trimmedPartition, executed bool) error
 		return err
 	}
 	if !executed {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to delete %s.\n", count(records, "record"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to delete %s.\n", text.Count(records, "record"))
 	} else if len(table.rows) > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "Deleted %s.\n", count(records, "record"))
+		fmt.Fprintf(cmd.ErrOrStderr(), "Deleted %s.\n", text.Count(records, "record"))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // secondLook is the least time between the two looks at a transaction before it is aborted. For a moment
@@ -75,7 +76,7 @@ func (a *txnAbort) run(cmd *cobra.Command, c *connection) error {
 	}
 	what := transactionName(chosen[0])
 	if len(chosen) > 1 {
-		what = count(len(chosen), "transaction")
+		what = text.Count(len(chosen), "transaction")
 	}
 	if err := confirm(cmd, "Abort %s? Consumers with read_committed will never get these records.", what); err != nil {
 		return err
@@ -195,7 +196,7 @@ func (a *txnAbort) print(cmd *cobra.Command, aborted []diagnose.Transaction) err
 		return printJSON(cmd.OutOrStdout(), showTransactions(aborted))
 	}
 	for _, t := range aborted {
-		fmt.Fprintf(cmd.OutOrStdout(), "aborted %s in %s\n", printable(transactionName(t)), count(len(t.Partitions), "partition"))
+		fmt.Fprintf(cmd.OutOrStdout(), "aborted %s in %s\n", printable(transactionName(t)), text.Count(len(t.Partitions), "partition"))
 	}
 	return nil
 }
