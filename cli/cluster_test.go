@@ -12,57 +12,43 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/cluster"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/cli/topic"
 	"github.com/gracchus-mq/gracchus/internal/release"
 )
-
-func TestParseThrottle(t *testing.T) {
-	for text, want := range map[string]int64{"off": 0, "50MB": 50e6, "1.5 gb/s": 1.5e9, "2MiB": 2 << 20, "4096": 4096, "10k": 10e3, "50": -1, "-1MB": -1, "MB": -1, "5bb": -1, "nan": -1, "": -1} {
-		if got, err := parseThrottle(text); (err != nil) != (want < 0) || err == nil && got != want {
-			t.Errorf("%q is %d, %v; want %d", text, got, err, want)
-		}
-	}
-}
-
-func TestProgressShowsTheTimeLeft(t *testing.T) {
-	var out strings.Builder
-	view, start := newMoveView(&out, []plan.Move{{Bytes: 60e6}, {Bytes: 40e6}}), time.Now()
-	view.show(start, moves.Progress{Moves: make([]moves.RunningMove, 2), BytesLeft: 100e6})
-	view.show(start.Add(20*time.Second), moves.Progress{Moves: make([]moves.RunningMove, 1), BytesLeft: 60e6})
-	if want := "1 of 2 partitions moved, 40.0 MB of 100.0 MB copied, 2.0 MB/s, 31s left\n"; !strings.HasSuffix(out.String(), want) {
-		t.Errorf("the progress is %q, want %q", out.String(), want)
-	}
-}
 
 // The tests with real processes, load and Kafka are in compat-tests/cluster.
 func TestMovesAndTheirRefusals(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Brokers(3), brokertest.Topic("orders", 3))
-	t.Setenv(fileVariable, "")
-	t.Setenv(serversVariable, c.Addr)
+	t.Setenv(connect.FileVariable, "")
+	t.Setenv(connect.ServersVariable, c.Addr)
 	succeed := func(args ...string) {
 		t.Helper()
 		if got := run(t, "", args...); got.code != 0 {
 			t.Fatalf("gracchus %v: %+v", args, got)
 		}
 	}
-	brokers := decode[describedCluster](t, "cluster", "--json").Brokers
+	brokers := decode[cluster.Described](t, "cluster", "--json").Brokers
 	if len(brokers) != 3 || brokers[2].Version != "Gracchus "+release.Version() || brokers[2].Replicas != 3 || brokers[2].FreeBytes == nil {
 		t.Errorf("the brokers are %+v", brokers)
 	}
 	succeed("config", "alter", "topic", "orders", "--add-config", "min.insync.replicas=2")
-	refused(t, exitFailed, "too few brokers", "cluster", "decommission", "3", "--execute")
-	refused(t, exitFailed, "min.insync.replicas=2", "topic", "alter", "orders", "-r", "1", "--execute")
-	refused(t, exitNotFound, "there is no broker 9", "cluster", "decommission", "9")
-	refused(t, exitNotFound, "there is no topic other", "topic", "move", "other", "--to", "1")
-	refused(t, exitNotFound, "there is no partition orders-3", "topic", "move", "orders", "--to", "1", "--partition", "3")
-	refused(t, exitUsage, "a broker twice", "topic", "move", "orders", "--to", "1,2", "--from", "2")
-	refused(t, exitUsage, "one command each", "topic", "alter", "orders", "-r", "2", "-p", "4")
-	refused(t, exitUsage, `--throttle "50"`, "cluster", "balance", "--throttle", "50")
+	refused(t, exit.Failed, "too few brokers", "cluster", "decommission", "3", "--execute")
+	refused(t, exit.Failed, "min.insync.replicas=2", "topic", "alter", "orders", "-r", "1", "--execute")
+	refused(t, exit.NotFound, "there is no broker 9", "cluster", "decommission", "9")
+	refused(t, exit.NotFound, "there is no topic other", "topic", "move", "other", "--to", "1")
+	refused(t, exit.NotFound, "there is no partition orders-3", "topic", "move", "orders", "--to", "1", "--partition", "3")
+	refused(t, exit.Usage, "a broker twice", "topic", "move", "orders", "--to", "1,2", "--from", "2")
+	refused(t, exit.Usage, "one command each", "topic", "alter", "orders", "-r", "2", "-p", "4")
+	refused(t, exit.Usage, `--throttle "50"`, "cluster", "balance", "--throttle", "50")
 
 	// Without --execute nothing changes.
 	for range 2 {
-		if got := decode[executedPlan](t, "topic", "alter", "orders", "-r", "2", "--json"); len(got.Moves) != 3 || got.Executed {
+		if got := decode[cluster.ExecutedPlan](t, "topic", "alter", "orders", "-r", "2", "--json"); len(got.Moves) != 3 || got.Executed {
 			t.Fatalf("the plan is %+v", got)
 		}
 	}
@@ -85,13 +71,13 @@ func TestMovesAndTheirRefusals(t *testing.T) {
 		t.Fatal(err)
 	}
 	configOf := func() map[string]string {
-		return decode[[]describedTopic](t, "topic", "describe", "orders", "--json")[0].Config
+		return decode[[]topic.Described](t, "topic", "describe", "orders", "--json")[0].Config
 	}
 	if got := configOf()[list]; got != "*" {
 		t.Errorf("during the move the list is %.50q", got)
 	}
 	c.StopBroker(3)
-	if got := decode[endedMoves](t, "cluster", "resume", "--json"); !slices.Equal(got.ThrottledBrokers, []int32{3}) {
+	if got := decode[cluster.EndedMoves](t, "cluster", "resume", "--json"); !slices.Equal(got.ThrottledBrokers, []int32{3}) {
 		t.Errorf("with broker 3 down: %+v", got)
 	}
 	if got := configOf(); got[list] != "1:1" || len(got) != 2 {
@@ -99,11 +85,11 @@ func TestMovesAndTheirRefusals(t *testing.T) {
 	}
 
 	// A broker that is lost can be decommissioned.
-	refused(t, exitFailed, "broker 3 does not run", "cluster", "balance")
+	refused(t, exit.Failed, "broker 3 does not run", "cluster", "balance")
 	succeed("cluster", "decommission", "3", "--execute")
 	c.StartBroker(3)
 	succeed("cluster", "resume")
-	if got := decode[listedMoves](t, "cluster", "moves", "--json"); len(got.Moves)+len(got.ThrottledBrokers) > 0 {
+	if got := decode[cluster.ListedMoves](t, "cluster", "moves", "--json"); len(got.Moves)+len(got.ThrottledBrokers) > 0 {
 		t.Errorf("at the end: %+v", got)
 	}
 
@@ -115,17 +101,6 @@ func TestMovesAndTheirRefusals(t *testing.T) {
 	err = cl.Start(t.Context(), []plan.Move{{ID: state.Partitions[0].ID, From: state.Partitions[0].Replicas, To: []int32{1, 9}}}, 1e6)
 	if left, _ := cl.Throttled(t.Context()); err == nil || !strings.Contains(err.Error(), "not alive") || len(left) > 0 {
 		t.Errorf("a move to broker 9: %v, and the brokers %v are throttled", err, left)
-	}
-}
-
-func TestProgressNamesABrokerWithoutRoomOnce(t *testing.T) {
-	var out strings.Builder
-	view := newMoveView(&out, nil)
-	for _, full := range [][]int32{{3}, nil, {3}} {
-		view.show(time.Now(), moves.Progress{NoRoom: full})
-	}
-	if strings.Count(out.String(), "no room for the rest of the moves on broker 3") != 1 {
-		t.Errorf("the progress is %q", out.String())
 	}
 }
 
@@ -152,8 +127,8 @@ func awaitTopic(t *testing.T, c *brokertest.Cluster, topic string, partitions in
 // slowMoves starts three brokers with the topic ballast on broker 1. A throttle of 1kB holds its moves back for minutes.
 func slowMoves(t *testing.T) (*brokertest.Cluster, moves.Cluster) {
 	c := brokertest.Start(t, brokertest.Brokers(3), brokertest.Property("replica.fetch.max.bytes", "20000"))
-	t.Setenv(fileVariable, "")
-	t.Setenv(serversVariable, c.Addr)
+	t.Setenv(connect.FileVariable, "")
+	t.Setenv(connect.ServersVariable, c.Addr)
 	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(c.Addr, ",")...), kgo.MetadataMinAge(50*time.Millisecond), kgo.UnknownTopicRetries(-1),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(20_000))
 	if err != nil {
@@ -195,10 +170,10 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 	if _, taken, err := cl.Release(t.Context()); err != nil || !taken {
 		t.Errorf("the throttle was removed during a move: %v", err)
 	}
-	if got := decode[listedMoves](t, "cluster", "moves", "--json"); len(got.Moves) != 1 || got.Moves[0].To[0] != int32(2+winner) || len(got.ThrottledBrokers) != 2 {
+	if got := decode[cluster.ListedMoves](t, "cluster", "moves", "--json"); len(got.Moves) != 1 || got.Moves[0].To[0] != int32(2+winner) || len(got.ThrottledBrokers) != 2 {
 		t.Errorf("the plan for broker %d has won, but: %+v", 2+winner, got)
 	}
-	decode[endedMoves](t, "cluster", "resume", "--throttle", "100MB", "--json")
+	decode[cluster.EndedMoves](t, "cluster", "resume", "--throttle", "100MB", "--json")
 	if err := cl.Start(t.Context(), ballastMove(1, int32(3-winner)), 1000); err == nil || !strings.Contains(err.Error(), "since the plan was made") {
 		t.Errorf("a plan from before the move: %v", err)
 	}
@@ -224,7 +199,7 @@ func TestOnlyOneOfTwoPlansBegins(t *testing.T) {
 			t.Fatalf("with the lock of another command: %v", err)
 		}
 	}
-	decode[endedMoves](t, "cluster", "cancel", "--json")
+	decode[cluster.EndedMoves](t, "cluster", "cancel", "--json")
 	if got := run(t, "", "config", "describe", "broker"); got.code != 0 || strings.Contains(got.out, "gracchus.moves") || strings.Contains(got.out, "throttled") {
 		t.Errorf("at the end: %+v", got)
 	}
@@ -236,7 +211,7 @@ func TestTargetThatDiesDuringAMove(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.StopBroker(3)
-	t.Setenv(serversVariable, strings.Split(c.Addr, ",")[0])
+	t.Setenv(connect.ServersVariable, strings.Split(c.Addr, ",")[0])
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(20 * time.Millisecond) {
 		if got := run(t, "", "cluster", "moves"); strings.Contains(got.err, "Moves wait for broker 3") {
 			break
@@ -244,10 +219,10 @@ func TestTargetThatDiesDuringAMove(t *testing.T) {
 			t.Fatalf("with the target down: %+v", got)
 		}
 	}
-	if got := decode[endedMoves](t, "cluster", "cancel", "--json"); len(got.Moves) != 1 || !slices.Equal(got.ThrottledBrokers, []int32{3}) {
+	if got := decode[cluster.EndedMoves](t, "cluster", "cancel", "--json"); len(got.Moves) != 1 || !slices.Equal(got.ThrottledBrokers, []int32{3}) {
 		t.Errorf("the cancellation: %+v", got)
 	}
-	if got := decode[executedPlan](t, "topic", "move", "ballast", "--from", "1", "--execute", "--json"); !got.Finished || len(got.Moves) != 1 || !slices.Equal(got.Moves[0].To, []int32{2}) {
+	if got := decode[cluster.ExecutedPlan](t, "topic", "move", "ballast", "--from", "1", "--execute", "--json"); !got.Finished || len(got.Moves) != 1 || !slices.Equal(got.Moves[0].To, []int32{2}) {
 		t.Errorf("the next plan: %+v", got)
 	}
 	if got := run(t, "", "consume", "ballast", "--exit"); len(got.out) != 200*10_001 {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
@@ -27,7 +29,7 @@ type testBroker struct {
 // startAroundEmbedded starts a broker in each rack. Broker 1 runs the ZooKeeper, and the commands ask broker 2.
 func startAroundEmbedded(t *testing.T, racks ...string) map[int]testBroker {
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(fileVariable, "")
+	t.Setenv(connect.FileVariable, "")
 	sockets := map[string]net.Listener{}
 	reserve := func() string {
 		socket, err := net.Listen("tcp", "127.0.0.1:0")
@@ -48,7 +50,7 @@ func startAroundEmbedded(t *testing.T, racks ...string) map[int]testBroker {
 		case 0:
 			given["zookeeper.connect"], given["gracchus.zookeeper.listen"] = "embedded", zooKeeper
 		case 1:
-			t.Setenv(serversVariable, address)
+			t.Setenv(connect.ServersVariable, address)
 		}
 		settings, _, err := config.Parse(given)
 		if err != nil {
@@ -94,8 +96,8 @@ func TestBrokerThatRunsZooKeeper(t *testing.T) {
 	safeToStop(1, http.StatusServiceUnavailable, "this broker runs the only ZooKeeper of broker 2; no partition would fall")
 	safeToStop(1, http.StatusServiceUnavailable, "new idempotent producers may be unable to start")
 	safeToStop(2, http.StatusOK, "safe to stop")
-	refused(t, exitFailed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "1", "--execute")
-	refused(t, exitFailed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "2", "1")
+	refused(t, exit.Failed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "1", "--execute")
+	refused(t, exit.Failed, "broker 1 runs the cluster's only ZooKeeper", "cluster", "decommission", "2", "1")
 	mustRun(t, "cluster", "decommission", "2")
 
 	mustRun(t, "topic", "create", "events", "--replication-factor", "2")

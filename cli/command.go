@@ -1,10 +1,37 @@
-// Package cli has the commands of the program, one file for each.
+// Package cli has the program's root command. The packages below it have the other commands.
 package cli
 
 import (
+	"errors"
+	"fmt"
+	"io"
 	"os"
+	"runtime"
 
 	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/acl"
+	"github.com/gracchus-mq/gracchus/cli/backup"
+	"github.com/gracchus-mq/gracchus/cli/cluster"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/config"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/doctor"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/group"
+	"github.com/gracchus-mq/gracchus/cli/kafkatools"
+	"github.com/gracchus-mq/gracchus/cli/local"
+	"github.com/gracchus-mq/gracchus/cli/logdump"
+	"github.com/gracchus-mq/gracchus/cli/manual"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/cli/records"
+	"github.com/gracchus-mq/gracchus/cli/relay"
+	"github.com/gracchus-mq/gracchus/cli/server"
+	"github.com/gracchus-mq/gracchus/cli/token"
+	"github.com/gracchus-mq/gracchus/cli/topic"
+	"github.com/gracchus-mq/gracchus/cli/txn"
+	"github.com/gracchus-mq/gracchus/cli/user"
+	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
 // Command returns the program's root command.
@@ -16,25 +43,64 @@ func Command() *cobra.Command {
 		SilenceErrors: true, SilenceUsage: true,
 	}
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.AddCommand(startCommand())
-	root.AddCommand(statusCommand(), doctorCommand(), completionCommand(), manCommand())
-	root.AddCommand(reloadCommand(), zooKeeperCommand(), kafkaToolCommand(Command), kafkaBrokersCommand())
-	root.AddCommand(userCommand(), backupCommand(), restoreCommand(), checkMigrationCommand())
-	produce := produceCommand()
-	root.AddCommand(topicCommand(), relayCommand(), produce, consumeCommand(), groupCommand(), configCommand(), aclCommand())
-	root.AddCommand(clusterCommand(), txnCommand(), tokenCommand(), versionCommand())
-	root.AddCommand(localCommand(), logCommand(), protectZnodesCommand())
+	root.AddCommand(server.StartCommand())
+	root.AddCommand(server.StatusCommand(), doctor.Command(), manual.CompletionCommand(), manual.ManCommand())
+	root.AddCommand(server.ReloadCommand(), server.ZooKeeperCommand(), kafkatools.Command(Command), kafkatools.BrokersCommand())
+	root.AddCommand(user.Command(), backup.Command(), backup.RestoreCommand(), doctor.MigrationCommand())
+	produce := records.ProduceCommand()
+	root.AddCommand(topic.Command(), relay.Command(), produce, records.ConsumeCommand(), group.Command(), config.Command(), acl.Command())
+	root.AddCommand(cluster.Command(), txn.Command(), token.Command(), versionCommand())
+	root.AddCommand(local.Command(), logdump.Command(), server.ProtectZnodesCommand())
 	addVersionFlag(root)
 	root.PersistentPreRun = func(cmd *cobra.Command, _ []string) {
 		if cmd.Name() == cobra.ShellCompRequestCmd {
 			produce.DisableFlagParsing = false // otherwise cobra does not complete its flags
 		}
 	}
-	checkHelpTopic(root)
-	checkNumberFlags(root)
-	markUsageErrors(root)
-	if tool := kafkaToolName(os.Args[0]); tool != "" {
+	cmdline.CheckHelpTopic(root)
+	cmdline.CheckNumberFlags(root)
+	cmdline.MarkUsageErrors(root)
+	if tool := kafkatools.Name(os.Args[0]); tool != "" {
 		root.SetArgs(append([]string{"kafka-tool", tool}, os.Args[1:]...))
 	}
 	return root
+}
+
+func versionCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:   "version",
+		Short: "Print the version and what it was built from",
+		Args:  cobra.NoArgs,
+		Run:   func(cmd *cobra.Command, _ []string) { printVersion(cmd) },
+	}
+}
+
+// addVersionFlag adds --version. Cobra's own flag needs text/template for another text, and then the linker keeps
+// all unused methods.
+func addVersionFlag(root *cobra.Command) {
+	wanted := root.Flags().Bool("version", false, "print the version")
+	root.RunE = func(cmd *cobra.Command, args []string) error {
+		if !*wanted {
+			return cmdline.NeedsCommand(cmd, args)
+		}
+		printVersion(cmd)
+		return nil
+	}
+}
+
+func printVersion(cmd *cobra.Command) {
+	fmt.Fprintf(cmd.OutOrStdout(), "gracchus %s (%s), compatible with Kafka 3.9\n", release.Version(), runtime.Version())
+}
+
+// Fail prints the error of a command on one line, and returns the program's exit code.
+func Fail(out io.Writer, err error) int {
+	err = cmdline.MarkUnknownCommand(err)
+	var own *exit.Error
+	if !errors.As(err, &own) {
+		own = &exit.Error{Code: exit.Failed, Err: err}
+	}
+	if own.Err != nil {
+		fmt.Fprintln(out, "gracchus:", output.Printable(connect.PlainMissingRequest(output.OneLine(err))))
+	}
+	return own.Code
 }

@@ -9,7 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/config"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/group"
+	"github.com/gracchus-mq/gracchus/cli/records"
+	"github.com/gracchus-mq/gracchus/cli/topic"
 )
 
 // result is what a command has printed, and its exit code.
@@ -63,14 +70,14 @@ func decode[T any](t *testing.T, args ...string) (value T) {
 func useBroker(t *testing.T, properties ...string) *brokertest.Cluster {
 	t.Helper()
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(fileVariable, "")
+	t.Setenv(connect.FileVariable, "")
 	var opts []brokertest.Option
 	for _, p := range properties {
 		name, value, _ := strings.Cut(p, "=")
 		opts = append(opts, brokertest.Property(name, value))
 	}
 	c := brokertest.Start(t, opts...)
-	t.Setenv(serversVariable, c.Addr)
+	t.Setenv(connect.ServersVariable, c.Addr)
 	return c
 }
 
@@ -78,32 +85,32 @@ func TestTopics(t *testing.T) {
 	useBroker(t)
 	expect(t, "", "", "topic", "list")
 	expect(t, "created topic orders with 3 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "3", "--config", "cleanup.policy=compact,delete")
-	refused(t, exitExists, "topic orders exists already", "topic", "create", "orders")
+	refused(t, exit.Exists, "topic orders exists already", "topic", "create", "orders")
 	expect(t, "topic orders exists already\ncreated topic more with 1 partition and 1 replica\n", "", "topic", "create", "orders", "more", "--if-not-exists")
-	refused(t, exitFailed, "larger than available brokers", "topic", "create", "many", "--replication-factor", "2")
-	refused(t, exitFailed, "characters other than", "topic", "create", "a b")
-	refused(t, exitUsage, "--config \"x\" is not accepted", "topic", "create", "a", "--config", "x")
+	refused(t, exit.Failed, "larger than available brokers", "topic", "create", "many", "--replication-factor", "2")
+	refused(t, exit.Failed, "characters other than", "topic", "create", "a b")
+	refused(t, exit.Usage, "--config \"x\" is not accepted", "topic", "create", "a", "--config", "x")
 
 	expect(t, "more\t1\t1\norders\t3\t1\n", "", "topic", "list")
 	expect(t, "more\norders\n", "", "topic", "list", "--quiet")
-	if got := decode[[]listedTopic](t, "topic", "list", "--json"); len(got) != 2 || got[1] != (listedTopic{"orders", 3, 1, false}) {
+	if got := decode[[]topic.Listed](t, "topic", "list", "--json"); len(got) != 2 || got[1] != (topic.Listed{Name: "orders", Partitions: 3, ReplicationFactor: 1, Internal: false}) {
 		t.Errorf("as JSON: %+v", got)
 	}
 	expect(t, "topic orders has 4 partitions\n", "", "topic", "alter", "orders", "--partitions", "4")
-	refused(t, exitFailed, "orders", "topic", "alter", "orders", "--partitions", "2")
-	refused(t, exitNotFound, "there is no topic other", "topic", "alter", "other", "--partitions", "2")
+	refused(t, exit.Failed, "orders", "topic", "alter", "orders", "--partitions", "2")
+	refused(t, exit.NotFound, "there is no topic other", "topic", "alter", "other", "--partitions", "2")
 
 	expect(t, "", "1\n2\n", "produce", "orders", "--partition", "1", "--key", "k")
 	expect(t, "orders\t0\t1\t1\t1\t0\t0\norders\t1\t1\t1\t1\t0\t2\norders\t2\t1\t1\t1\t0\t0\norders\t3\t1\t1\t1\t0\t0\n", "", "topic", "describe", "orders")
-	got := decode[[]describedTopic](t, "topic", "describe", "orders", "--json")
+	got := decode[[]topic.Described](t, "topic", "describe", "orders", "--json")
 	if len(got) != 1 || got[0].Config["cleanup.policy"] != "compact,delete" || len(got[0].Config) != 1 || *got[0].Partitions[1].EndOffset != 2 || len(got[0].ID) != 22 {
 		t.Errorf("as JSON: %+v", got)
 	}
 	expect(t, "", "", "topic", "describe", "--under-replicated-partitions")
-	refused(t, exitNotFound, "there is no topic other", "topic", "describe", "other")
+	refused(t, exit.NotFound, "there is no topic other", "topic", "describe", "other")
 
 	expect(t, "deleted topic more\n", "", "topic", "delete", "more")
-	refused(t, exitNotFound, "there is no topic more", "topic", "delete", "more")
+	refused(t, exit.NotFound, "there is no topic more", "topic", "delete", "more")
 	expect(t, "", "", "topic", "delete", "more", "--if-exists")
 }
 
@@ -111,14 +118,14 @@ func TestGroups(t *testing.T) {
 	useBroker(t)
 	expect(t, "created topic orders with 2 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "2")
 	expect(t, "", "a\nb\nc\n", "produce", "orders", "--partition", "1")
-	refused(t, exitNotFound, "there is no group billing", "group", "describe", "billing")
+	refused(t, exit.NotFound, "there is no group billing", "group", "describe", "billing")
 	expect(t, "a\nb\n", "", "consume", "orders", "--group", "billing", "--from-beginning", "--max-messages", "2")
 
 	expect(t, "billing\tEmpty\tconsumer\n", "", "group", "list")
 	expect(t, "billing\n", "", "group", "list", "--quiet", "--state", "empty")
 	expect(t, "", "", "group", "list", "--state", "Stable")
 	expect(t, "billing\torders\t1\t2\t3\t1\t-\t-\t-\n", "", "group", "describe", "billing")
-	if got := decode[[]describedGroup](t, "group", "describe", "billing", "--json"); len(got) != 1 || got[0].Lag != 1 || *got[0].Partitions[0].Offset != 2 {
+	if got := decode[[]group.Described](t, "group", "describe", "billing", "--json"); len(got) != 1 || got[0].Lag != 1 || *got[0].Partitions[0].Offset != 2 {
 		t.Errorf("as JSON: %+v", got)
 	}
 	// The group goes on behind what was printed.
@@ -133,19 +140,19 @@ func TestGroups(t *testing.T) {
 	expect(t, "orders\t1\t0\t2\t1\n", "", "group", "reset-offsets", "billing", "--topic", "orders:1", "--shift-by", "2")
 	expect(t, "orders\t0\t-\t0\t0\norders\t1\t0\t3\t0\n", "", "group", "reset-offsets", "billing", "--topic", "orders", "--to-offset", "99")
 	expect(t, "orders\t1\t0\t0\t3\n", "", "group", "reset-offsets", "billing", "--topic", "orders:1", "--by-duration", "1h")
-	refused(t, exitUsage, "needs one of --to-earliest", "group", "reset-offsets", "billing", "--all-topics")
-	refused(t, exitUsage, "takes only one of --to-earliest, --to-latest", "group", "reset-offsets", "billing", "--all-topics", "--to-earliest", "--to-latest")
-	refused(t, exitNotFound, "has no partition 7", "group", "reset-offsets", "billing", "--topic", "orders:7", "--to-latest")
-	refused(t, exitNotFound, "there is no topic other", "group", "reset-offsets", "billing", "--topic", "other", "--to-latest")
+	refused(t, exit.Usage, "needs one of --to-earliest", "group", "reset-offsets", "billing", "--all-topics")
+	refused(t, exit.Usage, "takes only one of --to-earliest, --to-latest", "group", "reset-offsets", "billing", "--all-topics", "--to-earliest", "--to-latest")
+	refused(t, exit.NotFound, "has no partition 7", "group", "reset-offsets", "billing", "--topic", "orders:7", "--to-latest")
+	refused(t, exit.NotFound, "there is no topic other", "group", "reset-offsets", "billing", "--topic", "other", "--to-latest")
 
 	// The members that are left have nothing more to read.
-	quiet = 200 * time.Millisecond
-	defer func() { quiet = quietForUsers }()
+	records.Quiet = 200 * time.Millisecond
+	defer func() { records.Quiet = records.QuietForUsers }()
 	expect(t, "a\nb\nc\n", "", "consume", "orders", "--group", "billing", "--exit")
 	expect(t, "", "", "consume", "orders", "--group", "billing", "--exit")
 
 	expect(t, "deleted group billing\n", "", "group", "delete", "billing")
-	refused(t, exitNotFound, "there is no group billing", "group", "delete", "billing")
+	refused(t, exit.NotFound, "there is no group billing", "group", "delete", "billing")
 }
 
 func TestConfigs(t *testing.T) {
@@ -158,8 +165,8 @@ func TestConfigs(t *testing.T) {
 	if got := run(t, "", "config", "describe", "topic", "orders", "--all"); !strings.Contains(got.out, "topic orders\tsegment.bytes\t1073741824\tdefault\n") {
 		t.Errorf("with --all: %q", got.out)
 	}
-	refused(t, exitFailed, "retention.ms", "config", "alter", "topic", "orders", "--add-config", "retention.ms=x")
-	refused(t, exitNotFound, "there is no topic other", "config", "describe", "topic", "other")
+	refused(t, exit.Failed, "retention.ms", "config", "alter", "topic", "orders", "--add-config", "retention.ms=x")
+	refused(t, exit.NotFound, "there is no topic other", "config", "describe", "topic", "other")
 
 	expect(t, "changed the configuration of broker (default)\n", "", "config", "alter", "broker", "--default", "--add-config", "log.cleaner.threads=2")
 	expect(t, "broker (default)\tlog.cleaner.threads\t2\tall brokers\nbroker 1\tlog.cleaner.threads\t2\tall brokers\n", "", "config", "describe", "broker")
@@ -179,8 +186,8 @@ func TestConfigs(t *testing.T) {
 	if now := level("broker-loggers"); before == "" || before == "ERROR" || now != "ERROR" {
 		t.Errorf("the level was %q and is %q", before, now)
 	}
-	shown := decode[[]describedConfig](t, "config", "describe", "broker-logger", "1", "--json")
-	if len(shown) != 1 || *shown[0].Entity["broker-logger"] != "1" || !slices.ContainsFunc(shown[0].Config, func(v describedValue) bool {
+	shown := decode[[]config.Described](t, "config", "describe", "broker-logger", "1", "--json")
+	if len(shown) != 1 || *shown[0].Entity["broker-logger"] != "1" || !slices.ContainsFunc(shown[0].Config, func(v config.DescribedValue) bool {
 		return v.Name == logger && *v.Value == "ERROR" && v.Source == "broker"
 	}) {
 		t.Errorf("as JSON: %+v", shown)
@@ -189,8 +196,8 @@ func TestConfigs(t *testing.T) {
 	if now := level("broker-logger", "1"); now == "ERROR" {
 		t.Error("the level is still there")
 	}
-	refused(t, exitFailed, "not a supported log level", "config", "alter", "broker-logger", "1", "--add-config", logger+"=LOUD")
-	refused(t, exitFailed, "loggers of broker 1: Logger no.such does not exist!", "config", "alter", "broker-logger", "1", "--add-config", "no.such=INFO")
+	refused(t, exit.Failed, "not a supported log level", "config", "alter", "broker-logger", "1", "--add-config", logger+"=LOUD")
+	refused(t, exit.Failed, "loggers of broker 1: Logger no.such does not exist!", "config", "alter", "broker-logger", "1", "--add-config", "no.such=INFO")
 
 	expect(t, "changed the configuration of user alice, client app\n", "", "config", "alter", "user", "alice", "client", "app", "--add-config", "producer_byte_rate=1048576")
 	expect(t, "changed the configuration of user (default)\n", "", "config", "alter", "user", "--default", "--add-config", "request_percentage=12.5")
@@ -206,7 +213,7 @@ func TestConfigs(t *testing.T) {
 		"which broker's loggers?":     {"config", "alter", "broker-logger", "--add-config", "root=INFO"},
 		"only a user and a client":    {"config", "describe", "topic", "orders", "user", "bob"},
 	} {
-		refused(t, exitUsage, message, args...)
+		refused(t, exit.Usage, message, args...)
 	}
 }
 
@@ -216,9 +223,9 @@ func TestConfigsOfOldBrokers(t *testing.T) {
 	expect(t, "created topic orders with 1 partition and 1 replica\n", "", "topic", "create", "orders", "--config", "retention.ms=1,segment.ms=2,cleanup.policy=compact")
 	command := Command()
 	command.SetContext(t.Context())
-	c := connection{timeout: time.Minute}
-	if err := c.do(command, func(ctx context.Context, cl cluster) error {
-		return topicResource("orders").replace(ctx, cl, []property{{"retention.ms", "3"}}, []string{"segment.ms"})
+	c := connect.Flags{Timeout: time.Minute}
+	if err := c.Do(command, func(ctx context.Context, cl connect.Cluster) error {
+		return admin.TopicResource("orders").Replace(ctx, cl, []admin.Property{{Name: "retention.ms", Value: "3"}}, []string{"segment.ms"})
 	}); err != nil {
 		t.Fatal(err)
 	}
@@ -232,7 +239,7 @@ func TestACLs(t *testing.T) {
 	eve := "User:eve\tDENY\tREAD\tTOPIC\t*\tLITERAL\t10.0.0.5\n"
 	expect(t, eve, "", "acl", "add", "--deny-principal", "User:eve", "--deny-host", "10.0.0.5", "--operation", "read", "--topic", "*")
 	expect(t, eve, "", "acl", "list", "--principal", "User:eve")
-	if got := decode[[]acl](t, "acl", "list", "--topic", "orders-1", "--resource-pattern-type", "match", "--json"); len(got) != 4 {
+	if got := decode[[]admin.ACL](t, "acl", "list", "--topic", "orders-1", "--resource-pattern-type", "match", "--json"); len(got) != 4 {
 		t.Errorf("for a topic with a prefix: %+v", got)
 	}
 	expect(t, "", "", "acl", "list", "--topic", "orders-1")
@@ -240,7 +247,7 @@ func TestACLs(t *testing.T) {
 	if got := run(t, "", "acl", "list"); strings.Count(got.out, "\n") != 3 {
 		t.Errorf("after one was removed: %q", got.out)
 	}
-	refused(t, exitNotFound, "no such ACLs", "acl", "remove", "--group", "billing")
+	refused(t, exit.NotFound, "no such ACLs", "acl", "remove", "--group", "billing")
 	for message, args := range map[string][]string{
 		"name a resource":          {"--allow-principal", "User:a"},
 		"write User:alice":         {"--allow-principal", "alice", "--cluster"},
@@ -248,23 +255,23 @@ func TestACLs(t *testing.T) {
 		`--operation "Fly"`:        {"--allow-principal", "User:a", "--operation", "Fly", "--cluster"},
 		"say for whom the ACL is":  {"--topic", "t"},
 	} {
-		refused(t, exitUsage, message, append([]string{"acl", "add"}, args...)...)
+		refused(t, exit.Usage, message, append([]string{"acl", "add"}, args...)...)
 	}
 }
 
 func TestWithoutACLs(t *testing.T) {
 	useBroker(t)
-	refused(t, exitFailed, "the brokers have no ACLs", "acl", "list")
+	refused(t, exit.Failed, "the brokers have no ACLs", "acl", "list")
 }
 
 func TestMistakes(t *testing.T) {
-	t.Setenv(serversVariable, "127.0.0.1:1")
-	refused(t, exitUnreachable, "no broker listens at 127.0.0.1:1", "topic", "list")
-	refused(t, exitUsage, "unknown flag: --partition", "topic", "create", "a", "--partition=1")
-	refused(t, exitUsage, "needs the name of a topic", "topic", "create")
-	refused(t, exitUsage, `has no command "lst"`, "topic", "lst")
-	refused(t, exitUsage, "is not the address of a broker", "topic", "list", "-b", "a:b:c")
-	refused(t, exitUsage, "cannot read the properties file", "topic", "list", "--command-config", "/no/such/file")
+	t.Setenv(connect.ServersVariable, "127.0.0.1:1")
+	refused(t, exit.Unreachable, "no broker listens at 127.0.0.1:1", "topic", "list")
+	refused(t, exit.Usage, "unknown flag: --partition", "topic", "create", "a", "--partition=1")
+	refused(t, exit.Usage, "needs the name of a topic", "topic", "create")
+	refused(t, exit.Usage, `has no command "lst"`, "topic", "lst")
+	refused(t, exit.Usage, "is not the address of a broker", "topic", "list", "-b", "a:b:c")
+	refused(t, exit.Usage, "cannot read the properties file", "topic", "list", "--command-config", "/no/such/file")
 }
 
 func TestCompletionOfNames(t *testing.T) {

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"context"
 	"fmt"
@@ -14,8 +13,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/admin/schemas/schemastest"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 const decodedTree = `{"name":"a","children":[{"name":"b","children":[]}]}`
@@ -61,7 +61,7 @@ func TestConsumeDecodes(t *testing.T) {
 		t.Errorf("%d requests without a registry", n)
 	}
 
-	t.Setenv(fileVariable, file)
+	t.Setenv(connect.FileVariable, file)
 	has(decodedTree+"\nplain\n", 0, "--decode")
 	has("\t\"order-17\"\t"+decodedTree+"\n", 0, "-f", "text", "--decode")
 	lines := has(`"valueSchema":{"id":8,"format":"Protobuf"},"valueDecoded":`+decodedTree, 0, "-f", "json", "--decode").out
@@ -85,14 +85,14 @@ func TestConsumeDecodes(t *testing.T) {
 
 	cut := value[:len(value)-1]
 	produceZstd(t, &kgo.Record{Topic: "orders", Value: cut}, &kgo.Record{Topic: "orders", Value: cut}, &kgo.Record{Topic: "orders", Value: value})
-	got := has(fmt.Sprintf("plain\n%s\n%[1]s\n%s\n", cut, decodedTree), exitFailed, "--decode")
-	has("\t[schema 8] \\x00", exitFailed, "-f", "text", "--decode")
+	got := has(fmt.Sprintf("plain\n%s\n%[1]s\n%s\n", cut, decodedTree), exit.Failed, "--decode")
+	has("\t[schema 8] \\x00", exit.Failed, "-f", "text", "--decode")
 	if !strings.Contains(got.err, "the value at offset 2 of partition 0 of orders: the record does not fit schema 8") || strings.Count(got.err, "warning") != 1 || !strings.Contains(got.err, "schemas: 2;") {
 		t.Errorf("records that do not fit: %s", got.err)
 	}
 	registry.Hang()
 	slow := writeClientFile(t, "schema.registry.url="+registry.URL, "schema.registry.timeout.ms=50", "schema.registry.ssl.truststore.location="+registry.CAFile)
-	if got := has(unchanged, exitFailed, "--decode", "--command-config", slow); !strings.Contains(got.err, "did not respond within 50ms") {
+	if got := has(unchanged, exit.Failed, "--decode", "--command-config", slow); !strings.Contains(got.err, "did not respond within 50ms") {
 		t.Errorf("a slow registry: %s", got.err)
 	}
 }
@@ -123,36 +123,17 @@ func TestInterruptedWhileDecoding(t *testing.T) {
 }
 
 func TestRegistryMistakes(t *testing.T) {
-	t.Setenv(fileVariable, "")
-	t.Setenv(serversVariable, strings.TrimPrefix(schemastest.Start(t, false).URL, "http://")) // no command gets so far
-	refused(t, exitUsage, "http or https URLs", "consume", "t", "--schema-registry", "localhost:8081")
-	refused(t, exitUsage, "cannot be combined", "consume", "t", "--schema-registry", "http://localhost:8081", "--raw")
-	refused(t, exitUsage, "--decode needs schema.registry.url", "consume", "t", "--decode")
+	t.Setenv(connect.FileVariable, "")
+	t.Setenv(connect.ServersVariable, strings.TrimPrefix(schemastest.Start(t, false).URL, "http://")) // no command gets so far
+	refused(t, exit.Usage, "http or https URLs", "consume", "t", "--schema-registry", "localhost:8081")
+	refused(t, exit.Usage, "cannot be combined", "consume", "t", "--schema-registry", "http://localhost:8081", "--raw")
+	refused(t, exit.Usage, "--decode needs schema.registry.url", "consume", "t", "--decode")
 	for line, want := range map[string]string{
 		"basic.auth.user.info=secret":                      "user:password",
 		"schema.registry.timeout.ms=soon":                  "schema.registry.timeout.ms",
 		"schema.registry.ssl.truststore.location=/missing": "/missing",
 		"schema.registry.ssl.cipher.suites=x":              "is not supported",
 	} {
-		refused(t, exitUsage, want, "consume", "t", "--decode", "--command-config", writeClientFile(t, "schema.registry.url=https://localhost:8081", line))
-	}
-}
-
-// Decoded strings come from others, like all contents.
-func TestDecodedRecordsOnATerminal(t *testing.T) {
-	var out bytes.Buffer
-	p := &recordPrinter{out: bufio.NewWriter(&out)}
-	p.writeShown(nil, &schemas.Decoded{JSON: []byte("\"\u009b31m\u202eä\"")})
-	if err := p.flush(); err != nil || out.String() != `"\u009b31m\u202eä"` {
-		t.Errorf("printed %q, %v", out.String(), err)
-	}
-}
-
-func TestSchemaIDOnATerminal(t *testing.T) {
-	var out bytes.Buffer
-	p := &recordPrinter{out: bufio.NewWriter(&out), isTerminal: true}
-	p.writeShown([]byte("a"), &schemas.Decoded{ID: 7, Err: schemas.ErrNoRegistry})
-	if err := p.flush(); err != nil || out.String() != "[schema 7] a" {
-		t.Errorf("printed %q, %v", out.String(), err)
+		refused(t, exit.Usage, want, "consume", "t", "--decode", "--command-config", writeClientFile(t, "schema.registry.url=https://localhost:8081", line))
 	}
 }

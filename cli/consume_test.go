@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"os"
@@ -19,14 +18,19 @@ import (
 
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/group"
+	"github.com/gracchus-mq/gracchus/cli/records"
+	"github.com/gracchus-mq/gracchus/cli/topic"
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 )
 
 const shortQuiet = 200 * time.Millisecond
 
 func shortenQuiet(t *testing.T) {
-	quiet = shortQuiet
-	t.Cleanup(func() { quiet = quietForUsers })
+	records.Quiet = shortQuiet
+	t.Cleanup(func() { records.Quiet = records.QuietForUsers })
 }
 
 func TestNewGroupWithExitBeginsWithOldest(t *testing.T) {
@@ -42,7 +46,7 @@ func TestNewGroupWithExitBeginsWithOldest(t *testing.T) {
 // before they are compressed.
 func produceZstd(t *testing.T, records ...*kgo.Record) {
 	t.Helper()
-	cfg, err := client.Load(os.Getenv(serversVariable), "")
+	cfg, err := client.Load(os.Getenv(connect.ServersVariable), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +69,7 @@ func TestBatchLimitOfConsume(t *testing.T) {
 	produceZstd(t, &kgo.Record{Topic: "zeros", Value: make([]byte, 33<<20)})
 	for _, flags := range [][]string{nil, {"--group", "g"}} {
 		got := run(t, "", append([]string{"consume", "zeros", "--exit"}, flags...)...)
-		if got.code != exitFailed || got.out != "before\n" || !strings.Contains(got.err, "offset 1") || !strings.Contains(got.err, "--max-batch-bytes") {
+		if got.code != exit.Failed || got.out != "before\n" || !strings.Contains(got.err, "offset 1") || !strings.Contains(got.err, "--max-batch-bytes") {
 			t.Errorf("%q: exit code %d, %d bytes, %s", flags, got.code, len(got.out), got.err)
 		}
 	}
@@ -83,7 +87,7 @@ func TestBatchLimitOfConsume(t *testing.T) {
 	wantAll()
 
 	produceZstd(t, &kgo.Record{Topic: "headers", Headers: make([]kgo.RecordHeader, 600_000)})
-	refused(t, exitFailed, "600000 headers", "consume", "headers", "--exit")
+	refused(t, exit.Failed, "600000 headers", "consume", "headers", "--exit")
 }
 
 // heapWatcher is an output that measures the live heap at its first write and after every 32 MiB.
@@ -182,7 +186,7 @@ func TestGroupMembersHandOver(t *testing.T) {
 	exchange("a")
 	leaveSecond := join()
 	for {
-		g := decode[[]describedGroup](t, "group", "describe", "g", "--json")[0]
+		g := decode[[]group.Described](t, "group", "describe", "g", "--json")[0]
 		if len(g.Members) == 2 && g.Members[0].Partitions == 1 && g.Members[1].Partitions == 1 {
 			break
 		}
@@ -192,7 +196,7 @@ func TestGroupMembersHandOver(t *testing.T) {
 	leaveFirst()
 	exchange("c")
 	leaveSecond()
-	if g := decode[[]describedGroup](t, "group", "describe", "g", "--json")[0]; g.Lag != 0 || len(g.Partitions) != 2 {
+	if g := decode[[]group.Described](t, "group", "describe", "g", "--json")[0]; g.Lag != 0 || len(g.Partitions) != 2 {
 		t.Errorf("the members did not commit all: %+v", g)
 	}
 }
@@ -257,7 +261,7 @@ func TestCommittedOffsetAfterTheEnd(t *testing.T) {
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 99, -1)
 	for _, group := range []string{"ends", "waits"} {
-		if err := awaitCoordinator(t.Context(), func() error { return kadm.NewClient(cl).CommitAllOffsets(t.Context(), group, offsets) }); err != nil {
+		if err := connect.AwaitCoordinator(t.Context(), func() error { return kadm.NewClient(cl).CommitAllOffsets(t.Context(), group, offsets) }); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -269,15 +273,15 @@ func TestCommittedOffsetAfterTheEnd(t *testing.T) {
 // A partition without a leader holds up no other one, and is read when it is back.
 func TestGroupWithOfflinePartition(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Brokers(3))
-	t.Setenv(fileVariable, "")
-	t.Setenv(serversVariable, strings.Join(c.Addrs, ","))
+	t.Setenv(connect.FileVariable, "")
+	t.Setenv(connect.ServersVariable, strings.Join(c.Addrs, ","))
 	expect(t, "created topic orders with 3 partitions and 1 replica\n", "", "topic", "create", "orders", "--partitions", "3", "--replication-factor", "1")
 	awaitTopic(t, c, "orders", 3)
 	for _, partition := range []string{"0", "1", "2"} {
 		expect(t, "", partition, "produce", "orders", "--partition", partition)
 	}
-	offline := decode[[]describedTopic](t, "topic", "describe", "orders", "--json")[0].Partitions[0].Replicas[0]
-	refused(t, exitNotFound, "there is no group g", "group", "describe", "g") // creates the offsets topic, which needs all brokers
+	offline := decode[[]topic.Described](t, "topic", "describe", "orders", "--json")[0].Partitions[0].Replicas[0]
+	refused(t, exit.NotFound, "there is no group g", "group", "describe", "g") // creates the offsets topic, which needs all brokers
 	c.StopBroker(int(offline))
 	lines := startConsumer(t, "orders", "--group", "g", "--from-beginning")
 	for range 2 {
@@ -287,29 +291,4 @@ func TestGroupWithOfflinePartition(t *testing.T) {
 	}
 	c.StartBroker(int(offline))
 	wantLine(t, lines, "0")
-}
-
-// Long contents are escaped in pieces. No character may break at the end of a piece.
-func TestLongContentsArePrintedWhole(t *testing.T) {
-	for shift := range 4 {
-		value := strings.Repeat("x", shift) + strings.Repeat("😀é\x00\"\\\u2028\x7f\t<", 3000)
-		var asJSON, asText, want strings.Builder
-		for format, out := range map[string]io.Writer{"json": &asJSON, "text": &asText} {
-			p, err := newRecordPrinter(out, format, "\n", false)
-			if err != nil || p.print(&kgo.Record{Topic: "t", Value: []byte(value)}) != nil || p.flush() != nil {
-				t.Fatal(err)
-			}
-		}
-		encoder := json.NewEncoder(&want)
-		encoder.SetEscapeHTML(false)
-		if err := encoder.Encode(value); err != nil {
-			t.Fatal(err)
-		}
-		if asJSON.String() != `{"topic":"t","partition":0,"offset":0,"key":null,"value":`+strings.TrimSpace(want.String())+"}\n" {
-			t.Errorf("shifted by %d, the JSON is not that of package json: %.200s", shift, &asJSON)
-		}
-		if asText.String() != "0\t0\t-\t-\t"+printable(value)+"\n" {
-			t.Errorf("shifted by %d, the text is wrong: %.200s", shift, &asText)
-		}
-	}
 }

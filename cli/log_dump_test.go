@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 func TestLogDump(t *testing.T) {
@@ -59,13 +61,13 @@ func TestLogDump(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := run(t, "", "log", "dump", segment)
-	if got.code != exitFailed || !strings.Contains(got.err, "1 damaged place") || !strings.Contains(got.out, "the batch at offset 2 has the checksum") ||
+	if got.code != exit.Failed || !strings.Contains(got.err, "1 damaged place") || !strings.Contains(got.out, "the batch at offset 2 has the checksum") ||
 		!strings.Contains(got.out, "4e4f57") || !strings.Contains(got.out, `value="NOW"`) || !strings.Contains(got.out, `value="of billing"`) {
 		t.Errorf("damaged: %+v", got)
 	}
-	refused(t, exitUsage, "--topic takes", "log", "dump", segment, "--topic", "__consumer_offset")
-	refused(t, exitUsage, "is no offset", "log", "dump", segment, "--from-offset", "-5")
-	refused(t, exitNotFound, "there is no file", "log", "dump", filepath.Join(dir, "missing"))
-	refused(t, exitFailed, "has no segment files", "log", "dump", t.TempDir())
-	refused(t, exitFailed, "is no file of a log", "log", "dump", filepath.Join(dir, "meta.properties"))
+	refused(t, exit.Usage, "--topic takes", "log", "dump", segment, "--topic", "__consumer_offset")
+	refused(t, exit.Usage, "is no offset", "log", "dump", segment, "--from-offset", "-5")
+	refused(t, exit.NotFound, "there is no file", "log", "dump", filepath.Join(dir, "missing"))
+	refused(t, exit.Failed, "has no segment files", "log", "dump", t.TempDir())
+	refused(t, exit.Failed, "is no file of a log", "log", "dump", filepath.Join(dir, "meta.properties"))
 }

@@ -51,12 +51,6 @@ func TestManualPage(t *testing.T) {
 	}
 }
 
-func TestRoffEscapes(t *testing.T) {
-	if got := roff(`.a\b -x 'y'`); got != `\&.a\eb \-x \(aqy\(aq` {
-		t.Errorf("escaped: %s", got)
-	}
-}
-
 func TestCompletion(t *testing.T) {
 	for shell, has := range map[string]string{"bash": "complete -o default", "zsh": "#compdef gracchus", "fish": "complete -c gracchus"} {
 		if script := outputOf(t, "completion", shell); !strings.Contains(script, has) {

@@ -4,6 +4,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 func TestVersionFlag(t *testing.T) {
@@ -23,7 +25,7 @@ func TestWrongArgumentsExitWith2(t *testing.T) {
 		"completion cmd":  `"cmd"`,
 		"version extra":   `"extra"`,
 	} {
-		refused(t, exitUsage, message, strings.Fields(args)...)
+		refused(t, exit.Usage, message, strings.Fields(args)...)
 	}
 }
 
@@ -55,7 +57,7 @@ func TestUnknownBroker(t *testing.T) {
 	for _, args := range []string{
 		"describe broker 7", "describe broker-logger 7", "alter broker 7 --add-config log.cleaner.threads=2", "alter broker-logger 7 --add-config root=INFO", "describe broker 99999999999",
 	} {
-		refused(t, exitNotFound, "the ids of the live brokers are: 1", strings.Fields("config "+args)...)
+		refused(t, exit.NotFound, "the ids of the live brokers are: 1", strings.Fields("config "+args)...)
 	}
 }
 
@@ -72,27 +74,5 @@ func TestResetOffsetsOfUnknownGroup(t *testing.T) {
 	}
 	if got := run(t, "", reset...); got.code != 0 || got.err != "" {
 		t.Errorf("a group that exists: exit code %d, %s", got.code, got.err)
-	}
-}
-
-// Chinese characters and emoji take two columns of a terminal, and combining marks take none.
-func TestTableWithWideCharacters(t *testing.T) {
-	t.Setenv("TERM", "dumb")
-	var out strings.Builder
-	table := newTable(&out, "GROUP", "STATE")
-	table.width = 17
-	for _, name := range []string{"订单", "e\u0301", "👩‍👩‍👧", "一二三四五六七八"} {
-		table.add(name, "Empty")
-	}
-	if err := table.print(); err != nil {
-		t.Fatal(err)
-	}
-	want := "GROUP       STATE\n" +
-		"订单        Empty\n" +
-		"e\u0301           Empty\n" +
-		"👩‍👩‍👧          Empty\n" +
-		"一二…七八   Empty\n"
-	if got := out.String(); got != want {
-		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }

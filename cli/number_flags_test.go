@@ -8,6 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 // A flag of a type that this test does not know fails it. So a new kind of number cannot keep the rules of pflag.
@@ -70,7 +72,7 @@ func TestMistakenNumbersAndTimes(t *testing.T) {
 			"1026-12-27":          "before 1970",
 			"-2":                  "2026-12-20T15:04:05Z",
 		} {
-			refused(t, exitUsage, message, strings.Fields(command+text)...)
+			refused(t, exit.Usage, message, strings.Fields(command+text)...)
 		}
 	}
 	nextYear := fmt.Sprint(time.Now().Year()+2, "-01-01")
@@ -87,7 +89,7 @@ func TestMistakenNumbersAndTimes(t *testing.T) {
 		"config alter user u --add-config request_percentage=-5": "is no limit",
 		"kafka-tool kafka-console-consumer --topic orders --from-beginning --max-messages 1 --timeout-ms 5s": "--timeout-ms",
 	} {
-		refused(t, exitUsage, message, strings.Fields(command)...)
+		refused(t, exit.Usage, message, strings.Fields(command)...)
 	}
 	expect(t, strings.Repeat("a\n", 12), "", "consume", "orders", "--exit", "--since", "18250d438000h") // that is before 1970
 	expect(t, "orders\t0\t10\t10\t2\n", "", strings.Fields(reset+"--to-current")...)

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -105,7 +107,7 @@ func TestCommandsWithOldBrokers(t *testing.T) {
 		with := func(release *kversion.Versions) result {
 			return run(t, "", append(strings.Fields(tt.command), "--bootstrap-server", startOldBroker(t, c.Addr, release))...)
 		}
-		if got := with(tt.lacks); got.code != exitFailed || !strings.Contains(got.err, "too old") || !strings.Contains(got.err, tt.says) || missingRequest.MatchString(got.err) {
+		if got := with(tt.lacks); got.code != exit.Failed || !strings.Contains(got.err, "too old") || !strings.Contains(got.err, tt.says) || connect.MissingRequest.MatchString(got.err) {
 			t.Errorf("%s: exit code %d and %q, want a plain error with %q", tt.command, got.code, got.err, tt.says)
 		}
 		if got := with(tt.has); strings.Contains(got.err, "too old") {
@@ -116,13 +118,13 @@ func TestCommandsWithOldBrokers(t *testing.T) {
 
 // Daily work needs only the requests of Kafka 0.11.
 func TestDailyWorkWithKafka011(t *testing.T) {
-	t.Setenv(serversVariable, startOldBroker(t, useBroker(t).Addr, kversion.V0_11_0()))
+	t.Setenv(connect.ServersVariable, startOldBroker(t, useBroker(t).Addr, kversion.V0_11_0()))
 	for _, command := range []string{
 		"topic create t", "produce t", "consume t --exit", "consume t --group g --from-beginning --max-messages 1", "topic describe t", "topic list",
 		"group list", "group describe g", "group reset-offsets g --all-topics --to-earliest --execute", "cluster",
 		"config alter topic t --add-config retention.ms=5000000", "config describe topic t", "topic trim t --empty --execute", "topic delete t",
 	} {
-		if got := run(t, "a\n", strings.Fields(command)...); got.code != 0 || missingRequest.MatchString(got.err) {
+		if got := run(t, "a\n", strings.Fields(command)...); got.code != 0 || connect.MissingRequest.MatchString(got.err) {
 			t.Errorf("%s: exit code %d and %q", command, got.code, got.err)
 		}
 	}

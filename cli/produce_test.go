@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 var recordPosition = regexp.MustCompile(`"topic":"[^"]*","partition":\d+,"offset":\d+,"timestamp":"20[2-9][^"]*",`)
@@ -68,12 +70,12 @@ func TestJSONRefusesWhatItWouldDrop(t *testing.T) {
 		`{"value":"a","headers":["h"]}`:                    "no value",
 		`{"value":"a","timestamp":"9999-01-01T00:00:00Z"}`: "from 1970 to 2262",
 	} {
-		if got := run(t, input, "produce", "refused", "--format", "json"); got.code != exitFailed || !strings.Contains(got.err, "line 1: ") || !strings.Contains(got.err, want) {
+		if got := run(t, input, "produce", "refused", "--format", "json"); got.code != exit.Failed || !strings.Contains(got.err, "line 1: ") || !strings.Contains(got.err, want) {
 			t.Errorf("%s: exit code %d, %s want …%s…", input, got.code, got.err, want)
 		}
 	}
 	halfPair := utf16Of(binary.LittleEndian, "\ufeffa") + "\x3d\xd8" + utf16Of(binary.LittleEndian, "b\n")
-	if got := run(t, halfPair, "produce", "refused"); got.code != exitFailed || !strings.Contains(got.err, "surrogate") {
+	if got := run(t, halfPair, "produce", "refused"); got.code != exit.Failed || !strings.Contains(got.err, "surrogate") {
 		t.Errorf("UTF-16 with half a surrogate pair: exit code %d, %s", got.code, got.err)
 	}
 	if got := stored(t, "refused"); got != "" {
@@ -106,8 +108,8 @@ func TestKeyedInputAndNull(t *testing.T) {
 			t.Errorf("%s:\n got %s\nwant %s", c.flags, got, c.want)
 		}
 	}
-	refused(t, exitUsage, "unknown flag: --nothing", "produce", "t", "--nothing")
-	refused(t, exitUsage, "needs the name of a topic", "produce", "-Z", "-K:")
+	refused(t, exit.Usage, "unknown flag: --nothing", "produce", "t", "--nothing")
+	refused(t, exit.Usage, "needs the name of a topic", "produce", "-Z", "-K:")
 	if got := run(t, "", "produce", "--help"); got.code != 0 || !strings.Contains(got.out, "--key-separator") {
 		t.Errorf("the help: exit code %d, %s%s", got.code, got.out, got.err)
 	}

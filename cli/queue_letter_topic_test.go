@@ -7,13 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 func TestDeadLetterTopicIsAsSafeAsTheQueue(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Brokers(2), brokertest.Property("default.replication.factor", "1"))
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(fileVariable, "")
-	t.Setenv(serversVariable, c.Addr)
+	t.Setenv(connect.FileVariable, "")
+	t.Setenv(connect.ServersVariable, c.Addr)
 	succeedLine(t, "", "topic create jobs -r 2 --config min.insync.replicas=2 --config flush.messages=100")
 	succeedLine(t, "", "topic create mails --config flush.messages=1 --config max.message.bytes=5000000")
 	succeedLine(t, "", "group create-queue later --topic mails --topic jobs")
@@ -42,7 +44,7 @@ func TestResendingLargeAndSupersededLetters(t *testing.T) {
 	awaitOutput(t, `"dead": 2`, "group", "describe", "workers", "--json")
 
 	const resend = "group resend-dead-letters workers --execute"
-	if got := run(t, "", strings.Fields(resend)...); got.code != exitFailed || !strings.Contains(got.err, "--superseded-letters skip") {
+	if got := run(t, "", strings.Fields(resend)...); got.code != exit.Failed || !strings.Contains(got.err, "--superseded-letters skip") {
 		t.Errorf("without a decision: %+v", got)
 	}
 	wantParts(t, succeedLine(t, "", resend+" --superseded-letters skip").err, "Left out as superseded: 1 letter", "Sent 0 letters")

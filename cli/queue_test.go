@@ -17,6 +17,10 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/group"
+	"github.com/gracchus-mq/gracchus/cli/records"
 )
 
 // awaitOutput runs a command until it prints a text.
@@ -49,11 +53,11 @@ func runInto(ctx context.Context, out io.Writer, args ...string) result {
 // like an empty queue, so only the check that nothing is left has a short quiet time.
 func drainQueue(t *testing.T, n int, args ...string) string {
 	t.Helper()
-	defer func(before time.Duration) { quiet = before }(quiet)
+	defer func(before time.Duration) { records.Quiet = before }(records.Quiet)
 	args = append(slices.Clone(args), "--exit")
-	quiet = time.Minute
+	records.Quiet = time.Minute
 	out := succeed(t, "", append(args, "--max-messages", fmt.Sprint(n))...).out
-	quiet = shortQuiet
+	records.Quiet = shortQuiet
 	return out + succeed(t, "", args...).out
 }
 
@@ -81,7 +85,7 @@ func TestQueue(t *testing.T) {
 		expect(t, want, "", "consume", "jobs", "--queue", "workers", "--max-messages", fmt.Sprint(len(want)/2))
 	}
 	expect(t, "workers\tjobs\t0\t6\t8\t2\t2\t0\t0\n", "", "group", "describe", "workers")
-	if g := decode[[]describedGroup](t, "group", "describe", "workers", "--json")[0]; g.Type != "share" || g.Lag != 2 || *g.Queue.Ready != 2 || g.Queue.Dead != nil || *g.Partitions[0].Queue.Waiting != 0 {
+	if g := decode[[]group.Described](t, "group", "describe", "workers", "--json")[0]; g.Type != "share" || g.Lag != 2 || *g.Queue.Ready != 2 || g.Queue.Dead != nil || *g.Partitions[0].Queue.Waiting != 0 {
 		t.Errorf("as JSON: %+v", g)
 	}
 	expect(t, "queue workers exists already, and has these settings now\n", "", "group", "create-queue", "workers", "--topic", "jobs")
@@ -91,22 +95,22 @@ func TestQueue(t *testing.T) {
 	expect(t, "billing\tEmpty\tconsumer\nworkers\tEmpty\tshare\n", "", "group", "list")
 	expect(t, "workers\n", "", "group", "list", "--type", "share", "--quiet")
 	expect(t, "workers\n:4\n", "", "__complete", "consume", "jobs", "--queue", "")
-	refused(t, exitFailed, "group billing is a consumer group, and not a queue", "consume", "jobs", "--queue", "billing")
-	refused(t, exitFailed, "group billing is a consumer group", "group", "create-queue", "billing", "--topic", "jobs")
-	refused(t, exitFailed, "group workers is a queue; read it with --queue", "consume", "jobs", "--group", "workers")
-	refused(t, exitFailed, "group workers is a queue", "consume", "jobs", "--group", "workers", "--group-protocol", "consumer")
-	refused(t, exitNotFound, "there is no topic other", "consume", "other", "--queue", "workers")
+	refused(t, exit.Failed, "group billing is a consumer group, and not a queue", "consume", "jobs", "--queue", "billing")
+	refused(t, exit.Failed, "group billing is a consumer group", "group", "create-queue", "billing", "--topic", "jobs")
+	refused(t, exit.Failed, "group workers is a queue; read it with --queue", "consume", "jobs", "--group", "workers")
+	refused(t, exit.Failed, "group workers is a queue", "consume", "jobs", "--group", "workers", "--group-protocol", "consumer")
+	refused(t, exit.NotFound, "there is no topic other", "consume", "other", "--queue", "workers")
 
 	reset := []string{"group", "reset-offsets", "workers", "--all-topics", "--shift-by", "-3"}
 	expect(t, "jobs\t0\t8\t5\t3\n", "", reset...)
 	expect(t, "jobs\t0\t8\t5\t3\n", "", append(reset, "--execute")...)
 	expect(t, "f\n", "", "consume", "jobs", "--queue", "workers", "--max-messages", "1")
 	expect(t, "deleted group workers\n", "", "group", "delete", "workers")
-	refused(t, exitNotFound, "there is no group workers", "group", "describe", "workers")
+	refused(t, exit.NotFound, "there is no group workers", "group", "describe", "workers")
 }
 
 func TestMistakesWithQueues(t *testing.T) {
-	t.Setenv(serversVariable, "127.0.0.1:1")
+	t.Setenv(connect.ServersVariable, "127.0.0.1:1")
 	for message, command := range map[string]string{
 		"cannot be combined":               "consume jobs --queue q --group g",
 		"needs the name of a share group":  "consume jobs --queue=",
@@ -124,7 +128,7 @@ func TestMistakesWithQueues(t *testing.T) {
 		"it takes send or skip":            "group resend-dead-letters q --old-letters yes",
 		"which group?":                     "config alter group --default --add-config a=1",
 	} {
-		refused(t, exitUsage, message, strings.Fields(command)...)
+		refused(t, exit.Usage, message, strings.Fields(command)...)
 	}
 }
 
@@ -141,7 +145,7 @@ func TestWhereANewQueueBegins(t *testing.T) {
 		ended <- runInto(t.Context(), &out, "consume", "jobs", "--queue", "new", "--max-messages", "1")
 	}()
 	awaitOutput(t, "new\tjobs\t0\t1\t1\t0", "group", "describe", "new")
-	refused(t, exitFailed, "queue new has 1 worker: stop them first", "group", "reset-offsets", "new", "--all-topics", "--to-earliest")
+	refused(t, exit.Failed, "queue new has 1 worker: stop them first", "group", "reset-offsets", "new", "--all-topics", "--to-earliest")
 	expect(t, "", "new\n", "produce", "jobs")
 	if got := <-ended; got.code != 0 || out.String() != "new\n" || !strings.Contains(got.err, "leaves out 1 older record") {
 		t.Errorf("printed %q with %+v", out.String(), got)
@@ -162,7 +166,7 @@ func TestQueueAcceptsOnlyWhatIsPrinted(t *testing.T) {
 		}
 		return len(p), nil
 	}), consume...)
-	if got.code != exitFailed || !strings.Contains(got.err, "the output was closed") {
+	if got.code != exit.Failed || !strings.Contains(got.err, "the output was closed") {
 		t.Errorf("with a closed pipe: %+v", got)
 	}
 	expect(t, "workers\tjobs\t0\t2\t7\t5\t5\t0\t0\n", "", "group", "describe", "workers")
@@ -194,9 +198,9 @@ func TestQueueAcceptsOnlyWhatIsPrinted(t *testing.T) {
 }
 
 func TestQueueOnThreeBrokers(t *testing.T) {
-	t.Setenv(fileVariable, "")
+	t.Setenv(connect.FileVariable, "")
 	kafka := brokertest.Start(t, brokertest.Brokers(3), brokertest.Topic("jobs", 3))
-	t.Setenv(serversVariable, kafka.Addr)
+	t.Setenv(connect.ServersVariable, kafka.Addr)
 	succeed(t, "", "group", "create-queue", "workers", "--topic", "jobs", "--max-deliveries", "2")
 	var want []string
 	for partition := range 3 {
@@ -213,7 +217,7 @@ func TestQueueOnThreeBrokers(t *testing.T) {
 	}
 	consume("1")
 	consume("49")
-	if g := decode[[]describedGroup](t, "group", "describe", "workers", "--json")[0]; g.Lag != 70 || *g.Queue.Ready != 70 {
+	if g := decode[[]group.Described](t, "group", "describe", "workers", "--json")[0]; g.Lag != 70 || *g.Queue.Ready != 70 {
 		t.Errorf("as JSON: %+v", g)
 	}
 	kafka.StopBroker(2)
@@ -226,7 +230,7 @@ func TestQueueOnThreeBrokers(t *testing.T) {
 // failRecords takes n records of the topic jobs, and rejects or releases them.
 func failRecords(t *testing.T, group string, n int, status kgo.AckStatus) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv(serversVariable)), kgo.ShareGroup(group), kgo.ConsumeTopics("jobs"))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv(connect.ServersVariable)), kgo.ShareGroup(group), kgo.ConsumeTopics("jobs"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,12 +250,12 @@ func failRecords(t *testing.T, group string, n int, status kgo.AckStatus) {
 
 func TestDeadLetters(t *testing.T) {
 	useBroker(t, quickGroups...)
-	refused(t, exitFailed, "share.delivery.count.limit", "group", "create-queue", "workers", "--topic", "jobs", "--dead-letters", "--max-deliveries", "99")
-	refused(t, exitFailed, "dlq.", "group", "create-queue", "workers", "--topic", "jobs", "--dead-letter-topic", "failed")
+	refused(t, exit.Failed, "share.delivery.count.limit", "group", "create-queue", "workers", "--topic", "jobs", "--dead-letters", "--max-deliveries", "99")
+	refused(t, exit.Failed, "dlq.", "group", "create-queue", "workers", "--topic", "jobs", "--dead-letter-topic", "failed")
 	expect(t, "", "", "topic", "list", "--exclude-internal")
 	succeed(t, "", "group", "create-queue", "workers", "--topic", "jobs")
 	resend := []string{"group", "resend-dead-letters", "workers"}
-	refused(t, exitNotFound, "queue workers has no dead letter topic", resend...)
+	refused(t, exit.NotFound, "queue workers has no dead letter topic", resend...)
 	succeed(t, "", "group", "config", "workers", "--dead-letters")
 	expect(t, "", "a\nb\n", "produce", "jobs", "--key", "k", "-H", "trace=7")
 	failRecords(t, "workers", 2, kgo.AckReject)
@@ -260,7 +264,7 @@ func TestDeadLetters(t *testing.T) {
 	if got := succeed(t, "", resend...); !strings.HasPrefix(got.out, "dlq.workers:0:0\tjobs:0:0\t1\tto-send\t") || !strings.Contains(got.err, "Add --execute to send 2 letters back.") {
 		t.Errorf("the preview is %+v", got)
 	}
-	if got := decode[resendReport](t, append(resend, "--execute", "--json")...); !got.Executed || got.Counts[deadletters.Sent] != 2 || got.Letters[1].SourceOffset != 1 {
+	if got := decode[group.ResendReport](t, append(resend, "--execute", "--json")...); !got.Executed || got.Counts[deadletters.Sent] != 2 || got.Letters[1].SourceOffset != 1 {
 		t.Errorf("as JSON: %+v", got)
 	}
 	if got := succeed(t, "", append(resend, "--execute")...); got.out != "" || !strings.Contains(got.err, "no new dead letters") {
@@ -275,7 +279,7 @@ func TestDeadLetters(t *testing.T) {
 	expect(t, "", "c\n", "produce", "jobs")
 	failRecords(t, "workers", 1, kgo.AckReject)
 	awaitOutput(t, `"dead": 1`, "group", "describe", "workers", "--json")
-	if got := run(t, "", append(resend, "--execute")...); got.code != exitFailed || !strings.Contains(got.out, "jobs:0:5\t1\tno-copy") || !strings.Contains(got.err, "1 record of topic dlq.workers cannot be sent") {
+	if got := run(t, "", append(resend, "--execute")...); got.code != exit.Failed || !strings.Contains(got.out, "jobs:0:5\t1\tno-copy") || !strings.Contains(got.err, "1 record of topic dlq.workers cannot be sent") {
 		t.Errorf("without a copy: %+v", got)
 	}
 
@@ -285,7 +289,7 @@ func TestDeadLetters(t *testing.T) {
 	failRecords(t, "workers", 1, kgo.AckReject)
 	awaitOutput(t, "dlq.workers of queue workers does not exist, so 1 dead letter waits", "group", "describe", "workers")
 	expect(t, "workers\tjobs\t0\t6\t7\t1\t0\t0\t1\n", "", "group", "describe", "workers")
-	if got := run(t, "", "doctor", "--json"); got.code != exitFailures || !strings.Contains(got.out, `"queue-dead-letter-topic"`) || !strings.Contains(got.out, `"queue-without-workers"`) {
+	if got := run(t, "", "doctor", "--json"); got.code != exit.Failures || !strings.Contains(got.out, `"queue-dead-letter-topic"`) || !strings.Contains(got.out, `"queue-without-workers"`) {
 		t.Errorf("the doctor says %+v", got)
 	}
 	succeed(t, "", "topic", "create", "dlq.workers")
@@ -306,7 +310,7 @@ func TestGroupSettings(t *testing.T) {
 	expect(t, "changed the configuration of group g\n", "", "config", "alter", "group", "g", "--add-config", "consumer.session.timeout.ms=50000")
 	awaitOutput(t, `"value": "50000"`, "group", "config", "g", "--json")
 	awaitOutput(t, "group g\tshare.delivery.count.limit\t5\tdefault\n", "group", "config", "g", "--all")
-	refused(t, exitFailed, "no.such", "group", "config", "g", "--add-config", "no.such=1")
+	refused(t, exit.Failed, "no.such", "group", "config", "g", "--add-config", "no.such=1")
 }
 
 func TestConsumerProtocol(t *testing.T) {
@@ -318,7 +322,7 @@ func TestConsumerProtocol(t *testing.T) {
 	consume := []string{"consume", "orders", "--group", "billing", "--group-protocol", "consumer"}
 	expect(t, "a\n", "", append(consume, "--from-beginning", "--max-messages", "1")...)
 	expect(t, "b\nc\n", "", append(consume, "--exit")...)
-	if got := decode[[]listedGroup](t, "group", "list", "--json"); len(got) != 1 || got[0].Type != "consumer" {
+	if got := decode[[]group.Listed](t, "group", "list", "--json"); len(got) != 1 || got[0].Type != "consumer" {
 		t.Errorf("as JSON: %+v", got)
 	}
 	expect(t, "orders\t1\t3\t2\t1\n", "", "group", "reset-offsets", "billing", "--all-topics", "--shift-by", "-1", "--execute")
@@ -329,11 +333,11 @@ func TestConsumerProtocol(t *testing.T) {
 	ended := make(chan result)
 	go func() { ended <- runInto(ctx, io.Discard, consume...) }()
 	awaitOutput(t, "\t2\t2\t", "group", "describe", "billing", "--members")
-	g := decode[[]describedGroup](t, "group", "describe", "billing", "--json")[0]
+	g := decode[[]group.Described](t, "group", "describe", "billing", "--json")[0]
 	if m := g.Members[0]; g.Assignor != "uniform" || *g.Epoch < 2 || *g.AssignmentEpoch != *g.Epoch || *m.Epoch != *g.Epoch || m.Protocol != "consumer" || !slices.Equal(m.TargetAssignment["orders"], []int32{0, 1}) {
 		t.Errorf("as JSON: %+v", g)
 	}
-	refused(t, exitFailed, "has members", "group", "delete", "billing")
+	refused(t, exit.Failed, "has members", "group", "delete", "billing")
 	interrupt()
 	if got := <-ended; got.code != 0 {
 		t.Errorf("after Ctrl-C: %+v", got)
@@ -343,10 +347,10 @@ func TestConsumerProtocol(t *testing.T) {
 
 // A worker and the one who sends letters back need only the rights that docs/commands.md names.
 func TestRightsForQueues(t *testing.T) {
-	t.Setenv(fileVariable, "")
+	t.Setenv(connect.FileVariable, "")
 	kafka := brokertest.Start(t, brokertest.User("admin", "secret"), brokertest.User("alice", "secret"),
 		brokertest.Property("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"), brokertest.Property("super.users", "User:ANONYMOUS;User:admin"))
-	t.Setenv(serversVariable, kafka.Addr)
+	t.Setenv(connect.ServersVariable, kafka.Addr)
 	as := func(user, command string) []string {
 		file := filepath.Join(t.TempDir(), "client.properties")
 		text := "security.protocol=SASL_PLAINTEXT\nsasl.mechanism=PLAIN\nsasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required username=\"" + user + "\" password=\"secret\";"
@@ -367,7 +371,7 @@ func TestRightsForQueues(t *testing.T) {
 	consume := as("alice", "consume jobs --queue workers --max-messages 1")
 	allow("Describe --topic jobs", "Describe --group workers")
 	awaitOutput(t, "so this lacks the states of the records", as("alice", "group describe workers")...)
-	refused(t, exitDenied, "group workers", consume...)
+	refused(t, exit.Denied, "group workers", consume...)
 	allow("Read --group workers")
 	awaitOutput(t, "no ACL allows this user to do that to topic jobs", consume...)
 	allow("Read --topic jobs")

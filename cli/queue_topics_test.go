@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 func TestTrimAndDeleteWarnOfQueues(t *testing.T) {
@@ -40,7 +42,7 @@ func TestTopicsThatAQueueCannotUse(t *testing.T) {
 		"group create-queue q --topic in":                 "Let the queue read a target; gracchus relay describe in",
 		"group create-queue q --topic __consumer_offsets": "belongs to the brokers, and has no jobs",
 	} {
-		refused(t, exitFailed, want, strings.Fields(command)...)
+		refused(t, exit.Failed, want, strings.Fields(command)...)
 	}
 }
 
@@ -60,7 +62,7 @@ func TestResendingALetterWithoutKey(t *testing.T) {
 	awaitOutput(t, `"dead": 1`, "group", "describe", "workers", "--json")
 	succeedLine(t, "", "config alter topic jobs --add-config cleanup.policy=compact")
 	awaitOutput(t, "dlq.workers:0:0\tjobs:0:0\t1\tno-key", "group", "resend", "workers")
-	if got := run(t, "", "group", "resend", "workers", "--execute"); got.code != exitFailed || !strings.Contains(got.err, "the next run goes on behind them") {
+	if got := run(t, "", "group", "resend", "workers", "--execute"); got.code != exit.Failed || !strings.Contains(got.err, "the next run goes on behind them") {
 		t.Errorf("got %+v", got)
 	}
 }

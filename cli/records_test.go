@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 func utf16Of(order binary.AppendByteOrder, text string) string {
@@ -101,15 +103,15 @@ func TestProduceMistakes(t *testing.T) {
 		input, message string
 		args           []string
 	}{
-		{exitNotFound, "a\n", "there is no topic other; create it with: gracchus topic create other", []string{"other"}},
-		{exitNotFound, "a\n", "has no partition 1; its last one is 0", []string{"small", "--partition", "1"}},
-		{exitFailed, "a\n" + strings.Repeat("b", 5000), "line 2 is longer than 1000 bytes", []string{"small"}},
-		{exitFailed, "a:b\nc\n", `line 2: it has no key, because --key-separator ":" is missing (1 record written before)`, []string{"small", "-K", ":"}},
-		{exitFailed, "{\"value\":\"a\"}\n{\n", "line 2: it is no record in JSON", []string{"small", "--format", "json"}},
-		{exitFailed, "", "no such file", []string{"small", "/no/such/file"}},
-		{exitUsage, "", "--acks \"2\" is not accepted", []string{"small", "--acks", "2"}},
-		{exitUsage, "", "--compression \"rar\" is not accepted", []string{"small", "-z", "rar"}},
-		{exitUsage, "", "--header \"a\" is not accepted", []string{"small", "-H", "a"}},
+		{exit.NotFound, "a\n", "there is no topic other; create it with: gracchus topic create other", []string{"other"}},
+		{exit.NotFound, "a\n", "has no partition 1; its last one is 0", []string{"small", "--partition", "1"}},
+		{exit.Failed, "a\n" + strings.Repeat("b", 5000), "line 2 is longer than 1000 bytes", []string{"small"}},
+		{exit.Failed, "a:b\nc\n", `line 2: it has no key, because --key-separator ":" is missing (1 record written before)`, []string{"small", "-K", ":"}},
+		{exit.Failed, "{\"value\":\"a\"}\n{\n", "line 2: it is no record in JSON", []string{"small", "--format", "json"}},
+		{exit.Failed, "", "no such file", []string{"small", "/no/such/file"}},
+		{exit.Usage, "", "--acks \"2\" is not accepted", []string{"small", "--acks", "2"}},
+		{exit.Usage, "", "--compression \"rar\" is not accepted", []string{"small", "-z", "rar"}},
+		{exit.Usage, "", "--header \"a\" is not accepted", []string{"small", "-H", "a"}},
 	} {
 		if got := run(t, c.input, append([]string{"produce"}, c.args...)...); got.code != c.code || !strings.Contains(got.err, c.message) {
 			t.Errorf("%q: exit code %d, %s want %d, …%s…", c.args, got.code, got.err, c.code, c.message)
@@ -137,10 +139,10 @@ func TestWhereToBegin(t *testing.T) {
 	} {
 		expect(t, want, "", append([]string{"consume", "orders", "--exit"}, args...)...)
 	}
-	refused(t, exitNotFound, "partition 1 of topic orders has the offsets 0 to 2, not 7", "consume", "orders", "--offset", "7", "-p", "1")
-	refused(t, exitNotFound, "there is no topic other", "consume", "other", "--exit")
-	refused(t, exitNotFound, "has no partition 9", "consume", "orders", "--partition", "9")
-	refused(t, exitUsage, "only one of --from-beginning, --last", "consume", "orders", "--from-beginning", "--last", "1")
+	refused(t, exit.NotFound, "partition 1 of topic orders has the offsets 0 to 2, not 7", "consume", "orders", "--offset", "7", "-p", "1")
+	refused(t, exit.NotFound, "there is no topic other", "consume", "other", "--exit")
+	refused(t, exit.NotFound, "has no partition 9", "consume", "orders", "--partition", "9")
+	refused(t, exit.Usage, "only one of --from-beginning, --last", "consume", "orders", "--from-beginning", "--last", "1")
 }
 
 // At the end of a partition there may be offsets without a record: the marker of a transaction, and what it has
@@ -149,7 +151,7 @@ func TestOffsetsWithoutRecords(t *testing.T) {
 	useBroker(t)
 	expect(t, "created topic orders with 1 partition and 1 replica\n", "", "topic", "create", "orders")
 	expect(t, "", "a\nb\n", "produce", "orders")
-	cfg, err := client.Load(os.Getenv(serversVariable), "")
+	cfg, err := client.Load(os.Getenv(connect.ServersVariable), "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -197,7 +199,7 @@ func TestProduceWithoutBroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	var message bytes.Buffer
-	if code := Fail(&message, <-ended); code != exitUnreachable || !strings.Contains(message.String(), "1 record written before") {
+	if code := Fail(&message, <-ended); code != exit.Unreachable || !strings.Contains(message.String(), "1 record written before") {
 		t.Errorf("exit code %d, %s", code, message.String())
 	}
 }

@@ -9,6 +9,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -20,8 +22,8 @@ func succeedLine(t *testing.T, input, line string) result {
 func TestNewTargetsAreAsStrongAsTheRelayTopic(t *testing.T) {
 	c := brokertest.Start(t, brokertest.Brokers(2), brokertest.Property("default.replication.factor", "1"))
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(fileVariable, "")
-	t.Setenv(serversVariable, c.Addr)
+	t.Setenv(connect.FileVariable, "")
+	t.Setenv(connect.ServersVariable, c.Addr)
 	succeedLine(t, "", "topic create old")
 	const create = "relay create in --route out=# --route old=x --checks --config max.message.bytes=5000000 --config min.insync.replicas=2 --config flush.messages=1"
 	const weak = "Topic old is weaker than relay topic in, so it may refuse or lose copies: it has replication factor 1 instead of 2, max.message.bytes=1048588 instead of 5000000"
@@ -63,8 +65,8 @@ func TestTargetThatWasJustCreated(t *testing.T) {
 	succeedLine(t, "", "topic create new")
 	cmd := &cobra.Command{}
 	cmd.SetContext(t.Context())
-	err := addConnection(cmd).do(cmd, func(ctx context.Context, cl cluster) error {
-		return topicCreator{cl: cl, size: topicSize{-1, -1}}.validate(ctx, []string{"new"}, nil, "", nil)
+	err := connect.AddFlags(cmd).Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+		return newtopic.Creator{Cluster: cl, Size: newtopic.Size{Partitions: -1, Replicas: -1}}.Validate(ctx, []string{"new"}, nil, "", nil)
 	})
 	if err != nil {
 		t.Errorf("the validation of a target that exists: %v", err)

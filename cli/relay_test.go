@@ -16,6 +16,9 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/records"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -89,28 +92,28 @@ func TestRelayCreate(t *testing.T) {
 		message string
 		args    string
 	}{
-		{exitExists, `route.orders is "#" and not "a"`, "orders.in --route orders=a --route other=#"},
-		{exitExists, "exists already, but with 2 partitions", "orders.in -p 3"},
-		{exitExists, "is not a relay topic", "orders --route new=#"},
-		{exitUsage, "write TARGET=CONDITION", "in --route new"},
-		{exitUsage, "a term is empty", "in --route new=a|"},
-		{exitUsage, "join their conditions", "in --route new=a --route new=b"},
-		{exitUsage, "cannot get its own copies", "in --route in=#"},
-		{exitUsage, "name of a topic", "a/b --route new=#"},
-		{exitUsage, "not a valid topic name", strings.Repeat("x", 249) + " --route new=#"},
-		{exitUsage, "need --checks", "in --check-max 3"},
-		{exitUsage, "check.max must be a number from 1", "in --checks --check-max 0"},
-		{exitUsage, `--delay: "10" is no time span`, "in --delay 10"},
-		{exitUsage, "delay.ms must be a number from 0 to 1000", "in --delay 2s --max-delay 1s"},
-		{exitUsage, "--failed-topic is empty", "in --failed-topic="},
-		{exitUsage, "needs retention.ms=-1", "in --config retention.ms=5"},
-		{exitFailed, "segment.bytes of at least", "in --config segment.bytes=1000"},
-		{exitUsage, "--partitions 0", "in -p 0"},
-		{exitFailed, "Unknown topic config name: colour", "in --route new=# --config colour=red"},
-		{exitFailed, "larger than available brokers", "in --route new=# -r 2"},
-		{exitFailed, "do not form chains", "in --route new=# --route orders.in=#"},
-		{exitFailed, "internal", "in --route new=# --route __consumer_offsets=#"},
-		{exitFailed, "collides", "orders_in --route new=# --failed-topic lost"},
+		{exit.Exists, `route.orders is "#" and not "a"`, "orders.in --route orders=a --route other=#"},
+		{exit.Exists, "exists already, but with 2 partitions", "orders.in -p 3"},
+		{exit.Exists, "is not a relay topic", "orders --route new=#"},
+		{exit.Usage, "write TARGET=CONDITION", "in --route new"},
+		{exit.Usage, "a term is empty", "in --route new=a|"},
+		{exit.Usage, "join their conditions", "in --route new=a --route new=b"},
+		{exit.Usage, "cannot get its own copies", "in --route in=#"},
+		{exit.Usage, "name of a topic", "a/b --route new=#"},
+		{exit.Usage, "not a valid topic name", strings.Repeat("x", 249) + " --route new=#"},
+		{exit.Usage, "need --checks", "in --check-max 3"},
+		{exit.Usage, "check.max must be a number from 1", "in --checks --check-max 0"},
+		{exit.Usage, `--delay: "10" is no time span`, "in --delay 10"},
+		{exit.Usage, "delay.ms must be a number from 0 to 1000", "in --delay 2s --max-delay 1s"},
+		{exit.Usage, "--failed-topic is empty", "in --failed-topic="},
+		{exit.Usage, "needs retention.ms=-1", "in --config retention.ms=5"},
+		{exit.Failed, "segment.bytes of at least", "in --config segment.bytes=1000"},
+		{exit.Usage, "--partitions 0", "in -p 0"},
+		{exit.Failed, "Unknown topic config name: colour", "in --route new=# --config colour=red"},
+		{exit.Failed, "larger than available brokers", "in --route new=# -r 2"},
+		{exit.Failed, "do not form chains", "in --route new=# --route orders.in=#"},
+		{exit.Failed, "internal", "in --route new=# --route __consumer_offsets=#"},
+		{exit.Failed, "collides", "orders_in --route new=# --failed-topic lost"},
 	} {
 		refused(t, test.code, test.message, append([]string{"relay", "create"}, strings.Fields(test.args)...)...)
 	}
@@ -138,13 +141,13 @@ func TestRelayRoutes(t *testing.T) {
 	const odd = "a,b=c | region:x y"
 	expect(t, "created topic odd with 1 partition and 1 replica\nadded the route from in to odd\n", "", "relay", "route", "add", "in", "odd="+odd)
 	expect(t, "the route from in to odd exists already\n", "", "relay", "route", "add", "in", "odd="+odd)
-	refused(t, exitExists, "give --replace", "relay", "route", "add", "in", "new=#", "odd=#")
-	refused(t, exitNotFound, "topic odd is not a relay topic", "relay", "route", "add", "odd", "new=#")
-	refused(t, exitNotFound, "there is no topic other", "relay", "route", "add", "other", "new=#")
-	refused(t, exitFailed, "do not form chains", "relay", "route", "add", "in", "in=#")
-	refused(t, exitNotFound, "there is no route from in to new", "relay", "route", "remove", "in", "odd", "new")
-	refused(t, exitNotFound, "topic odd is not a relay topic", "relay", "describe", "odd")
-	refused(t, exitNotFound, "there is no topic other", "relay", "describe", "other")
+	refused(t, exit.Exists, "give --replace", "relay", "route", "add", "in", "new=#", "odd=#")
+	refused(t, exit.NotFound, "topic odd is not a relay topic", "relay", "route", "add", "odd", "new=#")
+	refused(t, exit.NotFound, "there is no topic other", "relay", "route", "add", "other", "new=#")
+	refused(t, exit.Failed, "do not form chains", "relay", "route", "add", "in", "in=#")
+	refused(t, exit.NotFound, "there is no route from in to new", "relay", "route", "remove", "in", "odd", "new")
+	refused(t, exit.NotFound, "topic odd is not a relay topic", "relay", "describe", "odd")
+	refused(t, exit.NotFound, "there is no topic other", "relay", "describe", "other")
 	expect(t, "in\nin.failed\nodd\n", "", "topic", "list", "--quiet")
 
 	routesAre := func(want ...diagnose.RelayRoute) {
@@ -170,8 +173,8 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 		t.Fatal(err)
 	}
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(fileVariable, file)
-	t.Setenv(serversVariable, c.Addr)
+	t.Setenv(connect.FileVariable, file)
+	t.Setenv(connect.ServersVariable, c.Addr)
 	succeed(t, "", "relay", "create", "in", "--route", "out=#")
 	allow := func(topic string, operations ...string) {
 		args := []string{"acl", "add", "--allow-principal", "User:alice", "--topic", topic}
@@ -181,31 +184,14 @@ sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule require
 		succeed(t, "", args...)
 	}
 	allow("guarded", "Create", "Describe")
-	refused(t, exitDenied, "needs WRITE on the topic guarded", "relay", "create", "other", "--route", "guarded=#")
-	refused(t, exitDenied, "needs WRITE on the topic guarded", "relay", "route", "add", "in", "guarded=#")
+	refused(t, exit.Denied, "needs WRITE on the topic guarded", "relay", "create", "other", "--route", "guarded=#")
+	refused(t, exit.Denied, "needs WRITE on the topic guarded", "relay", "route", "add", "in", "guarded=#")
 	expect(t, "in\nin.failed\nout\n", "", "topic", "list", "--quiet")
 
 	allow("in", "Write")
-	refused(t, exitDenied, "--header relay.delay.ms=1000 does not", "produce", "in", "--delay", "1s")
-	refused(t, exitDenied, "no ACL allows this user to read the settings", "relay", "describe", "in")
+	refused(t, exit.Denied, "--header relay.delay.ms=1000 does not", "produce", "in", "--delay", "1s")
+	refused(t, exit.Denied, "no ACL allows this user to read the settings", "relay", "describe", "in")
 	wantParts(t, succeed(t, "", "relay", "describe").err, "relay topics may be missing")
-}
-
-func TestParseConfigs(t *testing.T) {
-	const route = "gracchus.relay.route.a"
-	for text, want := range map[string][]property{
-		"a=1,2, b=[3,4]":                      {{"a", "1,2"}, {"b", "3,4"}},
-		"a=[1,b.c=2],d=3":                     {{"a", "1,b.c=2"}, {"d", "3"}},
-		"a=[1,b=2":                            {{"a", "[1"}, {"b", "2"}},
-		route + "=x,y=z | h:a b":              {{route, "x,y=z | h:a b"}},
-		route + "=x,y=z,segment.ms=5":         {{route, "x,y=z"}, {"segment.ms", "5"}},
-		route + "=#,preallocate=true":         {{route, "#"}, {"preallocate", "true"}},
-		route + "=[x,y.z=1]," + route + "b=#": {{route, "x,y.z=1"}, {route + "b", "#"}},
-	} {
-		if got, err := parseConfigs("add-config", []string{text}); err != nil || !slices.Equal(got, want) {
-			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
-		}
-	}
 }
 
 func TestRelayTimersAndHalfMessages(t *testing.T) {
@@ -219,12 +205,12 @@ func TestRelayTimersAndHalfMessages(t *testing.T) {
 		"must be in millisec":  {"--at", "1800000000"},
 		`--delay: "" is no ti`: {"--delay", ""},
 	} {
-		refused(t, exitUsage, message, append([]string{"produce", "in"}, args...)...)
+		refused(t, exit.Usage, message, append([]string{"produce", "in"}, args...)...)
 	}
-	refused(t, exitFailed, "topic out is not a relay topic", "produce", "out", "--delay", "1s")
-	refused(t, exitNotFound, "there is no topic other; --at needs a relay topic", "produce", "other", "--at", "2030-01-01")
-	refused(t, exitFailed, "at most 720h", "produce", "in", "--delay", "31d")
-	if got := run(t, "x\n", "produce", "in", "-H", "relay.action=half"); got.code != exitFailed || !strings.Contains(got.err, "relay.") {
+	refused(t, exit.Failed, "topic out is not a relay topic", "produce", "out", "--delay", "1s")
+	refused(t, exit.NotFound, "there is no topic other; --at needs a relay topic", "produce", "other", "--at", "2030-01-01")
+	refused(t, exit.Failed, "at most 720h", "produce", "in", "--delay", "31d")
+	if got := run(t, "x\n", "produce", "in", "-H", "relay.action=half"); got.code != exit.Failed || !strings.Contains(got.err, "relay.") {
 		t.Errorf("a half message without an id: %+v", got)
 	}
 
@@ -254,15 +240,15 @@ func TestRelayTimersAndHalfMessages(t *testing.T) {
 	const originals = "hour\nweek\npast\nlost\na\nb\n\nsoon\n"
 	expect(t, originals, "", "consume", "in", "--from-beginning", "--exit")
 	expect(t, "\nsoon\n", "", "consume", "in", "--last", "2", "--exit")
-	quiet = 200 * time.Millisecond
-	defer func() { quiet = quietForUsers }()
+	records.Quiet = 200 * time.Millisecond
+	defer func() { records.Quiet = records.QuietForUsers }()
 	expect(t, originals, "", "consume", "in", "--from-beginning", "--exit", "--group", "g")
 }
 
 func TestRelayWithABrokerDown(t *testing.T) {
-	t.Setenv(fileVariable, "")
+	t.Setenv(connect.FileVariable, "")
 	c := brokertest.Start(t, brokertest.Brokers(2))
-	t.Setenv(serversVariable, c.Addrs[0])
+	t.Setenv(connect.ServersVariable, c.Addrs[0])
 	succeed(t, "", "relay", "create", "in", "--route", "out=#", "-p", "2", "-r", "1")
 	r := awaitRelay(t, "in", func(r diagnose.RelayTopic, _ relaystatus.Partition) bool { _, n := r.Total(); return n == 0 })
 	stays := slices.IndexFunc(r.Partitions, func(p diagnose.RelayPartition) bool { return p.Leader == 1 })

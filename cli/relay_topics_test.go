@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/newtopic"
 )
 
 // afterMetadata runs between a Metadata response and its use.
@@ -32,9 +34,9 @@ func TestAwaitLeavesCurrentMetadata(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer kc.Close()
-	cl := cluster{&client.Client{Client: kc}, kadm.NewClient(kc)}
-	topicCreator{cl: cl}.await(t.Context(), []string{"jobs"})
-	if topics, err := cl.admin.ListTopics(t.Context(), "jobs"); err != nil || topics.Error() != nil {
+	cl := connect.Cluster{Client: &client.Client{Client: kc}, Admin: kadm.NewClient(kc)}
+	newtopic.Creator{Cluster: cl}.Await(t.Context(), []string{"jobs"})
+	if topics, err := cl.Admin.ListTopics(t.Context(), "jobs"); err != nil || topics.Error() != nil {
 		t.Errorf("the client does not know the topic: errors %v, %v", err, topics.Error())
 	}
 }

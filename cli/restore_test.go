@@ -21,6 +21,8 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
@@ -39,7 +41,7 @@ type storedBroker struct {
 func startStoredBroker(t *testing.T) *storedBroker {
 	t.Helper()
 	t.Setenv("KAFKA_OPTS", "")
-	t.Setenv(fileVariable, "")
+	t.Setenv(connect.FileVariable, "")
 	dir := t.TempDir()
 	b := &storedBroker{t: t, logs: filepath.Join(dir, "logs"), file: filepath.Join(dir, "server.properties")}
 	b.settings = map[string]string{
@@ -70,7 +72,7 @@ func (b *storedBroker) start() {
 	listen := func(_ context.Context, address string) (net.Listener, error) {
 		l, err := net.Listen("tcp", address)
 		if err == nil {
-			b.t.Setenv(serversVariable, l.Addr().String())
+			b.t.Setenv(connect.ServersVariable, l.Addr().String())
 		}
 		return l, err
 	}
@@ -161,9 +163,9 @@ func TestRestoreOfRelayTopics(t *testing.T) {
 	if err = cmp.Or(err, deleted["new"][0].Err); !errors.Is(err, kerr.PolicyViolation) {
 		t.Errorf("deleting pending records: %v", err)
 	}
-	refused(t, exitFailed, "first repeat gracchus relay create", "restore", "--confirm", "new", b.file)
-	refused(t, exitExists, "is not a relay topic", "relay", "create", "plain", "--route", "out=#")
-	refused(t, exitFailed, "only an empty topic", "config", "alter", "topic", "plain", "--add-config", "gracchus.relay.enable=true,gracchus.relay.failed.topic=out")
+	refused(t, exit.Failed, "first repeat gracchus relay create", "restore", "--confirm", "new", b.file)
+	refused(t, exit.Exists, "is not a relay topic", "relay", "create", "plain", "--route", "out=#")
+	refused(t, exit.Failed, "only an empty topic", "config", "alter", "topic", "plain", "--add-config", "gracchus.relay.enable=true,gracchus.relay.failed.topic=out")
 	wantParts(t, succeedLine(t, "", "relay create new --route out=#").out, "relay topic new has its settings again")
 	b.confirm("new")
 	expect(t, "done\nmeanwhile\n", "", "consume", "out", "--from-beginning", "--max-messages", "2")
@@ -300,7 +302,7 @@ func TestConfirmOfQueuesWithoutSettings(t *testing.T) {
 	restore()
 
 	wantParts(t, b.pending(), "queues without settings: workers group create-queue, then --confirm")
-	refused(t, exitFailed, "its dead letter topic dlq.mailers", "restore", "--confirm", "jobs,mails", b.file)
+	refused(t, exit.Failed, "its dead letter topic dlq.mailers", "restore", "--confirm", "jobs,mails", b.file)
 	wantParts(t, succeed(t, "", "restore", "--confirm", "jobs", b.file).err, "warning: topic jobs has queues without settings: workers", "rejected records are dropped")
 	succeedLine(t, "", create)
 	wantParts(t, b.pending(), "mails restore-queues queues with new settings: mailers")
@@ -321,7 +323,7 @@ func TestCommandsNameTheRestore(t *testing.T) {
 
 	const cure = "repeat gracchus relay create in with all routes and settings, then run gracchus restore --confirm in"
 	for _, line := range []string{"relay describe in", "relay route add in more=#", "produce in --delay 5s", "topic trim in --empty --execute"} {
-		t.Run(line, func(t *testing.T) { refused(t, exitFailed, cure, strings.Fields(line)...) })
+		t.Run(line, func(t *testing.T) { refused(t, exit.Failed, cure, strings.Fields(line)...) })
 	}
 	t.Run("all relay topics", func(t *testing.T) {
 		wantParts(t, succeedLine(t, "", "relay describe").err, "The backup lacks the settings of 1 relay topic")
@@ -340,7 +342,7 @@ func TestCommandsNameTheRestore(t *testing.T) {
 	})
 	const waits = "the queues of topic jobs deliver nothing until you run gracchus restore --confirm jobs"
 	t.Run("describe queue", func(t *testing.T) { wantParts(t, succeedLine(t, "", "group describe workers").err, waits) })
-	t.Run("consume", func(t *testing.T) { refused(t, exitFailed, waits, "consume", "jobs", "--queue", "workers", "--exit") })
+	t.Run("consume", func(t *testing.T) { refused(t, exit.Failed, waits, "consume", "jobs", "--queue", "workers", "--exit") })
 	b.confirm("jobs")
 	expect(t, "job\n", "", "consume", "jobs", "--queue", "workers", "--exit")
 }

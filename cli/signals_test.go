@@ -13,6 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 // awaitEnd waits for a command that was told to end. Its --timeout is an hour.
@@ -28,7 +31,7 @@ func awaitEnd(t *testing.T, ended <-chan result) result {
 }
 
 func TestSignalEndsTheWaitForABroker(t *testing.T) {
-	t.Setenv(fileVariable, "")
+	t.Setenv(connect.FileVariable, "")
 	for _, command := range []string{"consume jobs --group g", "produce jobs"} {
 		silent, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -55,8 +58,8 @@ func TestSignalEndsTheWaitForABroker(t *testing.T) {
 
 func TestConsumeEndsAlthoughItsOutputBlocks(t *testing.T) {
 	useBroker(t)
-	defer func(before time.Duration) { afterSignal = before }(afterSignal)
-	afterSignal = 100 * time.Millisecond
+	defer func(before time.Duration) { cmdline.AfterSignal = before }(cmdline.AfterSignal)
+	cmdline.AfterSignal = 100 * time.Millisecond
 	succeed(t, "a\n", "produce", "jobs")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
@@ -68,17 +71,17 @@ func TestConsumeEndsAlthoughItsOutputBlocks(t *testing.T) {
 			return 0, syscall.EPIPE
 		}), "consume", "jobs", "--from-beginning", "--timeout", "1h")
 	}()
-	if got := awaitEnd(t, ended); got.code != exitFailed || !strings.Contains(got.err, "interrupted") {
+	if got := awaitEnd(t, ended); got.code != exit.Failed || !strings.Contains(got.err, "interrupted") {
 		t.Errorf("got %+v", got)
 	}
 }
 
 // The coordinator cannot write when the member wants to commit and to leave. Its errors ask for a retry.
 func TestMemberEndsAlthoughItCannotCommit(t *testing.T) {
-	t.Setenv(fileVariable, "")
+	t.Setenv(connect.FileVariable, "")
 	kafka := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("jobs", 1),
 		brokertest.Property("offsets.topic.replication.factor", "2"), brokertest.Property("min.insync.replicas", "2"))
-	t.Setenv(serversVariable, kafka.Addr)
+	t.Setenv(connect.ServersVariable, kafka.Addr)
 	succeed(t, "a\n", "produce", "jobs")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
 // fakeBroker answers questions about health, as package web does.
@@ -42,9 +44,9 @@ func statusOf(t *testing.T, args ...string) (output string, code int, err error)
 	root.SetOut(&out)
 	root.SetErr(io.Discard)
 	err = root.Execute()
-	var failure *exitError
+	var failure *exit.Error
 	if errors.As(err, &failure) {
-		return out.String(), failure.code, failure.err
+		return out.String(), failure.Code, failure.Err
 	}
 	if err != nil {
 		return out.String(), 1, err
@@ -64,9 +66,9 @@ func TestStatus(t *testing.T) {
 	}{
 		{true, true, true, "", 0, "can stop safely  yes"},
 		{true, true, false, "", 0, "can stop safely  no: because of /safe-to-stop\n    t-0\n    t-1\n"},
-		{true, true, false, "--safe-to-stop", exitUnsafe, "serves clients   yes"},
-		{true, false, false, "", exitNotReady, "serves clients   no: because of /readyz"},
-		{false, false, false, "--json", exitNotReady, `"ok": false`},
+		{true, true, false, "--safe-to-stop", exit.Unsafe, "serves clients   yes"},
+		{true, false, false, "", exit.NotReady, "serves clients   no: because of /readyz"},
+		{false, false, false, "--json", exit.NotReady, `"ok": false`},
 	} {
 		b.works.Store(test.works)
 		b.serves.Store(test.serves)
@@ -114,11 +116,11 @@ func TestStatusOfOthers(t *testing.T) {
 	}{
 		{[]string{"--url", other.URL}, 1, "not the HTTP port of a Gracchus broker"},
 		{[]string{"--url", limited.URL}, 1, "try again in a minute"},
-		{[]string{"--url", closed.URL}, exitUnreachable, "no broker responds"},
-		{[]string{"--url", "ftp://x"}, exitUsage, "it takes a URL"},
-		{[]string{"--override", "metrics.listener=off", "--override", "log.dirs=" + t.TempDir()}, exitUnreachable, "no broker runs in"},
-		{[]string{"--command-config", "nowhere.properties"}, exitUsage, "no such file"},
-		{[]string{"nowhere.properties"}, exitUsage, "no such file"},
+		{[]string{"--url", closed.URL}, exit.Unreachable, "no broker responds"},
+		{[]string{"--url", "ftp://x"}, exit.Usage, "it takes a URL"},
+		{[]string{"--override", "metrics.listener=off", "--override", "log.dirs=" + t.TempDir()}, exit.Unreachable, "no broker runs in"},
+		{[]string{"--command-config", "nowhere.properties"}, exit.Usage, "no such file"},
+		{[]string{"nowhere.properties"}, exit.Usage, "no such file"},
 	} {
 		output, code, err := statusOf(t, test.args...)
 		if code != test.code || !strings.Contains(fmt.Sprint(output, err), test.says) {

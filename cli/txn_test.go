@@ -14,6 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/gracchus-mq/gracchus/brokertest"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/txn"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -21,17 +24,17 @@ import (
 const verification = "transaction.partition.verification.enable"
 
 func useQuickAborts(t *testing.T) {
-	before := secondLook
-	secondLook = 0
-	t.Cleanup(func() { secondLook = before })
+	before := txn.SecondLook
+	txn.SecondLook = 0
+	t.Cleanup(func() { txn.SecondLook = before })
 }
 
 func newKafkaClient(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	if os.Getenv(fileVariable) != "" {
+	if os.Getenv(connect.FileVariable) != "" {
 		opts = append(opts, kgo.SASL(plain.Auth{User: "alice", Pass: "secret"}.AsMechanism()))
 	}
-	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(os.Getenv(serversVariable)))...)
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(os.Getenv(connect.ServersVariable)))...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +93,7 @@ func TestHangingTransaction(t *testing.T) {
 	expect(t, "", "after\n", "produce", "orders")
 	committedValues(t, "before\n", "orders")
 
-	listed := decode[[]shownTransaction](t, "txn", "list", "--json")
+	listed := decode[[]txn.Shown](t, "txn", "list", "--json")
 	if len(listed) != 2 || listed[0].State != "Hanging" || listed[0].TransactionalID != nil || listed[1].State != "Ongoing" || *listed[1].TimeoutMS != 600_000 {
 		t.Fatalf("listed: %+v", listed)
 	}
@@ -99,13 +102,13 @@ func TestHangingTransaction(t *testing.T) {
 	}
 	expect(t, "-\t4017\tHanging\torders\t0\t1\t2\n", "", "txn", "describe", "--producer-id", "4017")
 	expect(t, fmt.Sprintf("billing\t%d\tOngoing\tpayments\t0\t0\t1\n", liveID), "", "txn", "describe", "billing")
-	refused(t, exitNotFound, "write --producer-id 4017", "txn", "describe", "4017")
-	refused(t, exitNotFound, "no transaction of producer 9", "txn", "abort", "billing", "--producer-id", "9")
-	refused(t, exitUsage, "needs either --hanging", "txn", "abort")
-	refused(t, exitUsage, "needs either --hanging", "txn", "abort", "billing", "--hanging")
+	refused(t, exit.NotFound, "write --producer-id 4017", "txn", "describe", "4017")
+	refused(t, exit.NotFound, "no transaction of producer 9", "txn", "abort", "billing", "--producer-id", "9")
+	refused(t, exit.Usage, "needs either --hanging", "txn", "abort")
+	refused(t, exit.Usage, "needs either --hanging", "txn", "abort", "billing", "--hanging")
 
 	const advice = "gracchus txn abort --producer-id 4017"
-	if got := run(t, "", "doctor"); got.code != exitFailures || !strings.Contains(got.out, advice) {
+	if got := run(t, "", "doctor"); got.code != exit.Failures || !strings.Contains(got.out, advice) {
 		t.Errorf("doctor: %+v", got)
 	}
 
@@ -124,7 +127,7 @@ func TestHangingTransaction(t *testing.T) {
 	}
 	awaitExactly(t, "", "txn", "list", "--open")
 	committedValues(t, "of billing\n", "payments")
-	refused(t, exitNotFound, "has no open transaction", "txn", "abort", "billing")
+	refused(t, exit.NotFound, "has no open transaction", "txn", "abort", "billing")
 }
 
 func TestAbortOfOngoingTransaction(t *testing.T) {
@@ -148,15 +151,15 @@ func TestHiddenTransactionIsNotAborted(t *testing.T) {
 	t.Setenv("KAFKA_OPTS", "")
 	c := brokertest.Start(t, brokertest.User("alice", "secret"), brokertest.Property(verification, "false"),
 		brokertest.Property("authorizer.class.name", "kafka.security.authorizer.AclAuthorizer"), brokertest.Property("allow.everyone.if.no.acl.found", "true"))
-	t.Setenv(serversVariable, c.Addr)
-	t.Setenv(fileVariable, scramProperties(t, `username="alice" password="secret"`))
+	t.Setenv(connect.ServersVariable, c.Addr)
+	t.Setenv(connect.FileVariable, scramProperties(t, `username="alice" password="secret"`))
 	mustRun(t, "topic", "create", "orders")
 	_, id := beginTransaction(t, "secret-1", "orders")
 	rule := []string{"--deny-principal", "User:alice", "--operation", "Describe", "--transactional-id", "secret-", "--resource-pattern-type", "prefixed"}
 	mustRun(t, append([]string{"acl", "add"}, rule...)...)
 	awaitExactly(t, fmt.Sprintf("-\t%d\tUnknown\torders\t0\t0\t1\n", id), "txn", "describe", "--producer-id", fmt.Sprint(id))
-	refused(t, exitFailed, "ACLs may hide it", "txn", "abort", "--hanging")
-	refused(t, exitFailed, "add --force", "txn", "abort", "--producer-id", fmt.Sprint(id))
+	refused(t, exit.Failed, "ACLs may hide it", "txn", "abort", "--hanging")
+	refused(t, exit.Failed, "add --force", "txn", "abort", "--producer-id", fmt.Sprint(id))
 	sendLateBatch(t, "orders", 4017, 0)
 	expect(t, "aborted the transaction of producer 4017 in 1 partition\n", "", "txn", "abort", "--producer-id", "4017", "--force")
 

@@ -1,0 +1,124 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+)
+
+// ACLFilter says which ACLs are meant. A nil field and Any match all.
+type ACLFilter = kmsg.DeleteACLsRequestFilter
+
+// ACL is an ACL in Kafka's words. It is also the JSON of "gracchus acl list".
+type ACL struct {
+	Principal    string `json:"principal"`
+	Permission   string `json:"permission"` // ALLOW or DENY
+	Operation    string `json:"operation"`  // such as READ
+	ResourceType string `json:"resourceType"`
+	ResourceName string `json:"resourceName"`
+	PatternType  string `json:"patternType"` // LITERAL or PREFIXED
+	Host         string `json:"host"`
+
+	exact ACLFilter // matches only this ACL
+}
+
+// NewACL returns the ACL that has exactly the fields of a filter.
+func NewACL(f ACLFilter) ACL {
+	return ACL{
+		Principal: explain.Message(f.Principal), Permission: f.PermissionType.String(), Operation: f.Operation.String(), Host: explain.Message(f.Host),
+		ResourceType: f.ResourceType.String(), ResourceName: explain.Message(f.ResourceName), PatternType: f.ResourcePatternType.String(),
+		exact: f,
+	}
+}
+
+// FindACLs returns the ACLs that one of the filters matches, sorted and each once.
+func FindACLs(ctx context.Context, cl kmsg.Requestor, filters []ACLFilter) ([]ACL, error) {
+	found := []ACL{}
+	for _, f := range filters {
+		if err := checkPattern(ctx, cl, f.ResourcePatternType); err != nil {
+			return nil, err
+		}
+		req := kmsg.DescribeACLsRequest{
+			ResourceType: f.ResourceType, ResourceName: f.ResourceName, ResourcePatternType: f.ResourcePatternType,
+			Principal: f.Principal, Host: f.Host, Operation: f.Operation, PermissionType: f.PermissionType,
+		}
+		resp, err := req.RequestWith(ctx, cl)
+		if err != nil {
+			return nil, err
+		}
+		if err := explain.Code(resp.ErrorCode, resp.ErrorMessage, "ACLs"); err != nil {
+			return nil, err
+		}
+		for _, r := range resp.Resources {
+			for _, a := range r.ACLs {
+				found = append(found, NewACL(ACLFilter{
+					ResourceType: r.ResourceType, ResourceName: &r.ResourceName, ResourcePatternType: r.ResourcePatternType,
+					Principal: &a.Principal, Host: &a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
+				}))
+			}
+		}
+	}
+	slices.SortFunc(found, compareACLs)
+	return slices.CompactFunc(found, func(a, b ACL) bool { return compareACLs(a, b) == 0 }), nil
+}
+
+func compareACLs(a, b ACL) int {
+	return cmp.Or(
+		strings.Compare(a.ResourceType, b.ResourceType), strings.Compare(a.ResourceName, b.ResourceName), strings.Compare(a.PatternType, b.PatternType),
+		strings.Compare(a.Principal, b.Principal), strings.Compare(a.Permission, b.Permission), strings.Compare(a.Operation, b.Operation), strings.Compare(a.Host, b.Host),
+	)
+}
+
+// checkPattern refuses prefixes if the brokers are older than Kafka 2.0: they would take them for whole names.
+func checkPattern(ctx context.Context, cl kmsg.Requestor, pattern kmsg.ACLResourcePatternType) error {
+	if pattern != kmsg.ACLResourcePatternTypePrefixed {
+		return nil
+	}
+	known, err := supports(ctx, cl, kmsg.CreateACLs, 1)
+	if err == nil && !known {
+		err = errors.New("the brokers are older than Kafka 2.0 and have no ACLs for prefixes")
+	}
+	return err
+}
+
+// CreateACLs adds ACLs. It returns an error for each one that the brokers refuse.
+func CreateACLs(ctx context.Context, cl kmsg.Requestor, acls []ACL) error {
+	req := kmsg.NewPtrCreateACLsRequest()
+	for _, a := range acls {
+		if err := checkPattern(ctx, cl, a.exact.ResourcePatternType); err != nil {
+			return err
+		}
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: a.exact.ResourceType, ResourceName: a.ResourceName, ResourcePatternType: a.exact.ResourcePatternType,
+			Principal: a.Principal, Host: a.Host, Operation: a.exact.Operation, PermissionType: a.exact.PermissionType,
+		})
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for i, r := range resp.Results[:min(len(resp.Results), len(acls))] {
+		errs = append(errs, explain.Code(r.ErrorCode, r.ErrorMessage, "ACL for %s on %s %s", acls[i].Principal, strings.ToLower(acls[i].ResourceType), acls[i].ResourceName))
+	}
+	return errors.Join(errs...)
+}
+
+// DeleteACLs deletes exactly these ACLs.
+func DeleteACLs(ctx context.Context, cl kmsg.Requestor, acls []ACL) error {
+	req := kmsg.NewPtrDeleteACLsRequest()
+	for _, a := range acls {
+		req.Filters = append(req.Filters, a.exact)
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return explain.Each(resp.Results, func(r kmsg.DeleteACLsResponseResult) error { return explain.Code(r.ErrorCode, r.ErrorMessage, "ACLs") })
+}

@@ -1,0 +1,190 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+)
+
+// Resource is something that has a configuration: a topic, a group, a broker or the loggers of a broker.
+type Resource struct {
+	Type kmsg.ConfigResourceType
+	Name string // of a broker: its id, or "" for all brokers
+}
+
+// TopicResource returns the resource of a topic.
+func TopicResource(name string) Resource { return Resource{kmsg.ConfigResourceTypeTopic, name} }
+
+// GroupResource returns the resource of a group.
+func GroupResource(name string) Resource { return Resource{kmsg.ConfigResourceTypeGroupConfig, name} }
+
+// String returns the name for messages, such as "topic orders".
+func (r Resource) String() string {
+	switch {
+	case r.Type == kmsg.ConfigResourceTypeTopic:
+		return "topic " + r.Name
+	case r.Type == kmsg.ConfigResourceTypeGroupConfig:
+		return "group " + r.Name
+	case r.Type == kmsg.ConfigResourceTypeBrokerLogger:
+		return "loggers of broker " + r.Name
+	case r.Name == "":
+		return "all brokers"
+	}
+	return "broker " + r.Name
+}
+
+// ConfigValue is one value of a configuration.
+type ConfigValue kmsg.DescribeConfigsResponseResourceConfig
+
+// Dynamic reports whether the value was set in the cluster, and not in a broker's file.
+func (v ConfigValue) Dynamic() bool {
+	switch v.Source {
+	case -1: // brokers before Kafka 1.1
+		return !v.IsDefault && !v.ReadOnly
+	case kmsg.ConfigSourceDynamicTopicConfig, kmsg.ConfigSourceDynamicBrokerConfig, kmsg.ConfigSourceDynamicDefaultBrokerConfig, kmsg.ConfigSourceDynamicBrokerLoggerConfig, kmsg.ConfigSourceGroupConfig:
+		return true
+	}
+	return false
+}
+
+// Text returns the value for people.
+func (v ConfigValue) Text() string {
+	if v.IsSensitive {
+		return "[hidden]"
+	}
+	return explain.Message(v.Value)
+}
+
+// ConfigValues has the configuration of a resource by name. A missing value is empty, and not dynamic.
+type ConfigValues map[string]ConfigValue
+
+// Describe returns the configuration of the resource.
+func (r Resource) Describe(ctx context.Context, from kmsg.Requestor) (ConfigValues, error) {
+	all, err := DescribeConfigs(ctx, from, r.Type, []string{r.Name})
+	return all[r.Name], err
+}
+
+// DescribeConfigs returns the configurations of several resources by name. After an error some are missing.
+func DescribeConfigs(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigResourceType, names []string) (map[string]ConfigValues, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range names {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kind, ResourceName: name})
+	}
+	resp, err := req.RequestWith(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]ConfigValues{}
+	return all, explain.Each(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) error {
+		if r.ErrorCode == 0 {
+			all[r.ResourceName] = ConfigValues{}
+			for _, c := range r.Configs {
+				all[r.ResourceName][c.Name] = ConfigValue(c)
+			}
+		}
+		return explain.Code(r.ErrorCode, r.ErrorMessage, "%s", Resource{kind, r.ResourceName})
+	})
+}
+
+// Property is a name with a new value.
+type Property struct{ Name, Value string }
+
+// HasProperty reports whether one of the properties has this name.
+func HasProperty(properties []Property, name string) bool {
+	return slices.ContainsFunc(properties, func(p Property) bool { return p.Name == name })
+}
+
+// Alter sets and deletes values of the resource.
+func (r Resource) Alter(ctx context.Context, cl kmsg.Requestor, set []Property, remove []string) error {
+	if err := r.CheckSupport(ctx, cl); err != nil {
+		return err
+	}
+	switch incremental, err := supports(ctx, cl, kmsg.IncrementalAlterConfigs, 0); {
+	case err != nil:
+		return err
+	case incremental:
+		return r.alterIncrementally(ctx, cl, set, remove, false)
+	case r.Type == kmsg.ConfigResourceTypeBrokerLogger:
+		return fmt.Errorf("%s: the brokers are older than Kafka 2.4 and cannot change log levels", r)
+	}
+	return r.Replace(ctx, cl, set, remove)
+}
+
+// supports reports whether the brokers know a version of a request.
+func supports(ctx context.Context, cl kmsg.Requestor, key kmsg.Key, version int16) (bool, error) {
+	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cl)
+	return err == nil && facts.Knows(versions, key, version), err
+}
+
+// CheckSupport returns an error for a group if the brokers have no settings for groups. These came with version 1
+// of ConsumerGroupHeartbeat.
+func (r Resource) CheckSupport(ctx context.Context, cl kmsg.Requestor) error {
+	if r.Type != kmsg.ConfigResourceTypeGroupConfig {
+		return nil
+	}
+	versions, err := facts.Versions(ctx, cl)
+	if err == nil && !facts.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) {
+		return errors.New("these brokers have no settings for groups; that needs a current release of Gracchus, or Kafka 4")
+	}
+	return err
+}
+
+// Validate asks the brokers whether they would accept a change.
+func (r Resource) Validate(ctx context.Context, cl kmsg.Requestor, set []Property, remove []string) error {
+	return r.alterIncrementally(ctx, cl, set, remove, true)
+}
+
+func (r Resource) alterIncrementally(ctx context.Context, cl kmsg.Requestor, set []Property, remove []string, validateOnly bool) error {
+	changes := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: r.Type, ResourceName: r.Name}
+	for _, p := range set {
+		changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: p.Name, Op: kmsg.IncrementalAlterConfigOpSet, Value: &p.Value})
+	}
+	for _, name := range remove {
+		changes.Configs = append(changes.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{changes}, ValidateOnly: validateOnly}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return explain.Each(resp.Resources, func(result kmsg.IncrementalAlterConfigsResponseResource) error {
+		return explain.Code(result.ErrorCode, result.ErrorMessage, "%s", r)
+	})
+}
+
+// Replace makes a change on brokers before Kafka 2.3. They can only replace the whole configuration.
+func (r Resource) Replace(ctx context.Context, cl kmsg.Requestor, set []Property, remove []string) error {
+	present, err := r.Describe(ctx, cl)
+	if err != nil {
+		return err
+	}
+	whole := kmsg.AlterConfigsRequestResource{ResourceType: r.Type, ResourceName: r.Name}
+	for _, name := range slices.Sorted(maps.Keys(present)) {
+		v := present[name]
+		if !v.Dynamic() || slices.Contains(remove, name) || HasProperty(set, name) {
+			continue
+		}
+		if v.IsSensitive {
+			return fmt.Errorf("%s has a secret value, %s, which this change would delete, because the brokers are older than Kafka 2.3: set it again with --add-config", r, name)
+		}
+		whole.Configs = append(whole.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: name, Value: v.Value})
+	}
+	for _, p := range set {
+		whole.Configs = append(whole.Configs, kmsg.AlterConfigsRequestResourceConfig{Name: p.Name, Value: &p.Value})
+	}
+	req := kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{whole}}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return explain.Each(resp.Resources, func(result kmsg.AlterConfigsResponseResource) error {
+		return explain.Code(result.ErrorCode, result.ErrorMessage, "%s", r)
+	})
+}

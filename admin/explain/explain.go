@@ -1,0 +1,93 @@
+// Package explain turns the errors of brokers into sentences for people.
+package explain
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Error is the error of a broker about one topic, group or other resource.
+type Error struct {
+	Text string
+	Err  error
+}
+
+func (e *Error) Error() string { return e.Text }
+
+func (e *Error) Unwrap() error { return e.Err }
+
+// sentences has the usual errors of brokers. %s is the resource, such as "topic orders".
+var sentences = map[*kerr.Error]string{
+	kerr.UnknownTopicOrPartition:            "there is no %s",
+	kerr.GroupIDNotFound:                    "there is no %s",
+	kerr.TopicAlreadyExists:                 "%s exists already",
+	kerr.NonEmptyGroup:                      "%s has members: stop them first",
+	kerr.TopicAuthorizationFailed:           "no ACL allows this user to do that to %s",
+	kerr.GroupAuthorizationFailed:           "no ACL allows this user to do that to %s",
+	kerr.ClusterAuthorizationFailed:         "no ACL allows this user to do that to the cluster (%s)",
+	kerr.TransactionalIDAuthorizationFailed: "no ACL allows this user to use the transactional id of %s",
+	kerr.TopicDeletionDisabled:              "%s stays, because delete.topic.enable=false on the brokers",
+	kerr.SecurityDisabled:                   "%s: the brokers have no ACLs; set authorizer.class.name first",
+	kerr.InvalidTopicException:              "%s: a name has up to 249 letters, digits, dots, underscores and hyphens",
+	kerr.GroupSubscribedToTopic:             "%s reads this topic: stop its members first",
+	kerr.UnsupportedVersion:                 "%s: the brokers are too old for this",
+	kerr.NotController:                      "%s: the cluster has no controller at the moment",
+	kerr.ThrottlingQuotaExceeded:            "%s: the quota for such changes is used up; try again later",
+	kerr.PolicyViolation:                    "%s: a policy of the brokers forbids it",
+	kerr.MessageTooLarge:                    "%s does not accept records of this size: see max.message.bytes",
+	kerr.RecordListTooLarge:                 "%s does not accept records of this size: see segment.bytes",
+	kerr.NotEnoughReplicas:                  "%s has fewer replicas in sync than min.insync.replicas",
+	kerr.NotEnoughReplicasAfterAppend:       "%s has fewer replicas in sync than min.insync.replicas",
+	kerr.InvalidRecord:                      "%s does not accept this record; a compacted topic needs keys",
+}
+
+// For says what an error of a broker means for a resource. message is what the broker adds to it.
+func For(err error, message, format string, args ...any) error {
+	if err == nil || errors.As(err, new(*Error)) {
+		return err
+	}
+	resource := fmt.Sprintf(format, args...)
+	var known *kerr.Error
+	if !errors.As(err, &known) {
+		return fmt.Errorf("%s: %w", resource, err)
+	}
+	text, usual := sentences[known]
+	switch {
+	case usual && message != "" && (known == kerr.PolicyViolation || known == kerr.InvalidTopicException || known == kerr.InvalidRecord):
+		text = resource + ": " + message
+	case known == kerr.TopicAuthorizationFailed && strings.Contains(message, " needs "): // it names the missing right
+		text = resource + ": " + message
+	case usual:
+		text = fmt.Sprintf(text, resource)
+	case message != "":
+		text = resource + ": " + message
+	default:
+		text = fmt.Sprintf("%s: %s (%s)", resource, strings.TrimSuffix(known.Description, "."), known.Message)
+	}
+	return &Error{text, err}
+}
+
+// Code does the same for the error code and the message of a response.
+func Code(code int16, text *string, format string, args ...any) error {
+	return For(kerr.ErrorForCode(code), Message(text), format, args...)
+}
+
+// Message returns a text of a response, or "" for null.
+func Message(text *string) string {
+	if text == nil {
+		return ""
+	}
+	return *text
+}
+
+// Each calls do for each item, and returns all errors.
+func Each[T any](items []T, do func(T) error) error {
+	var errs []error
+	for _, item := range items {
+		errs = append(errs, do(item))
+	}
+	return errors.Join(errs...)
+}

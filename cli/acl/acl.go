@@ -1,0 +1,152 @@
+// Package acl has the command "acl".
+package acl
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Command returns the commands for ACLs.
+func Command() *cobra.Command {
+	return connect.Parent(&cobra.Command{
+		Use:     "acl",
+		Aliases: []string{"acls"},
+		Short:   "List, add and remove ACLs, which say who may do what",
+		Long: `Lists, adds and removes ACLs, which say who may do what. The flags are those of
+Kafka's kafka-acls.sh.
+
+An ACL allows or denies principals an operation on a resource, from some hosts:
+  principals   User:alice, or User:* for everybody
+  operations   Read, Write, Create, Delete, Alter, Describe, ClusterAction,
+               DescribeConfigs, AlterConfigs, IdempotentWrite, CreateTokens,
+               DescribeTokens or All
+  resources    --topic, --group, --transactional-id, --delegation-token, --cluster
+
+` + exit.Help,
+		Example: `  gracchus acl list --topic orders
+  gracchus acl add --allow-principal User:alice --producer --topic orders
+  gracchus acl add --allow-principal User:bob --consumer --topic orders --group billing
+  gracchus acl remove --allow-principal User:bob --topic orders`,
+	}, aclListCommand, aclAddCommand, aclRemoveCommand)
+}
+
+func aclListCommand(c *connect.Flags) *cobra.Command {
+	var resources aclResources
+	var principals []string
+	list := cmdline.WithJSON(&cobra.Command{
+		Use:   "list",
+		Short: "List ACLs",
+		Long: `Lists the ACLs, or only those of some resources or principals.
+
+With --resource-pattern-type match it lists all that apply to a name: also those for
+prefixes of it, and for all names.`,
+		Example: `  gracchus acl list
+  gracchus acl list --topic orders --resource-pattern-type match
+  gracchus acl list --principal User:alice --json`,
+		Args: cmdline.Exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			filters, err := resources.filters(principals)
+			if err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				found, err := admin.FindACLs(ctx, cl, filters)
+				if err != nil {
+					return err
+				}
+				return cmdline.PrintResult(cmd, found, aclTable(cmd, found).Print)
+			})
+		},
+	})
+	resources.addTo(list, "any")
+	list.Flags().StringArrayVar(&principals, "principal", nil, "only ACLs for this `principal`, such as User:alice; may be repeated")
+	return list
+}
+
+func aclTable(cmd *cobra.Command, acls []admin.ACL) *output.Table {
+	table := output.NewTable(cmd.OutOrStdout(), "PRINCIPAL", "PERMISSION", "OPERATION", "RESOURCE", "NAME", "PATTERN", "HOST")
+	for _, a := range acls {
+		table.Add(a.Principal, a.Permission, a.Operation, a.ResourceType, a.ResourceName, a.PatternType, a.Host)
+	}
+	return table
+}
+
+func aclAddCommand(c *connect.Flags) *cobra.Command {
+	var rules aclRules
+	add := &cobra.Command{
+		Use:   "add",
+		Short: "Add ACLs",
+		Long: `Adds ACLs: one for each principal, host, operation and resource.
+
+--producer stands for Write, Describe and Create on topics, and Write and Describe on
+transactional ids. --consumer stands for Read and Describe on topics, and Read on
+groups. Without an operation, ACLs are for All.`,
+		Example: `  gracchus acl add --allow-principal User:alice --operation Read --operation Write --topic orders
+  gracchus acl add --allow-principal User:alice --producer --topic orders- --resource-pattern-type prefixed
+  gracchus acl add --deny-principal User:eve --deny-host 10.0.0.5 --topic '*'`,
+		Args: cmdline.Exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			acls, err := rules.acls()
+			if err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				if err := admin.CreateACLs(ctx, cl, acls); err != nil {
+					return err
+				}
+				return aclTable(cmd, acls).Print()
+			})
+		},
+	}
+	rules.addTo(add)
+	return add
+}
+
+func aclRemoveCommand(c *connect.Flags) *cobra.Command {
+	var rules aclRules
+	remove := cmdline.WithYes(&cobra.Command{
+		Use:     "remove",
+		Aliases: []string{"delete"},
+		Short:   "Remove ACLs",
+		Long: `Removes ACLs. The flags are those of "gracchus acl add". Without a principal, host or
+operation, the ACLs for all of them are removed. On a terminal it shows the ACLs and
+asks first.`,
+		Example: `  gracchus acl remove --allow-principal User:bob --operation Read --topic orders
+  gracchus acl remove --topic orders --yes`,
+		Args: cmdline.Exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			filters, err := rules.filters(kmsg.ACLOperationAny, "")
+			if err != nil {
+				return err
+			}
+			var found []admin.ACL
+			if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) (err error) {
+				found, err = admin.FindACLs(ctx, cl, filters)
+				return err
+			}); err != nil {
+				return err
+			}
+			if len(found) == 0 {
+				return exit.Errorf(exit.NotFound, "there are no such ACLs")
+			}
+			if err := aclTable(cmd, found).Print(); err != nil {
+				return err
+			}
+			if err := cmdline.Confirm(cmd, "Remove %s?", text.Count(len(found), "ACL")); err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error { return admin.DeleteACLs(ctx, cl, found) })
+		},
+	})
+	rules.addTo(remove)
+	return remove
+}

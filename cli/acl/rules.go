@@ -1,0 +1,273 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+)
+
+// aclResources has the flags that name resources.
+type aclResources struct {
+	topics, groups, transactionalIDs, tokens []string
+	cluster                                  bool
+	pattern                                  string
+}
+
+func (r *aclResources) addTo(cmd *cobra.Command, pattern string) {
+	flags := cmd.Flags()
+	flags.StringArrayVar(&r.topics, "topic", nil, "a `topic`; * is a name that stands for all; may be repeated")
+	flags.StringArrayVar(&r.groups, "group", nil, "a consumer `group`; may be repeated")
+	flags.StringArrayVar(&r.transactionalIDs, "transactional-id", nil, "a transactional `id`; may be repeated")
+	flags.StringArrayVar(&r.tokens, "delegation-token", nil, "the `id` of a delegation token; may be repeated")
+	flags.BoolVar(&r.cluster, "cluster", false, "the cluster itself")
+	usage := "how names are meant: literal, or prefixed for all names that begin so"
+	if pattern == "any" {
+		usage = "only ACLs with this kind of name: any, match, literal or prefixed"
+	}
+	flags.StringVar(&r.pattern, "resource-pattern-type", pattern, usage)
+}
+
+// clusterName is the name of the only resource of its type.
+const clusterName = "kafka-cluster"
+
+// aclResource is one resource of an ACL.
+type aclResource struct {
+	kind kmsg.ACLResourceType
+	name string
+}
+
+func (r *aclResources) all() []aclResource {
+	var all []aclResource
+	add := func(kind kmsg.ACLResourceType, names []string) {
+		for _, name := range names {
+			all = append(all, aclResource{kind, name})
+		}
+	}
+	add(kmsg.ACLResourceTypeTopic, r.topics)
+	add(kmsg.ACLResourceTypeGroup, r.groups)
+	add(kmsg.ACLResourceTypeTransactionalId, r.transactionalIDs)
+	add(kmsg.ACLResourceTypeDelegationToken, r.tokens)
+	if r.cluster {
+		add(kmsg.ACLResourceTypeCluster, []string{clusterName})
+	}
+	return all
+}
+
+// patternType returns the value of --resource-pattern-type.
+func (r *aclResources) patternType(allowed ...string) (kmsg.ACLResourcePatternType, error) {
+	p, err := kmsg.ParseACLResourcePatternType(r.pattern)
+	if err != nil || !cmdline.ContainsFold(allowed, r.pattern) {
+		return 0, exit.Usagef("--resource-pattern-type %q is not accepted; it takes %s", r.pattern, strings.Join(allowed, ", "))
+	}
+	return p, nil
+}
+
+// filters returns filters for the resources, or one for all of them.
+func (r *aclResources) filters(principals []string) ([]admin.ACLFilter, error) {
+	pattern, err := r.patternType("any", "match", "literal", "prefixed")
+	if err != nil {
+		return nil, err
+	}
+	filter := admin.ACLFilter{ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: pattern, Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny}
+	filters := []admin.ACLFilter{filter}
+	if resources := r.all(); len(resources) > 0 {
+		filters = nil
+		for _, one := range resources {
+			f := filter
+			f.ResourceType, f.ResourceName = one.kind, &one.name
+			filters = append(filters, f)
+		}
+	}
+	if len(principals) == 0 {
+		return filters, nil
+	}
+	var each []admin.ACLFilter
+	for _, f := range filters {
+		for _, principal := range principals {
+			if err := checkPrincipal(principal); err != nil {
+				return nil, err
+			}
+			f.Principal = &principal
+			each = append(each, f)
+		}
+	}
+	return each, nil
+}
+
+func checkPrincipal(principal string) error {
+	if kind, name, found := strings.Cut(principal, ":"); !found || kind == "" || name == "" {
+		return exit.Usagef("%q is no principal; write User:%s", principal, strings.TrimPrefix(principal, ":"))
+	}
+	return nil
+}
+
+// aclRules has the flags of "acl add" and "acl remove".
+type aclRules struct {
+	aclResources
+	allow, deny, allowHosts, denyHosts []string
+	operations                         []string
+	producer, consumer, idempotent     bool
+}
+
+func (r *aclRules) addTo(cmd *cobra.Command) {
+	r.aclResources.addTo(cmd, "literal")
+	flags := cmd.Flags()
+	flags.StringArrayVar(&r.allow, "allow-principal", nil, "allow this `principal`, such as User:alice; may be repeated")
+	flags.StringArrayVar(&r.deny, "deny-principal", nil, "deny this `principal`; may be repeated")
+	flags.StringArrayVar(&r.allowHosts, "allow-host", nil, "only from this IP `address`; may be repeated (default *, all)")
+	flags.StringArrayVar(&r.denyHosts, "deny-host", nil, "only from this IP `address`; may be repeated (default *, all)")
+	flags.StringSliceVar(&r.operations, "operation", nil, "an `operation`, such as Read; may be repeated (default All)")
+	flags.BoolVar(&r.producer, "producer", false, "what a producer needs")
+	flags.BoolVar(&r.consumer, "consumer", false, "what a consumer needs")
+	flags.BoolVar(&r.idempotent, "idempotent", false, "also IdempotentWrite on the cluster, which idempotent producers need before Kafka 2.8")
+}
+
+// The operations for which --producer and --consumer stand, by the type of the resource.
+var (
+	producerNeeds = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
+		kmsg.ACLResourceTypeTopic:           {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe, kmsg.ACLOperationCreate},
+		kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe},
+	}
+	consumerNeeds = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
+		kmsg.ACLResourceTypeTopic: {kmsg.ACLOperationRead, kmsg.ACLOperationDescribe},
+		kmsg.ACLResourceTypeGroup: {kmsg.ACLOperationRead},
+	}
+)
+
+// grant is an operation on a resource.
+type grant struct {
+	aclResource
+	operation kmsg.ACLOperation
+}
+
+// grants returns the operations on each resource. An empty list of operations means the default.
+func (r *aclRules) grants(otherwise kmsg.ACLOperation) ([]grant, error) {
+	resources := r.all()
+	if len(resources) == 0 && !r.idempotent {
+		return nil, exit.Usagef("name a resource, with --topic, --group, --transactional-id, --delegation-token or --cluster")
+	}
+	if r.producer && len(r.topics) == 0 {
+		return nil, exit.Usagef("--producer needs --topic")
+	}
+	if r.consumer && (len(r.topics) == 0 || len(r.groups) == 0) {
+		return nil, exit.Usagef("--consumer needs --topic and --group")
+	}
+	var operations []kmsg.ACLOperation
+	for _, name := range r.operations {
+		operation, err := kmsg.ParseACLOperation(name)
+		if err != nil || operation == kmsg.ACLOperationAny {
+			return nil, exit.Usagef("--operation %q is not accepted; see gracchus acl --help", name)
+		}
+		operations = append(operations, operation)
+	}
+	if len(operations) == 0 && !r.producer && !r.consumer && !r.idempotent {
+		operations = append(operations, otherwise)
+	}
+	var all []grant
+	for _, one := range resources {
+		own := slices.Clone(operations)
+		if r.producer {
+			own = append(own, producerNeeds[one.kind]...)
+		}
+		if r.consumer {
+			own = append(own, consumerNeeds[one.kind]...)
+		}
+		for i, operation := range own {
+			if !slices.Contains(own[:i], operation) {
+				all = append(all, grant{one, operation})
+			}
+		}
+	}
+	if r.idempotent {
+		all = append(all, grant{aclResource{kmsg.ACLResourceTypeCluster, clusterName}, kmsg.ACLOperationIdempotentWrite})
+	}
+	return all, nil
+}
+
+// subject is a principal on a host that is allowed or denied something.
+type subject struct {
+	principal, host string
+	permission      kmsg.ACLPermissionType
+}
+
+// subjects returns each principal with each host. defaultHost stands for a missing host.
+func (r *aclRules) subjects(defaultHost string) ([]subject, error) {
+	var all []subject
+	for _, side := range []struct {
+		principals, hosts []string
+		flag              string
+		permission        kmsg.ACLPermissionType
+	}{{r.allow, r.allowHosts, "allow", kmsg.ACLPermissionTypeAllow}, {r.deny, r.denyHosts, "deny", kmsg.ACLPermissionTypeDeny}} {
+		if len(side.hosts) > 0 && len(side.principals) == 0 {
+			return nil, exit.Usagef("--%s-host needs --%s-principal; User:* stands for everybody", side.flag, side.flag)
+		}
+		hosts := side.hosts
+		if len(hosts) == 0 {
+			hosts = []string{defaultHost}
+		}
+		for _, principal := range side.principals {
+			if err := checkPrincipal(principal); err != nil {
+				return nil, err
+			}
+			for _, host := range hosts {
+				all = append(all, subject{principal, host, side.permission})
+			}
+		}
+	}
+	return all, nil
+}
+
+// acls returns the ACLs to add.
+func (r *aclRules) acls() (all []admin.ACL, err error) {
+	filters, err := r.filters(kmsg.ACLOperationAll, "*")
+	if err == nil && len(r.allow)+len(r.deny) == 0 {
+		return nil, exit.Usagef("say for whom the ACL is, with --allow-principal or --deny-principal")
+	}
+	for _, f := range filters {
+		all = append(all, admin.NewACL(f))
+	}
+	return all, err
+}
+
+// filters returns a filter for each principal, host, operation and resource. The arguments apply where no flag
+// names an operation or a host. The host "" matches all hosts.
+func (r *aclRules) filters(defaultOperation kmsg.ACLOperation, defaultHost string) ([]admin.ACLFilter, error) {
+	pattern, err := r.patternType("literal", "prefixed")
+	if err != nil {
+		return nil, err
+	}
+	grants, err := r.grants(defaultOperation)
+	if err != nil {
+		return nil, err
+	}
+	subjects, err := r.subjects(defaultHost)
+	if err != nil {
+		return nil, err
+	}
+	if len(subjects) == 0 {
+		subjects = []subject{{permission: kmsg.ACLPermissionTypeAny}}
+	}
+	var all []admin.ACLFilter
+	for _, s := range subjects {
+		for _, g := range grants {
+			f := admin.ACLFilter{ResourceType: g.kind, ResourceName: &g.name, ResourcePatternType: pattern, Operation: g.operation, PermissionType: s.permission}
+			if g.kind == kmsg.ACLResourceTypeCluster {
+				f.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
+			}
+			if s.principal != "" {
+				f.Principal = &s.principal
+			}
+			if s.host != "" {
+				f.Host = &s.host
+			}
+			all = append(all, f)
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,132 @@
+// Package backup has the commands "backup" and "restore".
+package backup
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+func Command() *cobra.Command {
+	var flags cmdline.Settings
+	cmd := &cobra.Command{
+		Use:                   "backup FILE [server.properties] [--override name=value]...",
+		DisableFlagsInUseLine: true,
+		Short:                 "Save the state of a cluster from ZooKeeper to a file",
+		Long: `Saves what the cluster has in ZooKeeper to a file: topics, configurations,
+ACLs, users, quotas and delegation tokens. The records stay where they are, in
+the log directories of the brokers.
+
+Give the same server.properties and the same --override as to "gracchus start".
+Brokers may run meanwhile, and the file then has the state of this moment.
+
+The file has secrets, such as the hashed passwords of users. Only you can read
+it. An earlier backup of this name is replaced when the new one is complete.
+- as the name means standard output.`,
+		Example: `  gracchus backup cluster.backup
+  gracchus backup /backups/kafka-$(date +%F).backup /etc/gracchus/server.properties`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			settings, _, err := flags.Load(cmdline.FileArgument(args, 1))
+			if err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
+			defer cancel()
+			var info broker.BackupInfo
+			write := func(out io.Writer) (err error) {
+				info, err = broker.Backup(ctx, settings, out, cmdline.ErrorLog())
+				return err
+			}
+			if args[0] == "-" {
+				err = write(cmd.OutOrStdout())
+			} else {
+				err = replaceBackup(vfs.OS(), args[0], write)
+			}
+			if err != nil {
+				return err
+			}
+			fmt.Fprintf(cmd.ErrOrStderr(), "saved %s of cluster %s from %s\n", text.Count(info.Topics, "topic"), output.Printable(info.Cluster), info.Place)
+			if settings.Broker().Authorizer.ZooKeeper != nil {
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: the ACLs are in another ZooKeeper (authorizer.zookeeper.url), and not in the file")
+			}
+			if args[0] != "-" {
+				fmt.Fprintln(cmd.ErrOrStderr(), "The file has secrets. Only its owner can read it: keep it so.")
+			}
+			return nil
+		},
+	}
+	flags.Add(cmd)
+	return cmd
+}
+
+// replaceBackup writes a file that only its owner can read. Until it is complete, an earlier backup of this
+// name stays. Other files are not replaced: somebody may have forgotten the name of the backup before that
+// of server.properties.
+func replaceBackup(fsys vfs.FS, name string, write func(io.Writer) error) (err error) {
+	if info, err := os.Stat(name); err == nil {
+		if !info.Mode().IsRegular() {
+			return exit.Errorf(exit.Usage, "%s is no file", name)
+		}
+		if begin, err := beginOf(name); err != nil || len(begin) > 0 && !backup.IsBackup(begin) {
+			return exit.With(exit.Usage, errors.Join(fmt.Errorf("%s exists and is no backup; give the backup another name", name), err))
+		}
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	file, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+"-*") // with mode 0600
+	if err != nil {
+		return fmt.Errorf("write the backup: %w", err)
+	}
+	renamed := false
+	defer func() {
+		if err != nil && !renamed {
+			err = errors.Join(err, file.Close(), os.Remove(file.Name()))
+		}
+	}()
+	if err := write(file); err != nil {
+		return err
+	}
+	if err := file.Sync(); err != nil {
+		return fmt.Errorf("write the backup: %w", err)
+	}
+	if err := fsys.Rename(file.Name(), name); err != nil {
+		return fmt.Errorf("write the backup: %w", err)
+	}
+	renamed = true
+	// Without this, a power failure could take the new file away.
+	if err := errors.Join(file.Close(), fsys.SyncDir(filepath.Dir(name))); err != nil {
+		return fmt.Errorf("write the backup: %w", err)
+	}
+	return nil
+}
+
+// beginOf returns the first bytes of a file.
+func beginOf(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	var begin bytes.Buffer
+	_, err = io.CopyN(&begin, f, 100)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return begin.Bytes(), err
+}

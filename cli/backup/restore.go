@@ -1,0 +1,236 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// restoreOptions are the flags of gracchus restore.
+type restoreOptions struct {
+	fromLogs, pending      bool
+	dirs, confirm, discard []string
+}
+
+// actions counts the flags that take the place of the backup's file.
+func (o *restoreOptions) actions(cmd *cobra.Command) (n int) {
+	for _, given := range []bool{o.fromLogs, o.pending, cmd.Flags().Changed("confirm"), cmd.Flags().Changed("discard")} {
+		if given {
+			n++
+		}
+	}
+	return n
+}
+
+func (o *restoreOptions) check(cmd *cobra.Command, args []string) error {
+	actions := o.actions(cmd)
+	switch most := 2 - actions; {
+	case actions > 1:
+		return exit.Usagef("give only one of --from-logs, --pending, --confirm and --discard")
+	case len(args) > most:
+		return exit.Usagef("gracchus restore does not take the argument %q", args[most])
+	case actions == 0 && len(args) == 0:
+		return exit.Usagef("name the file of the backup, or say --from-logs if there is none")
+	case !o.fromLogs && len(o.dirs) > 0:
+		return exit.Usagef("--log-dirs is only for --from-logs")
+	case actions == 1 && !o.fromLogs && !o.pending && len(o.confirm)+len(o.discard) == 0:
+		return exit.Usagef("name the topics; gracchus restore --pending lists them")
+	}
+	return nil
+}
+
+func RestoreCommand() *cobra.Command {
+	var flags cmdline.Settings
+	var o restoreOptions
+	cmd := &cobra.Command{
+		Use:                   "restore FILE|--from-logs|--pending|--confirm TOPICS|--discard TOPICS [server.properties] [--yes] [--log-dirs DIR]... [--override name=value]...",
+		DisableFlagsInUseLine: true,
+		Short:                 "Restore the state of a cluster in ZooKeeper from a backup, or from log directories",
+		Long: `Restores the state of a cluster in ZooKeeper from a file of "gracchus backup",
+or rebuilds it from the log directories of its brokers. Stop all brokers first,
+and give the server.properties of one of them.
+
+From a backup, everything in ZooKeeper is replaced. If the cluster is there
+already, the command asks first. It does not replace another cluster.
+
+With --from-logs, the command shows the topics, partitions and replicas that are
+in the log directories but not in ZooKeeper, and adds them after you agree. Run
+it after a restore, or if there is no backup: on the machine of each broker in
+turn, or with the log directories of the other brokers. It cannot know
+configurations, ACLs, users and quotas. So new topics keep all records until you
+configure them.
+
+Then start all brokers. A partition gets its leader when all of its replicas are
+there: the one with the most records leads.
+
+The logs are newer than the backup, so brokers delete no records until you decide
+for each topic by name. Until then doctor and status fail. While brokers run:
+
+  --pending   lists the topics that wait, and why
+  --confirm   lets the settings of these topics delete records again, lets their
+              relays and queues go on, and lets their partitions begin empty if no
+              replica has a log
+  --discard   deletes the stray logs of these topics: those that ZooKeeper does
+              not account for, and that --from-logs would bring back
+
+An interrupted restore can be repeated. No broker starts before it is complete.`,
+		Example: `  gracchus restore cluster.backup server.properties
+  gracchus restore --from-logs server.properties
+  gracchus restore --from-logs server.properties --log-dirs /mnt/broker2/kafka-logs --log-dirs /mnt/broker3/kafka-logs
+  gracchus restore --pending server.properties
+  gracchus restore --confirm orders,payments server.properties`,
+		Args: o.check,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			actions := o.actions(cmd)
+			settings, _, err := flags.Load(cmdline.FileArgument(args, 1-actions))
+			if err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
+			defer cancel()
+			switch {
+			case actions == 0:
+				return restoreBackup(ctx, cmd, settings, args[0])
+			case o.fromLogs:
+				return rebuild(ctx, cmd, settings, o.dirs)
+			}
+			return reviewRestore(ctx, cmd, settings, o)
+		},
+	}
+	flags.Add(cmd)
+	cmd.Flags().BoolVar(&o.fromLogs, "from-logs", false, "add topics, partitions and replicas that are in log directories, but not in ZooKeeper")
+	cmd.Flags().StringSliceVar(&o.dirs, "log-dirs", nil, "with --from-logs: a log `directory` of another broker, besides those in log.dirs; may be repeated")
+	cmd.Flags().BoolVar(&o.pending, "pending", false, "list the topics that wait for a decision")
+	cmd.Flags().StringSliceVar(&o.confirm, "confirm", nil, "accept the restored settings and empty partitions of these `topics`, separated by commas")
+	cmd.Flags().StringSliceVar(&o.discard, "discard", nil, "delete the stray logs of these `topics`, separated by commas")
+	return cmdline.WithYes(cmd)
+}
+
+func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Settings, name string) error {
+	data, err := readBackup(cmd, name)
+	if err != nil {
+		return fmt.Errorf("read the backup: %w", err)
+	}
+	replace := func(q broker.RestoreQuestion) error {
+		there := "the rest of a cluster"
+		if q.Existing != "" {
+			there = fmt.Sprintf("cluster %s with %s", q.Existing, text.Count(q.Topics, "topic"))
+		}
+		return cmdline.Agree(cmd, "There is already %s in %s. Replace it with the backup of cluster %s from %s?",
+			there, q.Backup.Place, q.Backup.Cluster, q.Backup.Created.Format(time.RFC1123))
+	}
+	info, err := broker.Restore(ctx, settings, data, replace, cmdline.ErrorLog())
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(cmd.OutOrStdout(), "restored %s of cluster %s in %s, as of %s\n", text.Count(info.Topics, "topic"), output.Printable(info.Cluster), info.Place, info.Created.Format(time.RFC1123))
+	fmt.Fprint(cmd.ErrOrStderr(), afterRestore)
+	return nil
+}
+
+const afterRestore = `Next:
+1. Run gracchus restore --from-logs on the machine of each broker. It adds the
+   topics, partitions and replicas that are newer than the backup.
+2. Start all brokers. A partition gets its leader when all of its replicas are there.
+3. Run gracchus restore --pending. Settings may have changed after the backup, so
+   retention, compaction, relay topics and queues wait until you confirm each topic.
+`
+
+func readBackup(cmd *cobra.Command, name string) ([]byte, error) {
+	if name == "-" {
+		return backup.Read(cmd.InOrStdin())
+	}
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return backup.Read(file)
+}
+
+func rebuild(ctx context.Context, cmd *cobra.Command, settings *config.Settings, dirs []string) error {
+	var done broker.RebuildPlan
+	err := broker.RebuildFromLogs(ctx, settings, dirs, func(plan broker.RebuildPlan) error {
+		done = plan
+		if err := showPlan(cmd, plan); err != nil || len(plan.Topics) == 0 {
+			return err
+		}
+		return cmdline.Agree(cmd, "Write %s to %s?", text.Count(len(plan.Topics), "topic"), plan.Place)
+	}, cmdline.ErrorLog())
+	if err != nil || len(done.Topics) == 0 {
+		return err
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "Rebuilt %s of cluster %s.\n%s", text.Count(done.Partitions, "partition"), output.Printable(done.Cluster), afterRebuild)
+	return nil
+}
+
+const afterRebuild = `Run this command on the machines of all other brokers, too, unless you gave it
+their log directories. Then start all brokers. Set the configurations of topics,
+for example: gracchus config alter topic NAME --delete-config retention.ms,retention.bytes,cleanup.policy
+gracchus restore --pending lists the relay topics and queues that wait for their settings.
+`
+
+const unknownAfterRebuild = `
+The log directories do not say:
+- the configurations of topics: new ones keep all records (retention.ms=-1)
+- the settings of relay topics and queues: these wait until you set them again
+- ACLs, users and their passwords, quotas, delegation tokens, and configurations
+  of brokers that were changed while they ran
+- which replicas are on brokers whose log directories are not here
+
+`
+
+func showPlan(cmd *cobra.Command, plan broker.RebuildPlan) error {
+	t := output.NewTable(cmd.OutOrStdout(), "TOPIC", "ID", "PARTITIONS", "BROKERS", "STATE")
+	for _, topic := range plan.Topics {
+		brokers := map[int32]bool{}
+		for _, ids := range topic.Partitions {
+			for _, id := range ids {
+				brokers[id] = true
+			}
+		}
+		state := "new"
+		switch {
+		case topic.Replaces:
+			state = "replaces the topic with another id"
+		case !topic.IsNew:
+			state = "gets replicas"
+		}
+		if topic.From != "" {
+			state += ", from the stray logs of " + topic.From
+		}
+		if len(topic.Missing) > 0 {
+			state += ", lacks " + text.Join(topic.Missing, ",")
+		}
+		t.Add(topic.Name, topic.ID, len(topic.Partitions), text.Join(slices.Sorted(maps.Keys(brokers)), ","), state)
+	}
+	if err := t.Print(); err != nil {
+		return err
+	}
+	out := cmd.ErrOrStderr()
+	for _, p := range plan.Problems {
+		output.Warn(out, p)
+	}
+	if plan.Known > 0 {
+		fmt.Fprintf(out, "ZooKeeper has %s already, which stay as they are.\n", text.Count(plan.Known, "topic"))
+	}
+	if len(plan.Topics) == 0 {
+		fmt.Fprintln(out, "There is nothing to rebuild.")
+		return nil
+	}
+	fmt.Fprint(out, unknownAfterRebuild)
+	return nil
+}

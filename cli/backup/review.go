@@ -1,0 +1,73 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// pendingActions says what mends each kind of pending topic.
+var pendingActions = map[diagnose.PendingKind]string{
+	diagnose.StrayLogs:      "--from-logs or --discard",
+	diagnose.MissingLogs:    "start all brokers, or --confirm",
+	diagnose.LostRelay:      "relay create, then --confirm",
+	diagnose.OldRelay:       "check the routes, then --confirm",
+	diagnose.RecreatedRelay: "--confirm",
+	diagnose.LostQueue:      "group create-queue, then --confirm",
+	diagnose.OldQueues:      "check group config, then --confirm",
+	diagnose.OldSettings:    "--confirm",
+}
+
+// reviewRestore records decisions about restored topics. Without any, it lists the topics that wait for one.
+func reviewRestore(ctx context.Context, cmd *cobra.Command, settings *config.Settings, o restoreOptions) error {
+	if len(o.discard) > 0 {
+		if err := cmdline.Agree(cmd, "Delete the stray logs of %s for ever?", text.Count(len(o.discard), "topic")); err != nil {
+			return err
+		}
+	}
+	var before []broker.PendingTopic
+	if len(o.confirm) > 0 {
+		var err error
+		if before, err = broker.ReviewRestore(ctx, settings, nil, nil, cmdline.ErrorLog()); err != nil {
+			return err
+		}
+	}
+	pending, err := broker.ReviewRestore(ctx, settings, o.confirm, o.discard, cmdline.ErrorLog())
+	if err != nil {
+		return err
+	}
+	for _, p := range before {
+		if p.Check == string(diagnose.LostQueue) && slices.Contains(o.confirm, p.Topic) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: topic %s has %s. They now work with the brokers' defaults: rejected records are dropped, and those of aborted transactions are delivered. If they had settings, repeat gracchus group create-queue at once.\n", p.Topic, output.Printable(p.Detail))
+		}
+	}
+	switch {
+	case len(o.confirm) > 0:
+		fmt.Fprintf(cmd.OutOrStdout(), "confirmed %s\n", text.Count(len(o.confirm), "topic"))
+	case len(o.discard) > 0:
+		fmt.Fprintf(cmd.OutOrStdout(), "gave up the stray logs of %s\n", text.Count(len(o.discard), "topic"))
+	default:
+		t := output.NewTable(cmd.OutOrStdout(), "TOPIC", "CHECK", "FOUND", "ACTION")
+		for _, p := range pending {
+			t.Add(p.Topic, p.Check, p.Detail, pendingActions[diagnose.PendingKind(p.Check)])
+		}
+		if err := t.Print(); err != nil {
+			return err
+		}
+	}
+	if len(pending) == 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "No topic waits for a decision. A broker that has not started since the restore may still find some.")
+	} else if !o.pending {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Topics still wait for a decision: gracchus restore --pending lists them.")
+	}
+	return nil
+}

@@ -1,0 +1,249 @@
+// Package cluster has the command "cluster", and the commands of "topic" that move replicas.
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Command returns the commands for the brokers of a cluster.
+func Command() *cobra.Command {
+	cmd := cmdline.WithJSON(&cobra.Command{
+		Use:   "cluster",
+		Short: "Show the brokers, balance them, or empty one",
+		Long: `Shows the brokers of a Kafka cluster with their racks, versions and sizes, and
+which is the controller. The commands below it move partitions between brokers.
+
+` + exit.Help,
+		Example: `  gracchus cluster
+  gracchus cluster balance
+  gracchus cluster decommission 4 --execute`,
+	})
+	c := connect.AddFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return cmdline.NeedsCommand(cmd, args)
+		}
+		return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
+			described, err := describeCluster(ctx, cmd, cl)
+			if err != nil {
+				return err
+			}
+			return cmdline.PrintResult(cmd, described, func() error { return described.print(cmd) })
+		})
+	}
+	cmd.AddCommand(clusterBalanceCommand(c), clusterDecommissionCommand(c), clusterMovesCommand(c), clusterResumeCommand(c), clusterCancelCommand(c))
+	return cmd
+}
+
+// Described is the result of "cluster --json".
+type Described struct {
+	ID         string            `json:"id"`
+	Controller int32             `json:"controller"`
+	Brokers    []describedBroker `json:"brokers"`
+	Moving     int               `json:"moving"` // partitions
+}
+
+type describedBroker struct {
+	ID        int32  `json:"id"`
+	Running   bool   `json:"running"`
+	Address   string `json:"address"`
+	Rack      string `json:"rack"`
+	Version   string `json:"version"`
+	Replicas  int    `json:"replicas"`
+	Leaders   int    `json:"leaders"`
+	Bytes     *int64 `json:"bytes"`
+	FreeBytes *int64 `json:"freeBytes"`
+}
+
+func describeCluster(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) (Described, error) {
+	s, err := cl.Read(ctx)
+	if err != nil {
+		return Described{}, err
+	}
+	byID := map[int32]*describedBroker{}
+	var asking sync.WaitGroup
+	for _, b := range s.Brokers {
+		d := &describedBroker{ID: b.ID, Running: true, Address: b.Address, Rack: b.Rack}
+		byID[b.ID] = d
+		asking.Go(func() { d.Version = cl.Version(ctx, b.ID) })
+		if b.Err != nil {
+			output.Warn(cmd.ErrOrStderr(), connect.PlainMissingRequest(explain.For(b.Err, "", "the sizes of broker %d", b.ID).Error()))
+			continue
+		}
+		d.Bytes = new(int64)
+		for _, bytes := range b.Replicas {
+			*d.Bytes += bytes
+		}
+		if b.Free >= 0 {
+			d.FreeBytes = &b.Free
+		}
+	}
+	asking.Wait()
+	for _, p := range s.Partitions {
+		for _, id := range p.Replicas {
+			if byID[id] == nil {
+				byID[id] = &describedBroker{ID: id}
+			}
+			byID[id].Replicas++
+			if id == p.Leader {
+				byID[id].Leaders++
+			}
+		}
+	}
+	running, _ := cl.Running(ctx) // the brokers are shown also if they are too old for this, or have no controller
+	described := Described{ID: s.ClusterID, Controller: s.Controller, Moving: len(running)}
+	for _, b := range byID {
+		described.Brokers = append(described.Brokers, *b)
+	}
+	slices.SortFunc(described.Brokers, func(a, b describedBroker) int { return cmp.Compare(a.ID, b.ID) })
+	return described, nil
+}
+
+func (d Described) print(cmd *cobra.Command) error {
+	table := output.NewTable(cmd.OutOrStdout(), "BROKER", "STATE", "ADDRESS", "RACK", "VERSION", "REPLICAS", "LEADERS", "SIZE", "FREE")
+	for _, b := range d.Brokers {
+		state := "running"
+		if !b.Running {
+			state = "down"
+		} else if b.ID == d.Controller {
+			state = "controller"
+		}
+		table.Add(b.ID, state, b.Address, b.Rack, b.Version, b.Replicas, b.Leaders, bytesCell(table, b.Bytes), bytesCell(table, b.FreeBytes))
+	}
+	if err := table.Print(); err != nil {
+		return err
+	}
+	if d.Moving > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "Moving: %s. See gracchus cluster moves.\n", text.Count(d.Moving, "partition"))
+	}
+	return nil
+}
+
+// bytesCell returns bytes with a unit for a terminal, and as a number for a pipe.
+func bytesCell(t *output.Table, bytes *int64) any {
+	if bytes == nil || t.Width == 0 {
+		return bytes
+	}
+	return plan.Size(*bytes)
+}
+
+func clusterBalanceCommand(c *connect.Flags) *cobra.Command {
+	var excluded []int32
+	cmd := &cobra.Command{
+		Use:   "balance",
+		Short: "Even out bytes and leaders over the brokers",
+		Long: `Moves few replicas so that each broker is within 5 % of the average bytes, as far
+as racks and the sizes of partitions allow. It fills new brokers, spreads the
+replicas of each partition over the racks, and evens out the leaders.
+
+` + PlanHelp,
+		Example: `  gracchus cluster balance
+  gracchus cluster balance --execute --throttle 200MB`,
+		Args: cmdline.Exactly(0, ""),
+	}
+	flags := AddPlanFlags(cmd)
+	cmd.Flags().Int32SliceVar(&excluded, "exclude", nil, "`ids` of brokers that neither get nor lose replicas, with commas")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return flags.run(cmd, c, moveJob{plan: func(cl plan.Cluster) (plan.Plan, error) { return plan.Balance(cl, excluded) }})
+	}
+	return cmd
+}
+
+func clusterDecommissionCommand(c *connect.Flags) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "decommission ID...",
+		Short: "Move all replicas away from brokers",
+		Long: `Moves all replicas of brokers to the others. A broker need not run, so this also
+replaces one that is lost. Stop the broker afterwards: while it runs, new topics
+and gracchus cluster balance use it. The command refuses a broker that runs the
+embedded ZooKeeper, because the others cannot work without it.
+
+` + PlanHelp,
+		Example: `  gracchus cluster decommission 4
+  gracchus cluster decommission 4 --execute`,
+		Args: cmdline.AtLeast(1, "the id of a broker"),
+	}
+	flags := AddPlanFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		var ids []int32
+		for _, arg := range args {
+			id, err := strconv.ParseInt(arg, 10, 32)
+			if err != nil || id < 0 {
+				return exit.Usagef("%q is no id of a broker; it takes a number", arg)
+			}
+			ids = append(ids, int32(id))
+		}
+		return flags.run(cmd, c, moveJob{
+			prepare: func(ctx context.Context, cl moves.Cluster, s *moves.State) error {
+				return checkNoZooKeeper(ctx, cmd, cl, s, ids)
+			},
+			plan:  func(cl plan.Cluster) (plan.Plan, error) { return plan.Decommission(cl, ids) },
+			check: func(s *moves.State) error { return checkEmptied(cmd, s, ids) },
+		})
+	}
+	return cmd
+}
+
+// checkNoZooKeeper returns an error if one of the brokers runs the ZooKeeper of the cluster.
+func checkNoZooKeeper(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, s *moves.State, ids []int32) error {
+	for _, id := range ids {
+		if b := s.Broker(id); b == nil || b.Err != nil { // the plan reports the error
+			continue
+		}
+		switch runs, err := cl.RunsZooKeeper(ctx, id); {
+		case errors.Is(err, kerr.ClusterAuthorizationFailed):
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: this user cannot see whether broker %d runs the cluster's ZooKeeper. Do not stop it if it has zookeeper.connect=embedded.\n", id)
+		case err != nil:
+			return err
+		case runs:
+			return fmt.Errorf("broker %d runs the cluster's only ZooKeeper (zookeeper.connect=embedded), so it must keep running: move ZooKeeper out of it first (docs/running.md), or only empty it with gracchus topic move TOPIC... --from %[1]d", id)
+		}
+	}
+	return nil
+}
+
+// checkEmptied says whether brokers can stop for good. Topics may have been created on them during the moves.
+func checkEmptied(cmd *cobra.Command, s *moves.State, ids []int32) error {
+	topics := s.Topics()
+	for _, id := range ids {
+		for _, p := range s.Partitions {
+			if slices.Contains(p.Replicas, id) {
+				return fmt.Errorf("broker %d has got new replicas during the moves, such as %s: run the command again", id, p.ID)
+			}
+		}
+		b := s.Broker(id)
+		if b == nil {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Broker %d has no replicas.\n", id)
+			continue
+		}
+		var hidden []string
+		for log := range b.Replicas {
+			if _, visible := slices.BinarySearch(topics, log.Topic); !visible {
+				hidden = append(hidden, log.Topic)
+			}
+		}
+		if len(hidden) > 0 {
+			return fmt.Errorf("broker %d still has logs of topics that this user cannot see, such as %s: if they were not deleted, run the command as a user with DESCRIBE on all topics", id, slices.Min(hidden))
+		}
+		fmt.Fprintf(cmd.ErrOrStderr(), "Broker %d has no replicas. Stop it before new topics use it.\n", id)
+	}
+	return nil
+}

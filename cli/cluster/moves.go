@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// ListedMoves is the result of "cluster moves --json".
+type ListedMoves struct {
+	moves.Progress
+	ThrottledBrokers []int32 `json:"throttledBrokers"`
+}
+
+func clusterMovesCommand(c *connect.Flags) *cobra.Command {
+	return cmdline.WithJSON(&cobra.Command{
+		Use:     "moves",
+		Short:   "List the partitions that are moving",
+		Long:    "Lists the partitions that are moving, with the bytes that are left. It changes nothing.",
+		Example: `  gracchus cluster moves`,
+		Args:    cmdline.Exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
+				progress, err := cl.Progress(ctx)
+				if err != nil {
+					return err
+				}
+				throttled, err := cl.Throttled(ctx)
+				if err != nil {
+					return err
+				}
+				if cmdline.WantsJSON(cmd) {
+					return output.JSON(cmd.OutOrStdout(), ListedMoves{progress, throttled})
+				}
+				table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "FROM", "TO", "COPY", "LEFT")
+				for _, m := range progress.Moves {
+					table.Add(m.Topic, m.Partition, plan.List(m.From), plan.List(m.To), bytesCell(table, &m.Bytes), bytesCell(table, &m.BytesLeft))
+				}
+				if err := table.Print(); err != nil {
+					return err
+				}
+				switch out := cmd.ErrOrStderr(); {
+				case len(progress.WaitingFor) > 0:
+					fmt.Fprintln(out, waitingText(progress.WaitingFor))
+				case len(progress.NoRoom) > 0:
+					fmt.Fprintln(out, noRoomText(progress.NoRoom))
+				case len(progress.Moves) > 0:
+				case len(throttled) > 0:
+					fmt.Fprintf(out, "No partition is moving, but a throttle is left on %s. gracchus cluster resume removes it.\n", brokersText(throttled))
+				default:
+					fmt.Fprintln(out, "No partition is moving.")
+				}
+				return nil
+			})
+		},
+	})
+}
+
+// EndedMoves is the result of "cluster resume --json" and "cluster cancel --json".
+type EndedMoves struct {
+	Moves            []plan.Move `json:"moves"`
+	ThrottledBrokers []int32     `json:"throttledBrokers"` // they do not run, and keep their throttle
+}
+
+func clusterResumeCommand(c *connect.Flags) *cobra.Command {
+	var throttle string
+	cmd := cmdline.WithJSON(&cobra.Command{
+		Use:   "resume",
+		Short: "Follow the running moves to their end, and remove the throttle",
+		Long: `Shows the progress of the running moves until they end. Then it removes their
+throttle and elects the preferred leaders. Use it after Ctrl-C or --no-wait, on
+any machine. --throttle changes the speed.`,
+		Example: `  gracchus cluster resume
+  gracchus cluster resume --throttle 500MB`,
+		Args: cmdline.Exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			changesRate := cmd.Flags().Changed("throttle")
+			rate, err := parseThrottle(throttle)
+			if changesRate && err != nil {
+				return err
+			}
+			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
+				running, ended, err := cl.Adopt(ctx)
+				if err == nil && changesRate {
+					err = cl.ChangeRate(ctx, rate)
+				}
+				if err != nil {
+					return err
+				}
+				left, err := finishMoves(ctx, cmd, cl, running, ended)
+				if err != nil || !cmdline.WantsJSON(cmd) {
+					return err
+				}
+				return output.JSON(cmd.OutOrStdout(), EndedMoves{append([]plan.Move{}, running...), left})
+			})
+		},
+	})
+	cmd.Flags().StringVar(&throttle, "throttle", "", "a new limit for each broker, in `bytes` a second, such as 50MB, or off")
+	return cmd
+}
+
+func clusterCancelCommand(c *connect.Flags) *cobra.Command {
+	var force bool
+	cmd := cmdline.WithJSON(cmdline.WithYes(&cobra.Command{
+		Use:   "cancel",
+		Short: "Cancel the running moves, and remove the throttle",
+		Long: `Cancels all running moves, also those of other tools, and removes the throttle.
+The partitions keep their old replicas. Moves that have ended stay as they are.
+
+A move continues if its partition needs the new replicas for its minimum ISR.
+On a terminal the command asks first.`,
+		Example: `  gracchus cluster cancel`,
+		Args:    cmdline.Exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := cmdline.Confirm(cmd, "Cancel all running moves, and delete what they have copied?"); err != nil {
+				return err
+			}
+			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
+				cancelled, kept, err := cl.Cancel(ctx, force)
+				if err != nil {
+					return err
+				}
+				if len(kept) > 0 {
+					return fmt.Errorf("cancelled %s, but not %d: without its new replicas, %s would have fewer in sync than min.insync.replicas; start its old brokers, finish with gracchus cluster resume, or add --force",
+						text.Count(len(cancelled), "move"), len(kept), kept[0].ID)
+				}
+				if err := cl.BreakLocks(ctx); err != nil {
+					return err
+				}
+				left, err := removeThrottle(ctx, cmd, cl)
+				if err != nil {
+					return err
+				}
+				if cmdline.WantsJSON(cmd) {
+					return output.JSON(cmd.OutOrStdout(), EndedMoves{append([]plan.Move{}, cancelled...), left})
+				}
+				fmt.Fprintf(cmd.OutOrStdout(), "cancelled %s\n", text.Count(len(cancelled), "move"))
+				return nil
+			})
+		},
+	}))
+	cmd.Flags().BoolVar(&force, "force", false, "cancel also if a partition then has fewer replicas in sync than min.insync.replicas")
+	return cmd
+}

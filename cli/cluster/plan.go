@@ -1,0 +1,252 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// PlanHelp is a part of the help of each command that moves replicas.
+const PlanHelp = `It only shows the plan, until you add --execute. Then it sets a throttle, shows the
+progress, and removes the throttle at the end. After Ctrl-C the moves continue:
+see gracchus cluster resume and gracchus cluster cancel.`
+
+// PlanFlags are the flags of the commands that move replicas.
+type PlanFlags struct {
+	execute, noWait, ignoreRacks bool
+	throttle                     string
+}
+
+func AddPlanFlags(cmd *cobra.Command) *PlanFlags {
+	f := &PlanFlags{}
+	flags := cmd.Flags()
+	flags.BoolVar(&f.execute, "execute", false, "move the replicas")
+	flags.StringVar(&f.throttle, "throttle", "50MB", "how many `bytes` a second each broker may copy, or off")
+	flags.BoolVar(&f.noWait, "no-wait", false, "end when the moves have begun; finish later with gracchus cluster resume")
+	flags.BoolVar(&f.ignoreRacks, "ignore-racks", false, "plan as if no broker had a rack")
+	cmdline.WithJSON(cmd)
+	return f
+}
+
+// minThrottle is the lowest throttle. A lower number is likely to lack its unit.
+const minThrottle = 1000
+
+// parseThrottle reads bytes per second. It returns 0 for "off".
+func parseThrottle(text string) (int64, error) {
+	if text == "off" {
+		return 0, nil
+	}
+	lower := strings.TrimSuffix(strings.ToLower(text), "/s")
+	number := strings.TrimRight(lower, "kmgib ")
+	units := map[string]float64{"": 1, "k": 1e3, "m": 1e6, "g": 1e9, "ki": 1 << 10, "mi": 1 << 20, "gi": 1 << 30}
+	n, err := strconv.ParseFloat(number, 64)
+	rate := n * units[strings.TrimSuffix(strings.TrimSpace(lower[len(number):]), "b")]
+	if err != nil || !(rate >= minThrottle && rate <= 1e15) {
+		return 0, exit.Usagef("--throttle %q is not accepted: write bytes a second from 1kB on, such as 50MB, or off", text)
+	}
+	return int64(rate), nil
+}
+
+// withMoves is like [connect.Flags.Do], for actions that may take longer than --timeout. Their context ends at Ctrl-C.
+func withMoves(cmd *cobra.Command, c *connect.Flags, action func(ctx context.Context, cl moves.Cluster) error) error {
+	return c.Do(cmd, func(_ context.Context, cl connect.Cluster) error {
+		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+		defer stop()
+		context.AfterFunc(ctx, stop) // a second Ctrl-C ends the program at once
+		err := action(ctx, moves.Cluster{Client: cl.Client.Client, Timeout: c.Timeout})
+		switch {
+		case errors.As(err, new(*exit.Error)):
+		case err != nil && ctx.Err() != nil:
+			return exit.Errorf(exit.Failed, "interrupted; moves that have begun continue with their throttle: finish with gracchus cluster resume, or go back with gracchus cluster cancel")
+		case errors.As(err, new(plan.UnknownBroker)):
+			return exit.Errorf(exit.NotFound, "%w; gracchus cluster shows the brokers", err)
+		case err != nil && exit.CodeOf(err) == exit.Failed: // the error names its cause, also if a broker could not be reached
+			return exit.Classify(err)
+		}
+		return err
+	})
+}
+
+// moveJob is what one command adds to the common steps. Only plan is required.
+type moveJob struct {
+	prepare func(context.Context, moves.Cluster, *moves.State) error
+	plan    func(plan.Cluster) (plan.Plan, error)
+	check   func(*moves.State) error // after the moves
+}
+
+// ExecutedPlan is the result of these commands with --json.
+type ExecutedPlan struct {
+	plan.Plan
+	Throttle         int64   `json:"throttle"` // bytes a second; 0 is none
+	Executed         bool    `json:"executed"`
+	Finished         bool    `json:"finished"`
+	ThrottledBrokers []int32 `json:"throttledBrokers"` // after the end: they do not run, and keep their throttle
+}
+
+// run makes a plan, shows it, and carries it out if the flags say so.
+func (f *PlanFlags) run(cmd *cobra.Command, c *connect.Flags, job moveJob) error {
+	rate, err := parseThrottle(f.throttle)
+	if err != nil {
+		return err
+	}
+	return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
+		p, err := f.makePlan(ctx, cl, job)
+		if err != nil {
+			return err
+		}
+		result := ExecutedPlan{Plan: p, Throttle: rate, ThrottledBrokers: []int32{}}
+		if !cmdline.WantsJSON(cmd) {
+			if err := printPlan(cmd, p, rate); err != nil {
+				return err
+			}
+		}
+		if len(p.NoRoom) > 0 {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the bytes stay uneven, because there is no room for more on %s. Add disks, or delete records.\n", brokersText(p.NoRoom))
+		}
+		if len(p.FewerRacks) > 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), f.fewerRacksText(p.FewerRacks))
+		}
+		if f.execute {
+			if err := f.carryOut(ctx, cmd, cl, job, &result); err != nil {
+				return err
+			}
+		} else if len(p.Moves) > 0 && !cmdline.WantsJSON(cmd) {
+			fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to move the replicas.")
+		}
+		if cmdline.WantsJSON(cmd) {
+			return output.JSON(cmd.OutOrStdout(), result)
+		}
+		return nil
+	})
+}
+
+func (f *PlanFlags) fewerRacksText(partitions []plan.ID) string {
+	why := "The rack of a broker that does not run is unknown, so the plan may lose a rack."
+	if f.ignoreRacks {
+		why = "With --ignore-racks, the plan does not keep them apart."
+	}
+	return fmt.Sprintf("warning: replicas will share a rack in %s, such as %s, so the failure of that rack takes several copies at once. %s When a broker runs in another rack, gracchus cluster balance separates them.",
+		text.Count(len(partitions), "partition"), partitions[0], why)
+}
+
+func (f *PlanFlags) makePlan(ctx context.Context, cl moves.Cluster, job moveJob) (plan.Plan, error) {
+	if err := cl.Idle(ctx); err != nil {
+		return plan.Plan{}, err
+	}
+	s, err := cl.Read(ctx)
+	if err == nil && job.prepare != nil {
+		err = job.prepare(ctx, cl, s)
+	}
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	input, err := s.ForPlan()
+	if err != nil {
+		return plan.Plan{}, err
+	}
+	input.IgnoreRacks = f.ignoreRacks
+	return job.plan(input)
+}
+
+func (f *PlanFlags) carryOut(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, job moveJob, result *ExecutedPlan) (err error) {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := cl.Start(ctx, result.Moves, result.Throttle); err != nil {
+		return err
+	}
+	result.Executed = true
+	// A later command cannot know the moves that have no copy, so their leaders are elected now.
+	var reordered []plan.Move
+	for _, m := range result.Moves {
+		if len(m.From) == len(m.To) && len(m.Added()) == 0 {
+			reordered = append(reordered, m)
+		}
+	}
+	if len(reordered) > 0 && cl.Confirm(ctx, reordered) == nil {
+		_ = cl.Elect(ctx, idsOfMoves(reordered)) // the end of the moves tries again, and reports errors
+	}
+	if f.noWait && len(result.Moves) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "The moves have begun. Run gracchus cluster resume to follow them and to remove the throttle.")
+		return nil
+	}
+	result.ThrottledBrokers, err = finishMoves(ctx, cmd, cl, result.Moves, nil)
+	if err != nil {
+		return err
+	}
+	result.Finished = true
+	if job.check == nil {
+		return nil
+	}
+	s, err := cl.Read(ctx)
+	if err != nil {
+		return err
+	}
+	return job.check(s)
+}
+
+// shownMoves is how many moves of a plan a terminal shows.
+const shownMoves = 30
+
+// printPlan prints the moves. The summary goes to the standard error, so that a pipe gets only one table.
+func printPlan(cmd *cobra.Command, p plan.Plan, rate int64) error {
+	out := cmd.ErrOrStderr()
+	if len(p.Moves) == 0 {
+		fmt.Fprintln(out, "Nothing needs to move.")
+		return nil
+	}
+	table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "FROM", "TO", "COPY")
+	copies, incoming := 0, map[int32]int64{}
+	for i, m := range p.Moves {
+		if table.Width == 0 || i < shownMoves {
+			table.Add(m.Topic, m.Partition, plan.List(m.From), plan.List(m.To), bytesCell(table, &m.Bytes))
+		}
+		added := m.Added()
+		for _, id := range added {
+			copies++
+			incoming[id] += m.Bytes / int64(len(added))
+		}
+	}
+	if err := table.Print(); err != nil {
+		return err
+	}
+	if more := len(p.Moves) - len(table.Rows); more > 0 {
+		fmt.Fprintf(out, "… and %d more; a pipe or --json gets all.\n", more)
+	}
+	var lines [][2]string
+	var most int64
+	for _, b := range p.Brokers {
+		most = max(most, incoming[b.ID])
+		lines = append(lines, [2]string{fmt.Sprint("broker ", b.ID), fmt.Sprintf("%s → %s, replicas %d → %d, leaders %d → %d",
+			plan.Size(b.Before.Bytes), plan.Size(b.After.Bytes), b.Before.Replicas, b.After.Replicas, b.Before.Leaders, b.After.Leaders)})
+	}
+	fmt.Fprintf(out, "\n%s\nThe plan changes %s, and copies %s with %s.", output.Columns(lines), text.Count(len(p.Moves), "partition"), text.Count(copies, "replica"), plan.Size(p.Bytes))
+	if rate > 0 && most > rate {
+		fmt.Fprintf(out, " With a throttle of %s/s, that takes about %s or more.", plan.Size(rate), secondsText(most/rate))
+	}
+	fmt.Fprintln(out)
+	return nil
+}
+
+func idsOfMoves(all []plan.Move) []plan.ID {
+	ids := make([]plan.ID, len(all))
+	for i, m := range all {
+		ids[i] = m.ID
+	}
+	return ids
+}

@@ -1,0 +1,144 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// finishMoves shows the progress of moves until they end, removes the throttle, and elects the preferred leaders, also
+// of the partitions whose moves had ended before. It returns the brokers that keep their throttle.
+func finishMoves(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, begun []plan.Move, ended []plan.ID) ([]int32, error) {
+	view := newMoveView(cmd.ErrOrStderr(), begun)
+	err := cl.Follow(ctx, func(p moves.Progress) { view.show(time.Now(), p) })
+	view.screen.Print("")
+	if err != nil {
+		if ctx.Err() == nil {
+			fmt.Fprintln(cmd.ErrOrStderr(), "The moves continue with their throttle. Finish with gracchus cluster resume.")
+		}
+		return nil, err
+	}
+	left, err := removeThrottle(ctx, cmd, cl)
+	if err != nil {
+		return nil, err
+	}
+	if err := cl.Confirm(ctx, begun); err != nil {
+		return nil, err
+	}
+	if err := cl.Elect(ctx, append(idsOfMoves(begun), ended...)); err != nil {
+		return nil, err
+	}
+	if len(begun) > 0 || len(ended) > 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "All moves have ended.")
+	}
+	return left, nil
+}
+
+func removeThrottle(ctx context.Context, cmd *cobra.Command, cl moves.Cluster) ([]int32, error) {
+	left, taken, err := cl.Release(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("no move runs, but a throttle may be left, which gracchus cluster resume removes: %w", err)
+	}
+	if taken {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Another plan has begun. The throttle stays until its moves have ended.")
+	}
+	if len(left) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the throttle's rate stays on %s, because it can change only while a broker runs. After its start, run gracchus cluster resume.\n", brokersText(left))
+	}
+	return left, nil
+}
+
+// moveView shows the progress of moves: in one line that changes on a terminal, and else in a line now and then.
+type moveView struct {
+	screen     *output.Screen
+	onTerminal bool
+	speed      moves.Speed
+	moves      int   // in all
+	bytes      int64 // in all
+	waitingFor []int32
+	noRoom     []int32
+	stalled    bool
+	printed    time.Time
+}
+
+// progressLineInterval is the time between two lines of progress in a pipe or a file.
+const progressLineInterval = 10 * time.Second
+
+func newMoveView(out io.Writer, begun []plan.Move) *moveView {
+	v := &moveView{screen: output.NewScreen(out, slog.LevelInfo), onTerminal: output.IsTerminal(out), moves: len(begun)}
+	for _, m := range begun {
+		v.bytes += m.Bytes
+	}
+	return v
+}
+
+func (v *moveView) show(now time.Time, p moves.Progress) {
+	if !slices.Equal(v.waitingFor, p.WaitingFor) {
+		v.waitingFor, v.speed = p.WaitingFor, moves.Speed{}
+		if len(p.WaitingFor) > 0 {
+			v.screen.Print(waitingText(p.WaitingFor) + "\n")
+		}
+	}
+	if added := plan.Without(p.NoRoom, v.noRoom); len(added) > 0 { // once, although free space goes up and down
+		v.noRoom = append(v.noRoom, added...)
+		v.screen.Print(noRoomText(added) + "\n")
+	}
+	rate, timeLeft, stalled := v.speed.Add(now, p.BytesLeft)
+	if stalled && !v.stalled && len(p.WaitingFor) == 0 {
+		v.screen.Print("The moves have not advanced for a minute. If producers write faster than the throttle allows, raise it with gracchus cluster resume --throttle. gracchus doctor finds other causes.\n")
+	}
+	var running int64
+	for _, m := range p.Moves {
+		running += m.Bytes
+	}
+	v.stalled = stalled
+	v.moves = max(v.moves, len(p.Moves))
+	v.bytes = max(v.bytes, running, p.BytesLeft)
+	line := fmt.Sprintf("%d of %s moved, %s of %s copied", v.moves-len(p.Moves), text.Count(v.moves, "partition"), plan.Size(v.bytes-p.BytesLeft), plan.Size(v.bytes))
+	if timeLeft > 0 && len(p.WaitingFor) == 0 {
+		line += fmt.Sprintf(", %s/s, %s left", plan.Size(rate), secondsText(int64(timeLeft.Seconds())))
+	}
+	if v.onTerminal {
+		v.screen.Progress(line)
+	} else if now.Sub(v.printed) >= progressLineInterval {
+		v.screen.Print(line + "\n")
+		v.printed = now
+	}
+}
+
+func waitingText(ids []int32) string {
+	return fmt.Sprintf("Moves wait for %s, which must run. Start it, or go back with gracchus cluster cancel.", brokersText(ids))
+}
+
+func noRoomText(ids []int32) string {
+	return fmt.Sprintf("There is no room for the rest of the moves on %s. Free some space there, or go back with gracchus cluster cancel.", brokersText(ids))
+}
+
+func brokersText(ids []int32) string {
+	if len(ids) == 1 {
+		return "broker " + plan.List(ids)
+	}
+	return "the brokers " + plan.List(ids)
+}
+
+// secondsText returns a time span such as 45s or 2h10m.
+func secondsText(seconds int64) string {
+	span := time.Duration(min(seconds, int64(cmdline.MaxSpan.Seconds()))) * time.Second
+	if span < 10*time.Minute {
+		return cmp.Or(span, time.Second).String()
+	}
+	return strings.TrimSuffix(span.Round(time.Minute).String(), "0s")
+}

@@ -1,0 +1,100 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+)
+
+func MoveTopicCommand(c *connect.Flags) *cobra.Command {
+	var from, to, partitions []int32
+	cmd := &cobra.Command{
+		Use:   "move TOPIC...",
+		Short: "Move the replicas of topics to other brokers",
+		Long: `Spreads the replicas of topics evenly over the brokers of --to. With --from, it
+moves only the replicas that are on those brokers. The replication factor stays.
+If you name all replicas of one partition, the first becomes its leader.
+
+` + PlanHelp,
+		Example: `  gracchus topic move orders --to 4,5,6
+  gracchus topic move orders --from 1 --execute
+  gracchus topic move orders --partition 0 --to 2,3,4 --execute`,
+		Args:              cmdline.AtLeast(1, "the name of a topic"),
+		ValidArgsFunction: c.CompleteTopics(0),
+	}
+	flags := AddPlanFlags(cmd)
+	cmd.Flags().Int32SliceVar(&to, "to", nil, "`ids` of the brokers that get the replicas, with commas")
+	cmd.Flags().Int32SliceVar(&from, "from", nil, "`ids` of the brokers that lose their replicas, with commas")
+	cmd.Flags().Int32SliceVar(&partitions, "partition", nil, "`numbers` of the partitions, with commas (default all)")
+	cmd.RunE = func(cmd *cobra.Command, topics []string) error {
+		named := slices.Sorted(slices.Values(slices.Concat(from, to)))
+		if len(named) == 0 {
+			return exit.Usagef("say where the replicas go with --to, or which brokers they leave with --from")
+		}
+		if n := len(named); len(slices.Compact(named)) < n {
+			return exit.Usagef("--from and --to name a broker twice")
+		}
+		chosen := choosePartitions(topics, partitions)
+		return flags.run(cmd, c, moveJob{
+			prepare: func(_ context.Context, _ moves.Cluster, s *moves.State) error {
+				return checkMovable(s, topics, partitions)
+			},
+			plan: func(cl plan.Cluster) (plan.Plan, error) { return plan.Relocate(cl, chosen, from, to) },
+		})
+	}
+	return cmd
+}
+
+// AlterReplicationFactor is "topic alter --replication-factor".
+func AlterReplicationFactor(cmd *cobra.Command, c *connect.Flags, flags *PlanFlags, topics []string, factor int) error {
+	if cmd.Flags().Changed("partitions") {
+		return exit.Usagef("change --partitions and --replication-factor with one command each")
+	}
+	if factor < 1 {
+		return exit.Usagef("--replication-factor %d is not accepted: a partition has at least one replica", factor)
+	}
+	return flags.run(cmd, c, moveJob{
+		prepare: func(ctx context.Context, cl moves.Cluster, s *moves.State) error {
+			if err := checkMovable(s, topics, nil); err != nil {
+				return err
+			}
+			return cl.ReadMinISR(ctx, s, topics)
+		},
+		plan: func(cl plan.Cluster) (plan.Plan, error) {
+			return plan.SetReplicationFactor(cl, choosePartitions(topics, nil), factor)
+		},
+	})
+}
+
+// choosePartitions selects some partitions of topics, or all.
+func choosePartitions(topics []string, partitions []int32) func(plan.ID) bool {
+	return func(id plan.ID) bool {
+		return slices.Contains(topics, id.Topic) && (len(partitions) == 0 || slices.Contains(partitions, id.Partition))
+	}
+}
+
+// checkMovable returns an error unless all topics exist and have these partitions.
+func checkMovable(s *moves.State, topics []string, partitions []int32) error {
+	existing := s.Topics()
+	return explain.Each(topics, func(topic string) error {
+		if !slices.Contains(existing, topic) {
+			return explain.For(kerr.UnknownTopicOrPartition, "", "topic %s", topic)
+		}
+		for _, number := range partitions {
+			id := plan.ID{Topic: topic, Partition: number}
+			if !slices.ContainsFunc(s.Partitions, func(p plan.Partition) bool { return p.ID == id }) {
+				return explain.For(kerr.UnknownTopicOrPartition, "", "partition %s", id)
+			}
+		}
+		return nil
+	})
+}

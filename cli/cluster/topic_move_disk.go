@@ -1,0 +1,120 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/moves"
+	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+func MoveDiskCommand(c *connect.Flags) *cobra.Command {
+	var broker int32
+	var partitions []int32
+	var dir string
+	var execute bool
+	cmd := cmdline.WithJSON(&cobra.Command{
+		Use:   "move-disk TOPIC... --broker ID --to DIRECTORY",
+		Short: "Move replicas to another log directory of their broker",
+		Long: `Moves the replicas that one broker has of topics to another of its log directories.
+
+It only shows the plan, until you add --execute. After Ctrl-C the moves continue,
+and the same command follows them again. A move to the old directory cancels them.`,
+		Example:           `  gracchus topic move-disk orders --broker 1 --to /data/b --execute`,
+		Args:              cmdline.AtLeast(1, "the name of a topic"),
+		ValidArgsFunction: c.CompleteTopics(0),
+		RunE: func(cmd *cobra.Command, topics []string) error {
+			if !cmd.Flags().Changed("broker") || dir == "" {
+				return exit.Usagef("name the broker with --broker, and its log directory with --to")
+			}
+			dir = path.Clean(dir)
+			chosen := choosePartitions(topics, partitions)
+			return withMoves(cmd, c, func(ctx context.Context, cl moves.Cluster) error {
+				s, err := cl.Read(ctx)
+				if err != nil {
+					return err
+				}
+				if err := checkMovable(s, topics, partitions); err != nil {
+					return err
+				}
+				planned, err := planDiskMoves(ctx, cl, s, broker, chosen, dir)
+				if err != nil {
+					return err
+				}
+				if !cmdline.WantsJSON(cmd) {
+					if err := printDiskMoves(cmd, planned, execute); err != nil {
+						return err
+					}
+				}
+				if execute {
+					if err := moveBetweenDisks(ctx, cmd, cl, broker, planned, chosen, dir); err != nil {
+						return err
+					}
+				}
+				if cmdline.WantsJSON(cmd) {
+					return output.JSON(cmd.OutOrStdout(), planned)
+				}
+				return nil
+			})
+		},
+	})
+	cmd.Flags().Int32Var(&broker, "broker", 0, "the `id` of the broker")
+	cmd.Flags().StringVar(&dir, "to", "", "the absolute path of a log `directory` of that broker")
+	cmd.Flags().Int32SliceVar(&partitions, "partition", nil, "`numbers` of the partitions, with commas (default all)")
+	cmd.Flags().BoolVar(&execute, "execute", false, "move the replicas")
+	return cmd
+}
+
+func planDiskMoves(ctx context.Context, cl moves.Cluster, s *moves.State, broker int32, chosen func(plan.ID) bool, dir string) ([]moves.DiskMove, error) {
+	if s.Broker(broker) == nil {
+		return nil, exit.Errorf(exit.NotFound, "no broker %d runs; gracchus cluster shows the brokers", broker)
+	}
+	if !slices.ContainsFunc(s.Partitions, func(p plan.Partition) bool { return chosen(p.ID) && slices.Contains(p.Replicas, broker) }) {
+		return nil, exit.Errorf(exit.NotFound, "broker %d has no replica of these partitions", broker)
+	}
+	planned, free, err := cl.DiskMoves(ctx, broker, chosen, dir)
+	var needed int64
+	for _, m := range planned {
+		needed += m.BytesLeft
+	}
+	if err == nil && free >= 0 && needed > free-free/10 {
+		return nil, fmt.Errorf("no room for %s: %s has %s free, and must keep a tenth of that", plan.Size(needed), dir, plan.Size(free))
+	}
+	return planned, err
+}
+
+func printDiskMoves(cmd *cobra.Command, planned []moves.DiskMove, execute bool) error {
+	table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "FROM", "TO", "COPY")
+	for _, m := range planned {
+		table.Add(m.Topic, m.Partition, m.From, m.To, bytesCell(table, &m.BytesLeft))
+	}
+	err := table.Print()
+	if len(planned) == 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Nothing needs to move.")
+	} else if !execute {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to move the replicas.")
+	}
+	return err
+}
+
+func moveBetweenDisks(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, broker int32, planned []moves.DiskMove, chosen func(plan.ID) bool, dir string) error {
+	err := cl.StartDiskMoves(ctx, broker, planned)
+	if err == nil {
+		view := newMoveView(cmd.ErrOrStderr(), nil)
+		err = cl.FollowDiskMoves(ctx, broker, chosen, dir, func(p moves.Progress) { view.show(time.Now(), p) })
+		view.screen.Print("")
+	}
+	if err != nil && ctx.Err() != nil {
+		return exit.Errorf(exit.Failed, "interrupted; the moves continue: the same command follows them again")
+	}
+	return err
+}

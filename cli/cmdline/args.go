@@ -1,0 +1,82 @@
+// Package cmdline has the arguments, flags and questions that several commands share.
+package cmdline
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
+)
+
+// Values returns a completion with fixed values.
+func Values(all ...string) cobra.CompletionFunc {
+	return func(_ *cobra.Command, _ []string, begun string) ([]string, cobra.ShellCompDirective) {
+		return slices.DeleteFunc(slices.Clone(all), func(v string) bool { return !strings.HasPrefix(v, begun) }), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// CompleteFlag sets the function that returns the values of a flag.
+func CompleteFlag(cmd *cobra.Command, flag string, values cobra.CompletionFunc) {
+	if err := cmd.RegisterFlagCompletionFunc(flag, values); err != nil {
+		panic(err) // there is no such flag
+	}
+}
+
+// NeedsCommand is the action of a command that only has others below it.
+func NeedsCommand(cmd *cobra.Command, args []string) error {
+	if len(args) > 0 {
+		return exit.Usagef("%s has no command %q; see %s --help", cmd.CommandPath(), args[0], cmd.CommandPath())
+	}
+	return cmd.Help()
+}
+
+// AtLeast returns a check for a number of arguments. what names them.
+func AtLeast(n int, what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) < n {
+			return exit.Usagef("%s needs %s; see %s --help", cmd.CommandPath(), what, cmd.CommandPath())
+		}
+		return nil
+	}
+}
+
+// Exactly is like atLeast, and refuses further arguments.
+func Exactly(n int, what string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if len(args) > n {
+			return exit.Usagef("%s does not take the argument %q; see %s --help", cmd.CommandPath(), args[n], cmd.CommandPath())
+		}
+		return AtLeast(n, what)(cmd, args)
+	}
+}
+
+func ContainsFold(all []string, text string) bool {
+	for _, one := range all {
+		if strings.EqualFold(one, text) {
+			return true
+		}
+	}
+	return false
+}
+
+// OneOf makes a command need exactly one of some flags.
+func OneOf(cmd *cobra.Command, names ...string) {
+	before := cmd.PreRunE
+	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
+		if before != nil {
+			if err := before(cmd, args); err != nil {
+				return err
+			}
+		}
+		given := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !cmd.Flags().Changed(name) })
+		switch len(given) {
+		case 0:
+			return exit.Usagef("%s needs one of --%s", cmd.CommandPath(), strings.Join(names, ", --"))
+		case 1:
+			return nil
+		}
+		return exit.Usagef("%s takes only one of --%s", cmd.CommandPath(), strings.Join(given, ", --"))
+	}
+}

@@ -1,0 +1,46 @@
+package cmdline
+
+import (
+	"bufio"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+// Confirm asks on a terminal whether to go on. Without a terminal, and with --yes, it does not ask.
+func Confirm(cmd *cobra.Command, format string, args ...any) error {
+	return ask(cmd, fmt.Sprintf(format, args...), nil)
+}
+
+// Agree asks before something is replaced or guessed. Without a terminal, only --yes agrees.
+func Agree(cmd *cobra.Command, format string, args ...any) error {
+	question := fmt.Sprintf(format, args...)
+	return ask(cmd, question, fmt.Errorf("nothing has changed. %s Add --yes if you agree", question))
+}
+
+// ask returns nil if the command has got --yes, or if the user says yes.
+func ask(cmd *cobra.Command, question string, withoutTerminal error) error {
+	if yes, _ := cmd.Flags().GetBool("yes"); yes {
+		return nil
+	}
+	if !output.IsTerminal(cmd.InOrStdin()) {
+		return withoutTerminal
+	}
+	fmt.Fprint(cmd.ErrOrStderr(), output.Printable(question)+" [y/N] ")
+	answer, _ := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
+	switch strings.ToLower(strings.TrimSpace(answer)) {
+	case "y", "yes":
+		return nil
+	}
+	return exit.Errorf(exit.Failed, "nothing has changed")
+}
+
+// WithYes adds the flag --yes to a command.
+func WithYes(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().BoolP("yes", "y", false, "do not ask")
+	return cmd
+}

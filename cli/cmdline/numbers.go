@@ -1,0 +1,78 @@
+package cmdline
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// integerBits has the size of each type of integer flag. An int has 32 bits, because requests have no more for it.
+var integerBits = map[string]int{"int": 32, "int8": 8, "int16": 16, "int32": 32, "int64": 64}
+
+// CheckNumberFlags replaces pflag's rules for integers and durations, for a command and those below it.
+func CheckNumberFlags(cmd *cobra.Command) {
+	replace := func(f *pflag.Flag) {
+		kind, isList := strings.CutSuffix(f.Value.Type(), "Slice")
+		if bits, ok := integerBits[kind]; ok {
+			f.Value = integerFlag{f.Value, bits, isList}
+		} else if f.Value.Type() == "duration" {
+			f.Value = durationFlag{f.Value}
+		}
+		if f.DefValue == "0s" {
+			f.DefValue = "0" // the help shows no such default
+		}
+	}
+	cmd.Flags().VisitAll(replace)
+	cmd.PersistentFlags().VisitAll(replace)
+	for _, below := range cmd.Commands() {
+		CheckNumberFlags(below)
+	}
+}
+
+// integerFlag ignores leading zeros, which the offsets in the names of segments have. For pflag they mean octal.
+type integerFlag struct {
+	pflag.Value
+	bits   int
+	isList bool
+}
+
+var leadingZeros = regexp.MustCompile(`^([+-]?)0[0_]*([0-9])`)
+
+func (f integerFlag) Set(text string) error {
+	numbers := []string{text}
+	if f.isList {
+		numbers = strings.Split(text, ",")
+	}
+	for i, number := range numbers {
+		n, err := strconv.ParseInt(leadingZeros.ReplaceAllString(number, "$1$2"), 0, f.bits)
+		switch {
+		case errors.Is(err, strconv.ErrRange):
+			return fmt.Errorf("the number is beyond the limit of %d", n)
+		case err != nil && f.isList:
+			return errors.New("it takes whole numbers with commas between them")
+		case err != nil:
+			return errors.New("it takes a whole number")
+		}
+		numbers[i] = strconv.FormatInt(n, 10)
+	}
+	return f.Value.Set(strings.Join(numbers, ","))
+}
+
+// durationFlag takes the time spans that all other flags take, and no negative one.
+type durationFlag struct{ pflag.Value }
+
+func (f durationFlag) Set(text string) error {
+	span, err := time.ParseDuration(text) // it has no maxSpan, for those who mean "for ever"
+	if err != nil || span < 0 {
+		if span, err = ParseSpan(text); err != nil {
+			return err
+		}
+	}
+	return f.Value.Set(span.String())
+}

@@ -1,0 +1,69 @@
+package cmdline
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+)
+
+var nextProperty = regexp.MustCompile(`,\s*([A-Za-z][A-Za-z0-9._-]*)=`)
+
+// propertyEnd returns the index of the comma after the first property of a text, or −1 if there is only one.
+// A value in brackets may have any text. So may the condition of a route, but for what looks like a setting
+// of a topic.
+func propertyEnd(text string) int {
+	name, value, _ := strings.Cut(text, "=")
+	bracketed := strings.HasPrefix(value, "[") && strings.Contains(value, "]")
+	isRoute := strings.HasPrefix(strings.TrimSpace(name), relayconfig.RoutePrefix)
+	for _, match := range nextProperty.FindAllStringSubmatchIndex(text, -1) {
+		comma, next := match[0], text[match[2]:match[3]]
+		switch {
+		case bracketed && !strings.Contains(text[:comma], "]"):
+		case isRoute && !strings.Contains(next, ".") && !config.IsTopicConfig(next):
+		default:
+			return comma
+		}
+	}
+	return -1
+}
+
+// ParseProperties reads flags such as --config cleanup.policy=compact,delete. As with Kafka's tools, one flag can
+// have several properties, with commas between them, and lists may be in brackets.
+func ParseProperties(flag string, texts []string) (all []admin.Property, err error) {
+	for _, text := range texts {
+		for text != "" {
+			one, rest := text, ""
+			if end := propertyEnd(text); end >= 0 {
+				one, rest = text[:end], strings.TrimSpace(text[end+1:])
+			}
+			name, value, found := strings.Cut(one, "=")
+			if name = strings.TrimSpace(name); !found || name == "" {
+				return nil, exit.Usagef("--%s %q is not accepted; it takes name=value", flag, one)
+			}
+			if strings.HasPrefix(value, "[") && strings.HasSuffix(value, "]") {
+				value = value[1 : len(value)-1]
+			}
+			if admin.HasProperty(all, name) {
+				return nil, exit.Usagef("--%s has %s twice", flag, name)
+			}
+			all = append(all, admin.Property{Name: name, Value: value})
+			text = rest
+		}
+	}
+	return all, nil
+}
+
+// CheckChange returns an error if a property is both set and deleted.
+func CheckChange(set []admin.Property, remove []string) error {
+	for _, p := range set {
+		if slices.Contains(remove, p.Name) {
+			return exit.Usagef("%s is both set and deleted", p.Name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,77 @@
+package cmdline
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+)
+
+// StopOnSignal returns a context that ends at the first SIGTERM, SIGINT or SIGHUP. The
+// second SIGTERM or SIGINT ends the process at once.
+//
+// SIGHUP means that the terminal was closed. The shell and the kernel may both send one,
+// and systemd may send one with SIGTERM, so that a SIGHUP never ends the process at once.
+// It does nothing if it was ignored when the process started, as under nohup.
+func StopOnSignal(parent context.Context) context.Context {
+	ctx, stop := context.WithCancel(parent)
+	asked := make(chan os.Signal, 1)
+	signal.Notify(asked, syscall.SIGTERM, syscall.SIGINT)
+	hungUp := make(chan os.Signal, 1)
+	if !signal.Ignored(syscall.SIGHUP) {
+		signal.Notify(hungUp, syscall.SIGHUP)
+	}
+	go func() {
+		select {
+		case <-asked:
+		case <-hungUp:
+			stop()
+			<-asked
+		}
+		signal.Stop(asked)
+		stop()
+	}()
+	return ctx
+}
+
+// Interruptible makes the context of a command end at the first SIGTERM or SIGINT, and returns it. A second
+// signal ends the process at once.
+func Interruptible(cmd *cobra.Command) (context.Context, context.CancelFunc) {
+	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+	context.AfterFunc(ctx, stop)
+	cmd.SetContext(ctx)
+	return ctx, stop
+}
+
+// AfterSignal is how long a command may take to end after a signal. Container runtimes commonly kill it
+// after 10 seconds. Tests shorten it.
+var AfterSignal = client.LastRequests + 3*time.Second
+
+// AbandonAfterSignal returns the result of action. If action outlives ctx for too long, because its output
+// or a broker blocks, it returns an error that ends with the text unfinished. The process must end then.
+func AbandonAfterSignal(ctx context.Context, unfinished string, action func() error) error {
+	ended := make(chan error, 1)
+	go func() { ended <- action() }()
+	select {
+	case err := <-ended:
+		return err
+	case <-ctx.Done():
+	}
+	select {
+	case err := <-ended:
+		return err
+	case <-time.After(AfterSignal):
+		return exit.Errorf(exit.Failed, "interrupted, and the output or a broker has not responded for %v; %s", AfterSignal, unfinished)
+	}
+}
+
+// SurviveLostReaders lets writes to stdout and stderr fail when nobody reads them any
+// more. By default such a write ends the process with SIGPIPE. A later write succeeds if
+// there is a reader again, as after a named pipe was opened anew.
+func SurviveLostReaders() { signal.Ignore(syscall.SIGPIPE) }

@@ -1,0 +1,53 @@
+package cmdline
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
+)
+
+// MarkUsageErrors gives the exit code for wrong arguments to the errors of cobra's own checks, for a command and
+// those below it.
+func MarkUsageErrors(cmd *cobra.Command) {
+	cmd.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return exit.Usagef("%w", err) })
+	if check := cmd.Args; check != nil {
+		cmd.Args = func(cmd *cobra.Command, args []string) error {
+			err := check(cmd, args)
+			if err == nil || errors.As(err, new(*exit.Error)) {
+				return err
+			}
+			return exit.Usagef("%w; see %s --help", err, cmd.CommandPath())
+		}
+	}
+	for _, below := range cmd.Commands() {
+		MarkUsageErrors(below)
+	}
+}
+
+// MarkUnknownCommand does the same for an unknown command at the top. Cobra has no hook and no type for that
+// error, and spreads its suggestions over several lines.
+func MarkUnknownCommand(err error) error {
+	if errors.As(err, new(*exit.Error)) || !strings.HasPrefix(err.Error(), `unknown command "`) {
+		return err
+	}
+	what, suggestions, found := strings.Cut(err.Error(), "\n\n")
+	if !found {
+		return exit.Usagef("%s; see gracchus --help", what)
+	}
+	return exit.Usagef("%s. %s", what, strings.Join(strings.Fields(suggestions), " "))
+}
+
+// CheckHelpTopic makes "gracchus help" refuse a command that does not exist.
+func CheckHelpTopic(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	help, _, _ := root.Find([]string{"help"}) // it is there now
+	help.Args = func(_ *cobra.Command, args []string) error {
+		if found, rest, _ := root.Find(args); len(rest) > 0 && found.HasSubCommands() {
+			return NeedsCommand(found, rest)
+		}
+		return nil
+	}
+}

@@ -1,0 +1,142 @@
+package config
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"strconv"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+func configAlterCommand(c *connect.Flags) *cobra.Command {
+	var add, remove []string
+	var isDefault bool
+	alter := &cobra.Command{
+		Use:   "alter KIND NAME [--add-config name=value]... [--delete-config name]...",
+		Short: "Change the configuration of a topic, group or broker, a log level, or a quota",
+		Long: `Sets and deletes configurations of a topic, a group or a broker, or the quotas of a user,
+a client or an IP address. Without its own value, the default applies again.
+
+--default instead of a name changes what applies to all brokers, or to all users,
+clients or addresses without a quota of their own.
+
+For broker-logger, --add-config sets the level of a logger: TRACE, DEBUG, INFO, WARN,
+ERROR or FATAL. With --delete-config it has the level of the logger "root" again. Levels
+last until the broker stops.
+
+One --add-config may have several settings with commas between them. Put a value in
+[brackets] if it has a comma that is followed by a name and =.
+
+Quotas: producer_byte_rate, consumer_byte_rate (bytes a second, for each broker),
+request_percentage, controller_mutation_rate; for ip: connection_creation_rate.
+Passwords of users are not here but in "gracchus user".`,
+		Example: `  gracchus config alter topic orders --add-config retention.ms=86400000 --delete-config segment.ms
+  gracchus config alter topic orders --add-config cleanup.policy=compact,delete
+  gracchus config alter topic orders.in --add-config 'gracchus.relay.route.eu=order.*.eu | region:eu'
+  gracchus config alter broker --default --add-config log.cleaner.threads=2
+  gracchus config alter broker-logger 1 --add-config kafka.request.logger=DEBUG
+  gracchus config alter user alice client app --add-config producer_byte_rate=1048576`,
+		Args:              cmdline.AtLeast(1, "a kind and a name, such as: topic orders"),
+		ValidArgsFunction: completeEntities(c),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			e, err := parseEntity(args)
+			if err != nil {
+				return err
+			}
+			last := e[len(e)-1]
+			switch {
+			case isDefault && last.kind == "topic":
+				return exit.Usagef("topics have no common configuration here; the defaults of new topics are configurations of the brokers")
+			case !last.named && last.kind == "group":
+				return exit.Usagef("which group? Add its name; the defaults of all groups are configurations of the brokers")
+			case isDefault && last.kind == brokerLogger:
+				return exit.Usagef("loggers have no common level; change them on each broker")
+			case isDefault && last.named:
+				return exit.Usagef("--default stands instead of the name %q; give only one of them", last.name)
+			case !last.named && last.kind == brokerLogger:
+				return exit.Usagef("which broker's loggers? Add its id")
+			case !isDefault && !last.named:
+				return exit.Usagef("which %s? Add a name, or --default", last.kind)
+			}
+			if err := checkBrokerID(e[0]); err != nil {
+				return err
+			}
+			set, err := cmdline.ParseProperties("add-config", add)
+			if err != nil {
+				return err
+			}
+			if len(set)+len(remove) == 0 {
+				return exit.Usagef("say what to change, with --add-config or --delete-config")
+			}
+			if err := cmdline.CheckChange(set, remove); err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil {
+					return err
+				}
+				if e.hasQuotas() {
+					err = alterQuotas(ctx, cl, e, set, remove)
+				} else {
+					err = e.resource().Alter(ctx, cl, set, remove)
+				}
+				if err != nil {
+					return err
+				}
+				what := e.String()
+				if isDefault {
+					what += " (default)"
+				}
+				fmt.Fprintf(cmd.OutOrStdout(), "changed the configuration of %s\n", output.Printable(what))
+				return nil
+			})
+		},
+	}
+	alter.Flags().StringArrayVar(&add, "add-config", nil, "set a configuration, as `name=value`; may be repeated")
+	alter.Flags().StringSliceVar(&remove, "delete-config", nil, "delete the configuration with this `name`; may be repeated")
+	alter.Flags().BoolVar(&isDefault, "default", false, "change what applies where nothing else is set")
+	return alter
+}
+
+// alterQuotas changes the quotas of a user, client or address.
+func alterQuotas(ctx context.Context, cl connect.Cluster, e entity, set []admin.Property, remove []string) error {
+	req := kmsg.NewPtrAlterClientQuotasRequest()
+	entry := kmsg.NewAlterClientQuotasRequestEntry()
+	for _, p := range e {
+		part := kmsg.AlterClientQuotasRequestEntryEntity{Type: p.kind}
+		if p.named {
+			part.Name = &p.name
+		}
+		entry.Entity = append(entry.Entity, part)
+	}
+	for _, p := range set {
+		value, err := strconv.ParseFloat(p.Value, 64)
+		if err != nil {
+			return exit.Usagef("the quota %s takes a number, not %q", p.Name, p.Value)
+		}
+		if value < 0 || math.IsNaN(value) || math.IsInf(value, 0) {
+			return exit.Usagef("%s=%s is no limit; --delete-config %[1]s removes the quota", p.Name, p.Value)
+		}
+		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: p.Name, Value: value})
+	}
+	for _, name := range remove {
+		entry.Ops = append(entry.Ops, kmsg.AlterClientQuotasRequestEntryOp{Key: name, Remove: true})
+	}
+	req.Entries = append(req.Entries, entry)
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return explain.Each(resp.Entries, func(r kmsg.AlterClientQuotasResponseEntry) error {
+		return explain.Code(r.ErrorCode, r.ErrorMessage, "%s", e)
+	})
+}

@@ -1,0 +1,171 @@
+// Package config has the command "config", for configurations, log levels and quotas.
+package config
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Command returns the commands for configurations that the cluster keeps.
+func Command() *cobra.Command {
+	return connect.Parent(&cobra.Command{
+		Use:     "config",
+		Aliases: []string{"configs"},
+		Short:   "Show and change configurations of topics, groups and brokers, log levels, and quotas",
+		Long: `Shows and changes configurations of topics, groups and brokers, the log levels of brokers,
+and the quotas of users, clients and IP addresses. Changes apply at once, without a restart.
+
+The kinds are topic, group, broker, broker-logger, user, client and ip. Kafka's names for
+them, such as topics or client-id, work too.
+
+` + exit.Help,
+		Example: `  gracchus config describe topic orders
+  gracchus config alter topic orders --add-config retention.ms=86400000
+  gracchus config alter broker-logger 1 --add-config kafka.request.logger=DEBUG
+  gracchus config alter user alice --add-config producer_byte_rate=1048576`,
+	}, configDescribeCommand, configAlterCommand)
+}
+
+// kinds are the kinds of resources, by the names that the commands take. The values are those of Kafka's
+// requests; topics, groups and brokers have configurations, the loggers of a broker have levels, the others quotas.
+var kinds = map[string]string{
+	"topic": "topic", "topics": "topic", "broker": "broker", "brokers": "broker", "broker-logger": brokerLogger, "broker-loggers": brokerLogger,
+	"user": "user", "users": "user", "client": "client-id", "clients": "client-id", "client-id": "client-id", "ip": "ip", "ips": "ip",
+	"group": "group", "groups": "group",
+}
+
+const brokerLogger = "broker-logger"
+
+// entity is a resource that the arguments name, such as "topic orders" or "user alice client app".
+type entity []entityPart
+
+type entityPart struct {
+	kind  string // a value of kinds
+	name  string
+	named bool // false: the default, or all
+}
+
+func (e entity) hasQuotas() bool { return resourceTypes[e[0].kind] == 0 }
+
+func (e entity) String() string {
+	var words []string
+	for _, p := range e {
+		word := strings.TrimSuffix(p.kind, "-id")
+		if p.named {
+			word += " " + p.name
+		}
+		words = append(words, word)
+	}
+	return strings.Join(words, ", ")
+}
+
+// parseEntity reads KIND [NAME [KIND [NAME]]].
+func parseEntity(args []string) (entity, error) {
+	var e entity
+	for i := 0; i < len(args); i += 2 {
+		kind, known := kinds[strings.ToLower(args[i])]
+		if !known {
+			return nil, exit.Usagef("%q is no kind of configuration; use topic, group, broker, broker-logger, user, client or ip", args[i])
+		}
+		p := entityPart{kind: kind}
+		if i+1 < len(args) {
+			p.name, p.named = args[i+1], true
+		}
+		e = append(e, p)
+	}
+	if len(e) == 2 && (e[0].kind != "user" || e[1].kind != "client-id") || len(e) > 2 {
+		return nil, exit.Usagef("%s: only a user and a client can be combined, as in: user alice client app", strings.Join(args, " "))
+	}
+	return e, nil
+}
+
+func completeEntities(c *connect.Flags) cobra.CompletionFunc {
+	topics, kindNames := c.CompleteTopics(0), cmdline.Values("topic", "group", "broker", brokerLogger, "user", "client", "ip")
+	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+		switch {
+		case len(args) == 0:
+			return kindNames(cmd, args, begun)
+		case len(args) == 1 && kinds[args[0]] == "topic":
+			return topics(cmd, nil, begun)
+		case len(args) == 1 && kinds[args[0]] == "group":
+			return c.CompleteGroups(0)(cmd, nil, begun)
+		}
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+// sourceOf says for what a value is set.
+func sourceOf(v admin.ConfigValue) string {
+	switch v.Source {
+	case kmsg.ConfigSourceDynamicTopicConfig:
+		return "topic"
+	case kmsg.ConfigSourceGroupConfig:
+		return "group"
+	case kmsg.ConfigSourceDynamicBrokerConfig, kmsg.ConfigSourceDynamicBrokerLoggerConfig:
+		return "broker"
+	case kmsg.ConfigSourceDynamicDefaultBrokerConfig:
+		return "all brokers"
+	case kmsg.ConfigSourceStaticBrokerConfig:
+		return "file"
+	case kmsg.ConfigSourceDefaultConfig:
+		return "default"
+	}
+	if v.IsDefault {
+		return "default"
+	}
+	return "set"
+}
+
+// resourceTypes has the kinds that have a configuration. The others have quotas.
+var resourceTypes = map[string]kmsg.ConfigResourceType{
+	"topic":      kmsg.ConfigResourceTypeTopic,
+	"group":      kmsg.ConfigResourceTypeGroupConfig,
+	"broker":     kmsg.ConfigResourceTypeBroker,
+	brokerLogger: kmsg.ConfigResourceTypeBrokerLogger,
+}
+
+// resource returns the resource of an entity that has no quotas.
+func (e entity) resource() admin.Resource {
+	return admin.Resource{Type: resourceTypes[e[0].kind], Name: e[0].name}
+}
+
+func checkBrokerID(p entityPart) error {
+	if (p.kind == "broker" || p.kind == brokerLogger) && p.named && strings.Trim(p.name, "0123456789") != "" {
+		return exit.Usagef("%q is no id of a broker; it takes a number", p.name)
+	}
+	return nil
+}
+
+// checkBrokerIsAlive returns an error that names the live brokers if p names another one. Requests about a broker
+// go to that broker.
+func checkBrokerIsAlive(ctx context.Context, cl connect.Cluster, p entityPart) error {
+	if p.kind != "broker" && p.kind != brokerLogger || p.name == "" {
+		return nil
+	}
+	m, err := cl.Admin.BrokerMetadata(ctx)
+	if err != nil {
+		return err
+	}
+	live := m.Brokers.NodeIDs()
+	if id, err := strconv.ParseInt(p.name, 10, 32); err == nil && slices.Contains(live, int32(id)) {
+		return nil
+	}
+	return exit.Errorf(exit.NotFound, "there is no live broker %s; the ids of the live brokers are: %s", p.name, text.Join(live, ","))
+}
+
+// formatQuota writes a quota without a needless fraction.
+func formatQuota(value float64) string {
+	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.6f", value), "0"), ".")
+}

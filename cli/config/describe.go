@@ -1,0 +1,213 @@
+package config
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+// Described is a resource of "config describe --json".
+type Described struct {
+	Entity map[string]*string `json:"entity"` // by kind; null is the default
+	Config []DescribedValue   `json:"config"`
+}
+
+type DescribedValue struct {
+	Name      string  `json:"name"`
+	Value     *string `json:"value"` // null: no value, or a secret
+	Source    string  `json:"source,omitempty"`
+	Sensitive bool    `json:"sensitive,omitempty"`
+	ReadOnly  bool    `json:"readOnly,omitempty"`
+}
+
+func configDescribeCommand(c *connect.Flags) *cobra.Command {
+	var all bool
+	describe := cmdline.WithJSON(&cobra.Command{
+		Use:   "describe KIND [NAME]",
+		Short: "Show what is configured for a topic, group, broker, user, client or IP address",
+		Long: `Shows what was set in the cluster for a topic, group or broker, the log levels of a broker,
+or the quotas of a user, a client or an IP address. Without a name it shows all of this kind.
+
+With --all it also shows the values from the files of the brokers, and the defaults.`,
+		Example: `  gracchus config describe topic orders --all
+  gracchus config describe broker 1
+  gracchus config describe broker-logger 1
+  gracchus config describe user alice client app
+  gracchus config describe user`,
+		Args:              cmdline.AtLeast(1, "a kind: topic, group, broker, broker-logger, user, client or ip"),
+		ValidArgsFunction: completeEntities(c),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			e, err := parseEntity(args)
+			if err != nil {
+				return err
+			}
+			if err := checkBrokerID(e[0]); err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				if err := checkBrokerIsAlive(ctx, cl, e[0]); err != nil {
+					return err
+				}
+				read := readConfigs
+				if e.hasQuotas() {
+					read = readQuotas
+				}
+				described, err := read(ctx, cl, e, all)
+				return errors.Join(err, cmdline.PrintResult(cmd, described, configTable(cmd.OutOrStdout(), described, e.hasQuotas()).Print))
+			})
+		},
+	})
+	describe.Flags().BoolVar(&all, "all", false, "show the values from files and the defaults too")
+	return describe
+}
+
+// configTable returns the table of "config describe".
+func configTable(out io.Writer, described []Described, areQuotas bool) *output.Table {
+	table := output.NewTable(out, "FOR", "NAME", "VALUE", "SET FOR")
+	if areQuotas {
+		table = output.NewTable(out, "FOR", "NAME", "VALUE")
+	}
+	for _, d := range described {
+		for _, v := range d.Config {
+			value := explain.Message(v.Value)
+			if v.Sensitive {
+				value = "[hidden]"
+			}
+			if areQuotas {
+				table.Add(entityText(d.Entity), v.Name, value)
+			} else {
+				table.Add(entityText(d.Entity), v.Name, value, v.Source)
+			}
+		}
+	}
+	return table
+}
+
+// entityText writes an entity for the first column: "topic orders", or "user alice, client (default)".
+func entityText(names map[string]*string) string {
+	var e entity
+	for _, kind := range []string{"topic", "group", "broker", brokerLogger, "user", "client-id", "ip"} {
+		if name, ok := names[kind]; ok {
+			e = append(e, entityPart{kind, *cmp.Or(name, new("(default)")), true})
+		}
+	}
+	return e.String()
+}
+
+// readConfigs returns the configurations of topics or brokers, or the levels of loggers.
+func readConfigs(ctx context.Context, cl connect.Cluster, e entity, all bool) ([]Described, error) {
+	r := e.resource()
+	names := []string{r.Name}
+	if err := r.CheckSupport(ctx, cl); err != nil {
+		return []Described{}, err
+	}
+	if !e[0].named {
+		var err error
+		if names, err = allNames(ctx, cl, e[0].kind); err != nil {
+			return nil, err
+		}
+	}
+	found, err := admin.DescribeConfigs(ctx, cl, r.Type, names)
+	described := []Described{}
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		d := Described{Entity: map[string]*string{e[0].kind: &name}, Config: []DescribedValue{}}
+		if name == "" {
+			d.Entity[e[0].kind] = nil
+		}
+		for _, key := range slices.Sorted(maps.Keys(found[name])) {
+			if v := found[name][key]; all || v.Dynamic() {
+				d.Config = append(d.Config, DescribedValue{v.Name, v.Value, sourceOf(v), v.IsSensitive, v.ReadOnly})
+			}
+		}
+		if e[0].named || len(d.Config) > 0 {
+			described = append(described, d)
+		}
+	}
+	return described, err
+}
+
+// allNames returns all topics, the groups with settings, or all brokers and "" for what is set for all of them.
+func allNames(ctx context.Context, cl connect.Cluster, kind string) ([]string, error) {
+	if kind == "topic" {
+		topics, err := cl.Admin.ListTopicsWithInternal(ctx)
+		return topics.Names(), err
+	}
+	if kind == "group" {
+		configured, err := cl.Admin.ListConfigResources(ctx, kadm.ConfigResourceGroupConfig)
+		return configured.Names(), err
+	}
+	m, err := cl.Admin.BrokerMetadata(ctx)
+	var names []string
+	if kind == "broker" {
+		names = append(names, "")
+	}
+	for _, b := range m.Brokers {
+		names = append(names, strconv.Itoa(int(b.NodeID)))
+	}
+	return names, err
+}
+
+// readQuotas returns the quotas of all entities that have the parts of e.
+func readQuotas(ctx context.Context, cl connect.Cluster, e entity, _ bool) ([]Described, error) {
+	const exact, every = 0, 2
+	req := kmsg.NewPtrDescribeClientQuotasRequest()
+	for _, p := range e {
+		component := kmsg.NewDescribeClientQuotasRequestComponent()
+		component.EntityType, component.MatchType = p.kind, every
+		if p.named {
+			component.MatchType, component.Match = exact, &p.name
+		}
+		req.Components = append(req.Components, component)
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, err
+	}
+	if err := explain.Code(resp.ErrorCode, resp.ErrorMessage, "quotas of %s", e); err != nil {
+		return nil, err
+	}
+	described := []Described{}
+	for _, entry := range resp.Entries {
+		d := Described{Entity: map[string]*string{}, Config: []DescribedValue{}}
+		for _, part := range entry.Entity {
+			d.Entity[part.Type] = part.Name
+		}
+		for _, v := range entry.Values {
+			text := formatQuota(v.Value)
+			d.Config = append(d.Config, DescribedValue{Name: v.Key, Value: &text})
+		}
+		slices.SortFunc(d.Config, func(a, b DescribedValue) int { return strings.Compare(a.Name, b.Name) })
+		described = append(described, d)
+	}
+	slices.SortFunc(described, func(a, b Described) int { return strings.Compare(entityText(a.Entity), entityText(b.Entity)) })
+	return described, nil
+}
+
+// ShowGroupSettings prints the settings of a group. With all it prints the defaults too.
+func ShowGroupSettings(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, group string, all bool) error {
+	described, err := readConfigs(ctx, cl, entity{{"group", group, true}}, all)
+	if err != nil {
+		return err
+	}
+	table := configTable(cmd.OutOrStdout(), described, false)
+	if table.Width > 0 && !cmdline.WantsJSON(cmd) && len(described) == 1 && len(described[0].Config) == 0 {
+		fmt.Fprintf(cmd.OutOrStdout(), "group %s has no settings of its own; --all shows the defaults\n", output.Printable(group))
+	}
+	return cmdline.PrintResult(cmd, described, table.Print)
+}

@@ -1,0 +1,70 @@
+package connect
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+// completionTimeout is how long a shell waits for names.
+const completionTimeout = 2 * time.Second
+
+// Complete returns a completion of names that a cluster has. Each name is offered once, for up to most
+// arguments; 0 means any number.
+func (c *Flags) Complete(most int, names func(ctx context.Context, cl Cluster) ([]string, error)) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, args []string, begun string) ([]string, cobra.ShellCompDirective) {
+		if most > 0 && len(args) >= most {
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
+		defer cancel()
+		cfg, err := c.Load()
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveError
+		}
+		cl, err := cfg.Connect(ctx)
+		if err != nil {
+			return nil, cobra.ShellCompDirectiveError
+		}
+		defer cl.Close()
+		all, err := names(ctx, NewCluster(cl))
+		if err != nil && len(all) == 0 {
+			return nil, cobra.ShellCompDirectiveError
+		}
+		return slices.DeleteFunc(all, func(name string) bool {
+			return !strings.HasPrefix(name, begun) || slices.Contains(args, name) || output.Printable(name) != name
+		}), cobra.ShellCompDirectiveNoFileComp
+	}
+}
+
+func (c *Flags) CompleteTopics(most int) cobra.CompletionFunc {
+	return c.Complete(most, func(ctx context.Context, cl Cluster) ([]string, error) {
+		topics, err := cl.Admin.ListTopics(ctx)
+		return topics.Names(), err
+	})
+}
+
+func (c *Flags) CompleteGroups(most int) cobra.CompletionFunc {
+	return c.Complete(most, func(ctx context.Context, cl Cluster) ([]string, error) {
+		groups, err := cl.Admin.ListGroups(ctx)
+		return groups.Groups(), err
+	})
+}
+
+func (c *Flags) CompleteQueues(most int) cobra.CompletionFunc {
+	return c.Complete(most, func(ctx context.Context, cl Cluster) (names []string, err error) {
+		groups, err := facts.ListGroups(ctx, cl.Client.Client)
+		for _, g := range groups {
+			if g.Type == facts.ShareGroup {
+				names = append(names, g.Name)
+			}
+		}
+		return names, err
+	})
+}

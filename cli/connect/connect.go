@@ -1,0 +1,167 @@
+// Package connect has the flags that say how to reach a cluster, and runs a command with a connection to it.
+package connect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Flags has the flags that say how to reach a cluster.
+type Flags struct {
+	Servers, file string
+	Timeout       time.Duration
+}
+
+// The environment variables with defaults of these flags.
+const (
+	ServersVariable = "GRACCHUS_BOOTSTRAP_SERVER"
+	FileVariable    = "GRACCHUS_COMMAND_CONFIG"
+)
+
+// AddFlags adds the flags to a command and to the commands below it.
+func AddFlags(cmd *cobra.Command) *Flags {
+	c := &Flags{}
+	flags := cmd.PersistentFlags()
+	flags.StringVarP(&c.Servers, "bootstrap-server", "b", "", "`host:port` of a broker, or several with commas (default $"+ServersVariable+", or "+client.DefaultServer+")")
+	flags.StringVar(&c.file, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and authentication (default $"+FileVariable+")")
+	flags.DurationVar(&c.Timeout, "timeout", 30*time.Second, "how long to wait for brokers")
+	return c
+}
+
+// Parent completes a command that only has others below it. They share its flags for the connection.
+func Parent(cmd *cobra.Command, below ...func(*Flags) *cobra.Command) *cobra.Command {
+	cmd.RunE = cmdline.NeedsCommand
+	c := AddFlags(cmd)
+	for _, command := range below {
+		cmd.AddCommand(command(c))
+	}
+	return cmd
+}
+
+// Load reads the settings.
+func (c *Flags) Load() (*client.Config, error) {
+	if c.Timeout == 0 {
+		return nil, exit.Usagef("--timeout 0 leaves the brokers no time to respond; write a span such as 30s or 1h")
+	}
+	cfg, err := client.Load(cmp.Or(c.Servers, os.Getenv(ServersVariable)), cmp.Or(c.file, os.Getenv(FileVariable)))
+	if err != nil {
+		return nil, exit.With(exit.Usage, err)
+	}
+	return cfg, nil
+}
+
+// Connect returns a client that has reached a broker.
+func (c *Flags) Connect(cmd *cobra.Command, opts ...kgo.Opt) (*client.Client, error) {
+	cfg, err := c.Load()
+	if err != nil {
+		return nil, err
+	}
+	for _, w := range cfg.Warnings() {
+		output.Warn(cmd.ErrOrStderr(), w)
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), c.Timeout)
+	defer cancel()
+	cl, err := cfg.Connect(ctx, opts...)
+	return cl, exit.Classify(err)
+}
+
+// Cluster is a connected cluster.
+type Cluster struct {
+	*client.Client
+	Admin *kadm.Client
+}
+
+// NewCluster adds the admin client to a client.
+func NewCluster(cl *client.Client) Cluster { return Cluster{cl, kadm.NewClient(cl.Client)} }
+
+// Do connects to the cluster and calls action, which has the time of --timeout. The error has its exit code.
+func (c *Flags) Do(cmd *cobra.Command, action func(ctx context.Context, cl Cluster) error) error {
+	// A broker that is gone should not take all the time: the error then names it.
+	cl, err := c.Connect(cmd, kgo.RetryTimeout(max(c.Timeout/2, time.Second)), kgo.MetadataMinAge(100*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(cmd.Context(), c.Timeout)
+	defer cancel()
+	admin := kadm.NewClient(cl.Client)
+	admin.SetTimeoutMillis(int32(min(c.Timeout, time.Hour).Milliseconds()))
+	return exit.Classify(withNeededRelease(cmd, cl.Explain(action(ctx, Cluster{cl, admin}))))
+}
+
+// Action returns the RunE of a command that has nothing to check before it connects.
+func (c *Flags) Action(run func(ctx context.Context, cl Cluster, cmd *cobra.Command, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		return c.Do(cmd, func(ctx context.Context, cl Cluster) error { return run(ctx, cl, cmd, args) })
+	}
+}
+
+// AwaitCoordinator calls ask again as long as a group has no coordinator. This is so for a moment after a change
+// of leaders, and when the first group of a cluster begins.
+func AwaitCoordinator(ctx context.Context, ask func() error) error {
+	for {
+		err := ask()
+		if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {
+			return err
+		}
+		if client.Pause(ctx, 100*time.Millisecond) != nil {
+			return err
+		}
+	}
+}
+
+// CreationWait is how long a new topic may take, if the brokers do not say whether they create topics.
+const CreationWait = 5 * time.Second
+
+// MetadataOf asks for the named topics, or for all. It creates none.
+func MetadataOf(ctx context.Context, from kmsg.Requestor, names []string) (*kmsg.MetadataResponse, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	return req.RequestWith(ctx, from)
+}
+
+// RelayQuery asks for the named topics, or for all. One broker gets at most half of the time that is left.
+func RelayQuery(ctx context.Context, cl Cluster, names []string) (facts.RelayQuery, error) {
+	metadata, err := MetadataOf(ctx, cl, names)
+	q := facts.RelayQuery{Client: cl.Client.Client, Metadata: metadata, Patience: 5 * time.Second}
+	if deadline, ok := ctx.Deadline(); ok {
+		q.Patience = min(q.Patience, time.Until(deadline)/2)
+	}
+	return q, err
+}
+
+// PrintNext prints commands to try, with the flags of the connection.
+func (c *Flags) PrintNext(out io.Writer, commands ...string) {
+	var flags string
+	if c.Servers != "" {
+		flags += " --bootstrap-server " + text.ShellWord(c.Servers)
+	}
+	if c.file != "" {
+		flags += " --command-config " + text.ShellWord(c.file)
+	}
+	fmt.Fprintln(out, "\nTry next:")
+	for _, command := range commands {
+		fmt.Fprintln(out, " ", output.Printable(command+flags))
+	}
+}

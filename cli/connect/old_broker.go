@@ -1,0 +1,45 @@
+package connect
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// MissingRequest matches kgo's error for a request that a broker does not know. kgo does not export that error.
+var MissingRequest = regexp.MustCompile(`(request \w+ has \d+ separate shard errors, first: )?broker is too old; the broker has already indicated it will not know how to handle the request`)
+
+// neededReleases has the oldest release of Kafka for each command that needs more than 0.11.
+var neededReleases = map[string]string{
+	"config alter":         "2.6 for quotas",
+	"config describe":      "2.6 for quotas",
+	"group delete":         "1.1",
+	"group delete-offsets": "2.4",
+	"token":                "1.1",
+	"topic alter":          "1.0 for --partitions, and 2.4 for --replication-factor",
+	"topic elect":          "2.2",
+	"topic move-disk":      "1.0",
+	"txn":                  "3.0",
+	"user":                 "2.7",
+}
+
+// withNeededRelease adds the release that a command needs to the error of a broker that is too old.
+func withNeededRelease(cmd *cobra.Command, err error) error {
+	if err == nil || !MissingRequest.MatchString(err.Error()) {
+		return err
+	}
+	for c := cmd; c.HasParent(); c = c.Parent() {
+		name := strings.TrimPrefix(c.CommandPath(), c.Root().Name()+" ")
+		if release, ok := neededReleases[name]; ok {
+			return fmt.Errorf("%w; %s needs at least Kafka %s", err, name, release)
+		}
+	}
+	return err
+}
+
+// PlainMissingRequest replaces kgo's text for a request that a broker does not know.
+func PlainMissingRequest(text string) string {
+	return MissingRequest.ReplaceAllLiteralString(text, "the brokers are too old for this")
+}

@@ -1,0 +1,166 @@
+package doctor
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+func Command() *cobra.Command {
+	var flags cmdline.Settings
+	var asJSON bool
+	cmd := &cobra.Command{
+		Use:                   "doctor [server.properties] [--bootstrap-server HOST:PORT] [--command-config FILE] [--json] [--override name=value]...",
+		DisableFlagsInUseLine: true,
+		Short:                 "Find out why clients hang, and what else is wrong with a cluster",
+		Long: `Finds out why clients hang, and what else is wrong with a cluster. For each
+problem it says what to do. It changes nothing, and works with every Kafka
+cluster.
+
+It connects like a client, from the machine where you run it: first to the
+bootstrap server, then to each broker at the address that the cluster gives its
+clients (advertised.listeners). It also looks at replicas, relay topics, disks
+and certificates. Run it where your client hangs.
+
+Gracchus brokers also tell it of groups whose lag grows, slow disks, open files
+and their connection to ZooKeeper. So it shows the problems that the console
+shows.
+
+With the server.properties of a broker, and on its machine, it also looks at
+clocks and key stores, and connects to ZooKeeper itself.
+
+Exit codes:
+
+  0   everything is fine
+  2   the arguments are wrong
+  10  there are only warnings
+  11  there is a failure: somebody cannot produce or consume`,
+		Example: `  gracchus doctor --bootstrap-server kafka.example.com:9092
+  gracchus doctor --bootstrap-server kafka.example.com:9093 --command-config client.properties
+  gracchus doctor /etc/gracchus/server.properties --json`,
+		Args: cobra.MaximumNArgs(1),
+	}
+	c := connect.AddFlags(cmd)
+	flags.Add(cmd)
+	cmd.Flags().BoolVar(&asJSON, "json", false, "print the findings as JSON")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		asked, err := c.Load()
+		if err != nil {
+			return err
+		}
+		// Without any argument, look at the broker that runs in this folder.
+		guess := c.Servers == "" && os.Getenv(connect.ServersVariable) == "" && len(asked.Settings.Servers) == 0
+		settings, err := settingsHere(&flags, cmdline.FileArgument(args, 0), guess)
+		if err != nil {
+			return exit.With(exit.Usage, err)
+		}
+		if guess && settings != nil {
+			if own := ownAddress(settings.Broker(), asked.Settings); own != "" {
+				asked.Servers = []string{own}
+			}
+		}
+		report, err := Examine(cmd.Context(), Config{Client: asked, Settings: settings})
+		if err != nil {
+			return err
+		}
+		return printReport(cmd.OutOrStdout(), report, asJSON)
+	}
+	return cmd
+}
+
+// printReport prints what was found. It returns the error with the exit code of the command.
+func printReport(w io.Writer, r Report, asJSON bool) error {
+	var err error
+	if asJSON {
+		err = output.JSON(w, r)
+	} else {
+		_, err = io.WriteString(w, ReportText(r))
+	}
+	if err != nil {
+		return err
+	}
+	return reportCode(r)
+}
+
+// settingsHere returns the settings of a broker on this machine, or nil if there is none. Without a
+// file, that is the one that gracchus start runs in this folder.
+func settingsHere(flags *cmdline.Settings, file string, guess bool) (*config.Settings, error) {
+	given := file != "" || len(flags.Overrides) > 0 || flags.Environment
+	if !given && !guess {
+		return nil, nil
+	}
+	settings, _, err := flags.Load(file)
+	if err != nil || given {
+		return settings, err
+	}
+	if _, err := os.Stat(settings.Broker().Storage.Dirs[0]); err != nil {
+		return nil, nil
+	}
+	return settings, nil
+}
+
+// ownAddress returns the address at which a client with these settings reaches a broker from its own
+// machine, or "" if there is none.
+func ownAddress(b *config.Broker, c *config.Client) string {
+	for _, l := range b.Listeners {
+		if useTLS := strings.HasSuffix(l.SecurityProtocol, "SSL"); l.Port == 0 || useTLS != (c.TLS != nil) {
+			continue
+		}
+		if useSASL := strings.HasPrefix(l.SecurityProtocol, "SASL"); useSASL != (c.Login != nil) {
+			continue
+		}
+		if l.Everywhere() {
+			l.Host = "localhost"
+		}
+		return l.Address()
+	}
+	return ""
+}
+
+// ReportText is a report for people.
+func ReportText(r Report) string {
+	var out strings.Builder
+	for _, text := range r.Good {
+		fmt.Fprintf(&out, "ok       %s\n", output.Printable(text))
+	}
+	for _, text := range r.Skipped {
+		fmt.Fprintf(&out, "skipped  %s\n", output.Printable(text))
+	}
+	for _, p := range r.Problems {
+		fmt.Fprintf(&out, "\n%-8s %s\n", strings.ToUpper(string(p.Level)), output.Printable(p.What))
+		if len(p.Affected) > 0 {
+			const most = 5
+			names := strings.Join(p.Affected[:min(most, len(p.Affected))], ", ")
+			if p.Total > most {
+				names += ", ..."
+			}
+			fmt.Fprintf(&out, "         %s\n", output.Printable(names))
+		}
+		fmt.Fprintf(&out, "         -> %s\n", output.Printable(p.Do))
+	}
+	return out.String()
+}
+
+func reportCode(r Report) error {
+	code := 0
+	for _, p := range r.Problems {
+		if p.Level == diagnose.Failure {
+			return &exit.Error{Code: exit.Failures}
+		}
+		code = exit.Warnings
+	}
+	if code != 0 {
+		return &exit.Error{Code: code}
+	}
+	return nil
+}

@@ -1,0 +1,117 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/service"
+)
+
+func MigrationCommand() *cobra.Command {
+	var files, overrides []string
+	var zooKeeper, clientFile string
+	var asJSON, toKafka bool
+	cmd := &cobra.Command{
+		Use:                   "check-migration [--config server.properties]... [--zookeeper HOST:PORT/PATH] [--command-config FILE] [--to-kafka] [--json]",
+		DisableFlagsInUseLine: true,
+		Short:                 "Find out what of a Kafka cluster would not work with Gracchus",
+		Long: `Finds out what of a running Kafka cluster would not work with Gracchus, and
+why. It changes nothing.
+
+It looks at the server.properties of brokers, at what the cluster has in
+ZooKeeper, and asks each running broker for its release and its settings. Give it
+the files of all brokers, if they differ. They also say how to reach ZooKeeper,
+and --zookeeper can name another address.
+
+If brokers want TLS or authentication, --command-config has the properties of a client.
+
+Before you go back to Kafka, add --to-kafka. The command then also reports what
+Kafka 3.9 does not have: relay topics and their pending records, groups with the
+consumer protocol, share groups, and the settings of groups.
+
+Exit codes:
+
+  0   the brokers can be replaced
+  1   ZooKeeper cannot be read
+  2   the arguments are wrong
+  10  there are only warnings
+  11  something would not work`,
+		Example: `  gracchus check-migration --config /etc/kafka/server.properties
+  gracchus check-migration --zookeeper zk1:2181,zk2:2181/kafka --config broker1.properties --config broker2.properties
+  gracchus check-migration --config server.properties --command-config admin.properties --json`,
+		Args: cobra.ArbitraryArgs,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if zooKeeper != "" {
+				overrides = append(overrides, "zookeeper.connect="+zooKeeper)
+			}
+			files = append(files, args...) // other commands take the file without a flag
+			if len(files) == 0 && zooKeeper == "" {
+				return exit.Usagef("say which cluster to examine: --config with the server.properties of a broker, or --zookeeper")
+			}
+			examine, err := migrationConfig(files, overrides)
+			if err != nil {
+				return err
+			}
+			examine.Client, err = client.Load("", cmp.Or(clientFile, os.Getenv(connect.FileVariable)))
+			if err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			examine.ToKafka, examine.Logger = toKafka, cmdline.ErrorLog()
+			ctx, cancel := context.WithTimeout(cmd.Context(), 5*time.Minute)
+			defer cancel()
+			report, err := ExamineMigration(ctx, examine)
+			if err != nil {
+				return err
+			}
+			return printReport(cmd.OutOrStdout(), report, asJSON)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringArrayVar(&files, "config", nil, "the server.properties `file` of a broker; may be repeated")
+	flags.StringVar(&zooKeeper, "zookeeper", "", "`address` of ZooKeeper with the cluster's path, instead of zookeeper.connect")
+	flags.StringVar(&clientFile, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and authentication (default $"+connect.FileVariable+")")
+	flags.BoolVar(&toKafka, "to-kafka", false, "also report what would not work after going back to Kafka")
+	flags.BoolVar(&asJSON, "json", false, "print the findings as JSON")
+	cmdline.AddOverrides(cmd, &overrides)
+	return cmd
+}
+
+// migrationConfig reads the files of brokers. The first one that is usable says how to reach ZooKeeper.
+func migrationConfig(files, overrides []string) (MigrationConfig, error) {
+	var m MigrationConfig
+	if len(files) == 0 {
+		files = []string{""}
+	}
+	for _, file := range files {
+		settings, report, refused, err := config.Check(file, overrides)
+		if err != nil {
+			return m, exit.With(exit.Usage, err)
+		}
+		for _, text := range refused {
+			m.Refused = append(m.Refused, diagnose.Finding{Text: text, Where: file})
+		}
+		if settings != nil && file != "" {
+			for _, text := range service.Unusable(settings.Broker().Storage.Dirs, file) {
+				m.Directories = append(m.Directories, diagnose.Finding{Text: text, Where: file})
+			}
+		}
+		m.Ignored = append(append(m.Ignored, report.Ignored...), report.Unknown...)
+		if m.Settings == nil {
+			m.Settings = settings
+		}
+	}
+	if m.Settings == nil {
+		return m, exit.Usagef("cannot find ZooKeeper with these settings: %s", m.Refused[0].Text)
+	}
+	return m, nil
+}

@@ -1,0 +1,95 @@
+// Package exit has the exit codes of the program, and the errors that carry them.
+package exit
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+)
+
+// The exit codes of the commands for clusters. Other commands have only exitFailed and exitUsage.
+const (
+	Failed      = 1
+	Usage       = 2 // wrong arguments; nothing was sent
+	NotFound    = 3 // the topic, group, record or broker does not exist
+	Exists      = 4
+	Denied      = 5 // by an ACL, or because the authentication failed
+	Unreachable = 6 // no broker responds
+	// The other codes are no errors, but results of gracchus status and gracchus doctor.
+	NotReady       = 10 // the broker does not serve clients
+	Unsafe         = 11 // the broker should not stop now
+	RestorePending = 12 // topics wait for a decision after a restore
+	Warnings       = 10 // there are only warnings
+	Failures       = 11 // somebody cannot produce or consume
+)
+
+// Help is a part of the help texts.
+const Help = `Exit codes: 0 done, 1 failed, 2 wrong arguments, 3 not found, 4 exists already,
+5 not allowed or authentication failed, 6 no broker responds.`
+
+// Error is an error that ends the program with its own code.
+type Error struct {
+	Code int
+	Err  error // nil if the command has printed everything
+}
+
+func (e *Error) Error() string {
+	if e.Err == nil {
+		return fmt.Sprintf("exit code %d", e.Code)
+	}
+	return e.Err.Error()
+}
+
+func (e *Error) Unwrap() error { return e.Err }
+
+// With gives an error an exit code.
+func With(code int, err error) error { return &Error{code, err} }
+
+// Errorf is like [fmt.Errorf], with an exit code.
+func Errorf(code int, format string, args ...any) error {
+	return With(code, fmt.Errorf(format, args...))
+}
+
+// Usagef returns an error about the arguments.
+func Usagef(format string, args ...any) error { return Errorf(Usage, format, args...) }
+
+// Classify gives an error of a cluster its exit code.
+func Classify(err error) error {
+	if err == nil || errors.As(err, new(*Error)) {
+		return err
+	}
+	return With(CodeOf(err), err)
+}
+
+// codes has the errors of brokers with an exit code of their own.
+var codes = map[*kerr.Error]int{
+	kerr.UnknownTopicOrPartition: NotFound, kerr.UnknownTopicID: NotFound, kerr.GroupIDNotFound: NotFound, kerr.OffsetOutOfRange: NotFound,
+	kerr.TransactionalIDNotFound:            NotFound,
+	kerr.DelegationTokenAuthorizationFailed: Denied,
+	kerr.DelegationTokenOwnerMismatch:       Denied,
+	kerr.TopicAlreadyExists:                 Exists,
+	kerr.TopicAuthorizationFailed:           Denied,
+	kerr.GroupAuthorizationFailed:           Denied,
+	kerr.ClusterAuthorizationFailed:         Denied,
+	kerr.TransactionalIDAuthorizationFailed: Denied,
+	kerr.SaslAuthenticationFailed:           Denied,
+	kerr.SecurityDisabled:                   Failed,
+}
+
+func CodeOf(err error) int {
+	var refused *kerr.Error
+	if errors.As(err, &refused) {
+		if code, ok := codes[refused]; ok {
+			return code
+		}
+		return Failed
+	}
+	if errors.As(err, new(*client.ConnectError)) || errors.Is(err, context.DeadlineExceeded) {
+		return Unreachable
+	}
+	return Failed
+}

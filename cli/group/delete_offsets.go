@@ -1,0 +1,160 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+// DeletedOffset is a partition of "group delete-offsets --json".
+type DeletedOffset struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    *int64 `json:"offset"` // the one that was deleted; null: a queue had not begun
+}
+
+func groupDeleteOffsetsCommand(c *connect.Flags) *cobra.Command {
+	var topics []string
+	var allTopics bool
+	remove := cmdline.WithJSON(cmdline.WithYes(&cobra.Command{
+		Use:   "delete-offsets GROUP (--topic TOPIC | --all-topics)",
+		Short: "Delete the offsets of a group for topics that it no longer reads",
+		Long: `Deletes committed offsets of a group, and prints them. Its members may run if they do not
+read these topics. A consumer group without members ends with its last offset. On a
+terminal the command asks first.
+
+A queue must have no workers, and forgets whole topics.`,
+		Example: `  gracchus group delete-offsets billing --topic orders
+  gracchus group delete-offsets billing --topic orders:0,2 --yes`,
+		Args:              cmdline.Exactly(1, "the name of a group"),
+		ValidArgsFunction: c.CompleteGroups(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			wanted, err := parsePartitions(topics)
+			if err != nil {
+				return err
+			}
+			for _, topic := range topics {
+				if len(wanted[topic]) > 0 {
+					return exit.Usagef("--topic names %s both whole and with partitions; give one of the two", topic)
+				}
+			}
+			if len(wanted) == 0 && !allTopics {
+				return exit.Usagef("--all-topics=false says nothing about what to delete")
+			}
+			if err := cmdline.Confirm(cmd, "Delete the offsets of group %s for %s?", args[0], cmp.Or(strings.Join(topics, ", "), "all topics")); err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				deleted, err := deleteOffsets(ctx, cl, args[0], wanted)
+				table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "DELETED OFFSET")
+				for _, d := range deleted {
+					table.Add(d.Topic, d.Partition, d.Offset)
+				}
+				return errors.Join(err, cmdline.PrintResult(cmd, append([]DeletedOffset{}, deleted...), table.Print))
+			})
+		},
+	}))
+	remove.Flags().StringArrayVar(&topics, "topic", nil, "a `topic`, or some of its partitions as in orders:0,2; may be repeated")
+	remove.Flags().BoolVar(&allTopics, "all-topics", false, "all topics for which the group has offsets")
+	cmdline.OneOf(remove, "topic", "all-topics")
+	return remove
+}
+
+// deleteOffsets returns the offsets that it has deleted. No wanted topics mean all.
+func deleteOffsets(ctx context.Context, cl connect.Cluster, name string, wanted kadm.TopicsSet) (deleted []DeletedOffset, err error) {
+	g, err := groupState(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	read, remove := committedOffsets, deleteCommitted
+	if g.Type == facts.ShareGroup {
+		read, remove = startOffsets, deleteStarts
+	}
+	present, err := read(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	doomed, err := chooseOffsets(g, present, wanted)
+	if err != nil {
+		return nil, err
+	}
+	var results kadm.DeleteOffsetsResponses
+	if err := connect.AwaitCoordinator(ctx, func() (err error) {
+		results, err = remove(ctx, cl, name, doomed)
+		return err
+	}); err != nil {
+		return nil, explain.For(err, "", "group %s", name)
+	}
+	var failed error
+	for _, t := range doomed.Sorted() {
+		for _, n := range t.Partitions {
+			if err := results[t.Topic][n]; err != nil {
+				failed = cmp.Or(failed, explain.For(err, "", "topic %s of group %s", t.Topic, name))
+			} else {
+				deleted = append(deleted, DeletedOffset{t.Topic, n, output.Known(present[t.Topic][n].At)})
+			}
+		}
+	}
+	return deleted, failed
+}
+
+// chooseOffsets returns the partitions to delete. It fails if one of them is missing or in use, so that a
+// mistake deletes nothing.
+func chooseOffsets(g facts.Group, present kadm.Offsets, wanted kadm.TopicsSet) (doomed kadm.TopicsSet, err error) {
+	isQueue := g.Type == facts.ShareGroup
+	present.Each(func(o kadm.Offset) {
+		some, named := wanted[o.Topic]
+		if (o.At >= 0 || isQueue) && (len(wanted) == 0 || named && len(some) == 0 || wanted.Lookup(o.Topic, o.Partition)) {
+			doomed.Add(o.Topic, o.Partition)
+		}
+	})
+	for _, t := range wanted.Sorted() {
+		if isQueue && len(t.Partitions) > 0 {
+			return nil, fmt.Errorf("%s is a queue, which can forget only whole topics: write --topic %s", g.Name, t.Topic)
+		}
+		if len(doomed[t.Topic]) == 0 {
+			return nil, exit.Errorf(exit.NotFound, "group %s has no such offsets for topic %s", g.Name, t.Topic)
+		}
+		for _, n := range t.Partitions {
+			if !doomed.Lookup(t.Topic, n) {
+				return nil, exit.Errorf(exit.NotFound, "group %s has no offset for partition %d of topic %s", g.Name, n, t.Topic)
+			}
+		}
+	}
+	for _, m := range g.Members {
+		for topic := range m.Assigned {
+			if len(doomed[topic]) > 0 {
+				return nil, fmt.Errorf("group %s reads topic %s: stop its members first", g.Name, topic)
+			}
+		}
+	}
+	return doomed, nil
+}
+
+func deleteCommitted(ctx context.Context, cl connect.Cluster, name string, doomed kadm.TopicsSet) (kadm.DeleteOffsetsResponses, error) {
+	return cl.Admin.DeleteOffsets(ctx, name, doomed)
+}
+
+func deleteStarts(ctx context.Context, cl connect.Cluster, name string, doomed kadm.TopicsSet) (kadm.DeleteOffsetsResponses, error) {
+	byTopic, err := cl.Admin.DeleteShareGroupOffsets(ctx, name, doomed.Topics()...)
+	results := kadm.DeleteOffsetsResponses{}
+	for topic, partitions := range doomed {
+		results[topic] = map[int32]error{}
+		for n := range partitions {
+			results[topic][n] = byTopic[topic]
+		}
+	}
+	return results, err
+}

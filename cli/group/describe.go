@@ -1,0 +1,238 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Described is a group of "group describe --json".
+type Described struct {
+	Name        string           `json:"name"`
+	Type        string           `json:"type"` // classic, consumer or share
+	State       string           `json:"state"`
+	Assignor    string           `json:"assignor"` // how partitions are given to members
+	Coordinator int32            `json:"coordinator"`
+	Lag         int64            `json:"lag"` // of all partitions together
+	Members     []groupMember    `json:"members"`
+	Partitions  []groupPartition `json:"partitions"`
+
+	// Classic groups have no epochs.
+	Epoch           *int32 `json:"epoch,omitempty"`
+	AssignmentEpoch *int32 `json:"assignmentEpoch,omitempty"`
+
+	Queue    *describedQueue `json:"queue,omitempty"` // of a share group
+	warnings []string
+}
+
+type groupMember struct {
+	ID         string `json:"id"`
+	InstanceID string `json:"instanceId,omitempty"`
+	Client     string `json:"client"`
+	Host       string `json:"host"`
+	Partitions int    `json:"partitions"`
+
+	// Not in classic groups.
+	Epoch      *int32             `json:"epoch,omitempty"`
+	Assignment map[string][]int32 `json:"assignment,omitzero"`
+	// Only in groups of the type consumer.
+	TargetAssignment map[string][]int32 `json:"targetAssignment,omitzero"`
+	Protocol         string             `json:"protocol,omitempty"` // classic or consumer
+
+	assigned kadm.TopicsSet
+}
+
+type groupPartition struct {
+	Topic     string       `json:"topic"`
+	Partition int32        `json:"partition"`
+	Offset    *int64       `json:"offset"` // null: none is committed; of a queue: its start offset
+	EndOffset *int64       `json:"endOffset"`
+	Lag       *int64       `json:"lag"`
+	Member    *groupMember `json:"member"` // null: nobody reads it, or it belongs to a queue
+
+	Queue *queueRecords `json:"queue,omitempty"` // of a share group
+}
+
+// describeGroup returns the state of a group. Its partitions are those with a committed offset and those that
+// members read.
+func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Described, error) {
+	found, err := groupState(ctx, cl, name)
+	if err != nil {
+		return Described{}, err
+	}
+	g := newDescribedGroup(found)
+	if g.Type == facts.ShareGroup {
+		err := g.addQueue(ctx, cl, found)
+		return g, err
+	}
+	committed, err := cl.Admin.FetchOffsets(ctx, name)
+	if err != nil {
+		return g, explain.For(err, "", "group %s", name)
+	}
+	readers := map[string]map[int32]*groupMember{} // by topic and partition; nil: nobody
+	add := func(topic string, partition int32, m *groupMember) {
+		if readers[topic] == nil {
+			readers[topic] = map[int32]*groupMember{}
+		}
+		readers[topic][partition] = m
+	}
+	committed.Each(func(o kadm.OffsetResponse) {
+		if o.At >= 0 {
+			add(o.Topic, o.Partition, nil)
+		}
+	})
+	for i := range g.Members {
+		m := &g.Members[i]
+		m.assigned.Each(func(topic string, partition int32) { add(topic, partition, m) })
+	}
+	if len(readers) == 0 {
+		return g, nil
+	}
+	ends, _ := cl.Admin.ListEndOffsets(ctx, slices.Collect(maps.Keys(readers))...) // a missing end is shown as such
+	for topic, partitions := range readers {
+		for partition, m := range partitions {
+			p := groupPartition{Topic: topic, Partition: partition, Member: m, EndOffset: output.OffsetOf(ends, kadm.PartitionDetail{Topic: topic, Partition: partition})}
+			if o, ok := committed.Lookup(topic, partition); ok && o.At >= 0 {
+				p.Offset = &o.At
+			}
+			if p.Offset != nil && p.EndOffset != nil {
+				lag := max(*p.EndOffset-*p.Offset, 0)
+				p.Lag = &lag
+				g.Lag += lag
+			}
+			g.Partitions = append(g.Partitions, p)
+		}
+	}
+	slices.SortFunc(g.Partitions, func(a, b groupPartition) int {
+		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return g, nil
+}
+
+// groupState returns a group with its members.
+func groupState(ctx context.Context, cl connect.Cluster, name string) (g facts.Group, err error) {
+	err = connect.AwaitCoordinator(ctx, func() error {
+		g = facts.DescribeGroups(ctx, cl.Client.Client, name)[name]
+		return explain.For(g.Err, g.ErrMessage, "group %s", name)
+	})
+	return g, err
+}
+
+// newDescribedGroup returns a group with its members, and without partitions.
+func newDescribedGroup(found facts.Group) Described {
+	g := Described{
+		Name: found.Name, Type: found.Type, State: found.State, Assignor: found.Assignor, Coordinator: found.Coordinator,
+		Members: []groupMember{}, Partitions: []groupPartition{},
+	}
+	if found.Type != facts.ClassicGroup {
+		g.Epoch, g.AssignmentEpoch = &found.Epoch, &found.AssignmentEpoch
+	}
+	for _, m := range found.Members {
+		one := groupMember{ID: m.ID, InstanceID: m.InstanceID, Client: m.Client, Host: m.Host, assigned: m.Assigned}
+		m.Assigned.Each(func(string, int32) { one.Partitions++ })
+		if found.Type != facts.ClassicGroup {
+			one.Epoch, one.Assignment = &m.Epoch, partitionsByTopic(m.Assigned)
+		}
+		if found.Type == facts.ConsumerGroup {
+			one.Protocol, one.TargetAssignment = facts.ConsumerGroup, partitionsByTopic(m.Target)
+			if m.Classic {
+				one.Protocol = facts.ClassicGroup
+			}
+		}
+		g.Members = append(g.Members, one)
+	}
+	return g
+}
+
+func partitionsByTopic(set kadm.TopicsSet) map[string][]int32 {
+	byTopic := map[string][]int32{}
+	for _, t := range set.Sorted() {
+		byTopic[t.Topic] = t.Partitions
+	}
+	return byTopic
+}
+
+// printGroups prints a table for each run of groups that have the same columns.
+func printGroups(cmd *cobra.Command, groups []Described, members bool) error {
+	out := cmd.OutOrStdout()
+	var rows *output.Table
+	for _, g := range groups {
+		header, cells := g.partitionRows()
+		if members {
+			header, cells = g.memberRows()
+		}
+		if rows != nil && !slices.Equal(rows.Header, header) {
+			if err := rows.Print(); err != nil {
+				return err
+			}
+			rows = nil
+		}
+		if rows == nil {
+			rows = output.NewTable(out, header...)
+		}
+		if rows.Width > 0 {
+			fmt.Fprintln(out, output.Printable(g.summary()))
+		}
+		for _, row := range cells {
+			rows.Add(row...)
+		}
+	}
+	if rows == nil {
+		return nil
+	}
+	return rows.Print()
+}
+
+// summary is the line above the table on a terminal.
+func (g *Described) summary() string {
+	if g.Queue != nil {
+		return g.queueSummary()
+	}
+	line := fmt.Sprintf("%s is in the state %s, with %s and a lag of %d", g.Name, g.State, text.Count(len(g.Members), "member"), g.Lag)
+	if g.Type == facts.ConsumerGroup {
+		line += fmt.Sprintf("; type consumer, assignor %s, group epoch %d, assignment epoch %d", g.Assignor, *g.Epoch, *g.AssignmentEpoch)
+	}
+	return line
+}
+
+func (g *Described) partitionRows() (header []string, rows [][]any) {
+	if g.Queue != nil {
+		return g.queueRows()
+	}
+	for _, p := range g.Partitions {
+		m := cmp.Or(p.Member, &groupMember{})
+		rows = append(rows, []any{g.Name, p.Topic, p.Partition, p.Offset, p.EndOffset, p.Lag, m.ID, m.Host, m.Client})
+	}
+	return []string{"GROUP", "TOPIC", "PARTITION", "OFFSET", "END", "LAG", "MEMBER", "HOST", "CLIENT"}, rows
+}
+
+func (g *Described) memberRows() (header []string, rows [][]any) {
+	header = []string{"GROUP", "MEMBER", "HOST", "CLIENT", "PARTITIONS"}
+	if g.Type == facts.ConsumerGroup {
+		header = append(header, "TARGET", "EPOCH", "PROTOCOL")
+	}
+	for _, m := range g.Members {
+		row := []any{g.Name, m.ID, m.Host, m.Client, m.Partitions}
+		if g.Type == facts.ConsumerGroup {
+			target := 0
+			for _, partitions := range m.TargetAssignment {
+				target += len(partitions)
+			}
+			row = append(row, target, *m.Epoch, m.Protocol)
+		}
+		rows = append(rows, row)
+	}
+	return header, rows
+}

@@ -1,0 +1,188 @@
+// Package group has the command "group", for consumer groups and queues.
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Command returns the commands for consumer groups.
+func Command() *cobra.Command {
+	return connect.Parent(&cobra.Command{
+		Use:     "group",
+		Aliases: []string{"groups"},
+		Short:   "List, describe, configure, reset and delete consumer groups and queues",
+		Long: `Lists and describes groups with their lag, changes their settings, resets their offsets
+and deletes them. A group has one of three types:
+
+  classic   a consumer group whose members assign the partitions
+  consumer  a consumer group whose broker assigns them (group.protocol=consumer)
+  share     a queue: any number of workers, which acknowledge single records
+
+` + exit.Help,
+		Example: `  gracchus group list
+  gracchus group describe billing
+  gracchus group reset-offsets billing --topic orders --to-earliest
+  gracchus group delete billing
+  gracchus group create-queue workers --topic jobs --retry 1s,1m --dead-letters
+  gracchus group resend-dead-letters workers --execute`,
+	}, groupListCommand, groupDescribeCommand, groupResetCommand, groupDeleteOffsetsCommand, groupDeleteCommand, groupConfigCommand, queueCreateCommand, queueResendCommand)
+}
+
+// Listed is a group of "group list --json".
+type Listed struct {
+	Name         string `json:"name"`
+	Type         string `json:"type"`         // classic, consumer or share
+	State        string `json:"state"`        // "" for brokers before Kafka 2.6
+	ProtocolType string `json:"protocolType"` // "consumer", "connect" or what its members say
+	Coordinator  int32  `json:"coordinator"`
+	Lag          *int64 `json:"lag"` // of all partitions together; null: unknown
+}
+
+func groupListCommand(c *connect.Flags) *cobra.Command {
+	var quiet, withLag bool
+	var states, types []string
+	list := cmdline.WithJSON(&cobra.Command{
+		Use:   "list",
+		Short: "List the groups with their states and their lag",
+		Long: `Lists the groups with their states, their types and their lag. A dash means that the lag is
+unknown, because a broker does not respond.
+
+In a pipe there are three columns: group, state and protocol. --lag adds the lag there.`,
+		Example: `  gracchus group list
+  gracchus group list --lag | sort -t "$(printf '\t')" -k 4 -n
+  gracchus group list --state Empty --quiet
+  gracchus group list --type share`,
+		Args: cmdline.Exactly(0, ""),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			for _, kind := range types {
+				if !cmdline.ContainsFold(groupTypes, kind) {
+					return exit.Usagef("--type %q is not accepted; it takes classic, consumer or share", kind)
+				}
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				found, err := facts.ListGroups(ctx, cl.Client.Client, states...) // without the groups of brokers that do not respond
+				listed := []Listed{}
+				for _, g := range found {
+					if len(states) > 0 && !cmdline.ContainsFold(states, g.State) {
+						continue // brokers before Kafka 2.6 list all
+					}
+					if len(types) == 0 || cmdline.ContainsFold(types, g.Type) {
+						listed = append(listed, Listed{g.Name, g.Type, g.State, g.ProtocolType, g.Coordinator, nil})
+					}
+				}
+				table := output.NewTable(cmd.OutOrStdout(), "GROUP", "STATE", "PROTOCOL", "TYPE", "LAG")
+				if cmdline.WantsJSON(cmd) || !quiet && (withLag || table.Width > 0) {
+					if unknown := addLags(ctx, cl, listed); unknown > 0 {
+						fmt.Fprintf(cmd.ErrOrStderr(), "warning: the lag of %s is unknown; gracchus group describe shows more\n", text.Count(unknown, "group"))
+					}
+				}
+				if quiet {
+					table = output.NewTable(cmd.OutOrStdout(), "GROUP")
+				}
+				for _, g := range listed {
+					switch {
+					case quiet:
+						table.Add(g.Name)
+					case table.Width == 0 && withLag:
+						table.Add(g.Name, g.State, g.ProtocolType, g.Lag)
+					case table.Width == 0: // scripts read three columns
+						table.Add(g.Name, g.State, g.ProtocolType)
+					default:
+						table.Add(g.Name, g.State, g.ProtocolType, g.Type, g.Lag)
+					}
+				}
+				return errors.Join(err, cmdline.PrintResult(cmd, listed, table.Print))
+			})
+		},
+	})
+	list.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the names")
+	list.Flags().BoolVar(&withLag, "lag", false, "print the lag also in a pipe, as the fourth column")
+	list.Flags().StringSliceVar(&states, "state", nil, "only groups in this `state`: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling or Dead")
+	list.Flags().StringSliceVar(&types, "type", nil, "only groups of this `type`: classic, consumer or share")
+	cmdline.CompleteFlag(list, "type", cmdline.Values(groupTypes...))
+	return list
+}
+
+var groupTypes = []string{facts.ClassicGroup, facts.ConsumerGroup, facts.ShareGroup}
+
+func groupDescribeCommand(c *connect.Flags) *cobra.Command {
+	var members bool
+	describe := cmdline.WithJSON(&cobra.Command{
+		Use:   "describe GROUP...",
+		Short: "Show offsets and lag of each partition, and who reads it",
+		Long: `Shows for each partition of a group the committed offset, the end of the log, how many
+records are between them (the lag), and which member reads it. For a group of the type
+consumer, --members also shows each member's epoch and the size of its target assignment.
+
+For a queue it shows the offset below which all is done, and the lag: records that are
+ready for a worker, in flight (unacknowledged), or waiting for their next delivery.`,
+		Example: `  gracchus group describe billing
+  gracchus group describe billing --members
+  gracchus group describe billing --json | jq '.[0].lag'`,
+		Args:              cmdline.AtLeast(1, "the name of a group"),
+		ValidArgsFunction: c.CompleteGroups(0),
+		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, args []string) error {
+			groups := []Described{}
+			var errs []error
+			for _, name := range args {
+				g, err := describeGroup(ctx, cl, name)
+				if err != nil {
+					errs = append(errs, err)
+					continue
+				}
+				groups = append(groups, g)
+				for _, warning := range g.warnings {
+					output.Warn(cmd.ErrOrStderr(), warning)
+				}
+			}
+			err := cmdline.PrintResult(cmd, groups, func() error { return printGroups(cmd, groups, members) })
+			return errors.Join(append(errs, err)...)
+		}),
+	})
+	describe.Flags().BoolVar(&members, "members", false, "show the members instead of the partitions")
+	return describe
+}
+
+func groupDeleteCommand(c *connect.Flags) *cobra.Command {
+	return cmdline.WithYes(&cobra.Command{
+		Use:               "delete GROUP...",
+		Short:             "Delete groups with their offsets",
+		Long:              "Deletes groups with their offsets. They must have no members. On a terminal it asks first.\nA group's settings and its dead letter topic stay.",
+		Example:           `  gracchus group delete billing`,
+		Args:              cmdline.AtLeast(1, "the name of a group"),
+		ValidArgsFunction: c.CompleteGroups(0),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := cmdline.Confirm(cmd, "Delete %s with all offsets?", strings.Join(args, ", ")); err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				var errs []error
+				for _, name := range args {
+					deleted, err := cl.Admin.DeleteGroups(ctx, name)
+					if err == nil {
+						err = deleted[name].Err
+					}
+					if err != nil {
+						errs = append(errs, explain.For(err, deleted[name].ErrMessage, "group %s", name))
+						continue
+					}
+					fmt.Fprintf(cmd.OutOrStdout(), "deleted group %s\n", output.Printable(name))
+				}
+				return errors.Join(errs...)
+			})
+		},
+	})
+}

@@ -1,0 +1,163 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/offsetreset"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/config"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/newtopic"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+func queueCreateCommand(c *connect.Flags) *cobra.Command {
+	var f groupSettingsFlags
+	var topics []string
+	var latest bool
+	create := cmdline.WithJSON(&cobra.Command{
+		Use:   "create-queue GROUP --topic TOPIC",
+		Short: "Create a queue with its topic, its retries and its dead letter topic",
+		Long: `Creates a queue: a share group that reads a topic. It also creates a missing topic. The
+queue begins with the oldest record, so records wait until a worker comes. It gets no records
+of open or aborted transactions, unless you add --config share.isolation.level=read_uncommitted.
+
+` + queueSettingsHelp + `
+
+You can repeat the command. It then changes the settings, and the queue keeps its place.`,
+		Example: `  gracchus group create-queue workers --topic jobs
+  gracchus group create-queue mailers --topic mails --retry 10s,1m,1h --max-deliveries 4 --dead-letters`,
+		Args:              cmdline.Exactly(1, "the name of the queue"),
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name := args[0]
+			set, err := f.settings(cmd, name)
+			if err != nil {
+				return err
+			}
+			if err := checkQueueTopics(topics, f.deadLetterTopic); err != nil {
+				return err
+			}
+			if admin.HasProperty(set, groupconfig.AutoOffsetReset) {
+				return exit.Usagef("this command sets %s itself; use --only-new, or gracchus group reset-offsets afterwards", groupconfig.AutoOffsetReset)
+			}
+			// Partitions that are added later begin with their first record, also with --only-new.
+			set = append(set, admin.Property{Name: groupconfig.AutoOffsetReset, Value: "earliest"})
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				creator := newtopic.Creator{Cluster: cl, Out: cmd.OutOrStdout(), Size: f.size}
+				if cmdline.WantsJSON(cmd) {
+					creator.Out = cmd.ErrOrStderr()
+				}
+				if err := f.createQueue(ctx, creator, cmd.ErrOrStderr(), name, topics, set, latest); err != nil {
+					return err
+				}
+				if cmdline.WantsJSON(cmd) {
+					return config.ShowGroupSettings(ctx, cl, cmd, name, false)
+				}
+				c.PrintNext(cmd.ErrOrStderr(), "echo hello | gracchus produce "+topics[0], "gracchus consume "+topics[0]+" --queue "+text.ShellWord(name), "gracchus group describe "+text.ShellWord(name))
+				return nil
+			})
+		},
+	})
+	f.add(create, "config")
+	create.Flags().StringArrayVar(&topics, "topic", nil, "a `topic` that the queue reads; may be repeated")
+	create.Flags().BoolVar(&latest, "only-new", false, "leave out the records that the topic has now")
+	cmdline.CompleteFlag(create, "topic", c.CompleteTopics(0))
+	return create
+}
+
+func checkQueueTopics(topics []string, deadLetterTopic string) error {
+	if len(topics) == 0 {
+		return exit.Usagef("name the topic of the queue with --topic")
+	}
+	for _, topic := range topics {
+		if err := protocol.ValidateTopicName(topic); err != nil {
+			return exit.Usagef("--topic %q is not accepted: %w", topic, err)
+		}
+		if topic == deadLetterTopic {
+			return exit.Usagef("topic %s cannot get its own dead letters; name another with --dead-letter-topic", topic)
+		}
+	}
+	return nil
+}
+
+// createQueue creates what is missing. The start offsets come before the settings, so that a worker that joins
+// meanwhile gets no older records than it should.
+func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator, notes io.Writer, name string, topics []string, set []admin.Property, latest bool) error {
+	g, exists, err := checkQueues(ctx, c.Cluster, name)
+	if err != nil {
+		return err
+	}
+	missing, err := c.Missing(ctx, topics)
+	if err = cmp.Or(explainQueueTopic(err), admin.GroupResource(name).Validate(ctx, c.Cluster, set, nil)); err != nil {
+		return err
+	}
+	if err := c.CreateAll(ctx, missing, nil); err != nil {
+		return err
+	}
+	plan, err := planStart(ctx, c.Cluster, name, exists, topics, offsetreset.Target{Earliest: !latest, Latest: latest})
+	if err != nil {
+		return err
+	}
+	if err := chooseIsolation(ctx, c.Cluster, notes, name, exists, topics, set); err != nil {
+		return err
+	}
+	// Only a queue without workers takes offsets. Workers begin with the oldest record by the setting.
+	if len(g.Members) == 0 || latest {
+		if err := setStartOffsets(ctx, c.Cluster, name, plan); err != nil {
+			return err
+		}
+	}
+	if err := f.apply(ctx, c, notes, name, topics, set, nil); err != nil {
+		return err
+	}
+	warnOfLetterLoop(ctx, c.Cluster, notes, name, topics)
+	if exists {
+		fmt.Fprintf(c.Out, "queue %s exists already, and has these settings now\n", output.Printable(name))
+	} else {
+		fmt.Fprintf(c.Out, "created queue %s\n", output.Printable(name))
+	}
+	return nil
+}
+
+// chooseIsolation gives a new queue read_committed, unless the user has chosen a level, now or before. It runs before
+// the group is created, because a repeated command leaves the level of an existing queue as it is.
+func chooseIsolation(ctx context.Context, cl connect.Cluster, notes io.Writer, name string, exists bool, topics []string, set []admin.Property) error {
+	if admin.HasProperty(set, groupconfig.IsolationLevel) {
+		return nil
+	}
+	present, err := admin.GroupResource(name).Describe(ctx, cl)
+	if err != nil || present[groupconfig.IsolationLevel].Dynamic() {
+		return err
+	}
+	// This command always sets the offset reset. A queue that has lost it in a restore counts as new.
+	configured := present[groupconfig.AutoOffsetReset].Dynamic()
+	if exists && (configured || !isLostQueue(ctx, cl, name, topics)) {
+		fmt.Fprintf(notes, "warning: queue %s also gets the records of aborted transactions. To leave them out, add --config %s=read_committed\n", output.Printable(name), groupconfig.IsolationLevel)
+		return nil
+	}
+	return alterGroup(ctx, cl, name, []admin.Property{{Name: groupconfig.IsolationLevel, Value: "read_committed"}}, nil)
+}
+
+// explainQueueTopic says why a queue does not read a topic that is not an ordinary one.
+func explainQueueTopic(err error) error {
+	special, ok := errors.AsType[*newtopic.SpecialTopicError](err)
+	switch {
+	case !ok:
+		return err
+	case special.Internal:
+		return fmt.Errorf("topic %s belongs to the brokers, and has no jobs; name another with --topic", special.Name)
+	}
+	return fmt.Errorf("topic %s is a relay topic, where records only wait until the brokers copy them to its targets. Let the queue read a target; gracchus relay describe %[1]s lists them", special.Name)
+}

@@ -1,0 +1,102 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+)
+
+// describedQueue is what "group describe --json" adds for a share group. null means unknown.
+type describedQueue struct {
+	queueRecords
+	DeadLetterTopic string `json:"deadLetterTopic"`
+	Dead            *int64 `json:"dead"` // in that topic, and not sent back
+}
+
+// queueRecords says in which states the records of the lag are.
+type queueRecords struct {
+	Ready          *int64               `json:"ready"`
+	Unacknowledged *int64               `json:"unacknowledged"`
+	Waiting        *int64               `json:"waiting"`
+	Blocked        *sharestatus.Blocked `json:"blocked,omitempty"` // of a partition
+}
+
+// readQueue returns the state of a share group. Each of its three steps gets a part of the time that is left.
+func readQueue(ctx context.Context, cl connect.Cluster, g facts.Group) (q diagnose.Queue, err error) {
+	patience := 10 * time.Second
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = time.Until(deadline) / 4
+	}
+	err = connect.AwaitCoordinator(ctx, func() error {
+		q = facts.Queues(ctx, cl.Client.Client, []facts.Group{g}, patience)[0]
+		return explain.For(q.Err, "", "group %s", g.Name)
+	})
+	return q, err
+}
+
+// addQueue adds the partitions of a share group.
+func (g *Described) addQueue(ctx context.Context, cl connect.Cluster, found facts.Group) error {
+	q, err := readQueue(ctx, cl, found)
+	if err != nil {
+		return err
+	}
+	total := q.Total()
+	g.Lag = max(total.Lag, 0)
+	g.Queue = &describedQueue{queueRecords{output.Known(total.Ready), output.Known(total.Unacknowledged), output.Known(total.Waiting), nil}, q.DeadLetterTopic, output.Known(q.Dead)}
+	for _, p := range q.Partitions {
+		records := &queueRecords{}
+		if r := p.Report; r != nil {
+			records = &queueRecords{&r.Ready, &r.Unacknowledged, &r.Waiting, r.Blocked}
+		}
+		g.Partitions = append(g.Partitions, groupPartition{
+			Topic: p.Topic, Partition: p.Partition, Offset: output.Known(p.StartOffset), EndOffset: output.Known(p.EndOffset), Lag: output.Known(p.Lag), Queue: records,
+		})
+	}
+	for _, p := range diagnose.Queues([]diagnose.Queue{q}) {
+		if p.Level == diagnose.Failure || p.Check == "queue-lost-records" || p.Check == "queue-dead-letter-loop" {
+			g.warnings = append(g.warnings, p.What+" "+p.Do)
+		}
+	}
+	for _, err := range waitingQueues(ctx, cl, q.Topics()) {
+		g.warnings = append(g.warnings, err.Error())
+	}
+	for _, gap := range q.Gaps {
+		g.warnings = append(g.warnings, fmt.Sprintf("%v, so this lacks %s", explain.For(gap.Err, "", "group %s", q.Name), gap.What))
+	}
+	return nil
+}
+
+func (g *Described) queueSummary() string {
+	line := fmt.Sprintf("%s is a queue with %s and a lag of %d", g.Name, text.Count(len(g.Members), "worker"), g.Lag)
+	if g.Queue.Dead != nil {
+		line += fmt.Sprintf("; %s has %s", g.Queue.DeadLetterTopic, text.Count(*g.Queue.Dead, "dead letter"))
+	}
+	return line
+}
+
+func (g *Described) queueRows() (header []string, rows [][]any) {
+	for _, p := range g.Partitions {
+		rows = append(rows, []any{g.Name, p.Topic, p.Partition, p.Offset, p.EndOffset, p.Lag, p.Queue.Ready, p.Queue.Unacknowledged, p.Queue.Waiting})
+	}
+	return []string{"GROUP", "TOPIC", "PARTITION", "START", "END", "LAG", "READY", "IN FLIGHT", "WAITING"}, rows
+}
+
+var errNotQueue = errors.New("is a consumer group, and not a queue")
+
+// queueState is like groupState, but it returns an error for a group of another type.
+func queueState(ctx context.Context, cl connect.Cluster, name string) (facts.Group, error) {
+	g, err := groupState(ctx, cl, name)
+	if err == nil && g.Type != facts.ShareGroup {
+		err = fmt.Errorf("group %s %w", name, errNotQueue)
+	}
+	return g, err
+}

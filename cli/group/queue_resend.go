@@ -1,0 +1,260 @@
+package group
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// maxLetterBytes is the size up to which a letter is decompressed. It can exceed the limits of its topic.
+const maxLetterBytes = 1 << 30
+
+// resendFlags are the flags of "group resend-dead-letters".
+type resendFlags struct {
+	execute, skipOther    bool
+	from, old, superseded string
+	max                   int64
+}
+
+func queueResendCommand(c *connect.Flags) *cobra.Command {
+	var f resendFlags
+	resend := cmdline.WithJSON(&cobra.Command{
+		Use:     "resend-dead-letters GROUP",
+		Aliases: []string{"resend"},
+		Short:   "Send the dead letters of a queue back to their topic",
+		Long: `Sends the dead letters of a queue back to the partitions where their records were. They
+are new records there, which every group of the topic gets. Without --execute this only
+shows what it would do.
+
+Each letter is sent once, also if you interrupt the command and run it again. The letters
+stay in the dead letter topic. The group gracchus.resend.GROUP remembers how far it came.
+
+A letter without a copy of its record cannot be sent. A letter without a key cannot be sent
+to a compacted topic. The command names such letters and goes on, and the exit code is 1.`,
+		Example: `  gracchus group resend-dead-letters workers
+  gracchus group resend-dead-letters workers --max-messages 1 --execute
+  gracchus group resend-dead-letters workers --execute`,
+		Args:              cmdline.Exactly(1, "the name of a queue"),
+		ValidArgsFunction: c.CompleteQueues(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case cmd.Flags().Changed("max-messages") && f.max < 1:
+				return exit.Usagef("--max-messages %d is not accepted; it takes a number from 1", f.max)
+			case f.old != "" && f.old != "send" && f.old != "skip":
+				return exit.Usagef("--old-letters %q is not accepted; it takes send or skip", f.old)
+			case f.superseded != "" && f.superseded != "send" && f.superseded != "skip":
+				return exit.Usagef("--superseded-letters %q is not accepted; it takes send or skip", f.superseded)
+			}
+			r := &deadletters.Resender{Group: args[0], Topic: f.from, Timeout: c.Timeout, Max: f.max}
+			if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error { return f.prepare(ctx, cl, r) }); err != nil {
+				return err
+			}
+			return exit.Classify(f.run(cmd, c, r))
+		},
+	})
+	flags := resend.Flags()
+	flags.BoolVar(&f.execute, "execute", false, "send the letters")
+	flags.Int64VarP(&f.max, "max-messages", "c", 0, "end after `N` letters")
+	flags.StringVar(&f.from, "from", "", "take the letters from this `topic` (default: the queue's dead letter topic)")
+	flags.BoolVar(&f.skipOther, "skip-other-topics", false, "pass letters of topics that the queue does not read, instead of stopping there")
+	flags.StringVar(&f.old, "old-letters", "", "`send` or skip letters that are so old that an earlier run may be forgotten")
+	flags.StringVar(&f.superseded, "superseded-letters", "", "send or `skip` letters that would replace a newer value in a compacted topic")
+	cmdline.CompleteFlag(resend, "from", c.CompleteTopics(0))
+	cmdline.CompleteFlag(resend, "old-letters", cmdline.Values("send", "skip"))
+	cmdline.CompleteFlag(resend, "superseded-letters", cmdline.Values("send", "skip"))
+	return resend
+}
+
+// prepare asks for the topics and the settings of the queue.
+func (f *resendFlags) prepare(ctx context.Context, cl connect.Cluster, r *deadletters.Resender) error {
+	g, err := queueState(ctx, cl, r.Group)
+	if err != nil {
+		return err
+	}
+	offsets, err := startOffsets(ctx, cl, r.Group)
+	if err != nil {
+		return err
+	}
+	r.Targets = offsets.TopicsSet()
+	settings, err := admin.GroupResource(r.Group).Describe(ctx, cl.Broker(int(g.Coordinator)))
+	if err != nil {
+		return err
+	}
+	r.Topic = cmp.Or(r.Topic, settings[groupconfig.DeadLetterTopic].Text())
+	r.ReadCommitted = settings[groupconfig.IsolationLevel].Text() == "read_committed"
+	if r.Topic == "" {
+		return exit.Errorf(exit.NotFound, "queue %s has no dead letter topic; gracchus group config %s --dead-letters gives it one", r.Group, text.ShellWord(r.Group))
+	}
+	found, err := cl.Admin.ListTopics(ctx, r.Topic)
+	if err = errors.Join(err, found[r.Topic].Err); err != nil {
+		return explain.For(err, "", "topic %s", r.Topic)
+	}
+	if f.old != "send" {
+		r.OldBefore = time.Now().Add(-deadletters.OffsetsRetention(ctx, cl.Admin, g.Coordinator))
+	}
+	if f.old == "skip" {
+		r.Pass = append(r.Pass, deadletters.Old)
+	}
+	r.SendSuperseded = f.superseded == "send"
+	if f.superseded == "skip" {
+		r.Pass = append(r.Pass, deadletters.Superseded)
+	}
+	if f.skipOther {
+		r.Pass = append(r.Pass, deadletters.OtherTopic)
+	}
+	return nil
+}
+
+func (f *resendFlags) run(cmd *cobra.Command, c *connect.Flags, r *deadletters.Resender) error {
+	cl, err := c.Connect(cmd, append(client.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	if f.execute {
+		producer, err := c.Connect(cmd, r.ProducerOptions()...)
+		if err != nil {
+			return err
+		}
+		defer producer.Close()
+		r.Producer = producer.Client
+	}
+	r.Admin = kadm.NewClient(cl.Client)
+	r.Read = letterReader(cl, false)
+	r.ReadStable = letterReader(cl, true)
+	report := &ResendReport{Group: r.Group, Topic: r.Topic, Executed: f.execute, Counts: map[deadletters.Outcome]int64{}, Letters: []deadletters.Letter{}}
+	r.Report = report.add
+	ctx, stop := cmdline.Interruptible(cmd)
+	defer stop()
+	return cmdline.AbandonAfterSignal(ctx, "run the command again to go on", func() error { return f.send(ctx, cmd, cl, r, report) })
+}
+
+func letterReader(cl *client.Client, committed bool) deadletters.ReadFunc {
+	reader := client.Reader{Client: cl, Committed: committed, MaxBatchBytes: maxLetterBytes}
+	return func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
+		return reader.Read(ctx, []client.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
+	}
+}
+
+// send sends the letters, and prints the report.
+func (f *resendFlags) send(ctx context.Context, cmd *cobra.Command, cl *client.Client, r *deadletters.Resender, report *ResendReport) (err error) {
+	failure := explainResend(r, cl.Explain(r.Run(ctx)))
+	for _, topic := range r.Unchecked {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: you may not read the settings of topic %s. If it is compacted, a letter can replace a newer value.\n", output.Printable(topic))
+	}
+	err = cmdline.PrintResult(cmd, report, func() error { return report.print(cmd.OutOrStdout(), cmd.ErrOrStderr(), failure == nil) })
+	if n := report.Counts[deadletters.NoCopy] + report.Counts[deadletters.NotALetter] + report.Counts[deadletters.NoKey]; n > 0 && f.execute {
+		err = errors.Join(err, fmt.Errorf("%s of topic %s cannot be sent; the next run goes on behind them", text.Count(n, "record"), r.Topic))
+	}
+	return errors.Join(failure, err)
+}
+
+// explainResend says why a run has ended early, and what to do.
+func explainResend(r *deadletters.Resender, err error) error {
+	stopped, isStopped := errors.AsType[*deadletters.StoppedError](err)
+	switch {
+	case err == nil:
+		return nil
+	case isStopped && stopped.Outcome == deadletters.Old:
+		return fmt.Errorf("partition %d of %s has letters that are older than the retention of offsets, so an earlier run may have sent them; add --old-letters send or --old-letters skip", stopped.Partition, r.Topic)
+	case isStopped && stopped.Outcome == deadletters.Superseded:
+		return fmt.Errorf("stopped at offset %d of partition %d of %s, because the key has a newer value in the compacted topic %s, or was deleted; add --superseded-letters skip, or --superseded-letters send to replace that value",
+			stopped.Offset, stopped.Partition, r.Topic, stopped.Topic)
+	case isStopped && (stopped.Outcome == deadletters.TooLarge || stopped.Outcome == deadletters.Undecided):
+		return fmt.Errorf("topic %s: %w, and run the command again", r.Topic, stopped)
+	case isStopped:
+		return fmt.Errorf("stopped at offset %d of partition %d of %s, because queue %s does not read partition %d of topic %s; --skip-other-topics passes such letters",
+			stopped.Offset, stopped.Partition, r.Topic, r.Group, stopped.SourcePartition, stopped.Topic)
+	case errors.Is(err, context.Canceled):
+		return errors.New("interrupted; run the command again to go on")
+	case errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch):
+		return errors.New("another run of this command has taken over, or the transaction took too long; run it again to see what is left")
+	case errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+		return explain.For(err, "", "group %s", deadletters.PositionGroup(r.Group))
+	}
+	return fmt.Errorf("%w; run the command again to go on", err)
+}
+
+// ResendReport is the output of "group resend-dead-letters --json".
+type ResendReport struct {
+	Group    string                        `json:"group"`
+	Topic    string                        `json:"deadLetterTopic"`
+	Executed bool                          `json:"executed"`
+	Counts   map[deadletters.Outcome]int64 `json:"counts"`
+	Letters  []deadletters.Letter          `json:"letters"` // the first of each outcome
+}
+
+// listedLetters is how many letters of each outcome a report lists.
+const listedLetters = 100
+
+func (r *ResendReport) add(l deadletters.Letter) {
+	r.Counts[l.Outcome]++
+	if r.Counts[l.Outcome] <= listedLetters {
+		l.Message = l.Message[:min(len(l.Message), 1000)]
+		r.Letters = append(r.Letters, l)
+	}
+}
+
+// print prints the letters as a table, and the counts as sentences.
+func (r *ResendReport) print(out, notes io.Writer, complete bool) error {
+	table := output.NewTable(out, "LETTER", "RECORD", "DELIVERIES", "RESULT", "CAUSE")
+	for _, l := range r.Letters {
+		record, result := fmt.Sprintf("%s:%d:%d", l.Topic, l.SourcePartition, l.SourceOffset), string(l.Outcome)
+		if l.Outcome == deadletters.NotALetter {
+			record = ""
+		}
+		if l.Outcome == deadletters.Sent && !r.Executed {
+			result = "to-send"
+		}
+		table.Add(fmt.Sprintf("%s:%d:%d", r.Topic, l.Partition, l.Offset), record, l.Deliveries, result, l.Message)
+	}
+	if err := table.Print(); err != nil {
+		return err
+	}
+	for _, o := range []struct {
+		outcome deadletters.Outcome
+		text    string
+	}{
+		{deadletters.SentBefore, "an interrupted run has sent them"},
+		{deadletters.Duplicate, "an earlier letter has the same record"},
+		{deadletters.NoCopy, "they have no copy of the record, because the broker could not read it or " + groupconfig.CopyRecord + " was false"},
+		{deadletters.NotALetter, "they lack the headers of a dead letter"},
+		{deadletters.OtherTopic, "the queue does not read their topic; see --skip-other-topics"},
+		{deadletters.Superseded, "their keys have newer values in a compacted topic, or were deleted; see --superseded-letters"},
+		{deadletters.Undecided, "their keys may get newer values in a compacted topic when an open transaction ends; --execute stops there until then"},
+		{deadletters.NoKey, "they have no key, which a compacted topic needs; --execute goes on behind them, and they stay in the dead letter topic"},
+		{deadletters.Old, "they are older than the retention of offsets, so an earlier run may have sent them; see --old-letters"},
+	} {
+		if n := r.Counts[o.outcome]; n > 0 {
+			fmt.Fprintf(notes, "Left out as %s: %s; %s.\n", o.outcome, text.Count(n, "letter"), o.text)
+		}
+	}
+	switch sent := text.Count(r.Counts[deadletters.Sent], "letter"); {
+	case len(r.Counts) == 0 && complete:
+		fmt.Fprintf(notes, "Topic %s has no new dead letters of %s.\n", r.Topic, output.Printable(r.Group))
+	case r.Executed:
+		fmt.Fprintf(notes, "Sent %s back.\n", sent)
+	case complete:
+		fmt.Fprintf(notes, "Nothing has changed. Add --execute to send %s back.\n", sent)
+	}
+	return nil
+}

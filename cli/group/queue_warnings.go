@@ -1,0 +1,112 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// warningPatience limits each step of a search that only serves a warning.
+const warningPatience = 2 * time.Second
+
+// VisibleQueues returns the queues that the user may see, and that respond in time.
+func VisibleQueues(ctx context.Context, cl connect.Cluster) []diagnose.Queue {
+	asking, cancel := context.WithTimeout(ctx, warningPatience)
+	defer cancel()
+	listed, _ := facts.ListGroups(asking, cl.Client.Client)
+	var names []string
+	for _, g := range listed {
+		if g.Type == facts.ShareGroup {
+			names = append(names, g.Name)
+		}
+	}
+	slices.Sort(names)
+	described := facts.DescribeGroups(asking, cl.Client.Client, names...)
+	var groups []facts.Group
+	for _, name := range names {
+		if g := described[name]; g.Err == nil && g.Type == facts.ShareGroup {
+			groups = append(groups, g)
+		}
+	}
+	return facts.Queues(ctx, cl.Client.Client, groups, warningPatience)
+}
+
+// WarningContext gives a search for a warning a part of the time that is left, so that the command can still work.
+func WarningContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	patience := 4 * warningPatience
+	if deadline, ok := ctx.Deadline(); ok {
+		patience = min(patience, time.Until(deadline)/3)
+	}
+	return context.WithTimeout(ctx, patience)
+}
+
+// warnOfNewQueue tells a worker that it creates its queue, because the name may be a mistake.
+func warnOfNewQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, name string, topics []string) {
+	var others []string
+	for _, q := range VisibleQueues(ctx, cl) {
+		if q.Name != name && slices.ContainsFunc(q.Topics(), func(topic string) bool { return slices.Contains(topics, topic) }) {
+			others = append(others, q.Name)
+		}
+	}
+	line := fmt.Sprintf("there is no queue %s, so this creates it.", name)
+	if len(others) > 0 {
+		line += fmt.Sprintf(" It gets the same records as %s, so they are worked on again.", strings.Join(others[:min(len(others), 5)], ", "))
+	}
+	fmt.Fprintf(notes, "warning: %s If the name is a mistake, stop this and run: gracchus group delete %s\n", output.Printable(line), output.Printable(text.ShellWord(name)))
+}
+
+// warnOfLetterLoop warns if the dead letters of a queue come back to it. The queue also reads these topics,
+// or is about to.
+func warnOfLetterLoop(ctx context.Context, cl connect.Cluster, notes io.Writer, name string, topics []string) {
+	settings, _ := admin.GroupResource(name).Describe(ctx, cl) // a worker need not have that right
+	own := diagnose.Queue{Name: name, DeadLetterTopic: strings.TrimSpace(settings[groupconfig.DeadLetterTopic].Text())}
+	if own.DeadLetterTopic == "" {
+		return
+	}
+	for _, topic := range topics {
+		own.Partitions = append(own.Partitions, diagnose.QueuePartition{Topic: topic})
+	}
+	queues := []diagnose.Queue{own} // the first loop begins with it, if it is in one
+	for _, q := range VisibleQueues(ctx, cl) {
+		if q.Name == name {
+			queues[0].Partitions = append(queues[0].Partitions, q.Partitions...)
+		} else {
+			queues = append(queues, q)
+		}
+	}
+	if loops := diagnose.LetterLoops(queues); len(loops) > 0 && loops[0].Affected[0] == name {
+		fmt.Fprintln(notes, "warning:", output.Printable(loops[0].What), loops[0].Do)
+	}
+}
+
+// waitingQueues returns an error for each of the topics whose queues wait after a restore.
+func waitingQueues(ctx context.Context, cl connect.Cluster, topics []string) (errs []error) {
+	restored := facts.RestoredTopics(ctx, cl, topics...)
+	for _, name := range topics {
+		if restored[name].Waits(diagnose.LostQueue, diagnose.OldQueues) {
+			errs = append(errs, fmt.Errorf("after a restore, the queues of topic %s deliver nothing until you run gracchus restore --confirm %[1]s; first see gracchus restore --pending", name))
+		}
+	}
+	return errs
+}
+
+// isLostQueue reports whether a restore has brought a queue of these topics back without its settings.
+func isLostQueue(ctx context.Context, cl connect.Cluster, name string, topics []string) bool {
+	for _, t := range facts.RestoredTopics(ctx, cl, topics...) {
+		if slices.Contains(t.LostQueues, name) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,242 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin/offsetreset"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
+)
+
+func groupResetCommand(c *connect.Flags) *cobra.Command {
+	var topics []string
+	var allTopics, execute bool
+	var to resetFlags
+	reset := cmdline.WithJSON(&cobra.Command{
+		Use:     "reset-offsets GROUP (--topic TOPIC | --all-topics) --to-…",
+		Aliases: []string{"reset"},
+		Short:   "Set the offsets from which a group goes on",
+		Long: `Sets the offsets from which a group goes on. The group must have no running members.
+
+Without --execute this only shows what would change. Offsets outside the log become
+its start or its end. With --topic, a group that does not exist is created, with a warning.
+
+A queue forgets what was acknowledged in the partitions that are reset: its workers get
+every record from the new offset on.
+
+Times are ` + cmdline.TimeHelp + `.`,
+		Example: `  gracchus group reset-offsets billing --topic orders --to-earliest
+  gracchus group reset-offsets billing --topic orders:0,2 --to-offset 1500 --execute
+  gracchus group reset-offsets billing --all-topics --to-datetime "2026-12-20 08:00" --execute
+  gracchus group reset-offsets billing --all-topics --by-duration 2h --execute`,
+		Args:              cmdline.Exactly(1, "the name of a group"),
+		ValidArgsFunction: c.CompleteGroups(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			target, err := to.target(cmd, time.Now())
+			if err != nil {
+				return err
+			}
+			wanted, err := parsePartitions(topics)
+			if err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				isNew, isQueue, err := checkResettable(ctx, cl, args[0], len(wanted) > 0)
+				if err != nil {
+					return err
+				}
+				read, commit := committedOffsets, commitPlan
+				if isQueue {
+					read, commit = startOffsets, setStartOffsets
+				}
+				present, err := read(ctx, cl, args[0])
+				if err != nil {
+					return err
+				}
+				plan, err := planReset(ctx, cl, args[0], present, wanted, target)
+				if err != nil {
+					return err
+				}
+				warnOfOutsideOffset(cmd, target, plan)
+				if execute {
+					if err := commit(ctx, cl, args[0], plan); err != nil {
+						return err
+					}
+				}
+				if name := output.Printable(args[0]); isNew && execute {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: there was no group %s, so this has created it. If the name is wrong, remove it with gracchus group delete; gracchus group list shows the others.\n", name)
+				} else if isNew {
+					fmt.Fprintf(cmd.ErrOrStderr(), "warning: there is no group %s; --execute would create it. gracchus group list shows those that exist.\n", name)
+				}
+				table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "OFFSET", "NEW OFFSET", "NEW LAG")
+				for _, p := range plan {
+					table.Add(p.Topic, p.Partition, p.Offset, p.NewOffset, p.NewLag)
+				}
+				if err := cmdline.PrintResult(cmd, plan, table.Print); err != nil {
+					return err
+				}
+				if !execute && !cmdline.WantsJSON(cmd) {
+					fmt.Fprintln(cmd.ErrOrStderr(), "Nothing has changed. Add --execute to set the new offsets.")
+				}
+				return nil
+			})
+		},
+	})
+	flags := reset.Flags()
+	flags.StringArrayVar(&topics, "topic", nil, "a `topic`, or some of its partitions as in orders:0,2; may be repeated")
+	flags.BoolVar(&allTopics, "all-topics", false, "all topics for which the group has offsets")
+	flags.BoolVar(&to.earliest, "to-earliest", false, "to the first record")
+	flags.BoolVar(&to.latest, "to-latest", false, "to the end, so that only new records are read")
+	flags.BoolVar(&to.current, "to-current", false, "to the committed offset, or the end if there is none")
+	flags.Int64Var(&to.offset, "to-offset", 0, "to this `offset`")
+	flags.Int64Var(&to.shift, "shift-by", 0, "by `n` records forward, or backward if n is negative")
+	flags.StringVar(&to.datetime, "to-datetime", "", "to the first record since this `time`")
+	flags.StringVar(&to.span, "by-duration", "", "to the first record within this `time span` until now")
+	flags.BoolVar(&execute, "execute", false, "set the offsets")
+	cmdline.OneOf(reset, "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime", "by-duration")
+	cmdline.OneOf(reset, "topic", "all-topics")
+	return reset
+}
+
+// resetFlags say where a group goes on. Exactly one of them is given.
+type resetFlags struct {
+	earliest, latest, current bool
+	offset, shift             int64
+	datetime, span            string
+}
+
+func (f *resetFlags) target(cmd *cobra.Command, now time.Time) (t offsetreset.Target, err error) {
+	switch changed := cmd.Flags().Changed; {
+	case changed("to-offset"):
+		if f.offset < 0 {
+			return t, exit.Usagef("--to-offset %d is no offset; see --to-earliest, --to-latest and --shift-by", f.offset)
+		}
+		t.Offset = &f.offset
+	case changed("shift-by"):
+		t.Shift = &f.shift
+	case changed("to-datetime"):
+		at, err := cmdline.ParseTime(f.datetime, now)
+		if err != nil {
+			return t, exit.Usagef("--to-datetime: %w", err)
+		}
+		t.At = &at
+		if timetext.IsFuture(at, now) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s. The group skips all records before it; the column OFFSET has the way back.\n", cmdline.FutureText("to-datetime", at, now))
+		}
+	case changed("by-duration"):
+		ago, err := cmdline.ParseSpan(f.span)
+		if err != nil {
+			return t, exit.Usagef("--by-duration: %w", err)
+		}
+		t.At = new(now.Add(-ago))
+	case f.earliest, f.latest, f.current:
+		t.Earliest, t.Latest = f.earliest, f.latest
+	default:
+		return t, exit.Usagef("a flag with the value false says nothing about the new offsets")
+	}
+	return t, nil
+}
+
+// warnOfOutsideOffset warns if partitions do not get the offset that the user has named.
+func warnOfOutsideOffset(cmd *cobra.Command, target offsetreset.Target, plan []offsetreset.Offset) {
+	if target.Offset == nil {
+		return
+	}
+	if outside := slices.DeleteFunc(slices.Clone(plan), func(p offsetreset.Offset) bool { return p.NewOffset == *target.Offset }); len(outside) > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: offset %d is outside the log of %s, so the new offset is the start or the end there.\n", *target.Offset, text.Count(len(outside), "partition"))
+	}
+}
+
+// parsePartitions reads texts such as "orders" and "orders:0,2". A topic without partitions stands for all of
+// them.
+func parsePartitions(texts []string) (kadm.TopicsSet, error) {
+	wanted := kadm.TopicsSet{}
+	for _, text := range texts {
+		topic, partitions, some := strings.Cut(text, ":")
+		if topic == "" {
+			return nil, exit.Usagef("--topic %q has no name", text)
+		}
+		wanted.Add(topic)
+		if !some {
+			continue
+		}
+		for _, one := range strings.Split(partitions, ",") {
+			n, err := strconv.ParseUint(strings.TrimSpace(one), 10, 31)
+			if err != nil {
+				return nil, exit.Usagef("--topic %q: %q is no partition; write TOPIC:0,1", text, one)
+			}
+			wanted.Add(topic, int32(n))
+		}
+	}
+	return wanted, nil
+}
+
+// checkResettable returns an error unless a group exists and has no members, or is new and may be created.
+func checkResettable(ctx context.Context, cl connect.Cluster, name string, mayCreate bool) (isNew, isQueue bool, err error) {
+	g, err := groupState(ctx, cl, name)
+	isQueue = g.Type == facts.ShareGroup
+	switch {
+	case mayCreate && errors.Is(err, kerr.GroupIDNotFound):
+		return true, false, nil
+	case len(g.Members) > 0 && isQueue:
+		return false, true, fmt.Errorf("queue %s has %s: stop them first", name, text.Count(len(g.Members), "worker"))
+	case len(g.Members) > 0:
+		return false, false, fmt.Errorf("group %s has %s: stop them first, because they would commit their own offsets", name, text.Count(len(g.Members), "member"))
+	}
+	return false, isQueue, err
+}
+
+func committedOffsets(ctx context.Context, cl connect.Cluster, name string) (kadm.Offsets, error) {
+	committed, err := cl.Admin.FetchOffsets(ctx, name)
+	return committed.Offsets(), explain.For(err, "", "group %s", name)
+}
+
+// planReset returns the new offsets. No wanted topics mean all with committed offsets.
+func planReset(ctx context.Context, cl connect.Cluster, name string, committed kadm.Offsets, wanted kadm.TopicsSet, target offsetreset.Target) ([]offsetreset.Offset, error) {
+	if len(wanted) == 0 {
+		committed.Each(func(o kadm.Offset) { wanted.Add(o.Topic, o.Partition) })
+	}
+	if len(wanted) == 0 {
+		return nil, fmt.Errorf("group %s has no committed offsets; name the topics with --topic", name)
+	}
+	plan, failures, err := offsetreset.Plan(ctx, cl.Admin, committed, wanted, target)
+	errs := []error{err}
+	for _, f := range failures {
+		if errors.Is(f, offsetreset.ErrNoPartition) {
+			errs = append(errs, exit.Errorf(exit.NotFound, "topic %s has no partition %d", f.Topic, f.Partition))
+		} else {
+			errs = append(errs, explain.For(f.Err, "", "topic %s", f.Topic))
+		}
+	}
+	return plan, errors.Join(errs...)
+}
+
+// commitPlan commits the new offsets.
+func commitPlan(ctx context.Context, cl connect.Cluster, name string, plan []offsetreset.Offset) error {
+	offsets := offsetreset.Offsets(plan)
+	committed, err := cl.Admin.CommitOffsets(ctx, name, offsets)
+	if err != nil {
+		return explain.For(err, "", "group %s", name)
+	}
+	var errs []error
+	committed.EachError(func(o kadm.OffsetResponse) {
+		errs = append(errs, explain.For(o.Err, "", "partition %d of topic %s", o.Partition, o.Topic))
+	})
+	return errors.Join(errs...)
+}

@@ -1,0 +1,90 @@
+package kafkatools
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// BrokersCommand runs the health checks that Kafka's commands are used for, in Kafka's format.
+func BrokersCommand() *cobra.Command {
+	var versions, clusterID, newID bool
+	var atLeast int
+	var limit time.Duration
+	brokers := &cobra.Command{Use: "kafka-brokers", Hidden: true, Args: cobra.NoArgs}
+	c := connect.AddFlags(brokers)
+	check := func(cmd *cobra.Command) error {
+		return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+			found, err := cl.Admin.BrokerMetadata(ctx)
+			if err != nil {
+				return err
+			}
+			if len(found.Brokers) < atLeast {
+				return fmt.Errorf("the cluster has %s, and %d are wanted", text.Count(len(found.Brokers), "broker"), atLeast)
+			}
+			if clusterID {
+				fmt.Fprintln(cmd.OutOrStdout(), "Cluster ID:", output.Printable(found.Cluster))
+			}
+			if versions {
+				return printVersions(ctx, cmd, cl, found.Brokers)
+			}
+			return nil
+		})
+	}
+	brokers.RunE = func(cmd *cobra.Command, _ []string) error {
+		if newID {
+			id := protocol.NewUUID()
+			fmt.Fprintln(cmd.OutOrStdout(), base64.RawURLEncoding.EncodeToString(id[:]))
+			return nil
+		}
+		deadline := time.Now().Add(limit)
+		for {
+			err := check(cmd)
+			if err == nil || time.Now().After(deadline) {
+				return err
+			}
+			time.Sleep(200 * time.Millisecond)
+		}
+	}
+	flags := brokers.Flags()
+	flags.BoolVar(&versions, "versions", false, "print the requests that each broker knows")
+	flags.BoolVar(&clusterID, "cluster-id", false, "print the id of the cluster")
+	flags.BoolVar(&newID, "new-id", false, "print a random id")
+	flags.IntVar(&atLeast, "at-least", 1, "fail if there are fewer brokers")
+	flags.DurationVar(&limit, "within", 0, "try again for so long")
+	return brokers
+}
+
+// printVersions prints what kafka-broker-api-versions prints.
+func printVersions(ctx context.Context, cmd *cobra.Command, cl connect.Cluster, brokers kadm.BrokerDetails) error {
+	all, err := cl.Admin.ApiVersions(ctx)
+	if err != nil {
+		return err
+	}
+	out := cmd.OutOrStdout()
+	for _, b := range brokers {
+		rack := "null"
+		if b.Rack != nil {
+			rack = output.Printable(*b.Rack)
+		}
+		known := all[b.NodeID]
+		if known.Err != nil {
+			return fmt.Errorf("broker %d: %w", b.NodeID, known.Err)
+		}
+		fmt.Fprintf(out, "%s:%d (id: %d rack: %s isFenced: false) -> (\n", output.Printable(b.Host), b.Port, b.NodeID, rack)
+		known.EachKeySorted(func(key, lowest, highest int16) {
+			fmt.Fprintf(out, "\t%s(%d): %d to %d [usable: %d],\n", protocol.APIKey(key), key, lowest, highest, highest)
+		})
+		fmt.Fprintln(out, ")")
+	}
+	return nil
+}

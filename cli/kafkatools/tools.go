@@ -1,0 +1,332 @@
+// Package kafkatools runs Kafka's commands, such as kafka-topics.sh, with those of Gracchus.
+package kafkatools
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
+)
+
+// The container image has links with the names of Kafka's commands to this program, because health checks
+// and tools for tests call them. This file turns their arguments into those of gracchus.
+
+// kafkaOptions are the options of one call, by name without hyphens. Switches have the value "".
+type kafkaOptions struct {
+	values    map[string][]string
+	arguments []string // those without a hyphen in front
+}
+
+// kafkaTool is a command of Kafka.
+type kafkaTool struct {
+	options   string // with a value
+	switches  string
+	translate func(o *kafkaOptions) ([]string, error)
+}
+
+const connectionOptions = "bootstrap-server broker-list command-config producer.config consumer.config "
+
+// kafkaTools are the commands by name, without .sh.
+var kafkaTools = map[string]kafkaTool{
+	"kafka-topics": {connectionOptions + "topic partitions replication-factor config",
+		"list create describe delete alter if-exists if-not-exists exclude-internal under-replicated-partitions unavailable-partitions", topicsTool},
+	"kafka-console-producer": {connectionOptions + "topic property compression-codec request-required-acks", "sync", producerTool},
+	"kafka-console-consumer": {connectionOptions + "topic property partition offset group max-messages timeout-ms isolation-level", "from-beginning", consumerTool},
+	"kafka-consumer-groups": {connectionOptions + "group topic to-offset shift-by to-datetime by-duration",
+		"list describe delete reset-offsets members all-topics to-earliest to-latest to-current execute dry-run", groupsTool},
+	"kafka-configs": {connectionOptions + "entity-type entity-name topic broker broker-logger user client ip add-config delete-config", "describe alter all entity-default", configsTool},
+	"kafka-broker-api-versions": {connectionOptions, "", func(o *kafkaOptions) ([]string, error) {
+		return append([]string{"kafka-brokers", "--versions"}, o.connection()...), nil
+	}},
+	"kafka-cluster": {connectionOptions, "", func(o *kafkaOptions) ([]string, error) {
+		if !slices.Equal(o.arguments, []string{"cluster-id"}) {
+			return nil, fmt.Errorf("kafka-cluster has only the command cluster-id here")
+		}
+		return append([]string{"kafka-brokers", "--cluster-id"}, o.connection()...), nil
+	}},
+	"cub":           {"b c", "", readyTool},
+	"kafka-storage": {"t c cluster-id config add-scram", "ignore-formatted standalone", storageTool},
+	"kafka-server-start": {"override", "daemon", func(o *kafkaOptions) ([]string, error) {
+		return append([]string{"start"}, append(o.pass("override"), o.arguments...)...), nil
+	}},
+	"zookeeper-server-start": {"", "daemon", func(o *kafkaOptions) ([]string, error) { return append([]string{"zookeeper"}, o.arguments...), nil }},
+}
+
+// Name returns the command of Kafka as which this program was called, or "".
+func Name(program string) string {
+	name := strings.TrimSuffix(filepath.Base(program), ".sh")
+	if _, known := kafkaTools[name]; known {
+		return name
+	}
+	return ""
+}
+
+// Command runs a command of Kafka: the first argument is its name. newRoot returns a new root command.
+func Command(newRoot func() *cobra.Command) *cobra.Command {
+	return &cobra.Command{
+		Use: "kafka-tool NAME [ARGUMENT]...", Hidden: true, DisableFlagParsing: true, Args: cobra.MinimumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			o, err := parseKafkaOptions(args[0], args[1:])
+			if err != nil {
+				return err
+			}
+			own, err := kafkaTools[args[0]].translate(o)
+			if err != nil || own == nil {
+				return err
+			}
+			ctx := cmd.Context()
+			root := newRoot()
+			root.SetArgs(own)
+			if o.has("timeout-ms") {
+				ms, err := strconv.ParseUint(o.get("timeout-ms"), 10, 31)
+				if err != nil {
+					return exit.Usagef("--timeout-ms %q is not accepted; it takes milliseconds from 0 to %d", o.get("timeout-ms"), math.MaxInt32)
+				}
+				idle := &idleWriter{out: os.Stdout, limit: time.Duration(ms) * time.Millisecond}
+				ctx = idle.begin(ctx)
+				root.SetOut(idle)
+			}
+			return root.ExecuteContext(ctx)
+		},
+	}
+}
+
+// parseKafkaOptions reads the arguments of a command: --name value, --name=value and -name value.
+func parseKafkaOptions(tool string, args []string) (*kafkaOptions, error) {
+	known, ok := kafkaTools[tool]
+	if !ok {
+		return nil, fmt.Errorf("%q is no command of Kafka that exists here", tool)
+	}
+	options, switches := strings.Fields(known.options), strings.Fields(known.switches)
+	o := &kafkaOptions{values: map[string][]string{}}
+	for i := 0; i < len(args); i++ {
+		name, isOption := strings.CutPrefix(args[i], "-")
+		if !isOption || name == "" {
+			o.arguments = append(o.arguments, args[i])
+			continue
+		}
+		name, value, hasValue := strings.Cut(strings.TrimPrefix(name, "-"), "=")
+		switch {
+		case slices.Contains(switches, name):
+		case !slices.Contains(options, name):
+			return nil, fmt.Errorf("this %s has no option --%s; see gracchus --help for the commands of Gracchus", tool, name)
+		case !hasValue && i+1 == len(args):
+			return nil, fmt.Errorf("%s: --%s needs a value", tool, name)
+		case !hasValue:
+			i++
+			value = args[i]
+		}
+		o.values[name] = append(o.values[name], value)
+	}
+	return o, nil
+}
+
+func (o *kafkaOptions) has(name string) bool { return len(o.values[name]) > 0 }
+
+// get returns the last value of an option, or "".
+func (o *kafkaOptions) get(name string) string {
+	if all := o.values[name]; len(all) > 0 {
+		return all[len(all)-1]
+	}
+	return ""
+}
+
+// pass returns those of the options that are given, in the form of gracchus.
+func (o *kafkaOptions) pass(names ...string) (args []string) {
+	for _, name := range names {
+		for _, value := range o.values[name] {
+			if value != "" {
+				value = "=" + value
+			}
+			args = append(args, "--"+name+value)
+		}
+	}
+	return args
+}
+
+func (o *kafkaOptions) connection() (args []string) {
+	for own, theirs := range map[string][]string{"--bootstrap-server=": {"bootstrap-server", "broker-list"}, "--command-config=": {"command-config", "producer.config", "consumer.config"}} {
+		for _, name := range theirs {
+			if value := o.get(name); value != "" {
+				args = append(args, own+value)
+			}
+		}
+	}
+	slices.Sort(args)
+	return args
+}
+
+// names returns the values of an option behind "--", so that none of them is an option.
+func (o *kafkaOptions) names(option string) []string {
+	if !o.has(option) {
+		return nil
+	}
+	return append([]string{"--"}, o.values[option]...)
+}
+
+// action returns which of the switches is given.
+func (o *kafkaOptions) action(tool string, actions ...string) (string, error) {
+	for _, a := range actions {
+		if o.has(a) {
+			return a, nil
+		}
+	}
+	return "", fmt.Errorf("%s needs one of --%s", tool, strings.Join(actions, ", --"))
+}
+
+func topicsTool(o *kafkaOptions) ([]string, error) {
+	action, err := o.action("kafka-topics", "list", "create", "describe", "delete", "alter")
+	if err != nil {
+		return nil, err
+	}
+	args := append([]string{"topic", action}, o.connection()...)
+	switch action {
+	case "list":
+		return append(args, append([]string{"--quiet"}, o.pass("exclude-internal")...)...), nil
+	case "create":
+		args = append(args, o.pass("partitions", "replication-factor", "config", "if-not-exists")...)
+	case "describe":
+		args = append(args, o.pass("under-replicated-partitions", "unavailable-partitions")...)
+	case "delete":
+		args = append(args, append([]string{"--yes"}, o.pass("if-exists")...)...)
+	case "alter":
+		args = append(args, o.pass("partitions")...)
+	}
+	return append(args, o.names("topic")...), nil
+}
+
+func producerTool(o *kafkaOptions) ([]string, error) {
+	args := append([]string{"produce"}, o.connection()...)
+	keys, separator := false, `\t`
+	for _, p := range o.values["property"] {
+		switch name, value, _ := strings.Cut(p, "="); name {
+		case "parse.key":
+			keys = value == "true"
+		case "key.separator":
+			separator = value
+		default:
+			return nil, fmt.Errorf("this kafka-console-producer does not have the property %s; see gracchus produce --help", name)
+		}
+	}
+	if keys {
+		args = append(args, "--key-separator="+separator)
+	}
+	if codec := o.get("compression-codec"); codec != "" {
+		args = append(args, "--compression="+codec)
+	}
+	if acks := o.get("request-required-acks"); acks != "" {
+		args = append(args, "--acks="+strings.Replace(acks, "-1", "all", 1))
+	}
+	return append(args, o.names("topic")...), nil
+}
+
+func consumerTool(o *kafkaOptions) ([]string, error) {
+	for _, p := range o.values["property"] {
+		if !strings.HasSuffix(p, "=false") {
+			return nil, fmt.Errorf("this kafka-console-consumer does not have the property %s; gracchus consume --format text shows keys, headers and times", p)
+		}
+	}
+	args := append([]string{"consume"}, o.connection()...)
+	args = append(args, o.pass("partition", "offset", "group", "max-messages", "isolation-level", "from-beginning")...)
+	return append(args, o.names("topic")...), nil
+}
+
+func groupsTool(o *kafkaOptions) ([]string, error) {
+	action, err := o.action("kafka-consumer-groups", "list", "describe", "delete", "reset-offsets")
+	if err != nil {
+		return nil, err
+	}
+	args := append([]string{"group", action}, o.connection()...)
+	switch action {
+	case "list":
+		return append(args, "--quiet", "--type=classic,consumer"), nil
+	case "describe":
+		args = append(args, o.pass("members")...)
+	case "delete":
+		args = append(args, "--yes")
+	case "reset-offsets":
+		args = append(args, o.pass("topic", "all-topics", "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime", "by-duration", "execute")...)
+	}
+	return append(args, o.names("group")...), nil
+}
+
+func configsTool(o *kafkaOptions) ([]string, error) {
+	action, err := o.action("kafka-configs", "describe", "alter")
+	if err != nil {
+		return nil, err
+	}
+	args := append([]string{"config", action}, o.connection()...)
+	args = append(args, o.pass("all", "add-config", "delete-config")...)
+	if o.has("entity-default") && action == "alter" {
+		args = append(args, "--default")
+	}
+	args = append(args, "--")
+	for i, kind := range o.values["entity-type"] {
+		args = append(args, kind)
+		if names := o.values["entity-name"]; i < len(names) {
+			args = append(args, names[i])
+		}
+	}
+	for _, kind := range []string{"topic", "broker", "broker-logger", "user", "client", "ip"} {
+		if o.has(kind) {
+			args = append(args, kind, o.get(kind))
+		}
+	}
+	return args, nil
+}
+
+// readyTool is Confluent's "cub kafka-ready -b host:port brokers seconds". A ZooKeeper needs no check,
+// because the broker waits for it.
+func readyTool(o *kafkaOptions) ([]string, error) {
+	if len(o.arguments) == 3 && o.arguments[0] == "kafka-ready" {
+		args := []string{"kafka-brokers", "--at-least=" + o.arguments[1], "--within=" + o.arguments[2] + "s", "--bootstrap-server=" + o.get("b")}
+		if o.has("c") {
+			args = append(args, "--command-config="+o.get("c"))
+		}
+		return args, nil
+	}
+	if len(o.arguments) > 0 && o.arguments[0] == "zk-ready" {
+		return nil, nil
+	}
+	return nil, fmt.Errorf("cub has only the commands kafka-ready and zk-ready here")
+}
+
+// storageTool is for the start scripts of tools for tests. The broker formats its directories itself.
+func storageTool(o *kafkaOptions) ([]string, error) {
+	if slices.Equal(o.arguments, []string{"random-uuid"}) {
+		return []string{"kafka-brokers", "--new-id"}, nil
+	}
+	if o.has("add-scram") {
+		return nil, fmt.Errorf("kafka-storage cannot add users here: use gracchus user add")
+	}
+	return nil, nil
+}
+
+// idleWriter ends a command that has written nothing for some time, as kafka-console-consumer does with
+// --timeout-ms.
+type idleWriter struct {
+	out   io.Writer
+	limit time.Duration
+	timer *time.Timer
+}
+
+func (w *idleWriter) begin(ctx context.Context) context.Context {
+	ctx, cancel := context.WithCancel(ctx)
+	w.timer = time.AfterFunc(w.limit, cancel)
+	return ctx
+}
+
+func (w *idleWriter) Write(p []byte) (int, error) {
+	w.timer.Reset(w.limit)
+	return w.out.Write(p)
+}

@@ -1,0 +1,123 @@
+// Package manual has the commands that describe the program to man(1) and to shells.
+package manual
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/gracchus-mq/gracchus/internal/release"
+)
+
+func ManCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:                   "man",
+		DisableFlagsInUseLine: true,
+		Short:                 "Print the manual page",
+		Long: `Prints the manual page, which has the help of all commands. The packages
+install it.`,
+		Example: `  gracchus man | man -l -
+  gracchus man >/usr/share/man/man1/gracchus.1`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := io.WriteString(cmd.OutOrStdout(), manual(cmd.Root()))
+			return err
+		},
+	}
+}
+
+// manual returns a page for man(1) with all commands. Cobra's own generator reads the help texts as
+// Markdown, which loses stars, underscores and angle brackets, and makes a page of each command.
+func manual(root *cobra.Command) string {
+	m := &manPage{}
+	m.line(".TH %s 1 \"\" \"gracchus %s\" \"User Commands\"", strings.ToUpper(root.Name()), release.Version())
+	m.line(".SH NAME")
+	m.line("%s \\- %s", root.Name(), roff(root.Short))
+	m.line(".SH SYNOPSIS")
+	m.line(".B %s", root.Name())
+	m.line("COMMAND [ARGUMENT]...")
+	if root.Long != "" {
+		m.line(".SH DESCRIPTION")
+		m.text(root.Long)
+	}
+	m.line(".SH COMMANDS")
+	m.commands(root)
+	m.line(".SH EXIT STATUS")
+	m.text("0 means success, and 1 a failure, which is described in one line on standard error. Commands with other codes list them in their help.")
+	return m.String()
+}
+
+type manPage struct{ strings.Builder }
+
+func (m *manPage) line(format string, args ...any) { fmt.Fprintf(m, format+"\n", args...) }
+
+// commands writes the help of all commands below parent.
+func (m *manPage) commands(parent *cobra.Command) {
+	for _, c := range parent.Commands() {
+		if !c.IsAvailableCommand() {
+			continue
+		}
+		m.line(".SS %s", roff(c.UseLine()))
+		if c.Long != "" {
+			m.text(c.Long)
+		} else {
+			m.text(c.Short + ".")
+		}
+		c.NonInheritedFlags().VisitAll(m.flag)
+		if c.Example != "" {
+			m.line(".PP\nExamples:")
+			m.verbatim(c.Example)
+		}
+		m.commands(c)
+	}
+}
+
+func (m *manPage) flag(f *pflag.Flag) {
+	if f.Hidden || f.Name == "help" {
+		return
+	}
+	value, usage := pflag.UnquoteUsage(f)
+	name := "--" + f.Name
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	if f.DefValue != "" && f.DefValue != "[]" && f.DefValue != "false" && f.DefValue != "0" {
+		usage += " (default " + f.DefValue + ")"
+	}
+	m.line(".TP\n\\fB%s\\fR %s", roff(name), roff(value))
+	m.line("%s", roff(usage))
+}
+
+// text writes a help text: paragraphs, and lines with an indentation, which stay as they are.
+func (m *manPage) text(text string) {
+	for paragraph := range strings.SplitSeq(text, "\n\n") {
+		m.line(".PP")
+		if strings.HasPrefix(paragraph, "  ") {
+			m.verbatim(paragraph)
+			continue
+		}
+		for line := range strings.SplitSeq(paragraph, "\n") {
+			m.line("%s", roff(line))
+		}
+	}
+}
+
+func (m *manPage) verbatim(text string) {
+	m.line(".PP\n.nf")
+	for line := range strings.SplitSeq(text, "\n") {
+		m.line("%s", roff(line))
+	}
+	m.line(".fi")
+}
+
+// roff escapes a line of text.
+func roff(line string) string {
+	line = strings.NewReplacer(`\`, `\e`, "-", `\-`, "'", `\(aq`, "`", `\(ga`, "^", `\(ha`, "~", `\(ti`).Replace(line)
+	if strings.HasPrefix(line, ".") {
+		line = `\&` + line
+	}
+	return line
+}

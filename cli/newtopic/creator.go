@@ -1,0 +1,234 @@
+// Package newtopic creates the topics that relay topics and queues need.
+package newtopic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Size has the flags for the size of the topics that a command for relays or queues creates. −1 is the brokers' default.
+type Size struct {
+	Partitions int32
+	Replicas   int16
+}
+
+func (s *Size) Add(cmd *cobra.Command) {
+	cmd.Flags().Int32VarP(&s.Partitions, "partitions", "p", -1, "number of partitions of each new topic")
+	cmd.Flags().Int16VarP(&s.Replicas, "replication-factor", "r", -1, "number of replicas of each partition")
+}
+
+func (s *Size) Check(cmd *cobra.Command) error {
+	if cmd.Flags().Changed("partitions") && s.Partitions < 1 {
+		return exit.Usagef("--partitions %d is not accepted; it takes a number from 1", s.Partitions)
+	}
+	if cmd.Flags().Changed("replication-factor") && s.Replicas < 1 {
+		return exit.Usagef("--replication-factor %d is not accepted; it takes a number from 1", s.Replicas)
+	}
+	return nil
+}
+
+// Creator creates the topics of the commands for relays and queues.
+type Creator struct {
+	Cluster connect.Cluster
+	Out     io.Writer
+	Size    Size
+}
+
+// SpecialTopicError is an internal topic or a relay topic where an ordinary one is needed.
+type SpecialTopicError struct {
+	Name     string
+	Internal bool
+}
+
+func (e *SpecialTopicError) Error() string {
+	if e.Internal {
+		return fmt.Sprintf("topic %s is internal, and cannot get copies", e.Name)
+	}
+	return fmt.Sprintf("topic %s is a relay topic, and cannot get copies: relay topics do not form chains", e.Name)
+}
+
+// Missing returns those of the topics that do not exist. It returns an error if one cannot get copies.
+func (c Creator) Missing(ctx context.Context, names []string) (missing []string, err error) {
+	q, err := connect.RelayQuery(ctx, c.Cluster, names)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range q.Metadata.Topics {
+		switch name := explain.Message(t.Topic); {
+		case t.IsInternal: // also if it does not exist yet
+			return nil, &SpecialTopicError{Name: name, Internal: true}
+		case t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
+			missing = append(missing, name)
+		case t.ErrorCode != 0 && len(t.Partitions) == 0:
+			return nil, explain.For(kerr.ErrorForCode(t.ErrorCode), "", "topic %s", name)
+		}
+	}
+	// If the user may not read the settings, the brokers refuse a relay topic later.
+	if relays, _ := facts.RelaySettings(ctx, q); len(relays) > 0 {
+		return nil, &SpecialTopicError{Name: relays[0].Name}
+	}
+	slices.Sort(missing)
+	return missing, nil
+}
+
+// Validate asks the brokers whether they would create these ordinary topics with configs, and then the relay topic,
+// unless relayConfigs is nil. Within one request, a relay topic may name the topics before it.
+func (c Creator) Validate(ctx context.Context, names []string, configs map[string]string, relay string, relayConfigs map[string]string) error {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.ValidateOnly = true
+	add := func(name string, configs map[string]string) {
+		t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: c.Size.Partitions, ReplicationFactor: c.Size.Replicas}
+		for name, value := range configs {
+			t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	for _, name := range names {
+		add(name, configs)
+	}
+	if relayConfigs != nil {
+		add(relay, relayConfigs)
+	}
+	if len(req.Topics) == 0 {
+		return nil
+	}
+	resp, err := req.RequestWith(ctx, c.Cluster)
+	if err != nil {
+		return err
+	}
+	errs := map[string]error{}
+	for _, t := range resp.Topics {
+		errs[t.Topic] = explain.Code(t.ErrorCode, t.ErrorMessage, "topic %s", t.Topic)
+	}
+	for _, t := range req.Topics { // a later error may only follow from the first
+		err := errs[t.Topic]
+		if errors.Is(err, kerr.TopicAlreadyExists) && slices.Contains(names, t.Topic) {
+			continue // the topic is so new that the first broker did not know it
+		}
+		if errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), "Unknown topic config name: "+relayconfig.Prefix) {
+			return fmt.Errorf("topic %s: the controller does not support relay topics; every broker must run a current release of Gracchus", t.Topic)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Create creates a topic. kind is its name in the output.
+func (c Creator) Create(ctx context.Context, kind, name string, configs map[string]string) error {
+	results, err := c.Cluster.Admin.CreateTopics(ctx, c.Size.Partitions, c.Size.Replicas, pointers(configs), name)
+	if err != nil {
+		return err
+	}
+	r := results[name]
+	if r.Err != nil {
+		return explain.For(r.Err, r.ErrMessage, "topic %s", name)
+	}
+	fmt.Fprintf(c.Out, "created %s %s%s\n", kind, name, SizeText(r))
+	return nil
+}
+
+// CreateAll creates ordinary topics, and waits until the brokers know them. Somebody else may have been faster.
+func (c Creator) CreateAll(ctx context.Context, names []string, configs map[string]string) error {
+	for _, name := range names {
+		if err := c.Create(ctx, "topic", name, configs); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+			return err
+		}
+	}
+	c.Await(ctx, names)
+	return nil
+}
+
+// Await waits a few seconds at most until each broker knows the leaders of new topics.
+func (c Creator) Await(ctx context.Context, names []string) {
+	if len(names) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, connect.CreationWait)
+	defer cancel()
+	all, err := connect.MetadataOf(ctx, c.Cluster, names)
+	if err != nil {
+		return
+	}
+	unknown := func(t kmsg.MetadataResponseTopic) bool {
+		return t.ErrorCode != 0 || slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
+	}
+	for _, b := range all.Brokers {
+		for {
+			own, err := connect.MetadataOf(ctx, c.Cluster.Broker(int(b.NodeID)), names)
+			if err != nil || !slices.ContainsFunc(own.Topics, unknown) || client.Pause(ctx, 20*time.Millisecond) != nil {
+				break
+			}
+		}
+	}
+	// The client has cached the first response, which may lack the topics. Those of single brokers do not replace it.
+	_, _ = connect.MetadataOf(ctx, c.Cluster, names)
+}
+
+func pointers(values map[string]string) map[string]*string {
+	all := map[string]*string{}
+	for name, value := range values {
+		all[name] = &value
+	}
+	return all
+}
+
+// ForTargets returns the creator and the settings of new topics that get the copies of an existing relay topic.
+// planned has settings that the relay topic is about to get.
+func (c Creator) ForTargets(ctx context.Context, relay string, planned map[string]string) (Creator, map[string]string, error) {
+	described, err := admin.TopicResource(relay).Describe(ctx, c.Cluster)
+	if err != nil {
+		return c, nil, err
+	}
+	own := map[string]string{}
+	for _, v := range described {
+		if v.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			own[v.Name] = v.Text()
+		}
+	}
+	maps.Copy(own, planned)
+	if c.Size.Replicas < 0 {
+		metadata, err := connect.MetadataOf(ctx, c.Cluster, []string{relay})
+		if err != nil {
+			return c, nil, err
+		}
+		for _, t := range metadata.Topics {
+			for _, p := range t.Partitions {
+				if n := int16(len(p.Replicas)); c.Size.Replicas < 0 || n < c.Size.Replicas { // a partition that moves has more
+					c.Size.Replicas = n
+				}
+			}
+		}
+	}
+	return c, copytopic.Inherit(own, int(c.Size.Replicas)), nil
+}
+
+// SizeText describes a new topic. Brokers before Kafka 2.4 do not tell its size.
+func SizeText(r kadm.CreateTopicResponse) string {
+	if r.NumPartitions <= 0 {
+		return ""
+	}
+	return fmt.Sprintf(" with %s and %s", text.Count(int(r.NumPartitions), "partition"), text.Count(int(r.ReplicationFactor), "replica"))
+}

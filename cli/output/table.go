@@ -1,0 +1,131 @@
+// Package output prints what the commands have to say: tables, JSON, progress, and texts that cannot
+// control a terminal.
+package output
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
+)
+
+// Table prints rows. On a terminal they have a header, and columns that fit its width. Elsewhere they have
+// neither, and tabs separate the columns, so that cut and awk can take them apart.
+type Table struct {
+	out    io.Writer
+	Width  int  // of the terminal; 0 if there is none
+	Plain  bool // no escape sequences
+	Header []string
+	Rows   [][]string
+}
+
+// NewTable returns an empty table with these titles.
+func NewTable(out io.Writer, header ...string) *Table {
+	return &Table{out: out, Width: terminalWidth(out), Header: header}
+}
+
+// Add adds a row. A cell that is a nil pointer or "" is shown as a dash.
+func (t *Table) Add(cells ...any) {
+	row := make([]string, len(cells))
+	for i, c := range cells {
+		switch c := c.(type) {
+		case *int64:
+			if c != nil {
+				row[i] = fmt.Sprint(*c)
+			}
+		case *string:
+			if c != nil {
+				row[i] = Printable(*c)
+			}
+		default:
+			row[i] = Printable(fmt.Sprint(c))
+		}
+		row[i] = cmp.Or(row[i], "-")
+	}
+	t.Rows = append(t.Rows, row)
+}
+
+// Print prints the rows. On a terminal, a table without rows has no header either.
+func (t *Table) Print() error {
+	out := bufio.NewWriter(t.out)
+	if t.Width == 0 {
+		for _, row := range t.Rows {
+			fmt.Fprintln(out, strings.Join(row, "\t"))
+		}
+		return out.Flush()
+	}
+	if len(t.Rows) == 0 {
+		return nil
+	}
+	const gap = "  "
+	widths, numeric := t.columns(len(gap))
+	for i, row := range append([][]string{t.Header}, t.Rows...) {
+		var line strings.Builder
+		for column, cell := range row {
+			cell = shorten(cell, widths[column])
+			padding := strings.Repeat(" ", max(widths[column]-displayWidth(cell), 0))
+			if numeric[column] {
+				cell, padding = padding+cell, ""
+			}
+			line.WriteString(cell + padding + gap)
+		}
+		text := strings.TrimRight(line.String(), " ")
+		if i == 0 && !t.Plain && os.Getenv("TERM") != "dumb" {
+			text = "\x1b[1m" + text + "\x1b[0m"
+		}
+		fmt.Fprintln(out, text)
+	}
+	return out.Flush()
+}
+
+// minColumn is how far a column shrinks. In a narrower terminal, lines wrap.
+const minColumn = 8
+
+// columns returns the widths of the columns, and which of them have only numbers. If the table is too wide,
+// its widest columns shrink.
+func (t *Table) columns(gap int) (widths []int, numeric []bool) {
+	widths, numeric = make([]int, len(t.Header)), make([]bool, len(t.Header))
+	for column, title := range t.Header {
+		widths[column], numeric[column] = displayWidth(title), true
+		for _, row := range t.Rows {
+			widths[column] = max(widths[column], displayWidth(row[column]))
+			numeric[column] = numeric[column] && strings.Trim(row[column], "-0123456789") == ""
+		}
+	}
+	for {
+		total, widest := gap*(len(widths)-1), 0
+		for column, width := range widths {
+			total += width
+			if !numeric[column] && (numeric[widest] || width > widths[widest]) {
+				widest = column
+			}
+		}
+		if total <= t.Width || numeric[widest] || widths[widest] <= minColumn {
+			return widths, numeric
+		}
+		widths[widest]--
+	}
+}
+
+// JSON prints a value as one document. It escapes what JSON allows in texts and terminals should not get.
+func JSON(out io.Writer, value any) error {
+	var document bytes.Buffer
+	encoder := json.NewEncoder(&document)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", "  ")
+	if err := encoder.Encode(value); err != nil {
+		return err
+	}
+	w := recordjson.Writer{Out: bufio.NewWriter(out)}
+	if IsTerminal(out) {
+		w.Printable = func(r rune) bool { return r == '\n' || IsPrintable(r) }
+	}
+	w.Decoded(document.Bytes())
+	return w.Out.Flush()
+}

@@ -1,0 +1,101 @@
+package output
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"golang.org/x/term"
+)
+
+// terminalWidth returns the number of columns of a terminal. It returns 0 for files and pipes.
+func terminalWidth(stream any) int {
+	f, isFile := stream.(*os.File)
+	if !isFile || !term.IsTerminal(int(f.Fd())) {
+		return 0
+	}
+	if width, _, err := term.GetSize(int(f.Fd())); err == nil && width > 0 {
+		return width
+	}
+	return 80
+}
+
+// IsTerminal reports whether an input or an output is a terminal.
+func IsTerminal(stream any) bool { return terminalWidth(stream) > 0 }
+
+// Printable returns a text as one line that cannot control a terminal. Names, messages and records come
+// from others.
+func Printable(text string) string { return string(AppendPrintable(nil, text)) }
+
+// AppendPrintable appends the text with escapes for characters that control a terminal or the direction
+// of the text, and for bytes that are not UTF-8.
+func AppendPrintable(dst []byte, text string) []byte {
+	for i := 0; i < len(text); {
+		if c := text[i]; c >= ' ' && c < 0x7f {
+			dst = append(dst, c)
+			i++
+			continue
+		}
+		r, size := utf8.DecodeRuneInString(text[i:])
+		switch {
+		case r == utf8.RuneError && size == 1:
+			dst = fmt.Appendf(dst, `\x%02x`, text[i])
+		case IsPrintable(r):
+			dst = append(dst, text[i:i+size]...)
+		default:
+			dst = append(dst, escape(r)...)
+		}
+		i += size
+	}
+	return dst
+}
+
+// IsPrintable reports whether a character only shows itself. Zero-width joiners hold emoji together.
+func IsPrintable(r rune) bool {
+	return unicode.IsPrint(r) || unicode.Is(unicode.Zs, r) || r == '\u200c' || r == '\u200d'
+}
+
+func escape(r rune) string {
+	switch {
+	case r == '\n':
+		return `\n`
+	case r == '\r':
+		return `\r`
+	case r == '\t':
+		return `\t`
+	case r < 0x80:
+		return fmt.Sprintf(`\x%02x`, r)
+	case r <= 0xffff:
+		return fmt.Sprintf(`\u%04x`, r)
+	}
+	return fmt.Sprintf(`\U%08x`, r)
+}
+
+// Warn prints a warning on one line.
+func Warn(out io.Writer, text string) { fmt.Fprintln(out, "warning:", Printable(text)) }
+
+// OneLine returns the text of an error. errors.Join puts each error on its own line.
+func OneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+
+// Known returns nil for an unknown number.
+func Known(n int64) *int64 {
+	if n < 0 {
+		return nil
+	}
+	return &n
+}
+
+// Columns returns pairs of names and values in two columns, with an indentation.
+func Columns(pairs [][2]string) string { return AlignPairs("  ", pairs) }
+
+// OffsetOf returns the offset of a partition, or nil if it is not known.
+func OffsetOf(offsets kadm.ListedOffsets, p kadm.PartitionDetail) *int64 {
+	if o, ok := offsets.Lookup(p.Topic, p.Partition); ok && o.Err == nil {
+		return &o.Offset
+	}
+	return nil
+}

@@ -1,0 +1,61 @@
+package output
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/rivo/uniseg"
+)
+
+// displayWidth returns how many columns of a terminal a printable text takes. Chinese characters and emoji take
+// two, and combining marks take none.
+func displayWidth(text string) int { return uniseg.StringWidth(text) }
+
+// graphemes splits a text into what a reader takes for characters.
+func graphemes(text string) (all []string) {
+	for g := uniseg.NewGraphemes(text); g.Next(); {
+		all = append(all, g.Str())
+	}
+	return all
+}
+
+// fitting returns the first characters that fit a width.
+func fitting(characters []string, width int) []string {
+	for i, c := range characters {
+		if width -= displayWidth(c); width < 0 {
+			return characters[:i]
+		}
+	}
+	return characters
+}
+
+func prefixOfWidth(text string, width int) string {
+	return strings.Join(fitting(graphemes(text), width), "")
+}
+
+// shorten cuts a text in its middle: names often differ only at their ends.
+func shorten(text string, width int) string {
+	if displayWidth(text) <= width {
+		return text
+	}
+	backwards := graphemes(text)
+	slices.Reverse(backwards)
+	last := fitting(backwards, (width-1)/2)
+	slices.Reverse(last)
+	end := strings.Join(last, "")
+	return prefixOfWidth(text, width-1-displayWidth(end)) + "…" + end
+}
+
+// AlignPairs returns a line for each pair, with the second texts in one column.
+func AlignPairs(indent string, pairs [][2]string) string {
+	width := 0
+	for _, p := range pairs {
+		width = max(width, displayWidth(Printable(p[0])))
+	}
+	var out strings.Builder
+	for _, p := range pairs {
+		first := Printable(p[0])
+		out.WriteString(indent + first + strings.Repeat(" ", width-displayWidth(first)+2) + Printable(p[1]) + "\n")
+	}
+	return out.String()
+}

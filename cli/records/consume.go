@@ -1,0 +1,211 @@
+// Package records has the commands "produce" and "consume".
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// consumeFlags says which records are read.
+type consumeFlags struct {
+	fromBeginning, exit  bool
+	offset, since, until string
+	last, max            int64
+	partitions           []int32
+	group, protocol      string
+	queue                string
+	isolation            string
+	maxBatchBytes        int
+}
+
+func ConsumeCommand() *cobra.Command {
+	var f consumeFlags
+	var format, delimiter string
+	var decoding decodeFlags
+	consume := &cobra.Command{
+		Use:   "consume TOPIC...",
+		Short: "Print the records of topics",
+		Long: `Prints the records of topics. Without other flags it waits for new ones, until Ctrl-C.
+With --exit it ends when it has all records that are there now; a member of a group
+ends after 5 seconds without a record. A group goes on from its committed offsets. Where
+it has none, it begins with new records, or with the oldest for --from-beginning and --exit.
+
+With --queue it is a worker of a queue (a share group), which begins in the same way. It
+acknowledges each record after it has printed it, and gives the others back. A record in
+a pipe counts as printed, so use --max-messages and not head.
+
+Formats:
+  value  only the value of each record, unchanged, with a line end behind it
+  text   on one line, with tabs between them: partition, offset, time, key, value and
+         headers. Special characters are escaped, and - stands for no key or no value
+  json   one JSON object a line; "gracchus produce --format json" reads it
+
+With --schema-registry, Avro, Protobuf and JSON Schema records in Confluent's framing are printed
+as JSON. schema.registry.url in the file of --command-config does the same on a terminal, and with
+--decode also in a pipe. A record that cannot be decoded is printed as it is, with a warning, and
+the exit code is 1.
+
+On a terminal, characters that could control it are escaped in every format.
+
+Times are ` + cmdline.TimeHelp + `.
+
+` + exit.Help,
+		Example: `  gracchus consume orders --from-beginning --exit
+  gracchus consume orders --last 10 --format text
+  gracchus consume orders --since 1h --exit --format json | jq .value
+  gracchus consume images --partition 0 --offset 3 --max-messages 1 --delimiter '' > logo.png
+  gracchus consume orders --last 10 --schema-registry http://localhost:8081
+  gracchus consume orders --group billing
+  gracchus consume jobs --queue workers`,
+		Args: cmdline.AtLeast(1, "the name of a topic"),
+	}
+	c := connect.AddFlags(consume)
+	consume.ValidArgsFunction = c.CompleteTopics(0)
+	consume.RunE = func(cmd *cobra.Command, args []string) error {
+		if err := f.check(cmd); err != nil {
+			return err
+		}
+		end, err := parseDelimiter("delimiter", delimiter)
+		if err != nil {
+			return err
+		}
+		p, err := newRecordPrinter(cmd.OutOrStdout(), format, end, len(args) > 1)
+		if err != nil {
+			return err
+		}
+		if cmd.Flags().Changed("max-messages") {
+			p.left = &f.max
+		}
+		ctx, stop := cmdline.Interruptible(cmd)
+		defer stop()
+		p.decoder, err = decoding.decoder(ctx, cmd, c, p.isTerminal)
+		if err != nil {
+			return err
+		}
+		defer p.decoder.close()
+		run := consumePartitions
+		flush := p.flush
+		switch {
+		case f.group != "":
+			run = consumeGroup
+		case f.queue != "":
+			run, flush = consumeQueue, func() error { return nil } // it flushes each record, and its output may block
+		}
+		return cmdline.AbandonAfterSignal(ctx, "the last records may be incomplete, and a group may get them again", func() error {
+			err := run(ctx, cmd, c, f, args, p)
+			if errors.Is(err, errEnough) || ctx.Err() != nil && errors.Is(err, context.Canceled) {
+				err = nil // the user has ended it
+			}
+			return exit.Classify(cmp.Or(errors.Join(err, flush()), p.decoder.result()))
+		})
+	}
+	flags := consume.Flags()
+	flags.BoolVar(&f.fromBeginning, "from-beginning", false, "begin with the oldest record")
+	flags.StringVarP(&f.offset, "offset", "o", "", "begin at this `offset`, or earliest, latest, or -N for N records before the end of each partition")
+	flags.StringVar(&f.since, "since", "", "begin with the first record since this `time`")
+	flags.StringVar(&f.until, "until", "", "end before the first record since this `time`")
+	flags.Int64Var(&f.last, "last", 0, "begin with the newest `N` records of all partitions together")
+	flags.BoolVarP(&f.exit, "exit", "e", false, "end when all records that are there now are read; begins with the oldest unless told otherwise")
+	flags.Int64VarP(&f.max, "max-messages", "c", 0, "end after `N` records")
+	flags.Int32SliceVarP(&f.partitions, "partition", "p", nil, "only this `partition`; may be repeated")
+	flags.StringVarP(&f.group, "group", "g", "", "read as a member of this consumer `group`, and commit what was printed")
+	flags.StringVar(&f.protocol, "group-protocol", facts.ClassicGroup, "the `protocol` of --group: classic, or consumer, with which the broker assigns the partitions")
+	flags.StringVar(&f.queue, "queue", "", "read as a worker of this share `group`, and acknowledge what was printed")
+	flags.StringVar(&f.isolation, "isolation-level", "read_uncommitted", "read_committed leaves out records of open and aborted transactions")
+	flags.IntVar(&f.maxBatchBytes, "max-batch-bytes", 0, "decompress a batch to at most `N` bytes (default 32 MiB, or twice max.message.bytes of the topic)")
+	flags.StringVarP(&format, "format", "f", "value", "value, text or json")
+	flags.StringVarP(&delimiter, "delimiter", "D", `\n`, "what follows each record in the formats value and text")
+	decoding.add(flags)
+	cmdline.CompleteFlag(consume, "group", c.CompleteGroups(0))
+	cmdline.CompleteFlag(consume, "format", cmdline.Values("value", "text", "json"))
+	cmdline.CompleteFlag(consume, "isolation-level", cmdline.Values("read_uncommitted", "read_committed"))
+	cmdline.CompleteFlag(consume, "offset", cmdline.Values("earliest", "latest"))
+	cmdline.CompleteFlag(consume, "queue", c.CompleteQueues(0))
+	cmdline.CompleteFlag(consume, "group-protocol", cmdline.Values(facts.ClassicGroup, facts.ConsumerGroup))
+	return consume
+}
+
+// maxLast limits --last, whose records are sorted in memory.
+const maxLast = 100_000
+
+func (f *consumeFlags) check(cmd *cobra.Command) error {
+	changed := cmd.Flags().Changed
+	var starts []string
+	for _, name := range []string{"from-beginning", "offset", "since", "last"} {
+		if changed(name) {
+			starts = append(starts, "--"+name)
+		}
+	}
+	switch {
+	case len(starts) > 1:
+		return exit.Usagef("only one of %s can say where to begin", strings.Join(starts, ", "))
+	case changed("last") && (f.last < 1 || f.last > maxLast):
+		return exit.Usagef("--last %d is not accepted; it takes a number from 1 to %d", f.last, maxLast)
+	case changed("max-messages") && f.max < 1:
+		return exit.Usagef("--max-messages %d is not accepted; it takes a number from 1", f.max)
+	case changed("max-batch-bytes") && (f.maxBatchBytes < 1 || f.maxBatchBytes > math.MaxInt32):
+		return exit.Usagef("--max-batch-bytes %d is not accepted; it takes a number from 1 to %d", f.maxBatchBytes, math.MaxInt32)
+	case changed("queue") && f.queue == "":
+		return exit.Usagef("--queue needs the name of a share group")
+	case f.queue != "" && f.group != "":
+		return exit.Usagef("--group and --queue cannot be combined: a group is a consumer group or a queue")
+	case changed("group-protocol") && f.group == "":
+		return exit.Usagef("--group-protocol needs --group")
+	case !cmdline.ContainsFold([]string{facts.ClassicGroup, facts.ConsumerGroup}, f.protocol):
+		return exit.Usagef("--group-protocol %q is not accepted; it takes classic or consumer", f.protocol)
+	case f.queue != "" && changed("isolation-level"):
+		return exit.Usagef("all workers of a queue have one isolation level; set it with gracchus group config %s --add-config share.isolation.level=read_committed", text.ShellWord(f.queue))
+	case f.queue != "" && (changed("offset") || changed("since") || changed("until") || changed("last") || changed("partition")):
+		return exit.Usagef("a queue goes on where it stopped; for another place use gracchus group reset-offsets, or leave out --queue")
+	case f.group != "" && (changed("offset") || changed("since") || changed("until") || changed("last") || changed("partition")):
+		return exit.Usagef("a group goes on where it stopped; for another place use gracchus group reset-offsets, or leave out --group")
+	}
+	for _, name := range []string{"offset", "since", "until"} {
+		if changed(name) && cmd.Flags().Lookup(name).Value.String() == "" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: --%s is empty, so it has no effect.\n", name)
+		}
+	}
+	if err := checkPeriod(f.since, f.until, time.Now(), cmd.ErrOrStderr()); err != nil {
+		return err
+	}
+	switch strings.ToLower(f.isolation) {
+	case "read_committed", "read_uncommitted":
+		return nil
+	}
+	return exit.Usagef("--isolation-level %q is not accepted; it takes read_uncommitted or read_committed", f.isolation)
+}
+
+func (f *consumeFlags) committed() bool { return strings.EqualFold(f.isolation, "read_committed") }
+
+// brokerAssigns reports whether the group has the protocol of KIP-848.
+func (f *consumeFlags) brokerAssigns() bool {
+	return strings.EqualFold(f.protocol, facts.ConsumerGroup)
+}
+
+func (f *consumeFlags) reader(cl *client.Client) *client.Reader {
+	return &client.Reader{Client: cl, Committed: f.committed(), MaxBatchBytes: f.maxBatchBytes}
+}
+
+// errEnough ends the reading after --max-messages.
+var errEnough = errors.New("all records that were asked for are printed")
+
+// waits tells somebody at a terminal why nothing happens.
+func (f *consumeFlags) waits(cmd *cobra.Command, p *recordPrinter) {
+	if p.isTerminal && !f.exit && !f.fromBeginning && f.offset+f.since+f.until == "" && f.last == 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Waiting for new records. Ctrl-C ends this; --from-beginning shows the older ones too.")
+	}
+}

@@ -1,0 +1,363 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/group"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+// Quiet is how long a member of a group waits for further records before --exit ends it. It may get more
+// partitions meanwhile. Tests shorten it.
+var Quiet = QuietForUsers
+
+const QuietForUsers = 5 * time.Second
+
+// consumeGroup reads as a member of a group. It commits only what was printed.
+func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *recordPrinter) error {
+	if err := checkTopics(cmd, c, topics); err != nil {
+		return err
+	}
+	opts := client.ReaderOptions()
+	if f.brokerAssigns() {
+		if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+			return group.CheckConsumerProtocol(ctx, cl, f.group)
+		}); err != nil {
+			return err
+		}
+		opts = append(opts, kgo.ServerSideBalancer())
+	}
+	m := &member{flags: f, timeout: c.Timeout, printer: p, next: map[topicPartition]int64{}, interrupt: func() {}}
+	lasting, abort := client.Linger(ctx)
+	defer abort()
+	cl, err := c.Connect(cmd, append(opts, kgo.WithContext(lasting),
+		kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topics...), kgo.AutoCommitMarks(), kgo.MetadataMinAge(time.Second),
+		kgo.OnPartitionsAssigned(m.assigned), kgo.AdjustFetchOffsetsFn(m.offsetsFetched), kgo.OnPartitionsRevoked(m.revoked), kgo.OnPartitionsLost(m.lost),
+	)...)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		leaving, cancel := context.WithTimeout(lasting, c.Timeout)
+		defer cancel()
+		context.AfterFunc(leaving, abort) // kgo would try for minutes to commit and to leave
+		if err := cl.CommitMarkedOffsets(leaving); err != nil {
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning: the offsets of the last records are not committed:", output.Printable(err.Error()))
+		}
+		cl.Close()
+	}()
+	m.reader = f.reader(cl)
+	m.reader.Persistent = !f.exit
+	f.waits(cmd, p)
+
+	running, fail := context.WithCancelCause(ctx)
+	var polling sync.WaitGroup
+	defer polling.Wait()
+	defer fail(nil)
+	polling.Go(func() { // a poll returns no records here, only the errors of the group
+		for running.Err() == nil {
+			for _, e := range cl.PollFetches(running).Errors() {
+				if e.Topic == "" {
+					fail(explainJoin(running, cl, f.group, e.Err))
+				} else {
+					fail(explain.For(cl.Explain(e.Err), "", "topic %s", e.Topic))
+				}
+			}
+		}
+	})
+	err = m.run(running)
+	if running.Err() != nil {
+		return cmp.Or(ctx.Err(), context.Cause(running))
+	}
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return explain.For(err, "", "topic %s", strings.Join(topics, ", "))
+	}
+	return cl.Explain(err)
+}
+
+// explainJoin explains the error of a member. Brokers have no clear one for a group that is a queue.
+func explainJoin(ctx context.Context, cl *client.Client, name string, err error) error {
+	if errors.Is(err, kerr.InconsistentGroupProtocol) || errors.Is(err, kerr.GroupIDNotFound) {
+		if g := facts.DescribeGroups(ctx, cl.Client, name)[name]; g.Err == nil && g.Type == facts.ShareGroup {
+			return fmt.Errorf("group %s is a queue; read it with --queue", name)
+		} else if g.Err == nil && errors.Is(err, kerr.GroupIDNotFound) {
+			return fmt.Errorf("group %s has classic members, and the broker does not convert it; leave out --group-protocol", name)
+		}
+	}
+	return explain.For(cl.Explain(err), "", "group %s", name)
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+// Positions of a member that are no offsets yet.
+const (
+	atEnd        = -1 // the end of the partition, which is not known yet
+	notFetched   = -2 // the committed offset is not known yet
+	oldestOffset = 0  // a client.Reader goes on with the oldest record that exists
+)
+
+// member reads the partitions that its group assigns to it. Package kgo handles the membership and the commits.
+// A client.Reader fetches, because only that bounds the memory of decompressed records.
+type member struct {
+	flags   consumeFlags
+	timeout time.Duration
+	printer *recordPrinter
+	reader  *client.Reader
+
+	// mu is held while records are printed and marked, so that a partition is not revoked in between.
+	mu        sync.Mutex
+	next      map[topicPartition]int64 // of the assigned partitions
+	joined    bool
+	active    time.Time          // the last record, or the last change of the assignment
+	interrupt context.CancelFunc // ends the reading of the present assignment
+}
+
+// change changes the assignment. The reading begins again afterwards.
+func (m *member) change(do func()) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.interrupt()
+	m.active = time.Now()
+	do()
+}
+
+func (m *member) assigned(_ context.Context, _ *kgo.Client, added map[string][]int32) {
+	m.change(func() {
+		m.joined = true
+		for topic, partitions := range added {
+			for _, partition := range partitions {
+				m.next[topicPartition{topic, partition}] = notFetched
+			}
+		}
+	})
+}
+
+// offsetsFetched takes the committed offsets of new partitions. It returns none, so that kgo does not fetch.
+func (m *member) offsetsFetched(_ context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	m.change(func() {
+		for topic, partitions := range offsets {
+			for partition, o := range partitions {
+				if tp := (topicPartition{topic, partition}); m.next[tp] == notFetched {
+					m.next[tp] = o.EpochOffset().Offset
+					if m.next[tp] < 0 {
+						m.next[tp] = m.withoutOffset()
+					}
+				}
+			}
+		}
+	})
+	return map[string]map[int32]kgo.Offset{}, nil
+}
+
+// withoutOffset returns where to begin in a partition without a valid committed offset.
+func (m *member) withoutOffset() int64 {
+	if m.flags.fromBeginning || m.flags.exit {
+		return oldestOffset
+	}
+	return atEnd
+}
+
+func (m *member) revoked(ctx context.Context, cl *kgo.Client, revoked map[string][]int32) {
+	m.change(func() {
+		for topic, partitions := range revoked {
+			for _, partition := range partitions {
+				delete(m.next, topicPartition{topic, partition})
+			}
+		}
+	})
+	_ = cl.CommitMarkedOffsets(ctx) // after a failure, the next member prints some records again
+}
+
+func (m *member) lost(context.Context, *kgo.Client, map[string][]int32) {
+	m.change(func() {
+		m.joined = false
+		clear(m.next)
+	})
+}
+
+// run prints records until ctx ends, or until --exit or --max-messages say so.
+func (m *member) run(ctx context.Context) error {
+	for complete := time.Now(); ctx.Err() == nil; {
+		m.mu.Lock()
+		reading, cancel := context.WithCancel(ctx)
+		m.interrupt = cancel
+		next, begun := maps.Clone(m.next), time.Now()
+		m.mu.Unlock()
+
+		missing, err := m.read(reading, next)
+		interrupted := reading.Err() != nil
+		cancel()
+		gone, isGone := errors.AsType[*client.OffsetGoneError](err)
+		switch {
+		case interrupted && (err == nil || errors.Is(err, context.Canceled)):
+			continue
+		case isGone:
+			m.change(func() {
+				if tp := (topicPartition{gone.Topic, gone.Partition}); !interrupted && m.next[tp] > 0 {
+					m.next[tp] = m.withoutOffset()
+				}
+			})
+		case err != nil:
+			return err
+		case missing == nil:
+			complete = time.Now()
+			if m.flags.exit && m.isQuiet(begun) && m.hasTarget(ctx) && m.isQuiet(begun) {
+				return nil
+			}
+		case m.flags.exit && time.Since(complete) > m.timeout:
+			return missing
+		}
+		_ = client.Pause(ctx, Quiet/25) // the loop sees the end of ctx
+	}
+	return ctx.Err()
+}
+
+// isQuiet reports whether the member had been idle for the quiet time when the last read began. That read
+// does not cover an assignment that came later.
+func (m *member) isQuiet(begun time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.joined && begun.Sub(m.active) > Quiet && !slices.Contains(slices.Collect(maps.Values(m.next)), notFetched)
+}
+
+// hasTarget reports whether the member has all partitions that the broker means it to have. They come with a
+// later heartbeat, which can take longer than the quiet time. If in doubt, it says yes after the timeout.
+func (m *member) hasTarget(ctx context.Context) bool {
+	if !m.flags.brokerAssigns() {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
+	defer cancel()
+	id, _ := m.reader.Client.GroupMetadata()
+	g := facts.DescribeGroups(ctx, m.reader.Client.Client, m.flags.group)[m.flags.group]
+	i := slices.IndexFunc(g.Members, func(other facts.GroupMember) bool { return other.ID == id })
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	has := i >= 0 && g.Epoch == g.AssignmentEpoch
+	if has {
+		g.Members[i].Target.Each(func(topic string, partition int32) {
+			_, assigned := m.next[topicPartition{topic, partition}]
+			has = has && assigned
+		})
+	}
+	return has || time.Since(m.active) > Quiet+m.timeout
+}
+
+// read prints the records from these positions on. With --exit it returns at the present ends of the partitions.
+// missing says why it has left out a partition; then it returns soon.
+func (m *member) read(ctx context.Context, next map[topicPartition]int64) (missing, err error) {
+	spans, missing := m.spans(ctx, next)
+	if refused, ok := errors.AsType[*kerr.Error](missing); ok && !refused.Retriable {
+		return nil, missing
+	}
+	reading := ctx
+	if missing != nil && !m.flags.exit {
+		var cancel context.CancelFunc
+		reading, cancel = context.WithTimeout(ctx, 2*time.Second)
+		defer cancel()
+	}
+	m.moveTo(ctx, spans, func(s client.Span) int64 { return s.Next })
+	err = m.reader.Read(reading, spans, func(records []*kgo.Record) error { return m.print(ctx, records) })
+	switch {
+	case errors.Is(err, context.DeadlineExceeded) && reading.Err() != nil:
+		return missing, nil
+	case err == nil && m.flags.exit:
+		m.moveTo(ctx, spans, func(s client.Span) int64 { return s.End }) // past offsets without a record
+	case err == nil:
+		<-reading.Done() // it has nothing to read
+	}
+	return missing, err
+}
+
+// spans returns what to read. missing says why the end of a partition is not known.
+func (m *member) spans(ctx context.Context, next map[topicPartition]int64) (spans []client.Span, missing error) {
+	topics := kadm.TopicsSet{}
+	for tp, offset := range next {
+		if offset == atEnd || m.flags.exit {
+			topics.Add(tp.topic)
+		}
+	}
+	var ends kadm.ListedOffsets
+	var failed error
+	if admin := kadm.NewClient(m.reader.Client.Client); len(topics) > 0 && m.flags.committed() {
+		ends, failed = admin.ListCommittedOffsets(ctx, topics.Topics()...)
+	} else if len(topics) > 0 {
+		ends, failed = admin.ListEndOffsets(ctx, topics.Topics()...)
+	}
+	for tp, offset := range next {
+		s := client.Span{Topic: tp.topic, Partition: tp.partition, Next: offset, End: client.Follow}
+		end, found := ends.Lookup(tp.topic, tp.partition)
+		switch {
+		case offset == notFetched:
+			continue
+		case offset != atEnd && !m.flags.exit:
+		case !found || end.Err != nil:
+			missing = explain.For(cmp.Or[error](end.Err, failed, kerr.LeaderNotAvailable), "", "partition %d of topic %s", tp.partition, tp.topic)
+			continue
+		case offset == atEnd:
+			s.Next = end.Offset
+		case offset > end.Offset && !m.flags.committed(): // the topic was created again
+			s.Next, s.End = oldestOffset, end.Offset
+		default:
+			s.End = end.Offset
+		}
+		spans = append(spans, s)
+	}
+	return spans, missing
+}
+
+// moveTo sets the positions of the spans, unless the assignment has changed.
+func (m *member) moveTo(ctx context.Context, spans []client.Span, offset func(client.Span) int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, s := range spans {
+		if ctx.Err() == nil {
+			m.next[topicPartition{s.Topic, s.Partition}] = max(s.Next, offset(s))
+		}
+	}
+}
+
+// print prints records of one partition and marks them for the next commit, unless the assignment has changed.
+func (m *member) print(ctx context.Context, records []*kgo.Record) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	var last *kgo.Record
+	var ended error
+	for _, r := range records {
+		if ended = m.printer.print(r); ended == nil || errors.Is(ended, errEnough) {
+			last = r
+		}
+		if ended != nil {
+			break
+		}
+	}
+	if err := m.printer.flush(); err != nil || last == nil {
+		return cmp.Or(err, ended)
+	}
+	m.reader.Client.MarkCommitRecords(last)
+	m.next[topicPartition{last.Topic, last.Partition}], m.active = last.Offset+1, time.Now()
+	return ended
+}

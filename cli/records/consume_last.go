@@ -1,0 +1,129 @@
+package records
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/cli/client"
+)
+
+// --last reads twice. The first pass finds the newest records and their order, and keeps no contents. The second
+// one prints them, and holds at most lastBytes of records, or one larger record.
+const lastBytes = 32 << 20
+
+// recordID is the position of a record.
+type recordID struct {
+	topicPartition
+	offset int64
+}
+
+func idOf(r *kgo.Record) recordID { return recordID{topicPartition{r.Topic, r.Partition}, r.Offset} }
+
+// recordInfo is what the first pass keeps of a record.
+type recordInfo struct {
+	recordID
+	time  time.Time
+	bytes int
+}
+
+// printLast prints the newest records of all partitions together, the oldest of them first.
+func printLast(ctx context.Context, reader *client.Reader, partitions []client.Span, n int, p *recordPrinter) error {
+	each, err := lastOfEach(ctx, reader, partitions, n)
+	if err != nil {
+		return err
+	}
+	// Within a partition the order of offsets counts. Producers may set older times than those before.
+	for _, records := range each {
+		for i := 1; i < len(records); i++ {
+			if records[i].time.Before(records[i-1].time) {
+				records[i].time = records[i-1].time
+			}
+		}
+	}
+	newest := slices.Concat(each...)
+	slices.SortStableFunc(newest, func(a, b recordInfo) int { return a.time.Compare(b.time) })
+	for newest = newest[max(len(newest)-n, 0):]; len(newest) > 0; {
+		count, bytes := 1, newest[0].bytes
+		for ; count < len(newest) && bytes+newest[count].bytes <= lastBytes; count++ {
+			bytes += newest[count].bytes
+		}
+		if err := printInOrder(ctx, reader, newest[:count], p); err != nil {
+			return err
+		}
+		newest = newest[count:]
+	}
+	return p.flush()
+}
+
+// printInOrder reads records and prints them in this order. It leaves out those that were deleted meanwhile.
+func printInOrder(ctx context.Context, reader *client.Reader, wanted []recordInfo, p *recordPrinter) error {
+	spans := map[topicPartition]client.Span{}
+	for _, r := range wanted {
+		s, begun := spans[r.topicPartition]
+		if !begun {
+			s = client.Span{Topic: r.topic, Partition: r.partition, Next: r.offset}
+		}
+		s.End = r.offset + 1
+		spans[r.topicPartition] = s
+	}
+	found := make(map[recordID]*kgo.Record, len(wanted))
+	if err := reader.Read(ctx, slices.Collect(maps.Values(spans)), func(records []*kgo.Record) error {
+		for _, r := range records {
+			found[idOf(r)] = r
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	for _, info := range wanted {
+		if r := found[info.recordID]; r != nil {
+			if err := p.print(r); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// lastOfEach returns the last n records of each partition. Offsets can be without a record, so it goes further
+// back until it has enough.
+func lastOfEach(ctx context.Context, reader *client.Reader, partitions []client.Span, n int) ([][]recordInfo, error) {
+	found, index := make([][]recordInfo, len(partitions)), map[topicPartition]int{}
+	ends := make([]int64, len(partitions))
+	for i, s := range partitions {
+		ends[i], index[topicPartition{s.Topic, s.Partition}] = s.End, i
+	}
+	last := func(records []recordInfo) []recordInfo { return records[max(len(records)-n, 0):] }
+	for step := int64(n); ; step *= 2 {
+		var windows []client.Span
+		for i, s := range partitions {
+			if len(found[i]) >= n || ends[i] <= s.Next {
+				continue
+			}
+			begin := max(ends[i]-step, s.Next)
+			windows = append(windows, client.Span{Topic: s.Topic, Partition: s.Partition, Next: begin, End: ends[i]})
+			ends[i] = begin
+		}
+		if len(windows) == 0 {
+			return found, nil
+		}
+		parts := make([][]recordInfo, len(partitions))
+		if err := reader.Read(ctx, windows, func(records []*kgo.Record) error {
+			i := index[idOf(records[0]).topicPartition]
+			for _, r := range records {
+				parts[i] = append(parts[i], recordInfo{idOf(r), r.Timestamp, client.MemoryOf(r)})
+			}
+			parts[i] = last(parts[i])
+			return nil
+		}); err != nil {
+			return nil, err
+		}
+		for i, part := range parts {
+			found[i] = last(append(part, found[i]...))
+		}
+	}
+}

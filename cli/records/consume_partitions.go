@@ -1,0 +1,203 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
+)
+
+// checkTopics returns an error if one of the topics does not exist.
+func checkTopics(cmd *cobra.Command, c *connect.Flags, topics []string) error {
+	return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+		_, err := admin.ExistingTopics(ctx, cl.Admin, topics)
+		return err
+	})
+}
+
+// consumePartitions reads without a group.
+func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *recordPrinter) error {
+	cl, err := c.Connect(cmd, client.ReaderOptions()...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	ranges := ranges{Cluster: connect.NewCluster(cl), flags: f, topics: topics}
+	asking, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	spans, err := ranges.spans(asking)
+	if err != nil {
+		return cl.Explain(err)
+	}
+	reader := f.reader(cl)
+	if f.last > 0 {
+		if err := printLast(ctx, reader, spans, int(f.last), p); err != nil {
+			return cl.Explain(err)
+		}
+		if f.exit {
+			return nil
+		}
+		for i := range spans {
+			spans[i].Next, spans[i].End = spans[i].End, client.Follow
+		}
+	}
+	f.waits(cmd, p)
+	reader.Grow = len(f.partitions) == 0 && !f.exit && f.until == ""
+	return cl.Explain(reader.Read(ctx, spans, func(records []*kgo.Record) error {
+		for _, r := range records {
+			if err := p.print(r); err != nil {
+				return err
+			}
+		}
+		return p.flush()
+	}))
+}
+
+// ranges finds out which offsets the flags mean.
+type ranges struct {
+	connect.Cluster
+	flags  consumeFlags
+	topics []string
+}
+
+// spans returns the offsets to read of each partition. With --last they are whole partitions.
+func (r ranges) spans(ctx context.Context) ([]client.Span, error) {
+	ends, err := r.list(ctx, r.Admin.ListEndOffsets)
+	if err == nil && r.flags.committed() {
+		ends, err = r.list(ctx, r.Admin.ListCommittedOffsets)
+	}
+	if err != nil {
+		return nil, err
+	}
+	starts, err := r.list(ctx, r.Admin.ListStartOffsets)
+	if err != nil {
+		return nil, err
+	}
+	begin, err := r.begin(ctx, starts)
+	if err != nil {
+		return nil, err
+	}
+	limits := ends
+	if r.flags.until != "" {
+		if limits, err = r.at(ctx, "until", r.flags.until); err != nil {
+			return nil, err
+		}
+	}
+	for _, partition := range r.flags.partitions {
+		for _, topic := range r.topics {
+			if _, ok := ends.Lookup(topic, partition); !ok {
+				return nil, exit.Errorf(exit.NotFound, "topic %s has no partition %d", topic, partition)
+			}
+		}
+	}
+	var spans []client.Span
+	for _, o := range ends.Offsets().Sorted() {
+		if len(r.flags.partitions) > 0 && !slices.Contains(r.flags.partitions, o.Partition) {
+			continue
+		}
+		next, err := begin(o)
+		if err != nil {
+			return nil, err
+		}
+		s := client.Span{Topic: o.Topic, Partition: o.Partition, Next: next, End: client.Follow}
+		if r.flags.exit || r.flags.until != "" || r.flags.last > 0 {
+			s.End = limits[o.Topic][o.Partition].Offset
+		}
+		spans = append(spans, s)
+	}
+	return spans, nil
+}
+
+// list returns an offset of each partition of the topics.
+func (r ranges) list(ctx context.Context, ask func(context.Context, ...string) (kadm.ListedOffsets, error)) (kadm.ListedOffsets, error) {
+	listed, err := ask(ctx, r.topics...)
+	if err != nil {
+		return nil, explain.For(err, "", "topic %s", strings.Join(r.topics, ", "))
+	}
+	for _, topic := range r.topics {
+		for _, o := range listed[topic] {
+			if o.Err != nil {
+				return nil, explain.For(o.Err, "", "topic %s", topic)
+			}
+		}
+	}
+	return listed, nil
+}
+
+func (r ranges) at(ctx context.Context, flag, text string) (kadm.ListedOffsets, error) {
+	t, err := cmdline.ParseTime(text, time.Now())
+	if err != nil {
+		return nil, exit.Usagef("--%s: %w", flag, err)
+	}
+	return r.list(ctx, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+		return r.Admin.ListOffsetsAfterMilli(ctx, t.UnixMilli(), topics...)
+	})
+}
+
+// begin returns a function for the first offset to read of a partition, which it gets with its end.
+func (r ranges) begin(ctx context.Context, starts kadm.ListedOffsets) (func(end kadm.Offset) (int64, error), error) {
+	start := func(o kadm.Offset) int64 { return starts[o.Topic][o.Partition].Offset }
+	fromStart := func(o kadm.Offset) (int64, error) { return start(o), nil }
+	fromEnd := func(o kadm.Offset) (int64, error) { return o.At, nil }
+	f := r.flags
+	switch {
+	case f.since != "":
+		since, err := r.at(ctx, "since", f.since)
+		return func(o kadm.Offset) (int64, error) { return since[o.Topic][o.Partition].Offset, nil }, err
+	case f.fromBeginning, f.last > 0, f.offset == "earliest", f.offset == "beginning", f.offset == "" && (f.exit || f.until != ""):
+		return fromStart, nil
+	case f.offset == "", f.offset == "latest", f.offset == "end":
+		return fromEnd, nil
+	}
+	n, err := strconv.ParseInt(f.offset, 10, 64)
+	if err != nil {
+		return nil, exit.Usagef("--offset %q is not accepted; it takes a number, -N for N records before the end, earliest or latest", f.offset)
+	}
+	return func(o kadm.Offset) (int64, error) {
+		if n < 0 {
+			return max(o.At+n, start(o)), nil
+		}
+		if n < start(o) || n > o.At {
+			return 0, &explain.Error{Text: fmt.Sprintf("partition %d of topic %s has the offsets %d to %d, not %d", o.Partition, o.Topic, start(o), o.At, n), Err: kerr.OffsetOutOfRange}
+		}
+		return n, nil
+	}, nil
+}
+
+// checkPeriod checks --since and --until, which may be empty.
+func checkPeriod(since, until string, now time.Time, warnings io.Writer) error {
+	from, err := cmdline.ParseTime(cmp.Or(since, "0"), now)
+	if err != nil {
+		return exit.Usagef("--since: %w", err)
+	}
+	if until != "" {
+		to, err := cmdline.ParseTime(until, now)
+		if err != nil {
+			return exit.Usagef("--until: %w", err)
+		}
+		if to.Before(from) {
+			return exit.Usagef("--until %s is before --since %s, so no record is between them", to.UTC().Format(time.RFC3339), from.UTC().Format(time.RFC3339))
+		}
+	}
+	if timetext.IsFuture(from, now) {
+		fmt.Fprintf(warnings, "warning: %s. A partition without such a record is read from its end.\n", cmdline.FutureText("since", from, now))
+	}
+	return nil
+}

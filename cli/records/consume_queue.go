@@ -1,0 +1,74 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/group"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// consumeQueue reads as a worker of a share group. It accepts a record when all of it is in the output.
+func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *recordPrinter) error {
+	if err := checkTopics(cmd, c, topics); err != nil {
+		return err
+	}
+	if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+		return group.StartQueue(ctx, cl, cmd.ErrOrStderr(), f.queue, topics, f.fromBeginning, f.exit)
+	}); err != nil {
+		return err
+	}
+	cl, err := c.Connect(cmd, append(client.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond))...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	cmdline.SurviveLostReaders() // else a closed pipe would end the program before it has acknowledged
+	var unacknowledged int
+	w := client.Worker{
+		Reader: f.reader(cl), Group: f.queue, Topics: topics, Max: f.max, Timeout: c.Timeout,
+		Handle: func(r *kgo.Record) error {
+			if err := p.write(r); err != nil {
+				return err
+			}
+			return p.flush()
+		},
+		Unacknowledged: func(records int, err error) {
+			unacknowledged += records
+			fmt.Fprintf(cmd.ErrOrStderr(), "warning: the acknowledgement of %s has failed: %s\n", text.Count(records, "printed record"), output.Printable(err.Error()))
+		},
+	}
+	if f.exit {
+		w.Quiet = Quiet
+	}
+	if p.isTerminal && !f.exit {
+		fmt.Fprintln(cmd.ErrOrStderr(), "Waiting for records. Each one that is printed leaves the queue. Ctrl-C ends this.")
+	}
+	switch err = w.Run(ctx); {
+	case ctx.Err() != nil && errors.Is(err, context.Canceled):
+		err = nil
+	case errors.Is(err, syscall.EPIPE):
+		err = errors.New("the output was closed; the records that were not printed stay in the queue")
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		err = explain.For(err, "", "topic %s", strings.Join(topics, ", "))
+	case err != nil:
+		err = explain.For(cl.Explain(err), "", "group %s", f.queue)
+	}
+	if unacknowledged > 0 {
+		err = errors.Join(err, fmt.Errorf("queue %s may deliver %s again", f.queue, text.Count(unacknowledged, "printed record")))
+	}
+	return err
+}

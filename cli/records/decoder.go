@@ -1,0 +1,129 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/schemas"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+// decodeFlags say whether "consume" decodes records.
+type decodeFlags struct {
+	registry    string
+	decode, raw bool
+}
+
+func (f *decodeFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.registry, "schema-registry", "", "decode records with the schemas of the registry at this `URL`")
+	flags.BoolVar(&f.decode, "decode", false, "decode records with the registry of --command-config (the default on a terminal)")
+	flags.BoolVar(&f.raw, "raw", false, "neither decode records nor show the ids of their schemas")
+}
+
+// decoder returns nil for --raw.
+//
+// In a pipe, only a flag turns decoding on. Files for Confluent's clients often name a registry, and scripts that
+// use such a file expect the bytes.
+func (f *decodeFlags) decoder(ctx context.Context, cmd *cobra.Command, c *connect.Flags, isTerminal bool) (*recordDecoder, error) {
+	given := cmd.Flags().Changed("schema-registry")
+	switch {
+	case (given || f.decode) && f.raw:
+		return nil, exit.Usagef("--raw cannot be combined with --schema-registry or --decode")
+	case given && f.registry == "":
+		return nil, exit.Usagef("--schema-registry needs a URL, such as http://localhost:8081")
+	case f.raw:
+		return nil, nil
+	}
+	cfg, err := c.Load()
+	if err != nil {
+		return nil, err
+	}
+	d := &recordDecoder{ctx: ctx, warnings: cmd.ErrOrStderr(), warned: map[string]bool{}}
+	if !given && !f.decode && !isTerminal {
+		d.offer = cfg.Settings.Property("schema.registry.url") != ""
+		return d, nil
+	}
+	settings, err := cfg.Settings.SchemaRegistry(f.registry)
+	if err == nil && settings == nil && f.decode {
+		return nil, exit.Usagef("--decode needs schema.registry.url in the file for --command-config; or write --schema-registry URL")
+	}
+	if err == nil {
+		d.registry, err = schemas.New(settings)
+	}
+	if err != nil {
+		return nil, exit.With(exit.Usage, err)
+	}
+	return d, nil
+}
+
+// recordDecoder decodes keys and values, and warns about those that it cannot decode. A nil decoder decodes nothing.
+type recordDecoder struct {
+	ctx      context.Context
+	registry *schemas.Registry // nil: only the ids are shown
+	offer    bool              // a registry is configured but not used, and the user does not know it yet
+	warnings io.Writer
+	warned   map[string]bool
+	failures atomic.Int64 // a worker of a queue may still print when the command ends
+}
+
+func (d *recordDecoder) decode(r *kgo.Record, part string, content []byte) *schemas.Decoded {
+	if d == nil {
+		return nil
+	}
+	decoded := d.registry.Decode(d.ctx, schemas.Place{Topic: r.Topic, IsKey: part == "key"}, content)
+	switch {
+	case decoded != nil && d.offer:
+		d.offer = false
+		fmt.Fprintf(d.warnings, "note: the %s at offset %d of partition %d of %s has schema %d; add --decode to get JSON, or --raw to hide this note\n", part, r.Offset, r.Partition, r.Topic, decoded.ID)
+	case decoded == nil || errors.Is(decoded.Err, schemas.ErrNoRegistry) || d.interrupted(decoded) != nil:
+	case decoded.Err != nil:
+		d.failures.Add(1)
+		d.warn(r, part, decoded.Err)
+	case decoded.Unchecked != nil:
+		d.warn(r, part, decoded.Unchecked)
+	}
+	return decoded
+}
+
+// warn names each cause once, and only the first few.
+func (d *recordDecoder) warn(r *kgo.Record, part string, err error) {
+	const most = 20
+	if cause := err.Error(); !d.warned[cause] && len(d.warned) < most {
+		d.warned[cause] = true
+		fmt.Fprintf(d.warnings, "warning: the %s at offset %d of partition %d of %s: %s\n", part, r.Offset, r.Partition, r.Topic, output.Printable(cause))
+	}
+}
+
+// interrupted returns an error if Ctrl-C may have ended the wait for a schema. Such a record is not printed, so
+// that a group gets it again.
+func (d *recordDecoder) interrupted(parts ...*schemas.Decoded) error {
+	for _, part := range parts {
+		if part != nil && part.Format == "" && d.registry != nil {
+			return d.ctx.Err()
+		}
+	}
+	return nil
+}
+
+// result returns an error if something was not decoded.
+func (d *recordDecoder) result() error {
+	if d == nil || d.failures.Load() == 0 {
+		return nil
+	}
+	return exit.Errorf(exit.Failed, "keys and values that were not decoded or do not fit their schemas: %d; all records were printed", d.failures.Load())
+}
+
+func (d *recordDecoder) close() {
+	if d != nil {
+		d.registry.Close()
+	}
+}

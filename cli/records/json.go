@@ -1,0 +1,306 @@
+package records
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+)
+
+// "produce --format json" reads the lines of "consume --format json" and of "kcat -J". It refuses a line of which
+// it would drop or change anything. Package json alone would ignore unknown and repeated fields, and replace what
+// is not Unicode.
+
+// recordFields are the fields of a record. Those from "topic" on say where it was. They are not taken over,
+// because the other topic may have fewer partitions. The last four only explain the bytes of the key and the value.
+var recordFields = []string{"key", "keyBase64", "value", "valueBase64", "payload", "headers", "timestamp", "ts", "topic", "partition", "offset", "broker", "tstype",
+	"keySchema", "keyDecoded", "valueSchema", "valueDecoded"}
+
+var headerFields = []string{"name", "nameBase64", "key", "value", "valueBase64"}
+
+// parseJSONRecord reads a line of --format json.
+func parseJSONRecord(line []byte) (*kgo.Record, error) {
+	const form = `write {"key": …, "value": …}`
+	if !utf8.Valid(line) {
+		return nil, errors.New(`it is not UTF-8; convert the input, or write other bytes in "keyBase64" and "valueBase64"`)
+	}
+	var whole json.RawMessage
+	if err := json.Unmarshal(line, &whole); err != nil {
+		return nil, fmt.Errorf("it is no record in JSON (%w); %s", err, form)
+	}
+	if whole[0] != '{' {
+		return nil, errors.New("it is no record in JSON; " + form)
+	}
+	if hasLoneSurrogate(whole) {
+		return nil, errors.New(`it has a \u escape with half of a surrogate pair, which UTF-8 cannot hold`)
+	}
+	o, err := parseObject(whole, recordFields)
+	if err != nil {
+		return nil, fmt.Errorf("%w; %s, or leave out --format json to write each line as a value", err, form)
+	}
+	r := &kgo.Record{}
+	r.Key, err = o.content("key")
+	if err != nil {
+		return nil, err
+	}
+	r.Value, err = o.recordValue()
+	if err != nil {
+		return nil, err
+	}
+	r.Timestamp, err = o.timestamp()
+	if err != nil {
+		return nil, err
+	}
+	r.Headers, err = parseHeaders(o["headers"])
+	return r, err
+}
+
+// hasLoneSurrogate reports whether valid JSON has a \u escape that is no character.
+func hasLoneSurrogate(text []byte) bool {
+	unit := func(b []byte) rune { // of the escape at the beginning of b; 0 if there is none
+		if !bytes.HasPrefix(b, []byte(`\u`)) {
+			return 0
+		}
+		n, _ := strconv.ParseUint(string(b[2:6]), 16, 16) // the JSON is valid
+		return rune(n)
+	}
+	for {
+		i := bytes.IndexByte(text, '\\')
+		switch {
+		case i < 0:
+			return false
+		case !utf16.IsSurrogate(unit(text[i:])):
+			text = text[i+2:]
+		case utf16.DecodeRune(unit(text[i:]), unit(text[i+6:])) == utf8.RuneError:
+			return true
+		default:
+			text = text[i+12:]
+		}
+	}
+}
+
+// eachField calls visit for the fields of a valid JSON object, in their order.
+func eachField(object json.RawMessage, visit func(name string, value json.RawMessage) error) error {
+	decoder := json.NewDecoder(bytes.NewReader(object))
+	_, err := decoder.Token() // {
+	for err == nil && decoder.More() {
+		var name json.Token
+		var value json.RawMessage
+		if name, err = decoder.Token(); err == nil {
+			err = decoder.Decode(&value)
+		}
+		if err == nil {
+			err = visit(name.(string), value)
+		}
+	}
+	return err
+}
+
+// jsonObject has the fields of an object by their names.
+type jsonObject map[string]json.RawMessage
+
+// parseObject reads a valid JSON object that may have the known fields, each at most once.
+func parseObject(object json.RawMessage, known []string) (jsonObject, error) {
+	o := jsonObject{}
+	return o, eachField(object, func(name string, value json.RawMessage) error {
+		switch {
+		case !slices.Contains(known, name):
+			return fmt.Errorf("it has the unknown field %.100q", name)
+		case o[name] != nil:
+			return fmt.Errorf("it has %q twice", name)
+		}
+		o[name] = value
+		return nil
+	})
+}
+
+func isNull(value json.RawMessage) bool { return value == nil || string(value) == "null" }
+
+// stringBytes returns the bytes of a JSON string. They are nil for null, and if the value is missing.
+func stringBytes(what string, value json.RawMessage) ([]byte, error) {
+	if isNull(value) {
+		return nil, nil
+	}
+	var text string
+	if json.Unmarshal(value, &text) != nil {
+		return nil, fmt.Errorf("%s must be a string or null", what)
+	}
+	return []byte(text), nil
+}
+
+func (o jsonObject) text(name string) ([]byte, error) {
+	return stringBytes(strconv.Quote(name), o[name])
+}
+
+func (o jsonObject) base64(name string) ([]byte, error) {
+	text, err := o.text(name)
+	if text == nil {
+		return nil, err
+	}
+	decoded, err := base64.StdEncoding.AppendDecode([]byte{}, text)
+	if err != nil {
+		return nil, fmt.Errorf("%q: %w", name, err)
+	}
+	return decoded, nil
+}
+
+// oneOf returns an error if both fields have a value.
+func (o jsonObject) oneOf(a, b string) error {
+	if isNull(o[a]) || isNull(o[b]) {
+		return nil
+	}
+	return fmt.Errorf("it has both %q and %q; keep one of them", a, b)
+}
+
+// content returns the bytes of a field, or of its twin in base64.
+func (o jsonObject) content(name string) ([]byte, error) {
+	if err := o.oneOf(name, name+"Base64"); err != nil {
+		return nil, err
+	}
+	if isNull(o[name]) {
+		return o.base64(name + "Base64")
+	}
+	return o.text(name)
+}
+
+// recordValue returns the value of a record. A tombstone deletes data, so only "value":null makes one.
+func (o jsonObject) recordValue() ([]byte, error) {
+	const tombstone = `write "value":null for a tombstone`
+	switch {
+	case o["payload"] == nil && o["value"] == nil && isNull(o["valueBase64"]):
+		return nil, errors.New(`it has no "value"; ` + tombstone)
+	case o["payload"] == nil:
+		return o.content("value")
+	case o["value"] != nil || o["valueBase64"] != nil:
+		return nil, errors.New(`it has both "value" and "payload"; keep one of them`)
+	case isNull(o["payload"]):
+		return nil, errors.New(`its "payload" is null; ` + tombstone)
+	}
+	return o.text("payload")
+}
+
+// timestamp returns the time of a record, or the zero time if it has none.
+func (o jsonObject) timestamp() (t time.Time, err error) {
+	if err := o.oneOf("timestamp", "ts"); err != nil {
+		return t, err
+	}
+	text, err := o.text("timestamp")
+	_, notNumber := strconv.ParseUint(string(o["timestamp"]), 10, 64)
+	switch {
+	case notNumber == nil:
+		if t, err = cmdline.ParseTime(string(o["timestamp"]), time.Now()); err != nil { // which refuses seconds
+			return t, fmt.Errorf("its timestamp: %w", err)
+		}
+	case err != nil:
+		return t, errors.New(`"timestamp" must be a string, a whole number of ms since 1970, or null`)
+	case len(text) > 0:
+		if t, err = time.Parse(time.RFC3339Nano, string(text)); err != nil {
+			return t, fmt.Errorf("its timestamp %.100q is none; write it as %s", text, recordjson.TimeLayout)
+		}
+	case isNull(o["ts"]), string(o["ts"]) == "-1":
+		return t, nil
+	default:
+		ms, err := strconv.ParseInt(string(o["ts"]), 10, 64)
+		if err != nil {
+			return t, errors.New(`"ts" must be a whole number of ms since 1970`)
+		}
+		t = time.UnixMilli(ms)
+	}
+	if t.Unix() < 0 || t.After(time.Unix(0, math.MaxInt64)) { // package kgo counts in nanoseconds
+		return t, errors.New("its timestamp must be from 1970 to 2262")
+	}
+	return t, nil
+}
+
+// parseHeaders reads headers in one of three forms: [{"name":"h","value":"x"}], kcat's ["h","x"], and
+// {"h":"x"} or {"h":["x","y"]}.
+func parseHeaders(value json.RawMessage) (headers []kgo.RecordHeader, err error) {
+	add := func(name string, values ...json.RawMessage) error {
+		for _, v := range values {
+			content, err := stringBytes(fmt.Sprintf("the header %.100q", name), v)
+			if err != nil {
+				return err
+			}
+			headers = append(headers, kgo.RecordHeader{Key: name, Value: content})
+		}
+		return nil
+	}
+	var list []json.RawMessage
+	switch {
+	case isNull(value):
+		return nil, nil
+	case value[0] == '{':
+		err = eachField(value, func(name string, v json.RawMessage) error {
+			var several []json.RawMessage
+			if json.Unmarshal(v, &several) == nil && len(several) > 0 {
+				return add(name, several...)
+			}
+			return add(name, v)
+		})
+	case json.Unmarshal(value, &list) != nil:
+		return nil, errors.New(`"headers" must be a list such as [{"name": …, "value": …}]`)
+	}
+	for ; err == nil && len(list) > 0; list = list[1:] {
+		var name string
+		switch {
+		case list[0][0] == '{':
+			var h kgo.RecordHeader
+			if h, err = parseHeader(list[0]); err != nil {
+				return nil, fmt.Errorf("header %d: %w", len(headers)+1, err)
+			}
+			headers = append(headers, h)
+		case isNull(list[0]) || json.Unmarshal(list[0], &name) != nil:
+			return nil, fmt.Errorf("header %d has no name", len(headers)+1)
+		case len(list) == 1:
+			return nil, fmt.Errorf("the header %.100q has no value", name)
+		default:
+			list = list[1:]
+			err = add(name, list[0])
+		}
+	}
+	return headers, err
+}
+
+func parseHeader(object json.RawMessage) (h kgo.RecordHeader, err error) {
+	o, err := parseObject(object, headerFields)
+	if err == nil {
+		err = o.oneOf("name", "key")
+	}
+	if err != nil {
+		return h, err
+	}
+	field := "name"
+	if !isNull(o["key"]) {
+		field = "key"
+	}
+	name, err := o.text(field)
+	if err != nil {
+		return h, err
+	}
+	exact, err := o.base64("nameBase64")
+	switch {
+	case err != nil:
+		return h, err
+	case exact == nil && name == nil:
+		return h, errors.New(`it has no name; write {"name": …, "value": …}`)
+	case exact == nil:
+		exact = name
+	case name != nil && string(name) != recordjson.LossyName(string(exact)):
+		return h, o.oneOf(field, "nameBase64")
+	}
+	h.Key = string(exact)
+	h.Value, err = o.content("value")
+	return h, err
+}

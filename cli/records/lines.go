@@ -1,0 +1,73 @@
+package records
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/text/bom"
+)
+
+// lines splits an input at a delimiter.
+type lines struct {
+	reader    *bufio.Reader
+	delimiter []byte
+	text      bool // the delimiter is the end of a line, which may have a CR too
+	limit     int  // the longest line
+	number    int  // of the last line, from 1
+}
+
+const readBuffer = 64 << 10
+
+// newLines reads lines of text. A byte order mark names their encoding, and is no part of the first line.
+func newLines(in io.Reader, limit int) *lines {
+	return &lines{reader: bom.NewReader(in, readBuffer), delimiter: []byte("\n"), text: true, limit: limit}
+}
+
+// newParts reads what is between delimiters, without any change.
+func newParts(in io.Reader, delimiter string, limit int) *lines {
+	return &lines{reader: bufio.NewReaderSize(in, readBuffer), delimiter: []byte(delimiter), limit: limit}
+}
+
+// next returns the next line without its end, or io.EOF. The last line may have no end. The result is the
+// caller's.
+func (l *lines) next() ([]byte, error) {
+	l.number++
+	var line []byte
+	for {
+		part, err := l.reader.ReadSlice(l.delimiter[len(l.delimiter)-1])
+		line = append(line, part...)
+		ended := err == nil && bytes.HasSuffix(line, l.delimiter)
+		if ended {
+			line = line[:len(line)-len(l.delimiter)]
+			if l.text {
+				line = bytes.TrimSuffix(line, []byte("\r"))
+			}
+		}
+		switch {
+		case len(line) > l.limit+len(l.delimiter): // a part of the delimiter may be in it
+			return nil, fmt.Errorf("line %d is longer than %d bytes, which the topic accepts at most (max.message.bytes)", l.number, l.limit)
+		case ended, errors.Is(err, io.EOF) && len(line) > 0:
+			return line, nil
+		case err != nil && !errors.Is(err, bufio.ErrBufferFull):
+			return nil, err
+		}
+	}
+}
+
+// parseDelimiter reads the value of a flag, in which escapes such as \n, \t and \x00 are characters.
+func parseDelimiter(flag, text string) (string, error) {
+	if !strings.Contains(text, `\`) {
+		return text, nil
+	}
+	plain, err := strconv.Unquote(`"` + strings.ReplaceAll(text, `"`, `\"`) + `"`)
+	if err != nil {
+		return "", exit.Usagef("--%s %q is not accepted; write special characters as \\n, \\t or \\x00, and a backslash as \\\\", flag, text)
+	}
+	return plain, nil
+}

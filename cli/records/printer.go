@@ -1,0 +1,123 @@
+package records
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
+	"github.com/gracchus-mq/gracchus/admin/schemas"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+// recordPrinter prints records in one of the formats of "consume". It escapes long contents in pieces, because
+// escapes can make them six times as long.
+type recordPrinter struct {
+	out        *bufio.Writer
+	isTerminal bool
+	format     string
+	delimiter  string
+	withTopic  bool           // several topics are read
+	left       *int64         // how many records may still come; nil: any number
+	decoder    *recordDecoder // nil: keys and values are only bytes
+}
+
+func newRecordPrinter(out io.Writer, format, delimiter string, withTopic bool) (*recordPrinter, error) {
+	p := &recordPrinter{out: bufio.NewWriterSize(out, 64<<10), format: strings.ToLower(format), delimiter: delimiter, withTopic: withTopic}
+	switch p.format {
+	case "value", "text", "json":
+	default:
+		return nil, exit.Usagef("--format %q is not accepted; it takes value, text or json", format)
+	}
+	p.isTerminal = output.IsTerminal(out)
+	return p, nil
+}
+
+func (p *recordPrinter) flush() error { return p.out.Flush() }
+
+// print prints a record. After the last one that was asked for it returns errEnough.
+func (p *recordPrinter) print(r *kgo.Record) error {
+	if err := p.write(r); err != nil {
+		return err
+	}
+	if p.left == nil {
+		return nil
+	}
+	*p.left--
+	if *p.left <= 0 {
+		return errEnough
+	}
+	return nil
+}
+
+// write returns the first error of the output, which the buffer remembers.
+func (p *recordPrinter) write(r *kgo.Record) error {
+	end := p.delimiter
+	var key *schemas.Decoded
+	if p.format != "value" {
+		key = p.decoder.decode(r, "key", r.Key)
+	}
+	value := p.decoder.decode(r, "value", r.Value)
+	if err := p.decoder.interrupted(key, value); err != nil {
+		return err
+	}
+	switch {
+	case p.format == "json":
+		w := recordjson.Writer{Out: p.out}
+		if p.isTerminal {
+			w.Printable = output.IsPrintable
+		}
+		w.Write(recordjson.Record{Record: r, DecodedKey: key, DecodedValue: value})
+		end = "\n"
+	case p.format == "text":
+		p.writeText(r, key, value)
+	case p.isTerminal:
+		p.writeShown(r.Value, value)
+	case value != nil && value.JSON != nil:
+		p.out.Write(value.JSON)
+	default:
+		p.out.Write(r.Value)
+	}
+	_, err := p.out.WriteString(end)
+	return err
+}
+
+// writeShown writes a key or a value for people: as JSON if it is decoded, and else with the id of its schema.
+// Without a registry, a pipe gets only the bytes, because scripts cut these fields.
+func (p *recordPrinter) writeShown(content []byte, d *schemas.Decoded) {
+	switch {
+	case d != nil && d.JSON != nil:
+		recordjson.Writer{Out: p.out, Printable: output.IsPrintable}.Decoded(d.JSON)
+		return
+	case d != nil && (p.isTerminal || !errors.Is(d.Err, schemas.ErrNoRegistry)):
+		fmt.Fprintf(p.out, "[schema %d] ", d.ID)
+	}
+	recordjson.WriteEscaped(p.out, content, output.AppendPrintable)
+}
+
+// writeText writes the fields of a record with tabs between them. There are no tabs and line ends in the fields.
+func (p *recordPrinter) writeText(r *kgo.Record, key, value *schemas.Decoded) {
+	field := func(before byte, content []byte, d *schemas.Decoded) {
+		p.out.WriteByte(before)
+		if content == nil {
+			p.out.WriteByte('-')
+		}
+		p.writeShown(content, d)
+	}
+	if p.withTopic {
+		p.out.WriteString(r.Topic + "\t")
+	}
+	fmt.Fprintf(p.out, "%d\t%d\t%s", r.Partition, r.Offset, cmp.Or(recordjson.Timestamp(r), "-"))
+	field('\t', r.Key, key)
+	field('\t', r.Value, value)
+	for _, h := range r.Headers {
+		field('\t', []byte(h.Key), nil)
+		field('=', h.Value, nil)
+	}
+}

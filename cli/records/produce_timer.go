@@ -1,0 +1,103 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/pflag"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/cli/relay"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
+	"github.com/gracchus-mq/gracchus/relay/header"
+)
+
+// timerFlags are --delay and --at of produce.
+type timerFlags struct {
+	delay, at string
+
+	flag   string // the one that is given, or ""
+	header kgo.RecordHeader
+	waitMS int64 // from now
+}
+
+func (f *timerFlags) add(flags *pflag.FlagSet) {
+	flags.StringVar(&f.delay, "delay", "", "a relay topic passes the records on after this `span`, such as 10m or 7d")
+	flags.StringVar(&f.at, "at", "", "a relay topic passes the records on at this `time`: "+cmdline.PointHelp)
+}
+
+// parse checks the flags. headers are those of --header.
+func (f *timerFlags) parse(flags *pflag.FlagSet, headers []kgo.RecordHeader, now time.Time) error {
+	switch hasDelay, hasAt := flags.Changed("delay"), flags.Changed("at"); {
+	case !hasDelay && !hasAt:
+		return nil
+	case hasDelay && hasAt, slices.ContainsFunc(headers, isTimeHeader):
+		return exit.Usagef("give only one of --delay, --at, and the headers %s and %s", header.DelayMS, header.AtMS)
+	case hasDelay:
+		span, err := cmdline.ParseSpan(f.delay)
+		if err != nil {
+			return exit.Usagef("--delay: %w", err)
+		}
+		f.flag, f.waitMS = "--delay", cmdline.RoundUpMS(span)
+		f.header = kgo.RecordHeader{Key: header.DelayMS, Value: strconv.AppendInt(nil, f.waitMS, 10)}
+		return nil
+	}
+	at, err := timetext.Parse(f.at)
+	if errors.Is(err, timetext.ErrNoTime) {
+		return exit.Usagef("--at %q is not accepted; write %s, or give a span with --delay", f.at, cmdline.PointHelp)
+	} else if err != nil {
+		return exit.Usagef("--at: %w", err)
+	}
+	ms := at.Add(time.Millisecond - 1).UnixMilli()
+	if ms < timetext.LeastMS {
+		return exit.Usagef("--at %s is in %d; check the year", f.at, at.UTC().Year())
+	}
+	f.flag, f.waitMS = "--at", ms-now.UnixMilli()
+	f.header = kgo.RecordHeader{Key: header.AtMS, Value: strconv.AppendInt(nil, ms, 10)}
+	return nil
+}
+
+func isTimeHeader(h kgo.RecordHeader) bool { return h.Key == header.DelayMS || h.Key == header.AtMS }
+
+// apply gives a record the time header, instead of one that it has from the input.
+func (f *timerFlags) apply(r *kgo.Record) {
+	if f.flag != "" {
+		r.Headers = append(slices.DeleteFunc(r.Headers, isTimeHeader), f.header)
+	}
+}
+
+// checkTopic returns an error unless the topic would hold the records back. Other topics ignore the header.
+func (f *timerFlags) checkTopic(ctx context.Context, cl connect.Cluster, topic string, warnings io.Writer) error {
+	if f.flag == "" {
+		return nil
+	}
+	found, err := relay.Settings(ctx, cl, topic)
+	switch {
+	case errors.Is(err, relay.ErrNotRelay):
+		return fmt.Errorf("topic %s is not a relay topic, so consumers would get the records at once; produce to a relay topic with a route to it: gracchus relay create %s.in --route '%s=#'", topic, topic, topic)
+	case errors.Is(err, kerr.UnknownTopicOrPartition):
+		return fmt.Errorf("%w; %s needs a relay topic: see gracchus relay create --help", err, f.flag)
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return fmt.Errorf("%w; %s must check that it is a relay topic, and --header %s=%s does not", err, f.flag, f.header.Key, f.header.Value)
+	case err != nil:
+		return err
+	}
+	if settings, _ := relayconfig.Parse(found.Config); settings != nil && f.waitMS > settings.MaxDelayMS { // the broker checks it too
+		return fmt.Errorf("topic %s allows a delay of at most %s (%s), not %s", topic, cmdline.FormatMS(settings.MaxDelayMS), relayconfig.MaxDelayMS, cmdline.FormatMS(f.waitMS))
+	}
+	if f.waitMS < 0 {
+		fmt.Fprintf(warnings, "warning: --at %s was %s ago, so the records are due at once; a time without a zone is in UTC\n", output.Printable(f.at), cmdline.FormatMS(-f.waitMS))
+	}
+	return nil
+}

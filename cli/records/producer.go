@@ -1,0 +1,312 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// producer writes records to one topic.
+type producer struct {
+	cmd     *cobra.Command
+	cl      *client.Client
+	topic   string
+	limit   int // the largest record that the topic accepts
+	timeout time.Duration
+	verbose bool
+	isRelay bool // false also if the user may not read the topic's settings
+
+	room    *semaphore.Weighted // limits the records that are on their way, in bytes
+	written atomic.Int64
+	lost    atomic.Int64
+	failed  chan error // gets the first error
+}
+
+const (
+	// maxBuffered is how many bytes of records are on their way at the same time.
+	maxBuffered = 64 << 20
+	// defaultMaxMessage is Kafka's default of max.message.bytes.
+	defaultMaxMessage = 1048588
+	// mostMessage is the most that one request can have.
+	mostMessage = 1<<30 - 1<<20
+)
+
+// openProducer connects, and asks for the limits of the topic.
+func openProducer(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f produceFlags, topic string) (*producer, error) {
+	p := &producer{
+		cmd: cmd, topic: topic, limit: defaultMaxMessage, timeout: c.Timeout, verbose: f.verbose,
+		room: semaphore.NewWeighted(maxBuffered), failed: make(chan error, 1),
+	}
+	cfg, err := c.Load()
+	if err != nil {
+		return nil, err
+	}
+	opts, err := produceOptions(cmp.Or(f.acks, cfg.Settings.Property("acks")), cmp.Or(f.compression, cfg.Settings.Property("compression.type")))
+	if err != nil {
+		return nil, err
+	}
+	var limit atomic.Int32
+	limit.Store(defaultMaxMessage)
+	opts = append(opts,
+		kgo.DefaultProduceTopic(topic), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.BrokerMaxWriteBytes(1<<30), kgo.ProducerBatchMaxBytesFn(func(string) int32 { return limit.Load() }),
+	)
+	if f.hasPartition {
+		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	p.cl, err = c.Connect(cmd, opts...)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	if err := p.readTopic(ctx, f); err != nil {
+		p.cl.Close()
+		return nil, exit.Classify(p.cl.Explain(err))
+	}
+	limit.Store(int32(p.limit))
+	return p, nil
+}
+
+// readTopic checks the partition, and finds the size limit of records.
+func (p *producer) readTopic(ctx context.Context, f produceFlags) error {
+	cl := connect.NewCluster(p.cl)
+	if err := f.timer.checkTopic(ctx, cl, p.topic, p.cmd.ErrOrStderr()); err != nil {
+		return err
+	}
+	topics, err := cl.Admin.ListTopics(ctx, p.topic)
+	if err == nil && errors.Is(topics[p.topic].Err, kerr.UnknownTopicOrPartition) {
+		topics, err = p.createTopic(ctx, cl)
+	}
+	if err != nil {
+		return explain.For(err, "", "topic %s", p.topic)
+	}
+	t := topics[p.topic]
+	switch {
+	case t.Err != nil && len(t.Partitions) == 0:
+		return explain.For(t.Err, "", "topic %s", p.topic)
+	case f.hasPartition && int(f.partition) >= len(t.Partitions):
+		return exit.Errorf(exit.NotFound, "topic %s has no partition %d; its last one is %d", p.topic, f.partition, len(t.Partitions)-1)
+	}
+	settings, _ := admin.TopicResource(p.topic).Describe(ctx, cl) // the default stays if the user may not see them
+	_, p.isRelay = settings[relayconfig.FailedTopic]
+	if n, err := strconv.Atoi(settings["max.message.bytes"].Text()); err == nil && n > 0 {
+		p.limit = min(max(n, 512), mostMessage) // 512 is the least that the client takes
+	}
+	return nil
+}
+
+// createTopic lets the brokers create the topic, if auto.create.topics.enable allows it.
+func (p *producer) createTopic(ctx context.Context, cl connect.Cluster) (kadm.TopicDetails, error) {
+	missing := &explain.Error{Text: fmt.Sprintf("there is no topic %s; create it with: gracchus topic create %s", p.topic, p.topic), Err: kerr.UnknownTopicOrPartition}
+	if m, err := cl.Admin.BrokerMetadata(ctx); err == nil && len(m.Brokers) > 0 {
+		first := admin.Resource{Type: kmsg.ConfigResourceTypeBroker, Name: strconv.Itoa(int(m.Brokers[0].NodeID))}
+		settings, _ := first.Describe(ctx, cl) // the user may not see them
+		if settings["auto.create.topics.enable"].Text() == "false" {
+			return nil, missing
+		}
+	}
+	req := kmsg.NewPtrMetadataRequest()
+	req.AllowAutoTopicCreation = true
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &p.topic}}
+	for begun := time.Now(); time.Since(begun) < connect.CreationWait; {
+		if _, err := req.RequestWith(ctx, cl); err != nil {
+			return nil, err
+		}
+		topics, err := cl.Admin.ListTopics(ctx, p.topic)
+		if err != nil {
+			return nil, err
+		}
+		if topics[p.topic].Err == nil && topics.Error() == nil {
+			fmt.Fprintf(p.cmd.ErrOrStderr(), "Topic %s did not exist. The brokers have created it.\n", p.topic)
+			return topics, nil
+		}
+		if err := client.Pause(ctx, 50*time.Millisecond); err != nil {
+			return nil, err
+		}
+	}
+	return nil, missing
+}
+
+// produceOptions returns the options for acks and compression.
+func produceOptions(acks, compression string) (opts []kgo.Opt, err error) {
+	switch strings.ToLower(acks) {
+	case "", "all", "-1":
+	case "1":
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+	case "0":
+		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()), kgo.DisableIdempotentWrite())
+	default:
+		return nil, exit.Usagef("--acks %q is not accepted; it takes all, 1 or 0", acks)
+	}
+	codecs := map[string]kgo.CompressionCodec{
+		"": kgo.NoCompression(), "none": kgo.NoCompression(), "gzip": kgo.GzipCompression(), "snappy": kgo.SnappyCompression(), "lz4": kgo.Lz4Compression(), "zstd": kgo.ZstdCompression(),
+	}
+	codec, known := codecs[strings.ToLower(compression)]
+	if !known {
+		return nil, exit.Usagef("--compression %q is not accepted; it takes none, gzip, snappy, lz4 or zstd", compression)
+	}
+	return append(opts, kgo.ProducerBatchCompression(codec)), nil
+}
+
+// run writes the records of the input. After a signal it still writes those that were read.
+func (p *producer) run(ctx context.Context, input <-chan numbered) error {
+	lasting, abort := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer abort(nil)
+	go p.watch(lasting, ctx, abort)
+	var failure error
+	for failure == nil {
+		var next numbered
+		var more bool
+		select {
+		case next, more = <-input:
+		case failure = <-p.failed:
+			continue
+		case <-ctx.Done():
+		case <-lasting.Done():
+		}
+		if !more {
+			break
+		}
+		if failure = next.err; failure == nil {
+			p.write(lasting, next)
+		}
+	}
+	_ = p.cl.Flush(lasting) // fails only if it is aborted
+	select {
+	case err := <-p.failed:
+		failure = cmp.Or(failure, err)
+	default:
+	}
+	if context.Cause(lasting) != nil {
+		failure = context.Cause(lasting)
+	}
+	if failure == nil {
+		return nil
+	}
+	if p.written.Load()+p.lost.Load() > 0 {
+		return fmt.Errorf("%w (%s written before)", failure, text.Count(p.written.Load(), "record"))
+	}
+	return failure
+}
+
+func (p *producer) write(ctx context.Context, n numbered) {
+	size := min(int64(len(n.record.Key)+len(n.record.Value)), maxBuffered)
+	if p.room.Acquire(ctx, size) != nil {
+		return // run knows why it is aborted
+	}
+	p.cl.Produce(ctx, n.record, func(r *kgo.Record, err error) {
+		p.room.Release(size)
+		if err != nil {
+			p.lost.Add(1)
+			select {
+			case p.failed <- p.explain(n.what, err):
+			default:
+			}
+			return
+		}
+		p.written.Add(1)
+		if p.verbose {
+			fmt.Fprintf(p.cmd.OutOrStdout(), "%s\t%d\t%d\n", r.Topic, r.Partition, r.Offset)
+		}
+	})
+}
+
+// watch aborts the writing if the brokers take no record for the time of --timeout, or for a few seconds once
+// interrupted has ended. Records may have old timestamps, by which the client would measure their age.
+func (p *producer) watch(ctx, interrupted context.Context, abort context.CancelCauseFunc) {
+	var before int64
+	for since := time.Now(); client.Pause(ctx, min(p.timeout, client.LastRequests)/20) == nil; {
+		if now := p.written.Load() + p.lost.Load(); now != before || p.cl.BufferedProduceRecords() == 0 {
+			before, since = now, time.Now()
+		}
+		patience := p.timeout
+		if interrupted.Err() != nil {
+			patience = min(patience, client.LastRequests)
+		}
+		if time.Since(since) > patience {
+			abort(p.cl.Explain(fmt.Errorf("the brokers have taken no record for %v: %w", patience, context.DeadlineExceeded)))
+			return
+		}
+	}
+}
+
+func (p *producer) explain(what string, err error) error {
+	// The client drops the broker's message.
+	var reason string
+	switch {
+	case p.isRelay && errors.Is(err, kerr.InvalidRecord):
+		reason = "a record of this batch has wrong relay headers: an unknown name that begins with relay., a malformed value, " +
+			"relay.action without relay.id, both time headers, too long a delay, or half without a check topic"
+	case p.isRelay && errors.Is(err, kerr.PolicyViolation):
+		reason = "too many records are pending; see gracchus relay describe " + p.topic
+	}
+	return fmt.Errorf("%s: %w", what, explain.For(p.cl.Explain(err), reason, "topic %s", p.topic))
+}
+
+// readFiles sends a record for each file, until send returns false. - is the standard input.
+func readFiles(stdin io.Reader, files []string, limit int64, f produceFlags, send func(numbered) bool) {
+	for _, name := range files {
+		value, err := readWhole(stdin, name, limit)
+		n := numbered{what: name, err: err}
+		if err == nil {
+			n.record = &kgo.Record{Value: value}
+			if f.format == "json" {
+				n.record, err = parseJSONRecord(value)
+				if err != nil {
+					n.err = fmt.Errorf("%s: %w", name, err)
+				}
+			}
+		}
+		if n.err == nil {
+			f.complete(n.record)
+		}
+		if !send(n) {
+			return
+		}
+	}
+}
+
+func readWhole(stdin io.Reader, name string, limit int64) ([]byte, error) {
+	in := stdin
+	if name == "-" {
+		name = "standard input"
+	} else {
+		file, err := os.Open(name)
+		if err != nil {
+			return nil, err
+		}
+		defer file.Close()
+		in = file
+	}
+	value, err := io.ReadAll(io.LimitReader(in, limit+1))
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	if int64(len(value)) > limit {
+		return nil, fmt.Errorf("%s is larger than %d bytes, which the topic accepts at most (max.message.bytes)", name, limit)
+	}
+	return value, nil
+}

@@ -1,0 +1,150 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+func relayDescribeCommand(c *connect.Flags) *cobra.Command {
+	return cmdline.WithJSON(&cobra.Command{
+		Use:   "describe [TOPIC...]",
+		Short: "Show routes, and what is undecided, waiting, overdue and failed",
+		Long: `Shows the routes of relay topics, and what the leader of each partition reports. Without
+a name it shows all relay topics.
+
+  UNDECIDED  half messages without a decision
+  WAITING    timers that are not due
+  READY      records with unwritten copies, and records that the leader has not read
+  OVERDUE    how long the most overdue timer, check or blocked target has waited
+  FAILED     copies in the failed topic since this broker began to lead
+
+A partition has counts only in the state "running". The other states are loading, paused,
+no-leader, no-report, and unsupported if a broker without relay topics leads it. Such a
+partition may have pending records. The layout is for people; scripts should use --json.`,
+		Example: `  gracchus relay describe orders.in
+  gracchus relay describe --json | jq '.[].partitions[] | select(.state != "running")'`,
+		ValidArgsFunction: completeRelays(c, 0),
+		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, args []string) error {
+			q, err := connect.RelayQuery(ctx, cl, args)
+			if err != nil {
+				return err
+			}
+			relays, err := facts.Relays(ctx, q)
+			someLost := len(args) == 0 && warnOfLostRelays(ctx, cl, cmd.ErrOrStderr(), q)
+			switch {
+			case len(args) > 0:
+				err = checkRelays(ctx, cl, q, relays, err)
+			case errors.Is(err, kerr.TopicAuthorizationFailed):
+				fmt.Fprintln(cmd.ErrOrStderr(), "warning: relay topics may be missing here, because this user may not read the settings of some topics")
+				err = nil
+			case err == nil && len(relays) == 0 && !cmdline.WantsJSON(cmd) && !someLost:
+				fmt.Fprintln(cmd.ErrOrStderr(), "There are no relay topics. See gracchus relay create --help.")
+			}
+			if cmdline.WantsJSON(cmd) {
+				return errors.Join(err, output.JSON(cmd.OutOrStdout(), relays))
+			}
+			for i := range relays {
+				if i > 0 {
+					fmt.Fprintln(cmd.OutOrStdout())
+				}
+				err = errors.Join(err, printRelay(cmd.OutOrStdout(), &relays[i]))
+			}
+			return err
+		}),
+	})
+}
+
+func printRelay(out io.Writer, t *diagnose.RelayTopic) error {
+	fmt.Fprintf(out, "Relay topic %s\n%s\n", output.Printable(t.Name), output.Columns(relayDestinations(t)))
+	table := output.NewTable(out, "PARTITION", "LEADER", "STATE", "UNDECIDED", "WAITING", "READY", "OVERDUE", "FAILED")
+	if table.Width == 0 {
+		table.Width = 200 // this output is for people also in a pipe
+		table.Plain = true
+	}
+	for _, p := range t.Partitions {
+		var leader any = p.Leader
+		if p.Leader < 0 {
+			leader = ""
+		}
+		if !p.Counted() {
+			table.Add(p.Partition.Partition, leader, p.State, "", "", "", "", "")
+			continue
+		}
+		var failed int64
+		for _, n := range p.Failed {
+			failed += n
+		}
+		table.Add(p.Partition.Partition, leader, p.State, p.Undecided, p.Waiting, p.Ready+p.Unread, cmdline.FormatMS(p.OverdueMS), failed)
+	}
+	if err := table.Print(); err != nil {
+		return err
+	}
+	if notes := relayNotes(t); len(notes) > 0 {
+		fmt.Fprintln(out)
+		for _, note := range notes {
+			fmt.Fprintln(out, output.Printable(note))
+		}
+	}
+	return nil
+}
+
+// relayDestinations lists where the records of a relay topic go.
+func relayDestinations(t *diagnose.RelayTopic) (lines [][2]string) {
+	add := func(kind, topic, rest string) {
+		if t.IsMissing(topic) {
+			topic += " (missing)"
+		}
+		if topic != "" {
+			lines = append(lines, [2]string{kind, output.Printable(topic + rest)})
+		}
+	}
+	add("Settings", t.Error, "")
+	for _, r := range t.Routes {
+		add("Route", r.Target, " = "+r.Condition)
+	}
+	add("Alternate topic", t.AlternateTopic, "")
+	add("Check topic", t.CheckTopic, "")
+	add("Failed topic", t.FailedTopic, "")
+	return lines
+}
+
+// relayNotes says what the table of partitions has no room for.
+func relayNotes(t *diagnose.RelayTopic) (notes []string) {
+	for _, p := range t.Partitions {
+		if p.Error != "" {
+			notes = append(notes, fmt.Sprintf("Partition %d: %s", p.Partition.Partition, p.Error))
+		}
+		for _, b := range p.Blocked {
+			notes = append(notes, fmt.Sprintf("Partition %d: %s has blocked for %s, with %d to copy: %s",
+				p.Partition.Partition, diagnose.BlockedName(b), cmdline.FormatMS(time.Now().UnixMilli()-b.SinceMS), b.Copies, b.Error))
+		}
+	}
+	total, _ := t.Total()
+	if total.Unanswered > 0 {
+		notes = append(notes, fmt.Sprintf("Unanswered: nobody has answered the checks of %s", text.Count(total.Unanswered, "half message")))
+	}
+	var failed []string
+	for _, name := range slices.Sorted(maps.Keys(total.Failed)) {
+		failed = append(failed, fmt.Sprintf("%d %s", total.Failed[name], name))
+	}
+	if len(failed) > 0 {
+		notes = append(notes, fmt.Sprintf("Failed: %s; see gracchus consume %s --from-beginning --format json", strings.Join(failed, ", "), t.FailedTopic))
+	}
+	return notes
+}

@@ -1,0 +1,49 @@
+package server
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+func ProtectZnodesCommand() *cobra.Command {
+	var flags cmdline.Settings
+	cmd := cmdline.WithJSON(&cobra.Command{
+		Use:   "protect-znodes [server.properties]",
+		Short: "Let only the brokers change the existing znodes of a cluster",
+		Long: `Gives the existing znodes of a cluster the ACLs that zookeeper.set.acl=true gives to
+new ones: only the brokers' user of ZooKeeper may change them, or read passwords.
+
+First restart all brokers with zookeeper.set.acl=true. Then run this once, with the
+server.properties and the KAFKA_OPTS of a broker. It changes nothing if a running broker
+lacks that setting or is another user. You can repeat it.`,
+		Example: `  KAFKA_OPTS=-Djava.security.auth.login.config=jaas.conf gracchus protect-znodes server.properties`,
+		Args:    cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			settings, _, err := flags.Load(cmdline.FileArgument(args, 0))
+			if err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			ctx, cancel := context.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
+			defer cancel()
+			place, znodes, err := broker.ProtectZnodes(ctx, settings, cmdline.ErrorLog())
+			if err != nil {
+				return err
+			}
+			if cmdline.WantsJSON(cmd) {
+				return output.JSON(cmd.OutOrStdout(), map[string]any{"place": place, "znodes": znodes})
+			}
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "protected %s in %s\n", text.Count(znodes, "znode"), output.Printable(place))
+			return err
+		},
+	})
+	flags.Add(cmd)
+	return cmd
+}

@@ -1,0 +1,146 @@
+// Package server has the commands that run a broker or a ZooKeeper, or look after one on its machine.
+package server
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"os"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+func StartCommand() *cobra.Command {
+	var topics []string
+	var flags cmdline.Settings
+	var logLevel slog.Level
+	var format logFormat
+	start := &cobra.Command{
+		Use:                   "start [server.properties] [--override name=value]...",
+		DisableFlagsInUseLine: true,
+		Short:                 "Run a broker until SIGTERM or SIGINT",
+		Long: `Runs a broker with a server.properties file. The properties are Kafka's.
+
+Without a file, the broker listens only on 127.0.0.1:9092, keeps its data in
+./gracchus-data and runs a ZooKeeper inside its own process. With a file, set
+zookeeper.connect to the address of your ZooKeeper, or to "embedded" to run it
+inside the broker.
+
+For three brokers on this machine, see "gracchus local".
+
+The log goes to standard error. If that is a terminal, the broker prints a
+summary of its start instead, and then a short form of the log.
+
+SIGTERM and SIGINT stop the broker cleanly. A second signal stops it at once.
+Closing the terminal (SIGHUP) also stops it cleanly, unless it runs under nohup.`,
+		Example: `  gracchus start
+  gracchus start --topic orders:3 --topic payments
+  gracchus start --override listeners=PLAINTEXT://:9092 --override log.dirs=/var/lib/gracchus
+  gracchus start server.properties --override broker.id=2`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(topics) > 0 {
+				flags.Overrides = append(flags.Overrides, "gracchus.create.topics="+strings.Join(topics, ","))
+			}
+			err := startBroker(cmd, &flags, cmdline.FileArgument(args, 0), format, logLevel)
+			if err != nil && format == jsonLog { // each line of the output is JSON, also the last one
+				slog.New(format.handler(cmd.ErrOrStderr(), slog.LevelError)).Error(output.OneLine(err))
+				return &exit.Error{Code: exit.Failed}
+			}
+			return err
+		},
+	}
+	flags.Add(start)
+	start.Flags().StringArrayVar(&topics, "topic", nil, "create this `topic` before the broker is ready, unless it exists: orders, orders:3 with 3 partitions, or orders:3:2 with 2 replicas; may be repeated")
+	start.Flags().TextVar(&logLevel, "log-level", slog.LevelInfo, "the lowest `level` to log: debug, info, warn or error")
+	start.Flags().Var(&format, "log-format", "log all events as text or json, also in a terminal")
+	cmdline.CompleteFlag(start, "log-level", cobra.FixedCompletions([]string{"debug", "info", "warn", "error"}, cobra.ShellCompDirectiveNoFileComp))
+	cmdline.CompleteFlag(start, "log-format", cobra.FixedCompletions([]string{string(textLog), string(jsonLog)}, cobra.ShellCompDirectiveNoFileComp))
+	return start
+}
+
+// startBroker runs a broker, or only a ZooKeeper if the settings want that.
+func startBroker(cmd *cobra.Command, flags *cmdline.Settings, file string, format logFormat, logLevel slog.Level) error {
+	settings, report, err := flags.Load(file)
+	var only *config.OnlyZooKeeper
+	if err != nil && !errors.As(err, &only) {
+		return err
+	}
+	cmdline.SurviveLostReaders()
+	ctx, out := cmdline.StopOnSignal(cmd.Context()), cmd.ErrOrStderr()
+	canErase := output.IsTerminal(out) && os.Getenv("TERM") != "dumb"
+	if format != "" || !canErase || only != nil {
+		logger := slog.New(format.handler(out, logLevel))
+		if only != nil {
+			return broker.RunZooKeeper(ctx, only.Listen, only.Dir, logger)
+		}
+		return broker.Run(ctx, settings, report, logger)
+	}
+	whileStarting := slog.LevelWarn
+	if cmd.Flags().Changed("log-level") {
+		whileStarting = logLevel
+	}
+	return startOnScreen(ctx, output.NewScreen(out, whileStarting), settings, report, logLevel)
+}
+
+// startOnScreen runs a broker for a person at a terminal. After the start, the screen shows the events of the level then.
+func startOnScreen(ctx context.Context, s *output.Screen, settings *config.Settings, report config.Report, then slog.Level) error {
+	context.AfterFunc(ctx, func() { s.ShowLog(then) })
+	starting, started := context.WithCancel(ctx)
+	var follower sync.WaitGroup
+	defer follower.Wait()
+	defer started()
+	return broker.RunWith(ctx, settings, report, slog.New(s.Handler()), broker.RunOptions{
+		Starting: func(b *broker.Broker) { follower.Go(func() { s.Follow(starting, b.Progress) }) },
+		Ready: func(b *broker.Broker) {
+			started()
+			follower.Wait()
+			s.Print(summary(b.Info()))
+			s.ShowLog(then)
+		},
+	})
+}
+
+// summary says what a person needs after the start of a broker.
+func summary(info broker.Info) string {
+	lines := [][2]string{}
+	for _, e := range info.Endpoints {
+		address := e.Address()
+		if e.SecurityProtocol != "PLAINTEXT" {
+			address += " with " + e.SecurityProtocol
+		}
+		if len(info.Endpoints) > 1 {
+			address += " (listener " + e.Name + ")"
+		}
+		lines = append(lines, [2]string{"Clients", address})
+	}
+	lines = append(lines, [2]string{"Data", strings.Join(info.Dirs, ", ")})
+	if info.Console != "" {
+		lines = append(lines, [2]string{"Console", info.Console})
+	}
+	lines = append(lines, [2]string{"Next", next(info)}, [2]string{"Stop", "Ctrl-C"})
+	return "\nGracchus is ready.\n\n" + output.Columns(lines) + "\n"
+}
+
+// next returns the command to try next, in another terminal.
+func next(info broker.Info) string {
+	for _, e := range info.Endpoints {
+		if e.SecurityProtocol != "PLAINTEXT" {
+			continue
+		}
+		if e.Address() == client.DefaultServer {
+			return "gracchus produce greetings"
+		}
+		return "gracchus produce greetings --bootstrap-server " + e.Address()
+	}
+	return "gracchus doctor --bootstrap-server " + info.Endpoints[0].Address() + " --command-config client.properties"
+}

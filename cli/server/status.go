@@ -1,0 +1,348 @@
+package server
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/doctor"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config"
+)
+
+func StatusCommand() *cobra.Command {
+	var flags cmdline.Settings
+	var address, file string
+	var safe, asJSON bool
+	var wait time.Duration
+	status := &cobra.Command{
+		Use:                   "status [server.properties] [--safe-to-stop] [--wait DURATION] [--json] [--url URL] [--command-config FILE] [--override name=value]...",
+		DisableFlagsInUseLine: true,
+		Short:                 "Say whether a broker works, serves clients and can stop safely",
+		Long: `Says whether a broker works, whether it serves clients, and whether it can stop
+without leaving partitions with too few in-sync replicas.
+
+On the broker's machine, the broker's user and root need no password: the command asks
+the broker through a socket in log.dirs. Others ask its HTTP port: that of --url or
+of metrics.listener in server.properties, or http://127.0.0.1:9644. If that needs
+authentication, --command-config names a file with the properties of a Kafka client
+that uses PLAIN or SCRAM.
+
+Exit codes:
+
+  0   the broker serves clients
+  1   another program responds, or the broker wants authentication
+  2   the arguments are wrong
+  6   no broker responds
+  10  the broker does not serve clients yet, or no longer
+  11  with --safe-to-stop: the broker serves clients, but should not stop now
+  12  the broker serves clients, but topics wait for a decision after a restore`,
+		Example: `  gracchus status
+  gracchus start & gracchus status --wait 30s && ./my-tests
+  gracchus status --safe-to-stop --wait 10m && systemctl restart gracchus`,
+		Args: cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			asked, err := brokersToAsk(&flags, cmdline.FileArgument(args, 0), address, cmp.Or(file, os.Getenv(connect.FileVariable)))
+			if err != nil {
+				return exit.With(exit.Usage, err)
+			}
+			s, err := asked.await(cmd.Context(), safe, wait)
+			if err != nil {
+				return err
+			}
+			if asJSON {
+				if err := s.printJSON(cmd.OutOrStdout()); err != nil {
+					return err
+				}
+			} else if _, err := io.WriteString(cmd.OutOrStdout(), s.text()); err != nil {
+				return err
+			}
+			if code := s.exitCode(safe); code != 0 {
+				return &exit.Error{Code: code}
+			}
+			return nil
+		},
+	}
+	flags.Add(status)
+	status.Flags().BoolVar(&safe, "safe-to-stop", false, "also fail if the broker should not stop now")
+	status.Flags().DurationVar(&wait, "wait", 0, "try again for this `duration`, such as 30s, until the exit code is 0")
+	status.Flags().BoolVar(&asJSON, "json", false, "print the broker's responses as JSON")
+	status.Flags().StringVar(&address, "url", "", "the `URL` of the broker's HTTP port, such as http://127.0.0.1:9645")
+	status.Flags().StringVar(&file, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and authentication (default $"+connect.FileVariable+")")
+	return status
+}
+
+// healthClients are several ways to the same broker. The first one that leads to it counts.
+type healthClients []*healthClient
+
+// brokersToAsk returns the ways to the broker at address, or if that is "", to the one with these settings.
+// clientFile has the properties for authentication and TLS, and may be "".
+func brokersToAsk(flags *cmdline.Settings, file, address, clientFile string) (healthClients, error) {
+	access, err := client.Load("", clientFile)
+	if err != nil {
+		return nil, err
+	}
+	var ways healthClients
+	if address == "" {
+		settings, _, err := flags.Load(file)
+		if err != nil {
+			return nil, err
+		}
+		ways = append(ways, &healthClient{url: "http://broker", local: true, http: http.Client{Timeout: healthTimeout, Transport: broker.LocalTransport(settings)}})
+		port := settings.Broker().Web
+		if port.Off {
+			return ways, nil
+		}
+		if (config.Listener{Host: port.Host}).Everywhere() {
+			port.Host = "localhost"
+		}
+		address = port.Address()
+	}
+	if !strings.Contains(address, "://") {
+		address = "http://" + address
+	}
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
+		return nil, fmt.Errorf("--url %q is not accepted; it takes a URL such as http://127.0.0.1:9644", address)
+	}
+	return append(ways, &healthClient{url: u.Scheme + "://" + u.Host, encodingHint: access.EncodingHint("sasl.jaas.config"), http: http.Client{
+		Timeout:       healthTimeout,
+		Transport:     access.HTTPTransport(u.Hostname()),
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}), nil
+}
+
+const healthTimeout = 10 * time.Second
+
+// healthClient asks a broker about its health.
+type healthClient struct {
+	encodingHint string // for a refused password
+	url          string
+	local        bool // through the broker's socket on this machine
+	http         http.Client
+}
+
+// health is what a broker says about itself.
+type health struct {
+	url                 string
+	works, serves, safe healthResponse
+	noResponse          error // why there was none; nil if there was one
+}
+
+// healthResponse is one response, for people and as JSON.
+type healthResponse struct {
+	yes  bool
+	text string
+	json json.RawMessage
+}
+
+// await asks until the exit code is 0 or the time is over.
+func (c healthClients) await(ctx context.Context, safe bool, wait time.Duration) (health, error) {
+	const pause = 200 * time.Millisecond
+	for deadline := time.Now().Add(wait); ; {
+		h, err := c.all(ctx)
+		if err != nil || h.exitCode(safe) == 0 || time.Now().Add(pause).After(deadline) {
+			return h, err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return h, ctx.Err()
+		}
+	}
+}
+
+// all asks everything.
+func (c healthClients) all(ctx context.Context) (h health, err error) {
+	for _, way := range c {
+		if h, err = way.all(ctx); err != nil || h.noResponse == nil {
+			break
+		}
+	}
+	return h, err
+}
+
+func (c *healthClient) all(ctx context.Context) (h health, err error) {
+	h.url = c.url
+	if c.local {
+		h.url, err = c.consoleURL(ctx)
+		if err != nil {
+			return health{noResponse: err}, nil
+		}
+	}
+	for path, response := range map[string]*healthResponse{"/healthz": &h.works, "/readyz": &h.serves, "/safe-to-stop": &h.safe} {
+		if *response, err = c.ask(ctx, path); errors.Is(err, errNoResponse) {
+			return health{url: h.url, noResponse: err}, nil
+		} else if err != nil {
+			return h, err
+		}
+	}
+	return h, nil
+}
+
+// consoleURL returns the address of a broker's console, or "" if it has none.
+func (c *healthClient) consoleURL(ctx context.Context) (string, error) {
+	resp, body, err := c.get(ctx, "/url", "text/plain")
+	if err == nil && resp.StatusCode != http.StatusOK {
+		err = fmt.Errorf("%w: the socket says %s", errNoResponse, resp.Status) // a broker before this path existed
+	}
+	return strings.TrimSpace(string(body)), err
+}
+
+var errNoResponse = errors.New("no broker responds")
+
+func (c *healthClient) ask(ctx context.Context, path string) (a healthResponse, err error) {
+	for _, kind := range []string{"text/plain", "application/json"} {
+		resp, body, err := c.get(ctx, path, kind)
+		if err != nil {
+			return a, err
+		}
+		text := strings.TrimSpace(string(body))
+		switch {
+		case resp.StatusCode == http.StatusUnauthorized:
+			return a, fmt.Errorf("%s%s needs authentication, because metrics.listener.login is true: run this command as the broker's user or as root, or give it a name and a password with --command-config%s", c.url, path, c.encodingHint)
+		case resp.StatusCode == http.StatusForbidden, resp.StatusCode == http.StatusTooManyRequests:
+			return a, fmt.Errorf("%s%s refuses to respond: %s", c.url, path, text)
+		case resp.StatusCode != http.StatusOK && resp.StatusCode != http.StatusServiceUnavailable:
+			return a, fmt.Errorf("%s is not the HTTP port of a Gracchus broker: %s responds with %s; name the port with --url", c.url, path, resp.Status)
+		case kind == "text/plain":
+			a.yes, a.text = resp.StatusCode == http.StatusOK, text
+		case !json.Valid(body):
+			return a, fmt.Errorf("%s is not the HTTP port of a Gracchus broker: %s responds without JSON; name the port with --url", c.url, path)
+		default:
+			a.json = json.RawMessage(text)
+		}
+	}
+	return a, nil
+}
+
+// get reads a response. The error wraps errNoResponse if there was none.
+func (c *healthClient) get(ctx context.Context, path, kind string) (*http.Response, []byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, c.url+path, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	req.Header.Set("Accept", kind)
+	resp, err := c.http.Do(req)
+	if err != nil {
+		return nil, nil, c.explain(err)
+	}
+	defer resp.Body.Close()
+	const most = 1 << 20
+	body, err := io.ReadAll(io.LimitReader(resp.Body, most))
+	if err != nil {
+		return nil, nil, c.explain(err)
+	}
+	return resp, body, nil
+}
+
+func (c *healthClient) explain(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return err
+	}
+	var op *url.Error
+	if errors.As(err, &op) {
+		err = op.Err
+	}
+	switch {
+	case c.local:
+		return fmt.Errorf("%w: %w", errNoResponse, err)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return fmt.Errorf("%w at %s: it does not run, or its log names another address of its console (give that to --url)", errNoResponse, c.url)
+	}
+	return fmt.Errorf("%w at %s: %w", errNoResponse, c.url, err)
+}
+
+func (h health) exitCode(safe bool) int {
+	switch {
+	case h.noResponse != nil:
+		return exit.Unreachable
+	case !h.works.yes || !h.serves.yes:
+		return exit.NotReady
+	case safe && !h.safe.yes:
+		return exit.Unsafe
+	case len(h.restore()) > 0:
+		return exit.RestorePending
+	}
+	return 0
+}
+
+// restore returns what waits for the operator after a restore.
+func (h health) restore() []diagnose.Problem {
+	var ready struct {
+		Restore []diagnose.Problem `json:"restore"`
+	}
+	_ = json.Unmarshal(h.serves.json, &ready) // JSON of another shape has no such problems
+	return ready.Restore
+}
+
+// text is the status for people.
+func (h health) text() string {
+	if h.noResponse != nil {
+		return output.Printable(h.noResponse.Error()) + "\n"
+	}
+	where := "The broker on this machine"
+	if h.url != "" {
+		where = "The broker at " + h.url
+	}
+	return where + "\n" + output.Columns([][2]string{
+		{"works", h.works.describe("")},
+		{"serves clients", h.serves.describe("not ready: ")},
+		{"can stop safely", h.safe.describe("not safe to stop: ")},
+	}) + h.safe.details() + doctor.ReportText(doctor.Report{Problems: h.restore()})
+}
+
+// describe returns yes, or no with the reason. The response begins with prefix.
+func (a healthResponse) describe(prefix string) string {
+	if a.yes {
+		return "yes"
+	}
+	reason, _, _ := strings.Cut(a.text, "\n")
+	return "no: " + strings.TrimPrefix(reason, prefix)
+}
+
+// details returns the first of the further lines of a response.
+func (a healthResponse) details() string {
+	const most = 10
+	var out strings.Builder
+	lines := strings.Split(a.text, "\n")[1:]
+	for i, line := range lines {
+		if a.yes || i == most {
+			break
+		}
+		fmt.Fprintf(&out, "    %s\n", output.Printable(line))
+	}
+	if more := len(lines) - most; !a.yes && more > 0 {
+		fmt.Fprintf(&out, "    and %d more (see --json)\n", more)
+	}
+	return out.String()
+}
+
+func (h health) printJSON(out io.Writer) error {
+	all := map[string]any{"url": h.url}
+	if h.noResponse != nil {
+		all["error"] = h.noResponse.Error()
+	} else {
+		all["healthz"] = h.works.json
+		all["readyz"] = h.serves.json
+		all["safe-to-stop"] = h.safe.json
+	}
+	return output.JSON(out, all)
+}

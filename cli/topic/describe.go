@@ -1,0 +1,146 @@
+package topic
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Described is a topic of "topic describe --json".
+type Described struct {
+	Name              string               `json:"name"`
+	ID                string               `json:"id,omitempty"` // as Kafka writes it; brokers before 2.8 have none
+	Internal          bool                 `json:"internal"`
+	ReplicationFactor int                  `json:"replicationFactor"`
+	Config            map[string]string    `json:"config"` // what is set for this topic
+	Partitions        []describedPartition `json:"partitions"`
+}
+
+type describedPartition struct {
+	Partition   int32   `json:"partition"`
+	Leader      *int64  `json:"leader"` // null: nobody leads it
+	Replicas    []int32 `json:"replicas"`
+	InSync      []int32 `json:"inSync"`
+	StartOffset *int64  `json:"startOffset"` // null: not known
+	EndOffset   *int64  `json:"endOffset"`
+}
+
+func (p describedPartition) underReplicated() bool { return len(p.InSync) < len(p.Replicas) }
+
+func topicDescribeCommand(c *connect.Flags) *cobra.Command {
+	var underReplicated, unavailable bool
+	describe := cmdline.WithJSON(&cobra.Command{
+		Use:   "describe [TOPIC...]",
+		Short: "Show partitions, leaders, replicas and offsets",
+		Long: `Shows the partitions of topics: their leaders, all replicas, those in sync, and the
+first and the next offset. Without a name it shows all topics.
+
+On a terminal it also shows what is configured for each topic. See also
+"gracchus config describe topic TOPIC --all".`,
+		Example: `  gracchus topic describe orders
+  gracchus topic describe --under-replicated-partitions
+  gracchus topic describe orders --json | jq '.[0].partitions | map(.endOffset - .startOffset) | add'`,
+		ValidArgsFunction: c.CompleteTopics(0),
+		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, args []string) error {
+			topics, err := describeTopics(ctx, cl, args)
+			for i := range topics {
+				topics[i].Partitions = slices.DeleteFunc(topics[i].Partitions, func(p describedPartition) bool {
+					return underReplicated && !p.underReplicated() || unavailable && p.Leader != nil
+				})
+			}
+			if underReplicated || unavailable {
+				topics = slices.DeleteFunc(topics, func(t Described) bool { return len(t.Partitions) == 0 })
+			}
+			return errors.Join(err, cmdline.PrintResult(cmd, topics, func() error { return printTopics(cmd, topics) }))
+		}),
+	})
+	describe.Flags().BoolVar(&underReplicated, "under-replicated-partitions", false, "only partitions with fewer replicas in sync than there should be")
+	describe.Flags().BoolVar(&unavailable, "unavailable-partitions", false, "only partitions without a leader")
+	return describe
+}
+
+func printTopics(cmd *cobra.Command, topics []Described) error {
+	out := cmd.OutOrStdout()
+	table := output.NewTable(out, "TOPIC", "PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END")
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			table.Add(t.Name, p.Partition, p.Leader, text.Join(p.Replicas, ","), text.Join(p.InSync, ","), p.StartOffset, p.EndOffset)
+		}
+	}
+	if err := table.Print(); err != nil || table.Width == 0 {
+		return err
+	}
+	for _, t := range topics {
+		var set []string
+		for name, value := range t.Config {
+			set = append(set, name+"="+value)
+		}
+		slices.Sort(set)
+		if len(set) > 0 {
+			fmt.Fprintf(out, "%s has the configuration %s\n", output.Printable(t.Name), output.Printable(strings.Join(set, " ")))
+		}
+	}
+	return nil
+}
+
+// describeTopics returns the named topics, or all. The error is about those that are missing.
+func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]Described, error) {
+	found, err := cl.Admin.ListTopicsWithInternal(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	described := []Described{}
+	var errs []error
+	var known []string
+	for _, name := range found.Names() {
+		if t := found[name]; t.Err != nil && len(t.Partitions) == 0 {
+			errs = append(errs, explain.For(t.Err, "", "topic %s", name))
+			continue
+		}
+		known = append(known, name)
+	}
+	if len(known) == 0 {
+		return described, errors.Join(errs...)
+	}
+	// Offsets of partitions without a leader, and configurations that the user may not see, stay empty.
+	starts, _ := cl.Admin.ListStartOffsets(ctx, known...)
+	ends, _ := cl.Admin.ListEndOffsets(ctx, known...)
+	settings, _ := admin.DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
+	for _, name := range known {
+		t := found[name]
+		d := Described{Name: name, Internal: t.IsInternal, ReplicationFactor: t.Partitions.NumReplicas(), Config: map[string]string{}, Partitions: []describedPartition{}}
+		if t.ID != (kadm.TopicID{}) {
+			d.ID = base64.RawURLEncoding.EncodeToString(t.ID[:])
+		}
+		for _, c := range settings[name] {
+			if c.Dynamic() {
+				d.Config[c.Name] = c.Text()
+			}
+		}
+		for _, p := range t.Partitions.Sorted() {
+			one := describedPartition{Partition: p.Partition, Replicas: nonNil(p.Replicas), InSync: nonNil(p.ISR), StartOffset: output.OffsetOf(starts, p), EndOffset: output.OffsetOf(ends, p)}
+			if p.Leader >= 0 {
+				one.Leader = new(int64(p.Leader))
+			}
+			d.Partitions = append(d.Partitions, one)
+		}
+		described = append(described, d)
+	}
+	return described, errors.Join(errs...)
+}
+
+func nonNil(ids []int32) []int32 { return append([]int32{}, ids...) }

@@ -1,0 +1,247 @@
+// Package topic has the command "topic".
+package topic
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/cluster"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/newtopic"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/cli/relay"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// Command returns the commands for topics.
+func Command() *cobra.Command {
+	return connect.Parent(&cobra.Command{
+		Use:     "topic",
+		Aliases: []string{"topics"},
+		Short:   "List, describe, create, change and delete topics",
+		Long: `Lists, describes, creates, changes and deletes topics of a Kafka cluster.
+
+` + exit.Help,
+		Example: `  gracchus topic list
+  gracchus topic create orders --partitions 3
+  gracchus topic describe orders
+  gracchus topic alter orders --partitions 6
+  gracchus topic delete orders`,
+	}, topicListCommand, topicDescribeCommand, topicCreateCommand, topicAlterCommand, cluster.MoveTopicCommand, cluster.MoveDiskCommand, topicElectCommand, topicTrimCommand, topicDeleteCommand)
+}
+
+// Listed is a topic of "topic list --json".
+type Listed struct {
+	Name              string `json:"name"`
+	Partitions        int    `json:"partitions"`
+	ReplicationFactor int    `json:"replicationFactor"`
+	Internal          bool   `json:"internal"`
+}
+
+func topicListCommand(c *connect.Flags) *cobra.Command {
+	var quiet, excludeInternal bool
+	list := cmdline.WithJSON(&cobra.Command{
+		Use:   "list",
+		Short: "List the topics with their partitions and replicas",
+		Long: `Lists the topics with the number of their partitions and of the replicas of each.
+
+In a pipe there is no header, and tabs separate the columns.`,
+		Example: `  gracchus topic list
+  gracchus topic list --quiet | grep orders
+  gracchus topic list --json | jq '.[] | select(.replicationFactor < 3) | .name'`,
+		Args: cmdline.Exactly(0, ""),
+		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, _ []string) error {
+			topics, err := cl.Admin.ListTopicsWithInternal(ctx)
+			if err != nil {
+				return err
+			}
+			if excludeInternal {
+				topics.FilterInternal()
+			}
+			listed := []Listed{}
+			for _, name := range topics.Names() {
+				t := topics[name]
+				listed = append(listed, Listed{t.Topic, len(t.Partitions), t.Partitions.NumReplicas(), t.IsInternal})
+			}
+			table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITIONS", "REPLICAS")
+			if quiet {
+				table = output.NewTable(cmd.OutOrStdout(), "TOPIC")
+			}
+			for _, t := range listed {
+				if quiet {
+					table.Add(t.Name)
+					continue
+				}
+				table.Add(t.Name, t.Partitions, t.ReplicationFactor)
+			}
+			return cmdline.PrintResult(cmd, listed, table.Print)
+		}),
+	})
+	list.Flags().BoolVarP(&quiet, "quiet", "q", false, "print only the names")
+	list.Flags().BoolVar(&excludeInternal, "exclude-internal", false, "leave out the topics of the brokers themselves, such as __consumer_offsets")
+	return list
+}
+
+func topicCreateCommand(c *connect.Flags) *cobra.Command {
+	var wanted newtopic.Size
+	var configs []string
+	var ifNotExists bool
+	create := &cobra.Command{
+		Use:   "create TOPIC...",
+		Short: "Create topics",
+		Long:  "Creates topics. Without --partitions and --replication-factor the brokers use their defaults.",
+		Example: `  gracchus topic create orders --partitions 3 --replication-factor 2
+  gracchus topic create prices --config cleanup.policy=compact
+  gracchus topic create orders payments --if-not-exists`,
+		Args: cmdline.AtLeast(1, "the name of a topic"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := wanted.Check(cmd); err != nil {
+				return err
+			}
+			given, err := cmdline.ParseProperties("config", configs)
+			if err != nil {
+				return err
+			}
+			values := map[string]*string{}
+			for _, p := range given {
+				values[p.Name] = &p.Value
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				created, err := cl.Admin.CreateTopics(ctx, wanted.Partitions, wanted.Replicas, values, args...)
+				if err != nil {
+					return err
+				}
+				return explain.Each(args, func(name string) error {
+					r, err := created.On(name, nil)
+					err = cmp.Or(err, r.Err)
+					switch {
+					case ifNotExists && errors.Is(err, kerr.TopicAlreadyExists):
+						fmt.Fprintf(cmd.OutOrStdout(), "topic %s exists already\n", output.Printable(name))
+						return nil
+					case errors.Is(err, kerr.InvalidPartitions) && wanted.Partitions < 0, errors.Is(err, kerr.InvalidReplicationFactor) && wanted.Replicas < 0:
+						return explain.For(err, r.ErrMessage+" (brokers before Kafka 2.4 need --partitions and --replication-factor)", "topic %s", name)
+					case err != nil:
+						return explain.For(err, r.ErrMessage, "topic %s", name)
+					}
+					fmt.Fprintf(cmd.OutOrStdout(), "created topic %s%s\n", name, newtopic.SizeText(r))
+					return nil
+				})
+			})
+		},
+	}
+	wanted.Add(create)
+	create.Flags().Lookup("partitions").Usage = "number of partitions"
+	create.Flags().StringArrayVar(&configs, "config", nil, "a configuration of the topic, as `name=value`; may be repeated")
+	create.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "topics that exist are no error, and stay as they are")
+	return create
+}
+
+func topicAlterCommand(c *connect.Flags) *cobra.Command {
+	var partitions, factor int
+	var flags *cluster.PlanFlags
+	alter := &cobra.Command{
+		Use:   "alter TOPIC... --partitions N | --replication-factor N",
+		Short: "Add partitions to topics, or change their number of replicas",
+		Long: `Adds partitions to topics. The number of partitions can only grow.
+
+Records with the same key then go to another partition than before. So the brokers
+refuse a relay topic while it has half messages or timers with an id. To change the
+configuration of a topic, use "gracchus config alter".
+
+--replication-factor adds or removes replicas. The flags for plans belong to it.
+` + cluster.PlanHelp,
+		Example: `  gracchus topic alter orders --partitions 6
+  gracchus topic alter orders --replication-factor 3 --execute`,
+		Args:              cmdline.AtLeast(1, "the name of a topic"),
+		ValidArgsFunction: c.CompleteTopics(0),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("replication-factor") {
+				return cluster.AlterReplicationFactor(cmd, c, flags, args, factor)
+			}
+			if partitions < 1 {
+				return exit.Usagef("say how many partitions the topic shall have, with --partitions, or how many replicas, with --replication-factor")
+			}
+			for _, name := range []string{"execute", "throttle", "no-wait", "ignore-racks", "json"} {
+				if cmd.Flags().Changed(name) {
+					return exit.Usagef("--%s belongs to --replication-factor; --partitions has no plan, and acts at once", name)
+				}
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				altered, err := cl.Admin.UpdatePartitions(ctx, partitions, args...)
+				if err != nil {
+					return err
+				}
+				return explain.Each(args, func(name string) error {
+					r, err := altered.On(name, nil)
+					err = cmp.Or(err, r.Err)
+					if err != nil {
+						return explain.For(err, r.ErrMessage, "topic %s", name)
+					}
+					fmt.Fprintf(cmd.OutOrStdout(), "topic %s has %s\n", name, text.Count(partitions, "partition"))
+					return nil
+				})
+			})
+		},
+	}
+	alter.Flags().IntVarP(&partitions, "partitions", "p", 0, "number of partitions after the change")
+	alter.Flags().IntVarP(&factor, "replication-factor", "r", 0, "number of replicas of each partition after the change")
+	flags = cluster.AddPlanFlags(alter)
+	return alter
+}
+
+func topicDeleteCommand(c *connect.Flags) *cobra.Command {
+	var ifExists bool
+	remove := cmdline.WithYes(&cobra.Command{
+		Use:   "delete TOPIC...",
+		Short: "Delete topics with all their records",
+		Long:  "Deletes topics with all their records. It warns if a queue or a relay topic needs one. On a terminal it asks first.",
+		Example: `  gracchus topic delete orders
+  gracchus topic delete orders payments --yes --if-exists`,
+		Args:              cmdline.AtLeast(1, "the name of a topic"),
+		ValidArgsFunction: c.CompleteTopics(0),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			what := "topic " + args[0]
+			if len(args) > 1 {
+				what = "the topics " + strings.Join(args, ", ")
+			}
+			if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				warnOfQueues(ctx, cl, cmd.ErrOrStderr(), args)
+				return relay.WarnOfDeletion(ctx, cl, cmd.ErrOrStderr(), args)
+			}); err != nil {
+				return err
+			}
+			if err := cmdline.Confirm(cmd, "Delete %s with all records?", what); err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				deleted, err := cl.Admin.DeleteTopics(ctx, args...)
+				if err != nil {
+					return err
+				}
+				return explain.Each(args, func(name string) error {
+					r, err := deleted.On(name, nil)
+					err = cmp.Or(err, r.Err)
+					if ifExists && errors.Is(err, kerr.UnknownTopicOrPartition) {
+						return nil
+					}
+					if err != nil {
+						return explain.For(err, r.ErrMessage, "topic %s", name)
+					}
+					fmt.Fprintf(cmd.OutOrStdout(), "deleted topic %s\n", name)
+					return nil
+				})
+			})
+		},
+	})
+	remove.Flags().BoolVar(&ifExists, "if-exists", false, "topics that do not exist are no error")
+	return remove
+}

@@ -1,0 +1,207 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// SecondLook is the least time between the two looks at a transaction before it is aborted. For a moment
+// after a change of coordinators, none of them lists its transactional id.
+var SecondLook = time.Second
+
+// txnAbort is one call of "txn abort".
+type txnAbort struct {
+	txnSelection
+	hanging, force bool
+}
+
+func txnAbortCommand(c *connect.Flags) *cobra.Command {
+	var a txnAbort
+	abort := cmdline.WithJSON(cmdline.WithYes(&cobra.Command{
+		Use:   "abort (TRANSACTIONAL-ID... | --producer-id ID | --hanging)",
+		Short: "Abort transactions, so that consumers can go on",
+		Long: `Aborts transactions. Consumers with read_committed skip their records and go on.
+On a terminal the command asks first.
+
+The coordinator aborts an Ongoing transaction in all of its partitions, and fences the
+producer: if that still runs, it must start again. This needs WRITE on the
+transactional id. A Hanging transaction gets an abort marker in each partition in
+which it hangs. This needs ALTER on the cluster.`,
+		Example: `  gracchus txn abort billing-1
+  gracchus txn abort --producer-id 4017
+  gracchus txn abort --hanging --yes`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			a.ids = args
+			if a.empty() != a.hanging {
+				return exit.Usagef("%s needs either --hanging, or a transactional id or --producer-id; gracchus txn list --open shows them", cmd.CommandPath())
+			}
+			return a.run(cmd, c)
+		},
+	}))
+	a.add(abort, c)
+	abort.Flags().BoolVar(&a.hanging, "hanging", false, "all transactions that hang")
+	abort.Flags().BoolVar(&a.force, "force", false, "also a transaction in the state Unknown; if its producer commits, it is lost in some partitions")
+	return abort
+}
+
+func (a *txnAbort) run(cmd *cobra.Command, c *connect.Flags) error {
+	var chosen []diagnose.Transaction
+	var incomplete error
+	if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) (err error) {
+		var all []diagnose.Transaction
+		all, incomplete = readTransactions(ctx, cl)
+		if chosen, err = a.choose(all); err != nil || len(chosen) == 0 {
+			return errors.Join(incomplete, err)
+		}
+		return nil
+	}); err != nil {
+		return err
+	}
+	if len(chosen) == 0 {
+		fmt.Fprintln(cmd.ErrOrStderr(), "No transaction hangs.")
+		return a.print(cmd, nil)
+	}
+	what := transactionName(chosen[0])
+	if len(chosen) > 1 {
+		what = text.Count(len(chosen), "transaction")
+	}
+	if err := cmdline.Confirm(cmd, "Abort %s? Consumers with read_committed will never get these records.", what); err != nil {
+		return err
+	}
+	if err := client.Pause(cmd.Context(), SecondLook); err != nil {
+		return err
+	}
+	return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+		now, incomplete := readTransactions(ctx, cl)
+		var errs []error
+		var aborted []diagnose.Transaction
+		for _, t := range chosen {
+			var err error
+			switch {
+			case !slices.ContainsFunc(now, func(u diagnose.Transaction) bool { return sameTransaction(t, u) }):
+				err = fmt.Errorf("%s has changed meanwhile, and was left alone", transactionName(t))
+			case t.Coordinator >= 0:
+				err = fenceProducer(ctx, cl, t)
+			default:
+				err = writeAbortMarkers(ctx, cl, t)
+			}
+			errs = append(errs, err)
+			if err == nil {
+				aborted = append(aborted, t)
+			}
+		}
+		// A coordinator knows all partitions of its transaction. One that hangs may also do so in a partition that was not seen.
+		if a.hanging || len(aborted) < len(chosen) || slices.ContainsFunc(chosen, func(t diagnose.Transaction) bool { return t.Coordinator < 0 }) {
+			errs = append(errs, incomplete)
+		}
+		return errors.Join(append(errs, a.print(cmd, aborted))...)
+	})
+}
+
+// choose returns the transactions to abort. It returns an error if one that was asked for cannot be aborted.
+func (a *txnAbort) choose(all []diagnose.Transaction) (chosen []diagnose.Transaction, err error) {
+	selected, err := a.of(all)
+	if err != nil {
+		return nil, err
+	}
+	if a.hanging {
+		selected = slices.DeleteFunc(all, func(t diagnose.Transaction) bool { return t.Coordinator >= 0 })
+	}
+	hangs := map[int64]bool{} // hanging transactions come first
+	for _, t := range selected {
+		switch {
+		case hangs[t.ProducerID]: // the producer's later transaction is not the trouble
+		case t.State == diagnose.UnknownOwner && !a.force:
+			return nil, fmt.Errorf("%s may still be in use: %s. Repeat this while all brokers run, as a user with DESCRIBE on all transactional ids, or add --force", transactionName(t), t.Doubt)
+		case t.Ending():
+			return nil, fmt.Errorf("%s is in the state %s: its coordinator ends it as soon as all of its partitions have a leader and enough in-sync replicas", transactionName(t), t.State)
+		case !t.Open():
+			return nil, exit.Errorf(exit.NotFound, "%s has no open transaction: its state is %s", t.ID, t.State)
+		default:
+			chosen = append(chosen, t)
+			hangs[t.ProducerID] = t.Coordinator < 0
+		}
+	}
+	return chosen, nil
+}
+
+// sameTransaction reports whether a later look has found the same transaction in the same state.
+func sameTransaction(before, now diagnose.Transaction) bool {
+	if before.ProducerID != now.ProducerID || before.State != now.State || before.Epoch != now.Epoch {
+		return false
+	}
+	if before.Coordinator >= 0 {
+		return before.Since.Equal(now.Since)
+	}
+	return slices.EqualFunc(before.Partitions, now.Partitions, func(p, q diagnose.TransactionPartition) bool {
+		p.EndOffset = q.EndOffset
+		return p == q
+	})
+}
+
+// fenceProducer does what a new producer with the same transactional id does. It returns when all markers are written.
+func fenceProducer(ctx context.Context, cl connect.Cluster, t diagnose.Transaction) error {
+	req := kmsg.NewPtrInitProducerIDRequest()
+	req.TransactionalID, req.TransactionTimeoutMillis = &t.ID, int32(t.Timeout.Milliseconds())
+	req.ProducerID, req.ProducerEpoch = -1, -1
+	return connect.AwaitCoordinator(ctx, func() error {
+		for {
+			resp, err := req.RequestWith(ctx, cl)
+			if err == nil {
+				err = kerr.ErrorForCode(resp.ErrorCode)
+			}
+			if !errors.Is(err, kerr.ConcurrentTransactions) {
+				return explain.For(err, "", "%s", transactionName(t))
+			}
+			if client.Pause(ctx, 100*time.Millisecond) != nil {
+				return fmt.Errorf("the coordinator is still ending %s: its partitions need a leader and enough in-sync replicas", transactionName(t))
+			}
+		}
+	})
+}
+
+// writeAbortMarkers ends a transaction that has no coordinator. A leader refuses the marker if the producer or its
+// coordinator has a later epoch by now.
+func writeAbortMarkers(ctx context.Context, cl connect.Cluster, t diagnose.Transaction) error {
+	var errs []error
+	for _, p := range t.Partitions {
+		marker := kadm.TxnMarkers{ProducerID: t.ProducerID, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
+		marker.Topics.Add(p.Topic, p.Partition)
+		written, err := cl.Admin.WriteTxnMarkers(ctx, marker)
+		written.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, r.Err) })
+		errs = append(errs, explain.For(err, "", "%s in partition %s-%d", transactionName(t), p.Topic, p.Partition))
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			break
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// print shows the aborted transactions as they were before.
+func (a *txnAbort) print(cmd *cobra.Command, aborted []diagnose.Transaction) error {
+	if cmdline.WantsJSON(cmd) {
+		return output.JSON(cmd.OutOrStdout(), showTransactions(aborted))
+	}
+	for _, t := range aborted {
+		fmt.Fprintf(cmd.OutOrStdout(), "aborted %s in %s\n", output.Printable(transactionName(t)), text.Count(len(t.Partitions), "partition"))
+	}
+	return nil
+}

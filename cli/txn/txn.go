@@ -1,0 +1,264 @@
+// Package txn has the command "txn".
+package txn
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin/recordjson"
+	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+)
+
+// Command returns the commands for transactions.
+func Command() *cobra.Command {
+	return connect.Parent(&cobra.Command{
+		Use:     "txn",
+		Aliases: []string{"transaction", "transactions"},
+		Short:   "List, describe and abort transactions",
+		Long: `Lists, describes and aborts transactions. Consumers with read_committed stop at the
+first record of an open transaction. Besides Kafka's states there are two more:
+
+  Hanging  it is open in partitions, and no coordinator will ever end it
+  Unknown  it is open in partitions, and its transactional id may be hidden by ACLs
+           or by a missing coordinator
+
+` + exit.Help,
+		Example: `  gracchus txn list --open
+  gracchus txn describe billing-1
+  gracchus txn abort billing-1
+  gracchus txn abort --hanging`,
+	}, txnListCommand, txnDescribeCommand, txnAbortCommand)
+}
+
+// Shown is a transaction of the commands' --json.
+type Shown struct {
+	TransactionalID *string             `json:"transactionalId"` // null: it has none, or that is unknown
+	ProducerID      int64               `json:"producerId"`
+	ProducerEpoch   int16               `json:"producerEpoch"`
+	State           string              `json:"state"`
+	Coordinator     *int64              `json:"coordinator"`
+	TimeoutMS       *int64              `json:"timeoutMs"`
+	Since           *string             `json:"since"`    // null: it is not open
+	HeldBack        int64               `json:"heldBack"` // offsets that read_committed consumers cannot read yet
+	Partitions      []shownTxnPartition `json:"partitions"`
+}
+
+type shownTxnPartition struct {
+	Topic       string `json:"topic"`
+	Partition   int32  `json:"partition"`
+	FirstOffset *int64 `json:"firstOffset"` // null: the transaction has no record there yet
+	HeldBack    int64  `json:"heldBack"`
+}
+
+func showTransactions(list []diagnose.Transaction) []Shown {
+	shown := []Shown{}
+	for _, t := range list {
+		s := Shown{ProducerID: t.ProducerID, ProducerEpoch: t.Epoch, State: t.State, Coordinator: output.Known(int64(t.Coordinator)), HeldBack: t.HeldBack(), Partitions: []shownTxnPartition{}}
+		if t.ID != "" {
+			s.TransactionalID = &t.ID
+		}
+		if t.Timeout > 0 {
+			s.TimeoutMS = new(t.Timeout.Milliseconds())
+		}
+		if !t.Since.IsZero() {
+			s.Since = new(t.Since.UTC().Format(recordjson.TimeLayout))
+		}
+		for _, p := range t.Partitions {
+			s.Partitions = append(s.Partitions, shownTxnPartition{p.Topic, p.Partition, output.Known(p.FirstOffset), p.HeldBack()})
+		}
+		shown = append(shown, s)
+	}
+	return shown
+}
+
+// readTransactions returns all transactions, the hanging ones first. After an error some may be missing.
+func readTransactions(ctx context.Context, cl connect.Cluster) ([]diagnose.Transaction, error) {
+	deadline, _ := ctx.Deadline()
+	patience := time.Until(deadline) / 5
+	for retries := time.Now().Add(min(patience, 3*time.Second)); ; {
+		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
+		if err != nil {
+			return nil, err
+		}
+		found := facts.AllTransactions(ctx, cl.Client.Client, metadata, patience)
+		err = cmp.Or(found.Err, found.Silent)
+		// Leaders and coordinators need a moment after a change.
+		if err != nil && exit.CodeOf(err) != exit.Denied && time.Now().Before(retries) && client.Pause(ctx, 200*time.Millisecond) == nil {
+			continue
+		}
+		slices.SortStableFunc(found.List, func(a, b diagnose.Transaction) int { return cmp.Compare(urgency(a), urgency(b)) })
+		if err != nil {
+			err = fmt.Errorf("some transactions may be missing: %w", err)
+		}
+		return found.List, err
+	}
+}
+
+func urgency(t diagnose.Transaction) int {
+	switch {
+	case t.State == diagnose.Hanging:
+		return 0
+	case t.Open():
+		return 1
+	}
+	return 2
+}
+
+// openFor says how long a transaction has been open, or "".
+func openFor(t diagnose.Transaction) string {
+	if t.Since.IsZero() {
+		return ""
+	}
+	return max(time.Since(t.Since), 0).Round(time.Second).String()
+}
+
+func txnListCommand(c *connect.Flags) *cobra.Command {
+	var open, hanging bool
+	list := cmdline.WithJSON(&cobra.Command{
+		Use:   "list",
+		Short: "List transactional ids, and find transactions that hang",
+		Long: `Lists the transactional ids with their latest transaction, and the transactions that are
+open in partitions without a coordinator. HELD BACK is the number of offsets that
+consumers with read_committed cannot read yet.`,
+		Example: `  gracchus txn list
+  gracchus txn list --hanging --json`,
+		Args: cmdline.Exactly(0, ""),
+		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, _ []string) error {
+			found, err := readTransactions(ctx, cl)
+			found = slices.DeleteFunc(found, func(t diagnose.Transaction) bool {
+				return open && !t.Open() || hanging && t.State != diagnose.Hanging && t.State != diagnose.UnknownOwner
+			})
+			warnOfDoubts(cmd, found)
+			table := output.NewTable(cmd.OutOrStdout(), "TRANSACTIONAL ID", "PRODUCER", "STATE", "OPEN FOR", "PARTITIONS", "HELD BACK")
+			for _, t := range found {
+				table.Add(t.ID, t.ProducerID, t.State, openFor(t), len(t.Partitions), t.HeldBack())
+			}
+			return errors.Join(err, cmdline.PrintResult(cmd, showTransactions(found), table.Print))
+		}),
+	})
+	list.Flags().BoolVar(&open, "open", false, "only transactions that are open")
+	list.Flags().BoolVar(&hanging, "hanging", false, "only transactions in the states Hanging and Unknown")
+	return list
+}
+
+func warnOfDoubts(cmd *cobra.Command, list []diagnose.Transaction) {
+	if i := slices.IndexFunc(list, func(t diagnose.Transaction) bool { return t.Doubt != "" }); i >= 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: the state of producer %d is unknown: %s\n", list[i].ProducerID, output.Printable(list[i].Doubt))
+	}
+}
+
+// txnSelection says which transactions a command is about.
+type txnSelection struct {
+	ids       []string
+	producers []int64
+}
+
+func (s *txnSelection) add(cmd *cobra.Command, c *connect.Flags) {
+	cmd.Flags().Int64SliceVar(&s.producers, "producer-id", nil, "the transaction of the producer with this `id`; may be repeated")
+	cmd.ValidArgsFunction = c.Complete(0, func(ctx context.Context, cl connect.Cluster) ([]string, error) {
+		listed, err := cl.Admin.ListTransactions(ctx, nil, nil)
+		return listed.TransactionalIDs(), err
+	})
+}
+
+func (s *txnSelection) empty() bool { return len(s.ids)+len(s.producers) == 0 }
+
+// of returns the selected transactions, and an error for each name without one.
+func (s *txnSelection) of(all []diagnose.Transaction) (selected []diagnose.Transaction, err error) {
+	for _, t := range all {
+		if t.ID != "" && slices.Contains(s.ids, t.ID) || slices.Contains(s.producers, t.ProducerID) {
+			selected = append(selected, t)
+		}
+	}
+	for _, id := range s.ids {
+		if !slices.ContainsFunc(selected, func(t diagnose.Transaction) bool { return t.ID == id }) {
+			hint := ""
+			if _, notNumber := strconv.ParseInt(id, 10, 64); notNumber == nil {
+				hint = "; for a producer, write --producer-id " + id
+			}
+			err = errors.Join(err, &explain.Error{Text: fmt.Sprintf("there is no transactional id %s that this user may see%s", id, hint), Err: kerr.TransactionalIDNotFound})
+		}
+	}
+	for _, id := range s.producers {
+		if !slices.ContainsFunc(selected, func(t diagnose.Transaction) bool { return t.ProducerID == id }) {
+			err = errors.Join(err, &explain.Error{Text: fmt.Sprintf("there is no transaction of producer %d", id), Err: kerr.TransactionalIDNotFound})
+		}
+	}
+	return selected, err
+}
+
+func txnDescribeCommand(c *connect.Flags) *cobra.Command {
+	var selection txnSelection
+	describe := cmdline.WithJSON(&cobra.Command{
+		Use:   "describe (TRANSACTIONAL-ID... | --producer-id ID)",
+		Short: "Show a transaction with its partitions, and where consumers wait",
+		Example: `  gracchus txn describe billing-1
+  gracchus txn describe --producer-id 4017`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			selection.ids = args
+			if selection.empty() {
+				return exit.Usagef("%s needs a transactional id or --producer-id; gracchus txn list shows them", cmd.CommandPath())
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				all, incomplete := readTransactions(ctx, cl)
+				found, missing := selection.of(all)
+				warnOfDoubts(cmd, found)
+				err := cmdline.PrintResult(cmd, showTransactions(found), func() error { return printTransactions(cmd, found) })
+				return errors.Join(cmp.Or(incomplete, missing), err)
+			})
+		},
+	})
+	selection.add(describe, c)
+	return describe
+}
+
+func printTransactions(cmd *cobra.Command, list []diagnose.Transaction) error {
+	table := output.NewTable(cmd.OutOrStdout(), "TRANSACTIONAL ID", "PRODUCER", "STATE", "TOPIC", "PARTITION", "FIRST OFFSET", "HELD BACK")
+	for _, t := range list {
+		if table.Width > 0 {
+			fmt.Fprintln(cmd.OutOrStdout(), output.Printable(transactionSummary(t)))
+		}
+		if len(t.Partitions) == 0 {
+			table.Add(t.ID, t.ProducerID, t.State, "", "", "", 0)
+		}
+		for _, p := range t.Partitions {
+			table.Add(t.ID, t.ProducerID, t.State, p.Topic, p.Partition, output.Known(p.FirstOffset), p.HeldBack())
+		}
+	}
+	return table.Print()
+}
+
+// transactionSummary is the line above the table on a terminal.
+func transactionSummary(t diagnose.Transaction) string {
+	text := fmt.Sprintf("%s is in the state %s, in epoch %d", transactionName(t), t.State, t.Epoch)
+	if t.Coordinator < 0 {
+		return text + "; its last record is " + cmp.Or(openFor(t), "of an unknown time") + " old"
+	}
+	if t.Open() {
+		text += ", open for " + openFor(t)
+	}
+	return fmt.Sprintf("%s; timeout %v, coordinator broker %d", text, t.Timeout, t.Coordinator)
+}
+
+func transactionName(t diagnose.Transaction) string {
+	if t.Coordinator < 0 {
+		return fmt.Sprintf("the transaction of producer %d", t.ProducerID)
+	}
+	return "the transaction of " + t.ID
+}

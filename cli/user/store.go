@@ -1,0 +1,160 @@
+package user
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/security/scram"
+)
+
+// userStore has the users of a cluster. It is [broker.Users], which uses ZooKeeper, or [brokerUsers].
+type userStore interface {
+	Place() (place string, isNew bool)
+	Set(ctx context.Context, name, mechanism, password string, iterations int) (replaced bool, err error)
+	Delete(ctx context.Context, name, mechanism string) (deleted []string, err error)
+	All(ctx context.Context) ([]broker.User, error)
+}
+
+// userFlags say where the users are.
+type userFlags struct {
+	connection *connect.Flags
+	overrides  []string
+	settings   *config.Settings // set by load; nil if the command asks brokers
+}
+
+func (f *userFlags) add(cmd *cobra.Command) {
+	cmdline.AddOverrides(cmd, &f.overrides)
+	cmdline.WithJSON(cmd)
+}
+
+// load decides where the users are. Only flags select brokers: without them, the commands have always used ZooKeeper.
+func (f *userFlags) load(cmd *cobra.Command, file string) (err error) {
+	local := file != "" || len(f.overrides) > 0
+	if cmd.Flags().Changed("bootstrap-server") || cmd.Flags().Changed("command-config") {
+		if local {
+			return exit.Usagef("give either --bootstrap-server and --command-config, or a server.properties and --override")
+		}
+		_, err = f.connection.Load()
+		return err
+	}
+	if !local && os.Getenv(connect.ServersVariable) != "" {
+		fmt.Fprintf(cmd.ErrOrStderr(), "warning: this uses the broker in this folder. For the cluster of $%[1]s, add --bootstrap-server \"$%[1]s\".\n", connect.ServersVariable)
+	}
+	f.settings, _, err = config.Load(file, f.overrides)
+	return err
+}
+
+// with opens the users of the cluster, calls do and closes them.
+func (f *userFlags) with(cmd *cobra.Command, create bool, do func(context.Context, userStore) error) error {
+	if f.settings == nil {
+		return f.connection.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+			return do(ctx, brokerUsers{cl.Admin, f.connection})
+		})
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), time.Minute)
+	defer cancel()
+	users, err := broker.OpenUsers(ctx, f.settings, create, cmdline.ErrorLog())
+	if err != nil {
+		return err
+	}
+	return errors.Join(do(ctx, users), users.Close(context.WithoutCancel(ctx)))
+}
+
+// brokerUsers changes users by requests to the brokers. The password itself is not sent.
+type brokerUsers struct {
+	admin      *kadm.Client
+	connection *connect.Flags
+}
+
+func (b brokerUsers) Place() (place string, isNew bool) {
+	if cfg, err := b.connection.Load(); err == nil {
+		return "the cluster of " + cfg.Servers[0], false
+	}
+	return "the cluster", false
+}
+
+func (b brokerUsers) Set(ctx context.Context, name, mechanism, password string, iterations int) (replaced bool, err error) {
+	m, err := scram.ParseMechanism(mechanism)
+	switch {
+	case err != nil:
+		return false, err
+	case name == "":
+		return false, exit.Usagef("the user needs a name")
+	case iterations < scram.MinIterations || iterations > scram.MaxIterations:
+		return false, exit.Usagef("%d iterations are not accepted: %d to %d are", iterations, scram.MinIterations, scram.MaxIterations)
+	}
+	present, err := b.mechanisms(ctx, name)
+	if err != nil {
+		return false, err
+	}
+	set := kadm.UpsertSCRAM{User: name, Mechanism: kadm.ScramMechanism(m), Iterations: int32(iterations), Password: password}
+	altered, err := b.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{set})
+	return slices.Contains(present, m), explain.For(cmp.Or(err, altered[name].Err), altered[name].ErrMessage, "user %s", name)
+}
+
+func (b brokerUsers) Delete(ctx context.Context, name, mechanism string) (deleted []string, err error) {
+	doomed, err := b.mechanisms(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if mechanism != "" {
+		only, err := scram.ParseMechanism(mechanism)
+		if err != nil {
+			return nil, err
+		}
+		doomed = slices.DeleteFunc(doomed, func(m scram.Mechanism) bool { return m != only })
+	}
+	if len(doomed) == 0 {
+		return nil, exit.Errorf(exit.NotFound, "there is no user %s with a password for %s", name, cmp.Or(mechanism, "SCRAM"))
+	}
+	for _, m := range doomed { // one request each, because Kafka with KRaft refuses two changes of a user
+		altered, err := b.admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: kadm.ScramMechanism(m)}}, nil)
+		if err := cmp.Or(err, altered[name].Err); err != nil {
+			return deleted, explain.For(err, altered[name].ErrMessage, "the password of user %s for %s", name, m)
+		}
+		deleted = append(deleted, m.String())
+	}
+	return deleted, nil
+}
+
+// mechanisms returns those for which a user has a password.
+func (b brokerUsers) mechanisms(ctx context.Context, name string) (found []scram.Mechanism, err error) {
+	described, err := b.admin.DescribeUserSCRAMs(ctx, name)
+	if err = cmp.Or(err, described[name].Err); errors.Is(err, kerr.ResourceNotFound) {
+		return nil, nil
+	}
+	for _, c := range described[name].CredInfos {
+		found = append(found, scram.Mechanism(c.Mechanism))
+	}
+	slices.Sort(found)
+	return found, explain.For(err, described[name].ErrMessage, "user %s", name)
+}
+
+func (b brokerUsers) All(ctx context.Context) (users []broker.User, err error) {
+	described, err := b.admin.DescribeUserSCRAMs(ctx)
+	for _, u := range described.Sorted() {
+		if u.Err != nil {
+			users = append(users, broker.User{Name: u.User, Err: explain.For(u.Err, u.ErrMessage, "its passwords")})
+		}
+		slices.SortFunc(u.CredInfos, func(a, b kadm.CredInfo) int { return cmp.Compare(a.Mechanism, b.Mechanism) })
+		for _, c := range u.CredInfos {
+			users = append(users, broker.User{Name: u.User, Mechanism: c.Mechanism.String(), Iterations: int(c.Iterations)})
+		}
+	}
+	return users, explain.For(err, "", "the list of users")
+}

@@ -1,0 +1,266 @@
+// Package user has the command "user", for users that authenticate with SCRAM.
+package user
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/gracchus-mq/gracchus/security/scram"
+)
+
+// Command returns the commands for users that authenticate with SCRAM.
+func Command() *cobra.Command {
+	user := &cobra.Command{
+		Use:   "user",
+		Short: "Add, list and delete users that authenticate with SCRAM",
+		Long: `Adds, lists and deletes users that authenticate with SCRAM.
+
+With --bootstrap-server or --command-config, the commands ask the brokers, from
+any machine. That needs ALTER on the cluster, or DESCRIBE for the list.
+
+Otherwise they use ZooKeeper, and no broker has to run. Give the same
+server.properties and the same --override as to "gracchus start".`,
+		Args: cobra.NoArgs,
+		RunE: func(*cobra.Command, []string) error {
+			return exit.Usagef("say what to do: gracchus user add, gracchus user list or gracchus user delete")
+		},
+	}
+	c := connect.AddFlags(user)
+	user.PersistentFlags().Lookup("bootstrap-server").Usage = "`host:port` of a broker, or several with commas; without it the command uses ZooKeeper"
+	user.AddCommand(userAddCommand(c), userListCommand(c), userDeleteCommand(c))
+	return user
+}
+
+// Listed is a password of "user list --json".
+type Listed struct {
+	Name       string `json:"name"`
+	Mechanism  string `json:"mechanism"`
+	Iterations int    `json:"iterations"`
+	Error      string `json:"error,omitempty"` // why it cannot be read
+}
+
+// Changed is the result of "user add --json" and "user delete --json".
+type Changed struct {
+	Name       string   `json:"name"`
+	Mechanisms []string `json:"mechanisms"`
+	Change     string   `json:"change"` // added, changed or deleted
+}
+
+func userAddCommand(c *connect.Flags) *cobra.Command {
+	flags := userFlags{connection: c}
+	var mechanism, passwordFile string
+	var iterations int
+	add := &cobra.Command{
+		Use:                   "add NAME [server.properties | --bootstrap-server HOST:PORT] [--mechanism SCRAM-SHA-512] [--password-file FILE] [--override name=value]...",
+		DisableFlagsInUseLine: true,
+		Short:                 "Add a user, or give it a new password",
+		Long: `Adds a user that authenticates with SCRAM, or gives it a new password.
+
+The password is asked for, or read from a file or from standard input. It is
+never an argument, because others can read those.
+
+Brokers that authenticate to each other with SCRAM need their user before they start.
+So add it before the first start of the first broker.`,
+		Example: `  gracchus user add admin server.properties
+  gracchus user add alice --bootstrap-server kafka1:9093 --command-config admin.properties
+  gracchus user add alice --mechanism SCRAM-SHA-256 --password-file alice.txt
+  pass show kafka/alice | gracchus user add alice server.properties`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := flags.load(cmd, cmdline.FileArgument(args, 1)); err != nil {
+				return err
+			}
+			m, err := scram.ParseMechanism(mechanism) // before the user types a password
+			if err != nil {
+				return err
+			}
+			password, err := readPassword(cmd, args[0], passwordFile)
+			if err != nil {
+				return err
+			}
+			return flags.with(cmd, true, func(ctx context.Context, users userStore) error {
+				replaced, err := users.Set(ctx, args[0], m.String(), password, iterations)
+				if err != nil {
+					return err
+				}
+				change, verb := "added", "added"
+				if replaced {
+					change, verb = "changed", "changed the password of"
+				}
+				if cmdline.WantsJSON(cmd) {
+					return output.JSON(cmd.OutOrStdout(), Changed{args[0], []string{m.String()}, change})
+				}
+				place, isNew := users.Place()
+				fmt.Fprintf(cmd.OutOrStdout(), "%s user %s for %s in %s\n", verb, output.Printable(args[0]), m, output.Printable(place))
+				if isNew {
+					fmt.Fprintln(cmd.ErrOrStderr(), "This is a new cluster. Start its first broker with the same settings, and in the same directory if log.dirs is relative.")
+				}
+				return nil
+			})
+		},
+	}
+	flags.add(add)
+	add.Flags().StringVar(&mechanism, "mechanism", "SCRAM-SHA-512", "how the user authenticates: SCRAM-SHA-512 or SCRAM-SHA-256")
+	add.Flags().StringVar(&passwordFile, "password-file", "", "read the password from a `file`; - is standard input")
+	add.Flags().IntVar(&iterations, "iterations", 4096, "how often the password is hashed, from 4096 to 16384")
+	return add
+}
+
+func userListCommand(c *connect.Flags) *cobra.Command {
+	flags := userFlags{connection: c}
+	list := &cobra.Command{
+		Use:                   "list [server.properties | --bootstrap-server HOST:PORT] [--override name=value]...",
+		DisableFlagsInUseLine: true,
+		Short:                 "List the users with their mechanisms and iterations",
+		Args:                  cobra.MaximumNArgs(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := flags.load(cmd, cmdline.FileArgument(args, 0)); err != nil {
+				return err
+			}
+			return flags.with(cmd, false, func(ctx context.Context, users userStore) error {
+				all, err := users.All(ctx)
+				if err != nil {
+					return err
+				}
+				var rows [][2]string
+				listed := []Listed{}
+				for _, u := range all {
+					one := Listed{Name: u.Name, Mechanism: u.Mechanism, Iterations: u.Iterations}
+					details := fmt.Sprintf("%s  %d", u.Mechanism, u.Iterations)
+					if u.Err != nil {
+						details, one.Error = u.Err.Error(), u.Err.Error()
+					}
+					rows = append(rows, [2]string{u.Name, details})
+					listed = append(listed, one)
+				}
+				if cmdline.WantsJSON(cmd) {
+					return output.JSON(cmd.OutOrStdout(), listed)
+				}
+				_, err = io.WriteString(cmd.OutOrStdout(), output.AlignPairs("", rows))
+				return err
+			})
+		},
+	}
+	flags.add(list)
+	return list
+}
+
+func userDeleteCommand(c *connect.Flags) *cobra.Command {
+	flags := userFlags{connection: c}
+	var mechanism string
+	remove := &cobra.Command{
+		Use:                   "delete NAME [server.properties | --bootstrap-server HOST:PORT] [--mechanism SCRAM-SHA-512] [--override name=value]...",
+		DisableFlagsInUseLine: true,
+		Short:                 "Delete the passwords of a user",
+		Long: `Deletes the passwords of a user, so that it can no longer authenticate with SCRAM.
+Its quotas and ACLs stay.`,
+		Args: cobra.RangeArgs(1, 2),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := flags.load(cmd, cmdline.FileArgument(args, 1)); err != nil {
+				return err
+			}
+			return flags.with(cmd, false, func(ctx context.Context, users userStore) error {
+				deleted, err := users.Delete(ctx, args[0], mechanism)
+				if err != nil {
+					return err
+				}
+				if cmdline.WantsJSON(cmd) {
+					return output.JSON(cmd.OutOrStdout(), Changed{args[0], deleted, "deleted"})
+				}
+				place, _ := users.Place()
+				fmt.Fprintf(cmd.OutOrStdout(), "deleted user %s for %s in %s\n", output.Printable(args[0]), strings.Join(deleted, " and "), output.Printable(place))
+				return nil
+			})
+		},
+	}
+	flags.add(remove)
+	remove.Flags().StringVar(&mechanism, "mechanism", "", "delete only the password for this mechanism")
+	return remove
+}
+
+// maxPasswordBytes is far more than a password has. A longer file is a mistake.
+const maxPasswordBytes = 64 << 10
+
+// readPassword reads the new password of a user: from a file, from a terminal without showing it, or from
+// standard input.
+func readPassword(cmd *cobra.Command, user, file string) (string, error) {
+	input, isFile := cmd.InOrStdin().(*os.File)
+	if file == "" && isFile && term.IsTerminal(int(input.Fd())) {
+		return askPassword(cmd, user, input)
+	}
+	name, source := "standard input", cmd.InOrStdin()
+	if file != "" && file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return "", fmt.Errorf("read the password: %w", err)
+		}
+		defer f.Close()
+		name, source = file, f
+	}
+	data, err := io.ReadAll(io.LimitReader(source, maxPasswordBytes+1))
+	if err != nil {
+		return "", fmt.Errorf("read the password: %w", err)
+	}
+	password, err := parsePassword(data)
+	if err != nil {
+		return "", fmt.Errorf("%s has no password: %w", name, err)
+	}
+	return password, nil
+}
+
+// parsePassword returns the only line of a file. The file may begin with a byte order mark.
+func parsePassword(data []byte) (string, error) {
+	if len(data) > maxPasswordBytes {
+		return "", fmt.Errorf("it is longer than %d bytes", maxPasswordBytes)
+	}
+	text, err := properties.Text(data)
+	if err != nil {
+		return "", err
+	}
+	line, _ := strings.CutSuffix(text, "\n")
+	line, _ = strings.CutSuffix(line, "\r")
+	switch {
+	case line == "":
+		return "", errors.New("it is empty")
+	case strings.ContainsAny(line, "\r\n"):
+		return "", errors.New("it has more than one line")
+	}
+	return line, nil
+}
+
+func askPassword(cmd *cobra.Command, user string, terminal *os.File) (string, error) {
+	ask := func(prompt string) ([]byte, error) {
+		fmt.Fprint(cmd.ErrOrStderr(), prompt)
+		typed, err := term.ReadPassword(int(terminal.Fd()))
+		fmt.Fprintln(cmd.ErrOrStderr())
+		return typed, err
+	}
+	first, err := ask("New password of " + output.Printable(user) + ": ")
+	if err != nil {
+		return "", fmt.Errorf("read the password: %w", err)
+	}
+	if len(first) == 0 {
+		return "", errors.New("the password is empty")
+	}
+	again, err := ask("The same again: ")
+	if err != nil {
+		return "", fmt.Errorf("read the password: %w", err)
+	}
+	if !bytes.Equal(first, again) {
+		return "", errors.New("the two passwords are different; nothing has changed")
+	}
+	return string(first), nil
+}
