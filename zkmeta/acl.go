@@ -3,6 +3,7 @@ package zkmeta
 import (
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/security"
@@ -66,55 +67,32 @@ func DecodeACLs(p acl.Pattern, data []byte) ([]acl.Entry, error) {
 	if len(data) == 0 {
 		return nil, nil
 	}
-	entries, err := decodeACLs(data)
-	if err != nil {
-		return nil, malformed(aclPath(p), data, err)
-	}
-	return entries, nil
+	return decode(aclPath(p), data, readACLs)
 }
 
-func decodeACLs(data []byte) ([]acl.Entry, error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return nil, err
-	}
-	if version, err := field[int32](o, "version"); err != nil {
-		return nil, err
-	} else if version != 1 {
-		return nil, fmt.Errorf("unsupported version %d", version)
-	}
-	stored, err := field[[]object](o, "acls")
-	if err != nil {
-		return nil, err
-	}
+func readACLs(r reader) []acl.Entry {
+	r.version(1, 1)
+	stored := field[[]object](r, "acls")
 	entries := make([]acl.Entry, 0, len(stored))
 	seen := make(map[acl.Entry]bool, len(stored))
 	for _, o := range stored {
-		e, err := decodeACL(o)
-		if err != nil {
-			return nil, err
-		}
-		if !seen[e] {
+		if e := readACL(r.nested(o)); !seen[e] {
 			seen[e] = true
 			entries = append(entries, e)
 		}
 	}
-	return entries, nil
+	return entries
 }
 
-func decodeACL(o object) (e acl.Entry, err error) {
-	var principal, permission, operation string
-	for _, f := range []struct {
-		name string
-		into *string
-	}{{"principal", &principal}, {"permissionType", &permission}, {"operation", &operation}, {"host", &e.Host}} {
-		if *f.into, err = field[string](o, f.name); err != nil {
-			return e, err
-		}
-	}
-	e.Permission, e.Operation = acl.ParsePermission(permission), acl.ParseOperation(operation)
-	e.Principal, err = ParseACLPrincipal(principal)
-	return e, err
+func readACL(r reader) (e acl.Entry) {
+	name := field[string](r, "principal")
+	e.Permission = acl.ParsePermission(field[string](r, "permissionType"))
+	e.Operation = acl.ParseOperation(field[string](r, "operation"))
+	e.Host = field[string](r, "host")
+	principal, err := ParseACLPrincipal(name)
+	r.fail(err)
+	e.Principal = principal
+	return e
 }
 
 // ParseACLPrincipal parses the principal of an ACL. Unlike security.ParsePrincipal, it accepts an
@@ -158,7 +136,7 @@ func DecodeACLChange(kind acl.PatternKind, data []byte) (p acl.Pattern, err erro
 	if kind == acl.Literal {
 		p, err = decodeLiteralChange(string(data))
 	} else {
-		p, err = decodeExtendedChange(data)
+		p, err = readObject(data, readExtendedChange)
 	}
 	if err == nil && (p.Type < acl.Topic || p.Kind != kind) {
 		err = errors.New("unknown type")
@@ -178,22 +156,11 @@ func decodeLiteralChange(text string) (acl.Pattern, error) {
 	return acl.Pattern{Type: acl.ParseResourceType(kind), Kind: acl.Literal, Name: name}, nil
 }
 
-func decodeExtendedChange(data []byte) (p acl.Pattern, err error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return p, err
+func readExtendedChange(r reader) acl.Pattern {
+	r.version(math.MinInt32, 1)
+	return acl.Pattern{
+		Type: acl.ParseResourceType(field[string](r, "resourceType")),
+		Name: field[string](r, "name"),
+		Kind: acl.ParsePatternKind(field[string](r, "patternType")),
 	}
-	if version, err := field[int32](o, "version"); err != nil {
-		return p, err
-	} else if version > 1 {
-		return p, fmt.Errorf("unsupported version %d", version)
-	}
-	var kind, pattern string
-	if kind, err = field[string](o, "resourceType"); err == nil {
-		if p.Name, err = field[string](o, "name"); err == nil {
-			pattern, err = field[string](o, "patternType")
-		}
-	}
-	p.Type, p.Kind = acl.ParseResourceType(kind), acl.ParsePatternKind(pattern)
-	return p, err
 }

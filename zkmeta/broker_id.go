@@ -3,6 +3,7 @@ package zkmeta
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"regexp"
 	"strconv"
@@ -143,69 +144,28 @@ func (r BrokerRegistration) Encode() ([]byte, error) {
 // requires what Kafka's reader requires: version, jmx_port, and a security protocol for
 // each endpoint. The error is a *MalformedError.
 func DecodeBrokerRegistration(id int32, data []byte) (BrokerRegistration, error) {
-	r, err := decodeRegistration(id, data)
-	if err != nil {
-		return BrokerRegistration{}, malformed(BrokerIDPath(id), data, err)
-	}
-	return r, nil
+	return decode(BrokerIDPath(id), data, func(r reader) BrokerRegistration {
+		version := r.version(1, math.MaxInt32)
+		b := BrokerRegistration{ID: id, TimestampMS: r.timestamp()}
+		b.JMXPort = field[int32](r, "jmx_port")
+		b.Rack = fieldOr(r, "rack", "")
+		b.EmptyRack = b.Rack == "" && r.has("rack")
+		b.Features = readFeatureRanges(r)
+		if version == 1 {
+			b.Endpoints = []Endpoint{{Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT", Host: field[string](r, "host"), Port: field[int32](r, "port")}}
+		} else {
+			b.Endpoints = readEndpoints(r)
+		}
+		return b
+	})
 }
 
-func decodeRegistration(id int32, data []byte) (r BrokerRegistration, err error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return r, err
-	}
-	version, err := field[int32](o, "version")
-	if err != nil {
-		return r, err
-	}
-	if version < 1 {
-		return r, fmt.Errorf("unsupported version %d", version)
-	}
-	r.ID = id
-	if r.JMXPort, err = field[int32](o, "jmx_port"); err != nil {
-		return r, err
-	}
-	if r.Rack, err = fieldOr(o, "rack", ""); err != nil {
-		return r, err
-	}
-	r.EmptyRack = r.Rack == "" && o.has("rack")
-	if r.Features, err = decodeFeatureRanges(o); err != nil {
-		return r, err
-	}
-	if text, err := fieldOr(o, "timestamp", ""); err == nil {
-		r.TimestampMS, _ = strconv.ParseInt(text, 10, 64)
-	}
-	if version == 1 {
-		e := Endpoint{Listener: "PLAINTEXT", SecurityProtocol: "PLAINTEXT"}
-		if e.Host, err = field[string](o, "host"); err != nil {
-			return r, err
-		}
-		if e.Port, err = field[int32](o, "port"); err != nil {
-			return r, err
-		}
-		r.Endpoints = []Endpoint{e}
-		return r, nil
-	}
-	r.Endpoints, err = decodeEndpoints(o)
-	return r, err
-}
-
-func decodeEndpoints(o object) ([]Endpoint, error) {
-	texts, err := field[[]string](o, "endpoints")
-	if err != nil {
-		return nil, err
-	}
-	protocols, err := fieldOr[map[string]string](o, "listener_security_protocol_map", nil)
-	if err != nil {
-		return nil, err
-	}
-	var endpoints []Endpoint
+func readEndpoints(r reader) (endpoints []Endpoint) {
+	texts := field[[]string](r, "endpoints")
+	protocols := fieldOr[map[string]string](r, "listener_security_protocol_map", nil)
 	for _, text := range texts {
 		e, err := parseEndpoint(text)
-		if err != nil {
-			return nil, err
-		}
+		r.fail(err)
 		if protocols == nil {
 			// Before version 4 the listener name was the security protocol.
 			e.SecurityProtocol = e.Listener
@@ -213,11 +173,11 @@ func decodeEndpoints(o object) ([]Endpoint, error) {
 			e.SecurityProtocol = strings.ToUpper(protocols[e.Listener])
 		}
 		if !validSecurityProtocol(e.SecurityProtocol) {
-			return nil, fmt.Errorf("no security protocol for listener %s", e.Listener)
+			r.failf("no security protocol for listener %s", e.Listener)
 		}
 		endpoints = append(endpoints, e)
 	}
-	return endpoints, nil
+	return endpoints
 }
 
 // parseEndpoint reads "NAME://host:port". The host may be empty. An IPv6 address may be
@@ -237,19 +197,19 @@ func parseEndpoint(text string) (Endpoint, error) {
 	return Endpoint{Listener: strings.ToUpper(name), Host: host, Port: int32(port)}, nil
 }
 
-func decodeFeatureRanges(o object) (map[string]FeatureRange, error) {
-	raw, err := fieldOr[map[string]map[string]int16](o, "features", nil)
-	if err != nil || len(raw) == 0 {
-		return nil, err
+func readFeatureRanges(r reader) map[string]FeatureRange {
+	raw := fieldOr[map[string]map[string]int16](r, "features", nil)
+	if len(raw) == 0 {
+		return nil
 	}
 	features := make(map[string]FeatureRange, len(raw))
 	for name, f := range raw {
 		lowest, ok := f["min_version"]
 		highest, ok2 := f["max_version"]
 		if !ok || !ok2 {
-			return nil, fmt.Errorf("feature %q needs min_version and max_version", name)
+			r.failf("feature %q needs min_version and max_version", name)
 		}
 		features[name] = FeatureRange{Min: lowest, Max: highest}
 	}
-	return features, nil
+	return features
 }

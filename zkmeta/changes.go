@@ -24,13 +24,7 @@ type ChangesNode struct {
 
 // notify creates a notification. If the response is lost there may be two, which is harmless.
 func (z tree) notify(ctx context.Context, node ChangesNode, data []byte) error {
-	create := session.Create(node.Path+"/"+node.Prefix, data, session.PersistentSequential)
-	_, err := z.do1(ctx, create)
-	if errors.Is(err, session.ErrNoNode) {
-		if err = z.ensurePath(ctx, node.Path); err == nil {
-			_, err = z.do1(ctx, create)
-		}
-	}
+	_, err := z.doCreating(ctx, node.Path, session.Create(node.Path+"/"+node.Prefix, data, session.PersistentSequential))
 	return err
 }
 
@@ -119,12 +113,7 @@ func (n *Changes) readByNumber(ctx context.Context, w *session.Watch) (found New
 
 // readByList lists the children, reads the new notifications, and forgets the deleted ones.
 func (n *Changes) readByList(ctx context.Context, w *session.Watch) (NewChanges, error) {
-	r, err := n.tree.do1(ctx, session.Children(n.node.Path, w))
-	if errors.Is(err, session.ErrNoNode) {
-		if err = n.tree.ensurePath(ctx, n.node.Path); err == nil {
-			r, err = n.tree.do1(ctx, session.Children(n.node.Path, w))
-		}
-	}
+	r, err := n.tree.doCreating(ctx, n.node.Path, session.Children(n.node.Path, w))
 	if err != nil {
 		return NewChanges{}, err
 	}

@@ -30,16 +30,11 @@ func EncodeClusterID(id string) ([]byte, error) {
 
 // DecodeClusterID reads the node's data. The error is a *MalformedError.
 func DecodeClusterID(data []byte) (string, error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return "", malformed(ClusterIDPath, data, err)
-	}
-	id, err := field[string](o, "id")
-	if err == nil && id == "" {
-		err = errors.New("the id is empty")
-	}
-	if err != nil {
-		return "", malformed(ClusterIDPath, data, err)
-	}
-	return id, nil
+	return decode(ClusterIDPath, data, func(r reader) string {
+		id := field[string](r, "id")
+		if id == "" {
+			r.failf("the id is empty")
+		}
+		return id
+	})
 }

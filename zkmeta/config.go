@@ -133,24 +133,14 @@ func decodeConfig(data []byte) (map[string]string, error) {
 	if len(data) == 0 {
 		return values, nil
 	}
-	o, err := decodeObject(data)
-	if err != nil {
-		return nil, err
-	}
-	if !o.has("config") {
-		if err := o.onlyKeys("version", "config"); err != nil {
-			return nil, fmt.Errorf(`"config" is missing, and there is an %w`, err)
+	return readObject(data, func(r reader) map[string]string {
+		if err := r.onlyKeys("version", "config"); err != nil && !r.has("config") {
+			r.failf(`"config" is missing, and there is an %w`, err)
 		}
-		return values, nil
-	}
-	config, err := field[object](o, "config")
-	if err != nil {
-		return nil, err
-	}
-	for name := range config {
-		if values[name], err = config.scalar(name); err != nil {
-			return nil, err
+		config := r.nested(fieldOr[object](r, "config", nil))
+		for name := range config.object {
+			values[name] = config.scalar(name)
 		}
-	}
-	return values, nil
+		return values
+	})
 }

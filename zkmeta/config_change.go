@@ -57,42 +57,19 @@ func EncodeConfigChange(entity ConfigEntity) ([]byte, error) {
 // DecodeConfigChange reads a notification of version 2 or 1. Version 1 supports only topics
 // and clients. The error is a *MalformedError; the caller skips such a notification.
 func DecodeConfigChange(data []byte) (ConfigEntity, error) {
-	e, err := decodeConfigChange(data)
-	if err != nil {
-		return ConfigEntity{}, malformed(ConfigChangesPath+"/"+ConfigChanges.Prefix, data, err)
-	}
-	return e, nil
-}
-
-func decodeConfigChange(data []byte) (e ConfigEntity, err error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return e, err
-	}
-	version, err := field[int32](o, "version")
-	if err != nil {
-		return e, err
-	}
-	switch version {
-	case 1:
-		kind, err := field[string](o, "entity_type")
-		if err != nil {
-			return e, err
+	return decode(ConfigChangesPath+"/"+ConfigChanges.Prefix, data, func(r reader) ConfigEntity {
+		var path string
+		if r.version(1, 2) == 1 {
+			kind := field[string](r, "entity_type")
+			if kind != string(TopicEntities) && kind != string(ClientEntities) {
+				r.failf("entity_type %q in a notification of version 1", kind)
+			}
+			path = kind + "/" + field[string](r, "entity_name")
+		} else {
+			path = field[string](r, "entity_path")
 		}
-		if kind != string(TopicEntities) && kind != string(ClientEntities) {
-			return e, fmt.Errorf("entity_type %q in a notification of version 1", kind)
-		}
-		name, err := field[string](o, "entity_name")
-		if err != nil {
-			return e, err
-		}
-		return ParseConfigEntity(kind + "/" + name)
-	case 2:
-		path, err := field[string](o, "entity_path")
-		if err != nil {
-			return e, err
-		}
-		return ParseConfigEntity(path)
-	}
-	return e, fmt.Errorf("unsupported version %d", version)
+		entity, err := ParseConfigEntity(path)
+		r.fail(err)
+		return entity
+	})
 }

@@ -49,21 +49,14 @@ func (c ControllerRegistration) Encode() ([]byte, error) {
 
 // DecodeController reads the data of /controller. Version 1 (before Kafka 3.4) has no KRaft
 // epoch. The error is a *MalformedError.
-func DecodeController(data []byte) (c ControllerRegistration, err error) {
-	o, err := decodeObject(data)
-	if err == nil {
-		c.BrokerID, err = field[int32](o, "brokerid")
-	}
-	if err == nil {
-		c.KRaftEpoch, err = fieldOr[int32](o, "kraftControllerEpoch", -1)
-	}
-	if err != nil {
-		return ControllerRegistration{}, malformed(ControllerPath, data, err)
-	}
-	if text, err := fieldOr(o, "timestamp", ""); err == nil {
-		c.TimestampMS, _ = strconv.ParseInt(text, 10, 64)
-	}
-	return c, nil
+func DecodeController(data []byte) (ControllerRegistration, error) {
+	return decode(ControllerPath, data, func(r reader) ControllerRegistration {
+		return ControllerRegistration{
+			BrokerID:    field[int32](r, "brokerid"),
+			TimestampMS: r.timestamp(),
+			KRaftEpoch:  fieldOr[int32](r, "kraftControllerEpoch", -1),
+		}
+	})
 }
 
 // EncodeControllerEpoch returns the data of /controller_epoch: a decimal number.

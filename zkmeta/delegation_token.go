@@ -52,78 +52,42 @@ func (t DelegationToken) Encode() ([]byte, error) {
 // DecodeDelegationToken reads the data of a token's node in the versions 1 to 3. The error is
 // a *MalformedError.
 func DecodeDelegationToken(id string, data []byte) (DelegationToken, error) {
-	t, err := decodeDelegationToken(data)
-	if err == nil && t.ID != id {
-		err = fmt.Errorf("tokenId is %q", t.ID)
-	}
-	if err != nil {
-		return DelegationToken{}, malformed(delegationTokensPath+"/"+id, data, err)
-	}
-	return t, nil
+	return decode(delegationTokensPath+"/"+id, data, func(r reader) DelegationToken {
+		t := readDelegationToken(r)
+		if t.ID != id {
+			r.failf("tokenId is %q", t.ID)
+		}
+		return t
+	})
 }
 
-func decodeDelegationToken(data []byte) (t DelegationToken, err error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return t, err
-	}
-	version, err := field[int32](o, "version")
-	if err != nil {
-		return t, err
-	}
-	if version < 1 || version > 3 {
-		return t, fmt.Errorf("unsupported version %d", version)
-	}
-	if t.ID, err = field[string](o, "tokenId"); err != nil {
-		return t, err
-	}
-	if t.Owner, err = o.principal("owner"); err != nil {
-		return t, err
-	}
+func readDelegationToken(r reader) (t DelegationToken) {
+	version := r.version(1, 3)
+	t.ID = field[string](r, "tokenId")
+	t.Owner = r.principal("owner", field[string](r, "owner"))
 	t.Requester = t.Owner
 	if version >= 3 {
-		if t.Requester, err = o.principal("tokenRequester"); err != nil {
-			return t, err
-		}
+		t.Requester = r.principal("tokenRequester", field[string](r, "tokenRequester"))
 	}
-	renewers, err := field[[]string](o, "renewers")
-	if err != nil {
-		return t, err
+	for _, renewer := range field[[]string](r, "renewers") {
+		t.Renewers = append(t.Renewers, r.principal("renewers", renewer))
 	}
-	for _, text := range renewers {
-		r, err := decodePrincipal(text)
-		if err != nil {
-			return t, fmt.Errorf(`"renewers": %w`, err)
-		}
-		t.Renewers = append(t.Renewers, r)
-	}
-	for key, ms := range map[string]*int64{"issueTimestamp": &t.IssuedMS, "maxTimestamp": &t.MaxMS, "expiryTimestamp": &t.ExpiresMS} {
-		if *ms, err = field[int64](o, key); err != nil {
-			return t, err
-		}
-	}
-	return t, nil
+	t.IssuedMS = field[int64](r, "issueTimestamp")
+	t.MaxMS = field[int64](r, "maxTimestamp")
+	t.ExpiresMS = field[int64](r, "expiryTimestamp")
+	return t
 }
 
-// principal decodes a key whose value is a principal, encoded like the name of an entity.
-func (o object) principal(key string) (security.Principal, error) {
-	text, err := field[string](o, key)
-	if err != nil {
-		return security.Principal{}, err
+// principal decodes a principal in the value of a key. It is encoded like the name of an entity.
+func (r reader) principal(key, encoded string) (p security.Principal) {
+	name, err := DecodeEntityName(encoded)
+	if err == nil {
+		p, err = security.ParsePrincipal(name)
 	}
-	p, err := decodePrincipal(text)
 	if err != nil {
-		return security.Principal{}, fmt.Errorf("%q: %w", key, err)
+		r.failf("%q: %w", key, err)
 	}
-	return p, nil
-}
-
-func decodePrincipal(text string) (security.Principal, error) {
-	name, err := DecodeEntityName(text)
-	if err != nil {
-		return security.Principal{}, err
-	}
-	return security.ParsePrincipal(name)
+	return p
 }
 
 // StoredToken is a delegation token as it was read. After an error it has only its id.
@@ -152,10 +116,7 @@ func (s *Tokens) IDs(ctx context.Context) ([]string, error) {
 
 // Get reads delegation tokens. Results are in the order of ids.
 func (s *Tokens) Get(ctx context.Context, ids []string) ([]StoredToken, error) {
-	paths := make([]string, len(ids))
-	for i, id := range ids {
-		paths[i] = delegationTokensPath + "/" + id
-	}
+	paths := pathsBelow(delegationTokensPath, ids)
 	tokens := make([]StoredToken, len(ids))
 	for i, r := range s.getAll(ctx, paths, nil) {
 		t := &tokens[i]

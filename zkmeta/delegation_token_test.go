@@ -44,7 +44,7 @@ func TestDelegationTokenData(t *testing.T) {
 
 func FuzzDelegationToken(f *testing.F) {
 	seed(f, under(delegationTokensPath+"/"), exampleTokenData)
-	decode := func(data []byte) (DelegationToken, error) { return decodeDelegationToken(data) }
+	decode := func(data []byte) (DelegationToken, error) { return readObject(data, readDelegationToken) }
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if token, err := decode(data); err == nil {
 			roundTrip(t, token, DelegationToken.Encode, decode)

@@ -1,6 +1,7 @@
 package zkmeta
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 )
@@ -68,52 +69,32 @@ func (f Feature) Encode() ([]byte, error) {
 
 // DecodeFeature reads the node's data and makes the same checks as Kafka. The error is a
 // *MalformedError.
-func DecodeFeature(data []byte) (Feature, error) {
-	f, err := decodeFeature(data)
-	if err != nil {
-		return Feature{}, malformed(FeaturePath, data, err)
-	}
-	return f, nil
-}
+func DecodeFeature(data []byte) (Feature, error) { return decode(FeaturePath, data, readFeature) }
 
-func decodeFeature(data []byte) (f Feature, err error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return f, err
-	}
-	if f.Version, err = field[int32](o, "version"); err != nil {
-		return f, err
-	}
-	if f.Version != 1 && f.Version != 2 {
-		return f, fmt.Errorf("unsupported version %d", f.Version)
-	}
-	status, err := field[int32](o, "status")
-	if err != nil {
-		return f, err
-	}
+func readFeature(r reader) (f Feature) {
+	f.Version = r.version(1, 2)
+	status := field[int32](r, "status")
 	if status != 0 && status != 1 {
-		return f, fmt.Errorf("unknown status %d", status)
+		r.failf("unknown status %d", status)
 	}
 	f.Enabled = status == 1
-	levels, err := field[map[string]map[string]int16](o, "features")
-	if err != nil {
-		return f, err
-	}
+	levels := field[map[string]map[string]int16](r, "features")
 	f.Features = make(map[string]int16, len(levels))
 	for name, level := range levels {
 		highest, ok := level["max_version_level"]
 		if !ok || highest < 1 {
-			return f, fmt.Errorf("feature %q needs a max_version_level of at least 1", name)
+			r.failf("feature %q needs a max_version_level of at least 1", name)
 		}
 		lowest, ok := level["min_version_level"]
 		if f.Version == 1 && (!ok || lowest < 1 || lowest > highest) {
-			return f, fmt.Errorf("feature %q needs a min_version_level between 1 and %d", name, highest)
+			r.failf("feature %q needs a min_version_level between 1 and %d", name, highest)
 		}
 		f.Features[name] = highest
 	}
 	// Kafka accepts anything in this member, so what cannot be read means no features.
-	if own, err := fieldOr[map[string]int16](o, "gracchus", nil); err == nil && len(own) > 0 {
+	var own map[string]int16
+	if json.Unmarshal(r.object["gracchus"], &own) == nil && len(own) > 0 {
 		f.Gracchus = own
 	}
-	return f, nil
+	return f
 }

@@ -15,9 +15,5 @@ func EncodeISRChange(partitions []protocol.TopicPartition) ([]byte, error) {
 
 // DecodeISRChange reads a notification. The error is a *MalformedError.
 func DecodeISRChange(data []byte) ([]protocol.TopicPartition, error) {
-	partitions, err := decodePartitionList(data)
-	if err != nil {
-		return nil, malformed(ISRChangesPath+"/"+isrChangePrefix, data, err)
-	}
-	return partitions, nil
+	return decode(ISRChangesPath+"/"+isrChangePrefix, data, readPartitionList)
 }

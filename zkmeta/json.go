@@ -5,7 +5,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // errNoData is returned for a znode that must contain a JSON object and has missing or
@@ -42,36 +45,124 @@ func (o object) has(key string) bool {
 	return ok && !bytes.Equal(raw, []byte("null"))
 }
 
-// field decodes the required key into T.
-func field[T any](o object, key string) (T, error) {
-	var v T
-	if !o.has(key) {
-		return v, fmt.Errorf("%q is missing", key)
-	}
-	if err := json.Unmarshal(o[key], &v); err != nil {
-		return v, fmt.Errorf("%q: %w", key, err)
+// reader reads the members of an object. It keeps the first error, and returns zero values from then
+// on. So a decoder checks for errors only once, at its end.
+type reader struct {
+	object
+	err *error // shared with the readers of nested objects
+}
+
+// decode calls read with the JSON object in the data of a node. The error is a *MalformedError.
+func decode[T any](path string, data []byte, read func(reader) T) (T, error) {
+	v, err := readObject(data, read)
+	if err != nil {
+		return v, malformed(path, data, err)
 	}
 	return v, nil
 }
 
-// fieldOr decodes key into T, or returns fallback if the key is missing or null.
-func fieldOr[T any](o object, key string, fallback T) (T, error) {
-	if !o.has(key) {
-		return fallback, nil
+// readObject is like decode, and returns the plain error.
+func readObject[T any](data []byte, read func(reader) T) (zero T, err error) {
+	o, err := decodeObject(data)
+	if err != nil {
+		return zero, err
 	}
-	return field[T](o, key)
+	if v := read(reader{o, &err}); err == nil {
+		return v, nil
+	}
+	return zero, err
+}
+
+// nested returns a reader for an object inside this one.
+func (r reader) nested(o object) reader { return reader{o, r.err} }
+
+// fail keeps err if it is the first error. err may be nil.
+func (r reader) fail(err error) {
+	if *r.err == nil {
+		*r.err = err
+	}
+}
+
+func (r reader) failf(format string, args ...any) { r.fail(fmt.Errorf(format, args...)) }
+
+// field decodes the required key into T.
+func field[T any](r reader, key string) (v T) {
+	if *r.err != nil {
+		return v
+	}
+	if !r.has(key) {
+		r.failf("%q is missing", key)
+	} else if err := json.Unmarshal(r.object[key], &v); err != nil {
+		r.failf("%q: %w", key, err)
+	}
+	return v
+}
+
+// fieldOr decodes key into T, or returns fallback if the key is missing or null.
+func fieldOr[T any](r reader, key string, fallback T) T {
+	if !r.has(key) {
+		return fallback
+	}
+	return field[T](r, key)
+}
+
+// version decodes the key "version", which must be in a range.
+func (r reader) version(lowest, highest int32) int32 {
+	version := field[int32](r, "version")
+	if version < lowest || version > highest {
+		r.failf("unsupported version %d", version)
+	}
+	return version
+}
+
+// timestamp decodes the key "timestamp", a number in a string. It ignores errors, because nothing
+// depends on the value.
+func (r reader) timestamp() int64 {
+	ms, _ := strconv.ParseInt(fieldOr(reader{r.object, new(error)}, "timestamp", ""), 10, 64)
+	return ms
 }
 
 // scalar returns the required key as text. Its value is a string, a number or a boolean.
-func (o object) scalar(key string) (string, error) {
-	switch raw := o[key]; {
-	case !o.has(key), raw[0] == '"':
-		return field[string](o, key)
-	case raw[0] == '{' || raw[0] == '[':
-		return "", fmt.Errorf("%q is not a single value", key)
-	default:
-		return string(raw), nil
+func (r reader) scalar(key string) string {
+	raw := r.object[key]
+	if !r.has(key) || raw[0] == '"' {
+		return field[string](r, key)
 	}
+	if raw[0] == '{' || raw[0] == '[' {
+		r.failf("%q is not a single value", key)
+	}
+	return string(raw)
+}
+
+// ids decodes the required key into a list of ids.
+func (r reader) ids(key string) []int32 {
+	if r.object[key] == nil {
+		r.failf("%q is missing", key)
+	}
+	return r.optionalIDs(key)
+}
+
+// optionalIDs decodes key into a list of ids. The list is nil if the key is missing.
+func (r reader) optionalIDs(key string) []int32 {
+	if r.object[key] == nil {
+		return nil
+	}
+	ids, err := int32s(r.object[key])
+	if err != nil {
+		r.failf("%q: %w", key, err)
+	}
+	return ids
+}
+
+// onlyKeys returns an error if there is a key that is not in allowed. Kafka decodes some
+// nodes that strictly.
+func (o object) onlyKeys(allowed ...string) error {
+	for key := range o {
+		if !slices.Contains(allowed, key) {
+			return fmt.Errorf("unknown key %q", key)
+		}
+	}
+	return nil
 }
 
 // int32s decodes a list of ids. A null in the list is an error: encoding/json would read it
@@ -121,34 +212,6 @@ func plainInt32(number []byte) (n int32, ok bool) {
 	return int32(wide), err == nil
 }
 
-// fieldInt32s decodes the required key into a list of ids.
-func (o object) fieldInt32s(key string) ([]int32, error) {
-	raw, ok := o[key]
-	if !ok {
-		return nil, fmt.Errorf("%q is missing", key)
-	}
-	ids, err := int32s(raw)
-	if err != nil {
-		return nil, fmt.Errorf("%q: %w", key, err)
-	}
-	return ids, nil
-}
-
-// onlyKeys returns an error if there is a key that is not in allowed. Kafka decodes some
-// nodes that strictly.
-func (o object) onlyKeys(allowed ...string) error {
-next:
-	for key := range o {
-		for _, a := range allowed {
-			if key == a {
-				continue next
-			}
-		}
-		return fmt.Errorf("unknown key %q", key)
-	}
-	return nil
-}
-
 // encodeJSON writes v on one line and without HTML escapes. Kafka writes "<default>"
 // without escapes, too.
 func encodeJSON(v any) ([]byte, error) {
@@ -172,11 +235,7 @@ func orEmpty[T any](list []T) []T {
 // malformed returns a *MalformedError with the node's path and the beginning of its data.
 func malformed(path string, data []byte, err error) error {
 	const shown = 256
-	text := string(data)
-	if len(text) > shown {
-		text = text[:shown] + "…"
-	}
-	return &MalformedError{Path: path, Data: text, Err: err}
+	return &MalformedError{Path: path, Data: text.Truncate(string(data), shown), Err: err}
 }
 
 // MalformedError is returned by every decoder for a node whose content cannot be read.

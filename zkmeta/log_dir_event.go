@@ -24,12 +24,5 @@ func EncodeLogDirEvent(brokerID int32) ([]byte, error) {
 // DecodeLogDirEvent returns the broker that created the notification. The error is a
 // *MalformedError.
 func DecodeLogDirEvent(data []byte) (brokerID int32, err error) {
-	o, err := decodeObject(data)
-	if err == nil {
-		brokerID, err = field[int32](o, "broker")
-	}
-	if err != nil {
-		return 0, malformed(LogDirEventsPath+"/"+logDirEventPrefix, data, err)
-	}
-	return brokerID, nil
+	return decode(LogDirEventsPath+"/"+logDirEventPrefix, data, func(r reader) int32 { return field[int32](r, "broker") })
 }

@@ -21,10 +21,7 @@ type Notification struct {
 // readNotifications reads children of parent. Results are in the order of their creation.
 // Nodes that were deleted in the meantime are left out.
 func (z tree) readNotifications(ctx context.Context, parent string, names []string) ([]Notification, error) {
-	paths := make([]string, len(names))
-	for i, name := range names {
-		paths[i] = parent + "/" + name
-	}
+	paths := pathsBelow(parent, names)
 	var read []Notification
 	for i, r := range z.getAll(ctx, paths, nil) {
 		if errors.Is(r.Err, session.ErrNoNode) {
@@ -107,11 +104,7 @@ func (f *Fenced) DeleteISRChanges(ctx context.Context, names []string) error {
 }
 
 func (f *Fenced) deleteNotifications(ctx context.Context, parent string, names []string) error {
-	paths := make([]string, len(names))
-	for i, name := range names {
-		paths[i] = parent + "/" + name
-	}
-	if err := f.deleteAll(ctx, paths); err != nil {
+	if err := f.deleteAll(ctx, pathsBelow(parent, names)); err != nil {
 		return fmt.Errorf("delete notifications in %s: %w", parent, err)
 	}
 	return nil

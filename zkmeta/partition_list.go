@@ -1,7 +1,6 @@
 package zkmeta
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -28,55 +27,19 @@ func encodePartitionList(partitions []protocol.TopicPartition) ([]byte, error) {
 	}{1, entries})
 }
 
-func decodePartitionList(data []byte) ([]protocol.TopicPartition, error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return nil, err
-	}
-	entries, err := field[[]object](o, "partitions")
-	if err != nil {
-		return nil, err
-	}
+func readPartitionList(r reader) []protocol.TopicPartition {
+	entries := field[[]object](r, "partitions")
 	partitions := make([]protocol.TopicPartition, len(entries))
 	for i, entry := range entries {
-		if partitions[i], err = decodePartitionEntry(entry); err != nil {
-			return nil, err
-		}
+		partitions[i] = readPartitionEntry(r.nested(entry))
 	}
-	return partitions, nil
+	return partitions
 }
 
-func decodePartitionEntry(entry object) (tp protocol.TopicPartition, err error) {
-	if tp.Topic, err = field[string](entry, "topic"); err != nil {
-		return tp, err
-	}
-	if tp.Partition, err = field[int32](entry, "partition"); err != nil {
-		return tp, err
-	}
+func readPartitionEntry(r reader) protocol.TopicPartition {
+	tp := protocol.TopicPartition{Topic: field[string](r, "topic"), Partition: field[int32](r, "partition")}
 	if tp.Topic == "" || tp.Partition < 0 {
-		return tp, errors.New("an entry has no valid partition")
+		r.failf("an entry has no valid partition")
 	}
-	return tp, nil
-}
-
-// strictPartitions decodes a request of an admin tool before Kafka 2.4. It rejects unknown
-// keys in the object and in its entries, as Kafka's controller does.
-func strictPartitions(data []byte, entryKeys ...string) ([]object, error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return nil, err
-	}
-	if err := o.onlyKeys("version", "partitions"); err != nil {
-		return nil, err
-	}
-	entries, err := field[[]object](o, "partitions")
-	if err != nil {
-		return nil, err
-	}
-	for _, e := range entries {
-		if err := e.onlyKeys(entryKeys...); err != nil {
-			return nil, err
-		}
-	}
-	return entries, nil
+	return tp
 }

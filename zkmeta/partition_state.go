@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -63,43 +64,24 @@ func DecodePartitionState(tp protocol.TopicPartition, data []byte) (PartitionSta
 	if s, ok := plainPartitionState(data); ok {
 		return s, nil
 	}
-	s, err := decodePartitionState(data)
-	if err != nil {
-		return PartitionState{}, malformed(PartitionStatePath(tp), data, err)
-	}
-	return s, nil
+	return decode(PartitionStatePath(tp), data, readPartitionState)
 }
 
-func decodePartitionState(data []byte) (s PartitionState, err error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return s, err
-	}
-	if s.Leader, err = field[int32](o, "leader"); err != nil {
-		return s, err
-	}
-	if s.LeaderEpoch, err = field[int32](o, "leader_epoch"); err != nil {
-		return s, err
-	}
-	if s.ISR, err = o.fieldInt32s("isr"); err != nil {
-		return s, err
-	}
-	if s.ControllerEpoch, err = field[int32](o, "controller_epoch"); err != nil {
-		return s, err
-	}
-	recovery, err := fieldOr[int32](o, "leader_recovery_state", 0)
-	if err != nil {
-		return s, err
-	}
+func readPartitionState(r reader) (s PartitionState) {
+	s.Leader = field[int32](r, "leader")
+	s.LeaderEpoch = field[int32](r, "leader_epoch")
+	s.ISR = r.ids("isr")
+	s.ControllerEpoch = field[int32](r, "controller_epoch")
+	recovery := fieldOr[int32](r, "leader_recovery_state", 0)
 	if recovery != 0 && recovery != 1 {
-		return s, fmt.Errorf("unknown leader_recovery_state %d", recovery)
+		r.failf("unknown leader_recovery_state %d", recovery)
 	}
 	s.Recovering = recovery == 1
-	return s, nil
+	return s
 }
 
 // plainPartitionState decodes a state as brokers write it: with the usual keys in any order, and without
-// spaces. A new controller reads all states, and decodePartitionState allocates a kilobyte for each.
+// spaces. A new controller reads all states, and readPartitionState allocates a kilobyte for each.
 func plainPartitionState(data []byte) (s PartitionState, ok bool) {
 	rest, ok := bytes.CutPrefix(data, []byte("{"))
 	if !ok || !json.Valid(data) {
@@ -140,14 +122,6 @@ func plainPartitionState(data []byte) (s PartitionState, ok bool) {
 
 // Equal reports whether two states are equal, including the order of the ISR.
 func (s PartitionState) Equal(o PartitionState) bool {
-	if len(s.ISR) != len(o.ISR) {
-		return false
-	}
-	for i := range s.ISR {
-		if s.ISR[i] != o.ISR[i] {
-			return false
-		}
-	}
-	return s.Leader == o.Leader && s.LeaderEpoch == o.LeaderEpoch &&
+	return slices.Equal(s.ISR, o.ISR) && s.Leader == o.Leader && s.LeaderEpoch == o.LeaderEpoch &&
 		s.ControllerEpoch == o.ControllerEpoch && s.Recovering == o.Recovering
 }

@@ -33,7 +33,7 @@ func FuzzPlainPartitionState(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got, ok := plainPartitionState(data)
-		if want, err := decodePartitionState(data); ok && (err != nil || !got.Equal(want)) {
+		if want, err := readObject(data, readPartitionState); ok && (err != nil || !got.Equal(want)) {
 			t.Errorf("%s: %+v, want %+v and error %v", data, got, want, err)
 		}
 	})

@@ -2,6 +2,7 @@ package zkmeta
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -27,7 +28,7 @@ var persistentPaths = [...]string{
 }
 
 // PersistentPaths returns the paths that EnsurePaths creates.
-func PersistentPaths() []string { return append([]string(nil), persistentPaths[:]...) }
+func PersistentPaths() []string { return slices.Clone(persistentPaths[:]) }
 
 // sequenceNumber returns the number that ZooKeeper has appended to the name of a sequential
 // node. Numbers have ten digits, and become negative after 2^31-1.

@@ -14,9 +14,5 @@ func EncodePreferredElection(partitions []protocol.TopicPartition) ([]byte, erro
 // DecodePreferredElection reads the node's data. Unlike in a reassignment, unknown keys are
 // allowed. The error is a *MalformedError.
 func DecodePreferredElection(data []byte) ([]protocol.TopicPartition, error) {
-	partitions, err := decodePartitionList(data)
-	if err != nil {
-		return nil, malformed(PreferredElectionPath, data, err)
-	}
-	return partitions, nil
+	return decode(PreferredElectionPath, data, readPartitionList)
 }

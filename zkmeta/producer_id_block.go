@@ -51,36 +51,16 @@ func (b ProducerIDBlock) Encode() ([]byte, error) {
 // DecodeProducerIDBlock reads the node's data, which must not be nil. The error is
 // a *MalformedError.
 func DecodeProducerIDBlock(data []byte) (ProducerIDBlock, error) {
-	b, err := decodeProducerIDBlock(data)
-	if err != nil {
-		return ProducerIDBlock{}, malformed(ProducerIDBlockPath, data, err)
-	}
-	return b, nil
-}
-
-func decodeProducerIDBlock(data []byte) (b ProducerIDBlock, err error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return b, err
-	}
-	if b.BrokerID, err = field[int32](o, "broker"); err != nil {
-		return b, err
-	}
-	bound := func(key string) (int64, error) {
-		text, err := field[string](o, key)
-		if err != nil {
-			return 0, err
+	return decode(ProducerIDBlockPath, data, func(r reader) ProducerIDBlock {
+		bound := func(key string) int64 {
+			id, err := strconv.ParseInt(field[string](r, key), 10, 64)
+			r.fail(err)
+			return id
 		}
-		return strconv.ParseInt(text, 10, 64)
-	}
-	if b.First, err = bound("block_start"); err != nil {
-		return b, err
-	}
-	if b.Last, err = bound("block_end"); err != nil {
-		return b, err
-	}
-	if b.First < 0 || b.Last < b.First {
-		return b, fmt.Errorf("block %d..%d is invalid", b.First, b.Last)
-	}
-	return b, nil
+		b := ProducerIDBlock{BrokerID: field[int32](r, "broker"), First: bound("block_start"), Last: bound("block_end")}
+		if b.First < 0 || b.Last < b.First {
+			r.failf("block %d..%d is invalid", b.First, b.Last)
+		}
+		return b
+	})
 }

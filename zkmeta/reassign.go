@@ -1,6 +1,7 @@
 package zkmeta
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -18,13 +19,9 @@ func EncodeReassignment(targets map[protocol.TopicPartition][]int32) ([]byte, er
 		Replicas  []int32 `json:"replicas"`
 	}
 	entries := make([]entry, 0, len(targets))
-	for tp, replicas := range targets {
-		entries = append(entries, entry{tp.Topic, tp.Partition, orEmpty(replicas)})
+	for _, tp := range slices.SortedFunc(maps.Keys(targets), protocol.TopicPartition.Compare) {
+		entries = append(entries, entry{tp.Topic, tp.Partition, orEmpty(targets[tp])})
 	}
-	slices.SortFunc(entries, func(a, b entry) int {
-		return protocol.TopicPartition{Topic: a.Topic, Partition: a.Partition}.Compare(
-			protocol.TopicPartition{Topic: b.Topic, Partition: b.Partition})
-	})
 	return encodeJSON(struct {
 		Version    int     `json:"version"`
 		Partitions []entry `json:"partitions"`
@@ -34,27 +31,17 @@ func EncodeReassignment(targets map[protocol.TopicPartition][]int32) ([]byte, er
 // DecodeReassignment reads the node's data. As for Kafka's controller, an unknown key is an
 // error. The error is a *MalformedError.
 func DecodeReassignment(data []byte) (map[protocol.TopicPartition][]int32, error) {
-	targets, err := decodeReassignment(data)
-	if err != nil {
-		return nil, malformed(ReassignPartitionsPath, data, err)
-	}
-	return targets, nil
-}
-
-func decodeReassignment(data []byte) (map[protocol.TopicPartition][]int32, error) {
-	entries, err := strictPartitions(data, "topic", "partition", "replicas")
-	if err != nil {
-		return nil, err
-	}
-	targets := make(map[protocol.TopicPartition][]int32, len(entries))
-	for _, e := range entries {
-		tp, err := decodePartitionEntry(e)
-		if err != nil {
-			return nil, err
+	return decode(ReassignPartitionsPath, data, func(r reader) map[protocol.TopicPartition][]int32 {
+		r.fail(r.onlyKeys("version", "partitions"))
+		entries := field[[]object](r, "partitions")
+		for _, e := range entries {
+			r.fail(e.onlyKeys("topic", "partition", "replicas"))
 		}
-		if targets[tp], err = e.fieldInt32s("replicas"); err != nil {
-			return nil, err
+		targets := make(map[protocol.TopicPartition][]int32, len(entries))
+		for _, e := range entries {
+			tp := readPartitionEntry(r.nested(e))
+			targets[tp] = r.nested(e).ids("replicas")
 		}
-	}
-	return targets, nil
+		return targets
+	})
 }

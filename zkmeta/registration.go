@@ -1,7 +1,6 @@
 package zkmeta
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -151,7 +150,6 @@ func (s *Brokers) List(ctx context.Context, list, each *session.Watch) (live []L
 		}
 		live = append(live, LiveBroker{reg, r.Stat.Czxid})
 	}
-	slices.SortFunc(live, func(a, b LiveBroker) int { return cmp.Compare(a.ID, b.ID) })
 	return live, malformed, nil
 }
 

@@ -167,67 +167,28 @@ func appendReplicas(members []byte, partition int32, replicas []int32) []byte {
 // adds the replicas of reassignments, version 3 (Kafka 2.8) adds the topic id. The error is
 // a *MalformedError.
 func DecodeTopicAssignment(topic string, data []byte) (TopicAssignment, error) {
-	t, err := decodeTopicAssignment(data)
-	if err != nil {
-		return TopicAssignment{}, malformed(TopicPath(topic), data, err)
-	}
-	return t, nil
+	return decode(TopicPath(topic), data, readTopicAssignment)
 }
 
-func decodeTopicAssignment(data []byte) (t TopicAssignment, err error) {
-	o, err := decodeObject(data)
-	if err != nil {
-		return t, err
+func readTopicAssignment(r reader) (t TopicAssignment) {
+	if id := fieldOr(r, "topic_id", ""); id != "" {
+		parsed, err := protocol.ParseTopicID(id)
+		r.fail(err)
+		t.ID = parsed
 	}
-	id, err := fieldOr(o, "topic_id", "")
-	if err != nil {
-		return t, err
-	}
-	if id != "" {
-		if t.ID, err = protocol.ParseTopicID(id); err != nil {
-			return t, err
-		}
-	}
-	partitions, err := field[object](o, "partitions")
-	if err != nil {
-		return t, err
-	}
-	adding, err := fieldOr(o, "adding_replicas", object{})
-	if err != nil {
-		return t, err
-	}
-	removing, err := fieldOr(o, "removing_replicas", object{})
-	if err != nil {
-		return t, err
-	}
-	t.Partitions = make(map[int32]ReplicaAssignment, len(partitions))
-	for key := range partitions {
+	partitions := r.nested(field[object](r, "partitions"))
+	adding := r.nested(fieldOr[object](r, "adding_replicas", nil))
+	removing := r.nested(fieldOr[object](r, "removing_replicas", nil))
+	t.Partitions = make(map[int32]ReplicaAssignment, len(partitions.object))
+	for key := range partitions.object {
 		p, err := strconv.ParseInt(key, 10, 32)
 		if err != nil || p < 0 {
-			return t, fmt.Errorf("partition %q is not a number", key)
+			r.failf("partition %q is not a number", key)
 		}
 		if _, twice := t.Partitions[int32(p)]; twice {
-			return t, fmt.Errorf("partition %d appears twice", p)
+			r.failf("partition %d appears twice", p)
 		}
-		var r ReplicaAssignment
-		if r.Replicas, err = partitions.fieldInt32s(key); err != nil {
-			return t, err
-		}
-		if r.Adding, err = adding.optionalInt32s(key); err != nil {
-			return t, err
-		}
-		if r.Removing, err = removing.optionalInt32s(key); err != nil {
-			return t, err
-		}
-		t.Partitions[int32(p)] = r
+		t.Partitions[int32(p)] = ReplicaAssignment{Replicas: partitions.ids(key), Adding: adding.optionalIDs(key), Removing: removing.optionalIDs(key)}
 	}
-	return t, nil
-}
-
-// optionalInt32s decodes key into a list of ids. The list is nil if the key is missing.
-func (o object) optionalInt32s(key string) ([]int32, error) {
-	if _, ok := o[key]; !ok {
-		return nil, nil
-	}
-	return o.fieldInt32s(key)
+	return t
 }

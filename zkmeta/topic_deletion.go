@@ -50,11 +50,7 @@ func (s *Topics) DeletionRequests(ctx context.Context, w *session.Watch) ([]stri
 // DropDeletionRequests removes requests without deleting the topics, as the controller.
 // It is for topics that do not exist, and for all topics if deletion is disabled.
 func (f *Fenced) DropDeletionRequests(ctx context.Context, topics []string) error {
-	paths := make([]string, len(topics))
-	for i, topic := range topics {
-		paths[i] = DeleteTopicPath(topic)
-	}
-	if err := f.deleteAll(ctx, paths); err != nil {
+	if err := f.deleteAll(ctx, pathsBelow(DeleteTopicsPath, topics)); err != nil {
 		return fmt.Errorf("drop requests to delete topics: %w", err)
 	}
 	return nil

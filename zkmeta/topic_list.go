@@ -73,11 +73,7 @@ func (l *TopicList) readOwnChanges(ctx context.Context, w *session.Watch) (chang
 	if deleted == 0 {
 		names = slices.DeleteFunc(names, l.Has)
 	}
-	paths := make([]string, len(names))
-	for i, name := range names {
-		paths[i] = TopicPath(name)
-	}
-	for i, r := range l.topics.getAll(ctx, paths, nil) {
+	for i, r := range l.topics.getAll(ctx, pathsBelow(TopicsPath, names), nil) {
 		switch known := l.names[names[i]]; {
 		case r.Err == nil && !known && count.createdSince(l.count, r.Stat):
 			changes.Created = append(changes.Created, names[i])

@@ -56,12 +56,8 @@ func (s *Topics) Assignments(ctx context.Context, names []string, w *session.Wat
 // returns their Mzxid, or 0. Those that have not changed are not decoded, which takes most of
 // the time.
 func (s *Topics) ChangedAssignments(ctx context.Context, names []string, known func(name string) int64, w *session.Watch) ([]TopicEntry, error) {
-	paths := make([]string, len(names))
-	for i, name := range names {
-		paths[i] = TopicPath(name)
-	}
 	entries := make([]TopicEntry, len(names))
-	for i, r := range s.getAll(ctx, paths, w) {
+	for i, r := range s.getAll(ctx, pathsBelow(TopicsPath, names), w) {
 		e := &entries[i]
 		e.Name = names[i]
 		switch {

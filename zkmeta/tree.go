@@ -3,6 +3,7 @@ package zkmeta
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -56,24 +57,33 @@ func (z tree) ensurePaths(ctx context.Context, paths []string) error {
 // createRecursive creates a persistent node with data. It creates missing parents without
 // data. The error wraps session.ErrNodeExists if the node exists.
 func (z tree) createRecursive(ctx context.Context, path string, data []byte) error {
-	_, err := z.do1(ctx, session.Create(path, data, session.Persistent))
-	if !errors.Is(err, session.ErrNoNode) {
-		return err
-	}
-	if err := z.ensurePath(ctx, parent(path)); err != nil {
-		return err
-	}
-	_, err = z.do1(ctx, session.Create(path, data, session.Persistent))
+	_, err := z.doCreating(ctx, parent(path), session.Create(path, data, session.Persistent))
 	return err
 }
 
-func parent(path string) string {
-	for i := len(path) - 1; i > 0; i-- {
-		if path[i] == '/' {
-			return path[:i]
-		}
+// parent returns the parent of a node.
+func parent(path string) string { return path[:max(strings.LastIndexByte(path, '/'), 1)] }
+
+// pathsBelow returns the paths of children of a node.
+func pathsBelow(parent string, names []string) []string {
+	paths := make([]string, len(names))
+	for i, name := range names {
+		paths[i] = parent + "/" + name
 	}
-	return "/"
+	return paths
+}
+
+// doCreating does an operation that needs the persistent node at path, and creates that node if it
+// is missing.
+func (z tree) doCreating(ctx context.Context, path string, op session.Op) (session.Result, error) {
+	r, err := z.do1(ctx, op)
+	if !errors.Is(err, session.ErrNoNode) {
+		return r, err
+	}
+	if err := z.ensurePath(ctx, path); err != nil {
+		return r, err
+	}
+	return z.do1(ctx, op)
 }
 
 // children lists the children of path. For a missing node it returns none, and sets no
@@ -133,9 +143,7 @@ func (z tree) childPaths(ctx context.Context, parents []string) ([]string, error
 		if r.Err != nil && !errors.Is(r.Err, session.ErrNoNode) {
 			return nil, r.Err
 		}
-		for _, name := range r.Children {
-			paths = append(paths, parents[i]+"/"+name)
-		}
+		paths = append(paths, pathsBelow(parents[i], r.Children)...)
 	}
 	return paths, nil
 }
