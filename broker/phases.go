@@ -64,12 +64,10 @@ func within(ctx context.Context, f func(context.Context) error) error {
 	case <-ctx.Done():
 	}
 	const grace = time.Second
-	timer := time.NewTimer(grace)
-	defer timer.Stop()
 	select {
 	case err := <-ended:
 		return err
-	case <-timer.C:
+	case <-time.After(grace):
 		return errHangs
 	}
 }

@@ -29,6 +29,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // stopLimit is more than a clean stop takes, even on a busy machine.
@@ -112,7 +114,7 @@ func (c *Cluster) stop() {
 		c.t.Errorf("brokertest: %v", err)
 	}
 	if log := c.log.String(); c.t.Failed() && log != "" {
-		c.t.Logf("The log of %s:\n%s", number(len(c.machines), "broker"), log)
+		c.t.Logf("The log of %s:\n%s", text.Count(len(c.machines), "broker"), log)
 	}
 }
 
@@ -177,13 +179,6 @@ func each(machines []*machine, do func(*machine) error) error {
 	return errors.Join(errs...)
 }
 
-func number(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
-}
-
 // tail keeps the end of a log.
 type tail struct {
 	mu      sync.Mutex
@@ -214,7 +209,7 @@ func (t *tail) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.dropped > 0 {
-		return fmt.Sprintf("(%s before this are left out)\n%s", number(t.dropped, "line"), t.text)
+		return fmt.Sprintf("(%s before this are left out)\n%s", text.Count(t.dropped, "line"), t.text)
 	}
 	return string(t.text)
 }

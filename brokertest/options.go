@@ -3,6 +3,7 @@ package brokertest
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"strconv"
 	"strings"
 
@@ -114,9 +115,7 @@ func (o *options) settings(id int, dir string, ports map[string]int, certificate
 		"zookeeper.max.in.flight.requests":     "1000",
 	}
 	o.addListeners(all, ports, certificate)
-	for name, value := range o.properties {
-		all[name] = value
-	}
+	maps.Copy(all, o.properties)
 	if o.properties["authorizer.class.name"] != "" {
 		// Brokers have no name on their listener.
 		all["super.users"] = strings.TrimPrefix(o.properties["super.users"]+";User:ANONYMOUS", ";")

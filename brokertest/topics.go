@@ -9,6 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // startLimit is how long a cluster may take to create the topics, and to agree on its state.
@@ -79,9 +81,7 @@ func (c *Cluster) settle(ctx context.Context, created ...topic) error {
 					break
 				}
 			}
-			select {
-			case <-time.After(2 * time.Millisecond):
-			case <-ctx.Done():
+			if async.Sleep(ctx, 2*time.Millisecond) != nil {
 				return fmt.Errorf("the cluster is not complete after %v: %w", startLimit, err)
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -39,10 +40,8 @@ func (v *View) Wait(ctx context.Context, done func(*Snapshot) bool) (*Snapshot, 
 		if done(s) {
 			return s, nil
 		}
-		select {
-		case <-s.replaced:
-		case <-ctx.Done():
-			return v.Snapshot(), ctx.Err()
+		if err := async.Wait(ctx, s.replaced); err != nil {
+			return v.Snapshot(), err
 		}
 	}
 }

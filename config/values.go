@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"math"
 	"strconv"
 	"strings"
@@ -120,7 +121,5 @@ func override(base, stronger map[string]string) {
 			delete(base, s)
 		}
 	}
-	for name, value := range stronger {
-		base[name] = value
-	}
+	maps.Copy(base, stronger)
 }

@@ -9,8 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
 // ACLs reads and writes the ACLs of Kafka's authorizer.
@@ -100,7 +102,8 @@ func (s *ACLs) Edit(ctx context.Context, edits []ACLEdit) []PatternACLs {
 	}
 	for try := 0; len(pending) > 0; try++ {
 		if try > 0 {
-			if err := pauseACLEdit(ctx); err != nil || try == aclTries {
+			pause := 100*time.Millisecond + rand.N(50*time.Millisecond) // as in Kafka
+			if err := async.Sleep(ctx, pause); err != nil || try == aclTries {
 				for _, i := range pending {
 					results[i].Err = errors.Join(err, fmt.Errorf("the ACLs of %s have not changed, because others change them at the same time: try again", aclPath(edits[i].Pattern)))
 				}
@@ -110,18 +113,6 @@ func (s *ACLs) Edit(ctx context.Context, edits []ACLEdit) []PatternACLs {
 		pending = s.tryEdits(ctx, edits, results, pending)
 	}
 	return results
-}
-
-// pauseACLEdit waits as long as Kafka does.
-func pauseACLEdit(ctx context.Context) error {
-	t := time.NewTimer(100*time.Millisecond + rand.N(50*time.Millisecond))
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // tryEdits reads the pending patterns and writes the changed ones. It returns those that were
@@ -206,5 +197,5 @@ func CheckACLPattern(p acl.Pattern) error {
 	if p.Name == "" || strings.Contains(p.Name, "/") {
 		return fmt.Errorf("%q cannot be the name in an ACL: it is empty or has a slash", p.Name)
 	}
-	return session.CheckPath(aclPath(p))
+	return zkproto.CheckPath(aclPath(p))
 }

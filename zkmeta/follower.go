@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
@@ -38,8 +39,7 @@ type Follower struct {
 	again   atomic.Bool    // Apply must be called even if nothing is pending
 	watch   *session.Watch
 	wake    chan struct{} // capacity 1
-	cancel  context.CancelFunc
-	ended   chan struct{}
+	running async.Background
 
 	mu       sync.Mutex
 	begun    int64         // number of the last read that has begun
@@ -54,29 +54,22 @@ const retryAfter = time.Second
 // session to OnSession.
 func NewFollower(changes *Changes, cfg FollowerConfig) *Follower {
 	f := &Follower{cfg: cfg, changes: changes, wake: make(chan struct{}, 1), progress: make(chan struct{})}
-	f.watch = session.NewWatch(func(session.WatchEvent) { f.signal() })
+	f.watch = session.NewWatch(func(session.WatchEvent) { async.Signal(f.wake) })
 	return f
-}
-
-func (f *Follower) signal() {
-	select {
-	case f.wake <- struct{}{}:
-	default:
-	}
 }
 
 // OnSession makes the follower look for notifications when a session begins or is resumed.
 // It returns at once.
 func (f *Follower) OnSession(e session.Event) {
 	if e.Kind == session.Connected {
-		f.signal()
+		async.Signal(f.wake)
 	}
 }
 
 // Again makes the follower call Apply, or Load if that is due. It returns at once.
 func (f *Follower) Again() {
 	f.again.Store(true)
-	f.signal()
+	async.Signal(f.wake)
 }
 
 // CatchUp waits until all notifications have been applied that this broker's session has written
@@ -85,7 +78,7 @@ func (f *Follower) CatchUp(ctx context.Context) error {
 	f.mu.Lock()
 	due := f.begun + 1 // the present read may have listed the notifications too early
 	f.mu.Unlock()
-	f.signal()
+	async.Signal(f.wake)
 	for {
 		f.mu.Lock()
 		done, progress := f.applied >= due, f.progress
@@ -93,61 +86,41 @@ func (f *Follower) CatchUp(ctx context.Context) error {
 		if done {
 			return nil
 		}
-		select {
-		case <-progress:
-		case <-ctx.Done():
-			return fmt.Errorf("apply the notifications in %s: %w", f.changes.node.Path, ctx.Err())
+		if err := async.Wait(ctx, progress); err != nil {
+			return fmt.Errorf("apply the notifications in %s: %w", f.changes.node.Path, err)
 		}
 	}
 }
 
 // Start returns when Load has succeeded. ctx limits only the start.
 func (f *Follower) Start(ctx context.Context) error {
-	if f.cancel != nil {
+	if f.running.Started() {
 		return errors.New("zkmeta: follower started twice")
 	}
 	if err := f.read(ctx); err != nil {
 		return err
 	}
-	ctx, f.cancel = context.WithCancel(context.Background())
-	f.ended = make(chan struct{})
-	go func() {
-		defer close(f.ended)
-		f.run(ctx)
-	}()
+	f.running.Start(f.run)
 	return nil
 }
 
 // Stop ends the follower. It may be called without a Start.
 func (f *Follower) Stop(ctx context.Context) error {
-	if f.cancel == nil {
-		return nil
+	if err := f.running.StopWithin(ctx); err != nil {
+		return fmt.Errorf("stop following %s: %w", f.changes.node.Path, err)
 	}
-	f.cancel()
-	select {
-	case <-f.ended:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("stop following %s: %w", f.changes.node.Path, ctx.Err())
-	}
+	return nil
 }
 
 func (f *Follower) run(ctx context.Context) {
-	for {
-		select {
-		case <-f.wake:
-		case <-ctx.Done():
-			return
-		}
+	for async.Wait(ctx, f.wake) == nil {
 		err := f.read(ctx)
 		if err == nil || ctx.Err() != nil || errors.Is(err, session.ErrExpired) {
 			continue // a new session wakes it again
 		}
 		f.cfg.Log.Error("cannot follow changes in ZooKeeper", "path", f.changes.node.Path, "err", err, "retry_in", retryAfter)
-		select {
-		case <-time.After(retryAfter):
-			f.signal()
-		case <-ctx.Done():
+		if async.Sleep(ctx, retryAfter) == nil {
+			async.Signal(f.wake)
 		}
 	}
 }

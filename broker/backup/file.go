@@ -16,6 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
 // Format is the number of the file format. docs/compatibility.md describes it.
@@ -186,7 +187,7 @@ func Parse(data []byte) (*Snapshot, error) {
 			return s, nil
 		}
 		add(sum, text)
-		if err := session.CheckPath(l.Path); err != nil {
+		if err := zkproto.CheckPath(l.Path); err != nil {
 			return nil, fmt.Errorf("line %d of the backup: %w", number, err)
 		}
 		n := Node{Path: l.Path, Data: l.Base64, Stat: session.Stat{Version: l.Version}}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
@@ -39,28 +40,22 @@ func ClientOptions() []kgo.Opt {
 
 // Reporter sends a report at each interval until it is stopped.
 type Reporter struct {
-	cfg    Config
-	meter  meter
-	failed bool // the latest report was not sent
-	cancel context.CancelFunc
-	ended  chan struct{}
+	cfg     Config
+	meter   meter
+	failed  bool // the latest report was not sent
+	running async.Background
 }
 
 // Start returns a Reporter that runs.
 func Start(cfg Config) *Reporter {
-	ctx, cancel := context.WithCancel(context.Background())
-	r := &Reporter{cfg: cfg, cancel: cancel, ended: make(chan struct{})}
-	go func() {
-		defer close(r.ended)
-		r.run(ctx)
-	}()
+	r := &Reporter{cfg: cfg}
+	r.running.Start(r.run)
 	return r
 }
 
 // Stop ends the reports and closes the client.
 func (r *Reporter) Stop() {
-	r.cancel()
-	<-r.ended
+	r.running.Stop()
 	r.cfg.Client.Close()
 }
 

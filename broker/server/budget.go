@@ -2,8 +2,11 @@ package server
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // budget is a number of bytes that all connections share. If there are too few, callers wait in
@@ -36,13 +39,11 @@ func (b *budget) acquire(ctx context.Context, n int64) (int64, error) {
 	w := &budgetWaiter{n: n, since: time.Now(), ready: make(chan struct{})}
 	b.waiters = append(b.waiters, w)
 	b.mu.Unlock()
-	select {
-	case <-w.ready:
-		return n, nil
-	case <-ctx.Done():
+	if err := async.Wait(ctx, w.ready); err != nil {
 		b.forget(w)
-		return 0, ctx.Err()
+		return 0, err
 	}
+	return n, nil
 }
 
 // tryAcquire takes n bytes if they are free and no caller of acquire waits.
@@ -60,14 +61,11 @@ func (b *budget) tryAcquire(n int64) bool {
 func (b *budget) forget(w *budgetWaiter) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for i, other := range b.waiters {
-		if other == w {
-			b.waiters = append(b.waiters[:i], b.waiters[i+1:]...)
-			b.serve()
-			return
-		}
+	if i := slices.Index(b.waiters, w); i >= 0 {
+		b.waiters = slices.Delete(b.waiters, i, i+1)
+	} else {
+		b.free += w.n
 	}
-	b.free += w.n
 	b.serve()
 }
 

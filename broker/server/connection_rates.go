@@ -15,11 +15,9 @@ func (s *Server) mayConnect(l *Listener, nc net.Conn) bool {
 		return true
 	}
 	if d := rates.Accepted(l.Name, s.conns.evictsFor(l)); d > 0 {
-		wait := time.NewTimer(d)
 		select {
-		case <-wait.C:
+		case <-time.After(d):
 		case <-s.draining:
-			wait.Stop()
 		}
 	}
 	d := rates.From(remoteHost(nc))

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 const (
@@ -129,12 +130,7 @@ func (f *failure) attributes(client string) []any {
 	return append(all, "reason", f.reason)
 }
 
-func shortened(name string) string {
-	if len(name) > maxLoggedName {
-		return name[:maxLoggedName] + "…"
-	}
-	return name
-}
+func shortened(name string) string { return text.Truncate(name, maxLoggedName) }
 
 // stackOf returns the stack as an attribute for the log if the error is a panic.
 func stackOf(err error) []any {

@@ -37,11 +37,9 @@ func (l *Latency) Read() (produceP50, produceP99, fetchP99 time.Duration) {
 // clientTimes returns what was measured of the clients' requests with an API key, or nil if there were
 // none yet.
 func (s *Server) clientTimes(key protocol.APIKey, m measure) *metrics.Histogram {
-	for _, route := range s.routes {
-		if route != nil && route.Key == key {
-			if stats := route.stats.clients.Load(); stats != nil {
-				return &stats.measures[m]
-			}
+	if route := s.routes.find(int16(key)); route != nil {
+		if stats := route.stats.clients.Load(); stats != nil {
+			return &stats.measures[m]
 		}
 	}
 	return nil

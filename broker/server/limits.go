@@ -3,6 +3,8 @@ package server
 import (
 	"sync"
 	"sync/atomic"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Limits bound the number of connections. They can change while the server runs.
@@ -153,10 +155,7 @@ func (s *connSet) remove(c *conn) {
 		}
 		s.room.Broadcast()
 	}
-	select {
-	case s.removed <- struct{}{}:
-	default:
-	}
+	async.Signal(s.removed)
 }
 
 // all returns the connections for which keep returns true, or all if keep is nil.

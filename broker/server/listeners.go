@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/tlsconf"
 )
 
@@ -38,12 +39,7 @@ func (l *Listener) init() error {
 }
 
 func (l *Listener) isRemoved() bool {
-	select {
-	case <-l.removed:
-		return true
-	default:
-		return false
-	}
+	return async.IsClosed(l.removed)
 }
 
 // allListeners returns the listeners. The caller must not change the slice.
@@ -103,10 +99,8 @@ func (s *Server) Remove(socket net.Listener) {
 	}
 	go func() {
 		defer s.exited()
-		late := time.NewTimer(maxDrainWrite)
-		defer late.Stop()
 		select {
-		case <-late.C:
+		case <-time.After(maxDrainWrite):
 		case <-s.stopped:
 		}
 		for _, c := range s.conns.all(ofListener) {

@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -17,12 +18,7 @@ import (
 func (s *Server) Open() { s.openOnce.Do(func() { close(s.opened) }) }
 
 func (s *Server) isOpen() bool {
-	select {
-	case <-s.opened:
-		return true
-	default:
-		return false
-	}
+	return async.IsClosed(s.opened)
 }
 
 // mayAccept waits until the listener may accept connections. It returns false if the server stops

@@ -5,6 +5,8 @@ import (
 	"runtime"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 const (
@@ -38,12 +40,10 @@ func (p *pendingHandshakes) init() {
 
 // acquireProcessor waits for a processor. The caller calls releaseProcessor afterwards, unless there is an error.
 func (p *pendingHandshakes) acquireProcessor(c *conn) error {
-	select {
-	case p.processors <- struct{}{}:
-		return nil
-	case <-c.ctx.Done():
+	if async.Acquire(c.ctx, p.processors) != nil {
 		return errClosed
 	}
+	return nil
 }
 
 func (p *pendingHandshakes) releaseProcessor() { <-p.processors }

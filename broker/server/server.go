@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/audit"
@@ -175,12 +176,7 @@ func (s *Server) exited() {
 }
 
 func (s *Server) isDraining() bool {
-	select {
-	case <-s.draining:
-		return true
-	default:
-		return false
-	}
+	return async.IsClosed(s.draining)
 }
 
 // accept accepts connections until the listener is closed.
@@ -327,10 +323,8 @@ func (s *Server) Drain(ctx context.Context) error {
 		for _, c := range left {
 			c.drain(unread)
 		}
-		select {
-		case <-s.conns.removed:
-		case <-ctx.Done():
-			return fmt.Errorf("server: %d connections are not done: %w", len(left), ctx.Err())
+		if err := async.Wait(ctx, s.conns.removed); err != nil {
+			return fmt.Errorf("server: %d connections are not done: %w", len(left), err)
 		}
 	}
 }
@@ -358,12 +352,10 @@ func (s *Server) Stop(ctx context.Context) error {
 		}
 		s.mu.Unlock()
 	})
-	select {
-	case <-s.ended:
-		return nil
-	case <-ctx.Done():
+	if err := async.Wait(ctx, s.ended); err != nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return fmt.Errorf("server: %d goroutines are still running: %w", s.running, ctx.Err())
+		return fmt.Errorf("server: %d goroutines are still running: %w", s.running, err)
 	}
+	return nil
 }

@@ -19,12 +19,10 @@ const (
 // serveMetrics writes all metrics. It sends them while they are written: 10,000 partitions have more than
 // 20 MB of them, and to collect these in memory would start the garbage collector, which delays requests.
 func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	wait := time.NewTimer(scrapeWait)
-	defer wait.Stop()
 	select {
 	case s.scrapes <- struct{}{}:
 		defer func() { <-s.scrapes }()
-	case <-wait.C:
+	case <-time.After(scrapeWait):
 		refuse(w, http.StatusServiceUnavailable, "too many others read the metrics, and do it slowly; try again later")
 		return
 	case <-r.Context().Done():

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
@@ -71,14 +72,7 @@ func (s *Store) Snapshot() *acl.Snapshot { return s.current.Load() }
 
 // take waits until no other goroutine uses the ACLs in ZooKeeper. If it returns nil, the caller
 // releases the turn with done.
-func (s *Store) take(ctx context.Context) error {
-	select {
-	case s.turn <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
+func (s *Store) take(ctx context.Context) error { return async.Acquire(ctx, s.turn) }
 
 func (s *Store) done() { <-s.turn }
 

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -125,9 +125,7 @@ func (w *Watcher) reencrypt(ctx context.Context) {
 		if !errors.Is(err, zkmeta.ErrNoController) {
 			w.cfg.Logger.Error("cannot encrypt the passwords in ZooKeeper with the new secret", "err", err, "retry_in", retryAfter)
 		}
-		select {
-		case <-time.After(retryAfter):
-		case <-ctx.Done():
+		if async.Sleep(ctx, retryAfter) != nil {
 			return
 		}
 	}

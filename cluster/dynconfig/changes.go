@@ -3,6 +3,7 @@ package dynconfig
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/config"
@@ -181,8 +182,5 @@ func (c *clientEntities) note(e zkmeta.ConfigEntity, configured bool) bool {
 // all returns the entities that have a configuration, or had one when it was last read.
 func (c *clientEntities) all(ctx context.Context, zk *zkmeta.Configs) ([]zkmeta.ConfigEntity, error) {
 	entities, err := zk.ClientEntities(ctx)
-	for e := range c.configured {
-		entities = append(entities, e)
-	}
-	return entities, err
+	return slices.AppendSeq(entities, maps.Keys(c.configured)), err
 }

@@ -2,6 +2,7 @@ package dynconfig
 
 import (
 	"context"
+	"maps"
 	"net/netip"
 	"slices"
 
@@ -235,14 +236,8 @@ func quotaEdit(allowed []quota.Property, ops []QuotaOp) (func(map[string]string)
 		set[op.Name], removed[op.Name] = text, false
 	}
 	return func(values map[string]string) error {
-		for name, remove := range removed {
-			if remove {
-				delete(values, name)
-			}
-		}
-		for name, text := range set {
-			values[name] = text
-		}
+		maps.DeleteFunc(values, func(name, _ string) bool { return removed[name] })
+		maps.Copy(values, set)
 		return nil
 	}, nil
 }

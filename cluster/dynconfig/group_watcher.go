@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -30,8 +31,7 @@ type GroupWatcher struct {
 
 	wake    chan struct{} // capacity 1
 	reading chan struct{} // capacity 1; held during a read, so that an older one cannot overwrite a newer one
-	cancel  context.CancelFunc
-	ended   chan struct{}
+	running async.Background
 
 	mu    sync.Mutex
 	stale staleGroups
@@ -54,7 +54,7 @@ func NewGroupWatcher(zk *zkmeta.Configs, limits *groupconfig.Broker, log *slog.L
 		} else {
 			w.markStale(staleGroups{list: true})
 		}
-		w.signal()
+		async.Signal(w.wake)
 	})
 	return w
 }
@@ -76,7 +76,7 @@ func (w *GroupWatcher) OnSession(e session.Event) {
 	case session.Expired:
 		w.markStale(staleGroups{all: true})
 	case session.Connected:
-		w.signal()
+		async.Signal(w.wake)
 	}
 }
 
@@ -90,13 +90,6 @@ func (w *GroupWatcher) markStale(s staleGroups) {
 	maps.Copy(w.stale.groups, s.groups)
 }
 
-func (w *GroupWatcher) signal() {
-	select {
-	case w.wake <- struct{}{}:
-	default:
-	}
-}
-
 // Start reads all settings, and then follows their changes. ctx limits only the start. If the error wraps
 // ErrUnusable, Start may be called again.
 func (w *GroupWatcher) Start(ctx context.Context) error {
@@ -108,27 +101,16 @@ func (w *GroupWatcher) Start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("loading the settings of groups: %w", err)
 	}
-	ctx, w.cancel = context.WithCancel(context.Background())
-	w.ended = make(chan struct{})
-	go func() {
-		defer close(w.ended)
-		w.run(ctx)
-	}()
+	w.running.Start(w.run)
 	return nil
 }
 
 // Stop ends the watcher. It may be called without a Start.
 func (w *GroupWatcher) Stop(ctx context.Context) error {
-	if w.cancel == nil {
-		return nil
+	if err := w.running.StopWithin(ctx); err != nil {
+		return fmt.Errorf("stopping the watcher of the settings of groups: %w", err)
 	}
-	w.cancel()
-	select {
-	case <-w.ended:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("stopping the watcher of the settings of groups: %w", ctx.Err())
-	}
+	return nil
 }
 
 func (w *GroupWatcher) run(ctx context.Context) {
@@ -157,7 +139,7 @@ func (w *GroupWatcher) catchUp(ctx context.Context, group string) {
 	defer cancel()
 	w.markStale(staleGroups{groups: map[string]bool{group: true}})
 	if w.update(ctx) != nil {
-		w.signal()
+		async.Signal(w.wake)
 	}
 }
 
@@ -171,12 +153,10 @@ func (w *GroupWatcher) update(ctx context.Context) error {
 
 // read reads what is stale. After an error it is still stale.
 func (w *GroupWatcher) read(ctx context.Context) (unusable []error, err error) {
-	select {
-	case w.reading <- struct{}{}:
-		defer func() { <-w.reading }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	if err := async.Acquire(ctx, w.reading); err != nil {
+		return nil, err
 	}
+	defer func() { <-w.reading }()
 	w.mu.Lock()
 	stale := w.stale
 	w.stale = staleGroups{}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -55,8 +56,7 @@ type Watcher struct {
 	mu        sync.Mutex
 	requested []zkmeta.ConfigEntity // by Reload and ReloadAll
 
-	cancel context.CancelFunc
-	ended  chan struct{}
+	reencrypting async.Background
 }
 
 // retryAfter is the pause after an error in ZooKeeper.
@@ -105,12 +105,7 @@ func (w *Watcher) Start(ctx context.Context) error {
 	if err := w.follower.Start(ctx); err != nil {
 		return fmt.Errorf("loading the dynamic configuration: %w", err)
 	}
-	ctx, w.cancel = context.WithCancel(context.Background())
-	w.ended = make(chan struct{})
-	go func() {
-		defer close(w.ended)
-		w.reencrypt(ctx)
-	}()
+	w.reencrypting.Start(w.reencrypt)
 	return nil
 }
 
@@ -130,14 +125,8 @@ func (w *Watcher) CatchUp(ctx context.Context) {
 
 // Stop ends the watcher.
 func (w *Watcher) Stop(ctx context.Context) error {
-	if w.cancel == nil {
-		return nil
-	}
-	w.cancel()
-	select {
-	case <-w.ended:
-	case <-ctx.Done():
-		return fmt.Errorf("stopping the configuration watcher: %w", ctx.Err())
+	if err := w.reencrypting.StopWithin(ctx); err != nil {
+		return fmt.Errorf("stopping the configuration watcher: %w", err)
 	}
 	return w.follower.Stop(ctx)
 }

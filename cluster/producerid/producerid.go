@@ -3,6 +3,7 @@
 package producerid
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,9 +12,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Sender is the part of peer.Pool that this package uses.
@@ -44,12 +47,11 @@ func (b block) prefetchAt() int64 { return b.first + (b.end-b.first)*9/10 }
 // from the controller: at the first Next, and when nine tenths of a block are used. There
 // is at most one request at a time, and one block in reserve.
 type Allocator struct {
-	cfg    Config
-	sender Sender
-	view   *cluster.View
-	wanted chan struct{} // signals that a block is needed; capacity 1
-	cancel context.CancelFunc
-	ended  chan struct{}
+	cfg     Config
+	sender  Sender
+	view    *cluster.View
+	wanted  chan struct{} // signals that a block is needed; capacity 1
+	running async.Background
 
 	mu      sync.Mutex
 	current block
@@ -63,12 +65,8 @@ func New(cfg Config, sender Sender, view *cluster.View) (*Allocator, error) {
 	if cfg.BrokerEpoch == nil || sender == nil || view == nil {
 		return nil, errors.New("producerid: BrokerEpoch, a sender and a view are required")
 	}
-	if cfg.Backoff == 0 {
-		cfg.Backoff = 50 * time.Millisecond
-	}
-	if cfg.MaxWait == 0 {
-		cfg.MaxWait = time.Second
-	}
+	cfg.Backoff = cmp.Or(cfg.Backoff, 50*time.Millisecond)
+	cfg.MaxWait = cmp.Or(cfg.MaxWait, time.Second)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
@@ -82,30 +80,19 @@ func New(cfg Config, sender Sender, view *cluster.View) (*Allocator, error) {
 // Start starts the allocator. As in Kafka, it requests no block before the first Next. So a
 // broker without producers writes nothing to ZooKeeper.
 func (a *Allocator) Start(context.Context) error {
-	if a.cancel != nil {
+	if a.running.Started() {
 		return errors.New("producerid: started twice")
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	a.cancel, a.ended = cancel, make(chan struct{})
-	go func() {
-		defer close(a.ended)
-		a.run(ctx)
-	}()
+	a.running.Start(a.run)
 	return nil
 }
 
 // Stop ends the background work. After that, Next fails when the current block is used up.
 func (a *Allocator) Stop(ctx context.Context) error {
-	if a.cancel == nil {
-		return nil
+	if err := a.running.StopWithin(ctx); err != nil {
+		return fmt.Errorf("stopping the producer id allocator: %w", err)
 	}
-	a.cancel()
-	select {
-	case <-a.ended:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("stopping the producer id allocator: %w", ctx.Err())
-	}
+	return nil
 }
 
 // Next returns an unused producer id. If there is no block, it waits for one, at most
@@ -117,17 +104,12 @@ func (a *Allocator) Next(ctx context.Context) (int64, error) {
 	for {
 		id, ok, want, arrived := a.take()
 		if want {
-			select {
-			case a.wanted <- struct{}{}:
-			default: // already signalled
-			}
+			async.Signal(a.wanted)
 		}
 		if ok {
 			return id, nil
 		}
-		select {
-		case <-arrived:
-		case <-ctx.Done():
+		if async.Wait(ctx, arrived) != nil {
 			return 0, fmt.Errorf("no block of producer ids yet: %w", kerr.CoordinatorLoadInProgress)
 		}
 	}
@@ -151,12 +133,7 @@ func (a *Allocator) take() (id int64, ok, want bool, arrived <-chan struct{}) {
 }
 
 func (a *Allocator) run(ctx context.Context) {
-	for {
-		select {
-		case <-a.wanted:
-		case <-ctx.Done():
-			return
-		}
+	for async.Wait(ctx, a.wanted) == nil {
 		if a.hasReserve() {
 			continue // two callers have requested the same block
 		}
@@ -170,9 +147,7 @@ func (a *Allocator) run(ctx context.Context) {
 				return
 			}
 			a.cfg.Logger.Debug("no block of producer ids from the controller, trying again", "err", err)
-			select {
-			case <-time.After(a.cfg.Backoff):
-			case <-ctx.Done():
+			if async.Sleep(ctx, a.cfg.Backoff) != nil {
 				return
 			}
 		}

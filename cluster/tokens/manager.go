@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/scram"
@@ -30,8 +30,7 @@ type Manager struct {
 	tokens   *store
 	follower *zkmeta.Follower
 	changes  loglimit.Limit // of log lines about tokens that clients create and delete
-	cancel   context.CancelFunc
-	ended    sync.WaitGroup
+	expiring async.Background
 }
 
 // maxTokens is how many tokens there can be. All brokers list them in one response of ZooKeeper, and
@@ -54,30 +53,19 @@ func (m *Manager) Start(ctx context.Context, active func() bool) error {
 	if err := m.follower.Start(ctx); err != nil {
 		return err
 	}
-	ctx, m.cancel = context.WithCancel(context.Background())
-	m.ended.Go(func() {
-		ticker := time.NewTicker(m.cfg.ExpiryCheck)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ticker.C:
-				if active() {
-					m.deleteExpired(ctx)
-				}
-			case <-ctx.Done():
-				return
+	m.expiring.Start(func(ctx context.Context) {
+		async.Every(ctx, m.cfg.ExpiryCheck, func(time.Time) {
+			if active() {
+				m.deleteExpired(ctx)
 			}
-		}
+		})
 	})
 	return nil
 }
 
 // Stop ends the manager.
 func (m *Manager) Stop(ctx context.Context) error {
-	if m.cancel != nil {
-		m.cancel()
-		m.ended.Wait()
-	}
+	m.expiring.Stop()
 	return m.follower.Stop(ctx)
 }
 

@@ -3,6 +3,8 @@ package tokens
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/security/scram"
@@ -95,11 +97,7 @@ func (s *store) size() int {
 func (s *store) all() []*entry {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	list := make([]*entry, 0, len(s.byID))
-	for _, e := range s.byID {
-		list = append(list, e)
-	}
-	return list
+	return slices.Collect(maps.Values(s.byID))
 }
 
 // credential returns what a client's proof is checked with. Its password is the secret in base64.

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -112,9 +113,4 @@ func (l *Log) Record(e *Event) {
 // maxText is how many bytes of a name are logged.
 const maxText = 300
 
-func short(text string) string {
-	if len(text) > maxText {
-		return text[:maxText] + "…"
-	}
-	return text
-}
+func short(name string) string { return text.Truncate(name, maxText) }

@@ -17,6 +17,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 )
@@ -116,11 +117,7 @@ func (a *Account) openTicket(t messages.Ticket, now time.Time) (part messages.En
 // serviceOf returns the service that a ticket names, for errors. Anybody can write anything there.
 func serviceOf(t messages.Ticket) string {
 	const most = 100
-	name := t.SName.PrincipalNameString()
-	if len(name) > most {
-		name = name[:most] + "…"
-	}
-	return strconv.Quote(name)
+	return strconv.Quote(text.Truncate(t.SName.PrincipalNameString(), most))
 }
 
 // contextFlags returns the flags of GSS-API, which are in a checksum field (RFC 4121, section 4.1.1).

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Token is a token with which this broker authenticates to other brokers.
@@ -84,10 +85,8 @@ func NewSource(cfg config.OAuth, options map[string]string, client Client, logge
 
 // Token returns a valid token. If a new one cannot be had, it returns the old one until that expires.
 func (s *Source) Token(ctx context.Context) (Token, error) {
-	select {
-	case s.busy <- struct{}{}:
-	case <-ctx.Done():
-		return Token{}, ctx.Err()
+	if err := async.Acquire(ctx, s.busy); err != nil {
+		return Token{}, err
 	}
 	defer func() { <-s.busy }()
 	now := time.Now()
@@ -135,9 +134,7 @@ func (s *Source) request(client *http.Client) func(ctx context.Context) ([]byte,
 			if err == nil || errors.Is(err, errFinal) || left <= 0 {
 				return response, err
 			}
-			select {
-			case <-time.After(min(pause, left)):
-			case <-ctx.Done():
+			if async.Sleep(ctx, min(pause, left)) != nil {
 				return nil, err
 			}
 		}

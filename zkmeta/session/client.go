@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
@@ -175,13 +176,11 @@ func (c *Client) closeSession(ctx context.Context) error {
 			// If the connection is dead, it is removed soon, which closes changed.
 			g := newGroup([]*call{{op: &op, body: &zkproto.Empty{}}}, func() {})
 			if cn.send(g) {
-				select {
-				case <-g.done:
-					if err := g.calls[0].result.Err; !errors.Is(err, errConnection) {
-						return err
-					}
-				case <-ctx.Done():
-					return ctx.Err()
+				if err := async.Wait(ctx, g.done); err != nil {
+					return err
+				}
+				if err := g.calls[0].result.Err; !errors.Is(err, errConnection) {
+					return err
 				}
 			}
 		}

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/security/sasl"
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
 // Default values. They are Kafka's, where Kafka has one.
@@ -88,32 +90,10 @@ func cleanChroot(chroot string) (string, error) {
 		return "", nil
 	}
 	chroot = strings.TrimSuffix(chroot, "/")
-	if err := CheckPath(chroot); err != nil {
+	if err := zkproto.CheckPath(chroot); err != nil {
 		return "", fmt.Errorf("chroot: %w", err)
 	}
 	return chroot, nil
-}
-
-// CheckPath rejects paths that ZooKeeper does not allow. A server would close the
-// connection, or return an error without a reason.
-func CheckPath(path string) error {
-	if path == "/" {
-		return nil
-	}
-	if path == "" || path[0] != '/' || path[len(path)-1] == '/' {
-		return fmt.Errorf("path %q must begin, and not end, with a slash", path)
-	}
-	for part := range strings.SplitSeq(path[1:], "/") {
-		if part == "" || part == "." || part == ".." {
-			return fmt.Errorf("path %q has a part that ZooKeeper does not allow", path)
-		}
-	}
-	for _, r := range path { // bytes that are not UTF-8 become U+FFFD, which the last condition rejects
-		if r <= 0x1f || r >= 0x7f && r <= 0x9f || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0 {
-			return fmt.Errorf("path %q has a character that ZooKeeper does not allow", path)
-		}
-	}
-	return nil
 }
 
 // withDefaults validates c and sets default values.
@@ -128,18 +108,10 @@ func (c Config) withDefaults() (Config, error) {
 	if c.SessionTimeout < 0 || c.ConnectTimeout < 0 || c.MaxInFlight < 0 || c.MaxPacketBytes < 0 {
 		return c, errors.New("zookeeper session: a negative limit")
 	}
-	if c.SessionTimeout == 0 {
-		c.SessionTimeout = DefaultSessionTimeout
-	}
-	if c.ConnectTimeout == 0 {
-		c.ConnectTimeout = c.SessionTimeout
-	}
-	if c.MaxInFlight == 0 {
-		c.MaxInFlight = DefaultMaxInFlight
-	}
-	if c.MaxPacketBytes == 0 {
-		c.MaxPacketBytes = DefaultMaxPacketBytes
-	}
+	c.SessionTimeout = cmp.Or(c.SessionTimeout, DefaultSessionTimeout)
+	c.ConnectTimeout = cmp.Or(c.ConnectTimeout, c.SessionTimeout)
+	c.MaxInFlight = cmp.Or(c.MaxInFlight, DefaultMaxInFlight)
+	c.MaxPacketBytes = cmp.Or(c.MaxPacketBytes, DefaultMaxPacketBytes)
 	if c.Dial == nil {
 		var d net.Dialer
 		if c.Resolve == nil {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
@@ -77,9 +78,8 @@ type conn struct {
 }
 
 func (cn *conn) start() {
-	cn.goroutines.Add(2)
-	go cn.write()
-	go cn.read()
+	cn.goroutines.Go(cn.write)
+	cn.goroutines.Go(cn.read)
 }
 
 // send queues the calls of g. It returns false if the connection is dead; then it has done
@@ -100,15 +100,8 @@ func (cn *conn) send(g *group) bool {
 	}
 	cn.pending = append(cn.pending, g.calls...)
 	cn.mu.Unlock()
-	cn.wakeWriter()
+	async.Signal(cn.wake)
 	return true
-}
-
-func (cn *conn) wakeWriter() {
-	select {
-	case cn.wake <- struct{}{}:
-	default:
-	}
 }
 
 // fail ends the connection. Only the first call has an effect.
@@ -143,7 +136,6 @@ func (cn *conn) failPending() {
 // write sends the queued requests. After a third of the session timeout without a request
 // it sends a ping, so that the session stays alive and a dead server is noticed.
 func (cn *conn) write() {
-	defer cn.goroutines.Done()
 	interval := cn.timeout / 3
 	ping := time.NewTimer(interval)
 	defer ping.Stop()
@@ -186,7 +178,6 @@ func (cn *conn) ioTimeout() time.Duration { return cn.timeout * 2 / 3 }
 
 // read handles responses and events until the connection fails.
 func (cn *conn) read() {
-	defer cn.goroutines.Done()
 	defer cn.failPending()
 	for {
 		cn.net.SetReadDeadline(time.Now().Add(cn.ioTimeout()))

@@ -1,6 +1,10 @@
 package session
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
 
 // dispatcher makes all callbacks of a client, one after the other in the order of the calls
 // to put: session events, watches, and completed operations. This order ensures that a
@@ -22,10 +26,7 @@ func (d *dispatcher) put(call func()) {
 	d.mu.Lock()
 	d.queue = append(d.queue, call)
 	d.mu.Unlock()
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(d.wake)
 }
 
 // run makes the callbacks until stop is closed and the queue is empty.

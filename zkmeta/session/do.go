@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
@@ -93,16 +94,10 @@ func (c *Client) await(ctx context.Context, session ID) (*conn, ID, error) {
 			return nil, 0, ErrStopped
 		case session != 0 && id != session:
 			return nil, 0, ErrExpired
-		case cn != nil:
-			select {
-			case <-cn.dead: // the connection is removed soon
-			default:
-				return cn, session, nil
-			}
+		case cn != nil && !async.IsClosed(cn.dead): // a dead connection is removed soon
+			return cn, session, nil
 		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
+		if async.Wait(ctx, changed) != nil {
 			return nil, 0, context.Cause(ctx)
 		}
 	}

@@ -50,7 +50,7 @@ func (op *Op) record(cfg *Config) (zkproto.Record, error) {
 		}
 		return multi, nil
 	}
-	if err := CheckPath(op.path); err != nil {
+	if err := zkproto.CheckPath(op.path); err != nil {
 		return nil, err
 	}
 	if op.kind == zkproto.OpCreate && op.path == "/" {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
@@ -102,12 +103,9 @@ func (c *Client) runConnection(ctx context.Context, cn *conn, server target) err
 	c.counts.connected.Inc()
 	c.notify(Connected, cn.session)
 	cn.start()
-	cn.wakeWriter()
+	async.Signal(cn.wake)
 	c.mu.Lock()
-	if c.timeoutTimer != nil {
-		c.timeoutTimer.Stop()
-		c.timeoutTimer = nil
-	}
+	c.stopTimeoutTimer()
 	c.conn = cn
 	c.connectErr = nil
 	c.signal()
@@ -132,9 +130,8 @@ func (c *Client) disconnected(why error) {
 	if cn != nil && !stopping {
 		c.connectErr = why
 		c.timeoutTimer = time.AfterFunc(time.Until(c.lastContact.Add(cn.timeout)), func() { c.notifyTimedOut(cn.session) })
-	} else if c.timeoutTimer != nil {
-		c.timeoutTimer.Stop()
-		c.timeoutTimer = nil
+	} else {
+		c.stopTimeoutTimer()
 	}
 	c.signal()
 	c.mu.Unlock()
@@ -142,6 +139,14 @@ func (c *Client) disconnected(why error) {
 		c.cfg.Logger.Warn("lost the connection to zookeeper", "session", cn.session, "err", why)
 		c.counts.disconnected.Inc()
 		c.notify(Disconnected, cn.session)
+	}
+}
+
+// stopTimeoutTimer cancels the event TimedOut. The caller holds mu.
+func (c *Client) stopTimeoutTimer() {
+	if c.timeoutTimer != nil {
+		c.timeoutTimer.Stop()
+		c.timeoutTimer = nil
 	}
 }
 
@@ -168,10 +173,7 @@ func (c *Client) endSession() (old ID, stopping bool) {
 	defer c.mu.Unlock()
 	old = c.session.id
 	c.session = sessionInfo{timeout: c.cfg.SessionTimeout}
-	if c.timeoutTimer != nil {
-		c.timeoutTimer.Stop()
-		c.timeoutTimer = nil
-	}
+	c.stopTimeoutTimer()
 	c.signal()
 	return old, c.stopping
 }
@@ -184,8 +186,5 @@ func (c *Client) notifyExpired(ctx context.Context, old ID) {
 	c.notify(Expired, old)
 	notified := make(chan struct{})
 	c.dispatch.put(func() { close(notified) })
-	select {
-	case <-notified:
-	case <-ctx.Done():
-	}
+	async.Wait(ctx, notified)
 }

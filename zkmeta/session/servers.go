@@ -7,6 +7,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Limits of the pause after all servers have been tried without success. After a lost
@@ -106,12 +108,7 @@ func (l *serverList) pause(ctx context.Context) {
 	round := min(l.attempts/len(l.servers)-1, 8)
 	pause := min(minPause<<round, maxPause)
 	pause = pause/2 + rand.N(pause/2+1)
-	t := time.NewTimer(pause)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
-	}
+	async.Sleep(ctx, pause)
 }
 
 // attemptTimeout limits one lookup, or one connect with its handshake.

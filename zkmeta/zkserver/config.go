@@ -1,6 +1,7 @@
 package zkserver
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -59,24 +60,14 @@ const handshakeTimeout = 10 * time.Second
 const containerInterval = time.Minute
 
 func (c Config) withDefaults() (Config, error) {
-	def := func(d *time.Duration, v time.Duration) {
-		if *d == 0 {
-			*d = v
-		}
-	}
-	def(&c.TickTime, 2*time.Second)
-	def(&c.MinSessionTimeout, 2*c.TickTime)
-	def(&c.MaxSessionTimeout, 20*c.TickTime)
-	defInt := func(n *int, v int) {
-		if *n == 0 {
-			*n = v
-		}
-	}
-	defInt(&c.MaxRequestBytes, zkproto.DefaultMaxFrame)
-	defInt(&c.MaxConnections, 64)
-	defInt(&c.MaxOutstanding, 1000)
-	defInt(&c.MaxSessions, 10_000)
-	defInt(&c.MaxWatchBytes, 32<<20)
+	c.TickTime = cmp.Or(c.TickTime, 2*time.Second)
+	c.MinSessionTimeout = cmp.Or(c.MinSessionTimeout, 2*c.TickTime)
+	c.MaxSessionTimeout = cmp.Or(c.MaxSessionTimeout, 20*c.TickTime)
+	c.MaxRequestBytes = cmp.Or(c.MaxRequestBytes, zkproto.DefaultMaxFrame)
+	c.MaxConnections = cmp.Or(c.MaxConnections, 64)
+	c.MaxOutstanding = cmp.Or(c.MaxOutstanding, 1000)
+	c.MaxSessions = cmp.Or(c.MaxSessions, 10_000)
+	c.MaxWatchBytes = cmp.Or(c.MaxWatchBytes, 32<<20)
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

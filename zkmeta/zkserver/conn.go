@@ -3,11 +3,13 @@ package zkserver
 import (
 	"bufio"
 	"encoding/binary"
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/sasl"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
@@ -114,13 +116,6 @@ func (c *conn) close() {
 	})
 }
 
-func signal(ch chan struct{}) {
-	select {
-	case ch <- struct{}{}:
-	default:
-	}
-}
-
 // read reads requests until the connection ends. Any error closes the connection. ZooKeeper
 // clients connect again then.
 func (c *conn) read() {
@@ -163,12 +158,8 @@ func (c *conn) read() {
 // frame length.
 func (c *conn) readFirst(in *bufio.Reader) bool {
 	var head [4]byte
-	for i := range head {
-		b, err := in.ReadByte()
-		if err != nil {
-			return false
-		}
-		head[i] = b
+	if _, err := io.ReadFull(in, head[:]); err != nil {
+		return false
 	}
 	if word := string(head[:]); isFourLetterWord(word) {
 		c.enqueue(request{fourLetterWord: word, at: time.Now()})
@@ -242,7 +233,7 @@ func (c *conn) next() (request, bool) {
 	c.queue[0] = request{}
 	c.queue = c.queue[1:]
 	c.queueBytes -= r.size
-	signal(c.canRead)
+	async.Signal(c.canRead)
 	return r, true
 }
 
@@ -273,7 +264,7 @@ func (c *conn) flush(finish bool) bool {
 		c.staged = nil
 	}
 	c.staged = c.staged[:0]
-	signal(c.hasOutput)
+	async.Signal(c.hasOutput)
 	return true
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
@@ -156,12 +157,8 @@ func (l *loop) run(stop <-chan struct{}) error {
 			case <-l.inbox.wake:
 			case <-timer.C:
 			}
-		} else {
-			select {
-			case <-stop:
-				return nil
-			default:
-			}
+		} else if async.IsClosed(stop) {
+			return nil
 		}
 		ready, disconnected = l.inbox.take(ready, disconnected)
 		for _, c := range disconnected {
@@ -260,8 +257,7 @@ func (l *loop) markStaged(c *conn) {
 func (l *loop) respond(c *conn, xid int32, zxid int64, body zkproto.Record, err error) {
 	h := zkproto.ReplyHeader{XID: xid, Zxid: zxid}
 	if err != nil {
-		h.Err = zkproto.ErrSystem
-		errors.As(err, &h.Err)
+		h.Err = errorCode(err)
 	}
 	l.stage(c, func(b []byte) []byte { return zkproto.AppendResponse(b, h, body) })
 }
@@ -306,7 +302,7 @@ func (l *loop) detach(c *conn) {
 
 // commit stores all changes since the last commit.
 func (l *loop) commit() error {
-	changes := l.tree.takeChanges(nil)
+	changes := l.tree.takeChanges()
 	for id := range l.dirtySessions {
 		change := Change{Bucket: BucketSessions, Key: sessionKey(id)}
 		if s := l.sessions[id]; s != nil {

@@ -1,30 +1,13 @@
 package zkserver
 
-import "strings"
+import (
+	"strings"
 
-// validPath reports whether ZooKeeper allows the path. The rules are those of ZooKeeper's
-// PathUtils. It checks UTF-16 code units, so characters above U+FFFF count as surrogates,
-// which are not allowed.
-func validPath(path string) bool {
-	if path == "/" {
-		return true
-	}
-	if len(path) == 0 || len(path) > maxPathBytes || path[0] != '/' || path[len(path)-1] == '/' {
-		return false
-	}
-	for name := range strings.SplitSeq(path[1:], "/") {
-		if name == "" || name == "." || name == ".." {
-			return false
-		}
-	}
-	for _, r := range path {
-		switch {
-		case r <= 0x1f, r >= 0x7f && r <= 0x9f, r >= 0xd800 && r <= 0xf8ff, r >= 0xfff0:
-			return false
-		}
-	}
-	return true
-}
+	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
+)
+
+// validPath reports whether ZooKeeper allows the path, and the store can hold it.
+func validPath(path string) bool { return len(path) <= maxPathBytes && zkproto.CheckPath(path) == nil }
 
 // splitPath returns the parent's path and the last name. ok is false for a path without a
 // slash or with a NUL. ZooKeeper rejects these before any other check.
@@ -39,12 +22,5 @@ func splitPath(path string) (parent, name string, ok bool) {
 	return path[:slash], path[slash+1:], true
 }
 
-// isReserved reports whether the node was created by the server itself. Such a node cannot
-// be deleted.
-func isReserved(path string) bool {
-	switch path {
-	case "/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config":
-		return true
-	}
-	return false
-}
+// reservedPaths are the nodes that the server itself creates, parents first. They cannot be deleted.
+var reservedPaths = []string{"/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"}

@@ -8,13 +8,13 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
-// readable returns a node if the client may read it.
-func (l *loop) readable(c *conn, path string) (*node, error) {
+// nodeFor returns a node if the client has at least one of the permissions in perm on it.
+func (l *loop) nodeFor(c *conn, path string, perm int32) (*node, error) {
 	n := l.tree.get(path)
 	if n == nil {
 		return nil, zkproto.ErrNoNode
 	}
-	if !permitted(n.acl, zkproto.PermRead, c.identities) {
+	if !permitted(n.acl, perm, c.identities) {
 		return nil, zkproto.ErrNoAuth
 	}
 	return n, nil
@@ -26,7 +26,7 @@ func (l *loop) read(c *conn, op zkproto.Op, r *zkproto.PathWatchRequest) (zkprot
 	if op == zkproto.OpExists && strings.IndexByte(r.Path, 0) >= 0 {
 		return nil, zkproto.ErrBadArguments
 	}
-	n, err := l.readable(c, r.Path)
+	n, err := l.nodeFor(c, r.Path, zkproto.PermRead)
 	if r.Watch && (err == nil || op == zkproto.OpExists && err == zkproto.ErrNoNode) {
 		bits := dataOnce
 		if op == zkproto.OpGetChildren || op == zkproto.OpGetChildren2 {
@@ -49,12 +49,9 @@ func (l *loop) read(c *conn, op zkproto.Op, r *zkproto.PathWatchRequest) (zkprot
 }
 
 func (l *loop) getACL(c *conn, path string) (zkproto.Record, error) {
-	n := l.tree.get(path)
-	if n == nil {
-		return nil, zkproto.ErrNoNode
-	}
-	if !permitted(n.acl, zkproto.PermRead|zkproto.PermAdmin, c.identities) {
-		return nil, zkproto.ErrNoAuth
+	n, err := l.nodeFor(c, path, zkproto.PermRead|zkproto.PermAdmin)
+	if err != nil {
+		return nil, err
 	}
 	acl := n.acl
 	if !permitted(acl, zkproto.PermAdmin, c.identities) {

@@ -1,6 +1,8 @@
 package zkserver
 
 import (
+	"slices"
+
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
 )
 
@@ -48,10 +50,5 @@ func (l *loop) respondToSASL(c *conn, xid int32, step saslStep) {
 }
 
 func (c *conn) authenticated() bool {
-	for _, w := range c.identities {
-		if w.scheme == "sasl" {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(c.identities, func(w identity) bool { return w.scheme == "sasl" })
 }

@@ -2,6 +2,7 @@ package zkserver
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
@@ -12,8 +13,7 @@ import (
 const maxResponseBytes = 16 << 20
 
 func errorCode(err error) zkproto.Error {
-	var code zkproto.Error
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[zkproto.Error](err); ok {
 		return code
 	}
 	return zkproto.ErrSystem
@@ -78,14 +78,9 @@ func (l *loop) serve(c *conn, r request) {
 func (l *loop) auth(c *conn, xid int32, r *zkproto.AuthRequest) {
 	switch {
 	case r.Scheme == "digest" && len(c.identities) < maxIdentities:
-		id := digestIdentity(r.Auth)
-		for _, w := range c.identities {
-			if w == id {
-				l.respond(c, xid, 0, nil, nil)
-				return
-			}
+		if id := digestIdentity(r.Auth); !slices.Contains(c.identities, id) {
+			c.identities = append(c.identities, id)
 		}
-		c.identities = append(c.identities, id)
 		l.respond(c, xid, 0, nil, nil)
 	case r.Scheme == "ip" && len(c.identities) > 0:
 		l.respond(c, xid, 0, nil, nil) // the address is an identity of every connection
@@ -110,7 +105,7 @@ func (l *loop) perform(c *conn, s *session, r request) (zkproto.Record, error) {
 		case zkproto.OpGetEphemerals:
 			return l.getEphemerals(s, req.Path), nil
 		case zkproto.OpGetAllChildrenNumber:
-			if _, err := l.readable(c, req.Path); err != nil {
+			if _, err := l.nodeFor(c, req.Path, zkproto.PermRead); err != nil {
 				return nil, err
 			}
 			return &zkproto.GetAllChildrenNumberResponse{Total: int32(l.tree.descendants(req.Path))}, nil

@@ -23,6 +23,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
@@ -70,10 +71,7 @@ func (in *inbox) put(c *conn, disconnected bool) {
 		in.ready = append(in.ready, c)
 	}
 	in.mu.Unlock()
-	select {
-	case in.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(in.wake)
 }
 
 // take moves the connections from the inbox to the two slices.
@@ -195,11 +193,9 @@ func (s *Server) accept(nc net.Conn, internal bool) {
 		_ = nc.Close()
 		return
 	}
-	select {
-	case <-s.done:
+	if async.IsClosed(s.done) {
 		_ = nc.Close()
 		return
-	default:
 	}
 	c := newConn(nc, &s.cfg, &s.inbox, s.loop.clock)
 	c.internal = internal
@@ -239,9 +235,7 @@ func (s *Server) closeAll() {
 func (s *Server) Stop(ctx context.Context) error {
 	s.mu.Lock()
 	first := !s.stopped
-	select {
-	case <-s.stop:
-	default:
+	if !async.IsClosed(s.stop) {
 		close(s.stop)
 		if !s.started {
 			close(s.done)
@@ -251,14 +245,10 @@ func (s *Server) Stop(ctx context.Context) error {
 	if first {
 		s.closeAll()
 	}
-	ended := make(chan struct{})
-	go func() { s.wg.Wait(); close(ended) }()
-	select {
-	case <-ended:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("zkserver: stop: %w", ctx.Err())
+	if err := async.WaitGroup(ctx, &s.wg); err != nil {
+		return fmt.Errorf("zkserver: stop: %w", err)
 	}
+	return nil
 }
 
 // Done returns a channel that is closed when the server has ended: after Stop, or because
@@ -267,12 +257,10 @@ func (s *Server) Done() <-chan struct{} { return s.done }
 
 // Err returns why the server has ended. It returns nil until Done is closed.
 func (s *Server) Err() error {
-	select {
-	case <-s.done:
-	default:
+	switch {
+	case !async.IsClosed(s.done):
 		return nil
-	}
-	if s.failure != nil {
+	case s.failure != nil:
 		return s.failure
 	}
 	return ErrStopped

@@ -2,6 +2,7 @@ package zkserver
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/rand"
 	"crypto/subtle"
 	"fmt"
@@ -166,7 +167,7 @@ func (l *loop) expire(now, late time.Duration) {
 			due = append(due, s)
 		}
 	}
-	slices.SortFunc(due, func(a, b *session) int { return int(min(max(a.id-b.id, -1), 1)) })
+	slices.SortFunc(due, func(a, b *session) int { return cmp.Compare(a.id, b.id) })
 	for _, s := range due {
 		l.log.Info("zkserver: session expired", "session", sessionKey(s.id), "timeout", s.timeout)
 		c := s.conn

@@ -2,6 +2,7 @@ package zkserver
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -55,7 +56,7 @@ func newTree() *tree {
 // created before the first transaction: all their fields are 0, and the parents' child
 // versions do not count them.
 func (t *tree) createInitialNodes() {
-	for _, path := range []string{"/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"} {
+	for _, path := range reservedPaths {
 		n := &node{nodeState: nodeState{data: []byte{}, acl: openACL}}
 		if path == "/zookeeper/config" {
 			n.acl, n.aversion = shareACL(zkproto.WorldACL(zkproto.PermRead)), -1
@@ -178,27 +179,22 @@ func (t *tree) rollbackMulti() {
 }
 
 // takeChanges returns the changes that must be stored, and clears them.
-func (t *tree) takeChanges(into []Change) []Change {
+func (t *tree) takeChanges() (changes []Change) {
 	for path := range t.dirty {
 		c := Change{Bucket: BucketNodes, Key: path}
 		if n := t.nodes[path]; n != nil {
 			c.Value = n.encode()
 		}
-		into = append(into, c)
+		changes = append(changes, c)
 	}
 	clear(t.dirty)
 	t.dirtyBytes = 0
-	return into
+	return changes
 }
 
 // restore fills an empty tree with stored nodes.
 func (t *tree) restore(stored map[string]*node) error {
-	paths := make([]string, 0, len(stored))
-	for path := range stored {
-		paths = append(paths, path)
-	}
-	slices.Sort(paths) // parents come before their children
-	for _, path := range paths {
+	for _, path := range slices.Sorted(maps.Keys(stored)) { // parents come before their children
 		if path != "/" {
 			parent, _, ok := splitPath(path)
 			if !ok || t.nodes[parent] == nil {
@@ -207,7 +203,7 @@ func (t *tree) restore(stored map[string]*node) error {
 		}
 		t.link(path, stored[path])
 	}
-	for _, path := range []string{"/", "/zookeeper", "/zookeeper/quota", "/zookeeper/config"} {
+	for _, path := range reservedPaths {
 		if t.nodes[path] == nil {
 			return fmt.Errorf("node %q is missing", path)
 		}

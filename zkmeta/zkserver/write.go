@@ -3,6 +3,7 @@ package zkserver
 import (
 	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
@@ -76,12 +77,9 @@ func (l *loop) create(c *conn, op zkproto.Op, r *zkproto.CreateRequest, ttl int6
 	if err != nil {
 		return nil, err
 	}
-	parent := l.tree.get(parentPath)
-	if parent == nil {
-		return nil, zkproto.ErrNoNode
-	}
-	if !permitted(parent.acl, zkproto.PermCreate, c.identities) {
-		return nil, zkproto.ErrNoAuth
+	parent, err := l.nodeFor(c, parentPath, zkproto.PermCreate)
+	if err != nil {
+		return nil, err
 	}
 	path := r.Path
 	if r.Mode.Sequential() {
@@ -124,15 +122,11 @@ func (l *loop) create(c *conn, op zkproto.Op, r *zkproto.CreateRequest, ttl int6
 
 func (l *loop) delete(c *conn, r *zkproto.DeleteRequest) error {
 	parentPath, _, ok := splitPath(r.Path)
-	if !ok || isReserved(r.Path) {
+	if !ok || slices.Contains(reservedPaths, r.Path) {
 		return zkproto.ErrBadArguments
 	}
-	parent := l.tree.get(parentPath)
-	if parent == nil {
-		return zkproto.ErrNoNode
-	}
-	if !permitted(parent.acl, zkproto.PermDelete, c.identities) {
-		return zkproto.ErrNoAuth
+	if _, err := l.nodeFor(c, parentPath, zkproto.PermDelete); err != nil {
+		return err
 	}
 	n := l.tree.get(r.Path)
 	if n == nil {
@@ -161,12 +155,9 @@ func (l *loop) setData(c *conn, r *zkproto.SetDataRequest) (zkproto.Record, erro
 	if !validPath(r.Path) {
 		return nil, zkproto.ErrBadArguments
 	}
-	n := l.tree.get(r.Path)
-	if n == nil {
-		return nil, zkproto.ErrNoNode
-	}
-	if !permitted(n.acl, zkproto.PermWrite, c.identities) {
-		return nil, zkproto.ErrNoAuth
+	n, err := l.nodeFor(c, r.Path, zkproto.PermWrite)
+	if err != nil {
+		return nil, err
 	}
 	if r.Version != zkproto.AnyVersion && r.Version != n.version {
 		return nil, zkproto.ErrBadVersion
@@ -189,12 +180,9 @@ func (l *loop) setACL(c *conn, r *zkproto.SetACLRequest) (zkproto.Record, error)
 	if err != nil {
 		return nil, err
 	}
-	n := l.tree.get(r.Path)
-	if n == nil {
-		return nil, zkproto.ErrNoNode
-	}
-	if !permitted(n.acl, zkproto.PermAdmin, c.identities) {
-		return nil, zkproto.ErrNoAuth
+	n, err := l.nodeFor(c, r.Path, zkproto.PermAdmin)
+	if err != nil {
+		return nil, err
 	}
 	if r.Version != zkproto.AnyVersion && r.Version != n.aversion {
 		return nil, zkproto.ErrBadVersion
@@ -210,12 +198,9 @@ func (l *loop) check(c *conn, r *zkproto.CheckVersionRequest) error {
 	if !validPath(r.Path) {
 		return zkproto.ErrBadArguments
 	}
-	n := l.tree.get(r.Path)
-	if n == nil {
-		return zkproto.ErrNoNode
-	}
-	if !permitted(n.acl, zkproto.PermRead, c.identities) {
-		return zkproto.ErrNoAuth
+	n, err := l.nodeFor(c, r.Path, zkproto.PermRead)
+	if err != nil {
+		return err
 	}
 	if r.Version != zkproto.AnyVersion && r.Version != n.version {
 		return zkproto.ErrBadVersion

@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -21,21 +19,15 @@ import (
 
 // checker compares the logs of a starting broker with ZooKeeper, and reports the differences.
 type checker struct {
-	broker      int32
-	expectLogs  bool
-	zk          *zkmeta.Client
-	store       *storage.Store
-	settings    *config.Settings
-	isInternal  func(topic string) bool
-	shareTopics ShareTopics
-	logger      *slog.Logger
+	Config
+	zk *zkmeta.Client
 }
 
 // run compares all logs at the broker's first start after a restore. Later it compares only the topics that
 // it has reported: the cluster has gone on, and other differences have nothing to do with the restore.
 func (c checker) run(ctx context.Context, s *State) error {
-	first := !s.Checked[c.broker]
-	complete := !slices.ContainsFunc(c.store.Dirs(), func(d storage.DirInfo) bool { return d.Err != nil })
+	first := !s.Checked[c.BrokerID]
+	complete := !slices.ContainsFunc(c.Store.Dirs(), func(d storage.DirInfo) bool { return d.Err != nil })
 	topics, err := c.gather(ctx, s, first)
 	if err != nil || !first && len(topics) == 0 {
 		return err
@@ -52,9 +44,9 @@ func (c checker) run(ctx context.Context, s *State) error {
 		for name, t := range topics {
 			restored, isRestored := s.Topics[name]
 			isRestored = isRestored && t.assignment != nil && restored.Describes(t.assignment.ID)
-			t.complete, t.previous, t.replaceable = complete, s.Reports[name][c.broker], isRestored && !restored.Rebuilt
+			t.complete, t.previous, t.replaceable = complete, s.Reports[name][c.BrokerID], isRestored && !restored.Rebuilt
 			report, empty := t.report()
-			ops = append(ops, s.putReport(name, c.broker, report)...)
+			ops = append(ops, s.putReport(name, c.BrokerID, report)...)
 			for _, partition := range empty {
 				leftovers = append(leftovers, protocol.TopicPartition{Topic: name, Partition: partition})
 			}
@@ -69,15 +61,15 @@ func (c checker) run(ctx context.Context, s *State) error {
 	if err != nil {
 		return err
 	}
-	if err := c.store.Delete(leftovers...); err != nil {
+	if err := c.Store.Delete(leftovers...); err != nil {
 		return err
 	}
 	if !first || !complete {
 		return nil
 	}
-	_, err = c.zk.Session().Do1(ctx, 0, session.Create(BrokerPath(c.broker), nil, session.Persistent))
+	_, err = c.zk.Session().Do1(ctx, 0, session.Create(BrokerPath(c.BrokerID), nil, session.Persistent))
 	if err != nil && !errors.Is(err, session.ErrNodeExists) {
-		return fmt.Errorf("create the znode %s: %w", BrokerPath(c.broker), err)
+		return fmt.Errorf("create the znode %s: %w", BrokerPath(c.BrokerID), err)
 	}
 	return nil
 }
@@ -100,7 +92,7 @@ func (c checker) settingsCheck(ctx context.Context, topics map[string]*compariso
 	return func(name string, t *Topic) {
 		t.InventedID = false
 		if !t.Confirmed && t.Deletes == "" {
-			t.Deletes = deletingSettings(c.settings.Topic(own[name].Values), c.isInternal(name))
+			t.Deletes = deletingSettings(c.Settings.Topic(own[name].Values), c.IsInternal(name))
 		}
 		t.noteRelay(relayconfig.Enabled(own[name].Values), found.relays[name])
 		t.noteQueues(slices.Concat(found.queuesByID[topics[name].assignment.ID.String()], found.queuesByName[name]), hasSettings)
@@ -115,11 +107,11 @@ func (c checker) gather(ctx context.Context, s *State, all bool) (map[string]*co
 	topics := map[string]*comparison{}
 	add := func(name string) {
 		if topics[name] == nil {
-			topics[name] = &comparison{broker: c.broker, expectLogs: c.expectLogs, logs: map[int32]localLog{}, restored: map[int32]int32{}}
+			topics[name] = &comparison{broker: c.BrokerID, expectLogs: c.ExpectLogs, logs: map[int32]localLog{}, restored: map[int32]int32{}}
 		}
 	}
 	for name, reports := range s.Reports {
-		if _, reported := reports[c.broker]; reported {
+		if _, reported := reports[c.BrokerID]; reported {
 			add(name)
 		}
 	}
@@ -128,7 +120,7 @@ func (c checker) gather(ctx context.Context, s *State, all bool) (map[string]*co
 			add(name)
 		}
 	}
-	for tp, log := range c.store.Logs() {
+	for tp, log := range c.Store.Logs() {
 		if all && protocol.ValidateTopicName(tp.Topic) == nil {
 			add(tp.Topic)
 		}
@@ -155,7 +147,7 @@ func (c checker) gather(ctx context.Context, s *State, all bool) (map[string]*co
 		}
 		topics[e.Name].assignment = &e.TopicAssignment
 		for partition, a := range e.Partitions {
-			if slices.Contains(a.Replicas, c.broker) {
+			if slices.Contains(a.Replicas, c.BrokerID) {
 				assigned = append(assigned, protocol.TopicPartition{Topic: e.Name, Partition: partition})
 			}
 		}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -65,10 +66,9 @@ type Monitor struct {
 	mu       sync.Mutex
 	diverged map[protocol.TopicPartition]bool // stray logs that have appeared since the start
 
-	wakeup chan struct{} // holds at most one signal
-	watch  *session.Watch
-	cancel context.CancelFunc // nil unless run was started
-	ended  chan struct{}
+	wakeup  chan struct{} // holds at most one signal
+	watch   *session.Watch
+	running async.Background
 }
 
 // Open reads the review. A restore needs all brokers stopped, so no review begins later.
@@ -90,11 +90,7 @@ func (m *Monitor) Check(ctx context.Context) error {
 	if !s.Exists() {
 		return nil
 	}
-	c := checker{
-		broker: m.cfg.BrokerID, expectLogs: m.cfg.ExpectLogs, zk: m.zk, store: m.cfg.Store, settings: m.cfg.Settings,
-		isInternal: m.cfg.IsInternal, shareTopics: m.cfg.ShareTopics, logger: m.cfg.Logger,
-	}
-	if err := c.run(ctx, s); err != nil {
+	if err := (checker{m.cfg, m.zk}).run(ctx, s); err != nil {
 		return fmt.Errorf("compare the logs with the restored state: %w", err)
 	}
 	if err := m.Refresh(ctx); err != nil {
@@ -112,12 +108,10 @@ func (m *Monitor) Refresh(ctx context.Context) error {
 	if !m.state.Load().Exists() {
 		return nil
 	}
-	select {
-	case m.reading <- struct{}{}:
-		defer func() { <-m.reading }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := async.Acquire(ctx, m.reading); err != nil {
+		return err
 	}
+	defer func() { <-m.reading }()
 	s, err := readChanged(ctx, m.zk.Session(), m.state.Load(), m.watch)
 	if err == nil && m.state.Swap(s) != s {
 		m.wake()
@@ -127,27 +121,17 @@ func (m *Monitor) Refresh(ctx context.Context) error {
 
 // Start follows the review until Stop.
 func (m *Monitor) Start(hooks Hooks) {
-	if !m.state.Load().Exists() {
-		return
+	if m.state.Load().Exists() {
+		m.running.Start(func(ctx context.Context) { m.run(ctx, hooks) })
 	}
-	var ctx context.Context
-	ctx, m.cancel = context.WithCancel(context.Background())
-	m.ended = make(chan struct{})
-	go m.run(ctx, hooks)
 }
 
 // Stop ends what Start has begun.
 func (m *Monitor) Stop(ctx context.Context) error {
-	if m.cancel == nil {
-		return nil
+	if err := m.running.StopWithin(ctx); err != nil {
+		return fmt.Errorf("stop following the restore: %w", err)
 	}
-	m.cancel()
-	select {
-	case <-m.ended:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("stop following the restore: %w", ctx.Err())
-	}
+	return nil
 }
 
 // OnSession must get the events of the ZooKeeper session, because a watch ends with its session.
@@ -161,17 +145,13 @@ func (m *Monitor) OnTopicChange(topic string) {
 }
 
 func (m *Monitor) wake() {
-	select {
-	case m.wakeup <- struct{}{}:
-	default:
-	}
+	async.Signal(m.wakeup)
 }
 
 // retryDelay is the pause after an error.
 const retryDelay = 2 * time.Second
 
 func (m *Monitor) run(ctx context.Context, hooks Hooks) {
-	defer close(m.ended)
 	var applied *State // nil stands for the time before Check, when all topics were held
 	for logged := ""; ; {
 		err := m.Refresh(ctx)

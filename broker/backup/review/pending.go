@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -98,7 +98,7 @@ func (s *State) pendingOf(topic string) (all []diagnose.PendingTopic) {
 		add(diagnose.OldRelay, "its routes and other relay settings are from the backup")
 	}
 	if lost := s.queuesWithoutSettings(topic); len(lost) > 0 {
-		add(diagnose.LostQueue, "queues without settings: "+queueList(lost))
+		add(diagnose.LostQueue, "queues without settings: "+text.List(lost, maxListed))
 	}
 	if detail := s.describeQueuesWithSettings(t); t.QueuesWait && detail != "" {
 		add(diagnose.OldQueues, detail)
@@ -130,21 +130,12 @@ func (s *State) describeQueuesWithSettings(t Topic) string {
 	}
 	var texts []string
 	if names := inBackup[false]; len(names) > 0 {
-		texts = append(texts, "queues with new settings: "+queueList(names))
+		texts = append(texts, "queues with new settings: "+text.List(names, maxListed))
 	}
 	if names := inBackup[true]; len(names) > 0 {
-		texts = append(texts, "queues with settings from the backup: "+queueList(names))
+		texts = append(texts, "queues with settings from the backup: "+text.List(names, maxListed))
 	}
 	return strings.Join(texts, "; ")
-}
-
-// queueList returns the first names, with commas.
-func queueList(names []string) string {
-	const most = 10
-	if len(names) > most {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:most], ", "), len(names)-most)
-	}
-	return strings.Join(names, ", ")
 }
 
 var reasonTexts = map[Reason]string{
@@ -167,20 +158,15 @@ func describeStrays(broker int32, strays map[int32]Reason) string {
 	return strings.Join(texts, "; ")
 }
 
+// maxListed is how many queues or partitions a sentence names.
+const maxListed = 10
+
 // partitionList returns "partition 3" or "partitions 0,1,2". It sorts the numbers.
 func partitionList(numbers []int32) string {
-	const most = 10
 	slices.Sort(numbers)
-	var texts []string
-	for _, n := range numbers[:min(len(numbers), most)] {
-		texts = append(texts, strconv.Itoa(int(n)))
+	list := text.Plural(len(numbers), "partition ", "partitions ") + text.Join(numbers[:min(len(numbers), maxListed)], ",")
+	if len(numbers) > maxListed {
+		return fmt.Sprintf("%s and %d more", list, len(numbers)-maxListed)
 	}
-	switch list := strings.Join(texts, ","); {
-	case len(numbers) == 1:
-		return "partition " + list
-	case len(numbers) > most:
-		return fmt.Sprintf("partitions %s and %d more", list, len(numbers)-most)
-	default:
-		return "partitions " + list
-	}
+	return list
 }

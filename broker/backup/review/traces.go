@@ -23,13 +23,13 @@ type traces struct {
 // findTraces reads the traces in this broker's logs. It skips what it cannot read, so that the broker starts.
 func (c checker) findTraces(ctx context.Context, topics map[string]*comparison) (traces, error) {
 	found := traces{relays: map[string]bool{}, queuesByID: map[string][]string{}, queuesByName: map[string][]string{}}
-	for tp, log := range c.store.Logs() {
+	for tp, log := range c.Store.Logs() {
 		var err error
 		switch t := topics[tp.Topic]; {
 		case tp.Topic == protocol.ShareGroupStateTopic:
 			err = found.addStates(ctx, log)
 		case tp.Topic == protocol.ConsumerOffsetsTopic:
-			err = found.addGroups(ctx, log, c.shareTopics)
+			err = found.addGroups(ctx, log, c.ShareTopics)
 		case t != nil && t.assignment != nil && !t.hasOtherID(t.logs[tp.Partition]) && !found.relays[tp.Topic]:
 			found.relays[tp.Topic], err = isRelayLog(ctx, log)
 		}
@@ -37,7 +37,7 @@ func (c checker) findTraces(ctx context.Context, topics map[string]*comparison) 
 			return found, ctx.Err()
 		}
 		if err != nil {
-			c.logger.Warn("cannot search a log for relay topics and queues that are newer than the backup", "partition", tp.String(), "err", err)
+			c.Logger.Warn("cannot search a log for relay topics and queues that are newer than the backup", "partition", tp.String(), "err", err)
 		}
 	}
 	return found, nil

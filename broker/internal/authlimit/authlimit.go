@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 const (
@@ -60,10 +62,8 @@ func (l *Limit) Begin(ctx context.Context, client string) (end func(Result), err
 		if wait == nil {
 			return func(r Result) { l.end(address, r) }, nil
 		}
-		select {
-		case <-wait:
-		case <-ctx.Done():
-			return nil, ctx.Err()
+		if err := async.Wait(ctx, wait); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/scram"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -177,10 +178,8 @@ func (a *Applier) retryUntilValid(ctx context.Context, step func(context.Context
 			logged = err.Error()
 			a.cfg.Logger.Error("the start of the broker waits until this is corrected with a ZooKeeper client", "err", err)
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := async.Sleep(ctx, pause); err != nil {
+			return err
 		}
 	}
 }

@@ -4,11 +4,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/fanout"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // The older records of a tiered topic are in remote storage, which Gracchus cannot read. Serving such a topic
@@ -67,10 +67,6 @@ func (a *Applier) refuseTiered(ctx context.Context, topics []string, own map[str
 	if len(tiered) == 0 {
 		return nil
 	}
-	names := strings.Join(tiered[:min(len(tiered), most)], ", ")
-	if len(tiered) > most {
-		names += fmt.Sprintf(" and %d more", len(tiered)-most)
-	}
 	return fmt.Errorf("the cluster has topics with remote.storage.enable=true (%s), and Gracchus does not support tiered storage: "+
-		"keep Kafka, or let Kafka copy their records to other topics and delete them; no log was opened", names)
+		"keep Kafka, or let Kafka copy their records to other topics and delete them; no log was opened", text.List(tiered, most))
 }

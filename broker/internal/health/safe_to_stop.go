@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/web"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -199,9 +200,4 @@ func (a SafetyReport) text() string {
 	return b.String()
 }
 
-func brokerList(ids []int32) string {
-	if len(ids) == 0 {
-		return "none"
-	}
-	return strings.Trim(strings.ReplaceAll(fmt.Sprint(ids), " ", ", "), "[]")
-}
+func brokerList(ids []int32) string { return cmp.Or(text.Join(ids, ", "), "none") }

@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/authn"
 	"github.com/gracchus-mq/gracchus/security/tlsconf"
 )
@@ -33,12 +34,7 @@ func (s *Set) Follow(srv *server.Server, registration *zookeeper.Registration) {
 
 // StopFollowing ends the changes before the server closes all listeners.
 func (s *Set) StopFollowing(ctx context.Context) error {
-	select {
-	case <-s.idle:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return async.Wait(ctx, s.idle)
 }
 
 // security is what a listener needs for TLS and SASL.
@@ -251,10 +247,8 @@ func listenWithRetry(ctx context.Context, env machine.Env, l config.Listener) (b
 		if b, err = listen(ctx, env, l); !errors.Is(err, syscall.EADDRINUSE) {
 			return b, err
 		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
-			return b, ctx.Err()
+		if err := async.Sleep(ctx, 10*time.Millisecond); err != nil {
+			return b, err
 		}
 	}
 	return b, err

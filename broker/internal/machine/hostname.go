@@ -40,10 +40,7 @@ func canonicalHostname(ctx context.Context, r resolver, name string) string {
 	for i, a := range addresses {
 		addresses[i] = a.Unmap()
 	}
-	address := addresses[0]
-	if i := slices.IndexFunc(addresses, netip.Addr.Is4); i >= 0 {
-		address = addresses[i] // Java prefers IPv4
-	}
+	address := addresses[max(slices.IndexFunc(addresses, netip.Addr.Is4), 0)] // Java prefers IPv4
 	names, err := r.LookupAddr(ctx, address.String())
 	if err != nil || len(names) == 0 {
 		return address.String()

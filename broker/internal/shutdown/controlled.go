@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Controlled asks the controller to move the leaderships of this broker to other brokers
@@ -66,12 +68,8 @@ const maxRolesWait = 5 * time.Second
 func (s *Controlled) awaitRoles(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, maxRolesWait)
 	defer cancel()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
 	for s.Leads() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+		if async.Sleep(ctx, 10*time.Millisecond) != nil {
 			s.Logger.Warn("the controller has moved all leaderships, but has not sent this broker its new roles")
 			return
 		}
@@ -79,12 +77,7 @@ func (s *Controlled) awaitRoles(ctx context.Context) {
 }
 
 func (s *Controlled) alone(snapshot *cluster.Snapshot) bool {
-	for _, b := range snapshot.Brokers() {
-		if b.ID != s.BrokerID {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(snapshot.Brokers(), func(b cluster.Broker) bool { return b.ID != s.BrokerID })
 }
 
 // request sends one ControlledShutdown request.

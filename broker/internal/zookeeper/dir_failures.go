@@ -3,9 +3,9 @@ package zookeeper
 import (
 	"context"
 	"log/slog"
-	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -19,8 +19,7 @@ type DirFailures struct {
 	logger *slog.Logger
 
 	pending chan struct{} // has at most one element, because one notification covers any number of directories
-	cancel  context.CancelFunc
-	ended   sync.WaitGroup
+	running async.Background
 }
 
 // NewDirFailures returns a notifier for the broker with this id. It has not started.
@@ -30,24 +29,14 @@ func NewDirFailures(zk *zkmeta.Brokers, id int32, logger *slog.Logger) *DirFailu
 
 // NotifyLater starts a notification in the background.
 func (f *DirFailures) NotifyLater() {
-	select {
-	case f.pending <- struct{}{}:
-	default:
-	}
+	async.Signal(f.pending)
 }
 
 // Start begins to send notifications.
 func (f *DirFailures) Start(context.Context) error {
-	ctx, cancel := context.WithCancel(context.Background())
-	f.cancel = cancel
-	f.ended.Go(func() {
-		for {
-			select {
-			case <-f.pending:
-				f.notify(ctx)
-			case <-ctx.Done():
-				return
-			}
+	f.running.Start(func(ctx context.Context) {
+		for async.Wait(ctx, f.pending) == nil {
+			f.notify(ctx)
 		}
 	})
 	return nil
@@ -55,8 +44,7 @@ func (f *DirFailures) Start(context.Context) error {
 
 // Stop ends the notifications. A pending one is dropped.
 func (f *DirFailures) Stop(context.Context) error {
-	f.cancel()
-	f.ended.Wait()
+	f.running.Stop()
 	return nil
 }
 
@@ -69,9 +57,7 @@ func (f *DirFailures) notify(ctx context.Context) {
 			return
 		}
 		f.logger.Warn("cannot notify the controller that a log directory has failed or has space again", "err", err, "retry in", pause)
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if async.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

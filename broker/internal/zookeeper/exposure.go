@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkproto"
@@ -117,28 +118,22 @@ func canWrite(ctx context.Context, cfg session.Config) bool {
 }
 
 // ExposureCheck logs a warning if OpenToAll finds something. It runs beside the start of the broker.
-type ExposureCheck struct {
-	cancel context.CancelFunc
-	done   chan struct{}
-}
+type ExposureCheck struct{ running async.Background }
 
 // StartExposureCheck begins the check. The broker must have created its znodes.
 func StartExposureCheck(env machine.Env, cfg *config.Broker) *ExposureCheck {
-	ctx, cancel := context.WithCancel(context.Background())
-	c := &ExposureCheck{cancel: cancel, done: make(chan struct{})}
-	go func() {
-		defer close(c.done)
+	c := &ExposureCheck{}
+	c.running.Start(func(ctx context.Context) {
 		if open := OpenToAll(ctx, env, cfg); open != "" {
 			env.Logger.Warn("ZooKeeper is open: everybody who can connect to it, such as any user of its machine, can change passwords and ACLs; "+
 				"make ZooKeeper require authentication, or protect the znodes with zookeeper.set.acl=true (docs/security.md)", "zookeeper", open)
 		}
-	}()
+	})
 	return c
 }
 
 // Stop ends the check and waits for it.
 func (c *ExposureCheck) Stop(context.Context) error {
-	c.cancel()
-	<-c.done
+	c.running.Stop()
 	return nil
 }

@@ -6,11 +6,11 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -32,8 +32,7 @@ type Features struct {
 	watch     *session.Watch // on /feature and on the list of brokers
 	dirty     chan struct{}  // has an element if they must be read again
 	updating  chan struct{}  // has an element during Update, so that the epoch does not go back
-	cancel    context.CancelFunc
-	ended     sync.WaitGroup
+	running   async.Background
 }
 
 // NewFeatures returns a watcher that has not started.
@@ -64,10 +63,7 @@ func (f *Features) Finalized() feature.Finalized { return *f.finalized.Load() }
 
 // changed requests another read. It never blocks.
 func (f *Features) changed() {
-	select {
-	case f.dirty <- struct{}{}:
-	default:
-	}
+	async.Signal(f.dirty)
 }
 
 // onSession reads again in a new session, which has no watch yet.
@@ -79,17 +75,10 @@ func (f *Features) onSession(e session.Event) {
 
 // Start begins to watch.
 func (f *Features) Start(context.Context) error {
-	ctx, cancel := context.WithCancel(context.Background())
-	f.cancel = cancel
 	f.changed()
-	f.ended.Go(func() {
-		for {
-			select {
-			case <-f.dirty:
-				f.Update(ctx)
-			case <-ctx.Done():
-				return
-			}
+	f.running.Start(func(ctx context.Context) {
+		for async.Wait(ctx, f.dirty) == nil {
+			f.Update(ctx)
 		}
 	})
 	return nil
@@ -98,12 +87,10 @@ func (f *Features) Start(context.Context) error {
 // Update brings /feature and Finalized up to date with the registrations. It logs a failure. The next
 // session, or the next change of /feature or of the brokers, tries again.
 func (f *Features) Update(ctx context.Context) {
-	select {
-	case f.updating <- struct{}{}:
-		defer func() { <-f.updating }()
-	case <-ctx.Done():
+	if async.Acquire(ctx, f.updating) != nil {
 		return
 	}
+	defer func() { <-f.updating }()
 	err := f.update(ctx)
 	for errors.Is(err, session.ErrBadVersion) { // another broker was faster
 		err = f.update(ctx)
@@ -155,8 +142,7 @@ func (f *Features) write(ctx context.Context, stored zkmeta.Feature, version int
 // Stop ends the watch and the broker's registration. The last broker turns the features off: Kafka may
 // start next, and clients that live on change their minds only for a higher epoch.
 func (f *Features) Stop(ctx context.Context) error {
-	f.cancel()
-	f.ended.Wait()
+	f.running.Stop()
 	if _, disconnected := f.zk.Session().DisconnectedSince(); disconnected {
 		return nil
 	}

@@ -90,12 +90,10 @@ func (p *predecessor) saveWithTimeout(ctx context.Context, id session.ID, passwo
 		}
 	}()
 	limit := cmp.Or(p.maxWait, maxSaveWait)
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
 	select {
 	case err := <-saved:
 		return err
-	case <-timer.C:
+	case <-time.After(limit):
 		return fmt.Errorf("the disk has not written it within %v", limit)
 	case <-ctx.Done():
 		return ctx.Err()

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -137,12 +138,7 @@ func (r *Registration) Start(ctx context.Context, node zkmeta.BrokerRegistration
 			r.logger.Warn("waiting for the registration of a previous process with this broker.id to expire", "id", r.node.Load().ID, "at most", r.maxWait)
 		}
 		gone := make(chan struct{}, 1)
-		watch := session.NewWatch(func(session.WatchEvent) {
-			select {
-			case gone <- struct{}{}:
-			default:
-			}
-		})
+		watch := session.NewWatch(func(session.WatchEvent) { async.Signal(gone) })
 		others, unreadable, err := r.zk.List(ctx, watch, nil)
 		if err != nil {
 			return err

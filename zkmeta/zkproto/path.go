@@ -1,0 +1,29 @@
+package zkproto
+
+import (
+	"fmt"
+	"strings"
+)
+
+// CheckPath returns an error if ZooKeeper does not allow a path. The rules are those of ZooKeeper's
+// PathUtils. It checks UTF-16 code units, so characters above U+FFFF count as surrogates, which are
+// not allowed.
+func CheckPath(path string) error {
+	if path == "/" {
+		return nil
+	}
+	if path == "" || path[0] != '/' || path[len(path)-1] == '/' {
+		return fmt.Errorf("path %q must begin, and not end, with a slash", path)
+	}
+	for part := range strings.SplitSeq(path[1:], "/") {
+		if part == "" || part == "." || part == ".." {
+			return fmt.Errorf("path %q has a part that ZooKeeper does not allow", path)
+		}
+	}
+	for _, r := range path { // bytes that are not UTF-8 become U+FFFD, which the last condition rejects
+		if r <= 0x1f || r >= 0x7f && r <= 0x9f || r >= 0xd800 && r <= 0xf8ff || r >= 0xfff0 {
+			return fmt.Errorf("path %q has a character that ZooKeeper does not allow", path)
+		}
+	}
+	return nil
+}
