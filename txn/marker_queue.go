@@ -64,6 +64,11 @@ func (q *markerQueue) take() (list []queuedMarkers) {
 	n, size := 0, 0
 	for len(q.txns) > 0 && n < maxMarkers && size < maxMarkerBytes {
 		t := q.txns[0]
+		if t.done {
+			q.txns = q.txns[1:]
+			delete(q.partitions, t)
+			continue
+		}
 		partitions := q.partitions[t]
 		fits := 0
 		for fits < len(partitions) && n+fits < maxMarkers && size < maxMarkerBytes {
@@ -77,10 +82,8 @@ func (q *markerQueue) take() (list []queuedMarkers) {
 			q.txns = q.txns[1:]
 			delete(q.partitions, t)
 		}
-		if !t.done {
-			n += len(taken)
-			list = append(list, queuedMarkers{t, taken})
-		}
+		n += len(taken)
+		list = append(list, queuedMarkers{t, taken})
 	}
 	return list
 }

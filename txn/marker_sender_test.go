@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -328,5 +329,38 @@ func TestLoadOfWhatIsNotCommitted(t *testing.T) {
 		if m := b.in("t-0"); m != "commit 7/3" {
 			t.Errorf("t-0 has the marker %q, want commit 7/3", m)
 		}
+	})
+}
+
+// The markers of an ended leadership can fill a whole request. The markers behind them are still sent.
+func TestMarkersBehindDroppedOnesAreSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, x := newLeader(t)
+		defer l.stop()
+		topic := cluster.TopicUpdate{Name: strings.Repeat("w", 200)}
+		var names []string
+		for i := range int32(maxMarkerBytes/len(topic.Name) + 1) {
+			names = append(names, fmt.Sprintf("%s-%d", topic.Name, i))
+			topic.Partitions = append(topic.Partitions, cluster.Partition{ID: i, Leader: 1})
+		}
+		hung := make(chan struct{})
+		l.brokers.set(func() {
+			l.brokers.hung[1] = hung
+			for _, tp := range partitionsNamed(names...) {
+				l.brokers.leaders[tp] = 1
+			}
+		})
+		l.brokers.view.Apply(cluster.Update{Topics: []cluster.TopicUpdate{topic}})
+		l.decided(x, "t-0") // its request hangs
+		synctest.Wait()
+		l.decided(x+"x", names...)
+		synctest.Wait()
+		l.follows(1, 6)
+		l.leads(1, 7)
+		synctest.Wait()
+		close(hung)
+		synctest.Wait()
+		l.expect(x, "CompleteCommit 1000/0")
+		l.expect(x+"x", "CompleteCommit 1001/0")
 	})
 }
