@@ -1,0 +1,46 @@
+package async
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+)
+
+// Group runs goroutines that a part starts at any time. The zero value is ready, and safe for concurrent
+// use. A group cannot be used again after Stop.
+type Group struct {
+	stopped atomic.Bool
+	running sync.WaitGroup
+
+	mu     sync.Mutex      // held while a goroutine starts, so that none starts after Stop
+	ctx    context.Context // nil before the first goroutine
+	cancel context.CancelFunc
+}
+
+// Go calls f in a goroutine. The context ends with Stop. After Stop, Go returns false and does not call f.
+func (g *Group) Go(f func(context.Context)) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.Stopped() {
+		return false
+	}
+	if g.ctx == nil {
+		g.ctx, g.cancel = context.WithCancel(context.Background())
+	}
+	g.running.Go(func() { f(g.ctx) })
+	return true
+}
+
+// Stopped reports whether Stop was called.
+func (g *Group) Stopped() bool { return g.stopped.Load() }
+
+// Stop ends the context of the goroutines, and waits for them.
+func (g *Group) Stop() {
+	g.mu.Lock()
+	g.stopped.Store(true)
+	if g.cancel != nil {
+		g.cancel()
+	}
+	g.mu.Unlock()
+	g.running.Wait()
+}
