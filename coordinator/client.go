@@ -12,17 +12,12 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 )
 
-// Sender sends requests to brokers: *peer.Pool.
-type Sender interface {
-	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
-}
-
 // Client sends requests to the coordinator of a key, which may be any broker, also this one. All
 // fields are required. Safe for concurrent use.
 type Client struct {
 	Topic   string // of the coordinator
 	View    *cluster.View
-	Sender  Sender
+	Sender  peer.Sender
 	Purpose peer.Purpose
 	Timeout time.Duration // of one request
 }

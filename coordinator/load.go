@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -122,10 +123,8 @@ func (r *Runtime[M, A]) load(p *Partition[M, A]) {
 			return
 		}
 		logger.Error(fmt.Sprintf("cannot load a partition of %s; its %s have to wait", r.cfg.Topic, r.cfg.Keys), "err", err, "retry", wait)
-		select {
-		case <-p.ctx.Done():
+		if async.Sleep(p.ctx, wait) != nil {
 			return
-		case <-time.After(wait):
 		}
 	}
 }

@@ -16,7 +16,7 @@ type LogStart[M any] struct {
 
 // advanceLogStarts moves the log start offset of each partition that is served to the oldest batch
 // that one of its states needs.
-func (r *Runtime[M, A]) advanceLogStarts() {
+func (r *Runtime[M, A]) advanceLogStarts(time.Time) {
 	for _, p := range r.Partitions() {
 		start, ok := p.oldestNeeded(r.cfg.LogStart.OldestNeeded)
 		if !ok {

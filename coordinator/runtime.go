@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -102,12 +103,12 @@ func (r *Runtime[M, A]) Start(ctx context.Context) error {
 		r.background.Go(func() { r.load(p) })
 	}
 	for _, s := range r.cfg.Scans {
-		r.background.Go(func() { every(ctx, s.Interval, func() { s.Done(r.Each(s.Step)) }) })
+		r.background.Go(func() { async.Every(ctx, s.Interval, func(time.Time) { s.Done(r.Each(s.Step)) }) })
 	}
 	if s := r.cfg.LogStart; s != nil {
-		r.background.Go(func() { every(ctx, s.Interval, r.advanceLogStarts) })
+		r.background.Go(func() { async.Every(ctx, s.Interval, r.advanceLogStarts) })
 	}
-	r.background.Go(func() { every(ctx, loglimit.Window, r.logSuppressed) })
+	r.background.Go(func() { async.Every(ctx, loglimit.Window, r.logSuppressed) })
 	return nil
 }
 

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"context"
 	"fmt"
 	"time"
 )
@@ -16,20 +15,6 @@ type Scan[M StateMachine[A], A any] struct {
 	Done func(expired int)
 }
 
-// every calls f at an interval until ctx ends.
-func every(ctx context.Context, interval time.Duration, f func()) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		f()
-	}
-}
-
 // Each takes a step with every state machine, and returns the sum of what they return.
 func (r *Runtime[M, A]) Each(step func(m M, now time.Time, fx *Effects[A]) int) (sum int) {
 	for e := range r.Entries() {
@@ -40,7 +25,7 @@ func (r *Runtime[M, A]) Each(step func(m M, now time.Time, fx *Effects[A]) int) 
 
 // logSuppressed logs how many lines were left out since the last call, because there were
 // too many.
-func (r *Runtime[M, A]) logSuppressed() {
+func (r *Runtime[M, A]) logSuppressed(time.Time) {
 	if r.cfg.LogSuppressed != nil {
 		r.cfg.LogSuppressed()
 	}

@@ -7,10 +7,10 @@ import (
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 	"github.com/gracchus-mq/gracchus/replica"
-	"github.com/gracchus-mq/gracchus/replica/produce"
 )
 
 // Config has the settings and dependencies of a Relay.
@@ -20,7 +20,7 @@ type Config struct {
 	MaxRequestBytes int32 // socket.request.max.bytes
 	View            *cluster.View
 	Replicas        *replica.Replicas
-	Peers           produce.Peers
+	Peers           peer.Sender
 	// NextProducerID returns an unused producer id.
 	NextProducerID func(context.Context) (int64, error)
 	// StoredPartitions returns the number of partitions that a topic has in ZooKeeper, or 0 if it does

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"log/slog"
 	"testing"
 	"time"
@@ -223,12 +222,6 @@ func TestThrottleStopsReassigned(t *testing.T) {
 	if f.ask(now); !all[0].inSession {
 		t.Error("the partition is not fetched after the throttle has ended")
 	}
-}
-
-func TestPauseEndsWithContext(t *testing.T) {
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	sleep(ctx, time.Hour)
 }
 
 // restartedFetcher returns a fetcher with two partitions that no reassignment adds.

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // confirmRetryDelay is the pause before the check is repeated, with the in-sync replicas at
@@ -36,9 +38,7 @@ func (p *Partition) ConfirmLeader(ctx context.Context, epoch int32) error {
 		if err == nil || errors.Is(err, errNewerLeader) {
 			return err
 		}
-		select {
-		case <-time.After(confirmRetryDelay):
-		case <-ctx.Done():
+		if async.Sleep(ctx, confirmRetryDelay) != nil {
 			return fmt.Errorf("%v: cannot confirm that leader epoch %d is the latest: %w: %w", p.tp, r.leaderEpoch, err, kerr.NotLeaderForPartition)
 		}
 	}

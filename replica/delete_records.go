@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -112,12 +113,8 @@ type signal chan struct{}
 
 // Changed implements Watcher.
 func (s signal) Changed(_ uint32, awaited bool) (goOn func()) {
-	if !awaited {
-		return nil
-	}
-	select {
-	case s <- struct{}{}:
-	default:
+	if awaited {
+		async.Signal(s)
 	}
 	return nil
 }

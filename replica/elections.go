@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -65,14 +66,7 @@ func (e *elections) add(p *Partition, r *role) {
 	e.mu.Lock()
 	e.pending[p] = r
 	e.mu.Unlock()
-	e.wake()
-}
-
-func (e *elections) wake() {
-	select {
-	case e.wakeup <- struct{}{}:
-	default:
-	}
+	async.Signal(e.wakeup)
 }
 
 // run decides pending elections until ctx ends.
@@ -290,7 +284,7 @@ func (e *elections) markOffline(p *Partition, epoch int32) {
 	e.mu.Lock()
 	e.offline[p] = epoch
 	e.mu.Unlock()
-	e.wake()
+	async.Signal(e.wakeup)
 }
 
 // removeSettled removes the partitions that another live broker leads by now, or in which this

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -76,10 +77,7 @@ func (f *fetcher) change(p *Partition, r *role) {
 	f.changing.Lock()
 	f.changes[p] = r
 	f.changing.Unlock()
-	select {
-	case f.changed <- struct{}{}:
-	default:
-	}
+	async.Signal(f.changed)
 }
 
 func (f *fetcher) run(ctx context.Context) {
@@ -103,7 +101,7 @@ func (f *fetcher) run(ctx context.Context) {
 			f.logger.Debug("a fetch has failed", "err", err, "times", f.failures)
 			f.conn.close()
 			f.restartSession()
-			f.pause(ctx)
+			async.Sleep(ctx, f.backoff(f.failures))
 			continue
 		}
 		f.failures = 0
@@ -251,16 +249,6 @@ func (f *fetcher) idle(ctx context.Context) {
 	case <-ctx.Done():
 	case <-f.changed:
 	case <-due:
-	}
-}
-
-// pause waits before the next attempt to reach the leader.
-func (f *fetcher) pause(ctx context.Context) {
-	timer := time.NewTimer(f.backoff(f.failures))
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
 	}
 }
 

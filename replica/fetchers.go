@@ -10,22 +10,23 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 // Peers connects to other brokers. *peer.Pool implements it.
 type Peers interface {
+	peer.Sender
 	// Connect opens a connection to a broker. The caller owns it.
 	Connect(ctx context.Context, broker int32) (net.Conn, error)
 	SendToController(ctx context.Context, broker int32, req kmsg.Request) (kmsg.Response, error)
-	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
 }
 
 // fetchers copy partitions from their leaders. There is one fetcher for each pair of leader and
 // log directory: a fetcher waits for its disk, and partitions on other disks must not fall
 // behind.
 //
-// Concurrency: mu guards the maps. It is held for map accesses only.
+// Concurrency: mu guards the fields below it. It is never held while a fetcher waits.
 type fetchers struct {
 	broker      int32
 	brokerEpoch func() int64
@@ -35,13 +36,12 @@ type fetchers struct {
 
 	saveLogStarts func([]protocol.TopicPartition) []error
 	throttles     Throttles
+	tasks         async.Group
 
-	mu     sync.Mutex
-	all    map[fetcherKey]*fetcher
-	of     map[*Partition]*fetcher
-	ctx    context.Context // for all fetchers; nil before start and after stop
-	cancel context.CancelFunc
-	done   sync.WaitGroup
+	mu      sync.Mutex
+	all     map[fetcherKey]*fetcher
+	of      map[*Partition]*fetcher
+	started bool
 }
 
 // fetcherKey identifies a fetcher.
@@ -58,21 +58,9 @@ func newFetchers(broker int32, brokerEpoch func() int64, settings config.Replica
 func (fs *fetchers) start() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	fs.ctx, fs.cancel = context.WithCancel(context.Background())
+	fs.started = true
 	for _, f := range fs.all {
-		fs.done.Go(func() { f.run(fs.ctx) })
-	}
-}
-
-// stop stops all fetchers and waits for them.
-func (fs *fetchers) stop() {
-	fs.mu.Lock()
-	cancel := fs.cancel
-	fs.ctx = nil
-	fs.mu.Unlock()
-	if cancel != nil {
-		cancel()
-		fs.done.Wait()
+		fs.tasks.Go(f.run)
 	}
 }
 
@@ -100,8 +88,8 @@ func (fs *fetchers) assign(p *Partition, r *role) {
 		}
 		f = newFetcher(r.leader, number, fs)
 		fs.all[key] = f
-		if ctx := fs.ctx; ctx != nil {
-			fs.done.Go(func() { f.run(ctx) })
+		if fs.started {
+			fs.tasks.Go(f.run)
 		}
 	}
 	if before != nil && before != f {

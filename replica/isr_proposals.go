@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -28,8 +30,7 @@ type controllerSender interface {
 
 // isrProposals sends proposed ISRs to the controller (KIP-497). One request is under way at a
 // time. It carries all proposals that exist when it is sent. A partition has at most one
-// proposal, which its role holds. All methods may be called by any goroutine; one goroutine,
-// run, sends the requests.
+// proposal, which its role holds. Safe for concurrent use.
 type isrProposals struct {
 	broker      int32
 	brokerEpoch func() int64
@@ -37,49 +38,20 @@ type isrProposals struct {
 	view        *cluster.View
 	logger      *slog.Logger
 
-	mu     sync.Mutex
-	queue  []*Partition // partitions with proposals to send
-	wakeup chan struct{}
-
-	background
+	tasks   async.Group
+	batcher peer.Batcher[*Partition]
 }
 
 func newISRProposals(broker int32, brokerEpoch func() int64, peers controllerSender, view *cluster.View, logger *slog.Logger) *isrProposals {
-	return &isrProposals{broker: broker, brokerEpoch: brokerEpoch, peers: peers, view: view, logger: logger, wakeup: make(chan struct{}, 1)}
+	a := &isrProposals{broker: broker, brokerEpoch: brokerEpoch, peers: peers, view: view, logger: logger}
+	a.batcher = peer.Batcher[*Partition]{Tasks: &a.tasks, Send: a.sendAll}
+	return a
 }
 
-// submit queues the proposals of partitions.
+// submit queues the proposals of partitions. There is one queue, whichever broker is the controller.
 func (a *isrProposals) submit(partitions ...*Partition) {
-	a.mu.Lock()
-	a.queue = append(a.queue, partitions...)
-	a.mu.Unlock()
-	select {
-	case a.wakeup <- struct{}{}:
-	default:
-	}
-}
-
-func (a *isrProposals) start() { a.background.start(a.run) }
-func (a *isrProposals) run(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-a.wakeup:
-		}
-		a.mu.Lock()
-		partitions := a.queue
-		a.queue = nil
-		a.mu.Unlock()
-		if again := a.sendAll(ctx, partitions); again != nil {
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(proposalRetryDelay):
-			}
-			a.submit(again...)
-		}
-	}
+	const anyController = -1
+	a.batcher.Add(anyController, partitions...)
 }
 
 // proposal is a partition, and the role that holds its proposed ISR.
@@ -89,33 +61,33 @@ type proposal struct {
 }
 
 // sendAll sends the proposals of the partitions and applies the results. It needs one request,
-// or two if some topics have no id. It returns the partitions that must be sent again after a
-// pause.
-func (a *isrProposals) sendAll(ctx context.Context, partitions []*Partition) (again []*Partition) {
+// or two if some topics have no id. Proposals without a result are queued again after a pause.
+func (a *isrProposals) sendAll(ctx context.Context, _ peer.Target, partitions []*Partition) {
 	var byID, byName []proposal
 	seen := make(map[*Partition]bool, len(partitions)) // a partition with a new role can be queued twice
 	for _, p := range partitions {
 		r := p.role.Load()
-		again := seen[p]
+		twice := seen[p]
 		seen[p] = true
 		switch {
-		case again, r.pending == nil || r.gone != nil: // the role has changed
+		case twice, r.pending == nil || r.gone != nil: // the role has changed
 		case r.log.Metadata.TopicID().IsZero():
 			byName = append(byName, proposal{p, r})
 		default:
 			byID = append(byID, proposal{p, r})
 		}
 	}
-	for _, ps := range [][]proposal{byID, byName} {
-		if len(ps) > 0 {
-			again = append(again, a.send(ctx, ps)...)
-		}
+	again := append(a.send(ctx, byID), a.send(ctx, byName)...)
+	if len(again) > 0 && async.Sleep(ctx, proposalRetryDelay) == nil {
+		a.submit(again...)
 	}
-	return again
 }
 
-// send sends one request. It returns the partitions that got no result.
+// send sends one request, if there are proposals. It returns the partitions that got no result.
 func (a *isrProposals) send(ctx context.Context, proposals []proposal) (again []*Partition) {
+	if len(proposals) == 0 {
+		return nil
+	}
 	req, index := a.buildRequest(proposals)
 	controller := a.view.Snapshot().ControllerID()
 	resp, err := a.sendToController(ctx, controller, req)
@@ -184,7 +156,9 @@ func (a *isrProposals) buildRequest(proposals []proposal) (*kmsg.AlterPartitionR
 			return kmsg.AlterPartitionRequestTopic{Topic: tp.Topic, TopicID: id}
 		})
 		q := kmsg.NewAlterPartitionRequestTopicPartition()
-		q.Partition, q.LeaderEpoch, q.PartitionEpoch = tp.Partition, proposed.role.leaderEpoch, proposed.role.partitionEpoch
+		q.Partition = tp.Partition
+		q.LeaderEpoch = proposed.role.leaderEpoch
+		q.PartitionEpoch = proposed.role.partitionEpoch
 		q.NewISR = proposed.role.pending
 		for _, broker := range proposed.role.pending {
 			epoch := proposed.role.brokerEpochOf(broker, a.broker, req.BrokerEpoch)

@@ -65,8 +65,7 @@ func respondWith(req *kmsg.AlterPartitionRequest, code int16) *kmsg.AlterPartiti
 func (w *world) asks(c *fakeController) {
 	a := newISRProposals(self, func() int64 { return 70 }, c, w.view, slog.New(slog.DiscardHandler))
 	w.replicas.shared.isrProposals = a
-	a.start()
-	w.t.Cleanup(a.stop)
+	w.t.Cleanup(a.tasks.Stop)
 }
 
 func propose(p *Partition, isr ...int32) {

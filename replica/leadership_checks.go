@@ -3,13 +3,13 @@ package replica
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -17,18 +17,12 @@ import (
 // is under way, further checks wait for the next request: a response only counts for checks
 // that began before the request was sent.
 //
-// Concurrency: any goroutine may call check. No other lock is taken while mu is held.
+// Concurrency: any goroutine may call check.
 type leadershipChecks struct {
-	broker int32 // this broker
-	peers  Peers
-
-	mu sync.Mutex
-	// waiting has the checks for the next request to each broker. A broker has an entry while a
-	// goroutine sends requests to it.
-	waiting map[int32][]leadershipCheck
-	ctx     context.Context // of all requests
-	cancel  context.CancelFunc
-	asking  sync.WaitGroup
+	broker  int32 // this broker
+	peers   Peers
+	tasks   async.Group
+	batcher peer.Batcher[leadershipCheck]
 }
 
 // leadershipCheck is one check. Its result is ignored after ctx has ended.
@@ -47,54 +41,23 @@ const leadershipCheckTimeout = 2 * time.Second
 var errNewerLeader = fmt.Errorf("an in-sync replica knows a newer leader: %w", kerr.NotLeaderForPartition)
 
 func newLeadershipChecks(broker int32, peers Peers) *leadershipChecks {
-	ctx, cancel := context.WithCancel(context.Background())
-	return &leadershipChecks{broker: broker, peers: peers, waiting: map[int32][]leadershipCheck{}, ctx: ctx, cancel: cancel}
-}
-
-// stop cancels all requests and waits for their goroutines.
-func (q *leadershipChecks) stop() {
-	q.mu.Lock()
-	q.cancel()
-	q.mu.Unlock()
-	q.asking.Wait()
+	q := &leadershipChecks{broker: broker, peers: peers}
+	q.batcher = peer.Batcher[leadershipCheck]{Tasks: &q.tasks, Purpose: peer.ForLeaderCheck, Send: q.send}
+	return q
 }
 
 // check asks a broker whether it follows in this leader epoch or an earlier one. The result is
 // nil if so, errNewerLeader if it knows a later epoch, or an error if that is unknown.
 func (q *leadershipChecks) check(ctx context.Context, broker int32, tp protocol.TopicPartition, epoch int32) leadershipCheck {
 	i := leadershipCheck{ctx, tp, epoch, make(chan error, 1)}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	if err := q.ctx.Err(); err != nil {
-		i.result <- err
-		return i
-	}
-	list, busy := q.waiting[broker]
-	q.waiting[broker] = append(list, i)
-	if !busy {
-		q.asking.Go(func() { q.run(broker) })
+	if !q.batcher.Add(broker, i) {
+		i.result <- context.Canceled
 	}
 	return i
 }
 
-// run sends requests to a broker until no checks are left.
-func (q *leadershipChecks) run(broker int32) {
-	for {
-		q.mu.Lock()
-		list := q.waiting[broker]
-		if len(list) == 0 {
-			delete(q.waiting, broker)
-			q.mu.Unlock()
-			return
-		}
-		q.waiting[broker] = nil
-		q.mu.Unlock()
-		q.send(broker, list)
-	}
-}
-
 // send sends one request for all checks whose callers still wait.
-func (q *leadershipChecks) send(broker int32, list []leadershipCheck) {
+func (q *leadershipChecks) send(ctx context.Context, to peer.Target, list []leadershipCheck) {
 	// If two checks of a partition have different epochs, the later one is this broker's
 	// current epoch.
 	epochs := map[protocol.TopicPartition]int32{}
@@ -106,9 +69,9 @@ func (q *leadershipChecks) send(broker int32, list []leadershipCheck) {
 	if len(epochs) == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(q.ctx, leadershipCheckTimeout)
+	ctx, cancel := context.WithTimeout(ctx, leadershipCheckTimeout)
 	defer cancel()
-	resp, err := q.peers.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForLeaderCheck}, leadershipCheckRequest(q.broker, epochs))
+	resp, err := q.peers.Send(ctx, to, leadershipCheckRequest(q.broker, epochs))
 	results := map[protocol.TopicPartition]error{}
 	if err == nil {
 		results = leadershipCheckResults(resp.(*kmsg.OffsetForLeaderEpochResponse))
@@ -117,9 +80,9 @@ func (q *leadershipChecks) send(broker int32, list []leadershipCheck) {
 		result, found := results[i.tp]
 		switch {
 		case err != nil:
-			result = fmt.Errorf("ask in-sync broker %d: %w", broker, err)
+			result = fmt.Errorf("ask in-sync broker %d: %w", to.Broker, err)
 		case !found:
-			result = fmt.Errorf("the response of in-sync broker %d lacks %v", broker, i.tp)
+			result = fmt.Errorf("the response of in-sync broker %d lacks %v", to.Broker, i.tp)
 		}
 		i.result <- result
 	}
@@ -138,7 +101,9 @@ func leadershipCheckRequest(self int32, epochs map[protocol.TopicPartition]int32
 			return kmsg.OffsetForLeaderEpochRequestTopic{Topic: tp.Topic}
 		})
 		p := kmsg.NewOffsetForLeaderEpochRequestTopicPartition()
-		p.Partition, p.CurrentLeaderEpoch, p.LeaderEpoch = tp.Partition, epoch+1, epoch
+		p.Partition = tp.Partition
+		p.CurrentLeaderEpoch = epoch + 1
+		p.LeaderEpoch = epoch
 		t.Partitions = append(t.Partitions, p)
 	}
 	return req

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -35,12 +36,11 @@ type mover struct {
 	logger *slog.Logger
 	rate   *quota.Replication // replica.alter.log.dirs.io.max.bytes.per.second, for all directories together
 	arrive func(*storage.Move) error
+	tasks  async.Group
 
 	mu      sync.Mutex
 	queues  map[string][]*storage.Move // by target; an entry exists while its goroutine runs
-	ctx     context.Context            // nil before start and after stop
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	started bool
 }
 
 func newMover(rate *quota.Replication, arrive func(*storage.Move) error, logger *slog.Logger) *mover {
@@ -50,20 +50,9 @@ func newMover(rate *quota.Replication, arrive func(*storage.Move) error, logger 
 func (m *mover) start() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.started = true
 	for dir := range m.queues {
-		m.running.Go(func() { m.run(m.ctx, dir) })
-	}
-}
-
-// stop ends the copying. The next start continues it.
-func (m *mover) stop() {
-	m.mu.Lock()
-	m.ctx = nil
-	m.mu.Unlock()
-	if m.cancel != nil {
-		m.cancel()
-		m.running.Wait()
+		m.tasks.Go(func(ctx context.Context) { m.run(ctx, dir) })
 	}
 }
 
@@ -78,8 +67,8 @@ func (m *mover) add(move *storage.Move) {
 	}
 	m.logger.Info("moving a partition to another log directory", "partition", move.Partition().String(), "to", dir, "records", move.Lag())
 	m.queues[dir] = append(queue, move)
-	if ctx := m.ctx; ctx != nil && !runs {
-		m.running.Go(func() { m.run(ctx, dir) })
+	if m.started && !runs {
+		m.tasks.Go(func(ctx context.Context) { m.run(ctx, dir) })
 	}
 }
 
@@ -123,7 +112,7 @@ func (m *mover) run(ctx context.Context, dir string) {
 			return
 		}
 		if others := m.took(dir, move, again); again && !others {
-			sleep(ctx, moveRetryDelay)
+			async.Sleep(ctx, moveRetryDelay)
 		}
 		if !again {
 			m.ended(move, err, time.Since(begun))
@@ -166,7 +155,7 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 			if !move.Active() {
 				break
 			}
-			sleep(ctx, wait)
+			async.Sleep(ctx, wait)
 			continue
 		}
 		begun, at, lag := time.Now(), move.EndOffset(), move.Lag()
@@ -186,7 +175,7 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 		}
 		c.add(n, move.EndOffset()-at, lag-move.Lag(), time.Since(begun))
 		if !m.rate.Limited() {
-			sleep(ctx, c.pause(chunkBytes))
+			async.Sleep(ctx, c.pause(chunkBytes))
 		}
 	}
 	return errors.Join(move.Sync(), move.SaveOffsets())

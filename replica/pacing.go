@@ -1,9 +1,6 @@
 package replica
 
-import (
-	"context"
-	"time"
-)
+import "time"
 
 // This file keeps the copying of backlogs from slowing down clients. A copy that nothing limits would use
 // all of the processor, the network or the disk, and a client's request would wait behind it. So a copy
@@ -47,17 +44,4 @@ func (c *chunk) pause(size int32) time.Duration {
 		return 0
 	}
 	return min(done.took, maxPause)
-}
-
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-	case <-timer.C:
-	}
 }

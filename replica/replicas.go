@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage"
@@ -75,8 +76,8 @@ type Replicas struct {
 	rolesReceivedOnce sync.Once
 	rolesReceived     chan struct{} // closed when the first roles have been applied
 
-	background background
-	deleting   sync.Map // a protocol.TopicPartition for each running deletion, perhaps on a disk that hangs
+	tasks    async.Group
+	deleting sync.Map // a protocol.TopicPartition for each running deletion, perhaps on a disk that hangs
 
 	changes         sync.Mutex
 	controllerEpoch int32 // the highest seen; guarded by changes
@@ -131,9 +132,10 @@ func (r *Replicas) Start(context.Context) error {
 	r.shared.syncer.start()
 	r.mover.start()
 	if r.fetchers != nil {
-		r.shared.isrProposals.start()
 		r.fetchers.start()
-		r.background.start(r.checkISRs, r.watchBrokers, r.elections.run)
+		r.tasks.Go(r.checkISRs)
+		r.tasks.Go(r.watchBrokers)
+		r.tasks.Go(r.elections.run)
 	}
 	return nil
 }
@@ -141,29 +143,22 @@ func (r *Replicas) Start(context.Context) error {
 // checkISRs removes followers that lag from the ISR, and adds those that could not join when
 // they fetched. It runs twice in replica.lag.time.max.ms.
 func (r *Replicas) checkISRs(ctx context.Context) {
-	ticker := time.NewTicker(max(r.shared.lagMax/2, time.Millisecond))
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-ticker.C:
-			r.shared.isrLog.flush()
-			handOver := false
-			for p := range r.table.all() {
-				if p.role.Load().idleWithoutFollowers() {
-					continue
-				}
-				p.maybeShrinkISR(now)
-				p.maybeExpandISR()
-				p.updateHighWatermark() // a follower that lags and is not in sync no longer holds back the high watermark
-				handOver = handOver || r.canHandOver(p)
+	async.Every(ctx, max(r.shared.lagMax/2, time.Millisecond), func(now time.Time) {
+		r.shared.isrLog.flush()
+		handOver := false
+		for p := range r.table.all() {
+			if p.role.Load().idleWithoutFollowers() {
+				continue
 			}
-			if r.resendRoles != nil && handOver {
-				r.resendRoles()
-			}
+			p.maybeShrinkISR(now)
+			p.maybeExpandISR()
+			p.updateHighWatermark() // a follower that lags and is not in sync no longer holds back the high watermark
+			handOver = handOver || r.canHandOver(p)
 		}
-	}
+		if r.resendRoles != nil && handOver {
+			r.resendRoles()
+		}
+	})
 }
 
 // watchBrokers updates the high watermarks when brokers come or go. A follower that is about to
@@ -192,12 +187,12 @@ func sameBrokers(a, b []cluster.Broker) bool {
 // kerr.NotLeaderForPartition, so that clients try another broker. The partitions stay readable
 // until the store closes their logs.
 func (r *Replicas) Stop(context.Context) error {
-	r.background.stop()
-	r.mover.stop()
+	r.tasks.Stop()
+	r.mover.tasks.Stop()
 	if r.fetchers != nil {
-		r.fetchers.stop()
-		r.shared.isrProposals.stop()
-		r.shared.leadershipChecks.stop()
+		r.fetchers.tasks.Stop()
+		r.shared.isrProposals.tasks.Stop()
+		r.shared.leadershipChecks.tasks.Stop()
 	}
 	r.shared.syncer.stop()
 	for p := range r.table.all() {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -52,7 +53,7 @@ type (
 
 // New returns a Coordinator that coordinates nothing yet. Its RoleChanged must get every change
 // from this broker's first role on. Markers are sent to the leaders that the view knows.
-func New(cfg Config, log coordinator.Log, view *cluster.View, sender coordinator.Sender) (*Coordinator, error) {
+func New(cfg Config, log coordinator.Log, view *cluster.View, sender peer.Sender) (*Coordinator, error) {
 	if cfg.PartitionsOf == nil || cfg.NextProducerID == nil || log == nil || view == nil || sender == nil {
 		return nil, errors.New("txn: numbers of partitions, producer ids, the log of __transaction_state, the view and the sender are required")
 	}
@@ -113,8 +114,8 @@ func (c *Coordinator) logSuppressed() {
 // Stop responds to all waiting requests with kerr.NotCoordinator, and to later ones with
 // kerr.CoordinatorNotAvailable. Markers that were sent may still arrive.
 func (c *Coordinator) Stop() {
-	c.adds.stop()
-	c.markers.stop()
+	c.adds.tasks.Stop()
+	c.markers.tasks.Stop()
 	c.ids.Stop()
 }
 

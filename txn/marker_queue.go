@@ -26,31 +26,10 @@ func markerSize(tp protocol.TopicPartition) int {
 	return perTransaction + perPartition + len(tp.Topic)
 }
 
-// markerQueue holds the markers for one broker. Requests are sent one at a time. Markers that are
-// added while a request is in flight share the next one. markerSender.mu guards the queue.
-type markerQueue struct {
-	txns []*pendingCompleteTxn // in the order in which they were added
-	// the partitions of each of txns
-	partitions map[*pendingCompleteTxn][]protocol.TopicPartition
-}
-
-// queue returns the queue of a broker, and starts its goroutine if there is none. mu is held.
-func (m *markerSender) queue(broker int32) *markerQueue {
-	q := m.queues[broker]
-	if q == nil {
-		q = &markerQueue{partitions: map[*pendingCompleteTxn][]protocol.TopicPartition{}}
-		m.queues[broker] = q
-		m.background.Go(func() { m.send(broker, q) })
-	}
-	return q
-}
-
-func (q *markerQueue) add(t *pendingCompleteTxn, tp protocol.TopicPartition) {
-	partitions, there := q.partitions[t]
-	if !there {
-		q.txns = append(q.txns, t)
-	}
-	q.partitions[t] = append(partitions, tp)
+// marker is the marker of a transaction in one partition.
+type marker struct {
+	txn *pendingCompleteTxn
+	tp  protocol.TopicPartition
 }
 
 // queuedMarkers are the markers of a transaction that are in one request.
@@ -59,54 +38,49 @@ type queuedMarkers struct {
 	partitions []protocol.TopicPartition
 }
 
-// take removes the markers of the next request from the queue.
-func (q *markerQueue) take() (list []queuedMarkers) {
+// takeMarkers chooses the markers of the next request.
+func takeMarkers(waiting []marker) (batch, rest []marker) {
 	n, size := 0, 0
-	for len(q.txns) > 0 && n < maxMarkers && size < maxMarkerBytes {
-		t := q.txns[0]
-		if t.done {
-			q.txns = q.txns[1:]
-			delete(q.partitions, t)
+	for n < len(waiting) && n < maxMarkers && size < maxMarkerBytes {
+		size += markerSize(waiting[n].tp)
+		n++
+	}
+	return waiting[:n], waiting[n:]
+}
+
+// byTransaction groups markers, and leaves out the transactions that are done.
+func (m *markerSender) byTransaction(batch []marker) (list []queuedMarkers) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	index := map[*pendingCompleteTxn]int{}
+	for _, k := range batch {
+		if k.txn.done {
 			continue
 		}
-		partitions := q.partitions[t]
-		fits := 0
-		for fits < len(partitions) && n+fits < maxMarkers && size < maxMarkerBytes {
-			size += markerSize(partitions[fits])
-			fits++
+		i, known := index[k.txn]
+		if !known {
+			i = len(list)
+			index[k.txn] = i
+			list = append(list, queuedMarkers{pendingCompleteTxn: k.txn})
 		}
-		taken := partitions[:fits]
-		if len(taken) < len(partitions) {
-			q.partitions[t] = partitions[len(taken):]
-		} else {
-			q.txns = q.txns[1:]
-			delete(q.partitions, t)
-		}
-		n += len(taken)
-		list = append(list, queuedMarkers{t, taken})
+		list[i].partitions = append(list[i].partitions, k.tp)
 	}
 	return list
 }
 
-// send sends requests to a broker until its queue is empty.
-func (m *markerSender) send(broker int32, q *markerQueue) {
+// send sends markers to a broker, and completes the transactions that then have all of theirs.
+func (m *markerSender) send(ctx context.Context, to peer.Target, batch []marker) {
 	growstack.ForAppend()
-	for {
-		m.mu.Lock()
-		list := q.take()
-		if len(list) == 0 || m.ctx.Err() != nil {
-			delete(m.queues, broker)
-			m.mu.Unlock()
-			return
-		}
-		m.mu.Unlock()
-		codes, err := m.sendRequest(broker, list)
-		if err != nil {
-			m.warn("cannot send transaction markers; trying again", "broker", broker, "transactions", len(list), "err", err)
-		}
-		for _, t := range m.handleResponse(broker, list, codes) {
-			markersWritten(t.entry)
-		}
+	list := m.byTransaction(batch)
+	if len(list) == 0 || ctx.Err() != nil {
+		return
+	}
+	codes, err := m.sendRequest(ctx, to, list)
+	if err != nil {
+		m.warn("cannot send transaction markers; trying again", "broker", to.Broker, "transactions", len(list), "err", err)
+	}
+	for _, t := range m.handleResponse(to.Broker, list, codes) {
+		markersWritten(t.entry)
 	}
 }
 
@@ -162,15 +136,15 @@ type markerKey struct {
 type markerCodes map[markerKey]int16
 
 // sendRequest sends one request and returns the error codes of its response.
-func (m *markerSender) sendRequest(broker int32, list []queuedMarkers) (markerCodes, error) {
+func (m *markerSender) sendRequest(ctx context.Context, to peer.Target, list []queuedMarkers) (markerCodes, error) {
 	req := kmsg.NewPtrWriteTxnMarkersRequest()
 	for _, k := range list {
 		req.Markers = append(req.Markers, k.requestMarker())
 	}
 	tagMarkerVersions(req, list)
-	ctx, cancel := context.WithTimeout(m.ctx, m.timeout)
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
-	resp, err := m.sender.Send(ctx, peer.Target{Broker: broker, Purpose: peer.ForTransactions}, req)
+	resp, err := m.sender.Send(ctx, to, req)
 	if err != nil {
 		return nil, err
 	}

@@ -7,7 +7,8 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -21,24 +22,22 @@ const markerRetry = 100 * time.Millisecond
 // Until its marker is written, each partition of a transaction is in one of three places: in the
 // queue of a broker, in the request that is being sent to that broker, or in retries.
 //
-// Concurrency: mu guards the fields below it. No callback runs while mu is held, but goroutines are
-// started: one for each queue, and one while there are retries.
+// Concurrency: mu guards the fields below it. It comes before the batcher's lock. No callback runs
+// while mu is held. One goroutine runs while there are retries.
 type markerSender struct {
 	view         *cluster.View
-	sender       coordinator.Sender
+	sender       peer.Sender
 	partitionsOf func(ctx context.Context, topic string) (int32, error)
 	timeout      time.Duration
 	logger       *slog.Logger
 	refusals     loglimit.Limit // log lines about markers that could not be written
 
-	ctx        context.Context
-	cancel     context.CancelFunc
-	background sync.WaitGroup
+	tasks   async.Group
+	batcher peer.Batcher[marker]
 
 	mu       sync.Mutex
 	pending  map[*pendingCompleteTxn]struct{}
-	queues   map[int32]*markerQueue
-	retries  map[*pendingCompleteTxn][]protocol.TopicPartition
+	retries  []marker
 	retrying bool
 }
 
@@ -51,29 +50,32 @@ type pendingCompleteTxn struct {
 	done             bool // removed: complete, or no longer coordinated here
 }
 
-func newMarkerSender(cfg Config, view *cluster.View, sender coordinator.Sender) *markerSender {
+func newMarkerSender(cfg Config, view *cluster.View, sender peer.Sender) *markerSender {
 	m := &markerSender{
 		view: view, sender: sender, partitionsOf: cfg.PartitionsOf, timeout: cfg.RequestTimeout, logger: cfg.Logger,
-		pending: map[*pendingCompleteTxn]struct{}{}, queues: map[int32]*markerQueue{}, retries: map[*pendingCompleteTxn][]protocol.TopicPartition{},
+		pending: map[*pendingCompleteTxn]struct{}{},
 	}
-	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.batcher = peer.Batcher[marker]{Tasks: &m.tasks, Purpose: peer.ForTransactions, Take: takeMarkers, Send: m.send}
 	return m
 }
 
 // add begins to write the markers of a transaction, unless the leadership has ended.
 func (m *markerSender) add(e *txnEntry, d *preparedTransaction) {
 	t := &pendingCompleteTxn{entry: e, preparedTransaction: d, coordinatorEpoch: e.Partition.Epoch, partitionsLeft: len(d.partitions)}
+	markers := make([]marker, len(d.partitions))
+	for i, tp := range d.partitions {
+		markers[i] = marker{t, tp}
+	}
 	m.mu.Lock()
-	if e.Partition.Resigned() || m.ctx.Err() != nil {
-		m.mu.Unlock()
+	defer m.mu.Unlock()
+	if e.Partition.Resigned() || m.tasks.Stopped() {
 		return
 	}
 	m.pending[t] = struct{}{}
 	if m.finishIfDone(t) {
-		m.background.Go(func() { markersWritten(e) }) // this may be a callback of the log
+		m.tasks.Go(func(context.Context) { markersWritten(e) }) // this may be a callback of the log
 	}
-	m.route(t, d.partitions)
-	m.mu.Unlock()
+	m.route(markers)
 }
 
 // drop forgets the transactions of a leadership that has ended. The next coordinator writes their
@@ -88,14 +90,6 @@ func (m *markerSender) drop(p *partition) {
 	}
 }
 
-// stop returns when all goroutines have ended.
-func (m *markerSender) stop() {
-	m.mu.Lock()
-	m.cancel() // with mu held, so that add starts no goroutine afterwards
-	m.mu.Unlock()
-	m.background.Wait()
-}
-
 func (m *markerSender) count() int {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -106,7 +100,6 @@ func (m *markerSender) count() int {
 func (m *markerSender) finish(t *pendingCompleteTxn) {
 	t.done = true
 	delete(m.pending, t)
-	delete(m.retries, t)
 }
 
 // finishIfDone removes a transaction if all its markers are written, and reports whether it did.
@@ -119,18 +112,19 @@ func (m *markerSender) finishIfDone(t *pendingCompleteTxn) bool {
 	return true
 }
 
-// route adds partitions of a transaction to the queues of their leaders. mu is held.
-func (m *markerSender) route(t *pendingCompleteTxn, partitions []protocol.TopicPartition) {
-	if t.done {
-		return
-	}
+// route adds markers to the queues of their partitions' leaders. mu is held.
+func (m *markerSender) route(markers []marker) {
 	view := m.view.Snapshot()
-	for _, tp := range partitions {
-		if p, known := view.Partition(tp); known && p.Leader >= 0 {
-			m.queue(p.Leader).add(t, tp)
+	byLeader := map[int32][]marker{}
+	for _, k := range markers {
+		if p, known := view.Partition(k.tp); known && p.Leader >= 0 {
+			byLeader[p.Leader] = append(byLeader[p.Leader], k)
 		} else {
-			m.retry(t, tp)
+			m.retry(k.txn, k.tp)
 		}
+	}
+	for leader, list := range byLeader {
+		m.batcher.Add(leader, list...)
 	}
 }
 
@@ -139,53 +133,42 @@ func (m *markerSender) retry(t *pendingCompleteTxn, tp protocol.TopicPartition) 
 	if t.done {
 		return
 	}
-	m.retries[t] = append(m.retries[t], tp)
-	if !m.retrying && m.ctx.Err() == nil {
-		m.retrying = true
-		m.background.Go(m.retryLoop)
+	m.retries = append(m.retries, marker{t, tp})
+	if !m.retrying {
+		m.retrying = m.tasks.Go(m.retryLoop)
 	}
 }
 
-func (m *markerSender) retryLoop() {
-	for {
-		select {
-		case <-m.ctx.Done():
-			return
-		case <-time.After(markerRetry):
-		}
-		if !m.retryAll() {
-			return
-		}
+func (m *markerSender) retryLoop(ctx context.Context) {
+	for more := true; more; {
+		more = async.Sleep(ctx, markerRetry) == nil && m.retryAll(ctx)
 	}
 }
 
 // retryAll adds all retries to the queues of the partitions' current leaders. It returns false if
 // there were no retries.
-func (m *markerSender) retryAll() bool {
-	gone := m.countUnknownTopics()
+func (m *markerSender) retryAll(ctx context.Context) bool {
+	gone := m.countUnknownTopics(ctx)
 	m.mu.Lock()
 	if len(m.retries) == 0 {
 		m.retrying = false
 		m.mu.Unlock()
 		return false
 	}
-	later := m.retries
-	m.retries = map[*pendingCompleteTxn][]protocol.TopicPartition{}
+	var again []marker
 	var done []*pendingCompleteTxn
-	for t, partitions := range later {
-		there := partitions[:0]
-		for _, tp := range partitions {
-			if n, asked := gone[tp.Topic]; asked && tp.Partition >= n {
-				t.partitionsLeft--
-			} else {
-				there = append(there, tp)
-			}
+	for _, k := range m.retries {
+		if n, asked := gone[k.tp.Topic]; asked && k.tp.Partition >= n {
+			k.txn.partitionsLeft--
+		} else if !k.txn.done {
+			again = append(again, k)
 		}
-		if m.finishIfDone(t) {
-			done = append(done, t)
+		if m.finishIfDone(k.txn) {
+			done = append(done, k.txn)
 		}
-		m.route(t, there)
 	}
+	m.retries = nil
+	m.route(again)
 	m.mu.Unlock()
 	for _, t := range done {
 		markersWritten(t.entry)
@@ -196,20 +179,18 @@ func (m *markerSender) retryAll() bool {
 // countUnknownTopics reads the number of partitions of topics that the view does not know. Such a
 // topic was deleted, or this broker has just started and was not told of it yet. In the second
 // case the marker is still needed: without it, read_committed consumers would wait for ever.
-func (m *markerSender) countUnknownTopics() map[string]int32 {
+func (m *markerSender) countUnknownTopics(ctx context.Context) map[string]int32 {
 	unknown := map[string]int32{}
 	view := m.view.Snapshot()
 	m.mu.Lock()
-	for _, partitions := range m.retries {
-		for _, tp := range partitions {
-			if _, known := view.Partition(tp); !known {
-				unknown[tp.Topic] = 0
-			}
+	for _, k := range m.retries {
+		if _, known := view.Partition(k.tp); !known && !k.txn.done {
+			unknown[k.tp.Topic] = 0
 		}
 	}
 	m.mu.Unlock()
 	for topic := range unknown {
-		n, err := m.partitionsOf(m.ctx, topic)
+		n, err := m.partitionsOf(ctx, topic)
 		if err != nil {
 			delete(unknown, topic)
 			m.warn("cannot find out whether a topic with an open transaction exists", "topic", topic, "err", err)
@@ -221,7 +202,7 @@ func (m *markerSender) countUnknownTopics() map[string]int32 {
 }
 
 func (m *markerSender) warn(message string, args ...any) {
-	if m.ctx.Err() == nil && m.refusals.Allow() {
+	if !m.tasks.Stopped() && m.refusals.Allow() {
 		m.logger.Warn(message, args...)
 	}
 }

@@ -63,7 +63,7 @@ func TestResigned(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		l.c.markers.stop()
+		l.c.markers.tasks.Stop()
 		l.c.markers.add(h, &preparedTransaction{v})
 		if n := l.c.Stats().PendingCompletion; n != 0 {
 			t.Errorf("after a stop %d transactions still wait for their markers", n)

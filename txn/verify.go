@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -83,20 +84,10 @@ func (v *Verifier) Add(ctx context.Context, id string, producerID int64, epoch i
 					chunk[i].Err = err
 				}
 			}
-			if !errors.Is(chunk[0].Err, errConcurrent) || !time.Now().Before(deadline) || next.After(deadline) || !sleepUntil(ctx, next) {
+			if !errors.Is(chunk[0].Err, errConcurrent) || !time.Now().Before(deadline) || next.After(deadline) || async.Sleep(ctx, time.Until(next)) != nil {
 				break
 			}
 		}
-	}
-}
-
-// sleepUntil returns false if ctx ends first.
-func sleepUntil(ctx context.Context, at time.Time) bool {
-	select {
-	case <-time.After(time.Until(at)):
-		return true
-	case <-ctx.Done():
-		return false
 	}
 }
 

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/security/authn"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/security/authn"
 )
 
 // link sends the requests to one broker for one purpose. It has a bounded queue and at most
@@ -54,14 +56,6 @@ func (l *link) run(ctx context.Context) {
 			l.failQueued(cap(l.queue), ErrStopped)
 			return
 		}
-	}
-}
-
-// closeConn makes run close the connection.
-func (l *link) closeConn() {
-	select {
-	case l.brokerGone <- struct{}{}:
-	default:
 	}
 }
 
@@ -136,12 +130,8 @@ func (l *link) connect(ctx context.Context, e cluster.Endpoint) error {
 		l.conn.fail(errors.New("the broker moved to another address"))
 		l.conn = nil
 	}
-	if wait := time.Until(l.nextDial); wait > 0 {
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
-			return ErrStopped
-		}
+	if async.Sleep(ctx, time.Until(l.nextDial)) != nil {
+		return ErrStopped
 	}
 	dialCtx, cancel := context.WithTimeout(ctx, l.pool.cfg.DialTimeout)
 	defer cancel()

@@ -9,6 +9,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gracchus-mq/gracchus/cluster"
 )
 
@@ -73,6 +75,11 @@ type Target struct {
 	// Endpoint is the broker's address. If it is zero, it is taken from the view. The
 	// controller sets it, because it knows brokers before they are in the view.
 	Endpoint cluster.Endpoint
+}
+
+// Sender sends requests to brokers. *Pool implements it.
+type Sender interface {
+	Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Response, error)
 }
 
 // Config is the configuration of a Pool. Defaults of zero values are in brackets.

@@ -10,8 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Pool keeps one connection per broker and purpose. It is safe for concurrent use. mu
@@ -125,7 +127,7 @@ func (p *Pool) Send(ctx context.Context, to Target, req kmsg.Request) (kmsg.Resp
 	for {
 		here, changed := p.brokerInView(to)
 		if !here {
-			l.closeConn()
+			async.Signal(l.brokerGone)
 			return nil, fmt.Errorf("%s to broker %d: %w", kmsg.NameForKey(req.Key()), to.Broker, ErrGone)
 		}
 		select {

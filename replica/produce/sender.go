@@ -31,17 +31,12 @@ const (
 	requestOverhead = 400
 )
 
-// Peers sends requests to other brokers: *peer.Pool.
-type Peers interface {
-	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
-}
-
 // Sender writes batches. It is safe for concurrent use.
 type Sender struct {
 	BrokerID int32
 	View     *cluster.View
 	Replicas *replica.Replicas
-	Peers    Peers
+	Peers    peer.Sender
 	// MaxRequestBytes is socket.request.max.bytes, which the other brokers are taken to share. 0 means no limit.
 	MaxRequestBytes int32
 }

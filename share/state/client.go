@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/growstack"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
@@ -30,7 +31,7 @@ const (
 type ClientConfig struct {
 	BrokerID int32
 	View     *cluster.View
-	Sender   coordinator.Sender
+	Sender   peer.Sender
 	// CreateTopic creates __share_group_state. It returns nil if the topic exists or is being created.
 	CreateTopic func(ctx context.Context) error
 	Timeout     time.Duration // for how long a call is repeated
@@ -49,9 +50,9 @@ type Client struct {
 	cfg     ClientConfig
 	local   *Coordinator
 	finder  coordinator.Client
-	remote  *outboxes
+	remote  *outbox
 	creator *topicCreator
-	tasks   *tasks
+	tasks   *async.Group
 	onReset func(Key)
 
 	mu     sync.Mutex
@@ -85,17 +86,17 @@ func NewClient(cfg ClientConfig, local *Coordinator) *Client {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	t := newTasks()
+	t := &async.Group{}
 	return &Client{
 		cfg: cfg, local: local, tasks: t, onReset: func(Key) {}, queues: map[Key]*queue{},
 		finder:  coordinator.Client{Topic: protocol.ShareGroupStateTopic, View: cfg.View},
-		remote:  &outboxes{sender: cfg.Sender, purpose: peer.ForShareState, timeout: cfg.Timeout, tasks: t, waiting: map[int32][]*Request{}},
+		remote:  newOutbox(cfg.Sender, cfg.Timeout, t),
 		creator: &topicCreator{create: cfg.CreateTopic, logger: cfg.Logger, tasks: t},
 	}
 }
 
 // Stop ends the calls that are being repeated or wait for another broker. Later calls fail.
-func (c *Client) Stop() { c.tasks.stop() }
+func (c *Client) Stop() { c.tasks.Stop() }
 
 // Read returns the state to the partition's leader, and fences the leaders before it. Errors are also
 // ErrNotInitialized, kerr.FencedLeaderEpoch and kerr.UnknownTopicOrPartition.
@@ -210,7 +211,9 @@ func (c *Client) attempt(q *queue) {
 	case broker == c.cfg.BrokerID:
 		c.serve(q.name, &q.request)
 	default:
-		c.remote.add(broker, &q.request)
+		if !c.remote.rounds.Add(broker, &q.request) {
+			c.finish(q, Result{Err: kerr.CoordinatorNotAvailable})
+		}
 	}
 }
 
@@ -230,7 +233,7 @@ func (q *queue) merge() {
 
 // receiver returns the broker that gets the request of a queue.
 func (c *Client) receiver(q *queue) (broker int32, err error) {
-	if c.tasks.stopped() {
+	if c.tasks.Stopped() {
 		return -1, kerr.CoordinatorNotAvailable
 	}
 	view := c.cfg.View.Snapshot()
@@ -274,7 +277,7 @@ func (c *Client) finish(q *queue, result Result) {
 	if q.wait = min(max(2*q.wait, minRetry), maxRetry); !repeat {
 		q.wait = 0
 	}
-	if !c.tasks.begin(func(ctx context.Context) { c.resume(ctx, q) }) {
+	if !c.tasks.Go(func(ctx context.Context) { c.resume(ctx, q) }) {
 		c.abandon(q)
 	}
 }

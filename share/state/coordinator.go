@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -50,8 +50,7 @@ type Coordinator struct {
 	view   *cluster.View
 	states *coordinator.Runtime[*machine, action]
 
-	stopMaintenance context.CancelFunc
-	maintenance     sync.WaitGroup
+	maintenance async.Group
 }
 
 type (
@@ -71,7 +70,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View) (*Coordinator, err
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	c := &Coordinator{cfg: cfg, log: log, view: view, stopMaintenance: func() {}}
+	c := &Coordinator{cfg: cfg, log: log, view: view}
 	c.states = coordinator.New(coordinator.Config[*machine, action]{
 		Topic: protocol.ShareGroupStateTopic,
 		Keys:  "share-partitions",
@@ -105,17 +104,15 @@ func (c *Coordinator) Start(ctx context.Context) error {
 	if err := c.states.Start(ctx); err != nil {
 		return err
 	}
-	ctx, c.stopMaintenance = context.WithCancel(context.Background())
-	c.maintenance.Go(func() { c.maintain(ctx) })
+	c.maintenance.Go(c.maintain)
 	return nil
 }
 
 // Stop responds to all waiting requests with kerr.NotCoordinator, and to later ones with
 // kerr.CoordinatorNotAvailable.
 func (c *Coordinator) Stop() {
-	c.stopMaintenance()
 	c.states.Stop()
-	c.maintenance.Wait()
+	c.maintenance.Stop()
 }
 
 // Handle handles a request of any Op but OpReset. The response comes before Handle returns, or from

@@ -3,23 +3,18 @@ package state
 import (
 	"context"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // maintain does what lets the runtime cut the log, until ctx ends.
 func (c *Coordinator) maintain(ctx context.Context) {
-	ticker := time.NewTicker(c.cfg.ColdSnapshotInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	async.Every(ctx, c.cfg.ColdSnapshotInterval, func(time.Time) {
 		c.deleteOrphans(ctx)
 		for _, p := range c.states.Partitions() {
 			c.rewriteOld(p)
 		}
-	}
+	})
 }
 
 // rewriteOld writes a snapshot of each state that keeps many records from being deleted, or whose

@@ -3,14 +3,13 @@ package state
 import (
 	"context"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
-	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 const (
@@ -20,51 +19,30 @@ const (
 	maxConcurrent = 16
 )
 
-// outboxes send requests to other brokers in rounds. What comes for a broker during a round is sent
-// in the next one, in as few of Kafka's requests as possible. Safe for concurrent use.
-type outboxes struct {
-	sender  coordinator.Sender
-	purpose peer.Purpose
+// outbox sends requests to other brokers in rounds. What comes for a broker during a round is sent
+// in the next one, in as few of Kafka's requests as possible. No two requests for one key may be under
+// way. Safe for concurrent use.
+type outbox struct {
+	sender  peer.Sender
 	timeout time.Duration
-	tasks   *tasks
-
-	mu      sync.Mutex
-	waiting map[int32][]*Request // a broker is in it while its goroutine runs
+	rounds  peer.Batcher[*Request]
 }
 
-// add sends a request. No other request for its key may be under way.
-func (o *outboxes) add(broker int32, r *Request) {
-	o.mu.Lock()
-	waiting, running := o.waiting[broker]
-	if running = running || o.tasks.begin(func(ctx context.Context) { o.run(ctx, broker) }); running {
-		o.waiting[broker] = append(waiting, r)
-	}
-	o.mu.Unlock()
-	if !running {
-		r.Respond(Result{Err: kerr.CoordinatorNotAvailable})
-	}
+func newOutbox(sender peer.Sender, timeout time.Duration, group *async.Group) *outbox {
+	o := &outbox{sender: sender, timeout: timeout}
+	o.rounds = peer.Batcher[*Request]{Tasks: group, Purpose: peer.ForShareState, Send: o.sendRound}
+	return o
 }
 
-func (o *outboxes) run(ctx context.Context, broker int32) {
-	for {
-		o.mu.Lock()
-		round := o.waiting[broker]
-		if o.waiting[broker] = nil; len(round) == 0 {
-			delete(o.waiting, broker)
-		}
-		o.mu.Unlock()
-		if len(round) == 0 {
-			return
-		}
-		bundles := bundle(round)
-		var others errgroup.Group
-		others.SetLimit(maxConcurrent - 1)
-		for _, requests := range bundles[1:] {
-			others.Go(func() error { o.send(ctx, broker, requests); return nil })
-		}
-		o.send(ctx, broker, bundles[0])
-		_ = others.Wait() // they return no errors
+func (o *outbox) sendRound(ctx context.Context, to peer.Target, round []*Request) {
+	bundles := bundle(round)
+	var others errgroup.Group
+	others.SetLimit(maxConcurrent - 1)
+	for _, requests := range bundles[1:] {
+		others.Go(func() error { o.send(ctx, to, requests); return nil })
 	}
+	o.send(ctx, to, bundles[0])
+	_ = others.Wait() // they return no errors
 }
 
 // bundle groups the requests that fit into one of Kafka's.
@@ -90,11 +68,11 @@ func bundle(requests []*Request) (bundles [][]*Request) {
 	return bundles
 }
 
-func (o *outboxes) send(ctx context.Context, broker int32, requests []*Request) {
+func (o *outbox) send(ctx context.Context, to peer.Target, requests []*Request) {
 	ctx, cancel := context.WithTimeout(ctx, requests[0].Op.timeout(o.timeout))
 	defer cancel()
 	var results map[address]Result
-	resp, err := o.sender.Send(ctx, peer.Target{Broker: broker, Purpose: o.purpose}, encodeRequest(requests))
+	resp, err := o.sender.Send(ctx, to, encodeRequest(requests))
 	if err == nil {
 		results = decodeResponse(resp)
 	}
@@ -102,9 +80,9 @@ func (o *outboxes) send(ctx context.Context, broker int32, requests []*Request) 
 		result, ok := results[address{r.Key.TopicID, r.Key.Partition}]
 		switch {
 		case err != nil: // The cause is only text. It may wrap another of Kafka's errors.
-			result.Err = fmt.Errorf("no response from broker %d: %v: %w", broker, err, kerr.CoordinatorNotAvailable)
+			result.Err = fmt.Errorf("no response from broker %d: %v: %w", to.Broker, err, kerr.CoordinatorNotAvailable)
 		case !ok:
-			result.Err = fmt.Errorf("the response of broker %d lacks the partition: %w", broker, kerr.CoordinatorNotAvailable)
+			result.Err = fmt.Errorf("the response of broker %d lacks the partition: %w", to.Broker, kerr.CoordinatorNotAvailable)
 		}
 		r.Respond(result)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -17,7 +18,7 @@ import (
 type topicCreator struct {
 	create func(context.Context) error
 	logger *slog.Logger
-	tasks  *tasks
+	tasks  *async.Group
 
 	mu       sync.Mutex
 	creating bool
@@ -31,7 +32,7 @@ func (t *topicCreator) begin() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if !t.creating && !time.Now().Before(t.next) {
-		t.creating = t.tasks.begin(t.run)
+		t.creating = t.tasks.Go(t.run)
 	}
 	return cmp.Or(t.failure, error(kerr.CoordinatorNotAvailable))
 }
@@ -43,7 +44,9 @@ func (t *topicCreator) run(ctx context.Context) {
 	if err != nil && t.failure == nil && ctx.Err() == nil {
 		t.logger.Warn("cannot create a coordinator topic; share groups get no records until the topic exists", "topic", protocol.ShareGroupStateTopic, "err", err)
 	}
-	t.creating, t.next, t.failure = false, time.Now().Add(time.Second), nil
+	t.creating = false
+	t.next = time.Now().Add(time.Second)
+	t.failure = nil
 	if err != nil {
 		t.failure = fmt.Errorf("cannot create %s: %v: %w", protocol.ShareGroupStateTopic, err, kerr.CoordinatorNotAvailable)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/coordinator"
@@ -29,7 +30,7 @@ type Deps struct {
 	HeapBytes int64
 	Replicas  *replica.Replicas
 	View      *cluster.View
-	Peers     coordinator.Sender
+	Peers     peer.Sender
 	// PartitionsOf reads from ZooKeeper how many partitions a topic has, 0 if it does not exist.
 	PartitionsOf func(ctx context.Context, topic string) (int32, error)
 	// TopicIDs reads the ids of all topics from ZooKeeper.
