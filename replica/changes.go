@@ -154,3 +154,21 @@ func (r *changeRun) giveUpIfHanging(i int) {
 		r.finish(i, r.timedOut(i))
 	}
 }
+
+// forEach calls f for 0 to n−1, several at a time, since most of the work waits for a disk.
+func forEach(n int, f func(i int)) {
+	var group sync.WaitGroup
+	next := make(chan int)
+	for range min(n, 2*runtime.GOMAXPROCS(0)) {
+		group.Go(func() {
+			for i := range next {
+				f(i)
+			}
+		})
+	}
+	for i := range n {
+		next <- i
+	}
+	close(next)
+	group.Wait()
+}

@@ -76,3 +76,33 @@ func (e *events) deliver() {
 	}
 	e.delivering = false
 }
+
+// announce starts or stops fetching after a role change, and adds the event for subscribers. It
+// does nothing if next is nil. The caller holds p.changeMu.
+func (r *Replicas) announce(p *Partition, next *role) {
+	r.assign(p, next)
+	switch {
+	case next == nil, next.leader < 0 && next.gone == nil:
+		return
+	case next.pendingElection != nil:
+		r.elections.add(p, next)
+		return
+	}
+	event := RoleEvent{Partition: p.tp, Role: Follower, Epoch: next.leaderEpoch}
+	switch {
+	case next.gone != nil:
+		event.Role, event.Cause = None, FailedDirectory
+	case next.leads():
+		event.Role = Leader
+	case next.leading: // the disk responded too late
+		event.Role, event.Cause = None, FailedDirectory
+	}
+	r.events.add(event)
+}
+
+// assign starts or stops fetching the partition if its role has changed.
+func (r *Replicas) assign(p *Partition, next *role) {
+	if next != nil && r.fetchers != nil {
+		r.fetchers.assign(p, next)
+	}
+}

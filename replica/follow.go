@@ -125,3 +125,13 @@ func (p *Partition) truncate(r *role, how func(*commitlog.Log) error) error {
 func (r *role) unsynced() bool {
 	return r.log.EndOffset()-r.log.Flusher.SyncedOffset() >= r.log.Config().FlushMessages
 }
+
+// truncateTo truncates a follower's log, unless that would remove records that the guard protects.
+func (p *Partition) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64) error {
+	if guard, first := p.shared.guards.restore, max(offset, log.StartOffset()); guard != nil && first < log.EndOffset() {
+		if err := guard.CheckTruncation(p.tp, log.Metadata.EpochAt(first), leaderEpoch); err != nil {
+			return err
+		}
+	}
+	return log.TruncateTo(offset)
+}

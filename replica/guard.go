@@ -1,13 +1,11 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 // This file keeps replicas away from logs that this broker must not change: those of tiered topics, and those
@@ -41,51 +39,4 @@ func (g guards) checkRole(tp protocol.TopicPartition) error {
 		return fmt.Errorf("%v has a log here that the restored state does not account for; see gracchus restore --pending: %w", tp, kerr.KafkaStorageError)
 	}
 	return nil
-}
-
-// truncateTo truncates a follower's log, unless that would remove records that the guard protects.
-func (p *Partition) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64) error {
-	if guard, first := p.shared.guards.restore, max(offset, log.StartOffset()); guard != nil && first < log.EndOffset() {
-		if err := guard.CheckTruncation(p.tp, log.Metadata.EpochAt(first), leaderEpoch); err != nil {
-			return err
-		}
-	}
-	return log.TruncateTo(offset)
-}
-
-// Withdraw stops serving and copying the partitions of a topic, and keeps their logs. Call it when
-// Config.IsTiered begins to report the topic.
-func (r *Replicas) Withdraw(topic string) {
-	var partitions []protocol.TopicPartition
-	defer r.events.deliver()
-	r.changes.Lock()
-	defer r.changes.Unlock()
-	for p := range r.table.all() {
-		if p.tp.Topic == topic {
-			partitions = append(partitions, p.tp)
-		}
-	}
-	r.remove(partitions)
-}
-
-// DeleteStrays deletes stray logs that the operator has given up.
-func (r *Replicas) DeleteStrays(partitions []protocol.TopicPartition) error {
-	r.changes.Lock()
-	err := errors.Join(r.remove(partitions)...)
-	r.changes.Unlock()
-	r.events.deliver()
-	if err != nil {
-		return err
-	}
-	return r.store.Delete(partitions...)
-}
-
-// remove ends the roles of partitions, and leaves their logs in the store. The caller holds r.changes.
-func (r *Replicas) remove(partitions []protocol.TopicPartition) []error {
-	changes, indexes, errs := make([]StopChange, len(partitions)), make([]int, len(partitions)), make([]error, len(partitions))
-	for i, tp := range partitions {
-		changes[i], indexes[i] = StopChange{Partition: tp, LeaderEpoch: noStopEpoch, Delete: true}, i
-	}
-	r.stop(changes, indexes, errs)
-	return errs
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 // A write to a disk that hangs may wait for ever. This file keeps the other partitions working
@@ -49,15 +48,6 @@ func (r *Replicas) Hangs(tp protocol.TopicPartition) bool {
 	return log != nil && log.Disk().Hangs()
 }
 
-// checkDisk returns an error if the disk hangs. Requests that need the disk and of which only a
-// few are processed at a time use it, because they would block requests for other partitions.
-func (p *Partition) checkDisk(log *commitlog.Log) error {
-	if log.Disk().Hangs() {
-		return fmt.Errorf("%v: log directory %s hangs: %w", p.tp, log.Disk().Path(), kerr.KafkaStorageError)
-	}
-	return nil
-}
-
 // changeFinishedLate handles the result of a change that the controller's request did not wait
 // for. StaleControllerEpoch means that the replica had this state already.
 func (r *Replicas) changeFinishedLate(tp protocol.TopicPartition, err error) {
@@ -69,20 +59,6 @@ func (r *Replicas) changeFinishedLate(tp protocol.TopicPartition, err error) {
 	if errors.Is(err, kerr.KafkaStorageError) && r.resendRoles != nil {
 		r.resendRoles()
 	}
-}
-
-// resign gives up the leadership in all epochs up to epoch and fails everything that waits for
-// this leader. It does not wait for a disk.
-func (p *Partition) resign(epoch int32) {
-	p.roleMu.Lock()
-	if epoch <= p.resignedEpoch.Load() {
-		p.roleMu.Unlock()
-		return
-	}
-	p.resignedEpoch.Store(epoch)
-	p.roleMu.Unlock()
-	p.waiters.failAll(fmt.Errorf("%v: its disk hangs, and other replicas lead: %w", p.tp, kerr.NotLeaderForPartition))
-	p.watchers.notify(allChanges, nil)
 }
 
 // errStalled is the response to the controller for a replica on a stalled disk that others can

@@ -1,7 +1,11 @@
 package replica
 
 import (
+	"container/heap"
+	"fmt"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -77,5 +81,60 @@ func (p *Partition) updateHighWatermark() {
 	if r, moved := p.advanceHighWatermark(); moved {
 		p.completeWaiters(r)
 		p.watchers.notify(Commits, nil)
+	}
+}
+
+// NotifyAt waits until the high watermark has reached offset: one above the last offset of an
+// append that this broker made as leader in the given epoch.
+//
+// If done is true, the high watermark is already there. Then notify is not called, and cancel
+// is nil. Otherwise notify is called exactly once, without any lock held, perhaps before
+// NotifyAt returns. It must not block. Its argument is nil, or an error that wraps
+// kerr.NotLeaderForPartition if this broker has stopped leading since, KafkaStorageError if the
+// directory failed, UnknownTopicOrPartition if the partition was deleted, or
+// NotEnoughReplicasAfterAppend if the records are committed on fewer replicas than
+// min.insync.replicas.
+//
+// cancel ends the wait. If it returns true, notify is never called. If it returns false, notify
+// has been called or another goroutine is about to call it.
+func (p *Partition) NotifyAt(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
+	r := p.role.Load()
+	if r.ledSince(epoch) && r.log.HighWatermark() >= offset {
+		return nil, true // the common case needs no lock
+	}
+	entry := &waiter{offset: offset, notify: notify, index: -1}
+	p.waiters.mu.Lock()
+	r = p.role.Load()
+	err := r.checkRequest(p.tp, true, NoEpoch)
+	switch {
+	case err != nil:
+	case !r.ledSince(epoch):
+		err = fmt.Errorf("%v: leader epoch %d has ended: %w", p.tp, epoch, kerr.NotLeaderForPartition)
+	case r.log.HighWatermark() >= offset:
+		p.waiters.mu.Unlock()
+		return nil, true
+	default:
+		heap.Push(&p.waiters.queue, entry)
+	}
+	p.waiters.mu.Unlock()
+	if err != nil {
+		notify(err)
+	}
+	return func() bool { return p.waiters.cancel(entry) }, false
+}
+
+// completeWaiters completes the produces that the high watermark has reached.
+func (p *Partition) completeWaiters(r *role) {
+	hw := r.log.HighWatermark()
+	reached := p.waiters.remove(func(w *waiter) bool { return w.offset <= hw })
+	if len(reached) == 0 {
+		return
+	}
+	var err error
+	if !enoughInSync(len(r.maximalISR()), len(r.replicas), r.log.Config().MinInsyncReplicas) {
+		err = fmt.Errorf("%v: in-sync replicas %v: %w", p.tp, r.isr, kerr.NotEnoughReplicasAfterAppend)
+	}
+	for _, w := range reached {
+		w.notify(err)
 	}
 }

@@ -60,3 +60,18 @@ func (r *Replicas) refreshConfigs(configs map[string]topicConfig) {
 		}
 	}
 }
+
+// checkTopicID compares the topic's id with that of the log, if there is a log.
+func (r *Replicas) checkTopicID(c *RoleChange) error {
+	if c.TopicID.IsZero() {
+		return nil
+	}
+	log, ok := r.store.Log(c.Partition)
+	if !ok {
+		return nil
+	}
+	if own := log.Metadata.TopicID(); !own.IsZero() && own != c.TopicID {
+		return fmt.Errorf("%v has topic id %v in %s and not %v: %w", c.Partition, own, log.Dir(), c.TopicID, kerr.InconsistentTopicID)
+	}
+	return nil
+}

@@ -86,67 +86,6 @@ func (s *shared) alive(id int32) bool {
 	return ok
 }
 
-// role is this broker's role in a partition. invariants_test.go checks what the fields promise.
-type role struct {
-	// gone is the reason why the partition is not served here: it was deleted, or its directory
-	// failed. The other fields have no meaning then.
-	gone error
-	// log is nil before the first role. In every role its offsets are in this order:
-	//
-	//	log start offset ≤ last stable offset ≤ high watermark ≤ log end offset
-	//
-	// On a leader they only grow. A follower may lower them, when it truncates or gets a new leader.
-	log *commitlog.Log
-
-	leading        bool // if so, pendingElection is nil; if not, isr, pending and followers are
-	leader         int32
-	leaderEpoch    int32 // −1 before the first role
-	partitionEpoch int32 // version of the partition's state in ZooKeeper
-	// leadingSince is the first epoch of this broker's uninterrupted leadership. Everything
-	// that it has appended since then is still in the log. leadingSince ≤ leaderEpoch.
-	leadingSince int32
-	// epochStart is where the log ended when this broker became leader; 0 on a follower.
-	// epochStart ≤ log end offset. The high watermark is below it until the ISR has fetched.
-	epochStart int64
-	replicas   []int32
-	reassigned bool // replicas are being moved to other brokers
-	adding     bool // this broker gets the partition by a reassignment, and is not in sync when the role begins
-	stopped    bool // a follower that must not fetch any more
-	// pendingElection is the decision that elected this broker, while it does not lead because
-	// its log lacks committed records; otherwise nil. declined means that it leaves the
-	// leadership to other replicas.
-	pendingElection *RoleChange
-	declined        bool
-	isr             []int32       // leader only: the last ISR from the controller; it has this broker
-	pending         []int32       // the proposed ISR, which has this broker, too; nil without a proposal
-	followers       *followers    // leader only
-	resignedEpoch   *atomic.Int32 // leader only: points to the partition's
-}
-
-// leads reports whether this broker leads the partition.
-func (r *role) leads() bool {
-	return r.gone == nil && r.leading && (r.resignedEpoch == nil || r.leaderEpoch > r.resignedEpoch.Load())
-}
-
-// following reports whether this broker has to copy the partition from its leader.
-func (r *role) following() bool {
-	return r.gone == nil && r.log != nil && !r.leading && r.pendingElection == nil && r.leader >= 0 && !r.stopped
-}
-
-// maximalISR is the ISR together with the replicas that a proposal would add. The controller
-// may have added them already, without this broker knowing it.
-func (r *role) maximalISR() []int32 {
-	if len(r.pending) > len(r.isr) {
-		return r.pending
-	}
-	return r.isr
-}
-
-// goneAfter returns the role of a partition that is no longer served here. current is its last role.
-func goneAfter(current *role, reason error) *role {
-	return &role{gone: reason, leader: -1, leaderEpoch: current.leaderEpoch}
-}
-
 func newPartition(tp protocol.TopicPartition, s *shared) *Partition {
 	p := &Partition{tp: tp, shared: s, internal: slices.Contains(s.internalTopics, tp.Topic), traffic: s.topics.join(tp.Topic)}
 	p.role.Store(&role{leader: -1, leaderEpoch: -1, partitionEpoch: -1})
@@ -187,22 +126,6 @@ func (p *Partition) Log() (*commitlog.Log, error) {
 	return r.log, nil
 }
 
-// checkRequest returns the reason why the role cannot serve a request with this leader epoch
-// (KIP-320), or nil. needLeader says that only a leader can serve it.
-func (r *role) checkRequest(tp protocol.TopicPartition, needLeader bool, epoch int32) error {
-	switch {
-	case r.gone != nil:
-		return fmt.Errorf("%v: %w", tp, r.gone)
-	case epoch != NoEpoch && epoch < r.leaderEpoch:
-		return &epochError{tp: tp, requested: epoch, current: r.leaderEpoch, code: kerr.FencedLeaderEpoch}
-	case epoch != NoEpoch && epoch > r.leaderEpoch:
-		return &epochError{tp: tp, requested: epoch, current: r.leaderEpoch, code: kerr.UnknownLeaderEpoch}
-	case r.log == nil || needLeader && !r.leads():
-		return fmt.Errorf("%v is not led by this broker: %w", tp, kerr.NotLeaderForPartition)
-	}
-	return nil
-}
-
 // partitionError turns the error of a log that was closed during a request into an error about
 // the partition. Readers notice a closed log by its closed files.
 func (p *Partition) partitionError(err error) error {
@@ -213,12 +136,6 @@ func (p *Partition) partitionError(err error) error {
 		return fmt.Errorf("%v: %w", p.tp, gone)
 	}
 	return fmt.Errorf("%v: %w: %w", p.tp, err, kerr.KafkaStorageError)
-}
-
-// ledSince reports whether this broker leads now, and has led without interruption since the
-// given epoch.
-func (r *role) ledSince(epoch int32) bool {
-	return r.leads() && r.leadingSince <= epoch && epoch <= r.leaderEpoch
 }
 
 // setRole swaps the role and notifies everything that waits for the partition. change gets the
@@ -249,4 +166,38 @@ func (p *Partition) setRole(change func(current *role) (*role, error)) (next *ro
 	}
 	p.watchers.notify(allChanges, nil)
 	return next, err
+}
+
+// MinInSync returns how many replicas of the partition must be in sync, so that producers with acks=all
+// can write: min.insync.replicas, or all replicas if there are fewer. It is 0 if the partition has no
+// role here.
+func (p *Partition) MinInSync() int {
+	r := p.role.Load()
+	if r.gone != nil || r.log == nil {
+		return 0
+	}
+	return min(int(r.log.Config().MinInsyncReplicas), len(r.replicas))
+}
+
+// resign gives up the leadership in all epochs up to epoch and fails everything that waits for
+// this leader. It does not wait for a disk.
+func (p *Partition) resign(epoch int32) {
+	p.roleMu.Lock()
+	if epoch <= p.resignedEpoch.Load() {
+		p.roleMu.Unlock()
+		return
+	}
+	p.resignedEpoch.Store(epoch)
+	p.roleMu.Unlock()
+	p.waiters.failAll(fmt.Errorf("%v: its disk hangs, and other replicas lead: %w", p.tp, kerr.NotLeaderForPartition))
+	p.watchers.notify(allChanges, nil)
+}
+
+// checkDisk returns an error if the disk hangs. Requests that need the disk and of which only a
+// few are processed at a time use it, because they would block requests for other partitions.
+func (p *Partition) checkDisk(log *commitlog.Log) error {
+	if log.Disk().Hangs() {
+		return fmt.Errorf("%v: log directory %s hangs: %w", p.tp, log.Disk().Path(), kerr.KafkaStorageError)
+	}
+	return nil
 }

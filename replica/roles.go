@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
-	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -143,36 +140,6 @@ func (r *Replicas) applyRole(c *RoleChange, configs map[string]topicConfig) erro
 	return err
 }
 
-// announce starts or stops fetching after a role change, and adds the event for subscribers. It
-// does nothing if next is nil. The caller holds p.changeMu.
-func (r *Replicas) announce(p *Partition, next *role) {
-	r.assign(p, next)
-	switch {
-	case next == nil, next.leader < 0 && next.gone == nil:
-		return
-	case next.pendingElection != nil:
-		r.elections.add(p, next)
-		return
-	}
-	event := RoleEvent{Partition: p.tp, Role: Follower, Epoch: next.leaderEpoch}
-	switch {
-	case next.gone != nil:
-		event.Role, event.Cause = None, FailedDirectory
-	case next.leads():
-		event.Role = Leader
-	case next.leading: // the disk responded too late
-		event.Role, event.Cause = None, FailedDirectory
-	}
-	r.events.add(event)
-}
-
-// assign starts or stops fetching the partition if its role has changed.
-func (r *Replicas) assign(p *Partition, next *role) {
-	if next != nil && r.fetchers != nil {
-		r.fetchers.assign(p, next)
-	}
-}
-
 // nextRole returns the role after a change, or nil if the current role stays.
 func (r *Replicas) nextRole(c *RoleChange, current *role, configs map[string]topicConfig) (*role, error) {
 	if current.gone != nil {
@@ -225,86 +192,12 @@ func (r *Replicas) nextRole(c *RoleChange, current *role, configs map[string]top
 	return r.lead(next, current, c)
 }
 
-// lead makes next a leader's role. The caller holds the partition's lock, so nothing is
-// appended meanwhile and the epoch begins where the log ends.
-func (r *Replicas) lead(next, current *role, c *RoleChange) (*role, error) {
-	next.leading = true
-	next.isr = slices.Clone(c.ISR)
-	next.followers = newFollowers(next.replicas, next.isr, r.broker, time.Now())
-	next.epochStart = next.log.EndOffset()
-	next.leadingSince = next.leaderEpoch
-	if current.leads() {
-		next.leadingSince = current.leadingSince
-	}
-	// Store the epoch before any data is written in it: a follower may ask where an older epoch
-	// ended.
-	if err := next.log.Metadata.AssignLeaderEpoch(next.leaderEpoch); err != nil {
-		return goneAfter(current, kerr.KafkaStorageError), err
-	}
-	if lost := next.log.LostBelow(); lost > next.epochStart {
-		r.logger.Warn("committed records are gone: no replica that could lead has them", "partition", c.Partition.String(), "records", lost-next.epochStart, "from", next.epochStart)
-	}
-	next.log.ClearLost()
-	r.logger.Debug("this broker leads a partition", "partition", c.Partition.String(), "epoch", next.leaderEpoch, "from", next.epochStart, "isr", next.isr, "controllerEpoch", c.ControllerEpoch)
-	return next, nil
-}
-
-// follow makes next a follower's role. If the leader is unknown, the log is created but the
-// role stays until the next request, as in Kafka.
-func (r *Replicas) follow(next, current *role) (stays *role) {
-	if _, alive := r.view.Snapshot().Broker(next.leader); alive {
-		return next
-	}
-	if current.log != nil && current.pendingElection == nil {
-		return nil
-	}
-	waiting := *current
-	waiting.log = next.log
-	if waiting.pendingElection != nil { // the controller has given up this election
-		waiting.pendingElection, waiting.declined, waiting.leader = nil, false, -1
-	}
-	return &waiting
-}
-
 func notReplica(c *RoleChange) error {
 	return fmt.Errorf("%v: this broker is not one of the replicas %v: %w", c.Partition, c.Replicas, kerr.UnknownTopicOrPartition)
-}
-
-// checkTopicID compares the topic's id with that of the log, if there is a log.
-func (r *Replicas) checkTopicID(c *RoleChange) error {
-	if c.TopicID.IsZero() {
-		return nil
-	}
-	log, ok := r.store.Log(c.Partition)
-	if !ok {
-		return nil
-	}
-	if own := log.Metadata.TopicID(); !own.IsZero() && own != c.TopicID {
-		return fmt.Errorf("%v has topic id %v in %s and not %v: %w", c.Partition, own, log.Dir(), c.TopicID, kerr.InconsistentTopicID)
-	}
-	return nil
 }
 
 // bringsTopicID reports whether the change only adds the topic's id. An upgraded controller
 // sends ids without new epochs.
 func (r *Replicas) bringsTopicID(c *RoleChange, current *role) bool {
 	return !c.TopicID.IsZero() && current.log != nil && current.log.Metadata.TopicID().IsZero()
-}
-
-// forEach calls f for 0 to n−1, several at a time, since most of the work waits for a disk.
-func forEach(n int, f func(i int)) {
-	var group sync.WaitGroup
-	next := make(chan int)
-	for range min(n, 2*runtime.GOMAXPROCS(0)) {
-		group.Go(func() {
-			for i := range next {
-				f(i)
-			}
-		})
-	}
-	for i := range n {
-		next <- i
-	}
-	close(next)
-	group.Wait()
 }

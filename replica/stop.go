@@ -230,3 +230,40 @@ func (r *Replicas) fail(tp protocol.TopicPartition) {
 		r.events.add(RoleEvent{Partition: tp, Role: None, Epoch: next.leaderEpoch, Cause: FailedDirectory})
 	}
 }
+
+// Withdraw stops serving and copying the partitions of a topic, and keeps their logs. Call it when
+// Config.IsTiered begins to report the topic.
+func (r *Replicas) Withdraw(topic string) {
+	var partitions []protocol.TopicPartition
+	defer r.events.deliver()
+	r.changes.Lock()
+	defer r.changes.Unlock()
+	for p := range r.table.all() {
+		if p.tp.Topic == topic {
+			partitions = append(partitions, p.tp)
+		}
+	}
+	r.remove(partitions)
+}
+
+// DeleteStrays deletes stray logs that the operator has given up.
+func (r *Replicas) DeleteStrays(partitions []protocol.TopicPartition) error {
+	r.changes.Lock()
+	err := errors.Join(r.remove(partitions)...)
+	r.changes.Unlock()
+	r.events.deliver()
+	if err != nil {
+		return err
+	}
+	return r.store.Delete(partitions...)
+}
+
+// remove ends the roles of partitions, and leaves their logs in the store. The caller holds r.changes.
+func (r *Replicas) remove(partitions []protocol.TopicPartition) []error {
+	changes, indexes, errs := make([]StopChange, len(partitions)), make([]int, len(partitions)), make([]error, len(partitions))
+	for i, tp := range partitions {
+		changes[i], indexes[i] = StopChange{Partition: tp, LeaderEpoch: noStopEpoch, Delete: true}, i
+	}
+	r.stop(changes, indexes, errs)
+	return errs
+}

@@ -1,0 +1,151 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// role is this broker's role in a partition. invariants_test.go checks what the fields promise.
+type role struct {
+	// gone is the reason why the partition is not served here: it was deleted, or its directory
+	// failed. The other fields have no meaning then.
+	gone error
+	// log is nil before the first role. In every role its offsets are in this order:
+	//
+	//	log start offset ≤ last stable offset ≤ high watermark ≤ log end offset
+	//
+	// On a leader they only grow. A follower may lower them, when it truncates or gets a new leader.
+	log *commitlog.Log
+
+	leading        bool // if so, pendingElection is nil; if not, isr, pending and followers are
+	leader         int32
+	leaderEpoch    int32 // −1 before the first role
+	partitionEpoch int32 // version of the partition's state in ZooKeeper
+	// leadingSince is the first epoch of this broker's uninterrupted leadership. Everything
+	// that it has appended since then is still in the log. leadingSince ≤ leaderEpoch.
+	leadingSince int32
+	// epochStart is where the log ended when this broker became leader; 0 on a follower.
+	// epochStart ≤ log end offset. The high watermark is below it until the ISR has fetched.
+	epochStart int64
+	replicas   []int32
+	reassigned bool // replicas are being moved to other brokers
+	adding     bool // this broker gets the partition by a reassignment, and is not in sync when the role begins
+	stopped    bool // a follower that must not fetch any more
+	// pendingElection is the decision that elected this broker, while it does not lead because
+	// its log lacks committed records; otherwise nil. declined means that it leaves the
+	// leadership to other replicas.
+	pendingElection *RoleChange
+	declined        bool
+	isr             []int32       // leader only: the last ISR from the controller; it has this broker
+	pending         []int32       // the proposed ISR, which has this broker, too; nil without a proposal
+	followers       *followers    // leader only
+	resignedEpoch   *atomic.Int32 // leader only: points to the partition's
+}
+
+// leads reports whether this broker leads the partition.
+func (r *role) leads() bool {
+	return r.gone == nil && r.leading && (r.resignedEpoch == nil || r.leaderEpoch > r.resignedEpoch.Load())
+}
+
+// following reports whether this broker has to copy the partition from its leader.
+func (r *role) following() bool {
+	return r.gone == nil && r.log != nil && !r.leading && r.pendingElection == nil && r.leader >= 0 && !r.stopped
+}
+
+// maximalISR is the ISR together with the replicas that a proposal would add. The controller
+// may have added them already, without this broker knowing it.
+func (r *role) maximalISR() []int32 {
+	if len(r.pending) > len(r.isr) {
+		return r.pending
+	}
+	return r.isr
+}
+
+// goneAfter returns the role of a partition that is no longer served here. current is its last role.
+func goneAfter(current *role, reason error) *role {
+	return &role{gone: reason, leader: -1, leaderEpoch: current.leaderEpoch}
+}
+
+// checkRequest returns the reason why the role cannot serve a request with this leader epoch
+// (KIP-320), or nil. needLeader says that only a leader can serve it.
+func (r *role) checkRequest(tp protocol.TopicPartition, needLeader bool, epoch int32) error {
+	switch {
+	case r.gone != nil:
+		return fmt.Errorf("%v: %w", tp, r.gone)
+	case epoch != NoEpoch && epoch < r.leaderEpoch:
+		return &epochError{tp: tp, requested: epoch, current: r.leaderEpoch, code: kerr.FencedLeaderEpoch}
+	case epoch != NoEpoch && epoch > r.leaderEpoch:
+		return &epochError{tp: tp, requested: epoch, current: r.leaderEpoch, code: kerr.UnknownLeaderEpoch}
+	case r.log == nil || needLeader && !r.leads():
+		return fmt.Errorf("%v is not led by this broker: %w", tp, kerr.NotLeaderForPartition)
+	}
+	return nil
+}
+
+// ledSince reports whether this broker leads now, and has led without interruption since the
+// given epoch.
+func (r *role) ledSince(epoch int32) bool {
+	return r.leads() && r.leadingSince <= epoch && epoch <= r.leaderEpoch
+}
+
+// epochError refuses a request because of its leader epoch. A fail-over causes several for each
+// partition, and most callers need only the code. So the text is formatted on demand.
+type epochError struct {
+	tp                 protocol.TopicPartition
+	requested, current int32
+	code               *kerr.Error
+}
+
+func (e *epochError) Error() string {
+	return fmt.Sprintf("%v: the request has leader epoch %d, the partition has %d: %v", e.tp, e.requested, e.current, e.code)
+}
+
+func (e *epochError) Unwrap() error { return e.code }
+
+// lead makes next a leader's role. The caller holds the partition's lock, so nothing is
+// appended meanwhile and the epoch begins where the log ends.
+func (r *Replicas) lead(next, current *role, c *RoleChange) (*role, error) {
+	next.leading = true
+	next.isr = slices.Clone(c.ISR)
+	next.followers = newFollowers(next.replicas, next.isr, r.broker, time.Now())
+	next.epochStart = next.log.EndOffset()
+	next.leadingSince = next.leaderEpoch
+	if current.leads() {
+		next.leadingSince = current.leadingSince
+	}
+	// Store the epoch before any data is written in it: a follower may ask where an older epoch
+	// ended.
+	if err := next.log.Metadata.AssignLeaderEpoch(next.leaderEpoch); err != nil {
+		return goneAfter(current, kerr.KafkaStorageError), err
+	}
+	if lost := next.log.LostBelow(); lost > next.epochStart {
+		r.logger.Warn("committed records are gone: no replica that could lead has them", "partition", c.Partition.String(), "records", lost-next.epochStart, "from", next.epochStart)
+	}
+	next.log.ClearLost()
+	r.logger.Debug("this broker leads a partition", "partition", c.Partition.String(), "epoch", next.leaderEpoch, "from", next.epochStart, "isr", next.isr, "controllerEpoch", c.ControllerEpoch)
+	return next, nil
+}
+
+// follow makes next a follower's role. If the leader is unknown, the log is created but the
+// role stays until the next request, as in Kafka.
+func (r *Replicas) follow(next, current *role) (stays *role) {
+	if _, alive := r.view.Snapshot().Broker(next.leader); alive {
+		return next
+	}
+	if current.log != nil && current.pendingElection == nil {
+		return nil
+	}
+	waiting := *current
+	waiting.log = next.log
+	if waiting.pendingElection != nil { // the controller has given up this election
+		waiting.pendingElection, waiting.declined, waiting.leader = nil, false, -1
+	}
+	return &waiting
+}
