@@ -82,8 +82,12 @@ type AppendResult struct {
 func (p *Partition) Append(records []byte, req AppendRequest) (AppendResult, error) {
 	converted := isConverted(records) // before Append changes them
 	result, err := p.append(records, req)
-	p.countAppend(len(records), converted, &result, err)
-	return result, err
+	if err != nil {
+		p.traffic.countRefusal(len(records), err, &p.shared.refusals)
+		return result, err
+	}
+	p.traffic.countAppend(len(records), converted, &result)
+	return result, nil
 }
 
 func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, error) {
@@ -128,13 +132,12 @@ func (p *Partition) append(records []byte, req AppendRequest) (AppendResult, err
 	if err != nil {
 		return AppendResult{}, err
 	}
-	if !info.Duplicate {
-		what := Appends
-		if moved {
-			p.completeWaiters(r)
-			what = allChanges
-		}
-		p.watchers.notify(what, req.Wakeups)
+	switch {
+	case info.Duplicate:
+	case moved:
+		p.Committer.announce(r, allChanges, req.Wakeups)
+	default:
+		p.watchers.notify(Appends, req.Wakeups)
 	}
 	// A duplicate waits for the disk, too: the original may not be there yet.
 	if err := p.flush(r, cfg, info.LastOffset+1, req.Acks); err != nil {
@@ -171,8 +174,8 @@ func (p *Partition) roleForAppend(req AppendRequest) (*role, error) {
 
 // appendLocked appends while the role cannot change.
 func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commitlog.AppendInfo, r *role, moved bool, err error) {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
+	p.role.logMu.RLock()
+	defer p.role.logMu.RUnlock()
 	if r, err = p.roleForAppend(req); err != nil {
 		return info, r, false, err
 	}
@@ -189,7 +192,7 @@ func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commit
 		info, err = r.log.AppendAsLeader(b, r.leaderEpoch, req.Origin)
 	}
 	if err != nil {
-		return info, r, false, p.partitionError(err)
+		return info, r, false, p.role.logError(err)
 	}
 	if !r.leads() {
 		return info, r, false, fmt.Errorf("append to %v: other replicas lead since this broker's disk hung: %w", p.tp, kerr.NotLeaderForPartition)
@@ -197,7 +200,7 @@ func (p *Partition) appendLocked(b record.Batch, req AppendRequest) (info commit
 	if !info.Duplicate {
 		r.followers.appended(info.FirstOffset)
 	}
-	r, moved = p.advanceHighWatermark()
+	r, moved = p.Committer.advance()
 	return info, r, moved, nil
 }
 
@@ -213,16 +216,16 @@ func (p *Partition) flush(r *role, cfg *config.Topic, upTo int64, acks int16) er
 		return nil
 	}
 	if acks != AcksLeader {
-		p.shared.syncer.request(p)
+		p.shared.syncer.request(&p.Committer)
 		return nil
 	}
 	if err := log.Flusher.Sync(upTo); err != nil {
-		return p.partitionError(err)
+		return p.role.logError(err)
 	}
 	if !p.role.Load().ledSince(r.leaderEpoch) { // an fsync can take long
 		return fmt.Errorf("append to %v: leader epoch %d has ended: %w", p.tp, r.leaderEpoch, kerr.NotLeaderForPartition)
 	}
-	p.updateHighWatermark()
+	p.Committer.updateHighWatermark()
 	return nil
 }
 
@@ -262,6 +265,8 @@ func leaderRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendReques
 // because another one can make it a thousand times as large.
 func oversizeRules(tp protocol.TopicPartition, cfg *config.Topic, req AppendRequest, nowMS int64) record.LeaderRules {
 	rules := leaderRules(tp, cfg, req, nowMS)
-	rules.MaxMessageBytes, rules.MaxDecompressed, rules.TargetCodec = math.MaxInt32, math.MaxInt32, record.CompressionProducer
+	rules.MaxMessageBytes = math.MaxInt32
+	rules.MaxDecompressed = math.MaxInt32
+	rules.TargetCodec = record.CompressionProducer
 	return rules
 }

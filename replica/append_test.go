@@ -178,7 +178,7 @@ func TestConcurrentAppends(t *testing.T) {
 					t.Error(err)
 					return
 				}
-				if _, done := p.NotifyAt(r.LastOffset+1, r.LeaderEpoch, func(error) {}); !done {
+				if _, done := p.Committer.NotifyAt(r.LastOffset+1, r.LeaderEpoch, func(error) {}); !done {
 					t.Errorf("the high watermark has not passed offset %d", r.LastOffset)
 				}
 				mu.Lock()
@@ -211,7 +211,7 @@ func TestAppendAllocates(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, done := p.NotifyAt(r.LastOffset+1, r.LeaderEpoch, nil); !done {
+			if _, done := p.Committer.NotifyAt(r.LastOffset+1, r.LeaderEpoch, nil); !done {
 				t.Fatal("the high watermark has not passed the batch")
 			}
 		})

@@ -37,7 +37,7 @@ type backlogs struct {
 // checkLag is called for a partition outside of backlogs that got bytes. behind is how many records it lacked
 // before. If it still lacks committed records, it is not in sync, and no producer waits for it.
 func (f *fetcher) checkLag(c *fetchedPartition, bytes int, behind int64) {
-	switch lacks := c.p.behind.Load() > 0; {
+	switch lacks := c.p.copier.behind.Load() > 0; {
 	case !lacks && behind == 0:
 		f.backlogs.produced = time.Now()
 		f.backlogs.otherBytes += bytes
@@ -70,7 +70,7 @@ func (r *backlogs) allow(c *fetchedPartition) bool {
 // count counts the bytes of a response for a partition that is catching up. behind is how many records it lacked
 // before.
 func (r *backlogs) count(c *fetchedPartition, bytes int, behind int64) {
-	copied, now := c.role.log.EndOffset()-c.position.offset, c.p.behind.Load()
+	copied, now := c.role.log.EndOffset()-c.position.offset, c.p.copier.behind.Load()
 	if behind == 0 { // this was the first response
 		behind = now + copied
 	}

@@ -33,24 +33,24 @@ func (p *Partition) DeleteRecords(offset int64) (target, lowWatermark int64, err
 	if p.internal {
 		return -1, -1, fmt.Errorf("delete records of internal topic %s: %w", p.tp.Topic, kerr.InvalidTopicException)
 	}
-	target, lowWatermark, err = p.deleteRecords(offset, NoEpoch)
-	if err != nil {
-		return -1, -1, err
-	}
-	p.watchers.notify(allChanges, nil)
-	return target, lowWatermark, nil
+	return p.deleteRecords(offset, NoEpoch)
 }
 
 // deleteRecords moves the log start offset. ledSince is NoEpoch for a client; for a coordinator, see
 // TopicLog.DeleteRecords.
 func (p *Partition) deleteRecords(offset int64, ledSince int32) (target, lowWatermark int64, err error) {
 	if log := p.role.Load().log; log != nil {
-		if err := p.checkDisk(log); err != nil {
+		if err := p.role.checkDisk(log); err != nil {
 			return -1, -1, err
 		}
 	}
-	p.mu.RLock() // the role must not change while the log start offset moves
-	defer p.mu.RUnlock()
+	defer func() { // after the lock is released
+		if err == nil {
+			p.watchers.notify(allChanges, nil)
+		}
+	}()
+	p.role.logMu.RLock() // the role must not change while the log start offset moves
+	defer p.role.logMu.RUnlock()
 	r := p.role.Load()
 	if err := r.checkRequest(p.tp, true, NoEpoch); err != nil {
 		return -1, -1, err
@@ -75,14 +75,14 @@ func (p *Partition) deleteRecords(offset int64, ledSince int32) (target, lowWate
 		return -1, -1, fmt.Errorf("delete records of %v below %d, the high watermark is %d: %w", p.tp, offset, hw, kerr.OffsetOutOfRange)
 	}
 	if err := r.log.Retention.AdvanceStartOffset(offset); err != nil {
-		return -1, -1, p.partitionError(err)
+		return -1, -1, p.role.logError(err)
 	}
-	return offset, p.lowWatermark(r), nil
+	return offset, p.tracker.lowWatermark(r), nil
 }
 
 // lowWatermark is the lowest log start offset of the live replicas, as far as the leader knows.
-func (p *Partition) lowWatermark(r *role) int64 {
-	return r.followers.lowestStart(r.log.StartOffset(), p.shared.alive)
+func (t *followerTracker) lowWatermark(r *role) int64 {
+	return r.followers.lowestStart(r.log.StartOffset(), t.shared.alive)
 }
 
 // AwaitLowWatermark waits until the low watermark has reached target, and returns it. Errors
@@ -97,7 +97,7 @@ func (p *Partition) AwaitLowWatermark(ctx context.Context, target int64) (int64,
 		if err := r.checkRequest(p.tp, true, NoEpoch); err != nil {
 			return -1, err
 		}
-		if low := p.lowWatermark(r); low >= target {
+		if low := p.tracker.lowWatermark(r); low >= target {
 			return low, nil
 		}
 		select {

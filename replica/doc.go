@@ -40,10 +40,10 @@
 //
 // # Locks
 //
-// A partition's role lock (mu) comes before the locks of its log. Appends hold it shared, on
+// A partition's role lock (logMu) comes before the locks of its log. Appends hold it shared, on
 // followers and leaders. So no append is under way while the role changes, and the new
 // leader epoch begins where the log ends. The lock can be held for as long as a disk hangs.
-// The high watermark and the ISR change under a lock of their own (roleMu), which is never
+// The high watermark and the ISR change under a lock of their own (swapMu), which is never
 // held while waiting for a disk. The lock of a leader's followers comes last and is held for
 // comparisons only. No partition lock is held while other goroutines are woken, or while
 // waiting for the network or ZooKeeper.

@@ -241,8 +241,8 @@ func decideElection(own logend.End, others []candidate) (v verdict, other candid
 // becomeLeader makes this broker the leader that it was elected to be.
 func (e *elections) becomeLeader(p *Partition, elected *role) bool {
 	defer e.events.deliver()
-	p.changeMu.Lock()
-	defer p.changeMu.Unlock()
+	p.role.changeMu.Lock()
+	defer p.role.changeMu.Unlock()
 	next, err := p.setRole(func(current *role) (*role, error) {
 		if current != elected {
 			return nil, nil
@@ -261,8 +261,8 @@ func (e *elections) becomeLeader(p *Partition, elected *role) bool {
 // decline leaves the leadership to another replica. When the controller repeats its request,
 // the response is an error.
 func (e *elections) decline(p *Partition, elected *role) bool {
-	p.changeMu.Lock()
-	defer p.changeMu.Unlock()
+	p.role.changeMu.Lock()
+	defer p.role.changeMu.Unlock()
 	next, _ := p.setRole(func(current *role) (*role, error) {
 		if current != elected {
 			return nil, nil

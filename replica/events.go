@@ -78,7 +78,7 @@ func (e *events) deliver() {
 }
 
 // announce starts or stops fetching after a role change, and adds the event for subscribers. It
-// does nothing if next is nil. The caller holds p.changeMu.
+// does nothing if next is nil. The caller holds p.role.changeMu.
 func (r *Replicas) announce(p *Partition, next *role) {
 	r.assign(p, next)
 	switch {

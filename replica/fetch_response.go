@@ -55,18 +55,18 @@ func (f *fetcher) applyOne(c *fetchedPartition, q *kmsg.FetchResponseTopicPartit
 
 func (f *fetcher) applyData(c *fetchedPartition, q *kmsg.FetchResponseTopicPartition) {
 	if d := q.DivergingEpoch; d.Epoch >= 0 {
-		err := c.p.applyDivergence(c.role, Divergence{d.Epoch, d.EndOffset})
+		err := c.p.copier.applyDivergence(c.role, Divergence{d.Epoch, d.EndOffset})
 		if end := c.role.log.EndOffset(); end < c.position.offset {
 			f.logger.Info("truncated the log: the leader does not have these records", "partition", c.p.tp.String(), "records", c.position.offset-end, "from", end, "lastEpoch", c.position.lastEpoch, "leaderEpoch", d.Epoch, "leaderEnd", d.EndOffset)
 		}
 		f.applied(c, c.checkProgress(err))
 		return
 	}
-	behind := c.p.behind.Load()
-	err := c.p.applyFetched(c.role, c.position.offset, fetchedData{records: q.RecordBatches, highWatermark: q.HighWatermark, logStart: q.LogStartOffset})
+	behind := c.p.copier.behind.Load()
+	err := c.p.copier.applyFetched(c.role, c.position.offset, fetchedData{records: q.RecordBatches, highWatermark: q.HighWatermark, logStart: q.LogStartOffset})
 	if len(q.RecordBatches) > 0 {
 		err = c.checkProgress(err)
-		if follower := f.throttles.Follower; follower.Limited() && c.p.followerThrottles(c.role) {
+		if follower := f.throttles.Follower; follower.Limited() && c.p.copier.throttled(c.role) {
 			follower.Record(len(q.RecordBatches), time.Now())
 		}
 	}
@@ -119,7 +119,7 @@ func (f *fetcher) resetOffset(ctx context.Context, c *fetchedPartition) error {
 		return nil
 	}
 	f.logger.Info("the log ends outside of the leader's log", "partition", c.p.tp.String(), "end", c.position.offset, "leaderStart", start, "leaderEnd", end)
-	f.applied(c, c.checkProgress(c.p.applyOffsetReset(c.role, start, end)))
+	f.applied(c, c.checkProgress(c.p.copier.applyOffsetReset(c.role, start, end)))
 	return nil
 }
 
@@ -183,8 +183,8 @@ func (f *fetcher) applied(c *fetchedPartition, err error) {
 	switch {
 	case err == nil:
 		c.failures = 0
-		if c.p.copyFailing.Load() {
-			c.p.copyFailing.Store(false)
+		if c.p.copier.failing.Load() {
+			c.p.copier.failing.Store(false)
 		}
 		if c.role.unsynced() {
 			f.unsynced = append(f.unsynced, c)
@@ -203,7 +203,7 @@ func (f *fetcher) applied(c *fetchedPartition, err error) {
 		if c.failures == 0 { // it may fail again and again
 			level = slog.LevelWarn
 		}
-		c.p.copyFailing.Store(true)
+		c.p.copier.failing.Store(true)
 		f.logger.Log(context.Background(), level, "cannot copy a partition; it will be tried again", "partition", c.p.tp.String(), "err", err)
 		f.delay(c)
 	}

@@ -125,7 +125,7 @@ func TestSessionEpochs(t *testing.T) {
 // The request has the follower's position and its broker id and epoch.
 func TestSessionRequest(t *testing.T) {
 	s, c := sessionOf(t)
-	if err := c[0].p.applyFetched(c[0].role, 0, fetchedData{records: copiedBatch(t, 0, 0, 3), highWatermark: 3, logStart: 1}); err != nil {
+	if err := c[0].p.copier.applyFetched(c[0].role, 0, fetchedData{records: copiedBatch(t, 0, 0, 3), highWatermark: 3, logStart: 1}); err != nil {
 		t.Fatal(err)
 	}
 	s.add(c[0])

@@ -147,7 +147,7 @@ func (f *fetcher) add(p *Partition, r *role) {
 	if r.log.LostBelow() > 0 {
 		f.missingRecords[c] = time.Time{}
 	}
-	if err := p.beginFollowing(r); err != nil {
+	if err := p.copier.beginFollowing(r); err != nil {
 		f.applied(c, err)
 		return
 	}

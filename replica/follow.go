@@ -2,21 +2,31 @@ package replica
 
 import (
 	"errors"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// This file has the changes that a follower makes to its log. Each is made in one role. A role
-// change waits for them, so afterwards nothing of the old leader reaches the log.
+// copier makes the changes of a follower's log. Each is made in one role. A role change waits for them,
+// so afterwards nothing of the old leader reaches the log. A fetcher calls its methods.
+type copier struct {
+	shared    *shared
+	role      *roleState
+	watchers  *watchers
+	committer *Committer
+
+	behind  atomic.Int64 // how many committed records the leader had more, in its last response
+	failing atomic.Bool  // the last response could not be written to the log
+}
 
 // errNotFollowing means that the partition has another role by now.
 var errNotFollowing = errors.New("the replica does not follow this leader any more")
 
 // inRole calls f if the role is still r. The role cannot change during the call.
-func (p *Partition) inRole(r *role, f func(*commitlog.Log) error) error {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	if p.role.Load() != r {
+func (c *copier) inRole(r *role, f func(*commitlog.Log) error) error {
+	c.role.logMu.RLock()
+	defer c.role.logMu.RUnlock()
+	if c.role.Load() != r {
 		return errNotFollowing
 	}
 	return f(r.log)
@@ -40,13 +50,13 @@ func (r *role) position() position {
 // beginFollowing prepares the log for the first fetch from a new leader. If the log has leader
 // epochs, the fetch finds out where the logs diverge. Without them, only committed records are
 // sure to be in the leader's log, so the log is truncated to the high watermark.
-func (p *Partition) beginFollowing(r *role) error {
-	p.behind.Store(0)
-	p.copyFailing.Store(false)
+func (c *copier) beginFollowing(r *role) error {
+	c.behind.Store(0)
+	c.failing.Store(false)
 	if _, ok := r.log.Metadata.LatestEpoch(); ok {
 		return nil
 	}
-	return p.inRole(r, func(log *commitlog.Log) error { return log.TruncateTo(log.HighWatermark()) })
+	return c.inRole(r, func(log *commitlog.Log) error { return log.TruncateTo(log.HighWatermark()) })
 }
 
 // fetchedData is a leader's response for one partition.
@@ -59,9 +69,9 @@ type fetchedData struct {
 // applyFetched appends the records that were fetched at offset, unchanged, and takes over the
 // leader's high watermark and log start offset. Errors are those of
 // commitlog.Log.AppendAsFollower, and errNotFollowing.
-func (p *Partition) applyFetched(r *role, offset int64, d fetchedData) error {
+func (c *copier) applyFetched(r *role, offset int64, d fetchedData) error {
 	moved := false
-	err := p.inRole(r, func(log *commitlog.Log) error {
+	err := c.inRole(r, func(log *commitlog.Log) error {
 		if log.EndOffset() != offset {
 			return errNotFollowing // the log was truncated since; the next fetch has the new offset
 		}
@@ -71,9 +81,9 @@ func (p *Partition) applyFetched(r *role, offset int64, d fetchedData) error {
 				return err
 			}
 			moved = info.Bytes > 0
-			p.shared.replicatedIn.Add(int64(info.Bytes))
+			c.shared.replicatedIn.Add(int64(info.Bytes))
 		}
-		p.behind.Store(max(d.highWatermark-log.EndOffset(), 0))
+		c.behind.Store(max(d.highWatermark-log.EndOffset(), 0))
 		if hw := log.HighWatermark(); hw != d.highWatermark {
 			moved = log.SetHighWatermark(d.highWatermark) != hw || moved
 		}
@@ -86,27 +96,27 @@ func (p *Partition) applyFetched(r *role, offset int64, d fetchedData) error {
 		return nil
 	})
 	if moved {
-		p.watchers.notify(allChanges, nil)
+		c.watchers.notify(allChanges, nil)
 	}
-	p.awaitStableOffset(r.log)
+	c.committer.awaitStableOffset(r.log)
 	return err
 }
 
 // applyDivergence truncates the log to the point where it diverges from the leader's.
-func (p *Partition) applyDivergence(r *role, leader Divergence) error {
-	return p.truncate(r, func(log *commitlog.Log) error {
+func (c *copier) applyDivergence(r *role, leader Divergence) error {
+	return c.truncate(r, func(log *commitlog.Log) error {
 		epoch, end := log.Metadata.EndOffsetForEpoch(leader.Epoch)
-		return p.truncateTo(log, r.leaderEpoch, truncation(leader, Divergence{epoch, end}, log.EndOffset()))
+		return c.truncateTo(log, r.leaderEpoch, truncation(leader, Divergence{epoch, end}, log.EndOffset()))
 	})
 }
 
 // applyOffsetReset brings the log within the bounds of the leader's log.
-func (p *Partition) applyOffsetReset(r *role, leaderStart, leaderEnd int64) error {
-	return p.truncate(r, func(log *commitlog.Log) error {
+func (c *copier) applyOffsetReset(r *role, leaderStart, leaderEnd int64) error {
+	return c.truncate(r, func(log *commitlog.Log) error {
 		d := resetOffset(leaderStart, leaderEnd, log.EndOffset())
 		switch {
 		case d.truncate:
-			return p.truncateTo(log, r.leaderEpoch, d.offset)
+			return c.truncateTo(log, r.leaderEpoch, d.offset)
 		case d.startOver:
 			return log.TruncateFullyAndStartAt(d.offset)
 		}
@@ -114,9 +124,9 @@ func (p *Partition) applyOffsetReset(r *role, leaderStart, leaderEnd int64) erro
 	})
 }
 
-func (p *Partition) truncate(r *role, how func(*commitlog.Log) error) error {
-	err := p.inRole(r, how)
-	p.watchers.notify(allChanges, nil)
+func (c *copier) truncate(r *role, how func(*commitlog.Log) error) error {
+	err := c.inRole(r, how)
+	c.watchers.notify(allChanges, nil)
 	return err
 }
 
@@ -127,9 +137,9 @@ func (r *role) unsynced() bool {
 }
 
 // truncateTo truncates a follower's log, unless that would remove records that the guard protects.
-func (p *Partition) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64) error {
-	if guard, first := p.shared.guards.restore, max(offset, log.StartOffset()); guard != nil && first < log.EndOffset() {
-		if err := guard.CheckTruncation(p.tp, log.Metadata.EpochAt(first), leaderEpoch); err != nil {
+func (c *copier) truncateTo(log *commitlog.Log, leaderEpoch int32, offset int64) error {
+	if guard, first := c.shared.guards.restore, max(offset, log.StartOffset()); guard != nil && first < log.EndOffset() {
+		if err := guard.CheckTruncation(c.role.tp, log.Metadata.EpochAt(first), leaderEpoch); err != nil {
 			return err
 		}
 	}

@@ -47,7 +47,7 @@ func TestOldLeaderCannotChangeLog(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			p, old := w.follows(0)
-			if err := p.applyFetched(old, 0, fetchedData{records: copiedBatch(t, 0, 0, 3), highWatermark: 2, logStart: 0}); err != nil {
+			if err := p.copier.applyFetched(old, 0, fetchedData{records: copiedBatch(t, 0, 0, 3), highWatermark: 2, logStart: 0}); err != nil {
 				t.Fatal(err)
 			}
 			log := old.log
@@ -55,10 +55,10 @@ func TestOldLeaderCannotChangeLog(t *testing.T) {
 				t.Fatalf("the log ends at %d with high watermark %d, want 3 and 2", log.EndOffset(), log.HighWatermark())
 			}
 			change(w)
-			if err := p.applyFetched(old, 3, fetchedData{records: copiedBatch(t, 3, 0, 3), highWatermark: 6}); !errors.Is(err, errNotFollowing) {
+			if err := p.copier.applyFetched(old, 3, fetchedData{records: copiedBatch(t, 3, 0, 3), highWatermark: 6}); !errors.Is(err, errNotFollowing) {
 				t.Errorf("records of an old leader: error %v, want errNotFollowing", err)
 			}
-			if err := p.applyDivergence(old, Divergence{0, 1}); !errors.Is(err, errNotFollowing) {
+			if err := p.copier.applyDivergence(old, Divergence{0, 1}); !errors.Is(err, errNotFollowing) {
 				t.Errorf("divergence from an old leader: error %v, want errNotFollowing", err)
 			}
 			if log.EndOffset() != 3 {
@@ -73,15 +73,15 @@ func TestFetchedRecordsAreChecked(t *testing.T) {
 	w := newWorld(t)
 	p, r := w.follows(0)
 	two := append(copiedBatch(t, 0, 0, 3), copiedBatch(t, 3, 0, 3)...)
-	if err := p.applyFetched(r, 0, fetchedData{records: two[:len(two)-1], highWatermark: 0}); err != nil || r.log.EndOffset() != 3 {
+	if err := p.copier.applyFetched(r, 0, fetchedData{records: two[:len(two)-1], highWatermark: 0}); err != nil || r.log.EndOffset() != 3 {
 		t.Fatalf("with an incomplete second batch the log ends at %d, error %v; want 3", r.log.EndOffset(), err)
 	}
 	damaged := copiedBatch(t, 3, 0, 3)
 	damaged[len(damaged)-1]++
-	if err := p.applyFetched(r, 3, fetchedData{records: damaged}); err == nil || r.log.EndOffset() != 3 {
+	if err := p.copier.applyFetched(r, 3, fetchedData{records: damaged}); err == nil || r.log.EndOffset() != 3 {
 		t.Errorf("with a damaged batch the log ends at %d, error %v; want 3 and an error", r.log.EndOffset(), err)
 	}
-	if err := p.applyFetched(r, 3, fetchedData{records: copiedBatch(t, 2, 0, 3)}); !errors.Is(err, commitlog.ErrUnexpectedOffset) {
+	if err := p.copier.applyFetched(r, 3, fetchedData{records: copiedBatch(t, 2, 0, 3)}); !errors.Is(err, commitlog.ErrUnexpectedOffset) {
 		t.Errorf("records that the log already has: error %v, want ErrUnexpectedOffset", err)
 	}
 }

@@ -73,7 +73,7 @@ func (r *Replicas) handOverIfStalled(p *Partition, c *RoleChange) error {
 		return nil
 	}
 	if !now.log.Disk().Stalled() {
-		if now.leading && c.Leader == r.broker && c.LeaderEpoch <= p.resignedEpoch.Load() {
+		if now.leading && c.Leader == r.broker && c.LeaderEpoch <= p.role.resignedEpoch.Load() {
 			// The controller does not know yet that others have to lead, or has just decided
 			// it.
 			if r.elections != nil {
@@ -86,7 +86,7 @@ func (r *Replicas) handOverIfStalled(p *Partition, c *RoleChange) error {
 	if !r.othersInSync(c.ISR) {
 		return nil
 	}
-	p.reportedOffline.Store(true)
+	p.role.reportedOffline.Store(true)
 	led := now.leads()
 	p.resign(max(c.LeaderEpoch, now.leaderEpoch))
 	if led {
@@ -106,7 +106,7 @@ func (r *Replicas) stallChanged(partitions []protocol.TopicPartition) {
 		return
 	}
 	for _, tp := range partitions {
-		if p := r.table.get(tp); p != nil && (p.reportedOffline.Load() || len(p.role.Load().replicas) > 1) {
+		if p := r.table.get(tp); p != nil && (p.role.reportedOffline.Load() || len(p.role.Load().replicas) > 1) {
 			r.resendRoles()
 			return
 		}

@@ -3,12 +3,30 @@ package replica
 import (
 	"container/heap"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
+
+// Committer moves a leader's high watermark, and tells those who wait for it. The high watermark moves
+// under role.swapMu.
+type Committer struct {
+	shared   *shared
+	role     *roleState
+	watchers *watchers
+
+	waiters              waiters
+	syncRequests         atomic.Int32 // requests that no finished sync covers; used by syncer
+	awaitingStableOffset atomic.Bool  // a goroutine of awaitStableOffset runs
+}
+
+// minInSync returns min.insync.replicas, or the number of replicas if that is lower.
+func (r *role) minInSync() int {
+	return min(int(r.log.Config().MinInsyncReplicas), len(r.replicas))
+}
 
 // enoughInSync reports whether the ISR satisfies min.insync.replicas.
 func (r *role) enoughInSync() bool {
@@ -20,18 +38,18 @@ func (r *role) idleWithoutFollowers() bool {
 	return r.log != nil && len(r.replicas) == 1 && r.followers == nil && r.log.HighWatermark() == r.log.EndOffset()
 }
 
-// advanceHighWatermark advances a leader's high watermark as far as possible. It returns the
+// advance advances a leader's high watermark as far as possible. It returns the
 // role, and whether the high watermark moved.
-func (p *Partition) advanceHighWatermark() (r *role, moved bool) {
-	p.roleMu.Lock()
-	defer p.roleMu.Unlock()
-	r = p.role.Load()
-	return r, p.advanceHighWatermarkLocked(r)
+func (c *Committer) advance() (r *role, moved bool) {
+	c.role.swapMu.Lock()
+	defer c.role.swapMu.Unlock()
+	r = c.role.Load()
+	return r, c.advanceLocked(r)
 }
 
-// advanceHighWatermarkLocked does the same for the current role. The caller holds p.roleMu,
+// advanceLocked does the same for the current role. The caller holds role.swapMu,
 // because only the leader of the current epoch may move the high watermark.
-func (p *Partition) advanceHighWatermarkLocked(r *role) (moved bool) {
+func (c *Committer) advanceLocked(r *role) (moved bool) {
 	if !r.leads() || !r.enoughInSync() {
 		return false
 	}
@@ -39,27 +57,27 @@ func (p *Partition) advanceHighWatermarkLocked(r *role) (moved bool) {
 	if fs := r.followers; fs != nil {
 		now, leaderEnd := time.Now(), r.log.EndOffset()
 		fs.mu.Lock()
-		hw = highWatermark(hw, leaderEnd, r.maximalISR(), fs.all, now, p.shared.lagMax, p.shared.alive)
+		hw = highWatermark(hw, leaderEnd, r.maximalISR(), fs.all, now, c.shared.lagMax, c.shared.alive)
 		fs.mu.Unlock()
 	}
 	before := r.log.HighWatermark()
 	moved = hw > before && r.log.AdvanceHighWatermark(hw) > before
-	p.awaitStableOffset(r.log)
+	c.awaitStableOffset(r.log)
 	return moved
 }
 
 // awaitStableOffset notifies readers of committed records later, if the last stable offset can
 // follow the high watermark only after an append that is under way has ended.
-func (p *Partition) awaitStableOffset(log *commitlog.Log) {
-	if !log.Producers.StableOffsetPending() || p.awaitingStableOffset.Swap(true) {
+func (c *Committer) awaitStableOffset(log *commitlog.Log) {
+	if !log.Producers.StableOffsetPending() || c.awaitingStableOffset.Swap(true) {
 		return
 	}
 	go func() {
 		for {
 			log.Producers.AwaitStableOffset()
-			p.awaitingStableOffset.Store(false)
-			p.watchers.notify(Commits, nil)
-			if !log.Producers.StableOffsetPending() || p.awaitingStableOffset.Swap(true) {
+			c.awaitingStableOffset.Store(false)
+			c.watchers.notify(Commits, nil)
+			if !log.Producers.StableOffsetPending() || c.awaitingStableOffset.Swap(true) {
 				return
 			}
 		}
@@ -77,11 +95,17 @@ func (r *role) localEnd() int64 {
 
 // updateHighWatermark advances the high watermark, if this broker leads, and notifies
 // everything that waits for it. It is called after an append or an fsync.
-func (p *Partition) updateHighWatermark() {
-	if r, moved := p.advanceHighWatermark(); moved {
-		p.completeWaiters(r)
-		p.watchers.notify(Commits, nil)
+func (c *Committer) updateHighWatermark() {
+	if r, moved := c.advance(); moved {
+		c.announce(r, Commits, nil)
 	}
+}
+
+// announce tells waiting produces and watchers that the high watermark has moved. The caller holds none of
+// the locks that appends need.
+func (c *Committer) announce(r *role, what Changes, woken *Wakeups) {
+	c.completeWaiters(r)
+	c.watchers.notify(what, woken)
 }
 
 // NotifyAt waits until the high watermark has reached offset: one above the last offset of an
@@ -97,42 +121,42 @@ func (p *Partition) updateHighWatermark() {
 //
 // cancel ends the wait. If it returns true, notify is never called. If it returns false, notify
 // has been called or another goroutine is about to call it.
-func (p *Partition) NotifyAt(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
-	r := p.role.Load()
+func (c *Committer) NotifyAt(offset int64, epoch int32, notify func(error)) (cancel func() bool, done bool) {
+	r := c.role.Load()
 	if r.ledSince(epoch) && r.log.HighWatermark() >= offset {
 		return nil, true // the common case needs no lock
 	}
 	entry := &waiter{offset: offset, notify: notify, index: -1}
-	p.waiters.mu.Lock()
-	r = p.role.Load()
-	err := r.checkRequest(p.tp, true, NoEpoch)
+	c.waiters.mu.Lock()
+	r = c.role.Load()
+	err := r.checkRequest(c.role.tp, true, NoEpoch)
 	switch {
 	case err != nil:
 	case !r.ledSince(epoch):
-		err = fmt.Errorf("%v: leader epoch %d has ended: %w", p.tp, epoch, kerr.NotLeaderForPartition)
+		err = fmt.Errorf("%v: leader epoch %d has ended: %w", c.role.tp, epoch, kerr.NotLeaderForPartition)
 	case r.log.HighWatermark() >= offset:
-		p.waiters.mu.Unlock()
+		c.waiters.mu.Unlock()
 		return nil, true
 	default:
-		heap.Push(&p.waiters.queue, entry)
+		heap.Push(&c.waiters.queue, entry)
 	}
-	p.waiters.mu.Unlock()
+	c.waiters.mu.Unlock()
 	if err != nil {
 		notify(err)
 	}
-	return func() bool { return p.waiters.cancel(entry) }, false
+	return func() bool { return c.waiters.cancel(entry) }, false
 }
 
 // completeWaiters completes the produces that the high watermark has reached.
-func (p *Partition) completeWaiters(r *role) {
+func (c *Committer) completeWaiters(r *role) {
 	hw := r.log.HighWatermark()
-	reached := p.waiters.remove(func(w *waiter) bool { return w.offset <= hw })
+	reached := c.waiters.remove(func(w *waiter) bool { return w.offset <= hw })
 	if len(reached) == 0 {
 		return
 	}
 	var err error
 	if !enoughInSync(len(r.maximalISR()), len(r.replicas), r.log.Config().MinInsyncReplicas) {
-		err = fmt.Errorf("%v: in-sync replicas %v: %w", p.tp, r.isr, kerr.NotEnoughReplicasAfterAppend)
+		err = fmt.Errorf("%v: in-sync replicas %v: %w", c.role.tp, r.isr, kerr.NotEnoughReplicasAfterAppend)
 	}
 	for _, w := range reached {
 		w.notify(err)

@@ -9,8 +9,8 @@ import (
 // checkInvariants checks what the comments of role and follower promise. The helpers of world call it after each
 // role change and append, and at the end of each test.
 func (p *Partition) checkInvariants() error {
-	p.roleMu.Lock()
-	defer p.roleMu.Unlock()
+	p.role.swapMu.Lock()
+	defer p.role.swapMu.Unlock()
 	r := p.role.Load()
 	if r.gone != nil || r.log == nil {
 		return nil

@@ -7,39 +7,42 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 )
 
+// mayProposeISR reports whether this broker leads followers, and has no pending proposal.
+func (r *role) mayProposeISR() bool { return r.leads() && r.pending == nil && r.followers != nil }
+
 // proposeISR proposes the ISR that decide returns; nil means no change. decide runs under
-// p.roleMu, so neither the high watermark nor the role changes meanwhile. A partition has at
+// role.swapMu, so neither the high watermark nor the role changes meanwhile. A partition has at
 // most one pending proposal. While there is one, proposeISR does nothing.
-func (p *Partition) proposeISR(decide func(r *role) []int32) {
-	if p.shared.isrProposals == nil {
+func (t *followerTracker) proposeISR(decide func(r *role) []int32) {
+	if t.shared.isrProposals == nil {
 		return // no controller to ask
 	}
-	p.roleMu.Lock()
-	r := p.role.Load()
+	t.role.swapMu.Lock()
+	r := t.role.Load()
 	var next []int32
-	if r.leads() && r.pending == nil && r.followers != nil {
+	if r.mayProposeISR() {
 		next = decide(r)
 	}
 	if next != nil {
 		waiting := *r
 		waiting.pending = next
-		p.role.Store(&waiting)
+		t.role.Store(&waiting)
 	}
-	p.roleMu.Unlock()
+	t.role.swapMu.Unlock()
 	if next != nil {
-		p.shared.isrProposals.submit(p)
+		t.shared.isrProposals.submit(t)
 	}
 }
 
 // maybeShrinkISR proposes an ISR without the members that lag, if there are any.
-func (p *Partition) maybeShrinkISR(now time.Time) {
+func (t *followerTracker) maybeShrinkISR(now time.Time) {
 	laggards := func(r *role) []int32 {
 		r.followers.mu.Lock()
 		defer r.followers.mu.Unlock()
-		return shrinkISR(r.isr, r.followers.all, r.log.EndOffset(), now, p.shared.lagMax)
+		return shrinkISR(r.isr, r.followers.all, r.log.EndOffset(), now, t.shared.lagMax)
 	}
-	if r := p.role.Load(); r.leads() && r.pending == nil && r.followers != nil && laggards(r) != nil {
-		p.proposeISR(laggards)
+	if r := t.role.Load(); r.mayProposeISR() && laggards(r) != nil {
+		t.proposeISR(laggards)
 	}
 }
 
@@ -52,11 +55,11 @@ func (p *Partition) maybeShrinkISR(now time.Time) {
 //
 // The leader's knowledge may be older than the follower's last crash. The controller detects
 // that by the broker epoch in the proposal (KIP-903).
-func (p *Partition) maybeExpandISR() {
+func (t *followerTracker) maybeExpandISR() {
 	caughtUp := func(r *role) []int32 {
 		next := r.isr[:len(r.isr):len(r.isr)]
 		for _, id := range r.followers.at(r.log.EndOffset()) {
-			if p.shouldJoinISR(r, id) {
+			if t.shouldJoinISR(r, id) {
 				next = append(next, id)
 			}
 		}
@@ -65,8 +68,8 @@ func (p *Partition) maybeExpandISR() {
 		}
 		return next
 	}
-	if r := p.role.Load(); r.leads() && r.pending == nil && r.followers != nil && len(r.isr) < len(r.replicas) {
-		p.proposeISR(caughtUp)
+	if r := t.role.Load(); r.mayProposeISR() && len(r.isr) < len(r.replicas) {
+		t.proposeISR(caughtUp)
 	}
 }
 
@@ -98,14 +101,18 @@ func (c *isrCounters) count(proposed *role, result isrResult) {
 
 // applyISRResult applies the controller's result to a proposal that was made in role proposed. If the
 // role no longer holds this proposal, the result is outdated.
-func (p *Partition) applyISRResult(proposed *role, result isrResult, isr []int32, partitionEpoch int32) {
-	if result == isrSuperseded {
+func (t *followerTracker) applyISRResult(proposed *role, result isrResult, isr []int32, partitionEpoch int32) {
+	t.shared.isrs.count(proposed, result)
+	switch result {
+	case isrSuperseded:
 		return
+	case isrDecided:
+		t.shared.isrLog.changed(t, proposed, isr)
 	}
-	p.roleMu.Lock()
-	r := p.role.Load()
+	t.role.swapMu.Lock()
+	r := t.role.Load()
 	if len(r.pending) == 0 || &r.pending[0] != &proposed.pending[0] {
-		p.roleMu.Unlock()
+		t.role.swapMu.Unlock()
 		return
 	}
 	next := *r
@@ -113,14 +120,13 @@ func (p *Partition) applyISRResult(proposed *role, result isrResult, isr []int32
 	if result == isrDecided && partitionEpoch >= r.partitionEpoch {
 		next.isr, next.partitionEpoch = slices.Clone(isr), partitionEpoch
 	}
-	p.role.Store(&next)
-	moved := p.advanceHighWatermarkLocked(&next)
-	p.roleMu.Unlock()
+	t.role.Store(&next)
+	moved := t.committer.advanceLocked(&next)
+	t.role.swapMu.Unlock()
 	if moved {
-		p.completeWaiters(&next)
-		p.watchers.notify(Commits, nil)
+		t.committer.announce(&next, Commits, nil)
 	}
 	if result == isrDecided {
-		p.maybeExpandISR() // other followers may have fetched meanwhile
+		t.maybeExpandISR() // other followers may have fetched meanwhile
 	}
 }

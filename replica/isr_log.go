@@ -16,17 +16,17 @@ type isrLog struct {
 }
 
 // changed logs an accepted proposal. proposed is the role that has made it.
-func (l *isrLog) changed(p *Partition, proposed *role, isr []int32) {
+func (l *isrLog) changed(t *followerTracker, proposed *role, isr []int32) {
 	for _, id := range proposed.replicas {
 		was, is := slices.Contains(proposed.isr, id), slices.Contains(isr, id)
 		if was == is || !l.limit.Allow() {
 			continue
 		}
 		if is {
-			l.logger.Info("a replica has joined the ISR", "partition", p.tp.String(), "broker", id, "isr", isr)
+			l.logger.Info("a replica has joined the ISR", "partition", t.role.tp.String(), "broker", id, "isr", isr)
 			continue
 		}
-		attrs := []any{"partition", p.tp.String(), "broker", id, "isr", isr, "replica.lag.time.max.ms", p.shared.lagMax.Milliseconds()}
+		attrs := []any{"partition", t.role.tp.String(), "broker", id, "isr", isr, "replica.lag.time.max.ms", t.shared.lagMax.Milliseconds()}
 		proposed.followers.mu.Lock()
 		if f := proposed.followers.find(id); f != nil && f.end != noOffset {
 			attrs = append(attrs, "recordsBehind", proposed.log.EndOffset()-f.end, "sinceLastFetch", time.Since(f.fetched).Round(time.Millisecond))

@@ -39,32 +39,32 @@ type isrProposals struct {
 	logger      *slog.Logger
 
 	tasks   async.Group
-	batcher peer.Batcher[*Partition]
+	batcher peer.Batcher[*followerTracker]
 }
 
 func newISRProposals(broker int32, brokerEpoch func() int64, peers controllerSender, view *cluster.View, logger *slog.Logger) *isrProposals {
 	a := &isrProposals{broker: broker, brokerEpoch: brokerEpoch, peers: peers, view: view, logger: logger}
-	a.batcher = peer.Batcher[*Partition]{Tasks: &a.tasks, Send: a.sendAll}
+	a.batcher = peer.Batcher[*followerTracker]{Tasks: &a.tasks, Send: a.sendAll}
 	return a
 }
 
 // submit queues the proposals of partitions. There is one queue, whichever broker is the controller.
-func (a *isrProposals) submit(partitions ...*Partition) {
+func (a *isrProposals) submit(partitions ...*followerTracker) {
 	const anyController = -1
 	a.batcher.Add(anyController, partitions...)
 }
 
 // proposal is a partition, and the role that holds its proposed ISR.
 type proposal struct {
-	p    *Partition
-	role *role
+	tracker *followerTracker
+	role    *role
 }
 
 // sendAll sends the proposals of the partitions and applies the results. It needs one request,
 // or two if some topics have no id. Proposals without a result are queued again after a pause.
-func (a *isrProposals) sendAll(ctx context.Context, _ peer.Target, partitions []*Partition) {
+func (a *isrProposals) sendAll(ctx context.Context, _ peer.Target, partitions []*followerTracker) {
 	var byID, byName []proposal
-	seen := make(map[*Partition]bool, len(partitions)) // a partition with a new role can be queued twice
+	seen := make(map[*followerTracker]bool, len(partitions)) // a partition with a new role can be queued twice
 	for _, p := range partitions {
 		r := p.role.Load()
 		twice := seen[p]
@@ -84,7 +84,7 @@ func (a *isrProposals) sendAll(ctx context.Context, _ peer.Target, partitions []
 }
 
 // send sends one request, if there are proposals. It returns the partitions that got no result.
-func (a *isrProposals) send(ctx context.Context, proposals []proposal) (again []*Partition) {
+func (a *isrProposals) send(ctx context.Context, proposals []proposal) (again []*followerTracker) {
 	if len(proposals) == 0 {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (a *isrProposals) send(ctx context.Context, proposals []proposal) (again []
 	}
 	for n, proposed := range proposals {
 		if !decided[n] {
-			again = append(again, proposed.p)
+			again = append(again, proposed.tracker)
 		}
 	}
 	return again
@@ -151,7 +151,7 @@ func (a *isrProposals) buildRequest(proposals []proposal) (*kmsg.AlterPartitionR
 	index := make(map[proposalKey]int, 2*len(proposals))
 	topics := map[string]int{}
 	for n, proposed := range proposals {
-		tp, id := proposed.p.tp, proposed.role.log.Metadata.TopicID()
+		tp, id := proposed.tracker.role.tp, proposed.role.log.Metadata.TopicID()
 		t := protocol.TopicEntry(&req.Topics, topics, tp.Topic, func() kmsg.AlterPartitionRequestTopic {
 			return kmsg.AlterPartitionRequestTopic{Topic: tp.Topic, TopicID: id}
 		})
@@ -206,11 +206,7 @@ func (a *isrProposals) handleResult(proposed proposal, q *kmsg.AlterPartitionRes
 	default:
 		return false
 	}
-	a.logger.Debug("in-sync replicas", "partition", proposed.p.tp.String(), "proposed", proposed.role.pending, "isr", q.ISR, "version", q.PartitionEpoch, "err", err)
-	proposed.p.shared.isrs.count(proposed.role, result)
-	if result == isrDecided {
-		proposed.p.shared.isrLog.changed(proposed.p, proposed.role, q.ISR)
-	}
-	proposed.p.applyISRResult(proposed.role, result, q.ISR, q.PartitionEpoch)
+	a.logger.Debug("in-sync replicas", "partition", proposed.tracker.role.tp.String(), "proposed", proposed.role.pending, "isr", q.ISR, "version", q.PartitionEpoch, "err", err)
+	proposed.tracker.applyISRResult(proposed.role, result, q.ISR, q.PartitionEpoch)
 	return true
 }

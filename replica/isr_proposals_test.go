@@ -69,7 +69,7 @@ func (w *world) asks(c *fakeController) {
 }
 
 func propose(p *Partition, isr ...int32) {
-	p.proposeISR(func(*role) []int32 { return isr })
+	p.tracker.proposeISR(func(*role) []int32 { return isr })
 }
 
 // The effect of each result of the controller on a proposal.
@@ -241,7 +241,7 @@ func TestPendingMembersCount(t *testing.T) {
 		mustAppend(t, p, produce, batch(t, 1000, 4))
 		time.Sleep(time.Minute) // broker 2 lags
 		synctest.Wait()
-		p.updateHighWatermark()
+		p.Committer.updateHighWatermark()
 		log, _ := p.Log()
 		if hw := log.HighWatermark(); hw != 0 {
 			t.Errorf("high watermark %d, want 0 because a pending member lacks the records", hw)
@@ -315,7 +315,7 @@ func TestGoneFollowerDoesNotHoldBackHighWatermark(t *testing.T) {
 				mustRead(t, p, fetchOf(2, 0, 20))
 				r := mustAppend(t, p, produceAll(), batch(t, 1000, 4))
 				var o outcome
-				if _, done := p.NotifyAt(r.LastOffset+1, r.LeaderEpoch, o.of("produce")); done {
+				if _, done := p.Committer.NotifyAt(r.LastOffset+1, r.LeaderEpoch, o.of("produce")); done {
 					t.Error("the high watermark passed the record without broker 2, which is about to join the ISR")
 				}
 				time.Sleep(40 * time.Second)
@@ -353,7 +353,7 @@ func TestLaggingFollowerStaysOutOfISR(t *testing.T) {
 		mustAppend(t, p, produce, batch(t, 1003, 1))
 		propose(p, 1)
 		synctest.Wait()
-		p.maybeExpandISR()
+		p.tracker.maybeExpandISR()
 		synctest.Wait()
 		if r := p.role.Load(); !slices.Equal(r.isr, []int32{1}) || r.pending != nil {
 			t.Errorf("ISR %v, pending %v; want [1] and none", r.isr, r.pending)

@@ -69,11 +69,8 @@ func (l Leadership) MoveLogStart(offset int64) error {
 		return err
 	}
 	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
-		return l.partition.partitionError(err)
+		return l.partition.role.logError(err)
 	}
-	if _, _, err := l.partition.deleteRecords(offset, l.since); err != nil {
-		return err
-	}
-	l.partition.watchers.notify(allChanges, nil)
-	return nil
+	_, _, err = l.partition.deleteRecords(offset, l.since)
+	return err
 }

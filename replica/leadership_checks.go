@@ -18,7 +18,7 @@ import (
 // is under way, further checks wait for the next request: a response only counts for checks
 // that began before the request was sent.
 //
-// Concurrency: any goroutine may call check.
+// Concurrency: any goroutine may call confirm.
 type leadershipChecks struct {
 	broker  int32 // this broker
 	peers   Peers
@@ -47,14 +47,33 @@ func newLeadershipChecks(broker int32, peers Peers) *leadershipChecks {
 	return q
 }
 
-// check asks a broker whether it follows in this leader epoch or an earlier one. The result is
-// nil if so, errNewerLeader if it knows a later epoch, or an error if that is unknown.
-func (q *leadershipChecks) check(ctx context.Context, broker int32, tp protocol.TopicPartition, epoch int32) leadershipCheck {
-	i := leadershipCheck{ctx, tp, epoch, make(chan error, 1)}
-	if !q.batcher.Add(broker, i) {
-		i.result <- context.Canceled
+// confirm asks all other in-sync replicas once whether they follow in the role's leader epoch or an earlier
+// one. It returns nil if so, errNewerLeader if one knows a later epoch, or an error if that is unknown.
+func (q *leadershipChecks) confirm(ctx context.Context, tp protocol.TopicPartition, r *role) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel() // drop the checks that are still queued
+	var results []chan error
+	for _, id := range r.maximalISR() {
+		if id == q.broker {
+			continue
+		}
+		result := make(chan error, 1)
+		if !q.batcher.Add(id, leadershipCheck{ctx, tp, r.leaderEpoch, result}) {
+			return context.Canceled
+		}
+		results = append(results, result)
 	}
-	return i
+	for _, result := range results {
+		select {
+		case err := <-result:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }
 
 // send sends one request for all checks whose callers still wait.
@@ -152,7 +171,10 @@ func (p *Partition) ConfirmLeader(ctx context.Context, epoch int32) error {
 		if !r.ledSince(epoch) {
 			return fmt.Errorf("%v: leader epoch %d has ended: %w", p.tp, epoch, kerr.NotLeaderForPartition)
 		}
-		err := p.confirm(ctx, r)
+		if p.shared.leadershipChecks == nil {
+			return nil // the only broker
+		}
+		err := p.shared.leadershipChecks.confirm(ctx, p.tp, r)
 		if err == nil || errors.Is(err, errNewerLeader) {
 			return err
 		}
@@ -160,30 +182,4 @@ func (p *Partition) ConfirmLeader(ctx context.Context, epoch int32) error {
 			return fmt.Errorf("%v: cannot confirm that leader epoch %d is the latest: %w: %w", p.tp, r.leaderEpoch, err, kerr.NotLeaderForPartition)
 		}
 	}
-}
-
-// confirm asks all other in-sync replicas once.
-func (p *Partition) confirm(ctx context.Context, r *role) error {
-	if p.shared.leadershipChecks == nil {
-		return nil // the only broker
-	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // drop the checks that are still queued
-	var asked []leadershipCheck
-	for _, id := range r.maximalISR() {
-		if id != p.shared.broker {
-			asked = append(asked, p.shared.leadershipChecks.check(ctx, id, p.tp, r.leaderEpoch))
-		}
-	}
-	for _, q := range asked {
-		select {
-		case err := <-q.result:
-			if err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
 }

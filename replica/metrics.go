@@ -98,7 +98,7 @@ func (r *Replicas) rows(withLabels bool) []row {
 
 // spare returns how many in-sync replicas there are above min.insync.replicas.
 func (r *row) spare() int {
-	return len(r.isr) - min(int(r.log.Config().MinInsyncReplicas), len(r.replicas))
+	return len(r.isr) - r.minInSync()
 }
 
 func (r *Replicas) writeSums(w *metrics.Writer, rows []row) {
@@ -146,8 +146,8 @@ func (r *Replicas) writeFollowing(w *metrics.Writer, rows []row) {
 	var lag, failing int64
 	for i := range rows {
 		if p := &rows[i]; p.following() {
-			lag = max(lag, p.behind.Load())
-			failing += toInt(p.copyFailing.Load())
+			lag = max(lag, p.copier.behind.Load())
+			failing += toInt(p.copier.failing.Load())
 		}
 	}
 	w.Family("kafka_server_replicafetchermanager_maxlag", metrics.GaugeKind, "How many records the follower here that is furthest behind lacks.")

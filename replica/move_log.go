@@ -62,19 +62,19 @@ func (r *Replicas) arrive(move *storage.Move) error {
 	if _, err := catchUp(move); err != nil {
 		return err
 	}
-	p.changeMu.Lock()
+	p.role.changeMu.Lock()
 	next, err := p.replaceLog(move)
 	if next != nil {
 		r.assign(p, next) // a follower fetches with the fetcher of the new directory
 	}
-	p.changeMu.Unlock()
+	p.role.changeMu.Unlock()
 	if err != nil {
 		return err
 	}
 	if err := move.Complete(); err != nil {
 		return err
 	}
-	p.updateHighWatermark() // with flush.messages=1 it has waited for the disk
+	p.Committer.updateHighWatermark() // with flush.messages=1 it has waited for the disk
 	return nil
 }
 
@@ -92,14 +92,13 @@ func catchUp(move *storage.Move) (done bool, err error) {
 
 // replaceLog makes the partition use the log of a move.
 func (p *Partition) replaceLog(move *storage.Move) (next *role, err error) {
-	p.mu.Lock()
+	p.role.logMu.Lock()
 	next, err = p.replaceLogLocked(move)
-	p.mu.Unlock()
+	p.role.logMu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	p.completeWaiters(next)
-	p.watchers.notify(allChanges, nil)
+	p.Committer.announce(next, allChanges, nil)
 	return next, nil
 }
 
@@ -124,12 +123,12 @@ func (p *Partition) replaceLogLocked(move *storage.Move) (*role, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.roleMu.Lock()
-	defer p.roleMu.Unlock()
+	p.role.swapMu.Lock()
+	defer p.role.swapMu.Unlock()
 	next := *p.role.Load() // the ISR may have changed
 	next.log = log
 	log.AdvanceHighWatermark(old.HighWatermark())
 	p.role.Store(&next)
-	p.advanceHighWatermarkLocked(&next)
+	p.Committer.advanceLocked(&next)
 	return &next, nil
 }

@@ -68,7 +68,7 @@ func TestFollowerMoves(t *testing.T) {
 		for !stop.Load() {
 			r := p.role.Load()
 			at := r.log.EndOffset()
-			err := p.applyFetched(r, at, fetchedData{records: leader.batchAt(t, at, 0), highWatermark: at})
+			err := p.copier.applyFetched(r, at, fetchedData{records: leader.batchAt(t, at, 0), highWatermark: at})
 			if err != nil && !errors.Is(err, errNotFollowing) { // the log was replaced during the fetch
 				t.Errorf("copy the record at %d: %v", at, err)
 				return
@@ -112,12 +112,12 @@ func TestLeadershipChangesDuringMove(t *testing.T) {
 
 	_, r := w.follows(2)
 	leader.log = leader.log[:20]
-	if err := p.applyDivergence(r, Divergence{Epoch: 1, EndOffset: 20}); err != nil {
+	if err := p.copier.applyDivergence(r, Divergence{Epoch: 1, EndOffset: 20}); err != nil {
 		t.Fatal(err)
 	}
 	for range 70 {
 		at := r.log.EndOffset()
-		if err := p.applyFetched(r, at, fetchedData{records: leader.batchAt(t, at, 2), highWatermark: at}); err != nil {
+		if err := p.copier.applyFetched(r, at, fetchedData{records: leader.batchAt(t, at, 2), highWatermark: at}); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -12,12 +12,12 @@ const servesFor = 10 * time.Minute
 
 // nearest returns the in-sync replica in the consumer's rack from which the consumer should read,
 // or NoReplica if it should read here (KIP-392, Kafka's RackAwareReplicaSelector).
-func (p *Partition) nearest(r *role, req *ReadRequest) int32 {
+func (t *followerTracker) nearest(r *role, req *ReadRequest) int32 {
 	if r.followers == nil || !r.leads() {
 		return NoReplica
 	}
-	s := p.shared.view.Snapshot()
-	if own, _ := s.Broker(p.shared.broker); own.Rack == req.Rack {
+	s := t.shared.view.Snapshot()
+	if own, _ := s.Broker(t.shared.broker); own.Rack == req.Rack {
 		return NoReplica
 	}
 	return r.followers.forConsumer(req.Offset, func(id int32) bool {

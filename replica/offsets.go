@@ -62,8 +62,6 @@ func (p *Partition) ListOffsets(req ListOffsetsRequest) (ListedOffset, error) {
 			lagging = fmt.Errorf("%v: high watermark %d is below %d, where leader epoch %d began: %w", p.tp, hw, r.epochStart, r.leaderEpoch, kerr.OffsetNotAvailable)
 		}
 	}
-	var found ListedOffset
-	var err error
 	switch req.Timestamp {
 	case Latest:
 		if lagging != nil {
@@ -75,20 +73,20 @@ func (p *Partition) ListOffsets(req ListOffsetsRequest) (ListedOffset, error) {
 		return ListedOffset{Offset: start, Timestamp: -1, LeaderEpoch: log.Metadata.EpochAt(start)}, nil
 	case LatestTiered, EarliestPendingUpload:
 		return noListedOffset, nil
-	case MaxTimestamp:
-		if err := p.checkDisk(log); err != nil {
-			return noListedOffset, err
-		}
+	}
+	if err := p.role.checkDisk(log); err != nil {
+		return noListedOffset, err
+	}
+	var found ListedOffset
+	var err error
+	if req.Timestamp == MaxTimestamp {
 		found.Offset, found.Timestamp, found.LeaderEpoch, err = log.Reader.MaxTimestampOffset()
-	default:
-		if err := p.checkDisk(log); err != nil {
-			return noListedOffset, err
-		}
+	} else {
 		found.Offset, found.Timestamp, found.LeaderEpoch, err = log.Reader.OffsetForTimestamp(req.Timestamp, bound)
 	}
 	switch {
 	case err != nil:
-		return noListedOffset, p.partitionError(err)
+		return noListedOffset, p.role.logError(err)
 	case found.Offset >= 0 && found.Offset < bound:
 		return found, nil
 	}
@@ -118,7 +116,7 @@ func (p *Partition) OffsetsBefore(req ListOffsetsRequest, limit int) ([]int64, e
 		offsets = []int64{log.StartOffset()}
 	}
 	if err != nil {
-		return nil, p.partitionError(err)
+		return nil, p.role.logError(err)
 	}
 	hw := log.HighWatermark()
 	if !req.Client || len(offsets) == 0 || offsets[0] <= hw {

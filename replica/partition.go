@@ -1,12 +1,8 @@
 package replica
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,40 +19,22 @@ const NoEpoch int32 = -1
 // Partition is one partition that this broker has a replica of. After its deletion, all methods
 // of a Partition that was looked up earlier return errors.
 //
-// Concurrency: all methods may be called by any goroutine. The role is immutable and swapped
-// under roleMu. Appends hold mu shared, and a role change takes mu, so no append is under way
-// when this broker becomes leader or follower. Readers load the role without a lock: what they
-// read during a change they could have read just before it.
+// Its own methods serve the requests of clients, and change the role. Its parts do the rest. Each part
+// lists in its fields what it depends on, and none knows the Partition. A new job with state of its own
+// becomes another part.
 //
-// Appends wait for the disk while they hold mu. Work on several partitions together, such as
-// followers' fetches and ISR changes, must not wait for mu.
+// Concurrency: any goroutine may call the methods of a partition and its parts. roleState has the locks.
 type Partition struct {
 	tp       protocol.TopicPartition
 	shared   *shared
 	traffic  *traffic // of the topic
 	internal bool     // the topic belongs to a coordinator
 
-	changeMu sync.Mutex   // held for a whole role change and its consequences; taken before mu
-	mu       sync.RWMutex // see above; taken before roleMu
-	roleMu   sync.Mutex   // held while the role is swapped or the high watermark moves, never while waiting for a disk
-	role     atomic.Pointer[role]
-	// resignedEpoch is the newest leader epoch that this broker has given up because its disk
-	// hangs. It does not lead in this epoch or an earlier one, whatever the controller said.
-	// −1: none.
-	resignedEpoch atomic.Int32
-	// reportedOffline: this broker told the controller that the replica is offline because its
-	// disk hangs.
-	reportedOffline atomic.Bool
-	// awaitingStableOffset: a goroutine waits for the last stable offset, see
-	// awaitStableOffset.
-	awaitingStableOffset atomic.Bool
-
-	waiters      waiters
-	watchers     watchers
-	syncRequests atomic.Int32 // requests that no finished sync covers; used by syncer
-
-	behind      atomic.Int64 // follower only: how many committed records the leader had more, in its last response
-	copyFailing atomic.Bool  // follower only: the last response could not be written to the log
+	role      roleState
+	watchers  watchers        // the fetches that wait for changes
+	Committer Committer       // moves a leader's high watermark, and completes the produces that wait for it
+	tracker   followerTracker // knows a leader's followers, and changes the ISR
+	copier    copier          // changes a follower's log
 }
 
 // shared is what all partitions of a broker have in common.
@@ -86,10 +64,15 @@ func (s *shared) alive(id int32) bool {
 	return ok
 }
 
+// newPartition returns a partition without a role. It connects the parts, each only to those before it.
 func newPartition(tp protocol.TopicPartition, s *shared) *Partition {
 	p := &Partition{tp: tp, shared: s, internal: slices.Contains(s.internalTopics, tp.Topic), traffic: s.topics.join(tp.Topic)}
+	p.role.tp = tp
 	p.role.Store(&role{leader: -1, leaderEpoch: -1, partitionEpoch: -1})
-	p.resignedEpoch.Store(-1)
+	p.role.resignedEpoch.Store(-1)
+	p.Committer = Committer{shared: s, role: &p.role, watchers: &p.watchers}
+	p.tracker = followerTracker{shared: s, role: &p.role, watchers: &p.watchers, committer: &p.Committer}
+	p.copier = copier{shared: s, role: &p.role, watchers: &p.watchers, committer: &p.Committer}
 	return p
 }
 
@@ -126,42 +109,30 @@ func (p *Partition) Log() (*commitlog.Log, error) {
 	return r.log, nil
 }
 
-// partitionError turns the error of a log that was closed during a request into an error about
-// the partition. Readers notice a closed log by its closed files.
-func (p *Partition) partitionError(err error) error {
-	if !errors.Is(err, commitlog.ErrClosed) && !errors.Is(err, fs.ErrClosed) {
-		return err
-	}
-	if gone := p.role.Load().gone; gone != nil {
-		return fmt.Errorf("%v: %w", p.tp, gone)
-	}
-	return fmt.Errorf("%v: %w: %w", p.tp, err, kerr.KafkaStorageError)
-}
-
 // setRole swaps the role and notifies everything that waits for the partition. change gets the
 // current role and returns the next one, or nil to keep the current one.
 func (p *Partition) setRole(change func(current *role) (*role, error)) (next *role, err error) {
-	p.mu.Lock()
+	p.role.logMu.Lock()
 	next, err = change(p.role.Load())
 	if next != nil {
 		if next.leading {
-			next.resignedEpoch = &p.resignedEpoch
+			next.resignedEpoch = &p.role.resignedEpoch
 		}
-		p.roleMu.Lock()
+		p.role.swapMu.Lock()
 		p.role.Store(next)
-		p.advanceHighWatermarkLocked(next) // the ISR may have shrunk to this broker
-		p.roleMu.Unlock()
+		p.Committer.advanceLocked(next) // the ISR may have shrunk to this broker
+		p.role.swapMu.Unlock()
 	}
-	p.mu.Unlock()
+	p.role.logMu.Unlock()
 	if next == nil {
 		return nil, err
 	}
 	if lost := next.checkRequest(p.tp, true, NoEpoch); lost != nil {
-		p.waiters.failAll(lost)
+		p.Committer.waiters.failAll(lost)
 	} else {
-		p.completeWaiters(next)
+		p.Committer.completeWaiters(next)
 		if next.localEnd() < next.log.EndOffset() {
-			p.shared.syncer.request(p) // otherwise the high watermark would wait for the next append
+			p.shared.syncer.request(&p.Committer) // otherwise the high watermark would wait for the next append
 		}
 	}
 	p.watchers.notify(allChanges, nil)
@@ -173,31 +144,22 @@ func (p *Partition) setRole(change func(current *role) (*role, error)) (next *ro
 // role here.
 func (p *Partition) MinInSync() int {
 	r := p.role.Load()
-	if r.gone != nil || r.log == nil {
+	if r.log == nil {
 		return 0
 	}
-	return min(int(r.log.Config().MinInsyncReplicas), len(r.replicas))
+	return r.minInSync()
 }
 
 // resign gives up the leadership in all epochs up to epoch and fails everything that waits for
 // this leader. It does not wait for a disk.
 func (p *Partition) resign(epoch int32) {
-	p.roleMu.Lock()
-	if epoch <= p.resignedEpoch.Load() {
-		p.roleMu.Unlock()
+	p.role.swapMu.Lock()
+	if epoch <= p.role.resignedEpoch.Load() {
+		p.role.swapMu.Unlock()
 		return
 	}
-	p.resignedEpoch.Store(epoch)
-	p.roleMu.Unlock()
-	p.waiters.failAll(fmt.Errorf("%v: its disk hangs, and other replicas lead: %w", p.tp, kerr.NotLeaderForPartition))
+	p.role.resignedEpoch.Store(epoch)
+	p.role.swapMu.Unlock()
+	p.Committer.waiters.failAll(fmt.Errorf("%v: its disk hangs, and other replicas lead: %w", p.tp, kerr.NotLeaderForPartition))
 	p.watchers.notify(allChanges, nil)
-}
-
-// checkDisk returns an error if the disk hangs. Requests that need the disk and of which only a
-// few are processed at a time use it, because they would block requests for other partitions.
-func (p *Partition) checkDisk(log *commitlog.Log) error {
-	if log.Disk().Hangs() {
-		return fmt.Errorf("%v: log directory %s hangs: %w", p.tp, log.Disk().Path(), kerr.KafkaStorageError)
-	}
-	return nil
 }

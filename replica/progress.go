@@ -8,6 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// followerTracker tracks the followers of a leader, and changes the ISR. Its state is valid for one leader
+// epoch, so the role carries it: followers, isr and pending. After a role has begun, only the tracker
+// changes the last two, under role.swapMu.
+type followerTracker struct {
+	shared    *shared
+	role      *roleState
+	watchers  *watchers
+	committer *Committer
+}
+
 // FollowerState is what a Fetch request says about the follower that sends it.
 type FollowerState struct {
 	// BrokerEpoch is the follower's broker epoch (KIP-903), −1 if the request has none.
@@ -25,7 +35,7 @@ type FollowerState struct {
 // The error wraps kerr.NotLeaderForPartition if the follower has already fetched with a newer
 // broker epoch. Such an old fetch may have waited since before the follower lost records in a
 // power failure.
-func (p *Partition) followerFetched(r *role, req *ReadRequest, leaderEnd int64) error {
+func (t *followerTracker) followerFetched(r *role, req *ReadRequest, leaderEnd int64) error {
 	fs := r.followers
 	if fs == nil {
 		return nil
@@ -40,38 +50,37 @@ func (p *Partition) followerFetched(r *role, req *ReadRequest, leaderEnd int64) 
 	if epoch := req.Follower.BrokerEpoch; epoch >= 0 && epoch < f.brokerEpoch {
 		newest := f.brokerEpoch
 		fs.mu.Unlock()
-		return fmt.Errorf("%v: broker %d fetches with broker epoch %d, but has already fetched with the newer epoch %d: %w", p.tp, req.ReplicaID, epoch, newest, kerr.NotLeaderForPartition)
+		return fmt.Errorf("%v: broker %d fetches with broker epoch %d, but has already fetched with the newer epoch %d: %w", t.role.tp, req.ReplicaID, epoch, newest, kerr.NotLeaderForPartition)
 	}
 	f.brokerEpoch = max(f.brokerEpoch, req.Follower.BrokerEpoch)
 	started := f.start != req.Follower.LogStart
 	f.fetch(req.Follower.LogStart, req.Offset, leaderEnd, now)
 	fs.mu.Unlock()
-	p.followerMoved(fs, req.ReplicaID, req.Wakeups)
+	t.followerMoved(fs, req.ReplicaID, req.Wakeups)
 	if started {
-		p.watchers.notify(allChanges, nil) // DeleteRecords may wait for it
+		t.watchers.notify(allChanges, nil) // DeleteRecords may wait for it
 	}
 	return nil
 }
 
 // followerMoved updates the high watermark and the ISR after a fetch. It does nothing if the
 // role has changed since.
-func (p *Partition) followerMoved(fs *followers, id int32, woken *Wakeups) {
-	p.roleMu.Lock()
-	r := p.role.Load()
+func (t *followerTracker) followerMoved(fs *followers, id int32, woken *Wakeups) {
+	t.role.swapMu.Lock()
+	r := t.role.Load()
 	if r.followers != fs {
-		p.roleMu.Unlock()
+		t.role.swapMu.Unlock()
 		return
 	}
-	moved := p.advanceHighWatermarkLocked(r)
-	inSync := p.shouldJoinISR(r, id) // compared with the current high watermark
-	p.roleMu.Unlock()
+	moved := t.committer.advanceLocked(r)
+	inSync := t.shouldJoinISR(r, id) // compared with the current high watermark
+	t.role.swapMu.Unlock()
 	if moved {
-		p.completeWaiters(r)
-		p.watchers.notify(Commits, woken)
+		t.committer.announce(r, Commits, woken)
 	}
 	if inSync {
-		p.proposeISR(func(r *role) []int32 {
-			if !p.shouldJoinISR(r, id) {
+		t.proposeISR(func(r *role) []int32 {
+			if !t.shouldJoinISR(r, id) {
 				return nil
 			}
 			return append(r.isr[:len(r.isr):len(r.isr)], id)
@@ -80,8 +89,8 @@ func (p *Partition) followerMoved(fs *followers, id int32, woken *Wakeups) {
 }
 
 // shouldJoinISR reports whether to propose adding a follower to the ISR. The caller holds
-// p.roleMu.
-func (p *Partition) shouldJoinISR(r *role, id int32) bool {
+// role.swapMu.
+func (t *followerTracker) shouldJoinISR(r *role, id int32) bool {
 	if !r.leads() || r.pending != nil || slices.Contains(r.isr, id) {
 		return false
 	}
@@ -89,5 +98,5 @@ func (p *Partition) shouldJoinISR(r *role, id int32) bool {
 	f := r.followers.find(id)
 	ok := f != nil && canJoinISR(f, r.log.HighWatermark(), r.epochStart)
 	r.followers.mu.Unlock()
-	return ok && p.shared.alive(id)
+	return ok && t.shared.alive(id)
 }

@@ -32,7 +32,7 @@ func TestFollowersMoveTheHighWatermark(t *testing.T) {
 	p := w.leads(t0, 0, self, 2, 3)
 	res := mustAppend(t, p, produceAll(), batch(t, 1000, 4))
 	var answers []error
-	if _, done := p.NotifyAt(res.LastOffset+1, res.LeaderEpoch, func(err error) { answers = append(answers, err) }); done {
+	if _, done := p.Committer.NotifyAt(res.LastOffset+1, res.LeaderEpoch, func(err error) { answers = append(answers, err) }); done {
 		t.Fatal("the high watermark passed the record before a follower had it")
 	}
 	log, _ := p.Log()
@@ -136,7 +136,7 @@ func TestHighWatermarkWaitsForTheDisk(t *testing.T) {
 	if err := log.Flusher.Sync(4); err != nil {
 		t.Fatal(err)
 	}
-	p.updateHighWatermark()
+	p.Committer.updateHighWatermark()
 	if hw := log.HighWatermark(); hw != 4 {
 		t.Errorf("high watermark %d after the fsync, want 4", hw)
 	}

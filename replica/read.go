@@ -110,7 +110,8 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		Preferred:        NoReplica,
 	}
 	if req.Rack != "" && !fromFollower {
-		if result.Preferred = p.nearest(r, &req); result.Preferred != NoReplica {
+		result.Preferred = p.tracker.nearest(r, &req)
+		if result.Preferred != NoReplica {
 			return result, nil
 		}
 	}
@@ -125,7 +126,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		}
 	}
 	if fromFollower && req.Follower.New && req.Offset >= result.LogStart && req.Offset <= result.LogEnd {
-		if err := p.followerFetched(r, &req, result.LogEnd); err != nil {
+		if err := p.tracker.followerFetched(r, &req, result.LogEnd); err != nil {
 			return noReadResult, err
 		}
 		// The follower's own fetch may have advanced the high watermark.
@@ -136,7 +137,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	case fromFollower:
 		result.End = result.LogEnd
 		result.AwaitsCommits = r.followers.servesConsumers(req.ReplicaID)
-		if req.Offset >= result.LogStart && req.Offset < result.LogEnd && p.holdsBack(r, req.ReplicaID) {
+		if req.Offset >= result.LogStart && req.Offset < result.LogEnd && p.tracker.holdsBack(r, req.ReplicaID) {
 			result.Throttled = true
 			return result, nil
 		}
@@ -149,7 +150,8 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 		read = log.Reader.Read // replicas copy every batch
 	}
 	var err error
-	if result.Range, err = read(req.Offset, req.MaxBytes, result.End, req.MinOne); err != nil {
+	result.Range, err = read(req.Offset, req.MaxBytes, result.End, req.MinOne)
+	if err != nil {
 		if req.Offset > result.LogEnd {
 			err = fmt.Errorf("%w: %w", ErrPastEnd, err)
 		}
@@ -168,7 +170,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 
 // readError returns the error of a read that has failed, and counts it.
 func (p *Partition) readError(err error) error {
-	err = p.partitionError(err)
+	err = p.role.logError(err)
 	if isFailure(err) {
 		p.traffic.of[failedFetchRequests].Inc()
 	}

@@ -150,9 +150,9 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 			if p.role.Load().idleWithoutFollowers() {
 				continue
 			}
-			p.maybeShrinkISR(now)
-			p.maybeExpandISR()
-			p.updateHighWatermark() // a follower that lags and is not in sync no longer holds back the high watermark
+			p.tracker.maybeShrinkISR(now)
+			p.tracker.maybeExpandISR()
+			p.Committer.updateHighWatermark() // a follower that lags and is not in sync no longer holds back the high watermark
 			handOver = handOver || r.canHandOver(p)
 		}
 		if r.resendRoles != nil && handOver {
@@ -174,7 +174,7 @@ func (r *Replicas) watchBrokers(ctx context.Context) {
 		}
 		known = s.Brokers()
 		for p := range r.table.all() {
-			p.updateHighWatermark()
+			p.Committer.updateHighWatermark()
 		}
 	}
 }
@@ -196,7 +196,7 @@ func (r *Replicas) Stop(context.Context) error {
 	}
 	r.shared.syncer.stop()
 	for p := range r.table.all() {
-		p.waiters.failAll(fmt.Errorf("%v: the broker is stopping: %w", p.tp, kerr.NotLeaderForPartition))
+		p.Committer.waiters.failAll(fmt.Errorf("%v: the broker is stopping: %w", p.tp, kerr.NotLeaderForPartition))
 	}
 	return nil
 }
@@ -269,6 +269,6 @@ func (r *Replicas) All() iter.Seq[*Partition] {
 // flushed updates the high watermark after an fsync for flush.ms.
 func (r *Replicas) flushed(tp protocol.TopicPartition) {
 	if p := r.table.get(tp); p != nil {
-		p.updateHighWatermark()
+		p.Committer.updateHighWatermark()
 	}
 }

@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,6 +14,52 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
+
+// roleState has a partition's current role, and the locks for changing it. The locks are taken in the
+// order of the fields.
+//
+// A role is immutable. Readers load it without a lock: what they read during a change they could have
+// read just before it.
+type roleState struct {
+	atomic.Pointer[role]
+	tp protocol.TopicPartition
+
+	changeMu sync.Mutex // held for a whole role change and its consequences
+	// logMu is held shared by appends, and exclusively by a role change. So no append is under way when
+	// this broker becomes leader or follower. Appends wait for the disk while they hold it. Work on several
+	// partitions together, such as followers' fetches and ISR changes, must not wait for it.
+	logMu  sync.RWMutex
+	swapMu sync.Mutex // held while the role is swapped or the high watermark moves, never while waiting for a disk
+
+	// resignedEpoch is the newest leader epoch that this broker has given up because its disk
+	// hangs. It does not lead in this epoch or an earlier one, whatever the controller said.
+	// −1: none.
+	resignedEpoch atomic.Int32
+	// reportedOffline: this broker told the controller that the replica is offline because its
+	// disk hangs.
+	reportedOffline atomic.Bool
+}
+
+// logError turns the error of a log that was closed during a request into an error about
+// the partition. Readers notice a closed log by its closed files.
+func (s *roleState) logError(err error) error {
+	if !errors.Is(err, commitlog.ErrClosed) && !errors.Is(err, fs.ErrClosed) {
+		return err
+	}
+	if gone := s.Load().gone; gone != nil {
+		return fmt.Errorf("%v: %w", s.tp, gone)
+	}
+	return fmt.Errorf("%v: %w: %w", s.tp, err, kerr.KafkaStorageError)
+}
+
+// checkDisk returns an error if the disk hangs. Requests that need the disk and of which only a
+// few are processed at a time use it, because they would block requests for other partitions.
+func (s *roleState) checkDisk(log *commitlog.Log) error {
+	if log.Disk().Hangs() {
+		return fmt.Errorf("%v: log directory %s hangs: %w", s.tp, log.Disk().Path(), kerr.KafkaStorageError)
+	}
+	return nil
+}
 
 // role is this broker's role in a partition. invariants_test.go checks what the fields promise.
 type role struct {

@@ -118,17 +118,17 @@ func (r *Replicas) applyRole(c *RoleChange, configs map[string]topicConfig) erro
 		}
 		p = r.table.getOrAdd(c.Partition, func() *Partition { return newPartition(c.Partition, r.shared) })
 	}
-	p.changeMu.Lock()
-	defer p.changeMu.Unlock()
+	p.role.changeMu.Lock()
+	defer p.role.changeMu.Unlock()
 	if err := r.handOverIfStalled(p, c); err != nil {
 		return err
 	}
-	if now := p.role.Load(); c.LeaderEpoch == now.leaderEpoch && !now.leading && p.reportedOffline.Swap(false) {
+	if now := p.role.Load(); c.LeaderEpoch == now.leaderEpoch && !now.leading && p.role.reportedOffline.Swap(false) {
 		return nil // it follows as before, but the controller believes it to be offline
 	}
 	next, err := p.setRole(func(current *role) (*role, error) { return r.nextRole(c, current, configs) })
 	if err == nil {
-		p.reportedOffline.Store(false)
+		p.role.reportedOffline.Store(false)
 	}
 	if next != nil && next.leading && !next.leads() { // the disk responded too late
 		err = errStalled

@@ -167,8 +167,8 @@ func (r *Replicas) stopReplica(c StopChange) error {
 	if p == nil {
 		return nil // its files may still exist, from before a restart
 	}
-	p.changeMu.Lock()
-	defer p.changeMu.Unlock()
+	p.role.changeMu.Lock()
+	defer p.role.changeMu.Unlock()
 	next, err := p.setRole(func(current *role) (*role, error) {
 		if current.gone != nil {
 			return nil, current.checkRequest(c.Partition, false, NoEpoch)
@@ -217,8 +217,8 @@ func (r *Replicas) dirFailed(partitions []protocol.TopicPartition) {
 
 func (r *Replicas) fail(tp protocol.TopicPartition) {
 	p := r.table.getOrAdd(tp, func() *Partition { return newPartition(tp, r.shared) })
-	p.changeMu.Lock()
-	defer p.changeMu.Unlock()
+	p.role.changeMu.Lock()
+	defer p.role.changeMu.Unlock()
 	next, _ := p.setRole(func(current *role) (*role, error) {
 		if errors.Is(current.gone, kerr.KafkaStorageError) {
 			return nil, nil

@@ -38,7 +38,7 @@ func TestStopReplicas(t *testing.T) {
 			watcher.take()
 			w.takeEvents()
 			var heard error
-			if _, done := p.NotifyAt(1, 5, func(err error) { heard = err }); done {
+			if _, done := p.Committer.NotifyAt(1, 5, func(err error) { heard = err }); done {
 				t.Fatal("the high watermark passed the record before a follower had it")
 			}
 			errs, err := w.replicas.StopReplicas(1, []StopChange{c.stop})
@@ -110,7 +110,7 @@ func TestDeletedMeanwhile(t *testing.T) {
 	for name, err := range map[string]error{"read": read, "lookup by time": find, "append": appendErr} {
 		if err == nil {
 			t.Errorf("%s of a deleted log succeeded, want an error", name)
-		} else if err = p.partitionError(err); !errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.KafkaStorageError) {
+		} else if err = p.role.logError(err); !errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("%s: error %v, want UnknownTopicOrPartition without KafkaStorageError", name, err)
 		}
 	}
@@ -163,7 +163,7 @@ func TestFailedDirectory(t *testing.T) {
 		good.Watch(&watcher, 2, allChanges)
 		w.takeEvents()
 		heard := make(chan error, 1)
-		bad.NotifyAt(1, 5, func(err error) { heard <- err })
+		bad.Committer.NotifyAt(1, 5, func(err error) { heard <- err })
 
 		log, _ := bad.Log()
 		w.faults.Inject(vfstest.FailOp(vfstest.OpWrite, log.Dir(), fs.ErrInvalid))

@@ -34,7 +34,7 @@ type syncer struct {
 
 // syncQueue has the partitions of one log directory that wait for a stream. The syncer's mu guards it.
 type syncQueue struct {
-	partitions []*Partition
+	partitions []*Committer
 	streams    int
 }
 
@@ -44,14 +44,14 @@ func newSyncer(files commitlog.FileBudget, logger *slog.Logger) *syncer {
 }
 
 // request has p synced soon. Then its high watermark is updated.
-func (s *syncer) request(p *Partition) {
+func (s *syncer) request(p *Committer) {
 	if p.syncRequests.Add(1) == 1 {
 		s.enqueue(p)
 	}
 }
 
 // enqueue adds p to the queue of its directory.
-func (s *syncer) enqueue(p *Partition) {
+func (s *syncer) enqueue(p *Committer) {
 	dir := "" // a partition that is gone still passes through a stream, which ends its requests
 	if log := p.role.Load().log; log != nil {
 		dir = log.Disk().Path()
@@ -109,7 +109,7 @@ func (s *syncer) stream(q *syncQueue) {
 }
 
 // next takes a partition from q. If it returns nil, the stream must end.
-func (s *syncer) next(q *syncQueue) *Partition {
+func (s *syncer) next(q *syncQueue) *Committer {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.started || len(q.partitions) == 0 {
@@ -123,14 +123,14 @@ func (s *syncer) next(q *syncQueue) *Partition {
 }
 
 // sync reports whether the records of p are durable.
-func (s *syncer) sync(p *Partition) bool {
-	log, err := p.Log()
-	if err != nil {
+func (s *syncer) sync(p *Committer) bool {
+	log := p.role.Load().log
+	if log == nil {
 		return false // the partition is gone, and its produces have failed
 	}
 	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
 		// The log directory goes offline, which fails everything that waits.
-		s.logger.Error("records could not be made durable", "partition", p.tp.String(), "err", err)
+		s.logger.Error("records could not be made durable", "partition", p.role.tp.String(), "err", err)
 		return false
 	}
 	return true

@@ -39,7 +39,7 @@ func produceAndWait(p *Partition, req AppendRequest, records []byte) (end int64,
 		return r.LastOffset + 1, err
 	}
 	result := make(chan error, 1)
-	if _, done := p.NotifyAt(r.LastOffset+1, r.LeaderEpoch, func(err error) { result <- err }); !done {
+	if _, done := p.Committer.NotifyAt(r.LastOffset+1, r.LeaderEpoch, func(err error) { result <- err }); !done {
 		err = <-result
 	}
 	return r.LastOffset + 1, err

@@ -53,21 +53,21 @@ func is(text string, number int32) bool {
 	return err == nil && int32(n) == number
 }
 
-// leaderThrottles reports whether the leader's throttle counts what it sends of the partition. The list
+// throttled reports whether the leader's throttle counts what it sends of the partition. The list
 // names the leader, not its followers.
-func (p *Partition) leaderThrottles(r *role) bool {
-	return r.log != nil && isThrottled(r.log.Config().LeaderThrottledReplicas, p.tp.Partition, p.shared.broker)
+func (t *followerTracker) throttled(r *role) bool {
+	return r.log != nil && isThrottled(r.log.Config().LeaderThrottledReplicas, t.role.tp.Partition, t.shared.broker)
 }
 
 // holdsBack reports whether a follower gets no records now.
-func (p *Partition) holdsBack(r *role, follower int32) bool {
-	return p.shared.throttles.Leader.Limited() && !slices.Contains(r.isr, follower) && p.leaderThrottles(r) && p.shared.throttles.Leader.Exceeded(time.Now())
+func (t *followerTracker) holdsBack(r *role, follower int32) bool {
+	return t.shared.throttles.Leader.Limited() && !slices.Contains(r.isr, follower) && t.throttled(r) && t.shared.throttles.Leader.Exceeded(time.Now())
 }
 
-// followerThrottles reports whether the follower's throttle counts what this broker copies of the
+// throttled reports whether the follower's throttle counts what this broker copies of the
 // partition.
-func (p *Partition) followerThrottles(r *role) bool {
-	return isThrottled(r.log.Config().FollowerThrottledReplicas, p.tp.Partition, p.shared.broker)
+func (c *copier) throttled(r *role) bool {
+	return isThrottled(r.log.Config().FollowerThrottledReplicas, c.role.tp.Partition, c.shared.broker)
 }
 
 // throttleRetryDelay is how long a fetcher leaves out a throttled partition before it looks again.
@@ -79,7 +79,7 @@ func (f *fetcher) throttle(now time.Time) {
 		return
 	}
 	for p, c := range f.partitions {
-		if _, waits := f.delayed[c]; !waits && p.behind.Load() > 0 && p.followerThrottles(c.role) {
+		if _, waits := f.delayed[c]; !waits && p.copier.behind.Load() > 0 && p.copier.throttled(c.role) {
 			f.leaveOut(c)
 			f.delayed[c] = now.Add(throttleRetryDelay)
 		}

@@ -45,7 +45,7 @@ func (p *Partition) appendForCoordinator(batch record.Batch, req AppendRequest, 
 		return
 	}
 	if req.Acks == AcksAll {
-		_, there := p.NotifyAt(r.LastOffset+1, r.LeaderEpoch, func(err error) { done(r.BaseOffset, err) })
+		_, there := p.Committer.NotifyAt(r.LastOffset+1, r.LeaderEpoch, func(err error) { done(r.BaseOffset, err) })
 		if !there {
 			return
 		}
@@ -60,11 +60,8 @@ func (l TopicLog) DeleteRecords(partition, epoch int32, offset int64) error {
 	if err != nil {
 		return err
 	}
-	if _, _, err := p.deleteRecords(offset, epoch); err != nil {
-		return err
-	}
-	p.watchers.notify(allChanges, nil)
-	return nil
+	_, _, err = p.deleteRecords(offset, epoch)
+	return err
 }
 
 // Hangs reports whether the partition's disk is known to hang. Append may block for long then.
@@ -82,7 +79,7 @@ func (l TopicLog) NotifyCommitted(partition, epoch int32, done func(error)) {
 		done(err)
 		return
 	}
-	_, there := p.NotifyAt(log.EndOffset(), epoch, func(err error) {
+	_, there := p.Committer.NotifyAt(log.EndOffset(), epoch, func(err error) {
 		if errors.Is(err, kerr.NotEnoughReplicasAfterAppend) {
 			err = nil
 		}
@@ -137,12 +134,12 @@ func (l TopicLog) Read(dst []byte, partition int32, from, end int64, maxBytes in
 	}
 	r, err := log.Reader.Read(from, maxBytes, end, true)
 	if err != nil {
-		return dst, p.partitionError(err)
+		return dst, p.role.logError(err)
 	}
 	defer r.Release()
 	read, err := r.AppendTo(dst)
 	if err != nil {
-		return dst, p.partitionError(err)
+		return dst, p.role.logError(err)
 	}
 	return read[:len(dst)+wholeBatches(read[len(dst):])], nil
 }

@@ -112,14 +112,10 @@ func isConverted(records []byte) bool {
 	return len(records) > magicAt && records[magicAt] < firstBatchMagic
 }
 
-// countAppend counts the result of an append of bytes.
-func (p *Partition) countAppend(bytes int, converted bool, result *AppendResult, err error) {
-	of := &p.traffic.of
+// countAppend counts an append of bytes that has succeeded.
+func (t *traffic) countAppend(bytes int, converted bool, result *AppendResult) {
+	of := &t.of
 	of[produceRequests].Inc()
-	if err != nil {
-		p.countRefusal(bytes, err)
-		return
-	}
 	if result.BaseOffset < 0 {
 		return // there was no record
 	}
@@ -131,20 +127,22 @@ func (p *Partition) countAppend(bytes int, converted bool, result *AppendResult,
 	}
 }
 
-func (p *Partition) countRefusal(bytes int, err error) {
+// countRefusal counts an append of bytes that has failed.
+func (t *traffic) countRefusal(bytes int, err error, all *refusals) {
+	t.of[produceRequests].Inc()
 	var invalid *record.InvalidRecordError
 	switch {
 	case errors.Is(err, kerr.MessageTooLarge):
-		p.traffic.of[bytesRejected].Add(int64(bytes))
+		t.of[bytesRejected].Add(int64(bytes))
 	case errors.Is(err, kerr.CorruptMessage):
-		p.shared.refusals.wrongChecksum.Inc()
+		all.wrongChecksum.Inc()
 	case errors.As(err, &invalid):
-		p.shared.refusals.withoutKey.Add(int64(invalid.KeysMissing))
+		all.withoutKey.Add(int64(invalid.KeysMissing))
 	case errors.Is(err, kerr.InvalidRecord): // the header of the batch is wrong
-		p.shared.refusals.wrongOffset.Inc()
+		all.wrongOffset.Inc()
 	}
 	if isFailure(err) {
-		p.traffic.of[failedProduceRequests].Inc()
+		t.of[failedProduceRequests].Inc()
 	}
 }
 
@@ -169,7 +167,7 @@ func (p *Partition) CountSent(bytes int, replicaID int32) {
 		p.traffic.of[bytesOut].Add(int64(bytes))
 	default:
 		p.shared.replicatedOut.Add(int64(bytes))
-		if leader := p.shared.throttles.Leader; leader.Limited() && p.leaderThrottles(p.role.Load()) {
+		if leader := p.shared.throttles.Leader; leader.Limited() && p.tracker.throttled(p.role.Load()) {
 			leader.Record(bytes, time.Now())
 		}
 	}

@@ -56,7 +56,7 @@ func TestNotifyAt(t *testing.T) {
 	var o outcome
 	for i := range 4 {
 		r := mustAppend(t, p, produceAll(), batch(t, 1, 10))
-		cancel, done := p.NotifyAt(r.LastOffset+1, r.LeaderEpoch, o.of(fmt.Sprint(i)))
+		cancel, done := p.Committer.NotifyAt(r.LastOffset+1, r.LeaderEpoch, o.of(fmt.Sprint(i)))
 		if done {
 			t.Fatalf("the high watermark passed batch %d before a follower had it", i)
 		}
@@ -73,10 +73,10 @@ func TestNotifyAt(t *testing.T) {
 	if got, want := o.take(), []string{"0", "1", "3"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	if _, done := p.NotifyAt(40, 5, o.of("late")); !done {
+	if _, done := p.Committer.NotifyAt(40, 5, o.of("late")); !done {
 		t.Error("NotifyAt waits for an offset below the high watermark")
 	}
-	if _, done := p.NotifyAt(41, 6, o.of("never appended")); done || o.take() != nil {
+	if _, done := p.Committer.NotifyAt(41, 6, o.of("never appended")); done || o.take() != nil {
 		t.Error("NotifyAt did not wait for an offset that does not exist")
 	}
 }
@@ -87,9 +87,9 @@ func TestWaitersEndWithTheRole(t *testing.T) {
 	w := newWorld(t)
 	p := w.leads(t0, 5, 1, 2)
 	var o outcome
-	p.NotifyAt(10, 5, o.of("a"))
+	p.Committer.NotifyAt(10, 5, o.of("a"))
 	w.leads(t0, 6, 1, 2) // the same leader goes on
-	p.NotifyAt(10, 5, o.of("b"))
+	p.Committer.NotifyAt(10, 5, o.of("b"))
 	if got := o.take(); got != nil {
 		t.Errorf("%v were released, although this broker still leads", got)
 	}
@@ -97,20 +97,20 @@ func TestWaitersEndWithTheRole(t *testing.T) {
 	if got, want := o.take(), []string{"a NOT_LEADER_FOR_PARTITION", "b NOT_LEADER_FOR_PARTITION"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	if _, done := p.NotifyAt(0, 6, o.of("c")); done {
+	if _, done := p.Committer.NotifyAt(0, 6, o.of("c")); done {
 		t.Error("NotifyAt succeeded at a follower")
 	}
 	w.leads(t0, 8)
-	if _, done := p.NotifyAt(0, 6, o.of("d")); done {
+	if _, done := p.Committer.NotifyAt(0, 6, o.of("d")); done {
 		t.Error("NotifyAt succeeded for an earlier leader epoch")
 	}
 	if got, want := o.take(), []string{"c NOT_LEADER_FOR_PARTITION", "d NOT_LEADER_FOR_PARTITION"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
-	if _, done := p.NotifyAt(0, 8, o.of("e")); !done {
+	if _, done := p.Committer.NotifyAt(0, 8, o.of("e")); !done {
 		t.Error("NotifyAt waits in the new epoch for an offset below the high watermark")
 	}
-	p.NotifyAt(1, 8, o.of("f"))
+	p.Committer.NotifyAt(1, 8, o.of("f"))
 	w.replicas.Stop(t.Context())
 	if got, want := o.take(), []string{"f NOT_LEADER_FOR_PARTITION"}; !slices.Equal(got, want) {
 		t.Errorf("after Stop: %v, want %v", got, want)
@@ -124,7 +124,7 @@ func TestMinInSync(t *testing.T) {
 	p := w.leads(t0, 5, 1, 2)
 	mustAppend(t, p, produceAll(), batch(t, 1, 1))
 	var o outcome
-	p.NotifyAt(1, 5, o.of("a"))
+	p.Committer.NotifyAt(1, 5, o.of("a"))
 	w.configure("t", func(c *config.Topic) { c.MinInsyncReplicas = 2 })
 	w.apply(change(epoch(6), version(6))) // ISR 1 of replicas 1, 2
 	if log, _ := p.Log(); log.HighWatermark() != 0 || o.take() != nil {
@@ -132,7 +132,7 @@ func TestMinInSync(t *testing.T) {
 	}
 	log, _ := p.Log()
 	log.AdvanceHighWatermark(1) // as a follower that has fetched just before would
-	p.completeWaiters(p.role.Load())
+	p.Committer.completeWaiters(p.role.Load())
 	if got, want := o.take(), []string{"a NOT_ENOUGH_REPLICAS_AFTER_APPEND"}; !slices.Equal(got, want) {
 		t.Errorf("%v, want %v", got, want)
 	}
@@ -155,7 +155,7 @@ func TestWaiterOrder(t *testing.T) {
 		offsets := r.Perm(40)
 		for _, o := range offsets {
 			offset := int64(o) + 1
-			cancel, _ := p.NotifyAt(offset, 5, func(error) { heard = append(heard, offset) })
+			cancel, _ := p.Committer.NotifyAt(offset, 5, func(error) { heard = append(heard, offset) })
 			if r.IntN(3) == 0 {
 				cancels = append(cancels, cancel)
 			} else {
@@ -200,7 +200,7 @@ func TestNoWakeupIsLost(t *testing.T) {
 					return
 				}
 				// Wait for an append of another goroutine, or give up.
-				cancel, done := p.NotifyAt(r.LastOffset+2, r.LeaderEpoch, func(error) { heard.Add(1) })
+				cancel, done := p.Committer.NotifyAt(r.LastOffset+2, r.LeaderEpoch, func(error) { heard.Add(1) })
 				if done {
 					continue
 				}
@@ -366,7 +366,7 @@ func TestFlushBeforeAcknowledgement(t *testing.T) {
 		var o outcome
 		for i := range 10 {
 			r := mustAppend(t, p, produceAll(), batch(t, 1, 1))
-			if _, done := p.NotifyAt(r.LastOffset+1, 5, o.of(fmt.Sprint(i))); done {
+			if _, done := p.Committer.NotifyAt(r.LastOffset+1, 5, o.of(fmt.Sprint(i))); done {
 				t.Fatal("the high watermark passed the record before the fsync")
 			}
 		}
@@ -380,7 +380,7 @@ func TestFlushBeforeAcknowledgement(t *testing.T) {
 			t.Errorf("%v were released after %d fsyncs with high watermark %d, want 10 after 1 with 10", got, syncs.Load(), log.HighWatermark())
 		}
 		r := mustAppend(t, p, produceAll(), batch(t, 1, 1))
-		if _, done := p.NotifyAt(r.LastOffset+1, 5, o.of("next")); done {
+		if _, done := p.Committer.NotifyAt(r.LastOffset+1, 5, o.of("next")); done {
 			o.of("next")(nil) // the fsync was quicker
 		}
 		synctest.Wait()
@@ -459,7 +459,7 @@ func TestFailedFsyncAcknowledgesNothing(t *testing.T) {
 		w.faults.Inject(vfstest.FailOp(vfstest.OpSync, ".log", errors.New("disk on fire")))
 		var o outcome
 		r := mustAppend(t, p, produceAll(), batch(t, 1, 1))
-		p.NotifyAt(r.LastOffset+1, 5, o.of("a"))
+		p.Committer.NotifyAt(r.LastOffset+1, 5, o.of("a"))
 		synctest.Wait()
 		if got, want := o.take(), []string{"a KAFKA_STORAGE_ERROR"}; !slices.Equal(got, want) {
 			t.Errorf("%v, want %v", got, want)

@@ -102,7 +102,8 @@ func (ws *watchers) remove(w Watcher, token uint32) {
 	}
 	last := len(ws.list) - 1
 	ws.list[i], ws.list[last] = ws.list[last], watch{}
-	switch ws.list = ws.list[:last]; {
+	ws.list = ws.list[:last]
+	switch {
 	case last == 0:
 		ws.list = nil // free the memory: of thousands of partitions most are watched only briefly
 		ws.notEmpty.Store(false)

@@ -40,7 +40,7 @@ func (w *produceWait) add(p *replica.Partition, offset int64, epoch int32, codeA
 	w.partitions = append(w.partitions, partitionWait{codeAt: codeAt})
 	w.left++
 	w.mu.Unlock()
-	cancel, done := p.NotifyAt(offset, epoch, func(err error) { w.complete(i, err) })
+	cancel, done := p.Committer.NotifyAt(offset, epoch, func(err error) { w.complete(i, err) })
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if done {

@@ -54,7 +54,7 @@ func BenchmarkReplication(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if _, done := p.NotifyAt(res.LastOffset+1, res.LeaderEpoch, func(err error) { free <- err }); done {
+		if _, done := p.Committer.NotifyAt(res.LastOffset+1, res.LeaderEpoch, func(err error) { free <- err }); done {
 			free <- nil
 		}
 	}
@@ -79,7 +79,7 @@ func BenchmarkReplicationLatency(b *testing.B) {
 		if err != nil {
 			b.Fatal(err)
 		}
-		if _, done := p.NotifyAt(res.LastOffset+1, res.LeaderEpoch, func(err error) { answered <- err }); done {
+		if _, done := p.Committer.NotifyAt(res.LastOffset+1, res.LeaderEpoch, func(err error) { answered <- err }); done {
 			continue
 		}
 		if err := <-answered; err != nil {

@@ -280,7 +280,7 @@ func (r *faultRun) produce(client int) {
 			continue
 		}
 		done := make(chan error, 1)
-		cancel, now := p.NotifyAt(res.LastOffset+1, res.LeaderEpoch, func(err error) { done <- err })
+		cancel, now := p.Committer.NotifyAt(res.LastOffset+1, res.LeaderEpoch, func(err error) { done <- err })
 		if !now {
 			select {
 			case err = <-done:

@@ -92,7 +92,7 @@ func (s *Sender) AppendHere(to protocol.TopicPartition, batch []byte, o Options)
 		return Appended{err: err}
 	}
 	replicated := make(chan error, 1)
-	stop, done := p.NotifyAt(result.LastOffset+1, result.LeaderEpoch, func(err error) { replicated <- err })
+	stop, done := p.Committer.NotifyAt(result.LastOffset+1, result.LeaderEpoch, func(err error) { replicated <- err })
 	if done {
 		return Appended{}
 	}
