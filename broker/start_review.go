@@ -14,7 +14,7 @@ func (p *parts) startReview(context.Context) error {
 	p.review.Start(review.Hooks{
 		Reconfigure: p.configs.Watcher().Reload,
 		Elect:       p.controller.AllowUncleanElection,
-		Delete:      p.replicas.DeleteStrays,
+		Delete:      p.replicas.Roles.DeleteStrays,
 		ResendRoles: p.failures.NotifyLater,
 	})
 	return nil

@@ -121,7 +121,7 @@ func (p *parts) createTopics(ctx context.Context) error {
 
 // openForClients starts to serve clients when this broker knows every partition and its own roles.
 func (p *parts) openForClients(ctx context.Context) error {
-	waiter := startup.MetadataWaiter{BrokerID: p.id, ZooKeeper: p.zk.Topics, View: p.view, RolesReceived: p.replicas.RolesReceived(), Logger: p.logger}
+	waiter := startup.MetadataWaiter{BrokerID: p.id, ZooKeeper: p.zk.Topics, View: p.view, RolesReceived: p.replicas.Roles.Received(), Logger: p.logger}
 	if err := waiter.Wait(ctx); err != nil {
 		return err
 	}

@@ -88,7 +88,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	p.replicas.Subscribe(p.configs.RoleChanged)
 	p.configs.OnTieringChange(func(topic string) {
 		if p.configs.IsTiered(topic) {
-			p.replicas.Withdraw(topic)
+			p.replicas.Roles.Withdraw(topic)
 		}
 		p.failures.NotifyLater() // the controller sends the roles again, and learns which replicas are offline
 	})

@@ -66,7 +66,7 @@ func TestOnReplicas(t *testing.T) {
 				Partition: offsetsPartition(1), TopicID: protocol.TopicID{15: 1}, Leader: leader, LeaderEpoch: epoch, PartitionEpoch: epoch,
 				Replicas: []int32{1}, ISR: []int32{1}, IsNew: epoch == 0,
 			}
-			errs, err := replicas.ApplyRoles(ctx, 1, []replica.RoleChange{change})
+			errs, err := replicas.Roles.Apply(ctx, 1, []replica.RoleChange{change})
 			if err := errors.Join(append(errs, err)...); err != nil {
 				t.Fatal(err)
 			}

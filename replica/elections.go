@@ -35,8 +35,12 @@ import (
 // Concurrency: one goroutine, run, asks and decides. mu guards the maps; no other lock is taken
 // while it is held.
 type elections struct {
-	*Replicas
-	peers Peers
+	shared      *shared
+	table       *table
+	events      *events
+	peers       Peers
+	resendRoles func()
+	logger      *slog.Logger
 
 	mu      sync.Mutex
 	pending map[*Partition]*role // elections without a result, with the role in which this broker was elected
@@ -50,15 +54,17 @@ type elections struct {
 // may be starting.
 const electionRetryDelay = 250 * time.Millisecond
 
-func newElections(r *Replicas, peers Peers) *elections {
-	return &elections{Replicas: r, peers: peers, pending: map[*Partition]*role{}, offline: map[*Partition]int32{},
-		wakeup: make(chan struct{}, 1), loggedWaits: map[*Partition]string{}}
+func newElections(cfg Config, s *shared, table *table, events *events) *elections {
+	return &elections{
+		shared: s, table: table, events: events, peers: cfg.Peers, resendRoles: cfg.ResendRoles, logger: cfg.Logger,
+		pending: map[*Partition]*role{}, offline: map[*Partition]int32{}, wakeup: make(chan struct{}, 1), loggedWaits: map[*Partition]string{},
+	}
 }
 
-// mustAskReplicas reports whether the log lacks committed records that another in-sync replica
+// mustAsk reports whether the log lacks committed records that another in-sync replica
 // may have. After an unclean election the operator has accepted their loss.
-func (r *Replicas) mustAskReplicas(lostBelow int64, c *RoleChange) bool {
-	return r.elections != nil && lostBelow > 0 && !c.Recovering && slices.ContainsFunc(c.ISR, func(id int32) bool { return id != r.broker })
+func (e *elections) mustAsk(lostBelow int64, c *RoleChange) bool {
+	return e != nil && lostBelow > 0 && !c.Recovering && slices.ContainsFunc(c.ISR, func(id int32) bool { return id != e.shared.broker })
 }
 
 // add queues an election: the other replicas will be asked.
@@ -93,7 +99,7 @@ func (e *elections) round(ctx context.Context) (more bool) {
 	if ctx.Err() != nil {
 		return false
 	}
-	changed := e.removeSettled(e.view.Snapshot())
+	changed := e.removeSettled(e.shared.view.Snapshot())
 	for p, r := range elected {
 		if r.log.Disk().Hangs() {
 			continue // do not let the other partitions wait for this disk
@@ -111,7 +117,7 @@ func (e *elections) round(ctx context.Context) (more bool) {
 			e.logWaiting(p, r, others)
 		}
 	}
-	if changed && e.resendRoles != nil {
+	if changed {
 		e.resendRoles()
 	}
 	e.mu.Lock()
@@ -144,7 +150,7 @@ func (e *elections) ask(ctx context.Context, elected map[*Partition]*role) map[p
 	asked := map[int32][]protocol.TopicPartition{}
 	for p, r := range elected {
 		for _, id := range r.pendingElection.ISR {
-			if id != e.broker && e.shared.alive(id) {
+			if id != e.shared.broker && e.shared.alive(id) {
 				asked[id] = append(asked[id], p.tp)
 			}
 		}
@@ -195,7 +201,7 @@ const (
 func (e *elections) candidates(r *role, ends map[int32]logend.Response) (others []candidate) {
 	unclean := r.log.Config().UncleanLeaderElection
 	for _, id := range r.pendingElection.ISR {
-		if id == e.broker || unclean && !e.shared.alive(id) {
+		if id == e.shared.broker || unclean && !e.shared.alive(id) {
 			continue
 		}
 		c := candidate{broker: id}
@@ -227,7 +233,8 @@ func decideElection(own logend.End, others []candidate) (v verdict, other candid
 	for _, c := range others {
 		switch {
 		case c.state == responded && c.end.Above(best):
-			v, other, best = electionDeclined, c, c.end
+			v, other = electionDeclined, c
+			best = c.end
 		case v == electionDeclined:
 		case c.state == refused:
 			v, other = electionDeclined, c
@@ -249,12 +256,14 @@ func (e *elections) becomeLeader(p *Partition, elected *role) bool {
 		}
 		next := *current
 		next.pendingElection = nil
-		return e.Replicas.lead(&next, current, elected.pendingElection)
+		return next.lead(current, elected.pendingElection, e.logger)
 	})
 	if err != nil {
 		e.logger.Error("cannot lead a partition", "partition", p.tp.String(), "err", err)
 	}
-	e.announce(p, next)
+	if next != nil {
+		e.events.announce(p.tp, next)
+	}
 	return next != nil
 }
 
@@ -306,7 +315,7 @@ func (e *elections) removeSettled(view *cluster.Snapshot) (some bool) {
 		if !known || state.LeaderEpoch <= declined {
 			continue
 		}
-		if _, alive := view.Broker(state.Leader); alive && state.Leader != e.broker || !slices.Contains(state.ISR, e.broker) {
+		if _, alive := view.Broker(state.Leader); alive && state.Leader != e.shared.broker || !slices.Contains(state.ISR, e.shared.broker) {
 			delete(e.offline, p)
 			some = true
 		}

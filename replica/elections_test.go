@@ -43,7 +43,7 @@ func TestDecide(t *testing.T) {
 func TestDeclinedElectionIsSettled(t *testing.T) {
 	w := newWorld(t)
 	both := []cluster.Broker{{ID: self}, {ID: 2}}
-	e := newElections(w.replicas, nil)
+	e := newElections(Config{}, w.replicas.shared, w.replicas.table, &w.replicas.events)
 	p := w.replicas.table.getOrAdd(t0, func() *Partition { return newPartition(t0, w.replicas.shared) })
 	const declined = 5 // the epoch in which this broker was elected
 	e.offline[p] = declined

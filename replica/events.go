@@ -77,32 +77,17 @@ func (e *events) deliver() {
 	e.delivering = false
 }
 
-// announce starts or stops fetching after a role change, and adds the event for subscribers. It
-// does nothing if next is nil. The caller holds p.role.changeMu.
-func (r *Replicas) announce(p *Partition, next *role) {
-	r.assign(p, next)
+// announce adds the event for a new role, unless its leader is not decided yet. The caller holds the
+// partition's changeMu.
+func (e *events) announce(tp protocol.TopicPartition, next *role) {
+	event := RoleEvent{Partition: tp, Role: Follower, Epoch: next.leaderEpoch}
 	switch {
-	case next == nil, next.leader < 0 && next.gone == nil:
+	case next.gone == nil && next.leader < 0, next.pendingElection != nil:
 		return
-	case next.pendingElection != nil:
-		r.elections.add(p, next)
-		return
-	}
-	event := RoleEvent{Partition: p.tp, Role: Follower, Epoch: next.leaderEpoch}
-	switch {
-	case next.gone != nil:
-		event.Role, event.Cause = None, FailedDirectory
 	case next.leads():
 		event.Role = Leader
-	case next.leading: // the disk responded too late
+	case next.gone != nil, next.leading: // a leader's disk responded too late
 		event.Role, event.Cause = None, FailedDirectory
 	}
-	r.events.add(event)
-}
-
-// assign starts or stops fetching the partition if its role has changed.
-func (r *Replicas) assign(p *Partition, next *role) {
-	if next != nil && r.fetchers != nil {
-		r.fetchers.assign(p, next)
-	}
+	e.add(event)
 }

@@ -65,8 +65,11 @@ func (fs *fetchers) start() {
 }
 
 // assign starts, moves or stops the fetching of a partition after a role change. The response
-// to a request of the old role is ignored.
+// to a request of the old role is ignored. It does nothing without fetchers or without a new role.
 func (fs *fetchers) assign(p *Partition, r *role) {
+	if fs == nil || r == nil {
+		return
+	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	before := fs.of[p]

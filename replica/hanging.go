@@ -30,34 +30,23 @@ import (
 
 // changeHangs implements partitionChanges.hangs for partitions. It is unknown in which
 // directory a new partition is being created, so any hanging directory counts for it.
-func (r *Replicas) changeHangs(tp protocol.TopicPartition, begun bool) bool {
-	if p := r.table.get(tp); p != nil && p.role.Load().log != nil {
-		return r.Hangs(tp)
+func (r *Roles) changeHangs(tp protocol.TopicPartition, begun bool) bool {
+	if log := r.table.log(tp); log != nil {
+		return log.Disk().Hangs()
 	}
 	return begun && r.store.Hangs()
 }
 
-// Hangs reports whether the disk of a partition is known to hang. A caller that also writes to
-// other partitions should not wait for it.
-func (r *Replicas) Hangs(tp protocol.TopicPartition) bool {
-	p := r.table.get(tp)
-	if p == nil {
-		return false
-	}
-	log := p.role.Load().log
-	return log != nil && log.Disk().Hangs()
-}
-
 // changeFinishedLate handles the result of a change that the controller's request did not wait
 // for. StaleControllerEpoch means that the replica had this state already.
-func (r *Replicas) changeFinishedLate(tp protocol.TopicPartition, err error) {
+func (r *Roles) changeFinishedLate(tp protocol.TopicPartition, err error) {
 	r.events.deliver()
 	if err == nil || errors.Is(err, kerr.StaleControllerEpoch) {
 		return
 	}
 	r.logger.Warn("a change that the controller requested has failed after the partition's disk responded again", "partition", tp.String(), "err", err)
-	if errors.Is(err, kerr.KafkaStorageError) && r.resendRoles != nil {
-		r.resendRoles()
+	if errors.Is(err, kerr.KafkaStorageError) {
+		r.resend()
 	}
 }
 
@@ -67,13 +56,13 @@ var errStalled = fmt.Errorf("the log directory completes no writes: %w", kerr.Ka
 
 // handOverIfStalled is called when the controller sends a role. If the partition's disk has
 // stalled and other replicas can lead, it resigns and returns an error.
-func (r *Replicas) handOverIfStalled(p *Partition, c *RoleChange) error {
+func (r *Roles) handOverIfStalled(p *Partition, c *RoleChange) error {
 	now := p.role.Load()
 	if now.log == nil || now.gone != nil {
 		return nil
 	}
 	if !now.log.Disk().Stalled() {
-		if now.leading && c.Leader == r.broker && c.LeaderEpoch <= p.role.resignedEpoch.Load() {
+		if now.leading && c.Leader == r.shared.broker && c.LeaderEpoch <= p.role.resignedEpoch.Load() {
 			// The controller does not know yet that others have to lead, or has just decided
 			// it.
 			if r.elections != nil {
@@ -96,18 +85,15 @@ func (r *Replicas) handOverIfStalled(p *Partition, c *RoleChange) error {
 }
 
 // othersInSync reports whether the ISR has a live member besides this broker.
-func (r *Replicas) othersInSync(isr []int32) bool {
-	return slices.ContainsFunc(isr, func(id int32) bool { return id != r.broker && r.shared.alive(id) })
+func (r *Roles) othersInSync(isr []int32) bool {
+	return slices.ContainsFunc(isr, func(id int32) bool { return id != r.shared.broker && r.shared.alive(id) })
 }
 
 // stallChanged is called when a log directory stalls, and when it recovers.
-func (r *Replicas) stallChanged(partitions []protocol.TopicPartition) {
-	if r.resendRoles == nil {
-		return
-	}
+func (r *Roles) stallChanged(_ string, _ bool, partitions []protocol.TopicPartition) {
 	for _, tp := range partitions {
 		if p := r.table.get(tp); p != nil && (p.role.reportedOffline.Load() || len(p.role.Load().replicas) > 1) {
-			r.resendRoles()
+			r.resend()
 			return
 		}
 	}
@@ -115,7 +101,7 @@ func (r *Replicas) stallChanged(partitions []protocol.TopicPartition) {
 
 // canHandOver reports whether this broker leads the partition on a stalled disk and another
 // live replica is in sync.
-func (r *Replicas) canHandOver(p *Partition) bool {
+func (r *Roles) canHandOver(p *Partition) bool {
 	role := p.role.Load()
 	return role.leads() && role.log.Disk().Stalled() && r.othersInSync(role.isr)
 }

@@ -68,7 +68,7 @@ func TestDiskHangs(t *testing.T) {
 		t.Helper()
 		within(t, "roles", func() {
 			var err error
-			errs, err = w.replicas.ApplyRoles(t.Context(), 1, []RoleChange{
+			errs, err = w.replicas.Roles.Apply(t.Context(), 1, []RoleChange{
 				{Partition: shared, TopicID: tID, Leader: leader, LeaderEpoch: epoch, PartitionEpoch: epoch, Replicas: []int32{self, 2}, ISR: []int32{self, 2}},
 				{Partition: elsewhere, TopicID: tID, Leader: self, LeaderEpoch: epoch, PartitionEpoch: epoch, Replicas: []int32{self, 2}, ISR: []int32{self, 2}},
 				{Partition: alone, TopicID: tID, Leader: self, LeaderEpoch: epoch, PartitionEpoch: epoch, Replicas: []int32{self}, ISR: []int32{self}},
@@ -145,7 +145,7 @@ func TestDeletionHangs(t *testing.T) {
 		t.Helper()
 		within(t, "deletion", func() {
 			var err error
-			if errs, err = w.replicas.StopReplicas(1, []StopChange{{t0, epochDuringDelete, true}, {elsewhere, epochDuringDelete, true}}); err != nil {
+			if errs, err = w.replicas.Roles.StopReplicas(1, []StopChange{{t0, epochDuringDelete, true}, {elsewhere, epochDuringDelete, true}}); err != nil {
 				t.Error(err)
 			}
 		})

@@ -53,8 +53,8 @@ var errNotCopied = errors.New("the copy of the log lacks records")
 
 // arrive ends a move if nearly everything is copied. It copies the rest while nothing is appended, and
 // then the partition uses the new log. The role stays.
-func (r *Replicas) arrive(move *storage.Move) error {
-	p := r.table.get(move.Partition())
+func (m *mover) arrive(move *storage.Move) error {
+	p := m.table.get(move.Partition())
 	if p == nil {
 		return fmt.Errorf("%v was deleted: %w", move.Partition(), kerr.UnknownTopicOrPartition)
 	}
@@ -64,9 +64,7 @@ func (r *Replicas) arrive(move *storage.Move) error {
 	}
 	p.role.changeMu.Lock()
 	next, err := p.replaceLog(move)
-	if next != nil {
-		r.assign(p, next) // a follower fetches with the fetcher of the new directory
-	}
+	m.fetchers.assign(p, next) // a follower fetches with the fetcher of the new directory
 	p.role.changeMu.Unlock()
 	if err != nil {
 		return err

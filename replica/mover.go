@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -33,18 +32,15 @@ const (
 //
 // Concurrency: mu guards the fields below it.
 type mover struct {
-	logger *slog.Logger
-	rate   *quota.Replication // replica.alter.log.dirs.io.max.bytes.per.second, for all directories together
-	arrive func(*storage.Move) error
-	tasks  async.Group
+	logger   *slog.Logger
+	rate     *quota.Replication // replica.alter.log.dirs.io.max.bytes.per.second, for all directories together
+	table    *table
+	fetchers *fetchers // may be nil
+	tasks    async.Group
 
 	mu      sync.Mutex
 	queues  map[string][]*storage.Move // by target; an entry exists while its goroutine runs
 	started bool
-}
-
-func newMover(rate *quota.Replication, arrive func(*storage.Move) error, logger *slog.Logger) *mover {
-	return &mover{logger: logger, rate: rate, arrive: arrive, queues: map[string][]*storage.Move{}}
 }
 
 func (m *mover) start() {
@@ -179,11 +175,4 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 		}
 	}
 	return errors.Join(move.Sync(), move.SaveOffsets())
-}
-
-// continueMove copies a partition again whose move was under way when the broker stopped.
-func (r *Replicas) continueMove(tp protocol.TopicPartition) {
-	if move, ok := r.store.Moving(tp); ok {
-		r.mover.add(move)
-	}
 }

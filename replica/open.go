@@ -7,8 +7,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
+
+// logOpener finds or creates the log for a role. Safe for concurrent use.
+type logOpener struct {
+	store         *storage.Store
+	readConfig    func(ctx context.Context, topic string) (*config.Topic, error) // Config.TopicConfig
+	refreshConfig func(topic string)                                             // Config.RefreshTopicConfig; may be nil
+}
 
 // topicConfig is a topic's configuration, or the error of reading it.
 type topicConfig struct {
@@ -18,24 +26,24 @@ type topicConfig struct {
 
 // configsOfNew reads the configurations of the topics that get a new log. Existing logs have
 // theirs.
-func (r *Replicas) configsOfNew(ctx context.Context, changes []RoleChange) map[string]topicConfig {
+func (o *logOpener) configsOfNew(ctx context.Context, changes []RoleChange) map[string]topicConfig {
 	configs := map[string]topicConfig{}
 	for i := range changes {
 		topic := changes[i].Partition.Topic
 		if _, done := configs[topic]; done {
 			continue
 		}
-		if _, here := r.store.Log(changes[i].Partition); !here {
-			cfg, err := r.topicConfig(ctx, topic)
+		if _, here := o.store.Log(changes[i].Partition); !here {
+			cfg, err := o.readConfig(ctx, topic)
 			configs[topic] = topicConfig{cfg, err}
 		}
 	}
 	return configs
 }
 
-// openLog returns the partition's log and creates it if necessary.
-func (r *Replicas) openLog(c *RoleChange, configs map[string]topicConfig) (*commitlog.Log, error) {
-	if log, ok := r.store.Log(c.Partition); ok {
+// open returns the partition's log and creates it if necessary.
+func (o *logOpener) open(c *RoleChange, configs map[string]topicConfig) (*commitlog.Log, error) {
+	if log, ok := o.store.Log(c.Partition); ok {
 		return log, log.Metadata.SetTopicID(c.TopicID)
 	}
 	tc, ok := configs[c.Partition.Topic]
@@ -45,28 +53,28 @@ func (r *Replicas) openLog(c *RoleChange, configs map[string]topicConfig) (*comm
 	if tc.err != nil {
 		return nil, fmt.Errorf("create %v: read the topic's configuration: %w", c.Partition, tc.err)
 	}
-	return r.store.Create(c.Partition, c.TopicID, tc.cfg, c.IsNew)
+	return o.store.Create(c.Partition, c.TopicID, tc.cfg, c.IsNew)
 }
 
 // refreshConfigs reads the configurations of new logs once more. A change between the first
 // reading and the creation of the log has not reached the log.
-func (r *Replicas) refreshConfigs(configs map[string]topicConfig) {
-	if r.refreshTopicConfig == nil {
+func (o *logOpener) refreshConfigs(configs map[string]topicConfig) {
+	if o.refreshConfig == nil {
 		return
 	}
 	for topic, tc := range configs {
 		if tc.err == nil {
-			r.refreshTopicConfig(topic)
+			o.refreshConfig(topic)
 		}
 	}
 }
 
 // checkTopicID compares the topic's id with that of the log, if there is a log.
-func (r *Replicas) checkTopicID(c *RoleChange) error {
+func (o *logOpener) checkTopicID(c *RoleChange) error {
 	if c.TopicID.IsZero() {
 		return nil
 	}
-	log, ok := r.store.Log(c.Partition)
+	log, ok := o.store.Log(c.Partition)
 	if !ok {
 		return nil
 	}

@@ -53,7 +53,7 @@ type leaderless struct {
 }
 
 func (r *Replicas) leaderless() (list []leaderless) {
-	for t := range r.view.Snapshot().Topics() {
+	for t := range r.shared.view.Snapshot().Topics() {
 		for i := range t.Partitions {
 			if p := &t.Partitions[i]; p.Leader < 0 {
 				list = append(list, leaderless{t.Name, strconv.Itoa(int(p.ID)), p})
@@ -83,9 +83,9 @@ func (r *Replicas) writeForCluster(w *metrics.Writer, rows []row, without []lead
 	}
 	ofLeader("current_offset", "End of the partition for consumers.", func(p *row) int64 { return p.log.HighWatermark() })
 	ofLeader("oldest_offset", "Start of the partition.", func(p *row) int64 { return p.log.StartOffset() })
-	ofLeader("leader", "Id of the leader.", func(*row) int64 { return int64(r.broker) })
+	ofLeader("leader", "Id of the leader.", func(*row) int64 { return int64(r.shared.broker) })
 	ofLeader("leader_is_preferred", "1 if the preferred replica leads.", func(p *row) int64 {
-		return toInt(len(p.replicas) > 0 && p.replicas[0] == r.broker)
+		return toInt(len(p.replicas) > 0 && p.replicas[0] == r.shared.broker)
 	})
 	ofAll("replicas", "Replicas of the partition.", func(_, replicas int) int64 { return int64(replicas) })
 	ofAll("in_sync_replica", "In-sync replicas of the partition.", func(isr, _ int) int64 { return int64(isr) })

@@ -7,7 +7,6 @@ import (
 	"iter"
 	"log/slog"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,35 +51,21 @@ type Config struct {
 	Logger   *slog.Logger // nil discards all messages
 }
 
-// Replicas are the partitions that this broker hosts.
-//
-// Locks: changes serialises the changes made by the controller and by failed disks. It comes
-// before every other lock of this package and of storage. Client requests never take it.
+// Replicas are the partitions that this broker hosts. Its own methods find partitions, report on them, and
+// run the periodic checks. Its parts do the rest. Each part lists in its fields what it depends on, and
+// none knows the Replicas.
 type Replicas struct {
-	broker             int32
-	topicConfig        func(ctx context.Context, topic string) (*config.Topic, error)
-	refreshTopicConfig func(topic string) // may be nil
-	store              *storage.Store
-	view               *cluster.View
-	logger             *slog.Logger
+	Roles     Roles      // gives partitions their roles, stops them and deletes them
+	mover     *mover     // moves partitions to other log directories
+	fetchers  *fetchers  // copy partitions from their leaders; nil without peers
+	elections *elections // decide whether a replica that lacks records may lead; nil without peers
+	tasks     async.Group
 
-	table    *table
-	events   events
-	shared   *shared
-	fetchers *fetchers // nil without peers
-
-	mover       *mover
-	resendRoles func()     // may be nil
-	elections   *elections // nil without peers
-
-	rolesReceivedOnce sync.Once
-	rolesReceived     chan struct{} // closed when the first roles have been applied
-
-	tasks    async.Group
-	deleting sync.Map // a protocol.TopicPartition for each running deletion, perhaps on a disk that hangs
-
-	changes         sync.Mutex
-	controllerEpoch int32 // the highest seen; guarded by changes
+	// The parts share these.
+	store  *storage.Store
+	table  *table
+	events events
+	shared *shared
 }
 
 // New returns Replicas without partitions; the controller assigns them later. It subscribes to
@@ -89,39 +74,41 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 	if cfg.BrokerID < 0 || cfg.TopicConfig == nil {
 		return nil, errors.New("replica: Config needs BrokerID and TopicConfig")
 	}
+	if cfg.Peers != nil && (cfg.BrokerEpoch == nil || cfg.Replication.LagTimeMax <= 0) {
+		return nil, errors.New("replica: with Peers, Config needs BrokerEpoch and Replication")
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &Replicas{
-		broker:             cfg.BrokerID,
-		topicConfig:        cfg.TopicConfig,
-		refreshTopicConfig: cfg.RefreshTopicConfig,
-		store:              store,
-		view:               view,
-		logger:             cfg.Logger,
-		resendRoles:        cfg.ResendRoles,
-		rolesReceived:      make(chan struct{}),
-		table:              newTable(),
-		shared:             &shared{broker: cfg.BrokerID, internalTopics: cfg.InternalTopics, lagMax: cfg.Replication.LagTimeMax, view: view, syncer: newSyncer(store.Files().Budget(), cfg.Logger), throttles: cfg.Throttles.orUnlimited()},
-	}
-	r.shared.isrLog.logger = cfg.Logger
-	r.shared.guards = guards{restore: cfg.Restore, isTiered: cfg.IsTiered}
 	if cfg.MoveRate == nil {
-		cfg.MoveRate = quota.NewReplication(quota.Window{Samples: 1, Size: time.Second})
+		cfg.MoveRate = unlimited()
 	}
-	r.mover = newMover(cfg.MoveRate, r.arrive, cfg.Logger)
+	if cfg.ResendRoles == nil {
+		cfg.ResendRoles = func() {}
+	}
+	s := &shared{
+		broker: cfg.BrokerID, internalTopics: cfg.InternalTopics, lagMax: cfg.Replication.LagTimeMax, view: view,
+		syncer:    newSyncer(store.Files().Budget(), cfg.Logger),
+		throttles: cfg.Throttles.orUnlimited(),
+		guards:    guards{restore: cfg.Restore, isTiered: cfg.IsTiered},
+		isrLog:    isrLog{logger: cfg.Logger},
+	}
+	r := &Replicas{store: store, table: newTable(), shared: s}
 	if cfg.Peers != nil {
-		if cfg.BrokerEpoch == nil || cfg.Replication.LagTimeMax <= 0 {
-			return nil, errors.New("replica: with Peers, Config needs BrokerEpoch and Replication")
-		}
-		r.shared.leadershipChecks = newLeadershipChecks(cfg.BrokerID, cfg.Peers)
-		r.shared.isrProposals = newISRProposals(cfg.BrokerID, cfg.BrokerEpoch, cfg.Peers, view, cfg.Logger)
-		r.elections = newElections(r, cfg.Peers)
+		s.leadershipChecks = newLeadershipChecks(cfg.BrokerID, cfg.Peers)
+		s.isrProposals = newISRProposals(cfg.BrokerID, cfg.BrokerEpoch, cfg.Peers, view, cfg.Logger)
+		r.elections = newElections(cfg, s, r.table, &r.events)
 		r.fetchers = newFetchers(cfg.BrokerID, cfg.BrokerEpoch, cfg.Replication, cfg.Peers, cfg.Logger)
-		r.fetchers.saveLogStarts, r.fetchers.throttles = r.SaveLogStarts, r.shared.throttles
+		r.fetchers.saveLogStarts, r.fetchers.throttles = store.SaveStartOffsets, s.throttles
 	}
-	store.OnDirFailure(func(_ string, partitions []protocol.TopicPartition) { r.dirFailed(partitions) })
-	store.OnStall(func(_ string, _ bool, partitions []protocol.TopicPartition) { r.stallChanged(partitions) })
+	r.mover = &mover{logger: cfg.Logger, rate: cfg.MoveRate, table: r.table, fetchers: r.fetchers, queues: map[string][]*storage.Move{}}
+	r.Roles = Roles{
+		shared: s, store: store, table: r.table, events: &r.events, fetchers: r.fetchers, elections: r.elections, mover: r.mover,
+		logs:   logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig},
+		resend: cfg.ResendRoles, logger: cfg.Logger, received: make(chan struct{}),
+	}
+	store.OnDirFailure(r.Roles.dirFailed)
+	store.OnStall(r.Roles.stallChanged)
 	store.OnFlush(r.flushed)
 	return r, nil
 }
@@ -153,10 +140,10 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 			p.tracker.maybeShrinkISR(now)
 			p.tracker.maybeExpandISR()
 			p.Committer.updateHighWatermark() // a follower that lags and is not in sync no longer holds back the high watermark
-			handOver = handOver || r.canHandOver(p)
+			handOver = handOver || r.Roles.canHandOver(p)
 		}
-		if r.resendRoles != nil && handOver {
-			r.resendRoles()
+		if handOver {
+			r.Roles.resend()
 		}
 	})
 }
@@ -166,9 +153,9 @@ func (r *Replicas) checkISRs(ctx context.Context) {
 // nothing might move the high watermark again: the remaining followers do not fetch again what
 // they already have. Kafka's followers fetch each partition again and again.
 func (r *Replicas) watchBrokers(ctx context.Context) {
-	known := r.view.Snapshot().Brokers()
+	known := r.shared.view.Snapshot().Brokers()
 	for {
-		s, err := r.view.Wait(ctx, func(s *cluster.Snapshot) bool { return !sameBrokers(s.Brokers(), known) })
+		s, err := r.shared.view.Wait(ctx, func(s *cluster.Snapshot) bool { return !sameBrokers(s.Brokers(), known) })
 		if err != nil {
 			return
 		}
@@ -211,7 +198,7 @@ func (r *Replicas) Partition(tp protocol.TopicPartition) (*Partition, error) {
 		}
 		return p, nil
 	}
-	if _, exists := r.view.Snapshot().Partition(tp); exists {
+	if _, exists := r.shared.view.Snapshot().Partition(tp); exists {
 		return nil, fmt.Errorf("%v is on other brokers: %w", tp, kerr.NotLeaderForPartition)
 	}
 	return nil, fmt.Errorf("%v: %w", tp, kerr.UnknownTopicOrPartition)
@@ -220,7 +207,7 @@ func (r *Replicas) Partition(tp protocol.TopicPartition) (*Partition, error) {
 // ByName is Partition for requests that Kafka looks up in the cluster's metadata first. Until the
 // metadata has the partition it does not exist, even if it is hosted here already.
 func (r *Replicas) ByName(tp protocol.TopicPartition) (*Partition, error) {
-	if _, exists := r.view.Snapshot().Partition(tp); !exists {
+	if _, exists := r.shared.view.Snapshot().Partition(tp); !exists {
 		return nil, fmt.Errorf("%v: %w", tp, kerr.UnknownTopicOrPartition)
 	}
 	return r.Partition(tp)
@@ -230,7 +217,7 @@ func (r *Replicas) ByName(tp protocol.TopicPartition) (*Partition, error) {
 // name, as far as the cluster knows it. Errors are those of Partition, kerr.UnknownTopicID, and
 // InconsistentTopicID if the replica here belongs to an earlier topic of the same name.
 func (r *Replicas) ByTopicID(id protocol.TopicID, partition int32) (*Partition, protocol.TopicPartition, error) {
-	topic, ok := r.view.Snapshot().TopicByID(id)
+	topic, ok := r.shared.view.Snapshot().TopicByID(id)
 	if !ok {
 		return nil, protocol.TopicPartition{Partition: partition}, fmt.Errorf("topic id %v: %w", id, kerr.UnknownTopicID)
 	}
@@ -271,4 +258,11 @@ func (r *Replicas) flushed(tp protocol.TopicPartition) {
 	if p := r.table.get(tp); p != nil {
 		p.Committer.updateHighWatermark()
 	}
+}
+
+// Hangs reports whether the disk of a partition is known to hang. A caller that also writes to
+// other partitions should not wait for it.
+func (r *Replicas) Hangs(tp protocol.TopicPartition) bool {
+	log := r.table.log(tp)
+	return log != nil && log.Disk().Hangs()
 }

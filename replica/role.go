@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -158,43 +159,45 @@ func (e *epochError) Error() string {
 
 func (e *epochError) Unwrap() error { return e.code }
 
-// lead makes next a leader's role. The caller holds the partition's lock, so nothing is
+// lead makes r a leader's role. The caller holds logMu, so nothing is
 // appended meanwhile and the epoch begins where the log ends.
-func (r *Replicas) lead(next, current *role, c *RoleChange) (*role, error) {
-	next.leading = true
-	next.isr = slices.Clone(c.ISR)
-	next.followers = newFollowers(next.replicas, next.isr, r.broker, time.Now())
-	next.epochStart = next.log.EndOffset()
-	next.leadingSince = next.leaderEpoch
+func (r *role) lead(current *role, c *RoleChange, logger *slog.Logger) (*role, error) {
+	r.leading = true
+	r.isr = slices.Clone(c.ISR)
+	r.followers = newFollowers(r.replicas, r.isr, c.Leader, time.Now())
+	r.epochStart = r.log.EndOffset()
+	r.leadingSince = r.leaderEpoch
 	if current.leads() {
-		next.leadingSince = current.leadingSince
+		r.leadingSince = current.leadingSince
 	}
 	// Store the epoch before any data is written in it: a follower may ask where an older epoch
 	// ended.
-	if err := next.log.Metadata.AssignLeaderEpoch(next.leaderEpoch); err != nil {
+	if err := r.log.Metadata.AssignLeaderEpoch(r.leaderEpoch); err != nil {
 		return goneAfter(current, kerr.KafkaStorageError), err
 	}
-	if lost := next.log.LostBelow(); lost > next.epochStart {
-		r.logger.Warn("committed records are gone: no replica that could lead has them", "partition", c.Partition.String(), "records", lost-next.epochStart, "from", next.epochStart)
+	if lost := r.log.LostBelow(); lost > r.epochStart {
+		logger.Warn("committed records are gone: no replica that could lead has them", "partition", c.Partition.String(), "records", lost-r.epochStart, "from", r.epochStart)
 	}
-	next.log.ClearLost()
-	r.logger.Debug("this broker leads a partition", "partition", c.Partition.String(), "epoch", next.leaderEpoch, "from", next.epochStart, "isr", next.isr, "controllerEpoch", c.ControllerEpoch)
-	return next, nil
+	r.log.ClearLost()
+	logger.Debug("this broker leads a partition", "partition", c.Partition.String(), "epoch", r.leaderEpoch, "from", r.epochStart, "isr", r.isr, "controllerEpoch", c.ControllerEpoch)
+	return r, nil
 }
 
-// follow makes next a follower's role. If the leader is unknown, the log is created but the
-// role stays until the next request, as in Kafka.
-func (r *Replicas) follow(next, current *role) (stays *role) {
-	if _, alive := r.view.Snapshot().Broker(next.leader); alive {
-		return next
+// follow makes r a follower's role. If the leader is unknown, the log is created but the
+// role stays until the r request, as in Kafka.
+func (r *role) follow(current *role, leaderAlive bool) (stays *role) {
+	if leaderAlive {
+		return r
 	}
 	if current.log != nil && current.pendingElection == nil {
 		return nil
 	}
 	waiting := *current
-	waiting.log = next.log
+	waiting.log = r.log
 	if waiting.pendingElection != nil { // the controller has given up this election
-		waiting.pendingElection, waiting.declined, waiting.leader = nil, false, -1
+		waiting.pendingElection = nil
+		waiting.declined = false
+		waiting.leader = -1
 	}
 	return &waiting
 }

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -29,7 +32,31 @@ type RoleChange struct {
 	Recovering bool
 }
 
-// ApplyRoles makes this broker leader or follower of partitions, as the controller requests.
+// Roles makes the changes that the controller and failed disks ask for: it gives partitions their roles,
+// stops them and deletes them. Safe for concurrent use.
+type Roles struct {
+	shared    *shared
+	store     *storage.Store
+	table     *table
+	events    *events
+	fetchers  *fetchers  // may be nil
+	elections *elections // may be nil
+	mover     *mover
+	logs      logOpener
+	resend    func() // Config.ResendRoles
+	logger    *slog.Logger
+
+	receivedOnce sync.Once
+	received     chan struct{} // closed when the first roles have been applied
+	deleting     sync.Map      // a protocol.TopicPartition for each running deletion, perhaps on a disk that hangs
+
+	// mu serialises the changes. It comes before every other lock of this package and of storage. Client
+	// requests never take it.
+	mu              sync.Mutex
+	controllerEpoch int32 // the highest seen
+}
+
+// Apply makes this broker leader or follower of partitions, as the controller requests.
 //
 // err rejects the whole request and wraps kerr.StaleControllerEpoch. Otherwise errs has one
 // entry for each change. An entry is nil if the change was applied, or if it is older than the
@@ -44,12 +71,12 @@ type RoleChange struct {
 //   - UnknownTopicOrPartition: this broker is not one of the replicas.
 //
 // When it returns, subscribers have been called, or another goroutine is about to call them.
-func (r *Replicas) ApplyRoles(ctx context.Context, controllerEpoch int32, changes []RoleChange) (errs []error, err error) {
-	configs := r.configsOfNew(ctx, changes) // reads ZooKeeper, so take no lock yet
-	defer r.refreshConfigs(configs)
+func (r *Roles) Apply(ctx context.Context, controllerEpoch int32, changes []RoleChange) (errs []error, err error) {
+	configs := r.logs.configsOfNew(ctx, changes) // reads ZooKeeper, so take no lock yet
+	defer r.logs.refreshConfigs(configs)
 	defer r.events.deliver()
-	r.changes.Lock()
-	defer r.changes.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if err := r.checkController(controllerEpoch); err != nil {
 		return nil, err
 	}
@@ -60,14 +87,14 @@ func (r *Replicas) ApplyRoles(ctx context.Context, controllerEpoch int32, change
 		timedOut:     func(i int) error { return r.deferRole(&changes[i]) },
 		finishedLate: func(i int, err error) { r.changeFinishedLate(changes[i].Partition, err) },
 	}.run()
-	r.rolesReceivedOnce.Do(func() { close(r.rolesReceived) })
+	r.receivedOnce.Do(func() { close(r.received) })
 	return errs, nil
 }
 
 // deferRole returns the response for a partition whose disk hangs. The change itself is made when
 // the disk responds again, as if the request had come late. But if another broker leads now,
 // this one stops leading at once.
-func (r *Replicas) deferRole(c *RoleChange) error {
+func (r *Roles) deferRole(c *RoleChange) error {
 	p := r.table.get(c.Partition)
 	if p == nil {
 		return nil
@@ -75,27 +102,27 @@ func (r *Replicas) deferRole(c *RoleChange) error {
 	if err := r.handOverIfStalled(p, c); err != nil {
 		return err
 	}
-	if c.Leader != r.broker && c.LeaderEpoch > p.role.Load().leaderEpoch {
+	if c.Leader != r.shared.broker && c.LeaderEpoch > p.role.Load().leaderEpoch {
 		p.resign(c.LeaderEpoch - 1)
 	}
 	return nil
 }
 
-// RolesReceived returns a channel that is closed after the first call of ApplyRoles. A
+// Received returns a channel that is closed after the first call of Apply. A
 // controller's first request has all partitions that this broker hosts.
-func (r *Replicas) RolesReceived() <-chan struct{} { return r.rolesReceived }
+func (r *Roles) Received() <-chan struct{} { return r.received }
 
 // ObserveController checks the controller epoch of requests that change no role, such as
 // UpdateMetadata. The error wraps kerr.StaleControllerEpoch.
-func (r *Replicas) ObserveController(epoch int32) error {
-	r.changes.Lock()
-	defer r.changes.Unlock()
+func (r *Roles) ObserveController(epoch int32) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return r.checkController(epoch)
 }
 
 // checkController accepts requests of the newest known controller and of newer ones. The caller
-// holds r.changes.
-func (r *Replicas) checkController(epoch int32) error {
+// holds r.mu.
+func (r *Roles) checkController(epoch int32) error {
 	if epoch < r.controllerEpoch {
 		return fmt.Errorf("request of controller epoch %d, the newest seen is %d: %w", epoch, r.controllerEpoch, kerr.StaleControllerEpoch)
 	}
@@ -103,17 +130,17 @@ func (r *Replicas) checkController(epoch int32) error {
 	return nil
 }
 
-func (r *Replicas) applyRole(c *RoleChange, configs map[string]topicConfig) error {
+func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 	if err := r.shared.guards.checkRole(c.Partition); err != nil {
 		return err
 	}
 	p := r.table.get(c.Partition)
 	if p == nil {
 		// Check these before the epochs: a new partition has no epochs yet.
-		if err := r.checkTopicID(c); err != nil {
+		if err := r.logs.checkTopicID(c); err != nil {
 			return err
 		}
-		if !slices.Contains(c.Replicas, r.broker) {
+		if !slices.Contains(c.Replicas, r.shared.broker) {
 			return notReplica(c)
 		}
 		p = r.table.getOrAdd(c.Partition, func() *Partition { return newPartition(c.Partition, r.shared) })
@@ -130,40 +157,50 @@ func (r *Replicas) applyRole(c *RoleChange, configs map[string]topicConfig) erro
 	if err == nil {
 		p.role.reportedOffline.Store(false)
 	}
-	if next != nil && next.leading && !next.leads() { // the disk responded too late
+	if next == nil {
+		return err
+	}
+	if next.leading && !next.leads() { // the disk responded too late
 		err = errStalled
 	}
-	r.announce(p, next)
-	if next != nil && next.log != nil {
-		r.continueMove(c.Partition)
+	r.fetchers.assign(p, next)
+	if next.pendingElection != nil {
+		r.elections.add(p, next)
+	}
+	r.events.announce(p.tp, next)
+	if next.log == nil {
+		return err
+	}
+	if move, ok := r.store.Moving(p.tp); ok {
+		r.mover.add(move) // the move was under way when the broker stopped
 	}
 	return err
 }
 
 // nextRole returns the role after a change, or nil if the current role stays.
-func (r *Replicas) nextRole(c *RoleChange, current *role, configs map[string]topicConfig) (*role, error) {
+func (r *Roles) nextRole(c *RoleChange, current *role, configs map[string]topicConfig) (*role, error) {
 	if current.gone != nil {
 		return nil, current.checkRequest(c.Partition, false, NoEpoch)
 	}
-	if err := r.checkTopicID(c); err != nil {
+	if err := r.logs.checkTopicID(c); err != nil {
 		return nil, err
 	}
 	switch {
 	case c.LeaderEpoch < current.leaderEpoch,
-		c.LeaderEpoch == current.leaderEpoch && !r.bringsTopicID(c, current):
+		c.LeaderEpoch == current.leaderEpoch && !c.bringsTopicID(current):
 		if c.LeaderEpoch == current.leaderEpoch && current.pendingElection != nil {
 			return nil, current.electionError(c.Partition)
 		}
 		return nil, &epochError{tp: c.Partition, requested: c.LeaderEpoch, current: current.leaderEpoch, code: kerr.StaleControllerEpoch}
 	case c.LeaderEpoch == current.leaderEpoch:
 		return nil, current.log.Metadata.SetTopicID(c.TopicID)
-	case !slices.Contains(c.Replicas, r.broker):
+	case !slices.Contains(c.Replicas, r.shared.broker):
 		return nil, notReplica(c)
 	case c.PartitionEpoch < current.partitionEpoch:
 		r.logger.Debug("older partition state skipped", "partition", c.Partition.String(), "version", c.PartitionEpoch, "known", current.partitionEpoch)
 		return nil, nil
 	}
-	log, err := r.openLog(c, configs)
+	log, err := r.logs.open(c, configs)
 	if vfs.IsNoSpace(err) {
 		return nil, err // a later request can succeed
 	} else if errors.Is(err, kerr.KafkaStorageError) {
@@ -178,18 +215,18 @@ func (r *Replicas) nextRole(c *RoleChange, current *role, configs map[string]top
 		partitionEpoch: c.PartitionEpoch,
 		replicas:       slices.Clone(c.Replicas),
 		reassigned:     c.Reassigned,
-		adding:         slices.Contains(c.Adding, r.broker) && !slices.Contains(c.ISR, r.broker),
+		adding:         slices.Contains(c.Adding, r.shared.broker) && !slices.Contains(c.ISR, r.shared.broker),
 	}
-	if c.Leader != r.broker {
-		return r.follow(next, current), nil
+	if c.Leader != r.shared.broker {
+		return next.follow(current, r.shared.alive(c.Leader)), nil
 	}
-	if r.mustAskReplicas(log.LostBelow(), c) {
+	if r.elections.mustAsk(log.LostBelow(), c) {
 		elected := *c
 		elected.ISR = slices.Clone(c.ISR)
 		next.pendingElection = &elected
 		return next, next.electionError(c.Partition)
 	}
-	return r.lead(next, current, c)
+	return next.lead(current, c, r.logger)
 }
 
 func notReplica(c *RoleChange) error {
@@ -198,6 +235,6 @@ func notReplica(c *RoleChange) error {
 
 // bringsTopicID reports whether the change only adds the topic's id. An upgraded controller
 // sends ids without new epochs.
-func (r *Replicas) bringsTopicID(c *RoleChange, current *role) bool {
+func (c *RoleChange) bringsTopicID(current *role) bool {
 	return !c.TopicID.IsZero() && current.log != nil && current.log.Metadata.TopicID().IsZero()
 }

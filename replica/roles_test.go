@@ -59,7 +59,7 @@ func TestReceiverRules(t *testing.T) {
 			w := newWorld(t)
 			w.apply(change())
 			w.takeEvents()
-			errs, err := w.replicas.ApplyRoles(t.Context(), 1, []RoleChange{c.change})
+			errs, err := w.replicas.Roles.Apply(t.Context(), 1, []RoleChange{c.change})
 			if err != nil || len(errs) != 1 || !errors.Is(errs[0], c.err) {
 				t.Fatalf("%v, %v; want %v", errs, err, c.err)
 			}
@@ -97,7 +97,7 @@ func TestReceiverRulesOfUnknownPartition(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := newWorld(t)
-			errs, err := w.replicas.ApplyRoles(t.Context(), 1, []RoleChange{c.change})
+			errs, err := w.replicas.Roles.Apply(t.Context(), 1, []RoleChange{c.change})
 			if err != nil || !errors.Is(errs[0], c.err) {
 				t.Fatalf("errors %v and %v, want %v for the partition", errs, err, c.err)
 			}
@@ -139,7 +139,7 @@ func TestTopicIDComesLater(t *testing.T) {
 	if p.TopicID() != tID {
 		t.Errorf("topic id %v, want %v", p.TopicID(), tID)
 	}
-	errs, _ := w.replicas.ApplyRoles(t.Context(), 1, []RoleChange{change()})
+	errs, _ := w.replicas.Roles.Apply(t.Context(), 1, []RoleChange{change()})
 	if !errors.Is(errs[0], kerr.StaleControllerEpoch) {
 		t.Errorf("the same request again: errors %v, want StaleControllerEpoch", errs)
 	}
@@ -148,11 +148,11 @@ func TestTopicIDComesLater(t *testing.T) {
 func TestControllerEpochs(t *testing.T) {
 	w := newWorld(t)
 	apply := func(epoch int32) error {
-		_, err := w.replicas.ApplyRoles(t.Context(), epoch, nil)
+		_, err := w.replicas.Roles.Apply(t.Context(), epoch, nil)
 		return err
 	}
 	stop := func(epoch int32) error {
-		_, err := w.replicas.StopReplicas(epoch, nil)
+		_, err := w.replicas.Roles.StopReplicas(epoch, nil)
 		return err
 	}
 	for _, step := range []struct {
@@ -161,7 +161,7 @@ func TestControllerEpochs(t *testing.T) {
 		err   error
 	}{
 		{apply, 4, nil}, {apply, 4, nil}, {stop, 3, kerr.StaleControllerEpoch}, {stop, 6, nil},
-		{w.replicas.ObserveController, 5, kerr.StaleControllerEpoch}, {w.replicas.ObserveController, 7, nil}, {apply, 6, kerr.StaleControllerEpoch},
+		{w.replicas.Roles.ObserveController, 5, kerr.StaleControllerEpoch}, {w.replicas.Roles.ObserveController, 7, nil}, {apply, 6, kerr.StaleControllerEpoch},
 	} {
 		if err := step.do(step.epoch); !errors.Is(err, step.err) {
 			t.Errorf("epoch %d: %v, want %v", step.epoch, err, step.err)
@@ -213,7 +213,7 @@ func TestManyRoles(t *testing.T) {
 func TestConfigChangedMeanwhile(t *testing.T) {
 	w := newWorld(t)
 	w.configure("t", func(c *config.Topic) { c.MaxMessageBytes = 1 })
-	w.replicas.topicConfig = func(ctx context.Context, topic string) (*config.Topic, error) {
+	w.replicas.Roles.logs.readConfig = func(ctx context.Context, topic string) (*config.Topic, error) {
 		cfg, err := w.topicConfig(ctx, topic)
 		if w.asked == 1 {
 			defer w.configure("t", func(c *config.Topic) { c.MaxMessageBytes = 2 }) // there is no log yet that gets it
@@ -229,19 +229,19 @@ func TestConfigChangedMeanwhile(t *testing.T) {
 func TestUnreadableConfig(t *testing.T) {
 	w := newWorld(t)
 	broken := errors.New("no ZooKeeper")
-	w.replicas.topicConfig = func(context.Context, string) (*config.Topic, error) { return nil, broken }
-	errs, err := w.replicas.ApplyRoles(t.Context(), 1, []RoleChange{change()})
+	w.replicas.Roles.logs.readConfig = func(context.Context, string) (*config.Topic, error) { return nil, broken }
+	errs, err := w.replicas.Roles.Apply(t.Context(), 1, []RoleChange{change()})
 	if err != nil || !errors.Is(errs[0], broken) {
 		t.Errorf("errors %v and %v, want %v for the partition", errs, err, broken)
 	}
-	w.replicas.topicConfig = w.topicConfig
+	w.replicas.Roles.logs.readConfig = w.topicConfig
 	w.apply(change()) // the epoch was not used up
 }
 
 func TestCreationFailsWithTheDisk(t *testing.T) {
 	w := newWorld(t)
 	w.faults.Inject(vfstest.FailOp(vfstest.OpMkdir, "", errors.New("disk on fire")))
-	errs, err := w.replicas.ApplyRoles(t.Context(), 1, []RoleChange{change()})
+	errs, err := w.replicas.Roles.Apply(t.Context(), 1, []RoleChange{change()})
 	w.faults.Inject(nil)
 	if err != nil || !errors.Is(errs[0], kerr.KafkaStorageError) {
 		t.Fatalf("errors %v and %v, want KafkaStorageError for the partition", errs, err)
@@ -249,7 +249,7 @@ func TestCreationFailsWithTheDisk(t *testing.T) {
 	if _, err := w.replicas.Partition(t0); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("Partition: error %v, want KafkaStorageError", err)
 	}
-	if errs, _ := w.replicas.ApplyRoles(t.Context(), 1, []RoleChange{change(epoch(9))}); !errors.Is(errs[0], kerr.KafkaStorageError) {
+	if errs, _ := w.replicas.Roles.Apply(t.Context(), 1, []RoleChange{change(epoch(9))}); !errors.Is(errs[0], kerr.KafkaStorageError) {
 		t.Errorf("the next role: errors %v, want KafkaStorageError", errs)
 	}
 	if got, want := w.takeEvents(), []RoleEvent{{Partition: t0, Role: None, Epoch: -1, Cause: FailedDirectory}}; !slices.Equal(got, want) {

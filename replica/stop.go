@@ -33,19 +33,21 @@ type StopChange struct {
 //
 // Without deletion the role stays, as in Kafka. The replica only stops fetching from its
 // leader. A stray log is not deleted, see RestoreGuard.
-func (r *Replicas) StopReplicas(controllerEpoch int32, changes []StopChange) (errs []error, err error) {
+func (r *Roles) StopReplicas(controllerEpoch int32, changes []StopChange) (errs []error, err error) {
 	defer r.events.deliver()
-	r.changes.Lock()
-	defer r.changes.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	if err := r.checkController(controllerEpoch); err != nil {
 		return nil, err
 	}
 	errs = make([]error, len(changes))
-	var stops []int
+	var stops []StopChange
+	var stopIndexes []int               // in the request
 	deletions := map[string]*deletion{} // by log directory
 	for i, c := range changes {
 		if !c.Delete || r.shared.guards.isStray(c.Partition) { // the controller does not know the records of a stray log
-			stops = append(stops, i)
+			stops = append(stops, c)
+			stopIndexes = append(stopIndexes, i)
 			continue
 		}
 		if _, under := r.deleting.LoadOrStore(c.Partition, true); under {
@@ -60,25 +62,25 @@ func (r *Replicas) StopReplicas(controllerEpoch int32, changes []StopChange) (er
 			deletions[in.dir] = &in
 		}
 		d := deletions[in.dir]
-		d.indexes, d.changes = append(d.indexes, i), append(d.changes, c)
+		d.indexes = append(d.indexes, i)
+		d.changes = append(d.changes, c)
 	}
-	r.stop(changes, stops, errs)
+	for i, err := range r.stop(stops) {
+		errs[stopIndexes[i]] = err
+	}
 	r.deleteIn(slices.Collect(maps.Values(deletions)), errs)
 	return errs, nil
 }
 
-// stop stops replicas and keeps their logs. indexes selects the changes.
-func (r *Replicas) stop(changes []StopChange, indexes []int, errs []error) {
-	at := func(i int) StopChange { return changes[indexes[i]] }
-	for i, err := range (partitionChanges{
-		n:            len(indexes),
-		do:           func(i int) error { return r.stopReplica(at(i)) },
-		hangs:        func(i int, begun bool) bool { return r.changeHangs(at(i).Partition, begun) },
+// stop stops replicas and keeps their logs. It returns an error for each change.
+func (r *Roles) stop(changes []StopChange) []error {
+	return partitionChanges{
+		n:            len(changes),
+		do:           func(i int) error { return r.stopReplica(changes[i]) },
+		hangs:        func(i int, begun bool) bool { return r.changeHangs(changes[i].Partition, begun) },
 		timedOut:     func(int) error { return nil },
-		finishedLate: func(i int, err error) { r.changeFinishedLate(at(i).Partition, err) },
-	}).run() {
-		errs[indexes[i]] = err
-	}
+		finishedLate: func(i int, err error) { r.changeFinishedLate(changes[i].Partition, err) },
+	}.run()
 }
 
 // errNotDeleted is the response while the disk hangs. The deletion continues. When it has
@@ -95,7 +97,7 @@ type deletion struct {
 }
 
 // deleteIn stops replicas and deletes their logs, with one operation for each directory.
-func (r *Replicas) deleteIn(deletions []*deletion, errs []error) {
+func (r *Roles) deleteIn(deletions []*deletion, errs []error) {
 	outcomes := make([][]error, len(deletions))
 	late := partitionChanges{
 		n: len(deletions),
@@ -115,14 +117,13 @@ func (r *Replicas) deleteIn(deletions []*deletion, errs []error) {
 			if err := errors.Join(outcomes[i]...); err != nil {
 				r.logger.Warn("partitions could not be deleted after their disk had responded again", "dir", deletions[i].dir, "err", err)
 			}
-			if r.resendRoles != nil {
-				r.resendRoles()
-			}
+			r.resend()
 		},
 	}.run()
 	for i, d := range deletions {
 		for k, index := range d.indexes {
-			if errs[index] = late[i]; late[i] == nil {
+			errs[index] = late[i]
+			if late[i] == nil {
 				errs[index] = outcomes[i][k]
 			}
 		}
@@ -132,7 +133,7 @@ func (r *Replicas) deleteIn(deletions []*deletion, errs []error) {
 // delete stops replicas and deletes their logs together, which costs much less than one by one.
 // If it fails, the logs on a directory that does not work get an error. It returns an error for
 // each change.
-func (r *Replicas) delete(d *deletion) []error {
+func (r *Roles) delete(d *deletion) []error {
 	defer func() {
 		for _, c := range d.changes {
 			r.deleting.Delete(c.Partition)
@@ -162,7 +163,7 @@ func (r *Replicas) delete(d *deletion) []error {
 	return errs
 }
 
-func (r *Replicas) stopReplica(c StopChange) error {
+func (r *Roles) stopReplica(c StopChange) error {
 	p := r.table.get(c.Partition)
 	if p == nil {
 		return nil // its files may still exist, from before a restart
@@ -186,7 +187,7 @@ func (r *Replicas) stopReplica(c StopChange) error {
 		}
 		return goneAfter(current, kerr.UnknownTopicOrPartition), nil
 	})
-	r.assign(p, next)
+	r.fetchers.assign(p, next)
 	if next != nil && c.Delete {
 		r.table.remove(c.Partition)
 		r.shared.topics.leave(c.Partition.Topic)
@@ -197,10 +198,10 @@ func (r *Replicas) stopReplica(c StopChange) error {
 
 // dirFailed takes the partitions of a failed log directory out of service. They respond with
 // kerr.KafkaStorageError until the broker restarts.
-func (r *Replicas) dirFailed(partitions []protocol.TopicPartition) {
+func (r *Roles) dirFailed(_ string, partitions []protocol.TopicPartition) {
 	defer r.events.deliver()
-	r.changes.Lock()
-	defer r.changes.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	partitionChanges{
 		n:     len(partitions),
 		do:    func(i int) error { r.fail(partitions[i]); return nil },
@@ -215,7 +216,7 @@ func (r *Replicas) dirFailed(partitions []protocol.TopicPartition) {
 	}.run()
 }
 
-func (r *Replicas) fail(tp protocol.TopicPartition) {
+func (r *Roles) fail(tp protocol.TopicPartition) {
 	p := r.table.getOrAdd(tp, func() *Partition { return newPartition(tp, r.shared) })
 	p.role.changeMu.Lock()
 	defer p.role.changeMu.Unlock()
@@ -225,19 +226,19 @@ func (r *Replicas) fail(tp protocol.TopicPartition) {
 		}
 		return goneAfter(current, kerr.KafkaStorageError), nil
 	})
-	r.assign(p, next)
+	r.fetchers.assign(p, next)
 	if next != nil {
-		r.events.add(RoleEvent{Partition: tp, Role: None, Epoch: next.leaderEpoch, Cause: FailedDirectory})
+		r.events.announce(tp, next)
 	}
 }
 
 // Withdraw stops serving and copying the partitions of a topic, and keeps their logs. Call it when
 // Config.IsTiered begins to report the topic.
-func (r *Replicas) Withdraw(topic string) {
+func (r *Roles) Withdraw(topic string) {
 	var partitions []protocol.TopicPartition
 	defer r.events.deliver()
-	r.changes.Lock()
-	defer r.changes.Unlock()
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	for p := range r.table.all() {
 		if p.tp.Topic == topic {
 			partitions = append(partitions, p.tp)
@@ -247,10 +248,10 @@ func (r *Replicas) Withdraw(topic string) {
 }
 
 // DeleteStrays deletes stray logs that the operator has given up.
-func (r *Replicas) DeleteStrays(partitions []protocol.TopicPartition) error {
-	r.changes.Lock()
+func (r *Roles) DeleteStrays(partitions []protocol.TopicPartition) error {
+	r.mu.Lock()
 	err := errors.Join(r.remove(partitions)...)
-	r.changes.Unlock()
+	r.mu.Unlock()
 	r.events.deliver()
 	if err != nil {
 		return err
@@ -258,12 +259,11 @@ func (r *Replicas) DeleteStrays(partitions []protocol.TopicPartition) error {
 	return r.store.Delete(partitions...)
 }
 
-// remove ends the roles of partitions, and leaves their logs in the store. The caller holds r.changes.
-func (r *Replicas) remove(partitions []protocol.TopicPartition) []error {
-	changes, indexes, errs := make([]StopChange, len(partitions)), make([]int, len(partitions)), make([]error, len(partitions))
+// remove ends the roles of partitions, and leaves their logs in the store. The caller holds r.mu.
+func (r *Roles) remove(partitions []protocol.TopicPartition) []error {
+	changes := make([]StopChange, len(partitions))
 	for i, tp := range partitions {
-		changes[i], indexes[i] = StopChange{Partition: tp, LeaderEpoch: noStopEpoch, Delete: true}, i
+		changes[i] = StopChange{Partition: tp, LeaderEpoch: noStopEpoch, Delete: true}
 	}
-	r.stop(changes, indexes, errs)
-	return errs
+	return r.stop(changes)
 }

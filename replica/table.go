@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 // table finds partitions by name. Every request does that, so a look-up takes no lock and allocates nothing.
@@ -54,6 +55,14 @@ func (t *table) get(tp protocol.TopicPartition) *Partition {
 		if e.number == tp.Partition && e.partition.tp.Topic == tp.Topic {
 			return e.partition
 		}
+	}
+	return nil
+}
+
+// log returns the log of a partition, or nil.
+func (t *table) log(tp protocol.TopicPartition) *commitlog.Log {
+	if p := t.get(tp); p != nil {
+		return p.role.Load().log
 	}
 	return nil
 }

@@ -21,14 +21,18 @@ type Throttles struct {
 	Follower *quota.Replication
 }
 
+// unlimited returns a throttle without a limit.
+func unlimited() *quota.Replication {
+	return quota.NewReplication(quota.Window{Samples: 1, Size: time.Second})
+}
+
 // orUnlimited replaces missing throttles.
 func (t Throttles) orUnlimited() Throttles {
-	none := quota.Window{Samples: 1, Size: time.Second}
 	if t.Leader == nil {
-		t.Leader = quota.NewReplication(none)
+		t.Leader = unlimited()
 	}
 	if t.Follower == nil {
-		t.Follower = quota.NewReplication(none)
+		t.Follower = unlimited()
 	}
 	return t
 }

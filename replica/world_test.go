@@ -74,7 +74,7 @@ func newWorldOn(t testing.TB, fsys vfs.FS, dirs ...string) *world {
 		t.Fatal(err)
 	}
 	w.replicas, err = New(Config{BrokerID: self, InternalTopics: []string{protocol.ConsumerOffsetsTopic}, TopicConfig: w.topicConfig, RefreshTopicConfig: func(topic string) {
-		if cfg, err := w.replicas.topicConfig(context.Background(), topic); err == nil {
+		if cfg, err := w.replicas.Roles.logs.readConfig(context.Background(), topic); err == nil {
 			w.store.SetTopicConfig(topic, cfg)
 		}
 	}, ResendRoles: func() {
@@ -145,7 +145,7 @@ func (w *world) leads(tp protocol.TopicPartition, epoch int32, isr ...int32) *Pa
 // apply applies changes that must all succeed.
 func (w *world) apply(changes ...RoleChange) {
 	w.t.Helper()
-	errs, err := w.replicas.ApplyRoles(w.t.Context(), 1, changes)
+	errs, err := w.replicas.Roles.Apply(w.t.Context(), 1, changes)
 	if err := errors.Join(append(errs, err)...); err != nil {
 		w.t.Fatal(err)
 	}

@@ -147,7 +147,7 @@ func (f *fixture) applyRoles(leader int32) {
 		topic.Partitions = append(topic.Partitions, cluster.Partition{ID: i, Leader: leader, LeaderEpoch: f.epoch})
 	}
 	f.view.Apply(cluster.Update{Brokers: []cluster.Broker{{ID: 1}, {ID: 2}}, Topics: []cluster.TopicUpdate{topic}})
-	errs, err := f.replicas.ApplyRoles(context.Background(), 1, roles)
+	errs, err := f.replicas.Roles.Apply(context.Background(), 1, roles)
 	f.must(errors.Join(append(errs, err)...))
 }
 

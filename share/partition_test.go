@@ -42,7 +42,7 @@ func TestWithdrawnTopic(t *testing.T) {
 		w.limits.MaxWait = time.Hour
 		w.fetch("0-0×1")
 		began, fetch := time.Now(), w.begin()
-		f.replicas.Withdraw("jobs")
+		f.replicas.Roles.Withdraw("jobs")
 		if resp := <-fetch; resp.Results[0].Err == nil || time.Since(began) > 0 {
 			f.Errorf("%q after %v", f.describe(resp), time.Since(began))
 		}

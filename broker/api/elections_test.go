@@ -204,7 +204,7 @@ func TestElectedReplicaNeedNotWait(t *testing.T) {
 				e.start(1)
 				c := replica.RoleChange{Partition: t0, TopicID: topicID("t"), Leader: 1, LeaderEpoch: 1, PartitionEpoch: 1, ControllerEpoch: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2, 3}}
 				change(&c)
-				errs, err := e.brokers[1].replicas.ApplyRoles(context.Background(), 1, []replica.RoleChange{c})
+				errs, err := e.brokers[1].replicas.Roles.Apply(context.Background(), 1, []replica.RoleChange{c})
 				if err = errors.Join(append(errs, err)...); err != nil || e.leader() != 1 {
 					t.Errorf("broker %d leads, error %v; want 1", e.leader(), err)
 				}

@@ -47,7 +47,7 @@ func (h *leaderAndISR) apply(ctx context.Context, r *server.Request, req *kmsg.L
 	if err := h.from.admit(r, req.ControllerEpoch, brokerEpoch); err != nil {
 		return nil, err
 	}
-	return h.replicas.ApplyRoles(ctx, req.ControllerEpoch, changes)
+	return h.replicas.Roles.Apply(ctx, req.ControllerEpoch, changes)
 }
 
 func roleChanges(version int16, req *kmsg.LeaderAndISRRequest) []replica.RoleChange {

@@ -409,7 +409,7 @@ func (ns *nodes) trySend(tp protocol.TopicPartition, to int32) error {
 	if n == nil || !slices.Contains(d.replicas, to) {
 		return nil
 	}
-	errs, err := n.replicas.ApplyRoles(context.Background(), 1, []replica.RoleChange{c})
+	errs, err := n.replicas.Roles.Apply(context.Background(), 1, []replica.RoleChange{c})
 	if err = errors.Join(append(errs, err)...); errors.Is(err, kerr.StaleControllerEpoch) {
 		return nil // the broker already knows this role
 	}

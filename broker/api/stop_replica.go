@@ -47,7 +47,7 @@ func (h *stopReplica) apply(r *server.Request, req *kmsg.StopReplicaRequest, cha
 	if err := h.from.admit(r, req.ControllerEpoch, brokerEpoch); err != nil {
 		return nil, err
 	}
-	return h.replicas.StopReplicas(req.ControllerEpoch, changes)
+	return h.replicas.Roles.StopReplicas(req.ControllerEpoch, changes)
 }
 
 func stopChanges(version int16, req *kmsg.StopReplicaRequest) (changes []replica.StopChange) {

@@ -32,7 +32,7 @@ func (h *updateMetadata) handle(_ context.Context, r *server.Request, req *kmsg.
 	defer h.from.mu.Unlock()
 	err := h.from.admit(r, req.ControllerEpoch, brokerEpoch)
 	if err == nil {
-		err = h.replicas.ObserveController(req.ControllerEpoch)
+		err = h.replicas.Roles.ObserveController(req.ControllerEpoch)
 	}
 	if err != nil {
 		resp.ErrorCode = h.codes.of(err)
