@@ -70,8 +70,6 @@ type batch struct {
 	timer  *time.Timer // limits the wait for the acknowledgement; nil before the log has the batch
 }
 
-func newAppender(cfg appenderConfig) *appender { return &appender{appenderConfig: cfg} }
-
 // enqueue queues the writes of an entry. If idle is true, the caller has to call run when it
 // holds no lock. If closed is true, nothing was queued, and the caller has to fail the writes
 // with kerr.NotCoordinator. If inCallback is true, or if the disk hangs, another goroutine calls
@@ -142,7 +140,9 @@ func (a *appender) take(maxBytes int) *batch {
 	}
 	b := &batch{}
 	if n == len(a.queue) {
-		b.writes, a.queue, a.spare = a.queue, a.spare, nil
+		b.writes = a.queue
+		a.queue = a.spare
+		a.spare = nil
 	} else {
 		b.writes = append(b.writes, a.queue[:n]...)
 		a.queue = append(a.queue[:0], a.queue[n:]...)
@@ -180,7 +180,8 @@ func (a *appender) finish(b *batch, base int64, err error) {
 		b.timer.Stop()
 	}
 	if err == nil {
-		a.reporting, a.newest = append(a.reporting, base), base
+		a.reporting = append(a.reporting, base)
+		a.newest = base
 	}
 	a.busy = len(a.queue) > 0
 	if a.busy {

@@ -74,7 +74,9 @@ func (p *Replay[M]) Add(entry record.Batch) error {
 		if err != nil {
 			return err
 		}
-		from.Key, from.Value, from.Offset = r.Key, r.Value, entry.Offset(r)
+		from.Key = r.Key
+		from.Value = r.Value
+		from.Offset = entry.Offset(r)
 		p.addRecord(from)
 	}
 	return nil

@@ -58,7 +58,9 @@ func (fx *Effects[A]) Do(a A) { fx.Actions = append(fx.Actions, a) }
 func (fx *Effects[A]) reset() {
 	clear(fx.Writes)
 	clear(fx.Actions)
-	fx.Writes, fx.Actions, fx.NoRoom = fx.Writes[:0], fx.Actions[:0], false
+	fx.Writes = fx.Writes[:0]
+	fx.Actions = fx.Actions[:0]
+	fx.NoRoom = false
 }
 
 // Usage is how much a state machine uses of the resources that all of them share.

@@ -39,11 +39,11 @@ const (
 func (r *Runtime[M, A]) newPartition(number, epoch int32) *Partition[M, A] {
 	p := &Partition[M, A]{Number: number, Epoch: epoch, runtime: r, served: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.appender = newAppender(appenderConfig{
+	p.appender = &appender{appenderConfig: appenderConfig{
 		log: r.cfg.Log, topic: r.cfg.Topic, partition: number, epoch: epoch, timeout: r.cfg.AppendTimeout,
 		batches: NewBatchBuilder(r.cfg.Codec, r.cfg.CompressLarge), acks: r.cfg.Acks,
 		logger: r.logger, failures: &r.appendFailures, spawn: r.background.Go,
-	})
+	}}
 	return p
 }
 
@@ -125,7 +125,9 @@ func (p *Partition[M, A]) resign() int {
 	p.cancel()
 	p.mu.Lock()
 	entries := p.entries
-	p.phase, p.entries, p.afterLoad = resigned, nil, nil
+	p.phase = resigned
+	p.entries = nil
+	p.afterLoad = nil
 	p.mu.Unlock()
 	p.appender.close()
 	for _, e := range entries {

@@ -83,7 +83,7 @@ func New[M StateMachine[A], A any](cfg Config[M, A]) *Runtime[M, A] {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	r := &Runtime[M, A]{cfg: cfg, logger: cfg.Logger, epochs: map[int32]int32{}, loads: newLoads()}
-	r.limit.max, r.limit.property, r.limit.keys, r.limit.logger = cfg.Max, cfg.MaxBytesSetting, cfg.Keys, cfg.Logger
+	r.limit = limit{max: cfg.Max, property: cfg.MaxBytesSetting, keys: cfg.Keys, logger: cfg.Logger}
 	r.led.Store(&map[int32]*Partition[M, A]{})
 	return r
 }

@@ -122,7 +122,8 @@ func (r *changeRun) finish(i int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.errs[i] = err
-	if r.finished++; r.finished == r.n {
+	r.finished++
+	if r.finished == r.n {
 		close(r.done)
 	}
 }

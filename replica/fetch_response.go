@@ -163,7 +163,9 @@ func (f *fetcher) leaderOffset(ctx context.Context, c *fetchedPartition, timesta
 	req.Version = lastListOffsets
 	req.ReplicaID = f.broker
 	q := kmsg.NewListOffsetsRequestTopicPartition()
-	q.Partition, q.CurrentLeaderEpoch, q.Timestamp = c.p.tp.Partition, c.role.leaderEpoch, timestamp
+	q.Partition = c.p.tp.Partition
+	q.CurrentLeaderEpoch = c.role.leaderEpoch
+	q.Timestamp = timestamp
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: c.p.tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{q}}}
 	resp := kmsg.NewPtrListOffsetsResponse()
 	resp.Version = req.Version

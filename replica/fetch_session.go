@@ -99,7 +99,9 @@ func (s *fetchSession) reset(all iter.Seq[*fetchedPartition]) {
 	s.epoch = sessionInitial
 	clear(s.changed)
 	clear(s.forgotten)
-	s.changed, s.size, s.queued = s.changed[:0], 0, 0
+	s.changed = s.changed[:0]
+	s.size = 0
+	s.queued = 0
 	for c := range all {
 		c.inSession, c.queued = false, false
 		s.add(c)
@@ -144,8 +146,12 @@ func (s *fetchSession) addChanged(maxBytes int32) {
 			delete(s.forgotten, c.target) // it was added again with another role
 		}
 		q := kmsg.NewFetchRequestTopicPartition()
-		q.Partition, q.CurrentLeaderEpoch, q.FetchOffset = c.target.partition, c.position.leaderEpoch, c.position.offset
-		q.LastFetchedEpoch, q.LogStartOffset, q.PartitionMaxBytes = c.position.lastEpoch, c.position.start, maxBytes
+		q.Partition = c.target.partition
+		q.CurrentLeaderEpoch = c.position.leaderEpoch
+		q.FetchOffset = c.position.offset
+		q.LastFetchedEpoch = c.position.lastEpoch
+		q.LogStartOffset = c.position.start
+		q.PartitionMaxBytes = maxBytes
 		t := s.topicOf(c)
 		t.Partitions = append(t.Partitions, q)
 	}
@@ -166,7 +172,9 @@ func (s *fetchSession) topicOf(c *fetchedPartition) *kmsg.FetchRequestTopic {
 			topics = append(topics, kmsg.FetchRequestTopic{})
 		}
 		t := &topics[n]
-		t.Topic, t.TopicID, t.Partitions = c.p.tp.Topic, c.target.id, t.Partitions[:0]
+		t.Topic = c.p.tp.Topic
+		t.TopicID = c.target.id
+		t.Partitions = t.Partitions[:0]
 		s.req.Topics = topics
 	}
 	return &topics[n]
@@ -179,7 +187,9 @@ func (s *fetchSession) addForgotten() {
 	if s.epoch != sessionInitial {
 		for target := range s.forgotten {
 			t := kmsg.NewFetchRequestForgottenTopic()
-			t.Topic, t.TopicID, t.Partitions = target.topic, target.id, []int32{target.partition}
+			t.Topic = target.topic
+			t.TopicID = target.id
+			t.Partitions = []int32{target.partition}
 			req.ForgottenTopics = append(req.ForgottenTopics, t)
 		}
 	}

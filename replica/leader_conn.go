@@ -38,7 +38,8 @@ type leaderConn struct {
 }
 
 func (l *leaderConn) open(conn net.Conn) {
-	if l.auth, _ = conn.(*authn.Conn); l.auth != nil {
+	l.auth, _ = conn.(*authn.Conn)
+	if l.auth != nil {
 		conn = l.auth.Conn
 	}
 	l.netConn = nowait.Wrap(conn)
@@ -83,7 +84,8 @@ func (l *leaderConn) roundTrip(ctx context.Context, req kmsg.Request, resp kmsg.
 		l.in = nil
 	}
 	var err error
-	if l.in, err = protocol.ReadFrame(conn, maxResponse, l.in); err != nil {
+	l.in, err = protocol.ReadFrame(conn, maxResponse, l.in)
+	if err != nil {
 		return err
 	}
 	return l.decode(req, resp)

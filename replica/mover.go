@@ -154,7 +154,9 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 			async.Sleep(ctx, wait)
 			continue
 		}
-		begun, at, lag := time.Now(), move.EndOffset(), move.Lag()
+		begun := time.Now()
+		at := move.EndOffset()
+		lag := move.Lag()
 		n, done, err := move.Next(int32(size))
 		if err != nil {
 			return err

@@ -66,7 +66,8 @@ func (t *topics) leave(name string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	of := t.all[name]
-	if of.partitions--; of.partitions > 0 {
+	of.partitions--
+	if of.partitions > 0 {
 		return
 	}
 	delete(t.all, name)

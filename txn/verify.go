@@ -105,7 +105,8 @@ func (v *Verifier) add(ctx context.Context, id string, producerID int64, epoch i
 	}
 	list := make([]protocol.TopicPartition, len(partitions))
 	for i := range partitions {
-		list[i], partitions[i].Err = partitions[i].TopicPartition, nil
+		list[i] = partitions[i].TopicPartition
+		partitions[i].Err = nil
 	}
 	result := make(chan error, 1)
 	v.local.add(&request{
@@ -121,7 +122,9 @@ func (v *Verifier) add(ctx context.Context, id string, producerID int64, epoch i
 
 func requestTransaction(id string, producerID int64, epoch int16, partitions []Verified) kmsg.AddPartitionsToTxnRequestTransaction {
 	t := kmsg.NewAddPartitionsToTxnRequestTransaction()
-	t.TransactionalID, t.ProducerID, t.ProducerEpoch = id, producerID, epoch
+	t.TransactionalID = id
+	t.ProducerID = producerID
+	t.ProducerEpoch = epoch
 	for _, p := range partitions {
 		if n := len(t.Topics); n == 0 || t.Topics[n-1].Topic != p.Topic {
 			topic := kmsg.NewAddPartitionsToTxnRequestTransactionTopic()
@@ -153,7 +156,8 @@ func readVerified(resp *kmsg.AddPartitionsToTxnResponse, id string, partitions [
 	}
 	for i := range partitions {
 		code, known := codes[partitions[i].TopicPartition]
-		if partitions[i].Err = kerr.ErrorForCode(code); !known {
+		partitions[i].Err = kerr.ErrorForCode(code)
+		if !known {
 			partitions[i].Err = kerr.NetworkException
 		}
 	}

@@ -136,7 +136,9 @@ func (s *Sender) produce(ctx context.Context, leader int32, to protocol.TopicPar
 	if o.Oversize {
 		req.TransactionID = new(protocol.OversizeID)
 	}
-	req.Version, req.Acks, req.TimeoutMillis = produceVersion, replica.AcksAll, int32((replicationTimeout + TransferTime(batch)).Milliseconds())
+	req.Version = produceVersion
+	req.Acks = replica.AcksAll
+	req.TimeoutMillis = int32((replicationTimeout + TransferTime(batch)).Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: to.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.Partition, Records: batch}},
 	}}

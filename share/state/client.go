@@ -220,7 +220,9 @@ func (c *Client) attempt(q *queue) {
 // merge makes the request of the first call, and of the writes that directly follow a first write.
 func (q *queue) merge() {
 	first, r := q.calls[0], &q.request
-	r.Op, r.Update, r.Guarded = first.op, first.update, first.guarded
+	r.Op = first.op
+	r.Update = first.update
+	r.Guarded = first.guarded
 	r.Batches = slices.Clip(r.Batches) // they belong to the caller
 	for q.merged = 1; first.op == OpWrite && q.merged < len(q.calls); q.merged++ {
 		next := q.calls[q.merged]
@@ -274,7 +276,8 @@ func (c *Client) finish(q *queue, result Result) {
 	if idle {
 		return
 	}
-	if q.wait = min(max(2*q.wait, minRetry), maxRetry); !repeat {
+	q.wait = min(max(2*q.wait, minRetry), maxRetry)
+	if !repeat {
 		q.wait = 0
 	}
 	if !c.tasks.Go(func(ctx context.Context) { c.resume(ctx, q) }) {
