@@ -3,7 +3,6 @@ package coordinator
 import (
 	"fmt"
 	"runtime"
-	"sync"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -174,31 +173,10 @@ func (r *Runtime[M, A]) tryLoad(p *Partition[M, A]) error {
 		return nil
 	}
 	took := time.Since(began)
-	r.loadTimes.add(took)
+	r.loaded.Add(1)
 	r.logger.Log(p.ctx, levelOf(n), fmt.Sprintf("coordinates the %s of a partition", r.cfg.Keys), "partition", p.Number, "epoch", p.Epoch, r.cfg.Keys, n, "took", took)
 	if replay.Skipped > 0 {
 		r.logger.Warn(fmt.Sprintf("skipped records of %s that are not understood", r.cfg.Topic), "partition", p.Number, "records", replay.Skipped, "first", replay.FirstSkipped)
 	}
 	return nil
-}
-
-// loadTimes are the times that loads have taken.
-type loadTimes struct {
-	mu           sync.Mutex
-	count        uint64
-	sum, longest time.Duration
-}
-
-func (t *loadTimes) add(took time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.count++
-	t.sum += took
-	t.longest = max(t.longest, took)
-}
-
-func (t *loadTimes) get() (count uint64, sum, longest time.Duration) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.count, t.sum, t.longest
 }

@@ -62,7 +62,7 @@ type Runtime[M StateMachine[A], A any] struct {
 	limit          limit
 	appendFailures loglimit.Limit // log lines about batches that were not written
 	loads          loads
-	loadTimes      loadTimes
+	loaded         atomic.Uint64 // how many loads have succeeded
 	background     sync.WaitGroup
 	effects        sync.Pool // of *Effects[A], for steps that follow a write
 	stop           context.CancelFunc
@@ -137,7 +137,5 @@ func (r *Runtime[M, A]) Usage() Usage {
 	return Usage{Bytes: int(r.limit.bytes.Load()), Requests: int(r.limit.requests.Load())}
 }
 
-// LoadTimes are the times that loading partitions has taken since New.
-func (r *Runtime[M, A]) LoadTimes() (count uint64, sum, longest time.Duration) {
-	return r.loadTimes.get()
-}
+// Loads returns how many partitions were loaded since New.
+func (r *Runtime[M, A]) Loads() uint64 { return r.loaded.Load() }

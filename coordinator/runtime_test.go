@@ -241,7 +241,7 @@ func TestLoadIsTriedAgain(t *testing.T) {
 		time.Sleep(loadRetryMax)
 		synctest.Wait()
 		l.expect(keyIn(1), 9)
-		if n, _, _ := l.r.LoadTimes(); n != 2 {
+		if n := l.r.Loads(); n != 2 {
 			t.Errorf("%d loads, want 2", n)
 		}
 	})

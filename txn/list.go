@@ -89,22 +89,3 @@ func (c *Coordinator) List(f ListFilter) (list []ListedTransaction, err error) {
 	slices.SortFunc(list, func(a, b ListedTransaction) int { return cmp.Compare(a.ID, b.ID) })
 	return list, nil
 }
-
-// Stats are the figures of a coordinator, for metrics.
-type Stats struct {
-	Bytes             int // what the ids take in memory, about
-	Waiting           int // requests that wait for a transition
-	PendingCompletion int // transactions whose markers are being written
-	// Since New: loaded partitions, the time that loading took, and transactions that were aborted
-	// because they took too long.
-	Loads, TimedOut          uint64
-	LoadTime, LongestLoading time.Duration
-}
-
-// Stats returns the present figures.
-func (c *Coordinator) Stats() Stats {
-	usage := c.ids.Usage()
-	s := Stats{Bytes: usage.Bytes, Waiting: usage.Requests, PendingCompletion: c.markers.count(), TimedOut: c.timedOut.Load()}
-	s.Loads, s.LoadTime, s.LongestLoading = c.ids.LoadTimes()
-	return s
-}

@@ -90,12 +90,6 @@ func (m *markerSender) drop(p *partition) {
 	}
 }
 
-func (m *markerSender) count() int {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return len(m.pending)
-}
-
 // finish removes a transaction. mu is held.
 func (m *markerSender) finish(t *pendingCompleteTxn) {
 	t.done = true
