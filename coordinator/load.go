@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"fmt"
-	"runtime"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -103,11 +102,6 @@ func (p *Replay[M]) addRecord(r Record) {
 	}
 }
 
-// loads limits how many partitions are loaded at a time, so that one processor stays free.
-type loads chan struct{}
-
-func newLoads() loads { return make(loads, max(1, runtime.GOMAXPROCS(0)-1)) }
-
 // load loads a partition and then serves it. If the log cannot be read, it tries again until
 // the leadership ends, and meanwhile clients get COORDINATOR_LOAD_IN_PROGRESS.
 // Kafka serves what it has read so far, and so forgets committed offsets and decided
@@ -141,22 +135,15 @@ func (r *Runtime[M, A]) awaitReplicas(p *Partition[M, A]) error {
 	defer late.Stop()
 	done := make(chan error, 1)
 	r.cfg.Log.NotifyCommitted(p.Number, p.Epoch, func(err error) { done <- err })
-	select {
-	case err := <-done:
-		return err
-	case <-p.ctx.Done():
-		return p.ctx.Err()
-	}
+	return async.Result(p.ctx, done)
 }
 
 // tryLoad waits until the partition may be loaded, and loads it.
 func (r *Runtime[M, A]) tryLoad(p *Partition[M, A]) error {
-	select {
-	case r.loads <- struct{}{}:
-		defer func() { <-r.loads }()
-	case <-p.ctx.Done():
-		return p.ctx.Err()
+	if err := async.Acquire(p.ctx, r.loadSlots); err != nil {
+		return err
 	}
+	defer func() { <-r.loadSlots }()
 	began := time.Now()
 	if _, err := r.partitionCount(p.ctx); err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,8 +62,8 @@ type Runtime[M StateMachine[A], A any] struct {
 	logger         *slog.Logger
 	limit          limit
 	appendFailures loglimit.Limit // log lines about batches that were not written
-	loads          loads
-	loaded         atomic.Uint64 // how many loads have succeeded
+	loadSlots      chan struct{}  // limits the concurrent loads, so that one processor stays free
+	loaded         atomic.Uint64  // how many loads have succeeded
 	background     sync.WaitGroup
 	effects        sync.Pool // of *Effects[A], for steps that follow a write
 	stop           context.CancelFunc
@@ -82,7 +83,7 @@ func New[M StateMachine[A], A any](cfg Config[M, A]) *Runtime[M, A] {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	r := &Runtime[M, A]{cfg: cfg, logger: cfg.Logger, epochs: map[int32]int32{}, loads: newLoads()}
+	r := &Runtime[M, A]{cfg: cfg, logger: cfg.Logger, epochs: map[int32]int32{}, loadSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1))}
 	r.limit = limit{max: cfg.Max, property: cfg.MaxBytesSetting, keys: cfg.Keys, logger: cfg.Logger}
 	r.led.Store(&map[int32]*Partition[M, A]{})
 	return r

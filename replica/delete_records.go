@@ -100,9 +100,7 @@ func (p *Partition) AwaitLowWatermark(ctx context.Context, target int64) (int64,
 		if low := p.tracker.lowWatermark(r); low >= target {
 			return low, nil
 		}
-		select {
-		case <-moved:
-		case <-ctx.Done():
+		if async.Wait(ctx, moved) != nil {
 			return -1, fmt.Errorf("%v: some replicas have not deleted the records below %d yet: %w", p.tp, target, kerr.RequestTimedOut)
 		}
 	}

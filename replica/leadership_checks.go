@@ -64,13 +64,8 @@ func (q *leadershipChecks) confirm(ctx context.Context, tp protocol.TopicPartiti
 		results = append(results, result)
 	}
 	for _, result := range results {
-		select {
-		case err := <-result:
-			if err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := async.Result(ctx, result); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -83,12 +83,17 @@ type namedTraffic struct {
 	*traffic
 }
 
+// snapshot returns the traffic of each topic, and the sums of topics that have left.
+func (t *topics) snapshot() (all map[string]*traffic, gone [counts]int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.all), t.gone
+}
+
 // list returns the traffic of each topic in the order of the names, and the sums of topics that have
 // left.
 func (t *topics) list() ([]namedTraffic, [counts]int64) {
-	t.mu.Lock()
-	all, gone := maps.Clone(t.all), t.gone
-	t.mu.Unlock()
+	all, gone := t.snapshot()
 	list := make([]namedTraffic, 0, len(all))
 	for name, of := range all {
 		list = append(list, namedTraffic{name, metrics.NewLabels("topic", name), of})
@@ -182,23 +187,13 @@ func (p *Partition) CountConverted(records int) {
 // Activity calls yield for each topic with partitions here that clients have used, with the bytes that they
 // have sent to it and fetched from it. It returns the number of records that clients have sent to all topics.
 func (r *Replicas) Activity(yield func(topic string, in, out int64)) (records int64) {
-	type activity struct {
-		topic   string
-		in, out int64
-	}
-	var used []activity
-	t := &r.shared.topics
-	t.mu.Lock()
-	records = t.gone[messagesIn]
-	for name, of := range t.all {
-		records += of.of[messagesIn].Value()
-		if in, out := of.of[bytesIn].Value(), of.of[bytesOut].Value(); in > 0 || out > 0 {
-			used = append(used, activity{name, in, out})
+	all, gone := r.shared.topics.snapshot()
+	records = gone[messagesIn]
+	for name, t := range all {
+		records += t.of[messagesIn].Value()
+		if in, out := t.of[bytesIn].Value(), t.of[bytesOut].Value(); in > 0 || out > 0 {
+			yield(name, in, out)
 		}
-	}
-	t.mu.Unlock()
-	for _, a := range used {
-		yield(a.topic, a.in, a.out)
 	}
 	return records
 }

@@ -56,9 +56,7 @@ func (s *addSender) add(ctx context.Context, broker int32, id string, producerID
 	if !s.batcher.Add(broker, a) {
 		return errNotAvailable
 	}
-	select {
-	case <-a.done:
-	case <-ctx.Done():
+	if async.Wait(ctx, a.done) != nil {
 		s.batcher.Remove(broker, func(other *pendingAdd) bool { return other == a }) // unless it was sent already
 		return kerr.NetworkException
 	}

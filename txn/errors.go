@@ -2,6 +2,7 @@ package txn
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -25,12 +26,7 @@ var refusals = []error{
 
 // maybeWritten reports whether the records of a failed append may be in the log.
 func maybeWritten(err error) bool {
-	for _, refusal := range refusals {
-		if errors.Is(err, refusal) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
 }
 
 // appendError translates an error of the log for a client, as Kafka does.

@@ -56,18 +56,19 @@ func (c *Coordinator) InitProducerID(q InitRequest, respond func(InitResult)) {
 // version 2), ConcurrentTransactions, CoordinatorNotAvailable, CoordinatorLoadInProgress,
 // NotCoordinator, UnknownServerError.
 func (c *Coordinator) AddPartitions(id string, producerID int64, epoch int16, partitions []protocol.TopicPartition, respond func(error)) {
-	c.add(&request{op: opAdd, id: id, producerID: producerID, epoch: epoch, partitions: sorted(partitions), respond: onlyError(respond)})
+	c.submit(&request{op: opAdd, id: id, producerID: producerID, epoch: epoch, partitions: sorted(partitions), respond: onlyError(respond)})
 }
 
 // AddPartitionsForBroker is AddPartitions for a version 2 transaction, in a request from the leader of
 // the partitions. Other transactions share that request, so it waits only briefly.
 func (c *Coordinator) AddPartitionsForBroker(id string, producerID int64, epoch int16, partitions []protocol.TopicPartition, respond func(error)) {
-	c.add(&request{
+	c.submit(&request{
 		op: opAdd, id: id, producerID: producerID, epoch: epoch, partitions: sorted(partitions), version2: true, batched: true, respond: onlyError(respond),
 	})
 }
 
-func (c *Coordinator) add(r *request) {
+// submit checks the names in a request, and dispatches it.
+func (c *Coordinator) submit(r *request) {
 	tooLong := func(tp protocol.TopicPartition) bool { return len(tp.Topic) > protocol.MaxTopicNameLength }
 	err := checkID(r.id)
 	if err == nil && slices.ContainsFunc(r.partitions, tooLong) {
@@ -101,24 +102,14 @@ func (c *Coordinator) Verify(id string, producerID int64, epoch int16, partition
 // End handles an EndTxn request before version 5. It responds when the decision is in the log,
 // before the markers are written. Errors are those of AddPartitions, and kerr.InvalidTxnState.
 func (c *Coordinator) End(id string, producerID int64, epoch int16, commit bool, respond func(error)) {
-	r := &request{op: opEnd, id: id, producerID: producerID, epoch: epoch, commit: commit, respond: onlyError(respond)}
-	if err := checkID(id); err != nil {
-		r.refuse(err)
-		return
-	}
-	c.dispatch(r)
+	c.submit(&request{op: opEnd, id: id, producerID: producerID, epoch: epoch, commit: commit, respond: onlyError(respond)})
 }
 
 // EndVersion2 is End since version 5. The result has the producer id and epoch of the next
 // transaction. Errors are also those of Config.NextProducerID. A request that is repeated gets its
 // response when the markers are written.
 func (c *Coordinator) EndVersion2(id string, producerID int64, epoch int16, commit bool, respond func(InitResult)) {
-	r := &request{op: opEnd, id: id, producerID: producerID, epoch: epoch, commit: commit, version2: true, newProducerID: NoProducerID, respond: respond}
-	if err := checkID(id); err != nil {
-		r.refuse(err)
-		return
-	}
-	c.dispatch(r)
+	c.submit(&request{op: opEnd, id: id, producerID: producerID, epoch: epoch, commit: commit, version2: true, newProducerID: NoProducerID, respond: respond})
 }
 
 func onlyError(respond func(error)) func(InitResult) { return func(r InitResult) { respond(r.Err) } }

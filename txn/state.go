@@ -1,6 +1,9 @@
 package txn
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // State is the state of a transactional id. The numbers are those in the log.
 type State int8
@@ -28,12 +31,8 @@ func (s State) String() string {
 
 // ParseState returns the state with this name.
 func ParseState(name string) (State, bool) {
-	for s, n := range stateNames {
-		if n == name {
-			return State(s), true
-		}
-	}
-	return 0, false
+	i := slices.Index(stateNames[:], name)
+	return State(max(i, 0)), i >= 0
 }
 
 // stored reports whether the state can be in the log.

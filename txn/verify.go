@@ -109,7 +109,7 @@ func (v *Verifier) add(ctx context.Context, id string, producerID int64, epoch i
 		partitions[i].Err = nil
 	}
 	result := make(chan error, 1)
-	v.local.add(&request{
+	v.local.submit(&request{
 		op: opAdd, id: id, producerID: producerID, epoch: epoch, partitions: sorted(list), version2: true, respond: func(r InitResult) { result <- r.Err },
 	})
 	select {

@@ -157,15 +157,6 @@ func (c *conn) fail(cause error) {
 	}
 }
 
-func (c *conn) isDead() bool {
-	select {
-	case <-c.dead:
-		return true
-	default:
-		return false
-	}
-}
-
 // decode parses a response frame (without its size) to a request.
 func decode(frame []byte, f inFlightCall) (kmsg.Response, error) {
 	id, body, err := protocol.ParseResponseHeader(frame, protocol.APIKey(f.req.Key()), f.req.GetVersion())

@@ -124,7 +124,7 @@ func (l *link) clientID() string {
 // before the next one.
 func (l *link) connect(ctx context.Context, e cluster.Endpoint) error {
 	if l.conn != nil {
-		if !l.conn.isDead() && l.conn.endpoint == e {
+		if !async.IsClosed(l.conn.dead) && l.conn.endpoint == e {
 			return nil
 		}
 		l.conn.fail(errors.New("the broker moved to another address"))

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,25 +41,18 @@ func New(cfg Config, view *cluster.View) (*Pool, error) {
 	if view == nil {
 		return nil, errors.New("peer: a view is required")
 	}
-	setDefault(&cfg.ClientID, strconv.Itoa(int(cfg.BrokerID)))
-	setDefault(&cfg.RequestTimeout, 30*time.Second)
-	setDefault(&cfg.DialTimeout, 10*time.Second)
-	setDefault(&cfg.MinBackoff, 50*time.Millisecond)
-	setDefault(&cfg.MaxBackoff, time.Second)
-	setDefault(&cfg.MaxInFlight, 5)
-	setDefault(&cfg.MaxQueued, 1024)
-	setDefault(&cfg.MaxResponse, 100<<20)
+	cfg.ClientID = cmp.Or(cfg.ClientID, strconv.Itoa(int(cfg.BrokerID)))
+	cfg.RequestTimeout = cmp.Or(cfg.RequestTimeout, 30*time.Second)
+	cfg.DialTimeout = cmp.Or(cfg.DialTimeout, 10*time.Second)
+	cfg.MinBackoff = cmp.Or(cfg.MinBackoff, 50*time.Millisecond)
+	cfg.MaxBackoff = cmp.Or(cfg.MaxBackoff, time.Second)
+	cfg.MaxInFlight = cmp.Or(cfg.MaxInFlight, 5)
+	cfg.MaxQueued = cmp.Or(cfg.MaxQueued, 1024)
+	cfg.MaxResponse = cmp.Or(cfg.MaxResponse, 100<<20)
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	return &Pool{cfg: cfg, view: view, links: map[linkKey]*link{}}, nil
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 // Start makes the pool ready to send. The context limits only the start.
@@ -81,17 +75,10 @@ func (p *Pool) Stop(ctx context.Context) error {
 	}
 	p.cancel()
 	p.mu.Unlock()
-	ended := make(chan struct{})
-	go func() {
-		p.wg.Wait()
-		close(ended)
-	}()
-	select {
-	case <-ended:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("stopping peer connections: %w", ctx.Err())
+	if err := async.WaitGroup(ctx, &p.wg); err != nil {
+		return fmt.Errorf("stopping peer connections: %w", err)
 	}
+	return nil
 }
 
 // Send sends a request and waits for the response. It sets the request's version. Kafka

@@ -45,3 +45,9 @@ func stateName(s DeliveryState) string {
 	}
 	return names[s]
 }
+
+// KeyOfRecord returns the share-partition in the key of a record of __share_group_state.
+func KeyOfRecord(key []byte) (Key, error) {
+	_, k, err := parseKey(key)
+	return k, err
+}
