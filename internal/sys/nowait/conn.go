@@ -51,7 +51,9 @@ func (c *Conn) read(p []byte, full bool) (int, error) {
 		return 0, nil
 	}
 	t := &c.in
-	t.left, t.full, t.err = p, full, nil
+	t.left = p
+	t.full = full
+	t.err = nil
 	err := c.raw.Read(t.try)
 	n := len(p) - len(t.left)
 	t.left = nil

@@ -218,7 +218,9 @@ func (n *Network) cross(ctx context.Context, p *Process, w way, rnd *rand.Rand) 
 	for {
 		n.mu.Lock()
 		l := n.link(w.from, w.to)
-		open, dead, changed := !l.cut && !n.machine(w.to).off, p.dead, n.changed
+		open := !l.cut && !n.machine(w.to).off
+		dead := p.dead
+		changed := n.changed
 		if delay < 0 {
 			delay = l.delay(rnd)
 		}

@@ -23,7 +23,8 @@ func Lines(t testing.TB, file string) [][]string {
 		}
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
 		for i := range fields[1:] {
-			if fields[i+1], err = strconv.Unquote(fields[i+1]); err != nil {
+			fields[i+1], err = strconv.Unquote(fields[i+1])
+			if err != nil {
 				t.Fatalf("%s: %v", file, err)
 			}
 		}
