@@ -99,7 +99,6 @@ func (p *parts) routes() ([]server.Route, error) {
 		ClientQuotas:     &dynconfig.ClientQuotas{ZooKeeper: p.zk.Configs, Resolve: configs.Resolve},
 		GroupConfigs:     p.configs.Groups(),
 		GroupLimits:      p.configs.Groups().Limits,
-		GroupSettings:    p.configs.Groups().Watcher.Settings,
 		CatchUp:          p.configs.Watcher().CatchUp,
 		EndOffsets:       p.lags().FetchEnds,
 		Tokens:           p.tokens,

@@ -8,23 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/txn"
 )
 
 // addOffsetsToTxn adds the partition of __consumer_offsets that has a group's offsets to a
 // transaction.
-type addOffsetsToTxn struct {
-	txns   *txn.Coordinator
-	groups *group.Coordinator
-	find   *findCoordinator
-	codes  codes
-}
-
-func (h *addOffsetsToTxn) handle(ctx context.Context, r *server.Request, req *kmsg.AddOffsetsToTxnRequest) (*kmsg.AddOffsetsToTxnResponse, error) {
-	failed, err := h.add(ctx, r, req)
+func (h *txnHandlers) addOffsetsToTxn(ctx context.Context, r *server.Request, req *kmsg.AddOffsetsToTxnRequest) (*kmsg.AddOffsetsToTxnResponse, error) {
+	failed, err := h.addOffsets(ctx, r, req)
 	if err != nil {
 		return nil, err
 	}
@@ -33,7 +24,7 @@ func (h *addOffsetsToTxn) handle(ctx context.Context, r *server.Request, req *km
 	return resp, nil
 }
 
-func (h *addOffsetsToTxn) add(ctx context.Context, r *server.Request, req *kmsg.AddOffsetsToTxnRequest) (failed, err error) {
+func (h *txnHandlers) addOffsets(ctx context.Context, r *server.Request, req *kmsg.AddOffsetsToTxnRequest) (failed, err error) {
 	if !r.Authorize(acl.Write, acl.TransactionalID, req.TransactionalID).Allows(0) {
 		return kerr.TransactionalIDAuthorizationFailed, nil
 	}

@@ -9,25 +9,18 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/txn"
 )
 
-// addPartitionsToTxn adds partitions to transactions. Producers send one transaction. Since version
-// 4 brokers can send several (KIP-890). For version 1 transactions they only verify that the
-// partitions are in the transaction, and for version 2 they add them.
-type addPartitionsToTxn struct {
-	txns  *txn.Coordinator
-	view  *cluster.View
-	codes codes
-}
-
 // firstBatched is the first version with several transactions.
 const firstBatched = 4
 
-func (h *addPartitionsToTxn) handle(ctx context.Context, r *server.Request, req *kmsg.AddPartitionsToTxnRequest) (*kmsg.AddPartitionsToTxnResponse, error) {
+// addPartitionsToTxn adds partitions to transactions. Producers send one transaction. Since version
+// 4 brokers can send several (KIP-890). For version 1 transactions they only verify that the
+// partitions are in the transaction, and for version 2 they add them.
+func (h *txnHandlers) addPartitionsToTxn(ctx context.Context, r *server.Request, req *kmsg.AddPartitionsToTxnRequest) (*kmsg.AddPartitionsToTxnResponse, error) {
 	version := r.Header.Version
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if version >= firstBatched {
@@ -36,14 +29,14 @@ func (h *addPartitionsToTxn) handle(ctx context.Context, r *server.Request, req 
 			return resp, nil
 		}
 		var err error
-		resp.Transactions, err = h.transactions(ctx, r, req.Transactions)
+		resp.Transactions, err = h.addToTransactions(ctx, r, req.Transactions)
 		return resp, err
 	}
 	one := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
 	for i := range req.Topics {
 		one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(req.Topics[i]))
 	}
-	results, err := h.transactions(ctx, r, []kmsg.AddPartitionsToTxnRequestTransaction{one})
+	results, err := h.addToTransactions(ctx, r, []kmsg.AddPartitionsToTxnRequestTransaction{one})
 	if err != nil {
 		return nil, err
 	}
@@ -58,8 +51,8 @@ func (h *addPartitionsToTxn) handle(ctx context.Context, r *server.Request, req 
 	return resp, nil
 }
 
-// transactions handles the transactions of a request. All of them wait for the log at the same time.
-func (h *addPartitionsToTxn) transactions(ctx context.Context, r *server.Request, list []kmsg.AddPartitionsToTxnRequestTransaction) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
+// addToTransactions handles the transactions of a request. All of them wait for the log at the same time.
+func (h *txnHandlers) addToTransactions(ctx context.Context, r *server.Request, list []kmsg.AddPartitionsToTxnRequestTransaction) ([]kmsg.AddPartitionsToTxnResponseTransaction, error) {
 	type added struct {
 		transaction int
 		err         error
@@ -70,7 +63,7 @@ func (h *addPartitionsToTxn) transactions(ctx context.Context, r *server.Request
 	for i := range list {
 		t := &list[i]
 		var valid bool
-		switch asked[i], valid = h.check(r, t); {
+		switch asked[i], valid = h.checkPartitions(r, t); {
 		case !valid:
 		case t.VerifyOnly:
 			setErrors(asked[i], nil)
@@ -86,7 +79,7 @@ func (h *addPartitionsToTxn) transactions(ctx context.Context, r *server.Request
 		_, err := awaitError(ctx, r, func(respond func(error)) {
 			var done atomic.Int32
 			for _, i := range adding {
-				h.add(r.Header.Version, &list[i], asked[i], func(err error) {
+				h.addPartitions(r.Header.Version, &list[i], asked[i], func(err error) {
 					if results <- (added{i, err}); int(done.Add(1)) == len(adding) {
 						respond(nil)
 					}
@@ -103,17 +96,17 @@ func (h *addPartitionsToTxn) transactions(ctx context.Context, r *server.Request
 	}
 	out := make([]kmsg.AddPartitionsToTxnResponseTransaction, len(list))
 	for i := range list {
-		out[i] = h.response(r.Header.Version, &list[i], asked[i])
+		out[i] = h.addResults(r.Header.Version, &list[i], asked[i])
 	}
 	return out, nil
 }
 
-// check returns the partitions of a transaction. If one is not allowed or does not exist, it has that
+// checkPartitions returns the partitions of a transaction. If one is not allowed or does not exist, it has that
 // error, the others have OPERATION_NOT_ATTEMPTED, and valid is false.
-func (h *addPartitionsToTxn) check(r *server.Request, t *kmsg.AddPartitionsToTxnRequestTransaction) (asked []txn.Verified, valid bool) {
+func (h *txnHandlers) checkPartitions(r *server.Request, t *kmsg.AddPartitionsToTxnRequestTransaction) (asked []txn.Verified, valid bool) {
 	view := h.view.Snapshot()
 	valid = true
-	mayWrite, refusal := h.authorize(r, r.Header.Version, t)
+	mayWrite, refusal := h.authorizeAdd(r, r.Header.Version, t)
 	for i := range t.Topics {
 		topic := &t.Topics[i]
 		for _, n := range topic.Partitions {
@@ -131,8 +124,8 @@ func (h *addPartitionsToTxn) check(r *server.Request, t *kmsg.AddPartitionsToTxn
 	return asked, valid && refusal == nil
 }
 
-// add passes existing partitions to the coordinator.
-func (h *addPartitionsToTxn) add(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction, asked []txn.Verified, respond func(error)) {
+// addPartitions passes existing partitions to the coordinator.
+func (h *txnHandlers) addPartitions(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction, asked []txn.Verified, respond func(error)) {
 	partitions := make([]protocol.TopicPartition, len(asked))
 	for i := range asked {
 		partitions[i] = asked[i].TopicPartition
@@ -150,7 +143,7 @@ func setErrors(asked []txn.Verified, err error) {
 	}
 }
 
-func (h *addPartitionsToTxn) response(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction, asked []txn.Verified) kmsg.AddPartitionsToTxnResponseTransaction {
+func (h *txnHandlers) addResults(version int16, t *kmsg.AddPartitionsToTxnRequestTransaction, asked []txn.Verified) kmsg.AddPartitionsToTxnResponseTransaction {
 	out := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: t.TransactionalID}
 	for i := range t.Topics {
 		topic := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topics[i].Topic}
@@ -165,10 +158,10 @@ func (h *addPartitionsToTxn) response(version int16, t *kmsg.AddPartitionsToTxnR
 	return out
 }
 
-// authorize decides to which topics of the transaction the producer may write. refusal is the error
+// authorizeAdd decides to which topics of the transaction the producer may write. refusal is the error
 // for all partitions. Internal topics are not added by producers. The rights of brokers have been
 // checked already.
-func (h *addPartitionsToTxn) authorize(r *server.Request, version int16, t *kmsg.AddPartitionsToTxnRequestTransaction) (mayWrite []bool, refusal error) {
+func (h *txnHandlers) authorizeAdd(r *server.Request, version int16, t *kmsg.AddPartitionsToTxnRequestTransaction) (mayWrite []bool, refusal error) {
 	mayWrite = make([]bool, len(t.Topics))
 	if version >= firstBatched {
 		for i := range mayWrite {

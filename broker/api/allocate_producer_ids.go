@@ -11,12 +11,7 @@ import (
 
 // allocateProducerIDs gives brokers blocks of producer ids (KIP-730). Only the controller
 // serves this request.
-type allocateProducerIDs struct {
-	controller Controller
-	codes      codes
-}
-
-func (h *allocateProducerIDs) handle(ctx context.Context, r *server.Request, req *kmsg.AllocateProducerIDsRequest) (*kmsg.AllocateProducerIDsResponse, error) {
+func (h *controllerHandlers) allocateProducerIDs(ctx context.Context, r *server.Request, req *kmsg.AllocateProducerIDsRequest) (*kmsg.AllocateProducerIDsResponse, error) {
 	resp := kmsg.NewPtrAllocateProducerIDsResponse()
 	if err := clusterError(r, acl.ClusterAction); err != nil {
 		resp.ErrorCode = h.codes.of(err)

@@ -13,13 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-type alterClientQuotas struct {
-	quotas  ClientQuotas
-	catchUp func(context.Context)
-	codes   codes
-}
-
-func (h *alterClientQuotas) handle(ctx context.Context, r *server.Request, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
+func (h *configHandlers) alterClientQuotas(ctx context.Context, r *server.Request, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
 	allowed := r.AuthorizeCluster(acl.AlterConfigs)
 	for i := range req.Entries {
@@ -29,7 +23,7 @@ func (h *alterClientQuotas) handle(ctx context.Context, r *server.Request, req *
 			out.Entity = append(out.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: e.Type, Name: e.Name})
 		}
 		if allowed {
-			out.ErrorCode, out.ErrorMessage = h.codes.withMessage(h.alter(ctx, q, req.ValidateOnly))
+			out.ErrorCode, out.ErrorMessage = h.codes.withMessage(h.alterQuotas(ctx, q, req.ValidateOnly))
 		} else {
 			out.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 			out.ErrorMessage = stringPtr(errorText(out.ErrorCode))
@@ -42,7 +36,7 @@ func (h *alterClientQuotas) handle(ctx context.Context, r *server.Request, req *
 	return resp, nil
 }
 
-func (h *alterClientQuotas) alter(ctx context.Context, q *kmsg.AlterClientQuotasRequestEntry, validateOnly bool) error {
+func (h *configHandlers) alterQuotas(ctx context.Context, q *kmsg.AlterClientQuotasRequestEntry, validateOnly bool) error {
 	var parts []zkmeta.EntityPart
 	for _, e := range q.Entity {
 		kind, known := quotaEntityTypes[e.Type]

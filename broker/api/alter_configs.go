@@ -11,12 +11,7 @@ import (
 
 // alterConfigs replaces the whole configuration of a resource. KIP-339 replaced it by
 // incrementalAlterConfigs.
-type alterConfigs struct {
-	configChanger
-	codes codes
-}
-
-func (h *alterConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResponse, error) {
+func (h *configHandlers) alterConfigs(ctx context.Context, r *server.Request, req *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResponse, error) {
 	changes := make([]resourceChange, len(req.Resources))
 	for i, q := range req.Resources {
 		changes[i] = resourceChange{kind: q.ResourceType, name: q.ResourceName, replaces: true}

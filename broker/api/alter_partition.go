@@ -8,24 +8,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/controller"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// alterPartition changes in-sync replicas. Leaders ask the controller for it (KIP-497).
-type alterPartition struct {
-	controller Controller
-	view       *cluster.View
-	codes      codes
-}
-
-// elements returns how many elements a request may have: enough to name every replica in the
+// alterPartitionElements returns how many elements a request may have: enough to name every replica in the
 // cluster once. Leaders put all their changes into one request, and one that leads ten thousand
 // partitions may have to change each when another broker fails. The size of the request is no
 // sufficient limit, because frames of brokers may have 100 MiB.
-func (h *alterPartition) elements(body int) int {
+func (h *controllerHandlers) alterPartitionElements(body int) int {
 	if body <= maxElements { // each element takes at least a byte
 		return maxElements
 	}
@@ -39,7 +31,8 @@ func (h *alterPartition) elements(body int) int {
 	return n
 }
 
-func (h *alterPartition) handle(ctx context.Context, r *server.Request, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
+// alterPartition changes in-sync replicas. Leaders ask the controller for it (KIP-497).
+func (h *controllerHandlers) alterPartition(ctx context.Context, r *server.Request, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
 	resp := kmsg.NewPtrAlterPartitionResponse()
 	err := clusterError(r, acl.ClusterAction)
 	var results []controller.ISRResult
@@ -55,7 +48,7 @@ func (h *alterPartition) handle(ctx context.Context, r *server.Request, req *kms
 		out := kmsg.NewAlterPartitionResponseTopic()
 		out.Topic, out.TopidID = in.Topic, in.TopicID
 		for j := range in.Partitions {
-			out.Partitions = append(out.Partitions, h.partitionResponse(r.Header.Version, in.Partitions[j].Partition, &results[0]))
+			out.Partitions = append(out.Partitions, h.isrResult(r.Header.Version, in.Partitions[j].Partition, &results[0]))
 			results = results[1:]
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -86,7 +79,7 @@ func isrChanges(req *kmsg.AlterPartitionRequest) []controller.ISRChange {
 	return changes
 }
 
-func (h *alterPartition) partitionResponse(version int16, partition int32, result *controller.ISRResult) kmsg.AlterPartitionResponseTopicPartition {
+func (h *controllerHandlers) isrResult(version int16, partition int32, result *controller.ISRResult) kmsg.AlterPartitionResponseTopicPartition {
 	out := kmsg.NewAlterPartitionResponseTopicPartition()
 	out.Partition = partition
 	switch {

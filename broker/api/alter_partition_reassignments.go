@@ -13,12 +13,7 @@ import (
 
 // alterPartitionReassignments moves partitions to other brokers, or cancels moves. Only the
 // controller serves this request.
-type alterPartitionReassignments struct {
-	controller Controller
-	codes      codes
-}
-
-func (h *alterPartitionReassignments) handle(ctx context.Context, r *server.Request, req *kmsg.AlterPartitionAssignmentsRequest) (*kmsg.AlterPartitionAssignmentsResponse, error) {
+func (h *controllerHandlers) alterPartitionReassignments(ctx context.Context, r *server.Request, req *kmsg.AlterPartitionAssignmentsRequest) (*kmsg.AlterPartitionAssignmentsResponse, error) {
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.ErrorMessage = stringPtr("") // as from Kafka
 	if err := clusterError(r, acl.Alter); err != nil {

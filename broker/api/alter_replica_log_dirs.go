@@ -10,19 +10,9 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// dirMover is *replica.Replicas.
-type dirMover interface {
-	MoveToDir(tp protocol.TopicPartition, dir string) error
-}
-
 // alterReplicaLogDirs moves partitions of this broker to other log directories (KIP-113). The
 // response says whether the moves have begun.
-type alterReplicaLogDirs struct {
-	replicas dirMover
-	codes    codes
-}
-
-func (h *alterReplicaLogDirs) handle(_ context.Context, r *server.Request, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error) {
+func (h *replicaHandlers) alterReplicaLogDirs(_ context.Context, r *server.Request, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error) {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
 	refusal := clusterError(r, acl.Alter)
 	targets := map[protocol.TopicPartition]string{} // as in Kafka, the last directory counts

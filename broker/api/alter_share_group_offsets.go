@@ -15,13 +15,7 @@ import (
 
 // alterShareGroupOffsets sets the start offsets of a share group without members. The delivery states
 // of those partitions are forgotten.
-type alterShareGroupOffsets struct {
-	groups *group.Shares
-	view   *cluster.View
-	codes  codes
-}
-
-func (h *alterShareGroupOffsets) handle(ctx context.Context, r *server.Request, req *kmsg.AlterShareGroupOffsetsRequest) (*kmsg.AlterShareGroupOffsetsResponse, error) {
+func (h *shareGroupHandlers) alterShareGroupOffsets(ctx context.Context, r *server.Request, req *kmsg.AlterShareGroupOffsetsRequest) (*kmsg.AlterShareGroupOffsetsResponse, error) {
 	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
 	if !r.Authorize(acl.Read, acl.Group, req.GroupID).Allows(0) {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(kerr.GroupAuthorizationFailed)

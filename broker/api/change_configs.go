@@ -7,10 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
-	"github.com/gracchus-mq/gracchus/group"
-	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -25,21 +22,9 @@ type resourceChange struct {
 	replaces bool // the whole configuration, by AlterConfigs
 }
 
-// configChanger changes configurations of topics, of groups and of this broker.
-type configChanger struct {
-	brokerID int32
-	view     *cluster.View
-	topics   Topics
-	brokers  BrokerConfigs
-	groups   GroupConfigs
-	shares   *group.Shares
-	catchUp  func(context.Context)
-	levels   *loglevel.Levels
-}
-
 // change calls make for each valid change. It returns one error or nil for each change, in their order.
 // When it returns, this broker has applied the changes, unless validateOnly is set.
-func (h *configChanger) change(ctx context.Context, r *server.Request, changes []resourceChange, validateOnly bool, make func(*resourceChange) error) []error {
+func (h *configHandlers) change(ctx context.Context, r *server.Request, changes []resourceChange, validateOnly bool, make func(*resourceChange) error) []error {
 	errs := checkChanges(changes)
 	targets := newTargetRights(ctx, r, h.view, h.topics)
 	written := false // a change was written to ZooKeeper; levels of loggers are not
@@ -111,7 +96,7 @@ func checkOps(ops []topics.ConfigOp) error {
 }
 
 // checkResource checks whether this broker can change configurations of the resource.
-func (h *configChanger) checkResource(c *resourceChange) error {
+func (h *configHandlers) checkResource(c *resourceChange) error {
 	switch c.kind {
 	case kmsg.ConfigResourceTypeTopic:
 		if c.name == "" {

@@ -47,9 +47,9 @@ func TestCodes(t *testing.T) {
 
 // Older versions get an error code that they know.
 func TestOffsetNotAvailableBeforeVersion5(t *testing.T) {
-	h := listOffsets{}
+	h := replicaHandlers{}
 	for version, want := range map[int16]int16{4: kerr.LeaderNotAvailable.Code, 5: kerr.OffsetNotAvailable.Code} {
-		if got := h.code(version, fmt.Errorf("t-0: %w", kerr.OffsetNotAvailable)); got != want {
+		if got := h.listOffsetsCode(version, fmt.Errorf("t-0: %w", kerr.OffsetNotAvailable)); got != want {
 			t.Errorf("v%d: %d, want %d", version, got, want)
 		}
 	}

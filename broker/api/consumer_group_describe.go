@@ -16,12 +16,7 @@ import (
 
 // consumerGroupDescribe describes groups with the consumer protocol. Clients ask DescribeGroups about a
 // group that it does not find.
-type consumerGroupDescribe struct {
-	groups *group.Coordinator
-	codes  codes
-}
-
-func (h *consumerGroupDescribe) handle(_ context.Context, r *server.Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
+func (h *groupHandlers) consumerGroupDescribe(_ context.Context, r *server.Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	seen := make(map[string]bool, len(req.Groups))
 	size := 0

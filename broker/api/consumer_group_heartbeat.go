@@ -13,12 +13,7 @@ import (
 
 // consumerGroupHeartbeat is the only request of a member with the consumer protocol (KIP-848). With it the
 // member joins, leaves, says what it owns, and learns its assignment.
-type consumerGroupHeartbeat struct {
-	groups *group.Coordinator
-	codes  codes
-}
-
-func (h *consumerGroupHeartbeat) handle(ctx context.Context, r *server.Request, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+func (h *groupHandlers) consumerGroupHeartbeat(ctx context.Context, r *server.Request, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
 	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
 	switch {
 	case !h.groups.ServesConsumerGroups():

@@ -14,12 +14,7 @@ import (
 
 // controlledShutdown moves the leaderships of a broker that is about to stop. Only the controller
 // serves this request.
-type controlledShutdown struct {
-	controller Controller
-	codes      codes
-}
-
-func (h *controlledShutdown) handle(ctx context.Context, r *server.Request, req *kmsg.ControlledShutdownRequest) (*kmsg.ControlledShutdownResponse, error) {
+func (h *controllerHandlers) controlledShutdown(ctx context.Context, r *server.Request, req *kmsg.ControlledShutdownRequest) (*kmsg.ControlledShutdownResponse, error) {
 	resp := kmsg.NewPtrControlledShutdownResponse()
 	if err := clusterError(r, acl.ClusterAction); err != nil {
 		resp.ErrorCode = h.codes.of(err)

@@ -14,12 +14,7 @@ import (
 )
 
 // createACLs creates ACLs. Every broker serves this request.
-type createACLs struct {
-	acls  ACLs // nil without an authorizer
-	codes codes
-}
-
-func (h *createACLs) handle(ctx context.Context, r *server.Request, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
+func (h *securityHandlers) createACLs(ctx context.Context, r *server.Request, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
 	resp := kmsg.NewPtrCreateACLsResponse()
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
 	refusal := aclRefusal(r, h.acls)

@@ -12,13 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type createPartitions struct {
-	controller Controller
-	topics     Topics
-	codes      codes
-}
-
-func (h *createPartitions) handle(ctx context.Context, r *server.Request, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
+func (h *topicHandlers) createPartitions(ctx context.Context, r *server.Request, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
 	resp := kmsg.NewPtrCreatePartitionsResponse()
 	_, active := h.controller.Active()
 	times := make(map[string]int, len(req.Topics))

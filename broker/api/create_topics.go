@@ -9,7 +9,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -27,14 +26,7 @@ const (
 const maxDescribedTopics = 10_000
 
 // createTopics creates topics. Only the controller does, as Kafka's clients expect.
-type createTopics struct {
-	controller Controller
-	topics     Topics
-	settings   *config.Settings
-	codes      codes
-}
-
-func (h *createTopics) handle(ctx context.Context, r *server.Request, req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResponse, error) {
+func (h *topicHandlers) createTopics(ctx context.Context, r *server.Request, req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResponse, error) {
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(req.Topics))
 	_, active := h.controller.Active()
@@ -107,18 +99,18 @@ func (h *createTopics) handle(ctx context.Context, r *server.Request, req *kmsg.
 		}
 		if results[i].Err == nil && described < 0 {
 			out := &resp.Topics[places[i]]
-			h.fill(out, &results[i], nil)
+			h.fillCreated(out, &results[i], nil)
 			out.ConfigErrorCode = kerr.PolicyViolation.Code
 			continue
 		}
 		if len(results[i].Configs) > 0 {
-			h.fill(&resp.Topics[places[i]], &results[i], h.configs(results[i].Configs))
+			h.fillCreated(&resp.Topics[places[i]], &results[i], h.createdConfigs(results[i].Configs))
 			continue
 		}
 		if plain == nil && results[i].Err == nil {
-			plain = h.configs(nil)
+			plain = h.createdConfigs(nil)
 		}
-		h.fill(&resp.Topics[places[i]], &results[i], plain)
+		h.fillCreated(&resp.Topics[places[i]], &results[i], plain)
 	}
 	return resp, nil
 }
@@ -145,7 +137,7 @@ func createRequest(t *kmsg.CreateTopicsRequestTopic, rights topics.RelayRights) 
 	return c
 }
 
-func (h *createTopics) fill(out *kmsg.CreateTopicsResponseTopic, res *topics.CreateResult, configs []kmsg.CreateTopicsResponseTopicConfig) {
+func (h *topicHandlers) fillCreated(out *kmsg.CreateTopicsResponseTopic, res *topics.CreateResult, configs []kmsg.CreateTopicsResponseTopicConfig) {
 	out.TopicID = res.ID // also set if only the wait for the topic has timed out
 	if res.Err != nil {
 		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(res.Err)
@@ -157,8 +149,8 @@ func (h *createTopics) fill(out *kmsg.CreateTopicsResponseTopic, res *topics.Cre
 	out.Configs = configs
 }
 
-// configs returns the topic's configuration. own are the values that the topic has itself.
-func (h *createTopics) configs(own map[string]string) (out []kmsg.CreateTopicsResponseTopicConfig) {
+// createdConfigs returns the topic's configuration. own are the values that the topic has itself.
+func (h *topicHandlers) createdConfigs(own map[string]string) (out []kmsg.CreateTopicsResponseTopicConfig) {
 	for _, e := range h.settings.DescribeTopic(own) {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.ReadOnly, c.Source, c.IsSensitive = e.Name, e.ReadOnly, int8(e.Source), e.Sensitive

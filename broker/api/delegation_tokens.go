@@ -28,12 +28,7 @@ func mayUseTokens(r *server.Request) bool {
 }
 
 // createDelegationToken makes a token with which others authenticate as its owner.
-type createDelegationToken struct {
-	tokens *tokens.Manager
-	codes  codes
-}
-
-func (h *createDelegationToken) handle(ctx context.Context, r *server.Request, req *kmsg.CreateDelegationTokenRequest) (*kmsg.CreateDelegationTokenResponse, error) {
+func (h *securityHandlers) createDelegationToken(ctx context.Context, r *server.Request, req *kmsg.CreateDelegationTokenRequest) (*kmsg.CreateDelegationTokenResponse, error) {
 	owner := r.Principal
 	if req.OwnerPrincipalName != nil && *req.OwnerPrincipalName != "" {
 		owner = security.Principal{Name: *req.OwnerPrincipalName}
@@ -41,7 +36,7 @@ func (h *createDelegationToken) handle(ctx context.Context, r *server.Request, r
 			owner.Type = *req.OwnerPrincipalType
 		}
 	}
-	t, err := h.create(ctx, r, owner, req)
+	t, err := h.createToken(ctx, r, owner, req)
 	resp := kmsg.NewPtrCreateDelegationTokenResponse()
 	resp.PrincipalType, resp.PrincipalName = owner.Type, owner.Name
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = r.Principal.Type, r.Principal.Name
@@ -54,7 +49,7 @@ func (h *createDelegationToken) handle(ctx context.Context, r *server.Request, r
 	return resp, nil
 }
 
-func (h *createDelegationToken) create(ctx context.Context, r *server.Request, owner security.Principal, req *kmsg.CreateDelegationTokenRequest) (tokens.Token, error) {
+func (h *securityHandlers) createToken(ctx context.Context, r *server.Request, owner security.Principal, req *kmsg.CreateDelegationTokenRequest) (tokens.Token, error) {
 	if !mayUseTokens(r) {
 		return tokens.Token{}, kerr.DelegationTokenRequestNotAllowed
 	}
@@ -72,12 +67,7 @@ func (h *createDelegationToken) create(ctx context.Context, r *server.Request, o
 }
 
 // renewDelegationToken lets a token expire later.
-type renewDelegationToken struct {
-	tokens *tokens.Manager
-	codes  codes
-}
-
-func (h *renewDelegationToken) handle(ctx context.Context, r *server.Request, req *kmsg.RenewDelegationTokenRequest) (*kmsg.RenewDelegationTokenResponse, error) {
+func (h *securityHandlers) renewDelegationToken(ctx context.Context, r *server.Request, req *kmsg.RenewDelegationTokenRequest) (*kmsg.RenewDelegationTokenResponse, error) {
 	resp := kmsg.NewPtrRenewDelegationTokenResponse()
 	expires, err := int64(-1), error(kerr.DelegationTokenRequestNotAllowed)
 	if mayUseTokens(r) {
@@ -88,12 +78,7 @@ func (h *renewDelegationToken) handle(ctx context.Context, r *server.Request, re
 }
 
 // expireDelegationToken lets a token expire earlier, or deletes it.
-type expireDelegationToken struct {
-	tokens *tokens.Manager
-	codes  codes
-}
-
-func (h *expireDelegationToken) handle(ctx context.Context, r *server.Request, req *kmsg.ExpireDelegationTokenRequest) (*kmsg.ExpireDelegationTokenResponse, error) {
+func (h *securityHandlers) expireDelegationToken(ctx context.Context, r *server.Request, req *kmsg.ExpireDelegationTokenRequest) (*kmsg.ExpireDelegationTokenResponse, error) {
 	resp := kmsg.NewPtrExpireDelegationTokenResponse()
 	expires, err := int64(-1), error(kerr.DelegationTokenRequestNotAllowed)
 	if mayUseTokens(r) {
@@ -104,16 +89,11 @@ func (h *expireDelegationToken) handle(ctx context.Context, r *server.Request, r
 }
 
 // describeDelegationToken returns tokens with their secrets, to those who may use them.
-type describeDelegationToken struct {
-	tokens *tokens.Manager
-	codes  codes
-}
-
-func (h *describeDelegationToken) handle(_ context.Context, r *server.Request, req *kmsg.DescribeDelegationTokenRequest) (*kmsg.DescribeDelegationTokenResponse, error) {
+func (h *securityHandlers) describeDelegationToken(_ context.Context, r *server.Request, req *kmsg.DescribeDelegationTokenRequest) (*kmsg.DescribeDelegationTokenResponse, error) {
 	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
 	found, err := []tokens.Token(nil), error(kerr.DelegationTokenRequestNotAllowed)
 	if mayUseTokens(r) {
-		found, err = h.tokens.Tokens(func(t tokens.Token) bool { return isRequested(req, t) && h.visible(r, t) })
+		found, err = h.tokens.Tokens(func(t tokens.Token) bool { return isRequested(req, t) && h.maySeeToken(r, t) })
 	}
 	resp.ErrorCode = h.codes.of(err)
 	for _, t := range found {
@@ -137,6 +117,6 @@ func isRequested(req *kmsg.DescribeDelegationTokenRequest, t tokens.Token) bool 
 	})
 }
 
-func (h *describeDelegationToken) visible(r *server.Request, t tokens.Token) bool {
+func (h *securityHandlers) maySeeToken(r *server.Request, t tokens.Token) bool {
 	return t.Concerns(r.Principal) || r.Allows(acl.Describe, acl.DelegationToken, t.ID) || r.Allows(acl.DescribeTokens, acl.User, t.Owner.String())
 }

@@ -11,12 +11,7 @@ import (
 
 // deleteACLs deletes the ACLs that filters match, and returns them. Every broker serves
 // this request.
-type deleteACLs struct {
-	acls  ACLs // nil without an authorizer
-	codes codes
-}
-
-func (h *deleteACLs) handle(ctx context.Context, r *server.Request, req *kmsg.DeleteACLsRequest) (*kmsg.DeleteACLsResponse, error) {
+func (h *securityHandlers) deleteACLs(ctx context.Context, r *server.Request, req *kmsg.DeleteACLsRequest) (*kmsg.DeleteACLsResponse, error) {
 	filters := make([]acl.Filter, len(req.Filters))
 	for i := range req.Filters {
 		q := &req.Filters[i]
@@ -45,7 +40,7 @@ func (h *deleteACLs) handle(ctx context.Context, r *server.Request, req *kmsg.De
 	return resp, nil
 }
 
-func (h *deleteACLs) matchingACL(b *acl.Binding, err error) kmsg.DeleteACLsResponseResultMatchingACL {
+func (h *securityHandlers) matchingACL(b *acl.Binding, err error) kmsg.DeleteACLsResponseResultMatchingACL {
 	out := kmsg.NewDeleteACLsResponseResultMatchingACL()
 	out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err)
 	out.ResourceType, out.ResourceName, out.ResourcePatternType = kmsg.ACLResourceType(b.Type), b.Name, kmsg.ACLResourcePatternType(b.Kind)

@@ -12,13 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type deleteGroups struct {
-	groups *group.Coordinator
-	shares *group.Shares
-	codes  codes
-}
-
-func (h *deleteGroups) handle(ctx context.Context, r *server.Request, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
+func (h *groupHandlers) deleteGroups(ctx context.Context, r *server.Request, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	seen := make(map[string]bool, len(req.Groups))
 	allowed := r.Authorize(acl.Delete, acl.Group, req.Groups...)
@@ -40,7 +34,7 @@ func (h *deleteGroups) handle(ctx context.Context, r *server.Request, req *kmsg.
 }
 
 // deleteShareGroup waits until the share coordinators have deleted the group's states.
-func (h *deleteGroups) deleteShareGroup(ctx context.Context, r *server.Request, name string) error {
+func (h *groupHandlers) deleteShareGroup(ctx context.Context, r *server.Request, name string) error {
 	ctx, cancel := untilDraining(ctx, r)
 	defer cancel()
 	r.Pause()

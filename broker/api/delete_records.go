@@ -13,11 +13,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type deleteRecords struct {
-	replicas *replica.Replicas
-	codes    codes
-}
-
 // deletedRecords is a partition whose log start offset has moved, or the error.
 type deletedRecords struct {
 	partition   *replica.Partition
@@ -25,7 +20,7 @@ type deletedRecords struct {
 	err         error
 }
 
-func (h *deleteRecords) handle(ctx context.Context, r *server.Request, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
+func (h *replicaHandlers) deleteRecords(ctx context.Context, r *server.Request, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
 	// Delete from all partitions first. Then one write saves all log start offsets, and one wait
 	// covers all other replicas.
 	var deleted []deletedRecords
@@ -36,10 +31,10 @@ func (h *deleteRecords) handle(ctx context.Context, r *server.Request, req *kmsg
 				deleted = append(deleted, deletedRecords{err: kerr.TopicAuthorizationFailed})
 				continue
 			}
-			deleted = append(deleted, h.delete(protocol.TopicPartition{Topic: t.Topic, Partition: q.Partition}, q.Offset))
+			deleted = append(deleted, h.deleteBefore(protocol.TopicPartition{Topic: t.Topic, Partition: q.Partition}, q.Offset))
 		}
 	}
-	h.save(deleted)
+	h.saveLogStarts(deleted)
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 0))*time.Millisecond)
 	defer cancel()
 	resp := kmsg.NewPtrDeleteRecordsResponse()
@@ -65,15 +60,15 @@ func (h *deleteRecords) handle(ctx context.Context, r *server.Request, req *kmsg
 	return resp, nil
 }
 
-func (h *deleteRecords) delete(tp protocol.TopicPartition, offset int64) (d deletedRecords) {
+func (h *replicaHandlers) deleteBefore(tp protocol.TopicPartition, offset int64) (d deletedRecords) {
 	if d.partition, d.err = h.replicas.ByName(tp); d.err == nil {
 		d.target, d.low, d.err = d.partition.DeleteRecords(offset)
 	}
 	return d
 }
 
-// save saves the new log start offsets, so that they survive a crash.
-func (h *deleteRecords) save(deleted []deletedRecords) {
+// saveLogStarts saves the new log start offsets, so that they survive a crash.
+func (h *replicaHandlers) saveLogStarts(deleted []deletedRecords) {
 	var partitions []protocol.TopicPartition
 	var moved []*deletedRecords
 	for i := range deleted {

@@ -7,20 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // deleteShareGroupOffsets deletes what a share group without members has stored about topics.
-type deleteShareGroupOffsets struct {
-	groups *group.Shares
-	view   *cluster.View
-	codes  codes
-}
-
-func (h *deleteShareGroupOffsets) handle(ctx context.Context, r *server.Request, req *kmsg.DeleteShareGroupOffsetsRequest) (*kmsg.DeleteShareGroupOffsetsResponse, error) {
+func (h *shareGroupHandlers) deleteShareGroupOffsets(ctx context.Context, r *server.Request, req *kmsg.DeleteShareGroupOffsetsRequest) (*kmsg.DeleteShareGroupOffsetsResponse, error) {
 	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
 	if !r.Authorize(acl.Delete, acl.Group, req.GroupID).Allows(0) {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(kerr.GroupAuthorizationFailed)

@@ -9,20 +9,10 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
-	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type deleteTopics struct {
-	controller Controller
-	topics     Topics
-	settings   *config.Settings
-	view       *cluster.View
-	from       *fromController
-	codes      codes
-}
-
-func (h *deleteTopics) handle(ctx context.Context, r *server.Request, req *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResponse, error) {
+func (h *topicHandlers) deleteTopics(ctx context.Context, r *server.Request, req *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResponse, error) {
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	for _, name := range req.TopicNames { // before version 6
 		resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: stringPtr(name)})
@@ -30,7 +20,7 @@ func (h *deleteTopics) handle(ctx context.Context, r *server.Request, req *kmsg.
 	for _, t := range req.Topics { // since version 6
 		resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: t.Topic, TopicID: t.TopicID})
 	}
-	if code := h.refusal(r.Header.Version, resp.Topics); code != 0 {
+	if code := h.deleteRefusal(r.Header.Version, resp.Topics); code != 0 {
 		for i := range resp.Topics {
 			resp.Topics[i].ErrorCode = code
 		}
@@ -79,8 +69,8 @@ func (h *deleteTopics) handle(ctx context.Context, r *server.Request, req *kmsg.
 	return resp, nil
 }
 
-// refusal returns the error code if the whole request is refused, else 0.
-func (h *deleteTopics) refusal(version int16, list []kmsg.DeleteTopicsResponseTopic) int16 {
+// deleteRefusal returns the error code if the whole request is refused, else 0.
+func (h *topicHandlers) deleteRefusal(version int16, list []kmsg.DeleteTopicsResponseTopic) int16 {
 	if _, active := h.controller.Active(); !active {
 		return kerr.NotController.Code
 	}

@@ -12,11 +12,7 @@ import (
 )
 
 // describeACLs returns the ACLs that a filter matches.
-type describeACLs struct {
-	acls ACLs // nil without an authorizer
-}
-
-func (h *describeACLs) handle(_ context.Context, r *server.Request, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
+func (h *securityHandlers) describeACLs(_ context.Context, r *server.Request, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
 	filter, err := aclFilter(req.ResourceType, req.ResourcePatternType, req.ResourceName, req.Principal, req.Host, req.Operation, req.PermissionType)
 	if err != nil {
 		return nil, err

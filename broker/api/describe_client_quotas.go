@@ -18,12 +18,7 @@ var quotaEntityTypes = map[string]zkmeta.EntityType{
 	"user": zkmeta.UserEntities, "client-id": zkmeta.ClientEntities, "ip": zkmeta.IPEntities,
 }
 
-type describeClientQuotas struct {
-	quotas ClientQuotas
-	codes  codes
-}
-
-func (h *describeClientQuotas) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeClientQuotasRequest) (*kmsg.DescribeClientQuotasResponse, error) {
+func (h *configHandlers) describeClientQuotas(ctx context.Context, r *server.Request, req *kmsg.DescribeClientQuotasRequest) (*kmsg.DescribeClientQuotasResponse, error) {
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	if !r.AuthorizeCluster(acl.DescribeConfigs) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code

@@ -8,19 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 )
 
 // brokersEndpoint is the endpoint type of brokers. The other type is for KRaft controllers
 // (KIP-919).
 const brokersEndpoint = 1
 
-type describeCluster struct {
-	clusterID string
-	view      *cluster.View
-}
-
-func (h *describeCluster) handle(_ context.Context, r *server.Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
+func (h *metadata) describeCluster(_ context.Context, r *server.Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.EndpointType = brokersEndpoint
 	resp.ControllerID = -1

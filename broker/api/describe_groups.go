@@ -11,11 +11,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type describeGroups struct {
-	groups *group.Coordinator
-	codes  codes
-}
-
 // maxRepeatedGroupBytes is how many bytes a response may have before repeated groups are refused.
 // Kafka describes a group as often as the request names it, which can make gigabytes of one
 // request.
@@ -24,7 +19,7 @@ const maxRepeatedGroupBytes = 1 << 20
 // firstGroupNotFound is the first version with an error for a group that does not exist or is not classic.
 const firstGroupNotFound = 6
 
-func (h *describeGroups) handle(_ context.Context, r *server.Request, req *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
+func (h *groupHandlers) describeGroups(_ context.Context, r *server.Request, req *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, 0, len(req.Groups))
 	seen := make(map[string]bool, len(req.Groups))

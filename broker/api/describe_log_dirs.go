@@ -11,15 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage"
 )
 
-// logDirs is *storage.Store.
-type logDirs interface{ Dirs() []storage.DirInfo }
-
-type describeLogDirs struct {
-	dirs  logDirs
-	codes codes
-}
-
-func (h *describeLogDirs) handle(_ context.Context, r *server.Request, req *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLogDirsResponse, error) {
+func (h *replicaHandlers) describeLogDirs(_ context.Context, r *server.Request, req *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLogDirsResponse, error) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	if err := clusterError(r, acl.Describe); err != nil {
 		resp.ErrorCode = h.codes.of(err) // since version 3; before, there are only no directories
@@ -35,7 +27,7 @@ func (h *describeLogDirs) handle(_ context.Context, r *server.Request, req *kmsg
 		}
 		wanted = func(tp protocol.TopicPartition) bool { return named[tp] }
 	}
-	dirs := h.dirs.Dirs()
+	dirs := h.store.Dirs()
 	ends := currentEnds(dirs)
 	for _, d := range dirs {
 		out := kmsg.NewDescribeLogDirsResponseDir()

@@ -9,21 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/storage/producerstate"
 )
 
 // describeProducers returns the producer state of partitions.
-type describeProducers struct {
-	view     *cluster.View
-	replicas *replica.Replicas
-	codes    codes
-}
-
-func (h *describeProducers) handle(_ context.Context, r *server.Request, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
+func (h *txnHandlers) describeProducers(_ context.Context, r *server.Request, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	view := h.view.Snapshot()
 	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.DescribeProducersRequestTopic) string { return t.Topic })
@@ -56,7 +48,7 @@ func (h *describeProducers) handle(_ context.Context, r *server.Request, req *km
 }
 
 // producers returns the producers of a partition that this broker hosts, as leader or follower.
-func (h *describeProducers) producers(tp protocol.TopicPartition) ([]producerstate.Producer, error) {
+func (h *txnHandlers) producers(tp protocol.TopicPartition) ([]producerstate.Producer, error) {
 	part, err := h.replicas.ByName(tp)
 	if err != nil {
 		return nil, err

@@ -24,21 +24,13 @@ const (
 	maxRepeatedPartitions = 10_000
 )
 
-// describeShareGroupOffsets returns the start offsets and the lag of share groups.
-type describeShareGroupOffsets struct {
-	groups *group.Shares
-	view   *cluster.View
-	// endOffsets sets the high watermarks that it finds. nil finds none.
-	endOffsets func(context.Context, map[protocol.TopicPartition]int64)
-	codes      codes
-}
-
 type (
 	describedShareTopic     = kmsg.DescribeShareGroupOffsetsResponseGroupTopic
 	describedSharePartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 )
 
-func (h *describeShareGroupOffsets) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeShareGroupOffsetsRequest) (*kmsg.DescribeShareGroupOffsetsResponse, error) {
+// describeShareGroupOffsets returns the start offsets and the lag of share groups.
+func (h *shareGroupHandlers) describeShareGroupOffsets(ctx context.Context, r *server.Request, req *kmsg.DescribeShareGroupOffsetsRequest) (*kmsg.DescribeShareGroupOffsetsResponse, error) {
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	seen, partitions := map[string]bool{}, 0
 	allowed := authorizeAll(r, acl.Describe, acl.Group, req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
@@ -63,7 +55,7 @@ func (h *describeShareGroupOffsets) handle(ctx context.Context, r *server.Reques
 		case seen[g.GroupID] && partitions > maxRepeatedPartitions:
 			err = invalidRequest("Group %s is named too often", g.GroupID)
 		default:
-			out.Topics, err = h.describe(ctx, r, g, &partitions)
+			out.Topics, err = h.describeOffsets(ctx, r, g, &partitions)
 		}
 		seen[g.GroupID] = true
 		out.ErrorCode, out.ErrorMessage = h.codes.withDescription(err)
@@ -80,8 +72,8 @@ func checkNamedPartitions(view *cluster.Snapshot, named int) error {
 	return nil
 }
 
-// describe returns the topics of one group. It adds the number of the group's partitions to count.
-func (h *describeShareGroupOffsets) describe(ctx context.Context, r *server.Request, g *kmsg.DescribeShareGroupOffsetsRequestGroup, count *int) ([]describedShareTopic, error) {
+// describeOffsets returns the topics of one group. It adds the number of the group's partitions to count.
+func (h *shareGroupHandlers) describeOffsets(ctx context.Context, r *server.Request, g *kmsg.DescribeShareGroupOffsetsRequestGroup, count *int) ([]describedShareTopic, error) {
 	initialized, err := h.groups.Partitions(g.GroupID)
 	if err != nil {
 		return nil, err
@@ -111,7 +103,7 @@ func (h *describeShareGroupOffsets) describe(ctx context.Context, r *server.Requ
 	if err != nil {
 		return nil, err
 	}
-	ends := h.ends(ctx, asked, summaries)
+	ends := h.highWatermarks(ctx, asked, summaries)
 	for i, s := range summaries {
 		out := results[i]
 		if out.ErrorCode, out.ErrorMessage = h.codes.withDescription(s.Err); s.Err != nil {
@@ -142,7 +134,7 @@ func allShareTopics(r *server.Request, partitions []group.ShareOffset) (topics [
 }
 
 // namedTopics lists the partitions of a request. Topics that the sender may not see get no id.
-func (h *describeShareGroupOffsets) namedTopics(r *server.Request, named []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) []describedShareTopic {
+func (h *shareGroupHandlers) namedTopics(r *server.Request, named []kmsg.DescribeShareGroupOffsetsRequestGroupTopic) []describedShareTopic {
 	allowed := authorizeAll(r, acl.Describe, acl.Topic, named, func(t *kmsg.DescribeShareGroupOffsetsRequestGroupTopic) string { return t.Topic })
 	view, topics := h.view.Snapshot(), make([]describedShareTopic, len(named))
 	for i, t := range named {
@@ -162,9 +154,9 @@ func (h *describeShareGroupOffsets) namedTopics(r *server.Request, named []kmsg.
 	return topics
 }
 
-// ends returns the high watermarks of the partitions that have a start offset, −1 for those that are
+// highWatermarks returns the high watermarks of the partitions that have a start offset, −1 for those that are
 // not known.
-func (h *describeShareGroupOffsets) ends(ctx context.Context, partitions []group.ShareOffset, summaries []group.ShareSummary) map[protocol.TopicPartition]int64 {
+func (h *shareGroupHandlers) highWatermarks(ctx context.Context, partitions []group.ShareOffset, summaries []group.ShareSummary) map[protocol.TopicPartition]int64 {
 	ends := map[protocol.TopicPartition]int64{}
 	for i, p := range partitions {
 		if summaries[i].Err == nil && summaries[i].StartOffset != state.NoOffset {

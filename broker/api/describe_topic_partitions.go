@@ -16,13 +16,6 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// describeTopicPartitions is Metadata for topics in pages (KIP-966). A page has topics in name order, and
-// a cursor says where the next one begins. The request creates no topics.
-type describeTopicPartitions struct {
-	view          *cluster.View
-	maxPartitions int32 // of a page: max.request.partition.size.limit
-}
-
 // maxPagePartitions returns max.request.partition.size.limit.
 func maxPagePartitions(s *config.Settings) int32 {
 	all := s.DescribeBroker()
@@ -31,7 +24,9 @@ func maxPagePartitions(s *config.Settings) int32 {
 	return int32(n)
 }
 
-func (h *describeTopicPartitions) handle(_ context.Context, r *server.Request, req *kmsg.DescribeTopicPartitionsRequest) (*kmsg.DescribeTopicPartitionsResponse, error) {
+// describeTopicPartitions is Metadata for topics in pages (KIP-966). A page has topics in name order, and
+// a cursor says where the next one begins. The request creates no topics.
+func (h *metadata) describeTopicPartitions(_ context.Context, r *server.Request, req *kmsg.DescribeTopicPartitionsRequest) (*kmsg.DescribeTopicPartitionsResponse, error) {
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	var cursor kmsg.DescribeTopicPartitionsRequestCursor
 	if req.Cursor != nil {

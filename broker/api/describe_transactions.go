@@ -8,16 +8,10 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/security/acl"
-	"github.com/gracchus-mq/gracchus/txn"
 )
 
 // describeTransactions describes transactional ids that this broker coordinates.
-type describeTransactions struct {
-	txns  *txn.Coordinator
-	codes codes
-}
-
-func (h *describeTransactions) handle(_ context.Context, r *server.Request, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
+func (h *txnHandlers) describeTransactions(_ context.Context, r *server.Request, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	allowed := r.Authorize(acl.Describe, acl.TransactionalID, req.TransactionalIDs...)
 	for i, id := range req.TransactionalIDs {
@@ -27,7 +21,7 @@ func (h *describeTransactions) handle(_ context.Context, r *server.Request, req 
 			resp.TransactionStates = append(resp.TransactionStates, out)
 			continue
 		}
-		out := h.describe(id)
+		out := h.describeTransaction(id)
 		visible := authorizeAll(r, acl.Describe, acl.Topic, out.Topics, func(t *kmsg.DescribeTransactionsResponseTransactionStateTopic) string { return t.Topic })
 		out.Topics = allowedOf(out.Topics, visible)
 		resp.TransactionStates = append(resp.TransactionStates, out)
@@ -35,7 +29,7 @@ func (h *describeTransactions) handle(_ context.Context, r *server.Request, req 
 	return resp, nil
 }
 
-func (h *describeTransactions) describe(id string) kmsg.DescribeTransactionsResponseTransactionState {
+func (h *txnHandlers) describeTransaction(id string) kmsg.DescribeTransactionsResponseTransactionState {
 	out := kmsg.NewDescribeTransactionsResponseTransactionState()
 	out.TransactionalID = id
 	d, err := h.txns.Describe(id)

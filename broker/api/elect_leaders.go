@@ -15,21 +15,15 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// electLeaders elects leaders. Only the controller serves this request. It responds when this broker
-// knows the new leaders.
-type electLeaders struct {
-	controller Controller
-	view       *cluster.View
-	codes      codes
-}
-
 // The types of elections (KIP-460). Before version 1 there was only the first.
 const (
 	preferredElection = 0
 	uncleanElection   = 1
 )
 
-func (h *electLeaders) handle(ctx context.Context, r *server.Request, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
+// electLeaders elects leaders. Only the controller serves this request. It responds when this broker
+// knows the new leaders.
+func (h *controllerHandlers) electLeaders(ctx context.Context, r *server.Request, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
 	resp := kmsg.NewPtrElectLeadersResponse()
 	if err := clusterError(r, acl.Alter); err != nil {
 		refuseElections(resp, req, h.codes.of(err))
@@ -51,7 +45,7 @@ func (h *electLeaders) handle(ctx context.Context, r *server.Request, req *kmsg.
 			results[i].Err = err
 		}
 	}
-	h.await(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond, tps, results)
+	h.awaitElected(ctx, time.Duration(req.TimeoutMillis)*time.Millisecond, tps, results)
 	places := map[string]int{}
 	for i, tp := range tps {
 		if req.Topics == nil && errors.Is(results[i].Err, kerr.ElectionNotNeeded) {
@@ -123,8 +117,8 @@ func allPartitions(s *cluster.Snapshot) []protocol.TopicPartition {
 	return tps
 }
 
-// await waits until this broker knows all new leaders. The others get a time-out error.
-func (h *electLeaders) await(ctx context.Context, timeout time.Duration, tps []protocol.TopicPartition, results []controller.ElectionResult) {
+// awaitElected waits until this broker knows all new leaders. The others get a time-out error.
+func (h *controllerHandlers) awaitElected(ctx context.Context, timeout time.Duration, tps []protocol.TopicPartition, results []controller.ElectionResult) {
 	waiting := map[protocol.TopicPartition]*controller.ElectionResult{}
 	for i := range results {
 		if results[i].Err == nil {

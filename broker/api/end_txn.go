@@ -15,13 +15,7 @@ import (
 
 // endTxn commits or aborts transactions. It responds when the coordinator has stored the decision. The
 // markers are written to the partitions afterwards.
-type endTxn struct {
-	txns     *txn.Coordinator
-	features func() feature.Finalized
-	codes    codes
-}
-
-func (h *endTxn) handle(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
+func (h *txnHandlers) endTxn(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
 	if !r.Authorize(acl.Write, acl.TransactionalID, req.TransactionalID).Allows(0) {
 		resp := kmsg.NewPtrEndTxnResponse()
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
@@ -45,7 +39,7 @@ func (h *endTxn) handle(ctx context.Context, r *server.Request, req *kmsg.EndTxn
 //
 // While the cluster has a broker without version 2, the response waits for the markers. Such a broker
 // would take a batch of the next transaction as a part of the one that is still open there.
-func (h *endTxn) endVersion2(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
+func (h *txnHandlers) endVersion2(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
 	stopped := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: kerr.NotCoordinator}
 	end := func(respond func(txn.InitResult)) {
 		h.txns.EndVersion2(req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit, respond)

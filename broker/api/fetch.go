@@ -30,11 +30,6 @@ type fetchRecords struct {
 	codes      codes
 }
 
-func newFetchRecords(d *Deps, sessions *fetch.Manager, codes codes) *fetchRecords {
-	return &fetchRecords{view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions,
-		conversion: newConversionSlots(), codes: codes}
-}
-
 func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	var q fetchRequest
 	if err := q.decode(r.Header.Version, r.Body); err != nil {

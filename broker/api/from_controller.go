@@ -6,11 +6,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// fromController checks the requests of controllers: LeaderAndIsr, UpdateMetadata and StopReplica.
+// fromController handles the requests of controllers: LeaderAndIsr, UpdateMetadata and StopReplica.
 // They are handled one at a time, in the order in which they were sent. Requests for an earlier
 // registration of this broker are refused here, and requests of earlier controllers in package
 // replica.
@@ -19,7 +22,13 @@ import (
 // earlier connection, is refused, because the controller has sent its content again, or the content is
 // outdated. Only the connection shows this: the list of live brokers in UpdateMetadata has no version.
 type fromController struct {
-	brokerEpoch func() int64
+	brokerEpoch  func() int64
+	view         *cluster.View
+	replicas     *replica.Replicas
+	coordinators *coordinators.Set
+	codes        codes
+
+	roleRefusals, stopRefusals refusalLog
 
 	mu     sync.Mutex // held while a request is handled
 	epoch  int32      // of the latest controller
@@ -29,28 +38,28 @@ type fromController struct {
 
 // waitIdle waits until the current request, if any, has taken full effect. The cluster view shows
 // some changes before the coordinators know them.
-func (f *fromController) waitIdle() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (h *fromController) waitIdle() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 }
 
 // admit checks the sender's right, the broker epoch and the connection of a request. A broker epoch of
 // −1 is not checked. An epoch above the current one is valid: this broker has registered again, and will
 // soon know it. The caller holds mu.
-func (f *fromController) admit(r *server.Request, controllerEpoch int32, brokerEpoch int64) error {
+func (h *fromController) admit(r *server.Request, controllerEpoch int32, brokerEpoch int64) error {
 	if err := clusterError(r, acl.ClusterAction); err != nil {
 		return err
 	}
-	if current := f.brokerEpoch(); brokerEpoch != -1 && brokerEpoch < current {
+	if current := h.brokerEpoch(); brokerEpoch != -1 && brokerEpoch < current {
 		return fmt.Errorf("request for broker epoch %d, the current one is %d: %w", brokerEpoch, current, kerr.StaleBrokerEpoch)
 	}
 	client, connection := r.Header.ClientID, r.Connection()
 	switch {
-	case controllerEpoch < f.epoch: // package replica refuses it
+	case controllerEpoch < h.epoch: // package replica refuses it
 		return nil
-	case controllerEpoch == f.epoch && client == f.client && connection < f.newest:
+	case controllerEpoch == h.epoch && client == h.client && connection < h.newest:
 		return fmt.Errorf("request of controller epoch %d arrived late, on a connection that the controller has replaced: %w", controllerEpoch, kerr.StaleControllerEpoch)
 	}
-	f.epoch, f.client, f.newest = controllerEpoch, client, connection
+	h.epoch, h.client, h.newest = controllerEpoch, client, connection
 	return nil
 }

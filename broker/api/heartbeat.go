@@ -11,12 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type heartbeat struct {
-	groups *group.Coordinator
-	codes  codes
-}
-
-func (h *heartbeat) handle(_ context.Context, r *server.Request, req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
+func (h *groupHandlers) heartbeat(_ context.Context, r *server.Request, req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
 	resp := kmsg.NewPtrHeartbeatResponse()
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code

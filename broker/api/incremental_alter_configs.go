@@ -11,12 +11,7 @@ import (
 
 // incrementalAlterConfigs sets, deletes, appends to and subtracts from single configurations
 // (KIP-339).
-type incrementalAlterConfigs struct {
-	configChanger
-	codes codes
-}
-
-func (h *incrementalAlterConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
+func (h *configHandlers) incrementalAlterConfigs(ctx context.Context, r *server.Request, req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
 	changes := make([]resourceChange, len(req.Resources))
 	for i, q := range req.Resources {
 		changes[i] = resourceChange{kind: q.ResourceType, name: q.ResourceName}

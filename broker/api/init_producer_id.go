@@ -13,21 +13,7 @@ import (
 
 // initProducerID gives producers their ids and epochs. The transaction coordinator does so for
 // producers with a transactional id.
-type initProducerID struct {
-	ids   ProducerIDs
-	txns  *txn.Coordinator
-	codes codes
-	slots chan struct{} // one element for each request that waits for the controller
-}
-
-// newInitProducerID returns the handler. The handler itself limits the requests that wait for the
-// controller. With MaxConcurrent, the route would also count requests that wait for the end of a
-// transaction.
-func newInitProducerID(ids ProducerIDs, txns *txn.Coordinator, codes codes, slots int) *initProducerID {
-	return &initProducerID{ids: ids, txns: txns, codes: codes, slots: make(chan struct{}, slots)}
-}
-
-func (h *initProducerID) handle(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
+func (h *txnHandlers) initProducerID(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
 	result := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: refuseProducer(r, req.TransactionalID)}
 	var err error
 	switch {
@@ -35,9 +21,9 @@ func (h *initProducerID) handle(ctx context.Context, r *server.Request, req *kms
 	case (req.ProducerID == txn.NoProducerID) != (req.ProducerEpoch == txn.NoEpoch): // before version 3, requests have neither
 		result.Err = kerr.InvalidRequest
 	case req.TransactionalID == nil:
-		result, err = h.idempotent(ctx)
+		result, err = h.initIdempotent(ctx)
 	default:
-		result, err = h.transactional(ctx, r, req)
+		result, err = h.initTransactional(ctx, r, req)
 	}
 	if err != nil {
 		return nil, err
@@ -62,12 +48,12 @@ func refuseProducer(r *server.Request, transactionalID *string) error {
 	return nil
 }
 
-// idempotent returns a new id for a producer without transactions. A producer that sends its old id
+// initIdempotent returns a new id for a producer without transactions. A producer that sends its old id
 // (KIP-360) gets a new one, too: its sequence numbers start again, and there is nothing to fence.
-func (h *initProducerID) idempotent(ctx context.Context) (txn.InitResult, error) {
+func (h *txnHandlers) initIdempotent(ctx context.Context) (txn.InitResult, error) {
 	select {
-	case h.slots <- struct{}{}:
-		defer func() { <-h.slots }()
+	case h.idSlots <- struct{}{}:
+		defer func() { <-h.idSlots }()
 	case <-ctx.Done():
 		return txn.InitResult{}, ctx.Err()
 	}
@@ -78,7 +64,7 @@ func (h *initProducerID) idempotent(ctx context.Context) (txn.InitResult, error)
 	return txn.InitResult{ProducerID: id}, nil
 }
 
-func (h *initProducerID) transactional(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest) (txn.InitResult, error) {
+func (h *txnHandlers) initTransactional(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest) (txn.InitResult, error) {
 	q := txn.InitRequest{ID: *req.TransactionalID, TimeoutMS: req.TransactionTimeoutMillis, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch}
 	stopped := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: kerr.NotCoordinator}
 	return await(ctx, r, stopped, func(respond func(txn.InitResult)) { h.txns.InitProducerID(q, respond) })

@@ -12,12 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type joinGroup struct {
-	groups *group.Coordinator
-	codes  codes
-}
-
-func (h *joinGroup) handle(ctx context.Context, r *server.Request, req *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, error) {
+func (h *groupHandlers) joinGroup(ctx context.Context, r *server.Request, req *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, error) {
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
 		resp := kmsg.NewPtrJoinGroupResponse()
 		resp.ErrorCode, resp.Generation = kerr.GroupAuthorizationFailed.Code, group.NoGeneration

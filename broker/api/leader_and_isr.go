@@ -14,19 +14,12 @@ import (
 const recoveringLeader = 1
 
 // leaderAndISR makes this broker the leader or a follower of partitions.
-type leaderAndISR struct {
-	from     *fromController
-	replicas *replica.Replicas
-	codes    codes
-	refusals refusalLog
-}
-
-func (h *leaderAndISR) handle(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest) (*kmsg.LeaderAndISRResponse, error) {
+func (h *fromController) leaderAndISR(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest) (*kmsg.LeaderAndISRResponse, error) {
 	changes := roleChanges(r.Header.Version, req)
 	resp := kmsg.NewPtrLeaderAndISRResponse()
-	errs, err := h.apply(ctx, r, req, changes)
+	errs, err := h.applyRoles(ctx, r, req, changes)
 	resp.ErrorCode = h.codes.of(err)
-	h.refusals.logErrors("LeaderAndIsr", func(i int) protocol.TopicPartition { return changes[i].Partition }, errs)
+	h.roleRefusals.logErrors("LeaderAndIsr", func(i int) protocol.TopicPartition { return changes[i].Partition }, errs)
 	for i := range changes {
 		code := resp.ErrorCode
 		if err == nil {
@@ -37,14 +30,14 @@ func (h *leaderAndISR) handle(ctx context.Context, r *server.Request, req *kmsg.
 	return resp, nil
 }
 
-func (h *leaderAndISR) apply(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, changes []replica.RoleChange) ([]error, error) {
+func (h *fromController) applyRoles(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, changes []replica.RoleChange) ([]error, error) {
 	brokerEpoch := int64(-1)
 	if r.Header.Version >= 2 {
 		brokerEpoch = req.BrokerEpoch
 	}
-	h.from.mu.Lock()
-	defer h.from.mu.Unlock()
-	if err := h.from.admit(r, req.ControllerEpoch, brokerEpoch); err != nil {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err := h.admit(r, req.ControllerEpoch, brokerEpoch); err != nil {
 		return nil, err
 	}
 	return h.replicas.Roles.Apply(ctx, req.ControllerEpoch, changes)

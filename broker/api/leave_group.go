@@ -11,12 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type leaveGroup struct {
-	groups *group.Coordinator
-	codes  codes
-}
-
-func (h *leaveGroup) handle(_ context.Context, r *server.Request, req *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupResponse, error) {
+func (h *groupHandlers) leaveGroup(_ context.Context, r *server.Request, req *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupResponse, error) {
 	resp := kmsg.NewPtrLeaveGroupResponse()
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code

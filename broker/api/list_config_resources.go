@@ -9,17 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
-
-// listConfigResources lists the resources that DescribeConfigs can describe (KIP-1142). Version 0 lists only
-// subscriptions to the metrics of clients, which Gracchus does not have.
-type listConfigResources struct {
-	view   *cluster.View
-	groups GroupConfigs
-	codes  codes
-}
 
 // configResourceTypes are the types that a request can name, in the order of the response.
 var configResourceTypes = []kmsg.ConfigResourceType{
@@ -27,18 +18,20 @@ var configResourceTypes = []kmsg.ConfigResourceType{
 	kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeTopic,
 }
 
-func (h *listConfigResources) handle(ctx context.Context, r *server.Request, req *kmsg.ListConfigResourcesRequest) (*kmsg.ListConfigResourcesResponse, error) {
+// listConfigResources lists the resources that DescribeConfigs can describe (KIP-1142). Version 0 lists only
+// subscriptions to the metrics of clients, which Gracchus does not have.
+func (h *configHandlers) listConfigResources(ctx context.Context, r *server.Request, req *kmsg.ListConfigResourcesRequest) (*kmsg.ListConfigResourcesResponse, error) {
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	err := clusterError(r, acl.DescribeConfigs)
 	if err == nil && r.Header.Version > 0 {
-		resp.ConfigResources, err = h.list(ctx, req.ResourceTypes)
+		resp.ConfigResources, err = h.listResources(ctx, req.ResourceTypes)
 	}
 	resp.ErrorCode = h.codes.of(err)
 	return resp, nil
 }
 
-// list returns the resources of these types. Without types, it returns all.
-func (h *listConfigResources) list(ctx context.Context, types []int8) (all []kmsg.ListConfigResourcesResponseConfigResource, err error) {
+// listResources returns the resources of these types. Without types, it returns all.
+func (h *configHandlers) listResources(ctx context.Context, types []int8) (all []kmsg.ListConfigResourcesResponseConfigResource, err error) {
 	for _, t := range types {
 		if !slices.Contains(configResourceTypes, kmsg.ConfigResourceType(t)) {
 			return nil, kerr.UnsupportedVersion
@@ -48,7 +41,7 @@ func (h *listConfigResources) list(ctx context.Context, types []int8) (all []kms
 		if len(types) > 0 && !slices.Contains(types, int8(t)) {
 			continue
 		}
-		names, err := h.names(ctx, t)
+		names, err := h.resourceNames(ctx, t)
 		if err != nil {
 			return nil, err
 		}
@@ -59,7 +52,7 @@ func (h *listConfigResources) list(ctx context.Context, types []int8) (all []kms
 	return all, nil
 }
 
-func (h *listConfigResources) names(ctx context.Context, t kmsg.ConfigResourceType) (names []string, err error) {
+func (h *configHandlers) resourceNames(ctx context.Context, t kmsg.ConfigResourceType) (names []string, err error) {
 	switch t {
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return h.groups.Groups(ctx)

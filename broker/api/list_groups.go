@@ -12,12 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type listGroups struct {
-	groups *group.Coordinator
-	codes  codes
-}
-
-func (h *listGroups) handle(_ context.Context, r *server.Request, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
+func (h *groupHandlers) listGroups(_ context.Context, r *server.Request, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
 	resp := kmsg.NewPtrListGroupsResponse()
 	list, err := h.groups.List()
 	resp.ErrorCode = h.codes.of(err) // an error while some groups are being loaded; the others are listed anyway

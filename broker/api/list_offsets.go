@@ -24,12 +24,7 @@ const (
 // so once. Kafka has no limit, but then one request could ask for gigabytes of offsets.
 const maxRepeats = 10
 
-type listOffsets struct {
-	replicas *replica.Replicas
-	codes    codes
-}
-
-func (h *listOffsets) handle(_ context.Context, r *server.Request, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+func (h *replicaHandlers) listOffsets(_ context.Context, r *server.Request, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 	times := map[protocol.TopicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -53,9 +48,9 @@ func (h *listOffsets) handle(_ context.Context, r *server.Request, req *kmsg.Lis
 			if !described.Allows(n) {
 				err = kerr.TopicAuthorizationFailed
 			} else if times[tp] <= allowed {
-				err = h.list(r.Header.Version, req, tp, &t.Partitions[i], &p)
+				err = h.listOffset(r.Header.Version, req, tp, &t.Partitions[i], &p)
 			}
-			p.ErrorCode = h.code(r.Header.Version, err)
+			p.ErrorCode = h.listOffsetsCode(r.Header.Version, err)
 			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -63,8 +58,8 @@ func (h *listOffsets) handle(_ context.Context, r *server.Request, req *kmsg.Lis
 	return resp, nil
 }
 
-// list handles one partition. After an error, out is unchanged.
-func (h *listOffsets) list(version int16, req *kmsg.ListOffsetsRequest, tp protocol.TopicPartition, q *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) error {
+// listOffset handles one partition. After an error, out is unchanged.
+func (h *replicaHandlers) listOffset(version int16, req *kmsg.ListOffsetsRequest, tp protocol.TopicPartition, q *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) error {
 	if !supportsTimestamp(version, q.Timestamp) {
 		return kerr.UnsupportedVersion
 	}
@@ -111,9 +106,9 @@ func supportsTimestamp(version int16, ts int64) bool {
 	return ts >= replica.Earliest
 }
 
-// code returns the error code for a version. Clients before version 5 do not know
+// listOffsetsCode returns the error code for a version. Clients before version 5 do not know
 // OFFSET_NOT_AVAILABLE.
-func (h *listOffsets) code(version int16, err error) int16 {
+func (h *replicaHandlers) listOffsetsCode(version int16, err error) int16 {
 	if version < 5 && errors.Is(err, kerr.OffsetNotAvailable) {
 		return kerr.LeaderNotAvailable.Code
 	}

@@ -11,12 +11,7 @@ import (
 )
 
 // listPartitionReassignments lists the partitions that are moving. Only the controller knows them.
-type listPartitionReassignments struct {
-	controller Controller
-	codes      codes
-}
-
-func (h *listPartitionReassignments) handle(ctx context.Context, r *server.Request, req *kmsg.ListPartitionReassignmentsRequest) (*kmsg.ListPartitionReassignmentsResponse, error) {
+func (h *controllerHandlers) listPartitionReassignments(ctx context.Context, r *server.Request, req *kmsg.ListPartitionReassignmentsRequest) (*kmsg.ListPartitionReassignmentsResponse, error) {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
 	resp.ErrorMessage = stringPtr("") // as from Kafka
 	if err := clusterError(r, acl.Describe); err != nil {

@@ -13,12 +13,7 @@ import (
 )
 
 // listTransactions lists the transactional ids that this broker coordinates.
-type listTransactions struct {
-	txns  *txn.Coordinator
-	codes codes
-}
-
-func (h *listTransactions) handle(ctx context.Context, r *server.Request, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
+func (h *txnHandlers) listTransactions(ctx context.Context, r *server.Request, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	filter := txn.ListFilter{ProducerIDs: req.ProducerIDFilters, AnyState: len(req.StateFilters) == 0, LongerMS: -1}
 	if r.Header.Version >= 1 {

@@ -27,6 +27,8 @@ type metadata struct {
 	creator   *autoCreator
 	codes     codes
 	bodies    metadataCache
+
+	maxPartitions int32 // of a page of DescribeTopicPartitions
 }
 
 func (h *metadata) handle(ctx context.Context, r *server.Request) error {

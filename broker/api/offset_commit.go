@@ -13,21 +13,14 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// offsetCommit commits offsets. The group coordinator stores them, or ZooKeeper in version 0.
-type offsetCommit struct {
-	view      *cluster.View
-	groups    *group.Coordinator
-	zookeeper zookeeperOffsets
-	codes     codes
-}
-
 // noRetention means that the offsets expire like all others. Only versions 2 to 4 have another
 // value.
 const noRetention = -1
 
-func (h *offsetCommit) handle(ctx context.Context, r *server.Request, req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
+// offsetCommit commits offsets. The group coordinator stores them, or ZooKeeper in version 0.
+func (h *groupHandlers) offsetCommit(ctx context.Context, r *server.Request, req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
-		return h.response(req, &group.Commit{}, nil, kerr.GroupAuthorizationFailed), nil
+		return h.commitResults(req, &group.Commit{}, nil, kerr.GroupAuthorizationFailed), nil
 	}
 	s := h.view.Snapshot()
 	if req.Version >= firstOffsetsByID {
@@ -36,20 +29,20 @@ func (h *offsetCommit) handle(ctx context.Context, r *server.Request, req *kmsg.
 		}
 	}
 	allowed := authorizeOffsets(r, acl.Read, req.Topics, func(t *kmsg.OffsetCommitRequestTopic) string { return t.Topic })
-	c := h.commit(s, req, allowed)
+	c := h.offsetsToCommit(s, req, allowed)
 	if len(c.Offsets) > 0 {
 		if r.Header.Version == 0 {
-			h.zookeeper.commit(ctx, c)
+			h.commitToZooKeeper(ctx, c)
 		} else if err := awaitCommit(ctx, h.groups, c); err != nil {
 			return nil, err
 		}
 	}
-	return h.response(req, c, allowed, nil), nil
+	return h.commitResults(req, c, allowed, nil), nil
 }
 
-// commit returns the offsets of existing partitions in a request. Like Kafka, it checks the
+// offsetsToCommit returns the offsets of existing partitions in a request. Like Kafka, it checks the
 // partitions before the group.
-func (h *offsetCommit) commit(s *cluster.Snapshot, req *kmsg.OffsetCommitRequest, allowed server.Verdict) *group.Commit {
+func (h *groupHandlers) offsetsToCommit(s *cluster.Snapshot, req *kmsg.OffsetCommitRequest, allowed server.Verdict) *group.Commit {
 	c := &group.Commit{Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, Version: req.Version}
 	expireMS := group.NoExpiry
 	if req.RetentionTimeMillis != noRetention {
@@ -125,9 +118,9 @@ func (o *commitOutcomes) next(topic string, partition int32, allowed bool) error
 	return err
 }
 
-// response returns the result for each partition of the request. If the whole request is refused,
+// commitResults returns the result for each partition of the request. If the whole request is refused,
 // this is the refusal.
-func (h *offsetCommit) response(req *kmsg.OffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error) *kmsg.OffsetCommitResponse {
+func (h *groupHandlers) commitResults(req *kmsg.OffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error) *kmsg.OffsetCommitResponse {
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	outcomes := commitOutcomes{c.Offsets, refusal}

@@ -7,19 +7,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type offsetDelete struct {
-	view   *cluster.View
-	groups *group.Coordinator
-	codes  codes
-}
-
-func (h *offsetDelete) handle(_ context.Context, r *server.Request, req *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteResponse, error) {
+func (h *groupHandlers) offsetDelete(_ context.Context, r *server.Request, req *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteResponse, error) {
 	resp := kmsg.NewPtrOffsetDeleteResponse()
 	if !r.Authorize(acl.Delete, acl.Group, req.Group).Allows(0) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code

@@ -3,7 +3,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -11,28 +10,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
-
-// offsetFetch returns committed offsets: those of the coordinator, or in version 0 those in
-// ZooKeeper.
-type offsetFetch struct {
-	view      *cluster.View
-	groups    *group.Coordinator
-	zookeeper zookeeperOffsets
-	codes     codes
-	slots     chan struct{} // one element for each request that is being handled
-}
-
-// newOffsetFetch returns the handler. It leaves one processor to produce and fetch requests.
-// MaxConcurrent of the route cannot do this, because it would count requests that wait for
-// ZooKeeper.
-func newOffsetFetch(view *cluster.View, groups *group.Coordinator, zookeeper zookeeperOffsets, codes codes) *offsetFetch {
-	return &offsetFetch{view: view, groups: groups, zookeeper: zookeeper, codes: codes, slots: make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))}
-}
 
 // maxRepeatedOffsets is how many offsets a response may have before requests for all offsets of a
 // repeated group are refused.
@@ -44,7 +25,9 @@ const firstFetchWithMember = 9
 // noCommitted is the value for a partition without a committed offset or with an error.
 var noCommitted = group.OffsetValue{Offset: -1, LeaderEpoch: -1}
 
-func (h *offsetFetch) handle(ctx context.Context, r *server.Request, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
+// offsetFetch returns committed offsets: those of the coordinator, or in version 0 those in
+// ZooKeeper.
+func (h *groupHandlers) offsetFetch(ctx context.Context, r *server.Request, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
 	groups := groupsOf(r.Header.Version, req)
 	described := r.Authorize(acl.Describe, acl.Group, groups...)
 	if r.Header.Version < 8 && !described.Allows(0) {
@@ -52,14 +35,14 @@ func (h *offsetFetch) handle(ctx context.Context, r *server.Request, req *kmsg.O
 	}
 	if r.Header.Version == 0 {
 		q := onlyGroup(req)
-		out := h.zookeeper.fetch(ctx, q)
+		out := h.fetchFromZooKeeper(ctx, q)
 		hideOffsets(r, q, &out)
 		return oldResponse(out), nil
 	}
 	unconfirmed := h.groups.ConfirmLeader(ctx, described.Allowed(groups)...)
 	select {
-	case h.slots <- struct{}{}:
-		defer func() { <-h.slots }()
+	case h.fetchSlots <- struct{}{}:
+		defer func() { <-h.fetchSlots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -84,7 +67,7 @@ func countOffsets(g *kmsg.OffsetFetchResponseGroup) (n int) {
 }
 
 // fetchGroups returns the response for several groups, and the number of offsets in it.
-func (h *offsetFetch) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequest, described server.Verdict, unconfirmed map[string]error) (resp *kmsg.OffsetFetchResponse, offsets int) {
+func (h *groupHandlers) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequest, described server.Verdict, unconfirmed map[string]error) (resp *kmsg.OffsetFetchResponse, offsets int) {
 	resp = kmsg.NewPtrOffsetFetchResponse()
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
 	seen := make(map[string]bool, len(req.Groups))
@@ -118,7 +101,7 @@ func (h *offsetFetch) fetchGroups(r *server.Request, req *kmsg.OffsetFetchReques
 
 // fetchGroup returns the response for one group. refusal is the error if the in-sync replicas have not
 // confirmed that this broker coordinates the group, or if the member may not fetch.
-func (h *offsetFetch) fetchGroup(r *server.Request, q *kmsg.OffsetFetchRequestGroup, refusal error, stable bool) kmsg.OffsetFetchResponseGroup {
+func (h *groupHandlers) fetchGroup(r *server.Request, q *kmsg.OffsetFetchRequestGroup, refusal error, stable bool) kmsg.OffsetFetchResponseGroup {
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Group = q.Group
 	if refusal != nil {
@@ -187,7 +170,7 @@ func groupErrors(q *kmsg.OffsetFetchRequestGroup, code int16) []kmsg.OffsetFetch
 }
 
 // fetchOldGroup is fetchGroup for versions 1 to 7. Version 1 has error codes only for partitions.
-func (h *offsetFetch) fetchOldGroup(r *server.Request, q *kmsg.OffsetFetchRequestGroup, unconfirmed map[string]error, stable bool) kmsg.OffsetFetchResponseGroup {
+func (h *groupHandlers) fetchOldGroup(r *server.Request, q *kmsg.OffsetFetchRequestGroup, unconfirmed map[string]error, stable bool) kmsg.OffsetFetchResponseGroup {
 	out := h.fetchGroup(r, q, unconfirmed[q.Group], stable)
 	if r.Header.Version == 1 && out.ErrorCode != 0 {
 		out.Topics = groupErrors(q, out.ErrorCode)

@@ -16,12 +16,7 @@ import (
 // offsetForLeaderEpoch returns the end offsets of leader epochs (KIP-101). Consumers and followers
 // use them to find out whether their log was truncated. Brokers also use this API to ask any
 // replica for the end of its log, see package logend.
-type offsetForLeaderEpoch struct {
-	replicas *replica.Replicas
-	codes    codes
-}
-
-func (h *offsetForLeaderEpoch) handle(ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
+func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
 	var described server.Verdict
 	if !r.FilterCluster(acl.ClusterAction) { // consumers need this right for each topic, brokers the other one
@@ -47,7 +42,7 @@ func (h *offsetForLeaderEpoch) handle(ctx context.Context, r *server.Request, re
 				found, err = h.replicas.LogEnd(tp)
 				epoch, end = found.Epoch, found.Offset
 			} else {
-				epoch, end, err = h.find(tp, current, q.LeaderEpoch)
+				epoch, end, err = h.endOfEpoch(tp, current, q.LeaderEpoch)
 				if err == nil && end < 0 && q.LeaderEpoch >= 0 && req.ReplicaID == consumerID {
 					err = ends.confirm(ctx, tp) // a newer leader may have this epoch
 				}
@@ -63,7 +58,7 @@ func (h *offsetForLeaderEpoch) handle(ctx context.Context, r *server.Request, re
 	return resp, nil
 }
 
-func (h *offsetForLeaderEpoch) find(tp protocol.TopicPartition, current, wanted int32) (epoch int32, end int64, err error) {
+func (h *replicaHandlers) endOfEpoch(tp protocol.TopicPartition, current, wanted int32) (epoch int32, end int64, err error) {
 	p, err := h.replicas.ByName(tp)
 	if err != nil {
 		return -1, -1, err

@@ -53,8 +53,6 @@ type Deps struct {
 	GroupConfigs     GroupConfigs
 	// GroupLimits has the broker's settings for consumer groups and share groups. nil takes them from Settings.
 	GroupLimits *groupconfig.Broker
-	// GroupSettings returns the settings of one group. nil gives each group the broker's defaults.
-	GroupSettings groupconfig.Lookup
 	// CatchUp waits until this broker has applied the configurations that it has written to ZooKeeper.
 	// Clients that change something then see it with their next request. nil does not wait.
 	CatchUp func(context.Context)
@@ -102,9 +100,6 @@ func Routes(d Deps) ([]server.Route, error) {
 	if d.GroupLimits == nil {
 		d.GroupLimits = groupconfig.NewBroker(d.Settings.Broker().GroupProperties)
 	}
-	if d.GroupSettings == nil {
-		d.GroupSettings = groupconfig.Fixed(&d.GroupLimits.Defaults)
-	}
 	codes := codes{log: d.Logger}
 	sessions, err := fetch.New(int(d.Settings.Broker().Fetch.MaxSessions), d.Replicas)
 	if err != nil {
@@ -113,92 +108,43 @@ func Routes(d Deps) ([]server.Route, error) {
 	if d.Metrics != nil {
 		d.Metrics.Add(sessions.WriteMetrics)
 	}
-	versions := &apiVersions{features: d.Features}
-	from := &fromController{brokerEpoch: d.BrokerEpoch}
-
-	groups, txns := d.Coordinators.Groups, d.Coordinators.Transactions
-	timeout := d.Settings.Broker().RequestTimeout
-	addRetry := txn.AddRetry{Backoff: d.GroupLimits.AddPartitionsBackoff, Max: d.GroupLimits.AddPartitionsBackoffMax}
-	guard := &txnGuard{verifier: txn.NewVerifier(d.BrokerID, txns, addRetry), features: d.Features}
-	produceHandler := &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes}
-	fetchHandler := newFetchRecords(&d, sessions, codes)
-	shareHandler := &shareRecords{shares: d.Shares, view: d.View, settings: d.Settings, codes: codes}
-	creator := &autoCreator{topics: d.Topics, view: d.View}
-	metadataHandler := &metadata{clusterID: d.ClusterID, view: d.View, settings: d.Settings, creator: creator, codes: codes}
-	listOffsetsHandler := &listOffsets{replicas: d.Replicas, codes: codes}
-	epochHandler := &offsetForLeaderEpoch{replicas: d.Replicas, codes: codes}
-	clusterHandler := &describeCluster{clusterID: d.ClusterID, view: d.View}
-	pagesHandler := &describeTopicPartitions{view: d.View, maxPartitions: maxPagePartitions(d.Settings)}
-
-	findHandler := &findCoordinator{view: d.View, coordinators: d.Coordinators, creator: creator, log: d.Logger}
-
-	createHandler := &createTopics{controller: d.Controller, topics: d.Topics, settings: d.Settings, codes: codes}
-	deleteHandler := &deleteTopics{controller: d.Controller, topics: d.Topics, settings: d.Settings, view: d.View, from: from, codes: codes}
-	expandHandler := &createPartitions{controller: d.Controller, topics: d.Topics, codes: codes}
-	electHandler := &electLeaders{controller: d.Controller, view: d.View, codes: codes}
-	reassignHandler := &alterPartitionReassignments{controller: d.Controller, codes: codes}
-	reassignmentsHandler := &listPartitionReassignments{controller: d.Controller, codes: codes}
-	deleteRecordsHandler := &deleteRecords{replicas: d.Replicas, codes: codes}
-	configsHandler := &describeConfigs{brokerID: d.BrokerID, relay: d.Relay, shares: d.Shares, view: d.View, settings: d.Settings, topics: d.Topics, levels: d.Levels, restoreProblems: d.RestoreProblems, codes: codes,
-		groups: d.GroupConfigs, groupLimits: d.GroupLimits, restoredTopics: d.RestoredTopics, reporter: d.Reporter, zooKeeperLost: d.ZooKeeperLost}
-	resourcesHandler := &listConfigResources{view: d.View, groups: d.GroupConfigs, codes: codes}
-	changer := configChanger{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels}
-	alterHandler := &alterConfigs{changer, codes}
-	incrementalHandler := &incrementalAlterConfigs{changer, codes}
-	describeQuotasHandler := &describeClientQuotas{quotas: d.ClientQuotas, codes: codes}
-	alterQuotasHandler := &alterClientQuotas{quotas: d.ClientQuotas, catchUp: d.CatchUp, codes: codes}
-	describeUsersHandler := &describeUserScramCredentials{users: d.Users, codes: codes}
-	alterUsersHandler := &alterUserScramCredentials{controller: d.Controller, users: d.Users, catchUp: d.CatchUp, codes: codes}
-	createTokenHandler := &createDelegationToken{tokens: d.Tokens, codes: codes}
-	renewTokenHandler := &renewDelegationToken{tokens: d.Tokens, codes: codes}
-	expireTokenHandler := &expireDelegationToken{tokens: d.Tokens, codes: codes}
-	describeTokenHandler := &describeDelegationToken{tokens: d.Tokens, codes: codes}
-	dirsHandler := &describeLogDirs{dirs: d.Store, codes: codes}
-	moveHandler := &alterReplicaLogDirs{replicas: d.Replicas, codes: codes}
-
-	zkOffsets := zookeeperOffsets{store: d.ZooKeeperOffsets, view: d.View, groups: groups, codes: codes}
-	joinHandler := &joinGroup{groups: groups, codes: codes}
-	syncHandler := &syncGroup{groups: groups, codes: codes}
-	heartbeatHandler := &heartbeat{groups: groups, codes: codes}
-	leaveHandler := &leaveGroup{groups: groups, codes: codes}
-	offsetCommitHandler := &offsetCommit{view: d.View, groups: groups, zookeeper: zkOffsets, codes: codes}
-	offsetFetchHandler := newOffsetFetch(d.View, groups, zkOffsets, codes)
-	offsetDeleteHandler := &offsetDelete{view: d.View, groups: groups, codes: codes}
-	consumerHeartbeatHandler := &consumerGroupHeartbeat{groups: groups, codes: codes}
-	consumerDescribeHandler := &consumerGroupDescribe{groups: groups, codes: codes}
-	listGroupsHandler := &listGroups{groups: groups, codes: codes}
-	describeGroupsHandler := &describeGroups{groups: groups, codes: codes}
-	deleteGroupsHandler := &deleteGroups{groups: groups, shares: d.Coordinators.ShareGroups, codes: codes}
-
-	addPartitionsHandler := &addPartitionsToTxn{txns: txns, view: d.View, codes: codes}
-	addOffsetsHandler := &addOffsetsToTxn{txns: txns, groups: groups, find: findHandler, codes: codes}
-	endTxnHandler := &endTxn{txns: txns, features: d.Features, codes: codes}
-	txnCommitHandler := &txnOffsetCommit{view: d.View, groups: groups, replicas: d.Replicas, guard: guard, codes: codes}
-	listTxnsHandler := &listTransactions{txns: txns, codes: codes}
-	describeTxnsHandler := &describeTransactions{txns: txns, codes: codes}
-	producersHandler := &describeProducers{view: d.View, replicas: d.Replicas, codes: codes}
-	markersHandler := &writeTxnMarkers{replicas: d.Replicas, coordinators: d.Coordinators, timeout: timeout, codes: codes}
-
-	featuresHandler := &updateFeatures{controller: d.Controller, codes: codes}
-
-	describeACLsHandler := &describeACLs{acls: d.ACLs}
-	createACLsHandler := &createACLs{acls: d.ACLs, codes: codes}
-	deleteACLsHandler := &deleteACLs{acls: d.ACLs, codes: codes}
-
-	leaderHandler := &leaderAndISR{from: from, replicas: d.Replicas, codes: codes, refusals: refusalLog{log: d.Logger}}
-	updateHandler := &updateMetadata{from: from, view: d.View, replicas: d.Replicas, coordinators: d.Coordinators, codes: codes}
-	stopHandler := &stopReplica{from: from, replicas: d.Replicas, codes: codes, refusals: refusalLog{log: d.Logger}}
-	allocateHandler := &allocateProducerIDs{controller: d.Controller, codes: codes}
-	alterISRHandler := &alterPartition{controller: d.Controller, view: d.View, codes: codes}
-	shutdownHandler := &controlledShutdown{controller: d.Controller, codes: codes}
-
 	// Requests that only compute leave one processor to produce and fetch requests. Otherwise these
 	// wait for the time slices of the others: 100 ms with two processors, instead of 15 to 30.
 	// Requests in the second group may wait for ZooKeeper, for new topics (Metadata can create them)
 	// or for other replicas.
 	computing, waiting := max(runtime.GOMAXPROCS(0)-1, 1), 16
-	configsHandler.semaphore = make(chan struct{}, computing)
-	initHandler := newInitProducerID(d.ProducerIDs, txns, codes, waiting)
+
+	addRetry := txn.AddRetry{Backoff: d.GroupLimits.AddPartitionsBackoff, Max: d.GroupLimits.AddPartitionsBackoffMax}
+	guard := &txnGuard{verifier: txn.NewVerifier(d.BrokerID, d.Coordinators.Transactions, addRetry), features: d.Features}
+	creator := &autoCreator{topics: d.Topics, view: d.View}
+
+	versions := &apiVersions{features: d.Features}
+	produceHandler := &produce{view: d.View, replicas: d.Replicas, guard: guard, codes: codes}
+	fetchHandler := &fetchRecords{view: d.View, settings: d.Settings, replicas: d.Replicas, sessions: sessions, conversion: newConversionSlots(), codes: codes}
+	shareHandler := &shareRecords{shares: d.Shares, view: d.View, settings: d.Settings, codes: codes}
+	findHandler := &findCoordinator{view: d.View, coordinators: d.Coordinators, creator: creator, log: d.Logger}
+	metadata := &metadata{clusterID: d.ClusterID, view: d.View, settings: d.Settings, creator: creator, maxPartitions: maxPagePartitions(d.Settings), codes: codes}
+	replicas := &replicaHandlers{replicas: d.Replicas, store: d.Store, codes: codes}
+	controller := &controllerHandlers{controller: d.Controller, view: d.View, codes: codes}
+	from := &fromController{brokerEpoch: d.BrokerEpoch, view: d.View, replicas: d.Replicas, coordinators: d.Coordinators, codes: codes,
+		roleRefusals: refusalLog{log: d.Logger}, stopRefusals: refusalLog{log: d.Logger}}
+	topics := &topicHandlers{controller: d.Controller, topics: d.Topics, settings: d.Settings, view: d.View, from: from, codes: codes}
+	groups := &groupHandlers{groups: d.Coordinators.Groups, shares: d.Coordinators.ShareGroups, view: d.View, zookeeper: d.ZooKeeperOffsets,
+		fetchSlots: make(chan struct{}, computing), codes: codes}
+	shares := &shareGroupHandlers{groups: d.Coordinators.ShareGroups, states: d.Coordinators.ShareClient, view: d.View, endOffsets: d.EndOffsets, codes: codes}
+	txns := &txnHandlers{txns: d.Coordinators.Transactions, groups: d.Coordinators.Groups, coordinators: d.Coordinators, find: findHandler, guard: guard,
+		view: d.View, replicas: d.Replicas, features: d.Features, ids: d.ProducerIDs, idSlots: make(chan struct{}, waiting), markerTimeout: d.Settings.Broker().RequestTimeout, codes: codes}
+	security := &securityHandlers{acls: d.ACLs, tokens: d.Tokens, users: d.Users, controller: d.Controller, catchUp: d.CatchUp, codes: codes}
+	configs := &configHandlers{brokerID: d.BrokerID, view: d.View, topics: d.Topics, brokers: d.BrokerConfigs, groups: d.GroupConfigs, quotas: d.ClientQuotas,
+		shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels, codes: codes}
+	describer := &describeConfigs{brokerID: d.BrokerID, view: d.View, settings: d.Settings, topics: d.Topics, groups: d.GroupConfigs, groupLimits: d.GroupLimits,
+		levels: d.Levels, codes: codes, zooKeeperLost: d.ZooKeeperLost, semaphore: make(chan struct{}, computing),
+		relay: d.Relay, shares: d.Shares, reporter: d.Reporter, restoreProblems: d.RestoreProblems, restoredTopics: d.RestoredTopics}
+
+	stateRoute := func(key protocol.APIKey, maxVersion int16) server.Route {
+		return server.Route{Key: key, Min: 0, Max: maxVersion, InterBroker: true, Overlap: true, Handle: shares.shareState,
+			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}}
+	}
 	routes := []server.Route{
 		// Records.
 		{Key: protocol.Produce, Min: 0, Max: 13, Overlap: true, OwnResponseBudget: true, Handle: produceHandler.handle,
@@ -209,20 +155,20 @@ func Routes(d Deps) ([]server.Route, error) {
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)}},
 		{Key: protocol.ShareAcknowledge, Min: 1, Max: 2, Handle: shareHandler.handle,
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)}},
-		{Key: protocol.ListOffsets, Min: 0, Max: 11, MaxConcurrent: computing, Handle: decoded(listOffsetsHandler.handle),
+		{Key: protocol.ListOffsets, Min: 0, Max: 11, MaxConcurrent: computing, Handle: decoded(replicas.listOffsets),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe)}},
-		{Key: protocol.OffsetForLeaderEpoch, Min: 0, Max: 4, MaxConcurrent: computing, Handle: decoded(epochHandler.handle),
+		{Key: protocol.OffsetForLeaderEpoch, Min: 0, Max: 4, MaxConcurrent: computing, Handle: decoded(replicas.offsetForLeaderEpoch),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe), acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.InitProducerId, Min: 0, Max: 5, Handle: decoded(initHandler.handle),
+		{Key: protocol.InitProducerId, Min: 0, Max: 5, Handle: decoded(txns.initProducerID),
 			Rights: server.Rights{acl.TransactionalID: acl.SetOf(acl.Write), acl.Cluster: acl.SetOf(acl.IdempotentWrite), acl.Topic: acl.SetOf(acl.Write)}},
 
 		// The cluster.
 		{Key: protocol.ApiVersions, Min: 0, Max: maxApiVersions, AnyVersion: true, Handle: versions.handle},
-		{Key: protocol.Metadata, Min: 0, Max: 13, MaxConcurrent: waiting, Handle: metadataHandler.handle,
+		{Key: protocol.Metadata, Min: 0, Max: 13, MaxConcurrent: waiting, Handle: metadata.handle,
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe, acl.Create), acl.Cluster: acl.SetOf(acl.Create, acl.Describe)}},
-		{Key: protocol.DescribeCluster, Min: 0, Max: 2, Handle: decoded(clusterHandler.handle),
+		{Key: protocol.DescribeCluster, Min: 0, Max: 2, Handle: decoded(metadata.describeCluster),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Describe)}},
-		{Key: protocol.DescribeTopicPartitions, Min: 0, Max: 0, MaxConcurrent: computing, Handle: decoded(pagesHandler.handle),
+		{Key: protocol.DescribeTopicPartitions, Min: 0, Max: 0, MaxConcurrent: computing, Handle: decoded(metadata.describeTopicPartitions),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe)}},
 
 		// Authentication.
@@ -232,120 +178,137 @@ func Routes(d Deps) ([]server.Route, error) {
 		// Groups.
 		{Key: protocol.FindCoordinator, Min: 0, Max: 6, MaxConcurrent: waiting, Handle: decoded(findHandler.handle),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe), acl.TransactionalID: acl.SetOf(acl.Describe), acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.OffsetCommit, Min: 0, Max: 10, Handle: decoded(offsetCommitHandler.handle),
+		{Key: protocol.OffsetCommit, Min: 0, Max: 10, Handle: decoded(groups.offsetCommit),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)}},
-		{Key: protocol.OffsetFetch, Min: 0, Max: 10, Handle: decoded(offsetFetchHandler.handle),
+		{Key: protocol.OffsetFetch, Min: 0, Max: 10, Handle: decoded(groups.offsetFetch),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe), acl.Topic: acl.SetOf(acl.Describe)}},
-		{Key: protocol.JoinGroup, Min: 0, Max: 9, Handle: decoded(joinHandler.handle),
+		{Key: protocol.JoinGroup, Min: 0, Max: 9, Handle: decoded(groups.joinGroup),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read)}},
-		{Key: protocol.Heartbeat, Min: 0, Max: 4, Handle: decoded(heartbeatHandler.handle),
+		{Key: protocol.Heartbeat, Min: 0, Max: 4, Handle: decoded(groups.heartbeat),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read)}},
-		{Key: protocol.LeaveGroup, Min: 0, Max: 5, Handle: decoded(leaveHandler.handle),
+		{Key: protocol.LeaveGroup, Min: 0, Max: 5, Handle: decoded(groups.leaveGroup),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read)}},
-		{Key: protocol.SyncGroup, Min: 0, Max: 5, Handle: decoded(syncHandler.handle),
+		{Key: protocol.SyncGroup, Min: 0, Max: 5, Handle: decoded(groups.syncGroup),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read)}},
-		{Key: protocol.ConsumerGroupHeartbeat, Min: 0, Max: 1, Handle: decoded(consumerHeartbeatHandler.handle),
+		{Key: protocol.ConsumerGroupHeartbeat, Min: 0, Max: 1, Handle: decoded(groups.consumerGroupHeartbeat),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Describe)}},
-		{Key: protocol.ConsumerGroupDescribe, Min: 0, Max: 1, MaxConcurrent: computing, Handle: decoded(consumerDescribeHandler.handle),
+		{Key: protocol.ConsumerGroupDescribe, Min: 0, Max: 1, MaxConcurrent: computing, Handle: decoded(groups.consumerGroupDescribe),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe), acl.Topic: acl.SetOf(acl.Describe)}},
-		{Key: protocol.DescribeGroups, Min: 0, Max: 6, MaxConcurrent: computing, Handle: decoded(describeGroupsHandler.handle),
+		{Key: protocol.DescribeGroups, Min: 0, Max: 6, MaxConcurrent: computing, Handle: decoded(groups.describeGroups),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe)}},
-		{Key: protocol.ListGroups, Min: 0, Max: 5, MaxConcurrent: computing, Handle: decoded(listGroupsHandler.handle),
+		{Key: protocol.ListGroups, Min: 0, Max: 5, MaxConcurrent: computing, Handle: decoded(groups.listGroups),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Describe), acl.Group: acl.SetOf(acl.Describe)}},
-		{Key: protocol.DeleteGroups, Min: 0, Max: 2, Handle: decoded(deleteGroupsHandler.handle),
+		{Key: protocol.DeleteGroups, Min: 0, Max: 2, Handle: decoded(groups.deleteGroups),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Delete)}},
-		{Key: protocol.OffsetDelete, Min: 0, Max: 0, Handle: decoded(offsetDeleteHandler.handle),
+		{Key: protocol.OffsetDelete, Min: 0, Max: 0, Handle: decoded(groups.offsetDelete),
 			Rights: server.Rights{acl.Group: acl.SetOf(acl.Delete), acl.Topic: acl.SetOf(acl.Read)}},
 
+		// Share groups, and the share coordinator.
+		{Key: protocol.ShareGroupHeartbeat, Min: 1, Max: 1, Handle: decoded(shares.shareGroupHeartbeat),
+			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Describe)}},
+		{Key: protocol.ShareGroupDescribe, Min: 1, Max: 1, MaxConcurrent: computing, Handle: decoded(shares.shareGroupDescribe),
+			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe), acl.Topic: acl.SetOf(acl.Describe)}},
+		{Key: protocol.DescribeShareGroupOffsets, Min: 0, Max: 1, MaxConcurrent: waiting, Waits: true, Handle: decoded(shares.describeShareGroupOffsets),
+			Rights: server.Rights{acl.Group: acl.SetOf(acl.Describe), acl.Topic: acl.SetOf(acl.Describe)}},
+		{Key: protocol.AlterShareGroupOffsets, Min: 0, Max: 0, MaxConcurrent: waiting, Waits: true, Handle: decoded(shares.alterShareGroupOffsets),
+			Rights: server.Rights{acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)}},
+		{Key: protocol.DeleteShareGroupOffsets, Min: 0, Max: 0, MaxConcurrent: waiting, Waits: true, Handle: decoded(shares.deleteShareGroupOffsets),
+			Rights: server.Rights{acl.Group: acl.SetOf(acl.Delete), acl.Topic: acl.SetOf(acl.Read)}},
+
+		stateRoute(protocol.InitializeShareGroupState, 0),
+		stateRoute(protocol.ReadShareGroupState, 0),
+		stateRoute(protocol.WriteShareGroupState, 1),
+		stateRoute(protocol.DeleteShareGroupState, 0),
+		stateRoute(protocol.ReadShareGroupStateSummary, 1),
+
 		// Transactions.
-		{Key: protocol.AddPartitionsToTxn, Min: 0, Max: 5, Handle: decoded(addPartitionsHandler.handle),
+		{Key: protocol.AddPartitionsToTxn, Min: 0, Max: 5, Handle: decoded(txns.addPartitionsToTxn),
 			Rights: server.Rights{acl.TransactionalID: acl.SetOf(acl.Write), acl.Topic: acl.SetOf(acl.Write), acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.AddOffsetsToTxn, Min: 0, Max: 4, Handle: decoded(addOffsetsHandler.handle),
+		{Key: protocol.AddOffsetsToTxn, Min: 0, Max: 4, Handle: decoded(txns.addOffsetsToTxn),
 			Rights: server.Rights{acl.TransactionalID: acl.SetOf(acl.Write), acl.Group: acl.SetOf(acl.Read)}},
-		{Key: protocol.EndTxn, Min: 0, Max: 5, Handle: decoded(endTxnHandler.handle),
+		{Key: protocol.EndTxn, Min: 0, Max: 5, Handle: decoded(txns.endTxn),
 			Rights: server.Rights{acl.TransactionalID: acl.SetOf(acl.Write)}},
-		{Key: protocol.TxnOffsetCommit, Min: 0, Max: 5, Handle: decoded(txnCommitHandler.handle),
+		{Key: protocol.TxnOffsetCommit, Min: 0, Max: 5, Handle: decoded(txns.txnOffsetCommit),
 			Rights: server.Rights{acl.TransactionalID: acl.SetOf(acl.Write), acl.Group: acl.SetOf(acl.Read), acl.Topic: acl.SetOf(acl.Read)}},
-		{Key: protocol.WriteTxnMarkers, Min: 0, Max: 2, Handle: decoded(markersHandler.handle),
+		{Key: protocol.WriteTxnMarkers, Min: 0, Max: 2, Handle: decoded(txns.writeTxnMarkers),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter, acl.ClusterAction)}},
-		{Key: protocol.DescribeProducers, Min: 0, Max: 0, MaxConcurrent: computing, Handle: decoded(producersHandler.handle),
+		{Key: protocol.DescribeProducers, Min: 0, Max: 0, MaxConcurrent: computing, Handle: decoded(txns.describeProducers),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Read)}},
-		{Key: protocol.DescribeTransactions, Min: 0, Max: 0, MaxConcurrent: computing, Handle: decoded(describeTxnsHandler.handle),
+		{Key: protocol.DescribeTransactions, Min: 0, Max: 0, MaxConcurrent: computing, Handle: decoded(txns.describeTransactions),
 			Rights: server.Rights{acl.TransactionalID: acl.SetOf(acl.Describe), acl.Topic: acl.SetOf(acl.Describe)}},
-		{Key: protocol.ListTransactions, Min: 0, Max: 2, MaxConcurrent: computing, Handle: decoded(listTxnsHandler.handle),
+		{Key: protocol.ListTransactions, Min: 0, Max: 2, MaxConcurrent: computing, Handle: decoded(txns.listTransactions),
 			Rights: server.Rights{acl.TransactionalID: acl.SetOf(acl.Describe)}},
 
 		// Administration.
-		{Key: protocol.CreateTopics, Min: 0, Max: 7, MaxConcurrent: waiting, Waits: true, Handle: decoded(createHandler.handle),
+		{Key: protocol.CreateTopics, Min: 0, Max: 7, MaxConcurrent: waiting, Waits: true, Handle: decoded(topics.createTopics),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Create), acl.Topic: acl.SetOf(acl.Create, acl.DescribeConfigs, acl.Read, acl.Write)}},
-		{Key: protocol.DeleteTopics, Min: 0, Max: 6, MaxConcurrent: waiting, Waits: true, Handle: decoded(deleteHandler.handle),
+		{Key: protocol.DeleteTopics, Min: 0, Max: 6, MaxConcurrent: waiting, Waits: true, Handle: decoded(topics.deleteTopics),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Describe, acl.Delete, acl.Read)}},
-		{Key: protocol.CreatePartitions, Min: 0, Max: 3, MaxConcurrent: waiting, Waits: true, Handle: decoded(expandHandler.handle),
+		{Key: protocol.CreatePartitions, Min: 0, Max: 3, MaxConcurrent: waiting, Waits: true, Handle: decoded(topics.createPartitions),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Alter)}},
-		{Key: protocol.ElectLeaders, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(electHandler.handle),
+		{Key: protocol.ElectLeaders, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(controller.electLeaders),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)}},
-		{Key: protocol.AlterPartitionReassignments, Min: 0, Max: 1, MaxConcurrent: waiting, Waits: true, Handle: decoded(reassignHandler.handle),
+		{Key: protocol.AlterPartitionReassignments, Min: 0, Max: 1, MaxConcurrent: waiting, Waits: true, Handle: decoded(controller.alterPartitionReassignments),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)}},
-		{Key: protocol.ListPartitionReassignments, Min: 0, Max: 0, MaxConcurrent: waiting, Handle: decoded(reassignmentsHandler.handle),
+		{Key: protocol.ListPartitionReassignments, Min: 0, Max: 0, MaxConcurrent: waiting, Handle: decoded(controller.listPartitionReassignments),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Describe)}},
-		{Key: protocol.DeleteRecords, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(deleteRecordsHandler.handle),
+		{Key: protocol.DeleteRecords, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(replicas.deleteRecords),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.Delete)}},
-		{Key: protocol.DescribeConfigs, Min: 0, Max: 4, MaxConcurrent: computing, Handle: decoded(configsHandler.handle),
+		{Key: protocol.DescribeConfigs, Min: 0, Max: 4, MaxConcurrent: computing, Handle: decoded(describer.handle),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.DescribeConfigs, acl.Describe), acl.Cluster: acl.SetOf(acl.DescribeConfigs, acl.Describe, acl.ClusterAction), acl.Group: acl.SetOf(acl.DescribeConfigs, acl.Describe)}},
-		{Key: protocol.ListConfigResources, Min: 0, Max: 1, MaxConcurrent: computing, Handle: decoded(resourcesHandler.handle),
+		{Key: protocol.ListConfigResources, Min: 0, Max: 1, MaxConcurrent: computing, Handle: decoded(configs.listConfigResources),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.DescribeConfigs)}},
-		{Key: protocol.AlterConfigs, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(alterHandler.handle),
+		{Key: protocol.AlterConfigs, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(configs.alterConfigs),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.AlterConfigs, acl.Read, acl.Write), acl.Cluster: acl.SetOf(acl.AlterConfigs), acl.Group: acl.SetOf(acl.AlterConfigs)}},
-		{Key: protocol.IncrementalAlterConfigs, Min: 0, Max: 1, MaxConcurrent: waiting, Waits: true, Handle: decoded(incrementalHandler.handle),
+		{Key: protocol.IncrementalAlterConfigs, Min: 0, Max: 1, MaxConcurrent: waiting, Waits: true, Handle: decoded(configs.incrementalAlterConfigs),
 			Rights: server.Rights{acl.Topic: acl.SetOf(acl.AlterConfigs, acl.Read, acl.Write), acl.Cluster: acl.SetOf(acl.AlterConfigs), acl.Group: acl.SetOf(acl.AlterConfigs)}},
-		{Key: protocol.DescribeClientQuotas, Min: 0, Max: 1, MaxConcurrent: computing, Handle: decoded(describeQuotasHandler.handle),
+		{Key: protocol.DescribeClientQuotas, Min: 0, Max: 1, MaxConcurrent: computing, Handle: decoded(configs.describeClientQuotas),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.DescribeConfigs)}},
-		{Key: protocol.AlterClientQuotas, Min: 0, Max: 1, MaxConcurrent: waiting, Waits: true, Handle: decoded(alterQuotasHandler.handle),
+		{Key: protocol.AlterClientQuotas, Min: 0, Max: 1, MaxConcurrent: waiting, Waits: true, Handle: decoded(configs.alterClientQuotas),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.AlterConfigs)}},
-		{Key: protocol.CreateDelegationToken, Min: 0, Max: 3, MaxConcurrent: waiting, Waits: true, Handle: decoded(createTokenHandler.handle),
+		{Key: protocol.CreateDelegationToken, Min: 0, Max: 3, MaxConcurrent: waiting, Waits: true, Handle: decoded(security.createDelegationToken),
 			Rights: server.Rights{acl.User: acl.SetOf(acl.CreateTokens)}},
-		{Key: protocol.RenewDelegationToken, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(renewTokenHandler.handle)},
-		{Key: protocol.ExpireDelegationToken, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(expireTokenHandler.handle)},
-		{Key: protocol.DescribeDelegationToken, Min: 0, Max: 3, MaxConcurrent: computing, Handle: decoded(describeTokenHandler.handle),
+		{Key: protocol.RenewDelegationToken, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(security.renewDelegationToken)},
+		{Key: protocol.ExpireDelegationToken, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(security.expireDelegationToken)},
+		{Key: protocol.DescribeDelegationToken, Min: 0, Max: 3, MaxConcurrent: computing, Handle: decoded(security.describeDelegationToken),
 			Rights: server.Rights{acl.DelegationToken: acl.SetOf(acl.Describe), acl.User: acl.SetOf(acl.DescribeTokens)}},
-		{Key: protocol.DescribeUserScramCredentials, Min: 0, Max: 0, MaxConcurrent: waiting, Waits: true, Handle: decoded(describeUsersHandler.handle),
+		{Key: protocol.DescribeUserScramCredentials, Min: 0, Max: 0, MaxConcurrent: waiting, Waits: true, Handle: decoded(security.describeUserScramCredentials),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Describe)}},
-		{Key: protocol.AlterUserScramCredentials, Min: 0, Max: 0, MaxConcurrent: waiting, Waits: true, Handle: decoded(alterUsersHandler.handle),
+		{Key: protocol.AlterUserScramCredentials, Min: 0, Max: 0, MaxConcurrent: waiting, Waits: true, Handle: decoded(security.alterUserScramCredentials),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)}},
-		{Key: protocol.AlterReplicaLogDirs, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(moveHandler.handle),
+		{Key: protocol.AlterReplicaLogDirs, Min: 0, Max: 2, MaxConcurrent: waiting, Waits: true, Handle: decoded(replicas.alterReplicaLogDirs),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)}},
-		{Key: protocol.DescribeLogDirs, Min: 0, Max: 5, MaxConcurrent: computing, Handle: decoded(dirsHandler.handle),
+		{Key: protocol.DescribeLogDirs, Min: 0, Max: 5, MaxConcurrent: computing, Handle: decoded(replicas.describeLogDirs),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Describe)}},
 
-		{Key: protocol.UpdateFeatures, Min: 0, Max: 2, MaxConcurrent: computing, Handle: decoded(featuresHandler.handle),
+		{Key: protocol.UpdateFeatures, Min: 0, Max: 2, MaxConcurrent: computing, Handle: decoded(controller.updateFeatures),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)}},
 
 		// Requests for KRaft.
 		{Key: protocol.Envelope, Min: 0, Max: 0, InterBroker: true, Handle: envelope},
 
 		// ACLs.
-		{Key: protocol.DescribeAcls, Min: 0, Max: 3, MaxConcurrent: computing, Handle: decoded(describeACLsHandler.handle),
+		{Key: protocol.DescribeAcls, Min: 0, Max: 3, MaxConcurrent: computing, Handle: decoded(security.describeACLs),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Describe)}},
-		{Key: protocol.CreateAcls, Min: 0, Max: 3, MaxConcurrent: waiting, Waits: true, Handle: decoded(createACLsHandler.handle),
+		{Key: protocol.CreateAcls, Min: 0, Max: 3, MaxConcurrent: waiting, Waits: true, Handle: decoded(security.createACLs),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)}},
-		{Key: protocol.DeleteAcls, Min: 0, Max: 3, MaxConcurrent: waiting, Waits: true, Handle: decoded(deleteACLsHandler.handle),
+		{Key: protocol.DeleteAcls, Min: 0, Max: 3, MaxConcurrent: waiting, Waits: true, Handle: decoded(security.deleteACLs),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.Alter)}},
 
 		// Between brokers.
-		{Key: protocol.LeaderAndIsr, Min: 0, Max: 7, InterBroker: true, Handle: decodedFromController(leaderHandler.handle),
+		{Key: protocol.LeaderAndIsr, Min: 0, Max: 7, InterBroker: true, Handle: decodedFromController(from.leaderAndISR),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.StopReplica, Min: 0, Max: 4, InterBroker: true, Handle: decodedFromController(stopHandler.handle),
+		{Key: protocol.StopReplica, Min: 0, Max: 4, InterBroker: true, Handle: decodedFromController(from.stopReplica),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.UpdateMetadata, Min: 0, Max: 8, InterBroker: true, Handle: decodedFromController(updateHandler.handle),
+		{Key: protocol.UpdateMetadata, Min: 0, Max: 8, InterBroker: true, Handle: decodedFromController(from.updateMetadata),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.ControlledShutdown, Min: 0, Max: 3, InterBroker: true, Handle: decoded(shutdownHandler.handle),
+		{Key: protocol.ControlledShutdown, Min: 0, Max: 3, InterBroker: true, Handle: decoded(controller.controlledShutdown),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.AlterPartition, Min: 0, Max: 3, InterBroker: true, Handle: decodedWithin(alterISRHandler.elements, alterISRHandler.handle),
+		{Key: protocol.AlterPartition, Min: 0, Max: 3, InterBroker: true, Handle: decodedWithin(controller.alterPartitionElements, controller.alterPartition),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},
-		{Key: protocol.AllocateProducerIds, Min: 0, Max: 0, InterBroker: true, Handle: decoded(allocateHandler.handle),
+		{Key: protocol.AllocateProducerIds, Min: 0, Max: 0, InterBroker: true, Handle: decoded(controller.allocateProducerIDs),
 			Rights: server.Rights{acl.Cluster: acl.SetOf(acl.ClusterAction)}},
 	}
-	routes = append(routes, shareGroupRoutes(&d, codes, computing, waiting)...)
 	slices.SortFunc(routes, func(a, b server.Route) int { return cmp.Compare(a.Key, b.Key) })
 	versions.announce(routes)
 	return routes, nil

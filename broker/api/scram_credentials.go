@@ -14,12 +14,7 @@ import (
 )
 
 // describeUserScramCredentials returns the SCRAM mechanisms for which users have credentials.
-type describeUserScramCredentials struct {
-	users Users
-	codes codes
-}
-
-func (h *describeUserScramCredentials) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
+func (h *securityHandlers) describeUserScramCredentials(ctx context.Context, r *server.Request, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	if err := clusterError(r, acl.Describe); err != nil {
 		resp.ErrorCode = h.codes.of(err)
@@ -58,14 +53,7 @@ func (h *describeUserScramCredentials) handle(ctx context.Context, r *server.Req
 
 // alterUserScramCredentials sets and deletes the passwords of users. Only the controller does, as Kafka's
 // clients expect.
-type alterUserScramCredentials struct {
-	controller Controller
-	users      Users
-	catchUp    func(context.Context)
-	codes      codes
-}
-
-func (h *alterUserScramCredentials) handle(ctx context.Context, r *server.Request, req *kmsg.AlterUserSCRAMCredentialsRequest) (*kmsg.AlterUserSCRAMCredentialsResponse, error) {
+func (h *securityHandlers) alterUserScramCredentials(ctx context.Context, r *server.Request, req *kmsg.AlterUserSCRAMCredentialsRequest) (*kmsg.AlterUserSCRAMCredentialsResponse, error) {
 	var changes []users.Change
 	for _, d := range req.Deletions {
 		changes = append(changes, users.Change{User: d.Name, Mechanism: scram.Mechanism(d.Mechanism), Delete: true})
@@ -74,14 +62,14 @@ func (h *alterUserScramCredentials) handle(ctx context.Context, r *server.Reques
 		changes = append(changes, users.Change{User: u.Name, Mechanism: scram.Mechanism(u.Mechanism), Salt: u.Salt, SaltedPassword: u.SaltedPassword, Iterations: u.Iterations})
 	}
 	if _, active := h.controller.Active(); !active {
-		return h.refuse(changes, kerr.NotController), nil
+		return h.refuseCredentials(changes, kerr.NotController), nil
 	}
 	if err := clusterError(r, acl.Alter); err != nil {
-		return h.refuse(changes, err), nil
+		return h.refuseCredentials(changes, err), nil
 	}
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	for _, u := range h.users.Alter(ctx, changes) {
-		resp.Results = append(resp.Results, h.result(u.User, u.Err))
+		resp.Results = append(resp.Results, h.credentialResult(u.User, u.Err))
 	}
 	if slices.ContainsFunc(resp.Results, func(r kmsg.AlterUserSCRAMCredentialsResponseResult) bool { return r.ErrorCode == 0 }) {
 		h.catchUp(ctx)
@@ -89,20 +77,20 @@ func (h *alterUserScramCredentials) handle(ctx context.Context, r *server.Reques
 	return resp, nil
 }
 
-// refuse responds with one error for all users.
-func (h *alterUserScramCredentials) refuse(changes []users.Change, err error) *kmsg.AlterUserSCRAMCredentialsResponse {
+// refuseCredentials responds with one error for all users.
+func (h *securityHandlers) refuseCredentials(changes []users.Change, err error) *kmsg.AlterUserSCRAMCredentialsResponse {
 	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
 	seen := map[string]bool{}
 	for _, c := range changes {
 		if !seen[c.User] {
 			seen[c.User] = true
-			resp.Results = append(resp.Results, h.result(c.User, err))
+			resp.Results = append(resp.Results, h.credentialResult(c.User, err))
 		}
 	}
 	return resp
 }
 
-func (h *alterUserScramCredentials) result(user string, err error) kmsg.AlterUserSCRAMCredentialsResponseResult {
+func (h *securityHandlers) credentialResult(user string, err error) kmsg.AlterUserSCRAMCredentialsResponseResult {
 	out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
 	out.User = user
 	out.ErrorCode, out.ErrorMessage = h.codes.withText(err)

@@ -9,22 +9,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// shareGroupDescribe returns the members of share groups, with their assignments.
-type shareGroupDescribe struct {
-	groups *group.Shares
-	view   *cluster.View
-	codes  codes
-}
-
 var errHiddenShareTopics = apierror.New(kerr.TopicAuthorizationFailed, "The group has topics that the client may not describe.")
 
-func (h *shareGroupDescribe) handle(_ context.Context, r *server.Request, req *kmsg.ShareGroupDescribeRequest) (*kmsg.ShareGroupDescribeResponse, error) {
+// shareGroupDescribe returns the members of share groups, with their assignments.
+func (h *shareGroupHandlers) shareGroupDescribe(_ context.Context, r *server.Request, req *kmsg.ShareGroupDescribeRequest) (*kmsg.ShareGroupDescribeResponse, error) {
 	resp := kmsg.NewPtrShareGroupDescribeResponse()
 	seen, size := map[string]bool{}, 0
 	allowed := r.Authorize(acl.Describe, acl.Group, req.GroupIDs...)
@@ -39,7 +32,7 @@ func (h *shareGroupDescribe) handle(_ context.Context, r *server.Request, req *k
 			err = invalidRequest("Group %s is named too often", id)
 		default:
 			var added int
-			added, err = h.describe(r, &out)
+			added, err = h.describeGroup(r, &out)
 			size += added
 		}
 		seen[id] = true
@@ -52,8 +45,8 @@ func (h *shareGroupDescribe) handle(_ context.Context, r *server.Request, req *k
 	return resp, nil
 }
 
-// describe fills in a group, and returns its approximate size in the response.
-func (h *shareGroupDescribe) describe(r *server.Request, out *kmsg.ShareGroupDescribeResponseGroup) (size int, err error) {
+// describeGroup fills in a group, and returns its approximate size in the response.
+func (h *shareGroupHandlers) describeGroup(r *server.Request, out *kmsg.ShareGroupDescribeResponseGroup) (size int, err error) {
 	const perElement = 40
 	d, err := h.groups.Describe(out.GroupID)
 	if err != nil {

@@ -13,12 +13,7 @@ import (
 )
 
 // shareGroupHeartbeat lets a member join, stay in or leave a share group (KIP-932).
-type shareGroupHeartbeat struct {
-	groups *group.Shares
-	codes  codes
-}
-
-func (h *shareGroupHeartbeat) handle(ctx context.Context, r *server.Request, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, error) {
+func (h *shareGroupHandlers) shareGroupHeartbeat(ctx context.Context, r *server.Request, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, error) {
 	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
 	if !r.Authorize(acl.Read, acl.Group, req.GroupID).Allows(0) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code

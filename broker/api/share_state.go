@@ -17,12 +17,7 @@ import (
 //
 // The handler does not wait for the log. So the writes of the next request, which are those of
 // another group, are replicated at the same time.
-type shareState struct {
-	states *state.Client
-	codes  codes
-}
-
-func (h *shareState) handle(ctx context.Context, r *server.Request) error {
+func (h *shareGroupHandlers) shareState(ctx context.Context, r *server.Request) error {
 	req, err := decode(ctx, r, maxElementsIn(len(r.Body)))
 	if err != nil {
 		return err

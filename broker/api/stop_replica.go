@@ -11,19 +11,12 @@ import (
 )
 
 // stopReplica stops replicas on this broker, and deletes them if requested.
-type stopReplica struct {
-	from     *fromController
-	replicas *replica.Replicas
-	codes    codes
-	refusals refusalLog
-}
-
-func (h *stopReplica) handle(_ context.Context, r *server.Request, req *kmsg.StopReplicaRequest) (*kmsg.StopReplicaResponse, error) {
+func (h *fromController) stopReplica(_ context.Context, r *server.Request, req *kmsg.StopReplicaRequest) (*kmsg.StopReplicaResponse, error) {
 	changes := stopChanges(r.Header.Version, req)
 	resp := kmsg.NewPtrStopReplicaResponse()
-	errs, err := h.apply(r, req, changes)
+	errs, err := h.applyStops(r, req, changes)
 	resp.ErrorCode = h.codes.of(err)
-	h.refusals.logErrors("StopReplica", func(i int) protocol.TopicPartition { return changes[i].Partition }, errs)
+	h.stopRefusals.logErrors("StopReplica", func(i int) protocol.TopicPartition { return changes[i].Partition }, errs)
 	// Every partition gets an entry. Without one, the controller assumes that the deletion is still
 	// in progress.
 	for i := range changes {
@@ -37,14 +30,14 @@ func (h *stopReplica) handle(_ context.Context, r *server.Request, req *kmsg.Sto
 	return resp, nil
 }
 
-func (h *stopReplica) apply(r *server.Request, req *kmsg.StopReplicaRequest, changes []replica.StopChange) ([]error, error) {
+func (h *fromController) applyStops(r *server.Request, req *kmsg.StopReplicaRequest, changes []replica.StopChange) ([]error, error) {
 	brokerEpoch := int64(-1)
 	if r.Header.Version >= 1 {
 		brokerEpoch = req.BrokerEpoch
 	}
-	h.from.mu.Lock()
-	defer h.from.mu.Unlock()
-	if err := h.from.admit(r, req.ControllerEpoch, brokerEpoch); err != nil {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if err := h.admit(r, req.ControllerEpoch, brokerEpoch); err != nil {
 		return nil, err
 	}
 	return h.replicas.Roles.StopReplicas(req.ControllerEpoch, changes)

@@ -11,12 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-type syncGroup struct {
-	groups *group.Coordinator
-	codes  codes
-}
-
-func (h *syncGroup) handle(ctx context.Context, r *server.Request, req *kmsg.SyncGroupRequest) (*kmsg.SyncGroupResponse, error) {
+func (h *groupHandlers) syncGroup(ctx context.Context, r *server.Request, req *kmsg.SyncGroupRequest) (*kmsg.SyncGroupResponse, error) {
 	resp := kmsg.NewPtrSyncGroupResponse()
 	if r.Header.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code // Kafka checks this before the group id

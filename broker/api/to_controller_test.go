@@ -175,7 +175,7 @@ func TestElectLeaders(t *testing.T) {
 // The broker answers only when it knows the new leaders.
 func TestElectLeadersAwaitsTheView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := &electLeaders{view: cluster.NewView()}
+		h := &controllerHandlers{view: cluster.NewView()}
 		tps := []protocol.TopicPartition{{Topic: "a"}, {Topic: "a", Partition: 1}, {Topic: "a", Partition: 2}}
 		results := []controller.ElectionResult{{Leader: 2}, {Err: kerr.ElectionNotNeeded}, {Leader: 3}}
 		tell := func(partition, leader int32) {
@@ -185,12 +185,12 @@ func TestElectLeadersAwaitsTheView(t *testing.T) {
 		time.AfterFunc(time.Second, func() { tell(0, 2) })
 		time.AfterFunc(3*time.Second, func() { tell(2, 3) })
 		began := time.Now()
-		h.await(t.Context(), 10*time.Second, tps, results)
+		h.awaitElected(t.Context(), 10*time.Second, tps, results)
 		if took := time.Since(began); took != 3*time.Second || results[0].Err != nil || results[1].Err != kerr.ElectionNotNeeded || results[2].Err != nil {
 			t.Errorf("after %v: %v, want ElectionNotNeeded only for the second partition after 3s", took, results)
 		}
 		results[0].Leader = 9
-		h.await(t.Context(), time.Second, tps, results)
+		h.awaitElected(t.Context(), time.Second, tps, results)
 		if (codes{}).of(results[0].Err) != kerr.RequestTimedOut.Code || results[2].Err != nil {
 			t.Errorf("results %v, want RequestTimedOut only for the first partition", results)
 		}

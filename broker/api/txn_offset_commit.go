@@ -8,35 +8,25 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
 // txnOffsetCommit commits offsets as part of a transaction. They become valid when the transaction
 // is committed.
-type txnOffsetCommit struct {
-	view     *cluster.View
-	groups   *group.Coordinator
-	replicas *replica.Replicas
-	guard    *txnGuard
-	codes    codes
-}
-
-func (h *txnOffsetCommit) handle(ctx context.Context, r *server.Request, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
+func (h *txnHandlers) txnOffsetCommit(ctx context.Context, r *server.Request, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
 	if !r.Authorize(acl.Write, acl.TransactionalID, req.TransactionalID).Allows(0) {
-		return h.response(r.Header.Version, req, &group.Commit{}, nil, kerr.TransactionalIDAuthorizationFailed), nil
+		return h.commitResults(r.Header.Version, req, &group.Commit{}, nil, kerr.TransactionalIDAuthorizationFailed), nil
 	}
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
-		return h.response(r.Header.Version, req, &group.Commit{}, nil, kerr.GroupAuthorizationFailed), nil
+		return h.commitResults(r.Header.Version, req, &group.Commit{}, nil, kerr.GroupAuthorizationFailed), nil
 	}
 	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) string { return t.Topic })
-	c := h.commit(req, allowed)
+	c := h.offsetsToCommit(req, allowed)
 	if len(c.Offsets) > 0 {
-		if err := h.verify(ctx, r.Header.Version, req); err != nil {
+		if err := h.verifyCommit(ctx, r.Header.Version, req); err != nil {
 			for i := range c.Offsets {
 				c.Offsets[i].Err = err
 			}
@@ -44,11 +34,11 @@ func (h *txnOffsetCommit) handle(ctx context.Context, r *server.Request, req *km
 			return nil, err
 		}
 	}
-	return h.response(r.Header.Version, req, c, allowed, nil), nil
+	return h.commitResults(r.Header.Version, req, c, allowed, nil), nil
 }
 
-// commit returns the offsets of existing partitions in a request.
-func (h *txnOffsetCommit) commit(req *kmsg.TxnOffsetCommitRequest, allowed server.Verdict) *group.Commit {
+// offsetsToCommit returns the offsets of existing partitions in a request.
+func (h *txnHandlers) offsetsToCommit(req *kmsg.TxnOffsetCommitRequest, allowed server.Verdict) *group.Commit {
 	c := &group.Commit{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 		Producer: &group.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch},
@@ -70,10 +60,10 @@ func (h *txnOffsetCommit) commit(req *kmsg.TxnOffsetCommitRequest, allowed serve
 	return c
 }
 
-// verify checks that the group's partition is in the transaction, or adds it since version 5. If the
+// verifyCommit checks that the group's partition is in the transaction, or adds it since version 5. If the
 // group has no name or is coordinated by another broker, the group coordinator returns the error
 // later.
-func (h *txnOffsetCommit) verify(ctx context.Context, version int16, req *kmsg.TxnOffsetCommitRequest) error {
+func (h *txnHandlers) verifyCommit(ctx context.Context, version int16, req *kmsg.TxnOffsetCommitRequest) error {
 	switch {
 	case req.Group == "":
 		return nil
@@ -100,9 +90,9 @@ func (h *txnOffsetCommit) verify(ctx context.Context, version int16, req *kmsg.T
 	return unverified(check.failed[tp], version >= firstAbortableCommit)
 }
 
-// response returns the result for each partition of the request. If the whole request is refused,
+// commitResults returns the result for each partition of the request. If the whole request is refused,
 // this is the refusal.
-func (h *txnOffsetCommit) response(version int16, req *kmsg.TxnOffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error) *kmsg.TxnOffsetCommitResponse {
+func (h *txnHandlers) commitResults(version int16, req *kmsg.TxnOffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error) *kmsg.TxnOffsetCommitResponse {
 	resp := kmsg.NewPtrTxnOffsetCommitResponse()
 	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
 	outcomes := commitOutcomes{c.Offsets, refusal}
@@ -114,15 +104,15 @@ func (h *txnOffsetCommit) response(version int16, req *kmsg.TxnOffsetCommitReque
 		for j := range t.Partitions {
 			p := &out.Partitions[j]
 			p.Partition = t.Partitions[j].Partition
-			p.ErrorCode = h.code(version, outcomes.next(t.Topic, p.Partition, allowed.Allows(i)))
+			p.ErrorCode = h.commitCode(version, outcomes.next(t.Topic, p.Partition, allowed.Allows(i)))
 		}
 	}
 	return resp
 }
 
-// code returns the error code for a version. Versions before 2 do not have
+// commitCode returns the error code for a version. Versions before 2 do not have
 // COORDINATOR_LOAD_IN_PROGRESS.
-func (h *txnOffsetCommit) code(version int16, err error) int16 {
+func (h *txnHandlers) commitCode(version int16, err error) int16 {
 	code := h.codes.of(err)
 	if version < 2 && code == kerr.CoordinatorLoadInProgress.Code {
 		return kerr.CoordinatorNotAvailable.Code

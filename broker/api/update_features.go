@@ -14,20 +14,15 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-// updateFeatures changes the finalized features of the cluster (KIP-584). Ours follow from the
-// registered brokers, so every change is refused. Only the controller serves it.
-type updateFeatures struct {
-	controller Controller
-	codes      codes
-}
-
 // The types of changes since version 1. Version 0 has a flag instead.
 const (
 	featureUpgrade         = 1
 	featureUnsafeDowngrade = 3
 )
 
-func (h *updateFeatures) handle(_ context.Context, r *server.Request, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
+// updateFeatures changes the finalized features of the cluster (KIP-584). Ours follow from the
+// registered brokers, so every change is refused. Only the controller serves it.
+func (h *controllerHandlers) updateFeatures(_ context.Context, r *server.Request, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
 	resp := kmsg.NewPtrUpdateFeaturesResponse()
 	err := clusterError(r, acl.Alter)
 	if _, active := h.controller.Active(); err == nil && !active {

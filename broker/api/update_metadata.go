@@ -5,32 +5,22 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/replica"
 )
 
 // updateMetadata updates this broker's view of the cluster.
-type updateMetadata struct {
-	from         *fromController
-	view         *cluster.View
-	replicas     *replica.Replicas
-	coordinators *coordinators.Set
-	codes        codes
-}
-
-func (h *updateMetadata) handle(_ context.Context, r *server.Request, req *kmsg.UpdateMetadataRequest) (*kmsg.UpdateMetadataResponse, error) {
+func (h *fromController) updateMetadata(_ context.Context, r *server.Request, req *kmsg.UpdateMetadataRequest) (*kmsg.UpdateMetadataResponse, error) {
 	resp := kmsg.NewPtrUpdateMetadataResponse()
 	brokerEpoch := int64(-1)
 	if r.Header.Version >= 5 {
 		brokerEpoch = req.BrokerEpoch
 	}
-	h.from.mu.Lock()
-	defer h.from.mu.Unlock()
-	err := h.from.admit(r, req.ControllerEpoch, brokerEpoch)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	err := h.admit(r, req.ControllerEpoch, brokerEpoch)
 	if err == nil {
 		err = h.replicas.Roles.ObserveController(req.ControllerEpoch)
 	}
@@ -48,7 +38,7 @@ func (h *updateMetadata) handle(_ context.Context, r *server.Request, req *kmsg.
 	})
 	// Delete the offsets before the next request, which may create a topic of the same name.
 	after := h.view.Snapshot()
-	change := coordinator.MetadataChange{Snapshot: after, Created: createdTopics(before, after, topics), Deleted: append(gone, h.unknown(topics)...)}
+	change := coordinator.MetadataChange{Snapshot: after, Created: createdTopics(before, after, topics), Deleted: append(gone, h.unknownDeleted(topics)...)}
 	if len(change.Created)+len(change.Deleted) > 0 {
 		h.coordinators.MetadataChanged(change)
 	}
@@ -67,9 +57,9 @@ func createdTopics(before, after *cluster.Snapshot, topics []cluster.TopicUpdate
 	return names
 }
 
-// unknown returns deleted partitions that this broker has not known, as after a start during the
+// unknownDeleted returns deleted partitions that this broker has not known, as after a start during the
 // deletion. It leaves out partitions of a newer topic of the same name.
-func (h *updateMetadata) unknown(topics []cluster.TopicUpdate) (gone []protocol.TopicPartition) {
+func (h *fromController) unknownDeleted(topics []cluster.TopicUpdate) (gone []protocol.TopicPartition) {
 	s := h.view.Snapshot()
 	for _, t := range topics {
 		if _, later := s.Topic(t.Name); later {

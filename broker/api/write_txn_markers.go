@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/coordinator"
 	"github.com/gracchus-mq/gracchus/internal/sys/growstack"
@@ -21,14 +20,7 @@ import (
 
 // writeTxnMarkers ends transactions in partitions that this broker leads. Transaction coordinators
 // send the request, and operators who abort a hanging transaction.
-type writeTxnMarkers struct {
-	replicas     *replica.Replicas
-	coordinators *coordinators.Set
-	timeout      time.Duration
-	codes        codes
-}
-
-func (h *writeTxnMarkers) handle(ctx context.Context, r *server.Request, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
+func (h *txnHandlers) writeTxnMarkers(ctx context.Context, r *server.Request, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
 	txn.ReadMarkerVersions(req)
 	w := newMarkersWait(req)
 	if !r.FilterCluster(acl.Alter) { // operators need this right, and brokers the other one
@@ -36,15 +28,15 @@ func (h *writeTxnMarkers) handle(ctx context.Context, r *server.Request, req *km
 			for i := range w.outcomes {
 				w.outcomes[i] = err
 			}
-			return h.response(req, w.outcomes), nil
+			return h.markerResults(req, w.outcomes), nil
 		}
 	}
-	go h.writeAll(req, w) // a disk may hang, and the response must still have the other partitions
-	return h.response(req, w.wait(ctx, h.timeout)), ctx.Err()
+	go h.writeMarkers(req, w) // a disk may hang, and the response must still have the other partitions
+	return h.markerResults(req, w.wait(ctx, h.markerTimeout)), ctx.Err()
 }
 
-// writeAll writes all markers of a request.
-func (h *writeTxnMarkers) writeAll(req *kmsg.WriteTxnMarkersRequest, w *markersWait) {
+// writeMarkers writes all markers of a request.
+func (h *txnHandlers) writeMarkers(req *kmsg.WriteTxnMarkersRequest, w *markersWait) {
 	growstack.ForAppend()
 	i := 0
 	for j := range req.Markers {
@@ -56,7 +48,7 @@ func (h *writeTxnMarkers) writeAll(req *kmsg.WriteTxnMarkersRequest, w *markersW
 		for _, topic := range m.Topics {
 			for _, n := range topic.Partitions {
 				at, tp := i, protocol.TopicPartition{Topic: topic.Topic, Partition: n}
-				write := func() { h.write(tp, marker, func(err error) { w.complete(at, err) }) }
+				write := func() { h.writeMarker(tp, marker, func(err error) { w.complete(at, err) }) }
 				if h.replicas.Hangs(tp) {
 					go write()
 				} else {
@@ -68,9 +60,9 @@ func (h *writeTxnMarkers) writeAll(req *kmsg.WriteTxnMarkersRequest, w *markersW
 	}
 }
 
-// write writes one marker. Offsets that were committed in the transaction become valid, or are
+// writeMarker writes one marker. Offsets that were committed in the transaction become valid, or are
 // dropped, before done is called. This happens even after the request has timed out.
-func (h *writeTxnMarkers) write(tp protocol.TopicPartition, m replica.TxnMarker, done func(error)) {
+func (h *txnHandlers) writeMarker(tp protocol.TopicPartition, m replica.TxnMarker, done func(error)) {
 	part, err := h.replicas.Partition(tp)
 	if err != nil {
 		done(err)
@@ -84,7 +76,7 @@ func (h *writeTxnMarkers) write(tp protocol.TopicPartition, m replica.TxnMarker,
 	})
 }
 
-func (h *writeTxnMarkers) response(req *kmsg.WriteTxnMarkersRequest, outcomes []error) *kmsg.WriteTxnMarkersResponse {
+func (h *txnHandlers) markerResults(req *kmsg.WriteTxnMarkersRequest, outcomes []error) *kmsg.WriteTxnMarkersResponse {
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	for j := range req.Markers {
 		m := &req.Markers[j]

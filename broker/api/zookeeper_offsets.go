@@ -7,30 +7,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-// zookeeperOffsets stores committed offsets in ZooKeeper, for version 0 of OffsetCommit and
-// OffsetFetch. As in Kafka, the group coordinator is not involved, and any broker responds.
-type zookeeperOffsets struct {
-	store  ZooKeeperOffsets
-	view   *cluster.View
-	groups *group.Coordinator // for the limit on the size of metadata, which is not stored
-	codes  codes
-}
+// Version 0 of OffsetCommit and OffsetFetch stores offsets in ZooKeeper. As in Kafka, the group coordinator is not
+// involved, and any broker responds. The metadata are checked, but not stored.
 
-// commit writes the offsets of existing partitions, and sets the Err of each.
-func (z *zookeeperOffsets) commit(ctx context.Context, c *group.Commit) {
+// commitToZooKeeper writes the offsets of existing partitions, and sets the Err of each.
+func (h *groupHandlers) commitToZooKeeper(ctx context.Context, c *group.Commit) {
 	list := make([]zkmeta.ConsumerOffset, 0, len(c.Offsets))
 	for i := range c.Offsets {
 		o := &c.Offsets[i]
-		if o.Err = z.groups.CheckMetadata(o.Metadata); o.Err == nil {
+		if o.Err = h.groups.CheckMetadata(o.Metadata); o.Err == nil {
 			list = append(list, zkmeta.ConsumerOffset{TopicPartition: o.TopicPartition(), Offset: o.Offset})
 		}
 	}
-	z.store.SetConsumerOffsets(ctx, c.Group, list)
+	h.zookeeper.SetConsumerOffsets(ctx, c.Group, list)
 	for i := range c.Offsets {
 		if o := &c.Offsets[i]; o.Err == nil {
 			o.Err = zookeeperError(list[0].Err)
@@ -39,16 +32,16 @@ func (z *zookeeperOffsets) commit(ctx context.Context, c *group.Commit) {
 	}
 }
 
-// fetch returns the response for one group. A partition without a committed offset is unknown.
-func (z *zookeeperOffsets) fetch(ctx context.Context, q *kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
-	s := z.view.Snapshot()
+// fetchFromZooKeeper returns the response for one group. A partition without a committed offset is unknown.
+func (h *groupHandlers) fetchFromZooKeeper(ctx context.Context, q *kmsg.OffsetFetchRequestGroup) kmsg.OffsetFetchResponseGroup {
+	s := h.view.Snapshot()
 	var list []zkmeta.ConsumerOffset // of existing topics
 	for _, tp := range partitionsOf(q) {
 		if _, known := s.Topic(tp.Topic); known {
 			list = append(list, zkmeta.ConsumerOffset{TopicPartition: tp})
 		}
 	}
-	z.store.ConsumerOffsets(ctx, q.Group, list)
+	h.zookeeper.ConsumerOffsets(ctx, q.Group, list)
 	out := kmsg.NewOffsetFetchResponseGroup()
 	out.Topics = namedOffsets(q, make([]group.CommittedOffset, len(partitionsOf(q))), false)
 	for i := range out.Topics {
@@ -60,7 +53,7 @@ func (z *zookeeperOffsets) fetch(ctx context.Context, q *kmsg.OffsetFetchRequest
 				continue
 			}
 			if o := &list[0]; o.Err != nil {
-				p.ErrorCode = z.codes.of(zookeeperError(o.Err))
+				p.ErrorCode = h.codes.of(zookeeperError(o.Err))
 			} else if o.Exists {
 				p.Offset, p.ErrorCode = o.Offset, 0
 			}

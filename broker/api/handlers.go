@@ -1,0 +1,110 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/cluster/tokens"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/share/state"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/txn"
+)
+
+// APIs that need the same parts of the broker are methods of one type. The types are safe for concurrent use.
+
+// groupHandlers serves classic groups, consumer groups and their offsets.
+type groupHandlers struct {
+	groups    *group.Coordinator
+	shares    *group.Shares
+	view      *cluster.View
+	zookeeper ZooKeeperOffsets
+	codes     codes
+
+	// fetchSlots has one element for each OffsetFetch that is being handled. It leaves one processor to produce and
+	// fetch requests. MaxConcurrent of the route would also count requests that wait for ZooKeeper.
+	fetchSlots chan struct{}
+}
+
+// shareGroupHandlers serves share groups and the share coordinator.
+type shareGroupHandlers struct {
+	groups     *group.Shares
+	states     *state.Client
+	view       *cluster.View
+	endOffsets func(context.Context, map[protocol.TopicPartition]int64) // see Deps.EndOffsets
+	codes      codes
+}
+
+// txnHandlers serves transactions and producer ids.
+type txnHandlers struct {
+	txns          *txn.Coordinator
+	groups        *group.Coordinator
+	coordinators  *coordinators.Set
+	find          *findCoordinator
+	guard         *txnGuard
+	view          *cluster.View
+	replicas      *replica.Replicas
+	features      func() feature.Finalized
+	ids           ProducerIDs
+	markerTimeout time.Duration
+	codes         codes
+
+	// idSlots has one element for each InitProducerId that waits for the controller. MaxConcurrent of the route
+	// would also count requests that wait for the end of a transaction.
+	idSlots chan struct{}
+}
+
+// topicHandlers creates, expands and deletes topics.
+type topicHandlers struct {
+	controller Controller
+	topics     Topics
+	settings   *config.Settings
+	view       *cluster.View
+	from       *fromController
+	codes      codes
+}
+
+// controllerHandlers serves the requests that go to the controller.
+type controllerHandlers struct {
+	controller Controller
+	view       *cluster.View
+	codes      codes
+}
+
+// replicaHandlers serves the requests about the offsets and the directories of this broker's replicas.
+type replicaHandlers struct {
+	replicas *replica.Replicas
+	store    *storage.Store
+	codes    codes
+}
+
+// securityHandlers serves ACLs, delegation tokens and SCRAM users.
+type securityHandlers struct {
+	acls       ACLs // nil without an authorizer
+	tokens     *tokens.Manager
+	users      Users
+	controller Controller
+	catchUp    func(context.Context)
+	codes      codes
+}
+
+// configHandlers changes quotas, and the configurations of topics, of groups and of this broker.
+type configHandlers struct {
+	brokerID int32
+	view     *cluster.View
+	topics   Topics
+	brokers  BrokerConfigs
+	groups   GroupConfigs
+	quotas   ClientQuotas
+	shares   *group.Shares
+	catchUp  func(context.Context)
+	levels   *loglevel.Levels
+	codes    codes
+}
