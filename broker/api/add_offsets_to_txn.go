@@ -14,14 +14,10 @@ import (
 
 // addOffsetsToTxn adds the partition of __consumer_offsets that has a group's offsets to a
 // transaction.
-func (h *txnHandlers) addOffsetsToTxn(ctx context.Context, r *server.Request, req *kmsg.AddOffsetsToTxnRequest) (*kmsg.AddOffsetsToTxnResponse, error) {
+func (h *txnHandlers) addOffsetsToTxn(ctx context.Context, r *server.Request, req *kmsg.AddOffsetsToTxnRequest, resp *kmsg.AddOffsetsToTxnResponse) error {
 	failed, err := h.addOffsets(ctx, r, req)
-	if err != nil {
-		return nil, err
-	}
-	resp := kmsg.NewPtrAddOffsetsToTxnResponse()
 	resp.ErrorCode = h.codes.transactionCode(r.Header.Version, failed)
-	return resp, nil
+	return err
 }
 
 func (h *txnHandlers) addOffsets(ctx context.Context, r *server.Request, req *kmsg.AddOffsetsToTxnRequest) (failed, err error) {

@@ -20,17 +20,16 @@ const firstBatched = 4
 // addPartitionsToTxn adds partitions to transactions. Producers send one transaction. Since version
 // 4 brokers can send several (KIP-890). For version 1 transactions they only verify that the
 // partitions are in the transaction, and for version 2 they add them.
-func (h *txnHandlers) addPartitionsToTxn(ctx context.Context, r *server.Request, req *kmsg.AddPartitionsToTxnRequest) (*kmsg.AddPartitionsToTxnResponse, error) {
+func (h *txnHandlers) addPartitionsToTxn(ctx context.Context, r *server.Request, req *kmsg.AddPartitionsToTxnRequest, resp *kmsg.AddPartitionsToTxnResponse) error {
 	version := r.Header.Version
-	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if version >= firstBatched {
 		if err := clusterError(r, acl.ClusterAction); err != nil { // only brokers send these versions
 			resp.ErrorCode = h.codes.of(err)
-			return resp, nil
+			return nil
 		}
 		var err error
 		resp.Transactions, err = h.addToTransactions(ctx, r, req.Transactions)
-		return resp, err
+		return err
 	}
 	one := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
 	for i := range req.Topics {
@@ -38,7 +37,7 @@ func (h *txnHandlers) addPartitionsToTxn(ctx context.Context, r *server.Request,
 	}
 	results, err := h.addToTransactions(ctx, r, []kmsg.AddPartitionsToTxnRequestTransaction{one})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	t := &results[0]
 	for i := range t.Topics {
@@ -48,7 +47,7 @@ func (h *txnHandlers) addPartitionsToTxn(ctx context.Context, r *server.Request,
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	return resp, nil
+	return nil
 }
 
 // addToTransactions handles the transactions of a request. All of them wait for the log at the same time.

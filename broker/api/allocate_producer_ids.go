@@ -11,17 +11,16 @@ import (
 
 // allocateProducerIDs gives brokers blocks of producer ids (KIP-730). Only the controller
 // serves this request.
-func (h *controllerHandlers) allocateProducerIDs(ctx context.Context, r *server.Request, req *kmsg.AllocateProducerIDsRequest) (*kmsg.AllocateProducerIDsResponse, error) {
-	resp := kmsg.NewPtrAllocateProducerIDsResponse()
+func (h *controllerHandlers) allocateProducerIDs(ctx context.Context, r *server.Request, req *kmsg.AllocateProducerIDsRequest, resp *kmsg.AllocateProducerIDsResponse) error {
 	if err := clusterError(r, acl.ClusterAction); err != nil {
 		resp.ErrorCode = h.codes.of(err)
-		return resp, nil
+		return nil
 	}
 	first, n, err := h.controller.AllocateProducerIDs(ctx, req.BrokerID, req.BrokerEpoch)
 	if err != nil {
 		resp.ErrorCode = h.codes.of(err)
-		return resp, nil
+		return nil
 	}
 	resp.ProducerIDStart, resp.ProducerIDLen = first, n
-	return resp, nil
+	return nil
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
-func (h *configHandlers) alterClientQuotas(ctx context.Context, r *server.Request, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
-	resp := kmsg.NewPtrAlterClientQuotasResponse()
+func (h *configHandlers) alterClientQuotas(ctx context.Context, r *server.Request, req *kmsg.AlterClientQuotasRequest, resp *kmsg.AlterClientQuotasResponse) error {
 	allowed := r.AuthorizeCluster(acl.AlterConfigs)
 	for i := range req.Entries {
 		q := &req.Entries[i]
@@ -33,7 +32,7 @@ func (h *configHandlers) alterClientQuotas(ctx context.Context, r *server.Reques
 	if !req.ValidateOnly && slices.ContainsFunc(resp.Entries, func(e kmsg.AlterClientQuotasResponseEntry) bool { return e.ErrorCode == 0 }) {
 		h.catchUp(ctx)
 	}
-	return resp, nil
+	return nil
 }
 
 func (h *configHandlers) alterQuotas(ctx context.Context, q *kmsg.AlterClientQuotasRequestEntry, validateOnly bool) error {

@@ -11,7 +11,7 @@ import (
 
 // alterConfigs replaces the whole configuration of a resource. KIP-339 replaced it by
 // incrementalAlterConfigs.
-func (h *configHandlers) alterConfigs(ctx context.Context, r *server.Request, req *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResponse, error) {
+func (h *configHandlers) alterConfigs(ctx context.Context, r *server.Request, req *kmsg.AlterConfigsRequest, resp *kmsg.AlterConfigsResponse) error {
 	changes := make([]resourceChange, len(req.Resources))
 	for i, q := range req.Resources {
 		changes[i] = resourceChange{kind: q.ResourceType, name: q.ResourceName, replaces: true}
@@ -28,12 +28,11 @@ func (h *configHandlers) alterConfigs(ctx context.Context, r *server.Request, re
 		}
 		return h.topics.AlterConfigs(ctx, c.name, c.ops, relayRights(r), req.ValidateOnly)
 	})
-	resp := kmsg.NewPtrAlterConfigsResponse()
 	for i, c := range changes {
 		out := kmsg.NewAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = c.kind, c.name
 		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(errs[i])
 		resp.Resources = append(resp.Resources, out)
 	}
-	return resp, nil
+	return nil
 }

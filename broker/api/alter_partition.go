@@ -32,8 +32,7 @@ func (h *controllerHandlers) alterPartitionElements(body int) int {
 }
 
 // alterPartition changes in-sync replicas. Leaders ask the controller for it (KIP-497).
-func (h *controllerHandlers) alterPartition(ctx context.Context, r *server.Request, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
-	resp := kmsg.NewPtrAlterPartitionResponse()
+func (h *controllerHandlers) alterPartition(ctx context.Context, r *server.Request, req *kmsg.AlterPartitionRequest, resp *kmsg.AlterPartitionResponse) error {
 	err := clusterError(r, acl.ClusterAction)
 	var results []controller.ISRResult
 	if err == nil {
@@ -41,7 +40,7 @@ func (h *controllerHandlers) alterPartition(ctx context.Context, r *server.Reque
 	}
 	if err != nil {
 		resp.ErrorCode = h.codes.of(err)
-		return resp, nil
+		return nil
 	}
 	for i := range req.Topics {
 		in := &req.Topics[i]
@@ -53,7 +52,7 @@ func (h *controllerHandlers) alterPartition(ctx context.Context, r *server.Reque
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return nil
 }
 
 // isrChanges returns the changes of a request by partition. Before version 2, requests have topic

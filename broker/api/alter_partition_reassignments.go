@@ -13,8 +13,7 @@ import (
 
 // alterPartitionReassignments moves partitions to other brokers, or cancels moves. Only the
 // controller serves this request.
-func (h *controllerHandlers) alterPartitionReassignments(ctx context.Context, r *server.Request, req *kmsg.AlterPartitionAssignmentsRequest) (*kmsg.AlterPartitionAssignmentsResponse, error) {
-	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
+func (h *controllerHandlers) alterPartitionReassignments(ctx context.Context, r *server.Request, req *kmsg.AlterPartitionAssignmentsRequest, resp *kmsg.AlterPartitionAssignmentsResponse) error {
 	resp.ErrorMessage = stringPtr("") // as from Kafka
 	if err := clusterError(r, acl.Alter); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
@@ -27,14 +26,14 @@ func (h *controllerHandlers) alterPartitionReassignments(ctx context.Context, r 
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
-		return resp, nil
+		return nil
 	}
 	resp.AllowReplicationFactorChange = r.Header.Version == 0 || req.AllowReplicationFactorChange
 	requests := reassignments(req.Topics, !resp.AllowReplicationFactorChange)
 	errs, err := h.controller.Reassign(ctx, requests)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
-		return resp, nil
+		return nil
 	}
 	topics := map[string]int{}
 	for i, request := range requests {
@@ -46,7 +45,7 @@ func (h *controllerHandlers) alterPartitionReassignments(ctx context.Context, r 
 		p.ErrorCode, p.ErrorMessage = h.codes.withMessage(errs[i])
 		t.Partitions = append(t.Partitions, p)
 	}
-	return resp, nil
+	return nil
 }
 
 // reassignments returns the requests for partitions. If a partition occurs twice, the last request

@@ -12,8 +12,7 @@ import (
 
 // alterReplicaLogDirs moves partitions of this broker to other log directories (KIP-113). The
 // response says whether the moves have begun.
-func (h *replicaHandlers) alterReplicaLogDirs(_ context.Context, r *server.Request, req *kmsg.AlterReplicaLogDirsRequest) (*kmsg.AlterReplicaLogDirsResponse, error) {
-	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+func (h *replicaHandlers) alterReplicaLogDirs(_ context.Context, r *server.Request, req *kmsg.AlterReplicaLogDirsRequest, resp *kmsg.AlterReplicaLogDirsResponse) error {
 	refusal := clusterError(r, acl.Alter)
 	targets := map[protocol.TopicPartition]string{} // as in Kafka, the last directory counts
 	var order []protocol.TopicPartition
@@ -43,5 +42,5 @@ func (h *replicaHandlers) alterReplicaLogDirs(_ context.Context, r *server.Reque
 		p.Partition, p.ErrorCode = tp.Partition, h.codes.of(err)
 		t.Partitions = append(t.Partitions, p)
 	}
-	return resp, nil
+	return nil
 }

@@ -15,11 +15,10 @@ import (
 
 // alterShareGroupOffsets sets the start offsets of a share group without members. The delivery states
 // of those partitions are forgotten.
-func (h *shareGroupHandlers) alterShareGroupOffsets(ctx context.Context, r *server.Request, req *kmsg.AlterShareGroupOffsetsRequest) (*kmsg.AlterShareGroupOffsetsResponse, error) {
-	resp := kmsg.NewPtrAlterShareGroupOffsetsResponse()
+func (h *shareGroupHandlers) alterShareGroupOffsets(ctx context.Context, r *server.Request, req *kmsg.AlterShareGroupOffsetsRequest, resp *kmsg.AlterShareGroupOffsetsResponse) error {
 	if !r.Authorize(acl.Read, acl.Group, req.GroupID).Allows(0) {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(kerr.GroupAuthorizationFailed)
-		return resp, nil
+		return nil
 	}
 	view, named := h.view.Snapshot(), 0
 	for _, t := range req.Topics {
@@ -27,7 +26,7 @@ func (h *shareGroupHandlers) alterShareGroupOffsets(ctx context.Context, r *serv
 	}
 	if err := checkNamedPartitions(view, named); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
-		return resp, nil
+		return nil
 	}
 	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.AlterShareGroupOffsetsRequestTopic) string { return t.Topic })
 	var offsets []group.ShareOffset
@@ -56,12 +55,12 @@ func (h *shareGroupHandlers) alterShareGroupOffsets(ctx context.Context, r *serv
 	if err := h.groups.AlterOffsets(ctx, req.GroupID, offsets); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
 		resp.Topics = nil
-		return resp, nil
+		return nil
 	}
 	for i, result := range results {
 		result.ErrorCode, result.ErrorMessage = h.codes.withDescription(offsets[i].Err)
 	}
-	return resp, nil
+	return nil
 }
 
 // shareTopic finds a topic whose offsets an operator wants to change.

@@ -16,8 +16,7 @@ import (
 
 // consumerGroupDescribe describes groups with the consumer protocol. Clients ask DescribeGroups about a
 // group that it does not find.
-func (h *groupHandlers) consumerGroupDescribe(_ context.Context, r *server.Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
-	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
+func (h *groupHandlers) consumerGroupDescribe(_ context.Context, r *server.Request, req *kmsg.ConsumerGroupDescribeRequest, resp *kmsg.ConsumerGroupDescribeResponse) error {
 	seen := make(map[string]bool, len(req.Groups))
 	size := 0
 	allowed := r.Authorize(acl.Describe, acl.Group, req.Groups...)
@@ -49,7 +48,7 @@ func (h *groupHandlers) consumerGroupDescribe(_ context.Context, r *server.Reque
 		resp.Groups = append(resp.Groups, out)
 	}
 	r.Expect(smallBody + size)
-	return resp, nil
+	return nil
 }
 
 // mayDescribeTopics reports whether the sender may describe all topics in the assignments and targets.

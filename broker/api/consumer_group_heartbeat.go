@@ -13,8 +13,7 @@ import (
 
 // consumerGroupHeartbeat is the only request of a member with the consumer protocol (KIP-848). With it the
 // member joins, leaves, says what it owns, and learns its assignment.
-func (h *groupHandlers) consumerGroupHeartbeat(ctx context.Context, r *server.Request, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
-	resp := kmsg.NewPtrConsumerGroupHeartbeatResponse()
+func (h *groupHandlers) consumerGroupHeartbeat(ctx context.Context, r *server.Request, req *kmsg.ConsumerGroupHeartbeatRequest, resp *kmsg.ConsumerGroupHeartbeatResponse) error {
 	switch {
 	case !h.groups.ServesConsumerGroups():
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
@@ -24,17 +23,17 @@ func (h *groupHandlers) consumerGroupHeartbeat(ctx context.Context, r *server.Re
 		resp.ErrorCode = kerr.TopicAuthorizationFailed.Code
 	}
 	if resp.ErrorCode != 0 {
-		return resp, nil
+		return nil
 	}
 	q := consumerHeartbeatRequest(r, req)
 	stopped := group.ConsumerHeartbeatResult{Err: kerr.NotCoordinator}
 	result, err := await(ctx, r, stopped, func(respond func(group.ConsumerHeartbeatResult)) { h.groups.ConsumerHeartbeat(q, respond) })
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if result.Err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withMessage(result.Err)
-		return resp, nil
+		return nil
 	}
 	resp.MemberID, resp.MemberEpoch = stringPtr(result.MemberID), result.Epoch
 	resp.HeartbeatIntervalMillis = int32(result.Interval.Milliseconds())
@@ -44,7 +43,7 @@ func (h *groupHandlers) consumerGroupHeartbeat(ctx context.Context, r *server.Re
 			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: t.ID, Partitions: t.Partitions})
 		}
 	}
-	return resp, nil
+	return nil
 }
 
 func consumerHeartbeatRequest(r *server.Request, req *kmsg.ConsumerGroupHeartbeatRequest) *group.ConsumerHeartbeatRequest {

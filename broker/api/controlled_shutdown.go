@@ -14,11 +14,10 @@ import (
 
 // controlledShutdown moves the leaderships of a broker that is about to stop. Only the controller
 // serves this request.
-func (h *controllerHandlers) controlledShutdown(ctx context.Context, r *server.Request, req *kmsg.ControlledShutdownRequest) (*kmsg.ControlledShutdownResponse, error) {
-	resp := kmsg.NewPtrControlledShutdownResponse()
+func (h *controllerHandlers) controlledShutdown(ctx context.Context, r *server.Request, req *kmsg.ControlledShutdownRequest, resp *kmsg.ControlledShutdownResponse) error {
 	if err := clusterError(r, acl.ClusterAction); err != nil {
 		resp.ErrorCode = h.codes.of(err)
-		return resp, nil
+		return nil
 	}
 	epoch := req.BrokerEpoch
 	if r.Header.Version < 2 {
@@ -30,12 +29,12 @@ func (h *controllerHandlers) controlledShutdown(ctx context.Context, r *server.R
 		if errors.Is(err, kerr.NotController) {
 			resp.ErrorCode = kerr.StaleControllerEpoch.Code // Kafka sends this code here, and only here
 		}
-		return resp, nil
+		return nil
 	}
 	for _, tp := range led {
 		p := kmsg.NewControlledShutdownResponsePartitionsRemaining()
 		p.Topic, p.Partition = tp.Topic, tp.Partition
 		resp.PartitionsRemaining = append(resp.PartitionsRemaining, p)
 	}
-	return resp, nil
+	return nil
 }

@@ -14,8 +14,7 @@ import (
 )
 
 // createACLs creates ACLs. Every broker serves this request.
-func (h *securityHandlers) createACLs(ctx context.Context, r *server.Request, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
-	resp := kmsg.NewPtrCreateACLsResponse()
+func (h *securityHandlers) createACLs(ctx context.Context, r *server.Request, req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse) error {
 	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
 	refusal := aclRefusal(r, h.acls)
 	var bindings []acl.Binding
@@ -23,7 +22,7 @@ func (h *securityHandlers) createACLs(ctx context.Context, r *server.Request, re
 	for i := range req.Creations {
 		c := &req.Creations[i]
 		if c.ResourceType == 0 || c.ResourcePatternType == 0 || c.Operation == 0 || c.PermissionType == 0 {
-			return nil, fmt.Errorf("an ACL has an unknown element: %w", kerr.InvalidRequest) // closes the connection, as in Kafka
+			return fmt.Errorf("an ACL has an unknown element: %w", kerr.InvalidRequest) // closes the connection, as in Kafka
 		}
 		b, err := aclBinding(c)
 		if refusal != nil {
@@ -36,7 +35,7 @@ func (h *securityHandlers) createACLs(ctx context.Context, r *server.Request, re
 		bindings, places = append(bindings, b), append(places, i)
 	}
 	if len(bindings) == 0 {
-		return resp, nil
+		return nil
 	}
 	for i, err := range h.acls.Create(ctx, bindings) {
 		out := &resp.Results[places[i]]
@@ -44,7 +43,7 @@ func (h *securityHandlers) createACLs(ctx context.Context, r *server.Request, re
 			out.ErrorMessage = stringPtr("") // as Kafka has it
 		}
 	}
-	return resp, nil
+	return nil
 }
 
 // aclRefusal returns the error for all elements of a request that changes ACLs, or nil.

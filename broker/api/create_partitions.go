@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-func (h *topicHandlers) createPartitions(ctx context.Context, r *server.Request, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
-	resp := kmsg.NewPtrCreatePartitionsResponse()
+func (h *topicHandlers) createPartitions(ctx context.Context, r *server.Request, req *kmsg.CreatePartitionsRequest, resp *kmsg.CreatePartitionsResponse) error {
 	_, active := h.controller.Active()
 	times := make(map[string]int, len(req.Topics))
 	for i := range req.Topics {
@@ -57,7 +56,7 @@ func (h *topicHandlers) createPartitions(ctx context.Context, r *server.Request,
 		resp.Topics = append(resp.Topics, out)
 	}
 	if len(wanted) == 0 {
-		return resp, nil
+		return nil
 	}
 	changes := beginChanges(r, 3)
 	errs := h.topics.CreatePartitions(changes.Context(ctx), wanted, time.Duration(req.TimeoutMillis)*time.Millisecond, req.ValidateOnly)
@@ -66,5 +65,5 @@ func (h *topicHandlers) createPartitions(ctx context.Context, r *server.Request,
 		out := &resp.Topics[places[i]]
 		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err)
 	}
-	return resp, nil
+	return nil
 }

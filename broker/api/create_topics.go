@@ -26,8 +26,7 @@ const (
 const maxDescribedTopics = 10_000
 
 // createTopics creates topics. Only the controller does, as Kafka's clients expect.
-func (h *topicHandlers) createTopics(ctx context.Context, r *server.Request, req *kmsg.CreateTopicsRequest) (*kmsg.CreateTopicsResponse, error) {
-	resp := kmsg.NewPtrCreateTopicsResponse()
+func (h *topicHandlers) createTopics(ctx context.Context, r *server.Request, req *kmsg.CreateTopicsRequest, resp *kmsg.CreateTopicsResponse) error {
 	resp.Topics = make([]kmsg.CreateTopicsResponseTopic, len(req.Topics))
 	_, active := h.controller.Active()
 	times := make(map[string]int, len(req.Topics))
@@ -72,7 +71,7 @@ func (h *topicHandlers) createTopics(ctx context.Context, r *server.Request, req
 		}
 	}
 	if len(wanted) == 0 {
-		return resp, nil
+		return nil
 	}
 	validateOnly := req.ValidateOnly && r.Header.Version >= 1
 	changes := beginChanges(r, 6)
@@ -112,7 +111,7 @@ func (h *topicHandlers) createTopics(ctx context.Context, r *server.Request, req
 		}
 		h.fillCreated(&resp.Topics[places[i]], &results[i], plain)
 	}
-	return resp, nil
+	return nil
 }
 
 // hiddenConfig returns the error code instead of a topic's configuration.

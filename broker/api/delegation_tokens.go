@@ -28,7 +28,7 @@ func mayUseTokens(r *server.Request) bool {
 }
 
 // createDelegationToken makes a token with which others authenticate as its owner.
-func (h *securityHandlers) createDelegationToken(ctx context.Context, r *server.Request, req *kmsg.CreateDelegationTokenRequest) (*kmsg.CreateDelegationTokenResponse, error) {
+func (h *securityHandlers) createDelegationToken(ctx context.Context, r *server.Request, req *kmsg.CreateDelegationTokenRequest, resp *kmsg.CreateDelegationTokenResponse) error {
 	owner := r.Principal
 	if req.OwnerPrincipalName != nil && *req.OwnerPrincipalName != "" {
 		owner = security.Principal{Name: *req.OwnerPrincipalName}
@@ -37,16 +37,15 @@ func (h *securityHandlers) createDelegationToken(ctx context.Context, r *server.
 		}
 	}
 	t, err := h.createToken(ctx, r, owner, req)
-	resp := kmsg.NewPtrCreateDelegationTokenResponse()
 	resp.PrincipalType, resp.PrincipalName = owner.Type, owner.Name
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = r.Principal.Type, r.Principal.Name
 	if resp.ErrorCode = h.codes.of(err); err != nil {
 		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = -1, -1, -1
-		return resp, nil
+		return nil
 	}
 	resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = t.IssuedMS, t.ExpiresMS, t.MaxMS
 	resp.TokenID, resp.HMAC = t.ID, t.HMAC
-	return resp, nil
+	return nil
 }
 
 func (h *securityHandlers) createToken(ctx context.Context, r *server.Request, owner security.Principal, req *kmsg.CreateDelegationTokenRequest) (tokens.Token, error) {
@@ -67,30 +66,27 @@ func (h *securityHandlers) createToken(ctx context.Context, r *server.Request, o
 }
 
 // renewDelegationToken lets a token expire later.
-func (h *securityHandlers) renewDelegationToken(ctx context.Context, r *server.Request, req *kmsg.RenewDelegationTokenRequest) (*kmsg.RenewDelegationTokenResponse, error) {
-	resp := kmsg.NewPtrRenewDelegationTokenResponse()
+func (h *securityHandlers) renewDelegationToken(ctx context.Context, r *server.Request, req *kmsg.RenewDelegationTokenRequest, resp *kmsg.RenewDelegationTokenResponse) error {
 	expires, err := int64(-1), error(kerr.DelegationTokenRequestNotAllowed)
 	if mayUseTokens(r) {
 		expires, err = h.tokens.Renew(ctx, r.Principal, req.HMAC, req.RenewTimeMillis)
 	}
 	resp.ErrorCode, resp.ExpiryTimestamp = h.codes.of(err), expires
-	return resp, nil
+	return nil
 }
 
 // expireDelegationToken lets a token expire earlier, or deletes it.
-func (h *securityHandlers) expireDelegationToken(ctx context.Context, r *server.Request, req *kmsg.ExpireDelegationTokenRequest) (*kmsg.ExpireDelegationTokenResponse, error) {
-	resp := kmsg.NewPtrExpireDelegationTokenResponse()
+func (h *securityHandlers) expireDelegationToken(ctx context.Context, r *server.Request, req *kmsg.ExpireDelegationTokenRequest, resp *kmsg.ExpireDelegationTokenResponse) error {
 	expires, err := int64(-1), error(kerr.DelegationTokenRequestNotAllowed)
 	if mayUseTokens(r) {
 		expires, err = h.tokens.Expire(ctx, r.Principal, req.HMAC, req.ExpiryPeriodMillis)
 	}
 	resp.ErrorCode, resp.ExpiryTimestamp = h.codes.of(err), expires
-	return resp, nil
+	return nil
 }
 
 // describeDelegationToken returns tokens with their secrets, to those who may use them.
-func (h *securityHandlers) describeDelegationToken(_ context.Context, r *server.Request, req *kmsg.DescribeDelegationTokenRequest) (*kmsg.DescribeDelegationTokenResponse, error) {
-	resp := kmsg.NewPtrDescribeDelegationTokenResponse()
+func (h *securityHandlers) describeDelegationToken(_ context.Context, r *server.Request, req *kmsg.DescribeDelegationTokenRequest, resp *kmsg.DescribeDelegationTokenResponse) error {
 	found, err := []tokens.Token(nil), error(kerr.DelegationTokenRequestNotAllowed)
 	if mayUseTokens(r) {
 		found, err = h.tokens.Tokens(func(t tokens.Token) bool { return isRequested(req, t) && h.maySeeToken(r, t) })
@@ -107,7 +103,7 @@ func (h *securityHandlers) describeDelegationToken(_ context.Context, r *server.
 		}
 		resp.TokenDetails = append(resp.TokenDetails, out)
 	}
-	return resp, nil
+	return nil
 }
 
 // isRequested reports whether a request asks for a token: null asks for all, an empty list for none.

@@ -11,16 +11,15 @@ import (
 
 // deleteACLs deletes the ACLs that filters match, and returns them. Every broker serves
 // this request.
-func (h *securityHandlers) deleteACLs(ctx context.Context, r *server.Request, req *kmsg.DeleteACLsRequest) (*kmsg.DeleteACLsResponse, error) {
+func (h *securityHandlers) deleteACLs(ctx context.Context, r *server.Request, req *kmsg.DeleteACLsRequest, resp *kmsg.DeleteACLsResponse) error {
 	filters := make([]acl.Filter, len(req.Filters))
 	for i := range req.Filters {
 		q := &req.Filters[i]
 		var err error
 		if filters[i], err = aclFilter(q.ResourceType, q.ResourcePatternType, q.ResourceName, q.Principal, q.Host, q.Operation, q.PermissionType); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	resp := kmsg.NewPtrDeleteACLsResponse()
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(filters))
 	refusal := aclRefusal(r, h.acls)
 	if refusal == nil {
@@ -37,7 +36,7 @@ func (h *securityHandlers) deleteACLs(ctx context.Context, r *server.Request, re
 			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = h.codes.withMessage(refusal)
 		}
 	}
-	return resp, nil
+	return nil
 }
 
 func (h *securityHandlers) matchingACL(b *acl.Binding, err error) kmsg.DeleteACLsResponseResultMatchingACL {

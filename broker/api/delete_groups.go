@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-func (h *groupHandlers) deleteGroups(ctx context.Context, r *server.Request, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
-	resp := kmsg.NewPtrDeleteGroupsResponse()
+func (h *groupHandlers) deleteGroups(ctx context.Context, r *server.Request, req *kmsg.DeleteGroupsRequest, resp *kmsg.DeleteGroupsResponse) error {
 	seen := make(map[string]bool, len(req.Groups))
 	allowed := r.Authorize(acl.Delete, acl.Group, req.Groups...)
 	for i, name := range req.Groups {
@@ -30,7 +29,7 @@ func (h *groupHandlers) deleteGroups(ctx context.Context, r *server.Request, req
 		}
 		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: h.codes.of(err)})
 	}
-	return resp, nil
+	return nil
 }
 
 // deleteShareGroup waits until the share coordinators have deleted the group's states.

@@ -20,7 +20,7 @@ type deletedRecords struct {
 	err         error
 }
 
-func (h *replicaHandlers) deleteRecords(ctx context.Context, r *server.Request, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
+func (h *replicaHandlers) deleteRecords(ctx context.Context, r *server.Request, req *kmsg.DeleteRecordsRequest, resp *kmsg.DeleteRecordsResponse) error {
 	// Delete from all partitions first. Then one write saves all log start offsets, and one wait
 	// covers all other replicas.
 	var deleted []deletedRecords
@@ -37,7 +37,6 @@ func (h *replicaHandlers) deleteRecords(ctx context.Context, r *server.Request, 
 	h.saveLogStarts(deleted)
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 0))*time.Millisecond)
 	defer cancel()
-	resp := kmsg.NewPtrDeleteRecordsResponse()
 	for _, t := range req.Topics {
 		out := kmsg.NewDeleteRecordsResponseTopic()
 		out.Topic = t.Topic
@@ -57,7 +56,7 @@ func (h *replicaHandlers) deleteRecords(ctx context.Context, r *server.Request, 
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return nil
 }
 
 func (h *replicaHandlers) deleteBefore(tp protocol.TopicPartition, offset int64) (d deletedRecords) {

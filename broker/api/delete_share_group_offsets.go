@@ -12,11 +12,10 @@ import (
 )
 
 // deleteShareGroupOffsets deletes what a share group without members has stored about topics.
-func (h *shareGroupHandlers) deleteShareGroupOffsets(ctx context.Context, r *server.Request, req *kmsg.DeleteShareGroupOffsetsRequest) (*kmsg.DeleteShareGroupOffsetsResponse, error) {
-	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
+func (h *shareGroupHandlers) deleteShareGroupOffsets(ctx context.Context, r *server.Request, req *kmsg.DeleteShareGroupOffsetsRequest, resp *kmsg.DeleteShareGroupOffsetsResponse) error {
 	if !r.Authorize(acl.Delete, acl.Group, req.GroupID).Allows(0) {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(kerr.GroupAuthorizationFailed)
-		return resp, nil
+		return nil
 	}
 	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.DeleteShareGroupOffsetsRequestTopic) string { return t.Topic })
 	view := h.view.Snapshot()
@@ -41,5 +40,5 @@ func (h *shareGroupHandlers) deleteShareGroupOffsets(ctx context.Context, r *ser
 			t.TopicID = protocol.TopicID{} // as in Kafka
 		}
 	}
-	return resp, nil
+	return nil
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-func (h *topicHandlers) deleteTopics(ctx context.Context, r *server.Request, req *kmsg.DeleteTopicsRequest) (*kmsg.DeleteTopicsResponse, error) {
-	resp := kmsg.NewPtrDeleteTopicsResponse()
+func (h *topicHandlers) deleteTopics(ctx context.Context, r *server.Request, req *kmsg.DeleteTopicsRequest, resp *kmsg.DeleteTopicsResponse) error {
 	for _, name := range req.TopicNames { // before version 6
 		resp.Topics = append(resp.Topics, kmsg.DeleteTopicsResponseTopic{Topic: stringPtr(name)})
 	}
@@ -24,7 +23,7 @@ func (h *topicHandlers) deleteTopics(ctx context.Context, r *server.Request, req
 		for i := range resp.Topics {
 			resp.Topics[i].ErrorCode = code
 		}
-		return resp, nil
+		return nil
 	}
 	s := h.view.Snapshot()
 	targets := newTargetRights(ctx, r, h.view, h.topics)
@@ -55,7 +54,7 @@ func (h *topicHandlers) deleteTopics(ctx context.Context, r *server.Request, req
 		}
 	}
 	if len(names) == 0 {
-		return resp, nil
+		return nil
 	}
 	changes := beginChanges(r, 5)
 	errs := h.topics.Delete(changes.Context(ctx), names, time.Duration(req.TimeoutMillis)*time.Millisecond)
@@ -66,7 +65,7 @@ func (h *topicHandlers) deleteTopics(ctx context.Context, r *server.Request, req
 		}
 	}
 	h.from.waitIdle() // otherwise a new topic of the same name could still have the committed offsets
-	return resp, nil
+	return nil
 }
 
 // deleteRefusal returns the error code if the whole request is refused, else 0.

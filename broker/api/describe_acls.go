@@ -12,19 +12,18 @@ import (
 )
 
 // describeACLs returns the ACLs that a filter matches.
-func (h *securityHandlers) describeACLs(_ context.Context, r *server.Request, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
+func (h *securityHandlers) describeACLs(_ context.Context, r *server.Request, req *kmsg.DescribeACLsRequest, resp *kmsg.DescribeACLsResponse) error {
 	filter, err := aclFilter(req.ResourceType, req.ResourcePatternType, req.ResourceName, req.Principal, req.Host, req.Operation, req.PermissionType)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	resp := kmsg.NewPtrDescribeACLsResponse()
 	if refusal := clusterError(r, acl.Describe); refusal != nil {
 		resp.ErrorCode, resp.ErrorMessage = kerr.ClusterAuthorizationFailed.Code, stringPtr(errorText(kerr.ClusterAuthorizationFailed.Code))
-		return resp, nil
+		return nil
 	}
 	if h.acls == nil {
 		resp.ErrorCode, resp.ErrorMessage = kerr.SecurityDisabled.Code, stringPtr("No Authorizer is configured on the broker")
-		return resp, nil
+		return nil
 	}
 	resp.ErrorMessage = stringPtr("") // as Kafka has it without an error
 	for _, p := range h.acls.Snapshot().Find(&filter) {
@@ -40,7 +39,7 @@ func (h *securityHandlers) describeACLs(_ context.Context, r *server.Request, re
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
-	return resp, nil
+	return nil
 }
 
 // aclFilter returns the filter of a request. An UNKNOWN in it is an error, which closes the

@@ -18,11 +18,10 @@ var quotaEntityTypes = map[string]zkmeta.EntityType{
 	"user": zkmeta.UserEntities, "client-id": zkmeta.ClientEntities, "ip": zkmeta.IPEntities,
 }
 
-func (h *configHandlers) describeClientQuotas(ctx context.Context, r *server.Request, req *kmsg.DescribeClientQuotasRequest) (*kmsg.DescribeClientQuotasResponse, error) {
-	resp := kmsg.NewPtrDescribeClientQuotasResponse()
+func (h *configHandlers) describeClientQuotas(ctx context.Context, r *server.Request, req *kmsg.DescribeClientQuotasRequest, resp *kmsg.DescribeClientQuotasResponse) error {
 	if !r.AuthorizeCluster(acl.DescribeConfigs) {
 		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
-		return resp, nil
+		return nil
 	}
 	filter, err := quotaFilter(req)
 	var found []dynconfig.EntityQuotas
@@ -31,7 +30,7 @@ func (h *configHandlers) describeClientQuotas(ctx context.Context, r *server.Req
 	}
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withMessage(err)
-		return resp, nil
+		return nil
 	}
 	resp.ErrorMessage = stringPtr("") // Kafka sends an empty string here if there is no error
 	resp.Entries = make([]kmsg.DescribeClientQuotasResponseEntry, len(found))
@@ -55,7 +54,7 @@ func (h *configHandlers) describeClientQuotas(ctx context.Context, r *server.Req
 			out.Values = append(out.Values, value)
 		}
 	}
-	return resp, nil
+	return nil
 }
 
 // quotaFilter converts the components of a request. The errors are Kafka's.

@@ -14,11 +14,7 @@ import (
 // (KIP-919).
 const brokersEndpoint = 1
 
-func (h *metadata) describeCluster(_ context.Context, r *server.Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
-	resp := kmsg.NewPtrDescribeClusterResponse()
-	resp.EndpointType = brokersEndpoint
-	resp.ControllerID = -1
-	resp.ClusterAuthorizedOperations = noOperations
+func (h *metadata) describeCluster(_ context.Context, r *server.Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
 	if r.Header.Version >= 1 && req.EndpointType != brokersEndpoint {
 		if req.EndpointType == 2 {
 			resp.ErrorCode = kerr.MismatchedEndpointType.Code
@@ -27,7 +23,7 @@ func (h *metadata) describeCluster(_ context.Context, r *server.Request, req *km
 			resp.ErrorCode = kerr.UnsupportedEndpointType.Code
 			resp.ErrorMessage = stringPtr(fmt.Sprintf("Unsupported endpoint type %d", req.EndpointType))
 		}
-		return resp, nil
+		return nil
 	}
 	s := h.view.Snapshot()
 	resp.ClusterID = h.clusterID
@@ -40,5 +36,5 @@ func (h *metadata) describeCluster(_ context.Context, r *server.Request, req *km
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = operationsOnCluster(r)
 	}
-	return resp, nil
+	return nil
 }

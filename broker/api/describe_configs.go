@@ -69,8 +69,7 @@ type describedResource struct {
 	repeated bool // the request has named it before
 }
 
-func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
-	resp := kmsg.NewPtrDescribeConfigsResponse()
+func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *kmsg.DescribeConfigsRequest, resp *kmsg.DescribeConfigsResponse) error {
 	d := &describeRequest{describeConfigs: h, ctx: ctx, r: r, req: req, reads: configReads{request: r, lost: h.zooKeeperLost, semaphore: h.semaphore}}
 	defer d.reads.end()
 	d.overrides = sync.OnceValues(d.readOverrides)
@@ -93,7 +92,7 @@ func (h *describeConfigs) handle(ctx context.Context, r *server.Request, req *km
 		}
 		resp.Resources = append(resp.Resources, out)
 	}
-	return resp, nil
+	return nil
 }
 
 // configError returns an error if the sender may not do op with the configuration of a resource. That

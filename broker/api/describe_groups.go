@@ -19,8 +19,7 @@ const maxRepeatedGroupBytes = 1 << 20
 // firstGroupNotFound is the first version with an error for a group that does not exist or is not classic.
 const firstGroupNotFound = 6
 
-func (h *groupHandlers) describeGroups(_ context.Context, r *server.Request, req *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
-	resp := kmsg.NewPtrDescribeGroupsResponse()
+func (h *groupHandlers) describeGroups(_ context.Context, r *server.Request, req *kmsg.DescribeGroupsRequest, resp *kmsg.DescribeGroupsResponse) error {
 	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, 0, len(req.Groups))
 	seen := make(map[string]bool, len(req.Groups))
 	size := 0
@@ -52,7 +51,7 @@ func (h *groupHandlers) describeGroups(_ context.Context, r *server.Request, req
 		resp.Groups = append(resp.Groups, out)
 	}
 	r.Expect(smallBody + size)
-	return resp, nil
+	return nil
 }
 
 // describeGroup adds a description to a response, and returns its approximate size there.

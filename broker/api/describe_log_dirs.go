@@ -11,11 +11,10 @@ import (
 	"github.com/gracchus-mq/gracchus/storage"
 )
 
-func (h *replicaHandlers) describeLogDirs(_ context.Context, r *server.Request, req *kmsg.DescribeLogDirsRequest) (*kmsg.DescribeLogDirsResponse, error) {
-	resp := kmsg.NewPtrDescribeLogDirsResponse()
+func (h *replicaHandlers) describeLogDirs(_ context.Context, r *server.Request, req *kmsg.DescribeLogDirsRequest, resp *kmsg.DescribeLogDirsResponse) error {
 	if err := clusterError(r, acl.Describe); err != nil {
 		resp.ErrorCode = h.codes.of(err) // since version 3; before, there are only no directories
-		return resp, nil
+		return nil
 	}
 	wanted := func(protocol.TopicPartition) bool { return true }
 	if req.Topics != nil {
@@ -60,7 +59,7 @@ func (h *replicaHandlers) describeLogDirs(_ context.Context, r *server.Request, 
 		}
 		resp.Dirs = append(resp.Dirs, out)
 	}
-	return resp, nil
+	return nil
 }
 
 // currentEnds returns the end offsets of the current logs. The lag of a log that is being moved to

@@ -15,8 +15,7 @@ import (
 )
 
 // describeProducers returns the producer state of partitions.
-func (h *txnHandlers) describeProducers(_ context.Context, r *server.Request, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
-	resp := kmsg.NewPtrDescribeProducersResponse()
+func (h *txnHandlers) describeProducers(_ context.Context, r *server.Request, req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) error {
 	view := h.view.Snapshot()
 	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.DescribeProducersRequestTopic) string { return t.Topic })
 	for i := range req.Topics {
@@ -44,7 +43,7 @@ func (h *txnHandlers) describeProducers(_ context.Context, r *server.Request, re
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
-	return resp, nil
+	return nil
 }
 
 // producers returns the producers of a partition that this broker hosts, as leader or follower.

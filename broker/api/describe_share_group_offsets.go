@@ -30,8 +30,7 @@ type (
 )
 
 // describeShareGroupOffsets returns the start offsets and the lag of share groups.
-func (h *shareGroupHandlers) describeShareGroupOffsets(ctx context.Context, r *server.Request, req *kmsg.DescribeShareGroupOffsetsRequest) (*kmsg.DescribeShareGroupOffsetsResponse, error) {
-	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
+func (h *shareGroupHandlers) describeShareGroupOffsets(ctx context.Context, r *server.Request, req *kmsg.DescribeShareGroupOffsetsRequest, resp *kmsg.DescribeShareGroupOffsetsResponse) error {
 	seen, partitions := map[string]bool{}, 0
 	allowed := authorizeAll(r, acl.Describe, acl.Group, req.Groups, func(g *kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
 	named := 0
@@ -61,7 +60,7 @@ func (h *shareGroupHandlers) describeShareGroupOffsets(ctx context.Context, r *s
 		out.ErrorCode, out.ErrorMessage = h.codes.withDescription(err)
 		resp.Groups = append(resp.Groups, out)
 	}
-	return resp, nil
+	return nil
 }
 
 // checkNamedPartitions limits how many partitions a request about the offsets of share groups names.

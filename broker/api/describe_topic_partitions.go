@@ -26,8 +26,7 @@ func maxPagePartitions(s *config.Settings) int32 {
 
 // describeTopicPartitions is Metadata for topics in pages (KIP-966). A page has topics in name order, and
 // a cursor says where the next one begins. The request creates no topics.
-func (h *metadata) describeTopicPartitions(_ context.Context, r *server.Request, req *kmsg.DescribeTopicPartitionsRequest) (*kmsg.DescribeTopicPartitionsResponse, error) {
-	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
+func (h *metadata) describeTopicPartitions(_ context.Context, r *server.Request, req *kmsg.DescribeTopicPartitionsRequest, resp *kmsg.DescribeTopicPartitionsResponse) error {
 	var cursor kmsg.DescribeTopicPartitionsRequestCursor
 	if req.Cursor != nil {
 		cursor = *req.Cursor
@@ -36,7 +35,7 @@ func (h *metadata) describeTopicPartitions(_ context.Context, r *server.Request,
 			for _, t := range req.Topics {
 				resp.Topics = append(resp.Topics, failedTopic(t.Topic, kerr.InvalidRequest))
 			}
-			return resp, nil
+			return nil
 		}
 	}
 	snapshot := h.view.Snapshot()
@@ -67,7 +66,7 @@ func (h *metadata) describeTopicPartitions(_ context.Context, r *server.Request,
 	for _, name := range denied {
 		resp.Topics = append(resp.Topics, failedTopic(name, kerr.TopicAuthorizationFailed))
 	}
-	return resp, nil
+	return nil
 }
 
 // topicsFrom returns the topics from the name first on that the sender may describe, sorted. denied has the

@@ -11,8 +11,7 @@ import (
 )
 
 // describeTransactions describes transactional ids that this broker coordinates.
-func (h *txnHandlers) describeTransactions(_ context.Context, r *server.Request, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
-	resp := kmsg.NewPtrDescribeTransactionsResponse()
+func (h *txnHandlers) describeTransactions(_ context.Context, r *server.Request, req *kmsg.DescribeTransactionsRequest, resp *kmsg.DescribeTransactionsResponse) error {
 	allowed := r.Authorize(acl.Describe, acl.TransactionalID, req.TransactionalIDs...)
 	for i, id := range req.TransactionalIDs {
 		if !allowed.Allows(i) {
@@ -26,7 +25,7 @@ func (h *txnHandlers) describeTransactions(_ context.Context, r *server.Request,
 		out.Topics = allowedOf(out.Topics, visible)
 		resp.TransactionStates = append(resp.TransactionStates, out)
 	}
-	return resp, nil
+	return nil
 }
 
 func (h *txnHandlers) describeTransaction(id string) kmsg.DescribeTransactionsResponseTransactionState {

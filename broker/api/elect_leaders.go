@@ -23,15 +23,14 @@ const (
 
 // electLeaders elects leaders. Only the controller serves this request. It responds when this broker
 // knows the new leaders.
-func (h *controllerHandlers) electLeaders(ctx context.Context, r *server.Request, req *kmsg.ElectLeadersRequest) (*kmsg.ElectLeadersResponse, error) {
-	resp := kmsg.NewPtrElectLeadersResponse()
+func (h *controllerHandlers) electLeaders(ctx context.Context, r *server.Request, req *kmsg.ElectLeadersRequest, resp *kmsg.ElectLeadersResponse) error {
 	if err := clusterError(r, acl.Alter); err != nil {
 		refuseElections(resp, req, h.codes.of(err))
-		return resp, nil
+		return nil
 	}
 	if r.Header.Version > 0 && req.ElectionType != preferredElection && req.ElectionType != uncleanElection {
 		refuseElections(resp, req, kerr.UnknownServerError.Code) // as Kafka does
-		return resp, nil
+		return nil
 	}
 	unclean := r.Header.Version > 0 && req.ElectionType == uncleanElection
 	tps := distinctPartitions(req.Topics)
@@ -56,7 +55,7 @@ func (h *controllerHandlers) electLeaders(ctx context.Context, r *server.Request
 		p.ErrorCode, p.ErrorMessage = h.codes.withMessage(results[i].Err)
 		addElected(resp, places, tp.Topic, p)
 	}
-	return resp, nil
+	return nil
 }
 
 // addElected adds a partition to its topic in the response. places has the indexes of the topics.

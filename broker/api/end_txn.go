@@ -15,31 +15,26 @@ import (
 
 // endTxn commits or aborts transactions. It responds when the coordinator has stored the decision. The
 // markers are written to the partitions afterwards.
-func (h *txnHandlers) endTxn(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
+func (h *txnHandlers) endTxn(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResponse) error {
 	if !r.Authorize(acl.Write, acl.TransactionalID, req.TransactionalID).Allows(0) {
-		resp := kmsg.NewPtrEndTxnResponse()
 		resp.ErrorCode = kerr.TransactionalIDAuthorizationFailed.Code
-		return resp, nil
+		return nil
 	}
 	if r.Header.Version >= firstVersion2End {
-		return h.endVersion2(ctx, r, req)
+		return h.endVersion2(ctx, r, req, resp)
 	}
 	failed, err := awaitError(ctx, r, func(respond func(error)) {
 		h.txns.End(req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit, respond)
 	})
-	if err != nil {
-		return nil, err
-	}
-	resp := kmsg.NewPtrEndTxnResponse()
 	resp.ErrorCode = h.codes.transactionCode(r.Header.Version, failed)
-	return resp, nil
+	return err
 }
 
 // endVersion2 ends a version 2 transaction, and responds with the producer id and epoch of the next.
 //
 // While the cluster has a broker without version 2, the response waits for the markers. Such a broker
 // would take a batch of the next transaction as a part of the one that is still open there.
-func (h *txnHandlers) endVersion2(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest) (*kmsg.EndTxnResponse, error) {
+func (h *txnHandlers) endVersion2(ctx context.Context, r *server.Request, req *kmsg.EndTxnRequest, resp *kmsg.EndTxnResponse) error {
 	stopped := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: kerr.NotCoordinator}
 	end := func(respond func(txn.InitResult)) {
 		h.txns.EndVersion2(req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit, respond)
@@ -52,10 +47,7 @@ func (h *txnHandlers) endVersion2(ctx context.Context, r *server.Request, req *k
 			result = again // other errors mean that a new producer has come, after the markers
 		}
 	}
-	if err != nil {
-		return nil, err
-	}
-	resp := kmsg.NewPtrEndTxnResponse()
-	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = h.codes.of(result.Err), result.ProducerID, result.Epoch
-	return resp, nil
+	resp.ErrorCode = h.codes.of(result.Err)
+	resp.ProducerID, resp.ProducerEpoch = result.ProducerID, result.Epoch
+	return err
 }

@@ -30,8 +30,7 @@ type findCoordinator struct {
 	failures     loglimit.Limit // for log lines about missing coordinators
 }
 
-func (h *findCoordinator) handle(ctx context.Context, r *server.Request, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
-	resp := kmsg.NewPtrFindCoordinatorResponse()
+func (h *findCoordinator) handle(ctx context.Context, r *server.Request, req *kmsg.FindCoordinatorRequest, resp *kmsg.FindCoordinatorResponse) error {
 	ctx = r.Quota().Changes(false).Context(ctx) // the quota counts a new topic, but never refuses it
 	q := coordinatorQuery{h: h, request: r, snapshot: h.view.Snapshot(), listener: r.Listener.Name, version: r.Header.Version}
 	if r.Header.Version >= 1 {
@@ -50,7 +49,7 @@ func (h *findCoordinator) handle(ctx context.Context, r *server.Request, req *km
 				resp.Coordinators[i] = noCoordinator(key, refusal.Code)
 			}
 		}
-		return resp, nil
+		return nil
 	}
 	c := noCoordinator(req.CoordinatorKey, 0)
 	if allowed, refusal := q.authorize(r, []string{req.CoordinatorKey}); allowed.Allows(0) {
@@ -62,7 +61,7 @@ func (h *findCoordinator) handle(ctx context.Context, r *server.Request, req *km
 	if c.ErrorMessage == nil || *c.ErrorMessage == "" {
 		resp.ErrorMessage = stringPtr(errorText(c.ErrorCode))
 	}
-	return resp, nil
+	return nil
 }
 
 // errorText returns the message that Kafka sends with an error code, if it has no details.

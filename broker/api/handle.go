@@ -47,29 +47,29 @@ func tooManyElements(n, body int) error {
 	return fmt.Errorf("%d in %d bytes: %w: at most %d are allowed", n, body, protocol.ErrTooManyElements, maxElementsIn(body))
 }
 
-// decoded makes a server.Handler of a function from request to response. If the request cannot be
-// decoded, the connection is closed, as in Kafka. The same happens if it has more elements than
-// maxElementsIn allows.
-func decoded[Q kmsg.Request, S kmsg.Response](handle func(context.Context, *server.Request, Q) (S, error)) server.Handler {
+// decoded makes a server.Handler of a function that fills in a response, which has Kafka's defaults at
+// first. An error closes the connection. So does a request that cannot be decoded, as in Kafka, or that
+// has more elements than maxElementsIn allows.
+func decoded[Q kmsg.Request, S kmsg.Response](handle func(context.Context, *server.Request, Q, S) error) server.Handler {
 	return decodedWithin(maxElementsIn, handle)
 }
 
 // decodedFromController is decoded for requests of the controller. They can have every partition of
 // the cluster, and may have as many more elements as fit their bytes in reality.
-func decodedFromController[Q kmsg.Request, S kmsg.Response](handle func(context.Context, *server.Request, Q) (S, error)) server.Handler {
+func decodedFromController[Q kmsg.Request, S kmsg.Response](handle func(context.Context, *server.Request, Q, S) error) server.Handler {
 	return decodedWithin(func(body int) int { return maxElements + body/minControllerElementBytes }, handle)
 }
 
 // decodedWithin is decoded with another limit: elements returns how many elements a request may
 // have whose body has this many bytes.
-func decodedWithin[Q kmsg.Request, S kmsg.Response](elements func(body int) int, handle func(context.Context, *server.Request, Q) (S, error)) server.Handler {
+func decodedWithin[Q kmsg.Request, S kmsg.Response](elements func(body int) int, handle func(context.Context, *server.Request, Q, S) error) server.Handler {
 	return func(ctx context.Context, r *server.Request) error {
 		m, err := decode(ctx, r, elements(len(r.Body)))
 		if err != nil {
 			return err
 		}
-		resp, err := handle(ctx, r, m.(Q))
-		if err != nil {
+		resp := m.ResponseKind()
+		if err := handle(ctx, r, m.(Q), resp.(S)); err != nil {
 			return err
 		}
 		r.Respond(resp)

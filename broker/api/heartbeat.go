@@ -11,14 +11,13 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-func (h *groupHandlers) heartbeat(_ context.Context, r *server.Request, req *kmsg.HeartbeatRequest) (*kmsg.HeartbeatResponse, error) {
-	resp := kmsg.NewPtrHeartbeatResponse()
+func (h *groupHandlers) heartbeat(_ context.Context, r *server.Request, req *kmsg.HeartbeatRequest, resp *kmsg.HeartbeatResponse) error {
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
-		return resp, nil
+		return nil
 	}
 	resp.ErrorCode = h.codes.of(h.groups.Heartbeat(&group.HeartbeatRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
 	}))
-	return resp, nil
+	return nil
 }

@@ -11,7 +11,7 @@ import (
 
 // incrementalAlterConfigs sets, deletes, appends to and subtracts from single configurations
 // (KIP-339).
-func (h *configHandlers) incrementalAlterConfigs(ctx context.Context, r *server.Request, req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
+func (h *configHandlers) incrementalAlterConfigs(ctx context.Context, r *server.Request, req *kmsg.IncrementalAlterConfigsRequest, resp *kmsg.IncrementalAlterConfigsResponse) error {
 	changes := make([]resourceChange, len(req.Resources))
 	for i, q := range req.Resources {
 		changes[i] = resourceChange{kind: q.ResourceType, name: q.ResourceName}
@@ -30,12 +30,11 @@ func (h *configHandlers) incrementalAlterConfigs(ctx context.Context, r *server.
 		}
 		return h.topics.IncrementalAlterConfigs(ctx, c.name, c.ops, relayRights(r), req.ValidateOnly)
 	})
-	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for i, c := range changes {
 		out := kmsg.NewIncrementalAlterConfigsResponseResource()
 		out.ResourceType, out.ResourceName = c.kind, c.name
 		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(errs[i])
 		resp.Resources = append(resp.Resources, out)
 	}
-	return resp, nil
+	return nil
 }

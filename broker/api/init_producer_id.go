@@ -13,7 +13,7 @@ import (
 
 // initProducerID gives producers their ids and epochs. The transaction coordinator does so for
 // producers with a transactional id.
-func (h *txnHandlers) initProducerID(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
+func (h *txnHandlers) initProducerID(ctx context.Context, r *server.Request, req *kmsg.InitProducerIDRequest, resp *kmsg.InitProducerIDResponse) error {
 	result := txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: refuseProducer(r, req.TransactionalID)}
 	var err error
 	switch {
@@ -26,14 +26,13 @@ func (h *txnHandlers) initProducerID(ctx context.Context, r *server.Request, req
 		result, err = h.initTransactional(ctx, r, req)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	resp := kmsg.NewPtrInitProducerIDResponse()
 	resp.ProducerID, resp.ProducerEpoch = result.ProducerID, result.Epoch
 	if resp.ErrorCode = h.codes.of(result.Err); r.Header.Version < 4 {
 		resp.ErrorCode = olderFenced(resp.ErrorCode)
 	}
-	return resp, nil
+	return nil
 }
 
 // refuseProducer returns an error if the sender may not get a producer id. Idempotent producers need

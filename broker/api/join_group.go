@@ -12,19 +12,17 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-func (h *groupHandlers) joinGroup(ctx context.Context, r *server.Request, req *kmsg.JoinGroupRequest) (*kmsg.JoinGroupResponse, error) {
+func (h *groupHandlers) joinGroup(ctx context.Context, r *server.Request, req *kmsg.JoinGroupRequest, resp *kmsg.JoinGroupResponse) error {
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
-		resp := kmsg.NewPtrJoinGroupResponse()
-		resp.ErrorCode, resp.Generation = kerr.GroupAuthorizationFailed.Code, group.NoGeneration
-		return resp, nil
+		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
+		return nil
 	}
 	q := joinRequest(r, req)
 	stopped := group.JoinResult{Err: kerr.NotCoordinator, MemberID: q.MemberID, Generation: group.NoGeneration}
 	j, err := await(ctx, r, stopped, func(respond func(group.JoinResult)) { h.groups.Join(q, respond) })
 	if err != nil {
-		return nil, err
+		return err
 	}
-	resp := kmsg.NewPtrJoinGroupResponse()
 	resp.ErrorCode = h.codes.of(j.Err)
 	resp.Generation = j.Generation
 	resp.MemberID = j.MemberID
@@ -42,7 +40,7 @@ func (h *groupHandlers) joinGroup(ctx context.Context, r *server.Request, req *k
 	if len(j.Members) > 0 {
 		r.Expect(size)
 	}
-	return resp, nil
+	return nil
 }
 
 func joinRequest(r *server.Request, req *kmsg.JoinGroupRequest) *group.JoinRequest {

@@ -14,9 +14,8 @@ import (
 const recoveringLeader = 1
 
 // leaderAndISR makes this broker the leader or a follower of partitions.
-func (h *fromController) leaderAndISR(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest) (*kmsg.LeaderAndISRResponse, error) {
+func (h *fromController) leaderAndISR(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, resp *kmsg.LeaderAndISRResponse) error {
 	changes := roleChanges(r.Header.Version, req)
-	resp := kmsg.NewPtrLeaderAndISRResponse()
 	errs, err := h.applyRoles(ctx, r, req, changes)
 	resp.ErrorCode = h.codes.of(err)
 	h.roleRefusals.logErrors("LeaderAndIsr", func(i int) protocol.TopicPartition { return changes[i].Partition }, errs)
@@ -27,7 +26,7 @@ func (h *fromController) leaderAndISR(ctx context.Context, r *server.Request, re
 		}
 		addRoleOutcome(resp, r.Header.Version, &changes[i], code)
 	}
-	return resp, nil
+	return nil
 }
 
 func (h *fromController) applyRoles(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, changes []replica.RoleChange) ([]error, error) {

@@ -11,11 +11,10 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-func (h *groupHandlers) leaveGroup(_ context.Context, r *server.Request, req *kmsg.LeaveGroupRequest) (*kmsg.LeaveGroupResponse, error) {
-	resp := kmsg.NewPtrLeaveGroupResponse()
+func (h *groupHandlers) leaveGroup(_ context.Context, r *server.Request, req *kmsg.LeaveGroupRequest, resp *kmsg.LeaveGroupResponse) error {
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
-		return resp, nil
+		return nil
 	}
 	batched := r.Header.Version >= 3
 	leaving := []group.LeavingMember{{MemberID: req.MemberID}}
@@ -40,5 +39,5 @@ func (h *groupHandlers) leaveGroup(_ context.Context, r *server.Request, req *km
 			resp.Members[i] = kmsg.LeaveGroupResponseMember{MemberID: l.MemberID, InstanceID: l.InstanceID, ErrorCode: h.codes.of(l.Err)}
 		}
 	}
-	return resp, nil
+	return nil
 }

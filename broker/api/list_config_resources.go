@@ -20,14 +20,13 @@ var configResourceTypes = []kmsg.ConfigResourceType{
 
 // listConfigResources lists the resources that DescribeConfigs can describe (KIP-1142). Version 0 lists only
 // subscriptions to the metrics of clients, which Gracchus does not have.
-func (h *configHandlers) listConfigResources(ctx context.Context, r *server.Request, req *kmsg.ListConfigResourcesRequest) (*kmsg.ListConfigResourcesResponse, error) {
-	resp := kmsg.NewPtrListConfigResourcesResponse()
+func (h *configHandlers) listConfigResources(ctx context.Context, r *server.Request, req *kmsg.ListConfigResourcesRequest, resp *kmsg.ListConfigResourcesResponse) error {
 	err := clusterError(r, acl.DescribeConfigs)
 	if err == nil && r.Header.Version > 0 {
 		resp.ConfigResources, err = h.listResources(ctx, req.ResourceTypes)
 	}
 	resp.ErrorCode = h.codes.of(err)
-	return resp, nil
+	return nil
 }
 
 // listResources returns the resources of these types. Without types, it returns all.

@@ -12,8 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-func (h *groupHandlers) listGroups(_ context.Context, r *server.Request, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
-	resp := kmsg.NewPtrListGroupsResponse()
+func (h *groupHandlers) listGroups(_ context.Context, r *server.Request, req *kmsg.ListGroupsRequest, resp *kmsg.ListGroupsResponse) error {
 	list, err := h.groups.List()
 	resp.ErrorCode = h.codes.of(err) // an error while some groups are being loaded; the others are listed anyway
 	types := map[group.Type]bool{}
@@ -30,7 +29,7 @@ func (h *groupHandlers) listGroups(_ context.Context, r *server.Request, req *km
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{Group: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State.String(), GroupType: g.Type.String()})
 		}
 	}
-	return resp, nil
+	return nil
 }
 
 // matchesFilter reports whether the filter contains the value. An empty filter matches everything.

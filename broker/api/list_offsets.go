@@ -24,7 +24,7 @@ const (
 // so once. Kafka has no limit, but then one request could ask for gigabytes of offsets.
 const maxRepeats = 10
 
-func (h *replicaHandlers) listOffsets(_ context.Context, r *server.Request, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+func (h *replicaHandlers) listOffsets(_ context.Context, r *server.Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) error {
 	times := map[protocol.TopicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -35,7 +35,6 @@ func (h *replicaHandlers) listOffsets(_ context.Context, r *server.Request, req 
 	if r.Header.Version == 0 {
 		allowed = maxRepeats
 	}
-	resp := kmsg.NewPtrListOffsetsResponse()
 	described := authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.ListOffsetsRequestTopic) string { return t.Topic })
 	for n, t := range req.Topics {
 		out := kmsg.NewListOffsetsResponseTopic()
@@ -55,7 +54,7 @@ func (h *replicaHandlers) listOffsets(_ context.Context, r *server.Request, req 
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return nil
 }
 
 // listOffset handles one partition. After an error, out is unchanged.

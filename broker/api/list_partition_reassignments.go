@@ -11,8 +11,7 @@ import (
 )
 
 // listPartitionReassignments lists the partitions that are moving. Only the controller knows them.
-func (h *controllerHandlers) listPartitionReassignments(ctx context.Context, r *server.Request, req *kmsg.ListPartitionReassignmentsRequest) (*kmsg.ListPartitionReassignmentsResponse, error) {
-	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
+func (h *controllerHandlers) listPartitionReassignments(ctx context.Context, r *server.Request, req *kmsg.ListPartitionReassignmentsRequest, resp *kmsg.ListPartitionReassignmentsResponse) error {
 	resp.ErrorMessage = stringPtr("") // as from Kafka
 	if err := clusterError(r, acl.Describe); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
@@ -23,7 +22,7 @@ func (h *controllerHandlers) listPartitionReassignments(ctx context.Context, r *
 			}
 			resp.Topics = append(resp.Topics, out)
 		}
-		return resp, nil
+		return nil
 	}
 	var only []protocol.TopicPartition
 	if req.Topics != nil {
@@ -37,7 +36,7 @@ func (h *controllerHandlers) listPartitionReassignments(ctx context.Context, r *
 	running, err := h.controller.Reassignments(ctx, only)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
-		return resp, nil
+		return nil
 	}
 	topics := map[string]int{}
 	for _, m := range running {
@@ -48,5 +47,5 @@ func (h *controllerHandlers) listPartitionReassignments(ctx context.Context, r *
 			Partition: m.Partition, Replicas: m.Replicas, AddingReplicas: m.Adding, RemovingReplicas: m.Removing,
 		})
 	}
-	return resp, nil
+	return nil
 }

@@ -13,8 +13,7 @@ import (
 )
 
 // listTransactions lists the transactional ids that this broker coordinates.
-func (h *txnHandlers) listTransactions(ctx context.Context, r *server.Request, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
-	resp := kmsg.NewPtrListTransactionsResponse()
+func (h *txnHandlers) listTransactions(ctx context.Context, r *server.Request, req *kmsg.ListTransactionsRequest, resp *kmsg.ListTransactionsResponse) error {
 	filter := txn.ListFilter{ProducerIDs: req.ProducerIDFilters, AnyState: len(req.StateFilters) == 0, LongerMS: -1}
 	if r.Header.Version >= 1 {
 		filter.LongerMS = req.DurationFilterMillis
@@ -28,14 +27,15 @@ func (h *txnHandlers) listTransactions(ctx context.Context, r *server.Request, r
 	}
 	matches, err := compileIDPattern(req.TransactionalIDPattern)
 	if err != nil {
-		return &kmsg.ListTransactionsResponse{ErrorCode: h.codes.of(err)}, nil
+		*resp = kmsg.ListTransactionsResponse{ErrorCode: h.codes.of(err)}
+		return nil
 	}
 	list, err := h.txns.List(filter)
 	resp.ErrorCode = h.codes.of(err)
 	visible := authorizeAll(r, acl.Describe, acl.TransactionalID, list, func(t *txn.ListedTransaction) string { return t.ID })
 	for _, t := range allowedOf(list, visible) {
 		if ctx.Err() != nil {
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 		if !matches(t.ID) {
 			continue
@@ -44,7 +44,7 @@ func (h *txnHandlers) listTransactions(ctx context.Context, r *server.Request, r
 			TransactionalID: t.ID, ProducerID: t.ProducerID, TransactionState: t.State.String(),
 		})
 	}
-	return resp, nil
+	return nil
 }
 
 // compileIDPattern returns a function that reports whether a whole id matches an RE2 pattern. All ids

@@ -18,9 +18,10 @@ import (
 const noRetention = -1
 
 // offsetCommit commits offsets. The group coordinator stores them, or ZooKeeper in version 0.
-func (h *groupHandlers) offsetCommit(ctx context.Context, r *server.Request, req *kmsg.OffsetCommitRequest) (*kmsg.OffsetCommitResponse, error) {
+func (h *groupHandlers) offsetCommit(ctx context.Context, r *server.Request, req *kmsg.OffsetCommitRequest, resp *kmsg.OffsetCommitResponse) error {
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
-		return h.commitResults(req, &group.Commit{}, nil, kerr.GroupAuthorizationFailed), nil
+		resp.Topics = h.commitResults(req, &group.Commit{}, nil, kerr.GroupAuthorizationFailed)
+		return nil
 	}
 	s := h.view.Snapshot()
 	if req.Version >= firstOffsetsByID {
@@ -34,10 +35,11 @@ func (h *groupHandlers) offsetCommit(ctx context.Context, r *server.Request, req
 		if r.Header.Version == 0 {
 			h.commitToZooKeeper(ctx, c)
 		} else if err := awaitCommit(ctx, h.groups, c); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return h.commitResults(req, c, allowed, nil), nil
+	resp.Topics = h.commitResults(req, c, allowed, nil)
+	return nil
 }
 
 // offsetsToCommit returns the offsets of existing partitions in a request. Like Kafka, it checks the
@@ -120,13 +122,12 @@ func (o *commitOutcomes) next(topic string, partition int32, allowed bool) error
 
 // commitResults returns the result for each partition of the request. If the whole request is refused,
 // this is the refusal.
-func (h *groupHandlers) commitResults(req *kmsg.OffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error) *kmsg.OffsetCommitResponse {
-	resp := kmsg.NewPtrOffsetCommitResponse()
-	resp.Topics = make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
+func (h *groupHandlers) commitResults(req *kmsg.OffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error) []kmsg.OffsetCommitResponseTopic {
+	topics := make([]kmsg.OffsetCommitResponseTopic, len(req.Topics))
 	outcomes := commitOutcomes{c.Offsets, refusal}
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		out := &resp.Topics[i]
+		out := &topics[i]
 		out.Topic, out.TopicID = t.Topic, t.TopicID
 		out.Partitions = make([]kmsg.OffsetCommitResponseTopicPartition, len(t.Partitions))
 		for j := range t.Partitions {
@@ -139,5 +140,5 @@ func (h *groupHandlers) commitResults(req *kmsg.OffsetCommitRequest, c *group.Co
 			p.ErrorCode = h.codes.of(outcomes.next(t.Topic, p.Partition, allowed.Allows(i)))
 		}
 	}
-	return resp
+	return topics
 }

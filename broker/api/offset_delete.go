@@ -12,11 +12,10 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-func (h *groupHandlers) offsetDelete(_ context.Context, r *server.Request, req *kmsg.OffsetDeleteRequest) (*kmsg.OffsetDeleteResponse, error) {
-	resp := kmsg.NewPtrOffsetDeleteResponse()
+func (h *groupHandlers) offsetDelete(_ context.Context, r *server.Request, req *kmsg.OffsetDeleteRequest, resp *kmsg.OffsetDeleteResponse) error {
 	if !r.Authorize(acl.Delete, acl.Group, req.Group).Allows(0) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
-		return resp, nil
+		return nil
 	}
 	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.OffsetDeleteRequestTopic) string { return t.Topic })
 	s := h.view.Snapshot()
@@ -34,7 +33,7 @@ func (h *groupHandlers) offsetDelete(_ context.Context, r *server.Request, req *
 	}
 	if err := h.groups.DeleteOffsets(req.Group, list); err != nil {
 		resp.ErrorCode = h.codes.of(err)
-		return resp, nil
+		return nil
 	}
 	for i, t := range req.Topics {
 		out := kmsg.NewOffsetDeleteResponseTopic()
@@ -54,5 +53,5 @@ func (h *groupHandlers) offsetDelete(_ context.Context, r *server.Request, req *
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return nil
 }

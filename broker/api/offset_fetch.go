@@ -27,33 +27,36 @@ var noCommitted = group.OffsetValue{Offset: -1, LeaderEpoch: -1}
 
 // offsetFetch returns committed offsets: those of the coordinator, or in version 0 those in
 // ZooKeeper.
-func (h *groupHandlers) offsetFetch(ctx context.Context, r *server.Request, req *kmsg.OffsetFetchRequest) (*kmsg.OffsetFetchResponse, error) {
+func (h *groupHandlers) offsetFetch(ctx context.Context, r *server.Request, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse) error {
 	groups := groupsOf(r.Header.Version, req)
 	described := r.Authorize(acl.Describe, acl.Group, groups...)
 	if r.Header.Version < 8 && !described.Allows(0) {
-		return oldResponse(refusedGroup(r.Header.Version, onlyGroup(req))), nil
+		setOnlyGroup(resp, refusedGroup(r.Header.Version, onlyGroup(req)))
+		return nil
 	}
 	if r.Header.Version == 0 {
 		q := onlyGroup(req)
 		out := h.fetchFromZooKeeper(ctx, q)
 		hideOffsets(r, q, &out)
-		return oldResponse(out), nil
+		setOnlyGroup(resp, out)
+		return nil
 	}
 	unconfirmed := h.groups.ConfirmLeader(ctx, described.Allowed(groups)...)
 	select {
 	case h.fetchSlots <- struct{}{}:
 		defer func() { <-h.fetchSlots }()
 	case <-ctx.Done():
-		return nil, ctx.Err()
+		return ctx.Err()
 	}
 	if r.Header.Version < 8 {
 		g := h.fetchOldGroup(r, onlyGroup(req), unconfirmed, req.RequireStable)
 		r.Expect(smallBody + offsetSize*countOffsets(&g))
-		return oldResponse(g), nil
+		setOnlyGroup(resp, g)
+		return nil
 	}
-	resp, offsets := h.fetchGroups(r, req, described, unconfirmed)
+	offsets := h.fetchGroups(r, req, resp, described, unconfirmed)
 	r.Expect(smallBody + offsetSize*offsets)
-	return resp, nil
+	return nil
 }
 
 // offsetSize is the approximate size of an offset in a response.
@@ -66,9 +69,8 @@ func countOffsets(g *kmsg.OffsetFetchResponseGroup) (n int) {
 	return n
 }
 
-// fetchGroups returns the response for several groups, and the number of offsets in it.
-func (h *groupHandlers) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequest, described server.Verdict, unconfirmed map[string]error) (resp *kmsg.OffsetFetchResponse, offsets int) {
-	resp = kmsg.NewPtrOffsetFetchResponse()
+// fetchGroups fills in the response for several groups, and returns the number of offsets in it.
+func (h *groupHandlers) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequest, resp *kmsg.OffsetFetchResponse, described server.Verdict, unconfirmed map[string]error) (offsets int) {
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
 	seen := make(map[string]bool, len(req.Groups))
 	for i := range req.Groups {
@@ -96,7 +98,7 @@ func (h *groupHandlers) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequ
 		}
 		offsets += countOffsets(out)
 	}
-	return resp, offsets
+	return offsets
 }
 
 // fetchGroup returns the response for one group. refusal is the error if the in-sync replicas have not
@@ -261,9 +263,8 @@ func onlyGroup(req *kmsg.OffsetFetchRequest) *kmsg.OffsetFetchRequestGroup {
 	return q
 }
 
-// oldResponse converts a response for a version before 8.
-func oldResponse(g kmsg.OffsetFetchResponseGroup) *kmsg.OffsetFetchResponse {
-	resp := kmsg.NewPtrOffsetFetchResponse()
+// setOnlyGroup fills in a response before version 8, which has one group.
+func setOnlyGroup(resp *kmsg.OffsetFetchResponse, g kmsg.OffsetFetchResponseGroup) {
 	resp.ErrorCode = g.ErrorCode
 	resp.Topics = make([]kmsg.OffsetFetchResponseTopic, len(g.Topics))
 	for i := range g.Topics {
@@ -271,11 +272,7 @@ func oldResponse(g kmsg.OffsetFetchResponseGroup) *kmsg.OffsetFetchResponse {
 		t.Topic = g.Topics[i].Topic
 		t.Partitions = make([]kmsg.OffsetFetchResponseTopicPartition, len(g.Topics[i].Partitions))
 		for j := range t.Partitions {
-			p := &g.Topics[i].Partitions[j]
-			t.Partitions[j] = kmsg.OffsetFetchResponseTopicPartition{
-				Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata, ErrorCode: p.ErrorCode,
-			}
+			t.Partitions[j] = kmsg.OffsetFetchResponseTopicPartition(g.Topics[i].Partitions[j])
 		}
 	}
-	return resp
 }

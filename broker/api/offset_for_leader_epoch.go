@@ -16,8 +16,7 @@ import (
 // offsetForLeaderEpoch returns the end offsets of leader epochs (KIP-101). Consumers and followers
 // use them to find out whether their log was truncated. Brokers also use this API to ask any
 // replica for the end of its log, see package logend.
-func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest) (*kmsg.OffsetForLeaderEpochResponse, error) {
-	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Request, req *kmsg.OffsetForLeaderEpochRequest, resp *kmsg.OffsetForLeaderEpochResponse) error {
 	var described server.Verdict
 	if !r.FilterCluster(acl.ClusterAction) { // consumers need this right for each topic, brokers the other one
 		described = authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.OffsetForLeaderEpochRequestTopic) string { return t.Topic })
@@ -55,7 +54,7 @@ func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Re
 		}
 		resp.Topics = append(resp.Topics, out)
 	}
-	return resp, nil
+	return nil
 }
 
 func (h *replicaHandlers) endOfEpoch(tp protocol.TopicPartition, current, wanted int32) (epoch int32, end int64, err error) {

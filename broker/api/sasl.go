@@ -12,16 +12,13 @@ import (
 // Authentication ends before any handler runs. These handlers get the requests of clients that are
 // authenticated already, that try again too soon, or that need no authentication.
 
-func saslHandshake(_ context.Context, _ *server.Request, _ *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
-	resp := kmsg.NewPtrSASLHandshakeResponse()
+func saslHandshake(_ context.Context, _ *server.Request, _ *kmsg.SASLHandshakeRequest, resp *kmsg.SASLHandshakeResponse) error {
 	resp.ErrorCode = kerr.IllegalSaslState.Code
-	return resp, nil
+	return nil
 }
 
-func saslAuthenticate(_ context.Context, _ *server.Request, _ *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuthenticateResponse, error) {
-	resp := kmsg.NewPtrSASLAuthenticateResponse()
+func saslAuthenticate(_ context.Context, _ *server.Request, _ *kmsg.SASLAuthenticateRequest, resp *kmsg.SASLAuthenticateResponse) error {
 	resp.ErrorCode = kerr.IllegalSaslState.Code
-	message := "SaslAuthenticate request received after successful authentication"
-	resp.ErrorMessage = &message
-	return resp, nil
+	resp.ErrorMessage = stringPtr("SaslAuthenticate request received after successful authentication")
+	return nil
 }

@@ -14,8 +14,7 @@ import (
 )
 
 // describeUserScramCredentials returns the SCRAM mechanisms for which users have credentials.
-func (h *securityHandlers) describeUserScramCredentials(ctx context.Context, r *server.Request, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
-	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
+func (h *securityHandlers) describeUserScramCredentials(ctx context.Context, r *server.Request, req *kmsg.DescribeUserSCRAMCredentialsRequest, resp *kmsg.DescribeUserSCRAMCredentialsResponse) error {
 	if err := clusterError(r, acl.Describe); err != nil {
 		resp.ErrorCode = h.codes.of(err)
 		for range req.Users { // without names, as in Kafka
@@ -23,7 +22,7 @@ func (h *securityHandlers) describeUserScramCredentials(ctx context.Context, r *
 			out.ErrorCode = resp.ErrorCode
 			resp.Results = append(resp.Results, out)
 		}
-		return resp, nil
+		return nil
 	}
 	var found []users.User
 	var err error
@@ -48,12 +47,12 @@ func (h *securityHandlers) describeUserScramCredentials(ctx context.Context, r *
 		}
 		resp.Results = append(resp.Results, out)
 	}
-	return resp, nil
+	return nil
 }
 
 // alterUserScramCredentials sets and deletes the passwords of users. Only the controller does, as Kafka's
 // clients expect.
-func (h *securityHandlers) alterUserScramCredentials(ctx context.Context, r *server.Request, req *kmsg.AlterUserSCRAMCredentialsRequest) (*kmsg.AlterUserSCRAMCredentialsResponse, error) {
+func (h *securityHandlers) alterUserScramCredentials(ctx context.Context, r *server.Request, req *kmsg.AlterUserSCRAMCredentialsRequest, resp *kmsg.AlterUserSCRAMCredentialsResponse) error {
 	var changes []users.Change
 	for _, d := range req.Deletions {
 		changes = append(changes, users.Change{User: d.Name, Mechanism: scram.Mechanism(d.Mechanism), Delete: true})
@@ -61,38 +60,32 @@ func (h *securityHandlers) alterUserScramCredentials(ctx context.Context, r *ser
 	for _, u := range req.Upsertions {
 		changes = append(changes, users.Change{User: u.Name, Mechanism: scram.Mechanism(u.Mechanism), Salt: u.Salt, SaltedPassword: u.SaltedPassword, Iterations: u.Iterations})
 	}
-	if _, active := h.controller.Active(); !active {
-		return h.refuseCredentials(changes, kerr.NotController), nil
+	refusal := error(kerr.NotController)
+	if _, active := h.controller.Active(); active {
+		refusal = clusterError(r, acl.Alter)
 	}
-	if err := clusterError(r, acl.Alter); err != nil {
-		return h.refuseCredentials(changes, err), nil
-	}
-	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
-	for _, u := range h.users.Alter(ctx, changes) {
-		resp.Results = append(resp.Results, h.credentialResult(u.User, u.Err))
+	for _, u := range h.alterUsers(ctx, changes, refusal) {
+		out := kmsg.AlterUserSCRAMCredentialsResponseResult{User: u.User}
+		out.ErrorCode, out.ErrorMessage = h.codes.withText(u.Err)
+		resp.Results = append(resp.Results, out)
 	}
 	if slices.ContainsFunc(resp.Results, func(r kmsg.AlterUserSCRAMCredentialsResponseResult) bool { return r.ErrorCode == 0 }) {
 		h.catchUp(ctx)
 	}
-	return resp, nil
+	return nil
 }
 
-// refuseCredentials responds with one error for all users.
-func (h *securityHandlers) refuseCredentials(changes []users.Change, err error) *kmsg.AlterUserSCRAMCredentialsResponse {
-	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
+// alterUsers makes the changes. With a refusal it makes none, and each user gets that error.
+func (h *securityHandlers) alterUsers(ctx context.Context, changes []users.Change, refusal error) (results []users.Result) {
+	if refusal == nil {
+		return h.users.Alter(ctx, changes)
+	}
 	seen := map[string]bool{}
 	for _, c := range changes {
 		if !seen[c.User] {
 			seen[c.User] = true
-			resp.Results = append(resp.Results, h.credentialResult(c.User, err))
+			results = append(results, users.Result{User: c.User, Err: refusal})
 		}
 	}
-	return resp
-}
-
-func (h *securityHandlers) credentialResult(user string, err error) kmsg.AlterUserSCRAMCredentialsResponseResult {
-	out := kmsg.NewAlterUserSCRAMCredentialsResponseResult()
-	out.User = user
-	out.ErrorCode, out.ErrorMessage = h.codes.withText(err)
-	return out
+	return results
 }

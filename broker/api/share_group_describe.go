@@ -17,8 +17,7 @@ import (
 var errHiddenShareTopics = apierror.New(kerr.TopicAuthorizationFailed, "The group has topics that the client may not describe.")
 
 // shareGroupDescribe returns the members of share groups, with their assignments.
-func (h *shareGroupHandlers) shareGroupDescribe(_ context.Context, r *server.Request, req *kmsg.ShareGroupDescribeRequest) (*kmsg.ShareGroupDescribeResponse, error) {
-	resp := kmsg.NewPtrShareGroupDescribeResponse()
+func (h *shareGroupHandlers) shareGroupDescribe(_ context.Context, r *server.Request, req *kmsg.ShareGroupDescribeRequest, resp *kmsg.ShareGroupDescribeResponse) error {
 	seen, size := map[string]bool{}, 0
 	allowed := r.Authorize(acl.Describe, acl.Group, req.GroupIDs...)
 	for i, id := range req.GroupIDs {
@@ -42,7 +41,7 @@ func (h *shareGroupHandlers) shareGroupDescribe(_ context.Context, r *server.Req
 		resp.Groups = append(resp.Groups, out)
 	}
 	r.Expect(smallBody + size)
-	return resp, nil
+	return nil
 }
 
 // describeGroup fills in a group, and returns its approximate size in the response.

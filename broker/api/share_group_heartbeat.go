@@ -13,15 +13,14 @@ import (
 )
 
 // shareGroupHeartbeat lets a member join, stay in or leave a share group (KIP-932).
-func (h *shareGroupHandlers) shareGroupHeartbeat(ctx context.Context, r *server.Request, req *kmsg.ShareGroupHeartbeatRequest) (*kmsg.ShareGroupHeartbeatResponse, error) {
-	resp := kmsg.NewPtrShareGroupHeartbeatResponse()
+func (h *shareGroupHandlers) shareGroupHeartbeat(ctx context.Context, r *server.Request, req *kmsg.ShareGroupHeartbeatRequest, resp *kmsg.ShareGroupHeartbeatResponse) error {
 	if !r.Authorize(acl.Read, acl.Group, req.GroupID).Allows(0) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
-		return resp, nil
+		return nil
 	}
 	if slices.Contains(r.Authorize(acl.Describe, acl.Topic, req.SubscribedTopicNames...), false) {
 		resp.ErrorCode = kerr.TopicAuthorizationFailed.Code
-		return resp, nil
+		return nil
 	}
 	q := &group.ShareHeartbeat{
 		Group: req.GroupID, MemberID: req.MemberID, Epoch: req.MemberEpoch, Rack: req.RackID, Topics: req.SubscribedTopicNames,
@@ -30,10 +29,10 @@ func (h *shareGroupHandlers) shareGroupHeartbeat(ctx context.Context, r *server.
 	stopped := group.ShareHeartbeatResult{Err: kerr.NotCoordinator}
 	result, err := await(ctx, r, stopped, func(respond func(group.ShareHeartbeatResult)) { h.groups.Heartbeat(q, respond) })
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if resp.ErrorCode, resp.ErrorMessage = h.codes.withMessage(result.Err); result.Err != nil {
-		return resp, nil
+		return nil
 	}
 	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &req.MemberID, result.Epoch, int32(result.Interval.Milliseconds())
 	if result.HasAssignment {
@@ -42,5 +41,5 @@ func (h *shareGroupHandlers) shareGroupHeartbeat(ctx context.Context, r *server.
 			resp.Assignment.TopicPartitions = append(resp.Assignment.TopicPartitions, kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition{TopicID: t.ID, Partitions: t.Partitions})
 		}
 	}
-	return resp, nil
+	return nil
 }

@@ -11,9 +11,8 @@ import (
 )
 
 // stopReplica stops replicas on this broker, and deletes them if requested.
-func (h *fromController) stopReplica(_ context.Context, r *server.Request, req *kmsg.StopReplicaRequest) (*kmsg.StopReplicaResponse, error) {
+func (h *fromController) stopReplica(_ context.Context, r *server.Request, req *kmsg.StopReplicaRequest, resp *kmsg.StopReplicaResponse) error {
 	changes := stopChanges(r.Header.Version, req)
-	resp := kmsg.NewPtrStopReplicaResponse()
 	errs, err := h.applyStops(r, req, changes)
 	resp.ErrorCode = h.codes.of(err)
 	h.stopRefusals.logErrors("StopReplica", func(i int) protocol.TopicPartition { return changes[i].Partition }, errs)
@@ -27,7 +26,7 @@ func (h *fromController) stopReplica(_ context.Context, r *server.Request, req *
 		}
 		resp.Partitions = append(resp.Partitions, p)
 	}
-	return resp, nil
+	return nil
 }
 
 func (h *fromController) applyStops(r *server.Request, req *kmsg.StopReplicaRequest, changes []replica.StopChange) ([]error, error) {

@@ -11,15 +11,14 @@ import (
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-func (h *groupHandlers) syncGroup(ctx context.Context, r *server.Request, req *kmsg.SyncGroupRequest) (*kmsg.SyncGroupResponse, error) {
-	resp := kmsg.NewPtrSyncGroupResponse()
+func (h *groupHandlers) syncGroup(ctx context.Context, r *server.Request, req *kmsg.SyncGroupRequest, resp *kmsg.SyncGroupResponse) error {
 	if r.Header.Version >= 5 && (req.ProtocolType == nil || req.Protocol == nil) {
 		resp.ErrorCode = kerr.InconsistentGroupProtocol.Code // Kafka checks this before the group id
-		return resp, nil
+		return nil
 	}
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
 		resp.ErrorCode = kerr.GroupAuthorizationFailed.Code
-		return resp, nil
+		return nil
 	}
 	q := &group.SyncRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
@@ -31,11 +30,11 @@ func (h *groupHandlers) syncGroup(ctx context.Context, r *server.Request, req *k
 	}
 	s, err := await(ctx, r, group.SyncResult{Err: kerr.NotCoordinator}, func(respond func(group.SyncResult)) { h.groups.Sync(q, respond) })
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if resp.ErrorCode = h.codes.of(s.Err); s.Err == nil {
 		resp.ProtocolType, resp.Protocol = &s.ProtocolType, &s.Protocol
 		resp.MemberAssignment = s.Assignment
 	}
-	return resp, nil
+	return nil
 }

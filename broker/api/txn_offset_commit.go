@@ -16,12 +16,14 @@ import (
 
 // txnOffsetCommit commits offsets as part of a transaction. They become valid when the transaction
 // is committed.
-func (h *txnHandlers) txnOffsetCommit(ctx context.Context, r *server.Request, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
+func (h *txnHandlers) txnOffsetCommit(ctx context.Context, r *server.Request, req *kmsg.TxnOffsetCommitRequest, resp *kmsg.TxnOffsetCommitResponse) error {
 	if !r.Authorize(acl.Write, acl.TransactionalID, req.TransactionalID).Allows(0) {
-		return h.commitResults(r.Header.Version, req, &group.Commit{}, nil, kerr.TransactionalIDAuthorizationFailed), nil
+		resp.Topics = h.commitResults(r.Header.Version, req, &group.Commit{}, nil, kerr.TransactionalIDAuthorizationFailed)
+		return nil
 	}
 	if !r.Authorize(acl.Read, acl.Group, req.Group).Allows(0) {
-		return h.commitResults(r.Header.Version, req, &group.Commit{}, nil, kerr.GroupAuthorizationFailed), nil
+		resp.Topics = h.commitResults(r.Header.Version, req, &group.Commit{}, nil, kerr.GroupAuthorizationFailed)
+		return nil
 	}
 	allowed := authorizeAll(r, acl.Read, acl.Topic, req.Topics, func(t *kmsg.TxnOffsetCommitRequestTopic) string { return t.Topic })
 	c := h.offsetsToCommit(req, allowed)
@@ -31,10 +33,11 @@ func (h *txnHandlers) txnOffsetCommit(ctx context.Context, r *server.Request, re
 				c.Offsets[i].Err = err
 			}
 		} else if err := awaitCommit(ctx, h.groups, c); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return h.commitResults(r.Header.Version, req, c, allowed, nil), nil
+	resp.Topics = h.commitResults(r.Header.Version, req, c, allowed, nil)
+	return nil
 }
 
 // offsetsToCommit returns the offsets of existing partitions in a request.
@@ -92,13 +95,12 @@ func (h *txnHandlers) verifyCommit(ctx context.Context, version int16, req *kmsg
 
 // commitResults returns the result for each partition of the request. If the whole request is refused,
 // this is the refusal.
-func (h *txnHandlers) commitResults(version int16, req *kmsg.TxnOffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error) *kmsg.TxnOffsetCommitResponse {
-	resp := kmsg.NewPtrTxnOffsetCommitResponse()
-	resp.Topics = make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
+func (h *txnHandlers) commitResults(version int16, req *kmsg.TxnOffsetCommitRequest, c *group.Commit, allowed server.Verdict, refusal error) []kmsg.TxnOffsetCommitResponseTopic {
+	topics := make([]kmsg.TxnOffsetCommitResponseTopic, len(req.Topics))
 	outcomes := commitOutcomes{c.Offsets, refusal}
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		out := &resp.Topics[i]
+		out := &topics[i]
 		out.Topic = t.Topic
 		out.Partitions = make([]kmsg.TxnOffsetCommitResponseTopicPartition, len(t.Partitions))
 		for j := range t.Partitions {
@@ -107,7 +109,7 @@ func (h *txnHandlers) commitResults(version int16, req *kmsg.TxnOffsetCommitRequ
 			p.ErrorCode = h.commitCode(version, outcomes.next(t.Topic, p.Partition, allowed.Allows(i)))
 		}
 	}
-	return resp
+	return topics
 }
 
 // commitCode returns the error code for a version. Versions before 2 do not have

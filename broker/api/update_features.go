@@ -22,8 +22,7 @@ const (
 
 // updateFeatures changes the finalized features of the cluster (KIP-584). Ours follow from the
 // registered brokers, so every change is refused. Only the controller serves it.
-func (h *controllerHandlers) updateFeatures(_ context.Context, r *server.Request, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
-	resp := kmsg.NewPtrUpdateFeaturesResponse()
+func (h *controllerHandlers) updateFeatures(_ context.Context, r *server.Request, req *kmsg.UpdateFeaturesRequest, resp *kmsg.UpdateFeaturesResponse) error {
 	err := clusterError(r, acl.Alter)
 	if _, active := h.controller.Active(); err == nil && !active {
 		err = kerr.NotController
@@ -31,7 +30,7 @@ func (h *controllerHandlers) updateFeatures(_ context.Context, r *server.Request
 	if err != nil {
 		resp.ErrorCode = h.codes.of(err)
 		resp.ErrorMessage = stringPtr(errorText(resp.ErrorCode))
-		return resp, nil
+		return nil
 	}
 	updates := map[string]*kmsg.UpdateFeaturesRequestFeatureUpdate{}
 	for i := range req.FeatureUpdates {
@@ -51,7 +50,7 @@ func (h *controllerHandlers) updateFeatures(_ context.Context, r *server.Request
 		resp.ErrorMessage = stringPtr(fmt.Sprintf("The update failed for all features since the following feature had an error: Invalid update version %d for feature %s. %s",
 			updates[first.Feature].MaxVersionLevel, first.Feature, *first.ErrorMessage))
 	}
-	return resp, nil
+	return nil
 }
 
 // refuseFeature returns why a feature cannot be changed. For unknown features it uses Kafka's words.

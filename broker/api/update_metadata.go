@@ -12,8 +12,7 @@ import (
 )
 
 // updateMetadata updates this broker's view of the cluster.
-func (h *fromController) updateMetadata(_ context.Context, r *server.Request, req *kmsg.UpdateMetadataRequest) (*kmsg.UpdateMetadataResponse, error) {
-	resp := kmsg.NewPtrUpdateMetadataResponse()
+func (h *fromController) updateMetadata(_ context.Context, r *server.Request, req *kmsg.UpdateMetadataRequest, resp *kmsg.UpdateMetadataResponse) error {
 	brokerEpoch := int64(-1)
 	if r.Header.Version >= 5 {
 		brokerEpoch = req.BrokerEpoch
@@ -26,7 +25,7 @@ func (h *fromController) updateMetadata(_ context.Context, r *server.Request, re
 	}
 	if err != nil {
 		resp.ErrorCode = h.codes.of(err)
-		return resp, nil
+		return nil
 	}
 	topics := topicUpdates(req)
 	before := h.view.Snapshot()
@@ -42,7 +41,7 @@ func (h *fromController) updateMetadata(_ context.Context, r *server.Request, re
 	if len(change.Created)+len(change.Deleted) > 0 {
 		h.coordinators.MetadataChanged(change)
 	}
-	return resp, nil
+	return nil
 }
 
 // createdTopics returns the topics of an update that are new or have new partitions.

@@ -20,7 +20,7 @@ import (
 
 // writeTxnMarkers ends transactions in partitions that this broker leads. Transaction coordinators
 // send the request, and operators who abort a hanging transaction.
-func (h *txnHandlers) writeTxnMarkers(ctx context.Context, r *server.Request, req *kmsg.WriteTxnMarkersRequest) (*kmsg.WriteTxnMarkersResponse, error) {
+func (h *txnHandlers) writeTxnMarkers(ctx context.Context, r *server.Request, req *kmsg.WriteTxnMarkersRequest, resp *kmsg.WriteTxnMarkersResponse) error {
 	txn.ReadMarkerVersions(req)
 	w := newMarkersWait(req)
 	if !r.FilterCluster(acl.Alter) { // operators need this right, and brokers the other one
@@ -28,11 +28,13 @@ func (h *txnHandlers) writeTxnMarkers(ctx context.Context, r *server.Request, re
 			for i := range w.outcomes {
 				w.outcomes[i] = err
 			}
-			return h.markerResults(req, w.outcomes), nil
+			resp.Markers = h.markerResults(req, w.outcomes)
+			return nil
 		}
 	}
 	go h.writeMarkers(req, w) // a disk may hang, and the response must still have the other partitions
-	return h.markerResults(req, w.wait(ctx, h.markerTimeout)), ctx.Err()
+	resp.Markers = h.markerResults(req, w.wait(ctx, h.markerTimeout))
+	return ctx.Err()
 }
 
 // writeMarkers writes all markers of a request.
@@ -76,8 +78,7 @@ func (h *txnHandlers) writeMarker(tp protocol.TopicPartition, m replica.TxnMarke
 	})
 }
 
-func (h *txnHandlers) markerResults(req *kmsg.WriteTxnMarkersRequest, outcomes []error) *kmsg.WriteTxnMarkersResponse {
-	resp := kmsg.NewPtrWriteTxnMarkersResponse()
+func (h *txnHandlers) markerResults(req *kmsg.WriteTxnMarkersRequest, outcomes []error) (markers []kmsg.WriteTxnMarkersResponseMarker) {
 	for j := range req.Markers {
 		m := &req.Markers[j]
 		marker := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}
@@ -89,9 +90,9 @@ func (h *txnHandlers) markerResults(req *kmsg.WriteTxnMarkersRequest, outcomes [
 			}
 			marker.Topics = append(marker.Topics, t)
 		}
-		resp.Markers = append(resp.Markers, marker)
+		markers = append(markers, marker)
 	}
-	return resp
+	return markers
 }
 
 // markersWait waits until all markers of a request are written.
