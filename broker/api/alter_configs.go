@@ -29,8 +29,7 @@ func (h *configHandlers) alterConfigs(ctx context.Context, r *server.Request, re
 		return h.topics.AlterConfigs(ctx, c.name, c.ops, relayRights(r), req.ValidateOnly)
 	})
 	for i, c := range changes {
-		out := kmsg.NewAlterConfigsResponseResource()
-		out.ResourceType, out.ResourceName = c.kind, c.name
+		out := kmsg.AlterConfigsResponseResource{ResourceType: c.kind, ResourceName: c.name}
 		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(errs[i])
 		resp.Resources = append(resp.Resources, out)
 	}

@@ -44,8 +44,7 @@ func (h *controllerHandlers) alterPartition(ctx context.Context, r *server.Reque
 	}
 	for i := range req.Topics {
 		in := &req.Topics[i]
-		out := kmsg.NewAlterPartitionResponseTopic()
-		out.Topic, out.TopidID = in.Topic, in.TopicID
+		out := kmsg.AlterPartitionResponseTopic{Topic: in.Topic, TopidID: in.TopicID}
 		for j := range in.Partitions {
 			out.Partitions = append(out.Partitions, h.isrResult(r.Header.Version, in.Partitions[j].Partition, &results[0]))
 			results = results[1:]
@@ -79,8 +78,7 @@ func isrChanges(req *kmsg.AlterPartitionRequest) []controller.ISRChange {
 }
 
 func (h *controllerHandlers) isrResult(version int16, partition int32, result *controller.ISRResult) kmsg.AlterPartitionResponseTopicPartition {
-	out := kmsg.NewAlterPartitionResponseTopicPartition()
-	out.Partition = partition
+	out := kmsg.AlterPartitionResponseTopicPartition{Partition: partition}
 	switch {
 	case version < 2 && errors.Is(result.Err, kerr.IneligibleReplica):
 		out.ErrorCode = kerr.OperationNotAttempted.Code

@@ -40,8 +40,7 @@ func (h *controllerHandlers) alterPartitionReassignments(ctx context.Context, r 
 		t := protocol.TopicEntry(&resp.Topics, topics, request.Topic, func() kmsg.AlterPartitionAssignmentsResponseTopic {
 			return kmsg.AlterPartitionAssignmentsResponseTopic{Topic: request.Topic}
 		})
-		p := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
-		p.Partition = request.Partition
+		p := kmsg.AlterPartitionAssignmentsResponseTopicPartition{Partition: request.Partition}
 		p.ErrorCode, p.ErrorMessage = h.codes.withMessage(errs[i])
 		t.Partitions = append(t.Partitions, p)
 	}

@@ -34,13 +34,9 @@ func (h *replicaHandlers) alterReplicaLogDirs(_ context.Context, r *server.Reque
 			err = h.replicas.MoveToDir(tp, targets[tp])
 		}
 		t := protocol.TopicEntry(&resp.Topics, places, tp.Topic, func() kmsg.AlterReplicaLogDirsResponseTopic {
-			topic := kmsg.NewAlterReplicaLogDirsResponseTopic()
-			topic.Topic = tp.Topic
-			return topic
+			return kmsg.AlterReplicaLogDirsResponseTopic{Topic: tp.Topic}
 		})
-		p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-		p.Partition, p.ErrorCode = tp.Partition, h.codes.of(err)
-		t.Partitions = append(t.Partitions, p)
+		t.Partitions = append(t.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: tp.Partition, ErrorCode: h.codes.of(err)})
 	}
 	return nil
 }

@@ -64,10 +64,9 @@ func checkChanges(changes []resourceChange) []error {
 	}
 	errs := make([]error, len(changes))
 	for i, c := range changes {
-		switch {
-		case times[configResource{c.kind, c.name}] > 1:
+		if times[configResource{c.kind, c.name}] > 1 {
 			errs[i] = invalidRequest("Each resource must appear at most once.")
-		default:
+		} else {
 			errs[i] = checkOps(c.ops)
 		}
 	}

@@ -17,39 +17,31 @@ import (
 // consumerGroupDescribe describes groups with the consumer protocol. Clients ask DescribeGroups about a
 // group that it does not find.
 func (h *groupHandlers) consumerGroupDescribe(_ context.Context, r *server.Request, req *kmsg.ConsumerGroupDescribeRequest, resp *kmsg.ConsumerGroupDescribeResponse) error {
-	seen := make(map[string]bool, len(req.Groups))
-	size := 0
-	allowed := r.Authorize(acl.Describe, acl.Group, req.Groups...)
-	for i, name := range req.Groups {
-		out := kmsg.NewConsumerGroupDescribeResponseGroup()
-		out.Group = name
-		d, err := group.DescribedConsumerGroup{}, error(nil)
-		switch {
-		case !h.groups.ServesConsumerGroups():
+	describeEach(r, req.Groups, func(name string, err error) int {
+		out := kmsg.ConsumerGroupDescribeResponseGroup{Group: name, AuthorizedOperations: noOperations}
+		var d group.DescribedConsumerGroup
+		if !h.groups.ServesConsumerGroups() {
 			err = kerr.UnsupportedVersion
-		case !allowed.Allows(i):
-			err = kerr.GroupAuthorizationFailed
-		case seen[name] && size > maxRepeatedGroupBytes:
-			err = invalidRequest("Group %s is named too often", name)
-		default:
+		} else if err == nil {
 			d, err = h.groups.DescribeConsumerGroup(name)
 		}
-		seen[name] = true
-		size += consumerGroupSize(&d)
 		if err == nil && !mayDescribeTopics(r, &d) {
-			err = apierror.New(kerr.TopicAuthorizationFailed, "The group has topics that the client may not describe.")
+			err = errHiddenTopics
 		}
-		if out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err); err == nil {
+		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err)
+		if err == nil {
 			describeConsumerGroup(&out, &d)
 			if req.IncludeAuthorizedOperations {
 				out.AuthorizedOperations = r.GroupOperations(name)
 			}
 		}
 		resp.Groups = append(resp.Groups, out)
-	}
-	r.Expect(smallBody + size)
+		return consumerGroupSize(&d)
+	})
 	return nil
 }
+
+var errHiddenTopics = apierror.New(kerr.TopicAuthorizationFailed, "The group has topics that the client may not describe.")
 
 // mayDescribeTopics reports whether the sender may describe all topics in the assignments and targets.
 func mayDescribeTopics(r *server.Request, d *group.DescribedConsumerGroup) bool {

@@ -32,9 +32,7 @@ func (h *controllerHandlers) controlledShutdown(ctx context.Context, r *server.R
 		return nil
 	}
 	for _, tp := range led {
-		p := kmsg.NewControlledShutdownResponsePartitionsRemaining()
-		p.Topic, p.Partition = tp.Topic, tp.Partition
-		resp.PartitionsRemaining = append(resp.PartitionsRemaining, p)
+		resp.PartitionsRemaining = append(resp.PartitionsRemaining, kmsg.ControlledShutdownResponsePartitionsRemaining{Topic: tp.Topic, Partition: tp.Partition})
 	}
 	return nil
 }

@@ -39,9 +39,7 @@ func (h *securityHandlers) createACLs(ctx context.Context, r *server.Request, re
 	}
 	for i, err := range h.acls.Create(ctx, bindings) {
 		out := &resp.Results[places[i]]
-		if out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err); err == nil {
-			out.ErrorMessage = stringPtr("") // as Kafka has it
-		}
+		out.ErrorCode, out.ErrorMessage = h.codes.withText(err)
 	}
 	return nil
 }

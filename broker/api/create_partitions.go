@@ -29,8 +29,7 @@ func (h *topicHandlers) createPartitions(ctx context.Context, r *server.Request,
 		if times[t.Topic] == 0 {
 			continue // a repeated topic is in the response once
 		}
-		out := kmsg.NewCreatePartitionsResponseTopic()
-		out.Topic = t.Topic
+		out := kmsg.CreatePartitionsResponseTopic{Topic: t.Topic}
 		switch {
 		case !active:
 			out.ErrorCode = kerr.NotController.Code

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -52,18 +54,12 @@ func (h *topicHandlers) createTopics(ctx context.Context, r *server.Request, req
 		case !active:
 			out.ErrorCode = kerr.NotController.Code
 		case t.Topic == clusterMetadataTopic:
-			out.ErrorCode = kerr.InvalidRequest.Code
-			out.ErrorMessage = stringPtr("Creation of internal topic __cluster_metadata is prohibited.")
-			out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+			h.refuseCreation(out, invalidRequest("Creation of internal topic __cluster_metadata is prohibited."))
 		case times[t.Topic] > 1:
-			out.ErrorCode = kerr.InvalidRequest.Code
-			out.ErrorMessage = stringPtr("Found multiple entries for this topic.")
-			out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+			h.refuseCreation(out, invalidRequest("Found multiple entries for this topic."))
 			out.ConfigErrorCode = hiddenConfig(visible.Allows(i))
 		case !creatable.Allows(i):
-			out.ErrorCode = kerr.TopicAuthorizationFailed.Code
-			out.ErrorMessage = stringPtr("Authorization failed.")
-			out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
+			h.refuseCreation(out, apierror.New(kerr.TopicAuthorizationFailed, "Authorization failed."))
 			out.ConfigErrorCode = hiddenConfig(visible.Allows(i))
 		default:
 			wanted = append(wanted, createRequest(t, rights))
@@ -85,31 +81,30 @@ func (h *topicHandlers) createTopics(ctx context.Context, r *server.Request, req
 	}
 	described := min(made, maxDescribedTopics)
 	r.Expect(described*describedTopic + (len(req.Topics)-described)*refusedTopic)
-	var plain []kmsg.CreateTopicsResponseTopicConfig // for topics without their own configuration
+	plain := sync.OnceValue(func() []kmsg.CreateTopicsResponseTopicConfig { return h.createdConfigs(nil) }) // for topics without their own
 	for i := range results {
-		if results[i].Err == nil {
-			described--
+		res, out := &results[i], &resp.Topics[places[i]]
+		if res.Err != nil {
+			out.TopicID = res.ID // set if only the wait for the topic has timed out
+			h.refuseCreation(out, res.Err)
+			continue
 		}
-		if results[i].Err == nil && !visible.Allows(places[i]) {
-			// Kafka then says nothing about the topic.
-			out := &resp.Topics[places[i]]
+		described--
+		if !visible.Allows(places[i]) { // Kafka then says nothing about the topic
 			out.Configs, out.ConfigErrorCode = []kmsg.CreateTopicsResponseTopicConfig{}, hiddenConfig(false)
 			continue
 		}
-		if results[i].Err == nil && described < 0 {
-			out := &resp.Topics[places[i]]
-			h.fillCreated(out, &results[i], nil)
+		out.TopicID = res.ID
+		out.NumPartitions = res.Partitions
+		out.ReplicationFactor = res.ReplicationFactor
+		switch {
+		case described < 0:
 			out.ConfigErrorCode = kerr.PolicyViolation.Code
-			continue
+		case len(res.Configs) > 0:
+			out.Configs = h.createdConfigs(res.Configs)
+		default:
+			out.Configs = plain()
 		}
-		if len(results[i].Configs) > 0 {
-			h.fillCreated(&resp.Topics[places[i]], &results[i], h.createdConfigs(results[i].Configs))
-			continue
-		}
-		if plain == nil && results[i].Err == nil {
-			plain = h.createdConfigs(nil)
-		}
-		h.fillCreated(&resp.Topics[places[i]], &results[i], plain)
 	}
 	return nil
 }
@@ -136,23 +131,15 @@ func createRequest(t *kmsg.CreateTopicsRequestTopic, rights topics.RelayRights) 
 	return c
 }
 
-func (h *topicHandlers) fillCreated(out *kmsg.CreateTopicsResponseTopic, res *topics.CreateResult, configs []kmsg.CreateTopicsResponseTopicConfig) {
-	out.TopicID = res.ID // also set if only the wait for the topic has timed out
-	if res.Err != nil {
-		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(res.Err)
-		out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
-		return
-	}
-	out.NumPartitions = res.Partitions
-	out.ReplicationFactor = res.ReplicationFactor
-	out.Configs = configs
+func (h *topicHandlers) refuseCreation(out *kmsg.CreateTopicsResponseTopic, err error) {
+	out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err)
+	out.Configs = []kmsg.CreateTopicsResponseTopicConfig{}
 }
 
 // createdConfigs returns the topic's configuration. own are the values that the topic has itself.
 func (h *topicHandlers) createdConfigs(own map[string]string) (out []kmsg.CreateTopicsResponseTopicConfig) {
 	for _, e := range h.settings.DescribeTopic(own) {
-		c := kmsg.NewCreateTopicsResponseTopicConfig()
-		c.Name, c.ReadOnly, c.Source, c.IsSensitive = e.Name, e.ReadOnly, int8(e.Source), e.Sensitive
+		c := kmsg.CreateTopicsResponseTopicConfig{Name: e.Name, ReadOnly: e.ReadOnly, Source: int8(e.Source), IsSensitive: e.Sensitive}
 		if !e.Null {
 			c.Value = stringPtr(e.Value)
 		}

@@ -93,8 +93,7 @@ func (h *securityHandlers) describeDelegationToken(_ context.Context, r *server.
 	}
 	resp.ErrorCode = h.codes.of(err)
 	for _, t := range found {
-		out := kmsg.NewDescribeDelegationTokenResponseTokenDetail()
-		out.PrincipalType, out.PrincipalName = t.Owner.Type, t.Owner.Name
+		out := kmsg.DescribeDelegationTokenResponseTokenDetail{PrincipalType: t.Owner.Type, PrincipalName: t.Owner.Name}
 		out.TokenRequesterPrincipalType, out.TokenRequesterPrincipalName = t.Requester.Type, t.Requester.Name
 		out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp = t.IssuedMS, t.ExpiresMS, t.MaxMS
 		out.TokenID, out.HMAC = t.ID, t.HMAC

@@ -38,16 +38,14 @@ func (h *replicaHandlers) deleteRecords(ctx context.Context, r *server.Request, 
 	ctx, cancel := context.WithTimeout(ctx, time.Duration(max(req.TimeoutMillis, 0))*time.Millisecond)
 	defer cancel()
 	for _, t := range req.Topics {
-		out := kmsg.NewDeleteRecordsResponseTopic()
-		out.Topic = t.Topic
+		out := kmsg.DeleteRecordsResponseTopic{Topic: t.Topic}
 		for _, q := range t.Partitions {
 			d := deleted[0]
 			deleted = deleted[1:]
 			if d.err == nil && d.low < d.target {
 				d.low, d.err = d.partition.AwaitLowWatermark(ctx, d.target)
 			}
-			p := kmsg.NewDeleteRecordsResponseTopicPartition()
-			p.Partition = q.Partition
+			p := kmsg.DeleteRecordsResponseTopicPartition{Partition: q.Partition}
 			if p.LowWatermark = d.low; d.err != nil {
 				p.LowWatermark = -1
 				p.ErrorCode = h.codes.of(d.err)

@@ -27,8 +27,7 @@ func (h *securityHandlers) describeACLs(_ context.Context, r *server.Request, re
 	}
 	resp.ErrorMessage = stringPtr("") // as Kafka has it without an error
 	for _, p := range h.acls.Snapshot().Find(&filter) {
-		out := kmsg.NewDescribeACLsResponseResource()
-		out.ResourceType, out.ResourceName, out.ResourcePatternType = kmsg.ACLResourceType(p.Type), p.Name, kmsg.ACLResourcePatternType(p.Kind)
+		out := kmsg.DescribeACLsResponseResource{ResourceType: kmsg.ACLResourceType(p.Type), ResourceName: p.Name, ResourcePatternType: kmsg.ACLResourcePatternType(p.Kind)}
 		for _, e := range p.Entries {
 			if e.Operation == acl.UnknownOperation || e.Permission == acl.UnknownPermission {
 				continue // it has no effect, and clients could not read the response

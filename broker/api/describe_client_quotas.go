@@ -49,9 +49,7 @@ func (h *configHandlers) describeClientQuotas(ctx context.Context, r *server.Req
 			out.Entity = append(out.Entity, entity)
 		}
 		for _, q := range e.Quotas {
-			value := kmsg.NewDescribeClientQuotasResponseEntryValue()
-			value.Key, value.Value = q.Name, q.Value
-			out.Values = append(out.Values, value)
+			out.Values = append(out.Values, kmsg.DescribeClientQuotasResponseEntryValue{Key: q.Name, Value: q.Value})
 		}
 	}
 	return nil

@@ -221,8 +221,7 @@ func brokerResource(name, what string) (int32, error) {
 // describeEntry converts a configuration entry. Like Kafka, it leaves is_default false in version
 // 0.
 func describeEntry(e *config.Entry, synonyms, documentation bool) kmsg.DescribeConfigsResponseResourceConfig {
-	out := kmsg.NewDescribeConfigsResponseResourceConfig()
-	out.Name, out.ReadOnly, out.Source, out.IsSensitive, out.ConfigType = e.Name, e.ReadOnly, e.Source, e.Sensitive, e.Type
+	out := kmsg.DescribeConfigsResponseResourceConfig{Name: e.Name, ReadOnly: e.ReadOnly, Source: e.Source, IsSensitive: e.Sensitive, ConfigType: e.Type}
 	if !e.Null {
 		out.Value = &e.Value
 	}
@@ -231,8 +230,7 @@ func describeEntry(e *config.Entry, synonyms, documentation bool) kmsg.DescribeC
 	}
 	if synonyms {
 		for _, s := range e.Synonyms {
-			syn := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
-			syn.Name, syn.Source = s.Name, s.Source
+			syn := kmsg.DescribeConfigsResponseResourceConfigConfigSynonym{Name: s.Name, Source: s.Source}
 			if !s.Null {
 				syn.Value = stringPtr(s.Value)
 			}

@@ -19,29 +19,39 @@ const maxRepeatedGroupBytes = 1 << 20
 // firstGroupNotFound is the first version with an error for a group that does not exist or is not classic.
 const firstGroupNotFound = 6
 
-func (h *groupHandlers) describeGroups(_ context.Context, r *server.Request, req *kmsg.DescribeGroupsRequest, resp *kmsg.DescribeGroupsResponse) error {
-	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, 0, len(req.Groups))
-	seen := make(map[string]bool, len(req.Groups))
+// describeEach calls describe for each group of a request. refusal is the error for a group that the sender may not
+// describe, or that the request names too often. describe returns the approximate size of its group in the response.
+func describeEach(r *server.Request, groups []string, describe func(group string, refusal error) (size int)) {
+	seen := make(map[string]bool, len(groups))
 	size := 0
-	allowed := r.Authorize(acl.Describe, acl.Group, req.Groups...)
-	for i, name := range req.Groups {
-		out := kmsg.NewDescribeGroupsResponseGroup()
-		out.Group = name
-		d, err := group.DescribedGroup{}, error(nil)
-		switch {
-		case !allowed.Allows(i):
-			err = kerr.GroupAuthorizationFailed
-		case seen[name] && size > maxRepeatedGroupBytes:
-			err = invalidRequest("Group %s is named too often", name)
-		default:
-			d, err = h.groups.Describe(name)
+	allowed := r.Authorize(acl.Describe, acl.Group, groups...)
+	for i, name := range groups {
+		var refusal error
+		if !allowed.Allows(i) {
+			refusal = kerr.GroupAuthorizationFailed
+		} else if seen[name] && size > maxRepeatedGroupBytes {
+			refusal = invalidRequest("Group %s is named too often", name)
 		}
 		seen[name] = true
+		size += describe(name, refusal)
+	}
+	r.Expect(smallBody + size)
+}
+
+func (h *groupHandlers) describeGroups(_ context.Context, r *server.Request, req *kmsg.DescribeGroupsRequest, resp *kmsg.DescribeGroupsResponse) error {
+	resp.Groups = make([]kmsg.DescribeGroupsResponseGroup, 0, len(req.Groups))
+	describeEach(r, req.Groups, func(name string, err error) (size int) {
+		out := kmsg.DescribeGroupsResponseGroup{Group: name, AuthorizedOperations: noOperations}
+		var d group.DescribedGroup
+		if err == nil {
+			d, err = h.groups.Describe(name)
+		}
 		if d.NotFound != nil && r.Header.Version >= firstGroupNotFound {
 			out.State, err = d.State.String(), d.NotFound
 		}
-		if out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err); err == nil {
-			size += describeGroup(&out, &d)
+		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err)
+		if err == nil {
+			size = describeGroup(&out, &d)
 			if req.IncludeAuthorizedOperations && r.Header.Version >= firstGroupNotFound {
 				out.AuthorizedOperations = r.GroupOperations(name)
 			} else if req.IncludeAuthorizedOperations {
@@ -49,8 +59,8 @@ func (h *groupHandlers) describeGroups(_ context.Context, r *server.Request, req
 			}
 		}
 		resp.Groups = append(resp.Groups, out)
-	}
-	r.Expect(smallBody + size)
+		return size
+	})
 	return nil
 }
 

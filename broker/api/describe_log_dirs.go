@@ -31,7 +31,6 @@ func (h *replicaHandlers) describeLogDirs(_ context.Context, r *server.Request, 
 	for _, d := range dirs {
 		out := kmsg.NewDescribeLogDirsResponseDir()
 		out.Dir = d.Path
-		out.TotalBytes, out.UsableBytes = -1, -1
 		if d.Err != nil {
 			out.ErrorCode = h.codes.of(d.Err)
 			resp.Dirs = append(resp.Dirs, out)
@@ -43,12 +42,9 @@ func (h *replicaHandlers) describeLogDirs(_ context.Context, r *server.Request, 
 				continue
 			}
 			if n := len(out.Topics); n == 0 || out.Topics[n-1].Topic != p.Partition.Topic {
-				t := kmsg.NewDescribeLogDirsResponseDirTopic()
-				t.Topic = p.Partition.Topic
-				out.Topics = append(out.Topics, t)
+				out.Topics = append(out.Topics, kmsg.DescribeLogDirsResponseDirTopic{Topic: p.Partition.Topic})
 			}
-			q := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-			q.Partition, q.Size, q.IsFuture = p.Partition.Partition, p.Size, p.Future
+			q := kmsg.DescribeLogDirsResponseDirTopicPartition{Partition: p.Partition.Partition, Size: p.Size, IsFuture: p.Future}
 			if end, known := ends[p.Partition]; p.Future && known {
 				q.OffsetLag = max(end-p.EndOffset, 0)
 			} else if p.Future {

@@ -14,13 +14,10 @@ import (
 func (h *txnHandlers) describeTransactions(_ context.Context, r *server.Request, req *kmsg.DescribeTransactionsRequest, resp *kmsg.DescribeTransactionsResponse) error {
 	allowed := r.Authorize(acl.Describe, acl.TransactionalID, req.TransactionalIDs...)
 	for i, id := range req.TransactionalIDs {
-		if !allowed.Allows(i) {
-			out := kmsg.NewDescribeTransactionsResponseTransactionState()
-			out.TransactionalID, out.ErrorCode = id, kerr.TransactionalIDAuthorizationFailed.Code
-			resp.TransactionStates = append(resp.TransactionStates, out)
-			continue
+		out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: kerr.TransactionalIDAuthorizationFailed.Code}
+		if allowed.Allows(i) {
+			out = h.describeTransaction(id)
 		}
-		out := h.describeTransaction(id)
 		visible := authorizeAll(r, acl.Describe, acl.Topic, out.Topics, func(t *kmsg.DescribeTransactionsResponseTransactionStateTopic) string { return t.Topic })
 		out.Topics = allowedOf(out.Topics, visible)
 		resp.TransactionStates = append(resp.TransactionStates, out)
@@ -29,8 +26,7 @@ func (h *txnHandlers) describeTransactions(_ context.Context, r *server.Request,
 }
 
 func (h *txnHandlers) describeTransaction(id string) kmsg.DescribeTransactionsResponseTransactionState {
-	out := kmsg.NewDescribeTransactionsResponseTransactionState()
-	out.TransactionalID = id
+	out := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id}
 	d, err := h.txns.Describe(id)
 	if err != nil {
 		out.ErrorCode = h.codes.of(err)

@@ -50,37 +50,21 @@ func (h *controllerHandlers) electLeaders(ctx context.Context, r *server.Request
 		if req.Topics == nil && errors.Is(results[i].Err, kerr.ElectionNotNeeded) {
 			continue // a request without partitions gets only those with an election
 		}
-		p := kmsg.NewElectLeadersResponseTopicPartition()
-		p.Partition = tp.Partition
+		p := kmsg.ElectLeadersResponseTopicPartition{Partition: tp.Partition}
 		p.ErrorCode, p.ErrorMessage = h.codes.withMessage(results[i].Err)
-		addElected(resp, places, tp.Topic, p)
+		t := protocol.TopicEntry(&resp.Topics, places, tp.Topic, func() kmsg.ElectLeadersResponseTopic { return kmsg.ElectLeadersResponseTopic{Topic: tp.Topic} })
+		t.Partitions = append(t.Partitions, p)
 	}
 	return nil
-}
-
-// addElected adds a partition to its topic in the response. places has the indexes of the topics.
-func addElected(resp *kmsg.ElectLeadersResponse, places map[string]int, topic string, p kmsg.ElectLeadersResponseTopicPartition) {
-	at, there := places[topic]
-	if !there {
-		at = len(resp.Topics)
-		places[topic] = at
-		t := kmsg.NewElectLeadersResponseTopic()
-		t.Topic = topic
-		resp.Topics = append(resp.Topics, t)
-	}
-	resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, p)
 }
 
 // refuseElections responds to a request that is refused as a whole.
 func refuseElections(resp *kmsg.ElectLeadersResponse, req *kmsg.ElectLeadersRequest, code int16) {
 	resp.ErrorCode = code
 	for _, t := range req.Topics {
-		out := kmsg.NewElectLeadersResponseTopic()
-		out.Topic = t.Topic
+		out := kmsg.ElectLeadersResponseTopic{Topic: t.Topic}
 		for _, number := range t.Partitions {
-			p := kmsg.NewElectLeadersResponseTopicPartition()
-			p.Partition, p.ErrorCode = number, resp.ErrorCode
-			out.Partitions = append(out.Partitions, p)
+			out.Partitions = append(out.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: number, ErrorCode: resp.ErrorCode})
 		}
 		resp.Topics = append(resp.Topics, out)
 	}

@@ -113,9 +113,7 @@ func isShareKey(key string) bool {
 
 // noCoordinator returns the result for a key without a coordinator.
 func noCoordinator(key string, code int16) kmsg.FindCoordinatorResponseCoordinator {
-	c := kmsg.NewFindCoordinatorResponseCoordinator()
-	c.Key, c.NodeID, c.Port, c.ErrorMessage, c.ErrorCode = key, -1, -1, stringPtr(""), code
-	return c
+	return kmsg.FindCoordinatorResponseCoordinator{Key: key, NodeID: -1, Port: -1, ErrorMessage: stringPtr(""), ErrorCode: code}
 }
 
 func (q *coordinatorQuery) find(ctx context.Context, key string) kmsg.FindCoordinatorResponseCoordinator {

@@ -44,8 +44,8 @@ func (h *fromController) waitIdle() {
 }
 
 // admit checks the sender's right, the broker epoch and the connection of a request. A broker epoch of
-// −1 is not checked. An epoch above the current one is valid: this broker has registered again, and will
-// soon know it. The caller holds mu.
+// −1, which versions without the field have, is not checked. An epoch above the current one is valid: this
+// broker has registered again, and will soon know it. The caller holds mu.
 func (h *fromController) admit(r *server.Request, controllerEpoch int32, brokerEpoch int64) error {
 	if err := clusterError(r, acl.ClusterAction); err != nil {
 		return err

@@ -31,8 +31,7 @@ func (h *configHandlers) incrementalAlterConfigs(ctx context.Context, r *server.
 		return h.topics.IncrementalAlterConfigs(ctx, c.name, c.ops, relayRights(r), req.ValidateOnly)
 	})
 	for i, c := range changes {
-		out := kmsg.NewIncrementalAlterConfigsResponseResource()
-		out.ResourceType, out.ResourceName = c.kind, c.name
+		out := kmsg.IncrementalAlterConfigsResponseResource{ResourceType: c.kind, ResourceName: c.name}
 		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(errs[i])
 		resp.Resources = append(resp.Resources, out)
 	}

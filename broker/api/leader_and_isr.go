@@ -30,13 +30,9 @@ func (h *fromController) leaderAndISR(ctx context.Context, r *server.Request, re
 }
 
 func (h *fromController) applyRoles(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, changes []replica.RoleChange) ([]error, error) {
-	brokerEpoch := int64(-1)
-	if r.Header.Version >= 2 {
-		brokerEpoch = req.BrokerEpoch
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if err := h.admit(r, req.ControllerEpoch, brokerEpoch); err != nil {
+	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}
 	return h.replicas.Roles.Apply(ctx, req.ControllerEpoch, changes)
@@ -78,16 +74,13 @@ func roleChanges(version int16, req *kmsg.LeaderAndISRRequest) []replica.RoleCha
 
 // addRoleOutcome adds a partition to the response, in the version's layout.
 func addRoleOutcome(resp *kmsg.LeaderAndISRResponse, version int16, c *replica.RoleChange, code int16) {
-	p := kmsg.NewLeaderAndISRResponseTopicPartition()
-	p.Topic, p.Partition, p.ErrorCode = c.Partition.Topic, c.Partition.Partition, code
+	p := kmsg.LeaderAndISRResponseTopicPartition{Topic: c.Partition.Topic, Partition: c.Partition.Partition, ErrorCode: code}
 	if version < 5 {
 		resp.Partitions = append(resp.Partitions, p)
 		return
 	}
 	if n := len(resp.Topics); n == 0 || resp.Topics[n-1].TopicID != c.TopicID {
-		t := kmsg.NewLeaderAndISRResponseTopic()
-		t.TopicID = c.TopicID
-		resp.Topics = append(resp.Topics, t)
+		resp.Topics = append(resp.Topics, kmsg.LeaderAndISRResponseTopic{TopicID: c.TopicID})
 	}
 	t := &resp.Topics[len(resp.Topics)-1]
 	t.Partitions = append(t.Partitions, p)

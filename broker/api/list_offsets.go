@@ -37,8 +37,7 @@ func (h *replicaHandlers) listOffsets(_ context.Context, r *server.Request, req 
 	}
 	described := authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.ListOffsetsRequestTopic) string { return t.Topic })
 	for n, t := range req.Topics {
-		out := kmsg.NewListOffsetsResponseTopic()
-		out.Topic = t.Topic
+		out := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
 		for i := range t.Partitions {
 			tp := protocol.TopicPartition{Topic: t.Topic, Partition: t.Partitions[i].Partition}
 			p := kmsg.NewListOffsetsResponseTopicPartition()

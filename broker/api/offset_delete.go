@@ -36,11 +36,9 @@ func (h *groupHandlers) offsetDelete(_ context.Context, r *server.Request, req *
 		return nil
 	}
 	for i, t := range req.Topics {
-		out := kmsg.NewOffsetDeleteResponseTopic()
-		out.Topic = t.Topic
+		out := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, q := range t.Partitions {
-			p := kmsg.NewOffsetDeleteResponseTopicPartition()
-			p.Partition = q.Partition
+			p := kmsg.OffsetDeleteResponseTopicPartition{Partition: q.Partition}
 			if p.ErrorCode = kerr.UnknownTopicOrPartition.Code; !allowed.Allows(i) {
 				p.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			}

@@ -1,10 +1,8 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -104,8 +102,7 @@ func (h *groupHandlers) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequ
 // fetchGroup returns the response for one group. refusal is the error if the in-sync replicas have not
 // confirmed that this broker coordinates the group, or if the member may not fetch.
 func (h *groupHandlers) fetchGroup(r *server.Request, q *kmsg.OffsetFetchRequestGroup, refusal error, stable bool) kmsg.OffsetFetchResponseGroup {
-	out := kmsg.NewOffsetFetchResponseGroup()
-	out.Group = q.Group
+	out := kmsg.OffsetFetchResponseGroup{Group: q.Group}
 	if refusal != nil {
 		out.ErrorCode = h.codes.of(refusal)
 		return out
@@ -212,9 +209,7 @@ func namedOffsets(q *kmsg.OffsetFetchRequestGroup, offsets []group.CommittedOffs
 
 // allOffsets groups unordered offsets by topic.
 func allOffsets(offsets []group.CommittedOffset, stable bool) []kmsg.OffsetFetchResponseGroupTopic {
-	slices.SortFunc(offsets, func(a, b group.CommittedOffset) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
+	slices.SortFunc(offsets, func(a, b group.CommittedOffset) int { return a.Compare(b.TopicPartition) })
 	var topics []kmsg.OffsetFetchResponseGroupTopic
 	for i := range offsets {
 		o := &offsets[i]
@@ -244,11 +239,7 @@ func groupsOf(version int16, req *kmsg.OffsetFetchRequest) []string {
 	if version < 8 {
 		return []string{req.Group}
 	}
-	groups := make([]string, len(req.Groups))
-	for i := range req.Groups {
-		groups[i] = req.Groups[i].Group
-	}
-	return groups
+	return namesOf(req.Groups, func(g *kmsg.OffsetFetchRequestGroup) string { return g.Group })
 }
 
 // onlyGroup converts a request before version 8, which has one group.

@@ -23,8 +23,7 @@ func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Re
 	}
 	ends := logEnds{replicas: h.replicas}
 	for i, t := range req.Topics {
-		out := kmsg.NewOffsetForLeaderEpochResponseTopic()
-		out.Topic = t.Topic
+		out := kmsg.OffsetForLeaderEpochResponseTopic{Topic: t.Topic}
 		for _, q := range t.Partitions {
 			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			p.Partition = q.Partition
@@ -46,9 +45,9 @@ func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Re
 					err = ends.confirm(ctx, tp) // a newer leader may have this epoch
 				}
 			}
-			if p.LeaderEpoch, p.EndOffset = epoch, end; err != nil {
-				p.LeaderEpoch, p.EndOffset = -1, -1
-				p.ErrorCode = h.codes.of(err)
+			p.ErrorCode = h.codes.of(err)
+			if err == nil {
+				p.LeaderEpoch, p.EndOffset = epoch, end
 			}
 			out.Partitions = append(out.Partitions, p)
 		}

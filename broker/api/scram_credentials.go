@@ -18,9 +18,7 @@ func (h *securityHandlers) describeUserScramCredentials(ctx context.Context, r *
 	if err := clusterError(r, acl.Describe); err != nil {
 		resp.ErrorCode = h.codes.of(err)
 		for range req.Users { // without names, as in Kafka
-			out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-			out.ErrorCode = resp.ErrorCode
-			resp.Results = append(resp.Results, out)
+			resp.Results = append(resp.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{ErrorCode: resp.ErrorCode})
 		}
 		return nil
 	}
@@ -29,21 +27,14 @@ func (h *securityHandlers) describeUserScramCredentials(ctx context.Context, r *
 	if len(req.Users) == 0 {
 		found, err = h.users.All(ctx)
 	} else {
-		names := make([]string, len(req.Users))
-		for i, u := range req.Users {
-			names[i] = u.Name
-		}
-		found, err = h.users.Describe(ctx, names)
+		found, err = h.users.Describe(ctx, namesOf(req.Users, func(u *kmsg.DescribeUserSCRAMCredentialsRequestUser) string { return u.Name }))
 	}
 	resp.ErrorCode, resp.ErrorMessage = h.codes.withText(err)
 	for _, u := range found {
-		out := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-		out.User = u.Name
+		out := kmsg.DescribeUserSCRAMCredentialsResponseResult{User: u.Name}
 		out.ErrorCode, out.ErrorMessage = h.codes.withText(u.Err)
 		for _, c := range u.Credentials {
-			info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
-			info.Mechanism, info.Iterations = int8(c.Mechanism), int32(c.Iterations)
-			out.CredentialInfos = append(out.CredentialInfos, info)
+			out.CredentialInfos = append(out.CredentialInfos, kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: int8(c.Mechanism), Iterations: int32(c.Iterations)})
 		}
 		resp.Results = append(resp.Results, out)
 	}

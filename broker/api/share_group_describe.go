@@ -5,42 +5,27 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/group"
-	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
-var errHiddenShareTopics = apierror.New(kerr.TopicAuthorizationFailed, "The group has topics that the client may not describe.")
-
 // shareGroupDescribe returns the members of share groups, with their assignments.
 func (h *shareGroupHandlers) shareGroupDescribe(_ context.Context, r *server.Request, req *kmsg.ShareGroupDescribeRequest, resp *kmsg.ShareGroupDescribeResponse) error {
-	seen, size := map[string]bool{}, 0
-	allowed := r.Authorize(acl.Describe, acl.Group, req.GroupIDs...)
-	for i, id := range req.GroupIDs {
-		out := kmsg.NewShareGroupDescribeResponseGroup()
-		out.GroupID = id
-		var err error
-		switch {
-		case !allowed.Allows(i):
-			err = kerr.GroupAuthorizationFailed
-		case seen[id] && size > maxRepeatedGroupBytes:
-			err = invalidRequest("Group %s is named too often", id)
-		default:
-			var added int
-			added, err = h.describeGroup(r, &out)
-			size += added
+	describeEach(r, req.GroupIDs, func(id string, err error) (size int) {
+		out := kmsg.ShareGroupDescribeResponseGroup{GroupID: id, AuthorizedOperations: noOperations}
+		if err == nil {
+			size, err = h.describeGroup(r, &out)
 		}
-		seen[id] = true
-		if out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err); err == nil && req.IncludeAuthorizedOperations {
+		out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err)
+		if err == nil && req.IncludeAuthorizedOperations {
 			out.AuthorizedOperations = r.GroupOperations(id)
 		}
 		resp.Groups = append(resp.Groups, out)
-	}
-	r.Expect(smallBody + size)
+		return size
+	})
 	return nil
 }
 
@@ -74,7 +59,7 @@ func (h *shareGroupHandlers) describeGroup(r *server.Request, out *kmsg.ShareGro
 		}
 	}
 	if slices.Contains(r.Authorize(acl.Describe, acl.Topic, slices.Collect(maps.Keys(assigned))...), false) {
-		return size, errHiddenShareTopics
+		return size, errHiddenTopics
 	}
 	out.GroupState, out.GroupEpoch, out.AssignmentEpoch = d.State.String(), d.Epoch, d.AssignmentEpoch
 	out.Assignor, out.Members = group.ShareAssignor, members

@@ -19,8 +19,7 @@ func (h *fromController) stopReplica(_ context.Context, r *server.Request, req *
 	// Every partition gets an entry. Without one, the controller assumes that the deletion is still
 	// in progress.
 	for i := range changes {
-		p := kmsg.NewStopReplicaResponsePartition()
-		p.Topic, p.Partition = changes[i].Partition.Topic, changes[i].Partition.Partition
+		p := kmsg.StopReplicaResponsePartition{Topic: changes[i].Partition.Topic, Partition: changes[i].Partition.Partition}
 		if p.ErrorCode = resp.ErrorCode; err == nil {
 			p.ErrorCode = h.codes.of(errs[i])
 		}
@@ -30,13 +29,9 @@ func (h *fromController) stopReplica(_ context.Context, r *server.Request, req *
 }
 
 func (h *fromController) applyStops(r *server.Request, req *kmsg.StopReplicaRequest, changes []replica.StopChange) ([]error, error) {
-	brokerEpoch := int64(-1)
-	if r.Header.Version >= 1 {
-		brokerEpoch = req.BrokerEpoch
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if err := h.admit(r, req.ControllerEpoch, brokerEpoch); err != nil {
+	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}
 	return h.replicas.Roles.StopReplicas(req.ControllerEpoch, changes)

@@ -38,8 +38,7 @@ func (h *controllerHandlers) updateFeatures(_ context.Context, r *server.Request
 		updates[u.Feature] = u // as in Kafka, the last one counts
 	}
 	for name, u := range updates {
-		out := kmsg.NewUpdateFeaturesResponseResult()
-		out.Feature, out.ErrorCode = name, kerr.InvalidRequest.Code
+		out := kmsg.UpdateFeaturesResponseResult{Feature: name, ErrorCode: kerr.InvalidRequest.Code}
 		out.ErrorMessage = stringPtr(refuseFeature(u, r.Header.Version))
 		resp.Results = append(resp.Results, out)
 	}

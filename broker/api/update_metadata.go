@@ -13,13 +13,9 @@ import (
 
 // updateMetadata updates this broker's view of the cluster.
 func (h *fromController) updateMetadata(_ context.Context, r *server.Request, req *kmsg.UpdateMetadataRequest, resp *kmsg.UpdateMetadataResponse) error {
-	brokerEpoch := int64(-1)
-	if r.Header.Version >= 5 {
-		brokerEpoch = req.BrokerEpoch
-	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	err := h.admit(r, req.ControllerEpoch, brokerEpoch)
+	err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch)
 	if err == nil {
 		err = h.replicas.Roles.ObserveController(req.ControllerEpoch)
 	}

@@ -42,8 +42,7 @@ func (h *groupHandlers) fetchFromZooKeeper(ctx context.Context, q *kmsg.OffsetFe
 		}
 	}
 	h.zookeeper.ConsumerOffsets(ctx, q.Group, list)
-	out := kmsg.NewOffsetFetchResponseGroup()
-	out.Topics = namedOffsets(q, make([]group.CommittedOffset, len(partitionsOf(q))), false)
+	out := kmsg.OffsetFetchResponseGroup{Topics: namedOffsets(q, make([]group.CommittedOffset, len(partitionsOf(q))), false)}
 	for i := range out.Topics {
 		_, known := s.Topic(out.Topics[i].Topic)
 		for j := range out.Topics[i].Partitions {
