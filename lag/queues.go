@@ -48,7 +48,9 @@ func (r *QueueReporter) Queues(ctx context.Context) []Queue {
 		total += len(g.Partitions)
 	}
 	results := make(chan result, total) // late results must not block
-	queues, ends, asked := make([]Queue, len(groups)), map[protocol.TopicPartition]int64{}, 0
+	queues := make([]Queue, len(groups))
+	ends := map[protocol.TopicPartition]int64{}
+	asked := 0
 	snapshot := r.View.Snapshot()
 	for i, g := range groups {
 		q := &queues[i]
@@ -69,7 +71,8 @@ func (r *QueueReporter) Queues(ctx context.Context) []Queue {
 		select {
 		case got := <-results:
 			l := &queues[got.queue].Lags[got.partition]
-			if l.End = ends[l.TopicPartition]; got.err == nil && got.StartOffset >= 0 && l.End != Unknown {
+			l.End = ends[l.TopicPartition]
+			if got.err == nil && got.StartOffset >= 0 && l.End != Unknown {
 				l.Committed, l.Lag = got.StartOffset, max(l.End-got.StartOffset-int64(max(got.Complete, 0)), 0)
 			}
 		case <-ctx.Done():
@@ -119,9 +122,13 @@ func (r *QueueReporter) Totals(ctx context.Context) map[string]*sharestatus.Part
 			if !loaded {
 				p.Ready = max(l.Lag, 0)
 			}
-			total.Ready, total.Unacknowledged, total.Waiting = total.Ready+p.Ready, total.Unacknowledged+p.Unacknowledged, total.Waiting+p.Waiting
-			total.Accepted, total.Redelivered = total.Accepted+p.Accepted, total.Redelivered+p.Redelivered
-			total.DeadLetters, total.Discarded = total.DeadLetters+p.DeadLetters, total.Discarded+p.Discarded
+			total.Ready += p.Ready
+			total.Unacknowledged += p.Unacknowledged
+			total.Waiting += p.Waiting
+			total.Accepted += p.Accepted
+			total.Redelivered += p.Redelivered
+			total.DeadLetters += p.DeadLetters
+			total.Discarded += p.Discarded
 		}
 		totals[q.Group] = total
 	}

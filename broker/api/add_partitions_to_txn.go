@@ -62,7 +62,8 @@ func (h *txnHandlers) addToTransactions(ctx context.Context, r *server.Request, 
 	for i := range list {
 		t := &list[i]
 		var valid bool
-		switch asked[i], valid = h.checkPartitions(r, t); {
+		asked[i], valid = h.checkPartitions(r, t)
+		switch {
 		case !valid:
 		case t.VerifyOnly:
 			setErrors(asked[i], nil)

@@ -86,7 +86,10 @@ func (h *controllerHandlers) isrResult(version int16, partition int32, result *c
 		out.ErrorCode = h.codes.of(result.Err)
 	default:
 		s := &result.State
-		out.LeaderID, out.LeaderEpoch, out.ISR, out.PartitionEpoch = s.Leader, s.LeaderEpoch, s.ISR, result.PartitionEpoch
+		out.LeaderID = s.Leader
+		out.LeaderEpoch = s.LeaderEpoch
+		out.ISR = s.ISR
+		out.PartitionEpoch = result.PartitionEpoch
 		if s.Recovering {
 			out.LeaderRecoveryState = 1
 		}

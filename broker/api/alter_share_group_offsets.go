@@ -43,7 +43,8 @@ func (h *shareGroupHandlers) alterShareGroupOffsets(ctx context.Context, r *serv
 				err = checkStartOffset(topic, p)
 			}
 			result.Partition = p.Partition
-			if result.ErrorCode, result.ErrorMessage = h.codes.withDescription(err); err == nil {
+			result.ErrorCode, result.ErrorMessage = h.codes.withDescription(err)
+			if err == nil {
 				offsets = append(offsets, group.ShareOffset{Topic: t.Topic, TopicID: topic.ID, Partition: p.Partition, Offset: p.StartOffset})
 				results = append(results, result)
 			}

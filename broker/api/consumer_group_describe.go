@@ -77,7 +77,10 @@ func consumerGroupSize(d *group.DescribedConsumerGroup) (size int) {
 
 func describeConsumerGroup(out *kmsg.ConsumerGroupDescribeResponseGroup, d *group.DescribedConsumerGroup) {
 	const classicMember, consumerMember = 0, 1
-	out.State, out.Epoch, out.AssignmentEpoch, out.AssignorName = d.State.String(), d.Epoch, d.TargetEpoch, d.Assignor
+	out.State = d.State.String()
+	out.Epoch = d.Epoch
+	out.AssignmentEpoch = d.TargetEpoch
+	out.AssignorName = d.Assignor
 	out.Members = make([]kmsg.ConsumerGroupDescribeResponseGroupMember, len(d.Members))
 	for i := range d.Members {
 		m := &d.Members[i]

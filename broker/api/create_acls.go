@@ -79,7 +79,8 @@ func aclBinding(c *kmsg.CreateACLsRequestCreation) (acl.Binding, error) {
 		return refuse("The permission type must be ALLOW or DENY")
 	}
 	var err error
-	if b.Principal, err = zkmeta.ParseACLPrincipal(c.Principal); err != nil {
+	b.Principal, err = zkmeta.ParseACLPrincipal(c.Principal)
+	if err != nil {
 		return refuse(err.Error())
 	}
 	return b, nil

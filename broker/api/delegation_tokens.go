@@ -39,11 +39,16 @@ func (h *securityHandlers) createDelegationToken(ctx context.Context, r *server.
 	t, err := h.createToken(ctx, r, owner, req)
 	resp.PrincipalType, resp.PrincipalName = owner.Type, owner.Name
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = r.Principal.Type, r.Principal.Name
-	if resp.ErrorCode = h.codes.of(err); err != nil {
-		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = -1, -1, -1
+	resp.ErrorCode = h.codes.of(err)
+	if err != nil {
+		resp.IssueTimestamp = -1
+		resp.ExpiryTimestamp = -1
+		resp.MaxTimestamp = -1
 		return nil
 	}
-	resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = t.IssuedMS, t.ExpiresMS, t.MaxMS
+	resp.IssueTimestamp = t.IssuedMS
+	resp.ExpiryTimestamp = t.ExpiresMS
+	resp.MaxTimestamp = t.MaxMS
 	resp.TokenID, resp.HMAC = t.ID, t.HMAC
 	return nil
 }
@@ -93,10 +98,10 @@ func (h *securityHandlers) describeDelegationToken(_ context.Context, r *server.
 	}
 	resp.ErrorCode = h.codes.of(err)
 	for _, t := range found {
-		out := kmsg.DescribeDelegationTokenResponseTokenDetail{PrincipalType: t.Owner.Type, PrincipalName: t.Owner.Name}
-		out.TokenRequesterPrincipalType, out.TokenRequesterPrincipalName = t.Requester.Type, t.Requester.Name
-		out.IssueTimestamp, out.ExpiryTimestamp, out.MaxTimestamp = t.IssuedMS, t.ExpiresMS, t.MaxMS
-		out.TokenID, out.HMAC = t.ID, t.HMAC
+		out := kmsg.DescribeDelegationTokenResponseTokenDetail{
+			PrincipalType: t.Owner.Type, PrincipalName: t.Owner.Name, TokenRequesterPrincipalType: t.Requester.Type, TokenRequesterPrincipalName: t.Requester.Name,
+			IssueTimestamp: t.IssuedMS, ExpiryTimestamp: t.ExpiresMS, MaxTimestamp: t.MaxMS, TokenID: t.ID, HMAC: t.HMAC,
+		}
 		for _, p := range t.Renewers {
 			out.Renewers = append(out.Renewers, kmsg.DescribeDelegationTokenResponseTokenDetailRenewer{PrincipalType: p.Type, PrincipalName: p.Name})
 		}

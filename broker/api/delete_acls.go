@@ -16,7 +16,8 @@ func (h *securityHandlers) deleteACLs(ctx context.Context, r *server.Request, re
 	for i := range req.Filters {
 		q := &req.Filters[i]
 		var err error
-		if filters[i], err = aclFilter(q.ResourceType, q.ResourcePatternType, q.ResourceName, q.Principal, q.Host, q.Operation, q.PermissionType); err != nil {
+		filters[i], err = aclFilter(q.ResourceType, q.ResourcePatternType, q.ResourceName, q.Principal, q.Host, q.Operation, q.PermissionType)
+		if err != nil {
 			return err
 		}
 	}
@@ -40,10 +41,10 @@ func (h *securityHandlers) deleteACLs(ctx context.Context, r *server.Request, re
 }
 
 func (h *securityHandlers) matchingACL(b *acl.Binding, err error) kmsg.DeleteACLsResponseResultMatchingACL {
-	out := kmsg.NewDeleteACLsResponseResultMatchingACL()
+	out := kmsg.DeleteACLsResponseResultMatchingACL{
+		ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Kind),
+		Principal: b.Principal.String(), Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+	}
 	out.ErrorCode, out.ErrorMessage = h.codes.withMessage(err)
-	out.ResourceType, out.ResourceName, out.ResourcePatternType = kmsg.ACLResourceType(b.Type), b.Name, kmsg.ACLResourcePatternType(b.Kind)
-	out.Principal, out.Host = b.Principal.String(), b.Host
-	out.Operation, out.PermissionType = kmsg.ACLOperation(b.Operation), kmsg.ACLPermissionType(b.Permission)
 	return out
 }

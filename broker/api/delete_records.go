@@ -45,8 +45,8 @@ func (h *replicaHandlers) deleteRecords(ctx context.Context, r *server.Request, 
 			if d.err == nil && d.low < d.target {
 				d.low, d.err = d.partition.AwaitLowWatermark(ctx, d.target)
 			}
-			p := kmsg.DeleteRecordsResponseTopicPartition{Partition: q.Partition}
-			if p.LowWatermark = d.low; d.err != nil {
+			p := kmsg.DeleteRecordsResponseTopicPartition{Partition: q.Partition, LowWatermark: d.low}
+			if d.err != nil {
 				p.LowWatermark = -1
 				p.ErrorCode = h.codes.of(d.err)
 			}
@@ -58,7 +58,8 @@ func (h *replicaHandlers) deleteRecords(ctx context.Context, r *server.Request, 
 }
 
 func (h *replicaHandlers) deleteBefore(tp protocol.TopicPartition, offset int64) (d deletedRecords) {
-	if d.partition, d.err = h.replicas.ByName(tp); d.err == nil {
+	d.partition, d.err = h.replicas.ByName(tp)
+	if d.err == nil {
 		d.target, d.low, d.err = d.partition.DeleteRecords(offset)
 	}
 	return d

@@ -23,7 +23,8 @@ func (h *shareGroupHandlers) deleteShareGroupOffsets(ctx context.Context, r *ser
 	for i, t := range req.Topics {
 		out := kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Topic}
 		topic, err := shareTopic(view, t.Topic, allowed.Allows(i))
-		if out.ErrorCode, out.ErrorMessage = h.codes.withDescription(err); err == nil {
+		out.ErrorCode, out.ErrorMessage = h.codes.withDescription(err)
+		if err == nil {
 			out.TopicID, ids = topic.ID, append(ids, topic.ID)
 		}
 		resp.Topics = append(resp.Topics, out)
@@ -31,7 +32,8 @@ func (h *shareGroupHandlers) deleteShareGroupOffsets(ctx context.Context, r *ser
 	ctx, cancel := untilDraining(ctx, r)
 	defer cancel()
 	failed, err := h.groups.DeleteOffsets(ctx, req.GroupID, ids)
-	if resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err); err != nil {
+	resp.ErrorCode, resp.ErrorMessage = h.codes.withDescription(err)
+	if err != nil {
 		resp.Topics = nil
 	}
 	for i := range resp.Topics {

@@ -67,7 +67,9 @@ func (h *groupHandlers) describeGroups(_ context.Context, r *server.Request, req
 // describeGroup adds a description to a response, and returns its approximate size there.
 func describeGroup(out *kmsg.DescribeGroupsResponseGroup, d *group.DescribedGroup) (size int) {
 	const perMember = 100
-	out.State, out.ProtocolType, out.Protocol = d.State.String(), d.ProtocolType, d.Protocol
+	out.State = d.State.String()
+	out.ProtocolType = d.ProtocolType
+	out.Protocol = d.Protocol
 	out.Members = make([]kmsg.DescribeGroupsResponseGroupMember, len(d.Members))
 	for i, m := range d.Members {
 		out.Members[i] = kmsg.DescribeGroupsResponseGroupMember{

@@ -105,7 +105,8 @@ func (h *shareGroupHandlers) describeOffsets(ctx context.Context, r *server.Requ
 	ends := h.highWatermarks(ctx, asked, summaries)
 	for i, s := range summaries {
 		out := results[i]
-		if out.ErrorCode, out.ErrorMessage = h.codes.withDescription(s.Err); s.Err != nil {
+		out.ErrorCode, out.ErrorMessage = h.codes.withDescription(s.Err)
+		if s.Err != nil {
 			continue
 		}
 		out.StartOffset, out.LeaderEpoch = s.StartOffset, s.LeaderEpoch

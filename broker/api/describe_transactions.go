@@ -32,7 +32,9 @@ func (h *txnHandlers) describeTransaction(id string) kmsg.DescribeTransactionsRe
 		out.ErrorCode = h.codes.of(err)
 		return out
 	}
-	out.State, out.ProducerID, out.ProducerEpoch = d.State.String(), d.ProducerID, d.Epoch
+	out.State = d.State.String()
+	out.ProducerID = d.ProducerID
+	out.ProducerEpoch = d.Epoch
 	out.TimeoutMillis, out.StartTimestamp = d.TimeoutMS, d.StartMS
 	for _, tp := range d.Partitions {
 		if n := len(out.Topics); n == 0 || out.Topics[n-1].Topic != tp.Topic {

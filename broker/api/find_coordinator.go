@@ -57,7 +57,11 @@ func (h *findCoordinator) handle(ctx context.Context, r *server.Request, req *km
 	} else {
 		c.ErrorCode = refusal.Code
 	}
-	resp.ErrorCode, resp.ErrorMessage, resp.NodeID, resp.Host, resp.Port = c.ErrorCode, c.ErrorMessage, c.NodeID, c.Host, c.Port
+	resp.ErrorCode = c.ErrorCode
+	resp.ErrorMessage = c.ErrorMessage
+	resp.NodeID = c.NodeID
+	resp.Host = c.Host
+	resp.Port = c.Port
 	if c.ErrorMessage == nil || *c.ErrorMessage == "" {
 		resp.ErrorMessage = stringPtr(errorText(c.ErrorCode))
 	}
@@ -123,7 +127,10 @@ func (q *coordinatorQuery) find(ctx context.Context, key string) kmsg.FindCoordi
 		c.ErrorCode = kerr.InvalidRequest.Code
 	case q.served:
 		if leader, e, found := q.leader(ctx, key); found {
-			c.ErrorCode, c.NodeID, c.Host, c.Port = 0, leader, e.Host, e.Port
+			c.ErrorCode = 0
+			c.NodeID = leader
+			c.Host = e.Host
+			c.Port = e.Port
 		}
 	default:
 		c.ErrorCode, c.ErrorMessage = kerr.InvalidRequest.Code, stringPtr(errorText(kerr.InvalidRequest.Code))
@@ -142,7 +149,8 @@ func (q *coordinatorQuery) leader(ctx context.Context, key string) (id int32, e 
 		return -1, e, false
 	}
 	var err error
-	if tp.Partition, err = q.coordinator.PartitionFor(ctx, key); err != nil {
+	tp.Partition, err = q.coordinator.PartitionFor(ctx, key)
+	if err != nil {
 		q.h.logFailure("a coordinator cannot be found", tp.Topic, err)
 		return -1, e, false
 	}

@@ -60,6 +60,8 @@ func (h *fromController) admit(r *server.Request, controllerEpoch int32, brokerE
 	case controllerEpoch == h.epoch && client == h.client && connection < h.newest:
 		return fmt.Errorf("request of controller epoch %d arrived late, on a connection that the controller has replaced: %w", controllerEpoch, kerr.StaleControllerEpoch)
 	}
-	h.epoch, h.client, h.newest = controllerEpoch, client, connection
+	h.epoch = controllerEpoch
+	h.client = client
+	h.newest = connection
 	return nil
 }

@@ -27,7 +27,9 @@ func maxElementsIn(body int) int { return max(maxElements, body/minElementBytes)
 const (
 	// The memory in bytes that an element, a number in an array, and any byte of a request may take
 	// until the response is sent. Measured for the most expensive requests.
-	elementCost, numberCost, byteCost = 1300, 200, 4
+	elementCost = 1300
+	numberCost  = 200
+	byteCost    = 4
 	// bodyCost is the maximum memory for each byte of a request whose elements are the smallest
 	// possible. They cost less than elementCost each.
 	bodyCost = 64

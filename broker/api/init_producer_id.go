@@ -29,7 +29,8 @@ func (h *txnHandlers) initProducerID(ctx context.Context, r *server.Request, req
 		return err
 	}
 	resp.ProducerID, resp.ProducerEpoch = result.ProducerID, result.Epoch
-	if resp.ErrorCode = h.codes.of(result.Err); r.Header.Version < 4 {
+	resp.ErrorCode = h.codes.of(result.Err)
+	if r.Header.Version < 4 {
 		resp.ErrorCode = olderFenced(resp.ErrorCode)
 	}
 	return nil

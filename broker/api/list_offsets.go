@@ -84,7 +84,9 @@ func (h *replicaHandlers) listOffset(version int16, req *kmsg.ListOffsetsRequest
 	}
 	found, err := p.ListOffsets(wanted)
 	if err == nil {
-		out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
+		out.Offset = found.Offset
+		out.Timestamp = found.Timestamp
+		out.LeaderEpoch = found.LeaderEpoch
 	}
 	return err
 }

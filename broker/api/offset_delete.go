@@ -38,8 +38,8 @@ func (h *groupHandlers) offsetDelete(_ context.Context, r *server.Request, req *
 	for i, t := range req.Topics {
 		out := kmsg.OffsetDeleteResponseTopic{Topic: t.Topic}
 		for _, q := range t.Partitions {
-			p := kmsg.OffsetDeleteResponseTopicPartition{Partition: q.Partition}
-			if p.ErrorCode = kerr.UnknownTopicOrPartition.Code; !allowed.Allows(i) {
+			p := kmsg.OffsetDeleteResponseTopicPartition{Partition: q.Partition, ErrorCode: kerr.UnknownTopicOrPartition.Code}
+			if !allowed.Allows(i) {
 				p.ErrorCode = kerr.TopicAuthorizationFailed.Code
 			}
 			// list has the order of the request, without partitions that do not exist.

@@ -91,7 +91,8 @@ func (h *groupHandlers) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequ
 		if byID {
 			nameFetchedTopics(s, q)
 		}
-		if *out = h.fetchGroup(r, q, err, req.RequireStable); byID {
+		*out = h.fetchGroup(r, q, err, req.RequireStable)
+		if byID {
 			identifyFetchedTopics(s, q, out)
 		}
 		offsets += countOffsets(out)
@@ -102,25 +103,24 @@ func (h *groupHandlers) fetchGroups(r *server.Request, req *kmsg.OffsetFetchRequ
 // fetchGroup returns the response for one group. refusal is the error if the in-sync replicas have not
 // confirmed that this broker coordinates the group, or if the member may not fetch.
 func (h *groupHandlers) fetchGroup(r *server.Request, q *kmsg.OffsetFetchRequestGroup, refusal error, stable bool) kmsg.OffsetFetchResponseGroup {
-	out := kmsg.OffsetFetchResponseGroup{Group: q.Group}
-	if refusal != nil {
-		out.ErrorCode = h.codes.of(refusal)
-		return out
+	var offsets []group.CommittedOffset
+	err := refusal
+	if err == nil && q.Topics == nil {
+		offsets, err = h.groups.FetchAllOffsets(nil, q.Group)
+	} else if err == nil {
+		named := partitionsOf(q)
+		offsets, err = h.groups.FetchOffsets(make([]group.CommittedOffset, 0, len(named)), q.Group, named)
 	}
-	if q.Topics == nil {
-		offsets, err := h.groups.FetchAllOffsets(nil, q.Group)
-		if out.ErrorCode = h.codes.of(err); err == nil {
-			out.Topics = allOffsets(offsets, stable)
-			hideOffsets(r, q, &out)
-		}
+	out := kmsg.OffsetFetchResponseGroup{Group: q.Group, ErrorCode: h.codes.of(err)}
+	switch {
+	case err != nil:
 		return out
-	}
-	named := partitionsOf(q)
-	offsets, err := h.groups.FetchOffsets(make([]group.CommittedOffset, 0, len(named)), q.Group, named)
-	if out.ErrorCode = h.codes.of(err); err == nil {
+	case q.Topics == nil:
+		out.Topics = allOffsets(offsets, stable)
+	default:
 		out.Topics = namedOffsets(q, offsets, stable)
-		hideOffsets(r, q, &out)
 	}
+	hideOffsets(r, q, &out)
 	return out
 }
 

@@ -32,22 +32,21 @@ func (h *replicaHandlers) offsetForLeaderEpoch(ctx context.Context, r *server.Re
 				current = q.CurrentLeaderEpoch
 			}
 			tp := protocol.TopicPartition{Topic: t.Topic, Partition: q.Partition}
-			epoch, end, err := int32(-1), int64(-1), error(nil)
+			var found logend.End
+			var err error
 			if !described.Allows(i) {
 				err = kerr.TopicAuthorizationFailed
 			} else if r.Header.Version >= 3 && req.ReplicaID == logend.AnyReplica && q.LeaderEpoch == logend.LastEpoch {
-				var found logend.End
 				found, err = h.replicas.LogEnd(tp)
-				epoch, end = found.Epoch, found.Offset
 			} else {
-				epoch, end, err = h.endOfEpoch(tp, current, q.LeaderEpoch)
-				if err == nil && end < 0 && q.LeaderEpoch >= 0 && req.ReplicaID == consumerID {
+				found.Epoch, found.Offset, err = h.endOfEpoch(tp, current, q.LeaderEpoch)
+				if err == nil && found.Offset < 0 && q.LeaderEpoch >= 0 && req.ReplicaID == consumerID {
 					err = ends.confirm(ctx, tp) // a newer leader may have this epoch
 				}
 			}
 			p.ErrorCode = h.codes.of(err)
 			if err == nil {
-				p.LeaderEpoch, p.EndOffset = epoch, end
+				p.LeaderEpoch, p.EndOffset = found.Epoch, found.Offset
 			}
 			out.Partitions = append(out.Partitions, p)
 		}

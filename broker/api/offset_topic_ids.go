@@ -56,7 +56,8 @@ func identifyFetchedTopics(s *cluster.Snapshot, q *kmsg.OffsetFetchRequestGroup,
 			}
 			continue
 		}
-		if t.TopicID = q.Topics[i].TopicID; t.Topic == "" {
+		t.TopicID = q.Topics[i].TopicID
+		if t.Topic == "" {
 			refuseOffsets(t, kerr.UnknownTopicID.Code)
 		}
 	}

@@ -61,7 +61,9 @@ func (h *shareGroupHandlers) describeGroup(r *server.Request, out *kmsg.ShareGro
 	if slices.Contains(r.Authorize(acl.Describe, acl.Topic, slices.Collect(maps.Keys(assigned))...), false) {
 		return size, errHiddenTopics
 	}
-	out.GroupState, out.GroupEpoch, out.AssignmentEpoch = d.State.String(), d.Epoch, d.AssignmentEpoch
+	out.GroupState = d.State.String()
+	out.GroupEpoch = d.Epoch
+	out.AssignmentEpoch = d.AssignmentEpoch
 	out.Assignor, out.Members = group.ShareAssignor, members
 	return perElement + size, nil
 }

@@ -31,10 +31,13 @@ func (h *shareGroupHandlers) shareGroupHeartbeat(ctx context.Context, r *server.
 	if err != nil {
 		return err
 	}
-	if resp.ErrorCode, resp.ErrorMessage = h.codes.withMessage(result.Err); result.Err != nil {
+	resp.ErrorCode, resp.ErrorMessage = h.codes.withMessage(result.Err)
+	if result.Err != nil {
 		return nil
 	}
-	resp.MemberID, resp.MemberEpoch, resp.HeartbeatIntervalMillis = &req.MemberID, result.Epoch, int32(result.Interval.Milliseconds())
+	resp.MemberID = &req.MemberID
+	resp.MemberEpoch = result.Epoch
+	resp.HeartbeatIntervalMillis = int32(result.Interval.Milliseconds())
 	if result.HasAssignment {
 		resp.Assignment = &kmsg.ShareGroupHeartbeatResponseAssignment{}
 		for _, t := range result.Assignment {

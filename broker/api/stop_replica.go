@@ -19,8 +19,8 @@ func (h *fromController) stopReplica(_ context.Context, r *server.Request, req *
 	// Every partition gets an entry. Without one, the controller assumes that the deletion is still
 	// in progress.
 	for i := range changes {
-		p := kmsg.StopReplicaResponsePartition{Topic: changes[i].Partition.Topic, Partition: changes[i].Partition.Partition}
-		if p.ErrorCode = resp.ErrorCode; err == nil {
+		p := kmsg.StopReplicaResponsePartition{Topic: changes[i].Partition.Topic, Partition: changes[i].Partition.Partition, ErrorCode: resp.ErrorCode}
+		if err == nil {
 			p.ErrorCode = h.codes.of(errs[i])
 		}
 		resp.Partitions = append(resp.Partitions, p)

@@ -32,7 +32,8 @@ func (h *groupHandlers) syncGroup(ctx context.Context, r *server.Request, req *k
 	if err != nil {
 		return err
 	}
-	if resp.ErrorCode = h.codes.of(s.Err); s.Err == nil {
+	resp.ErrorCode = h.codes.of(s.Err)
+	if s.Err == nil {
 		resp.ProtocolType, resp.Protocol = &s.ProtocolType, &s.Protocol
 		resp.MemberAssignment = s.Assignment
 	}

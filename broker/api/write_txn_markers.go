@@ -127,7 +127,8 @@ func (w *markersWait) complete(i int, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.outcomes[i] = err
-	if w.left--; w.left == 0 {
+	w.left--
+	if w.left == 0 {
 		close(w.done)
 	}
 }

@@ -19,7 +19,8 @@ func (h *groupHandlers) commitToZooKeeper(ctx context.Context, c *group.Commit) 
 	list := make([]zkmeta.ConsumerOffset, 0, len(c.Offsets))
 	for i := range c.Offsets {
 		o := &c.Offsets[i]
-		if o.Err = h.groups.CheckMetadata(o.Metadata); o.Err == nil {
+		o.Err = h.groups.CheckMetadata(o.Metadata)
+		if o.Err == nil {
 			list = append(list, zkmeta.ConsumerOffset{TopicPartition: o.TopicPartition(), Offset: o.Offset})
 		}
 	}
