@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 // Resource is something that has a configuration: a topic, a group, a broker or the loggers of a broker.
@@ -120,7 +119,7 @@ func (r Resource) Alter(ctx context.Context, cl kmsg.Requestor, set []Property, 
 // supports reports whether the brokers know a version of a request.
 func supports(ctx context.Context, cl kmsg.Requestor, key kmsg.Key, version int16) (bool, error) {
 	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cl)
-	return err == nil && facts.Knows(versions, key, version), err
+	return err == nil && Knows(versions, key, version), err
 }
 
 // CheckSupport returns an error for a group if the brokers have no settings for groups. These came with version 1
@@ -129,8 +128,8 @@ func (r Resource) CheckSupport(ctx context.Context, cl kmsg.Requestor) error {
 	if r.Type != kmsg.ConfigResourceTypeGroupConfig {
 		return nil
 	}
-	versions, err := facts.Versions(ctx, cl)
-	if err == nil && !facts.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) {
+	versions, err := Versions(ctx, cl)
+	if err == nil && !Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) {
 		return errors.New("these brokers have no settings for groups; that needs a current release of Gracchus, or Kafka 4")
 	}
 	return err

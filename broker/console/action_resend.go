@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 )
 
@@ -89,13 +89,13 @@ func resendNeeds(queue string) string {
 func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	query := r.URL.Query()
 	name := query.Get("id")
-	g := facts.DescribeGroups(ctx, r.client, name)[name]
-	if errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.CoordinatorNotAvailable) || g.Err == nil && g.Type != facts.ShareGroup {
+	g := admin.DescribeGroups(ctx, r.client, name)[name]
+	if errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.CoordinatorNotAvailable) || g.Err == nil && g.Type != admin.ShareGroup {
 		return nil, problem{status: http.StatusNotFound, title: "There is no such queue", text: "The group " + quote(name) + " does not exist, is a consumer group, or has no coordinator at the moment."}
 	} else if g.Err != nil {
 		return nil, g.Err
 	}
-	q := facts.Queues(ctx, r.client, []facts.Group{g}, readLimit)[0]
+	q := admin.Queues(ctx, r.client, []admin.Group{g}, readLimit)[0]
 	switch {
 	case q.Err != nil:
 		return nil, q.Err

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
@@ -68,11 +68,11 @@ type resetPlan struct {
 
 // resettable is a group or a queue with its offsets.
 type resettable struct {
-	facts.Group
+	admin.Group
 	offsets kadm.Offsets
 }
 
-func (g resettable) isQueue() bool { return g.Type == facts.ShareGroup }
+func (g resettable) isQueue() bool { return g.Type == admin.ShareGroup }
 
 // running says why the group cannot be reset now, or returns "".
 func (g resettable) running() string {
@@ -87,7 +87,7 @@ func (g resettable) running() string {
 }
 
 func (r *request) resettable(ctx context.Context, name string) (g resettable, err error) {
-	g.Group = facts.DescribeGroups(ctx, r.client, name)[name]
+	g.Group = admin.DescribeGroups(ctx, r.client, name)[name]
 	switch {
 	case errors.Is(g.Err, kerr.GroupIDNotFound), errors.Is(g.Err, kerr.CoordinatorNotAvailable):
 		return g, problem{status: http.StatusNotFound, title: "There is no such group", text: "The group " + quote(name) + " does not exist, or has no coordinator at the moment."}

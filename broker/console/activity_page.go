@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 )
@@ -47,7 +47,7 @@ func showActivity(r *request) error {
 	p.Plots, span = newPlots(r.Request)
 	h := r.histories(brokers, report.Activity, span, "")
 	p.Plots.Notes, p.Topics = h.notes(), busiest(h)
-	if slices.ContainsFunc(h.reports, func(one facts.Reported[report.History]) bool { return one.Report.Hidden }) {
+	if slices.ContainsFunc(h.reports, func(one admin.Reported[report.History]) bool { return one.Report.Hidden }) {
 		p.Plots.Notes = append(p.Plots.Notes, "The activity of whole brokers is hidden: this user has no DESCRIBE right on the cluster.")
 	} else if all := h.series(); len(all) > 0 {
 		s := history.Merge(span, history.OfBrokers, all...)

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // groupPage is what group_page.templ shows.
@@ -44,7 +44,7 @@ type memberRow struct {
 	Classic bool
 }
 
-func memberRows(g facts.Group) (rows []memberRow) {
+func memberRows(g admin.Group) (rows []memberRow) {
 	for _, m := range g.Members {
 		row := memberRow{ClientID: m.Client, MemberID: m.ID, InstanceID: m.InstanceID, Host: strings.TrimPrefix(m.Host, "/"), Epoch: m.Epoch, Classic: m.Classic}
 		m.Assigned.Each(func(string, int32) { row.Partitions++ })
@@ -69,11 +69,11 @@ func showGroup(r *request) error {
 	name := r.URL.Query().Get("id")
 	var (
 		reads     sync.WaitGroup
-		group     facts.Group
+		group     admin.Group
 		committed kadm.FetchOffsetsResponse
 		p         = groupPage{Name: name, Lag: unknown}
 	)
-	reads.Go(func() { group = facts.DescribeGroups(r.Context(), r.client, name)[name] })
+	reads.Go(func() { group = admin.DescribeGroups(r.Context(), r.client, name)[name] })
 	reads.Go(func() { committed = r.admin.FetchManyOffsets(r.Context(), name)[name] })
 	reads.Wait()
 	missing := errors.Is(group.Err, kerr.GroupIDNotFound)
@@ -82,7 +82,7 @@ func showGroup(r *request) error {
 	} else if group.Err != nil && !missing {
 		return group.Err
 	}
-	if group.Type == facts.ShareGroup {
+	if group.Type == admin.ShareGroup {
 		return r.redirect(address("/queue", nil, "id", name))
 	}
 	if committed.Err != nil {
@@ -92,7 +92,7 @@ func showGroup(r *request) error {
 		return problem{status: http.StatusNotFound, title: "There is no such group", text: "The group " + quote(name) + " does not exist, or this user may not see it."}
 	}
 	p.State, p.Protocol, p.Assignor, p.Broker = group.State, group.Type, group.Assignor, group.Coordinator
-	p.Epochs, p.Epoch, p.AssignmentEpoch = group.Type == facts.ConsumerGroup, group.Epoch, group.AssignmentEpoch
+	p.Epochs, p.Epoch, p.AssignmentEpoch = group.Type == admin.ConsumerGroup, group.Epoch, group.AssignmentEpoch
 	p.Members = memberRows(group)
 	rows := lagRows(committed.Fetched, group.Members)
 	ends, err := readEndOffsets(r.Context(), r.admin, topicsOf(rows))
@@ -127,7 +127,7 @@ func compareLagRows(a, b lagRow) int {
 }
 
 // lagRows returns the partitions for which offsets are committed or that members read, in order.
-func lagRows(committed kadm.OffsetResponses, members []facts.GroupMember) []lagRow {
+func lagRows(committed kadm.OffsetResponses, members []admin.GroupMember) []lagRow {
 	type place struct {
 		topic     string
 		partition int32

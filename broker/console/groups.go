@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // groupList is what the user can see of all consumer groups.
@@ -39,14 +39,14 @@ func (r *request) groups() (*groupList, error) {
 }
 
 // listGroups returns the groups of all types. After an error it returns those of the brokers that have responded.
-func (r *request) listGroups(ctx context.Context) ([]facts.Group, error) {
+func (r *request) listGroups(ctx context.Context) ([]admin.Group, error) {
 	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	brokers, err := r.liveBrokers(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return facts.ListGroupsAt(ctx, r.client, brokers)
+	return admin.ListGroupsAt(ctx, r.client, brokers)
 }
 
 // groupsPerRequest limits the size of a response with committed offsets.
@@ -63,7 +63,7 @@ func readGroups(ctx context.Context, r *request) *groupList {
 		g.Notes = append(g.Notes, "Some groups are missing: "+explain(err)+".")
 	}
 	coordinated := map[int32][]int{} // indexes of groups, by coordinator
-	for i, one := range slices.DeleteFunc(listed, func(g facts.Group) bool { return g.Type == facts.ShareGroup }) {
+	for i, one := range slices.DeleteFunc(listed, func(g admin.Group) bool { return g.Type == admin.ShareGroup }) {
 		g.Groups = append(g.Groups, groupSummary{Name: one.Name, State: one.State, Type: one.ProtocolType, Protocol: one.Type, Lag: unknown})
 		coordinated[one.Coordinator] = append(coordinated[one.Coordinator], i)
 	}

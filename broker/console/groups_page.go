@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // groupsPage is what groups_page.templ shows.
@@ -42,7 +42,7 @@ func showGroups(r *request) error {
 		names[i] = g.Name
 		p.Groups = append(p.Groups, groupRow{groupSummary: g, Members: unknown})
 	}
-	described := facts.DescribeGroups(r.Context(), r.client, names...)
+	described := admin.DescribeGroups(r.Context(), r.client, names...)
 	var failure error
 	for i, name := range names {
 		if g := described[name]; g.Err == nil {

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
 )
@@ -17,16 +17,16 @@ import (
 // histories has the histories of some brokers.
 type histories struct {
 	span    history.Span
-	reports []facts.Reported[report.History] // by broker
+	reports []admin.Reported[report.History] // by broker
 }
 
 func (r *request) histories(brokers []int32, kind report.Kind, span history.Span, name string) histories {
 	ctx, cancel := context.WithTimeout(r.Context(), responseTimeout)
 	defer cancel()
-	h := histories{span, facts.Reports[report.History](ctx, r.client, brokers, report.Query{Kind: kind, Span: int(span), Name: name})}
+	h := histories{span, admin.Reports[report.History](ctx, r.client, brokers, report.Query{Kind: kind, Span: int(span), Name: name})}
 	for i := range h.reports {
 		if one := &h.reports[i]; one.Report.Off {
-			one.Err = facts.ErrNoHistory
+			one.Err = admin.ErrNoHistory
 		}
 	}
 	return h
@@ -115,7 +115,7 @@ func (r *request) ofCoordinator(coordinator int32, kind report.Kind, span histor
 	case one.Err != nil:
 		return nil, h.notes()
 	case one.Report.Hidden:
-		return nil, []string{"The history is hidden: " + facts.ErrHiddenTopic.Error() + "."}
+		return nil, []string{"The history is hidden: " + admin.ErrHiddenTopic.Error() + "."}
 	case one.Report.Series == nil:
 		return nil, []string{first}
 	default:

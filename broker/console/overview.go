@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
@@ -149,7 +149,7 @@ func readOverview(ctx context.Context, r *request) *overview {
 
 // lostZooKeeper returns a sentence if a broker reports that it has no connection to ZooKeeper.
 func lostZooKeeper(ctx context.Context, client *kgo.Client, broker int32) (notes []string) {
-	for _, p := range facts.Reports[report.Findings](ctx, client, []int32{broker}, report.Query{Kind: report.Problems})[0].Report.Own {
+	for _, p := range admin.Reports[report.Findings](ctx, client, []int32{broker}, report.Query{Kind: report.Problems})[0].Report.Own {
 		if p.IsLostZooKeeper() {
 			notes = append(notes, p.What)
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 // problemsPage is what problems_page.templ shows.
@@ -106,7 +106,7 @@ func readDiagnosis(ctx context.Context, r *request) *diagnosis {
 	var partitions []diagnose.Partition
 	checks.Go(func() {
 		var noMinimum error
-		if partitions, noMinimum = facts.Partitions(ctx, r.client, meta); noMinimum != nil {
+		if partitions, noMinimum = admin.Partitions(ctx, r.client, meta); noMinimum != nil {
 			add(nil, "Partitions were not compared with min.insync.replicas: "+explain(noMinimum)+".")
 		}
 	})
@@ -153,7 +153,7 @@ func ping(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) 
 
 // checkBrokers asks all brokers what they know to be wrong.
 func checkBrokers(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) (problems []diagnose.Problem, notes []string) {
-	f := facts.BrokerFindings(ctx, client, brokerIDs(meta))
+	f := admin.BrokerFindings(ctx, client, brokerIDs(meta))
 	for _, id := range f.Strangers {
 		b := meta.Brokers[slices.IndexFunc(meta.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id })]
 		problems = append(problems, diagnose.WrongBroker(diagnose.Broker{ID: id, Address: hostPort(b.Host, b.Port)}, "another broker"))

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
@@ -46,13 +46,13 @@ func showQueue(r *request, ms *messages) error {
 	name := r.URL.Query().Get("id")
 	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
 	defer cancel()
-	g := facts.DescribeGroups(ctx, r.client, name)[name]
-	if errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.CoordinatorNotAvailable) || g.Err == nil && g.Type != facts.ShareGroup {
+	g := admin.DescribeGroups(ctx, r.client, name)[name]
+	if errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.CoordinatorNotAvailable) || g.Err == nil && g.Type != admin.ShareGroup {
 		return problem{status: http.StatusNotFound, title: "There is no such queue", text: "The group " + quote(name) + " does not exist, is a consumer group, or has no coordinator at the moment."}
 	} else if g.Err != nil {
 		return g.Err
 	}
-	q := facts.Queues(ctx, r.client, []facts.Group{g}, queuePatience)[0]
+	q := admin.Queues(ctx, r.client, []admin.Group{g}, queuePatience)[0]
 	p := queuePage{
 		queueRow: newQueueRow(q), List: &list{Path: "/queue", query: r.URL.Query()}, Members: memberRows(g),
 		Rules: queueRules(q.Settings), Plots: r.queuePlots(q), Notes: queueNotes(q),

@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 // queuesPage is what queues_page.templ shows.
@@ -65,14 +65,14 @@ func readQueues(ctx context.Context, r *request) *queueList {
 	}
 	var names []string
 	for _, g := range listed {
-		if g.Type == facts.ShareGroup {
+		if g.Type == admin.ShareGroup {
 			names = append(names, g.Name)
 		}
 	}
-	described := facts.DescribeGroups(ctx, r.client, names...)
-	var groups []facts.Group
+	described := admin.DescribeGroups(ctx, r.client, names...)
+	var groups []admin.Group
 	for _, name := range names {
-		if g := described[name]; g.Err == nil && g.Type == facts.ShareGroup {
+		if g := described[name]; g.Err == nil && g.Type == admin.ShareGroup {
 			groups = append(groups, g)
 		} else if !errors.Is(g.Err, kerr.GroupIDNotFound) {
 			err = cmp.Or(err, g.Err)
@@ -81,7 +81,7 @@ func readQueues(ctx context.Context, r *request) *queueList {
 	if err != nil {
 		l.Notes = append(l.Notes, "Some queues may be missing: "+explain(err)+".")
 	}
-	queues := facts.Queues(ctx, r.client, groups, queuePatience)
+	queues := admin.Queues(ctx, r.client, groups, queuePatience)
 	for _, q := range queues {
 		l.Rows = append(l.Rows, newQueueRow(q))
 	}

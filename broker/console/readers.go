@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 // readers is what readers.templ shows: the groups and queues that read a topic.
@@ -104,12 +104,12 @@ func readAssignments(ctx context.Context, r *request) *assignments {
 	a := &assignments{byTopic: map[string]map[string]int{}, err: err}
 	var names []string
 	for _, g := range listed {
-		if g.Type != facts.ShareGroup && g.State != "Empty" {
+		if g.Type != admin.ShareGroup && g.State != "Empty" {
 			names = append(names, g.Name)
 		}
 	}
 	for part := range slices.Chunk(names, groupsPerRequest) {
-		for name, g := range facts.DescribeGroups(ctx, r.client, part...) {
+		for name, g := range admin.DescribeGroups(ctx, r.client, part...) {
 			if g.Err != nil && !errors.Is(g.Err, kerr.GroupIDNotFound) {
 				a.err = cmp.Or(a.err, g.Err)
 			}

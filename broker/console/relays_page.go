@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
@@ -79,7 +79,7 @@ func showRelays(r *request) error {
 
 // relays returns the relay topics that the user may see among those of the metadata.
 func (r *request) relays(ctx context.Context, meta *kmsg.MetadataResponse) ([]diagnose.RelayTopic, error) {
-	return facts.Relays(ctx, facts.RelayQuery{Client: r.client, Metadata: meta, SettingsFrom: r.client.SeedBrokers()[0], Patience: responseTimeout})
+	return admin.Relays(ctx, admin.RelayQuery{Client: r.client, Metadata: meta, SettingsFrom: r.client.SeedBrokers()[0], Patience: responseTimeout})
 }
 
 // checkRelays checks the relay topics that the user may see.

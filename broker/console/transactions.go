@@ -7,13 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 )
 
 // checkTransactions looks for transactions that hold back the consumers of the topics that the user can see.
 func checkTransactions(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) (problems []diagnose.Problem, notes []string) {
-	found := facts.HeldBack(ctx, client, meta, responseTimeout)
+	found := admin.HeldBack(ctx, client, meta, responseTimeout)
 	if found.Err != nil {
 		notes = append(notes, "Some open transactions were not checked: "+explain(found.Err)+".")
 	}

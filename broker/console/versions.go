@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // versions returns the program and the version of each broker that tells them.
@@ -15,7 +15,7 @@ func (r *request) versions() map[int32]string {
 		versions := make([]string, len(metadata.Brokers))
 		var asking sync.WaitGroup
 		for i, b := range metadata.Brokers {
-			asking.Go(func() { versions[i] = facts.BrokerVersion(ctx, r.client.Broker(int(b.NodeID)), b.NodeID) })
+			asking.Go(func() { versions[i] = admin.BrokerVersion(ctx, r.client.Broker(int(b.NodeID)), b.NodeID) })
 		}
 		asking.Wait()
 		found := map[int32]string{}

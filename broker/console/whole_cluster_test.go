@@ -17,8 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console"
 	"github.com/gracchus-mq/gracchus/security/tlsconf/tlsconftest"
@@ -225,7 +225,7 @@ func TestReportsHaveTheRightsOfTheirUser(t *testing.T) {
 		defer client.Close()
 		ask := func(kind report.Kind, name string, want error) (series, hidden int) {
 			t.Helper()
-			for _, r := range facts.Reports[report.History](ctx, client, []int32{1, 2, 3}, report.Query{Kind: kind, Name: name}) {
+			for _, r := range admin.Reports[report.History](ctx, client, []int32{1, 2, 3}, report.Query{Kind: kind, Name: name}) {
 				if r.Err != want {
 					t.Errorf("%s %s of broker %d: got %v, want %v", kind, name, r.Broker, r.Err, want)
 				}

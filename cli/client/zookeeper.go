@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
@@ -52,7 +52,7 @@ func (c *Config) askAboutZooKeeper() (z zooKeeperState) {
 	for _, b := range metadata.Brokers {
 		ids = append(ids, b.NodeID)
 	}
-	for _, r := range facts.Reports[report.Findings](ctx, k, ids, report.Query{Kind: report.Problems}) {
+	for _, r := range admin.Reports[report.Findings](ctx, k, ids, report.Query{Kind: report.Problems}) {
 		z.known = z.known || r.Err == nil && !r.Report.Hidden
 		if i := slices.IndexFunc(r.Report.Own, diagnose.Problem.IsLostZooKeeper); i >= 0 {
 			z.lost = "ZooKeeper is missing. " + r.Report.Own[i].What + " Start ZooKeeper, or the broker that runs it (zookeeper.connect=embedded): without it, brokers can neither elect leaders nor change topics, and new idempotent producers may be unable to start"

@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
@@ -59,9 +59,9 @@ func (c *Flags) CompleteGroups(most int) cobra.CompletionFunc {
 
 func (c *Flags) CompleteQueues(most int) cobra.CompletionFunc {
 	return c.Complete(most, func(ctx context.Context, cl Cluster) (names []string, err error) {
-		groups, err := facts.ListGroups(ctx, cl.Client.Client)
+		groups, err := admin.ListGroups(ctx, cl.Client.Client)
 		for _, g := range groups {
-			if g.Type == facts.ShareGroup {
+			if g.Type == admin.ShareGroup {
 				names = append(names, g.Name)
 			}
 		}

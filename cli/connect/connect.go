@@ -17,7 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -142,9 +142,9 @@ func MetadataOf(ctx context.Context, from kmsg.Requestor, names []string) (*kmsg
 }
 
 // RelayQuery asks for the named topics, or for all. One broker gets at most half of the time that is left.
-func RelayQuery(ctx context.Context, cl Cluster, names []string) (facts.RelayQuery, error) {
+func RelayQuery(ctx context.Context, cl Cluster, names []string) (admin.RelayQuery, error) {
 	metadata, err := MetadataOf(ctx, cl, names)
-	q := facts.RelayQuery{Client: cl.Client.Client, Metadata: metadata, Patience: 5 * time.Second}
+	q := admin.RelayQuery{Client: cl.Client.Client, Metadata: metadata, Patience: 5 * time.Second}
 	if deadline, ok := ctx.Deadline(); ok {
 		q.Patience = min(q.Patience, time.Until(deadline)/2)
 	}

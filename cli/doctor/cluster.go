@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
@@ -166,7 +166,7 @@ func visitBroker(ctx context.Context, cfg *client.Config, b kmsg.MetadataRespons
 
 // examinePartitions looks for replicas that are missing.
 func (r *Report) examinePartitions(ctx context.Context, cl kmsg.Requestor, metadata *kmsg.MetadataResponse, running []int32) {
-	partitions, err := facts.Partitions(ctx, cl, metadata)
+	partitions, err := admin.Partitions(ctx, cl, metadata)
 	if err != nil {
 		r.skip("min.insync.replicas of the topics", err)
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
@@ -15,7 +15,7 @@ import (
 func (r *Report) examineBrokers(ctx context.Context, cl *client.Client, brokers []int32) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	f := facts.BrokerFindings(ctx, cl.Client, brokers)
+	f := admin.BrokerFindings(ctx, cl.Client, brokers)
 	r.reported = f.Own
 	for _, gap := range f.Gaps {
 		r.skip(gap.What, gap.Err)

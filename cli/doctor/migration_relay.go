@@ -6,8 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -54,5 +54,5 @@ func (m *migration) relayReports(ctx context.Context, live []zkmeta.BrokerRegist
 	if err != nil {
 		return nil, err
 	}
-	return facts.Relays(ctx, facts.RelayQuery{Client: cl.Client, Metadata: metadata})
+	return admin.Relays(ctx, admin.RelayQuery{Client: cl.Client, Metadata: metadata})
 }

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
@@ -18,32 +18,32 @@ func (r *Report) examineQueues(ctx context.Context, cl *client.Client) {
 	const patience = limit / 2
 	asking, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	listed, err := facts.ListGroups(asking, cl.Client)
+	listed, err := admin.ListGroups(asking, cl.Client)
 	if err != nil {
 		r.skip("some groups that may be queues", err)
 	}
 	var names []string
 	for _, g := range listed {
-		if g.Type == facts.ShareGroup {
+		if g.Type == admin.ShareGroup {
 			names = append(names, g.Name)
 		}
 	}
 	asking, cancel = context.WithTimeout(ctx, patience) // a silent broker may have used the time up
 	defer cancel()
-	described := facts.DescribeGroups(asking, cl.Client, names...)
-	var shareGroups []facts.Group
+	described := admin.DescribeGroups(asking, cl.Client, names...)
+	var shareGroups []admin.Group
 	for _, name := range names {
 		switch g := described[name]; {
 		case errors.Is(g.Err, kerr.GroupIDNotFound): // it was deleted meanwhile
 		case g.Err != nil:
 			r.skip("queue "+name, g.Err)
-		case g.Type == facts.ShareGroup:
+		case g.Type == admin.ShareGroup:
 			shareGroups = append(shareGroups, g)
 		}
 	}
-	queues := facts.Queues(ctx, cl.Client, shareGroups, patience)
-	facts.AddRetention(ctx, cl.Client, queues, patience)
-	facts.AddLetterSafety(ctx, cl.Client, queues, patience)
+	queues := admin.Queues(ctx, cl.Client, shareGroups, patience)
+	admin.AddRetention(ctx, cl.Client, queues, patience)
+	admin.AddLetterSafety(ctx, cl.Client, queues, patience)
 	r.addQueues(queues)
 }
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
@@ -16,7 +16,7 @@ import (
 func (r *Report) examineRelays(ctx context.Context, cl *client.Client, metadata *kmsg.MetadataResponse, reached []int32) {
 	reachable := *metadata
 	reachable.Brokers = slices.DeleteFunc(slices.Clone(metadata.Brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(reached, b.NodeID) })
-	topics, err := facts.Relays(ctx, facts.RelayQuery{Client: cl.Client, Metadata: &reachable})
+	topics, err := admin.Relays(ctx, admin.RelayQuery{Client: cl.Client, Metadata: &reachable})
 	if err != nil {
 		r.skip("some topics that may be relay topics", err)
 	}

@@ -7,14 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
 // examineTransactions looks for transactions that hold back consumers.
 func (r *Report) examineTransactions(ctx context.Context, cl *client.Client, metadata *kmsg.MetadataResponse) {
-	found := facts.HeldBack(ctx, cl.Client, metadata, limit/4)
+	found := admin.HeldBack(ctx, cl.Client, metadata, limit/4)
 	good := ""
 	if found.Err != nil {
 		r.skip("some open transactions", found.Err)

@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -79,7 +79,7 @@ func deleteOffsets(ctx context.Context, cl connect.Cluster, name string, wanted 
 		return nil, err
 	}
 	read, remove := committedOffsets, deleteCommitted
-	if g.Type == facts.ShareGroup {
+	if g.Type == admin.ShareGroup {
 		read, remove = startOffsets, deleteStarts
 	}
 	present, err := read(ctx, cl, name)
@@ -112,8 +112,8 @@ func deleteOffsets(ctx context.Context, cl connect.Cluster, name string, wanted 
 
 // chooseOffsets returns the partitions to delete. It fails if one of them is missing or in use, so that a
 // mistake deletes nothing.
-func chooseOffsets(g facts.Group, present kadm.Offsets, wanted kadm.TopicsSet) (doomed kadm.TopicsSet, err error) {
-	isQueue := g.Type == facts.ShareGroup
+func chooseOffsets(g admin.Group, present kadm.Offsets, wanted kadm.TopicsSet) (doomed kadm.TopicsSet, err error) {
+	isQueue := g.Type == admin.ShareGroup
 	present.Each(func(o kadm.Offset) {
 		some, named := wanted[o.Topic]
 		if (o.At >= 0 || isQueue) && (len(wanted) == 0 || named && len(some) == 0 || wanted.Lookup(o.Topic, o.Partition)) {

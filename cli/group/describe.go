@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -73,7 +73,7 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 		return Described{}, err
 	}
 	g := newDescribedGroup(found)
-	if g.Type == facts.ShareGroup {
+	if g.Type == admin.ShareGroup {
 		err := g.addQueue(ctx, cl, found)
 		return g, err
 	}
@@ -122,33 +122,33 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 }
 
 // groupState returns a group with its members.
-func groupState(ctx context.Context, cl connect.Cluster, name string) (g facts.Group, err error) {
+func groupState(ctx context.Context, cl connect.Cluster, name string) (g admin.Group, err error) {
 	err = connect.AwaitCoordinator(ctx, func() error {
-		g = facts.DescribeGroups(ctx, cl.Client.Client, name)[name]
+		g = admin.DescribeGroups(ctx, cl.Client.Client, name)[name]
 		return explain.For(g.Err, g.ErrMessage, "group %s", name)
 	})
 	return g, err
 }
 
 // newDescribedGroup returns a group with its members, and without partitions.
-func newDescribedGroup(found facts.Group) Described {
+func newDescribedGroup(found admin.Group) Described {
 	g := Described{
 		Name: found.Name, Type: found.Type, State: found.State, Assignor: found.Assignor, Coordinator: found.Coordinator,
 		Members: []groupMember{}, Partitions: []groupPartition{},
 	}
-	if found.Type != facts.ClassicGroup {
+	if found.Type != admin.ClassicGroup {
 		g.Epoch, g.AssignmentEpoch = &found.Epoch, &found.AssignmentEpoch
 	}
 	for _, m := range found.Members {
 		one := groupMember{ID: m.ID, InstanceID: m.InstanceID, Client: m.Client, Host: m.Host, assigned: m.Assigned}
 		m.Assigned.Each(func(string, int32) { one.Partitions++ })
-		if found.Type != facts.ClassicGroup {
+		if found.Type != admin.ClassicGroup {
 			one.Epoch, one.Assignment = &m.Epoch, partitionsByTopic(m.Assigned)
 		}
-		if found.Type == facts.ConsumerGroup {
-			one.Protocol, one.TargetAssignment = facts.ConsumerGroup, partitionsByTopic(m.Target)
+		if found.Type == admin.ConsumerGroup {
+			one.Protocol, one.TargetAssignment = admin.ConsumerGroup, partitionsByTopic(m.Target)
 			if m.Classic {
-				one.Protocol = facts.ClassicGroup
+				one.Protocol = admin.ClassicGroup
 			}
 		}
 		g.Members = append(g.Members, one)
@@ -201,7 +201,7 @@ func (g *Described) summary() string {
 		return g.queueSummary()
 	}
 	line := fmt.Sprintf("%s is in the state %s, with %s and a lag of %d", g.Name, g.State, text.Count(len(g.Members), "member"), g.Lag)
-	if g.Type == facts.ConsumerGroup {
+	if g.Type == admin.ConsumerGroup {
 		line += fmt.Sprintf("; type consumer, assignor %s, group epoch %d, assignment epoch %d", g.Assignor, *g.Epoch, *g.AssignmentEpoch)
 	}
 	return line
@@ -220,12 +220,12 @@ func (g *Described) partitionRows() (header []string, rows [][]any) {
 
 func (g *Described) memberRows() (header []string, rows [][]any) {
 	header = []string{"GROUP", "MEMBER", "HOST", "CLIENT", "PARTITIONS"}
-	if g.Type == facts.ConsumerGroup {
+	if g.Type == admin.ConsumerGroup {
 		header = append(header, "TARGET", "EPOCH", "PROTOCOL")
 	}
 	for _, m := range g.Members {
 		row := []any{g.Name, m.ID, m.Host, m.Client, m.Partitions}
-		if g.Type == facts.ConsumerGroup {
+		if g.Type == admin.ConsumerGroup {
 			target := 0
 			for _, partitions := range m.TargetAssignment {
 				target += len(partitions)

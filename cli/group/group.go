@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -73,7 +73,7 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 				}
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				found, err := facts.ListGroups(ctx, cl.Client.Client, states...) // without the groups of brokers that do not respond
+				found, err := admin.ListGroups(ctx, cl.Client.Client, states...) // without the groups of brokers that do not respond
 				listed := []Listed{}
 				for _, g := range found {
 					if len(states) > 0 && !cmdline.ContainsFold(states, g.State) {
@@ -116,7 +116,7 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 	return list
 }
 
-var groupTypes = []string{facts.ClassicGroup, facts.ConsumerGroup, facts.ShareGroup}
+var groupTypes = []string{admin.ClassicGroup, admin.ConsumerGroup, admin.ShareGroup}
 
 func groupDescribeCommand(c *connect.Flags) *cobra.Command {
 	var members bool

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 )
 
@@ -21,7 +21,7 @@ func addLags(ctx context.Context, cl connect.Cluster, groups []Listed) (unknown 
 	defer cancel()
 	var consumers, queues []string
 	for _, g := range groups {
-		if g.Type == facts.ShareGroup {
+		if g.Type == admin.ShareGroup {
 			queues = append(queues, g.Name)
 		} else {
 			consumers = append(consumers, g.Name)

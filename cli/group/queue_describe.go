@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -31,20 +31,20 @@ type queueRecords struct {
 }
 
 // readQueue returns the state of a share group. Each of its three steps gets a part of the time that is left.
-func readQueue(ctx context.Context, cl connect.Cluster, g facts.Group) (q diagnose.Queue, err error) {
+func readQueue(ctx context.Context, cl connect.Cluster, g admin.Group) (q diagnose.Queue, err error) {
 	patience := 10 * time.Second
 	if deadline, ok := ctx.Deadline(); ok {
 		patience = time.Until(deadline) / 4
 	}
 	err = connect.AwaitCoordinator(ctx, func() error {
-		q = facts.Queues(ctx, cl.Client.Client, []facts.Group{g}, patience)[0]
+		q = admin.Queues(ctx, cl.Client.Client, []admin.Group{g}, patience)[0]
 		return explain.For(q.Err, "", "group %s", g.Name)
 	})
 	return q, err
 }
 
 // addQueue adds the partitions of a share group.
-func (g *Described) addQueue(ctx context.Context, cl connect.Cluster, found facts.Group) error {
+func (g *Described) addQueue(ctx context.Context, cl connect.Cluster, found admin.Group) error {
 	q, err := readQueue(ctx, cl, found)
 	if err != nil {
 		return err
@@ -93,9 +93,9 @@ func (g *Described) queueRows() (header []string, rows [][]any) {
 var errNotQueue = errors.New("is a consumer group, and not a queue")
 
 // queueState is like groupState, but it returns an error for a group of another type.
-func queueState(ctx context.Context, cl connect.Cluster, name string) (facts.Group, error) {
+func queueState(ctx context.Context, cl connect.Cluster, name string) (admin.Group, error) {
 	g, err := groupState(ctx, cl, name)
-	if err == nil && g.Type != facts.ShareGroup {
+	if err == nil && g.Type != admin.ShareGroup {
 		err = fmt.Errorf("group %s %w", name, errNotQueue)
 	}
 	return g, err

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -20,7 +20,7 @@ import (
 // createLetterTopic creates a dead letter topic that is as safe as the safest topic of a queue.
 func createLetterTopic(ctx context.Context, c newtopic.Creator, name string, sources []string) error {
 	c.Await(ctx, sources) // they may be new
-	found, _, err := facts.CopyTopics(ctx, c.Cluster, sources)
+	found, _, err := admin.CopyTopics(ctx, c.Cluster, sources)
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func warnOfWeakLetterTopic(ctx context.Context, cl connect.Cluster, notes io.Wri
 	for _, topic := range sources {
 		queues[0].Partitions = append(queues[0].Partitions, diagnose.QueuePartition{Topic: topic})
 	}
-	facts.AddLetterSafety(ctx, cl, queues, warningPatience)
+	admin.AddLetterSafety(ctx, cl, queues, warningPatience)
 	for _, p := range diagnose.WeakLetterTopic(&queues[0]) {
 		output.Warn(notes, p.What+" "+p.Do)
 	}

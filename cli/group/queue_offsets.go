@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -20,12 +20,12 @@ import (
 )
 
 // checkQueues returns an error unless the brokers serve the share group, which need not exist.
-func checkQueues(ctx context.Context, cl connect.Cluster, name string) (g facts.Group, exists bool, err error) {
+func checkQueues(ctx context.Context, cl connect.Cluster, name string) (g admin.Group, exists bool, err error) {
 	if g, err = queueState(ctx, cl, name); !errors.Is(err, kerr.GroupIDNotFound) {
 		return g, err == nil, err
 	}
-	versions, err := facts.Versions(ctx, cl)
-	if err == nil && (!facts.Knows(versions, kmsg.ShareGroupHeartbeat, 1) || !hasFeature(versions, feature.Share)) {
+	versions, err := admin.Versions(ctx, cl)
+	if err == nil && (!admin.Knows(versions, kmsg.ShareGroupHeartbeat, 1) || !hasFeature(versions, feature.Share)) {
 		err = errors.New("queues need share groups: a current release of Gracchus, or Kafka 4.2, on every broker")
 	}
 	return g, false, err
@@ -98,14 +98,14 @@ func planStart(ctx context.Context, cl connect.Cluster, name string, exists bool
 // kgo would use the classic protocol instead, and not say so.
 func CheckConsumerProtocol(ctx context.Context, cl connect.Cluster, name string) error {
 	g, err := groupState(ctx, cl, name)
-	if err == nil && g.Type == facts.ConsumerGroup {
+	if err == nil && g.Type == admin.ConsumerGroup {
 		return nil
 	}
-	versions, err := facts.Versions(ctx, cl)
+	versions, err := admin.Versions(ctx, cl)
 	if err != nil {
 		return err
 	}
-	if !facts.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) || !hasFeature(versions, feature.Group) {
+	if !admin.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) || !hasFeature(versions, feature.Group) {
 		return errors.New("--group-protocol consumer needs a current release of Gracchus, or Kafka 4, on every broker; leave it out to use the classic protocol")
 	}
 	return nil

@@ -10,7 +10,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -24,22 +23,22 @@ const warningPatience = 2 * time.Second
 func VisibleQueues(ctx context.Context, cl connect.Cluster) []diagnose.Queue {
 	asking, cancel := context.WithTimeout(ctx, warningPatience)
 	defer cancel()
-	listed, _ := facts.ListGroups(asking, cl.Client.Client)
+	listed, _ := admin.ListGroups(asking, cl.Client.Client)
 	var names []string
 	for _, g := range listed {
-		if g.Type == facts.ShareGroup {
+		if g.Type == admin.ShareGroup {
 			names = append(names, g.Name)
 		}
 	}
 	slices.Sort(names)
-	described := facts.DescribeGroups(asking, cl.Client.Client, names...)
-	var groups []facts.Group
+	described := admin.DescribeGroups(asking, cl.Client.Client, names...)
+	var groups []admin.Group
 	for _, name := range names {
-		if g := described[name]; g.Err == nil && g.Type == facts.ShareGroup {
+		if g := described[name]; g.Err == nil && g.Type == admin.ShareGroup {
 			groups = append(groups, g)
 		}
 	}
-	return facts.Queues(ctx, cl.Client.Client, groups, warningPatience)
+	return admin.Queues(ctx, cl.Client.Client, groups, warningPatience)
 }
 
 // WarningContext gives a search for a warning a part of the time that is left, so that the command can still work.
@@ -92,7 +91,7 @@ func warnOfLetterLoop(ctx context.Context, cl connect.Cluster, notes io.Writer, 
 
 // waitingQueues returns an error for each of the topics whose queues wait after a restore.
 func waitingQueues(ctx context.Context, cl connect.Cluster, topics []string) (errs []error) {
-	restored := facts.RestoredTopics(ctx, cl, topics...)
+	restored := admin.RestoredTopics(ctx, cl, topics...)
 	for _, name := range topics {
 		if restored[name].Waits(diagnose.LostQueue, diagnose.OldQueues) {
 			errs = append(errs, fmt.Errorf("after a restore, the queues of topic %s deliver nothing until you run gracchus restore --confirm %[1]s; first see gracchus restore --pending", name))
@@ -103,7 +102,7 @@ func waitingQueues(ctx context.Context, cl connect.Cluster, topics []string) (er
 
 // isLostQueue reports whether a restore has brought a queue of these topics back without its settings.
 func isLostQueue(ctx context.Context, cl connect.Cluster, name string, topics []string) bool {
-	for _, t := range facts.RestoredTopics(ctx, cl, topics...) {
+	for _, t := range admin.RestoredTopics(ctx, cl, topics...) {
 		if slices.Contains(t.LostQueues, name) {
 			return true
 		}

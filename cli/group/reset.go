@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -190,7 +190,7 @@ func parsePartitions(texts []string) (kadm.TopicsSet, error) {
 // checkResettable returns an error unless a group exists and has no members, or is new and may be created.
 func checkResettable(ctx context.Context, cl connect.Cluster, name string, mayCreate bool) (isNew, isQueue bool, err error) {
 	g, err := groupState(ctx, cl, name)
-	isQueue = g.Type == facts.ShareGroup
+	isQueue = g.Type == admin.ShareGroup
 	switch {
 	case mayCreate && errors.Is(err, kerr.GroupIDNotFound):
 		return true, false, nil

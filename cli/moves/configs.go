@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 const (
@@ -129,5 +129,5 @@ func (c Cluster) RunsZooKeeper(ctx context.Context, id int32) (bool, error) {
 func (c Cluster) Version(ctx context.Context, id int32) string {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	return facts.BrokerVersion(ctx, c.broker(id), id)
+	return admin.BrokerVersion(ctx, c.broker(id), id)
 }

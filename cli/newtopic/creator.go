@@ -18,7 +18,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -85,7 +84,7 @@ func (c Creator) Missing(ctx context.Context, names []string) (missing []string,
 		}
 	}
 	// If the user may not read the settings, the brokers refuse a relay topic later.
-	if relays, _ := facts.RelaySettings(ctx, q); len(relays) > 0 {
+	if relays, _ := admin.RelaySettings(ctx, q); len(relays) > 0 {
 		return nil, &SpecialTopicError{Name: relays[0].Name}
 	}
 	slices.Sort(missing)

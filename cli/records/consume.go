@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/admin/facts"
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -123,7 +123,7 @@ Times are ` + cmdline.TimeHelp + `.
 	flags.Int64VarP(&f.max, "max-messages", "c", 0, "end after `N` records")
 	flags.Int32SliceVarP(&f.partitions, "partition", "p", nil, "only this `partition`; may be repeated")
 	flags.StringVarP(&f.group, "group", "g", "", "read as a member of this consumer `group`, and commit what was printed")
-	flags.StringVar(&f.protocol, "group-protocol", facts.ClassicGroup, "the `protocol` of --group: classic, or consumer, with which the broker assigns the partitions")
+	flags.StringVar(&f.protocol, "group-protocol", admin.ClassicGroup, "the `protocol` of --group: classic, or consumer, with which the broker assigns the partitions")
 	flags.StringVar(&f.queue, "queue", "", "read as a worker of this share `group`, and acknowledge what was printed")
 	flags.StringVar(&f.isolation, "isolation-level", "read_uncommitted", "read_committed leaves out records of open and aborted transactions")
 	flags.IntVar(&f.maxBatchBytes, "max-batch-bytes", 0, "decompress a batch to at most `N` bytes (default 32 MiB, or twice max.message.bytes of the topic)")
@@ -135,7 +135,7 @@ Times are ` + cmdline.TimeHelp + `.
 	cmdline.CompleteFlag(consume, "isolation-level", cmdline.Values("read_uncommitted", "read_committed"))
 	cmdline.CompleteFlag(consume, "offset", cmdline.Values("earliest", "latest"))
 	cmdline.CompleteFlag(consume, "queue", c.CompleteQueues(0))
-	cmdline.CompleteFlag(consume, "group-protocol", cmdline.Values(facts.ClassicGroup, facts.ConsumerGroup))
+	cmdline.CompleteFlag(consume, "group-protocol", cmdline.Values(admin.ClassicGroup, admin.ConsumerGroup))
 	return consume
 }
 
@@ -165,7 +165,7 @@ func (f *consumeFlags) check(cmd *cobra.Command) error {
 		return exit.Usagef("--group and --queue cannot be combined: a group is a consumer group or a queue")
 	case changed("group-protocol") && f.group == "":
 		return exit.Usagef("--group-protocol needs --group")
-	case !cmdline.ContainsFold([]string{facts.ClassicGroup, facts.ConsumerGroup}, f.protocol):
+	case !cmdline.ContainsFold([]string{admin.ClassicGroup, admin.ConsumerGroup}, f.protocol):
 		return exit.Usagef("--group-protocol %q is not accepted; it takes classic or consumer", f.protocol)
 	case f.queue != "" && changed("isolation-level"):
 		return exit.Usagef("all workers of a queue have one isolation level; set it with gracchus group config %s --add-config share.isolation.level=read_committed", text.ShellWord(f.queue))
@@ -193,7 +193,7 @@ func (f *consumeFlags) committed() bool { return strings.EqualFold(f.isolation, 
 
 // brokerAssigns reports whether the group has the protocol of KIP-848.
 func (f *consumeFlags) brokerAssigns() bool {
-	return strings.EqualFold(f.protocol, facts.ConsumerGroup)
+	return strings.EqualFold(f.protocol, admin.ConsumerGroup)
 }
 
 func (f *consumeFlags) reader(cl *client.Client) *client.Reader {

@@ -16,8 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/group"
@@ -95,7 +95,7 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 // explainJoin explains the error of a member. Brokers have no clear one for a group that is a queue.
 func explainJoin(ctx context.Context, cl *client.Client, name string, err error) error {
 	if errors.Is(err, kerr.InconsistentGroupProtocol) || errors.Is(err, kerr.GroupIDNotFound) {
-		if g := facts.DescribeGroups(ctx, cl.Client, name)[name]; g.Err == nil && g.Type == facts.ShareGroup {
+		if g := admin.DescribeGroups(ctx, cl.Client, name)[name]; g.Err == nil && g.Type == admin.ShareGroup {
 			return fmt.Errorf("group %s is a queue; read it with --queue", name)
 		} else if g.Err == nil && errors.Is(err, kerr.GroupIDNotFound) {
 			return fmt.Errorf("group %s has classic members, and the broker does not convert it; leave out --group-protocol", name)
@@ -249,8 +249,8 @@ func (m *member) hasTarget(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
 	id, _ := m.reader.Client.GroupMetadata()
-	g := facts.DescribeGroups(ctx, m.reader.Client.Client, m.flags.group)[m.flags.group]
-	i := slices.IndexFunc(g.Members, func(other facts.GroupMember) bool { return other.ID == id })
+	g := admin.DescribeGroups(ctx, m.reader.Client.Client, m.flags.group)[m.flags.group]
+	i := slices.IndexFunc(g.Members, func(other admin.GroupMember) bool { return other.ID == id })
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	has := i >= 0 && g.Epoch == g.AssignmentEpoch

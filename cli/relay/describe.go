@@ -13,8 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -45,7 +45,7 @@ partition may have pending records. The layout is for people; scripts should use
 			if err != nil {
 				return err
 			}
-			relays, err := facts.Relays(ctx, q)
+			relays, err := admin.Relays(ctx, q)
 			someLost := len(args) == 0 && warnOfLostRelays(ctx, cl, cmd.ErrOrStderr(), q)
 			switch {
 			case len(args) > 0:

@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
@@ -50,7 +50,7 @@ var ErrNotRelay = errors.New("is not a relay topic")
 
 // checkRelays returns an error for each topic of the query that is not among the relay topics. failure is
 // the error that came with them.
-func checkRelays(ctx context.Context, cl connect.Cluster, q facts.RelayQuery, relays []diagnose.RelayTopic, failure error) error {
+func checkRelays(ctx context.Context, cl connect.Cluster, q admin.RelayQuery, relays []diagnose.RelayTopic, failure error) error {
 	var errs []error
 	for _, t := range q.Metadata.Topics {
 		name := explain.Message(t.Topic)
@@ -77,7 +77,7 @@ func Settings(ctx context.Context, cl connect.Cluster, name string) (*diagnose.R
 	if err != nil {
 		return nil, err
 	}
-	relays, err := facts.RelaySettings(ctx, q)
+	relays, err := admin.RelaySettings(ctx, q)
 	switch err = checkRelays(ctx, cl, q, relays, err); {
 	case err != nil:
 		return nil, err
@@ -95,7 +95,7 @@ func completeRelays(c *connect.Flags, most int) cobra.CompletionFunc {
 		if err != nil {
 			return nil, err
 		}
-		relays, err := facts.RelaySettings(ctx, q)
+		relays, err := admin.RelaySettings(ctx, q)
 		for _, r := range relays {
 			names = append(names, r.Name)
 		}

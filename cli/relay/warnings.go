@@ -10,9 +10,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -24,7 +24,7 @@ func warnOfWeakTargets(ctx context.Context, cl connect.Cluster, out io.Writer, r
 	for _, name := range targets {
 		topics[0].Routes = append(topics[0].Routes, diagnose.RelayRoute{Target: name})
 	}
-	facts.RelayTargets(ctx, facts.RelayQuery{Client: cl.Client.Client}, topics)
+	admin.RelayTargets(ctx, admin.RelayQuery{Client: cl.Client.Client}, topics)
 	for _, p := range diagnose.WeakTopics(&topics[0]) {
 		output.Warn(out, p.What+" "+p.Do)
 	}
@@ -37,7 +37,7 @@ func WarnOfDeletion(ctx context.Context, cl connect.Cluster, out io.Writer, dele
 	if err != nil {
 		return err
 	}
-	relays, _ := facts.RelaySettings(ctx, q)
+	relays, _ := admin.RelaySettings(ctx, q)
 	warnOfWaitingRelays(ctx, cl, out, deleted)
 	doomed := map[string]bool{}
 	for _, relay := range relays {
@@ -55,7 +55,7 @@ func WarnOfDeletion(ctx context.Context, cl connect.Cluster, out io.Writer, dele
 	only := *q.Metadata
 	only.Topics = slices.DeleteFunc(slices.Clone(only.Topics), func(t kmsg.MetadataResponseTopic) bool { return !doomed[explain.Message(t.Topic)] })
 	q.Metadata = &only
-	relays, _ = facts.Relays(ctx, q)
+	relays, _ = admin.Relays(ctx, q)
 	for _, relay := range relays {
 		if total, _ := relay.Total(); total.Pending() > 0 {
 			fmt.Fprintf(out, "warning: relay topic %s has %s, which will never be passed on.\n", output.Printable(relay.Name), text.Count(total.Pending(), "pending record"))
@@ -69,21 +69,21 @@ var errLostRelay = errors.New("is a relay topic that has lost its settings in a 
 
 // CheckNotLost returns errLostRelay with the cure, or nil.
 func CheckNotLost(ctx context.Context, cl connect.Cluster, topic string) error {
-	if !facts.RestoredTopics(ctx, cl, topic)[topic].Waits(diagnose.LostRelay) {
+	if !admin.RestoredTopics(ctx, cl, topic)[topic].Waits(diagnose.LostRelay) {
 		return nil
 	}
 	return fmt.Errorf("topic %s %w, and passes nothing on; repeat gracchus relay create %[1]s with all routes and settings, then run gracchus restore --confirm %[1]s", topic, errLostRelay)
 }
 
 // warnOfLostRelays names the relay topics that a list lacks after a restore. It reports whether there are any.
-func warnOfLostRelays(ctx context.Context, cl connect.Cluster, out io.Writer, q facts.RelayQuery) bool {
+func warnOfLostRelays(ctx context.Context, cl connect.Cluster, out io.Writer, q admin.RelayQuery) bool {
 	if len(q.Metadata.Brokers) == 0 {
 		return false
 	}
 	id := q.Metadata.Brokers[0].NodeID
 	ctx, cancel := context.WithTimeout(ctx, q.Patience)
 	defer cancel()
-	problems, _, _ := facts.Restore(ctx, cl.Broker(int(id)), id) // the user may lack this right
+	problems, _, _ := admin.Restore(ctx, cl.Broker(int(id)), id) // the user may lack this right
 	for _, p := range problems {
 		if p.Check == string(diagnose.LostRelay) {
 			output.Warn(out, fmt.Sprintf("%s %s Topics: %s", p.What, p.Do, strings.Join(p.Affected, ", ")))
@@ -95,7 +95,7 @@ func warnOfLostRelays(ctx context.Context, cl connect.Cluster, out io.Writer, q 
 
 // warnOfWaitingRelays warns before the deletion of relay topics that wait after a restore. Nobody counts their records.
 func warnOfWaitingRelays(ctx context.Context, cl connect.Cluster, out io.Writer, deleted []string) {
-	restored := facts.RestoredTopics(ctx, cl, deleted...)
+	restored := admin.RestoredTopics(ctx, cl, deleted...)
 	for _, name := range deleted {
 		if restored[name].Waits(diagnose.LostRelay, diagnose.RecreatedRelay, diagnose.OldRelay) {
 			fmt.Fprintf(out, "warning: relay topic %s waits after a restore. It may have pending records, which will never be passed on. To keep them, see gracchus restore --pending.\n", output.Printable(name))

@@ -14,9 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/admin/facts"
 	"github.com/gracchus-mq/gracchus/admin/recordjson"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -96,7 +96,7 @@ func readTransactions(ctx context.Context, cl connect.Cluster) ([]diagnose.Trans
 		if err != nil {
 			return nil, err
 		}
-		found := facts.AllTransactions(ctx, cl.Client.Client, metadata, patience)
+		found := admin.AllTransactions(ctx, cl.Client.Client, metadata, patience)
 		err = cmp.Or(found.Err, found.Silent)
 		// Leaders and coordinators need a moment after a change.
 		if err != nil && exit.CodeOf(err) != exit.Denied && time.Now().Before(retries) && client.Pause(ctx, 200*time.Millisecond) == nil {

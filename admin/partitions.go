@@ -1,6 +1,4 @@
-// Package facts asks a cluster for what package diagnose needs to know. `gracchus doctor` and the
-// console share it.
-package facts
+package admin
 
 import (
 	"cmp"
