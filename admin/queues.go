@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
@@ -303,7 +302,7 @@ func (r *queueReader) countDead(ctx context.Context) {
 			topics[name] = q.DeadLetterTopic
 		}
 	}
-	for name, count := range deadletters.Count(ctx, r.admin, topics) {
+	for name, count := range CountLetters(ctx, r.admin, topics) {
 		if q := r.queues[name]; count.Err != nil {
 			r.gap(q, "the number of dead letters", count.Err)
 		} else {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -40,7 +41,7 @@ func (p *partitionRun) commitFitting(ctx context.Context, to position) error {
 		ctx, cancel := context.WithTimeout(ctx, p.Timeout)
 		defer cancel()
 		p.compressor.codec.Store(int32(codec))
-		return commit(ctx, p.Producer, PositionGroup(p.Group), records, to)
+		return commit(ctx, p.Producer, admin.PositionGroup(p.Group), records, to)
 	}
 	err := attempt(record.Snappy, p.records...)
 	if len(p.records) != 1 || !isTooLarge(err) {

@@ -1,7 +1,7 @@
-// Package deadletters counts the dead letters of share groups, and sends them back to their topics.
+// Package deadletters sends the dead letters of share groups back to their topics.
 // It is a Kafka client, and no promised API.
 //
-// Letters stay in the dead letter topic. The committed offsets of the consumer group [PositionGroup]
+// Letters stay in the dead letter topic. The committed offsets of the consumer group [admin.PositionGroup]
 // say up to where they were sent back. [Resender] writes the records and these offsets in one
 // transaction, so a run can end at any moment, and a new run fences an earlier one.
 //
@@ -19,15 +19,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
-
-const positionPrefix = "gracchus.resend."
-
-// PositionGroup returns the consumer group whose offsets say which dead letters of a share group were
-// sent back. It is also the transactional id.
-func PositionGroup(shareGroup string) string { return positionPrefix + shareGroup }
-
-// IsPositionGroup reports whether a group has the name of a [PositionGroup].
-func IsPositionGroup(group string) bool { return strings.HasPrefix(group, positionPrefix) }
 
 // SourceHeader is the header of a record that was sent back. It names the letter as topic:partition:offset.
 const SourceHeader = "gracchus.resent.from"

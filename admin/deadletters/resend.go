@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // ReadFunc calls deliver with the records of a partition from next to before end.
@@ -64,9 +66,9 @@ type Resender struct {
 }
 
 // OffsetsRetention returns how long a broker keeps committed offsets, or the default if the user may not ask.
-func OffsetsRetention(ctx context.Context, admin *kadm.Client, broker int32) time.Duration {
+func OffsetsRetention(ctx context.Context, client *kadm.Client, broker int32) time.Duration {
 	const most = 50 * 365 * 24 * 60 // fits into a Duration
-	described, _ := admin.DescribeBrokerConfigs(ctx, broker)
+	described, _ := client.DescribeBrokerConfigs(ctx, broker)
 	for _, resource := range described {
 		for _, c := range resource.Configs {
 			if minutes, err := strconv.ParseInt(c.MaybeValue(), 10, 32); err == nil && c.Key == "offsets.retention.minutes" {
@@ -114,12 +116,12 @@ func (r *Resender) Run(ctx context.Context) (err error) {
 	var stopped []error
 	for _, s := range spans {
 		if r.Until != nil {
-			s.end = min(s.end, r.Until[s.partition])
+			s.End = min(s.End, r.Until[s.Partition])
 		}
-		if s.next >= s.end {
+		if s.Next >= s.End {
 			continue
 		}
-		p := partitionRun{Resender: r, span: s}
+		p := partitionRun{Resender: r, Span: s}
 		switch err := p.run(ctx); {
 		case errors.Is(err, errEnough):
 			return errors.Join(stopped...)
@@ -133,7 +135,7 @@ func (r *Resender) Run(ctx context.Context) (err error) {
 }
 
 // begin ends the transaction of an earlier run, and returns what is left to do.
-func (r *Resender) begin(ctx context.Context) (spans []span, err error) {
+func (r *Resender) begin(ctx context.Context) (spans []admin.Span, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	if r.Producer != nil {
@@ -143,11 +145,11 @@ func (r *Resender) begin(ctx context.Context) (spans []span, err error) {
 		ctx = kadm.RequireStable(ctx)
 	}
 	err = retry(ctx, func(ctx context.Context) error {
-		positions, err := r.Admin.FetchOffsets(ctx, PositionGroup(r.Group))
+		positions, err := r.Admin.FetchOffsets(ctx, admin.PositionGroup(r.Group))
 		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 			return err
 		}
-		spans, err = listLogs(ctx, r.Admin, r.Topic).unsent(r.Topic, positions)
+		spans, err = admin.ListLogs(ctx, r.Admin, r.Topic).Unsent(r.Topic, positions)
 		return err
 	})
 	return spans, err
@@ -190,7 +192,7 @@ const maxSeen = 100_000
 // partitionRun handles the letters of one partition.
 type partitionRun struct {
 	*Resender
-	span
+	admin.Span
 
 	// What an interrupted run has left.
 	earlierEnds ends
@@ -210,7 +212,7 @@ func (p *partitionRun) run(ctx context.Context) error {
 	if err := p.findSent(ctx); err != nil {
 		return fmt.Errorf("looking for the records of an interrupted run: %w", err)
 	}
-	for p.next < p.end {
+	for p.Next < p.End {
 		end, err := p.lookUpKeys(ctx)
 		if err != nil {
 			return err
@@ -224,7 +226,7 @@ func (p *partitionRun) run(ctx context.Context) error {
 
 // runTo handles the letters before an offset.
 func (p *partitionRun) runTo(ctx context.Context, end int64) error {
-	err := p.Read(ctx, p.Topic, p.partition, p.next, end, func(records []*kgo.Record) error {
+	err := p.Read(ctx, p.Topic, p.Partition, p.Next, end, func(records []*kgo.Record) error {
 		for _, record := range records {
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -244,11 +246,11 @@ func (p *partitionRun) runTo(ctx context.Context, end int64) error {
 // findSent reads what an interrupted run has written to the targets.
 func (p *partitionRun) findSent(ctx context.Context) error {
 	p.sentBefore = map[int64]bool{}
-	if p.metadata == "" || p.ReadCommitted {
+	if p.Metadata == "" || p.ReadCommitted {
 		return nil
 	}
-	if err := json.Unmarshal([]byte(p.metadata), &p.earlierEnds); err != nil {
-		return fmt.Errorf("the metadata of the offset of group %s: %w", PositionGroup(p.Group), err)
+	if err := json.Unmarshal([]byte(p.Metadata), &p.earlierEnds); err != nil {
+		return fmt.Errorf("the metadata of the offset of group %s: %w", admin.PositionGroup(p.Group), err)
 	}
 	maps.DeleteFunc(p.earlierEnds, func(topic string, _ map[int32]int64) bool { return p.Targets[topic] == nil })
 	if len(p.earlierEnds) == 0 {
@@ -283,8 +285,8 @@ func (p *partitionRun) unfinishedLetter(record *kgo.Record) int64 {
 		if h.Key != SourceHeader {
 			continue
 		}
-		text, ours := strings.CutPrefix(string(h.Value), sourcePrefix(p.Topic, p.partition))
-		if offset, err := strconv.ParseInt(text, 10, 64); ours && err == nil && offset >= p.next {
+		text, ours := strings.CutPrefix(string(h.Value), sourcePrefix(p.Topic, p.Partition))
+		if offset, err := strconv.ParseInt(text, 10, 64); ours && err == nil && offset >= p.Next {
 			return offset
 		}
 	}
@@ -312,7 +314,7 @@ func (p *partitionRun) judge(record *kgo.Record) Letter {
 	case l.Outcome != Sent:
 	case !p.Targets.Lookup(l.Topic, l.SourcePartition):
 		l.Outcome = OtherTopic
-	case !p.positioned && record.Timestamp.Before(p.OldBefore):
+	case !p.Positioned && record.Timestamp.Before(p.OldBefore):
 		l.Outcome = Old
 	case p.isDuplicate(record, l):
 		l.Outcome = Duplicate
@@ -387,7 +389,7 @@ func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
 
 // flush sends the records, and moves the position to next.
 func (p *partitionRun) flush(ctx context.Context, next int64) error {
-	if p.Producer != nil && next > p.next {
+	if p.Producer != nil && next > p.Next {
 		if err := p.send(context.WithoutCancel(ctx), next); err != nil {
 			return err
 		}
@@ -395,7 +397,7 @@ func (p *partitionRun) flush(ctx context.Context, next int64) error {
 	for _, l := range p.letters {
 		p.Report(l)
 	}
-	p.next, p.letters, p.records, p.targets, p.bytes, p.endsBytes = next, nil, nil, nil, 0, 0
+	p.Next, p.letters, p.records, p.targets, p.bytes, p.endsBytes = next, nil, nil, nil, 0, 0
 	return nil
 }
 
@@ -415,7 +417,7 @@ func (p *partitionRun) send(ctx context.Context, next int64) error {
 			noted[topic] = maps.Clone(partitions)
 		}
 		p.targets.Each(func(topic string, partition int32) { noted.note(topic, partition, now[topic][partition].Offset) })
-		if err := commit(ctx, p.Producer, PositionGroup(p.Group), nil, position{p.Topic, p.partition, p.next, noted.String()}); err != nil {
+		if err := commit(ctx, p.Producer, admin.PositionGroup(p.Group), nil, position{p.Topic, p.Partition, p.Next, noted.String()}); err != nil {
 			return err
 		}
 	}
@@ -423,5 +425,5 @@ func (p *partitionRun) send(ctx context.Context, next int64) error {
 	if len(p.sentBefore) == 0 {
 		p.earlierEnds = nil
 	}
-	return p.explainRefusal(p.commitFitting(ctx, position{p.Topic, p.partition, next, p.earlierEnds.String()}))
+	return p.explainRefusal(p.commitFitting(ctx, position{p.Topic, p.Partition, next, p.earlierEnds.String()}))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
@@ -123,9 +124,9 @@ func (o *office) wantRecords(topic string, partition int32, committed bool, want
 
 func (o *office) wantCount(want int64) {
 	o.t.Helper()
-	var got deadletters.Counted // the offsets of a transaction appear with its markers
+	var got admin.Counted // the offsets of a transaction appear with its markers
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		if got = deadletters.Count(o.t.Context(), kadm.NewClient(o.cl.Client), map[string]string{"workers": "dlq"})["workers"]; got == (deadletters.Counted{Letters: want}) {
+		if got = admin.CountLetters(o.t.Context(), kadm.NewClient(o.cl.Client), map[string]string{"workers": "dlq"})["workers"]; got == (admin.Counted{Letters: want}) {
 			return
 		}
 	}

@@ -81,12 +81,12 @@ func (p *partitionRun) checks(record *kgo.Record, l Letter) bool {
 // lookUpKeys finds the last records with the keys of the next letters for compacted topics. It returns the
 // offset after these letters.
 func (p *partitionRun) lookUpKeys(ctx context.Context) (end int64, err error) {
-	p.histories, end = map[place]*keyHistory{}, p.end
+	p.histories, end = map[place]*keyHistory{}, p.End
 	if p.SendSuperseded || !slices.ContainsFunc(p.Targets.Topics(), func(topic string) bool { return p.settings[topic].compacted }) {
 		return end, nil
 	}
 	keys := 0
-	err = p.Read(ctx, p.Topic, p.partition, p.next, p.end, func(records []*kgo.Record) error {
+	err = p.Read(ctx, p.Topic, p.Partition, p.Next, p.End, func(records []*kgo.Record) error {
 		for _, record := range records {
 			l := parse(record, p.Group)
 			if !p.checks(record, l) {

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // ProducerOptions returns the options of Producer.
@@ -22,13 +24,13 @@ func (r *Resender) ProducerOptions() []kgo.Opt {
 	versions.SetMaxKeyVersion(kmsg.EndTxn.Int16(), 4)
 	versions.SetMaxKeyVersion(kmsg.TxnOffsetCommit.Int16(), 4)
 	return []kgo.Opt{
-		kgo.MaxVersions(versions), kgo.TransactionalID(PositionGroup(r.Group)), kgo.TransactionTimeout(time.Minute),
+		kgo.MaxVersions(versions), kgo.TransactionalID(admin.PositionGroup(r.Group)), kgo.TransactionTimeout(time.Minute),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond), kgo.WithCompressor(&r.compressor),
 		kgo.BrokerMaxWriteBytes(1 << 30), kgo.ProducerBatchMaxBytes(1<<30 - 1<<20), // the topic has the limit
 	}
 }
 
-// position is a committed offset of the [PositionGroup].
+// position is a committed offset of the [admin.PositionGroup].
 type position struct {
 	topic     string
 	partition int32

@@ -82,7 +82,7 @@ func leftOut(counts map[deadletters.Outcome]int64) (notes []string) {
 
 func resendNeeds(queue string) string {
 	return "DESCRIBE and DESCRIBE_CONFIGS on the queue, READ on the dead letter topic, READ and WRITE on the queue's topics, READ on the group " +
-		quote(deadletters.PositionGroup(queue)) + ", and WRITE on the transactional id of that name"
+		quote(admin.PositionGroup(queue)) + ", and WRITE on the transactional id of that name"
 }
 
 // resender returns a preview for the queue and the decisions in the address of a request.

@@ -189,7 +189,7 @@ func explainResend(r *deadletters.Resender, err error) error {
 	case errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch):
 		return errors.New("another run of this command has taken over, or the transaction took too long; run it again to see what is left")
 	case errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		return explain.For(err, "", "group %s", deadletters.PositionGroup(r.Group))
+		return explain.For(err, "", "group %s", admin.PositionGroup(r.Group))
 	}
 	return fmt.Errorf("%w; run the command again to go on", err)
 }

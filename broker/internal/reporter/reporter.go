@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/admin/deadletters"
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/console/history"
@@ -86,7 +86,7 @@ func (r *Reporter) findings(may describes) report.Findings {
 	members := map[string]int{}
 	for _, g := range listed {
 		// The lag of a position group is the dead letters of a queue.
-		if g.Type == group.Share || deadletters.IsPositionGroup(g.Group) || !may(acl.Group, g.Group) {
+		if g.Type == group.Share || admin.IsPositionGroup(g.Group) || !may(acl.Group, g.Group) {
 			continue
 		}
 		members[g.Group] = diagnose.Unknown

@@ -1,4 +1,4 @@
-package deadletters
+package admin
 
 import (
 	"cmp"
@@ -7,10 +7,20 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
+
+const positionPrefix = "gracchus.resend."
+
+// PositionGroup returns the consumer group whose offsets say which dead letters of a share group were
+// sent back. It is also the transactional id.
+func PositionGroup(shareGroup string) string { return positionPrefix + shareGroup }
+
+// IsPositionGroup reports whether a group has the name of a [PositionGroup].
+func IsPositionGroup(group string) bool { return strings.HasPrefix(group, positionPrefix) }
 
 // Counted is the number of offsets in a dead letter topic that were not sent back, or an error.
 type Counted struct {
@@ -18,14 +28,14 @@ type Counted struct {
 	Err     error
 }
 
-// Count counts the letters of share groups. topics has the dead letter topic of each group. If groups
+// CountLetters counts the letters of share groups. topics has the dead letter topic of each group. If groups
 // share a topic, the count includes the letters of the others. If the user may not describe the
 // [PositionGroup], it includes those that were sent back.
-func Count(ctx context.Context, admin *kadm.Client, topics map[string]string) map[string]Counted {
+func CountLetters(ctx context.Context, admin *kadm.Client, topics map[string]string) map[string]Counted {
 	if len(topics) == 0 {
 		return nil
 	}
-	logs := listLogs(ctx, admin, slices.Compact(slices.Sorted(maps.Values(topics)))...)
+	logs := ListLogs(ctx, admin, slices.Compact(slices.Sorted(maps.Values(topics)))...)
 	var groups []string
 	for group := range topics {
 		groups = append(groups, PositionGroup(group))
@@ -34,41 +44,41 @@ func Count(ctx context.Context, admin *kadm.Client, topics map[string]string) ma
 	counts := map[string]Counted{}
 	for group, topic := range topics {
 		positions := fetched[PositionGroup(group)]
-		spans, err := logs.unsent(topic, positions.Fetched)
+		spans, err := logs.Unsent(topic, positions.Fetched)
 		if !errors.Is(positions.Err, kerr.GroupAuthorizationFailed) && !errors.Is(positions.Err, kerr.GroupIDNotFound) {
 			err = cmp.Or(err, positions.Err)
 		}
 		count := Counted{Err: err}
 		for _, s := range spans {
-			count.Letters += s.end - s.next
+			count.Letters += s.End - s.Next
 		}
 		counts[group] = count
 	}
 	return counts
 }
 
-// logs has the first and the next offsets of topics.
-type logs struct {
+// Logs has the first and the next offsets of topics.
+type Logs struct {
 	starts, ends kadm.ListedOffsets
 	err          error
 }
 
-func listLogs(ctx context.Context, admin *kadm.Client, topics ...string) logs {
+func ListLogs(ctx context.Context, admin *kadm.Client, topics ...string) Logs {
 	starts, startErr := admin.ListStartOffsets(ctx, topics...)
 	ends, endErr := admin.ListEndOffsets(ctx, topics...)
-	return logs{starts, ends, cmp.Or(startErr, endErr)}
+	return Logs{starts, ends, cmp.Or(startErr, endErr)}
 }
 
-// span has the offsets of one partition that were not sent back.
-type span struct {
-	partition  int32
-	next, end  int64
-	positioned bool   // an earlier run has stored its position
-	metadata   string // of that position
+// Span has the offsets of one partition that were not sent back.
+type Span struct {
+	Partition  int32
+	Next, End  int64
+	Positioned bool   // an earlier run has stored its position
+	Metadata   string // of that position
 }
 
-// unsent returns the spans of a topic, sorted by partition.
-func (l logs) unsent(topic string, positions kadm.OffsetResponses) (spans []span, err error) {
+// Unsent returns the spans of a topic, sorted by partition.
+func (l Logs) Unsent(topic string, positions kadm.OffsetResponses) (spans []Span, err error) {
 	if len(l.ends[topic]) == 0 {
 		return nil, fmt.Errorf("topic %s: %w", topic, cmp.Or[error](l.err, kerr.UnknownTopicOrPartition))
 	}
@@ -82,9 +92,9 @@ func (l logs) unsent(topic string, positions kadm.OffsetResponses) (spans []span
 		if err := cmp.Or(end.Err, start.Err, position.Err); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", topic, err)
 		}
-		s := span{partition: partition, next: min(start.Offset, end.Offset), end: end.Offset}
+		s := Span{Partition: partition, Next: min(start.Offset, end.Offset), End: end.Offset}
 		if found && position.At >= 0 && position.At <= end.Offset { // else the topic was created again
-			s.next, s.positioned, s.metadata = max(s.next, position.At), true, position.Metadata
+			s.Next, s.Positioned, s.Metadata = max(s.Next, position.At), true, position.Metadata
 		}
 		spans = append(spans, s)
 	}
