@@ -18,23 +18,20 @@ func CopyTopics(ctx context.Context, from kmsg.Requestor, names []string) (found
 	if len(names) == 0 {
 		return nil, nil, nil
 	}
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range names {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	resp, err := req.RequestWith(ctx, from)
+	resp, err := Metadata(ctx, from, names...)
 	if err != nil {
 		return nil, nil, err
 	}
 	described, _ := describeTopics(ctx, from, names, copytopic.Names()...)
 	missing, found = map[string]bool{}, map[string]copytopic.Topic{}
 	for _, t := range resp.Topics {
-		name, topic := text(t.Topic), copytopic.Topic{Settings: map[string]string{}, Overrides: map[string]string{}}
+		name := text(t.Topic)
+		topic := copytopic.Topic{Settings: valuesOf(described[name]), Overrides: map[string]string{}}
 		for _, p := range t.Partitions { // a partition that moves has more
 			topic.Replicas = min(cmp.Or(topic.Replicas, len(p.Replicas)), len(p.Replicas))
 		}
 		for _, c := range described[name].Configs {
-			if topic.Settings[c.Name] = text(c.Value); c.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
 				topic.Overrides[c.Name] = text(c.Value)
 			}
 		}

@@ -31,16 +31,16 @@ type Counted struct {
 // CountLetters counts the letters of share groups. topics has the dead letter topic of each group. If groups
 // share a topic, the count includes the letters of the others. If the user may not describe the
 // [PositionGroup], it includes those that were sent back.
-func CountLetters(ctx context.Context, admin *kadm.Client, topics map[string]string) map[string]Counted {
+func CountLetters(ctx context.Context, client *kadm.Client, topics map[string]string) map[string]Counted {
 	if len(topics) == 0 {
 		return nil
 	}
-	logs := ListLogs(ctx, admin, slices.Compact(slices.Sorted(maps.Values(topics)))...)
+	logs := ListLogs(ctx, client, slices.Compact(slices.Sorted(maps.Values(topics)))...)
 	var groups []string
 	for group := range topics {
 		groups = append(groups, PositionGroup(group))
 	}
-	fetched := admin.FetchManyOffsets(ctx, groups...)
+	fetched := client.FetchManyOffsets(ctx, groups...)
 	counts := map[string]Counted{}
 	for group, topic := range topics {
 		positions := fetched[PositionGroup(group)]
@@ -57,18 +57,6 @@ func CountLetters(ctx context.Context, admin *kadm.Client, topics map[string]str
 	return counts
 }
 
-// Logs has the first and the next offsets of topics.
-type Logs struct {
-	starts, ends kadm.ListedOffsets
-	err          error
-}
-
-func ListLogs(ctx context.Context, admin *kadm.Client, topics ...string) Logs {
-	starts, startErr := admin.ListStartOffsets(ctx, topics...)
-	ends, endErr := admin.ListEndOffsets(ctx, topics...)
-	return Logs{starts, ends, cmp.Or(startErr, endErr)}
-}
-
 // Span has the offsets of one partition that were not sent back.
 type Span struct {
 	Partition  int32
@@ -77,24 +65,22 @@ type Span struct {
 	Metadata   string // of that position
 }
 
-// Unsent returns the spans of a topic, sorted by partition.
+// Unsent returns the spans of a dead letter topic, sorted by partition.
 func (l Logs) Unsent(topic string, positions kadm.OffsetResponses) (spans []Span, err error) {
-	if len(l.ends[topic]) == 0 {
-		return nil, fmt.Errorf("topic %s: %w", topic, cmp.Or[error](l.err, kerr.UnknownTopicOrPartition))
+	if len(l.Ends[topic]) == 0 {
+		return nil, fmt.Errorf("topic %s: %w", topic, cmp.Or[error](l.Err, kerr.UnknownTopicOrPartition))
 	}
-	for _, partition := range slices.Sorted(maps.Keys(l.ends[topic])) {
-		end := l.ends[topic][partition]
-		start, found := l.starts.Lookup(topic, partition)
-		if !found {
-			start.Err = cmp.Or[error](l.err, kerr.LeaderNotAvailable)
-		}
+	for _, partition := range slices.Sorted(maps.Keys(l.Ends[topic])) {
+		start, end, err := l.Bounds(topic, partition)
 		position, found := positions.Lookup(topic, partition)
-		if err := cmp.Or(end.Err, start.Err, position.Err); err != nil {
+		if err := cmp.Or(err, position.Err); err != nil {
 			return nil, fmt.Errorf("topic %s: %w", topic, err)
 		}
-		s := Span{Partition: partition, Next: min(start.Offset, end.Offset), End: end.Offset}
-		if found && position.At >= 0 && position.At <= end.Offset { // else the topic was created again
-			s.Next, s.Positioned, s.Metadata = max(s.Next, position.At), true, position.Metadata
+		s := Span{Partition: partition, Next: min(start, end), End: end}
+		if found && position.At >= 0 && position.At <= end { // else the topic was created again
+			s.Next = max(s.Next, position.At)
+			s.Positioned = true
+			s.Metadata = position.Metadata
 		}
 		spans = append(spans, s)
 	}

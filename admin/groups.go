@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,6 +35,33 @@ type Group struct {
 	ErrMessage             string // what the broker adds to Err
 }
 
+// IsQueue reports whether the group is a share group.
+func (g Group) IsQueue() bool { return g.Type == ShareGroup }
+
+// Missing reports whether [DescribeGroups] has found that there is no such group.
+func (g Group) Missing() bool { return errors.Is(g.Err, kerr.GroupIDNotFound) }
+
+// Names returns the names of groups.
+func Names(groups []Group) []string {
+	names := make([]string, len(groups))
+	for i, g := range groups {
+		names[i] = g.Name
+	}
+	return names
+}
+
+// SplitGroups separates the share groups from the others. It keeps their order.
+func SplitGroups(groups []Group) (consumers, queues []Group) {
+	for _, g := range groups {
+		if g.IsQueue() {
+			queues = append(queues, g)
+		} else {
+			consumers = append(consumers, g)
+		}
+	}
+	return consumers, queues
+}
+
 // GroupMember is a member of a group.
 type GroupMember struct {
 	ID, InstanceID, Client, Host string
@@ -42,6 +69,14 @@ type GroupMember struct {
 	Classic                      bool  // a member of a consumer group that uses the classic protocol
 	Assigned                     kadm.TopicsSet
 	Target                       kadm.TopicsSet // only in consumer groups
+}
+
+// CountPartitions returns the number of partitions in an assignment.
+func CountPartitions(assignment kadm.TopicsSet) (n int) {
+	for _, partitions := range assignment {
+		n += len(partitions)
+	}
+	return n
 }
 
 // ListGroups returns the groups in these states, or all groups, sorted by name. After an error it
@@ -55,16 +90,11 @@ func ListGroups(ctx context.Context, client *kgo.Client, states ...string) ([]Gr
 // ListGroupsAt is ListGroups for a caller that knows the brokers. ListGroups first asks any broker for them, and
 // finds nothing if that one does not respond.
 func ListGroupsAt(ctx context.Context, client *kgo.Client, brokers []int32) ([]Group, error) {
-	shards := make([]kgo.ResponseShard, len(brokers))
-	var asking sync.WaitGroup
-	for i, id := range brokers {
-		asking.Go(func() {
-			s := &shards[i]
-			s.Meta.NodeID, s.Req = id, kmsg.NewPtrListGroupsRequest()
-			s.Resp, s.Err = client.Broker(int(id)).Request(ctx, s.Req)
-		})
-	}
-	asking.Wait()
+	shards, _ := AskAll(brokers, func(id int32) (kgo.ResponseShard, error) {
+		shard := kgo.ResponseShard{Meta: kgo.BrokerMetadata{NodeID: id}, Req: kmsg.NewPtrListGroupsRequest()}
+		shard.Resp, shard.Err = client.Broker(int(id)).Request(ctx, shard.Req)
+		return shard, nil
+	})
 	return listedGroups(shards)
 }
 
@@ -85,11 +115,7 @@ func listedGroups(shards []kgo.ResponseShard) ([]Group, error) {
 			byName[g.Group] = Group{Name: g.Group, Type: kind, State: g.GroupState, ProtocolType: g.ProtocolType, Coordinator: shard.Meta.NodeID}
 		}
 	}
-	groups := make([]Group, 0, len(byName))
-	for _, g := range byName {
-		groups = append(groups, g)
-	}
-	slices.SortFunc(groups, func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
+	groups := slices.SortedFunc(maps.Values(byName), func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
 	if len(failed.Errs) == 0 {
 		return groups, nil
 	}
@@ -105,22 +131,44 @@ func DescribeGroups(ctx context.Context, client *kgo.Client, names ...string) ma
 	if len(names) == 0 {
 		return groups
 	}
-	admin := kadm.NewClient(client)
-	describeClassicGroups(ctx, admin, names, groups)
-	keys := coordinatorKeys{client: client}
+	describer := kadm.NewClient(client)
+	describeClassicGroups(ctx, describer, names, groups)
+	keys := coordinatorKeys{client: client, known: map[int32]*kmsg.ApiVersionsResponse{}, errs: map[int32]error{}}
 	if unknown := keys.unknownGroups(ctx, groups, kmsg.ConsumerGroupDescribe); len(unknown) > 0 {
-		describeConsumerGroups(ctx, admin, unknown, groups)
+		describeConsumerGroups(ctx, describer, unknown, groups)
 	}
 	if unknown := keys.unknownGroups(ctx, groups, kmsg.ShareGroupDescribe); len(unknown) > 0 {
-		describeShareGroups(ctx, admin, unknown, groups)
+		describeShareGroups(ctx, describer, unknown, groups)
 	}
 	return groups
 }
 
+// DescribeGroup is [DescribeGroups] for one group.
+func DescribeGroup(ctx context.Context, client *kgo.Client, name string) Group {
+	return DescribeGroups(ctx, client, name)[name]
+}
+
+// DescribeQueues describes the share groups among the listed groups, in their order. It returns those with an error
+// separately, and leaves out those that were deleted meanwhile.
+func DescribeQueues(ctx context.Context, client *kgo.Client, listed []Group) (queues, failed []Group) {
+	_, listed = SplitGroups(listed)
+	described := DescribeGroups(ctx, client, Names(listed)...)
+	for _, one := range listed {
+		switch g := described[one.Name]; {
+		case g.Missing():
+		case g.Err != nil:
+			failed = append(failed, g)
+		case g.IsQueue():
+			queues = append(queues, g)
+		}
+	}
+	return queues, failed
+}
+
 var errUndescribed = errors.New("the response lacks the group")
 
-func describeClassicGroups(ctx context.Context, admin *kadm.Client, names []string, groups map[string]Group) {
-	described, err := admin.DescribeGroups(ctx, names...)
+func describeClassicGroups(ctx context.Context, client *kadm.Client, names []string, groups map[string]Group) {
+	described, err := client.DescribeGroups(ctx, names...)
 	for _, name := range names {
 		d, found := described[name]
 		g := Group{Name: name, Type: ClassicGroup, State: d.State, ProtocolType: d.ProtocolType, Coordinator: d.Coordinator.NodeID, Assignor: d.Protocol, Err: d.Err, ErrMessage: d.ErrMessage}
@@ -143,8 +191,8 @@ func describeClassicGroups(ctx context.Context, admin *kadm.Client, names []stri
 	}
 }
 
-func describeConsumerGroups(ctx context.Context, admin *kadm.Client, names []string, groups map[string]Group) {
-	described, err := admin.DescribeConsumerGroups(ctx, names...)
+func describeConsumerGroups(ctx context.Context, client *kadm.Client, names []string, groups map[string]Group) {
+	described, err := client.DescribeConsumerGroups(ctx, names...)
 	for _, name := range names {
 		d, found := described[name]
 		if !found {
@@ -165,8 +213,8 @@ func describeConsumerGroups(ctx context.Context, admin *kadm.Client, names []str
 	}
 }
 
-func describeShareGroups(ctx context.Context, admin *kadm.Client, names []string, groups map[string]Group) {
-	described, err := admin.DescribeShareGroups(ctx, names...)
+func describeShareGroups(ctx context.Context, client *kadm.Client, names []string, groups map[string]Group) {
+	described, err := client.DescribeShareGroups(ctx, names...)
 	for _, name := range names {
 		d, found := described[name]
 		if !found {
@@ -202,11 +250,8 @@ type coordinatorKeys struct {
 
 // unknownGroups returns the groups that were not found so far, and whose coordinators know a request.
 func (c *coordinatorKeys) unknownGroups(ctx context.Context, groups map[string]Group, key kmsg.Key) (names []string) {
-	if c.known == nil {
-		c.known, c.errs = map[int32]*kmsg.ApiVersionsResponse{}, map[int32]error{}
-	}
 	for name, g := range groups {
-		if !errors.Is(g.Err, kerr.GroupIDNotFound) {
+		if !g.Missing() {
 			continue
 		}
 		if _, asked := c.known[g.Coordinator]; !asked {
@@ -219,25 +264,4 @@ func (c *coordinatorKeys) unknownGroups(ctx context.Context, groups map[string]G
 		}
 	}
 	return names
-}
-
-// Versions asks a broker which requests and features it has.
-func Versions(ctx context.Context, broker kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "gracchus", "1"
-	return req.RequestWith(ctx, broker)
-}
-
-// Knows reports whether a broker knows this version of a request, or a later one.
-func Knows(versions *kmsg.ApiVersionsResponse, key kmsg.Key, version int16) bool {
-	return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
-		return k.ApiKey == key.Int16() && k.MaxVersion >= version
-	})
-}
-
-func text(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }

@@ -5,9 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -24,16 +24,6 @@ type openPartition struct {
 	lastMS     int64 // the timestamp of the producer's last record
 }
 
-// endOffsets has offsets by topic and partition.
-type endOffsets map[string]map[int32]int64
-
-func (e endOffsets) set(topic string, partition int32, offset int64) {
-	if e[topic] == nil {
-		e[topic] = map[int32]int64{}
-	}
-	e[topic][partition] = offset
-}
-
 // leaderReport is what leaders say about open transactions.
 type leaderReport struct {
 	open   []openPartition
@@ -42,18 +32,13 @@ type leaderReport struct {
 }
 
 // askLeaders calls ask for each leader at the same time, and joins the reports.
-func askLeaders(byLeader map[int32]endOffsets, ask func(leader int32, partitions endOffsets) leaderReport) (all leaderReport) {
-	var asking sync.WaitGroup
-	var mu sync.Mutex // guards all
-	for leader, partitions := range byLeader {
-		asking.Go(func() {
-			one := ask(leader, partitions)
-			mu.Lock()
-			defer mu.Unlock()
-			all = leaderReport{append(all.open, one.open...), cmp.Or(all.silent, one.silent), cmp.Or(all.err, one.err)}
-		})
+func askLeaders(led partitionsByLeader, ask func(leader int32) leaderReport) (all leaderReport) {
+	reports, _ := AskAll(slices.Sorted(maps.Keys(led)), func(leader int32) (leaderReport, error) { return ask(leader), nil })
+	for _, one := range reports {
+		all.open = append(all.open, one.open...)
+		all.silent = cmp.Or(all.silent, one.silent)
+		all.err = cmp.Or(all.err, one.err)
 	}
-	asking.Wait()
 	slices.SortFunc(all.open, func(a, b openPartition) int {
 		return cmp.Or(cmp.Compare(a.producerID, b.producerID), strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -63,7 +48,7 @@ func askLeaders(byLeader map[int32]endOffsets, ask func(leader int32, partitions
 // openPartitions finds the open transactions in all partitions of the metadata. It asks for the producers only
 // where the last stable offset is behind, because a partition can have thousands of them.
 func openPartitions(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse) leaderReport {
-	byLeader := map[int32]endOffsets{}
+	led := partitionsByLeader{}
 	var leaderless error
 	for _, t := range metadata.Topics {
 		for _, p := range t.Partitions {
@@ -71,76 +56,48 @@ func openPartitions(ctx context.Context, client *kgo.Client, metadata *kmsg.Meta
 				leaderless = fmt.Errorf("partition %s-%d has no leader", text(t.Topic), p.Partition)
 				continue
 			}
-			if byLeader[p.Leader] == nil {
-				byLeader[p.Leader] = endOffsets{}
-			}
-			byLeader[p.Leader].set(text(t.Topic), p.Partition, 0)
+			led.add(p.Leader, text(t.Topic), p.Partition)
 		}
 	}
-	report := askLeaders(byLeader, func(leader int32, partitions endOffsets) leaderReport {
-		const uncommitted, committed = 0, 1
-		ends, endsErr := latestOffsets(ctx, client, leader, partitions, uncommitted)
-		stable, stableErr := latestOffsets(ctx, client, leader, ends, committed)
-		behind := endOffsets{}
-		for topic, offsets := range stable {
-			for partition, offset := range offsets {
-				if end := ends[topic][partition]; offset < end {
-					behind.set(topic, partition, end)
-				}
-			}
+	report := askLeaders(led, func(leader int32) leaderReport {
+		behind, ends, err := unstablePartitions(ctx, client.Broker(int(leader)), led[leader])
+		if err != nil && !errors.As(err, new(*PartitionError)) {
+			err = fmt.Errorf("broker %d: %w", leader, err)
 		}
-		report := describeProducers(ctx, client, leader, behind)
-		report.silent = cmp.Or(endsErr, stableErr)
+		report := describeProducers(ctx, client, leader, behind, ends)
+		report.silent = err
 		return report
 	})
 	report.silent = cmp.Or(leaderless, report.silent)
 	return report
 }
 
-// latestOffsets returns the offsets that a leader gives, and the first error.
-func latestOffsets(ctx context.Context, client *kgo.Client, leader int32, partitions endOffsets, isolation int8) (endOffsets, error) {
-	if len(partitions) == 0 {
-		return nil, nil
+// unstablePartitions returns the partitions of a leader whose last stable offset is behind their end, and the ends.
+func unstablePartitions(ctx context.Context, leader kmsg.Requestor, partitions map[string][]int32) (behind map[string][]int32, ends Offsets, err error) {
+	ends, err = ListOffsets(ctx, leader, partitions, Latest, ReadUncommitted)
+	if len(ends) == 0 {
+		return nil, nil, err
 	}
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.IsolationLevel = isolation
-	for topic, numbers := range partitions {
-		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
-		for n := range numbers {
-			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = n, -1
-			t.Partitions = append(t.Partitions, p)
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := req.RequestWith(ctx, client.Broker(int(leader)))
-	if err != nil {
-		return nil, fmt.Errorf("broker %d: %w", leader, err)
-	}
-	offsets := endOffsets{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 {
-				offsets.set(t.Topic, p.Partition, p.Offset)
-			} else if err == nil {
-				err = fmt.Errorf("partition %s-%d: %w", t.Topic, p.Partition, kerr.ErrorForCode(p.ErrorCode))
+	stable, stableErr := ListOffsets(ctx, leader, partitions, Latest, ReadCommitted)
+	behind = map[string][]int32{}
+	for topic, offsets := range stable {
+		for partition, offset := range offsets {
+			if offset < ends[topic][partition] {
+				behind[topic] = append(behind[topic], partition)
 			}
 		}
 	}
-	return offsets, err
+	return behind, ends, cmp.Or(err, stableErr)
 }
 
-func describeProducers(ctx context.Context, client *kgo.Client, leader int32, ends endOffsets) (report leaderReport) {
-	if len(ends) == 0 {
+func describeProducers(ctx context.Context, client *kgo.Client, leader int32, partitions map[string][]int32, ends Offsets) (report leaderReport) {
+	if len(partitions) == 0 {
 		return report
 	}
 	req := kmsg.NewPtrDescribeProducersRequest()
-	for topic, partitions := range ends {
-		t := kmsg.DescribeProducersRequestTopic{Topic: topic}
-		for n := range partitions {
-			t.Partitions = append(t.Partitions, n)
-		}
-		req.Topics = append(req.Topics, t)
+	for topic, numbers := range partitions {
+		// stillOpen names a partition once for each of its transactions.
+		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: topic, Partitions: slices.Compact(slices.Sorted(slices.Values(numbers)))})
 	}
 	resp, err := req.RequestWith(ctx, client.Broker(int(leader)))
 	if err != nil {
@@ -174,14 +131,14 @@ func stillOpen(ctx context.Context, client *kgo.Client, before []openPartition) 
 		partition         int32
 		producerID, first int64
 	}
-	byLeader, known := map[int32]endOffsets{}, map[key]bool{}
+	led := partitionsByLeader{}
+	ends := Offsets{}
+	known := map[key]bool{}
 	for _, o := range before {
-		if byLeader[o.leader] == nil {
-			byLeader[o.leader] = endOffsets{}
-		}
-		byLeader[o.leader].set(o.Topic, o.Partition, o.EndOffset)
+		led.add(o.leader, o.Topic, o.Partition)
+		ends.set(o.Topic, o.Partition, o.EndOffset)
 		known[key{o.Topic, o.Partition, o.producerID, o.FirstOffset}] = true
 	}
-	now := askLeaders(byLeader, func(leader int32, ends endOffsets) leaderReport { return describeProducers(ctx, client, leader, ends) })
+	now := askLeaders(led, func(leader int32) leaderReport { return describeProducers(ctx, client, leader, led[leader], ends) })
 	return slices.DeleteFunc(now.open, func(o openPartition) bool { return !known[key{o.Topic, o.Partition, o.producerID, o.FirstOffset}] }), now.err
 }

@@ -39,15 +39,16 @@ func Partitions(ctx context.Context, client kmsg.Requestor, metadata *kmsg.Metad
 	var asking sync.WaitGroup
 	var minimum map[string]int
 	var unknown error
-	var adding map[string]map[int32][]int32
+	var adding map[topicPartition][]int32
 	asking.Go(func() { minimum, unknown = minimumISR(ctx, client, names) })
 	if slices.ContainsFunc(partitions, func(p diagnose.Partition) bool { return len(p.ISR) < len(p.Replicas) }) {
-		asking.Go(func() { adding = added(ctx, client) })
+		asking.Go(func() { adding, _ = reassignments(ctx, client) })
 	}
 	asking.Wait()
 	for i := range partitions {
 		p := &partitions[i]
-		p.MinISR, p.Adding = minimum[p.Topic], adding[p.Topic][p.ID]
+		p.MinISR = minimum[p.Topic]
+		p.Adding = adding[topicPartition{p.Topic, p.ID}]
 	}
 	return partitions, unknown
 }
@@ -56,45 +57,29 @@ func Partitions(ctx context.Context, client kmsg.Requestor, metadata *kmsg.Metad
 func minimumISR(ctx context.Context, client kmsg.Requestor, topics []string) (map[string]int, error) {
 	const property = "min.insync.replicas"
 	found := map[string]int{}
-	for batch := range slices.Chunk(topics, 1000) {
-		req := kmsg.NewPtrDescribeConfigsRequest()
-		for _, name := range batch {
-			resource := kmsg.NewDescribeConfigsRequestResource()
-			resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeTopic, name, []string{property}
-			req.Resources = append(req.Resources, resource)
-		}
-		resp, err := req.RequestWith(ctx, client)
-		if err != nil {
+	described, err := describeTopics(ctx, client, topics, property)
+	for _, name := range topics {
+		if err := kerr.ErrorForCode(described[name].ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return found, err
 		}
-		for _, r := range resp.Resources {
-			if err := kerr.ErrorForCode(r.ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-				return found, err
-			}
-			for _, c := range r.Configs {
-				if c.Name == property && c.Value != nil {
-					found[r.ResourceName], _ = strconv.Atoi(*c.Value)
-				}
-			}
-		}
+		found[name], _ = strconv.Atoi(valuesOf(described[name])[property]) // 0 means unknown
 	}
-	return found, nil
+	return found, err
 }
 
-// added returns the replicas that reassignments add, by topic and partition.
-func added(ctx context.Context, client kmsg.Requestor) map[string]map[int32][]int32 {
+// reassignments returns the replicas that reassignments add. It has an entry for each partition that is moving.
+func reassignments(ctx context.Context, client kmsg.Requestor) (map[topicPartition][]int32, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = 1000
 	resp, err := req.RequestWith(ctx, client)
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	adding := map[string]map[int32][]int32{}
+	adding := map[topicPartition][]int32{}
 	for _, t := range resp.Topics {
-		adding[t.Topic] = map[int32][]int32{}
 		for _, p := range t.Partitions {
-			adding[t.Topic][p.Partition] = p.AddingReplicas
+			adding[topicPartition{t.Topic, p.Partition}] = p.AddingReplicas
 		}
 	}
-	return adding
+	return adding, kerr.ErrorForCode(resp.ErrorCode)
 }

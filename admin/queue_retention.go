@@ -3,7 +3,9 @@ package admin
 import (
 	"cmp"
 	"context"
+	"maps"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -20,21 +22,19 @@ import (
 // waits for the time of patience. Queue.Gaps says what it could not find out.
 func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Queue, patience time.Duration) {
 	r := retentionReader{admin: kadm.NewClient(client), behind: map[string][]laggingPartition{}}
-	topics := kadm.TopicsSet{}
 	for i := range queues {
 		for j := range queues[i].Partitions {
 			if p := &queues[i].Partitions[j]; p.Lag > 0 {
 				r.behind[p.Topic] = append(r.behind[p.Topic], laggingPartition{&queues[i], p})
-				topics.Add(p.Topic)
 			}
 		}
 	}
-	if len(topics) == 0 {
+	if len(r.behind) == 0 {
 		return
 	}
 	asking, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	described, err := describeTopics(asking, client, topics.Topics(), "cleanup.policy", "retention.ms", "retention.bytes")
+	described, err := describeTopics(asking, client, slices.Collect(maps.Keys(r.behind)), "cleanup.policy", "retention.ms", "retention.bytes")
 	byTime, bySize := map[time.Duration][]string{}, kadm.TopicsSet{}
 	for topic, partitions := range r.behind {
 		resource, found := described[topic]
@@ -42,16 +42,13 @@ func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Que
 			r.gap(topic, "the retention", cmp.Or(kerr.ErrorForCode(resource.ErrorCode), err, errUndescribed))
 			continue
 		}
-		settings := map[string]string{}
-		for _, c := range resource.Configs {
-			settings[c.Name] = text(c.Value)
-		}
-		limits := retentionOf(settings)
+		limits := retentionOf(valuesOf(resource))
 		if limits.Time >= 0 {
 			byTime[limits.Time] = append(byTime[limits.Time], topic)
 		}
 		for _, p := range partitions {
-			if p.Retention = new(limits); limits.Bytes >= 0 {
+			p.Retention = new(limits)
+			if limits.Bytes >= 0 {
 				bySize.Add(topic, p.Partition)
 			}
 		}

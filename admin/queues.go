@@ -147,59 +147,52 @@ func (r *queueReader) describeAt(ctx context.Context, groups map[int32][]string,
 
 // readTopics finds the leaders of the partitions, and the dead letter topics that do not exist.
 func (r *queueReader) readTopics(ctx context.Context) {
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.topics(), r.deadLetterTopics()...)))) {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	if len(req.Topics) == 0 {
+	names := slices.AppendSeq(r.topics(), maps.Values(r.deadLetterTopics()))
+	if len(names) == 0 {
 		return
 	}
-	resp, err := req.RequestWith(ctx, r.client)
+	resp, err := Metadata(ctx, r.client, names...)
 	if err != nil {
 		for _, q := range r.queues {
 			r.gap(q, "the leaders of the partitions", err)
 		}
 		return
 	}
-	leaders, missing := map[string]map[int32]int32{}, map[string]bool{}
+	leaders := map[topicPartition]int32{}
+	missing := map[string]bool{}
 	for _, t := range resp.Topics {
-		name := text(t.Topic)
-		leaders[name], missing[name] = map[int32]int32{}, t.ErrorCode == kerr.UnknownTopicOrPartition.Code
+		missing[text(t.Topic)] = t.ErrorCode == kerr.UnknownTopicOrPartition.Code
 		for _, p := range t.Partitions {
-			leaders[name][p.Partition] = p.Leader
+			leaders[topicPartition{text(t.Topic), p.Partition}] = p.Leader
 		}
 	}
 	for _, q := range r.queues {
 		q.DeadLetterTopicMissing = missing[q.DeadLetterTopic]
-		for i := range q.Partitions {
-			p := &q.Partitions[i]
-			if leader, known := leaders[p.Topic][p.Partition]; known {
-				p.Leader = leader
+		for i, p := range q.Partitions {
+			if leader, known := leaders[topicPartition{p.Topic, p.Partition}]; known {
+				q.Partitions[i].Leader = leader
 			}
 		}
 	}
 }
 
 // topics returns the topics that the queues read.
-func (r *queueReader) topics() []string {
-	topics := map[string]bool{}
+func (r *queueReader) topics() (topics []string) {
 	for _, q := range r.queues {
-		for i := range q.Partitions {
-			topics[q.Partitions[i].Topic] = true
-		}
+		topics = append(topics, q.Topics()...)
 	}
-	return slices.Collect(maps.Keys(topics))
+	return slices.Compact(slices.Sorted(slices.Values(topics)))
 }
 
-// deadLetterTopics returns the dead letter topics, without those that are known to be missing.
-func (r *queueReader) deadLetterTopics() []string {
-	topics := map[string]bool{}
-	for _, q := range r.queues {
+// deadLetterTopics returns the dead letter topic of each queue, without those that are known to be missing.
+func (r *queueReader) deadLetterTopics() map[string]string {
+	topics := map[string]string{}
+	for name, q := range r.queues {
 		if q.DeadLetterTopic != "" && !q.DeadLetterTopicMissing {
-			topics[q.DeadLetterTopic] = true
+			topics[name] = q.DeadLetterTopic
 		}
 	}
-	return slices.Collect(maps.Keys(topics))
+	return topics
 }
 
 var errNoReport = errors.New("only Gracchus reports them")
@@ -238,21 +231,19 @@ func (r *queueReader) readReports(ctx context.Context) {
 // addReports gives the partitions of one leader their reports. A partition that the leader has not
 // loaded has only ready records.
 func addReports(q *diagnose.Queue, leader int32, reports []sharestatus.Partition) {
-	type place struct {
-		topic     string
-		partition int32
-	}
-	byPlace := map[place]*sharestatus.Partition{}
+	byPartition := map[topicPartition]*sharestatus.Partition{}
 	for i := range reports {
-		byPlace[place{reports[i].Topic, reports[i].Partition}] = &reports[i]
+		byPartition[topicPartition{reports[i].Topic, reports[i].Partition}] = &reports[i]
 	}
 	for i := range q.Partitions {
 		p := &q.Partitions[i]
 		if p.Leader != leader {
 			continue
 		}
-		if report := byPlace[place{p.Topic, p.Partition}]; report != nil {
-			p.Report, p.StartOffset, p.Lag = report, report.StartOffset, report.Lag()
+		if report := byPartition[topicPartition{p.Topic, p.Partition}]; report != nil {
+			p.Report = report
+			p.StartOffset = report.StartOffset
+			p.Lag = report.Lag()
 		} else if p.Lag >= 0 {
 			p.Report = &sharestatus.Partition{Ready: p.Lag}
 		}
@@ -260,21 +251,12 @@ func addReports(q *diagnose.Queue, leader int32, reports []sharestatus.Partition
 }
 
 func (r *queueReader) readEnds(ctx context.Context) {
-	topics := r.topics()
-	if len(topics) == 0 {
-		return
-	}
-	ends, _ := r.admin.ListEndOffsets(ctx, topics...) // a missing end is shown as such
-	starts, _ := r.admin.ListStartOffsets(ctx, topics...)
+	logs := ListLogs(ctx, r.admin, r.topics()...) // a missing offset is shown as such
 	for _, q := range r.queues {
 		for i := range q.Partitions {
 			p := &q.Partitions[i]
-			if end, found := ends.Lookup(p.Topic, p.Partition); found && end.Err == nil {
-				p.EndOffset = end.Offset
-			}
-			if start, found := starts.Lookup(p.Topic, p.Partition); found && start.Err == nil {
-				p.LogStartOffset = start.Offset
-			}
+			p.LogStartOffset = logs.Start(p.Topic, p.Partition)
+			p.EndOffset = logs.End(p.Topic, p.Partition)
 		}
 	}
 }
@@ -286,23 +268,17 @@ func (r *queueReader) readDeadLetterTopics(ctx context.Context) {
 	for _, q := range r.queues {
 		coordinator = q.Coordinator
 	}
-	described, _ := describeTopics(ctx, r.client.Broker(int(coordinator)), r.deadLetterTopics(), groupconfig.TopicEnable)
+	topics := slices.Compact(slices.Sorted(maps.Values(r.deadLetterTopics())))
+	described, _ := describeTopics(ctx, r.client.Broker(int(coordinator)), topics, groupconfig.TopicEnable)
 	for _, q := range r.queues {
-		q.DeadLetterTopicDisabled = slices.ContainsFunc(described[q.DeadLetterTopic].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-			return c.Name == groupconfig.TopicEnable && strings.EqualFold(strings.TrimSpace(text(c.Value)), "false")
-		})
+		enabled := valuesOf(described[q.DeadLetterTopic])[groupconfig.TopicEnable]
+		q.DeadLetterTopicDisabled = strings.EqualFold(strings.TrimSpace(enabled), "false")
 	}
 }
 
 // countDead counts the letters that were not sent back.
 func (r *queueReader) countDead(ctx context.Context) {
-	topics := map[string]string{}
-	for name, q := range r.queues {
-		if q.DeadLetterTopic != "" && !q.DeadLetterTopicMissing {
-			topics[name] = q.DeadLetterTopic
-		}
-	}
-	for name, count := range CountLetters(ctx, r.admin, topics) {
+	for name, count := range CountLetters(ctx, r.admin, r.deadLetterTopics()) {
 		if q := r.queues[name]; count.Err != nil {
 			r.gap(q, "the number of dead letters", count.Err)
 		} else {

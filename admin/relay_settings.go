@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -133,6 +134,23 @@ func describeTopics(ctx context.Context, broker kmsg.Requestor, topics []string,
 // describeResources is like describeTopics, for any kind of resource.
 func describeResources(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigResourceType, names, settings []string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
 	return configreport.Describe(ctx, broker.Request, kind, names, settings)
+}
+
+// valuesOf returns the settings of a resource by name. A hidden value is "".
+func valuesOf(r kmsg.DescribeConfigsResponseResource) map[string]string {
+	values := make(map[string]string, len(r.Configs))
+	for _, c := range r.Configs {
+		values[c.Name] = text(c.Value)
+	}
+	return values
+}
+
+// BrokerSettings asks a broker for its settings with these names, or for all. Another broker would refuse with
+// kerr.InvalidRequest.
+func BrokerSettings(ctx context.Context, broker kmsg.Requestor, id int32, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	name := strconv.Itoa(int(id))
+	found, err := describeResources(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, names)
+	return found[name].Configs, cmp.Or(err, kerr.ErrorForCode(found[name].ErrorCode))
 }
 
 // firstError returns the error of the first topic that has one. A topic that was deleted meanwhile has none.

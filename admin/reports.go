@@ -79,7 +79,11 @@ type Findings struct {
 // BrokerFindings asks brokers what is wrong. A broker that gives no report, such as one of Kafka, is asked for
 // what Kafka's protocol tells.
 func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Findings {
-	const own, lag, both = "ZooKeeper, slow disks, certificates and open files of", "the lag of the groups on", "ZooKeeper, slow disks, certificates, open files and growing lag on"
+	const (
+		own  = "ZooKeeper, slow disks, certificates and open files of"
+		lag  = "the lag of the groups on"
+		both = "ZooKeeper, slow disks, certificates, open files and growing lag on"
+	)
 	f := Findings{Own: map[int32][]diagnose.Problem{}, LagKnown: len(brokers) > 0}
 	var gaps brokerGaps
 	var growing []diagnose.Group
@@ -98,7 +102,8 @@ func BrokerFindings(ctx context.Context, client *kgo.Client, brokers []int32) Fi
 			others = append(others, r.Broker)
 		default:
 			f.Dirs += r.Report.Dirs
-			if f.Own[r.Broker] = r.Report.Own; f.Restore == nil {
+			f.Own[r.Broker] = r.Report.Own
+			if f.Restore == nil {
 				f.Restore = r.Report.Restore
 			}
 		}
@@ -146,24 +151,21 @@ func lagProblems(groups []diagnose.Group) []diagnose.Problem {
 }
 
 func (f *Findings) readDisks(ctx context.Context, client *kgo.Client, brokers []int32, gaps *brokerGaps) {
-	responses, errs := make([]*kmsg.DescribeLogDirsResponse, len(brokers)), make([]error, len(brokers))
-	var asking sync.WaitGroup
-	for i, id := range brokers {
-		asking.Go(func() {
-			req := kmsg.NewPtrDescribeLogDirsRequest()
-			req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no topic, only the directories
-			if responses[i], errs[i] = req.RequestWith(ctx, client.Broker(int(id))); errs[i] == nil {
-				errs[i] = kerr.ErrorForCode(responses[i].ErrorCode)
-			}
-		})
-	}
-	asking.Wait()
+	dirs, errs := AskAll(brokers, func(id int32) ([]kmsg.DescribeLogDirsResponseDir, error) {
+		req := kmsg.NewPtrDescribeLogDirsRequest()
+		req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no topic, only the directories
+		resp, err := req.RequestWith(ctx, client.Broker(int(id)))
+		if err != nil {
+			return nil, err
+		}
+		return resp.Dirs, kerr.ErrorForCode(resp.ErrorCode)
+	})
 	for i, id := range brokers {
 		if errs[i] != nil {
 			gaps.add("log directories of", id, errs[i])
 			continue
 		}
-		for _, d := range responses[i].Dirs {
+		for _, d := range dirs[i] {
 			f.Disks = append(f.Disks, diagnose.Disk{Broker: id, Path: d.Dir, Total: d.TotalBytes, Free: d.UsableBytes, Err: kerr.ErrorForCode(d.ErrorCode)})
 		}
 	}
@@ -175,7 +177,8 @@ func (f *Findings) readThrottles(ctx context.Context, client *kgo.Client, broker
 		return
 	}
 	throttles, err := idleThrottles(ctx, client, brokers)
-	if f.Throttles = diagnose.LeftThrottles(throttles); err != nil {
+	f.Throttles = diagnose.LeftThrottles(throttles)
+	if err != nil {
 		f.Gaps = append(f.Gaps, diagnose.Gap{What: "throttles that moves have left", Err: err})
 	}
 }
@@ -207,7 +210,8 @@ type brokerGap struct {
 func (all *brokerGaps) add(what string, broker int32, err error) {
 	i := slices.IndexFunc(*all, func(g brokerGap) bool { return g.What == what && g.Err.Error() == err.Error() })
 	if i < 0 {
-		i, *all = len(*all), append(*all, brokerGap{Gap: diagnose.Gap{What: what, Err: err}})
+		i = len(*all)
+		*all = append(*all, brokerGap{Gap: diagnose.Gap{What: what, Err: err}})
 	}
 	(*all)[i].brokers = append((*all)[i].brokers, broker)
 }

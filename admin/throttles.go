@@ -1,15 +1,13 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -23,7 +21,7 @@ func idleThrottles(ctx context.Context, client *kgo.Client, brokers []int32) (t 
 	if len(rated) == 0 {
 		return t, err
 	}
-	if moving, err := isMoving(ctx, client); moving || err != nil {
+	if moving, err := reassignments(ctx, client); len(moving) > 0 || err != nil {
 		return t, err
 	}
 	const allBrokers = ""
@@ -44,48 +42,27 @@ func idleThrottles(ctx context.Context, client *kgo.Client, brokers []int32) (t 
 }
 
 // brokersWithRate returns the brokers on which somebody has set the rate of a throttle.
-func brokersWithRate(ctx context.Context, client *kgo.Client, brokers []int32) (rated []int32, failure error) {
-	var mu sync.Mutex // guards the results
-	var asking sync.WaitGroup
-	for _, id := range brokers {
-		asking.Go(func() {
-			name := strconv.Itoa(int(id))
-			found, err := describeResources(ctx, client.Broker(int(id)), kmsg.ConfigResourceTypeBroker, []string{name},
-				[]string{"leader.replication.throttled.rate", "follower.replication.throttled.rate"})
-			if err == nil {
-				err = kerr.ErrorForCode(found[name].ErrorCode)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failure = err
-			} else if slices.ContainsFunc(found[name].Configs, isDynamic) {
-				rated = append(rated, id)
-			}
-		})
+func brokersWithRate(ctx context.Context, client *kgo.Client, brokers []int32) (rated []int32, err error) {
+	hasRate, errs := AskAll(brokers, func(id int32) (bool, error) {
+		rates, err := BrokerSettings(ctx, client.Broker(int(id)), id, "leader.replication.throttled.rate", "follower.replication.throttled.rate")
+		return err == nil && slices.ContainsFunc(rates, isDynamic), err
+	})
+	for i, id := range brokers {
+		if hasRate[i] {
+			rated = append(rated, id)
+		}
 	}
-	asking.Wait()
 	slices.Sort(rated)
-	return rated, failure
+	return rated, cmp.Or(errs...)
 }
 
 func isDynamic(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 	return c.Source == kmsg.ConfigSourceDynamicBrokerConfig || c.Source == kmsg.ConfigSourceDynamicDefaultBrokerConfig
 }
 
-func isMoving(ctx context.Context, client *kgo.Client) (bool, error) {
-	req := kmsg.NewPtrListPartitionReassignmentsRequest()
-	req.TimeoutMillis = 1000
-	resp, err := req.RequestWith(ctx, client)
-	if err != nil {
-		return false, err
-	}
-	return len(resp.Topics) > 0, kerr.ErrorForCode(resp.ErrorCode)
-}
-
 // topicsWithThrottledReplicas returns the topics whose throttle names single replicas, in order.
 func topicsWithThrottledReplicas(ctx context.Context, broker kmsg.Requestor) ([]string, error) {
-	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, broker)
+	metadata, err := Metadata(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +73,7 @@ func topicsWithThrottledReplicas(ctx context.Context, broker kmsg.Requestor) ([]
 		}
 	}
 	slices.Sort(names)
-	found, err := describeResources(ctx, broker, kmsg.ConfigResourceTypeTopic, names, []string{"leader.replication.throttled.replicas", "follower.replication.throttled.replicas"})
+	found, err := describeTopics(ctx, broker, names, "leader.replication.throttled.replicas", "follower.replication.throttled.replicas")
 	return slices.DeleteFunc(names, func(name string) bool {
 		return !slices.ContainsFunc(found[name].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
 			return c.Value != nil && strings.Contains(*c.Value, ":")

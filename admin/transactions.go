@@ -57,15 +57,17 @@ func transactions(ctx context.Context, client *kgo.Client, metadata *kmsg.Metada
 	}
 	step, cancel = context.WithTimeout(ctx, patience)
 	defer cancel()
-	var incomplete error
-	if found.List, incomplete = coordinated(step, client, producers); all {
+	list, incomplete := coordinated(step, client, producers)
+	found.List = list
+	if all {
 		found.Err = cmp.Or(found.Err, incomplete)
 	}
 	if orphans := addOffsets(found.List, leaders.open); len(orphans) > 0 {
 		step, cancel = context.WithTimeout(ctx, patience)
 		defer cancel()
 		orphans, err := stillOpen(step, client, orphans)
-		found.List, found.Err = append(found.List, orphaned(step, client, orphans, found.List, incomplete)...), cmp.Or(found.Err, err)
+		found.List = append(found.List, orphaned(step, client, orphans, found.List, incomplete)...)
+		found.Err = cmp.Or(found.Err, err)
 	}
 	if !all {
 		found.List = slices.DeleteFunc(found.List, func(t diagnose.Transaction) bool { return t.HeldBack() == 0 })
@@ -75,12 +77,12 @@ func transactions(ctx context.Context, client *kgo.Client, metadata *kmsg.Metada
 
 // coordinated returns the transactional ids of these producers, or of all, sorted. After an error some may be missing.
 func coordinated(ctx context.Context, client *kgo.Client, producers []int64) ([]diagnose.Transaction, error) {
-	admin := kadm.NewClient(client)
-	listed, err := admin.ListTransactions(ctx, producers, nil)
+	describer := kadm.NewClient(client)
+	listed, err := describer.ListTransactions(ctx, producers, nil)
 	if len(listed) == 0 {
 		return nil, err
 	}
-	described, describeErr := admin.DescribeTransactions(ctx, listed.TransactionalIDs()...)
+	described, describeErr := describer.DescribeTransactions(ctx, listed.TransactionalIDs()...)
 	err = cmp.Or(err, describeErr)
 	var list []diagnose.Transaction
 	for _, d := range described.Sorted() {
@@ -172,9 +174,7 @@ func checkNoneHidden(ctx context.Context, client *kgo.Client) error {
 	if err := checkNoneDenied(ctx, client); err != nil {
 		return err
 	}
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: new(protocol.TransactionStateTopic)}}
-	metadata, err := req.RequestWith(ctx, client)
+	metadata, err := Metadata(ctx, client, protocol.TransactionStateTopic)
 	if err != nil {
 		return err
 	}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -11,6 +12,27 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/internal/release"
 )
+
+// Versions asks a broker which requests and features it has.
+func Versions(ctx context.Context, broker kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "gracchus", "1"
+	return req.RequestWith(ctx, broker)
+}
+
+// Knows reports whether a broker knows this version of a request, or a later one.
+func Knows(versions *kmsg.ApiVersionsResponse, key kmsg.Key, version int16) bool {
+	return slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool {
+		return k.ApiKey == key.Int16() && k.MaxVersion >= version
+	})
+}
+
+// HasFeature reports whether a feature has at least this level in the whole cluster.
+func HasFeature(versions *kmsg.ApiVersionsResponse, name string, level int16) bool {
+	return slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+		return f.Name == name && f.MaxVersionLevel >= level
+	})
+}
 
 // BrokerVersion returns the program and the version of a broker, such as "Kafka 3.9". It returns "" if the broker
 // does not tell. It needs DESCRIBE_CONFIGS on the cluster.
@@ -47,9 +69,7 @@ func BrokerVersion(ctx context.Context, broker kmsg.Requestor, id int32) string 
 
 // guessKafkaVersion derives the version from the requests that a broker knows.
 func guessKafkaVersion(ctx context.Context, broker kmsg.Requestor) string {
-	req := kmsg.NewPtrApiVersionsRequest()
-	req.ClientSoftwareName, req.ClientSoftwareVersion = "gracchus", "1"
-	resp, err := req.RequestWith(ctx, broker)
+	resp, err := Versions(ctx, broker)
 	if err != nil || resp.ErrorCode != 0 {
 		return ""
 	}

@@ -78,7 +78,10 @@ func parse(r *kgo.Record, group string) Letter {
 	if !hasOwner || headers[sharestatus.HeaderTopic] == "" || partitionErr != nil || offsetErr != nil {
 		return l
 	}
-	l.Topic, l.SourcePartition, l.SourceOffset, l.Message = headers[sharestatus.HeaderTopic], int32(partition), int64(offset), headers[sharestatus.HeaderMessage]
+	l.Topic = headers[sharestatus.HeaderTopic]
+	l.SourcePartition = int32(partition)
+	l.SourceOffset = int64(offset)
+	l.Message = headers[sharestatus.HeaderMessage]
 	l.Deliveries, _ = strconv.Atoi(headers[sharestatus.HeaderDeliveryCount]) // only for people
 	l.Outcome = Sent
 	if r.Key == nil && r.Value == nil && own == 0 {

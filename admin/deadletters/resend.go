@@ -200,7 +200,11 @@ type partitionRun struct {
 
 	histories map[place]*keyHistory // see lookUpKeys
 
-	// The next transaction.
+	batch
+}
+
+// batch is the next transaction.
+type batch struct {
 	letters   []Letter
 	records   []*kgo.Record
 	targets   kadm.TopicsSet
@@ -368,7 +372,8 @@ func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
 		}
 	}
 	if l.Outcome != notOurGroup {
-		p.letters, p.bytes = append(p.letters, l), p.bytes+size
+		p.letters = append(p.letters, l)
+		p.bytes += size
 	}
 	if l.Outcome != Sent {
 		return nil
@@ -381,7 +386,8 @@ func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
 		p.endsBytes += len(`"":{"1234":123456789012},`)
 		p.targets.Add(l.Topic, l.SourcePartition)
 	}
-	if p.sent++; p.sent == p.Max {
+	p.sent++
+	if p.sent == p.Max {
 		return cmp.Or(p.flush(ctx, l.Offset+1), errEnough)
 	}
 	return nil
@@ -397,7 +403,8 @@ func (p *partitionRun) flush(ctx context.Context, next int64) error {
 	for _, l := range p.letters {
 		p.Report(l)
 	}
-	p.Next, p.letters, p.records, p.targets, p.bytes, p.endsBytes = next, nil, nil, nil, 0, 0
+	p.Next = next
+	p.batch = batch{}
 	return nil
 }
 

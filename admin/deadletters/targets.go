@@ -92,7 +92,8 @@ func (p *partitionRun) lookUpKeys(ctx context.Context) (end int64, err error) {
 			if !p.checks(record, l) {
 				continue
 			}
-			if keys++; keys > maxKeys {
+			keys++
+			if keys > maxKeys {
 				end = record.Offset
 				return errEnough
 			}

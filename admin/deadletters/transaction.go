@@ -90,8 +90,7 @@ type transaction struct {
 }
 
 func (t transaction) addOffsets(ctx context.Context) error {
-	req := kmsg.NewPtrAddOffsetsToTxnRequest()
-	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.group, t.group, t.id, t.epoch
+	req := kmsg.AddOffsetsToTxnRequest{TransactionalID: t.group, Group: t.group, ProducerID: t.id, ProducerEpoch: t.epoch}
 	resp, err := req.RequestWith(ctx, t.cl)
 	if err != nil {
 		return err
@@ -101,9 +100,14 @@ func (t transaction) addOffsets(ctx context.Context) error {
 
 func (t transaction) commitOffset(ctx context.Context, p position) error {
 	partition := kmsg.NewTxnOffsetCommitRequestTopicPartition()
-	partition.Partition, partition.Offset, partition.Metadata = p.partition, p.offset, &p.metadata
+	partition.Partition = p.partition
+	partition.Offset = p.offset
+	partition.Metadata = &p.metadata
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
-	req.TransactionalID, req.Group, req.ProducerID, req.ProducerEpoch = t.group, t.group, t.id, t.epoch
+	req.TransactionalID = t.group
+	req.Group = t.group
+	req.ProducerID = t.id
+	req.ProducerEpoch = t.epoch
 	req.Topics = []kmsg.TxnOffsetCommitRequestTopic{{Topic: p.topic, Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{partition}}}
 	resp, err := req.RequestWith(ctx, t.cl)
 	if err != nil {
@@ -118,8 +122,7 @@ func (t transaction) commitOffset(ctx context.Context, p position) error {
 }
 
 func (t transaction) end(ctx context.Context) error {
-	req := kmsg.NewPtrEndTxnRequest()
-	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = t.group, t.id, t.epoch, true
+	req := kmsg.EndTxnRequest{TransactionalID: t.group, ProducerID: t.id, ProducerEpoch: t.epoch, Commit: true}
 	resp, err := req.RequestWith(ctx, t.cl)
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ type GroupsBeforeKafka struct {
 func (g *GroupsBeforeKafka) Problems() (all []Problem) {
 	add := func(level Level, check string, names []string, one, many, what, do string) {
 		if n := len(names); n > 0 {
-			all = append(all, Problem{Level: level, Check: check, What: number(n, one, many) + " " + what, Do: do, Affected: names[:min(n, maxAffected)], Total: n})
+			all = append(all, Problem{Level: level, Check: check, What: number(n, one, many) + " " + what, Do: do}.affecting(names))
 		}
 	}
 	add(Failure, "consumer-protocol", g.Consumer, "group uses", "groups use", "the consumer protocol. Kafka 3.9 keeps the offsets, but refuses these members, and Java's consumers then stop for good.",

@@ -54,6 +54,8 @@ func Grows(lags []int64) bool {
 	if third == 0 {
 		return false
 	}
-	first, middle, last := slices.Min(lags[:third]), slices.Min(lags[third:len(lags)-third]), slices.Min(lags[len(lags)-third:])
+	first := slices.Min(lags[:third])
+	middle := slices.Min(lags[third : len(lags)-third])
+	last := slices.Min(lags[len(lags)-third:])
 	return first < middle && middle < last && last >= leastLag && float64(last-first) >= leastGrowth*float64(first)
 }

@@ -81,11 +81,11 @@ func (m *Migration) Problems() []Problem {
 	if n := len(m.Tiered); n > 0 { // the check's name is from before this problem had its own advice
 		all = append(all, Problem{Level: Failure, Check: "refused-topic-setting",
 			What: number(n, "topic has", "topics have") + " remote.storage.enable=true. Gracchus cannot read tiered storage, and does not start in this cluster.",
-			Do:   "Keep Kafka, or copy the records to topics without tiered storage and delete the tiered ones.", Affected: m.Tiered[:min(n, maxAffected)], Total: n})
+			Do:   "Keep Kafka, or copy the records to topics without tiered storage and delete the tiered ones."}.affecting(m.Tiered))
 	}
 	if n := len(m.Reassigning); n > 0 {
 		all = append(all, Problem{Level: Warning, Check: "reassignment", What: fmt.Sprintf("Replicas of %s being moved.", number(n, "partition are", "partitions are")),
-			Do: "Wait until the moves are complete: gracchus cluster moves shows them.", Affected: m.Reassigning[:min(n, maxAffected)], Total: n})
+			Do: "Wait until the moves are complete: gracchus cluster moves shows them."}.affecting(m.Reassigning))
 	}
 	return all
 }

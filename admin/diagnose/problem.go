@@ -38,6 +38,13 @@ type Problem struct {
 // maxAffected is the length of Problem.Affected.
 const maxAffected = 20
 
+// affecting returns the problem with the names of all that it concerns.
+func (p Problem) affecting(names []string) Problem {
+	p.Affected = names[:min(len(names), maxAffected)]
+	p.Total = len(names)
+	return p
+}
+
 // Sort puts failures before warnings, and problems that concern more before those that concern less.
 func Sort(problems []Problem) {
 	slices.SortStableFunc(problems, func(a, b Problem) int {

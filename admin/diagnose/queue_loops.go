@@ -28,7 +28,8 @@ func LetterLoops(queues []Queue) (problems []Problem) {
 			Do: "Name another dead letter topic with gracchus group config GROUP --dead-letter-topic, or stop reading that topic and remove it with gracchus group delete-offsets."}
 		var steps []string
 		for j, q := range loop {
-			if reported[q] = true; j < maxAffected {
+			reported[q] = true
+			if j < maxAffected {
 				p.Affected = append(p.Affected, q.Name)
 				steps = append(steps, fmt.Sprintf("%s writes to %s, which %s reads", q.Name, q.DeadLetterTopic, loop[(j+1)%len(loop)].Name))
 			}

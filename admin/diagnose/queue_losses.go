@@ -37,7 +37,10 @@ func (p *QueuePartition) CountDeletedAsLost(now time.Time) {
 		return
 	}
 	if n := min(p.Deleted()-r.Unacknowledged-r.Waiting, r.Ready); n > 0 {
-		p.Lag, r.Ready, r.Lost, r.LastLossMS = p.Lag-n, r.Ready-n, r.Lost+n, now.UnixMilli()
+		p.Lag -= n
+		r.Ready -= n
+		r.Lost += n
+		r.LastLossMS = now.UnixMilli()
 	}
 }
 
@@ -66,7 +69,12 @@ func (p *QueuePartition) unfinishedBytes() int64 {
 // lossProblems finds the records that a queue has lost or may lose soon, for each of its topics.
 func lossProblems(q *Queue, now time.Time) []Problem {
 	type kind int
-	const lost, old, large, compacted kind = 0, 1, 2, 3
+	const (
+		lost kind = iota
+		old
+		large
+		compacted
+	)
 	type cause struct {
 		kind
 		topic string

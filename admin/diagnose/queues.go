@@ -12,6 +12,14 @@ import (
 // Unknown is an offset or a count that could not be found out.
 const Unknown = -1
 
+// AddKnown adds n to a sum, unless n is Unknown. So a sum stays Unknown until it gets a known value.
+func AddKnown(sum, n int64) int64 {
+	if n < 0 {
+		return sum
+	}
+	return max(sum, 0) + n
+}
+
 // Queue is a share group with the state of its records.
 type Queue struct {
 	Name        string
@@ -59,16 +67,13 @@ type QueueTotal struct {
 // Total returns the sums.
 func (q *Queue) Total() QueueTotal {
 	t := QueueTotal{Unknown, Unknown, Unknown, Unknown, Unknown}
-	add := func(sum *int64, n int64) { *sum = max(*sum, 0) + n }
 	for _, p := range q.Partitions {
-		if p.Lag >= 0 {
-			add(&t.Lag, p.Lag)
-		}
+		t.Lag = AddKnown(t.Lag, p.Lag)
 		if r := p.Report; r != nil {
-			add(&t.Ready, r.Ready)
-			add(&t.Unacknowledged, r.Unacknowledged)
-			add(&t.Waiting, r.Waiting)
-			add(&t.Discarded, r.Discarded)
+			t.Ready = AddKnown(t.Ready, r.Ready)
+			t.Unacknowledged = AddKnown(t.Unacknowledged, r.Unacknowledged)
+			t.Waiting = AddKnown(t.Waiting, r.Waiting)
+			t.Discarded = AddKnown(t.Discarded, r.Discarded)
 		}
 	}
 	return t
@@ -120,7 +125,7 @@ func deadLetterProblems(q *Queue) []Problem {
 			cause = strings.TrimSuffix(p.Report.Blocked.Error, ".")
 		}
 	}
-	p := Problem{Level: Warning, Affected: blocked[:min(len(blocked), maxAffected)], Total: len(blocked)}
+	p := Problem{Level: Warning}.affecting(blocked)
 	effect := "records that fail will wait for it"
 	if len(blocked) > 0 {
 		p.Level, effect = Failure, number(int(letters), "dead letter waits", "dead letters wait")
@@ -163,7 +168,11 @@ const shareStateTopic = "__share_group_state"
 // finds the causes. brokers is the number of brokers that run.
 func QueueState(brokers int, partitions []Partition) []Problem {
 	type kind int
-	const stopped, behind, single kind = 0, 1, 2
+	const (
+		stopped kind = iota
+		behind
+		single
+	)
 	var found causes[kind]
 	for i := range partitions {
 		switch p := &partitions[i]; {

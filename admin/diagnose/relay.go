@@ -124,9 +124,9 @@ func blockedTargets(t *RelayTopic) (problems []Problem) {
 	}
 	for _, one := range targets {
 		names := slices.Compact(slices.Sorted(slices.Values(one.partitions)))
-		p := Problem{Level: Warning, Check: "relay-blocked", Affected: names[:min(len(names), maxAffected)], Total: len(names),
+		p := Problem{Level: Warning, Check: "relay-blocked",
 			What: fmt.Sprintf("Topic %s does not take %s from relay topic %s: %s.", one.first.Topic, number(int(one.copies), "copy", "copies"), t.Name, one.first.Error),
-			Do:   "Remove the cause that the error names, such as a missing leader or a setting that refuses the records; the copies wait and then follow."}
+			Do:   "Remove the cause that the error names, such as a missing leader or a setting that refuses the records; the copies wait and then follow."}.affecting(names)
 		if one.overdueMS >= blockedFailure.Milliseconds() {
 			p.Level = Failure
 		}

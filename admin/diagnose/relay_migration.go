@@ -29,8 +29,7 @@ func RelaysBeforeKafka(names []string, reports []RelayTopic) (all []Problem) {
 	}
 	add := func(level Level, check string, topics []string, what, do string) {
 		if n := len(topics); n > 0 {
-			all = append(all, Problem{Level: level, Check: check, What: number(n, "relay topic has", "relay topics have") + " " + what, Do: do,
-				Affected: topics[:min(n, maxAffected)], Total: n})
+			all = append(all, Problem{Level: level, Check: check, What: number(n, "relay topic has", "relay topics have") + " " + what, Do: do}.affecting(topics))
 		}
 	}
 	add(Failure, "relay-pending", pending, "pending records. Kafka keeps them, but passes none on.",

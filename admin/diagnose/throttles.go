@@ -23,7 +23,7 @@ func LeftThrottles(t Throttles) []Problem {
 	case len(t.Topics) > 0:
 		p.What = fmt.Sprintf("No partition is moving, but %s throttled replicas, %s", number(len(t.Topics), "topic has", "topics have"), harm)
 		p.Do = "If a move of another tool has left them, run gracchus config alter topic TOPIC --delete-config leader.replication.throttled.replicas,follower.replication.throttled.replicas."
-		p.Affected, p.Total = t.Topics[:min(len(t.Topics), maxAffected)], len(t.Topics)
+		p = p.affecting(t.Topics)
 	default:
 		return nil
 	}

@@ -95,15 +95,13 @@ func Transactions(now time.Time, transactions []Transaction) []Problem {
 }
 
 func (t *Transaction) problem(now time.Time) Problem {
-	p := Problem{Level: Warning, Check: "long-transaction"}
+	var held []string
 	for _, part := range t.Partitions {
-		if part.HeldBack() == 0 {
-			continue
-		}
-		if p.Total++; p.Total <= maxAffected {
-			p.Affected = append(p.Affected, fmt.Sprintf("%s-%d", part.Topic, part.Partition))
+		if part.HeldBack() > 0 {
+			held = append(held, fmt.Sprintf("%s-%d", part.Topic, part.Partition))
 		}
 	}
+	p := Problem{Level: Warning, Check: "long-transaction"}.affecting(held)
 	age := now.Sub(t.Since).Round(time.Second)
 	waits := fmt.Sprintf("consumers with read_committed wait for it in %s", number(p.Total, "partition", "partitions"))
 	abort := fmt.Sprintf("gracchus txn abort --producer-id %d", t.ProducerID) // a transactional id would need quotes for a shell

@@ -5,11 +5,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // Target says to which offsets a group is reset. At most one field is set. Without one, the target is the
@@ -29,65 +30,50 @@ type Offset struct {
 	NewLag    int64  `json:"newLag"`
 }
 
-// ErrNoPartition is the cause of a [Failure] for a partition that its topic does not have.
+// ErrNoPartition is the cause of a failure for a partition that its topic does not have.
 var ErrNoPartition = errors.New("there is no such partition")
 
-// Failure is a partition for which there is no plan.
-type Failure struct {
-	Topic     string
-	Partition int32 // negative for the whole topic
-	Err       error
-}
-
-func (f Failure) Error() string { return fmt.Sprintf("topic %s: %v", f.Topic, f.Err) }
-func (f Failure) Unwrap() error { return f.Err }
-
 // Plan returns the new offsets of the wanted partitions, sorted. A topic without partitions stands for all of them,
-// and wanted must have a topic. Offsets outside the log become its start or its end.
-func Plan(ctx context.Context, admin *kadm.Client, committed kadm.Offsets, wanted kadm.TopicsSet, target Target) (plan []Offset, failures []Failure, err error) {
+// and wanted must have a topic. Offsets outside the log become its start or its end. failures has the partitions
+// for which there is no plan.
+func Plan(ctx context.Context, client *kadm.Client, committed kadm.Offsets, wanted kadm.TopicsSet, target Target) (plan []Offset, failures []admin.PartitionError, err error) {
 	topics := wanted.Topics()
-	starts, err := admin.ListStartOffsets(ctx, topics...)
-	if err != nil {
-		return nil, nil, err
+	logs := admin.ListLogs(ctx, client, topics...)
+	if logs.Err != nil {
+		return nil, nil, logs.Err
 	}
-	ends, err := admin.ListEndOffsets(ctx, topics...)
-	if err != nil {
-		return nil, nil, err
-	}
-	sinces := ends
+	sinces := logs.Ends
 	if target.At != nil {
 		// Times before 1970 have special meanings in the request.
-		if sinces, err = admin.ListOffsetsAfterMilli(ctx, max(target.At.UnixMilli(), 0), topics...); err != nil {
+		if sinces, err = client.ListOffsetsAfterMilli(ctx, max(target.At.UnixMilli(), 0), topics...); err != nil {
 			return nil, nil, err
 		}
 	}
 	plan = []Offset{}
-	for _, t := range ends.Offsets().Sorted() {
+	for _, t := range logs.Ends.Offsets().Sorted() {
 		if some := wanted[t.Topic]; len(some) > 0 && !wanted.Lookup(t.Topic, t.Partition) && t.Partition >= 0 {
 			continue
 		}
-		end := ends[t.Topic][t.Partition]
-		start, hasStart := starts.Lookup(t.Topic, t.Partition)
+		start, end, err := logs.Bounds(t.Topic, t.Partition)
 		since, hasSince := sinces.Lookup(t.Topic, t.Partition)
-		err := cmp.Or(end.Err, start.Err, since.Err)
-		if err == nil && (!hasStart || !hasSince) {
-			err = kerr.LeaderNotAvailable
+		if !hasSince {
+			since.Err = kerr.LeaderNotAvailable
 		}
-		if err != nil {
-			failures = append(failures, Failure{t.Topic, t.Partition, err})
+		if err := cmp.Or(err, since.Err); err != nil {
+			failures = append(failures, admin.PartitionError{Topic: t.Topic, Partition: t.Partition, Err: err})
 			continue
 		}
 		p := Offset{Topic: t.Topic, Partition: t.Partition}
 		if o, ok := committed.Lookup(t.Topic, t.Partition); ok && o.At >= 0 {
 			p.Offset = &o.At
 		}
-		p.NewOffset = min(max(target.of(p.Offset, start.Offset, end.Offset, since.Offset), start.Offset), end.Offset)
-		p.NewLag = end.Offset - p.NewOffset
+		p.NewOffset = min(max(target.of(p.Offset, start, end, since.Offset), start), end)
+		p.NewLag = end - p.NewOffset
 		plan = append(plan, p)
 	}
 	wanted.Each(func(topic string, partition int32) {
-		if _, ok := ends.Lookup(topic, partition); !ok && len(failures) == 0 {
-			failures = append(failures, Failure{topic, partition, ErrNoPartition})
+		if _, ok := logs.Ends.Lookup(topic, partition); !ok && len(failures) == 0 {
+			failures = append(failures, admin.PartitionError{Topic: topic, Partition: partition, Err: ErrNoPartition})
 		}
 	})
 	return plan, failures, nil

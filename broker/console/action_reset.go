@@ -245,7 +245,7 @@ func (r *request) planReset(ctx context.Context, g resettable, wanted kadm.Topic
 		}
 	}
 	var plan []offsetreset.Offset
-	var failures []offsetreset.Failure
+	var failures []admin.PartitionError
 	if err == nil {
 		plan, failures, err = offsetreset.Plan(ctx, r.admin, g.offsets, wanted, target)
 	}
@@ -254,7 +254,7 @@ func (r *request) planReset(ctx context.Context, g resettable, wanted kadm.Topic
 		return nil, unchanged(err)
 	case len(failures) == 0:
 		return plan, nil
-	case errors.Is(failures[0], offsetreset.ErrNoPartition):
+	case errors.Is(failures[0].Err, offsetreset.ErrNoPartition):
 		return nil, errForm("The topic %s has no partition %d.", quote(failures[0].Topic), failures[0].Partition)
 	}
 	return nil, problem{status: http.StatusBadGateway, text: fmt.Sprintf("Nothing has changed. The offsets of the topic %s are unknown: %s.", quote(failures[0].Topic), explain(failures[0].Err))}

@@ -218,7 +218,7 @@ func planReset(ctx context.Context, cl connect.Cluster, name string, committed k
 	plan, failures, err := offsetreset.Plan(ctx, cl.Admin, committed, wanted, target)
 	errs := []error{err}
 	for _, f := range failures {
-		if errors.Is(f, offsetreset.ErrNoPartition) {
+		if errors.Is(f.Err, offsetreset.ErrNoPartition) {
 			errs = append(errs, exit.Errorf(exit.NotFound, "topic %s has no partition %d", f.Topic, f.Partition))
 		} else {
 			errs = append(errs, explain.For(f.Err, "", "topic %s", f.Topic))

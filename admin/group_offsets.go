@@ -1,0 +1,59 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// GroupOffsets returns the committed offsets of a consumer group, or the start offsets of a share group. A start
+// offset is −1 before the first fetch. Deleted topics of a share group are left out.
+func GroupOffsets(ctx context.Context, client *kadm.Client, g Group) (kadm.Offsets, error) {
+	if !g.IsQueue() {
+		committed, err := client.FetchOffsets(ctx, g.Name)
+		return committed.Offsets(), cmp.Or(err, committed.Error())
+	}
+	described, err := client.DescribeShareGroupOffsets(ctx, g.Name)
+	offsets := kadm.Offsets{}
+	described[g.Name].Offsets.Each(func(o kadm.ShareOffset) {
+		if !isDeleted(o.Err) {
+			offsets.AddOffset(o.Topic, o.Partition, o.StartOffset, -1)
+			err = cmp.Or(err, o.Err)
+		}
+	})
+	return offsets, cmp.Or(err, described[g.Name].Err)
+}
+
+// SetGroupOffsets replaces offsets of a group that has no members. It creates a group that does not exist. It
+// returns the partitions that have failed, and the error of the whole group.
+func SetGroupOffsets(ctx context.Context, client *kadm.Client, g Group, offsets kadm.Offsets) (failed []PartitionError, err error) {
+	fail := func(topic string, partition int32, err error) {
+		failed = append(failed, PartitionError{topic, partition, err})
+	}
+	if g.IsQueue() {
+		altered, err := client.AlterShareGroupOffsets(ctx, g.Name, offsets)
+		altered.EachError(fail)
+		return failed, err
+	}
+	committed, err := client.CommitOffsets(ctx, g.Name, offsets)
+	committed.EachError(func(o kadm.OffsetResponse) { fail(o.Topic, o.Partition, o.Err) })
+	return failed, err
+}
+
+// DeleteGroupOffsets deletes offsets of a group, and returns the error of each partition. A share group loses the
+// offsets of whole topics.
+func DeleteGroupOffsets(ctx context.Context, client *kadm.Client, g Group, partitions kadm.TopicsSet) (kadm.DeleteOffsetsResponses, error) {
+	if !g.IsQueue() {
+		return client.DeleteOffsets(ctx, g.Name, partitions)
+	}
+	byTopic, err := client.DeleteShareGroupOffsets(ctx, g.Name, partitions.Topics()...)
+	results := kadm.DeleteOffsetsResponses{}
+	for topic, numbers := range partitions {
+		results[topic] = map[int32]error{}
+		for n := range numbers {
+			results[topic][n] = byTopic[topic]
+		}
+	}
+	return results, err
+}

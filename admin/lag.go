@@ -1,0 +1,154 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+)
+
+// GroupLag says how far a consumer group is behind.
+type GroupLag struct {
+	Partitions []PartitionLag
+	Err        error // why the committed offsets are missing
+	complete   bool  // the lag is known wherever the group has an offset and the topic exists
+}
+
+// PartitionLag is a partition for which a group has committed an offset, or which a member reads.
+type PartitionLag struct {
+	Topic     string
+	Partition int32
+	Committed int64        // negative if there is none
+	End       int64        // or diagnose.Unknown
+	Member    *GroupMember // nil if nobody reads the partition
+}
+
+// Lag returns how far the committed offset is behind the end, or [diagnose.Unknown].
+func (p PartitionLag) Lag() int64 {
+	if p.Committed < 0 || p.End < 0 {
+		return diagnose.Unknown
+	}
+	return max(p.End-p.Committed, 0)
+}
+
+// Compare sorts by topic and partition.
+func (p PartitionLag) Compare(q PartitionLag) int {
+	return cmp.Or(strings.Compare(p.Topic, q.Topic), cmp.Compare(p.Partition, q.Partition))
+}
+
+// Total returns the sum of the known lags, or [diagnose.Unknown] if there is none.
+func (g GroupLag) Total() int64 {
+	sum := int64(diagnose.Unknown)
+	for _, p := range g.Partitions {
+		sum = diagnose.AddKnown(sum, p.Lag())
+	}
+	return sum
+}
+
+// Lags returns the lag of consumer groups in their order, each with sorted partitions. The number of requests does
+// not grow with the number of groups. The error says why some ends are unknown.
+func Lags(ctx context.Context, client *kadm.Client, groups ...Group) (lags []GroupLag, err error) {
+	committed := client.FetchManyOffsets(ctx, Names(groups)...)
+	topics := kadm.TopicsSet{}
+	for _, g := range groups {
+		fetched, found := committed[g.Name]
+		if !found {
+			fetched.Err = errUndescribed
+		}
+		lag := GroupLag{Partitions: partitionsOf(fetched.Fetched, g.Members), Err: fetched.Err}
+		for _, p := range lag.Partitions {
+			topics.Add(p.Topic)
+		}
+		lags = append(lags, lag)
+	}
+	var ends kadm.ListedOffsets
+	if len(topics) > 0 { // else the client would list all
+		ends, err = client.ListEndOffsets(ctx, topics.Topics()...)
+	}
+	for i := range lags {
+		lag := &lags[i]
+		lag.complete = lag.Err == nil && committed[groups[i].Name].Fetched.Ok()
+		lag.setEnds(ends)
+	}
+	return lags, err
+}
+
+// partitionsOf returns the partitions that have committed offsets or are assigned to members, sorted.
+func partitionsOf(committed kadm.OffsetResponses, members []GroupMember) []PartitionLag {
+	found := map[topicPartition]PartitionLag{}
+	committed.Each(func(o kadm.OffsetResponse) {
+		if o.Err == nil {
+			found[topicPartition{o.Topic, o.Partition}] = PartitionLag{Topic: o.Topic, Partition: o.Partition, Committed: o.At}
+		}
+	})
+	for i := range members {
+		members[i].Assigned.Each(func(topic string, partition int32) {
+			p, isCommitted := found[topicPartition{topic, partition}]
+			if !isCommitted {
+				p = PartitionLag{Topic: topic, Partition: partition, Committed: diagnose.Unknown}
+			}
+			p.Member = &members[i]
+			found[topicPartition{topic, partition}] = p
+		})
+	}
+	return slices.SortedFunc(maps.Values(found), PartitionLag.Compare)
+}
+
+type topicPartition struct {
+	topic     string
+	partition int32
+}
+
+func (g *GroupLag) setEnds(ends kadm.ListedOffsets) {
+	for i := range g.Partitions {
+		p := &g.Partitions[i]
+		p.End = offsetIn(ends, p.Topic, p.Partition)
+		if p.Committed >= 0 && p.End < 0 && !isDeleted(ends[p.Topic][-1].Err) { // −1 has the error of the whole topic
+			g.complete = false
+		}
+	}
+}
+
+// isDeleted reports whether the error of an offset says that its topic does not exist any more.
+func isDeleted(err error) bool {
+	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
+}
+
+// TotalLags returns the lag of groups of all types, by name. It leaves out a group if a part of its lag is unknown.
+// The number of requests does not grow with the number of groups.
+func TotalLags(ctx context.Context, client *kadm.Client, groups []Group) map[string]int64 {
+	consumers, queues := SplitGroups(groups)
+	totals := map[string]int64{}
+	lags, _ := Lags(ctx, client, consumers...) // a group with a missing end is not complete
+	for i, lag := range lags {
+		if lag.complete {
+			totals[consumers[i].Name] = max(lag.Total(), 0)
+		}
+	}
+	if len(queues) == 0 {
+		return totals
+	}
+	described, _ := client.DescribeShareGroupOffsets(ctx, Names(queues)...) // a missing group is left out
+	for name, g := range described {
+		var total int64
+		complete := g.Err == nil
+		g.Offsets.Each(func(o kadm.ShareOffset) {
+			if o.Err == nil && (o.Lag >= 0 || o.StartOffset < 0) {
+				total += max(o.Lag, 0)
+			} else if !isDeleted(o.Err) {
+				complete = false
+			}
+		})
+		if complete {
+			totals[name] = total
+		}
+	}
+	return totals
+}

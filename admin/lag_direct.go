@@ -1,0 +1,160 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+)
+
+// GroupsPerRequest limits the size of a response about many groups.
+const GroupsPerRequest = 200
+
+// LagsAt is like [Lags] for thousands of groups. It asks the coordinators that [ListGroupsAt] has named, and the
+// leaders in the metadata of all topics. Lags first looks for each coordinator and topic, which takes longer than
+// everything else. LagsAt repeats no request, leaves out members, and does not sort the partitions. It calls metadata
+// only if a group has offsets.
+func LagsAt(ctx context.Context, client *kgo.Client, groups []Group, metadata func(context.Context) (*kmsg.MetadataResponse, error)) ([]GroupLag, error) {
+	lags := make([]GroupLag, len(groups))
+	coordinated := map[int32][]namedLag{}
+	for i, g := range groups {
+		coordinated[g.Coordinator] = append(coordinated[g.Coordinator], namedLag{g.Name, &lags[i]})
+	}
+	var asking sync.WaitGroup
+	for coordinator, all := range coordinated {
+		asking.Go(func() {
+			for part := range slices.Chunk(all, GroupsPerRequest) {
+				fetchOffsets(ctx, client.Broker(int(coordinator)), part)
+			}
+		})
+	}
+	asking.Wait()
+
+	ends := Offsets{}
+	for _, lag := range lags {
+		for _, p := range lag.Partitions {
+			ends.set(p.Topic, p.Partition, diagnose.Unknown)
+		}
+	}
+	if len(ends) == 0 {
+		return lags, nil
+	}
+	cluster, err := metadata(ctx)
+	if err != nil {
+		return lags, err
+	}
+	err = readEnds(ctx, client, cluster, ends)
+	for _, lag := range lags {
+		for i, p := range lag.Partitions {
+			lag.Partitions[i].End = ends[p.Topic][p.Partition]
+		}
+	}
+	return lags, err
+}
+
+// namedLag is the result for one group.
+type namedLag struct {
+	group string
+	*GroupLag
+}
+
+// add adds a committed offset, if there is one.
+func (g namedLag) add(topic string, partition int32, code int16, offset int64) {
+	if code == 0 && offset >= 0 {
+		g.Partitions = append(g.Partitions, PartitionLag{Topic: topic, Partition: partition, Committed: offset, End: diagnose.Unknown})
+	}
+}
+
+// withTopicNames keeps an OffsetFetch request to the versions whose responses have the names of topics.
+type withTopicNames struct{ *kmsg.OffsetFetchRequest }
+
+func (withTopicNames) MaxVersion() int16 { return 9 }
+
+// fetchOffsets asks one coordinator for the committed offsets of some groups.
+func fetchOffsets(ctx context.Context, coordinator kmsg.Requestor, groups []namedLag) {
+	byName := make(map[string]namedLag, len(groups))
+	req := kmsg.NewPtrOffsetFetchRequest()
+	for _, g := range groups {
+		byName[g.group] = g
+		one := kmsg.NewOffsetFetchRequestGroup()
+		one.Group = g.group
+		req.Groups = append(req.Groups, one)
+	}
+	resp, err := coordinator.Request(ctx, withTopicNames{req})
+	if err != nil {
+		failAll(groups, err)
+		return
+	}
+	const manyGroups = 8 // the first version for several groups, since Kafka 3.0
+	if resp.GetVersion() < manyGroups {
+		fetchOffsetsOneByOne(ctx, coordinator, groups)
+		return
+	}
+	for _, fetched := range resp.(*kmsg.OffsetFetchResponse).Groups {
+		g, asked := byName[fetched.Group]
+		if !asked {
+			continue
+		}
+		g.Err = kerr.ErrorForCode(fetched.ErrorCode)
+		for _, t := range fetched.Topics {
+			for _, p := range t.Partitions {
+				g.add(t.Topic, p.Partition, cmp.Or(fetched.ErrorCode, p.ErrorCode), p.Offset)
+			}
+		}
+	}
+}
+
+// fetchOffsetsOneByOne asks a coordinator of Kafka before 3.0, which takes one group per request.
+func fetchOffsetsOneByOne(ctx context.Context, coordinator kmsg.Requestor, groups []namedLag) {
+	for i, g := range groups {
+		req := kmsg.NewPtrOffsetFetchRequest()
+		req.Group = g.group // all of its topics
+		fetched, err := req.RequestWith(ctx, coordinator)
+		if err != nil {
+			failAll(groups[i:], err) // the others would fail, too
+			return
+		}
+		g.Err = kerr.ErrorForCode(fetched.ErrorCode)
+		for _, t := range fetched.Topics {
+			for _, p := range t.Partitions {
+				g.add(t.Topic, p.Partition, cmp.Or(fetched.ErrorCode, p.ErrorCode), p.Offset)
+			}
+		}
+	}
+}
+
+func failAll(groups []namedLag, err error) {
+	for _, g := range groups {
+		g.Err = err
+	}
+}
+
+// readEnds asks the leaders for the partitions in ends, and stores their end offsets there.
+func readEnds(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, ends Offsets) error {
+	led := partitionsByLeader{}
+	for _, t := range metadata.Topics {
+		for _, p := range t.Partitions {
+			if _, wanted := ends[text(t.Topic)][p.Partition]; wanted && p.Leader >= 0 {
+				led.add(p.Leader, text(t.Topic), p.Partition)
+			}
+		}
+	}
+	results, errs := AskAll(slices.Sorted(maps.Keys(led)), func(leader int32) (Offsets, error) {
+		return ListOffsets(ctx, client.Broker(int(leader)), led[leader], Latest, ReadUncommitted)
+	})
+	for _, offsets := range results {
+		for topic, partitions := range offsets {
+			for partition, end := range partitions {
+				ends.set(topic, partition, end)
+			}
+		}
+	}
+	return cmp.Or(errs...)
+}

@@ -1,0 +1,146 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+)
+
+// Logs has the start and end offsets of the partitions of some topics.
+type Logs struct {
+	Starts, Ends kadm.ListedOffsets
+	Err          error // why some brokers have given none
+}
+
+// ListLogs asks for the start and end offsets of topics, both at the same time.
+func ListLogs(ctx context.Context, client *kadm.Client, topics ...string) (l Logs) {
+	if len(topics) == 0 { // the client would list all
+		return l
+	}
+	var startErr, endErr error
+	var asking sync.WaitGroup
+	asking.Go(func() { l.Starts, startErr = client.ListStartOffsets(ctx, topics...) })
+	asking.Go(func() { l.Ends, endErr = client.ListEndOffsets(ctx, topics...) })
+	asking.Wait()
+	l.Err = cmp.Or(startErr, endErr)
+	return l
+}
+
+// Start returns the start offset of a partition, or [diagnose.Unknown].
+func (l Logs) Start(topic string, partition int32) int64 { return offsetIn(l.Starts, topic, partition) }
+
+// End returns the end offset of a partition, or [diagnose.Unknown].
+func (l Logs) End(topic string, partition int32) int64 { return offsetIn(l.Ends, topic, partition) }
+
+// Bounds returns both offsets of a partition, or the reason why one is unknown.
+func (l Logs) Bounds(topic string, partition int32) (start, end int64, err error) {
+	first, hasStart := l.Starts.Lookup(topic, partition)
+	next, hasEnd := l.Ends.Lookup(topic, partition)
+	err = cmp.Or(next.Err, first.Err)
+	if !hasStart || !hasEnd {
+		err = cmp.Or[error](err, l.Err, kerr.LeaderNotAvailable)
+	}
+	return first.Offset, next.Offset, err
+}
+
+// Records returns the number of offsets in the known partitions of a topic, or [diagnose.Unknown]. The topic has
+// fewer records if it is compacted or has transactions.
+func (l Logs) Records(topic string) int64 {
+	sum := int64(diagnose.Unknown)
+	for partition := range l.Ends[topic] {
+		if start := l.Start(topic, partition); start >= 0 {
+			sum = diagnose.AddKnown(sum, l.End(topic, partition)-start)
+		}
+	}
+	return sum
+}
+
+func offsetIn(offsets kadm.ListedOffsets, topic string, partition int32) int64 {
+	if o, found := offsets.Lookup(topic, partition); found && o.Err == nil {
+		return o.Offset
+	}
+	return diagnose.Unknown
+}
+
+// Offsets has offsets by topic and partition.
+type Offsets map[string]map[int32]int64
+
+func (o Offsets) set(topic string, partition int32, offset int64) {
+	if o[topic] == nil {
+		o[topic] = map[int32]int64{}
+	}
+	o[topic][partition] = offset
+}
+
+// The timestamps that have a special meaning for [ListOffsets].
+const (
+	Latest   = -1
+	Earliest = -2
+)
+
+// The isolation levels of [ListOffsets].
+const (
+	ReadUncommitted = 0
+	ReadCommitted   = 1
+)
+
+// PartitionError is the error of a broker about one partition.
+type PartitionError struct {
+	Topic     string
+	Partition int32 // negative for the whole topic
+	Err       error
+}
+
+func (e *PartitionError) Error() string {
+	return fmt.Sprintf("partition %s-%d: %v", e.Topic, e.Partition, e.Err)
+}
+
+func (e *PartitionError) Unwrap() error { return e.Err }
+
+// ListOffsets asks for the first offsets since a timestamp. It asks only for these partitions, so others may be
+// offline. If some partitions fail, it returns the offsets of the others, and a [*PartitionError] for the first.
+func ListOffsets(ctx context.Context, from kmsg.Requestor, partitions map[string][]int32, timestamp int64, isolation int8) (Offsets, error) {
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.IsolationLevel = isolation
+	for topic, numbers := range partitions {
+		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
+		for _, n := range numbers {
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp = n, timestamp
+			t.Partitions = append(t.Partitions, p)
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	offsets := Offsets{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 {
+				offsets.set(t.Topic, p.Partition, p.Offset)
+			} else if err == nil {
+				err = &PartitionError{t.Topic, p.Partition, kerr.ErrorForCode(p.ErrorCode)}
+			}
+		}
+	}
+	return offsets, err
+}
+
+// partitionsByLeader has the partitions of each leader, by topic.
+type partitionsByLeader map[int32]map[string][]int32
+
+func (all partitionsByLeader) add(leader int32, topic string, partition int32) {
+	if all[leader] == nil {
+		all[leader] = map[string][]int32{}
+	}
+	all[leader][topic] = append(all[leader][topic], partition)
+}
