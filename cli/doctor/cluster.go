@@ -33,11 +33,7 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 		return err
 	}
 	r.good("The cluster responds at %s.", server)
-	running := make([]int32, len(metadata.Brokers))
-	for i, b := range metadata.Brokers {
-		running[i] = b.NodeID
-	}
-	slices.Sort(running)
+	running := admin.BrokerIDs(metadata)
 
 	reached, certificates := r.examineAddresses(ctx, cfg, server, metadata)
 	r.examineBrokers(ctx, cl, reached)
@@ -70,7 +66,7 @@ func (withoutZooKeeper) Request(context.Context, kmsg.Request) (kmsg.Response, e
 // addresses of these brokers, which can be wrong.
 func firstResponse(ctx context.Context, cfg *client.Config, cl *client.Client) (metadata *kmsg.MetadataResponse, server string, err error) {
 	for i, seed := range cl.SeedBrokers() {
-		if metadata, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, seed); err == nil {
+		if metadata, err = admin.Metadata(ctx, seed); err == nil {
 			return metadata, cfg.Servers[i], nil
 		}
 	}
@@ -142,9 +138,7 @@ func visitBroker(ctx context.Context, cfg *client.Config, b kmsg.MetadataRespons
 	}
 	defer cl.Close()
 	seed := cl.SeedBrokers()[0]
-	metadata := kmsg.NewPtrMetadataRequest()
-	metadata.Topics = []kmsg.MetadataRequestTopic{}
-	resp, err := metadata.RequestWith(ctx, seed)
+	resp, err := admin.Brokers(ctx, seed)
 	switch {
 	case err != nil:
 		v.broker.Err = err
@@ -154,11 +148,7 @@ func visitBroker(ctx context.Context, cfg *client.Config, b kmsg.MetadataRespons
 		return v
 	}
 	// Only the broker itself responds to this request.
-	own := kmsg.NewPtrDescribeConfigsRequest()
-	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName, resource.ConfigNames = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.NodeID)), []string{"broker.id"}
-	own.Resources = append(own.Resources, resource)
-	if configs, err := own.RequestWith(ctx, seed); err == nil && len(configs.Resources) == 1 && configs.Resources[0].ErrorCode == kerr.InvalidRequest.Code {
+	if _, err := admin.BrokerSettings(ctx, seed, b.NodeID, "broker.id"); errors.Is(err, kerr.InvalidRequest) {
 		v.stranger = "another broker"
 	}
 	return v

@@ -13,10 +13,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/cli/client"
@@ -72,7 +72,8 @@ func ExamineMigration(ctx context.Context, cfg MigrationConfig) (Report, error) 
 		Refused: cfg.Refused, Directories: cfg.Directories, Releases: map[int32]string{}, Protocols: map[int32]string{},
 	}, ignored: map[string]bool{}}
 	if c, err := zkmeta.DecodeController(znodes[zkmeta.ControllerPath]); err == nil {
-		if m.facts.KRaft = c.ByKRaft(); !m.facts.KRaft {
+		m.facts.KRaft = c.ByKRaft()
+		if !m.facts.KRaft {
 			r.good("Broker %d is the controller.", c.BrokerID)
 		}
 	}
@@ -81,7 +82,7 @@ func ExamineMigration(ctx context.Context, cfg MigrationConfig) (Report, error) 
 	}
 	live := m.liveBrokers()
 	m.examineBrokers(ctx, live)
-	m.examineTopics(live)
+	m.examineTopics()
 	m.examineDynamic()
 	m.examineRelays(ctx, live)
 	m.examineGroups(ctx, live)
@@ -174,9 +175,7 @@ func (m *migration) examineBroker(ctx context.Context, b zkmeta.BrokerRegistrati
 	}
 	defer cl.Close()
 	seed := cl.SeedBrokers()[0]
-	versions := kmsg.NewPtrApiVersionsRequest()
-	versions.ClientSoftwareName, versions.ClientSoftwareVersion = "gracchus", "1"
-	known, err := versions.RequestWith(ctx, seed)
+	known, err := admin.Versions(ctx, seed)
 	if err != nil {
 		return err
 	}
@@ -184,19 +183,12 @@ func (m *migration) examineBroker(ctx context.Context, b zkmeta.BrokerRegistrati
 		m.facts.Releases[b.ID] = release
 	}
 
-	settings := kmsg.NewPtrDescribeConfigsRequest()
-	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.ID))
-	settings.Resources = append(settings.Resources, resource)
-	described, err := settings.RequestWith(ctx, seed)
-	if err == nil && len(described.Resources) == 1 {
-		err = kerr.ErrorForCode(described.Resources[0].ErrorCode)
-	}
+	settings, err := admin.BrokerSettings(ctx, seed, b.ID)
 	if err != nil {
 		return err
 	}
 	given := map[string]string{}
-	for _, c := range described.Resources[0].Configs {
+	for _, c := range settings {
 		switch {
 		case c.Value == nil:
 		case c.Name == "inter.broker.protocol.version":
@@ -252,11 +244,8 @@ func endpointFor(b zkmeta.BrokerRegistration, c *config.Client) string {
 }
 
 // examineTopics looks at replicas and at the configurations of topics.
-func (m *migration) examineTopics(live []zkmeta.BrokerRegistration) {
-	var running []int32
-	for _, b := range live {
-		running = append(running, b.ID)
-	}
+func (m *migration) examineTopics() {
+	running := m.facts.Running
 	var partitions []diagnose.Partition
 	topics := 0
 	m.children(zkmeta.TopicsPath, func(name string, data []byte) {
@@ -271,7 +260,7 @@ func (m *migration) examineTopics(live []zkmeta.BrokerRegistration) {
 			partitions = append(partitions, m.partition(name, number, assignment.Partitions[number], minimum, running))
 		}
 	})
-	if len(live) > 0 {
+	if len(running) > 0 {
 		m.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", count(len(partitions), "partition", "partitions"), count(topics, "topic", "topics")))
 	}
 }

@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
@@ -47,30 +48,22 @@ func (m *migration) listGroups(ctx context.Context, live []zkmeta.BrokerRegistra
 		return err
 	}
 	defer cl.Close()
-	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
-		if shard.Err != nil {
-			err = shard.Err
-			continue
-		}
-		resp := shard.Resp.(*kmsg.ListGroupsResponse)
-		if resp.ErrorCode != 0 {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		for _, g := range resp.Groups {
-			switch kind, idle := strings.ToLower(g.GroupType), g.GroupState == "Empty" || g.GroupState == "Dead"; {
-			case kind == "consumer" && !idle:
-				groups.Consumer = append(groups.Consumer, g.Group)
-			case kind == "share" && !idle:
-				groups.Share = append(groups.Share, g.Group)
-			case kind == "share":
-				groups.IdleShare = append(groups.IdleShare, g.Group)
-			}
+	listed, err := admin.ListGroups(ctx, cl.Client)
+	for _, g := range listed {
+		switch idle := g.State == "Empty" || g.State == "Dead"; {
+		case g.Type == admin.ConsumerGroup && !idle:
+			groups.Consumer = append(groups.Consumer, g.Name)
+		case g.IsQueue() && !idle:
+			groups.Share = append(groups.Share, g.Name)
+		case g.IsQueue():
+			groups.IdleShare = append(groups.IdleShare, g.Name)
 		}
 	}
+	if failed, ok := errors.AsType[*kadm.ShardErrors](err); ok {
+		return failed.Errs[len(failed.Errs)-1].Err // without the count of shards
+	}
+	groups.TransactionalIDs, err = version2Candidates(ctx, cl)
 	if err != nil {
-		return err
-	}
-	if groups.TransactionalIDs, err = version2Candidates(ctx, cl); err != nil {
 		return err
 	}
 	// Without this right, brokers leave groups out and report no error.
@@ -86,10 +79,8 @@ func (m *migration) listGroups(ctx context.Context, live []zkmeta.BrokerRegistra
 // version2Candidates returns the transactional ids if version 2 of transactions is on. No request tells
 // which version a producer uses.
 func version2Candidates(ctx context.Context, cl *client.Client) (ids []string, err error) {
-	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cl)
-	if err != nil || !slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
-		return f.Name == feature.Transaction && f.MaxVersionLevel >= 2
-	}) {
+	versions, err := admin.Versions(ctx, cl)
+	if err != nil || !admin.HasFeature(versions, feature.Transaction, 2) {
 		return nil, err
 	}
 	resp, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, cl)

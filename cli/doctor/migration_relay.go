@@ -4,8 +4,6 @@ import (
 	"context"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -46,11 +44,7 @@ func (m *migration) relayReports(ctx context.Context, live []zkmeta.BrokerRegist
 		return nil, err
 	}
 	defer cl.Close()
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range m.relays {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	metadata, err := req.RequestWith(ctx, cl)
+	metadata, err := admin.Metadata(ctx, cl, m.relays...)
 	if err != nil {
 		return nil, err
 	}

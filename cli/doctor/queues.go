@@ -2,11 +2,8 @@ package doctor
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -22,24 +19,11 @@ func (r *Report) examineQueues(ctx context.Context, cl *client.Client) {
 	if err != nil {
 		r.skip("some groups that may be queues", err)
 	}
-	var names []string
-	for _, g := range listed {
-		if g.Type == admin.ShareGroup {
-			names = append(names, g.Name)
-		}
-	}
 	asking, cancel = context.WithTimeout(ctx, patience) // a silent broker may have used the time up
 	defer cancel()
-	described := admin.DescribeGroups(asking, cl.Client, names...)
-	var shareGroups []admin.Group
-	for _, name := range names {
-		switch g := described[name]; {
-		case errors.Is(g.Err, kerr.GroupIDNotFound): // it was deleted meanwhile
-		case g.Err != nil:
-			r.skip("queue "+name, g.Err)
-		case g.Type == admin.ShareGroup:
-			shareGroups = append(shareGroups, g)
-		}
+	shareGroups, failed := admin.DescribeQueues(asking, cl.Client, listed)
+	for _, g := range failed {
+		r.skip("queue "+g.Name, g.Err)
 	}
 	queues := admin.Queues(ctx, cl.Client, shareGroups, patience)
 	admin.AddRetention(ctx, cl.Client, queues, patience)
