@@ -165,6 +165,29 @@ func DescribeQueues(ctx context.Context, client *kgo.Client, listed []Group) (qu
 	return queues, failed
 }
 
+// CountReaders returns how many members of the listed consumer groups have partitions of each topic, by topic and
+// group. The error says why some groups are missing.
+func CountReaders(ctx context.Context, client *kgo.Client, listed []Group) (byTopic map[string]map[string]int, err error) {
+	byTopic = map[string]map[string]int{}
+	active := slices.DeleteFunc(slices.Clone(listed), func(g Group) bool { return g.IsQueue() || g.State == "Empty" })
+	for part := range slices.Chunk(Names(active), groupsPerRequest) {
+		for name, g := range DescribeGroups(ctx, client, part...) {
+			if !g.Missing() {
+				err = cmp.Or(err, g.Err)
+			}
+			for _, m := range g.Members {
+				for topic, partitions := range m.Assigned {
+					if byTopic[topic] == nil {
+						byTopic[topic] = map[string]int{}
+					}
+					byTopic[topic][name] += min(len(partitions), 1)
+				}
+			}
+		}
+	}
+	return byTopic, err
+}
+
 var errUndescribed = errors.New("the response lacks the group")
 
 func describeClassicGroups(ctx context.Context, client *kadm.Client, names []string, groups map[string]Group) {

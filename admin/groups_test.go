@@ -48,6 +48,8 @@ func TestGroupsAndTheirLag(t *testing.T) {
 		lags, err := admin.Lags(ctx, c.kadm, readers)
 		must(t, err)
 		expect(t, "[orders-0 1/5 orders-1 -1/3 orders-2 -1/0] 4", lagText(lags[0]), lags[0].Total())
+		byTopic, err := admin.CountReaders(ctx, c.client, listed)
+		expect(t, "map[orders:map[readers:1]] <nil>", byTopic, err)
 		expect(t, "a 3", lags[0].Partitions[2].Member.ID, admin.CountPartitions(readers.Members[0].Assigned))
 	})
 	// Kafka 2.5 takes one group in an OffsetFetch request.

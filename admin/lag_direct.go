@@ -14,8 +14,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// GroupsPerRequest limits the size of a response about many groups.
-const GroupsPerRequest = 200
+// groupsPerRequest limits the size of a response about many groups.
+const groupsPerRequest = 200
 
 // LagsAt is like [Lags] for thousands of groups. It asks the coordinators that [ListGroupsAt] has named, and the
 // leaders in the metadata of all topics. Lags first looks for each coordinator and topic, which takes longer than
@@ -30,7 +30,7 @@ func LagsAt(ctx context.Context, client *kgo.Client, groups []Group, metadata fu
 	var asking sync.WaitGroup
 	for coordinator, all := range coordinated {
 		asking.Go(func() {
-			for part := range slices.Chunk(all, GroupsPerRequest) {
+			for part := range slices.Chunk(all, groupsPerRequest) {
 				fetchOffsets(ctx, client.Broker(int(coordinator)), part)
 			}
 		})

@@ -65,6 +65,25 @@ type Resender struct {
 	seen       map[[sha256.Size]byte]bool
 }
 
+// Decisions say what happens to the letters at which a run would stop. A text is "send", "skip", or "" for stop.
+type Decisions struct {
+	Old, Superseded string
+	SkipOtherTopics bool
+}
+
+// Decide sets OldBefore, SendSuperseded and Pass. It asks the group's coordinator for the retention of offsets.
+func (r *Resender) Decide(ctx context.Context, client *kadm.Client, coordinator int32, d Decisions) {
+	if d.Old != "send" {
+		r.OldBefore = time.Now().Add(-OffsetsRetention(ctx, client, coordinator))
+	}
+	r.SendSuperseded = d.Superseded == "send"
+	for outcome, skip := range map[Outcome]bool{Old: d.Old == "skip", Superseded: d.Superseded == "skip", OtherTopic: d.SkipOtherTopics} {
+		if skip {
+			r.Pass = append(r.Pass, outcome)
+		}
+	}
+}
+
 // OffsetsRetention returns how long a broker keeps committed offsets, or the default if the user may not ask.
 func OffsetsRetention(ctx context.Context, client *kadm.Client, broker int32) time.Duration {
 	const most = 50 * 365 * 24 * 60 // fits into a Duration

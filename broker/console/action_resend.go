@@ -89,14 +89,10 @@ func resendNeeds(queue string) string {
 func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	query := r.URL.Query()
 	name := query.Get("id")
-	g := admin.DescribeGroups(ctx, r.client, name)[name]
-	if errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.CoordinatorNotAvailable) || g.Err == nil && g.Type != admin.ShareGroup {
-		return nil, problem{status: http.StatusNotFound, title: "There is no such queue", text: "The group " + quote(name) + " does not exist, is a consumer group, or has no coordinator at the moment."}
-	} else if g.Err != nil {
-		return nil, g.Err
-	}
-	q := admin.Queues(ctx, r.client, []admin.Group{g}, readLimit)[0]
+	_, q, err := r.queue(ctx, name, readLimit)
 	switch {
+	case err != nil:
+		return nil, err
 	case q.Err != nil:
 		return nil, q.Err
 	case q.Settings == nil:
@@ -120,19 +116,7 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	for _, p := range q.Partitions {
 		s.Targets.Add(p.Topic, p.Partition)
 	}
-	if query.Get("old") != "send" {
-		s.OldBefore = time.Now().Add(-deadletters.OffsetsRetention(ctx, r.admin, g.Coordinator))
-	}
-	if query.Get("old") == "skip" {
-		s.Pass = append(s.Pass, deadletters.Old)
-	}
-	if query.Get("other") == "skip" {
-		s.Pass = append(s.Pass, deadletters.OtherTopic)
-	}
-	s.SendSuperseded = query.Get("superseded") == "send"
-	if query.Get("superseded") == "skip" {
-		s.Pass = append(s.Pass, deadletters.Superseded)
-	}
+	s.Decide(ctx, r.admin, q.Coordinator, deadletters.Decisions{Old: query.Get("old"), Superseded: query.Get("superseded"), SkipOtherTopics: query.Get("other") == "skip"})
 	return s, nil
 }
 

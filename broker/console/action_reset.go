@@ -72,14 +72,12 @@ type resettable struct {
 	offsets kadm.Offsets
 }
 
-func (g resettable) isQueue() bool { return g.Type == admin.ShareGroup }
-
 // running says why the group cannot be reset now, or returns "".
 func (g resettable) running() string {
 	switch n := int64(len(g.Members)); {
 	case n == 0:
 		return ""
-	case g.isQueue():
+	case g.IsQueue():
 		return "This queue has " + counted(n, "worker") + ". Stop all workers before you reset it."
 	default:
 		return "This group has " + counted(n, "member") + ". Stop all members first, because they would commit their own offsets."
@@ -87,25 +85,15 @@ func (g resettable) running() string {
 }
 
 func (r *request) resettable(ctx context.Context, name string) (g resettable, err error) {
-	g.Group = admin.DescribeGroups(ctx, r.client, name)[name]
+	g.Group = admin.DescribeGroup(ctx, r.client, name)
 	switch {
-	case errors.Is(g.Err, kerr.GroupIDNotFound), errors.Is(g.Err, kerr.CoordinatorNotAvailable):
+	case g.Missing(), errors.Is(g.Err, kerr.CoordinatorNotAvailable):
 		return g, problem{status: http.StatusNotFound, title: "There is no such group", text: "The group " + quote(name) + " does not exist, or has no coordinator at the moment."}
 	case g.Err != nil:
 		return g, g.Err
-	case !g.isQueue():
-		committed, err := r.admin.FetchOffsets(ctx, name)
-		g.offsets = committed.Offsets()
-		return g, cmp.Or(err, committed.Error())
 	}
-	described, err := r.admin.DescribeShareGroupOffsets(ctx, name)
-	described[name].Offsets.Each(func(o kadm.ShareOffset) {
-		if !errors.Is(o.Err, kerr.UnknownTopicOrPartition) && !errors.Is(o.Err, kerr.UnknownTopicID) { // else the topic was deleted
-			g.offsets.AddOffset(o.Topic, o.Partition, o.StartOffset, -1)
-			err = cmp.Or(err, o.Err)
-		}
-	})
-	return g, cmp.Or(err, described[name].Err)
+	g.offsets, err = admin.GroupOffsets(ctx, r.admin, g.Group)
+	return g, err
 }
 
 func (a *actions) showReset(r *request) error {
@@ -118,7 +106,7 @@ func (a *actions) showReset(r *request) error {
 
 func newResetForm(r *request, g resettable) resetForm {
 	return resetForm{
-		Group: g.Name, Queue: g.isQueue(), Topics: slices.Sorted(maps.Keys(g.offsets)), Running: g.running(),
+		Group: g.Name, Queue: g.IsQueue(), Topics: slices.Sorted(maps.Keys(g.offsets)), Running: g.running(),
 		Topic: r.field("topic"), Partition: r.field("partition"), To: r.field("to"), Value: r.field("value"),
 	}
 }
@@ -288,7 +276,7 @@ func (a *actions) resetChange(r *request, name, preview string) *change {
 		}
 		a.previews.remove(preview)
 		done := outcome{Title: "The offsets are reset", section: groupsSection, Links: []view{{Title: "Show the group", Address: address("/group", nil, "id", name)}}}
-		if g.isQueue() {
+		if g.IsQueue() {
 			done.section, done.Links = queuesSection, []view{{Title: "Show the queue", Address: address("/queue", nil, "id", name)}}
 		}
 		done.Text = quote(name) + " has new offsets in " + counted(int64(len(plan.offsets)), "partition") + ". The log of the broker has the old ones."
@@ -314,20 +302,14 @@ func (p *resetPlan) check(ctx context.Context, r *request, g resettable) error {
 	return nil
 }
 
-func (p *resetPlan) commit(ctx context.Context, admin *kadm.Client, g resettable) (err error) {
-	failed := 0
-	fail := func(_ string, _ int32, cause error) { failed, err = failed+1, cmp.Or(err, cause) }
-	if g.isQueue() {
-		var altered kadm.AlterShareGroupOffsetsResponses
-		altered, err = admin.AlterShareGroupOffsets(ctx, p.group, offsetreset.Offsets(p.offsets))
-		altered.EachError(fail)
-	} else {
-		var committed kadm.OffsetResponses
-		committed, err = admin.CommitOffsets(ctx, p.group, offsetreset.Offsets(p.offsets))
-		committed.EachError(func(o kadm.OffsetResponse) { fail(o.Topic, o.Partition, o.Err) })
+func (p *resetPlan) commit(ctx context.Context, client *kadm.Client, g resettable) error {
+	failed, err := admin.SetGroupOffsets(ctx, client, g.Group, offsetreset.Offsets(p.offsets))
+	if len(failed) == 0 {
+		return err
 	}
-	if failed > 0 && failed < len(p.offsets) {
-		return problem{status: http.StatusBadGateway, text: fmt.Sprintf("%d of %d partitions were not reset: %s. A new preview shows what is left.", failed, len(p.offsets), explain(err))}
+	err = cmp.Or(err, failed[0].Err)
+	if len(failed) < len(p.offsets) {
+		return problem{status: http.StatusBadGateway, text: fmt.Sprintf("%d of %d partitions were not reset: %s. A new preview shows what is left.", len(failed), len(p.offsets), explain(err))}
 	}
 	return err
 }

@@ -13,42 +13,44 @@ import (
 type cached[T any] struct {
 	flight singleflight.Group
 
-	mu    sync.Mutex
-	value T
-	valid bool
+	mu   sync.Mutex
+	kept *reading[T] // nil if there is none
 }
 
-// get returns the value. If there is none, it reads one and keeps it for the given time. The reading
-// goes on if this caller gives up, because others may wait for it.
-func (c *cached[T]) get(ctx context.Context, keep time.Duration, read func(context.Context) T) (T, error) {
+// reading is a value, or the reason why nothing could be read.
+type reading[T any] struct {
+	value T
+	err   error
+}
+
+// get returns the value. If there is none, it reads one and keeps it for the given time. It keeps
+// an error, too. The reading goes on if this caller gives up, because others may wait for it.
+func (c *cached[T]) get(ctx context.Context, keep time.Duration, read func(context.Context) (T, error)) (T, error) {
 	c.mu.Lock()
-	value, valid := c.value, c.valid
+	kept := c.kept
 	c.mu.Unlock()
-	if valid {
-		return value, nil
+	if kept != nil {
+		return kept.value, kept.err
 	}
 	done := c.flight.DoChan("", func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), readLimit)
 		defer cancel()
-		v := read(ctx)
-		c.set(v, true)
-		time.AfterFunc(keep, func() {
-			var none T
-			c.set(none, false)
-		})
-		return v, nil
+		value, err := read(ctx)
+		c.set(&reading[T]{value, err})
+		time.AfterFunc(keep, func() { c.set(nil) })
+		return value, err
 	})
 	select {
 	case r := <-done:
-		return r.Val.(T), nil
+		return r.Val.(T), r.Err
 	case <-ctx.Done():
 		var none T
 		return none, ctx.Err()
 	}
 }
 
-func (c *cached[T]) set(v T, valid bool) {
+func (c *cached[T]) set(r *reading[T]) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.value, c.valid = v, valid
+	c.kept = r
 }

@@ -4,11 +4,8 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
-
-func newAdmin(client *kgo.Client) *kadm.Client { return kadm.NewClient(client) }
 
 func hostPort(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }
 
@@ -37,9 +34,7 @@ func showCluster(r *request) error {
 		p.Offline += t.Offline
 	}
 	for _, d := range o.Dirs {
-		if d.Bytes >= 0 {
-			p.Bytes = max(p.Bytes, 0) + d.Bytes
-		}
+		p.Bytes = diagnose.AddKnown(p.Bytes, d.Bytes)
 	}
 	return r.show(page{title: "Cluster", content: p.html()})
 }

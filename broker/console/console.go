@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
@@ -158,7 +159,7 @@ func (c *Console) page(rt route) http.Handler {
 			return
 		}
 		defer release()
-		r := &request{Request: hr.WithContext(ctx), response: w, layout: c.layout, visitor: v, session: s, client: client, admin: newAdmin(client)}
+		r := &request{Request: hr.WithContext(ctx), response: w, layout: c.layout, visitor: v, session: s, client: client, admin: kadm.NewClient(client)}
 		if err := rt.handle(r); err != nil {
 			c.layout.fail(w, v, asProblem(err))
 		}

@@ -1,10 +1,7 @@
 package console
 
 import (
-	"errors"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
 )
@@ -19,7 +16,7 @@ type groupsPage struct {
 
 type groupRow struct {
 	groupSummary
-	Members int
+	MemberCount int
 }
 
 // groupOrders are the columns by which the list of groups can be sorted.
@@ -40,14 +37,14 @@ func showGroups(r *request) error {
 	names := make([]string, len(rows))
 	for i, g := range rows {
 		names[i] = g.Name
-		p.Groups = append(p.Groups, groupRow{groupSummary: g, Members: unknown})
+		p.Groups = append(p.Groups, groupRow{groupSummary: g, MemberCount: unknown})
 	}
 	described := admin.DescribeGroups(r.Context(), r.client, names...)
 	var failure error
 	for i, name := range names {
 		if g := described[name]; g.Err == nil {
-			p.Groups[i].Members = len(g.Members)
-		} else if !errors.Is(g.Err, kerr.GroupIDNotFound) {
+			p.Groups[i].MemberCount = len(g.Members)
+		} else if !g.Missing() {
 			failure = g.Err
 		}
 	}

@@ -3,10 +3,7 @@ package console
 import (
 	"context"
 	"fmt"
-	"slices"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -71,23 +68,13 @@ func (h histories) notes() (notes []string) {
 	return notes
 }
 
-func brokerIDs(meta *kmsg.MetadataResponse) (ids []int32) {
-	for _, b := range meta.Brokers {
-		ids = append(ids, b.NodeID)
-	}
-	slices.Sort(ids)
-	return ids
-}
-
 // liveBrokers returns the ids of the brokers that are alive, sorted.
 func (r *request) liveBrokers(ctx context.Context) ([]int32, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // none
-	meta, err := req.RequestWith(ctx, r.client.SeedBrokers()[0])
+	meta, err := admin.Brokers(ctx, r.client.SeedBrokers()[0])
 	if err != nil {
 		return nil, err
 	}
-	return brokerIDs(meta), nil
+	return admin.BrokerIDs(meta), nil
 }
 
 // topicPlots returns the plots for the page of a topic. It asks all brokers, because any of them may have led a

@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
@@ -29,7 +29,6 @@ type overview struct {
 	Topics     []topicSummary // by name
 	Dirs       []logDir       // by broker and path
 	Notes      []string       // what is missing, and why
-	err        error          // nothing could be read
 }
 
 type brokerSummary struct {
@@ -83,68 +82,52 @@ func (d logDir) Full() bool { return d.Percent() >= 90 }
 
 // overview returns what is known of the whole cluster. It is at most some seconds old.
 func (r *request) overview() (*overview, error) {
-	o, err := r.session.overview.get(r.Context(), keepTime, func(ctx context.Context) *overview { return readOverview(ctx, r) })
-	if err == nil {
-		err = o.err
-	}
-	return o, err
-}
-
-// metadata has the brokers and all partitions that the user can see.
-type metadata struct {
-	*kmsg.MetadataResponse
-	err error
+	return r.session.overview.get(r.Context(), keepTime, r.readOverview)
 }
 
 // metadata returns what the cluster said of its partitions in the last second. Several parts of a page
 // need it, and with ten thousand topics each reading takes a tenth of a second.
 func (r *request) metadata(ctx context.Context) (*kmsg.MetadataResponse, error) {
-	m, err := r.session.metadata.get(ctx, time.Second, func(ctx context.Context) *metadata {
+	return r.session.metadata.get(ctx, time.Second, func(ctx context.Context) (*kmsg.MetadataResponse, error) {
 		// The client would keep a copy of all topics if it knew of this request. So it goes directly to the
 		// broker that serves the console.
-		resp, err := r.client.SeedBrokers()[0].Request(ctx, kmsg.NewPtrMetadataRequest())
-		if err != nil {
-			return &metadata{err: err}
-		}
-		return &metadata{MetadataResponse: resp.(*kmsg.MetadataResponse)}
+		return admin.Metadata(ctx, r.client.SeedBrokers()[0])
 	})
+}
+
+// brokerState is what one broker says for the overview.
+type brokerState struct {
+	id   int32
+	dirs *kmsg.DescribeLogDirsResponse
+	lost []string // see lostZooKeeper
+}
+
+func (r *request) readOverview(ctx context.Context) (*overview, error) {
+	m, err := r.metadata(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return m.MetadataResponse, m.err
-}
-
-func readOverview(ctx context.Context, r *request) *overview {
-	o := &overview{Controller: -1}
-	m, err := r.metadata(ctx)
-	if err != nil {
-		o.err = err
-		return o
+	states, errs := admin.AskAll(m.Brokers, func(b kmsg.MetadataResponseBroker) (brokerState, error) {
+		dirs, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, r.client.Broker(int(b.NodeID)))
+		if err != nil {
+			return brokerState{id: b.NodeID}, err
+		}
+		return brokerState{b.NodeID, dirs, lostZooKeeper(ctx, r.client, b.NodeID)}, nil
+	})
+	o := &overview{}
+	unreachable := map[int32]bool{}
+	for i, s := range states {
+		o.Notes = append(o.Notes, s.lost...)
+		unreachable[s.id] = errs[i] != nil
 	}
-	dirs := make([]kgo.ResponseShard, len(m.Brokers))
-	lost := make([][]string, len(m.Brokers))
-	var reads sync.WaitGroup
-	for i, b := range m.Brokers {
-		reads.Go(func() {
-			dirs[i].Meta.NodeID = b.NodeID
-			dirs[i].Resp, dirs[i].Err = r.client.Broker(int(b.NodeID)).Request(ctx, kmsg.NewPtrDescribeLogDirsRequest())
-			if dirs[i].Err == nil {
-				lost[i] = lostZooKeeper(ctx, r.client, b.NodeID)
-			}
-		})
-	}
-	reads.Wait()
-	if o.Notes = slices.Sorted(slices.Values(slices.Concat(lost...))); len(o.Notes) > 0 {
+	slices.Sort(o.Notes)
+	if len(o.Notes) > 0 {
 		o.Notes = append(o.Notes, "Without ZooKeeper, these pages can be out of date and lack the settings of topics and groups. The page Problems says what to do.")
 	}
 	sizes := map[string]int64{}
-	o.addDirs(dirs, sizes)
-	unreachable := map[int32]bool{}
-	for _, shard := range dirs {
-		unreachable[shard.Meta.NodeID] = shard.Err != nil
-	}
+	o.addDirs(states, errs, sizes)
 	o.addMetadata(m, sizes, unreachable)
-	return o
+	return o, nil
 }
 
 // lostZooKeeper returns a sentence if a broker reports that it has no connection to ZooKeeper.
@@ -158,25 +141,24 @@ func lostZooKeeper(ctx context.Context, client *kgo.Client, broker int32) (notes
 }
 
 // addDirs adds the log directories of all brokers, and sums up the sizes of topics.
-func (o *overview) addDirs(shards []kgo.ResponseShard, sizes map[string]int64) {
-	for _, shard := range shards {
-		err := shard.Err
-		resp, _ := shard.Resp.(*kmsg.DescribeLogDirsResponse)
+func (o *overview) addDirs(states []brokerState, errs []error, sizes map[string]int64) {
+	for i, s := range states {
+		err := errs[i]
 		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
+			err = kerr.ErrorForCode(s.dirs.ErrorCode)
 		}
 		if err != nil {
 			if forbidden(err) {
 				o.Notes = append(o.Notes, "The sizes of logs and disks are hidden: this user has no DESCRIBE right on the cluster.")
 				return
 			}
-			o.Notes = append(o.Notes, "The sizes of logs on "+brokerName(shard.Meta.NodeID)+" are missing: "+explain(err)+".")
+			o.Notes = append(o.Notes, "The sizes of logs on "+brokerName(s.id)+" are missing: "+explain(err)+".")
 			continue
 		}
-		for _, d := range resp.Dirs {
-			dir := logDir{Broker: shard.Meta.NodeID, Path: d.Dir, Total: d.TotalBytes, Free: d.UsableBytes}
+		for _, d := range s.dirs.Dirs {
+			dir := logDir{Broker: s.id, Path: d.Dir, Total: d.TotalBytes, Free: d.UsableBytes}
 			if err := kerr.ErrorForCode(d.ErrorCode); err != nil {
-				dir.Error, dir.Bytes, dir.Total, dir.Free = explain(err), unknown, unknown, unknown
+				dir = logDir{Broker: s.id, Path: d.Dir, Bytes: unknown, Total: unknown, Free: unknown, Error: explain(err)}
 			}
 			for _, t := range d.Topics {
 				for _, p := range t.Partitions {
@@ -260,8 +242,8 @@ func (o *overview) addMetadata(m *kmsg.MetadataResponse, sizes map[string]int64,
 	for _, b := range brokers {
 		b.Bytes = unknown
 		for _, d := range o.Dirs {
-			if d.Broker == b.ID && d.Bytes >= 0 {
-				b.Bytes = max(b.Bytes, 0) + d.Bytes
+			if d.Broker == b.ID {
+				b.Bytes = diagnose.AddKnown(b.Bytes, d.Bytes)
 			}
 		}
 		o.Brokers = append(o.Brokers, *b)

@@ -39,7 +39,6 @@ func afterAffected(p diagnose.Problem, i int) string {
 type diagnosis struct {
 	problems []diagnose.Problem
 	notes    []string
-	err      error // nothing could be read
 }
 
 const (
@@ -51,25 +50,21 @@ const (
 )
 
 func showProblems(r *request) error {
-	d, err := r.session.diagnosis.get(r.Context(), diagnosisTime, func(ctx context.Context) *diagnosis {
+	d, err := r.session.diagnosis.get(r.Context(), diagnosisTime, func(ctx context.Context) (*diagnosis, error) {
 		return readDiagnosis(ctx, &request{Request: r.WithContext(ctx), session: r.session, client: r.client, admin: r.admin})
 	})
-	if err == nil {
-		err = d.err
-	}
 	if err != nil {
 		return err
 	}
 	return r.show(page{title: "Problems", content: problemsPage{d.problems, d.notes}.html()})
 }
 
-func readDiagnosis(ctx context.Context, r *request) *diagnosis {
-	d := &diagnosis{}
+func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	meta, err := r.metadata(ctx)
 	if err != nil {
-		d.err = err
-		return d
+		return nil, err
 	}
+	d := &diagnosis{}
 	var (
 		checks sync.WaitGroup
 		mu     sync.Mutex // guards found and d
@@ -123,7 +118,7 @@ func readDiagnosis(ctx context.Context, r *request) *diagnosis {
 		add(problems, notes...)
 	})
 	checks.Wait()
-	running := diagnose.Running(brokerIDs(meta), responding, slices.Concat(found...))
+	running := diagnose.Running(admin.BrokerIDs(meta), responding, slices.Concat(found...))
 	add(append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...))
 	// The order must not depend on which check ends first.
 	slices.SortFunc(found, func(a, b []diagnose.Problem) int { return strings.Compare(a[0].What, b[0].What) })
@@ -131,29 +126,24 @@ func readDiagnosis(ctx context.Context, r *request) *diagnosis {
 	d.problems = slices.Concat(found...)
 	diagnose.BlameZooKeeper(d.problems)
 	diagnose.Sort(d.problems)
-	return d
+	return d, nil
 }
 
 // ping asks each broker for a response.
 func ping(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) []diagnose.Broker {
 	ctx, cancel := context.WithTimeout(ctx, pingLimit)
 	defer cancel()
-	brokers := make([]diagnose.Broker, len(meta.Brokers))
-	var pings sync.WaitGroup
-	for i, b := range meta.Brokers {
-		brokers[i] = diagnose.Broker{ID: b.NodeID, Address: hostPort(b.Host, b.Port)}
-		pings.Go(func() {
-			_, brokers[i].Err = client.Broker(int(b.NodeID)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
-		})
-	}
-	pings.Wait()
+	brokers, _ := admin.AskAll(meta.Brokers, func(b kmsg.MetadataResponseBroker) (diagnose.Broker, error) {
+		_, err := client.Broker(int(b.NodeID)).Request(ctx, kmsg.NewPtrApiVersionsRequest())
+		return diagnose.Broker{ID: b.NodeID, Address: hostPort(b.Host, b.Port), Err: err}, nil
+	})
 	slices.SortFunc(brokers, func(a, b diagnose.Broker) int { return cmp.Compare(a.ID, b.ID) })
 	return brokers
 }
 
 // checkBrokers asks all brokers what they know to be wrong.
 func checkBrokers(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataResponse) (problems []diagnose.Problem, notes []string) {
-	f := admin.BrokerFindings(ctx, client, brokerIDs(meta))
+	f := admin.BrokerFindings(ctx, client, admin.BrokerIDs(meta))
 	for _, id := range f.Strangers {
 		b := meta.Brokers[slices.IndexFunc(meta.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id })]
 		problems = append(problems, diagnose.WrongBroker(diagnose.Broker{ID: id, Address: hostPort(b.Host, b.Port)}, "another broker"))

@@ -2,13 +2,9 @@ package console
 
 import (
 	"context"
-	"errors"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -22,7 +18,7 @@ type queuePage struct {
 	queueRow
 	List           *list // of partitions
 	Shown          []diagnose.QueuePartition
-	Members        []memberRow
+	Members        []admin.GroupMember
 	Rules          []queueRule
 	Letters        []letterRow
 	LettersMissing string // why the dead letter topic was not read
@@ -46,20 +42,16 @@ func showQueue(r *request, ms *messages) error {
 	name := r.URL.Query().Get("id")
 	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
 	defer cancel()
-	g := admin.DescribeGroups(ctx, r.client, name)[name]
-	if errors.Is(g.Err, kerr.GroupIDNotFound) || errors.Is(g.Err, kerr.CoordinatorNotAvailable) || g.Err == nil && g.Type != admin.ShareGroup {
-		return problem{status: http.StatusNotFound, title: "There is no such queue", text: "The group " + quote(name) + " does not exist, is a consumer group, or has no coordinator at the moment."}
-	} else if g.Err != nil {
-		return g.Err
+	g, q, err := r.queue(ctx, name, queuePatience)
+	if err != nil {
+		return err
 	}
-	q := admin.Queues(ctx, r.client, []admin.Group{g}, queuePatience)[0]
 	p := queuePage{
-		queueRow: newQueueRow(q), List: &list{Path: "/queue", query: r.URL.Query()}, Members: memberRows(g),
+		queueRow: newQueueRow(q), List: &list{Path: "/queue", query: r.URL.Query()}, Members: g.Members,
 		Rules: queueRules(q.Settings), Plots: r.queuePlots(q), Notes: queueNotes(q),
 	}
 	p.Shown = cut(p.List, q.Partitions)
 	if q.DeadLetterTopic != "" && !q.DeadLetterTopicMissing {
-		var err error
 		p.Letters, err = ms.readLetters(r, q)
 		if err != nil {
 			p.LettersMissing = "The dead letter topic cannot be read: " + explain(err) + "."

@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -39,7 +41,6 @@ func newQueueRow(q diagnose.Queue) queueRow {
 type queueList struct {
 	Rows  []queueRow // by name
 	Notes []string
-	err   error // nothing could be read
 }
 
 // queuePatience is the time for each of the steps in which queues are read.
@@ -47,37 +48,21 @@ const queuePatience = readLimit / 2
 
 // queues returns all share groups. It is at most some seconds old.
 func (r *request) queues() (*queueList, error) {
-	l, err := r.session.queues.get(r.Context(), keepTime, func(ctx context.Context) *queueList { return readQueues(ctx, r) })
-	if err == nil {
-		err = l.err
-	}
-	return l, err
+	return r.session.queues.get(r.Context(), keepTime, r.readQueues)
 }
 
-func readQueues(ctx context.Context, r *request) *queueList {
-	l := &queueList{}
+func (r *request) readQueues(ctx context.Context) (*queueList, error) {
 	asking, cancel := context.WithTimeout(ctx, queuePatience)
 	defer cancel()
 	listed, err := r.listGroups(asking)
 	if err != nil && len(listed) == 0 {
-		l.err = err
-		return l
+		return nil, err
 	}
-	var names []string
-	for _, g := range listed {
-		if g.Type == admin.ShareGroup {
-			names = append(names, g.Name)
-		}
+	groups, failed := admin.DescribeQueues(ctx, r.client, listed)
+	if len(failed) > 0 {
+		err = cmp.Or(err, failed[0].Err)
 	}
-	described := admin.DescribeGroups(ctx, r.client, names...)
-	var groups []admin.Group
-	for _, name := range names {
-		if g := described[name]; g.Err == nil && g.Type == admin.ShareGroup {
-			groups = append(groups, g)
-		} else if !errors.Is(g.Err, kerr.GroupIDNotFound) {
-			err = cmp.Or(err, g.Err)
-		}
-	}
+	l := &queueList{}
 	if err != nil {
 		l.Notes = append(l.Notes, "Some queues may be missing: "+explain(err)+".")
 	}
@@ -86,7 +71,19 @@ func readQueues(ctx context.Context, r *request) *queueList {
 		l.Rows = append(l.Rows, newQueueRow(q))
 	}
 	l.Notes = append(l.Notes, queueNotes(queues...)...)
-	return l
+	return l, nil
+}
+
+// queue returns a share group with its state. The error says if there is no such queue.
+func (r *request) queue(ctx context.Context, name string, patience time.Duration) (admin.Group, diagnose.Queue, error) {
+	switch g := admin.DescribeGroup(ctx, r.client, name); {
+	case g.Missing(), errors.Is(g.Err, kerr.CoordinatorNotAvailable), g.Err == nil && !g.IsQueue():
+		return g, diagnose.Queue{}, problem{status: http.StatusNotFound, title: "There is no such queue", text: "The group " + quote(name) + " does not exist, is a consumer group, or has no coordinator at the moment."}
+	case g.Err != nil:
+		return g, diagnose.Queue{}, g.Err
+	default:
+		return g, admin.Queues(ctx, r.client, []admin.Group{g}, patience)[0], nil
+	}
 }
 
 // queueNotes says what is unknown about queues, with the first cause of each.

@@ -3,11 +3,8 @@ package console
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"sync"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -47,7 +44,7 @@ func (r *request) groupsReading(topic string) readers {
 	var membersErr error
 	var reading sync.WaitGroup
 	reading.Go(func() {
-		members, membersErr = r.session.assigned.get(r.Context(), keepTime, func(ctx context.Context) *assignments { return readAssignments(ctx, r) })
+		members, membersErr = r.session.assigned.get(r.Context(), keepTime, r.readAssignments)
 	})
 	list, err := r.groups()
 	reading.Wait()
@@ -59,10 +56,7 @@ func (r *request) groupsReading(topic string) readers {
 		found.Notes = []string{"The members of some groups are missing: " + explain(members.err) + "."}
 	}
 	for i, g := range list.Groups {
-		lag, committed := list.Lags[topic][i]
-		if !committed {
-			lag = unknown
-		}
+		lag, committed := list.lagIn(topic, i)
 		n := members.byTopic[topic][g.Name]
 		if !committed && n == 0 {
 			continue
@@ -99,29 +93,8 @@ type assignments struct {
 	err     error                     // why some groups are missing
 }
 
-func readAssignments(ctx context.Context, r *request) *assignments {
-	listed, err := r.listGroups(ctx)
-	a := &assignments{byTopic: map[string]map[string]int{}, err: err}
-	var names []string
-	for _, g := range listed {
-		if g.Type != admin.ShareGroup && g.State != "Empty" {
-			names = append(names, g.Name)
-		}
-	}
-	for part := range slices.Chunk(names, groupsPerRequest) {
-		for name, g := range admin.DescribeGroups(ctx, r.client, part...) {
-			if g.Err != nil && !errors.Is(g.Err, kerr.GroupIDNotFound) {
-				a.err = cmp.Or(a.err, g.Err)
-			}
-			for _, m := range g.Members {
-				for topic, partitions := range m.Assigned {
-					if a.byTopic[topic] == nil {
-						a.byTopic[topic] = map[string]int{}
-					}
-					a.byTopic[topic][name] += min(len(partitions), 1)
-				}
-			}
-		}
-	}
-	return a
+func (r *request) readAssignments(ctx context.Context) (*assignments, error) {
+	listed, listErr := r.listGroups(ctx)
+	byTopic, err := admin.CountReaders(ctx, r.client, listed)
+	return &assignments{byTopic, cmp.Or(listErr, err)}, nil
 }

@@ -10,8 +10,8 @@ import (
 	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -68,9 +68,7 @@ func (r *request) relay(name string) (none diagnose.RelayTopic, err error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
 	defer cancel()
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &name}}
-	meta, err := req.RequestWith(ctx, r.client.SeedBrokers()[0])
+	meta, err := admin.Metadata(ctx, r.client.SeedBrokers()[0], name)
 	if err != nil {
 		return none, err
 	}

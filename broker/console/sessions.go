@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const (
@@ -28,7 +29,7 @@ type session struct {
 	id, user, password string
 	opening            chan struct{} // has a token while somebody connects
 
-	metadata  cached[*metadata]
+	metadata  cached[*kmsg.MetadataResponse]
 	overview  cached[*overview]
 	versions  cached[map[int32]string]
 	groups    cached[*groupList]

@@ -8,6 +8,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
 // topicPage is what topic_page.templ shows.
@@ -56,17 +59,17 @@ func showTopic(r *request) error {
 	p := topicPage{Name: name, Internal: topic.IsInternal, Count: len(topic.Partitions), Records: unknown, Bytes: unknown}
 	var (
 		reads       sync.WaitGroup
-		offsets     offsets
-		logs        kadm.DescribedAllLogDirs
+		logs        admin.Logs
+		dirs        kadm.DescribedAllLogDirs
 		missing     [3][]string
 		unreachable []int32
 	)
-	reads.Go(func() { offsets, missing[0] = r.offsets(name) })
+	reads.Go(func() { logs, missing[0] = r.logs(name) })
 	reads.Go(func() {
 		var err error
 		partitions := kadm.TopicsSet{}
 		partitions.Add(name, topic.Partitions.Numbers()...)
-		if logs, err = r.admin.DescribeAllLogDirs(r.Context(), partitions); err != nil {
+		if dirs, err = r.admin.DescribeAllLogDirs(r.Context(), partitions); err != nil {
 			missing[1] = []string{"The sizes of some logs are missing: " + explain(err) + "."}
 			unreachable = unreachableBrokers(err)
 		}
@@ -79,7 +82,7 @@ func showTopic(r *request) error {
 
 	rows := make([]partitionRow, 0, len(topic.Partitions))
 	for _, t := range topic.Partitions.Sorted() {
-		row := partitionRow{ID: t.Partition, Leader: t.Leader, Start: at(offsets.start, name, t.Partition), End: at(offsets.end, name, t.Partition), Bytes: unknown}
+		row := partitionRow{ID: t.Partition, Leader: t.Leader, Start: logs.Start(name, t.Partition), End: logs.End(name, t.Partition), Bytes: unknown}
 		for _, id := range t.ISR {
 			if slices.Contains(unreachable, id) {
 				row.Unreachable = append(row.Unreachable, id)
@@ -91,16 +94,14 @@ func showTopic(r *request) error {
 			if !slices.Contains(t.ISR, id) {
 				row.Behind = append(row.Behind, id)
 			}
-			if log, ok := logs[id].LookupPartition(name, t.Partition); ok {
+			if log, ok := dirs[id].LookupPartition(name, t.Partition); ok {
 				p.Bytes = max(p.Bytes, 0) + log.Size
 				if id == t.Leader {
 					row.Bytes = log.Size
 				}
 			}
 		}
-		if n := row.Records(); n >= 0 {
-			p.Records = max(p.Records, 0) + n
-		}
+		p.Records = diagnose.AddKnown(p.Records, row.Records())
 		if len(row.Behind) > 0 {
 			p.Behind++
 		}

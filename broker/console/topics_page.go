@@ -3,7 +3,7 @@ package console
 import (
 	"cmp"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // topicsPage is what topics_page.templ shows.
@@ -56,55 +56,19 @@ func showTopics(r *request) error {
 		p.Topics = append(p.Topics, topicRow{topicSummary: t, Records: unknown})
 		names = append(names, t.Name)
 	}
-	offsets, notes := r.offsets(names...)
+	logs, notes := r.logs(names...)
 	p.Notes = append(p.Notes[:len(p.Notes):len(p.Notes)], notes...) // the notes of the overview are shared
 	for i := range p.Topics {
-		p.Topics[i].Records = offsets.records(names[i])
+		p.Topics[i].Records = logs.Records(names[i])
 	}
 	return r.show(page{title: "Topics", content: p.html()})
 }
 
-// offsets has the first and the next offsets of topics.
-type offsets struct{ start, end kadm.ListedOffsets }
-
-// offsets returns the offsets of topics. Those of partitions that do not respond are missing.
-func (r *request) offsets(topics ...string) (o offsets, notes []string) {
-	if len(topics) == 0 {
-		return o, nil
+// logs returns the offsets of topics. Those of partitions that do not respond are missing.
+func (r *request) logs(topics ...string) (logs admin.Logs, notes []string) {
+	logs = admin.ListLogs(r.Context(), r.admin, topics...)
+	if logs.Err != nil {
+		notes = append(notes, "The offsets of some partitions are missing: "+explain(logs.Err)+".")
 	}
-	started := make(chan error, 1)
-	go func() {
-		var err error
-		o.start, err = r.admin.ListStartOffsets(r.Context(), topics...)
-		started <- err
-	}()
-	end, err := r.admin.ListEndOffsets(r.Context(), topics...)
-	err = cmp.Or(<-started, err)
-	o.end = end
-	if err != nil {
-		notes = append(notes, "The offsets of some partitions are missing: "+explain(err)+".")
-	}
-	return o, notes
-}
-
-// at returns an offset, or unknown.
-func at(offsets kadm.ListedOffsets, topic string, partition int32) int64 {
-	o, ok := offsets.Lookup(topic, partition)
-	if !ok || o.Err != nil {
-		return unknown
-	}
-	return o.Offset
-}
-
-// records returns how many offsets a topic has. It has fewer records if it is compacted or has
-// transactions.
-func (o offsets) records(topic string) int64 {
-	sum := int64(unknown)
-	for partition := range o.end[topic] {
-		start, end := at(o.start, topic, partition), at(o.end, topic, partition)
-		if start >= 0 && end >= start {
-			sum = max(sum, 0) + end - start
-		}
-	}
-	return sum
+	return logs, notes
 }

@@ -2,30 +2,25 @@ package console
 
 import (
 	"context"
-	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gracchus-mq/gracchus/admin"
 )
 
 // versions returns the program and the version of each broker that tells them.
 func (r *request) versions() map[int32]string {
-	all, err := r.session.versions.get(r.Context(), time.Minute, func(ctx context.Context) map[int32]string {
-		metadata, _ := newAdmin(r.client).BrokerMetadata(ctx) // without it, the page shows no versions
-		versions := make([]string, len(metadata.Brokers))
-		var asking sync.WaitGroup
-		for i, b := range metadata.Brokers {
-			asking.Go(func() { versions[i] = admin.BrokerVersion(ctx, r.client.Broker(int(b.NodeID)), b.NodeID) })
-		}
-		asking.Wait()
+	all, _ := r.session.versions.get(r.Context(), time.Minute, func(ctx context.Context) (map[int32]string, error) {
+		metadata, err := r.admin.BrokerMetadata(ctx)
+		versions, _ := admin.AskAll(metadata.Brokers, func(b kadm.BrokerDetail) (string, error) {
+			return admin.BrokerVersion(ctx, r.client.Broker(int(b.NodeID)), b.NodeID), nil
+		})
 		found := map[int32]string{}
 		for i, b := range metadata.Brokers {
 			found[b.NodeID] = versions[i]
 		}
-		return found
+		return found, err
 	})
-	if err != nil {
-		return nil
-	}
-	return all
+	return all // after an error, the page shows no versions
 }
