@@ -1,10 +1,7 @@
 package storage
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -13,9 +10,6 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
-
-// errStopped is returned after Stop.
-var errStopped = errors.New("the log directories have been closed")
 
 // Create returns the log of a partition, and creates it if there is none. A new log goes to the
 // log directory with the fewest partitions. isNew means that the partition cannot have existed
@@ -50,34 +44,6 @@ func (s *Store) Create(tp protocol.TopicPartition, id protocol.TopicID, cfg *con
 	return h.log, nil
 }
 
-// claim waits until no other goroutine creates or deletes tp, and keeps others from it until
-// release is called. It returns the partition's log, or nil.
-func (s *Store) claim(tp protocol.TopicPartition) (release func(), h *partitionLog, err error) {
-	for {
-		s.mu.Lock()
-		if s.stopped {
-			s.mu.Unlock()
-			return nil, nil, errStopped
-		}
-		wait, taken := s.claims[tp]
-		if !taken {
-			break
-		}
-		s.mu.Unlock()
-		<-wait
-	}
-	done := make(chan struct{})
-	s.claims[tp] = done
-	h = s.logs[tp.Topic][tp.Partition]
-	s.mu.Unlock()
-	return func() {
-		s.mu.Lock()
-		delete(s.claims, tp)
-		s.mu.Unlock()
-		close(done)
-	}, h, nil
-}
-
 // create creates a log. If the best directory fails or is full, it tries the next one. The
 // caller has claimed tp.
 func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, isNew bool) (*partitionLog, error) {
@@ -109,58 +75,4 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, isNew bool
 		return nil, noRoom
 	}
 	return nil, fmt.Errorf("no log directory is online: %w", kerr.KafkaStorageError)
-}
-
-// createIn creates a log in a directory. committed is the high watermark of a log that was lost
-// in a power failure, otherwise 0.
-func (s *Store) createIn(d *directory, tp protocol.TopicPartition, cfg *config.Topic, committed int64) (_ *partitionLog, err error) {
-	d.partitionCount.Add(1)
-	defer func() {
-		if err != nil {
-			d.partitionCount.Add(-1)
-		}
-	}()
-	// Remove entries of an earlier partition of this name. They must not be applied to the new
-	// one.
-	if err := d.checkpoints.removeStale(tp); err != nil {
-		return nil, err
-	}
-	path := d.join(tp.String())
-	log, err := commitlog.Open(s.options(d, path, tp, cfg, commitlog.Options{CleanedOffset: noEntry, HighWatermark: committed}))
-	if vfs.IsNoSpace(err) {
-		return nil, errors.Join(err, d.fs.RemoveAll(path))
-	}
-	if err != nil {
-		if errors.Is(err, kerr.KafkaStorageError) {
-			d.fail(err)
-		}
-		return nil, err
-	}
-	h := newPartitionLog(tp, d, log)
-	d.checkpoints.add(h)
-	s.mu.Lock()
-	s.addLog(h)
-	s.mu.Unlock()
-	if needsFrequentFlush(h) {
-		d.flushSoon()
-	}
-	return h, nil
-}
-
-// byFewestPartitions returns the online directories, the best one for a new partition first.
-// Kafka compares only the number of partitions. Here directories that are full or hang come
-// last, because nothing could be appended there.
-func (s *Store) byFewestPartitions() []*directory {
-	var online []*directory
-	counts, full := map[*directory]int32{}, map[*directory]bool{}
-	for _, d := range s.dirs {
-		if d.online() {
-			online = append(online, d)
-			counts[d], full[d] = d.partitionCount.Load(), d.space.full.Load() || d.Hangs()
-		}
-	}
-	slices.SortStableFunc(online, func(a, b *directory) int {
-		return cmp.Or(boolCompare(full[a], full[b]), int(counts[a])-int(counts[b]))
-	})
-	return online
 }

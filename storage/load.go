@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -85,17 +83,6 @@ func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config
 		s.logger.Info("loaded logs", "count", len(jobs), "took", time.Since(begun).Round(time.Millisecond))
 	}
 	return nil
-}
-
-// setLoading starts or stops collecting the configuration changes for logs that are being
-// opened.
-func (s *Store) setLoading(loading bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.changedWhileLoading = nil
-	if loading {
-		s.changedWhileLoading = map[string]*config.Topic{}
-	}
 }
 
 // beginLoading removes the clean-shutdown marker and reads the checkpoints. If the broker
@@ -178,15 +165,6 @@ func (s *Store) findMissing(jobs []*foundDir, onDisk map[*directory]*checkpointO
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.missing = vanished
-}
-
-// takeMissing returns the high watermark of a partition whose directory is missing, or 0.
-func (s *Store) takeMissing(tp protocol.TopicPartition) int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	offset := s.missing[tp]
-	delete(s.missing, tp)
-	return offset
 }
 
 // recoveryCost returns the number of bytes in the segments that recovery has to read. It only
@@ -287,29 +265,6 @@ func (s *Store) openFound(f *foundDir, l *checkpointOffsets, cfg *config.Topic) 
 	return nil
 }
 
-// options adds the options that are the same for every log.
-func (s *Store) options(d *directory, path string, tp protocol.TopicPartition, cfg *config.Topic, o commitlog.Options) commitlog.Options {
-	o.FS, o.Dir, o.Partition, o.Config = d.fs, path, tp, cfg
-	o.Files, o.ProducerIDExpiration, o.VerifyTransactions = s.files, s.cfg.ProducerExpiration(), s.cfg.VerifyTransactions
-	o.Logger = s.logger
-	o.OnTruncate = d.lowerOffsets
-	if o.CheckSpace = d.checkSpace; hasGroupState(tp.Topic) {
-		o.CheckSpace = d.space.checkForGroups
-	}
-	o.Disk, o.Observer = d, &d.changes
-	return o
-}
-
-// lowerOffsets writes the recovery points, log start offsets and cleaned offsets after one of
-// them has decreased. During loading this can wait until all logs are loaded, because nothing
-// is appended before.
-func (d *directory) lowerOffsets() error {
-	if !d.loaded.Load() {
-		return nil
-	}
-	return d.checkpoints.update(recoveryPoints, logStarts, cleanerOffsets)
-}
-
 // finishLoading updates the checkpoints to the real offsets of the logs, and puts the directory
 // into service. If the disk is full, nothing is appended until the checkpoints are written.
 func (s *Store) finishLoading(d *directory) {
@@ -351,28 +306,4 @@ func (s *Store) workers() int {
 		return s.cfg.LoadWorkers
 	}
 	return 2 * runtime.GOMAXPROCS(0)
-}
-
-// parallel calls do for all items, in order, on at most n goroutines, and waits for all calls.
-// After the first error or the end of ctx it begins no more.
-func parallel[T any](ctx context.Context, n int, items []T, do func(T) error) error {
-	ctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
-	var next atomic.Int64
-	var workers sync.WaitGroup
-	for range min(n, len(items)) {
-		workers.Go(func() {
-			for ctx.Err() == nil {
-				i := int(next.Add(1)) - 1
-				if i >= len(items) {
-					return
-				}
-				if err := do(items[i]); err != nil {
-					cancel(err)
-				}
-			}
-		})
-	}
-	workers.Wait()
-	return context.Cause(ctx)
 }

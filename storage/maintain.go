@@ -38,30 +38,6 @@ func after(now time.Time, d time.Duration) time.Time {
 	return now.Add(d)
 }
 
-// Start starts the periodic work of all directories: checkpoints, removal of deleted files,
-// fsync by time, retention and compaction. It returns at once.
-func (s *Store) Start(ctx context.Context) error {
-	s.mu.Lock()
-	if s.started || s.stopped {
-		s.mu.Unlock()
-		return fmt.Errorf("storage: started twice, or after Stop")
-	}
-	s.started = true
-	s.mu.Unlock()
-	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	s.cancel = cancel
-	s.running.Go(func() { s.watchFailures(background) })
-	s.running.Go(func() { s.watchProgress(background) })
-	// Each directory has its own goroutines, so that a slow disk does not delay the others.
-	for _, d := range s.dirs {
-		if d.online() {
-			d.running.Go(func() { s.maintain(background, d) })
-			d.running.Go(func() { s.flush(background, d) })
-		}
-	}
-	return s.cleaner.Start(ctx)
-}
-
 // maintain does the periodic work of one directory until ctx ends or the directory fails.
 func (s *Store) maintain(ctx context.Context, d *directory) {
 	checkpoint := func(kind checkpointKind) func(time.Time) error {

@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,63 +43,6 @@ type Move struct {
 	oldErr          error  // why the old log could not be deleted; set by commitSwitch
 }
 
-// CheckDir returns nil if path is an online log directory. Otherwise the error wraps
-// kerr.LogDirNotFound or kerr.KafkaStorageError.
-func (s *Store) CheckDir(path string) error {
-	_, err := s.dirNamed(path)
-	return err
-}
-
-func (s *Store) dirNamed(path string) (*directory, error) {
-	for _, d := range s.dirs {
-		if d.path == path {
-			return d, d.err()
-		}
-	}
-	return nil, fmt.Errorf("%s is not in log.dirs: %w", path, kerr.LogDirNotFound)
-}
-
-// BeginMove begins to move a partition to the log directory path, and returns the move. A move to
-// another directory that is under way is cancelled. If the partition is in this directory already,
-// there is nothing to do, and the result is nil.
-//
-// Errors wrap kerr.LogDirNotFound, InvalidTopicException if the name is too long for a future log,
-// UnknownTopicOrPartition if the partition is not here, or KafkaStorageError: a log directory is
-// offline, or the target has no room.
-func (s *Store) BeginMove(tp protocol.TopicPartition, path string) (*Move, error) {
-	if err := CheckFutureName(tp); err != nil {
-		return nil, err
-	}
-	d, err := s.dirNamed(path)
-	if err != nil {
-		return nil, fmt.Errorf("move %v: %w", tp, err)
-	}
-	release, h, err := s.claim(tp)
-	if err != nil {
-		return nil, fmt.Errorf("move %v: %w", tp, err)
-	}
-	defer release()
-	if h == nil {
-		return nil, fmt.Errorf("move %v: %w", tp, kerr.UnknownTopicOrPartition)
-	}
-	if m := s.moveOf(tp); m != nil {
-		if m.to.dir == d {
-			return m, nil
-		}
-		if err := s.dropFuture(m); err != nil {
-			return nil, fmt.Errorf("cancel the move of %v to %s: %w", tp, m.to.dir.path, err)
-		}
-	}
-	if h.dir == d {
-		return nil, nil
-	}
-	m, err := s.createFuture(h, d)
-	if err != nil {
-		return nil, fmt.Errorf("move %v to %s: %w", tp, path, err)
-	}
-	return m, nil
-}
-
 // CheckFutureName returns an error that wraps kerr.InvalidTopicException if the name of the
 // partition's future log would be too long. Kafka cannot move such partitions, either.
 func CheckFutureName(tp protocol.TopicPartition) error {
@@ -106,20 +50,6 @@ func CheckFutureName(tp protocol.TopicPartition) error {
 		return fmt.Errorf("move %v: the name of its directory would have %d bytes, at most %d are possible: %w", tp, n, maxDirName, kerr.InvalidTopicException)
 	}
 	return nil
-}
-
-// Moving returns the move of a partition that is under way.
-func (s *Store) Moving(tp protocol.TopicPartition) (m *Move, ok bool) {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	m = s.moves[tp]
-	return m, m != nil && m.from != nil
-}
-
-func (s *Store) moveOf(tp protocol.TopicPartition) *Move {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.moves[tp]
 }
 
 // Cancel ends the move and deletes the future log. It does nothing if the move has ended.
@@ -279,4 +209,29 @@ func (m *Move) deleteOld() error {
 	}
 	d.checkpointSoon()
 	return d.fs.SyncDir(d.path)
+}
+
+// dropFuture ends a move and deletes its future log. The caller has claimed the partition.
+func (s *Store) dropFuture(m *Move) error {
+	s.mu.Lock()
+	delete(s.moves, m.to.tp)
+	s.mu.Unlock()
+	m.endCopy()
+	d := m.to.dir
+	m.to.log.Abandon()
+	d.partitionCount.Add(-1)
+	d.checkpoints.remove(m.to)
+	if err := d.err(); err != nil {
+		return nil // the next start finds the future log and continues
+	}
+	if err := d.renameForDeletion(filepath.Base(m.to.log.Dir()), m.to.tp); err != nil {
+		d.failUnlessFull(err)
+		return storageError(err)
+	}
+	d.checkpointSoon()
+	// Otherwise, after a power loss, there could be two future logs.
+	if err := d.fs.SyncDir(d.path); err != nil {
+		return storageError(err)
+	}
+	return nil
 }

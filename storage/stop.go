@@ -125,23 +125,6 @@ func (s *Store) watchHungDirectories() (hung hungDirectories, stop func()) {
 	}
 }
 
-// removeAllLogs removes all logs from the Store and returns them.
-func (s *Store) removeAllLogs() map[*directory][]*partitionLog {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	logs := map[*directory][]*partitionLog{}
-	for _, m := range s.moves {
-		logs[m.to.dir] = append(logs[m.to.dir], m.to)
-	}
-	for _, partitions := range s.logs {
-		for _, h := range partitions {
-			logs[h.dir] = append(logs[h.dir], h)
-		}
-	}
-	s.logs, s.moves = nil, nil
-	return logs
-}
-
 // closeWorkers is how many logs are closed at a time. Closing a log mostly waits for fsyncs,
 // and a journaling file system combines those that wait together.
 const closeWorkers = 64

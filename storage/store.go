@@ -11,8 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -147,41 +145,6 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 // Files returns the cache of open files that all logs share.
 func (s *Store) Files() *commitlog.FileCache { return s.files }
 
-func (s *Store) prepare() error {
-	for _, d := range s.dirs {
-		if err := d.prepare(); err != nil {
-			return err
-		}
-		if err := d.cause(); err != nil {
-			s.logger.Error("log directory cannot be used", "dir", d.path, "err", err)
-		}
-	}
-	if err := s.requireOnline(); err != nil {
-		return err
-	}
-	return s.checkMetaAgree()
-}
-
-// requireOnline returns nil if at least one log directory is online. Otherwise the error wraps
-// kerr.KafkaStorageError.
-func (s *Store) requireOnline() error {
-	var causes []error
-	for _, d := range s.dirs {
-		err := d.cause()
-		if err == nil {
-			return nil
-		}
-		causes = append(causes, fmt.Errorf("%s: %w", d.path, err))
-	}
-	return fmt.Errorf("none of the log directories works: %w: %w", kerr.KafkaStorageError, errors.Join(causes...))
-}
-
-func (s *Store) releaseAll() {
-	for _, d := range s.dirs {
-		d.release()
-	}
-}
-
 // Log returns the open log of a partition. ok is false if the partition is not here or its
 // directory has failed.
 func (s *Store) Log(tp protocol.TopicPartition) (*commitlog.Log, bool) {
@@ -203,77 +166,6 @@ func (s *Store) Logs() iter.Seq2[protocol.TopicPartition, *commitlog.Log] {
 			}
 		}
 	}
-}
-
-// allLogs yields the same logs without their names, and the future logs, for the cleaner.
-func (s *Store) allLogs() iter.Seq[*commitlog.Log] {
-	return func(yield func(*commitlog.Log) bool) {
-		for _, h := range s.futureLogs(s.snapshot(nil, nil), nil) {
-			if !yield(h.log) {
-				return
-			}
-		}
-	}
-}
-
-// snapshot returns the logs in use that are in d, or in any online directory if d is nil. It
-// reuses buf.
-func (s *Store) snapshot(buf []*partitionLog, d *directory) []*partitionLog {
-	buf = buf[:0]
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for _, partitions := range s.logs {
-		for _, h := range partitions {
-			if d == h.dir || d == nil && h.dir.online() {
-				buf = append(buf, h)
-			}
-		}
-	}
-	return buf
-}
-
-// futureLogs appends the future logs that are in d, or in any online directory if d is nil.
-func (s *Store) futureLogs(buf []*partitionLog, d *directory) []*partitionLog {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for _, m := range s.moves {
-		if d == m.to.dir || d == nil && m.to.dir.online() {
-			buf = append(buf, m.to)
-		}
-	}
-	return buf
-}
-
-// addLog makes h the log of its partition. The caller holds mu.
-func (s *Store) addLog(h *partitionLog) {
-	partitions := s.logs[h.tp.Topic]
-	if partitions == nil {
-		partitions = map[int32]*partitionLog{}
-		s.logs[h.tp.Topic] = partitions
-	}
-	partitions[h.tp.Partition] = h
-	h.dir.changes.FilesDeleted() // purge has not seen what the log has reported so far
-	s.logsVersion.Add(1)
-}
-
-// removeLog undoes addLog. The caller holds mu.
-func (s *Store) removeLog(h *partitionLog) {
-	partitions := s.logs[h.tp.Topic]
-	if partitions[h.tp.Partition] != h {
-		return
-	}
-	s.logsVersion.Add(1)
-	delete(partitions, h.tp.Partition)
-	if len(partitions) == 0 {
-		delete(s.logs, h.tp.Topic)
-	}
-}
-
-// isCurrent reports whether h is still the log of its partition.
-func (s *Store) isCurrent(h *partitionLog) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.logs[h.tp.Topic][h.tp.Partition] == h
 }
 
 // SetTopicConfig gives all logs of a topic a new configuration, including those that Load has
@@ -302,4 +194,62 @@ func (s *Store) SetTopicConfig(topic string, cfg *config.Topic) {
 			h.dir.flushSoon()
 		}
 	}
+}
+
+// Start starts the periodic work of all directories: checkpoints, removal of deleted files,
+// fsync by time, retention and compaction. It returns at once.
+func (s *Store) Start(ctx context.Context) error {
+	s.mu.Lock()
+	if s.started || s.stopped {
+		s.mu.Unlock()
+		return fmt.Errorf("storage: started twice, or after Stop")
+	}
+	s.started = true
+	s.mu.Unlock()
+	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	s.cancel = cancel
+	s.running.Go(func() { s.watchFailures(background) })
+	s.running.Go(func() { s.watchProgress(background) })
+	// Each directory has its own goroutines, so that a slow disk does not delay the others.
+	for _, d := range s.dirs {
+		if d.online() {
+			d.running.Go(func() { s.maintain(background, d) })
+			d.running.Go(func() { s.flush(background, d) })
+		}
+	}
+	return s.cleaner.Start(ctx)
+}
+
+// Compaction returns the status of log compaction.
+func (s *Store) Compaction() cleaner.Status { return s.cleaner.Status() }
+
+// SaveStartOffsets makes the current log start offsets of these partitions durable, so that
+// deleted records do not come back after a crash. It returns an error or nil for each
+// partition. A partition that is not here has no error.
+//
+// It writes one file for each log directory, however many partitions there are. Callers that
+// wait at the same time share one write, which has the start offsets of all logs.
+func (s *Store) SaveStartOffsets(partitions []protocol.TopicPartition) []error {
+	errs := make([]error, len(partitions))
+	dirs := make([]*directory, len(partitions))
+	s.mu.RLock()
+	for i, tp := range partitions {
+		if h := s.logs[tp.Topic][tp.Partition]; h != nil {
+			dirs[i] = h.dir
+		}
+	}
+	s.mu.RUnlock()
+	saved := map[*directory]error{}
+	for i, d := range dirs {
+		if d == nil {
+			continue
+		}
+		err, done := saved[d]
+		if !done {
+			err = d.checkpoints.update(logStarts)
+			saved[d] = err
+		}
+		errs[i] = err
+	}
+	return errs
 }

@@ -1,16 +1,12 @@
 package storage
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/gracchus-mq/gracchus/protocol"
 )
 
 const (
@@ -138,66 +134,3 @@ func (d *directory) BeginAppend(bytes int) error {
 }
 
 func (d *directory) EndAppend(bytes int) { d.writes.waitingBytes.Add(-int64(bytes)) }
-
-// Hangs reports whether any log directory hangs.
-func (s *Store) Hangs() bool { return slices.ContainsFunc(s.dirs, (*directory).Hangs) }
-
-// OnStall calls f with the partitions of a log directory that has completed no write for
-// gracchus.log.dir.stall.timeout.ms, and again when it recovers. Call it before Start. f must
-// not block.
-func (s *Store) OnStall(f func(dir string, stalled bool, partitions []protocol.TopicPartition)) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.onStall = append(s.onStall, f)
-}
-
-// watchProgress checks all directories regularly.
-func (s *Store) watchProgress(ctx context.Context) {
-	every := slowWrite / 2
-	if s.cfg.StallTimeout > 0 {
-		every = min(every, max(s.cfg.StallTimeout/4, time.Millisecond))
-	}
-	ticker := time.NewTicker(every)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-ticker.C:
-			for _, d := range s.dirs {
-				if !d.online() {
-					continue
-				}
-				hung := d.Hangs()
-				changed := d.writes.update(now, s.cfg.StallTimeout)
-				if !hung && d.Hangs() {
-					s.logger.Warn("log directory hangs: its partitions wait until a write completes", "dir", d.path, "writes", len(d.writes.pending))
-				}
-				d.writes.logSlow(now, s.logger, d.path)
-				if changed {
-					s.stallChanged(d)
-				}
-			}
-		}
-	}
-}
-
-func (s *Store) stallChanged(d *directory) {
-	stalled := d.Stalled()
-	if stalled {
-		s.logger.Error("log directory has completed no write for too long: other in-sync replicas should lead its partitions",
-			"dir", d.path, "gracchus.log.dir.stall.timeout.ms", s.cfg.StallTimeout.Milliseconds())
-	} else {
-		s.logger.Info("log directory completes writes again and is back in use", "dir", d.path)
-	}
-	var partitions []protocol.TopicPartition
-	for _, h := range s.snapshot(nil, d) {
-		partitions = append(partitions, h.tp)
-	}
-	s.mu.RLock()
-	onStall := s.onStall
-	s.mu.RUnlock()
-	for _, f := range onStall {
-		f(d.path, stalled, partitions)
-	}
-}

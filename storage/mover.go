@@ -3,11 +3,11 @@ package storage
 import (
 	"errors"
 	"fmt"
-	"path/filepath"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -127,27 +127,51 @@ func (s *Store) continueMoves() {
 	}
 }
 
-// dropFuture ends a move and deletes its future log. The caller has claimed the partition.
-func (s *Store) dropFuture(m *Move) error {
-	s.mu.Lock()
-	delete(s.moves, m.to.tp)
-	s.mu.Unlock()
-	m.endCopy()
-	d := m.to.dir
-	m.to.log.Abandon()
-	d.partitionCount.Add(-1)
-	d.checkpoints.remove(m.to)
-	if err := d.err(); err != nil {
-		return nil // the next start finds the future log and continues
+// BeginMove begins to move a partition to the log directory path, and returns the move. A move to
+// another directory that is under way is cancelled. If the partition is in this directory already,
+// there is nothing to do, and the result is nil.
+//
+// Errors wrap kerr.LogDirNotFound, InvalidTopicException if the name is too long for a future log,
+// UnknownTopicOrPartition if the partition is not here, or KafkaStorageError: a log directory is
+// offline, or the target has no room.
+func (s *Store) BeginMove(tp protocol.TopicPartition, path string) (*Move, error) {
+	if err := CheckFutureName(tp); err != nil {
+		return nil, err
 	}
-	if err := d.renameForDeletion(filepath.Base(m.to.log.Dir()), m.to.tp); err != nil {
-		d.failUnlessFull(err)
-		return storageError(err)
+	d, err := s.dirNamed(path)
+	if err != nil {
+		return nil, fmt.Errorf("move %v: %w", tp, err)
 	}
-	d.checkpointSoon()
-	// Otherwise, after a power loss, there could be two future logs.
-	if err := d.fs.SyncDir(d.path); err != nil {
-		return storageError(err)
+	release, h, err := s.claim(tp)
+	if err != nil {
+		return nil, fmt.Errorf("move %v: %w", tp, err)
 	}
-	return nil
+	defer release()
+	if h == nil {
+		return nil, fmt.Errorf("move %v: %w", tp, kerr.UnknownTopicOrPartition)
+	}
+	if m := s.moveOf(tp); m != nil {
+		if m.to.dir == d {
+			return m, nil
+		}
+		if err := s.dropFuture(m); err != nil {
+			return nil, fmt.Errorf("cancel the move of %v to %s: %w", tp, m.to.dir.path, err)
+		}
+	}
+	if h.dir == d {
+		return nil, nil
+	}
+	m, err := s.createFuture(h, d)
+	if err != nil {
+		return nil, fmt.Errorf("move %v to %s: %w", tp, path, err)
+	}
+	return m, nil
+}
+
+// Moving returns the move of a partition that is under way.
+func (s *Store) Moving(tp protocol.TopicPartition) (m *Move, ok bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	m = s.moves[tp]
+	return m, m != nil && m.from != nil
 }
