@@ -99,7 +99,7 @@ func New(settings *config.Settings, env Env) (*Broker, error) {
 		return nil, err
 	}
 	b := &Broker{parts: newParts(settings, env)}
-	b.lifecycle = lifecycle{logger: b.parts.logger, phases: b.parts.phases(), health: b.parts.health, hangs: func() bool { return b.parts.store != nil && b.parts.store.Hangs() }}
+	b.lifecycle = lifecycle{logger: b.parts.logger, phases: b.parts.phases(), health: b.parts.health, hangs: func() bool { return b.parts.store != nil && b.parts.store.Directories.Hangs() }}
 	return b, nil
 }
 

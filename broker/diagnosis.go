@@ -18,7 +18,7 @@ func (p *parts) diagnosis() diagnose.Local {
 	if since, disconnected := p.zk.Session().DisconnectedSince(); disconnected {
 		l.ZooKeeper.Lost = max(time.Since(since), time.Second)
 	}
-	for _, d := range p.store.Health() {
+	for _, d := range p.store.Directories.Health() {
 		l.Disks = append(l.Disks, diagnose.Disk{Broker: p.id, Path: d.Path, Total: d.Total, Free: d.Free, Err: d.Err, Hangs: d.Hangs, Longest: d.Longest})
 	}
 	endpoints := p.certificates.All()

@@ -56,7 +56,7 @@ func moveEverywhere(t *testing.T, seed uint64, logger *slog.Logger) {
 	moving := func() (n int) {
 		for _, tp := range s.replicated {
 			if b := victim.broker(); b != nil {
-				if _, moves := b.parts.store.Moving(tp); moves {
+				if _, moves := b.parts.store.Mover.Moving(tp); moves {
 					n++
 				}
 			}

@@ -31,7 +31,7 @@ func (p *parts) openDirectories(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.store.OnAllFailed(p.health.Fail)
+	p.store.Monitor.OnAllFailed(p.health.Fail)
 	return nil
 }
 
@@ -46,8 +46,8 @@ func (p *parts) loadLogs(ctx context.Context) error {
 
 func (p *parts) startFailures(ctx context.Context) error {
 	p.failures = zookeeper.NewDirFailures(p.zk.Brokers, p.id, p.logger)
-	p.store.OnDirFailure(func(string, []protocol.TopicPartition) { p.failures.NotifyLater() })
-	p.store.OnSpaceAvailable(p.failures.NotifyLater)
+	p.store.Monitor.OnDirFailure(func(string, []protocol.TopicPartition) { p.failures.NotifyLater() })
+	p.store.Placement.OnSpaceAvailable(p.failures.NotifyLater)
 	return p.failures.Start(ctx)
 }
 

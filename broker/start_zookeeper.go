@@ -49,7 +49,7 @@ func (p *parts) identify(ctx context.Context) error {
 	p.settings.SetBrokerID(p.id)
 	alone := p.cfg.ZooKeeper.Embedded && p.cfg.ZooKeeper.EmbeddedListen == ""
 	p.review, err = review.Open(ctx, review.Config{
-		BrokerID: p.id, ExpectLogs: !alone && p.store.Meta().ClusterID != "", Settings: p.settings, Store: p.store, Logger: p.logger,
+		BrokerID: p.id, ExpectLogs: !alone && p.store.Directories.Meta().ClusterID != "", Settings: p.settings, Store: p.store, Logger: p.logger,
 		IsInternal: coordinators.IsInternalTopic, ShareTopics: group.ShareTopicsOf,
 	}, p.zk)
 	if err != nil {

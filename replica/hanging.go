@@ -34,7 +34,7 @@ func (r *Roles) changeHangs(tp protocol.TopicPartition, begun bool) bool {
 	if log := r.table.log(tp); log != nil {
 		return log.Disk().Hangs()
 	}
-	return begun && r.store.Hangs()
+	return begun && r.store.Directories.Hangs()
 }
 
 // changeFinishedLate handles the result of a change that the controller's request did not wait

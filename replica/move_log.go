@@ -18,7 +18,7 @@ import (
 // LogDirNotFound, KafkaStorageError, UnknownTopicOrPartition, and ReplicaNotAvailable if this broker has
 // no replica. In the last two cases the partition is created in this directory when it comes here.
 func (r *Replicas) MoveToDir(tp protocol.TopicPartition, dir string) error {
-	if err := errors.Join(storage.CheckFutureName(tp), r.store.CheckDir(dir)); err != nil {
+	if err := errors.Join(storage.CheckFutureName(tp), r.store.Directories.Check(dir)); err != nil {
 		return err
 	}
 	p, err := r.Partition(tp)
@@ -27,15 +27,15 @@ func (r *Replicas) MoveToDir(tp protocol.TopicPartition, dir string) error {
 	}
 	switch {
 	case errors.Is(err, kerr.NotLeaderForPartition):
-		r.store.PreferDir(tp, dir)
+		r.store.Placement.PreferDir(tp, dir)
 		return fmt.Errorf("move %v: this broker has no replica: %w", tp, kerr.ReplicaNotAvailable)
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
-		r.store.PreferDir(tp, dir)
+		r.store.Placement.PreferDir(tp, dir)
 		return err
 	case err != nil:
 		return err
 	}
-	move, err := r.store.BeginMove(tp, dir)
+	move, err := r.store.Mover.Begin(tp, dir)
 	if err != nil {
 		return err
 	}

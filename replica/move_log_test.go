@@ -167,7 +167,7 @@ func TestMoveEndsEarly(t *testing.T) {
 			t.Fatalf("the partition moves to %v, not to %s", got, to)
 		}
 	}
-	until(t, "something is copied", func() bool { m, ok := w.store.Moving(t0); return ok && m.EndOffset() > 0 })
+	until(t, "something is copied", func() bool { m, ok := w.store.Mover.Moving(t0); return ok && m.EndOffset() > 0 })
 	if err := w.replicas.MoveToDir(t0, here); err != nil || len(future()) != 0 {
 		t.Fatalf("the move was cancelled with %v, and there are copies in %v", err, future())
 	}

@@ -107,7 +107,7 @@ func TestLeadershipChangesDuringMove(t *testing.T) {
 	}
 	appendOwn(100)
 	to := w.move(t0)
-	until(t, "something is copied", func() bool { m, ok := w.store.Moving(t0); return ok && m.EndOffset() > 20 })
+	until(t, "something is copied", func() bool { m, ok := w.store.Mover.Moving(t0); return ok && m.EndOffset() > 20 })
 	appendOwn(50)
 
 	_, r := w.follows(2)
@@ -171,7 +171,7 @@ func TestMoveToDirThatBecomesFull(t *testing.T) {
 		return segments == 5
 	}))
 	w.move(t0)
-	until(t, "the move has ended", func() bool { _, moving := w.store.Moving(t0); return !moving })
+	until(t, "the move has ended", func() bool { _, moving := w.store.Mover.Moving(t0); return !moving })
 	if at := w.dirOf(t0); at != from {
 		t.Fatalf("the partition is in %s, not in %s", at, from)
 	}

@@ -107,8 +107,8 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		logs:   logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig},
 		resend: cfg.ResendRoles, logger: cfg.Logger, received: make(chan struct{}),
 	}
-	store.OnDirFailure(r.Roles.dirFailed)
-	store.OnStall(r.Roles.stallChanged)
+	store.Monitor.OnDirFailure(r.Roles.dirFailed)
+	store.Monitor.OnStall(r.Roles.stallChanged)
 	store.OnFlush(r.flushed)
 	return r, nil
 }

@@ -171,7 +171,7 @@ func (r *Roles) applyRole(c *RoleChange, configs map[string]topicConfig) error {
 	if next.log == nil {
 		return err
 	}
-	if move, ok := r.store.Moving(p.tp); ok {
+	if move, ok := r.store.Mover.Moving(p.tp); ok {
 		r.mover.add(move) // the move was under way when the broker stopped
 	}
 	return err

@@ -109,7 +109,7 @@ func (r *Roles) deleteIn(deletions []*deletion, errs []error) {
 			if disk := deletions[i].disk; disk != nil {
 				return disk.Hangs()
 			}
-			return begun && r.store.Hangs()
+			return begun && r.store.Directories.Hangs()
 		},
 		timedOut: func(int) error { return errNotDeleted },
 		finishedLate: func(i int, _ error) {

@@ -47,7 +47,7 @@ func BenchmarkCheckpoint10k(b *testing.B) {
 	s := benchStore(b)
 	defer s.Stop(b.Context())
 	log, _ := s.Log(benchPartition(0))
-	d := s.dirs[0]
+	d := s.Directories[0]
 	update := func() {
 		if err := d.checkpoints.update(highWatermarks); err != nil {
 			b.Fatal(err)
@@ -94,7 +94,7 @@ func BenchmarkCreate(b *testing.B) {
 // BenchmarkLoad10k starts a Store after a clean stop and after a kill.
 func BenchmarkLoad10k(b *testing.B) {
 	s := benchStore(b)
-	dirs := []string{s.dirs[0].path, s.dirs[1].path}
+	dirs := []string{s.Directories[0].path, s.Directories[1].path}
 	for i := range manyPartitions / 10 {
 		log, _ := s.Log(benchPartition(10 * i))
 		for range 5 {
@@ -123,7 +123,7 @@ func BenchmarkLoad10k(b *testing.B) {
 					}
 					b.StartTimer()
 				} else {
-					s.releaseAll() // as the kernel does after a kill
+					s.Directories.releaseAll() // as the kernel does after a kill
 				}
 			}
 		})

@@ -57,6 +57,15 @@ type checkpoints struct {
 	buf  []byte
 }
 
+// readCheckpoint reads and parses a checkpoint file.
+func readCheckpoint(fsys vfs.FS, path string) (map[protocol.TopicPartition]int64, error) {
+	data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
+	if err != nil {
+		return nil, err
+	}
+	return parseCheckpoint(data)
+}
+
 // load reads a checkpoint file. All entries are stale until their log is added. A missing file
 // has no entries. If a power failure has damaged the file, its complete lines are used. Damaged
 // recovery points are ignored, so that each log is checked as a whole.
@@ -80,7 +89,7 @@ func (c *checkpoints) load(kind checkpointKind) (map[protocol.TopicPartition]int
 		if kind == recoveryPoints {
 			salvaged = nil
 		}
-		c.dir.space.logger.Warn("a checkpoint file is damaged, probably by a power failure: its complete lines are used, and the logs are recovered",
+		c.dir.logger.Warn("a checkpoint file is damaged, probably by a power failure: its complete lines are used, and the logs are recovered",
 			"file", c.dir.join(checkpointFiles[kind]), "lines", len(salvaged), "err", err)
 		offsets, c.damaged[kind] = salvaged, true
 	}
@@ -105,16 +114,14 @@ func (c *checkpoints) add(h *partitionLog) {
 	clear(c.current[:])
 }
 
-// remove marks the logs' entries as stale. The next write removes them.
-func (c *checkpoints) remove(gone ...*partitionLog) {
+// remove marks a log's entries as stale. The next write removes them.
+func (c *checkpoints) remove(h *partitionLog) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, h := range gone {
-		h.removed = true
-		for kind, offset := range h.savedOffsets {
-			if offset != noEntry {
-				c.stale[kind][h.tp] = struct{}{}
-			}
+	h.removed = true
+	for kind, offset := range h.savedOffsets {
+		if offset != noEntry {
+			c.stale[kind][h.tp] = struct{}{}
 		}
 	}
 	c.removed = true

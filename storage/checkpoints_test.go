@@ -63,7 +63,7 @@ func TestCheckpointIsWrittenOnceForAChange(t *testing.T) {
 	}
 	update := func() (operations int64) {
 		before := faults.Calls()
-		if err := s.dirs[0].checkpoints.update(recoveryPoints); err != nil {
+		if err := s.Directories[0].checkpoints.update(recoveryPoints); err != nil {
 			t.Fatal(err)
 		}
 		return faults.Calls() - before
@@ -94,7 +94,7 @@ func TestTruncationBelowTheStartOutlivesAKill(t *testing.T) {
 	if err := log.Flusher.Sync(log.EndOffset()); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.dirs[0].checkpoints.update(logStarts); err != nil {
+	if err := s.Directories[0].checkpoints.update(logStarts); err != nil {
 		t.Fatal(err)
 	}
 	if err := log.TruncateTo(2); err != nil {

@@ -23,7 +23,7 @@ func (s *Store) Create(tp protocol.TopicPartition, id protocol.TopicID, cfg *con
 	if name := tp.String(); len(name) > maxDirName {
 		return nil, fmt.Errorf("create partition %s: a directory's name has at most %d bytes: %w", name, maxDirName, kerr.InvalidTopicException)
 	}
-	release, h, err := s.claim(tp)
+	release, h, err := s.table.claim(tp)
 	if err != nil {
 		return nil, fmt.Errorf("create partition %v: %w", tp, err)
 	}
@@ -36,10 +36,8 @@ func (s *Store) Create(tp protocol.TopicPartition, id protocol.TopicID, cfg *con
 	if !h.dir.online() {
 		return nil, fmt.Errorf("create partition %v: %w", tp, h.dir.err())
 	}
-	if !id.IsZero() {
-		if err := h.log.Metadata.SetTopicID(id); err != nil {
-			return nil, fmt.Errorf("partition %v: %w", tp, err)
-		}
+	if err := h.log.Metadata.SetTopicID(id); err != nil {
+		return nil, fmt.Errorf("partition %v: %w", tp, err)
 	}
 	return h.log, nil
 }
@@ -47,20 +45,22 @@ func (s *Store) Create(tp protocol.TopicPartition, id protocol.TopicID, cfg *con
 // create creates a log. If the best directory fails or is full, it tries the next one. The
 // caller has claimed tp.
 func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, isNew bool) (*partitionLog, error) {
-	candidates := s.preferredFirst(tp, s.byFewestPartitions())
-	if !isNew && len(candidates) < len(s.dirs) {
-		return nil, fmt.Errorf("its log may be in an offline log directory: %w", kerr.KafkaStorageError)
+	candidates := s.Placement.candidates(tp)
+	if !isNew && len(candidates) < len(s.Directories) {
+		return nil, errMayBeOffline
 	}
-	committed := s.takeMissing(tp)
+	committed := s.Placement.takeMissing(tp)
 	if isNew {
 		committed = 0 // the lost log belonged to an earlier topic of this name
 	}
 	var noRoom error
 	for _, d := range candidates {
-		h, err := s.createIn(d, tp, cfg, committed)
+		h, err := s.opener.create(d, tp.String(), tp, protocol.TopicID{}, cfg, committed)
 		if err == nil {
-			s.forgetPreference(tp)
-			s.attachFuture(h)
+			s.table.add(h)
+			h.checkFlushInterval()
+			s.Placement.forgetPreference(tp)
+			s.Mover.attachFuture(h)
 			return h, nil
 		}
 		if vfs.IsNoSpace(err) {
@@ -71,7 +71,7 @@ func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, isNew bool
 		s.logger.Warn("cannot create a partition in a log directory", "partition", tp.String(), "dir", d.path, "err", err)
 	}
 	if noRoom != nil {
-		s.creationsPending.Store(true)
+		s.Placement.creationsPending.Store(true)
 		return nil, noRoom
 	}
 	return nil, fmt.Errorf("no log directory is online: %w", kerr.KafkaStorageError)

@@ -65,7 +65,7 @@ func TestDeleteMovesAside(t *testing.T) {
 	fill(t, log, 5)
 	log.AdvanceHighWatermark(10)
 	for kind := range checkpointKinds {
-		if err := s.dirs[0].checkpoints.update(kind); err != nil {
+		if err := s.Directories[0].checkpoints.update(kind); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -104,7 +104,7 @@ func TestDeleteMovesAside(t *testing.T) {
 		}
 	}
 	now := time.Now()
-	if err := s.removeDeleted(s.dirs[0], now.Add(defaultDeleteDelay/2), defaultDeleteDelay); err != nil || len(deleteDirs(t, mem, "/a")) != 1 {
+	if err := s.Directories[0].removeDeleted(now.Add(defaultDeleteDelay/2), defaultDeleteDelay); err != nil || len(deleteDirs(t, mem, "/a")) != 1 {
 		t.Errorf("the deleted directory was removed before the delay, error %v", err)
 	}
 	stop(t, s)
@@ -115,7 +115,7 @@ func TestDeleteMovesAside(t *testing.T) {
 	if _, ok := s.Log(name); !ok {
 		t.Error("the new partition disappeared with the deleted one")
 	}
-	if err := s.removeDeleted(s.dirs[0], time.Now().Add(2*defaultDeleteDelay), defaultDeleteDelay); err != nil || len(deleteDirs(t, mem, "/a")) != 0 {
+	if err := s.Directories[0].removeDeleted(time.Now().Add(2*defaultDeleteDelay), defaultDeleteDelay); err != nil || len(deleteDirs(t, mem, "/a")) != 0 {
 		t.Errorf("the deleted directory was not removed after the delay, error %v", err)
 	}
 }

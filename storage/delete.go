@@ -35,14 +35,14 @@ func (s *Store) Delete(partitions ...protocol.TopicPartition) error {
 			touched[d] = true
 		}
 	}
-	for _, d := range s.dirs {
+	for _, d := range s.Directories {
 		if !touched[d] {
 			continue
 		}
 		if err := d.fs.SyncDir(d.path); err != nil {
 			errs = append(errs, fmt.Errorf("delete partitions: %w", storageError(err)))
 		}
-		d.checkpointSoon()
+		d.checkpointRequest.signal()
 	}
 	return errors.Join(errs...)
 }
@@ -51,27 +51,28 @@ var errMayBeOffline = fmt.Errorf("its log may be in an offline log directory: %w
 
 // isLeftOffline reports whether a partition has moved away from an offline directory, which may still
 // have its old log.
-func (s *Store) isLeftOffline(tp protocol.TopicPartition) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return slices.ContainsFunc(s.dirs, func(d *directory) bool { return slices.Contains(d.movedAway, tp) })
+func (ds Directories) isLeftOffline(tp protocol.TopicPartition) bool {
+	return slices.ContainsFunc(ds, func(d *directory) bool {
+		_, left := d.movedAway.Load(tp)
+		return left
+	})
 }
 
 // delete returns the directory whose names have changed, also with an error.
 func (s *Store) delete(tp protocol.TopicPartition) (*directory, error) {
-	release, h, err := s.claim(tp)
+	release, h, err := s.table.claim(tp)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	s.forgetPreference(tp)
-	if m := s.moveOf(tp); m != nil {
-		if err := s.dropFuture(m); err != nil {
+	s.Placement.forgetPreference(tp)
+	if m := s.table.moveOf(tp); m != nil {
+		if err := m.dropFuture(); err != nil {
 			return nil, err
 		}
 	}
 	if h == nil {
-		if slices.ContainsFunc(s.dirs, func(d *directory) bool { return !d.online() }) {
+		if s.Directories.anyOffline() {
 			return nil, errMayBeOffline
 		}
 		return nil, nil
@@ -80,34 +81,38 @@ func (s *Store) delete(tp protocol.TopicPartition) (*directory, error) {
 	if err := d.err(); err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	s.removeLog(h)
-	s.mu.Unlock()
+	s.table.remove(h)
 	h.log.Abandon()
-	d.partitionCount.Add(-1)
-	d.checkpoints.remove(h)
+	d.forget(h)
 	if err := d.renameForDeletion(filepath.Base(h.log.Dir()), tp); err != nil {
-		d.failUnlessFull(err)
 		return nil, storageError(err)
 	}
 	s.logger.Debug("partition deleted", "partition", tp.String(), "dir", d.path)
-	if s.isLeftOffline(tp) {
+	if s.Directories.isLeftOffline(tp) {
 		return d, errMayBeOffline
 	}
 	return d, nil
 }
 
+// forget removes a log from the directory's count and from its checkpoints.
+func (d *directory) forget(h *partitionLog) {
+	d.partitionCount.Add(-1)
+	d.checkpoints.remove(h)
+}
+
 // renameForDeletion gives a partition's directory a name that marks it as deleted. If the disk
-// has no room for the longer name, the directory is removed at once.
+// has no room for the longer name, the directory is removed at once. After an error d is offline,
+// unless it is full.
 func (d *directory) renameForDeletion(name string, tp protocol.TopicPartition) error {
 	path := d.join(deletedDirName(tp))
-	if err := d.fs.Rename(d.join(name), path); vfs.IsNoSpace(err) {
-		return d.removePartition(d.join(name))
-	} else if err != nil {
-		return err
+	err := d.fs.Rename(d.join(name), path)
+	if err == nil {
+		d.removals.add(path, time.Now(), nil)
+	} else if vfs.IsNoSpace(err) {
+		err = d.removePartition(d.join(name))
 	}
-	d.removals.add(path, time.Now())
-	return nil
+	d.failUnlessFull(err)
+	return err
 }
 
 // removePartition removes a partition's directory. If it is a symbolic link, only the
@@ -142,10 +147,8 @@ type removal struct {
 	log   *commitlog.Log // still open for readers; nil if it is closed
 }
 
-func (r *removals) add(path string, since time.Time) { r.addOpen(path, since, nil) }
-
-// addOpen adds a partition whose log is still open.
-func (r *removals) addOpen(path string, since time.Time, log *commitlog.Log) {
+// add adds a deleted partition. log is nil unless it is still open.
+func (r *removals) add(path string, since time.Time, log *commitlog.Log) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.waiting = append(r.waiting, removal{path, since, log})
@@ -172,12 +175,6 @@ func (r *removals) peek(delay time.Duration) (path string, due time.Time) {
 		return "", time.Time{}
 	}
 	return r.waiting[0].path, r.waiting[0].since.Add(delay)
-}
-
-func (r *removals) count() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return len(r.waiting)
 }
 
 // pop removes and returns the oldest one if it has waited for delay.

@@ -3,31 +3,52 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-func (s *Store) prepare() error {
-	for _, d := range s.dirs {
+// Directories are the log directories of a Store, in the order of log.dirs. The list does not
+// change, and each directory guards its own state.
+type Directories []*directory
+
+// online yields each directory that is online when its turn comes.
+func (ds Directories) online() iter.Seq[*directory] {
+	return func(yield func(*directory) bool) {
+		for _, d := range ds {
+			if d.online() && !yield(d) {
+				return
+			}
+		}
+	}
+}
+
+func (ds Directories) anyOffline() bool {
+	return slices.ContainsFunc(ds, func(d *directory) bool { return !d.online() })
+}
+
+// prepare locks all directories and checks that they belong together.
+func (ds Directories) prepare() error {
+	for _, d := range ds {
 		if err := d.prepare(); err != nil {
 			return err
 		}
 		if err := d.cause(); err != nil {
-			s.logger.Error("log directory cannot be used", "dir", d.path, "err", err)
+			d.logger.Error("log directory cannot be used", "dir", d.path, "err", err)
 		}
 	}
-	if err := s.requireOnline(); err != nil {
+	if err := ds.requireOnline(); err != nil {
 		return err
 	}
-	return s.checkMetaAgree()
+	return ds.checkMetaAgree()
 }
 
 // requireOnline returns nil if at least one log directory is online. Otherwise the error wraps
 // kerr.KafkaStorageError.
-func (s *Store) requireOnline() error {
+func (ds Directories) requireOnline() error {
 	var causes []error
-	for _, d := range s.dirs {
+	for _, d := range ds {
 		err := d.cause()
 		if err == nil {
 			return nil
@@ -37,21 +58,21 @@ func (s *Store) requireOnline() error {
 	return fmt.Errorf("none of the log directories works: %w: %w", kerr.KafkaStorageError, errors.Join(causes...))
 }
 
-func (s *Store) releaseAll() {
-	for _, d := range s.dirs {
+func (ds Directories) releaseAll() {
+	for _, d := range ds {
 		d.release()
 	}
 }
 
-// CheckDir returns nil if path is an online log directory. Otherwise the error wraps
+// Check returns nil if path is an online log directory. Otherwise the error wraps
 // kerr.LogDirNotFound or kerr.KafkaStorageError.
-func (s *Store) CheckDir(path string) error {
-	_, err := s.dirNamed(path)
+func (ds Directories) Check(path string) error {
+	_, err := ds.named(path)
 	return err
 }
 
-func (s *Store) dirNamed(path string) (*directory, error) {
-	for _, d := range s.dirs {
+func (ds Directories) named(path string) (*directory, error) {
+	for _, d := range ds {
 		if d.path == path {
 			return d, d.err()
 		}
@@ -60,12 +81,12 @@ func (s *Store) dirNamed(path string) (*directory, error) {
 }
 
 // Hangs reports whether any log directory hangs.
-func (s *Store) Hangs() bool { return slices.ContainsFunc(s.dirs, (*directory).Hangs) }
+func (ds Directories) Hangs() bool { return slices.ContainsFunc(ds, (*directory).Hangs) }
 
-// LockFiles returns the lock files that this store holds in online directories.
-func (s *Store) LockFiles() []string {
+// LockFiles returns the lock files that this process holds in online directories.
+func (ds Directories) LockFiles() []string {
 	var files []string
-	for _, d := range s.dirs {
+	for _, d := range ds {
 		if d.lock != nil && d.online() {
 			files = append(files, d.join(lockFile))
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -25,11 +24,12 @@ const lockFile = ".lock"
 //
 // It is online until the first I/O error on any of its files, and then offline until the
 // process ends. A full disk is no such error, see diskSpace. Any goroutine may take a directory
-// offline in the middle of an operation, with a single atomic step. The store's failure loop
+// offline in the middle of an operation, with a single atomic step. The Monitor
 // then handles the consequences.
 type directory struct {
 	path       string     // absolute
 	fs         *watchedFS // all access to the directory goes through it
+	logger     *slog.Logger
 	space      diskSpace
 	checkSpace func() error // space.check. All logs share one value, which then stays in the cache.
 	// writes detects a disk that hangs.
@@ -51,24 +51,23 @@ type directory struct {
 	lock           io.Closer    // nil if the lock could not be taken
 	partitionCount atomic.Int32 // including those that are being created; decides where new ones go
 
-	// movedAway are partitions that have moved away, and whose old log could not be deleted. Guarded by
-	// the Store's mu.
-	movedAway []protocol.TopicPartition
+	// The keys of movedAway are partitions that have moved away, and whose old log could not be deleted.
+	movedAway sync.Map
 
 	running sync.WaitGroup // the directory's periodic work
 
 	changes           changes
 	checkpoints       checkpoints
 	removals          removals
-	checkpointRequest chan struct{} // asks for an update of the checkpoints; holds one request
-	flushRequest      chan struct{} // asks the flusher to check flush.ms again; holds one request
+	checkpointRequest wakeup // asks for an update of all checkpoints after checkpointDelay
+	flushRequest      wakeup // asks the flusher to check flush.ms of all logs again
 }
 
 func newDirectory(path string, fsys vfs.FS, reserve int64, failed chan<- *directory, logger *slog.Logger) *directory {
-	d := &directory{path: path, failed: failed, checkpointRequest: make(chan struct{}, 1), flushRequest: make(chan struct{}, 1)}
+	d := &directory{path: path, logger: logger, failed: failed, checkpointRequest: make(wakeup, 1), flushRequest: make(wakeup, 1)}
 	d.writes.pending = make(chan struct{}, maxPendingWrites)
 	d.fs = &watchedFS{fs: fsys, dir: d}
-	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, logger: logger, becameFull: make(chan struct{}, 1)}
+	d.space = diskSpace{dir: d, fs: fsys, reserveSize: reserve, becameFull: make(wakeup, 1)}
 	d.checkSpace = d.space.check
 	d.checkpoints.dir = d
 	return d
@@ -101,10 +100,10 @@ func (d *directory) fail(err error) {
 	}
 }
 
-// failUnlessFull takes the directory offline because of err, unless err only says that the disk
-// is full.
+// failUnlessFull takes the directory offline because of err, unless err is nil or only says
+// that the disk is full.
 func (d *directory) failUnlessFull(err error) {
-	if !vfs.IsNoSpace(err) {
+	if err != nil && !vfs.IsNoSpace(err) {
 		d.fail(err)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"sync"
 	"sync/atomic"
@@ -37,18 +36,17 @@ const (
 // The directory counts as full from the first operation that finds no space. Appends are then
 // refused before they touch the disk, because they would take the released space. This ends
 // when the reserve is complete again, as much space is free beside it, and the delayed
-// checkpoints are written. Maintenance checks that, see [Store.freeSpace].
+// checkpoints are written. Maintenance checks that, see maintenance.freeSpace.
 //
 // Concurrency: any goroutine may call it, with any lock held. mu is held only during operations
 // on the reserve.
 type diskSpace struct {
 	dir         *directory
 	fs          vfs.FS // not watched
-	logger      *slog.Logger
-	reserveSize int64 // wanted size in bytes; 0: no reserve
+	reserveSize int64  // wanted size in bytes; 0: no reserve
 
 	full       atomic.Bool
-	becameFull chan struct{} // wakes maintenance; holds one signal
+	becameFull wakeup // wakes maintenance
 
 	mu   sync.Mutex
 	left int64 // current size of the reserve in bytes
@@ -87,12 +85,9 @@ func (r *diskSpace) markFull(err error) {
 	if r.full.Swap(true) {
 		return
 	}
-	r.logger.Error("log directory is full: appends are refused until there is space; reads, groups, deletes and retention go on. Delete topics or records, shorten retention, or enlarge the disk",
+	r.dir.logger.Error("log directory is full: appends are refused until there is space; reads, groups, deletes and retention go on. Delete topics or records, shorten retention, or enlarge the disk",
 		"dir", r.dir.path, "free", r.free(), "to go on", r.reserveSize-r.reserveLeft()+r.headroom(), "err", err)
-	select {
-	case r.becameFull <- struct{}{}:
-	default:
-	}
+	r.becameFull.signal()
 }
 
 // shrinkReserve releases a part of the reserve after an operation has found no space. It
@@ -101,10 +96,7 @@ func (r *diskSpace) shrinkReserve(err error, floor int64) bool {
 	r.markFull(err)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.left <= floor || r.truncateReserve(max(floor, r.left-reserveStep)) != nil {
-		return false
-	}
-	return true
+	return r.left > floor && r.truncateReserve(max(floor, r.left-reserveStep)) == nil
 }
 
 // truncateReserve reduces the size of the reserve. The caller holds mu.
@@ -188,7 +180,7 @@ func (r *diskSpace) removeReserve() error {
 // markAvailable ends the full state: appends are accepted again.
 func (r *diskSpace) markAvailable() {
 	if r.full.Swap(false) {
-		r.logger.Info("log directory has room again: appends are accepted", "dir", r.dir.path, "free", r.free())
+		r.dir.logger.Info("log directory has room again: appends are accepted", "dir", r.dir.path, "free", r.free())
 	}
 }
 

@@ -311,7 +311,7 @@ func TestFailedCreationsAreRetried(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfstest.NewMem()
 		told := make(chan struct{}, 10)
-		s := started(t, kafkaIntervals("/a"), mem, func(s *Store) { s.OnSpaceAvailable(func() { told <- struct{}{} }) })
+		s := started(t, kafkaIntervals("/a"), mem, func(s *Store) { s.Placement.OnSpaceAvailable(func() { told <- struct{}{} }) })
 		defer stop(t, s)
 		mem.SetCapacity(mem.Used())
 		_, err := s.Create(tp("t", 0), protocol.TopicID{1}, smallTopic(), true)

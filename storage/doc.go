@@ -25,37 +25,6 @@
 // stop. [Store.Start] starts the periodic work. [Store.Stop] stops cleanly, so that the next
 // start needs no recovery.
 //
-// # Files
-//
-//	store.go             the Store, its configuration, look-up of logs
-//	partition_log.go     an open log, and what the Store knows about it
-//	directory.go         one log directory: online or offline, its lock
-//	lock_files.go        the names of the lock files
-//	watch.go             the file system of one directory; detects failures
-//	disk_space.go        a full disk: the reserve, and when appends are refused
-//	failure.go           the consequences of a failed directory
-//	write_monitor.go     detects a directory whose writes hang
-//	identify.go, meta.go meta.properties
-//	marker.go            the clean-shutdown marker
-//	dirname.go           names of partition directories
-//	scan.go, load.go     find and open the logs
-//	create.go, delete.go create and delete partitions
-//	move.go              move partitions between log directories
-//	future_logs.go       the targets of moves
-//	prefer.go            remember where new partitions are to go
-//	checkpoints.go       write the checkpoint files; checkpoint_format.go has their format
-//	start_offsets.go     make log start offsets durable
-//	maintain.go          the periodic work of a directory
-//	changes.go           which logs have work for it
-//	compacted_logs.go    which logs the cleaner compacts
-//	compaction.go        checkpoints for compaction, and its status
-//	flush.go             fsync by time, and of sealed segments
-//	flush_list.go        the logs that flush.go must check
-//	sync_rounds.go       many small fsyncs together
-//	stop.go              the clean stop
-//	state.go             small private files of the broker itself
-//	info.go              information for DescribeLogDirs
-//
 // # Full, failed and hanging disks
 //
 // A full disk has not failed. Appends fail with kerr.KafkaStorageError until there is space
@@ -64,7 +33,7 @@
 // accepts writes and reports a full disk only in the fsync has failed.
 //
 // Any other I/O error takes its log directory offline until the broker restarts. Its logs
-// return kerr.KafkaStorageError, subscribers are notified (see [Store.OnDirFailure]), and
+// return kerr.KafkaStorageError, subscribers are notified (see [Monitor.OnDirFailure]), and
 // nothing more is written there. The broker goes on with the other directories. It ends when
 // the last one fails.
 //

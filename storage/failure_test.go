@@ -23,8 +23,8 @@ func TestDirectoryFailsAlone(t *testing.T) {
 		failures := make(chan failure, 10)
 		fatal := make(chan error, 10)
 		s := started(t, kafkaIntervals("/a", "/b"), faults, func(s *Store) {
-			s.OnDirFailure(func(dir string, partitions []protocol.TopicPartition) { failures <- failure{dir, partitions} })
-			s.OnAllFailed(func(err error) { fatal <- err })
+			s.Monitor.OnDirFailure(func(dir string, partitions []protocol.TopicPartition) { failures <- failure{dir, partitions} })
+			s.Monitor.OnAllFailed(func(err error) { fatal <- err })
 		})
 		defer stop(t, s)
 		var logs []*commitlog.Log
@@ -100,7 +100,7 @@ func TestDirectoryFailsAtLoad(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.OnDirFailure(func(dir string, partitions []protocol.TopicPartition) { told <- dir })
+		s.Monitor.OnDirFailure(func(dir string, partitions []protocol.TopicPartition) { told <- dir })
 		faults.Inject(vfstest.FailOp(vfstest.OpOpen, "/b/t-3", vfstest.ErrInjected))
 		faults.Inject(func(c vfstest.Call) error {
 			if len(c.Name) >= 6 && c.Name[:6] == "/b/t-3" {

@@ -54,7 +54,7 @@ func (w *world) runWithFault() error {
 			}
 			continue
 		}
-		if w.store == nil || w.store.stopped {
+		if w.store == nil || w.store.table.stopped.Load() {
 			break // it hit a stop or a start, which may fail for it
 		}
 		after++
@@ -76,17 +76,17 @@ func (w *world) runWithFault() error {
 func (w *world) retireFailed() (failed []*directory) {
 	for {
 		select {
-		case d := <-w.store.failed:
-			for _, h := range w.store.snapshot(nil, d) {
+		case d := <-w.store.Monitor.failed:
+			for _, h := range w.store.table.snapshot(d) {
 				w.parts[h.tp].lost = true
 			}
-			w.store.handleFailure(d)
+			w.store.Monitor.handleFailure(d)
 			continue
 		default:
 		}
 		break
 	}
-	for _, d := range w.store.dirs {
+	for _, d := range w.store.Directories {
 		if !d.online() {
 			failed = append(failed, d)
 		}

@@ -83,7 +83,7 @@ func TestFlusherIsWokenOnlyForShortFlushMS(t *testing.T) {
 		woken := func(how string) {
 			t.Helper()
 			select {
-			case <-s.dirs[0].flushRequest:
+			case <-s.Directories[0].flushRequest:
 				if !c.force {
 					t.Errorf("flush.ms=%d, %s: the flusher was woken", c.ms, how)
 				}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // parallel calls do for all items, in order, on at most n goroutines, and waits for all calls.
@@ -28,4 +29,55 @@ func parallel[T any](ctx context.Context, n int, items []T, do func(T) error) er
 	}
 	workers.Wait()
 	return context.Cause(ctx)
+}
+
+// repeat calls f at each interval, in a new goroutine. stop ends the goroutine and waits for it.
+func repeat(interval time.Duration, f func(now time.Time)) (stop func()) {
+	quit := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case now := <-ticker.C:
+				f(now)
+			case <-quit:
+				return
+			}
+		}
+	})
+	return func() {
+		close(quit)
+		running.Wait()
+	}
+}
+
+// wakeup wakes a goroutine. Its capacity is 1.
+type wakeup chan struct{}
+
+// signal never blocks.
+func (w wakeup) signal() {
+	select {
+	case w <- struct{}{}:
+	default:
+	}
+}
+
+// subscribers holds the functions that are called after an event. Any goroutine may use it.
+type subscribers[F any] struct {
+	mu   sync.Mutex
+	list []F
+}
+
+func (s *subscribers[F]) add(f F) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.list = append(s.list, f)
+}
+
+func (s *subscribers[F]) all() []F {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.list
 }

@@ -28,10 +28,11 @@ func (d *directory) readMeta() error {
 	if len(bytes.Trim(data, "\x00")) == 0 {
 		// A power failure can leave the file empty or filled with zeros. Identify writes it
 		// again.
-		d.space.logger.Warn("meta.properties is empty, probably after a power failure: the log directory is assumed to belong to this broker", "file", name)
+		d.logger.Warn("meta.properties is empty, probably after a power failure: the log directory is assumed to belong to this broker", "file", name)
 		return nil
 	}
-	if d.meta, err = parseMeta(data); err != nil {
+	d.meta, err = parseMeta(data)
+	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	d.hasMeta = true
@@ -40,9 +41,9 @@ func (d *directory) readMeta() error {
 
 // Meta returns the broker id and the cluster id in the meta.properties of the log directories.
 // They are −1 and "" if all directories are new.
-func (s *Store) Meta() Meta {
+func (ds Directories) Meta() Meta {
 	all := noMeta
-	for _, d := range s.dirs {
+	for _, d := range ds {
 		if all.BrokerID < 0 {
 			all.BrokerID = d.meta.BrokerID
 		}
@@ -54,11 +55,11 @@ func (s *Store) Meta() Meta {
 }
 
 // checkMetaAgree returns an error if the directories cannot belong to one broker.
-func (s *Store) checkMetaAgree() error {
+func (ds Directories) checkMetaAgree() error {
 	brokers := map[int32]string{}
 	clusters := map[string]string{}
 	directories := map[string]string{}
-	for _, d := range s.dirs {
+	for _, d := range ds {
 		if !d.hasMeta {
 			continue
 		}
@@ -88,10 +89,7 @@ func (s *Store) checkMetaAgree() error {
 // meta.properties where it is missing or incomplete, and keeps an existing directory.id. Call
 // it before [Store.Load], because nothing may change another broker's data.
 func (s *Store) Identify(brokerID int32, clusterID string) error {
-	for _, d := range s.dirs {
-		if !d.online() {
-			continue
-		}
+	for d := range s.Directories.online() {
 		if m := d.meta; m.BrokerID >= 0 && m.BrokerID != brokerID {
 			return fmt.Errorf("log directory %s belongs to broker %d according to %s, but this is broker %d: "+
 				"set broker.id to %[2]d, or use an empty directory", d.path, m.BrokerID, d.join(metaFile), brokerID)
@@ -101,18 +99,15 @@ func (s *Store) Identify(brokerID int32, clusterID string) error {
 				"check zookeeper.connect, or use an empty directory", d.path, m.ClusterID, d.join(metaFile), clusterID)
 		}
 	}
-	for _, d := range s.dirs {
-		if !d.online() {
-			continue
-		}
+	for d := range s.Directories.online() {
 		if err := d.space.allocateReserve(); err != nil {
 			d.fail(fmt.Errorf("reserve room: %w", err))
 		}
 	}
-	for _, d := range s.dirs {
+	for d := range s.Directories.online() {
 		want := d.meta
 		want.BrokerID, want.ClusterID = brokerID, clusterID
-		if !d.online() || d.hasMeta && want == d.meta {
+		if d.hasMeta && want == d.meta {
 			continue
 		}
 		if err := vfs.WriteFileAtomic(d.fs, d.join(metaFile), want.encode(time.Now())); err != nil {
@@ -121,5 +116,5 @@ func (s *Store) Identify(brokerID int32, clusterID string) error {
 		}
 		d.meta, d.hasMeta = want, true
 	}
-	return s.requireOnline()
+	return s.Directories.requireOnline()
 }

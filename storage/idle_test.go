@@ -16,14 +16,14 @@ func TestFlusherChecksOnlyChangedLogs(t *testing.T) {
 	a, b := tp("a", 0), tp("b", 0)
 	mustCreate(t, s, a)
 	log := mustCreate(t, s, b)
-	list := newFlushList(s, s.dirs[0])
+	list := s.newFlusher(s.Directories[0])
 	checks := func(when string, want ...protocol.TopicPartition) {
 		t.Helper()
 		list.addChanged()
 		var got []protocol.TopicPartition
 		for _, h := range list.logs {
 			got = append(got, h.tp)
-			if err := s.flushLog(h, time.Now(), time.Now()); err != nil {
+			if err := list.flushLog(h, time.Now(), time.Now()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -78,7 +78,7 @@ func TestIdleLogIsMaintainedAfterChange(t *testing.T) {
 		if waiting, err := log.Retention.PurgeDeleted(time.Time{}, false); waiting != 0 || err != nil {
 			t.Errorf("%d deleted files are left, error %v; want none", waiting, err)
 		}
-		if s.dirs[0].changes.deletedFiles.Load() {
+		if s.Directories[0].changes.deletedFiles.Load() {
 			t.Error("the directory still looks for deleted files")
 		}
 	})
@@ -89,7 +89,7 @@ func TestCompactedLogsFollowThePolicy(t *testing.T) {
 	defer stop(t, s)
 	mustCreate(t, s, tp("other", 0))
 	log := mustCreate(t, s, tp("t", 0))
-	compacted := compactedLogs{store: s}
+	compacted := compactedLogs{table: s.table}
 	for _, compact := range []bool{false, true, false} {
 		cfg := smallTopic()
 		cfg.Compact = compact
@@ -122,7 +122,7 @@ func TestIdleLogIsCheckpointedAfterChange(t *testing.T) {
 		} {
 			time.Sleep(3 * time.Minute)
 			synctest.Wait()
-			if s.dirs[0].changes.offsetsMoved.Load() || !s.dirs[0].checkpoints.current[c.kind] {
+			if s.Directories[0].changes.offsetsMoved.Load() || !s.Directories[0].checkpoints.current[c.kind] {
 				t.Errorf("the idle directory still compares the entries of %s", checkpointFiles[c.kind])
 			}
 			if err := c.change(); err != nil {

@@ -30,24 +30,25 @@ type PartitionInfo struct {
 
 // Dirs describes all log directories in the order of log.dirs.
 func (s *Store) Dirs() []DirInfo {
-	infos := make([]DirInfo, 0, len(s.dirs))
-	for _, d := range s.dirs {
+	infos := make([]DirInfo, 0, len(s.Directories))
+	for _, d := range s.Directories {
 		infos = append(infos, s.describe(d))
 	}
 	return infos
 }
 
 func (s *Store) describe(d *directory) DirInfo {
-	info := DirInfo{Path: d.path, Total: -1, Usable: -1}
-	if !d.Hangs() { // do not let a request about all directories wait for this one
-		if usable, total, err := d.fs.Space(d.path); err == nil {
-			info.Usable, info.Total = usable, total
+	info := DirInfo{Path: d.path}
+	info.Usable, info.Total = d.diskSize()
+	logs := s.table.snapshot(d)
+	used := len(logs)
+	for _, m := range s.table.allMoves() {
+		if m.to.dir == d {
+			logs = append(logs, m.to)
 		}
 	}
-	logs := s.snapshot(nil, d)
-	used := len(logs)
-	logs = s.futureLogs(logs, d)
-	if info.Err = d.err(); info.Err != nil {
+	info.Err = d.err()
+	if info.Err != nil {
 		return info
 	}
 	for i, h := range logs {
@@ -57,6 +58,17 @@ func (s *Store) describe(d *directory) DirInfo {
 		return cmp.Or(a.Partition.Compare(b.Partition), boolCompare(a.Future, b.Future))
 	})
 	return info
+}
+
+// diskSize returns the free and the total bytes of the directory's file system, or −1 if they are
+// unknown. It does not wait for a disk that hangs, because callers ask for all directories.
+func (d *directory) diskSize() (free, total int64) {
+	if !d.Hangs() {
+		if free, total, err := d.fs.Space(d.path); err == nil {
+			return free, total
+		}
+	}
+	return -1, -1
 }
 
 func boolCompare(a, b bool) int {
@@ -80,15 +92,11 @@ type DirHealth struct {
 }
 
 // Health returns the state of all log directories. It never waits for a disk that hangs.
-func (s *Store) Health() []DirHealth {
-	all := make([]DirHealth, 0, len(s.dirs))
-	for _, d := range s.dirs {
-		h := DirHealth{Path: d.path, Err: d.err(), Total: -1, Free: -1, Hangs: d.Hangs()}
-		if h.Err == nil && !h.Hangs {
-			if free, total, err := d.fs.Space(d.path); err == nil {
-				h.Free, h.Total = free, total
-			}
-		}
+func (ds Directories) Health() []DirHealth {
+	all := make([]DirHealth, 0, len(ds))
+	for _, d := range ds {
+		h := DirHealth{Path: d.path, Err: d.err(), Hangs: d.Hangs()}
+		h.Free, h.Total = d.diskSize()
 		h.Longest = time.Duration(max(d.writeTimes.Recent().Quantile(1), d.syncTimes.Recent().Quantile(1)))
 		all = append(all, h)
 	}

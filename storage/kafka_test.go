@@ -80,7 +80,7 @@ func TestTakeOverFromKafka(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if m := s.Meta(); m != (Meta{BrokerID: 1, ClusterID: "k8Do4LTRRAWNP-z6Fw9KPA"}) {
+			if m := s.Directories.Meta(); m != (Meta{BrokerID: 1, ClusterID: "k8Do4LTRRAWNP-z6Fw9KPA"}) {
 				t.Errorf("the directories belong to %+v, want broker 1 of cluster k8Do4LTRRAWNP-z6Fw9KPA", m)
 			}
 			if err := s.Identify(1, "k8Do4LTRRAWNP-z6Fw9KPA"); err != nil {
@@ -89,8 +89,8 @@ func TestTakeOverFromKafka(t *testing.T) {
 			if err := load(s); err != nil {
 				t.Fatal(err)
 			}
-			if s.dirs[0].clean != (state == "clean") || s.dirs[0].removals.count() != 1 {
-				t.Errorf("clean %v, %d deleted partitions; want %v and 1", s.dirs[0].clean, s.dirs[0].removals.count(), state == "clean")
+			if s.Directories[0].clean != (state == "clean") || len(s.Directories[0].removals.waiting) != 1 {
+				t.Errorf("clean %v, %d deleted partitions; want %v and 1", s.Directories[0].clean, len(s.Directories[0].removals.waiting), state == "clean")
 			}
 			starts := map[string]int64{"orders.v1-0": 37, "orders.v1-2": 51}
 			n := 0

@@ -34,7 +34,7 @@ func TestDeleteLinkedPartition(t *testing.T) {
 	s = loaded(t, vfs.OS(), dir)
 	defer stop(t, s)
 	check(s.Delete(tp("t", 0)))
-	check(s.removeDeleted(s.dirs[0], time.Now(), 0))
+	check(s.Directories[0].removeDeleted(time.Now(), 0))
 	names := func(dir string) (names []string) {
 		entries, err := os.ReadDir(dir)
 		check(err)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,53 +37,80 @@ type checkpointOffsets [checkpointKinds]map[protocol.TopicPartition]int64
 // that were not opened.
 func (s *Store) Load(ctx context.Context, topicConfig func(topic string) *config.Topic) error {
 	begun := time.Now()
-	all, err := s.scan()
+	all, err := s.Directories.scan()
 	if err != nil {
 		return err
 	}
-	s.setLoading(true)
-	defer s.setLoading(false)
+	s.table.setLoading(true)
+	defer s.table.setLoading(false)
 	configs, err := topicConfigs(all, topicConfig)
 	if err != nil {
 		return err
 	}
-	onDisk := map[*directory]*checkpointOffsets{}
-	for _, d := range s.dirs {
-		if !d.online() {
-			continue
-		}
-		if onDisk[d], err = d.beginLoading(); err != nil {
-			d.fail(err)
-		}
-	}
-	jobs := s.planLoading(all)
-	if err := s.sortByCost(ctx, jobs, onDisk); err != nil {
+	l := &loader{table: s.table, opener: s.opener, configs: configs}
+	if err := l.plan(ctx, s.Directories, all); err != nil {
 		return err
 	}
-	s.findMissing(jobs, onDisk)
-	progress := newLoading(jobs)
-	stopReport := s.reportProgress(progress)
-	err = s.openAll(ctx, jobs, func(f *foundDir) error {
-		defer progress.opened(f)
-		return s.openFound(f, onDisk[f.dir], configs[f.tp.Topic])
-	})
+	s.Placement.setMissing(l.findMissing())
+	stopReport := s.reportProgress(l)
+	err = l.openAll(ctx, l.open)
 	stopReport()
 	if err != nil {
 		return err
 	}
-	s.continueMoves()
-	for _, d := range s.dirs {
-		if d.online() {
-			s.finishLoading(d)
-		}
+	s.Mover.continueMoves()
+	for d := range s.Directories.online() {
+		// The checkpoints get the real offsets of the logs. If the disk is full, nothing is
+		// appended until they are written.
+		d.loaded.Store(true)
+		d.failUnlessFull(d.checkpoints.updateAll())
 	}
-	if err := s.requireOnline(); err != nil {
+	if err := s.Directories.requireOnline(); err != nil {
 		return err
 	}
-	if len(jobs) > 0 {
-		s.logger.Info("loaded logs", "count", len(jobs), "took", time.Since(begun).Round(time.Millisecond))
+	if len(l.jobs) > 0 {
+		s.logger.Info("loaded logs", "count", len(l.jobs), "took", time.Since(begun).Round(time.Millisecond))
 	}
 	return nil
+}
+
+// loader opens the logs for one call of Load. After plan has returned, only its counters change,
+// so all workers may use it.
+type loader struct {
+	table   *logTable
+	opener  logOpener
+	configs map[string]*config.Topic // by topic
+
+	onDisk   map[*directory]*checkpointOffsets
+	jobs     []*foundDir // the logs to open, in order
+	allBytes int64       // the cost of all jobs
+
+	doneLogs, doneBytes atomic.Int64
+}
+
+// plan reads the checkpoints and lists the jobs. The logs whose recovery reads the most come
+// first, so that no worker begins a long one last.
+func (l *loader) plan(ctx context.Context, dirs Directories, all []*foundDir) error {
+	l.onDisk = map[*directory]*checkpointOffsets{}
+	for d := range dirs.online() {
+		offsets, err := d.beginLoading()
+		if err != nil {
+			d.fail(err)
+		}
+		l.onDisk[d] = offsets
+	}
+	l.jobs = selectLogs(all)
+	err := parallel(ctx, l.workers(), l.jobs, func(f *foundDir) error {
+		if !f.dir.clean {
+			f.cost = f.recoveryCost(l.onDisk[f.dir][recoveryPoints][f.tp])
+		}
+		return nil
+	})
+	slices.SortStableFunc(l.jobs, func(a, b *foundDir) int { return cmp.Compare(b.cost, a.cost) })
+	for _, f := range l.jobs {
+		l.allBytes += f.cost
+	}
+	return err
 }
 
 // beginLoading removes the clean-shutdown marker and reads the checkpoints. If the broker
@@ -103,24 +131,22 @@ func (d *directory) beginLoading() (*checkpointOffsets, error) {
 	return &l, nil
 }
 
-// planLoading returns the logs to open. It also handles the directories that are not opened.
-func (s *Store) planLoading(all []*foundDir) []*foundDir {
+// selectLogs returns the logs to open. It also handles the directories that are not opened.
+func selectLogs(all []*foundDir) []*foundDir {
 	var jobs []*foundDir
 	renamed := map[*directory]bool{}
 	for _, f := range all {
 		switch {
 		case !f.dir.online():
 		case f.kind == deleteDir:
-			f.dir.removals.add(f.dir.join(f.name), time.Now())
+			f.dir.removals.add(f.dir.join(f.name), time.Now(), nil)
 		case f.kind == unfinishedDir:
-			s.logger.Warn("removing a partition directory that was left over when the broker ended", "dir", f.dir.join(f.name))
-			if err := f.dir.renameForDeletion(f.name, f.tp); err != nil {
-				f.dir.failUnlessFull(err)
-			}
+			f.dir.logger.Warn("removing a partition directory that was left over when the broker ended", "dir", f.dir.join(f.name))
+			f.dir.renameForDeletion(f.name, f.tp) // it handles its error
 			renamed[f.dir] = true
 		case f.kind == strayDir:
 			// Someone set it aside and may want to look at it, so do not touch it.
-			s.logger.Warn("ignoring a partition directory with the suffix -stray", "dir", f.dir.join(f.name))
+			f.dir.logger.Warn("ignoring a partition directory with the suffix -stray", "dir", f.dir.join(f.name))
 		default:
 			f.dir.partitionCount.Add(1)
 			jobs = append(jobs, f)
@@ -135,36 +161,22 @@ func (s *Store) planLoading(all []*foundDir) []*foundDir {
 	return jobs
 }
 
-// sortByCost puts the logs first whose recovery reads the most, so that no worker begins a long one last.
-func (s *Store) sortByCost(ctx context.Context, jobs []*foundDir, onDisk map[*directory]*checkpointOffsets) error {
-	err := parallel(ctx, s.workers(), jobs, func(f *foundDir) error {
-		if !f.dir.clean {
-			f.cost = f.recoveryCost(onDisk[f.dir][recoveryPoints][f.tp])
-		}
-		return nil
-	})
-	slices.SortStableFunc(jobs, func(a, b *foundDir) int { return cmp.Compare(b.cost, a.cost) })
-	return err
-}
-
-// findMissing finds partitions that have a high watermark but no directory.
-func (s *Store) findMissing(jobs []*foundDir, onDisk map[*directory]*checkpointOffsets) {
+// findMissing returns the high watermarks of partitions that have no directory.
+func (l *loader) findMissing() map[protocol.TopicPartition]int64 {
 	vanished := map[protocol.TopicPartition]int64{}
-	for d, l := range onDisk {
+	for d, offsets := range l.onDisk {
 		if d.online() {
-			for tp, offset := range l[highWatermarks] {
+			for tp, offset := range offsets[highWatermarks] {
 				if offset > 0 {
 					vanished[tp] = max(vanished[tp], offset)
 				}
 			}
 		}
 	}
-	for _, f := range jobs {
+	for _, f := range l.jobs {
 		delete(vanished, f.tp)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.missing = vanished
+	return vanished
 }
 
 // recoveryCost returns the number of bytes in the segments that recovery has to read. It only
@@ -216,24 +228,26 @@ func topicConfigs(all []*foundDir, topicConfig func(string) *config.Topic) (map[
 	return configs, nil
 }
 
-// openFound opens one log. If the directory has failed, it is offline, and the error is nil.
-func (s *Store) openFound(f *foundDir, l *checkpointOffsets, cfg *config.Topic) error {
+// open opens one log. If the directory has failed, it is offline, and the error is nil.
+func (l *loader) open(f *foundDir) error {
+	defer l.doneLogs.Add(1)
+	defer l.doneBytes.Add(f.cost)
 	d := f.dir
 	if !d.online() {
 		return nil
 	}
-	path := d.join(f.name)
-	cleaned, found := l[cleanerOffsets][f.tp]
+	offsets := l.onDisk[d]
+	cleaned, found := offsets[cleanerOffsets][f.tp]
 	if !found {
 		cleaned = noEntry
 	}
-	log, err := commitlog.Open(s.options(d, path, f.tp, cfg, commitlog.Options{
+	log, err := l.opener.open(d, f.name, f.tp, l.configs[f.tp.Topic], commitlog.Options{
 		Clean:         d.clean,
-		RecoveryPoint: l[recoveryPoints][f.tp],
-		StartOffset:   l[logStarts][f.tp],
-		HighWatermark: l[highWatermarks][f.tp],
+		RecoveryPoint: offsets[recoveryPoints][f.tp],
+		StartOffset:   offsets[logStarts][f.tp],
+		HighWatermark: offsets[highWatermarks][f.tp],
 		CleanedOffset: cleaned,
-	}))
+	})
 	if err != nil {
 		d.tainted.Store(true)
 		if vfs.IsNoSpace(err) {
@@ -243,35 +257,17 @@ func (s *Store) openFound(f *foundDir, l *checkpointOffsets, cfg *config.Topic) 
 			d.fail(err)
 			return nil
 		}
-		return fmt.Errorf("open %s: %w", path, err)
+		return fmt.Errorf("open %s: %w", d.join(f.name), err)
 	}
 	h := newPartitionLog(f.tp, d, log)
 	for kind := range checkpointKinds {
-		if offset, found := l[kind][f.tp]; found {
+		if offset, found := offsets[kind][f.tp]; found {
 			h.savedOffsets[kind] = offset
 		}
 	}
 	d.checkpoints.add(h)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if newer, changed := s.changedWhileLoading[f.tp.Topic]; changed {
-		log.SetConfig(newer)
-	}
-	if f.kind == futureDir {
-		s.moves[f.tp] = &Move{store: s, to: h}
-	} else {
-		s.addLog(h)
-	}
+	l.table.addLoaded(h, f.kind == futureDir)
 	return nil
-}
-
-// finishLoading updates the checkpoints to the real offsets of the logs, and puts the directory
-// into service. If the disk is full, nothing is appended until the checkpoints are written.
-func (s *Store) finishLoading(d *directory) {
-	d.loaded.Store(true)
-	if err := d.checkpoints.updateAll(); err != nil {
-		d.failUnlessFull(err)
-	}
 }
 
 const (
@@ -283,14 +279,14 @@ const (
 )
 
 // openAll calls open for all jobs. Only a few long recoveries run at a time, because they compete for the disk.
-func (s *Store) openAll(ctx context.Context, jobs []*foundDir, open func(*foundDir) error) error {
-	workers := s.workers()
-	if slices.ContainsFunc(jobs, func(f *foundDir) bool { return !f.dir.clean }) {
-		affordable := s.files.Budget().MaxFiles / 4 // each worker needs a few file descriptors
-		workers = cmp.Or(s.cfg.LoadWorkers, max(workers, min(recoveryWorkers, affordable)))
+func (l *loader) openAll(ctx context.Context, open func(*foundDir) error) error {
+	workers := l.workers()
+	if slices.ContainsFunc(l.jobs, func(f *foundDir) bool { return !f.dir.clean }) {
+		affordable := l.opener.files.Budget().MaxFiles / 4 // each worker needs a few file descriptors
+		workers = cmp.Or(l.opener.cfg.LoadWorkers, max(workers, min(recoveryWorkers, affordable)))
 	}
-	reading := semaphore.NewWeighted(int64(s.workers()))
-	return parallel(ctx, workers, jobs, func(f *foundDir) error {
+	reading := semaphore.NewWeighted(int64(l.workers()))
+	return parallel(ctx, workers, l.jobs, func(f *foundDir) error {
 		if f.cost >= longRecovery {
 			if err := reading.Acquire(ctx, 1); err != nil {
 				return context.Cause(ctx)
@@ -301,9 +297,9 @@ func (s *Store) openAll(ctx context.Context, jobs []*foundDir, open func(*foundD
 	})
 }
 
-func (s *Store) workers() int {
-	if s.cfg.LoadWorkers > 0 {
-		return s.cfg.LoadWorkers
+func (l *loader) workers() int {
+	if l.opener.cfg.LoadWorkers > 0 {
+		return l.opener.cfg.LoadWorkers
 	}
 	return 2 * runtime.GOMAXPROCS(0)
 }

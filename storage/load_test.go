@@ -95,7 +95,7 @@ func TestLoadPassesOver(t *testing.T) {
 	for name := range s.Logs() {
 		t.Errorf("%v was opened", name)
 	}
-	if n := s.dirs[0].removals.count(); n != 1 {
+	if n := len(s.Directories[0].removals.waiting); n != 1 {
 		t.Errorf("%d deleted partitions, want 1", n)
 	}
 	stop(t, s)
@@ -153,8 +153,8 @@ func TestMalformedCheckpointTakesTheDirectoryOffline(t *testing.T) {
 		if !errors.Is(infos[0].Err, kerr.KafkaStorageError) || infos[1].Err != nil {
 			t.Errorf("%s: errors %v and %v, want KafkaStorageError only for the first directory", checkpointFiles[kind], infos[0].Err, infos[1].Err)
 		}
-		if !errors.Is(s.dirs[0].cause(), errCheckpoint) {
-			t.Errorf("the directory is offline because of %v, want errCheckpoint", s.dirs[0].cause())
+		if !errors.Is(s.Directories[0].cause(), errCheckpoint) {
+			t.Errorf("the directory is offline because of %v, want errCheckpoint", s.Directories[0].cause())
 		}
 		stop(t, s)
 		if exists(t, mem, "/a/"+cleanShutdownFile) {
@@ -201,20 +201,16 @@ func TestLoadsLargestFirst(t *testing.T) {
 	}
 	s = mustOpen(t, mem.Kill(), "/a")
 	defer stop(t, s)
-	all, err := s.scan()
+	all, err := s.Directories.scan()
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := s.dirs[0].beginLoading()
-	if err != nil {
+	l := loader{opener: s.opener}
+	if err := errors.Join(l.plan(t.Context(), s.Directories, all), s.Directories[0].err()); err != nil {
 		t.Fatal(err)
 	}
 	var order []int32
-	jobs := s.planLoading(all)
-	if err := s.sortByCost(t.Context(), jobs, map[*directory]*checkpointOffsets{s.dirs[0]: l}); err != nil {
-		t.Fatal(err)
-	}
-	for _, f := range jobs {
+	for _, f := range l.jobs {
 		order = append(order, f.tp.Partition)
 	}
 	if !slices.Equal(order, []int32{1, 2, 0, 3}) {

@@ -26,15 +26,15 @@ func TestLogsOpenedAtOnce(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := &Store{files: commitlog.NewFileCache(c.maxFiles)}
 				jobs := make([]*foundDir, 2*c.want)
 				for i := range jobs {
 					jobs[i] = &foundDir{dir: &directory{clean: c.clean}, cost: c.cost}
 				}
+				l := loader{opener: logOpener{cfg: &Config{}, files: commitlog.NewFileCache(c.maxFiles)}, jobs: jobs}
 				var begun atomic.Int64
 				disk, done := make(chan struct{}), make(chan error)
 				go func() {
-					done <- s.openAll(t.Context(), jobs, func(*foundDir) error {
+					done <- l.openAll(t.Context(), func(*foundDir) error {
 						begun.Add(1)
 						<-disk
 						return nil

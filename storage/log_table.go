@@ -3,183 +3,266 @@ package storage
 import (
 	"errors"
 	"iter"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// allLogs yields the same logs without their names, and the future logs, for the cleaner.
-func (s *Store) allLogs() iter.Seq[*commitlog.Log] {
+// errStopped is returned after Stop.
+var errStopped = errors.New("the log directories have been closed")
+
+// logTable holds the open logs: the one that each partition uses, and the future logs.
+//
+// Any goroutine may call its methods. mu may be taken while the lock of a log, of the checkpoints
+// or of the Placement is held. Nothing waits for these locks while it holds mu.
+type logTable struct {
+	version atomic.Int64 // changes after logs or their configurations
+	stopped atomic.Bool  // Stop has begun, so claim fails
+
+	mu     sync.RWMutex
+	logs   map[string]map[int32]*partitionLog // by topic and partition
+	moves  map[protocol.TopicPartition]*Move  // partitions with a future log
+	claims map[protocol.TopicPartition]chan struct{}
+	// changedWhileLoading has the configurations that setConfig received while logs were
+	// being loaded; nil outside Load.
+	changedWhileLoading map[string]*config.Topic
+}
+
+func newLogTable() *logTable {
+	return &logTable{
+		logs:   map[string]map[int32]*partitionLog{},
+		moves:  map[protocol.TopicPartition]*Move{},
+		claims: map[protocol.TopicPartition]chan struct{}{},
+	}
+}
+
+// get returns the log that a partition uses, or nil.
+func (t *logTable) get(tp protocol.TopicPartition) *partitionLog {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.logs[tp.Topic][tp.Partition]
+}
+
+// isCurrent reports whether h is still the log of its partition.
+func (t *logTable) isCurrent(h *partitionLog) bool { return t.get(h.tp) == h }
+
+// snapshot returns the logs in use that are in d, or in any online directory if d is nil.
+func (t *logTable) snapshot(d *directory) (logs []*partitionLog) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	for _, partitions := range t.logs {
+		for _, h := range partitions {
+			if d == h.dir || d == nil && h.dir.online() {
+				logs = append(logs, h)
+			}
+		}
+	}
+	return logs
+}
+
+// withFutures yields the given logs and all future logs, if their directories are online.
+func (t *logTable) withFutures(logs []*partitionLog) iter.Seq[*commitlog.Log] {
 	return func(yield func(*commitlog.Log) bool) {
-		for _, h := range s.futureLogs(s.snapshot(nil, nil), nil) {
-			if !yield(h.log) {
+		all := slices.Clip(logs)
+		for _, m := range t.allMoves() {
+			all = append(all, m.to)
+		}
+		for _, h := range all {
+			if h.dir.online() && !yield(h.log) {
 				return
 			}
 		}
 	}
 }
 
-// snapshot returns the logs in use that are in d, or in any online directory if d is nil. It
-// reuses buf.
-func (s *Store) snapshot(buf []*partitionLog, d *directory) []*partitionLog {
-	buf = buf[:0]
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for _, partitions := range s.logs {
-		for _, h := range partitions {
-			if d == h.dir || d == nil && h.dir.online() {
-				buf = append(buf, h)
-			}
-		}
-	}
-	return buf
+// add makes h the log of its partition.
+func (t *logTable) add(h *partitionLog) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.addLocked(h)
 }
 
-// futureLogs appends the future logs that are in d, or in any online directory if d is nil.
-func (s *Store) futureLogs(buf []*partitionLog, d *directory) []*partitionLog {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	for _, m := range s.moves {
-		if d == m.to.dir || d == nil && m.to.dir.online() {
-			buf = append(buf, m.to)
-		}
-	}
-	return buf
-}
-
-// addLog makes h the log of its partition. The caller holds mu.
-func (s *Store) addLog(h *partitionLog) {
-	partitions := s.logs[h.tp.Topic]
+func (t *logTable) addLocked(h *partitionLog) {
+	partitions := t.logs[h.tp.Topic]
 	if partitions == nil {
 		partitions = map[int32]*partitionLog{}
-		s.logs[h.tp.Topic] = partitions
+		t.logs[h.tp.Topic] = partitions
 	}
 	partitions[h.tp.Partition] = h
 	h.dir.changes.FilesDeleted() // purge has not seen what the log has reported so far
-	s.logsVersion.Add(1)
+	t.version.Add(1)
 }
 
-// removeLog undoes addLog. The caller holds mu.
-func (s *Store) removeLog(h *partitionLog) {
-	partitions := s.logs[h.tp.Topic]
+// addLoaded adds a log that Load has opened. A future log waits until the Mover attaches it.
+func (t *logTable) addLoaded(h *partitionLog, future bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if newer, changed := t.changedWhileLoading[h.tp.Topic]; changed {
+		h.log.SetConfig(newer)
+	}
+	if future {
+		t.moves[h.tp] = &Move{table: t, to: h}
+	} else {
+		t.addLocked(h)
+	}
+}
+
+// remove undoes add.
+func (t *logTable) remove(h *partitionLog) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.removeLocked(h)
+}
+
+func (t *logTable) removeLocked(h *partitionLog) {
+	partitions := t.logs[h.tp.Topic]
 	if partitions[h.tp.Partition] != h {
 		return
 	}
-	s.logsVersion.Add(1)
+	t.version.Add(1)
 	delete(partitions, h.tp.Partition)
 	if len(partitions) == 0 {
-		delete(s.logs, h.tp.Topic)
+		delete(t.logs, h.tp.Topic)
 	}
 }
 
-// isCurrent reports whether h is still the log of its partition.
-func (s *Store) isCurrent(h *partitionLog) bool {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.logs[h.tp.Topic][h.tp.Partition] == h
+// moveOf returns the move of a partition that has a future log, or nil.
+func (t *logTable) moveOf(tp protocol.TopicPartition) *Move {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.moves[tp]
+}
+
+func (t *logTable) allMoves() []*Move {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Collect(maps.Values(t.moves))
+}
+
+func (t *logTable) addMove(m *Move) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.moves[m.to.tp] = m
+}
+
+func (t *logTable) removeMove(m *Move) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.moves, m.to.tp)
+}
+
+// switchLogs ends a move. Its future log becomes the log of the partition.
+func (t *logTable) switchLogs(m *Move) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.moves, m.to.tp)
+	t.removeLocked(m.from)
+	t.addLocked(m.to)
+}
+
+// setConfig gives all logs of a topic a new configuration, and returns them.
+func (t *logTable) setConfig(topic string, cfg *config.Topic) []*partitionLog {
+	t.mu.Lock()
+	if t.changedWhileLoading != nil {
+		t.changedWhileLoading[topic] = cfg
+	}
+	logs := slices.Collect(maps.Values(t.logs[topic]))
+	for tp, m := range t.moves {
+		if tp.Topic == topic {
+			logs = append(logs, m.to)
+		}
+	}
+	t.mu.Unlock()
+	for _, h := range logs {
+		h.log.SetConfig(cfg)
+	}
+	t.version.Add(1)
+	return logs
 }
 
 // setLoading starts or stops collecting the configuration changes for logs that are being
 // opened.
-func (s *Store) setLoading(loading bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.changedWhileLoading = nil
+func (t *logTable) setLoading(loading bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.changedWhileLoading = nil
 	if loading {
-		s.changedWhileLoading = map[string]*config.Topic{}
+		t.changedWhileLoading = map[string]*config.Topic{}
 	}
 }
 
-// claim waits until no other goroutine creates or deletes tp, and keeps others from it until
+// claim waits until no other goroutine creates, deletes or moves tp, and keeps others from it until
 // release is called. It returns the partition's log, or nil.
-func (s *Store) claim(tp protocol.TopicPartition) (release func(), h *partitionLog, err error) {
+func (t *logTable) claim(tp protocol.TopicPartition) (release func(), h *partitionLog, err error) {
 	for {
-		s.mu.Lock()
-		if s.stopped {
-			s.mu.Unlock()
+		t.mu.Lock()
+		if t.stopped.Load() {
+			t.mu.Unlock()
 			return nil, nil, errStopped
 		}
-		wait, taken := s.claims[tp]
+		wait, taken := t.claims[tp]
 		if !taken {
 			break
 		}
-		s.mu.Unlock()
+		t.mu.Unlock()
 		<-wait
 	}
 	done := make(chan struct{})
-	s.claims[tp] = done
-	h = s.logs[tp.Topic][tp.Partition]
-	s.mu.Unlock()
+	t.claims[tp] = done
+	h = t.logs[tp.Topic][tp.Partition]
+	t.mu.Unlock()
 	return func() {
-		s.mu.Lock()
-		delete(s.claims, tp)
-		s.mu.Unlock()
+		t.mu.Lock()
+		delete(t.claims, tp)
+		t.mu.Unlock()
 		close(done)
 	}, h, nil
 }
 
-// errStopped is returned after Stop.
-var errStopped = errors.New("the log directories have been closed")
-
-func (s *Store) moveOf(tp protocol.TopicPartition) *Move {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return s.moves[tp]
-}
-
-// removeLogsOf removes all logs of d from the Store.
-func (s *Store) removeLogsOf(d *directory) (gone []*partitionLog, served []protocol.TopicPartition) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, partitions := range s.logs {
+// removeLogsOf removes all logs of d. served are the partitions that used one of them.
+func (t *logTable) removeLogsOf(d *directory) (gone []*partitionLog, served []protocol.TopicPartition) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, partitions := range t.logs {
 		for _, h := range partitions {
 			if h.dir == d {
 				gone = append(gone, h)
 				served = append(served, h.tp)
+				t.removeLocked(h)
 			}
 		}
 	}
-	for _, h := range gone {
-		s.removeLog(h)
-	}
-	for tp, m := range s.moves {
+	for tp, m := range t.moves {
 		if m.to.dir == d {
 			gone = append(gone, m.to)
-			delete(s.moves, tp)
+			delete(t.moves, tp)
 			m.endCopy()
 		} else if m.from != nil && m.from.dir == d {
-			s.moves[tp] = &Move{store: s, to: m.to} // the future log waits for the next start
+			t.moves[tp] = &Move{table: t, to: m.to} // the future log waits for the next start
 		}
 	}
 	return gone, served
 }
 
-// removeAllLogs removes all logs from the Store and returns them.
-func (s *Store) removeAllLogs() map[*directory][]*partitionLog {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// removeAllLogs removes all logs and returns them.
+func (t *logTable) removeAllLogs() map[*directory][]*partitionLog {
+	t.mu.Lock()
+	defer t.mu.Unlock()
 	logs := map[*directory][]*partitionLog{}
-	for _, m := range s.moves {
+	for _, m := range t.moves {
 		logs[m.to.dir] = append(logs[m.to.dir], m.to)
 	}
-	for _, partitions := range s.logs {
+	for _, partitions := range t.logs {
 		for _, h := range partitions {
 			logs[h.dir] = append(logs[h.dir], h)
 		}
 	}
-	s.logs, s.moves = nil, nil
+	t.logs = nil
+	t.moves = nil
 	return logs
-}
-
-// checkpoint updates a checkpoint file of the log's directory.
-func (s *Store) checkpoint(log *commitlog.Log, kind checkpointKind) error {
-	s.mu.RLock()
-	tp := log.Partition()
-	h := s.logs[tp.Topic][tp.Partition]
-	s.mu.RUnlock()
-	if h == nil || h.log != log {
-		return nil // the log was deleted
-	}
-	return h.dir.checkpoints.update(kind)
 }

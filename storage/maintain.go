@@ -38,22 +38,38 @@ func after(now time.Time, d time.Duration) time.Time {
 	return now.Add(d)
 }
 
-// maintain does the periodic work of one directory until ctx ends or the directory fails.
-func (s *Store) maintain(ctx context.Context, d *directory) {
+// maintenance is the periodic work of one directory. It writes checkpoints, removes deleted files,
+// expires producers, and finds out when a full disk has space again. It belongs to the goroutine
+// that calls run.
+type maintenance struct {
+	dir            *directory
+	table          *logTable
+	cfg            *Config
+	retainSoon     func() // is called when the directory has become full
+	spaceAvailable func() // is called when it is no longer full
+}
+
+func (s *Store) newMaintenance(d *directory) maintenance {
+	return maintenance{dir: d, table: s.table, cfg: &s.cfg, retainSoon: s.cleaner.RetainSoon, spaceAvailable: s.Placement.retryCreations}
+}
+
+// run works until ctx ends or the directory fails.
+func (m maintenance) run(ctx context.Context) {
+	d := m.dir
 	checkpoint := func(kind checkpointKind) func(time.Time) error {
 		return func(time.Time) error { return d.checkpoints.updateIfMoved(kind) }
 	}
 	now := time.Now()
-	initial := s.cfg.InitialTaskDelay
+	initial := m.cfg.InitialTaskDelay
 	soon := &task{run: func(time.Time) error { return d.checkpoints.updateAll() }}
-	remove := &task{run: func(now time.Time) error { return s.removeDeleted(d, now, s.deleteDelay()) }}
-	makeRoom := &task{run: func(now time.Time) error { return s.freeSpace(d, now) }}
+	remove := &task{run: func(now time.Time) error { return d.removeDeleted(now, m.deleteDelay()) }}
+	makeRoom := &task{run: m.freeSpace}
 	tasks := []*task{
-		{every: s.cfg.HWCheckpointInterval, next: after(now, s.cfg.HWCheckpointInterval), run: checkpoint(highWatermarks)},
-		{every: s.cfg.RecoveryCheckpointInterval, next: after(now, initial+s.cfg.RecoveryCheckpointInterval), run: checkpoint(recoveryPoints)},
-		{every: s.cfg.StartCheckpointInterval, next: after(now, initial+s.cfg.StartCheckpointInterval), run: checkpoint(logStarts)},
-		{every: s.cfg.ProducerExpirationCheck, next: after(now, s.cfg.ProducerExpirationCheck), run: func(now time.Time) error { return s.expireProducers(d, now) }},
-		{every: purgeInterval, next: after(now, purgeInterval), run: func(now time.Time) error { return s.purge(d, now, false) }},
+		{every: m.cfg.HWCheckpointInterval, next: after(now, m.cfg.HWCheckpointInterval), run: checkpoint(highWatermarks)},
+		{every: m.cfg.RecoveryCheckpointInterval, next: after(now, initial+m.cfg.RecoveryCheckpointInterval), run: checkpoint(recoveryPoints)},
+		{every: m.cfg.StartCheckpointInterval, next: after(now, initial+m.cfg.StartCheckpointInterval), run: checkpoint(logStarts)},
+		{every: m.cfg.ProducerExpirationCheck, next: after(now, m.cfg.ProducerExpirationCheck), run: m.expireProducers},
+		{every: purgeInterval, next: after(now, purgeInterval), run: func(now time.Time) error { return m.purge(now, false) }},
 		soon,
 		remove,
 		makeRoom,
@@ -61,7 +77,7 @@ func (s *Store) maintain(ctx context.Context, d *directory) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		_, remove.next = d.removals.peek(s.deleteDelay())
+		_, remove.next = d.removals.peek(m.deleteDelay())
 		if makeRoom.next.IsZero() && d.space.full.Load() {
 			makeRoom.next = time.Now().Add(fullCheckInterval)
 		}
@@ -79,7 +95,7 @@ func (s *Store) maintain(ctx context.Context, d *directory) {
 			}
 			continue
 		case <-d.space.becameFull:
-			s.cleaner.RetainSoon()
+			m.retainSoon()
 			continue
 		case <-timer.C:
 		}
@@ -96,7 +112,7 @@ func (s *Store) maintain(ctx context.Context, d *directory) {
 				if vfs.IsNoSpace(err) {
 					continue // logged when the directory became full
 				}
-				s.logger.Error("maintenance of a log directory failed", "dir", d.path, "err", err)
+				d.logger.Error("maintenance of a log directory failed", "dir", d.path, "err", err)
 			}
 		}
 	}
@@ -113,74 +129,66 @@ func earliest(tasks []*task) time.Time {
 	return first
 }
 
-// checkpointSoon has all checkpoints of the directory updated after a short delay.
-func (d *directory) checkpointSoon() {
-	select {
-	case d.checkpointRequest <- struct{}{}:
-	default:
-	}
-}
-
-func (s *Store) deleteDelay() time.Duration {
-	if s.cfg.FileDeleteDelay == nil {
+func (m maintenance) deleteDelay() time.Duration {
+	if m.cfg.FileDeleteDelay == nil {
 		return defaultDeleteDelay
 	}
-	return s.cfg.FileDeleteDelay()
+	return m.cfg.FileDeleteDelay()
 }
 
 // removeDeleted removes the deleted partitions whose delay is over.
-func (s *Store) removeDeleted(d *directory, now time.Time, delay time.Duration) error {
+func (d *directory) removeDeleted(now time.Time, delay time.Duration) error {
 	for {
 		path, found := d.removals.pop(now, delay)
 		if !found {
 			return nil
 		}
 		if err := d.removePartition(path); err != nil {
-			d.removals.add(path, now)
+			d.removals.add(path, now, nil)
 			return fmt.Errorf("remove a deleted partition: %w", storageError(err))
 		}
-		s.logger.Debug("files of a deleted partition removed", "dir", path)
+		d.logger.Debug("files of a deleted partition removed", "dir", path)
 	}
 }
 
 // freeSpace removes all deleted files of a full directory without delay. Then it checks whether
 // there is enough space to accept appends again.
-func (s *Store) freeSpace(d *directory, now time.Time) error {
-	if err := errors.Join(s.removeDeleted(d, now, 0), s.purge(d, now, true)); err != nil {
+func (m maintenance) freeSpace(now time.Time) error {
+	if err := errors.Join(m.dir.removeDeleted(now, 0), m.purge(now, true)); err != nil {
 		return err
 	}
-	if !d.space.restoreReserve() {
+	if !m.dir.space.restoreReserve() {
 		return nil
 	}
-	if err := d.checkpoints.updateAll(); err != nil {
+	if err := m.dir.checkpoints.updateAll(); err != nil {
 		return err
 	}
-	d.space.markAvailable()
-	s.retryCreations()
+	m.dir.space.markAvailable()
+	m.spaceAvailable()
 	return nil
 }
 
 // purge removes the files of deleted segments whose delay is over, or all of them if force is
 // set.
-func (s *Store) purge(d *directory, now time.Time, force bool) error {
-	if !d.changes.deletedFiles.Swap(false) {
+func (m maintenance) purge(now time.Time, force bool) error {
+	if !m.dir.changes.deletedFiles.Swap(false) {
 		return nil
 	}
-	for _, h := range s.snapshot(nil, d) {
+	for _, h := range m.table.snapshot(m.dir) {
 		waiting, err := h.log.Retention.PurgeDeleted(now, force)
 		if waiting > 0 || err != nil {
-			d.changes.FilesDeleted()
+			m.dir.changes.FilesDeleted()
 		}
-		if err != nil && s.isCurrent(h) {
+		if err != nil && m.table.isCurrent(h) {
 			return fmt.Errorf("remove dropped segments of %v: %w", h.tp, err)
 		}
 	}
 	return nil
 }
 
-func (s *Store) expireProducers(d *directory, now time.Time) error {
-	for _, h := range s.snapshot(nil, d) {
-		h.log.Producers.Expire(now, s.cfg.ProducerExpiration())
+func (m maintenance) expireProducers(now time.Time) error {
+	for _, h := range m.table.snapshot(m.dir) {
+		h.log.Producers.Expire(now, m.cfg.ProducerExpiration())
 	}
 	return nil
 }

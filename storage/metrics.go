@@ -11,7 +11,7 @@ import (
 func (s *Store) WriteMetrics(w *metrics.Writer) {
 	offline := 0
 	w.Family("kafka_log_logmanager_logdirectoryoffline", metrics.GaugeKind, "1 if the log directory has failed.")
-	for _, d := range s.dirs {
+	for _, d := range s.Directories {
 		failed := int64(0)
 		if !d.online() {
 			failed = 1
@@ -24,7 +24,7 @@ func (s *Store) WriteMetrics(w *metrics.Writer) {
 
 	const millisecond, second = float64(time.Millisecond), float64(time.Second)
 	var syncs []*metrics.Histogram
-	for _, d := range s.dirs {
+	for _, d := range s.Directories {
 		syncs = append(syncs, &d.syncTimes)
 	}
 	w.Family("kafka_log_logflushstats_logflushrateandtimems", metrics.GaugeKind, "Time that an fsync of a file takes, in ms, in the last minutes.")
@@ -33,11 +33,11 @@ func (s *Store) WriteMetrics(w *metrics.Writer) {
 	w.Family("kafka_log_logflushstats_logflushrateandtimems_count_total", metrics.CounterKind, "Number of fsyncs of files.")
 	w.Int(int64(all.Total))
 	w.Family("gracchus_log_directory_write_seconds", metrics.GaugeKind, "Time that a write to a file takes, in the last minutes.")
-	for _, d := range s.dirs {
+	for _, d := range s.Directories {
 		w.Quantiles(d.writeTimes.Recent(), second, "logDirectory", d.path)
 	}
 	w.Family("gracchus_log_directory_sync_seconds", metrics.GaugeKind, "Time that an fsync of a file takes, in the last minutes.")
-	for _, d := range s.dirs {
+	for _, d := range s.Directories {
 		w.Quantiles(d.syncTimes.Recent(), second, "logDirectory", d.path)
 	}
 	s.writeCleaner(w)
@@ -50,7 +50,7 @@ func (s *Store) writeCleaner(w *metrics.Writer) {
 		uncleanable[u.Dir]++
 	}
 	w.Family("kafka_log_logcleanermanager_uncleanable_partitions_count", metrics.GaugeKind, "Partitions that cannot be compacted because of their content.")
-	for _, d := range s.dirs {
+	for _, d := range s.Directories {
 		w.Int(uncleanable[d.path], "logDirectory", d.path)
 	}
 	w.Family("kafka_log_logcleanermanager_max_dirty_percent", metrics.GaugeKind, "Dirty part of the log that needs compaction most, in percent.")

@@ -31,7 +31,7 @@ import (
 //
 // One goroutine copies. Any goroutine may cancel the move.
 type Move struct {
-	store *Store
+	table *logTable
 	to    *partitionLog
 	// from and copying are nil if the partition has no log in use: its log directory is offline, or its
 	// role is not known yet. Then the future log waits.
@@ -54,15 +54,15 @@ func CheckFutureName(tp protocol.TopicPartition) error {
 
 // Cancel ends the move and deletes the future log. It does nothing if the move has ended.
 func (m *Move) Cancel() error {
-	release, _, err := m.store.claim(m.to.tp)
+	release, _, err := m.table.claim(m.to.tp)
 	if err != nil {
 		return err
 	}
 	defer release()
-	if m.store.moveOf(m.to.tp) != m {
+	if m.table.moveOf(m.to.tp) != m {
 		return nil
 	}
-	return m.store.dropFuture(m)
+	return m.dropFuture()
 }
 
 // endCopy lets the current log be compacted again.
@@ -86,7 +86,7 @@ func (m *Move) From() *commitlog.Log { return m.from.log }
 func (m *Move) Lag() int64 { return m.copying.Lag() }
 
 // Active reports whether the move has neither ended nor been cancelled.
-func (m *Move) Active() bool { return m.store.moveOf(m.to.tp) == m && m.from.dir.online() }
+func (m *Move) Active() bool { return m.table.moveOf(m.to.tp) == m && m.from.dir.online() }
 
 // Next copies about maxBytes; see commitlog.Copy.Next.
 func (m *Move) Next(maxBytes int32) (copied int, done bool, err error) {
@@ -112,39 +112,38 @@ func (m *Move) SaveOffsets() error { return m.to.dir.checkpoints.update(logStart
 // The error wraps commitlog.ErrCopyIncomplete if the future log lacks records. Then, and after any
 // other error, the current log stays.
 func (m *Move) Switch() (*commitlog.Log, error) {
-	s, tp := m.store, m.to.tp
-	release, h, err := s.claim(tp)
+	release, current, err := m.table.claim(m.to.tp)
 	if err != nil {
 		return nil, err
 	}
-	err = func() error {
-		if s.moveOf(tp) != m || h == nil || h != m.from {
-			return fmt.Errorf("the move of %v was cancelled: %w", tp, commitlog.ErrClosed)
-		}
-		if !m.copying.Complete() {
-			return fmt.Errorf("switch %v: %w", tp, commitlog.ErrCopyIncomplete)
-		}
-		future := m.to.log.Dir()
-		if err := m.to.log.Rename(m.to.dir.join(tp.String())); err != nil {
-			return err
-		}
-		if err := m.copying.Finish(m.commitSwitch); err != nil {
-			return errors.Join(err, m.to.log.Rename(future))
-		}
-		return nil
-	}()
-	if err != nil {
+	if err := m.finishCopy(current); err != nil {
 		release()
 		return nil, err
 	}
 	m.to.log.Compactor.Resume()
-	s.mu.Lock()
-	delete(s.moves, tp)
-	s.removeLog(h)
-	s.addLog(m.to)
-	s.mu.Unlock()
+	m.table.switchLogs(m)
 	m.release = release
 	return m.to.log, nil
+}
+
+// finishCopy gives the future log the partition's name. The caller has claimed the partition, and
+// current is its log.
+func (m *Move) finishCopy(current *partitionLog) error {
+	tp := m.to.tp
+	if m.table.moveOf(tp) != m || current == nil || current != m.from {
+		return fmt.Errorf("the move of %v was cancelled: %w", tp, commitlog.ErrClosed)
+	}
+	if !m.copying.Complete() {
+		return fmt.Errorf("switch %v: %w", tp, commitlog.ErrCopyIncomplete)
+	}
+	future := m.to.log.Dir()
+	if err := m.to.log.Rename(m.to.dir.join(tp.String())); err != nil {
+		return err
+	}
+	if err := m.copying.Finish(m.commitSwitch); err != nil {
+		return errors.Join(err, m.to.log.Rename(future))
+	}
+	return nil
 }
 
 // Complete makes the result of Switch durable and deletes the old log, also if the new log directory has
@@ -152,11 +151,8 @@ func (m *Move) Switch() (*commitlog.Log, error) {
 func (m *Move) Complete() error {
 	defer m.release()
 	to, from := m.to.dir, m.from.dir
-	if needsFrequentFlush(m.to) {
-		to.flushSoon()
-	}
-	from.partitionCount.Add(-1)
-	from.checkpoints.remove(m.from)
+	m.to.checkFlushInterval()
+	from.forget(m.from)
 	err := m.to.log.Flusher.Sync(m.to.log.EndOffset())
 	if vfs.IsNoSpace(err) && m.switchCommitted {
 		err = nil // the log writes its small files when there is room
@@ -165,15 +161,13 @@ func (m *Move) Complete() error {
 		// The next start finds both logs. The recovery point shows which one is durable.
 		err = errors.Join(m.oldErr, m.to.log.Flusher.Checkpoint(), to.checkpoints.update(recoveryPoints))
 	}
-	to.checkpointSoon()
+	to.checkpointRequest.signal()
 	if err == nil {
 		return nil
 	}
 	from.tainted.Store(true) // the old log has not been closed, and may be loaded again
 	m.from.log.Abandon()
-	m.store.mu.Lock()
-	defer m.store.mu.Unlock()
-	from.movedAway = append(from.movedAway, m.to.tp)
+	from.movedAway.Store(m.to.tp, true)
 	return storageError(err)
 }
 
@@ -188,7 +182,8 @@ func (m *Move) commitSwitch() error {
 	if err := to.fs.SyncDir(to.path); err != nil {
 		return err
 	}
-	m.oldErr, m.switchCommitted = m.deleteOld(), true
+	m.oldErr = m.deleteOld()
+	m.switchCommitted = true
 	return nil
 }
 
@@ -205,30 +200,26 @@ func (m *Move) deleteOld() error {
 	case err != nil:
 		return err
 	default:
-		d.removals.addOpen(path, time.Now(), m.from.log)
+		d.removals.add(path, time.Now(), m.from.log)
 	}
-	d.checkpointSoon()
+	d.checkpointRequest.signal()
 	return d.fs.SyncDir(d.path)
 }
 
 // dropFuture ends a move and deletes its future log. The caller has claimed the partition.
-func (s *Store) dropFuture(m *Move) error {
-	s.mu.Lock()
-	delete(s.moves, m.to.tp)
-	s.mu.Unlock()
+func (m *Move) dropFuture() error {
+	m.table.removeMove(m)
 	m.endCopy()
 	d := m.to.dir
 	m.to.log.Abandon()
-	d.partitionCount.Add(-1)
-	d.checkpoints.remove(m.to)
-	if err := d.err(); err != nil {
+	d.forget(m.to)
+	if !d.online() {
 		return nil // the next start finds the future log and continues
 	}
 	if err := d.renameForDeletion(filepath.Base(m.to.log.Dir()), m.to.tp); err != nil {
-		d.failUnlessFull(err)
 		return storageError(err)
 	}
-	d.checkpointSoon()
+	d.checkpointRequest.signal()
 	// Otherwise, after a power loss, there could be two future logs.
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return storageError(err)

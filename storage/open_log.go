@@ -11,32 +11,36 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// options adds the options that are the same for every log.
-func (s *Store) options(d *directory, path string, tp protocol.TopicPartition, cfg *config.Topic, o commitlog.Options) commitlog.Options {
-	o.FS, o.Dir, o.Partition, o.Config = d.fs, path, tp, cfg
-	o.Files, o.ProducerIDExpiration, o.VerifyTransactions = s.files, s.cfg.ProducerExpiration(), s.cfg.VerifyTransactions
-	o.Logger = s.logger
+// logOpener opens every log of a Store, so it is the one place that connects a log to the rest of
+// the broker. It is immutable.
+type logOpener struct {
+	cfg   *Config
+	files *commitlog.FileCache
+}
+
+// open opens the log in a sub-directory of d. It adds the options that are the same for every log.
+func (l logOpener) open(d *directory, name string, tp protocol.TopicPartition, cfg *config.Topic, o commitlog.Options) (*commitlog.Log, error) {
+	o.FS = d.fs
+	o.Dir = d.join(name)
+	o.Partition = tp
+	o.Config = cfg
+	o.Files = l.files
+	o.ProducerIDExpiration = l.cfg.ProducerExpiration()
+	o.VerifyTransactions = l.cfg.VerifyTransactions
+	o.Logger = d.logger
 	o.OnTruncate = d.lowerOffsets
-	if o.CheckSpace = d.checkSpace; hasGroupState(tp.Topic) {
+	o.Disk = d
+	o.Observer = &d.changes
+	o.CheckSpace = d.checkSpace
+	if hasGroupState(tp.Topic) {
 		o.CheckSpace = d.space.checkForGroups
 	}
-	o.Disk, o.Observer = d, &d.changes
-	return o
+	return commitlog.Open(o)
 }
 
-// lowerOffsets writes the recovery points, log start offsets and cleaned offsets after one of
-// them has decreased. During loading this can wait until all logs are loaded, because nothing
-// is appended before.
-func (d *directory) lowerOffsets() error {
-	if !d.loaded.Load() {
-		return nil
-	}
-	return d.checkpoints.update(recoveryPoints, logStarts, cleanerOffsets)
-}
-
-// createIn creates a log in a directory. committed is the high watermark of a log that was lost
-// in a power failure, otherwise 0.
-func (s *Store) createIn(d *directory, tp protocol.TopicPartition, cfg *config.Topic, committed int64) (_ *partitionLog, err error) {
+// create creates a log in a sub-directory of d. id may be zero. committed is the high watermark of
+// a log that was lost in a power failure, otherwise 0. The caller has claimed tp.
+func (l logOpener) create(d *directory, name string, tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, committed int64) (_ *partitionLog, err error) {
 	d.partitionCount.Add(1)
 	defer func() {
 		if err != nil {
@@ -48,10 +52,12 @@ func (s *Store) createIn(d *directory, tp protocol.TopicPartition, cfg *config.T
 	if err := d.checkpoints.removeStale(tp); err != nil {
 		return nil, err
 	}
-	path := d.join(tp.String())
-	log, err := commitlog.Open(s.options(d, path, tp, cfg, commitlog.Options{CleanedOffset: noEntry, HighWatermark: committed}))
+	log, err := l.open(d, name, tp, cfg, commitlog.Options{CleanedOffset: noEntry, HighWatermark: committed})
+	if err == nil {
+		err = log.Metadata.SetTopicID(id)
+	}
 	if vfs.IsNoSpace(err) {
-		return nil, errors.Join(err, d.fs.RemoveAll(path))
+		return nil, errors.Join(err, d.fs.RemoveAll(d.join(name)))
 	}
 	if err != nil {
 		if errors.Is(err, kerr.KafkaStorageError) {
@@ -61,11 +67,15 @@ func (s *Store) createIn(d *directory, tp protocol.TopicPartition, cfg *config.T
 	}
 	h := newPartitionLog(tp, d, log)
 	d.checkpoints.add(h)
-	s.mu.Lock()
-	s.addLog(h)
-	s.mu.Unlock()
-	if needsFrequentFlush(h) {
-		d.flushSoon()
-	}
 	return h, nil
+}
+
+// lowerOffsets writes the recovery points, log start offsets and cleaned offsets after one of
+// them has decreased. During loading this can wait until all logs are loaded, because nothing
+// is appended before.
+func (d *directory) lowerOffsets() error {
+	if !d.loaded.Load() {
+		return nil
+	}
+	return d.checkpoints.update(recoveryPoints, logStarts, cleanerOffsets)
 }

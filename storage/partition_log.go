@@ -18,7 +18,7 @@ type partitionLog struct {
 	removed      bool
 
 	// Only the flusher of dir uses these.
-	listed         bool      // it is in the flushList
+	listed         bool      // it is in the flusher's list
 	unsyncedSince  time.Time // not after the oldest unsynced append; zero: everything is synced
 	lastCheckpoint time.Time // when the flusher last called Checkpoint, or when the log was opened
 	skippedAtEnd   int64     // at this end offset, the log had too few new records for a Checkpoint

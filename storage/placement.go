@@ -3,6 +3,8 @@ package storage
 import (
 	"cmp"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 )
@@ -11,81 +13,82 @@ import (
 // of partitions that will never exist.
 const maxPreferred = 100_000
 
+// Placement chooses the log directory for a new partition. It also remembers what is known about
+// partitions that have no log yet. Any goroutine may call its methods.
+type Placement struct {
+	dirs  Directories
+	table *logTable
+
+	mu        sync.Mutex                         // guards the two maps
+	preferred map[protocol.TopicPartition]string // see PreferDir
+	// missing are partitions that have a high watermark but no directory: a power failure can
+	// remove a directory that was never synced, with all its records.
+	missing map[protocol.TopicPartition]int64
+
+	creationsPending atomic.Bool // some partitions could not be created because a disk was full
+	onSpaceAvailable subscribers[func()]
+}
+
 // PreferDir has a partition that is not here yet created in the log directory path. The wish is
 // forgotten when the partition is created or deleted, and when the broker stops.
-func (s *Store) PreferDir(tp protocol.TopicPartition, path string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, here := s.logs[tp.Topic][tp.Partition]; here || len(s.preferred) >= maxPreferred {
-		return
+func (p *Placement) PreferDir(tp protocol.TopicPartition, path string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.table.get(tp) == nil && len(p.preferred) < maxPreferred {
+		p.preferred[tp] = path
 	}
-	if s.preferred == nil {
-		s.preferred = map[protocol.TopicPartition]string{}
-	}
-	s.preferred[tp] = path
 }
 
-func (s *Store) forgetPreference(tp protocol.TopicPartition) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	delete(s.preferred, tp)
+func (p *Placement) forgetPreference(tp protocol.TopicPartition) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.preferred, tp)
 }
 
-// preferredFirst moves the preferred directory of a partition to the front.
-func (s *Store) preferredFirst(tp protocol.TopicPartition, dirs []*directory) []*directory {
-	s.mu.RLock()
-	path, known := s.preferred[tp]
-	s.mu.RUnlock()
-	if i := slices.IndexFunc(dirs, func(d *directory) bool { return known && d.path == path }); i > 0 {
-		d := dirs[i]
-		return slices.Insert(slices.Delete(dirs, i, i+1), 0, d)
-	}
-	return dirs
-}
-
-// byFewestPartitions returns the online directories, the best one for a new partition first.
-// Kafka compares only the number of partitions. Here directories that are full or hang come
-// last, because nothing could be appended there.
-func (s *Store) byFewestPartitions() []*directory {
-	var online []*directory
+// candidates returns the online directories, the best one for a new partition first. That is the
+// preferred one, or else the one with the fewest partitions. Kafka compares only the number of
+// partitions. Here directories that are full or hang come last, because nothing could be appended
+// there.
+func (p *Placement) candidates(tp protocol.TopicPartition) []*directory {
+	p.mu.Lock()
+	preferred := p.preferred[tp]
+	p.mu.Unlock()
+	online := slices.Collect(p.dirs.online())
 	counts, full := map[*directory]int32{}, map[*directory]bool{}
-	for _, d := range s.dirs {
-		if d.online() {
-			online = append(online, d)
-			counts[d], full[d] = d.partitionCount.Load(), d.space.full.Load() || d.Hangs()
-		}
+	for _, d := range online {
+		counts[d] = d.partitionCount.Load()
+		full[d] = d.space.full.Load() || d.Hangs()
 	}
 	slices.SortStableFunc(online, func(a, b *directory) int {
-		return cmp.Or(boolCompare(full[a], full[b]), int(counts[a])-int(counts[b]))
+		return cmp.Or(boolCompare(a.path != preferred, b.path != preferred), boolCompare(full[a], full[b]), cmp.Compare(counts[a], counts[b]))
 	})
 	return online
 }
 
+func (p *Placement) setMissing(missing map[protocol.TopicPartition]int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.missing = missing
+}
+
 // takeMissing returns the high watermark of a partition whose directory is missing, or 0.
-func (s *Store) takeMissing(tp protocol.TopicPartition) int64 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	offset := s.missing[tp]
-	delete(s.missing, tp)
+func (p *Placement) takeMissing(tp protocol.TopicPartition) int64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	offset := p.missing[tp]
+	delete(p.missing, tp)
 	return offset
 }
 
 // OnSpaceAvailable calls f when a log directory is no longer full and some partitions could not
 // be created because of it. Call it before Start. f must not block.
-func (s *Store) OnSpaceAvailable(f func()) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.onSpaceAvailable = append(s.onSpaceAvailable, f)
-}
+func (p *Placement) OnSpaceAvailable(f func()) { p.onSpaceAvailable.add(f) }
 
-func (s *Store) retryCreations() {
-	if !s.creationsPending.Swap(false) {
+func (p *Placement) retryCreations() {
+	if !p.creationsPending.Swap(false) {
 		return
 	}
-	s.mu.RLock()
-	onRoom := s.onSpaceAvailable
-	s.mu.RUnlock()
-	for _, f := range onRoom {
+	for _, f := range p.onSpaceAvailable.all() {
 		f()
 	}
 }

@@ -45,11 +45,11 @@ func runWhileMoving(t *testing.T, run func(*world) error) {
 
 // move begins, continues, completes or cancels the move of a partition.
 func (w *world) move(name protocol.TopicPartition, p *part) error {
-	m, ok := w.store.Moving(name)
+	m, ok := w.store.Mover.Moving(name)
 	if !ok {
 		to := w.dirs[w.rng.IntN(len(w.dirs))]
 		w.note("%v: move to %s", name, to)
-		_, err := w.store.BeginMove(name, to)
+		_, err := w.store.Mover.Begin(name, to)
 		return err
 	}
 	if w.rng.IntN(30) == 0 {

@@ -255,10 +255,10 @@ func (w *world) delete(name protocol.TopicPartition, p *part) error {
 
 // maintain does the background work.
 func (w *world) maintain() error {
-	d := w.store.dirs[w.rng.IntN(len(w.store.dirs))]
+	d := w.store.Directories[w.rng.IntN(len(w.store.Directories))]
 	if d.space.full.Load() && w.rng.IntN(2) == 0 {
 		w.note("make room in %s", d.path)
-		return w.store.freeSpace(d, time.Now())
+		return w.store.newMaintenance(d).freeSpace(time.Now())
 	}
 	switch n := w.rng.IntN(10); {
 	case n < 8:
@@ -267,7 +267,7 @@ func (w *world) maintain() error {
 		return d.checkpoints.update(kind)
 	case n == 8:
 		w.note("remove deleted partitions of %s", d.path)
-		return w.store.removeDeleted(d, time.Now().Add(time.Hour), 0)
+		return d.removeDeleted(time.Now().Add(time.Hour), 0)
 	}
 	w.note("purge %s", d.path)
 	for _, h := range w.logs() {
@@ -353,7 +353,7 @@ func (w *world) leftover(p *part, log *commitlog.Log) bool {
 
 // logs returns the logs in the order of their names.
 func (w *world) logs() []*partitionLog {
-	logs := w.store.snapshot(nil, nil)
+	logs := w.store.table.snapshot(nil)
 	slices.SortFunc(logs, func(a, b *partitionLog) int { return a.tp.Compare(b.tp) })
 	return logs
 }

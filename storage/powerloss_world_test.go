@@ -183,7 +183,7 @@ func (w *world) openOn(fsys vfs.FS) (*Store, error) {
 	if err := s.Load(context.Background(), func(string) *config.Topic { return w.topic }); err != nil {
 		return nil, err
 	}
-	for _, d := range s.dirs {
+	for _, d := range s.Directories {
 		if !d.online() && w.fault == nil {
 			return nil, d.cause()
 		}

@@ -65,16 +65,15 @@ func RenamePartitions(fsys vfs.FS, dir string, renames []Rename) error {
 func editCheckpoints(fsys vfs.FS, dir string, edit func(map[protocol.TopicPartition]int64)) error {
 	for _, name := range checkpointFiles {
 		path := filepath.Join(dir, name)
-		data, err := vfs.ReadFile(fsys, path, maxCheckpointBytes)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		offsets, err := readCheckpoint(fsys, path)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errCheckpoint) {
 			return err
 		}
-		offsets, err := parseCheckpoint(data)
-		if err != nil || len(offsets) == 0 {
+		if len(offsets) == 0 {
 			continue
 		}
 		edit(offsets)
-		data = appendCheckpointHeader(nil, len(offsets))
+		data := appendCheckpointHeader(nil, len(offsets))
 		for _, tp := range slices.SortedFunc(maps.Keys(offsets), protocol.TopicPartition.Compare) {
 			data = appendCheckpointEntry(data, checkpointEntry{tp, offsets[tp]})
 		}

@@ -18,13 +18,11 @@ type SavedOffsets struct {
 // ReadSavedOffsets reads the checkpoint files of a log directory, whose broker may run. A missing file has no entries.
 // After an error it still returns the entries of the other files.
 func ReadSavedOffsets(fsys vfs.FS, dir string) (SavedOffsets, error) {
-	var all [checkpointKinds]map[protocol.TopicPartition]int64
+	var all checkpointOffsets
 	var errs []error
 	for kind, name := range checkpointFiles {
-		data, err := vfs.ReadFile(fsys, filepath.Join(dir, name), maxCheckpointBytes)
-		if err == nil {
-			all[kind], err = parseCheckpoint(data)
-		}
+		offsets, err := readCheckpoint(fsys, filepath.Join(dir, name))
+		all[kind] = offsets
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			errs = append(errs, fmt.Errorf("%s: %w", name, err))
 		}

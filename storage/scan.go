@@ -27,17 +27,14 @@ type foundDir struct {
 // scan lists the sub-directories of all online directories. Like Kafka it returns an error for
 // a sub-directory that is not a partition's. It does so for two directories of one partition only if
 // both may have records that the other one lacks. It changes nothing on the disk.
-func (s *Store) scan() ([]*foundDir, error) {
+func (ds Directories) scan() ([]*foundDir, error) {
 	type key struct {
 		tp   protocol.TopicPartition
 		kind dirKind
 	}
 	var all []*foundDir
 	first := map[key]*foundDir{}
-	for _, d := range s.dirs {
-		if !d.online() {
-			continue
-		}
+	for d := range ds.online() {
 		names, err := subdirectories(d.fs, d.path)
 		if err != nil {
 			d.fail(fmt.Errorf("list: %w", err))
@@ -105,14 +102,7 @@ func obsoleteOf(a, b *foundDir) *foundDir {
 
 // recoveryPoint returns the partition's recovery point, or 0 if it is unknown.
 func (f *foundDir) recoveryPoint() int64 {
-	data, err := vfs.ReadFile(f.dir.fs, f.dir.join(recoveryPointFile), maxCheckpointBytes)
-	if err != nil {
-		return 0
-	}
-	offsets, err := parseCheckpoint(data)
-	if err != nil {
-		return 0
-	}
+	offsets, _ := readCheckpoint(f.dir.fs, f.dir.join(recoveryPointFile))
 	return offsets[f.tp]
 }
 

@@ -18,8 +18,8 @@ const maxStateBytes = 1 << 20
 // log directory. Only the owner can read the file, because it may contain secrets. After a
 // crash it has the old or the new content. Kafka ignores plain files in a log directory, but
 // does not start with an unknown sub-directory. nil data removes the file.
-func (s *Store) SaveState(name string, data []byte) error {
-	d, err := s.stateDir(name)
+func (ds Directories) SaveState(name string, data []byte) error {
+	d, err := ds.stateDir(name)
 	if err != nil {
 		return err
 	}
@@ -34,8 +34,8 @@ func (s *Store) SaveState(name string, data []byte) error {
 	}
 	// Remove older copies: the order of log.dirs may have changed since the state was last
 	// saved.
-	for _, other := range s.dirs {
-		if data != nil && other == d || !other.online() || other.Hangs() {
+	for other := range ds.online() {
+		if data != nil && other == d || other.Hangs() {
 			continue
 		}
 		path := other.join(name)
@@ -53,14 +53,11 @@ func (s *Store) SaveState(name string, data []byte) error {
 
 // LoadState returns what SaveState stored under name, or nil. The order of log.dirs does not
 // matter.
-func (s *Store) LoadState(name string) ([]byte, error) {
-	if _, err := s.stateDir(name); err != nil {
+func (ds Directories) LoadState(name string) ([]byte, error) {
+	if _, err := ds.stateDir(name); err != nil {
 		return nil, err
 	}
-	for _, d := range s.dirs {
-		if !d.online() {
-			continue
-		}
+	for d := range ds.online() {
 		data, err := vfs.ReadFile(d.fs, d.join(name), maxStateBytes)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
@@ -75,16 +72,14 @@ func (s *Store) LoadState(name string) ([]byte, error) {
 
 // stateDir returns the first online directory, so that the state survives the failure of the
 // first disk.
-func (s *Store) stateDir(name string) (*directory, error) {
+func (ds Directories) stateDir(name string) (*directory, error) {
 	if name == "" || name != filepath.Base(name) || strings.HasPrefix(name, ".") {
 		return nil, fmt.Errorf("%q cannot be the name of a state file", name)
 	}
-	for _, d := range s.dirs {
-		if d.online() {
-			return d, nil
-		}
+	for d := range ds.online() {
+		return d, nil
 	}
-	return nil, s.requireOnline()
+	return nil, ds.requireOnline()
 }
 
 // writePrivate is vfs.WriteFileAtomic with mode 0600.

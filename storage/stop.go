@@ -24,18 +24,14 @@ import (
 // No log may be used after Stop is called. Stop may be called in any state of the Store. A
 // second call does nothing.
 func (s *Store) Stop(ctx context.Context) error {
-	s.mu.Lock()
-	if s.stopped {
-		s.mu.Unlock()
+	if s.table.stopped.Swap(true) {
 		return nil
 	}
-	s.stopped = true
-	s.mu.Unlock()
 	if s.cancel != nil {
 		s.cancel()
 	}
 	s.running.Wait()
-	hung, stopWatching := s.watchHungDirectories()
+	hung, stopWatching := s.Directories.watchHung(s.hungTimeout)
 	defer stopWatching()
 
 	cleaned := make(chan error, 1)
@@ -46,14 +42,14 @@ func (s *Store) Stop(ctx context.Context) error {
 		errs = append(errs, err)
 	case <-hung.any:
 	}
-	logs := s.removeAllLogs()
-	left := make(map[*directory]chan error, len(s.dirs))
-	for _, d := range s.dirs {
+	logs := s.table.removeAllLogs()
+	left := make(map[*directory]chan error, len(s.Directories))
+	for _, d := range s.Directories {
 		done := make(chan error, 1)
 		left[d] = done
-		go func() { done <- s.stopDirectory(ctx, d, logs[d]) }()
+		go func() { done <- d.stop(ctx, logs[d], cmp.Or(s.cfg.LoadWorkers, closeWorkers)) }()
 	}
-	for _, d := range s.dirs {
+	for _, d := range s.Directories {
 		select {
 		case err := <-left[d]:
 			errs = append(errs, err)
@@ -64,15 +60,15 @@ func (s *Store) Stop(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// stopDirectory does the work of Stop for one directory. logs are the logs in it.
-func (s *Store) stopDirectory(ctx context.Context, d *directory, logs []*partitionLog) error {
+// stop does the work of Stop for one directory. logs are the logs in it.
+func (d *directory) stop(ctx context.Context, logs []*partitionLog, workers int) error {
 	defer d.release()
 	d.running.Wait()
 	var errs []error
 	if d.online() && d.loaded.Load() {
 		errs = append(errs, d.unclean(d.checkpoints.update(highWatermarks)))
 	}
-	errs = append(errs, s.closeLogs(ctx, d, logs))
+	errs = append(errs, d.closeLogs(ctx, logs, workers))
 	d.removals.closeLogs()
 	if d.online() {
 		errs = append(errs, d.unclean(d.writeLastCheckpoints()))
@@ -89,40 +85,26 @@ type hungDirectories struct {
 	any  chan struct{}                // closed when any directory hangs
 }
 
-// watchHungDirectories looks for them until stop is called.
-func (s *Store) watchHungDirectories() (hung hungDirectories, stop func()) {
+// watchHung looks for directories that complete no write for timeout, until stop is called.
+func (ds Directories) watchHung(timeout time.Duration) (hung hungDirectories, stop func()) {
 	hung = hungDirectories{dirs: map[*directory]chan struct{}{}, any: make(chan struct{})}
-	for _, d := range s.dirs {
+	for _, d := range ds {
 		hung.dirs[d] = make(chan struct{})
 	}
-	quit := make(chan struct{})
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		ticker := time.NewTicker(slowWrite / 4)
-		defer ticker.Stop()
-		given := map[*directory]bool{}
-		for {
-			select {
-			case <-quit:
-				return
-			case now := <-ticker.C:
-				for _, d := range s.dirs {
-					if d.writes.update(now, s.hungTimeout); !d.Stalled() || given[d] {
-						continue
-					}
-					if len(given) == 0 {
-						close(hung.any)
-					}
-					given[d] = true
-					close(hung.dirs[d])
-				}
+	found := map[*directory]bool{}
+	return hung, repeat(slowWrite/4, func(now time.Time) {
+		for _, d := range ds {
+			d.writes.update(now, timeout)
+			if !d.Stalled() || found[d] {
+				continue
 			}
+			if len(found) == 0 {
+				close(hung.any)
+			}
+			found[d] = true
+			close(hung.dirs[d])
 		}
 	})
-	return hung, func() {
-		close(quit)
-		watching.Wait()
-	}
 }
 
 // closeWorkers is how many logs are closed at a time. Closing a log mostly waits for fsyncs,
@@ -132,7 +114,7 @@ const closeWorkers = 64
 // closeLogs closes the logs of a directory, several at a time. It first writes all of them and
 // only then waits for fsyncs. If there are many, the file system writes everything to the disk
 // at once, because each log takes several fsyncs. The logs of a failed directory are abandoned.
-func (s *Store) closeLogs(ctx context.Context, d *directory, logs []*partitionLog) error {
+func (d *directory) closeLogs(ctx context.Context, logs []*partitionLog, workers int) error {
 	slices.SortFunc(logs, func(a, b *partitionLog) int { return a.tp.Compare(b.tp) })
 	var mu sync.Mutex // guards the variables below
 	var errs []error
@@ -141,7 +123,7 @@ func (s *Store) closeLogs(ctx context.Context, d *directory, logs []*partitionLo
 	each := func(do func(*partitionLog) error) {
 		// Ignore the end of ctx here: each log must be closed, or the directory marked as
 		// tainted.
-		parallel(context.WithoutCancel(ctx), cmp.Or(s.cfg.LoadWorkers, closeWorkers), logs, func(h *partitionLog) error {
+		parallel(context.WithoutCancel(ctx), workers, logs, func(h *partitionLog) error {
 			var err error
 			if d.online() {
 				if err = do(h); err == nil {
@@ -174,7 +156,7 @@ func (s *Store) closeLogs(ctx context.Context, d *directory, logs []*partitionLo
 		if err := d.fs.WriteBack(d.path); err != nil && !d.online() {
 			errs = append(errs, fmt.Errorf("write the logs of %s to the disk: %w", d.path, err))
 		} else if err != nil {
-			s.logger.Debug("logs are synced one by one", "dir", d.path, "err", err)
+			d.logger.Debug("logs are synced one by one", "dir", d.path, "err", err)
 		}
 	}
 	each(func(h *partitionLog) error { return h.log.Close(ctx) })

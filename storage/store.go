@@ -44,46 +44,30 @@ type Config struct {
 // Store holds the logs in a broker's log directories. It is safe for concurrent use, but its
 // methods must be called in this order: Open, Identify, Load, Start, Stop.
 //
-// Locks: checkpoints.mu may be taken while a log's lock is held. mu may be taken while only
-// these are held. No log is called while mu is held.
+// Its own methods do these steps, and create, find and delete logs. Its parts do the rest. A part
+// lists in its fields what it depends on, and does not know the Store. Like the cleaner, a part
+// with background work gets its logs from the table. Open connects it, and Start and Stop run it.
+// Start also gives each directory a flusher and a maintenance.
+//
+// Locks are taken in this order: a log's lock, checkpoints.mu, logTable.mu.
 type Store struct {
-	cfg    Config
-	files  *commitlog.FileCache
-	logger *slog.Logger
-	dirs   []*directory // does not change
+	Directories Directories // their state, their identity, and small files of the broker
+	Placement   Placement   // chooses the directory for a new partition
+	Mover       Mover       // moves partitions between directories
+	Monitor     Monitor     // handles directories that fail or hang
+	table       *logTable   // the open logs
+	opener      logOpener
+	cleaner     *cleaner.Cleaner // retention and compaction
 
-	cleaner *cleaner.Cleaner
-
-	mu               sync.RWMutex
-	logs             map[string]map[int32]*partitionLog // by topic and partition
-	logsVersion      atomic.Int64                       // changes after logs or their configurations; read without mu
-	moves            map[protocol.TopicPartition]*Move  // partitions with a future log
-	preferred        map[protocol.TopicPartition]string // see PreferDir
-	claims           map[protocol.TopicPartition]chan struct{}
-	onFail           []func(dir string, partitions []protocol.TopicPartition)
-	onFatal          []func(error)
-	onFlush          []func(protocol.TopicPartition)
-	onSpaceAvailable []func()
-	onStall          []func(dir string, stalled bool, partitions []protocol.TopicPartition)
-	started          bool
-	stopped          bool
-
-	// changedWhileLoading has the configurations that SetTopicConfig received while logs were
-	// being loaded; nil outside Load.
-	changedWhileLoading map[string]*config.Topic
-
-	// missing are partitions that have a high watermark but no directory: a power failure can
-	// remove a directory that was never synced, with all its records. Guarded by mu.
-	missing     map[protocol.TopicPartition]int64
+	cfg         Config
+	logger      *slog.Logger
 	hungTimeout time.Duration // how long Stop waits for a directory that hangs; shorter in tests
 
-	loading atomic.Pointer[loading] // nil outside Load
+	onFlush     subscribers[func(protocol.TopicPartition)]
+	loading     atomic.Pointer[loader] // nil outside Load
+	recentSyncs metrics.Recent         // in all directories, for WriteMetrics
 
-	recentSyncs metrics.Recent // in all directories, for WriteMetrics
-
-	creationsPending atomic.Bool // some partitions could not be created because a disk was full
-
-	failed  chan *directory // directories that have just failed; never full
+	started atomic.Bool
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 }
@@ -104,17 +88,8 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	if cfg.ProducerExpiration == nil {
 		cfg.ProducerExpiration = func() time.Duration { return 0 }
 	}
-	s := &Store{
-		cfg:    cfg,
-		files:  files,
-		logger: logger,
-		logs:   map[string]map[int32]*partitionLog{},
-		moves:  map[protocol.TopicPartition]*Move{},
-		claims: map[protocol.TopicPartition]chan struct{}{},
-		failed: make(chan *directory, len(cfg.Dirs)),
-
-		hungTimeout: defaultHungTimeout,
-	}
+	var dirs Directories
+	failed := make(chan *directory, len(cfg.Dirs))
 	seen := map[string]bool{}
 	for _, name := range cfg.Dirs {
 		path, err := filepath.Abs(name)
@@ -125,32 +100,46 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 			return nil, fmt.Errorf("log.dirs names %s twice", path)
 		}
 		seen[path] = true
-		s.dirs = append(s.dirs, newDirectory(path, files.Retrying(fsys), cfg.ReserveBytes, s.failed, logger))
+		dirs = append(dirs, newDirectory(path, files.Retrying(fsys), cfg.ReserveBytes, failed, logger))
 	}
-	if err := s.prepare(); err != nil {
-		s.releaseAll()
+	if err := dirs.prepare(); err != nil {
+		dirs.releaseAll()
 		return nil, err
 	}
+	table := newLogTable()
+	s := &Store{Directories: dirs, table: table, cfg: cfg, logger: logger, hungTimeout: defaultHungTimeout}
+	s.opener = logOpener{cfg: &s.cfg, files: files}
+	s.Placement = Placement{dirs: dirs, table: table, preferred: map[protocol.TopicPartition]string{}}
+	s.Mover = Mover{dirs: dirs, table: table, opener: s.opener}
+	s.Monitor = Monitor{dirs: dirs, table: table, failed: failed, stallTimeout: cfg.StallTimeout}
+	allLogs := func() iter.Seq[*commitlog.Log] { return table.withFutures(table.snapshot(nil)) }
 	s.cleaner = cleaner.New(cleaner.Config{
 		InitialDelay:  cfg.InitialTaskDelay,
 		CheckInterval: cfg.RetentionCheck,
 		Compaction:    cfg.Compaction,
-		Compacted:     (&compactedLogs{store: s}).all,
+		Compacted:     (&compactedLogs{table: table}).all,
 		Begin:         func(log *commitlog.Log) error { return s.checkpoint(log, recoveryPoints) },
 		Cleaned:       func(log *commitlog.Log) error { return s.checkpoint(log, cleanerOffsets) },
-	}, s.allLogs, logger)
+	}, allLogs, logger)
 	return s, nil
 }
 
+// checkpoint updates a checkpoint file of the log's directory.
+func (s *Store) checkpoint(log *commitlog.Log, kind checkpointKind) error {
+	h := s.table.get(log.Partition())
+	if h == nil || h.log != log {
+		return nil // the log was deleted
+	}
+	return h.dir.checkpoints.update(kind)
+}
+
 // Files returns the cache of open files that all logs share.
-func (s *Store) Files() *commitlog.FileCache { return s.files }
+func (s *Store) Files() *commitlog.FileCache { return s.opener.files }
 
 // Log returns the open log of a partition. ok is false if the partition is not here or its
 // directory has failed.
 func (s *Store) Log(tp protocol.TopicPartition) (*commitlog.Log, bool) {
-	s.mu.RLock()
-	h := s.logs[tp.Topic][tp.Partition]
-	s.mu.RUnlock()
+	h := s.table.get(tp)
 	if h == nil || !h.dir.online() {
 		return nil, false
 	}
@@ -160,7 +149,7 @@ func (s *Store) Log(tp protocol.TopicPartition) (*commitlog.Log, bool) {
 // Logs yields all logs in use, in no order, as they are when the iteration begins.
 func (s *Store) Logs() iter.Seq2[protocol.TopicPartition, *commitlog.Log] {
 	return func(yield func(protocol.TopicPartition, *commitlog.Log) bool) {
-		for _, h := range s.snapshot(nil, nil) {
+		for _, h := range s.table.snapshot(nil) {
 			if !yield(h.tp, h.log) {
 				return
 			}
@@ -171,57 +160,27 @@ func (s *Store) Logs() iter.Seq2[protocol.TopicPartition, *commitlog.Log] {
 // SetTopicConfig gives all logs of a topic a new configuration, including those that Load has
 // not opened yet.
 func (s *Store) SetTopicConfig(topic string, cfg *config.Topic) {
-	s.mu.Lock()
-	if s.changedWhileLoading != nil {
-		s.changedWhileLoading[topic] = cfg
-	}
-	logs := make([]*partitionLog, 0, len(s.logs[topic]))
-	for _, h := range s.logs[topic] {
-		logs = append(logs, h)
-	}
-	for tp, m := range s.moves {
-		if tp.Topic == topic {
-			logs = append(logs, m.to)
-		}
-	}
-	s.mu.Unlock()
-	for _, h := range logs {
-		h.log.SetConfig(cfg)
-	}
-	s.logsVersion.Add(1)
-	for _, h := range logs {
-		if needsFrequentFlush(h) {
-			h.dir.flushSoon()
-		}
+	for _, h := range s.table.setConfig(topic, cfg) {
+		h.checkFlushInterval()
 	}
 }
 
 // Start starts the periodic work of all directories: checkpoints, removal of deleted files,
 // fsync by time, retention and compaction. It returns at once.
 func (s *Store) Start(ctx context.Context) error {
-	s.mu.Lock()
-	if s.started || s.stopped {
-		s.mu.Unlock()
-		return fmt.Errorf("storage: started twice, or after Stop")
+	if s.table.stopped.Load() || s.started.Swap(true) {
+		return errors.New("storage: started twice, or after Stop")
 	}
-	s.started = true
-	s.mu.Unlock()
 	background, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	s.cancel = cancel
-	s.running.Go(func() { s.watchFailures(background) })
-	s.running.Go(func() { s.watchProgress(background) })
+	s.running.Go(func() { s.Monitor.run(background) })
 	// Each directory has its own goroutines, so that a slow disk does not delay the others.
-	for _, d := range s.dirs {
-		if d.online() {
-			d.running.Go(func() { s.maintain(background, d) })
-			d.running.Go(func() { s.flush(background, d) })
-		}
+	for d := range s.Directories.online() {
+		d.running.Go(func() { s.newMaintenance(d).run(background) })
+		d.running.Go(func() { s.newFlusher(d).run(background) })
 	}
 	return s.cleaner.Start(ctx)
 }
-
-// Compaction returns the status of log compaction.
-func (s *Store) Compaction() cleaner.Status { return s.cleaner.Status() }
 
 // SaveStartOffsets makes the current log start offsets of these partitions durable, so that
 // deleted records do not come back after a crash. It returns an error or nil for each
@@ -232,13 +191,11 @@ func (s *Store) Compaction() cleaner.Status { return s.cleaner.Status() }
 func (s *Store) SaveStartOffsets(partitions []protocol.TopicPartition) []error {
 	errs := make([]error, len(partitions))
 	dirs := make([]*directory, len(partitions))
-	s.mu.RLock()
 	for i, tp := range partitions {
-		if h := s.logs[tp.Topic][tp.Partition]; h != nil {
+		if h := s.table.get(tp); h != nil {
 			dirs[i] = h.dir
 		}
 	}
-	s.mu.RUnlock()
 	saved := map[*directory]error{}
 	for i, d := range dirs {
 		if d == nil {

@@ -68,7 +68,7 @@ func exists(t *testing.T, fsys vfs.FS, name string) bool {
 func TestNewDirectoriesAreIdentified(t *testing.T) {
 	mem := vfstest.NewMem()
 	s := mustOpen(t, mem, "/data/a", "/data/b")
-	if m := s.Meta(); m != noMeta {
+	if m := s.Directories.Meta(); m != noMeta {
 		t.Errorf("new directories belong to %+v, want nobody", m)
 	}
 	if err := s.Identify(3, "k8Do4LTRRAWNP-z6Fw9KPA"); err != nil {
@@ -82,7 +82,7 @@ func TestNewDirectoriesAreIdentified(t *testing.T) {
 	}
 	s = mustOpen(t, mem, "/data/a", "/data/b")
 	defer stop(t, s)
-	if m := s.Meta(); m != (Meta{BrokerID: 3, ClusterID: "k8Do4LTRRAWNP-z6Fw9KPA"}) {
+	if m := s.Directories.Meta(); m != (Meta{BrokerID: 3, ClusterID: "k8Do4LTRRAWNP-z6Fw9KPA"}) {
 		t.Errorf("after a restart the directories belong to %+v, want broker 3 of cluster k8Do4LTRRAWNP-z6Fw9KPA", m)
 	}
 }
@@ -230,14 +230,14 @@ func TestState(t *testing.T) {
 	s := mustOpen(t, vfs.OS(), a, b)
 	defer stop(t, s)
 	const name = "gracchus-zookeeper-session"
-	if data, err := s.LoadState(name); data != nil || err != nil {
+	if data, err := s.Directories.LoadState(name); data != nil || err != nil {
 		t.Errorf("before any state was saved: %q, error %v; want none", data, err)
 	}
 	for _, want := range []string{"secret", "", "another"} {
-		if err := s.SaveState(name, []byte(want)); err != nil {
+		if err := s.Directories.SaveState(name, []byte(want)); err != nil {
 			t.Fatal(err)
 		}
-		if data, err := s.LoadState(name); string(data) != want || err != nil {
+		if data, err := s.Directories.LoadState(name); string(data) != want || err != nil {
 			t.Errorf("saved %q, loaded %q, %v", want, data, err)
 		}
 		info, err := os.Stat(filepath.Join(a, name))
@@ -249,24 +249,24 @@ func TestState(t *testing.T) {
 	stop(t, s)
 	s = mustOpen(t, vfs.OS(), b, a)
 	defer stop(t, s)
-	if data, err := s.LoadState(name); string(data) != "another" || err != nil {
+	if data, err := s.Directories.LoadState(name); string(data) != "another" || err != nil {
 		t.Errorf("with the directories in another order: loaded %q, error %v; want another", data, err)
 	}
-	if err := s.SaveState(name, []byte("later")); err != nil {
+	if err := s.Directories.SaveState(name, []byte("later")); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(filepath.Join(a, name)); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the earlier state's file: error %v, want fs.ErrNotExist", err)
 	}
 	a, b = b, a
-	if err := s.SaveState(name, nil); err != nil {
+	if err := s.Directories.SaveState(name, nil); err != nil {
 		t.Error(err)
 	}
-	if data, err := s.LoadState(name); data != nil || err != nil {
+	if data, err := s.Directories.LoadState(name); data != nil || err != nil {
 		t.Errorf("after the removal: %q, error %v; want none", data, err)
 	}
 	for _, bad := range []string{"", ".", "..", ".lock", "a/b", "../x"} {
-		if err := s.SaveState(bad, []byte("x")); err == nil {
+		if err := s.Directories.SaveState(bad, []byte("x")); err == nil {
 			t.Errorf("%q was accepted as a name", bad)
 		}
 	}
@@ -274,7 +274,7 @@ func TestState(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(a, name+".tmp"), nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if err := s.SaveState(name, []byte("x")); err != nil {
+	if err := s.Directories.SaveState(name, []byte("x")); err != nil {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(filepath.Join(a, name)); err != nil || info.Mode().Perm() != 0o600 {

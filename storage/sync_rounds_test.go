@@ -89,7 +89,7 @@ func TestOnlySmallSyncsJoinRounds(t *testing.T) {
 			faults := vfstest.NewFaults(vfstest.NewMem())
 			s := mustOpen(t, faults, "/a")
 			defer stop(t, s)
-			watched := s.dirs[0].fs
+			watched := s.Directories[0].fs
 			file, err := watched.OpenFile("/a/"+c.name, os.O_RDWR|os.O_CREATE, 0o644)
 			if err != nil {
 				t.Fatal(err)

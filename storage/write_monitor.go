@@ -33,7 +33,7 @@ const (
 //
 // Code that shares something between directories calls Hangs before it uses this one. After
 // gracchus.log.dir.stall.timeout.ms the directory is stalled, and other brokers should lead its
-// partitions (see [Store.OnStall]). It is used again after it has not hung for recoveryTime.
+// partitions (see [Monitor.OnStall]). It is used again after it has not hung for recoveryTime.
 //
 // Concurrency: any goroutine may call begin and end. One goroutine calls update.
 type writeMonitor struct {

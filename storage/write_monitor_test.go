@@ -68,7 +68,7 @@ func TestHungDirectoryDelaysOnlyItself(t *testing.T) {
 	cfg := kafkaIntervals("/a", "/b")
 	cfg.StallTimeout = 2 * time.Second
 	s := started(t, cfg, faults, func(s *Store) {
-		s.OnStall(func(dir string, stalled bool, partitions []protocol.TopicPartition) {
+		s.Monitor.OnStall(func(dir string, stalled bool, partitions []protocol.TopicPartition) {
 			slices.SortFunc(partitions, protocol.TopicPartition.Compare)
 			stalls <- stall{dir, stalled, partitions}
 		})

@@ -114,7 +114,7 @@ func (a *access) startStopped(ctx context.Context, cfg *config.Broker, env machi
 	if err != nil {
 		return nil, err
 	}
-	a.meta = store.Meta()
+	a.meta = store.Directories.Meta()
 	if stored.IsNew && a.meta.ClusterID != "" && mode != accessLost {
 		return nil, fmt.Errorf("the log directories belong to cluster %s, but none of them has %s, the data of its embedded ZooKeeper", a.meta.ClusterID, zookeeper.EmbeddedFile)
 	}

@@ -109,7 +109,7 @@ func (c *Connection) StopSession(ctx context.Context) error {
 		c.cfg.Env.Logger.Warn("ZooKeeper does not respond: this broker stays registered until it is started again or the session expires", "err", err)
 		return nil
 	}
-	return c.cfg.Dirs.SaveState(SessionFile, nil)
+	return c.cfg.Dirs.Directories.SaveState(SessionFile, nil)
 }
 
 // Client returns the client for Kafka's znodes.

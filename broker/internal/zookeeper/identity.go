@@ -19,7 +19,7 @@ func (c *Connection) Identify(ctx context.Context, cfg *config.Broker) (id Ident
 	if err := c.client.Cluster.EnsurePaths(ctx); err != nil {
 		return id, err
 	}
-	meta := c.cfg.Dirs.Meta()
+	meta := c.cfg.Dirs.Directories.Meta()
 	// Without a cluster id, ZooKeeper has a new cluster, or not the one of these directories. Only
 	// a new cluster gets an id.
 	if id.ClusterID, err = c.client.Cluster.ID(ctx, meta.ClusterID == ""); err != nil {

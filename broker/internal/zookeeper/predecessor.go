@@ -63,7 +63,7 @@ func (p *predecessor) locks() ([]string, error) {
 		return nil, errors.New("files cannot be told apart here")
 	}
 	var ids []string
-	for _, file := range p.store.LockFiles() {
+	for _, file := range p.store.Directories.LockFiles() {
 		id, err := p.fileID(file)
 		if err != nil {
 			return nil, err
@@ -115,14 +115,14 @@ func (p *predecessor) save(id session.ID, password []byte) error {
 	if err != nil {
 		return err
 	}
-	return p.store.SaveState(SessionFile, data)
+	return p.store.Directories.SaveState(SessionFile, data)
 }
 
 // closeSession closes the session of the previous process if that process is dead. If this fails,
 // the registration waits until the session expires. It takes at most as long as a connection
 // attempt.
 func (p *predecessor) closeSession(ctx context.Context) {
-	data, err := p.store.LoadState(SessionFile)
+	data, err := p.store.Directories.LoadState(SessionFile)
 	if err != nil || data == nil {
 		return
 	}

@@ -106,7 +106,7 @@ func TestSessionSavedOnDiskThatHangs(t *testing.T) {
 	}
 	faults.Resume()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		data, err := store.LoadState(SessionFile)
+		data, err := store.Directories.LoadState(SessionFile)
 		if err == nil && strings.Contains(string(data), `"id":"2"`) {
 			return
 		}
