@@ -67,24 +67,32 @@ func (c *Controller) AlterPartition(ctx context.Context, broker int32, brokerEpo
 	return response.results, nil
 }
 
+// isrChanger makes the ISR changes that leaders request. It belongs to the loop.
+type isrChanger struct {
+	*shared
+	pace    pace
+	waiting []*alterPartitionRequest // requests that have no response yet
+}
+
 // changeISRs makes ISR changes of several leaders with one pipelined write. The leaders of a large
 // request get their turns, too: each call makes a part of its changes.
 //
 // If a leader did not wait for a response, a partition may occur twice. The second change then
 // succeeds if it is the same as the first, and fails with InvalidUpdateVersion if it is not.
-func (t *term) changeISRs() error {
-	n := t.paces.isrs.next()
+func (x *isrChanger) changeISRs() error {
+	n := x.pace.next()
 	left := n
 	begin := time.Now()
 	var w isrWrites
 	var finished []*alterPartitionRequest
-	for left > 0 && len(t.waitingISRs) > 0 {
-		r := t.waitingISRs[0]
-		t.waitingISRs = t.waitingISRs[1:]
+	for left > 0 && len(x.waiting) > 0 {
+		r := x.waiting[0]
+		x.waiting = x.waiting[1:]
 		if !r.term.isActive() {
 			continue
 		}
-		if r.response.err = t.checkBrokerEpoch(r.broker, r.brokerEpoch); r.response.err != nil {
+		r.response.err = x.checkBrokerEpoch(r.broker, r.brokerEpoch)
+		if r.response.err != nil {
 			finished = append(finished, r)
 			continue
 		}
@@ -94,18 +102,18 @@ func (t *term) changeISRs() error {
 		end := min(r.handled+left, len(r.changes))
 		left -= end - r.handled
 		for ; r.handled < end; r.handled++ {
-			t.prepareISRChange(&w, r.broker, &r.changes[r.handled], &r.response.results[r.handled])
+			x.prepareISRChange(&w, r.broker, &r.changes[r.handled], &r.response.results[r.handled])
 		}
 		if r.handled == len(r.changes) {
 			finished = append(finished, r)
 		} else {
-			t.waitingISRs = append(t.waitingISRs, r)
+			x.waiting = append(x.waiting, r)
 		}
 	}
-	if err := t.writeISRs(&w); err != nil {
+	if err := x.writeISRs(&w); err != nil {
 		return err
 	}
-	t.paces.isrs.took(n-left, begin)
+	x.pace.took(n-left, begin)
 	for _, r := range finished {
 		r.done <- r.response
 	}
@@ -113,8 +121,8 @@ func (t *term) changeISRs() error {
 }
 
 // checkBrokerEpoch checks that a request comes from a broker's current registration.
-func (t *term) checkBrokerEpoch(id int32, epoch int64) error {
-	b, live := t.st.brokers[id]
+func (x *isrChanger) checkBrokerEpoch(id int32, epoch int64) error {
+	b, live := x.st.brokers[id]
 	if !live {
 		return fmt.Errorf("the broker is not registered: %w", kerr.StaleBrokerEpoch)
 	}
@@ -133,19 +141,19 @@ type isrWrites struct {
 
 // prepareISRChange checks one change. It sets the result, or adds the change to w, and then
 // writeISRs sets the result.
-func (t *term) prepareISRChange(w *isrWrites, sender int32, c *ISRChange, result *ISRResult) {
-	p, err := t.st.find(c)
+func (x *isrChanger) prepareISRChange(w *isrWrites, sender int32, c *ISRChange, result *ISRResult) {
+	p, err := x.st.find(c)
 	if err != nil {
 		result.Err = err
 		return
 	}
-	if p.state.ControllerEpoch > t.claim.Epoch {
+	if p.state.ControllerEpoch > x.claim.Epoch {
 		result.Err = kerr.NotController
 		return
 	}
-	next, write, err := c.apply(sender, p.state, p.zkVersion, p.assignment.Replicas, t.st.brokerAvailableIn)
+	next, write, err := c.apply(sender, p.state, p.zkVersion, p.assignment.Replicas, x.st.brokerAvailableIn)
 	if err != nil {
-		t.logger.Info("rejected an ISR change", "partition", p.TopicPartition, "broker", sender, "err", err,
+		x.logger.Info("rejected an ISR change", "partition", p.TopicPartition, "broker", sender, "err", err,
 			"requested ISR", c.ISR, "requested leader epoch", c.LeaderEpoch, "requested partition epoch", c.PartitionEpoch,
 			"current ISR", p.state.ISR, "leader", p.state.Leader, "current leader epoch", p.state.LeaderEpoch, "current partition epoch", p.zkVersion)
 		result.Err = err
@@ -155,7 +163,7 @@ func (t *term) prepareISRChange(w *isrWrites, sender int32, c *ISRChange, result
 		result.State, result.PartitionEpoch = p.state, p.zkVersion
 		return
 	}
-	next.ControllerEpoch = t.claim.Epoch
+	next.ControllerEpoch = x.claim.Epoch
 	w.entries = append(w.entries, zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: next, ZkVersion: p.zkVersion})
 	w.partitions = append(w.partitions, p)
 	w.results = append(w.results, result)
@@ -178,8 +186,8 @@ func (s *state) find(c *ISRChange) (*partition, error) {
 // writeISRs writes ISR changes and sends the new states to all brokers. If a state in
 // ZooKeeper has changed, the controller takes it over, and the leader has to try again. A
 // write that succeeded, but whose response was lost, counts as successful.
-func (t *term) writeISRs(w *isrWrites) error {
-	written, err := t.fenced.UpdatePartitionStates(t.ctx, w.entries)
+func (x *isrChanger) writeISRs(w *isrWrites) error {
+	written, err := x.fenced.UpdatePartitionStates(x.ctx, w.entries)
 	if err != nil {
 		return err
 	}
@@ -188,7 +196,7 @@ func (t *term) writeISRs(w *isrWrites) error {
 		p, result := w.partitions[i], w.results[i]
 		switch {
 		case r.Err == nil:
-			t.logger.Debug("changed an ISR", "partition", p.TopicPartition, "isr", r.State.ISR, "partition epoch", r.ZkVersion)
+			x.logger.Debug("changed an ISR", "partition", p.TopicPartition, "isr", r.State.ISR, "partition epoch", r.ZkVersion)
 			result.State, result.PartitionEpoch = r.State, r.ZkVersion
 		case errors.Is(r.Err, session.ErrBadVersion):
 			result.Err = fmt.Errorf("partition %v: %w", p.TopicPartition, kerr.InvalidUpdateVersion)
@@ -196,9 +204,9 @@ func (t *term) writeISRs(w *isrWrites) error {
 			result.Err = r.Err
 			continue
 		}
-		t.st.setState(p, r.State, r.ZkVersion)
-		b.addState(t.st, p)
+		x.st.setState(p, r.State, r.ZkVersion)
+		b.addState(x.st, p)
 	}
-	b.enqueue(t.st)
+	b.enqueue(x.st)
 	return nil
 }

@@ -125,14 +125,14 @@ func (t *term) handleResponses(responses []brokerResponse) error {
 			if !known || p.status == statusDeleting {
 				continue
 			}
-			if t.handleLeaderResponse(p, r.broker, leader) {
+			if t.st.handleLeaderResponse(p, r.broker, leader) {
 				confirmed = append(confirmed, p)
 			}
 			if p.move != nil {
 				t.st.noteMove(p)
 			}
 		}
-		t.handleRemovals(r)
+		t.deleter.handleResponse(r)
 	}
 	if err := t.onLeadersConfirmed(confirmed); err != nil {
 		return err
@@ -151,5 +151,5 @@ func (t *term) handleResponses(responses []brokerResponse) error {
 			return err
 		}
 	}
-	return t.resumeDeletions()
+	return t.deleter.resume()
 }

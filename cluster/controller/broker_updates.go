@@ -44,10 +44,7 @@ func (b *brokerUpdates) enqueue(st *state) {
 		return
 	}
 	for id, to := range st.brokers {
-		if to.outbox == nil {
-			continue
-		}
-		to.outbox.add(func(updates *pendingUpdates) {
+		to.send(func(updates *pendingUpdates) {
 			for _, r := range b.roles[id] {
 				updates.addRole(r.partitionUpdate, r.isNew)
 			}

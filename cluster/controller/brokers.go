@@ -29,35 +29,40 @@ func (t *term) startOutbox(b *broker, justRegistered bool) {
 		broker:  b.ID,
 		epoch:   b.Epoch,
 		from:    identity{t.claim.BrokerID, t.claim.Epoch},
-		sender:  t.c.sender,
+		sender:  t.sender,
 		backoff: t.cfg.ResendBackoff,
 		logger:  t.logger,
 		brokers: newBrokerSet(nil, ""),
 		updates: pendingUpdates{incomplete: true, justRegistered: justRegistered, fullLeaderAndISR: true},
 		report: func(r brokerResponse) {
 			if len(r.roles)+len(r.stops) > 0 {
-				t.c.inbox.put(func(e *events) { e.responses = append(e.responses, r) })
+				t.inbox.put(func(e *events) { e.responses = append(e.responses, r) })
 			}
 		},
 	}
 	b.outbox.start(t.ctx, &t.wg)
 }
 
+// send changes the updates that wait for the broker. It does nothing if the broker has no outbox.
+func (b *broker) send(change func(updates *pendingUpdates)) {
+	if b.outbox != nil {
+		b.outbox.add(change)
+	}
+}
+
 // sendInitialUpdates lets the outbox send its updates. All updates that the broker needs at
 // first must have been added.
 func (b *broker) sendInitialUpdates() {
-	if b.outbox != nil {
-		b.outbox.add(func(updates *pendingUpdates) { updates.incomplete = false })
-	}
+	b.send(func(updates *pendingUpdates) { updates.incomplete = false })
 }
 
 // updateLiveBrokers sends the set of live brokers to all brokers.
 func (t *term) updateLiveBrokers() {
-	t.brokers = newBrokerSet(t.st.liveBrokers(), t.cfg.InterBroker)
+	live := newBrokerSet(t.st.liveBrokers(), t.cfg.InterBroker)
 	for _, b := range t.st.brokers {
 		if b.outbox != nil {
 			endpoint, _ := endpointOf(b.LiveBroker, t.cfg.Listener)
-			b.outbox.setBrokers(t.brokers, endpoint)
+			b.outbox.setBrokers(live, endpoint)
 		}
 	}
 	t.publish()
@@ -129,7 +134,9 @@ func (t *term) onBrokerFailure(ids map[int32]bool) error {
 // onBrokerStartup sends the whole state to new brokers and the new brokers to all others.
 // Then it elects leaders for partitions that have none, and resumes deletions.
 func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
+	var ids []int32
 	for _, b := range started {
+		ids = append(ids, b.ID)
 		t.logger.Info("a broker has registered", "broker", b.ID, "broker epoch", b.Epoch)
 		registered := &broker{LiveBroker: b, offline: map[protocol.TopicPartition]bool{}}
 		t.st.brokers[b.ID] = registered
@@ -140,32 +147,21 @@ func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
 	var hosted brokerUpdates   // for all brokers, because these partitions have fewer offline replicas now
 	for _, p := range t.st.selectPartitions(func(p *partition) bool { return p.stored }) {
 		all = append(all, t.st.updateFor(p))
-		var hosts []int32
-		for _, b := range started {
-			if slices.Contains(p.assignment.Replicas, b.ID) {
-				hosts = append(hosts, b.ID)
-			}
-		}
-		if len(hosts) > 0 && p.status != statusDeleting {
+		if hosts := filter(ids, p.hostedBy); len(hosts) > 0 {
 			hosted.addLeaderAndISR(t.st, p, hosts, false)
 		}
 	}
-	deferred := t.isDeferred()
-	all, hosted.states = slices.DeleteFunc(all, deferred), slices.DeleteFunc(hosted.states, deferred)
-	for _, b := range started {
-		if o := t.st.brokers[b.ID].outbox; o != nil {
-			o.add(func(updates *pendingUpdates) {
-				for _, u := range all {
-					updates.addState(u)
-				}
-			})
-		}
+	deferred := t.creator.isDeferred()
+	all = slices.DeleteFunc(all, deferred)
+	hosted.states = slices.DeleteFunc(hosted.states, deferred)
+	for _, id := range ids {
+		t.st.brokers[id].send(func(updates *pendingUpdates) {
+			for _, u := range all {
+				updates.addState(u)
+			}
+		})
 	}
-	ids := make([]int32, len(started))
-	for i, b := range started {
-		ids[i] = b.ID
-	}
-	t.deleteLeftReplicas(&hosted, ids)
+	t.mover.deleteLeftReplicas(&hosted, ids)
 	hosted.enqueue(t.st)
 	for _, b := range started {
 		t.st.brokers[b.ID].sendInitialUpdates()
@@ -174,5 +170,5 @@ func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
 	if err := t.electLeaderless(); err != nil {
 		return err
 	}
-	return t.retryDeletions(ids)
+	return t.deleter.retry(ids)
 }

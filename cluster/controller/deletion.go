@@ -1,10 +1,12 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
-	"sync"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -64,12 +66,7 @@ func (d *deletion) start(online func(id int32, tp protocol.TopicPartition) bool)
 			d.replicas[r] = removalIneligible
 		}
 	}
-	slices.SortFunc(remove, func(a, b replicaID) int {
-		if c := a.Compare(b.TopicPartition); c != 0 {
-			return c
-		}
-		return int(a.broker) - int(b.broker)
-	})
+	slices.SortFunc(remove, func(a, b replicaID) int { return cmp.Or(a.Compare(b.TopicPartition), cmp.Compare(a.broker, b.broker)) })
 	return remove
 }
 
@@ -130,55 +127,64 @@ func (d *deletion) blockedBy() []int32 {
 	return ids
 }
 
-// readDeletions reads new requests for deletions and starts them.
-func (t *term) readDeletions() error {
-	if err := t.listDeletions(); err != nil {
-		return err
-	}
-	return t.resumeDeletions()
+// deleter deletes topics. Only the deleter adds to the state's deletions and advances them. It
+// belongs to the loop.
+type deleter struct {
+	*shared
+	writer *stateWriter
+	mover  *mover
+	topics *topicReader
 }
 
-// listDeletions reads the requests in /admin/delete_topics and arms the watch. From then on
+// read reads new requests for deletions and starts them.
+func (x *deleter) read() error {
+	if err := x.list(); err != nil {
+		return err
+	}
+	return x.resume()
+}
+
+// list reads the requests in /admin/delete_topics and arms the watch. From then on
 // the partitions of these topics get no leader.
-func (t *term) listDeletions() error {
-	names, err := t.zk.Topics.DeletionRequests(t.ctx, t.watch.deletions)
+func (x *deleter) list() error {
+	names, err := x.zk.Topics.DeletionRequests(x.ctx, x.watch.deletions)
 	if err != nil {
 		return err
 	}
-	enabled := t.cfg.Settings.Broker().Topics.DeleteEnable
+	enabled := x.cfg.Settings.Broker().Topics.DeleteEnable
 	var drop []string
 	var deleted []*topic
 	for _, name := range names {
-		topic, known := t.st.topics[name]
+		topic, known := x.st.topics[name]
 		switch {
-		case !enabled, !known && !t.unreadable[name]:
+		case !enabled, !known && !x.topics.unreadable[name]:
 			drop = append(drop, name)
 		case !known:
-			t.logger.Error("cannot read the znode of a topic that is to be deleted; the topic is not deleted", "topic", name)
-		case t.st.deletions[name] == nil:
+			x.logger.Error("cannot read the znode of a topic that is to be deleted; the topic is not deleted", "topic", name)
+		case x.st.deletions[name] == nil:
 			deleted = append(deleted, topic)
 		}
 	}
-	if err := t.endMovesOfDeleted(deleted); err != nil {
+	if err := x.mover.endMovesOfDeleted(deleted); err != nil {
 		return err
 	}
 	for _, topic := range deleted {
-		t.st.deletions[topic.name] = newDeletion(topic)
+		x.st.deletions[topic.name] = newDeletion(topic)
 		for _, p := range topic.partitions {
-			t.st.excludeFromElections(p, statusDeleting)
+			x.st.excludeFromElections(p, statusDeleting)
 		}
 	}
 	if len(drop) == 0 {
 		return nil
 	}
-	t.logger.Debug("dropping requests to delete topics that do not exist, or because delete.topic.enable is false", "topics", drop, "delete.topic.enable", enabled)
-	return t.fenced.DropDeletionRequests(t.ctx, drop)
+	x.logger.Debug("dropping requests to delete topics that do not exist, or because delete.topic.enable is false", "topics", drop, "delete.topic.enable", enabled)
+	return x.fenced.DropDeletionRequests(x.ctx, drop)
 }
 
-// resumeDeletions advances every deletion as far as possible.
-func (t *term) resumeDeletions() error {
+// resume advances every deletion as far as possible.
+func (x *deleter) resume() error {
 	var done, begin []*deletion
-	for _, d := range t.st.deletions {
+	for _, d := range x.st.deletions {
 		if d.done() {
 			done = append(done, d)
 		} else if !d.begun {
@@ -187,112 +193,109 @@ func (t *term) resumeDeletions() error {
 	}
 	slices.SortFunc(begin, compareNames)
 	slices.SortFunc(done, compareNames)
-	if err := t.beginDeletions(begin); err != nil {
+	if err := x.begin(begin); err != nil {
 		return err
 	}
 	var b brokerUpdates
-	for _, d := range t.st.deletions {
-		for _, r := range d.start(t.st.online) {
+	for _, d := range x.st.deletions {
+		for _, r := range d.start(x.st.online) {
 			b.addStop(r.broker, r.TopicPartition, stop{leaderEpoch: deletionEpoch, remove: true})
 		}
 	}
-	b.enqueue(t.st)
-	return t.finishDeletions(done)
+	b.enqueue(x.st)
+	return x.finish(done)
 }
 
 func compareNames(a, b *deletion) int { return strings.Compare(a.topic.name, b.topic.name) }
 
-// beginDeletions removes the leaders of the topics' partitions, in ZooKeeper and on all
+// begin removes the leaders of the topics' partitions, in ZooKeeper and on all
 // brokers.
-func (t *term) beginDeletions(begin []*deletion) error {
+func (x *deleter) begin(begin []*deletion) error {
 	var all []*partition
 	var b brokerUpdates
 	for _, d := range begin {
 		d.begun = true
-		t.logger.Debug("deleting a topic", "topic", d.topic.name)
-		for _, p := range d.topic.ordered() {
+		x.logger.Debug("deleting a topic", "topic", d.topic.name)
+		for _, p := range inOrder(d.topic.partitions) {
 			if p.stored {
-				b.addState(t.st, p)
+				b.addState(x.st, p)
 				all = append(all, p)
 			}
 		}
 	}
-	b.enqueue(t.st)
+	b.enqueue(x.st)
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
-		return withoutReplicas(p.state, func(id int32) bool { return t.st.onlineOrShuttingDown(id, p.TopicPartition) }, nil)
+		return withoutReplicas(p.state, func(id int32) bool { return x.st.onlineOrShuttingDown(id, p.TopicPartition) }, nil)
 	}
-	return t.updateStates(all, next, func(*brokerUpdates, *partition) {})
+	return x.writer.update(all, next, func(*brokerUpdates, *partition) {})
 }
 
-// finishDeletions deletes the znodes of topics without replicas. Deleting one topic takes
+// finish deletes the znodes of topics without replicas. Deleting one topic takes
 // several dependent operations, so several topics are deleted in parallel.
-func (t *term) finishDeletions(done []*deletion) error {
-	if err := t.forgetRestored(done); err != nil {
+func (x *deleter) finish(done []*deletion) error {
+	if err := x.forgetRestored(done); err != nil {
 		return err
 	}
-	const parallel = 32
 	errs := make([]error, len(done))
-	turns := make(chan struct{}, parallel)
-	var wg sync.WaitGroup
+	var running errgroup.Group
+	running.SetLimit(32)
 	for i, d := range done {
-		turns <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-turns }()
-			errs[i] = t.fenced.FinishTopicDeletion(t.ctx, d.topic.name)
+		running.Go(func() error {
+			errs[i] = x.fenced.FinishTopicDeletion(x.ctx, d.topic.name)
+			return nil
 		})
 	}
-	wg.Wait()
+	running.Wait()
 	for i, d := range done {
 		if errs[i] == nil {
-			t.logger.Info("deleted a topic", "topic", d.topic.name)
-			t.st.removeTopic(d.topic.name)
+			x.logger.Info("deleted a topic", "topic", d.topic.name)
+			x.st.removeTopic(d.topic.name)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// handleRemovals processes a broker's response to the deletion of replicas.
-func (t *term) handleRemovals(r brokerResponse) {
+// handleResponse processes a broker's response to the deletion of replicas.
+func (x *deleter) handleResponse(r brokerResponse) {
 	for tp, code := range r.stops {
-		t.st.replicaDeleted(replicaID{tp, r.broker}, code == 0)
-		d := t.st.deletions[tp.Topic]
+		x.st.replicaDeleted(replicaID{tp, r.broker}, code == 0)
+		d := x.st.deletions[tp.Topic]
 		if d == nil {
 			continue
 		}
 		d.replicaRemoved(replicaID{tp, r.broker}, code == 0)
 		if code != 0 {
-			t.logger.Warn("a broker could not delete a replica; trying again when the broker restarts or its log directory works again", "partition", tp, "broker", r.broker, "code", code)
+			x.logger.Warn("a broker could not delete a replica; trying again when the broker restarts or its log directory works again", "partition", tp, "broker", r.broker, "code", code)
 		}
 	}
 }
 
-// blockDeletions marks offline replicas in all deletions.
-func (t *term) blockDeletions(offline func(id int32, tp protocol.TopicPartition) bool) error {
-	for _, d := range t.st.deletions {
+// block marks offline replicas in all deletions.
+func (x *deleter) block(offline func(id int32, tp protocol.TopicPartition) bool) {
+	for _, d := range x.st.deletions {
 		for r := range d.replicas {
 			if offline(r.broker, r.TopicPartition) {
 				d.replicaOffline(r)
 			}
 		}
 		if blocking := d.blockedBy(); len(blocking) > 0 {
-			t.logger.Info("the deletion of a topic waits for offline brokers", "topic", d.topic.name, "brokers", blocking)
+			x.logger.Info("the deletion of a topic waits for offline brokers", "topic", d.topic.name, "brokers", blocking)
 		}
 	}
-	return nil
 }
 
-// retryDeletions resumes deletions that these brokers have blocked. Replicas in log directories
+// retry resumes deletions that these brokers have blocked. Replicas in log directories
 // that were offline are tried, too: the broker's response tells whether they are online again.
-func (t *term) retryDeletions(ids []int32) error {
-	for _, d := range t.st.deletions {
+func (x *deleter) retry(ids []int32) error {
+	for _, d := range x.st.deletions {
 		for _, id := range ids {
 			d.brokerOnline(id)
 		}
 		for r := range d.replicas {
-			if b := t.st.brokers[r.broker]; b != nil && slices.Contains(ids, r.broker) {
+			if b := x.st.brokers[r.broker]; b != nil && slices.Contains(ids, r.broker) {
 				delete(b.offline, r.TopicPartition)
 			}
 		}
 	}
-	return t.resumeDeletions()
+	return x.resume()
 }

@@ -31,7 +31,9 @@ type ElectionResult struct {
 func (c *Controller) ElectLeaders(ctx context.Context, unclean bool, partitions []protocol.TopicPartition) ([]ElectionResult, error) {
 	var mostComplete map[protocol.TopicPartition]int32
 	if unclean {
-		query, err := runInLoop(ctx, c, func(t *term) (logEndQuery, error) { return t.newLogEndQuery(t.needUncleanElection(partitions)), nil })
+		query, err := runInLoop(ctx, c, func(t *term) (logEndQuery, error) {
+			return t.elector.newLogEndQuery(t.elector.needUncleanElection(partitions)), nil
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -40,12 +42,7 @@ func (c *Controller) ElectLeaders(ctx context.Context, unclean bool, partitions 
 	results := make([]ElectionResult, 0, len(partitions))
 	for {
 		some, err := runInLoop(ctx, c, func(t *term) ([]ElectionResult, error) {
-			t.mostComplete = mostComplete
-			defer func() { t.mostComplete = nil }()
-			left := partitions[len(results):]
-			next := left[:min(t.paces.elections.next(), len(left))]
-			defer t.paces.elections.took(len(next), time.Now())
-			return t.electLeaders(unclean, next)
+			return t.elector.electLeaders(unclean, partitions[len(results):], mostComplete)
 		})
 		if err != nil {
 			return nil, err
@@ -57,36 +54,43 @@ func (c *Controller) ElectLeaders(ctx context.Context, unclean bool, partitions 
 }
 
 // needUncleanElection returns the partitions that an unclean election applies to.
-func (t *term) needUncleanElection(requested []protocol.TopicPartition) (partitions []*partition) {
+func (e *elector) needUncleanElection(requested []protocol.TopicPartition) (partitions []*partition) {
 	for _, tp := range requested {
-		if p, err := t.partitionToElect(electUnclean, tp); err == nil {
+		if p, err := e.partitionToElect(electUnclean, tp); err == nil {
 			partitions = append(partitions, p)
 		}
 	}
 	return partitions
 }
 
-func (t *term) electLeaders(unclean bool, partitions []protocol.TopicPartition) ([]ElectionResult, error) {
-	why, failure, strategy := electPreferred, kerr.PreferredLeaderNotAvailable, "PreferredReplicaPartitionLeaderElectionStrategy"
+// electLeaders holds the elections for as many of the first partitions as its pace allows.
+func (e *elector) electLeaders(unclean bool, partitions []protocol.TopicPartition, mostComplete map[protocol.TopicPartition]int32) ([]ElectionResult, error) {
+	partitions = partitions[:min(e.pace.next(), len(partitions))]
+	defer e.pace.took(len(partitions), time.Now())
+	why := electPreferred
+	failure := kerr.PreferredLeaderNotAvailable
+	strategy := "PreferredReplicaPartitionLeaderElectionStrategy"
 	if unclean {
-		why, failure, strategy = electUnclean, kerr.EligibleLeadersNotAvailable, "OfflinePartitionLeaderElectionStrategy(true)"
+		why = electUnclean
+		failure = kerr.EligibleLeadersNotAvailable
+		strategy = "OfflinePartitionLeaderElectionStrategy(true)"
 	}
 	results := make([]ElectionResult, len(partitions))
 	var electing []*partition
 	var indexes []int // position in results for each partition in electing
 	for i, tp := range partitions {
-		p, err := t.partitionToElect(why, tp)
+		p, err := e.partitionToElect(why, tp)
 		if err != nil {
 			results[i].Err = err
 			continue
 		}
 		electing, indexes = append(electing, p), append(indexes, i)
 	}
-	if err := t.electAll(why, electing); err != nil {
+	if err := e.electAll(why, electing, mostComplete); err != nil {
 		return nil, err
 	}
 	for i, p := range electing {
-		if t.hasRequiredLeader(why, p) {
+		if e.hasRequiredLeader(why, p) {
 			results[indexes[i]].Leader = p.state.Leader
 		} else {
 			results[indexes[i]].Err = fmt.Errorf("Failed to elect leader for partition %v under strategy %s: %w", p.TopicPartition, strategy, failure)
@@ -104,14 +108,14 @@ var (
 
 // partitionToElect returns the partition if it needs this kind of election, or the reason
 // why it does not.
-func (t *term) partitionToElect(why election, tp protocol.TopicPartition) (*partition, error) {
-	p, known := t.st.partition(tp)
+func (e *elector) partitionToElect(why election, tp protocol.TopicPartition) (*partition, error) {
+	p, known := e.st.partition(tp)
 	switch {
 	case !known:
 		return nil, errUnknownPartition
 	case p.status == statusDeleting:
 		return nil, errBeingDeleted
-	case t.hasRequiredLeader(why, p):
+	case e.hasRequiredLeader(why, p):
 		return nil, errElectionNotNeeded
 	}
 	return p, nil
@@ -119,38 +123,38 @@ func (t *term) partitionToElect(why election, tp protocol.TopicPartition) (*part
 
 // hasRequiredLeader reports whether a partition already has a leader that this kind of
 // election would choose.
-func (t *term) hasRequiredLeader(why election, p *partition) bool {
+func (e *elector) hasRequiredLeader(why election, p *partition) bool {
 	if !p.stored || p.state.Leader == zkmeta.NoLeader {
 		return false
 	}
 	if why == electPreferred {
 		return p.state.Leader == p.preferred()
 	}
-	return t.st.brokerAvailable(p.state.Leader) && p.leaderStatus != leaderWaiting
+	return e.st.brokerAvailable(p.state.Leader) && p.leaderStatus != leaderWaiting
 }
 
 // electPreferred handles a request for preferred leaders in the znode
 // /admin/preferred_replica_election, where old tools write it.
-func (t *term) electPreferred() error {
-	requested, exists, err := t.zk.Requests.PreferredElection(t.ctx, t.watch.preferred)
+func (e *elector) electPreferred() error {
+	requested, exists, err := e.zk.Requests.PreferredElection(e.ctx, e.watch.preferred)
 	var malformed *zkmeta.MalformedError
 	if errors.As(err, &malformed) {
-		t.logger.Error("cannot parse the request for preferred leaders in /admin/preferred_replica_election; deleting it", "err", err)
-		return t.fenced.DeletePreferredElection(t.ctx)
+		e.logger.Error("cannot parse the request for preferred leaders in /admin/preferred_replica_election; deleting it", "err", err)
+		return e.fenced.DeletePreferredElection(e.ctx)
 	}
 	if err != nil || !exists {
 		return err
 	}
 	var partitions []*partition
 	for _, tp := range requested {
-		p, known := t.st.partition(tp)
-		if known && p.status != statusDeleting && p.stored && p.state.Leader != p.preferred() {
+		p, known := e.st.partition(tp)
+		if known && p.inUse() && p.state.Leader != p.preferred() {
 			partitions = append(partitions, p)
 		}
 	}
 	sortPartitions(partitions)
-	if err := t.electAll(electPreferred, partitions); err != nil {
+	if err := e.electAll(electPreferred, partitions, nil); err != nil {
 		return err
 	}
-	return t.fenced.DeletePreferredElection(t.ctx)
+	return e.fenced.DeletePreferredElection(e.ctx)
 }

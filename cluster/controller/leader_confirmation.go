@@ -3,7 +3,6 @@ package controller
 import (
 	"slices"
 
-	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -57,7 +56,7 @@ func (s *state) noteElection(p *partition) {
 
 // handleLeaderResponse processes a leader's response to LeaderAndIsr. It returns true if
 // the leader has now confirmed that it leads, and offline members can leave the ISR.
-func (t *term) handleLeaderResponse(p *partition, broker int32, response leaderResponse) bool {
+func (s *state) handleLeaderResponse(p *partition, broker int32, response leaderResponse) bool {
 	if p.state.Leader != broker || p.state.LeaderEpoch != response.leaderEpoch {
 		return false
 	}
@@ -65,7 +64,7 @@ func (t *term) handleLeaderResponse(p *partition, broker int32, response leaderR
 	case 0, kerr.StaleControllerEpoch.Code: // it leads now, or was already the leader in this epoch
 		was := p.leaderStatus
 		p.leaderStatus = leaderConfirmed
-		return was != leaderConfirmed && slices.ContainsFunc(p.state.ISR, func(id int32) bool { return !t.st.onlineOrShuttingDown(id, p.TopicPartition) })
+		return was != leaderConfirmed && slices.ContainsFunc(p.state.ISR, func(id int32) bool { return s.offline(id, p.TopicPartition) })
 	case kerr.LeaderNotAvailable.Code:
 		p.leaderStatus = leaderWaiting
 	}
@@ -79,5 +78,5 @@ func (t *term) onLeadersConfirmed(partitions []*partition) error {
 		return nil
 	}
 	sortPartitions(partitions)
-	return t.removeFromISRs(partitions, func(id int32, tp protocol.TopicPartition) bool { return !t.st.onlineOrShuttingDown(id, tp) })
+	return t.removeFromISRs(partitions, t.st.offline)
 }

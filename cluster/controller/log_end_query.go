@@ -26,10 +26,10 @@ type logEndQuery struct {
 }
 
 // newLogEndQuery creates a query for the partitions with more than one live replica.
-func (t *term) newLogEndQuery(partitions []*partition) (q logEndQuery) {
+func (e *elector) newLogEndQuery(partitions []*partition) (q logEndQuery) {
 	q.replicas, q.restored = map[protocol.TopicPartition][]int32{}, map[protocol.TopicPartition]bool{}
 	for _, p := range partitions {
-		if live := filter(p.assignment.Replicas, t.st.onlineReplica(p)); len(live) > 1 {
+		if live := filter(p.assignment.Replicas, e.st.onlineReplica(p)); len(live) > 1 {
 			q.partitions = append(q.partitions, p.TopicPartition)
 			q.replicas[p.TopicPartition] = live
 		}
@@ -87,28 +87,26 @@ type logEndResult struct {
 
 // queryLogEnds starts a query for the partitions that need an unclean election with more
 // than one candidate. It returns the partitions for which an election can be held now.
-func (t *term) queryLogEnds(partitions []*partition, unclean map[string]bool) (left []*partition) {
+func (e *elector) queryLogEnds(partitions []*partition, unclean map[string]bool) (left []*partition) {
 	var due []*partition
-	partitions = t.restoredPartitions(partitions, unclean)
+	partitions = e.restoredPartitions(partitions, unclean)
 	for _, p := range partitions {
-		live := t.st.onlineReplica(p)
-		choice := (unclean[p.Topic] || p.isRestored()) && len(filter(p.state.ISR, live)) == 0 && len(filter(p.assignment.Replicas, live)) > 1
+		choice := (unclean[p.Topic] || p.isRestored()) && e.st.uncleanChoices(p) > 1
 		switch {
-		case !choice || t.logEndQueries[p.TopicPartition] == queryDone:
+		case !choice || e.queries[p.TopicPartition] == queryDone:
 			left = append(left, p)
-		case t.logEndQueries[p.TopicPartition] == notQueried:
-			t.logEndQueries[p.TopicPartition] = queryRunning
+		case e.queries[p.TopicPartition] == notQueried:
+			e.queries[p.TopicPartition] = queryRunning
 			due = append(due, p)
 		}
 	}
-	if q := t.newLogEndQuery(due); len(q.partitions) > 0 {
+	if q := e.newLogEndQuery(due); len(q.partitions) > 0 {
 		for _, p := range due {
 			q.restored[p.TopicPartition] = p.isRestored() && !unclean[p.Topic]
 		}
-		ctx, inbox, sender := t.ctx, t.c.inbox, t.c.sender
-		t.wg.Go(func() {
-			mostComplete := q.run(ctx, sender)
-			inbox.put(func(e *events) { e.logEnds = append(e.logEnds, logEndResult{q, mostComplete}) })
+		e.wg.Go(func() {
+			mostComplete := q.run(e.ctx, e.sender)
+			e.inbox.put(func(e *events) { e.logEnds = append(e.logEnds, logEndResult{q, mostComplete}) })
 		})
 	}
 	return left
@@ -125,33 +123,33 @@ const (
 
 // electMostComplete holds the elections that waited for a query, unless the partition has a
 // leader by now.
-func (t *term) electMostComplete(results []logEndResult) error {
-	var partitions []*partition
+func (e *elector) electMostComplete(results []logEndResult) error {
+	retryRestored := false
 	for _, r := range results {
+		var partitions []*partition
 		for _, tp := range r.partitions {
-			if t.logEndQueries[tp] != queryRunning {
+			if e.queries[tp] != queryRunning {
 				continue // the query belongs to an earlier term
 			}
-			t.logEndQueries[tp] = queryDone
-			if p, known := t.st.partition(tp); known && p.status == statusOffline {
+			e.queries[tp] = queryDone
+			if p, known := e.st.partition(tp); known && p.status == statusOffline {
 				if _, responded := r.mostComplete[tp]; r.restored[tp] && !responded {
-					t.retryRestored = true
+					retryRestored = true
 					continue
 				}
 				partitions = append(partitions, p)
 			}
 		}
-		t.mostComplete = r.mostComplete
-		err := t.electAll(electOffline, partitions)
-		t.mostComplete = nil
+		err := e.electAll(electOffline, partitions, r.mostComplete)
 		for _, tp := range r.partitions {
-			delete(t.logEndQueries, tp)
+			delete(e.queries, tp)
 		}
 		if err != nil {
 			return err
 		}
-		partitions = nil
 	}
-	t.electRestoredLater()
+	if retryRestored {
+		e.electRestoredLater()
+	}
 	return nil
 }

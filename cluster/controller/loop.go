@@ -194,9 +194,9 @@ func (l *loop) noteKRaft(reg zkmeta.ControllerRegistration) {
 
 // becomeController starts a term after this broker has won an election.
 func (l *loop) becomeController(claim zkmeta.Claim) {
-	t, err := beginTerm(l, claim)
+	t := newTerm(l, claim)
 	l.term = t
-	if err != nil {
+	if err := t.begin(); err != nil {
 		l.failTerm(err)
 		return
 	}

@@ -200,17 +200,17 @@ func (s *state) brokerGone(id int32) {
 func (s *state) noteMove(p *partition) {
 	if p.move == nil {
 		delete(s.moving, p.TopicPartition)
-		s.dueMoves.remove(p)
+		s.dueMoves.delete(p.topic, p.Partition)
 		return
 	}
 	s.moving[p.TopicPartition] = p
-	s.dueMoves.put(p)
+	s.dueMoves.set(p.topic, p.Partition, p)
 }
 
 // noteMoves lets all moves continue, because a broker or a log directory has changed.
 func (s *state) noteMoves() {
 	for _, p := range s.moving {
-		s.dueMoves.put(p)
+		s.dueMoves.set(p.topic, p.Partition, p)
 	}
 }
 

@@ -10,36 +10,50 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
+// creator gives new partitions their first state. It belongs to the loop.
+type creator struct {
+	*shared
+	elector *elector
+
+	pace  pace
+	queue []*partition // these wait for their first leader, in order
+	// deferred already have a leader, but belong to the same topic as the first of queue. Their
+	// state goes out with the rest of the topic, because brokers must not learn of a part of a topic.
+	deferred []*partition
+}
+
+// add queues new partitions.
+func (c *creator) add(partitions []*partition) { c.queue = append(c.queue, partitions...) }
+
 // createPartitionStates writes the initial state of the next new partitions. A partition
 // without a live replica stays new until a broker with a replica registers.
 //
 // Each call handles some of them, and the loop handles other events in between. Creating a
 // hundred thousand partitions takes long, and elections must not wait for it. Brokers
 // receive the states of a topic together, after its last partition was handled.
-func (t *term) createPartitionStates() error {
-	if !t.creationWaits() {
+func (c *creator) createPartitionStates() error {
+	if !c.due() {
 		return nil
 	}
-	n := min(len(t.newPartitions), t.paces.created.next())
-	defer t.paces.created.took(n, time.Now())
-	partitions := slices.DeleteFunc(t.newPartitions[:n:n], func(p *partition) bool {
-		known, _ := t.st.partition(p.TopicPartition)
-		return p != known || p.status != statusNew // deleted, or no longer new
+	n := min(len(c.queue), c.pace.next())
+	defer c.pace.took(n, time.Now())
+	partitions := slices.DeleteFunc(c.queue[:n:n], func(p *partition) bool {
+		return !c.st.isCurrent(p) || p.status != statusNew // deleted, or no longer new
 	})
-	t.newPartitions = t.newPartitions[n:]
+	c.queue = c.queue[n:]
 	var entries []zkmeta.PartitionEntry
 	var created []*partition
 	for _, p := range partitions {
-		first, ok := initialState(p.assignment.Replicas, t.st.onlineReplica(p))
+		first, ok := initialState(p.assignment.Replicas, c.st.onlineReplica(p))
 		if !ok {
-			t.logger.Warn("a new partition has no live replica; it gets a leader when a broker with a replica registers", "partition", p.TopicPartition, "replicas", p.assignment.Replicas)
+			c.logger.Warn("a new partition has no live replica; it gets a leader when a broker with a replica registers", "partition", p.TopicPartition, "replicas", p.assignment.Replicas)
 			continue
 		}
-		first.ControllerEpoch = t.claim.Epoch
+		first.ControllerEpoch = c.claim.Epoch
 		entries = append(entries, zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: first})
 		created = append(created, p)
 	}
-	results, err := t.fenced.CreatePartitionStates(t.ctx, entries)
+	results, err := c.fenced.CreatePartitionStates(c.ctx, entries)
 	if err != nil {
 		return err
 	}
@@ -49,57 +63,57 @@ func (t *term) createPartitionStates() error {
 		p := created[i]
 		switch {
 		case r.Err == nil:
-			t.st.setState(p, r.State, r.ZkVersion)
-			b.addLeaderAndISR(t.st, p, r.State.ISR, true)
+			c.st.setState(p, r.State, r.ZkVersion)
+			b.addLeaderAndISR(c.st, p, r.State.ISR, true)
 		case errors.Is(r.Err, session.ErrNodeExists):
 			// An earlier controller wrote this state just before its term ended.
-			t.st.setState(p, r.State, r.ZkVersion)
-			b.addLeaderAndISR(t.st, p, p.assignment.Replicas, false)
+			c.st.setState(p, r.State, r.ZkVersion)
+			b.addLeaderAndISR(c.st, p, p.assignment.Replicas, false)
 			if p.status == statusOffline {
 				existing = append(existing, p)
 			}
 		default:
-			t.logger.Warn("could not write the state of a new partition", "partition", p.TopicPartition, "err", r.Err)
+			c.logger.Warn("could not write the state of a new partition", "partition", p.TopicPartition, "err", r.Err)
 		}
 	}
-	t.deferPartialTopic(&b)
-	b.enqueue(t.st)
-	return t.electAll(electOffline, existing)
+	c.deferPartialTopic(&b)
+	b.enqueue(c.st)
+	return c.elector.electAll(electOffline, existing, nil)
 }
 
-func (t *term) creationWaits() bool { return len(t.newPartitions)+len(t.deferred) > 0 }
+func (c *creator) due() bool { return len(c.queue)+len(c.deferred) > 0 }
 
 // deferPartialTopic removes the states of a topic from b if more partitions of the topic
 // are about to be created. It adds the states that earlier calls removed, if their topic is
 // complete now.
-func (t *term) deferPartialTopic(b *brokerUpdates) {
+func (c *creator) deferPartialTopic(b *brokerUpdates) {
 	nextTopic := ""
-	if len(t.newPartitions) > 0 {
-		nextTopic = t.newPartitions[0].Topic
+	if len(c.queue) > 0 {
+		nextTopic = c.queue[0].Topic
 	}
-	if len(t.deferred) > 0 && t.deferred[0].Topic != nextTopic {
-		for _, p := range t.deferred {
-			if known, _ := t.st.partition(p.TopicPartition); p == known && p.status != statusDeleting {
-				b.addState(t.st, p) // the current state
+	if len(c.deferred) > 0 && c.deferred[0].Topic != nextTopic {
+		for _, p := range c.deferred {
+			if c.st.isCurrent(p) && p.status != statusDeleting {
+				b.addState(c.st, p) // the current state
 			}
 		}
-		t.deferred = nil
+		c.deferred = nil
 	}
 	b.states = slices.DeleteFunc(b.states, func(u *partitionUpdate) bool {
 		if u.Topic != nextTopic {
 			return false
 		}
-		p, _ := t.st.partition(u.TopicPartition)
-		t.deferred = append(t.deferred, p)
+		p, _ := c.st.partition(u.TopicPartition)
+		c.deferred = append(c.deferred, p)
 		return true
 	})
 }
 
 // isDeferred returns a function that reports whether a partition's state waits for the rest
 // of its topic.
-func (t *term) isDeferred() func(*partitionUpdate) bool {
-	deferred := make(map[protocol.TopicPartition]bool, len(t.deferred))
-	for _, p := range t.deferred {
+func (c *creator) isDeferred() func(*partitionUpdate) bool {
+	deferred := make(map[protocol.TopicPartition]bool, len(c.deferred))
+	for _, p := range c.deferred {
 		deferred[p.TopicPartition] = true
 	}
 	return func(u *partitionUpdate) bool { return deferred[u.TopicPartition] }

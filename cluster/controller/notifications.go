@@ -25,29 +25,29 @@ func (t *term) readLogDirEvents() error {
 		return err
 	}
 	// Retry deletions, because a log directory that hung may work again.
-	return t.retryDeletions(ids)
+	return t.deleter.retry(ids)
 }
 
 // readISRChanges handles ISR changes that leaders with an inter-broker protocol before 2.7
 // wrote to ZooKeeper themselves. It reads the new states and sends them to all brokers.
-func (t *term) readISRChanges() error {
-	tps, names, err := t.zk.Requests.ISRChanges(t.ctx, t.watch.isrChanges)
+func (x *isrChanger) readISRChanges() error {
+	tps, names, err := x.zk.Requests.ISRChanges(x.ctx, x.watch.isrChanges)
 	if err != nil {
 		return err
 	}
-	entries, err := t.zk.Topics.PartitionStates(t.ctx, tps)
+	entries, err := x.zk.Topics.PartitionStates(x.ctx, tps)
 	if err != nil {
 		return err
 	}
 	var b brokerUpdates
 	for _, e := range entries {
-		if p, known := t.st.partition(e.TopicPartition); known && p.stored && e.Err == nil && p.status != statusDeleting {
-			t.st.setState(p, e.State, e.ZkVersion)
-			b.addState(t.st, p)
+		if p, known := x.st.partition(e.TopicPartition); known && e.Err == nil && p.inUse() {
+			x.st.setState(p, e.State, e.ZkVersion)
+			b.addState(x.st, p)
 		}
 	}
-	b.enqueue(t.st)
-	return t.fenced.DeleteISRChanges(t.ctx, names)
+	b.enqueue(x.st)
+	return x.fenced.DeleteISRChanges(x.ctx, names)
 }
 
 // dropNotifications deletes notifications for earlier controllers, because a new term reads

@@ -26,19 +26,19 @@ type oldRequests struct {
 const oldInterval = 100 * time.Microsecond
 
 // readOldRequests reads requests of old tools and queues those that are new.
-func (t *term) readOldRequests() error {
-	targets, unchanged, _, err := t.zk.Requests.ChangedReassignment(t.ctx, t.oldTools.written, t.watch.reassignments)
+func (m *mover) readOldRequests() error {
+	targets, unchanged, _, err := m.zk.Requests.ChangedReassignment(m.ctx, m.oldTools.written, m.watch.reassignments)
 	var malformed *zkmeta.MalformedError
 	if errors.As(err, &malformed) {
-		t.logger.Error("cannot parse the request for reassignments in /admin/reassign_partitions; deleting it", "err", err)
-		t.oldTools = oldRequests{}
-		_, err := t.fenced.SetReassignment(t.ctx, nil)
+		m.logger.Error("cannot parse the request for reassignments in /admin/reassign_partitions; deleting it", "err", err)
+		m.oldTools = oldRequests{}
+		_, err := m.fenced.SetReassignment(m.ctx, nil)
 		return err
 	}
 	if err != nil || unchanged {
 		return err
 	}
-	t.oldTools.read(targets)
+	m.oldTools.read(targets)
 	return nil
 }
 
@@ -72,27 +72,25 @@ func (o *oldRequests) ended(p *partition) {
 	}
 }
 
-func (t *term) oldRequestsWait() bool { return len(t.oldTools.queue) > 0 }
-
 // startOldRequests starts the next part of the queued requests.
-func (t *term) startOldRequests() error {
-	queue := t.oldTools.queue
-	n := t.nextRequests(queue)
-	t.oldTools.queue = queue[n:]
+func (m *mover) startOldRequests() error {
+	queue := m.oldTools.queue
+	n := m.nextRequests(queue)
+	m.oldTools.queue = queue[n:]
 	due := slices.DeleteFunc(queue[:n:n], func(r Reassignment) bool {
-		target, requested := t.oldTools.targets[r.TopicPartition]
+		target, requested := m.oldTools.targets[r.TopicPartition]
 		return !requested || !slices.Equal(target, r.Replicas) // removed or replaced since
 	})
-	errs, err := t.reassign(due, false)
+	errs, err := m.reassign(due, false)
 	if err != nil {
 		return err
 	}
 	for i, r := range due {
 		if errs[i] != nil {
-			t.logger.Warn("a partition cannot move as an old tool has requested; removing the request", "partition", r.TopicPartition, "replicas", r.Replicas, "err", errs[i])
-			t.oldTools.remove(r.TopicPartition)
-		} else if p, known := t.st.partition(r.TopicPartition); known && p.move == nil {
-			t.oldTools.ended(p)
+			m.logger.Warn("a partition cannot move as an old tool has requested; removing the request", "partition", r.TopicPartition, "replicas", r.Replicas, "err", errs[i])
+			m.oldTools.remove(r.TopicPartition)
+		} else if p, known := m.st.partition(r.TopicPartition); known && p.move == nil {
+			m.oldTools.ended(p)
 		}
 	}
 	return nil
@@ -100,20 +98,20 @@ func (t *term) startOldRequests() error {
 
 // writeOldRequests removes finished requests from the znode. It writes a large znode less often,
 // because it writes the whole znode each time.
-func (t *term) writeOldRequests() error {
-	o := &t.oldTools
+func (m *mover) writeOldRequests() error {
+	o := &m.oldTools
 	if !o.changed {
 		return nil
 	}
 	if wait := time.Until(o.next); wait > 0 && len(o.targets) > 0 {
 		if !o.planned {
 			o.planned = true
-			time.AfterFunc(wait, func() { t.c.inbox.put(func(e *events) { e.tasks = true }) })
+			time.AfterFunc(wait, func() { m.inbox.put(func(e *events) { e.tasks = true }) })
 		}
 		return nil
 	}
 	var err error
-	o.written, err = t.fenced.SetReassignment(t.ctx, o.targets)
+	o.written, err = m.fenced.SetReassignment(m.ctx, o.targets)
 	o.changed, o.planned = false, false
 	o.next = time.Time{}
 	if len(o.targets) > smallTopic {

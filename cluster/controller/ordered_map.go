@@ -98,3 +98,44 @@ func (m *orderedMap[K, V]) take(n int) []entry[K, V] {
 	}
 	return taken
 }
+
+// topicQueue holds one value for each of some partitions, topic by topic. T identifies a topic.
+// Each operation takes the same time however many partitions there are.
+type topicQueue[T comparable, V any] struct {
+	topics orderedMap[T, *orderedMap[int32, V]]
+}
+
+// len returns the number of topics.
+func (q *topicQueue[T, V]) len() int { return q.topics.len() }
+
+func (q *topicQueue[T, V]) set(topic T, partition int32, v V) {
+	partitions, waiting := q.topics.get(topic)
+	if !waiting {
+		partitions = new(orderedMap[int32, V])
+		q.topics.put(topic, partitions)
+	}
+	partitions.put(partition, v)
+}
+
+func (q *topicQueue[T, V]) delete(topic T, partition int32) {
+	if partitions, waiting := q.topics.get(topic); waiting {
+		partitions.remove(partition)
+		if partitions.len() == 0 {
+			q.topics.remove(topic)
+		}
+	}
+}
+
+// take removes and returns at most n values from the front.
+func (q *topicQueue[T, V]) take(n int) (taken []V) {
+	for len(taken) < n && q.len() > 0 {
+		topic, partitions, _ := q.topics.first()
+		for _, e := range partitions.take(n - len(taken)) {
+			taken = append(taken, e.value)
+		}
+		if partitions.len() == 0 {
+			q.topics.remove(topic)
+		}
+	}
+	return taken
+}

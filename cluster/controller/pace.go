@@ -16,18 +16,6 @@ type pace struct {
 	roundTrip time.Duration
 }
 
-// paces holds the paces of the tasks that other events must not wait for.
-type paces struct {
-	requests pace // partitions of requests for reassignments
-	moves    pace // partitions that move
-	ends     pace // topics in which moves end
-	created  pace // new partitions
-	isrs     pace // ISR changes
-	// elections counts partitions whose preferred replicas become leaders, and those of requests for
-	// elections. Leaders that are gone are replaced at once.
-	elections pace
-}
-
 const (
 	// slowestPace is less than the number of writes that share a transaction of ZooKeeper. Still less
 	// would hardly take less time. Each task begins with it.

@@ -19,80 +19,105 @@ const writeChunk = 1000
 // partitions get an election first, and new partitions their initial state afterwards.
 func (t *term) electLeaderless() error {
 	var created, offline []*partition
-	for _, p := range t.st.leaderlessPartitions() {
+	for _, p := range inOrder(t.st.leaderless) {
 		if p.stored {
 			offline = append(offline, p)
 		} else {
 			created = append(created, p)
 		}
 	}
-	t.newPartitions = created // with those that were there
-	return t.electAll(electOffline, offline)
+	t.creator.queue = created // with those that were there
+	return t.elector.electAll(electOffline, offline, nil)
+}
+
+// elector elects leaders: for partitions that have lost theirs, on request, and to restore the
+// balance. It belongs to the loop.
+type elector struct {
+	*shared
+	writer *stateWriter
+
+	// pace counts partitions whose preferred replicas become leaders, and those of requests for
+	// elections. Leaders that are gone are replaced at once.
+	pace pace
+	// queries holds the partitions whose live replicas are asked for their log end offsets before
+	// an unclean election.
+	queries      map[protocol.TopicPartition]queryState
+	restoredWait string // the brokers that restored partitions wait for, as they were last logged
+
+	// rebalanceTimer triggers the next check for leaders that should move back to preferred
+	// replicas. It is nil if auto.leader.rebalance.enable is false.
+	rebalanceTimer *time.Timer
+	imbalanced     []*partition // their preferred replicas are to become leaders
 }
 
 // electAll elects leaders for partitions, writes the new states and sends them to brokers.
-// If no replica of a partition may lead, its state does not change.
-func (t *term) electAll(why election, partitions []*partition) error {
+// If no replica of a partition may lead, its state does not change. mostComplete has the live
+// replicas with the most records, if a query has found them.
+func (e *elector) electAll(why election, partitions []*partition, mostComplete map[protocol.TopicPartition]int32) error {
 	if len(partitions) == 0 {
 		return nil
 	}
-	defer t.c.counts.elections.Since(time.Now())
-	unclean, err := t.uncleanCandidates(why, partitions)
+	defer e.counts.elections.Since(time.Now())
+	unclean, err := e.uncleanCandidates(why, partitions)
 	if err != nil {
 		return err
 	}
 	if why == electOffline {
-		partitions = t.queryLogEnds(partitions, unclean)
+		partitions = e.queryLogEnds(partitions, unclean)
 	}
 	notInSync := map[*partition]bool{} // the elected leader was not in sync
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
 		s, ok := elect(why, p.state, candidates{
 			assignment:    p.assignment.Replicas,
-			live:          t.st.onlineReplica(p),
-			shuttingDown:  t.st.shuttingDown,
+			live:          e.st.onlineReplica(p),
+			shuttingDown:  e.st.shuttingDown,
 			unclean:       unclean[p.Topic] || p.isRestored(),
-			keepInISR:     t.st.keepInISR(p),
+			keepInISR:     e.st.keepInISR(p),
 			leaderWaiting: p.leaderStatus == leaderWaiting,
-			mostComplete:  t.mostComplete[p.TopicPartition],
+			mostComplete:  mostComplete[p.TopicPartition],
 		})
-		if notInSync[p] = ok && !slices.Contains(p.state.ISR, s.Leader) && !p.isRestored(); !notInSync[p] {
-			delete(notInSync, p)
-		}
+		notInSync[p] = ok && !slices.Contains(p.state.ISR, s.Leader) && !p.isRestored()
 		return s, ok
 	}
-	return t.updateStates(partitions, next, func(b *brokerUpdates, p *partition) {
+	return e.writer.update(partitions, next, func(b *brokerUpdates, p *partition) {
 		if notInSync[p] {
-			t.c.counts.unclean.Inc()
+			e.counts.unclean.Inc()
 		}
-		t.logger.Debug("elected", "partition", p.TopicPartition, "why", why, "leader", p.state.Leader, "isr", p.state.ISR, "leader epoch", p.state.LeaderEpoch)
-		t.st.noteElection(p)
-		b.addLeaderAndISR(t.st, p, p.assignment.Replicas, false)
+		e.logger.Debug("elected", "partition", p.TopicPartition, "why", why, "leader", p.state.Leader, "isr", p.state.ISR, "leader epoch", p.state.LeaderEpoch)
+		e.st.noteElection(p)
+		b.addLeaderAndISR(e.st, p, p.assignment.Replicas, false)
 	})
 }
 
-// updateStates writes new partition states. next computes a new state from the known one,
+// stateWriter changes the states of partitions on the controller's own decision. It belongs to the loop.
+type stateWriter struct {
+	*shared
+	isrLog isrLog
+}
+
+// update writes new partition states. next computes a new state from the known one,
 // or returns false if there is nothing to write. If the state in ZooKeeper has changed,
-// updateStates takes it over and calls next again. It calls done for each state written.
-func (t *term) updateStates(partitions []*partition, next func(*partition) (zkmeta.PartitionState, bool), done func(*brokerUpdates, *partition)) error {
+// update takes it over and calls next again. It calls done for each state written.
+func (w *stateWriter) update(partitions []*partition, next func(*partition) (zkmeta.PartitionState, bool), done func(*brokerUpdates, *partition)) error {
 	for left := range slices.Chunk(partitions, writeChunk) {
 		for len(left) > 0 {
 			var entries []zkmeta.PartitionEntry
 			var changing []*partition
 			for _, p := range left {
-				if p.state.ControllerEpoch > t.claim.Epoch {
-					t.logger.Error("a partition's state was written in a later controller epoch; this controller does not change it",
-						"partition", p.TopicPartition, "its controller epoch", p.state.ControllerEpoch, "epoch", t.claim.Epoch)
+				if p.state.ControllerEpoch > w.claim.Epoch {
+					w.logger.Error("a partition's state was written in a later controller epoch; this controller does not change it",
+						"partition", p.TopicPartition, "its controller epoch", p.state.ControllerEpoch, "epoch", w.claim.Epoch)
 					continue
 				}
 				s, ok := next(p)
 				if !ok {
 					continue
 				}
-				s.ControllerEpoch = t.claim.Epoch
+				s.ControllerEpoch = w.claim.Epoch
 				entries = append(entries, zkmeta.PartitionEntry{TopicPartition: p.TopicPartition, State: s, ZkVersion: p.zkVersion})
 				changing = append(changing, p)
 			}
-			results, err := t.fenced.UpdatePartitionStates(t.ctx, entries)
+			results, err := w.fenced.UpdatePartitionStates(w.ctx, entries)
 			if err != nil {
 				return err
 			}
@@ -102,18 +127,18 @@ func (t *term) updateStates(partitions []*partition, next func(*partition) (zkme
 				p := changing[i]
 				switch {
 				case r.Err == nil:
-					t.isrLog.note(t.st, p, r.State)
-					t.st.setState(p, r.State, r.ZkVersion)
+					w.isrLog.note(w.st, p, r.State)
+					w.st.setState(p, r.State, r.ZkVersion)
 					done(&b, p)
 				case errors.Is(r.Err, session.ErrBadVersion):
-					t.st.setState(p, r.State, r.ZkVersion)
+					w.st.setState(p, r.State, r.ZkVersion)
 					left = append(left, p)
 				default:
-					t.logger.Warn("could not write a partition's state", "partition", p.TopicPartition, "err", r.Err)
+					w.logger.Warn("could not write a partition's state", "partition", p.TopicPartition, "err", r.Err)
 				}
 			}
-			b.enqueue(t.st)
-			t.isrLog.flush(t.logger)
+			b.enqueue(w.st)
+			w.isrLog.flush(w.logger)
 		}
 	}
 	return nil
@@ -134,18 +159,10 @@ func (t *term) onReplicasOffline(offline func(id int32, tp protocol.TopicPartiti
 // others without a leader. It returns all partitions with an offline replica.
 func (t *term) replaceOfflineLeaders(offline func(id int32, tp protocol.TopicPartition) bool) ([]*partition, error) {
 	affected := t.st.selectPartitions(func(p *partition) bool {
-		if !p.stored || p.status == statusDeleting {
-			return false
-		}
-		for _, id := range p.assignment.Replicas {
-			if offline(id, p.TopicPartition) {
-				return true
-			}
-		}
-		return false
+		return p.inUse() && slices.ContainsFunc(p.assignment.Replicas, func(id int32) bool { return offline(id, p.TopicPartition) })
 	})
 	for _, p := range affected {
-		if p.state.Leader != zkmeta.NoLeader && !t.st.onlineOrShuttingDown(p.state.Leader, p.TopicPartition) {
+		if p.state.Leader != zkmeta.NoLeader && t.st.offline(p.state.Leader, p.TopicPartition) {
 			t.st.setOffline(p)
 		}
 	}
@@ -157,7 +174,7 @@ func (t *term) removeFromISRs(affected []*partition, offline func(id int32, tp p
 	next := func(p *partition) (zkmeta.PartitionState, bool) {
 		return withoutReplicas(p.state, func(id int32) bool { return offline(id, p.TopicPartition) }, t.st.keepInISR(p))
 	}
-	err := t.updateStates(affected, next, func(b *brokerUpdates, p *partition) {
+	err := t.writer.update(affected, next, func(b *brokerUpdates, p *partition) {
 		b.addLeaderAndISR(t.st, p, p.assignment.Replicas, false)
 	})
 	if err != nil {
@@ -169,5 +186,6 @@ func (t *term) removeFromISRs(affected []*partition, offline func(id int32, tp p
 		b.addState(t.st, p)
 	}
 	b.enqueue(t.st)
-	return t.blockDeletions(offline)
+	t.deleter.block(offline)
+	return nil
 }

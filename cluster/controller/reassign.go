@@ -56,7 +56,7 @@ func (c *Controller) Reassign(ctx context.Context, requests []Reassignment) ([]e
 	}
 	for left := sorted; len(left) > 0; {
 		errs, err := runInLoop(ctx, c, func(t *term) ([]error, error) {
-			return t.reassign(left[:t.nextRequests(left)], true)
+			return t.mover.reassign(left[:t.mover.nextRequests(left)], true)
 		})
 		if err != nil {
 			return nil, err
@@ -75,14 +75,14 @@ func (c *Controller) Reassign(ctx context.Context, requests []Reassignment) ([]e
 // nextRequests returns how many requests, which are sorted by topic, the next step of the loop
 // handles. Each step rewrites the whole znodes of its topics, so it takes more requests than its
 // pace allows rather than write a znode many times.
-func (t *term) nextRequests(requests []Reassignment) int {
-	n := min(t.paces.requests.next(), len(requests))
+func (m *mover) nextRequests(requests []Reassignment) int {
+	n := min(m.requestPace.next(), len(requests))
 	if n == 0 {
 		return 0
 	}
 	last := requests[n-1].Topic
 	limit := n
-	if topic := t.st.topics[last]; topic != nil {
+	if topic := m.st.topics[last]; topic != nil {
 		limit = min(n+topic.part(), len(requests))
 	}
 	for n < limit && requests[n].Topic == last {
@@ -104,7 +104,7 @@ func (c *Controller) awaitMoves(ctx context.Context, requests []Reassignment) {
 			continued <-chan struct{}
 		}
 		now, err := runInLoop(ctx, c, func(t *term) (progress, error) {
-			return progress{t.st.waitingMoves(requests), t.movesContinued}, nil
+			return progress{t.st.waitingMoves(requests), t.mover.continued}, nil
 		})
 		if err != nil || now.waiting == len(requests) {
 			return
@@ -135,8 +135,8 @@ func (s *state) waitingMoves(requests []Reassignment) int {
 
 // reassign accepts requests. It rewrites the znode of each topic once. Requests of old tools are not
 // validated: they may name brokers that are offline.
-func (t *term) reassign(requests []Reassignment, validate bool) ([]error, error) {
-	defer t.paces.requests.took(len(requests), time.Now())
+func (m *mover) reassign(requests []Reassignment, validate bool) ([]error, error) {
+	defer m.requestPace.took(len(requests), time.Now())
 	type plan struct {
 		p     *partition
 		next  zkmeta.ReplicaAssignment
@@ -146,14 +146,14 @@ func (t *term) reassign(requests []Reassignment, validate bool) ([]error, error)
 	plans := make([]plan, len(requests))
 	assignments := newAssignments{}
 	for i, r := range requests {
-		p, err := t.partitionToMove(r, validate)
+		p, err := m.partitionToMove(r, validate)
 		if err != nil {
 			errs[i] = err
 			continue
 		}
 		next, early := p.planMove(r.Replicas)
 		if validate {
-			t.oldTools.remove(r.TopicPartition) // the latest request counts
+			m.oldTools.remove(r.TopicPartition) // the latest request counts
 		}
 		if next.Equal(p.assignment) && (p.move == nil || slices.Equal(early, p.move.early)) {
 			continue
@@ -161,7 +161,7 @@ func (t *term) reassign(requests []Reassignment, validate bool) ([]error, error)
 		plans[i] = plan{p, next, early}
 		assignments.add(p, next)
 	}
-	failed, err := t.writeAssignments(assignments)
+	failed, err := m.writeAssignments(assignments)
 	if err != nil {
 		return nil, err
 	}
@@ -174,13 +174,13 @@ func (t *term) reassign(requests []Reassignment, validate bool) ([]error, error)
 			errs[i] = reassignmentError(plan.p.Topic, err)
 			continue
 		}
-		t.logger.Debug("moving a partition", "partition", plan.p.TopicPartition, "from", plan.p.assignment.Replicas, "to", plan.next.Target())
-		t.st.moveTo(plan.p, plan.next, plan.early)
+		m.logger.Debug("moving a partition", "partition", plan.p.TopicPartition, "from", plan.p.assignment.Replicas, "to", plan.next.Target())
+		m.st.moveTo(plan.p, plan.next, plan.early)
 		if !plan.p.stored {
 			created = append(created, plan.p)
 		}
 	}
-	t.newPartitions = append(t.newPartitions, created...)
+	m.creator.add(created)
 	return errs, nil
 }
 
@@ -199,13 +199,13 @@ var errNotReassigning = fmt.Errorf("No partition reassignment is in progress.: %
 
 // partitionToMove returns the partition of a valid request. The checks have the order of those of
 // Kafka's controller.
-func (t *term) partitionToMove(r Reassignment, validate bool) (*partition, error) {
-	p, known := t.st.partition(r.TopicPartition)
+func (m *mover) partitionToMove(r Reassignment, validate bool) (*partition, error) {
+	p, known := m.st.partition(r.TopicPartition)
 	if r.Replicas == nil {
 		if !known || !p.requested().Reassigning() {
 			return nil, errNotReassigning
 		}
-	} else if err := t.checkTarget(p, r.Replicas, validate); err != nil {
+	} else if err := m.checkTarget(p, r.Replicas, validate); err != nil {
 		return nil, err
 	}
 	if !known || p.status == statusDeleting {
@@ -218,7 +218,7 @@ func (t *term) partitionToMove(r Reassignment, validate bool) (*partition, error
 }
 
 // checkTarget validates target replicas. p is nil if the partition does not exist.
-func (t *term) checkTarget(p *partition, target []int32, alive bool) error {
+func (m *mover) checkTarget(p *partition, target []int32, alive bool) error {
 	invalid := func(format string, args ...any) error {
 		return fmt.Errorf(format+": %w", append(args, kerr.InvalidReplicaAssignment)...)
 	}
@@ -237,12 +237,12 @@ func (t *term) checkTarget(p *partition, target []int32, alive bool) error {
 	if p != nil {
 		now = p.requested()
 	}
-	if !alive || !slices.ContainsFunc(target, func(id int32) bool { return !t.st.brokerAvailable(id) }) {
+	if !alive || !slices.ContainsFunc(target, func(id int32) bool { return !m.st.brokerAvailable(id) }) {
 		return nil
 	}
 	adding := now.ReassignTo(target).Adding
-	if slices.ContainsFunc(adding, func(id int32) bool { return !t.st.brokerAvailable(id) }) {
-		available := slices.DeleteFunc(slices.Sorted(maps.Keys(t.st.brokers)), t.st.shuttingDown)
+	if slices.ContainsFunc(adding, func(id int32) bool { return !m.st.brokerAvailable(id) }) {
+		available := slices.DeleteFunc(slices.Sorted(maps.Keys(m.st.brokers)), m.st.shuttingDown)
 		return invalid("Replica assignment has brokers that are not alive. Replica list: %s, live broker list: %s", listOf("ArrayBuffer", adding), listOf("Set", available))
 	}
 	return nil

@@ -10,36 +10,33 @@ import (
 const firstRebalance = 5 * time.Second
 
 // rebalanceAfter schedules the next rebalance, if auto.leader.rebalance.enable is set.
-func (t *term) rebalanceAfter(wait time.Duration) {
-	if t.cfg.Settings.Broker().Leaders.AutoRebalance {
-		t.rebalanceTimer = time.AfterFunc(wait, func() { t.c.inbox.put(func(e *events) { e.rebalance = true }) })
+func (e *elector) rebalanceAfter(wait time.Duration) {
+	if e.cfg.Settings.Broker().Leaders.AutoRebalance {
+		e.rebalanceTimer = time.AfterFunc(wait, func() { e.inbox.put(func(e *events) { e.rebalance = true }) })
 	}
 }
 
 // rebalance finds brokers that have lost too many leaderships. Then continueRebalance makes preferred
 // replicas leaders again.
-func (t *term) rebalance() error {
-	leaders := t.cfg.Settings.Broker().Leaders
-	t.rebalanceAfter(leaders.ImbalanceCheck)
-	t.imbalanced = t.st.imbalanced(leaders.ImbalancePercentage)
-	if len(t.imbalanced) > 0 {
-		t.logger.Info("moving leaderships back to preferred replicas", "partitions", len(t.imbalanced))
+func (e *elector) rebalance() error {
+	leaders := e.cfg.Settings.Broker().Leaders
+	e.rebalanceAfter(leaders.ImbalanceCheck)
+	e.imbalanced = e.st.imbalanced(leaders.ImbalancePercentage)
+	if len(e.imbalanced) > 0 {
+		e.logger.Info("moving leaderships back to preferred replicas", "partitions", len(e.imbalanced))
 	}
 	return nil
 }
 
-func (t *term) leadersWait() bool { return len(t.imbalanced) > 0 }
-
 // continueRebalance moves the next leaderships back.
-func (t *term) continueRebalance() error {
-	n := min(t.paces.elections.next(), len(t.imbalanced))
-	defer t.paces.elections.took(n, time.Now())
-	next := slices.DeleteFunc(t.imbalanced[:n:n], func(p *partition) bool {
-		known, _ := t.st.partition(p.TopicPartition)
-		return p != known || p.status == statusDeleting || p.state.Leader == p.preferred()
+func (e *elector) continueRebalance() error {
+	n := min(e.pace.next(), len(e.imbalanced))
+	defer e.pace.took(n, time.Now())
+	next := slices.DeleteFunc(e.imbalanced[:n:n], func(p *partition) bool {
+		return !e.st.isCurrent(p) || p.status == statusDeleting || p.state.Leader == p.preferred()
 	})
-	t.imbalanced = t.imbalanced[n:]
-	return t.electAll(electPreferred, next)
+	e.imbalanced = e.imbalanced[n:]
+	return e.electAll(electPreferred, next, nil)
 }
 
 // imbalanced returns the partitions, in order, whose preferred replica could lead but does

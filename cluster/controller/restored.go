@@ -28,24 +28,16 @@ type RestoreGuard interface {
 	Forget(ctx context.Context, topics []string) error
 }
 
-// refreshRestore makes the guard's knowledge current before an election that could lose or hide records.
-func (t *term) refreshRestore() error {
-	if t.cfg.Restore == nil {
-		return nil
-	}
-	return t.cfg.Restore.Refresh(t.ctx)
-}
-
 // forgetRestored tells the guard about deletions that are complete.
-func (t *term) forgetRestored(done []*deletion) error {
-	if t.cfg.Restore == nil || len(done) == 0 {
+func (x *deleter) forgetRestored(done []*deletion) error {
+	if x.cfg.Restore == nil || len(done) == 0 {
 		return nil
 	}
 	names := make([]string, len(done))
 	for i, d := range done {
 		names[i] = d.topic.name
 	}
-	return t.cfg.Restore.Forget(t.ctx, names)
+	return x.cfg.Restore.Forget(x.ctx, names)
 }
 
 // isRestored reports whether the partition has been restored and had no leader since.
@@ -53,16 +45,16 @@ func (p *partition) isRestored() bool { return p.stored && len(p.state.ISR) == 0
 
 // restoredPartitions removes the restored partitions that have to wait for replicas or for the
 // operator. unclean has the topics that need not wait for replicas.
-func (t *term) restoredPartitions(partitions []*partition, unclean map[string]bool) []*partition {
+func (e *elector) restoredPartitions(partitions []*partition, unclean map[string]bool) []*partition {
 	waiting, missing := 0, map[int32]bool{}
 	ready := slices.DeleteFunc(slices.Clone(partitions), func(p *partition) bool {
-		if p.isRestored() && t.cfg.Restore != nil && t.cfg.Restore.Waits(p.TopicPartition) {
+		if p.isRestored() && e.cfg.Restore != nil && e.cfg.Restore.Waits(p.TopicPartition) {
 			return true // the brokers log the reason
 		}
 		if !p.isRestored() || unclean[p.Topic] {
 			return false
 		}
-		live := t.st.onlineReplica(p)
+		live := e.st.onlineReplica(p)
 		offline := filter(p.assignment.Replicas, func(id int32) bool { return !live(id) })
 		for _, id := range offline {
 			missing[id] = true
@@ -73,9 +65,9 @@ func (t *term) restoredPartitions(partitions []*partition, unclean map[string]bo
 		return len(offline) > 0
 	})
 	if waiting > 0 {
-		if whom := fmt.Sprint(slices.Sorted(maps.Keys(missing))); whom != t.restoredWait {
-			t.restoredWait = whom
-			t.logger.Warn("restored partitions wait for all of their replicas, because nobody knows which of them has the most records; if these brokers are lost, run gracchus topic elect --unclean",
+		if whom := fmt.Sprint(slices.Sorted(maps.Keys(missing))); whom != e.restoredWait {
+			e.restoredWait = whom
+			e.logger.Warn("restored partitions wait for all of their replicas, because nobody knows which of them has the most records; if these brokers are lost, run gracchus topic elect --unclean",
 				"partitions", waiting, "brokers", whom)
 		}
 	}
@@ -87,16 +79,12 @@ func (t *term) restoredPartitions(partitions []*partition, unclean map[string]bo
 const restoredRetryDelay = 250 * time.Millisecond
 
 // electRestoredLater repeats the elections that lacked responses.
-func (t *term) electRestoredLater() {
-	if !t.retryRestored {
-		return
-	}
-	t.retryRestored = false
-	t.wg.Go(func() {
+func (e *elector) electRestoredLater() {
+	e.wg.Go(func() {
 		select {
 		case <-time.After(restoredRetryDelay):
-			t.c.inbox.put(func(e *events) { e.unclean = true })
-		case <-t.ctx.Done():
+			e.inbox.put(func(e *events) { e.unclean = true })
+		case <-e.ctx.Done():
 		}
 	})
 }

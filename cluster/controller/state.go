@@ -104,16 +104,6 @@ func (p *partition) inZnode() zkmeta.ReplicaAssignment {
 	return p.assignment
 }
 
-// ordered returns the topic's partitions by number.
-func (t *topic) ordered() []*partition {
-	all := make([]*partition, 0, len(t.partitions))
-	for _, p := range t.partitions {
-		all = append(all, p)
-	}
-	sortPartitions(all)
-	return all
-}
-
 // broker is a live broker, in one registration.
 type broker struct {
 	zkmeta.LiveBroker
@@ -140,9 +130,9 @@ type state struct {
 	leaderless map[protocol.TopicPartition]*partition
 	deletions  map[string]*deletion
 	// moving holds the partitions that move to other replicas, and dueMoves those of them whose
-	// next step may be possible.
+	// next step may be possible. These go topic by topic, because the moves of a topic end with one write.
 	moving   map[protocol.TopicPartition]*partition
-	dueMoves partitionQueue
+	dueMoves topicQueue[*topic, *partition]
 	// undeleted holds replicas that have left their partitions, and whose brokers have not
 	// deleted them yet.
 	undeleted map[replicaID]bool
@@ -165,6 +155,11 @@ func newState() *state {
 func (s *state) onlineOrShuttingDown(id int32, tp protocol.TopicPartition) bool {
 	b, live := s.brokers[id]
 	return live && !b.offline[tp]
+}
+
+// offline is the opposite of onlineOrShuttingDown.
+func (s *state) offline(id int32, tp protocol.TopicPartition) bool {
+	return !s.onlineOrShuttingDown(id, tp)
 }
 
 // online reports whether a replica is online and its broker is not shutting down.
@@ -225,7 +220,9 @@ func (s *state) addPartitions(name string, a zkmeta.TopicAssignment) []*partitio
 // setState records a partition's state in ZooKeeper and updates the status.
 func (s *state) setState(p *partition, ps zkmeta.PartitionState, zkVersion int32) {
 	first := !p.stored
-	p.state, p.zkVersion, p.stored = ps, zkVersion, true
+	p.state = ps
+	p.zkVersion = zkVersion
+	p.stored = true
 	if first {
 		s.adoptMove(p)
 	} else if p.move != nil {
@@ -284,9 +281,18 @@ func (s *state) partition(tp protocol.TopicPartition) (*partition, bool) {
 	return p, known
 }
 
+// isCurrent reports whether p still exists: its topic has not been deleted or replaced.
+func (s *state) isCurrent(p *partition) bool {
+	known, _ := s.partition(p.TopicPartition)
+	return p == known
+}
+
+// inUse reports whether the partition has a state, and is not being deleted.
+func (p *partition) inUse() bool { return p.stored && p.status != statusDeleting }
+
 // hostedBy reports whether a broker has a replica of the partition that is in use.
 func (p *partition) hostedBy(id int32) bool {
-	return p.stored && p.status != statusDeleting && slices.Contains(p.assignment.Replicas, id)
+	return p.inUse() && slices.Contains(p.assignment.Replicas, id)
 }
 
 // selectPartitions returns the partitions for which fit returns true, ordered by topic and
@@ -304,12 +310,9 @@ func (s *state) selectPartitions(fit func(*partition) bool) []*partition {
 	return all
 }
 
-// leaderlessPartitions returns the new and the offline partitions, in order.
-func (s *state) leaderlessPartitions() []*partition {
-	all := make([]*partition, 0, len(s.leaderless))
-	for _, p := range s.leaderless {
-		all = append(all, p)
-	}
+// inOrder returns the partitions in a map, by topic and number.
+func inOrder[K comparable](partitions map[K]*partition) []*partition {
+	all := slices.Collect(maps.Values(partitions))
 	sortPartitions(all)
 	return all
 }

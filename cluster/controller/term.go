@@ -5,104 +5,108 @@ import (
 	"errors"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // term is the time during which this broker is the controller, from one election to the
-// next. It holds the claim that fences its writes, the cluster state, and the outboxes. It
-// belongs to the loop's goroutine. Methods return an error only if the term must end.
+// next. Its own methods start it, pass on events, and handle brokers and replicas that come and
+// go. Its parts do the rest. Each part has its own state, and lists in its fields the parts that
+// it uses. None of them knows the term.
+//
+// The term and all parts belong to the loop's goroutine. Their methods return an error only if
+// the term must end.
 type term struct {
-	c      *Controller
-	cfg    Config
-	logger *slog.Logger
-	watch  watches
-	claim  zkmeta.Claim
-	zk     *zkmeta.Client // bound to the claim's session
-	fenced *zkmeta.Fenced
-	ctx    context.Context
+	*shared
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // the outboxes' goroutines and the log end queries
+	active *atomic.Pointer[activeTerm] // see publish
 
-	st        *state
-	brokers   *brokerSet
-	topicList *zkmeta.TopicList
-	// rebalanceTimer triggers the next check for leaders that should move back to preferred
-	// replicas. It is nil if auto.leader.rebalance.enable is false.
-	rebalanceTimer *time.Timer
-	// newPartitions wait for their first leader, in order. deferred already have one, but
-	// belong to the same topic as the first of newPartitions. Their state goes out with the
-	// rest of the topic, because brokers must not learn of a part of a topic.
-	newPartitions, deferred []*partition
-	// logEndQueries holds the partitions whose live replicas are asked for their log end
-	// offsets before an unclean election. During such an election mostComplete holds the
-	// live replica with the most records.
-	logEndQueries map[protocol.TopicPartition]queryState
-	mostComplete  map[protocol.TopicPartition]int32
-	oldTools      oldRequests
-	isrLog        isrLog
-	// ending holds topics whose znodes are written next, because moves of their partitions end.
-	ending []*topic
-	// ownTopics holds topics whose znodes are read later, because this controller has written them.
-	ownTopics map[string]bool
-	// imbalanced holds partitions whose preferred replicas are to become leaders.
-	imbalanced []*partition
-	// waitingISRs holds leaders' requests for ISR changes that have no response yet.
-	waitingISRs []*alterPartitionRequest
-	paces       paces
-	postponed   bool // the last step left no time for long tasks
-	created     bool // the last task created partitions
-	turn        int  // the next of longTasks
-	restUntil   time.Time
-	// movesContinued is closed, and replaced, after each step of moves.
-	movesContinued chan struct{}
-	// retryRestored is set if a restored partition lacks responses. restoredWait has the brokers that
-	// restored partitions wait for, as they were last logged.
-	retryRestored bool
-	restoredWait  string
-	// unreadable holds the topics whose znode cannot be parsed. They are ignored, and
-	// reported once.
-	unreadable map[string]bool
+	writer  stateWriter // changes partition states in ZooKeeper
+	elector elector     // elects leaders
+	creator creator     // gives new partitions their first state
+	isrs    isrChanger  // makes the ISR changes that leaders request
+	mover   mover       // moves partitions to other replicas
+	topics  topicReader // follows the znodes of topics
+	deleter deleter     // deletes topics
+	tasks   scheduler   // lets the long tasks of these parts take turns
 }
 
-// beginTerm reads the cluster's state and starts the term, in the same order as Kafka's
-// controller. It returns the term also with an error.
-func beginTerm(l *loop, claim zkmeta.Claim) (*term, error) {
-	t := &term{
-		c: l.c, cfg: l.cfg, logger: l.logger, watch: l.watch,
-		claim: claim, zk: l.zk.InSession(claim.Session), fenced: l.zk.Fenced(claim),
-		st: newState(), unreadable: map[string]bool{},
-		logEndQueries:  map[protocol.TopicPartition]queryState{},
-		movesContinued: make(chan struct{}),
+// shared is what all parts of a term use. The fields are set once.
+type shared struct {
+	st *state
+
+	cfg    Config
+	logger *slog.Logger
+	counts *counts
+	inbox  *inbox
+	sender Sender
+	watch  watches
+
+	claim  zkmeta.Claim
+	zk     *zkmeta.Client // bound to the claim's session
+	fenced *zkmeta.Fenced // its writes fail after the next election
+	ctx    context.Context
+	wg     sync.WaitGroup // the outboxes' goroutines and the log end queries
+}
+
+// newTerm returns a term that knows nothing of the cluster. It connects the parts, each only to
+// those before it.
+func newTerm(l *loop, claim zkmeta.Claim) *term {
+	ctx, cancel := context.WithCancel(l.scope.ctx)
+	s := &shared{
+		st: newState(), cfg: l.cfg, logger: l.logger, counts: &l.c.counts, inbox: l.c.inbox, sender: l.c.sender, watch: l.watch,
+		claim: claim, zk: l.zk.InSession(claim.Session), fenced: l.zk.Fenced(claim), ctx: ctx,
 	}
-	t.ctx, t.cancel = context.WithCancel(l.scope.ctx)
+	t := &term{shared: s, cancel: cancel, active: &l.c.active}
+	t.writer = stateWriter{shared: s}
+	t.elector = elector{shared: s, writer: &t.writer, queries: map[protocol.TopicPartition]queryState{}}
+	t.creator = creator{shared: s, elector: &t.elector}
+	t.isrs = isrChanger{shared: s}
+	t.mover = mover{shared: s, writer: &t.writer, creator: &t.creator, continued: make(chan struct{})}
+	t.topics = topicReader{shared: s, creator: &t.creator, list: s.zk.Topics.NewList(), unreadable: map[string]bool{}}
+	t.deleter = deleter{shared: s, writer: &t.writer, mover: &t.mover, topics: &t.topics}
+	t.tasks = scheduler{inbox: s.inbox, creator: &t.creator, oldTools: &t.mover.oldTools, tasks: []task{
+		{func() bool { return len(t.isrs.waiting) > 0 }, t.isrs.changeISRs},
+		{func() bool { return len(t.mover.oldTools.queue) > 0 }, t.mover.startOldRequests},
+		{func() bool { return s.st.dueMoves.len() > 0 }, t.mover.continueMoves},
+		{func() bool { return len(t.mover.ending) > 0 }, t.mover.endMoves},
+		{func() bool { return len(t.elector.imbalanced) > 0 }, t.elector.continueRebalance},
+		{func() bool { return len(t.topics.own) > 0 }, t.topics.readOwnAssignments},
+	}}
+	return t
+}
+
+// begin reads the cluster's state and starts the term, in the same order as Kafka's controller.
+func (t *term) begin() error {
 	for _, step := range []func() error{
 		t.setUpFeatures,
 		t.dropNotifications,
 		t.load,
-		t.listDeletions,
+		t.deleter.list,
 		t.startOutboxes,
 		t.startReplicas,
-		t.readOldRequests,
-		t.resumeDeletions,
-		t.electPreferred,
+		t.mover.readOldRequests,
+		t.deleter.resume,
+		t.elector.electPreferred,
 	} {
 		if err := step(); err != nil {
-			return t, err
+			return err
 		}
 	}
-	t.rebalanceAfter(firstRebalance)
-	t.scheduleTasks()
-	return t, nil
+	t.elector.rebalanceAfter(firstRebalance)
+	t.tasks.schedule()
+	return nil
 }
 
 // end stops the term's goroutines and waits for them.
 func (t *term) end() {
-	if t.rebalanceTimer != nil {
-		t.rebalanceTimer.Stop()
+	if t.elector.rebalanceTimer != nil {
+		t.elector.rebalanceTimer.Stop()
 	}
 	t.cancel()
 	t.wg.Wait()
@@ -112,26 +116,26 @@ func (t *term) end() {
 // because each step needs the state that the steps before have read.
 func (t *term) handle(e events) error {
 	begin := time.Now()
-	t.waitingISRs = append(t.waitingISRs, e.alterPartitions...)
+	t.isrs.waiting = append(t.isrs.waiting, e.alterPartitions...)
 	for _, step := range []struct {
 		due bool
 		do  func() error
 	}{
 		{e.brokers, t.readBrokers},
-		{e.topics, t.readTopics},
-		{len(e.topicData) > 0, func() error { return t.readForeignAssignments(e.topicData) }},
-		{e.deletions, t.readDeletions},
-		{e.preferred, t.electPreferred},
-		{e.reassignments, t.readOldRequests},
+		{e.topics, t.topics.readTopics},
+		{len(e.topicData) > 0, func() error { return t.topics.readForeignAssignments(e.topicData) }},
+		{e.deletions, t.deleter.read},
+		{e.preferred, t.elector.electPreferred},
+		{e.reassignments, t.mover.readOldRequests},
 		{e.logDirs, t.readLogDirEvents},
-		{e.isrChanges, t.readISRChanges},
+		{e.isrChanges, t.isrs.readISRChanges},
 		{len(e.responses) > 0, func() error { return t.handleResponses(e.responses) }},
 		{len(e.requests) > 0, func() error { return t.handleRequests(e.requests) }},
 		{e.unclean, t.electLeaderless},
-		{len(e.logEnds) > 0, func() error { return t.electMostComplete(e.logEnds) }},
-		{e.rebalance, t.rebalance},
-		{len(e.ending) > 0, func() error { t.resumeEnding(e.ending); return nil }},
-		{true, func() error { return t.continueTasks(begin) }},
+		{len(e.logEnds) > 0, func() error { return t.elector.electMostComplete(e.logEnds) }},
+		{e.rebalance, t.elector.rebalance},
+		{len(e.ending) > 0, func() error { t.mover.resumeEnding(e.ending); return nil }},
+		{true, func() error { return t.tasks.next(begin) }},
 	} {
 		if step.due {
 			if err := step.do(); err != nil {
@@ -139,8 +143,8 @@ func (t *term) handle(e events) error {
 			}
 		}
 	}
-	t.scheduleTasks()
-	return t.writeOldRequests()
+	t.tasks.schedule()
+	return t.mover.writeOldRequests()
 }
 
 // setUpFeatures enables the versioning of finalized features in the /feature znode
@@ -174,12 +178,11 @@ func (t *term) load() error {
 	for _, b := range live {
 		t.st.brokers[b.ID] = &broker{LiveBroker: b, offline: map[protocol.TopicPartition]bool{}}
 	}
-	t.topicList = t.zk.Topics.NewList()
-	all, err := t.topicList.Next(t.ctx, t.watch.topics)
+	all, err := t.topics.list.Next(t.ctx, t.watch.topics)
 	if err != nil {
 		return err
 	}
-	added, err := t.addTopics(all.Created)
+	added, err := t.topics.addTopics(all.Created)
 	if err != nil {
 		return err
 	}
@@ -195,7 +198,8 @@ func (t *term) load() error {
 		switch {
 		case e.Err == nil:
 			t.st.setState(added[i], e.State, e.ZkVersion)
-			added[i].leaderStatus, added[i].mzxid = leaderUnconfirmed, e.Mzxid
+			added[i].leaderStatus = leaderUnconfirmed
+			added[i].mzxid = e.Mzxid
 		case errors.Is(e.Err, kerr.UnknownTopicOrPartition): // the partition is new
 		default:
 			t.logger.Error("cannot parse a partition's state in ZooKeeper; this controller ignores the partition", "partition", e.TopicPartition, "err", e.Err)
@@ -222,20 +226,19 @@ func (t *term) startOutboxes() error {
 // outboxes send nothing before they have all partitions. A broker that has just started may
 // not have received its partitions yet, and needs all of them in one request.
 func (t *term) startReplicas() error {
-	offline := func(id int32, tp protocol.TopicPartition) bool { return !t.st.onlineOrShuttingDown(id, tp) }
-	affected, err := t.replaceOfflineLeaders(offline)
+	affected, err := t.replaceOfflineLeaders(t.st.offline)
 	if err != nil {
 		return err
 	}
 	var b brokerUpdates
-	for _, p := range t.st.selectPartitions(func(p *partition) bool { return p.stored && p.status != statusDeleting }) {
+	for _, p := range t.st.selectPartitions((*partition).inUse) {
 		b.addLeaderAndISR(t.st, p, p.assignment.Replicas, false)
 	}
 	b.enqueue(t.st)
 	for _, b := range t.st.brokers {
 		b.sendInitialUpdates()
 	}
-	return t.removeFromISRs(affected, offline)
+	return t.removeFromISRs(affected, t.st.offline)
 }
 
 // publish updates what other goroutines can read of this term.
@@ -244,5 +247,5 @@ func (t *term) publish() {
 	for id, b := range t.st.brokers {
 		epochs[id] = b.Epoch
 	}
-	t.c.active.Store(&activeTerm{claim: t.claim, ctx: t.ctx, epochs: epochs})
+	t.active.Store(&activeTerm{claim: t.claim, ctx: t.ctx, epochs: epochs})
 }

@@ -15,19 +15,19 @@ func (u *partitionUpdate) topic() topicKey { return topicKey{u.Topic, u.topicID}
 // topic by topic: a broker that knows only some partitions of a new topic would tell
 // clients that the others do not exist.
 type topicStates struct {
-	topics orderedMap[topicKey, *orderedMap[int32, *partitionUpdate]]
+	queue topicQueue[topicKey, *partitionUpdate]
 }
 
-func (s *topicStates) len() int { return s.topics.len() }
+func (s *topicStates) len() int { return s.queue.len() }
 
 // hasTopic reports whether states of a partition's topic are waiting.
 func (s *topicStates) hasTopic(u *partitionUpdate) bool {
-	_, waiting := s.topics.get(u.topic())
+	_, waiting := s.queue.topics.get(u.topic())
 	return waiting
 }
 
 func (s *topicStates) has(u *partitionUpdate) bool {
-	topic, waiting := s.topics.get(u.topic())
+	topic, waiting := s.queue.topics.get(u.topic())
 	if !waiting {
 		return false
 	}
@@ -35,23 +35,9 @@ func (s *topicStates) has(u *partitionUpdate) bool {
 	return waiting
 }
 
-func (s *topicStates) put(u *partitionUpdate) {
-	topic, waiting := s.topics.get(u.topic())
-	if !waiting {
-		topic = new(orderedMap[int32, *partitionUpdate])
-		s.topics.put(u.topic(), topic)
-	}
-	topic.put(u.Partition, u)
-}
+func (s *topicStates) put(u *partitionUpdate) { s.queue.set(u.topic(), u.Partition, u) }
 
-func (s *topicStates) remove(u *partitionUpdate) {
-	if topic, waiting := s.topics.get(u.topic()); waiting {
-		topic.remove(u.Partition)
-		if topic.len() == 0 {
-			s.topics.remove(u.topic())
-		}
-	}
-}
+func (s *topicStates) remove(u *partitionUpdate) { s.queue.delete(u.topic(), u.Partition) }
 
 // putFront puts states back at the front, as if they had never been taken. States added in
 // the meantime are newer and stay.
@@ -63,7 +49,7 @@ func (s *topicStates) putFront(states []*partitionUpdate) {
 		}
 		topics[len(topics)-1].value.put(u.Partition, u)
 	}
-	s.topics.putFront(topics, func(older, newer *orderedMap[int32, *partitionUpdate]) *orderedMap[int32, *partitionUpdate] {
+	s.queue.topics.putFront(topics, func(older, newer *orderedMap[int32, *partitionUpdate]) *orderedMap[int32, *partitionUpdate] {
 		for _, e := range newer.take(newer.len()) {
 			older.put(e.key, e.value)
 		}
@@ -88,7 +74,7 @@ func neverDelay(*partitionUpdate) delay { return noDelay }
 func (s *topicStates) take(n int, delayOf func(*partitionUpdate) delay) []*partitionUpdate {
 	var taken []*partitionUpdate
 	for {
-		key, topic, waiting := s.topics.first()
+		key, topic, waiting := s.queue.topics.first()
 		if !waiting || len(taken) > 0 && len(taken)+topic.len() > n {
 			return taken
 		}
@@ -108,6 +94,6 @@ func (s *topicStates) take(n int, delayOf func(*partitionUpdate) delay) []*parti
 		if topic.len() > 0 {
 			return taken
 		}
-		s.topics.remove(key)
+		s.queue.topics.remove(key)
 	}
 }

@@ -10,39 +10,52 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
+// topicReader keeps the state's topics equal to their znodes. It belongs to the loop.
+type topicReader struct {
+	*shared
+	creator *creator
+
+	list *zkmeta.TopicList
+	// unreadable holds the topics whose znode cannot be parsed. They are ignored, and
+	// reported once.
+	unreadable map[string]bool
+	// own holds topics whose znodes are read later, because this controller has written them.
+	own map[string]bool
+}
+
 // readTopics compares the list of topics with the known topics. It reads only the znodes of
 // new topics.
-func (t *term) readTopics() error {
-	changes, err := t.topicList.Next(t.ctx, t.watch.topics)
+func (r *topicReader) readTopics() error {
+	changes, err := r.list.Next(r.ctx, r.watch.topics)
 	if err != nil {
 		return err
 	}
 	if changes.Complete {
-		changes.Deleted = slices.AppendSeq(slices.Collect(maps.Keys(t.st.topics)), maps.Keys(t.unreadable))
-		changes.Deleted = slices.DeleteFunc(changes.Deleted, t.topicList.Has)
+		changes.Deleted = slices.AppendSeq(slices.Collect(maps.Keys(r.st.topics)), maps.Keys(r.unreadable))
+		changes.Deleted = slices.DeleteFunc(changes.Deleted, r.list.Has)
 	}
 	for _, name := range changes.Deleted {
-		delete(t.unreadable, name)
-		if _, known := t.st.topics[name]; known {
+		delete(r.unreadable, name)
+		if _, known := r.st.topics[name]; known {
 			// This controller deletes a topic from ZooKeeper and from its own state in the
 			// same step.
-			t.logger.Warn("a topic's znode was deleted by another program; forgetting the topic", "topic", name)
-			t.st.removeTopic(name)
+			r.logger.Warn("a topic's znode was deleted by another program; forgetting the topic", "topic", name)
+			r.st.removeTopic(name)
 		}
 	}
-	created := slices.DeleteFunc(changes.Created, func(name string) bool { return t.st.topics[name] != nil || t.unreadable[name] })
-	added, err := t.addTopics(created)
+	created := slices.DeleteFunc(changes.Created, func(name string) bool { return r.st.topics[name] != nil || r.unreadable[name] })
+	added, err := r.addTopics(created)
 	if err != nil {
 		return err
 	}
-	t.newPartitions = append(t.newPartitions, added...)
+	r.creator.add(added)
 	return nil
 }
 
 // addTopics reads the assignments of topics and adds their partitions. Topics from before
 // Kafka 2.8 have no id and get one here.
-func (t *term) addTopics(names []string) (added []*partition, err error) {
-	entries, err := t.zk.Topics.Assignments(t.ctx, names, t.watch.topicData)
+func (r *topicReader) addTopics(names []string) (added []*partition, err error) {
+	entries, err := r.zk.Topics.Assignments(r.ctx, names, r.watch.topicData)
 	if err != nil {
 		return nil, err
 	}
@@ -52,126 +65,114 @@ func (t *term) addTopics(names []string) (added []*partition, err error) {
 		case errors.Is(e.Err, kerr.UnknownTopicOrPartition):
 			continue // deleted since the list was read
 		default:
-			t.logger.Error("cannot read a topic's znode; ignoring the topic until the znode changes", "topic", e.Name, "err", e.Err)
-			t.unreadable[e.Name] = true
+			r.logger.Error("cannot read a topic's znode; ignoring the topic until the znode changes", "topic", e.Name, "err", e.Err)
+			r.unreadable[e.Name] = true
 			continue
 		}
-		if e.ID.IsZero() {
-			e.ID, e.Mzxid = protocol.NewTopicID(), 0
-			if err := t.fenced.SetTopicAssignment(t.ctx, e.Name, e.TopicAssignment); err != nil {
-				return nil, err
-			}
+		partitions, err := r.addPartitions(e, protocol.NewTopicID)
+		if err != nil {
+			return nil, err
 		}
-		added = append(added, t.st.addPartitions(e.Name, e.TopicAssignment)...)
-		t.st.topics[e.Name].noteZnode(e)
+		added = append(added, partitions...)
 	}
+	return added, nil
+}
+
+// addPartitions adds the new partitions in a topic's znode. If the znode has no id, it gets that of missingID.
+func (r *topicReader) addPartitions(e zkmeta.TopicEntry, missingID func() protocol.TopicID) ([]*partition, error) {
+	if e.ID.IsZero() {
+		e.ID = missingID()
+		e.Mzxid = 0
+		if err := r.fenced.SetTopicAssignment(r.ctx, e.Name, e.TopicAssignment); err != nil {
+			return nil, err
+		}
+	}
+	added := r.st.addPartitions(e.Name, e.TopicAssignment)
+	r.st.topics[e.Name].noteZnode(e)
 	return added, nil
 }
 
 // readForeignAssignments reads topics whose znode has changed. If this controller has written a znode,
 // there is probably nothing new in it. Then it is read only to watch it again, and other events need not
 // wait for that.
-func (t *term) readForeignAssignments(changed map[string]bool) error {
+func (r *topicReader) readForeignAssignments(changed map[string]bool) error {
 	for name := range changed {
-		if topic := t.st.topics[name]; topic != nil && topic.ownWrite {
-			if t.ownTopics == nil {
-				t.ownTopics = map[string]bool{}
+		if topic := r.st.topics[name]; topic != nil && topic.ownWrite {
+			if r.own == nil {
+				r.own = map[string]bool{}
 			}
-			t.ownTopics[name] = true
+			r.own[name] = true
 			delete(changed, name)
 		}
 	}
 	if len(changed) == 0 {
 		return nil
 	}
-	return t.readAssignments(changed)
+	return r.readAssignments(changed)
 }
 
-func (t *term) ownTopicsWait() bool { return len(t.ownTopics) > 0 }
-
-func (t *term) readOwnAssignments() error {
-	changed := t.ownTopics
-	t.ownTopics = nil
+func (r *topicReader) readOwnAssignments() error {
+	changed := r.own
+	r.own = nil
 	for name := range changed {
-		if topic := t.st.topics[name]; topic != nil {
+		if topic := r.st.topics[name]; topic != nil {
 			topic.ownWrite = false
 		}
 	}
-	return t.readAssignments(changed)
+	return r.readAssignments(changed)
 }
 
 // readAssignments reads topics whose znode has changed. A topic may have more partitions,
 // or may have been replaced by another one of the same name.
-func (t *term) readAssignments(changed map[string]bool) error {
-	names := make([]string, 0, len(changed))
-	for name := range changed {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+func (r *topicReader) readAssignments(changed map[string]bool) error {
+	names := slices.Sorted(maps.Keys(changed))
 	known := func(name string) int64 {
-		if topic := t.st.topics[name]; topic != nil {
+		if topic := r.st.topics[name]; topic != nil {
 			return topic.znode.Mzxid
 		}
 		return 0
 	}
-	entries, err := t.zk.Topics.ChangedAssignments(t.ctx, names, known, t.watch.topicData)
+	entries, err := r.zk.Topics.ChangedAssignments(r.ctx, names, known, r.watch.topicData)
 	if err != nil {
 		return err
 	}
 	var added []*partition
 	for _, e := range entries {
-		known := t.st.topics[e.Name]
+		known := r.st.topics[e.Name]
+		var partitions []*partition
 		switch {
-		case e.Unchanged:
-			continue // this controller has written it
-		case errors.Is(e.Err, kerr.UnknownTopicOrPartition):
-			continue // readTopics handles the deletion
+		case e.Unchanged: // this controller has written it
+		case errors.Is(e.Err, kerr.UnknownTopicOrPartition): // readTopics handles the deletion
 		case e.Err != nil:
-			t.logger.Error("cannot read a topic's changed znode; keeping the last known assignment", "topic", e.Name, "err", e.Err)
-			continue
+			r.logger.Error("cannot read a topic's changed znode; keeping the last known assignment", "topic", e.Name, "err", e.Err)
 		case known == nil:
-			delete(t.unreadable, e.Name) // the znode has been repaired
-			created, err := t.addTopics([]string{e.Name})
-			if err != nil {
-				return err
-			}
-			added = append(added, created...)
-			continue
+			delete(r.unreadable, e.Name) // the znode has been repaired
+			partitions, err = r.addTopics([]string{e.Name})
 		case !e.ID.IsZero() && e.ID != known.id:
-			t.logger.Warn("a topic's znode was replaced by another program; handling it as a new topic", "topic", e.Name, "id", e.ID, "previous id", known.id)
-			t.st.removeTopic(e.Name)
-			created, err := t.addTopics([]string{e.Name})
-			if err != nil {
-				return err
-			}
-			added = append(added, created...)
-			continue
-		case t.st.deletions[e.Name] != nil:
-			if err := t.revertExpansion(known, e.TopicAssignment); err != nil {
-				return err
-			}
-			continue
+			r.logger.Warn("a topic's znode was replaced by another program; handling it as a new topic", "topic", e.Name, "id", e.ID, "previous id", known.id)
+			r.st.removeTopic(e.Name)
+			partitions, err = r.addTopics([]string{e.Name})
+		case r.st.deletions[e.Name] != nil:
+			err = r.revertExpansion(known, e.TopicAssignment)
+		default:
+			// A tool from before Kafka 2.8 may have overwritten the znode without the id.
+			partitions, err = r.addPartitions(e, func() protocol.TopicID { return known.id })
 		}
-		if e.ID.IsZero() {
-			// A tool from before Kafka 2.8 has overwritten the znode without the id.
-			e.ID, e.Mzxid = known.id, 0
-			if err := t.fenced.SetTopicAssignment(t.ctx, e.Name, e.TopicAssignment); err != nil {
-				return err
-			}
+		if err != nil {
+			return err
 		}
-		added = append(added, t.st.addPartitions(e.Name, e.TopicAssignment)...)
-		known.noteZnode(e)
+		added = append(added, partitions...)
 	}
 	if len(added) > 0 {
-		t.logger.Debug("partitions were added to topics", "partitions", len(added))
+		r.logger.Debug("partitions were added to topics", "partitions", len(added))
 	}
-	t.newPartitions = append(t.newPartitions, added...)
+	r.creator.add(added)
 	return nil
 }
 
 // revertExpansion removes partitions that were added to a topic during its deletion. They
 // would never get a leader, and would remain after the topic is deleted.
-func (t *term) revertExpansion(known *topic, found zkmeta.TopicAssignment) error {
+func (r *topicReader) revertExpansion(known *topic, found zkmeta.TopicAssignment) error {
 	kept := zkmeta.TopicAssignment{ID: known.id, Partitions: map[int32]zkmeta.ReplicaAssignment{}}
 	for number, p := range known.partitions {
 		kept.Partitions[number] = p.assignment
@@ -179,6 +180,6 @@ func (t *term) revertExpansion(known *topic, found zkmeta.TopicAssignment) error
 	if len(found.Partitions) <= len(kept.Partitions) {
 		return nil
 	}
-	t.logger.Warn("partitions were added to a topic that is being deleted; removing them", "topic", known.name)
-	return t.fenced.SetTopicAssignment(t.ctx, known.name, kept)
+	r.logger.Warn("partitions were added to a topic that is being deleted; removing them", "topic", known.name)
+	return r.fenced.SetTopicAssignment(r.ctx, known.name, kept)
 }

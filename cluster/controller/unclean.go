@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -16,45 +17,56 @@ func (c *Controller) AllowUncleanElection() {
 	}
 }
 
+// uncleanChoices returns the number of live replicas of a partition, or 0 if one of them is in sync.
+func (s *state) uncleanChoices(p *partition) int {
+	live := s.onlineReplica(p)
+	if slices.ContainsFunc(p.state.ISR, live) {
+		return 0
+	}
+	return len(filter(p.assignment.Replicas, live))
+}
+
 // uncleanCandidates returns the topics for which unclean election is allowed. It reads the
 // configuration only of topics with a partition that has live replicas, but none in sync.
-func (t *term) uncleanCandidates(why election, partitions []*partition) (map[string]bool, error) {
+func (e *elector) uncleanCandidates(why election, partitions []*partition) (map[string]bool, error) {
 	if why != electOffline {
 		return nil, nil
 	}
 	topics := map[string]bool{}
 	for _, p := range partitions {
-		if live := t.st.onlineReplica(p); len(filter(p.state.ISR, live)) == 0 && len(filter(p.assignment.Replicas, live)) > 0 {
+		if e.st.uncleanChoices(p) > 0 {
 			topics[p.Topic] = true
 		}
 	}
-	return t.uncleanAllowed(topics)
+	return e.uncleanAllowed(topics)
 }
 
 // uncleanAllowed reads from the configuration which topics allow a leader outside the ISR.
-func (t *term) uncleanAllowed(topics map[string]bool) (map[string]bool, error) {
+func (e *elector) uncleanAllowed(topics map[string]bool) (map[string]bool, error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}
-	if err := t.refreshRestore(); err != nil {
-		return nil, err
+	if e.cfg.Restore != nil { // the election could lose or hide records, so the guard must be up to date
+		if err := e.cfg.Restore.Refresh(e.ctx); err != nil {
+			return nil, err
+		}
 	}
 	var entities []zkmeta.ConfigEntity
 	for name := range topics {
 		entities = append(entities, zkmeta.TopicConfig(name))
 	}
-	configs, err := t.zk.Configs.GetAll(t.ctx, entities)
+	configs, err := e.zk.Configs.GetAll(e.ctx, entities)
 	if err != nil {
 		return nil, fmt.Errorf("reading whether unclean election is allowed: %w", err)
 	}
 	allowed := map[string]bool{}
 	for _, c := range configs {
 		if c.Err != nil {
-			t.logger.Error("cannot read a topic's configuration; the topic gets no unclean election", "topic", c.Entity.Name(), "err", c.Err)
+			e.logger.Error("cannot read a topic's configuration; the topic gets no unclean election", "topic", c.Entity.Name(), "err", c.Err)
 			continue
 		}
-		held := t.cfg.Restore != nil && t.cfg.Restore.Holds(c.Entity.Name())
-		allowed[c.Entity.Name()] = t.cfg.Settings.Topic(c.Values).UncleanLeaderElection && !held
+		held := e.cfg.Restore != nil && e.cfg.Restore.Holds(c.Entity.Name())
+		allowed[c.Entity.Name()] = e.cfg.Settings.Topic(c.Values).UncleanLeaderElection && !held
 	}
 	return allowed, nil
 }
