@@ -91,7 +91,8 @@ func (c *checkpoints) load(kind checkpointKind) (map[protocol.TopicPartition]int
 		}
 		c.dir.logger.Warn("a checkpoint file is damaged, probably by a power failure: its complete lines are used, and the logs are recovered",
 			"file", c.dir.join(checkpointFiles[kind]), "lines", len(salvaged), "err", err)
-		offsets, c.damaged[kind] = salvaged, true
+		offsets = salvaged
+		c.damaged[kind] = true
 	}
 	for tp := range offsets {
 		c.stale[kind][tp] = struct{}{}
@@ -164,7 +165,10 @@ func (c *checkpoints) updateAll() error {
 // must not wait for a log's lock while it holds mu. It only reads the logs' offsets.
 func (c *checkpoints) update(kinds ...checkpointKind) error {
 	for _, kind := range kinds {
-		if err := c.updateFile(kind); err != nil {
+		c.mu.Lock()
+		err := c.updateLocked(kind)
+		c.mu.Unlock()
+		if err != nil {
 			return err
 		}
 	}
@@ -184,12 +188,6 @@ func (c *checkpoints) updateIfMoved(kind checkpointKind) error {
 	err := c.updateLocked(kind)
 	c.current[kind] = err == nil
 	return err
-}
-
-func (c *checkpoints) updateFile(kind checkpointKind) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.updateLocked(kind)
 }
 
 func (c *checkpoints) updateLocked(kind checkpointKind) error {

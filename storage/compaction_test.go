@@ -30,15 +30,15 @@ func TestLogsAreCompacted(t *testing.T) {
 			t.Fatal(err)
 		}
 		writeKeys(t, log, 50)
-		if !s.cleaner.LastCleaned(log).IsZero() {
+		if log.Compactor.CleanedOffset() != noEntry {
 			t.Error("a log was compacted before its time")
 		}
 		size := log.Size()
 		time.Sleep(16 * time.Second)
 		synctest.Wait()
 		cleaned := log.Compactor.CleanedOffset()
-		if cleaned <= 0 || log.Size() >= size/2 || time.Since(s.cleaner.LastCleaned(log)) > 16*time.Second || s.cleaner.Status().LastRun.IsZero() {
-			t.Errorf("cleaned offset %d, %d of %d bytes, compacted at %v, status %+v; want at most half of the bytes", cleaned, log.Size(), size, s.cleaner.LastCleaned(log), s.cleaner.Status())
+		if cleaned <= 0 || log.Size() >= size/2 || s.cleaner.Status().LastRun.IsZero() {
+			t.Errorf("cleaned offset %d, %d of %d bytes, status %+v; want at most half of the bytes", cleaned, log.Size(), size, s.cleaner.Status())
 		}
 		if got, want := get(t, mem, "/a/"+cleanerFile), fmt.Sprintf("0\n1\nt 0 %d\n", cleaned); got != want {
 			t.Errorf("%s:\n%s\nwant\n%s", cleanerFile, got, want)

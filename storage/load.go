@@ -298,8 +298,8 @@ func (l *loader) openAll(ctx context.Context, open func(*foundDir) error) error 
 }
 
 func (l *loader) workers() int {
-	if l.opener.cfg.LoadWorkers > 0 {
-		return l.opener.cfg.LoadWorkers
+	if n := l.opener.cfg.LoadWorkers; n > 0 {
+		return n
 	}
 	return 2 * runtime.GOMAXPROCS(0)
 }

@@ -132,22 +132,29 @@ func (w *watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 	}
 	var err error
 	if flag&os.O_CREATE != 0 {
-		err = w.withReserve(open)
-		w.noteNameChange(name)
+		// The path to a new file must exist, so fs.ErrNotExist is a failure here.
+		err = w.changeNames(open, fs.ErrExist, name)
 	} else {
-		err = open()
+		err = w.check(open(), fs.ErrNotExist)
 	}
 	if err != nil {
-		if flag&os.O_CREATE != 0 {
-			// The path to a new file must exist, so fs.ErrNotExist is a failure here.
-			return nil, w.checkFull(err, fs.ErrExist)
-		}
-		return nil, w.check(err, fs.ErrNotExist)
+		return nil, err
 	}
 	if osf, ok := f.(vfs.OSFiler); ok {
 		return &watchedOSFile{watchedFile{File: f, fs: w, records: holdsRecords(name)}, osf}, nil
 	}
 	return &watchedFile{File: f, fs: w, records: holdsRecords(name)}, nil
+}
+
+// changeNames runs op, which adds or removes the given names. It may use the reserve: on a
+// copy-on-write file system even a removal needs space.
+func (w *watchedFS) changeNames(op func() error, tolerated error, names ...string) error {
+	if err := w.dir.err(); err != nil {
+		return err
+	}
+	err := w.withReserve(op)
+	w.noteNameChange(names...)
+	return w.checkFull(err, tolerated)
 }
 
 func (w *watchedFS) MkdirAll(name string, perm fs.FileMode) error {
@@ -160,30 +167,15 @@ func (w *watchedFS) MkdirAll(name string, perm fs.FileMode) error {
 }
 
 func (w *watchedFS) Remove(name string) error {
-	if err := w.dir.err(); err != nil {
-		return err
-	}
-	err := w.withReserve(func() error { return w.fs.Remove(name) }) // copy-on-write file systems may need space for it
-	w.noteNameChange(name)
-	return w.checkFull(err, fs.ErrNotExist)
+	return w.changeNames(func() error { return w.fs.Remove(name) }, fs.ErrNotExist, name)
 }
 
 func (w *watchedFS) RemoveAll(name string) error {
-	if err := w.dir.err(); err != nil {
-		return err
-	}
-	err := w.withReserve(func() error { return w.fs.RemoveAll(name) })
-	w.noteNameChange(name)
-	return w.checkFull(err)
+	return w.changeNames(func() error { return w.fs.RemoveAll(name) }, nil, name)
 }
 
 func (w *watchedFS) Rename(oldName, newName string) error {
-	if err := w.dir.err(); err != nil {
-		return err
-	}
-	err := w.withReserve(func() error { return w.fs.Rename(oldName, newName) })
-	w.noteNameChange(oldName, newName)
-	return w.checkFull(err, fs.ErrNotExist)
+	return w.changeNames(func() error { return w.fs.Rename(oldName, newName) }, fs.ErrNotExist, oldName, newName)
 }
 
 func (w *watchedFS) ReadDir(name string) ([]fs.DirEntry, error) {
@@ -213,11 +205,10 @@ func (w *watchedFS) SyncDir(name string) error {
 	if err := w.dir.err(); err != nil {
 		return err
 	}
-	if name == w.dir.path {
-		return w.check(w.syncNames())
-	}
-	if err := w.track(func() error { return w.fs.SyncDir(name) }); err != nil {
-		return w.check(err)
+	if name != w.dir.path {
+		if err := w.track(func() error { return w.fs.SyncDir(name) }); err != nil {
+			return w.check(err)
+		}
 	}
 	return w.check(w.syncNames())
 }
@@ -373,10 +364,7 @@ func (f *watchedFile) Size() (int64, error) {
 		return 0, err
 	}
 	n, err := f.File.Size()
-	if err != nil {
-		err = f.fs.check(err, fs.ErrClosed)
-	}
-	return n, err
+	return n, f.fs.check(err, fs.ErrClosed)
 }
 
 // Close always closes the file. Data that was not synced was never promised to be durable, so

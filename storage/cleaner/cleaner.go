@@ -74,15 +74,14 @@ type Cleaner struct {
 	cancel        context.CancelFunc
 	running       sync.WaitGroup
 
-	mu        sync.Mutex
-	retaining map[string]bool // log directories with a running retention pass
+	retaining sync.Map // its keys are the log directories with a running retention pass
 
 	compactor compactor
 }
 
 // New returns a cleaner. It calls logs at the beginning of each pass.
 func New(cfg Config, logs func() iter.Seq[*commitlog.Log], logger *slog.Logger) *Cleaner {
-	c := &Cleaner{cfg: cfg, logs: logs, logger: logger, retainRequest: make(chan struct{}, 1), retaining: map[string]bool{}}
+	c := &Cleaner{cfg: cfg, logs: logs, logger: logger, retainRequest: make(chan struct{}, 1)}
 	c.compactor.states = map[*commitlog.Log]*state{}
 	return c
 }
@@ -130,9 +129,10 @@ func (c *Cleaner) run(ctx context.Context) {
 		case <-c.retainRequest:
 		}
 		for dir, logs := range c.byDirectory(ctx) {
-			if c.beginRetaining(dir) {
+			// The previous pass in a directory has not ended if its disk hangs.
+			if _, running := c.retaining.LoadOrStore(dir, true); !running {
 				c.running.Go(func() {
-					defer c.endRetaining(dir)
+					defer c.retaining.Delete(dir)
 					c.retain(ctx, logs)
 				})
 			}
@@ -151,24 +151,6 @@ func (c *Cleaner) byDirectory(ctx context.Context) map[string][]*commitlog.Log {
 		dirs[dir] = append(dirs[dir], log)
 	}
 	return dirs
-}
-
-// beginRetaining returns false if the previous pass in this directory has not ended, because
-// the disk hangs.
-func (c *Cleaner) beginRetaining(dir string) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.retaining[dir] {
-		return false
-	}
-	c.retaining[dir] = true
-	return true
-}
-
-func (c *Cleaner) endRetaining(dir string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.retaining, dir)
 }
 
 // Retain applies retention to all logs and returns the number of removed segments. A log that

@@ -147,8 +147,8 @@ func TestCompaction(t *testing.T) {
 	end := log.Sealed()[len(log.Sealed())-1].NextOffset
 	var told []int64
 	c := newCleaner(Config{Cleaned: func(l *commitlog.Log) error { told = append(told, l.Compactor.CleanedOffset()); return nil }}, nil, log)
-	if got := c.LastCleaned(log); !got.IsZero() {
-		t.Errorf("a new log was compacted at %v, want never", got)
+	if got := log.Compactor.CleanedOffset(); got != -1 {
+		t.Errorf("a new log is compacted up to %d, want -1", got)
 	}
 	compactOnce(t, c)
 	if got, want := shown(t, log), fmt.Sprintf("3:c=c1 4:b=b2 5:a=a3 %d:a=a4", log.EndOffset()-1); got != want {
@@ -157,8 +157,8 @@ func TestCompaction(t *testing.T) {
 	if !slices.Equal(told, []int64{end}) || log.Compactor.CleanedOffset() != end {
 		t.Errorf("cleaned up to %v, %d; want %d", told, log.Compactor.CleanedOffset(), end)
 	}
-	if c.LastCleaned(log).IsZero() || c.Status().LastRun.IsZero() || c.Status().DirtiestRatio != 1 {
-		t.Errorf("status %+v, last compaction at %v; want both times and a ratio of 1", c.Status(), c.LastCleaned(log))
+	if c.Status().LastRun.IsZero() || c.Status().DirtiestRatio != 1 {
+		t.Errorf("status %+v, want a time and a ratio of 1", c.Status())
 	}
 	if c.CompactNext(t.Context()) || c.Status().DirtiestRatio != 0 {
 		t.Errorf("a compacted log was compacted again, or has the ratio %v instead of 0", c.Status().DirtiestRatio)

@@ -32,21 +32,20 @@ type compactor struct {
 // state is what the compactor knows about a log. Most logs have no state.
 type state struct {
 	busy        bool      // it is being compacted
-	cleaned     time.Time // last compaction; zero: not since the start
 	notBefore   time.Time // do not try again before; the reason is temporary
 	uncleanable error     // the log's content cannot be compacted, for this reason
 	since       time.Time // when uncleanable was set
 	seen        bool      // found by the current check
 }
 
-// state returns the state of a log, and adds one if necessary. The caller holds mu.
-func (c *compactor) state(log *commitlog.Log) *state {
-	s := c.states[log]
-	if s == nil {
-		s = &state{}
-		c.states[log] = s
+// update changes the state of a log. It adds one if necessary.
+func (k *compactor) update(log *commitlog.Log, change func(*state)) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.states[log] == nil {
+		k.states[log] = &state{}
 	}
-	return s
+	change(k.states[log])
 }
 
 // compactFirst is the first thread. It starts the others.
@@ -80,12 +79,7 @@ func (c *Cleaner) compactAll(ctx context.Context, goOn func() bool) {
 		if c.CompactNext(ctx) {
 			continue
 		}
-		timer := time.NewTimer(max(c.cfg.Compaction().Backoff, time.Millisecond))
-		select {
-		case <-ctx.Done():
-		case <-timer.C:
-		}
-		timer.Stop()
+		sleep(ctx, max(c.cfg.Compaction().Backoff, time.Millisecond))
 	}
 }
 
@@ -119,7 +113,10 @@ func (c *Cleaner) compact(ctx context.Context, next candidate, limits config.Cle
 	if err == nil && c.cfg.Cleaned != nil {
 		err = c.cfg.Cleaned(next.log)
 	}
-	c.done(ctx, next.log, limits, err)
+	if err != nil && ctx.Err() == nil {
+		c.fail(next.log, err, time.Now(), limits) // before another thread can take the log
+	}
+	c.compactor.update(next.log, func(s *state) { s.busy = false })
 	if err == nil {
 		c.logger.Info("compacted a log", append([]any{"partition", next.log.Partition().String()}, stats.attrs()...)...)
 	}
@@ -156,7 +153,7 @@ func (c *Cleaner) choose(ctx context.Context, now time.Time) (best candidate, fo
 	}
 	k.endScan(now, ratio)
 	if found {
-		k.markBusy(best.log)
+		k.update(best.log, func(s *state) { s.busy = true })
 	}
 	return best, found
 }
@@ -193,33 +190,6 @@ func (k *compactor) endScan(now time.Time, ratio float64) {
 	}
 }
 
-// markBusy notes that a log is being compacted.
-func (k *compactor) markBusy(log *commitlog.Log) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.state(log).busy = true
-}
-
-// done handles the result of a compaction.
-func (c *Cleaner) done(ctx context.Context, log *commitlog.Log, limits config.Cleaner, err error) {
-	now := time.Now()
-	if err != nil && ctx.Err() == nil {
-		c.fail(log, err, now, limits) // before another thread can take the log
-	}
-	c.compactor.release(log, now, err == nil)
-}
-
-// release notes that a log is no longer being compacted.
-func (k *compactor) release(log *commitlog.Log, now time.Time, cleaned bool) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	s := k.state(log)
-	s.busy = false
-	if cleaned {
-		s.cleaned = now
-	}
-}
-
 // fail handles the failure of a compaction. If the log's content is the reason, the log is not
 // compacted again before the next start. Otherwise it is tried again later. The log can still
 // be read and written, and other logs are compacted.
@@ -234,24 +204,17 @@ func (c *Cleaner) fail(log *commitlog.Log, err error, now time.Time, limits conf
 		// The disk has failed or the log was deleted meanwhile. Both are handled elsewhere.
 		c.logger.Debug("a compaction was abandoned", "partition", partition, "err", err)
 	default:
-		c.compactor.markUncleanable(log, err, now)
+		c.compactor.update(log, func(s *state) {
+			s.uncleanable = err
+			s.since = now
+			s.seen = true
+		})
 		c.logger.Error("a log cannot be compacted; it stays readable and writable, and compaction is tried again after the next start",
 			"partition", partition, "err", err)
 		return
 	}
-	c.compactor.postpone(log, now.Add(limits.Backoff))
-}
-
-func (k *compactor) markUncleanable(log *commitlog.Log, err error, now time.Time) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	s := k.state(log)
-	s.uncleanable, s.since, s.seen = err, now, true
-}
-
-func (k *compactor) postpone(log *commitlog.Log, until time.Time) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	s := k.state(log)
-	s.notBefore, s.seen = until, true
+	c.compactor.update(log, func(s *state) {
+		s.notBefore = now.Add(limits.Backoff)
+		s.seen = true
+	})
 }

@@ -1,7 +1,6 @@
 package cleaner
 
 import (
-	"fmt"
 	"log/slog"
 	"math"
 	"time"
@@ -149,8 +148,4 @@ func group(sealed []commitlog.Sealed, end int64, cfg *config.Topic) ([][]commitl
 		size, offsets, times = size+s.Size, offsets+o, times+t
 	}
 	return groups, nil
-}
-
-func (c candidate) String() string {
-	return fmt.Sprintf("%v from %d to %d", c.log.Partition(), c.firstDirty, c.limit)
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
 // Status is the current state of compaction.
@@ -41,14 +40,4 @@ func (c *Cleaner) Status() Status {
 	}
 	slices.SortFunc(status.Uncleanable, func(a, b Uncleanable) int { return a.Partition.Compare(b.Partition) })
 	return status
-}
-
-// LastCleaned returns when a log was last compacted, or zero if it was not since the start.
-func (c *Cleaner) LastCleaned(log *commitlog.Log) time.Time {
-	c.compactor.mu.Lock()
-	defer c.compactor.mu.Unlock()
-	if s := c.compactor.states[log]; s != nil {
-		return s.cleaned
-	}
-	return time.Time{}
 }

@@ -35,13 +35,15 @@ func (t *throttle) account(ctx context.Context, bytes int, rate float64) {
 	t.next = t.next.Add(cost)
 	wait := t.next.Sub(now)
 	t.mu.Unlock()
-	if wait < minWait {
-		return
+	if wait >= minWait {
+		sleep(ctx, wait)
 	}
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
+}
+
+// sleep waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
 	select {
 	case <-ctx.Done():
-	case <-timer.C:
+	case <-time.After(d):
 	}
 }
