@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -42,7 +43,7 @@ func (s *Store) Delete(partitions ...protocol.TopicPartition) error {
 		if err := d.fs.SyncDir(d.path); err != nil {
 			errs = append(errs, fmt.Errorf("delete partitions: %w", storageError(err)))
 		}
-		d.checkpointRequest.signal()
+		async.Signal(d.checkpointRequest)
 	}
 	return errors.Join(errs...)
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -46,7 +47,7 @@ type diskSpace struct {
 	reserveSize int64  // wanted size in bytes; 0: no reserve
 
 	full       atomic.Bool
-	becameFull wakeup // wakes maintenance
+	becameFull chan struct{} // wakes maintenance
 
 	mu   sync.Mutex
 	left int64 // current size of the reserve in bytes
@@ -87,7 +88,7 @@ func (r *diskSpace) markFull(err error) {
 	}
 	r.dir.logger.Error("log directory is full: appends are refused until there is space; reads, groups, deletes and retention go on. Delete topics or records, shorten retention, or enlarge the disk",
 		"dir", r.dir.path, "free", r.free(), "to go on", r.reserveSize-r.reserveLeft()+r.headroom(), "err", err)
-	r.becameFull.signal()
+	async.Signal(r.becameFull)
 }
 
 // shrinkReserve releases a part of the reserve after an operation has found no space. It

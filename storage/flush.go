@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -33,7 +34,7 @@ func (s *Store) OnFlush(f func(protocol.TopicPartition)) { s.onFlush.add(f) }
 // interval.
 func (h *partitionLog) checkFlushInterval() {
 	if flushEvery(h) < 4*sealInterval {
-		h.dir.flushRequest.signal()
+		async.Signal(h.dir.flushRequest)
 	}
 }
 

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // parallel calls do for all items, in order, on at most n goroutines, and waits for all calls.
@@ -33,34 +35,12 @@ func parallel[T any](ctx context.Context, n int, items []T, do func(T) error) er
 
 // repeat calls f at each interval, in a new goroutine. stop ends the goroutine and waits for it.
 func repeat(interval time.Duration, f func(now time.Time)) (stop func()) {
-	quit := make(chan struct{})
+	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() {
-		ticker := time.NewTicker(interval)
-		defer ticker.Stop()
-		for {
-			select {
-			case now := <-ticker.C:
-				f(now)
-			case <-quit:
-				return
-			}
-		}
-	})
+	running.Go(func() { async.Every(ctx, interval, f) })
 	return func() {
-		close(quit)
+		cancel()
 		running.Wait()
-	}
-}
-
-// wakeup wakes a goroutine. Its capacity is 1.
-type wakeup chan struct{}
-
-// signal never blocks.
-func (w wakeup) signal() {
-	select {
-	case w <- struct{}{}:
-	default:
 	}
 }
 

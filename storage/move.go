@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -161,7 +162,7 @@ func (m *Move) Complete() error {
 		// The next start finds both logs. The recovery point shows which one is durable.
 		err = errors.Join(m.oldErr, m.to.log.Flusher.Checkpoint(), to.checkpoints.update(recoveryPoints))
 	}
-	to.checkpointRequest.signal()
+	async.Signal(to.checkpointRequest)
 	if err == nil {
 		return nil
 	}
@@ -202,7 +203,7 @@ func (m *Move) deleteOld() error {
 	default:
 		d.removals.add(path, time.Now(), m.from.log)
 	}
-	d.checkpointRequest.signal()
+	async.Signal(d.checkpointRequest)
 	return d.fs.SyncDir(d.path)
 }
 
@@ -219,7 +220,7 @@ func (m *Move) dropFuture() error {
 	if err := d.renameForDeletion(filepath.Base(m.to.log.Dir()), m.to.tp); err != nil {
 		return storageError(err)
 	}
-	d.checkpointRequest.signal()
+	async.Signal(d.checkpointRequest)
 	// Otherwise, after a power loss, there could be two future logs.
 	if err := d.fs.SyncDir(d.path); err != nil {
 		return storageError(err)

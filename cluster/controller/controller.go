@@ -20,12 +20,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/cluster/peer"
-	"github.com/gracchus-mq/gracchus/config"
-	"github.com/gracchus-mq/gracchus/zkmeta"
-	"github.com/gracchus-mq/gracchus/zkmeta/session"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
 // Sender is the part of peer.Pool that the controller needs.
@@ -132,12 +134,10 @@ func (c *Controller) Start(ctx context.Context) error {
 		defer close(c.ended)
 		c.loop.run(c.inbox.root)
 	}()
-	select {
-	case <-c.loop.decided:
-		return c.CheckNoKRaft()
-	case <-ctx.Done():
-		return fmt.Errorf("waiting for the controller election: %w", ctx.Err())
+	if err := async.Wait(ctx, c.loop.decided); err != nil {
+		return fmt.Errorf("waiting for the controller election: %w", err)
 	}
+	return c.CheckNoKRaft()
 }
 
 // CheckNoKRaft returns a *zkmeta.KRaftError while a KRaft controller has taken over the cluster.
@@ -157,10 +157,8 @@ func (c *Controller) Stop(ctx context.Context) error {
 	if c.ended == nil {
 		return nil
 	}
-	select {
-	case <-c.ended:
-	case <-ctx.Done():
-		return fmt.Errorf("stopping the controller: %w", ctx.Err())
+	if err := async.Wait(ctx, c.ended); err != nil {
+		return fmt.Errorf("stopping the controller: %w", err)
 	}
 	if term != nil {
 		return c.resign(ctx, term.claim)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
 
@@ -66,14 +67,7 @@ func (b *inbox) put(change func(e *events)) {
 	b.mu.Lock()
 	change(&b.events)
 	b.mu.Unlock()
-	b.signal()
-}
-
-func (b *inbox) signal() {
-	select {
-	case b.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(b.wake)
 }
 
 // flag makes a watch that raises a flag.
@@ -121,7 +115,7 @@ func (b *inbox) beginSession(id session.ID) {
 		b.events.sessionChanged = true
 	}
 	b.mu.Unlock()
-	b.signal()
+	async.Signal(b.wake)
 }
 
 // endSession ends the current scope.
@@ -129,7 +123,7 @@ func (b *inbox) endSession() {
 	b.mu.Lock()
 	b.endSessionLocked()
 	b.mu.Unlock()
-	b.signal()
+	async.Signal(b.wake)
 }
 
 func (b *inbox) endSessionLocked() {

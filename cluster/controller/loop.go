@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -244,9 +245,7 @@ func (l *loop) endTerm() {
 
 // markDecided lets Start return: the first election is over.
 func (l *loop) markDecided() {
-	select {
-	case <-l.decided:
-	default:
+	if !async.IsClosed(l.decided) {
 		close(l.decided)
 	}
 }

@@ -7,10 +7,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // outbox sends the pending updates to one registration of one broker. It is the counterpart
@@ -50,10 +52,7 @@ func (o *outbox) add(change func(updates *pendingUpdates)) {
 	o.mu.Lock()
 	change(&o.updates)
 	o.mu.Unlock()
-	select {
-	case o.wake <- struct{}{}:
-	default:
-	}
+	async.Signal(o.wake)
 }
 
 // setBrokers adds an update of the live brokers, and sets the endpoint at which this broker
@@ -69,15 +68,14 @@ func (o *outbox) run(ctx context.Context) {
 	failing := false
 	for {
 		o.mu.Lock()
-		b, brokers, endpoint := o.updates.take(), o.brokers, o.endpoint
+		b := o.updates.take()
+		brokers, endpoint := o.brokers, o.endpoint
 		o.mu.Unlock()
 		if b.kind == kindNone {
-			select {
-			case <-o.wake:
-				continue
-			case <-ctx.Done():
+			if async.Wait(ctx, o.wake) != nil {
 				return
 			}
+			continue
 		}
 		to := peer.Target{Broker: o.broker, Purpose: peer.FromController, Endpoint: endpoint}
 		req := b.request(o.from, o.epoch, brokers)
@@ -109,9 +107,7 @@ func (o *outbox) run(ctx context.Context) {
 		o.mu.Lock()
 		o.updates.putBack(b)
 		o.mu.Unlock()
-		select {
-		case <-time.After(o.backoff):
-		case <-ctx.Done():
+		if async.Sleep(ctx, o.backoff) != nil {
 			return
 		}
 	}

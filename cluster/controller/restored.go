@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -81,10 +82,8 @@ const restoredRetryDelay = 250 * time.Millisecond
 // electRestoredLater repeats the elections that lacked responses.
 func (e *elector) electRestoredLater() {
 	e.wg.Go(func() {
-		select {
-		case <-time.After(restoredRetryDelay):
+		if async.Sleep(e.ctx, restoredRetryDelay) == nil {
 			e.inbox.put(func(e *events) { e.unclean = true })
-		case <-e.ctx.Done():
 		}
 	})
 }

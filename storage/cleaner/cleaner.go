@@ -42,6 +42,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -88,12 +89,7 @@ func New(cfg Config, logs func() iter.Seq[*commitlog.Log], logger *slog.Logger) 
 
 // RetainSoon starts the next retention pass at once. It may be called at any time and never
 // blocks.
-func (c *Cleaner) RetainSoon() {
-	select {
-	case c.retainRequest <- struct{}{}:
-	default:
-	}
-}
+func (c *Cleaner) RetainSoon() { async.Signal(c.retainRequest) }
 
 // Start starts the background work and returns at once. Call it only once.
 func (c *Cleaner) Start(ctx context.Context) error {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -79,7 +80,7 @@ func (c *Cleaner) compactAll(ctx context.Context, goOn func() bool) {
 		if c.CompactNext(ctx) {
 			continue
 		}
-		sleep(ctx, max(c.cfg.Compaction().Backoff, time.Millisecond))
+		async.Sleep(ctx, max(c.cfg.Compaction().Backoff, time.Millisecond))
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // throttle limits the I/O rate of all compactions together
@@ -36,14 +38,6 @@ func (t *throttle) account(ctx context.Context, bytes int, rate float64) {
 	wait := t.next.Sub(now)
 	t.mu.Unlock()
 	if wait >= minWait {
-		sleep(ctx, wait)
-	}
-}
-
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(d):
+		async.Sleep(ctx, wait)
 	}
 }
