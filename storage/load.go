@@ -123,7 +123,8 @@ func (d *directory) beginLoading() (*checkpointOffsets, error) {
 	d.clean = clean
 	var l checkpointOffsets
 	for kind := range checkpointKinds {
-		if l[kind], err = d.checkpoints.load(kind); err != nil {
+		l[kind], err = d.checkpoints.load(kind)
+		if err != nil {
 			return nil, err
 		}
 		d.clean = d.clean && !d.checkpoints.damaged[kind] // a clean stop leaves no damaged file

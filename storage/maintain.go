@@ -62,7 +62,7 @@ func (m maintenance) run(ctx context.Context) {
 	now := time.Now()
 	initial := m.cfg.InitialTaskDelay
 	soon := &task{run: func(time.Time) error { return d.checkpoints.updateAll() }}
-	remove := &task{run: func(now time.Time) error { return d.removeDeleted(now, m.deleteDelay()) }}
+	remove := &task{run: func(now time.Time) error { return d.removeDeleted(now, m.cfg.FileDeleteDelay()) }}
 	makeRoom := &task{run: m.freeSpace}
 	tasks := []*task{
 		{every: m.cfg.HWCheckpointInterval, next: after(now, m.cfg.HWCheckpointInterval), run: checkpoint(highWatermarks)},
@@ -77,7 +77,7 @@ func (m maintenance) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
-		_, remove.next = d.removals.peek(m.deleteDelay())
+		_, remove.next = d.removals.peek(m.cfg.FileDeleteDelay())
 		if makeRoom.next.IsZero() && d.space.full.Load() {
 			makeRoom.next = time.Now().Add(fullCheckInterval)
 		}
@@ -127,13 +127,6 @@ func earliest(tasks []*task) time.Time {
 		}
 	}
 	return first
-}
-
-func (m maintenance) deleteDelay() time.Duration {
-	if m.cfg.FileDeleteDelay == nil {
-		return defaultDeleteDelay
-	}
-	return m.cfg.FileDeleteDelay()
 }
 
 // removeDeleted removes the deleted partitions whose delay is over.

@@ -88,6 +88,9 @@ func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logg
 	if cfg.ProducerExpiration == nil {
 		cfg.ProducerExpiration = func() time.Duration { return 0 }
 	}
+	if cfg.FileDeleteDelay == nil {
+		cfg.FileDeleteDelay = func() time.Duration { return defaultDeleteDelay }
+	}
 	var dirs Directories
 	failed := make(chan *directory, len(cfg.Dirs))
 	seen := map[string]bool{}

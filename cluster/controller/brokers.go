@@ -138,9 +138,8 @@ func (t *term) onBrokerStartup(started []zkmeta.LiveBroker) error {
 	for _, b := range started {
 		ids = append(ids, b.ID)
 		t.logger.Info("a broker has registered", "broker", b.ID, "broker epoch", b.Epoch)
-		registered := &broker{LiveBroker: b, offline: map[protocol.TopicPartition]bool{}}
-		t.st.brokers[b.ID] = registered
-		t.startOutbox(registered, true)
+		t.st.brokers[b.ID] = &broker{LiveBroker: b, offline: map[protocol.TopicPartition]bool{}}
+		t.startOutbox(t.st.brokers[b.ID], true)
 	}
 	t.updateLiveBrokers()
 	var all []*partitionUpdate // for the new brokers

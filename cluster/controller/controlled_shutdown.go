@@ -65,7 +65,8 @@ func (t *term) beginShutdown(id int32, epoch int64) error {
 // from ISRs. It returns the partitions that the broker still leads.
 func (t *term) moveLeaderships(id int32) ([]protocol.TopicPartition, error) {
 	var led, followed []*partition
-	for _, p := range t.st.replicatedOn(id) {
+	replicated := func(p *partition) bool { return p.hostedBy(id) && len(p.assignment.Replicas) > 1 }
+	for _, p := range t.st.selectPartitions(replicated) {
 		if p.state.Leader == id {
 			led = append(led, p)
 		} else {
@@ -100,10 +101,4 @@ func (t *term) stopFollowing(id int32, followed []*partition) error {
 	return t.writer.update(followed, next, func(b *brokerUpdates, p *partition) {
 		b.addLeaderAndISR(t.st, p, filter(p.assignment.Replicas, func(other int32) bool { return other != id }), false)
 	})
-}
-
-// replicatedOn returns the partitions that have a replica on this broker and on at least
-// one other, in order.
-func (s *state) replicatedOn(id int32) []*partition {
-	return s.selectPartitions(func(p *partition) bool { return p.hostedBy(id) && len(p.assignment.Replicas) > 1 })
 }

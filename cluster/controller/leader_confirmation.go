@@ -22,13 +22,15 @@ const (
 	leaderWaiting                         // it lacks committed records, and asks other replicas for them
 )
 
-// mustKeepInISR reports whether an offline member must stay in the ISR, because leader may
-// lack records that only this member has. leader is −1 if the partition has none.
-func (s *state) mustKeepInISR(p *partition, leader, member int32) bool {
-	if p.leaderStatus == leaderConfirmed || s.brokers[member] != nil {
-		return false
+// keepInISR returns a function that reports whether an offline member must stay in the ISR, because
+// leader may lack records that only this member has. leader is −1 if the partition has none.
+func (s *state) keepInISR(p *partition) func(leader, member int32) bool {
+	return func(leader, member int32) bool {
+		if p.leaderStatus == leaderConfirmed || s.brokers[member] != nil {
+			return false
+		}
+		return p.state.Leader == leader || !s.hasAllRecords(p, leader)
 	}
-	return p.state.Leader == leader || !s.hasAllRecords(p, leader)
 }
 
 // hasAllRecords reports whether a broker has been running since the ISR was written that
@@ -37,11 +39,6 @@ func (s *state) mustKeepInISR(p *partition, leader, member int32) bool {
 func (s *state) hasAllRecords(p *partition, id int32) bool {
 	b := s.brokers[id]
 	return b != nil && b.hasResponded && b.Epoch <= p.mzxid
-}
-
-// keepInISR returns mustKeepInISR for one partition.
-func (s *state) keepInISR(p *partition) func(leader, member int32) bool {
-	return func(leader, member int32) bool { return s.mustKeepInISR(p, leader, member) }
 }
 
 // noteElection updates the leader status after an election: does the new leader have to

@@ -35,7 +35,6 @@ import (
 	"errors"
 	"iter"
 	"log/slog"
-	"slices"
 	"sync"
 	"time"
 
@@ -149,12 +148,8 @@ func (c *Cleaner) byDirectory(ctx context.Context) map[string][]*commitlog.Log {
 	return dirs
 }
 
-// Retain applies retention to all logs and returns the number of removed segments. A log that
-// fails is skipped.
-func (c *Cleaner) Retain(ctx context.Context) (segments int) {
-	return c.retain(ctx, slices.Collect(c.logs()))
-}
-
+// retain applies retention to logs and returns the number of removed segments. A log that fails
+// is skipped.
 func (c *Cleaner) retain(ctx context.Context, logs []*commitlog.Log) (segments int) {
 	begun := time.Now()
 	for _, log := range logs {

@@ -7,6 +7,7 @@ import (
 	"iter"
 	"log/slog"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -93,7 +94,7 @@ func TestRetain(t *testing.T) {
 
 		var out bytes.Buffer
 		c := New(Config{}, all(deleted, byTime, bySize, compacted), slog.New(slog.NewTextHandler(&out, nil)))
-		n := c.Retain(t.Context())
+		n := c.retain(t.Context(), slices.Collect(c.logs()))
 		if byTime.StartOffset() != 10 {
 			t.Errorf("the log with a retention time starts at %d, want 10", byTime.StartOffset())
 		}
@@ -107,7 +108,7 @@ func TestRetain(t *testing.T) {
 		if text := out.String(); !strings.Contains(text, fmt.Sprintf("count=%d", n)) || strings.Contains(text, "ERROR") {
 			t.Errorf("log lines %s, want count=%d and no error", text, n)
 		}
-		if again := c.Retain(t.Context()); again != 0 {
+		if again := c.retain(t.Context(), slices.Collect(c.logs())); again != 0 {
 			t.Errorf("a second pass deleted %d segments, want none", again)
 		}
 	})
