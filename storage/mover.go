@@ -31,11 +31,7 @@ func (r *Mover) createFuture(h *partitionLog, d *directory) (*Move, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := r.attach(future, h)
-	if err != nil {
-		d.partitionCount.Add(-1)
-	}
-	return m, err
+	return r.attach(future, h)
 }
 
 // checkSpace returns an error if the partition would not fit into d, together with all others that
