@@ -111,7 +111,7 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	s := &deadletters.Resender{
 		Group: name, Topic: q.DeadLetterTopic, Targets: kadm.TopicsSet{}, ReadCommitted: q.Settings["share.isolation.level"] == "read_committed",
 		Admin: r.admin, Timeout: 10 * time.Second, Max: maxResent,
-		Read: r.readWith((*search.Topic).Records), ReadStable: r.readWith((*search.Topic).StableRecords),
+		Read: r.reader(false), ReadStable: r.reader(true),
 	}
 	for _, p := range q.Partitions {
 		s.Targets.Add(p.Topic, p.Partition)
@@ -120,14 +120,14 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	return s, nil
 }
 
-// readWith returns a function that opens a topic and reads it with a method.
-func (r *request) readWith(read func(*search.Topic, context.Context, int32, int64, int64, func([]*kgo.Record) error) error) deadletters.ReadFunc {
+// reader returns a function that reads partitions with read_committed or read_uncommitted.
+func (r *request) reader(committed bool) deadletters.ReadFunc {
 	return func(ctx context.Context, name string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
-		topic, err := search.Open(ctx, r.client, name)
+		topic, err := search.OpenLog(ctx, r.client, name)
 		if err != nil {
 			return err
 		}
-		return read(topic, ctx, partition, next, end, deliver)
+		return topic.Read(ctx, partition, next, end, committed, deliver)
 	}
 }
 

@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"github.com/gracchus-mq/gracchus/admin/recordjson"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 )
@@ -68,22 +66,16 @@ func (e *exporter) Write(b []byte) (int, error) {
 	return e.response.Write(b)
 }
 
-func (e *exporter) message(m search.Message) error {
+func (e *exporter) message(m search.Copy) error {
 	if m.Unreadable != nil {
 		return e.problem("the batch at offset %d of partition %d cannot be read: %v", m.Offset, m.Partition, m.Unreadable)
 	}
-	if m.MoreHeaders > 0 {
+	if m.Record == nil {
 		return e.problem("the message at offset %d of partition %d has too many headers; read it with gracchus consume", m.Offset, m.Partition)
 	}
-	r := recordjson.Record{
-		Record:     &kgo.Record{Topic: e.topic.Name, Partition: m.Partition, Offset: m.Offset, Timestamp: time.UnixMilli(m.Time), Key: m.Key.Bytes, Value: m.Value.Bytes},
-		DecodedKey: e.topic.Decoder(m.Key.Bytes, true), DecodedValue: e.topic.Decoder(m.Value.Bytes, false),
-	}
+	r := recordjson.Record{Record: m.Record, DecodedKey: e.topic.Decoder(m.Record.Key, true), DecodedValue: e.topic.Decoder(m.Record.Value, false)}
 	if m.Transaction != search.Committed {
 		r.Transaction = string(m.Transaction)
-	}
-	for _, h := range m.Headers {
-		r.Headers = append(r.Headers, kgo.RecordHeader{Key: string(h.Name.Bytes), Value: h.Value.Bytes})
 	}
 	e.lines.Write(r)
 	return e.lines.Out.WriteByte('\n')

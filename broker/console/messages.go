@@ -54,7 +54,7 @@ func (ms *messages) open(ctx context.Context, client *kgo.Client, name string) (
 
 // setDecoder makes a topic decode its messages. It waits for the registry until ctx ends.
 func (ms *messages) setDecoder(ctx context.Context, topic *search.Topic) {
-	topic.DecoderWaits = ms.registry != nil
+	topic.VisitorWaits = ms.registry != nil
 	topic.Decoder = func(content []byte, isKey bool) *schemas.Decoded {
 		return ms.registry.Decode(ctx, schemas.Place{Topic: topic.Name, IsKey: isKey}, content)
 	}

@@ -19,9 +19,9 @@ func TestTransactions(t *testing.T) {
 		next = b.NextOffset()
 		log = append(log, b...)
 	}
-	send := func(producer int64, records int) {
+	send := func(producer int64, count int) {
 		b := record.NewBuilder().SetTransactional(producer >= 0).SetProducer(producer, 0, 0)
-		for range records {
+		for range count {
 			b.Append(1, nil, []byte("x"), record.Header{Key: []byte("h"), Value: make([]byte, 300)}, record.Header{Key: []byte("null")})
 		}
 		built, err := b.Build()
@@ -47,10 +47,10 @@ func TestTransactions(t *testing.T) {
 		{true, []string{"0 aborted", "1 aborted", "2 committed", "4 committed", "5 committed", "8 "}},
 		{false, []string{"0 open", "1 open", "2 open", "4 open", "5 open", "8 "}},
 	} {
-		c := chunk{batches: log, decided: test.decided, aborted: []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 1, FirstOffset: 0}}}
+		c := Chunk{Batches: log, Decided: test.decided, Aborted: []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 1, FirstOffset: 0}}}
 		var got []string
-		end, err := c.walk(0, next, func(r *raw) bool {
-			m := r.message(&preview)
+		end, err := c.Walk(0, next, func(r *Record) bool {
+			m := newRaw(r, nil).message(&preview)
 			got = append(got, fmt.Sprintf("%d %s", m.Offset, m.Transaction))
 			if m.Removed != 0 || m.Headers[0].Value.Size != 300 || !m.Headers[0].Value.Cut() || !m.Headers[1].Value.Null() || !m.Key.Null() {
 				t.Errorf("offset %d: %+v", m.Offset, m)

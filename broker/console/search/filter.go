@@ -26,10 +26,10 @@ func (f *filter) matches(r *raw) bool {
 }
 
 func (f *filter) hasKey(r *raw) bool {
-	if r.key != nil && bytes.Equal(r.key, f.key) {
+	if r.Key != nil && bytes.Equal(r.Key, f.key) {
 		return true
 	}
-	decoded := f.json(r.decodedKey.decode(r.decoder, r.key))
+	decoded := f.json(r.decodedKey.decode(r.decoder, r.Key))
 	if decoded == nil {
 		return false
 	}
@@ -38,7 +38,7 @@ func (f *filter) hasKey(r *raw) bool {
 }
 
 func (f *filter) hasText(r *raw) bool {
-	return bytes.Contains(r.value, f.text) || bytes.Contains(f.json(r.decodedValue.decode(r.decoder, r.value)), f.text)
+	return bytes.Contains(r.Value, f.text) || bytes.Contains(f.json(r.decodedValue.decode(r.decoder, r.Value)), f.text)
 }
 
 func (f *filter) json(d *schemas.Decoded) []byte {
@@ -53,7 +53,7 @@ func (f *filter) json(d *schemas.Decoded) []byte {
 
 // hasHeader also takes "name=text", and "name: text" as the list shows it.
 func (f *filter) hasHeader(r *raw) bool {
-	for h := range r.record.Headers() {
+	for h := range r.Headers() {
 		if bytes.Contains(h.Key, f.header) || bytes.Contains(h.Value, f.header) {
 			return true
 		}

@@ -4,29 +4,16 @@ import (
 	"bytes"
 
 	"github.com/gracchus-mq/gracchus/admin/schemas"
-	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // Message is a record of a partition.
 type Message struct {
-	Partition int32
-	Offset    int64
-	Time      int64 // ms since 1970, negative if unknown
-	TimeType  record.TimestampType
-	Key       Content
-	Value     Content
-	Headers   []Header
+	Info
+	Key     Content
+	Value   Content
+	Headers []Header
 	// MoreHeaders is the number of headers that are not in Headers.
 	MoreHeaders int
-
-	Codec       record.Codec // of the batch
-	Transaction Transaction
-	ProducerID  int64 // negative if there is none
-	// Removed is the number of offsets before this one that compaction has removed.
-	Removed int64
-	// Unreadable says why a batch cannot be read. Then Offset is that of the batch, and most other
-	// fields are not set.
-	Unreadable error
 }
 
 // Header is a header of a record.
@@ -49,19 +36,6 @@ func (c Content) Null() bool { return c.Size < 0 }
 
 // Cut reports whether a part is missing in Bytes.
 func (c Content) Cut() bool { return c.Size > len(c.Bytes) }
-
-// Transaction is the state of the transaction to which a record belongs.
-type Transaction string
-
-// The states of transactions.
-const (
-	NoTransaction Transaction = ""
-	Committed     Transaction = "committed"
-	Aborted       Transaction = "aborted"
-	// Undecided means that consumers with isolation.level=read_committed do not get the record yet,
-	// because its transaction, or an earlier one, is open.
-	Undecided Transaction = "open"
-)
 
 // Cut says how much of long contents a Message gets.
 type Cut struct {
@@ -89,6 +63,38 @@ func (r Range) content(b []byte) Content {
 	return Content{Bytes: bytes.Clone(b[from : from+min(r.Length, len(b)-from)]), Size: len(b)}
 }
 
+// raw is a record before it is copied. It is valid only while the visitor of a walk runs.
+type raw struct {
+	*Record
+	decoder                  Decoder // may be nil
+	decodedKey, decodedValue part
+}
+
+func newRaw(r *Record, decoder Decoder) *raw {
+	return &raw{Record: r, decoder: decoder, decodedKey: part{isKey: true}}
+}
+
+// message copies what a message needs.
+func (r *raw) message(c *Cut) Message {
+	m := Message{Info: r.Info}
+	m.Key = c.Key.decodedContent(r.Key, &r.decodedKey, r.decoder)
+	m.Value = c.Value.decodedContent(r.Value, &r.decodedValue, r.decoder)
+	skip := c.FirstHeader
+	for h := range r.Headers() {
+		if skip > 0 {
+			skip--
+			continue
+		}
+		if len(m.Headers) == c.Headers {
+			break
+		}
+		each := Range{Length: c.HeaderBytes}
+		m.Headers = append(m.Headers, Header{each.content(h.Key), each.content(h.Value)})
+	}
+	m.MoreHeaders = int(r.HeaderCount) - len(m.Headers)
+	return m
+}
+
 // Decoder returns a key or a value as JSON, or nil if it names no schema.
 type Decoder func(content []byte, isKey bool) *schemas.Decoded
 
@@ -112,7 +118,8 @@ func (r Range) decodedContent(b []byte, p *part, decoder Decoder) Content {
 		return c
 	}
 	d := *p.decoded
-	if c.DecodedSize = len(d.JSON); len(d.JSON) > r.Decoded {
+	c.DecodedSize = len(d.JSON)
+	if len(d.JSON) > r.Decoded {
 		d.JSON = bytes.Clone(d.JSON[:r.Decoded])
 	}
 	c.Decoded = &d

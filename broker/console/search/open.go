@@ -10,23 +10,24 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// Producers wait for the memory of decompressed batches, so nobody may wait for a schema registry while a batch is
-// open. If the decoder can wait, a reader takes a copy first. The console has only a few readers at a time.
+// Only a few readers at a time may set VisitorWaits, because each of them holds a copy of a decompressed batch.
 
-// records is [record.Batch.Records].
-func (c *chunk) records(b record.Batch) iter.Seq2[record.Record, error] {
-	if !c.decoderWaits || b.Codec() == record.None {
-		return b.Records(maxDecompressed(b))
+// batchRecords is [record.Batch.Records].
+func (c *Chunk) batchRecords(b record.Batch) iter.Seq2[record.Record, error] {
+	if !c.VisitorWaits || b.Codec() == record.None {
+		return b.Records(c.limit(b))
 	}
 	return func(yield func(record.Record, error) bool) {
-		payload, err := record.Decompress(b.Payload(), b.Codec(), maxDecompressed(b))
+		payload, err := record.Decompress(b.Payload(), b.Codec(), c.limit(b))
 		left := b.Count()
 		for ; err == nil && left > 0; left-- {
-			r, rest, ok := record.Cut(payload)
+			var r record.Record
+			rest, ok := r.Decode(payload)
 			if !ok {
 				break
 			}
-			if payload = rest; !yield(r, nil) {
+			payload = rest
+			if !yield(r, nil) {
 				return
 			}
 		}
@@ -40,9 +41,9 @@ func (c *chunk) records(b record.Batch) iter.Seq2[record.Record, error] {
 }
 
 // messageRecords is [record.Message.Records].
-func (c *chunk) messageRecords(m record.Message) iter.Seq2[record.MessageRecord, error] {
-	all := m.Records(maxDecompressed(record.Batch(m)))
-	if !c.decoderWaits || m.Codec() == record.None {
+func (c *Chunk) messageRecords(m record.Message) iter.Seq2[record.MessageRecord, error] {
+	all := m.Records(c.limit(record.Batch(m)))
+	if !c.VisitorWaits || m.Codec() == record.None {
 		return all
 	}
 	return func(yield func(record.MessageRecord, error) bool) {

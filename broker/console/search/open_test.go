@@ -22,7 +22,8 @@ func TestOthersDecompressWhileTheDecoderWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, stored := range [][]byte{batch, old} {
-		c := chunk{batches: stored, decoderWaits: true, decoder: func([]byte, bool) *schemas.Decoded {
+		c := Chunk{Batches: stored, VisitorWaits: true}
+		decoder := func([]byte, bool) *schemas.Decoded {
 			done := make(chan error, 1)
 			go func() {
 				_, err := record.Decompress(batch.Payload(), record.LZ4, 10<<20)
@@ -34,10 +35,10 @@ func TestOthersDecompressWhileTheDecoderWaits(t *testing.T) {
 				t.Fatal("another batch cannot be decompressed")
 			}
 			return nil
-		}}
+		}
 		size := 0
-		_, err := c.walk(0, 1, func(r *raw) bool {
-			size = r.message(&preview).Value.Size
+		_, err := c.Walk(0, 1, func(r *Record) bool {
+			size = newRaw(r, decoder).message(&preview).Value.Size
 			return true
 		})
 		if err != nil || size != 9<<20 {

@@ -3,25 +3,23 @@ package search
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-
-	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 // reader reads the messages of one partition, from older to newer ones or back.
 type reader struct {
 	partition int32
-	// read reads a part of the log from an offset on, see Topic.fetch. start returns the first offset of
+	// read reads a part of the log from an offset on, see [Log.Fetch]. start returns the first offset of
 	// the log.
-	read  func(ctx context.Context, from int64, maxBytes int32) (chunk, error)
+	read  func(ctx context.Context, from int64, maxBytes int32) (Chunk, error)
 	start func(context.Context) (int64, error)
 
-	back   bool
-	filter *filter
-	most   int // number of messages to keep ready
+	back    bool
+	filter  *filter
+	decoder Decoder // may be nil
+	most    int     // number of messages to keep ready
 
 	low, high int64 // the first offset of the log, and the offset after the last one
 	// at is where the reader is: at and later offsets come next or, with back, those before at.
@@ -86,7 +84,6 @@ func (r *reader) left() int64 {
 func (r *reader) take() Message {
 	m := r.ready[0]
 	r.ready = r.ready[1:]
-	m.Partition = r.partition
 	r.taken = m.Offset
 	if !r.back {
 		r.taken++
@@ -105,12 +102,12 @@ func (r *reader) fill(ctx context.Context) error {
 		return err
 	}
 	r.bytes = min(4*r.bytes, r.maxBytes())
-	if len(c.batches) == 0 {
+	if len(c.Batches) == 0 {
 		r.at = r.high
 		return nil
 	}
-	r.at, err = c.walk(max(r.at, r.low), r.high, func(m *raw) bool {
-		if r.filter.matches(m) {
+	r.at, err = c.Walk(max(r.at, r.low), r.high, func(one *Record) bool {
+		if m := newRaw(one, r.decoder); r.filter.matches(m) {
 			r.ready = append(r.ready, m.message(&preview))
 		}
 		return len(r.ready) < r.most && ctx.Err() == nil
@@ -120,7 +117,7 @@ func (r *reader) fill(ctx context.Context) error {
 
 // fetch reads from an offset on. If retention has deleted it meanwhile, fetch raises low and begins
 // there.
-func (r *reader) fetch(ctx context.Context, from int64) (chunk, error) {
+func (r *reader) fetch(ctx context.Context, from int64) (Chunk, error) {
 	c, err := r.read(ctx, from, int32(r.bytes))
 	if !errors.Is(err, kerr.OffsetOutOfRange) {
 		return c, err
@@ -138,28 +135,31 @@ func (r *reader) fetch(ctx context.Context, from int64) (chunk, error) {
 // previous one had. If a window has far more bytes than expected, fillBack gives up its older half.
 func (r *reader) fillBack(ctx context.Context) error {
 	from := max(r.at-r.window, r.low) // the beginning of the window
-	next, used, matched := from, int64(0), int64(0)
+	next := from
+	var used, matched int64
 	var found []Message
 	for next < r.at {
 		if used > 2*r.maxBytes() && r.at-next > 1 {
 			next += (r.at - next) / 2
-			from, used, matched, found = next, 0, 0, nil
+			from = next
+			used, matched = 0, 0
+			found = nil
 		}
 		c, err := r.fetch(ctx, next)
 		if err != nil {
 			return err
 		}
-		if len(c.batches) == 0 {
+		if len(c.Batches) == 0 {
 			break
 		}
 		if next == from || next < r.low {
 			// Use the whole first batch, because it was read anyway.
-			from = max(min(next, c.base()), r.low)
+			from = max(min(next, c.Base()), r.low)
 			next = from
 		}
 		before := next
-		next, err = c.walk(next, r.at, func(m *raw) bool {
-			if r.filter.matches(m) {
+		next, err = c.Walk(next, r.at, func(one *Record) bool {
+			if m := newRaw(one, r.decoder); r.filter.matches(m) {
 				matched++
 				if len(found) >= 2*r.most { // only the last ones are needed
 					found = slices.Delete(found, 0, len(found)-r.most)
@@ -177,7 +177,7 @@ func (r *reader) fillBack(ctx context.Context) error {
 		if next == before {
 			break
 		}
-		used += c.used
+		used += c.Used
 	}
 	r.plan(r.at-from, used, matched)
 	r.at = from
@@ -202,13 +202,4 @@ func (r *reader) plan(offsets, used, matched int64) {
 	next = min(max(next, 1), float64(offsets)*growth)
 	r.window = int64(next)
 	r.bytes = min(int64(next*float64(used)/float64(offsets))+firstBytes, r.maxBytes())
-}
-
-// base returns the first offset of the first batch.
-func (c *chunk) base() int64 {
-	first, _, err := record.NextEntry(c.batches)
-	if err != nil {
-		return math.MaxInt64
-	}
-	return first.BaseOffset()
 }

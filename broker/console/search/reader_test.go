@@ -16,31 +16,32 @@ import (
 
 // fakeLog is a compacted partition in memory.
 type fakeLog struct {
-	batches []record.Batch
-	offsets []int64 // of the records that are there
-	end     int64
-	reads   int // number of bytes that were read
+	partition int32
+	batches   []record.Batch
+	offsets   []int64 // of the records that are there
+	end       int64
+	reads     int // number of bytes that were read
 }
 
-func (l *fakeLog) read(_ context.Context, from int64, maxBytes int32) (chunk, error) {
-	c := chunk{decided: true}
+func (l *fakeLog) read(_ context.Context, from int64, maxBytes int32) (Chunk, error) {
+	c := Chunk{Partition: l.partition, Decided: true}
 	for _, b := range l.batches {
-		if b.LastOffset() >= from && (len(c.batches) == 0 || len(c.batches)+len(b) <= int(maxBytes)) {
-			c.batches = append(c.batches, b...)
-		} else if len(c.batches) > 0 {
-			c.batches = append(c.batches, b[:len(b)/2]...) // as brokers do
+		if b.LastOffset() >= from && (len(c.Batches) == 0 || len(c.Batches)+len(b) <= int(maxBytes)) {
+			c.Batches = append(c.Batches, b...)
+		} else if len(c.Batches) > 0 {
+			c.Batches = append(c.Batches, b[:len(b)/2]...) // as brokers do
 			break
 		}
 	}
-	l.reads += len(c.batches)
+	l.reads += len(c.Batches)
 	return c, nil
 }
 
 // add appends a batch with some records, of which keep decides which ones compaction leaves.
-func (l *fakeLog) add(t *testing.T, codec record.Codec, records, valueBytes int, keep func(offset int64) bool) {
+func (l *fakeLog) add(t *testing.T, codec record.Codec, count, valueBytes int, keep func(offset int64) bool) {
 	t.Helper()
 	b := record.NewBuilder().SetCodec(codec, record.DefaultLevel)
-	for i := range records {
+	for i := range count {
 		offset := l.end + int64(i)
 		b.Append(1000+offset, fmt.Appendf(nil, "key-%d", offset%7), make([]byte, valueBytes))
 	}
@@ -50,7 +51,7 @@ func (l *fakeLog) add(t *testing.T, codec record.Codec, records, valueBytes int,
 	}
 	built.SetBaseOffset(l.end)
 	kept := map[int64]bool{}
-	for i := range records {
+	for i := range count {
 		if offset := l.end + int64(i); keep(offset) {
 			kept[offset] = true
 			l.offsets = append(l.offsets, offset)
@@ -64,11 +65,11 @@ func (l *fakeLog) add(t *testing.T, codec record.Codec, records, valueBytes int,
 	if len(compacted) > 0 {
 		l.batches = append(l.batches, compacted)
 	}
-	l.end += int64(records)
+	l.end += int64(count)
 }
 
 func (l *fakeLog) reader(back bool, f *filter, most int, at int64) *reader {
-	r := &reader{back: back, filter: f, most: most, high: l.end, read: l.read}
+	r := &reader{partition: l.partition, back: back, filter: f, most: most, high: l.end, read: l.read}
 	r.begin(at)
 	return r
 }
@@ -145,9 +146,9 @@ func TestDeletedMeanwhile(t *testing.T) {
 			l.add(t, record.None, 10, 10, func(int64) bool { return true })
 		}
 		r := l.reader(back, &filter{text: []byte("x")}, 10, map[bool]int64{true: 60, false: 5}[back])
-		r.read = func(ctx context.Context, from int64, maxBytes int32) (chunk, error) {
+		r.read = func(ctx context.Context, from int64, maxBytes int32) (Chunk, error) {
 			if from < 50 {
-				return chunk{}, fmt.Errorf("partition 0: %w", kerr.OffsetOutOfRange)
+				return Chunk{}, fmt.Errorf("partition 0: %w", kerr.OffsetOutOfRange)
 			}
 			return l.read(ctx, from, maxBytes)
 		}
@@ -164,9 +165,9 @@ func TestMerge(t *testing.T) {
 	var logs [3]fakeLog
 	var readers []*reader
 	for i := range logs {
+		logs[i].partition = int32(i)
 		logs[i].add(t, record.None, 5+i, 1, func(int64) bool { return true })
 		r := logs[i].reader(true, &filter{}, 4, logs[i].end)
-		r.partition = int32(i)
 		readers = append(readers, r)
 	}
 	page := &Page{}

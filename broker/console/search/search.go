@@ -5,12 +5,25 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
+
+// Topic finds the messages of a topic. It is not safe for concurrent use.
+type Topic struct {
+	*Log
+	// Decoder is optional. With it, messages have their JSON, and searches look into that too. If it may wait for a
+	// schema registry, VisitorWaits must be set.
+	Decoder Decoder
+}
+
+// Open returns the topic with a name. The errors are those of [OpenLog].
+func Open(ctx context.Context, client *kgo.Client, name string) (*Topic, error) {
+	t, err := OpenLog(ctx, client, name)
+	return &Topic{Log: t}, err
+}
 
 // Query says which messages to find.
 type Query struct {
@@ -100,30 +113,27 @@ func (t *Topic) readers(ctx context.Context, q *Query, f *filter) ([]*reader, er
 			return nil, fmt.Errorf("partition %d of %d: %w", p, t.Partitions(), ErrPartition)
 		}
 	}
-	low, err := t.offsets(ctx, q.Partitions, earliest)
+	low, err := t.Offsets(ctx, q.Partitions, Earliest)
 	if err != nil {
 		return nil, err
 	}
-	high, err := t.offsets(ctx, q.Partitions, latest)
+	high, err := t.Offsets(ctx, q.Partitions, Latest)
 	if err != nil {
 		return nil, err
 	}
 	start := q.Start.Positions
 	if q.Start.Time != nil {
-		if start, err = t.offsets(ctx, q.Partitions, max(*q.Start.Time, 0)); err != nil {
+		if start, err = t.Offsets(ctx, q.Partitions, max(*q.Start.Time, 0)); err != nil {
 			return nil, err
 		}
 	}
 	var readers []*reader
 	for i, p := range q.Partitions {
-		r := &reader{partition: p, back: q.Back, filter: f, most: q.Limit, low: low[i], high: max(high[i], low[i])}
-		r.read = func(ctx context.Context, from int64, maxBytes int32) (chunk, error) {
-			return t.fetch(ctx, p, from, maxBytes)
+		r := &reader{partition: p, back: q.Back, filter: f, decoder: t.Decoder, most: q.Limit, low: low[i], high: max(high[i], low[i])}
+		r.read = func(ctx context.Context, from int64, maxBytes int32) (Chunk, error) {
+			return t.Fetch(ctx, p, from, maxBytes)
 		}
-		r.start = func(ctx context.Context) (int64, error) {
-			starts, err := t.offsets(ctx, []int32{p}, earliest)
-			return slices.Concat(starts, []int64{0})[0], err
-		}
+		r.start = func(ctx context.Context) (int64, error) { return t.Start(ctx, p) }
 		switch {
 		case q.Start.Offset != nil && q.Back:
 			r.begin(*q.Start.Offset + 1)
@@ -213,23 +223,22 @@ func (t *Topic) Message(ctx context.Context, partition int32, offset int64, cut 
 	}
 	at := offset
 	for maxBytes := int32(1); ; maxBytes = min(2*maxBytes, browseBytes) { // at first one batch
-		c, err := t.fetch(ctx, partition, at, maxBytes)
+		c, err := t.Fetch(ctx, partition, at, maxBytes)
 		if err != nil && !errors.Is(err, kerr.OffsetOutOfRange) {
 			return Message{}, err
 		}
-		if err != nil || len(c.batches) == 0 {
+		if err != nil || len(c.Batches) == 0 {
 			return Message{}, fmt.Errorf("offset %d of partition %d: %w", offset, partition, ErrNoMessage)
 		}
 		var found []Message
-		at, err = c.walk(at, math.MaxInt64, func(r *raw) bool {
-			found = append(found, r.message(&cut))
+		at, err = c.Walk(at, math.MaxInt64, func(r *Record) bool {
+			found = append(found, newRaw(r, t.Decoder).message(&cut))
 			return false
 		})
 		if err != nil {
 			return Message{}, err
 		}
 		if len(found) > 0 {
-			found[0].Partition = partition
 			return found[0], nil
 		}
 	}

@@ -1,7 +1,6 @@
 package search
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,29 +12,27 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Topic reads the messages of a topic. It is not safe for concurrent use.
-type Topic struct {
+// Log reads a topic at any offset. It is not safe for concurrent use.
+type Log struct {
 	Name string
-	// Decoder is optional. With it, messages have their JSON, and searches look into that too.
-	Decoder Decoder
-	// DecoderWaits says that Decoder may wait for a schema registry.
-	DecoderWaits bool
+	// VisitorWaits is passed on to the chunks.
+	VisitorWaits bool
 	client       *kgo.Client
 	id           [16]byte
 	leaders      []int32 // by partition, negative if there is none
 }
 
-// Open returns the topic with a name. The error wraps a *kerr.Error if there is no such topic or the
+// OpenLog returns the topic with a name. The error wraps a *kerr.Error if there is no such topic or the
 // user may not see it.
-func Open(ctx context.Context, client *kgo.Client, name string) (*Topic, error) {
-	t := &Topic{Name: name, client: client}
+func OpenLog(ctx context.Context, client *kgo.Client, name string) (*Log, error) {
+	t := &Log{Name: name, client: client}
 	return t, t.findLeaders(ctx)
 }
 
 // Partitions returns the number of partitions.
-func (t *Topic) Partitions() int { return len(t.leaders) }
+func (t *Log) Partitions() int { return len(t.leaders) }
 
-func (t *Topic) findLeaders(ctx context.Context) error {
+func (t *Log) findLeaders(ctx context.Context) error {
 	req := kmsg.NewPtrMetadataRequest()
 	topic := kmsg.NewMetadataRequestTopic()
 	topic.Topic = kmsg.StringPtr(t.Name)
@@ -61,15 +58,15 @@ func (t *Topic) findLeaders(ctx context.Context) error {
 	return nil
 }
 
-// Timestamps with a special meaning in ListOffsets requests.
+// Times with a special meaning for [Log.Offsets].
 const (
-	latest   = -1
-	earliest = -2
+	Latest   = -1
+	Earliest = -2
 )
 
-// offsets returns, for each of the partitions, the offset of the first record that is not older than a
+// Offsets returns, for each of the partitions, the offset of the first record that is not older than a
 // time in ms. It is negative if there is no such record.
-func (t *Topic) offsets(ctx context.Context, partitions []int32, time int64) ([]int64, error) {
+func (t *Log) Offsets(ctx context.Context, partitions []int32, time int64) ([]int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
 	topic := kmsg.NewListOffsetsRequestTopic()
@@ -104,17 +101,16 @@ func (t *Topic) offsets(ctx context.Context, partitions []int32, time int64) ([]
 	return offsets, nil
 }
 
-// chunk is a part of a partition's log, as a broker sent it.
-type chunk struct {
-	batches []byte // the last one may be cut off
-	aborted []kmsg.FetchResponseTopicPartitionAbortedTransaction
-	// decided says that all transactions in the chunk have ended.
-	decided bool
-	// used is the size of the batches that walk has read.
-	used         int64
-	decoder      Decoder
-	decoderWaits bool
+// Start returns the first offset of a partition's log.
+func (t *Log) Start(ctx context.Context, partition int32) (int64, error) {
+	starts, err := t.Offsets(ctx, []int32{partition}, Earliest)
+	if err != nil {
+		return 0, err
+	}
+	return starts[0], nil
 }
+
+const fetchPartitionBytes = 1 << 20
 
 // The isolation levels of Fetch requests.
 const (
@@ -122,13 +118,13 @@ const (
 	committed   = 1
 )
 
-// fetch reads about maxBytes of a partition, but always one whole batch. The chunk begins with the batch
+// Fetch reads about maxBytes of a partition, but always one whole batch. The chunk begins with the batch
 // that has the offset. It is empty if there is nothing from there on.
-func (t *Topic) fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) (chunk, error) {
+func (t *Log) Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) (Chunk, error) {
 	const pause, tries = 100 * time.Millisecond, 5
 	for try := 1; ; try++ {
 		c, err := t.fetchOnce(ctx, partition, offset, maxBytes, committed)
-		if err == nil && len(c.batches) == 0 {
+		if err == nil && len(c.Batches) == 0 {
 			// Either this is the end, or a transaction is open here.
 			c, err = t.fetchOnce(ctx, partition, offset, maxBytes, uncommitted)
 		}
@@ -147,16 +143,17 @@ func (t *Topic) fetch(ctx context.Context, partition int32, offset int64, maxByt
 	}
 }
 
-func (t *Topic) fetchOnce(ctx context.Context, partition int32, offset int64, maxBytes int32, isolation int8) (chunk, error) {
+func (t *Log) fetchOnce(ctx context.Context, partition int32, offset int64, maxBytes int32, isolation int8) (Chunk, error) {
 	leader := int32(-1)
 	if int(partition) < len(t.leaders) {
 		leader = t.leaders[partition]
 	}
 	if leader < 0 {
-		return chunk{}, fmt.Errorf("partition %d: %w", partition, kerr.LeaderNotAvailable)
+		return Chunk{}, fmt.Errorf("partition %d: %w", partition, kerr.LeaderNotAvailable)
 	}
 	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, maxBytes
+	p.Partition, p.FetchOffset = partition, offset
+	p.PartitionMaxBytes = maxBytes
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic, topic.TopicID = t.Name, t.id
 	topic.Partitions = append(topic.Partitions, p)
@@ -165,21 +162,18 @@ func (t *Topic) fetchOnce(ctx context.Context, partition int32, offset int64, ma
 	req.Topics = append(req.Topics, topic)
 	response, err := t.client.Broker(int(leader)).RetriableRequest(ctx, req)
 	if err != nil {
-		return chunk{}, err
+		return Chunk{}, err
 	}
 	resp := response.(*kmsg.FetchResponse)
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return chunk{}, err
+		return Chunk{}, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return chunk{}, fmt.Errorf("broker %d did not respond for partition %d", leader, partition)
+		return Chunk{}, fmt.Errorf("broker %d did not respond for partition %d", leader, partition)
 	}
 	got := resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
-		return chunk{}, fmt.Errorf("partition %d: %w", partition, err)
+		return Chunk{}, fmt.Errorf("partition %d: %w", partition, err)
 	}
-	slices.SortFunc(got.AbortedTransactions, func(a, b kmsg.FetchResponseTopicPartitionAbortedTransaction) int {
-		return cmp.Compare(a.FirstOffset, b.FirstOffset)
-	})
-	return chunk{batches: got.RecordBatches, aborted: got.AbortedTransactions, decided: isolation == committed, decoder: t.Decoder, decoderWaits: t.DecoderWaits}, nil
+	return Chunk{Topic: t.Name, Partition: partition, Batches: got.RecordBatches, Aborted: got.AbortedTransactions, Decided: isolation == committed, VisitorWaits: t.VisitorWaits}, nil
 }

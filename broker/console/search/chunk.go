@@ -1,0 +1,166 @@
+package search
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+type abortedTransaction = kmsg.FetchResponseTopicPartitionAbortedTransaction
+
+// Chunk is a part of a partition's log, as a broker sent it.
+type Chunk struct {
+	Topic     string
+	Partition int32
+	Batches   []byte // the last one may be cut off
+	Aborted   []abortedTransaction
+	// Decided says that all transactions in the chunk have ended.
+	Decided bool
+	// VisitorWaits says that the visitor of Walk may wait, for example for a schema registry. Producers wait for the
+	// memory of open batches, so Walk then copies a compressed batch first.
+	VisitorWaits bool
+	// Used is the size of the batches that Walk has read.
+	Used int64
+
+	skipAborted bool // Walk does not open the batches of aborted transactions
+}
+
+// Base returns the first offset of the first batch.
+func (c *Chunk) Base() int64 {
+	first, _, err := record.NextEntry(c.Batches)
+	if err != nil {
+		return math.MaxInt64
+	}
+	return first.BaseOffset()
+}
+
+// limit returns the size up to which a batch is decompressed: 32 MiB, or twice its own size. All readers of the
+// process share that memory, see [record.Batch.Records].
+func (c *Chunk) limit(b record.Batch) int { return record.MaxDecompressed(int32(len(b))) }
+
+// Walk calls visit for the records with offsets from from to before to, until visit returns false. It visits a batch
+// that cannot be read like one record, with the reason. It returns the offset after the last record that it has visited
+// or skipped.
+func (c *Chunk) Walk(from, to int64, visit func(*Record) bool) (next int64, err error) {
+	slices.SortFunc(c.Aborted, func(a, b abortedTransaction) int { return cmp.Compare(a.FirstOffset, b.FirstOffset) })
+	w := walk{chunk: c, visit: visit, next: from, to: to, aborted: c.Aborted, aborting: map[int64]bool{}}
+	for rest := c.Batches; w.next < to && !w.stopped; {
+		var b record.Batch
+		b, rest, err = record.NextEntry(rest)
+		if errors.Is(err, record.ErrTruncated) {
+			break
+		}
+		if err != nil {
+			return w.next, fmt.Errorf("after offset %d: %w", w.next-1, err)
+		}
+		c.Used += int64(len(b))
+		w.batch(b)
+	}
+	return w.next, nil
+}
+
+// walk is the state of one call of [Chunk.Walk].
+type walk struct {
+	chunk    *Chunk
+	visit    func(*Record) bool
+	stopped  bool // visit has returned false
+	next, to int64
+	removed  int64                // offsets without a record since the last one
+	aborted  []abortedTransaction // those that have not begun yet
+	aborting map[int64]bool       // producers in a transaction that will be aborted
+}
+
+// batch visits the records of a batch, or of a message in a format before 0.11.
+func (w *walk) batch(b record.Batch) {
+	r := Record{Info: w.describe(b), topic: w.chunk.Topic}
+	end := min(record.EntryEnd(b), w.to)
+	switch {
+	case end <= w.next:
+		return
+	case b.Magic() < 2:
+	case b.BaseOffset() >= w.to, b.IsControl(), r.Transaction == Aborted && w.chunk.skipAborted:
+		w.removed += max(b.BaseOffset()-w.next, 0)
+		w.next = end
+		return
+	}
+	if err := w.records(b, &r); err != nil && w.next < end {
+		if errors.Is(err, record.ErrTooLarge) {
+			err = fmt.Errorf("it decompresses to more than %d MiB, which is the console's limit; read it with gracchus consume", w.chunk.limit(b)>>20)
+		}
+		r = Record{Info: Info{Partition: r.Partition, Codec: r.Codec, Time: -1, ProducerID: r.ProducerID, Unreadable: err}}
+		w.step(&r, max(w.next, b.BaseOffset()))
+		w.next = end // skip the rest of the batch
+	}
+	if !w.stopped && end > w.next { // compaction has removed the last records of the batch
+		w.removed += end - w.next
+		w.next = end
+	}
+}
+
+// describe returns what all records of a batch have in common. It must see each batch, because it follows the
+// transactions.
+func (w *walk) describe(b record.Batch) Info {
+	if b.Magic() < 2 {
+		m := record.Message(b)
+		return Info{Partition: w.chunk.Partition, Codec: m.Codec(), TimeType: m.TimestampType(), ProducerID: record.NoProducerID}
+	}
+	for len(w.aborted) > 0 && w.aborted[0].FirstOffset <= b.LastOffset() {
+		w.aborting[w.aborted[0].ProducerID] = true
+		w.aborted = w.aborted[1:]
+	}
+	info := Info{Partition: w.chunk.Partition, Codec: b.Codec(), TimeType: b.TimestampType(), ProducerID: b.ProducerID()}
+	switch {
+	case b.IsControl():
+		if m, ok, _ := record.ParseMarker(b); ok && m.Type == record.ControlAbort {
+			delete(w.aborting, b.ProducerID())
+		}
+	case !b.IsTransactional():
+	case !w.chunk.Decided:
+		info.Transaction = Undecided
+	case w.aborting[b.ProducerID()]:
+		info.Transaction = Aborted
+	default:
+		info.Transaction = Committed
+	}
+	return info
+}
+
+// records opens a batch, and visits r with the contents of each record.
+func (w *walk) records(b record.Batch, r *Record) error {
+	if b.Magic() < 2 {
+		for one, err := range w.chunk.messageRecords(record.Message(b)) {
+			r.Record, r.Time = record.Record{Key: one.Key, Value: one.Value}, one.Timestamp
+			if err != nil || !w.step(r, one.Offset) {
+				return err
+			}
+		}
+		return nil
+	}
+	for one, err := range w.chunk.batchRecords(b) {
+		r.Record, r.Time = one, b.Timestamp(one)
+		if err != nil || !w.step(r, b.Offset(one)) {
+			return err
+		}
+	}
+	return nil
+}
+
+// step visits a record if its offset is wanted. It reports whether later records of the batch are wanted.
+func (w *walk) step(r *Record, offset int64) bool {
+	if offset < w.next {
+		return true
+	}
+	if offset >= w.to {
+		return false
+	}
+	r.Offset, r.Removed = offset, w.removed+offset-w.next
+	w.next, w.removed = offset+1, 0
+	w.stopped = !w.visit(r)
+	return !w.stopped
+}

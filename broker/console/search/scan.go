@@ -1,0 +1,96 @@
+package search
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// maxCopiedHeaders bounds the memory of a copy: an empty header takes two bytes in a batch, and far more in a copy.
+const maxCopiedHeaders = 100_000
+
+// Copy is a record that outlives its batch.
+type Copy struct {
+	Info
+	Record *kgo.Record // nil if the batch is unreadable, or if the record has more than 100,000 headers
+}
+
+// Scan says which records of a partition to copy.
+type Scan struct {
+	Partition int32
+	Next, End int64 // the offsets from Next to before End
+	// Committed leaves out aborted transactions, and stops at an open one.
+	Committed bool
+	// Keep selects records. Nil selects all.
+	Keep func(*Record) bool
+	// GroupBytes is about the memory of the copies that are delivered together.
+	GroupBytes int
+}
+
+// Scan calls deliver with copies of records, and moves s.Next past them. It skips what retention has deleted, and stops
+// before s.End if the log does. deliver may be slow: no batch is open meanwhile, so no producer waits for its memory.
+func (t *Log) Scan(ctx context.Context, s *Scan, deliver func([]Copy) error) error {
+	for s.Next < s.End {
+		c, err := t.Fetch(ctx, s.Partition, s.Next, fetchPartitionBytes)
+		if errors.Is(err, kerr.OffsetOutOfRange) {
+			if start, failed := t.Start(ctx, s.Partition); failed == nil && start > s.Next {
+				s.Next = start
+				continue
+			}
+		}
+		if err != nil || len(c.Batches) == 0 || s.Committed && !c.Decided {
+			return err
+		}
+		c.skipAborted = s.Committed
+		var copies []Copy
+		size := 0
+		next, err := c.Walk(s.Next, s.End, func(r *Record) bool {
+			if r.Unreadable == nil && s.Keep != nil && !s.Keep(r) {
+				return ctx.Err() == nil
+			}
+			one := Copy{Info: r.Info}
+			if r.Unreadable == nil && r.HeaderCount <= maxCopiedHeaders {
+				one.Record = r.copy()
+				size += MemoryOf(one.Record)
+			}
+			copies = append(copies, one)
+			return size < s.GroupBytes && ctx.Err() == nil
+		})
+		if err != nil {
+			return err
+		}
+		if next == s.Next {
+			return fmt.Errorf("partition %d: the broker sent no whole batch at offset %d", s.Partition, next)
+		}
+		if err := deliver(copies); err != nil {
+			return err
+		}
+		s.Next = next
+	}
+	return nil
+}
+
+// Read is like [Log.Scan] for a caller that needs all records from next to before end. It is an error if one cannot
+// be copied, or if the scan stops early.
+func (t *Log) Read(ctx context.Context, partition int32, next, end int64, committed bool, deliver func([]*kgo.Record) error) error {
+	s := Scan{Partition: partition, Next: next, End: end, Committed: committed, GroupBytes: 2 << 20}
+	err := t.Scan(ctx, &s, func(copies []Copy) error {
+		var all []*kgo.Record
+		for _, c := range copies {
+			if c.Record == nil {
+				cause := cmp.Or(c.Unreadable, fmt.Errorf("it has more than %d headers", maxCopiedHeaders))
+				return fmt.Errorf("offset %d of partition %d of topic %s cannot be read: %w", c.Offset, partition, t.Name, cause)
+			}
+			all = append(all, c.Record)
+		}
+		return deliver(all)
+	})
+	if err == nil && s.Next < end {
+		return fmt.Errorf("partition %d of topic %s: offset %d: %w", partition, t.Name, s.Next, kerr.OffsetNotAvailable)
+	}
+	return err
+}
