@@ -16,7 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
-	"github.com/gracchus-mq/gracchus/broker/console/search"
+	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
 const (
@@ -123,7 +123,7 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 // reader returns a function that reads partitions with read_committed or read_uncommitted.
 func (r *request) reader(committed bool) deadletters.ReadFunc {
 	return func(ctx context.Context, name string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
-		topic, err := search.OpenLog(ctx, r.client, name)
+		topic, err := records.Open(ctx, r.client, name)
 		if err != nil {
 			return err
 		}

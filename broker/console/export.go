@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/admin/recordjson"
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 )
 
@@ -66,7 +67,7 @@ func (e *exporter) Write(b []byte) (int, error) {
 	return e.response.Write(b)
 }
 
-func (e *exporter) message(m search.Copy) error {
+func (e *exporter) message(m records.Copy) error {
 	if m.Unreadable != nil {
 		return e.problem("the batch at offset %d of partition %d cannot be read: %v", m.Offset, m.Partition, m.Unreadable)
 	}
@@ -74,7 +75,7 @@ func (e *exporter) message(m search.Copy) error {
 		return e.problem("the message at offset %d of partition %d has too many headers; read it with gracchus consume", m.Offset, m.Partition)
 	}
 	r := recordjson.Record{Record: m.Record, DecodedKey: e.topic.Decoder(m.Record.Key, true), DecodedValue: e.topic.Decoder(m.Record.Value, false)}
-	if m.Transaction != search.Committed {
+	if m.Transaction != records.Committed {
 		r.Transaction = string(m.Transaction)
 	}
 	e.lines.Write(r)

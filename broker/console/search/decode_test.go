@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -47,9 +48,9 @@ func TestTransactions(t *testing.T) {
 		{true, []string{"0 aborted", "1 aborted", "2 committed", "4 committed", "5 committed", "8 "}},
 		{false, []string{"0 open", "1 open", "2 open", "4 open", "5 open", "8 "}},
 	} {
-		c := Chunk{Batches: log, Decided: test.decided, Aborted: []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 1, FirstOffset: 0}}}
+		c := records.Chunk{Batches: log, Decided: test.decided, Aborted: []kmsg.FetchResponseTopicPartitionAbortedTransaction{{ProducerID: 1, FirstOffset: 0}}}
 		var got []string
-		end, err := c.Walk(0, next, func(r *Record) bool {
+		end, err := c.Walk(0, next, func(r *records.Record) bool {
 			m := newRaw(r, nil).message(&preview)
 			got = append(got, fmt.Sprintf("%d %s", m.Offset, m.Transaction))
 			if m.Removed != 0 || m.Headers[0].Value.Size != 300 || !m.Headers[0].Value.Cut() || !m.Headers[1].Value.Null() || !m.Key.Null() {

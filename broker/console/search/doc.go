@@ -1,6 +1,6 @@
 // Package search finds messages of a topic for a person who looks at them.
 //
-// It reads logs with Fetch requests of its own, because a consumer hides what people look for: aborted
+// It reads logs with package records, because a consumer hides what people look for: aborted
 // transactions, markers, compression, and offsets that compaction has removed. It needs no consumer
 // group and commits nothing.
 //

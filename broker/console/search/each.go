@@ -2,6 +2,8 @@ package search
 
 import (
 	"context"
+
+	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
 // eachBytes is about how much Each copies before it calls visit.
@@ -10,14 +12,14 @@ const eachBytes = 4 << 20
 // Each calls visit for all messages of a query that exist now, with their whole contents: one partition after the
 // other, the oldest first. It ignores Back, Limit and Time. If the query looks into a key or a value that cannot be
 // decoded, Each calls undecoded with its place, because it might have matched.
-func (t *Topic) Each(ctx context.Context, q Query, visit func(Copy) error, undecoded func(partition int32, offset int64, err error)) error {
+func (t *Topic) Each(ctx context.Context, q Query, visit func(records.Copy) error, undecoded func(partition int32, offset int64, err error)) error {
 	q.Back = false
 	f := q.filter()
 	readers, err := t.readers(ctx, &q, f)
 	if err != nil {
 		return err
 	}
-	keep := func(r *Record) bool {
+	keep := func(r *records.Record) bool {
 		f.undecoded = nil
 		matches := f.matches(newRaw(r, t.Decoder))
 		if !matches && f.undecoded != nil {
@@ -26,8 +28,8 @@ func (t *Topic) Each(ctx context.Context, q Query, visit func(Copy) error, undec
 		return matches
 	}
 	for _, r := range readers {
-		scan := Scan{Partition: r.partition, Next: r.at, End: r.high, Keep: keep, GroupBytes: eachBytes}
-		err := t.Scan(ctx, &scan, func(found []Copy) error {
+		scan := records.Scan{Partition: r.partition, Next: r.at, End: r.high, Keep: keep, GroupBytes: eachBytes}
+		err := t.Scan(ctx, &scan, func(found []records.Copy) error {
 			for _, c := range found {
 				if err := ctx.Err(); err != nil {
 					return err

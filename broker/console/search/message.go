@@ -3,12 +3,13 @@ package search
 import (
 	"bytes"
 
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/admin/schemas"
 )
 
 // Message is a record of a partition.
 type Message struct {
-	Info
+	records.Info
 	Key     Content
 	Value   Content
 	Headers []Header
@@ -65,12 +66,12 @@ func (r Range) content(b []byte) Content {
 
 // raw is a record before it is copied. It is valid only while the visitor of a walk runs.
 type raw struct {
-	*Record
+	*records.Record
 	decoder                  Decoder // may be nil
 	decodedKey, decodedValue part
 }
 
-func newRaw(r *Record, decoder Decoder) *raw {
+func newRaw(r *records.Record, decoder Decoder) *raw {
 	return &raw{Record: r, decoder: decoder, decodedKey: part{isKey: true}}
 }
 

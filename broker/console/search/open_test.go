@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/admin/schemas"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -22,7 +23,7 @@ func TestOthersDecompressWhileTheDecoderWaits(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, stored := range [][]byte{batch, old} {
-		c := Chunk{Batches: stored, VisitorWaits: true}
+		c := records.Chunk{Batches: stored, VisitorWaits: true}
 		decoder := func([]byte, bool) *schemas.Decoded {
 			done := make(chan error, 1)
 			go func() {
@@ -37,7 +38,7 @@ func TestOthersDecompressWhileTheDecoderWaits(t *testing.T) {
 			return nil
 		}
 		size := 0
-		_, err := c.Walk(0, 1, func(r *Record) bool {
+		_, err := c.Walk(0, 1, func(r *records.Record) bool {
 			size = newRaw(r, decoder).message(&preview).Value.Size
 			return true
 		})

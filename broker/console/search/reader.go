@@ -6,14 +6,16 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
 // reader reads the messages of one partition, from older to newer ones or back.
 type reader struct {
 	partition int32
-	// read reads a part of the log from an offset on, see [Log.Fetch]. start returns the first offset of
+	// read reads a part of the log from an offset on, see [records.Topic.Fetch]. start returns the first offset of
 	// the log.
-	read  func(ctx context.Context, from int64, maxBytes int32) (Chunk, error)
+	read  func(ctx context.Context, from int64, maxBytes int32) (records.Chunk, error)
 	start func(context.Context) (int64, error)
 
 	back    bool
@@ -106,7 +108,7 @@ func (r *reader) fill(ctx context.Context) error {
 		r.at = r.high
 		return nil
 	}
-	r.at, err = c.Walk(max(r.at, r.low), r.high, func(one *Record) bool {
+	r.at, err = c.Walk(max(r.at, r.low), r.high, func(one *records.Record) bool {
 		if m := newRaw(one, r.decoder); r.filter.matches(m) {
 			r.ready = append(r.ready, m.message(&preview))
 		}
@@ -117,7 +119,7 @@ func (r *reader) fill(ctx context.Context) error {
 
 // fetch reads from an offset on. If retention has deleted it meanwhile, fetch raises low and begins
 // there.
-func (r *reader) fetch(ctx context.Context, from int64) (Chunk, error) {
+func (r *reader) fetch(ctx context.Context, from int64) (records.Chunk, error) {
 	c, err := r.read(ctx, from, int32(r.bytes))
 	if !errors.Is(err, kerr.OffsetOutOfRange) {
 		return c, err
@@ -158,7 +160,7 @@ func (r *reader) fillBack(ctx context.Context) error {
 			next = from
 		}
 		before := next
-		next, err = c.Walk(next, r.at, func(one *Record) bool {
+		next, err = c.Walk(next, r.at, func(one *records.Record) bool {
 			if m := newRaw(one, r.decoder); r.filter.matches(m) {
 				matched++
 				if len(found) >= 2*r.most { // only the last ones are needed

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
@@ -23,8 +24,8 @@ type fakeLog struct {
 	reads     int // number of bytes that were read
 }
 
-func (l *fakeLog) read(_ context.Context, from int64, maxBytes int32) (Chunk, error) {
-	c := Chunk{Partition: l.partition, Decided: true}
+func (l *fakeLog) read(_ context.Context, from int64, maxBytes int32) (records.Chunk, error) {
+	c := records.Chunk{Partition: l.partition, Decided: true}
 	for _, b := range l.batches {
 		if b.LastOffset() >= from && (len(c.Batches) == 0 || len(c.Batches)+len(b) <= int(maxBytes)) {
 			c.Batches = append(c.Batches, b...)
@@ -146,9 +147,9 @@ func TestDeletedMeanwhile(t *testing.T) {
 			l.add(t, record.None, 10, 10, func(int64) bool { return true })
 		}
 		r := l.reader(back, &filter{text: []byte("x")}, 10, map[bool]int64{true: 60, false: 5}[back])
-		r.read = func(ctx context.Context, from int64, maxBytes int32) (Chunk, error) {
+		r.read = func(ctx context.Context, from int64, maxBytes int32) (records.Chunk, error) {
 			if from < 50 {
-				return Chunk{}, fmt.Errorf("partition 0: %w", kerr.OffsetOutOfRange)
+				return records.Chunk{}, fmt.Errorf("partition 0: %w", kerr.OffsetOutOfRange)
 			}
 			return l.read(ctx, from, maxBytes)
 		}

@@ -9,20 +9,22 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
 // Topic finds the messages of a topic. It is not safe for concurrent use.
 type Topic struct {
-	*Log
+	*records.Topic
 	// Decoder is optional. With it, messages have their JSON, and searches look into that too. If it may wait for a
 	// schema registry, VisitorWaits must be set.
 	Decoder Decoder
 }
 
-// Open returns the topic with a name. The errors are those of [OpenLog].
+// Open returns the topic with a name. The errors are those of [records.Open].
 func Open(ctx context.Context, client *kgo.Client, name string) (*Topic, error) {
-	t, err := OpenLog(ctx, client, name)
-	return &Topic{Log: t}, err
+	t, err := records.Open(ctx, client, name)
+	return &Topic{Topic: t}, err
 }
 
 // Query says which messages to find.
@@ -113,11 +115,11 @@ func (t *Topic) readers(ctx context.Context, q *Query, f *filter) ([]*reader, er
 			return nil, fmt.Errorf("partition %d of %d: %w", p, t.Partitions(), ErrPartition)
 		}
 	}
-	low, err := t.Offsets(ctx, q.Partitions, Earliest)
+	low, err := t.Offsets(ctx, q.Partitions, records.Earliest)
 	if err != nil {
 		return nil, err
 	}
-	high, err := t.Offsets(ctx, q.Partitions, Latest)
+	high, err := t.Offsets(ctx, q.Partitions, records.Latest)
 	if err != nil {
 		return nil, err
 	}
@@ -130,7 +132,7 @@ func (t *Topic) readers(ctx context.Context, q *Query, f *filter) ([]*reader, er
 	var readers []*reader
 	for i, p := range q.Partitions {
 		r := &reader{partition: p, back: q.Back, filter: f, decoder: t.Decoder, most: q.Limit, low: low[i], high: max(high[i], low[i])}
-		r.read = func(ctx context.Context, from int64, maxBytes int32) (Chunk, error) {
+		r.read = func(ctx context.Context, from int64, maxBytes int32) (records.Chunk, error) {
 			return t.Fetch(ctx, p, from, maxBytes)
 		}
 		r.start = func(ctx context.Context) (int64, error) { return t.Start(ctx, p) }
@@ -231,7 +233,7 @@ func (t *Topic) Message(ctx context.Context, partition int32, offset int64, cut 
 			return Message{}, fmt.Errorf("offset %d of partition %d: %w", offset, partition, ErrNoMessage)
 		}
 		var found []Message
-		at, err = c.Walk(at, math.MaxInt64, func(r *Record) bool {
+		at, err = c.Walk(at, math.MaxInt64, func(r *records.Record) bool {
 			found = append(found, newRaw(r, t.Decoder).message(&cut))
 			return false
 		})

@@ -1,4 +1,4 @@
-package search
+package records
 
 import (
 	"context"
@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Log reads a topic at any offset. It is not safe for concurrent use.
-type Log struct {
+// Topic reads a topic at any offset. It is not safe for concurrent use.
+type Topic struct {
 	Name string
 	// VisitorWaits is passed on to the chunks.
 	VisitorWaits bool
@@ -22,17 +22,17 @@ type Log struct {
 	leaders      []int32 // by partition, negative if there is none
 }
 
-// OpenLog returns the topic with a name. The error wraps a *kerr.Error if there is no such topic or the
+// Open returns the topic with a name. The error wraps a *kerr.Error if there is no such topic or the
 // user may not see it.
-func OpenLog(ctx context.Context, client *kgo.Client, name string) (*Log, error) {
-	t := &Log{Name: name, client: client}
+func Open(ctx context.Context, client *kgo.Client, name string) (*Topic, error) {
+	t := &Topic{Name: name, client: client}
 	return t, t.findLeaders(ctx)
 }
 
 // Partitions returns the number of partitions.
-func (t *Log) Partitions() int { return len(t.leaders) }
+func (t *Topic) Partitions() int { return len(t.leaders) }
 
-func (t *Log) findLeaders(ctx context.Context) error {
+func (t *Topic) findLeaders(ctx context.Context) error {
 	req := kmsg.NewPtrMetadataRequest()
 	topic := kmsg.NewMetadataRequestTopic()
 	topic.Topic = kmsg.StringPtr(t.Name)
@@ -58,7 +58,7 @@ func (t *Log) findLeaders(ctx context.Context) error {
 	return nil
 }
 
-// Times with a special meaning for [Log.Offsets].
+// Times with a special meaning for [Topic.Offsets].
 const (
 	Latest   = -1
 	Earliest = -2
@@ -66,7 +66,7 @@ const (
 
 // Offsets returns, for each of the partitions, the offset of the first record that is not older than a
 // time in ms. It is negative if there is no such record.
-func (t *Log) Offsets(ctx context.Context, partitions []int32, time int64) ([]int64, error) {
+func (t *Topic) Offsets(ctx context.Context, partitions []int32, time int64) ([]int64, error) {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = -1
 	topic := kmsg.NewListOffsetsRequestTopic()
@@ -102,7 +102,7 @@ func (t *Log) Offsets(ctx context.Context, partitions []int32, time int64) ([]in
 }
 
 // Start returns the first offset of a partition's log.
-func (t *Log) Start(ctx context.Context, partition int32) (int64, error) {
+func (t *Topic) Start(ctx context.Context, partition int32) (int64, error) {
 	starts, err := t.Offsets(ctx, []int32{partition}, Earliest)
 	if err != nil {
 		return 0, err
@@ -120,7 +120,7 @@ const (
 
 // Fetch reads about maxBytes of a partition, but always one whole batch. The chunk begins with the batch
 // that has the offset. It is empty if there is nothing from there on.
-func (t *Log) Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) (Chunk, error) {
+func (t *Topic) Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) (Chunk, error) {
 	const pause, tries = 100 * time.Millisecond, 5
 	for try := 1; ; try++ {
 		c, err := t.fetchOnce(ctx, partition, offset, maxBytes, committed)
@@ -143,7 +143,7 @@ func (t *Log) Fetch(ctx context.Context, partition int32, offset int64, maxBytes
 	}
 }
 
-func (t *Log) fetchOnce(ctx context.Context, partition int32, offset int64, maxBytes int32, isolation int8) (Chunk, error) {
+func (t *Topic) fetchOnce(ctx context.Context, partition int32, offset int64, maxBytes int32, isolation int8) (Chunk, error) {
 	leader := int32(-1)
 	if int(partition) < len(t.leaders) {
 		leader = t.leaders[partition]

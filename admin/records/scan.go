@@ -1,4 +1,4 @@
-package search
+package records
 
 import (
 	"cmp"
@@ -33,7 +33,7 @@ type Scan struct {
 
 // Scan calls deliver with copies of records, and moves s.Next past them. It skips what retention has deleted, and stops
 // before s.End if the log does. deliver may be slow: no batch is open meanwhile, so no producer waits for its memory.
-func (t *Log) Scan(ctx context.Context, s *Scan, deliver func([]Copy) error) error {
+func (t *Topic) Scan(ctx context.Context, s *Scan, deliver func([]Copy) error) error {
 	for s.Next < s.End {
 		c, err := t.Fetch(ctx, s.Partition, s.Next, fetchPartitionBytes)
 		if errors.Is(err, kerr.OffsetOutOfRange) {
@@ -74,9 +74,9 @@ func (t *Log) Scan(ctx context.Context, s *Scan, deliver func([]Copy) error) err
 	return nil
 }
 
-// Read is like [Log.Scan] for a caller that needs all records from next to before end. It is an error if one cannot
+// Read is like [Topic.Scan] for a caller that needs all records from next to before end. It is an error if one cannot
 // be copied, or if the scan stops early.
-func (t *Log) Read(ctx context.Context, partition int32, next, end int64, committed bool, deliver func([]*kgo.Record) error) error {
+func (t *Topic) Read(ctx context.Context, partition int32, next, end int64, committed bool, deliver func([]*kgo.Record) error) error {
 	s := Scan{Partition: partition, Next: next, End: end, Committed: committed, GroupBytes: 2 << 20}
 	err := t.Scan(ctx, &s, func(copies []Copy) error {
 		var all []*kgo.Record
