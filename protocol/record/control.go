@@ -56,7 +56,7 @@ func ParseMarker(b Batch) (m Marker, ok bool, err error) {
 		return Marker{}, false, nil
 	}
 	var r Record
-	if _, ok := nextRecord(b.Payload(), &r); !ok || b.Codec() != None {
+	if _, ok := r.Decode(b.Payload()); !ok || b.Codec() != None {
 		return Marker{}, false, fmt.Errorf("control batch at offset %d: malformed record: %w", b.BaseOffset(), kerr.InvalidRecord)
 	}
 	if len(r.Key) < controlKeySize || wire.Int16(r.Key) < 0 {

@@ -98,16 +98,6 @@ func (r Record) Headers() iter.Seq[Header] {
 	}
 }
 
-// Cut reads the first record of an uncompressed payload, and returns the rest. ok is false if the
-// record is malformed.
-func Cut(payload []byte) (r Record, rest []byte, ok bool) {
-	rest, ok = nextRecord(payload, &r)
-	return r, rest, ok
-}
-
-// Decode is Cut for a caller that has a place for the record.
-func (r *Record) Decode(payload []byte) (rest []byte, ok bool) { return nextRecord(payload, r) }
-
 // walker reads the records of an uncompressed payload one by one.
 type walker struct {
 	rest []byte
@@ -121,7 +111,7 @@ func (w *walker) next(r *Record) bool {
 	if w.left <= 0 || w.bad {
 		return false
 	}
-	rest, ok := nextRecord(w.rest, r)
+	rest, ok := r.Decode(w.rest)
 	if !ok {
 		w.bad = true
 		return false
@@ -145,11 +135,13 @@ func (w *walker) err() error {
 	return nil
 }
 
-// nextRecord reads the first record of buf and returns the rest. A record has its length,
-// attributes of one byte (unused), timestamp delta, offset delta, key, value, number of headers,
-// and headers. All numbers are varints, and a length of −1 means null. The parts must fill the
-// length exactly.
-func nextRecord(buf []byte, r *Record) (rest []byte, ok bool) {
+// Decode reads the first record of an uncompressed payload into r, and returns the rest. ok is false
+// if the record is malformed.
+//
+// A record has its length, attributes of one byte (unused), timestamp delta, offset delta, key, value,
+// number of headers, and headers. All numbers are varints, and a length of −1 means null. The parts
+// must fill the length exactly.
+func (r *Record) Decode(buf []byte) (rest []byte, ok bool) {
 	length, p := wire.Varint(buf, 0)
 	if p == 0 || length < 1 || int(length) > len(buf)-p {
 		return nil, false

@@ -254,7 +254,8 @@ func TestAppendCopy(t *testing.T) {
 	source, want, got := NewBuilder(), NewBuilder(), NewBuilder()
 	source.Append(1, nil, []byte{}, append(empty, dropped, own)...)
 	want.Append(2, nil, []byte{}, append(empty, own, added)...)
-	r, _, _ := Cut(source.records)
+	var r Record
+	r.Decode(source.records)
 	r = r.Clone()
 	clear(source.records)
 	allocations := testing.AllocsPerRun(1, func() {

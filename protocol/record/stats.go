@@ -44,9 +44,9 @@ const word = 8
 // addPlain reads the records from index on while they are plain, as most records are. A plain
 // record has no headers and short numbers: at most two bytes, three for the offset. At least one
 // more word must follow it. addPlain stops before any other record, and before malformed ones.
-// nextRecord reads those.
+// Record.Decode reads those.
 //
-// It repeats what nextRecord does, for speed. For small records, the number of instructions per
+// It repeats what Record.Decode does, for speed. For small records, the number of instructions per
 // record decides how fast a batch is checked.
 func (s *recordStats) addPlain(w *walker, index int32, baseTimestamp int64) {
 	const null = 1 // a length of −1 before unzigzag; half of it is 0, the right number of bytes

@@ -6,11 +6,11 @@ import (
 )
 
 // checkSameStats checks that addPlain, if it accepts the first record of a payload, reads the same
-// as nextRecord.
+// as Record.Decode.
 func checkSameStats(t *testing.T, payload []byte) (plain, ok bool, rest []byte) {
 	t.Helper()
 	var want Record
-	rest, ok = nextRecord(payload, &want)
+	rest, ok = want.Decode(payload)
 	seen, w := emptyStats(), walker{rest: payload, left: 1}
 	seen.addPlain(&w, want.OffsetDelta, goldenTime)
 	if w.left > 0 {
@@ -22,7 +22,7 @@ func checkSameStats(t *testing.T, payload []byte) (plain, ok bool, rest []byte) 
 	timestamp := goldenTime + want.TimestampDelta
 	expected := recordStats{timestamp, timestamp, want.OffsetDelta >= 0, want.Key != nil}
 	if !ok || len(w.rest) != len(rest) || seen != expected || want.HeaderCount != 0 {
-		t.Fatalf("% x: %+v, and %d bytes are left; nextRecord says %+v, %v, and %d bytes", payload[:min(64, len(payload))], seen, len(w.rest), want, ok, len(rest))
+		t.Fatalf("% x: %+v, and %d bytes are left; Record.Decode says %+v, %v, and %d bytes", payload[:min(64, len(payload))], seen, len(w.rest), want, ok, len(rest))
 	}
 	next := walker{rest: payload, left: 1}
 	if seen.addPlain(&next, want.OffsetDelta+1, goldenTime); seen.offsetsInOrder {
@@ -109,8 +109,8 @@ func damaged(t *testing.T, r *rand.Rand) []byte {
 	return payload
 }
 
-// TestStatsOfManyRecords uses addPlain and nextRecord in turns. The result must be that of
-// nextRecord alone.
+// TestStatsOfManyRecords uses addPlain and Record.Decode in turns. The result must be that of
+// Record.Decode alone.
 func TestStatsOfManyRecords(t *testing.T) {
 	r := rand.New(rand.NewPCG(8, 8))
 	whole, disordered, keyed := 0, 0, 0
@@ -148,7 +148,7 @@ func TestStatsOfManyRecords(t *testing.T) {
 }
 
 // TestMostRecordsArePlain checks that addPlain is used: in a large batch of small records only the
-// last one needs nextRecord.
+// last one needs Record.Decode.
 func TestMostRecordsArePlain(t *testing.T) {
 	for _, key := range []string{"", "user-17"} {
 		builder := NewBuilder()

@@ -55,7 +55,8 @@ func controlKindOf(b record.Batch) (kind controlKind, rest []byte, err error) {
 	if err := b.CheckCRC(); err != nil {
 		return 0, nil, fmt.Errorf("control batch at offset %d: %w", b.BaseOffset(), err)
 	}
-	r, _, ok := record.Cut(b.Payload())
+	var r record.Record
+	_, ok := r.Decode(b.Payload())
 	switch {
 	case !ok || !bytes.Equal(r.Key, controlKey):
 		return 0, nil, nil
@@ -69,7 +70,8 @@ func controlKindOf(b record.Batch) (kind controlKind, rest []byte, err error) {
 
 // hasMoves reports whether a batch seems to have moves. It does not verify the checksum.
 func hasMoves(b record.Batch) bool {
-	r, _, ok := record.Cut(b.Payload())
+	var r record.Record
+	_, ok := r.Decode(b.Payload())
 	return ok && bytes.Equal(r.Key, controlKey) && bytes.HasPrefix(r.Value, []byte{controlVersion, byte(kindMove)})
 }
 
@@ -109,6 +111,6 @@ func parseMove(value []byte, m *message) (ok bool) {
 		*field, value = v, value[n:]
 	}
 	m.codec, m.encoded = record.Codec(value[0]), value[1:]
-	m.Record, _, ok = record.Cut(m.encoded)
+	_, ok = m.Decode(m.encoded)
 	return ok
 }
