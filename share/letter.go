@@ -79,7 +79,9 @@ func (l *letter) appendTo(b *record.Builder, o origin, content *record.Record) {
 // The letter of a large record is built at once, with the codec of the record's batch. So the record is
 // uncompressed only while it counts towards the broker's limit of decompressed batches.
 func (l *letter) fill(r *record.Record, codec record.Codec, o origin) (size int, err error) {
-	l.note, l.hops, l.earlier = "", nextHops(r), earlierTopics(r, o.source.Topic)
+	l.note = ""
+	l.hops = nextHops(r)
+	l.earlier = earlierTopics(r, o.source.Topic)
 	switch {
 	case !o.copyRecord:
 		return 0, nil
@@ -161,7 +163,8 @@ func readLetters(log *commitlog.Log, due []queue.Letter, o origin) ([]letter, er
 			return nil, failed
 		}
 		for ; size < roundBytes && done < len(letters) && letters[done].Offset < record.EntryEnd(entry); done++ {
-			if letters[done].undecodable = err; errors.Is(err, record.ErrTooLarge) {
+			letters[done].undecodable = err
+			if errors.Is(err, record.ErrTooLarge) {
 				letters[done].note = fmt.Sprintf("Its batch decompresses to more than %d MiB.", limit>>20)
 			} else if err != nil {
 				letters[done].note = "Its batch cannot be decoded."
@@ -178,7 +181,8 @@ func eachRecord(entry record.Batch, maxDecompressed int, visit func(offset int64
 	if entry.Magic() < 2 {
 		m := record.Message(entry)
 		for r, err := range m.Records(maxDecompressed) {
-			if one.Key, one.Value = r.Key, r.Value; err != nil || !visit(r.Offset, &one, m.Codec()) {
+			one.Key, one.Value = r.Key, r.Value
+			if err != nil || !visit(r.Offset, &one, m.Codec()) {
 				return err
 			}
 		}

@@ -167,7 +167,9 @@ func (s *session) closeAndUnlock(release bool) {
 	delete(t.byKey, s.key)
 	t.mu.Unlock()
 	entries, fetch := s.entries, s.fetch
-	s.entries, s.byID, s.fetch = nil, nil, nil
+	s.entries = nil
+	s.byID = nil
+	s.fetch = nil
 	if s.stopWatch != nil {
 		s.stopWatch()
 	}
