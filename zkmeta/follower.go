@@ -39,7 +39,7 @@ type Follower struct {
 	again   atomic.Bool    // Apply must be called even if nothing is pending
 	watch   *session.Watch
 	wake    chan struct{} // capacity 1
-	running async.Background
+	running async.Group
 
 	mu       sync.Mutex
 	begun    int64         // number of the last read that has begun
@@ -100,7 +100,7 @@ func (f *Follower) Start(ctx context.Context) error {
 	if err := f.read(ctx); err != nil {
 		return err
 	}
-	f.running.Start(f.run)
+	f.running.Go(f.run)
 	return nil
 }
 

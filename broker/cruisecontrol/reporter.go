@@ -43,13 +43,13 @@ type Reporter struct {
 	cfg     Config
 	meter   meter
 	failed  bool // the latest report was not sent
-	running async.Background
+	running async.Group
 }
 
 // Start returns a Reporter that runs.
 func Start(cfg Config) *Reporter {
 	r := &Reporter{cfg: cfg}
-	r.running.Start(r.run)
+	r.running.Go(r.run)
 	return r
 }
 

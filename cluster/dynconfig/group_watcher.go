@@ -31,7 +31,7 @@ type GroupWatcher struct {
 
 	wake    chan struct{} // capacity 1
 	reading chan struct{} // capacity 1; held during a read, so that an older one cannot overwrite a newer one
-	running async.Background
+	running async.Group
 
 	mu    sync.Mutex
 	stale staleGroups
@@ -101,7 +101,7 @@ func (w *GroupWatcher) Start(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("loading the settings of groups: %w", err)
 	}
-	w.running.Start(w.run)
+	w.running.Go(w.run)
 	return nil
 }
 

@@ -56,7 +56,7 @@ type Watcher struct {
 	mu        sync.Mutex
 	requested []zkmeta.ConfigEntity // by Reload and ReloadAll
 
-	reencrypting async.Background
+	reencrypting async.Group
 }
 
 // retryAfter is the pause after an error in ZooKeeper.
@@ -105,7 +105,7 @@ func (w *Watcher) Start(ctx context.Context) error {
 	if err := w.follower.Start(ctx); err != nil {
 		return fmt.Errorf("loading the dynamic configuration: %w", err)
 	}
-	w.reencrypting.Start(w.reencrypt)
+	w.reencrypting.Go(w.reencrypt)
 	return nil
 }
 

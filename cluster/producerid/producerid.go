@@ -51,7 +51,7 @@ type Allocator struct {
 	sender  Sender
 	view    *cluster.View
 	wanted  chan struct{} // signals that a block is needed; capacity 1
-	running async.Background
+	running async.Group
 
 	mu      sync.Mutex
 	current block
@@ -83,7 +83,7 @@ func (a *Allocator) Start(context.Context) error {
 	if a.running.Started() {
 		return errors.New("producerid: started twice")
 	}
-	a.running.Start(a.run)
+	a.running.Go(a.run)
 	return nil
 }
 

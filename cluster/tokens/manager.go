@@ -30,7 +30,7 @@ type Manager struct {
 	tokens   *store
 	follower *zkmeta.Follower
 	changes  loglimit.Limit // of log lines about tokens that clients create and delete
-	expiring async.Background
+	expiring async.Group
 }
 
 // maxTokens is how many tokens there can be. All brokers list them in one response of ZooKeeper, and
@@ -53,7 +53,7 @@ func (m *Manager) Start(ctx context.Context, active func() bool) error {
 	if err := m.follower.Start(ctx); err != nil {
 		return err
 	}
-	m.expiring.Start(func(ctx context.Context) {
+	m.expiring.Go(func(ctx context.Context) {
 		async.Every(ctx, m.cfg.ExpiryCheck, func(time.Time) {
 			if active() {
 				m.deleteExpired(ctx)

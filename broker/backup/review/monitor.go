@@ -68,7 +68,7 @@ type Monitor struct {
 
 	wakeup  chan struct{} // holds at most one signal
 	watch   *session.Watch
-	running async.Background
+	running async.Group
 }
 
 // Open reads the review. A restore needs all brokers stopped, so no review begins later.
@@ -122,7 +122,7 @@ func (m *Monitor) Refresh(ctx context.Context) error {
 // Start follows the review until Stop.
 func (m *Monitor) Start(hooks Hooks) {
 	if m.state.Load().Exists() {
-		m.running.Start(func(ctx context.Context) { m.run(ctx, hooks) })
+		m.running.Go(func(ctx context.Context) { m.run(ctx, hooks) })
 	}
 }
 

@@ -19,7 +19,7 @@ type DirFailures struct {
 	logger *slog.Logger
 
 	pending chan struct{} // has at most one element, because one notification covers any number of directories
-	running async.Background
+	running async.Group
 }
 
 // NewDirFailures returns a notifier for the broker with this id. It has not started.
@@ -34,7 +34,7 @@ func (f *DirFailures) NotifyLater() {
 
 // Start begins to send notifications.
 func (f *DirFailures) Start(context.Context) error {
-	f.running.Start(func(ctx context.Context) {
+	f.running.Go(func(ctx context.Context) {
 		for async.Wait(ctx, f.pending) == nil {
 			f.notify(ctx)
 		}

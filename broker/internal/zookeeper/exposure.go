@@ -118,12 +118,12 @@ func canWrite(ctx context.Context, cfg session.Config) bool {
 }
 
 // ExposureCheck logs a warning if OpenToAll finds something. It runs beside the start of the broker.
-type ExposureCheck struct{ running async.Background }
+type ExposureCheck struct{ running async.Group }
 
 // StartExposureCheck begins the check. The broker must have created its znodes.
 func StartExposureCheck(env machine.Env, cfg *config.Broker) *ExposureCheck {
 	c := &ExposureCheck{}
-	c.running.Start(func(ctx context.Context) {
+	c.running.Go(func(ctx context.Context) {
 		if open := OpenToAll(ctx, env, cfg); open != "" {
 			env.Logger.Warn("ZooKeeper is open: everybody who can connect to it, such as any user of its machine, can change passwords and ACLs; "+
 				"make ZooKeeper require authentication, or protect the znodes with zookeeper.set.acl=true (docs/security.md)", "zookeeper", open)

@@ -32,7 +32,7 @@ type Features struct {
 	watch     *session.Watch // on /feature and on the list of brokers
 	dirty     chan struct{}  // has an element if they must be read again
 	updating  chan struct{}  // has an element during Update, so that the epoch does not go back
-	running   async.Background
+	running   async.Group
 }
 
 // NewFeatures returns a watcher that has not started.
@@ -76,7 +76,7 @@ func (f *Features) onSession(e session.Event) {
 // Start begins to watch.
 func (f *Features) Start(context.Context) error {
 	f.changed()
-	f.running.Start(func(ctx context.Context) {
+	f.running.Go(func(ctx context.Context) {
 		for async.Wait(ctx, f.dirty) == nil {
 			f.Update(ctx)
 		}

@@ -84,29 +84,3 @@ func TestSignalAndIsClosed(t *testing.T) {
 		t.Fatal("a closed channel is open")
 	}
 }
-
-func TestBackground(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var b Background
-		if err := b.StopWithin(t.Context()); err != nil || b.Started() {
-			t.Fatalf("before Start: %v, started %v", err, b.Started())
-		}
-		lingering := func(d time.Duration) func(context.Context) {
-			return func(ctx context.Context) {
-				<-ctx.Done()
-				time.Sleep(d)
-			}
-		}
-		b.Start(lingering(0), lingering(time.Minute))
-		began := time.Now()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-		defer cancel()
-		if err := b.StopWithin(ctx); !errors.Is(err, context.DeadlineExceeded) {
-			t.Fatalf("StopWithin returned %v while a function runs", err)
-		}
-		b.Stop()
-		if took := time.Since(began); took != time.Minute {
-			t.Fatalf("Stop returned after %v", took)
-		}
-	})
-}

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 )
 
-// Group runs goroutines that a part starts at any time. The zero value is ready, and safe for concurrent
+// Group runs the background goroutines of a part. The zero value is ready, and safe for concurrent
 // use. A group cannot be used again after Stop.
 type Group struct {
 	stopped atomic.Bool
@@ -31,16 +31,36 @@ func (g *Group) Go(f func(context.Context)) bool {
 	return true
 }
 
-// Stopped reports whether Stop was called.
+// Started reports whether Go has ever started a goroutine.
+func (g *Group) Started() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.ctx != nil
+}
+
+// Stopped reports whether Stop or StopWithin was called.
 func (g *Group) Stopped() bool { return g.stopped.Load() }
 
 // Stop ends the context of the goroutines, and waits for them.
 func (g *Group) Stop() {
+	g.end()
+	g.running.Wait()
+}
+
+// StopWithin is like Stop. If ctx ends before the goroutines, it returns the error of ctx.
+func (g *Group) StopWithin(ctx context.Context) error {
+	g.end()
+	if !g.Started() {
+		return nil
+	}
+	return WaitGroup(ctx, &g.running)
+}
+
+func (g *Group) end() {
 	g.mu.Lock()
+	defer g.mu.Unlock()
 	g.stopped.Store(true)
 	if g.cancel != nil {
 		g.cancel()
 	}
-	g.mu.Unlock()
-	g.running.Wait()
 }
