@@ -33,17 +33,12 @@ type Lag struct {
 
 func (l *Lag) setEnd(end int64) { l.End, l.Lag = end, max(end-l.Committed, 0) }
 
-// Sender sends a request to a broker and returns its response, as [peer.Pool] does.
-type Sender interface {
-	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
-}
-
 // Reporter reports the lag of the groups that this broker coordinates. The reports of all
 // brokers together contain all groups.
 type Reporter struct {
 	Groups *group.Coordinator
 	View   *cluster.View
-	Peers  Sender
+	Peers  peer.Sender
 	// Replicas, if not nil, are asked first for the partitions that this broker leads.
 	Replicas *replica.Replicas
 }

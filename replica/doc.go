@@ -33,6 +33,12 @@
 // a follower changes its log only under the role's lock, and only if the role is the one in
 // which it sent the request.
 //
+// # Parts
+//
+// [Replicas] and [Partition] list their parts. A job that has state of its own is a part, and gets only
+// the other parts that it needs. Work that lasts as long as a leadership stays outside of this package:
+// it learns of roles with [Replicas.Subscribe], and uses the log through a [Leadership].
+//
 // # Logs that stay untouched
 //
 // The broker takes no role for a tiered topic, or for a log that a restored backup does not

@@ -159,7 +159,7 @@ func (e *epochError) Error() string {
 
 func (e *epochError) Unwrap() error { return e.code }
 
-// lead makes r a leader's role. The caller holds logMu, so nothing is
+// lead makes r a leader's role, before anybody else can see it. The caller holds logMu, so nothing is
 // appended meanwhile and the epoch begins where the log ends.
 func (r *role) lead(current *role, c *RoleChange, logger *slog.Logger) (*role, error) {
 	r.leading = true
@@ -183,8 +183,8 @@ func (r *role) lead(current *role, c *RoleChange, logger *slog.Logger) (*role, e
 	return r, nil
 }
 
-// follow makes r a follower's role. If the leader is unknown, the log is created but the
-// role stays until the r request, as in Kafka.
+// follow returns r as a follower's role. If the leader is unknown, the log is created but the
+// current role stays until the next request, as in Kafka.
 func (r *role) follow(current *role, leaderAlive bool) (stays *role) {
 	if leaderAlive {
 		return r
