@@ -69,7 +69,7 @@ func (c *featureCluster) register(id int32, supported ranges) *zkmeta.Client {
 func (c *featureCluster) watch(zk *zkmeta.Client, id int32) *Features {
 	f := newFeatures(zk, id, slog.New(slog.DiscardHandler))
 	c.must(f.Start(c.Context()))
-	c.Cleanup(func() { f.cancel(); f.ended.Wait() })
+	c.Cleanup(f.running.Stop)
 	return f
 }
 
