@@ -73,7 +73,8 @@ func (c *avroCounter) value(node *avro.SchemaNode, depth int) (err error) {
 		}
 		return c.value(&node.Branches[branch], depth) // which is no union
 	}
-	if c.left--; c.left < 0 {
+	c.left--
+	if c.left < 0 {
 		return errValues
 	}
 	switch node.Type {

@@ -47,7 +47,8 @@ func newAvro(s *sources) (codec, error) {
 		return nil, err
 	}
 	c := &avroCodec{named: map[string]*avro.SchemaNode{}}
-	if c.schema, err = avro.Parse(string(text), avro.WithLaxNames(nil)); err != nil {
+	c.schema, err = avro.Parse(string(text), avro.WithLaxNames(nil))
+	if err != nil {
 		return nil, err
 	}
 	whole := c.schema.Root()
@@ -191,7 +192,8 @@ func (w *avroRewriter) link() ([]jsonObject, error) {
 	fields := []jsonObject{}
 	for i, d := range w.definitions {
 		first := w.first[d.name]
-		if d.schema["name"] = avroName(first); i == first {
+		d.schema["name"] = avroName(first)
+		if i == first {
 			fields = append(fields, jsonObject{"name": avroName(i), "type": d.schema})
 		} else if !reflect.DeepEqual(d.schema, w.definitions[first].schema) {
 			return nil, fmt.Errorf("it has two different types with the name %q", strings.TrimPrefix(d.name, "."))

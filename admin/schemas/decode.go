@@ -104,7 +104,8 @@ func (r *Registry) Decode(ctx context.Context, from Place, content []byte) *Deco
 
 func (r *Registry) decode(ctx context.Context, from Place, d *Decoded, payload []byte) {
 	s := r.schema(ctx, schemaKey{from, d.ID})
-	if d.Format, d.Err = s.format, s.err; d.Err != nil {
+	d.Format, d.Err = s.format, s.err
+	if d.Err != nil {
 		return
 	}
 	err := error(tooLarge("it has more than 4 MiB"))

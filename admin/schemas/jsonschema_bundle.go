@@ -73,7 +73,8 @@ func newBundle(s *sources) (*bundle, error) {
 }
 
 func (b *bundler) copy(from subschema, path string) *jsonschema.Schema {
-	if b.left--; b.left < 0 {
+	b.left--
+	if b.left < 0 {
 		return nil
 	}
 	to := new(jsonschema.Schema)
@@ -102,7 +103,8 @@ func (b *bundler) refer(from *jsonschema.Schema, target subschema, address strin
 func (b *bundler) fill(to *jsonschema.Schema, from subschema, path string) {
 	c := schemaCopy{bundler: b, to: to, part: &part{path: path}, draft: from.draft}
 	b.parts[to] = c.part
-	switch c.keywords, _ = from.value.(jsonObject); {
+	c.keywords, _ = from.value.(jsonObject)
+	switch {
 	case from.value == false:
 		to.Not = b.copy(subschema{}, "")
 	case len(c.keywords) == 0:
@@ -263,8 +265,12 @@ func (c schemaCopy) copyValues() {
 
 func (c schemaCopy) copyApplicators() {
 	to := c.to
-	to.AllOf, to.AnyOf, to.OneOf, to.Not = c.list("allOf", draft4), c.list("anyOf", draft4), c.list("oneOf", draft4), c.one("not", draft4)
-	if to.If = c.one("if", draft7); to.If != nil {
+	to.AllOf = c.list("allOf", draft4)
+	to.AnyOf = c.list("anyOf", draft4)
+	to.OneOf = c.list("oneOf", draft4)
+	to.Not = c.one("not", draft4)
+	to.If = c.one("if", draft7)
+	if to.If != nil {
 		to.Then, to.Else = c.one("then", draft7), c.one("else", draft7)
 	}
 	if _, isTuple := c.keywords["items"].([]any); isTuple {
@@ -294,7 +300,8 @@ func (c schemaCopy) copyProperties() {
 		put(&to.PatternProperties, p.text, c.child(value, "patternProperties/"+p.text))
 		c.part.byPattern = append(c.part.byPattern, patternProperty{regexp.MustCompile(p.text), p.size, to.PatternProperties[p.text]})
 	})
-	if to.AdditionalProperties = c.one("additionalProperties", draft4); unusable != nil { // nobody knows which ones are additional
+	to.AdditionalProperties = c.one("additionalProperties", draft4)
+	if unusable != nil { // nobody knows which ones are additional
 		leaveOutFor[jsonObject](c.part, unusable)
 		to.AdditionalProperties = c.child(true, "")
 	}

@@ -29,7 +29,8 @@ func parseNumber(text json.Number) number {
 	}
 	whole, decimals, _ := strings.Cut(rest, ".")
 	padded := strings.TrimLeft(whole+decimals, "0")
-	if n.digits = strings.TrimRight(padded, "0"); n.digits == "" {
+	n.digits = strings.TrimRight(padded, "0")
+	if n.digits == "" {
 		return number{}
 	}
 	n.exponent += int64(len(padded) - len(n.digits) - len(decimals))

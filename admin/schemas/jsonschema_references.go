@@ -89,7 +89,8 @@ func newDocuments(sources []source) (*documents, error) {
 
 // resolve returns nil if the address is no URL.
 func (d *documents) resolve(base *resource, address string) *url.URL {
-	if d.left -= 100 + len(address) + len(base.address.String()); d.left < 0 || len(address) > 4*maxName {
+	d.left -= 100 + len(address) + len(base.address.String())
+	if d.left < 0 || len(address) > 4*maxName {
 		return nil
 	}
 	resolved, _ := base.address.Parse(address)

@@ -43,14 +43,16 @@ func (s *survey) spend(steps int) bool {
 
 // skip is for a value that the library lets pass, although it may not fit.
 func (s *survey) skip(at position, why error) {
-	if s.skipped = why; at == mayDiffer {
+	s.skipped = why
+	if at == mayDiffer {
 		s.open = why
 	}
 }
 
 // breaks is for a value that the library lets pass, although it does not fit.
 func (s *survey) breaks(p *part, at position, how error) {
-	if s.spend(16); at != mustFit {
+	s.spend(16)
+	if at != mustFit {
 		s.skip(at, fmt.Errorf("an alternative or a condition cannot be decided: %w", how))
 	} else if s.differs == nil {
 		s.differs = misfitAt(p.path, how.Error())

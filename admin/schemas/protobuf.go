@@ -208,7 +208,8 @@ func (r *protoRecord) members(m protoreflect.Message, depth int) (object, error)
 	d := m.Descriptor()
 	t := r.traits(d)
 	untyped := r.unknown(m, t)
-	if r.left -= d.Fields().Len(); r.left < 0 { // the JSON has the defaults too
+	r.left -= d.Fields().Len()
+	if r.left < 0 { // the JSON has the defaults too
 		return nil, errValues
 	}
 	if t.fault != nil {

@@ -53,7 +53,8 @@ func (l *protoLinker) FindFileByPath(path string) (protoreflect.FileDescriptor, 
 }
 
 func (l *protoLinker) FindDescriptorByName(name protoreflect.FullName) (protoreflect.Descriptor, error) {
-	if l.left -= len(name); l.left < 0 { // a name is looked up in each scope around it
+	l.left -= len(name)
+	if l.left < 0 { // a name is looked up in each scope around it
 		return nil, errSchemaSize
 	}
 	if d := l.types[name]; d != nil {
@@ -103,9 +104,11 @@ func (l *protoLinker) link(path string) (*protoFile, error) {
 	}
 	plain.Name, plain.Dependency = &path, slices.Collect(maps.Keys(visible))
 	library := protodesc.FileOptions{AllowUnresolvable: true}
-	if file.linked, err = library.New(plain, l); err != nil { // it may use a type without importing its file
+	file.linked, err = library.New(plain, l)
+	if err != nil { // it may use a type without importing its file
 		plain.Dependency = slices.DeleteFunc(slices.Collect(maps.Keys(l.files)), func(other string) bool { return other == path })
-		if file.linked, err = library.New(plain, l); err != nil {
+		file.linked, err = library.New(plain, l)
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -122,7 +122,8 @@ func slimProto(text string) []byte {
 			dropped = nil
 		}
 		lastBegins = last == "" || last == ";" || last == "{" || last == "}"
-		beforeLast, last, lastAt = last, token, at
+		beforeLast = last
+		last, lastAt = token, at
 	}
 	if dropped != nil { // it has no end, which the parser reports
 		copy(slim[dropped.at:], dropped.first+")")
@@ -172,7 +173,7 @@ func keptOption(options []*descriptorpb.UninterpretedOption, name string) string
 
 // checkProtoSize limits the syntax tree, which takes some hundred bytes for each token.
 func checkProtoSize(text []byte) error {
-	depth, marks, word := 0, 0, 0
+	var depth, marks, word int
 	for _, c := range text {
 		if word++; !inProtoWord(c) {
 			word = 0

@@ -115,7 +115,8 @@ func (r *Registry) load(key schemaKey) *schema {
 	sources, err := r.client.fetch(r.life, key.id, key.subject())
 	if err == nil {
 		keep = keepFor
-		if s.format, s.codec, err = compile(sources); err == nil {
+		s.format, s.codec, err = compile(sources)
+		if err == nil {
 			s.weight += sources.size
 		}
 	}

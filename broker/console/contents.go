@@ -35,7 +35,8 @@ const (
 func summary(c search.Content) contents {
 	s := contents{Form: asText, Size: int64(c.Size), Cut: c.Cut()}
 	if d := c.Decoded; d != nil && d.JSON != nil {
-		s.Text, s.Form, s.Cut = string(wholeRunes(d.JSON)), asJSON, len(d.JSON) < c.DecodedSize
+		s.Text, s.Form = string(wholeRunes(d.JSON)), asJSON
+		s.Cut = len(d.JSON) < c.DecodedSize
 	} else if b := wholeRunes(c.Bytes); isText(b) {
 		s.Text = string(b)
 	} else {
