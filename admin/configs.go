@@ -118,7 +118,7 @@ func (r Resource) Alter(ctx context.Context, cl kmsg.Requestor, set []Property, 
 
 // supports reports whether the brokers know a version of a request.
 func supports(ctx context.Context, cl kmsg.Requestor, key kmsg.Key, version int16) (bool, error) {
-	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cl)
+	versions, err := Versions(ctx, cl)
 	return err == nil && Knows(versions, key, version), err
 }
 
@@ -128,8 +128,8 @@ func (r Resource) CheckSupport(ctx context.Context, cl kmsg.Requestor) error {
 	if r.Type != kmsg.ConfigResourceTypeGroupConfig {
 		return nil
 	}
-	versions, err := Versions(ctx, cl)
-	if err == nil && !Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) {
+	known, err := supports(ctx, cl, kmsg.ConsumerGroupHeartbeat, 1)
+	if err == nil && !known {
 		return errors.New("these brokers have no settings for groups; that needs a current release of Gracchus, or Kafka 4")
 	}
 	return err

@@ -107,38 +107,21 @@ func (r *queueReader) readSettings(ctx context.Context) {
 	for name, q := range r.queues {
 		coordinated[q.Coordinator] = append(coordinated[q.Coordinator], name)
 	}
-	r.describeAt(ctx, coordinated, func(q *diagnose.Queue, settings map[string]string, err error) {
-		if err != nil {
-			r.gap(q, "the settings", err)
-			return
-		}
-		maps.DeleteFunc(settings, func(name, _ string) bool {
-			return strings.HasPrefix(name, "consumer.") || strings.HasPrefix(name, "streams.")
-		})
-		q.Settings, q.DeadLetterTopic = settings, strings.TrimSpace(settings[groupconfig.DeadLetterTopic])
-	})
-}
-
-// describeAt asks brokers for the settings of groups. It calls found for each broker and group, one call at a time.
-func (r *queueReader) describeAt(ctx context.Context, groups map[int32][]string, found func(q *diagnose.Queue, settings map[string]string, err error)) {
 	var asking sync.WaitGroup
-	var mu sync.Mutex
-	for broker, asked := range groups {
+	for coordinator, names := range coordinated {
 		asking.Go(func() {
-			resources, failure := describeResources(ctx, r.client.Broker(int(broker)), kmsg.ConfigResourceTypeGroupConfig, asked, nil)
-			mu.Lock()
-			defer mu.Unlock()
-			for _, name := range asked {
-				resource, described := resources[name]
-				err := kerr.ErrorForCode(resource.ErrorCode)
-				if !described {
-					err = cmp.Or(failure, errUndescribed)
+			described, err := configreport.Describe(ctx, r.client.Broker(int(coordinator)).Request, kmsg.ConfigResourceTypeGroupConfig, names, nil)
+			for _, name := range names {
+				q := r.queues[name]
+				if resource, found := described[name]; found && resource.ErrorCode == 0 {
+					q.Settings = valuesOf(resource)
+					maps.DeleteFunc(q.Settings, func(name, _ string) bool {
+						return strings.HasPrefix(name, "consumer.") || strings.HasPrefix(name, "streams.")
+					})
+					q.DeadLetterTopic = strings.TrimSpace(q.Settings[groupconfig.DeadLetterTopic])
+				} else {
+					r.gap(q, "the settings", cmp.Or(kerr.ErrorForCode(resource.ErrorCode), err, errUndescribed))
 				}
-				settings := map[string]string{}
-				for _, c := range resource.Configs {
-					settings[c.Name] = text(c.Value)
-				}
-				found(r.queues[name], settings, err)
 			}
 		})
 	}

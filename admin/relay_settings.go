@@ -128,12 +128,7 @@ func supportsRelay(ctx context.Context, broker kmsg.Requestor) (bool, error) {
 // describeTopics returns the settings with these names, or all settings, by topic. After an error, it
 // returns what it has got so far.
 func describeTopics(ctx context.Context, broker kmsg.Requestor, topics []string, settings ...string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
-	return describeResources(ctx, broker, kmsg.ConfigResourceTypeTopic, topics, settings)
-}
-
-// describeResources is like describeTopics, for any kind of resource.
-func describeResources(ctx context.Context, broker kmsg.Requestor, kind kmsg.ConfigResourceType, names, settings []string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
-	return configreport.Describe(ctx, broker.Request, kind, names, settings)
+	return configreport.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeTopic, topics, settings)
 }
 
 // valuesOf returns the settings of a resource by name. A hidden value is "".
@@ -149,7 +144,7 @@ func valuesOf(r kmsg.DescribeConfigsResponseResource) map[string]string {
 // kerr.InvalidRequest.
 func BrokerSettings(ctx context.Context, broker kmsg.Requestor, id int32, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
 	name := strconv.Itoa(int(id))
-	found, err := describeResources(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, names)
+	found, err := configreport.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeBroker, []string{name}, names)
 	return found[name].Configs, cmp.Or(err, kerr.ErrorForCode(found[name].ErrorCode))
 }
 

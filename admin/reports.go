@@ -8,7 +8,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -37,28 +36,19 @@ type Reported[T any] struct {
 
 // Reports asks brokers for a report, all at once. The result is sorted by broker.
 func Reports[T any](ctx context.Context, client *kgo.Client, brokers []int32, q report.Query) []Reported[T] {
-	all := make([]Reported[T], len(brokers))
-	var asking sync.WaitGroup
-	for i, id := range slices.Sorted(slices.Values(brokers)) {
-		asking.Go(func() {
-			all[i] = readReport[T](ctx, client, id, q)
-		})
-	}
-	asking.Wait()
+	all, _ := AskAll(slices.Sorted(slices.Values(brokers)), func(id int32) (Reported[T], error) {
+		name := strconv.Itoa(int(id))
+		got := configreport.Ask[T](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, q.ConfigName(), name)[name]
+		switch {
+		case errors.Is(got.Err, kerr.InvalidRequest):
+			got.Err = ErrOtherBroker
+		case errors.Is(got.Err, configreport.ErrMissing),
+			errors.Is(got.Err, kerr.ClusterAuthorizationFailed): // it takes the name for that of a setting
+			got.Err = ErrNoReports
+		}
+		return Reported[T]{Broker: id, Report: got.Report, Err: got.Err}, nil
+	})
 	return all
-}
-
-func readReport[T any](ctx context.Context, client *kgo.Client, id int32, q report.Query) Reported[T] {
-	name := strconv.Itoa(int(id))
-	got := configreport.Ask[T](ctx, client.Broker(int(id)).Request, kmsg.ConfigResourceTypeBroker, q.ConfigName(), name)[name]
-	switch {
-	case errors.Is(got.Err, kerr.InvalidRequest):
-		got.Err = ErrOtherBroker
-	case errors.Is(got.Err, configreport.ErrMissing),
-		errors.Is(got.Err, kerr.ClusterAuthorizationFailed): // it takes the name for that of a setting
-		got.Err = ErrNoReports
-	}
-	return Reported[T]{Broker: id, Report: got.Report, Err: got.Err}
 }
 
 // Findings has what the brokers of a cluster know to be wrong.

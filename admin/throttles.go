@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
 // idleThrottles returns the throttles of replication, unless partitions are moving. Usually no broker has a rate, and
@@ -25,7 +26,7 @@ func idleThrottles(ctx context.Context, client *kgo.Client, brokers []int32) (t 
 		return t, err
 	}
 	const allBrokers = ""
-	shared, err := describeResources(ctx, client.Broker(int(rated[0])), kmsg.ConfigResourceTypeBroker, []string{allBrokers}, nil)
+	shared, err := configreport.Describe(ctx, client.Broker(int(rated[0])).Request, kmsg.ConfigResourceTypeBroker, []string{allBrokers}, nil)
 	if err != nil {
 		return t, err
 	}

@@ -74,7 +74,7 @@ type Decisions struct {
 // Decide sets OldBefore, SendSuperseded and Pass. It asks the group's coordinator for the retention of offsets.
 func (r *Resender) Decide(ctx context.Context, client *kadm.Client, coordinator int32, d Decisions) {
 	if d.Old != "send" {
-		r.OldBefore = time.Now().Add(-OffsetsRetention(ctx, client, coordinator))
+		r.OldBefore = time.Now().Add(-offsetsRetention(ctx, client, coordinator))
 	}
 	r.SendSuperseded = d.Superseded == "send"
 	for outcome, skip := range map[Outcome]bool{Old: d.Old == "skip", Superseded: d.Superseded == "skip", OtherTopic: d.SkipOtherTopics} {
@@ -84,8 +84,8 @@ func (r *Resender) Decide(ctx context.Context, client *kadm.Client, coordinator 
 	}
 }
 
-// OffsetsRetention returns how long a broker keeps committed offsets, or the default if the user may not ask.
-func OffsetsRetention(ctx context.Context, client *kadm.Client, broker int32) time.Duration {
+// offsetsRetention returns how long a broker keeps committed offsets, or the default if the user may not ask.
+func offsetsRetention(ctx context.Context, client *kadm.Client, broker int32) time.Duration {
 	const most = 50 * 365 * 24 * 60 // fits into a Duration
 	described, _ := client.DescribeBrokerConfigs(ctx, broker)
 	for _, resource := range described {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -42,17 +41,11 @@ func (c *Config) askAboutZooKeeper() (z zooKeeperState) {
 		return z
 	}
 	defer k.Close()
-	req := kmsg.NewPtrMetadataRequest()
-	req.Topics = []kmsg.MetadataRequestTopic{} // none
-	metadata, err := req.RequestWith(ctx, k)
+	metadata, err := admin.Brokers(ctx, k)
 	if err != nil {
 		return z
 	}
-	var ids []int32
-	for _, b := range metadata.Brokers {
-		ids = append(ids, b.NodeID)
-	}
-	for _, r := range admin.Reports[report.Findings](ctx, k, ids, report.Query{Kind: report.Problems}) {
+	for _, r := range admin.Reports[report.Findings](ctx, k, admin.BrokerIDs(metadata), report.Query{Kind: report.Problems}) {
 		z.known = z.known || r.Err == nil && !r.Report.Hidden
 		if i := slices.IndexFunc(r.Report.Own, diagnose.Problem.IsLostZooKeeper); i >= 0 {
 			z.lost = "ZooKeeper is missing. " + r.Report.Own[i].What + " Start ZooKeeper, or the broker that runs it (zookeeper.connect=embedded): without it, brokers can neither elect leaders nor change topics, and new idempotent producers may be unable to start"

@@ -58,13 +58,9 @@ func (c *Flags) CompleteGroups(most int) cobra.CompletionFunc {
 }
 
 func (c *Flags) CompleteQueues(most int) cobra.CompletionFunc {
-	return c.Complete(most, func(ctx context.Context, cl Cluster) (names []string, err error) {
+	return c.Complete(most, func(ctx context.Context, cl Cluster) ([]string, error) {
 		groups, err := admin.ListGroups(ctx, cl.Client.Client)
-		for _, g := range groups {
-			if g.Type == admin.ShareGroup {
-				names = append(names, g.Name)
-			}
-		}
-		return names, err
+		_, queues := admin.SplitGroups(groups)
+		return admin.Names(queues), err
 	})
 }

@@ -78,11 +78,7 @@ func deleteOffsets(ctx context.Context, cl connect.Cluster, name string, wanted 
 	if err != nil {
 		return nil, err
 	}
-	read, remove := committedOffsets, deleteCommitted
-	if g.Type == admin.ShareGroup {
-		read, remove = startOffsets, deleteStarts
-	}
-	present, err := read(ctx, cl, name)
+	present, err := groupOffsets(ctx, cl, g)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +88,7 @@ func deleteOffsets(ctx context.Context, cl connect.Cluster, name string, wanted 
 	}
 	var results kadm.DeleteOffsetsResponses
 	if err := connect.AwaitCoordinator(ctx, func() (err error) {
-		results, err = remove(ctx, cl, name, doomed)
+		results, err = admin.DeleteGroupOffsets(ctx, cl.Admin, g, doomed)
 		return err
 	}); err != nil {
 		return nil, explain.For(err, "", "group %s", name)
@@ -113,15 +109,14 @@ func deleteOffsets(ctx context.Context, cl connect.Cluster, name string, wanted 
 // chooseOffsets returns the partitions to delete. It fails if one of them is missing or in use, so that a
 // mistake deletes nothing.
 func chooseOffsets(g admin.Group, present kadm.Offsets, wanted kadm.TopicsSet) (doomed kadm.TopicsSet, err error) {
-	isQueue := g.Type == admin.ShareGroup
 	present.Each(func(o kadm.Offset) {
 		some, named := wanted[o.Topic]
-		if (o.At >= 0 || isQueue) && (len(wanted) == 0 || named && len(some) == 0 || wanted.Lookup(o.Topic, o.Partition)) {
+		if (o.At >= 0 || g.IsQueue()) && (len(wanted) == 0 || named && len(some) == 0 || wanted.Lookup(o.Topic, o.Partition)) {
 			doomed.Add(o.Topic, o.Partition)
 		}
 	})
 	for _, t := range wanted.Sorted() {
-		if isQueue && len(t.Partitions) > 0 {
+		if g.IsQueue() && len(t.Partitions) > 0 {
 			return nil, fmt.Errorf("%s is a queue, which can forget only whole topics: write --topic %s", g.Name, t.Topic)
 		}
 		if len(doomed[t.Topic]) == 0 {
@@ -141,20 +136,4 @@ func chooseOffsets(g admin.Group, present kadm.Offsets, wanted kadm.TopicsSet) (
 		}
 	}
 	return doomed, nil
-}
-
-func deleteCommitted(ctx context.Context, cl connect.Cluster, name string, doomed kadm.TopicsSet) (kadm.DeleteOffsetsResponses, error) {
-	return cl.Admin.DeleteOffsets(ctx, name, doomed)
-}
-
-func deleteStarts(ctx context.Context, cl connect.Cluster, name string, doomed kadm.TopicsSet) (kadm.DeleteOffsetsResponses, error) {
-	byTopic, err := cl.Admin.DeleteShareGroupOffsets(ctx, name, doomed.Topics()...)
-	results := kadm.DeleteOffsetsResponses{}
-	for topic, partitions := range doomed {
-		results[topic] = map[int32]error{}
-		for n := range partitions {
-			results[topic][n] = byTopic[topic]
-		}
-	}
-	return results, err
 }

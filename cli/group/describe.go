@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -50,8 +48,6 @@ type groupMember struct {
 	// Only in groups of the type consumer.
 	TargetAssignment map[string][]int32 `json:"targetAssignment,omitzero"`
 	Protocol         string             `json:"protocol,omitempty"` // classic or consumer
-
-	assigned kadm.TopicsSet
 }
 
 type groupPartition struct {
@@ -73,58 +69,30 @@ func describeGroup(ctx context.Context, cl connect.Cluster, name string) (Descri
 		return Described{}, err
 	}
 	g := newDescribedGroup(found)
-	if g.Type == admin.ShareGroup {
+	if found.IsQueue() {
 		err := g.addQueue(ctx, cl, found)
 		return g, err
 	}
-	committed, err := cl.Admin.FetchOffsets(ctx, name)
-	if err != nil {
-		return g, explain.For(err, "", "group %s", name)
+	lags, _ := admin.Lags(ctx, cl.Admin, found) // a missing end is shown as such
+	members := map[*admin.GroupMember]*groupMember{}
+	for i := range found.Members {
+		members[&found.Members[i]] = &g.Members[i]
 	}
-	readers := map[string]map[int32]*groupMember{} // by topic and partition; nil: nobody
-	add := func(topic string, partition int32, m *groupMember) {
-		if readers[topic] == nil {
-			readers[topic] = map[int32]*groupMember{}
-		}
-		readers[topic][partition] = m
-	}
-	committed.Each(func(o kadm.OffsetResponse) {
-		if o.At >= 0 {
-			add(o.Topic, o.Partition, nil)
-		}
-	})
-	for i := range g.Members {
-		m := &g.Members[i]
-		m.assigned.Each(func(topic string, partition int32) { add(topic, partition, m) })
-	}
-	if len(readers) == 0 {
-		return g, nil
-	}
-	ends, _ := cl.Admin.ListEndOffsets(ctx, slices.Collect(maps.Keys(readers))...) // a missing end is shown as such
-	for topic, partitions := range readers {
-		for partition, m := range partitions {
-			p := groupPartition{Topic: topic, Partition: partition, Member: m, EndOffset: output.OffsetOf(ends, kadm.PartitionDetail{Topic: topic, Partition: partition})}
-			if o, ok := committed.Lookup(topic, partition); ok && o.At >= 0 {
-				p.Offset = &o.At
-			}
-			if p.Offset != nil && p.EndOffset != nil {
-				lag := max(*p.EndOffset-*p.Offset, 0)
-				p.Lag = &lag
-				g.Lag += lag
-			}
-			g.Partitions = append(g.Partitions, p)
+	for _, p := range lags[0].Partitions {
+		if p.Committed >= 0 || p.Member != nil {
+			g.Partitions = append(g.Partitions, groupPartition{
+				Topic: p.Topic, Partition: p.Partition, Offset: output.Known(p.Committed), EndOffset: output.Known(p.End), Lag: output.Known(p.Lag()), Member: members[p.Member],
+			})
 		}
 	}
-	slices.SortFunc(g.Partitions, func(a, b groupPartition) int {
-		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
-	})
-	return g, nil
+	g.Lag = max(lags[0].Total(), 0)
+	return g, explain.For(lags[0].Err, "", "group %s", name)
 }
 
 // groupState returns a group with its members.
 func groupState(ctx context.Context, cl connect.Cluster, name string) (g admin.Group, err error) {
 	err = connect.AwaitCoordinator(ctx, func() error {
-		g = admin.DescribeGroups(ctx, cl.Client.Client, name)[name]
+		g = admin.DescribeGroup(ctx, cl.Client.Client, name)
 		return explain.For(g.Err, g.ErrMessage, "group %s", name)
 	})
 	return g, err
@@ -140,8 +108,7 @@ func newDescribedGroup(found admin.Group) Described {
 		g.Epoch, g.AssignmentEpoch = &found.Epoch, &found.AssignmentEpoch
 	}
 	for _, m := range found.Members {
-		one := groupMember{ID: m.ID, InstanceID: m.InstanceID, Client: m.Client, Host: m.Host, assigned: m.Assigned}
-		m.Assigned.Each(func(string, int32) { one.Partitions++ })
+		one := groupMember{ID: m.ID, InstanceID: m.InstanceID, Client: m.Client, Host: m.Host, Partitions: admin.CountPartitions(m.Assigned)}
 		if found.Type != admin.ClassicGroup {
 			one.Epoch, one.Assignment = &m.Epoch, partitionsByTopic(m.Assigned)
 		}

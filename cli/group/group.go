@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -74,18 +76,16 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 				found, err := admin.ListGroups(ctx, cl.Client.Client, states...) // without the groups of brokers that do not respond
+				found = slices.DeleteFunc(found, func(g admin.Group) bool {      // brokers before Kafka 2.6 list all states
+					return len(states) > 0 && !cmdline.ContainsFold(states, g.State) || len(types) > 0 && !cmdline.ContainsFold(types, g.Type)
+				})
 				listed := []Listed{}
 				for _, g := range found {
-					if len(states) > 0 && !cmdline.ContainsFold(states, g.State) {
-						continue // brokers before Kafka 2.6 list all
-					}
-					if len(types) == 0 || cmdline.ContainsFold(types, g.Type) {
-						listed = append(listed, Listed{g.Name, g.Type, g.State, g.ProtocolType, g.Coordinator, nil})
-					}
+					listed = append(listed, Listed{g.Name, g.Type, g.State, g.ProtocolType, g.Coordinator, nil})
 				}
 				table := output.NewTable(cmd.OutOrStdout(), "GROUP", "STATE", "PROTOCOL", "TYPE", "LAG")
 				if cmdline.WantsJSON(cmd) || !quiet && (withLag || table.Width > 0) {
-					if unknown := addLags(ctx, cl, listed); unknown > 0 {
+					if unknown := addLags(ctx, cl, found, listed); unknown > 0 {
 						fmt.Fprintf(cmd.ErrOrStderr(), "warning: the lag of %s is unknown; gracchus group describe shows more\n", text.Count(unknown, "group"))
 					}
 				}
@@ -114,6 +114,19 @@ In a pipe there are three columns: group, state and protocol. --lag adds the lag
 	list.Flags().StringSliceVar(&types, "type", nil, "only groups of this `type`: classic, consumer or share")
 	cmdline.CompleteFlag(list, "type", cmdline.Values(groupTypes...))
 	return list
+}
+
+// addLags sets the lag of each group for which all offsets are known. It returns how many groups have none.
+func addLags(ctx context.Context, cl connect.Cluster, groups []admin.Group, listed []Listed) (unknown int) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // the list is useful without them
+	defer cancel()
+	lags := admin.TotalLags(ctx, cl.Admin, groups)
+	for i := range listed {
+		if lag, known := lags[listed[i].Name]; known {
+			listed[i].Lag = &lag
+		}
+	}
+	return len(listed) - len(lags)
 }
 
 var groupTypes = []string{admin.ClassicGroup, admin.ConsumerGroup, admin.ShareGroup}

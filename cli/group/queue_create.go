@@ -115,7 +115,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator
 	}
 	// Only a queue without workers takes offsets. Workers begin with the oldest record by the setting.
 	if len(g.Members) == 0 || latest {
-		if err := setStartOffsets(ctx, c.Cluster, name, plan); err != nil {
+		if err := setOffsets(ctx, c.Cluster, queueNamed(name), plan); err != nil {
 			return err
 		}
 	}

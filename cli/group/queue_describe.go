@@ -95,7 +95,7 @@ var errNotQueue = errors.New("is a consumer group, and not a queue")
 // queueState is like groupState, but it returns an error for a group of another type.
 func queueState(ctx context.Context, cl connect.Cluster, name string) (admin.Group, error) {
 	g, err := groupState(ctx, cl, name)
-	if err == nil && g.Type != admin.ShareGroup {
+	if err == nil && !g.IsQueue() {
 		err = fmt.Errorf("group %s %w", name, errNotQueue)
 	}
 	return g, err

@@ -42,7 +42,7 @@ func createLetterTopic(ctx context.Context, c newtopic.Creator, name string, sou
 func queueTopics(ctx context.Context, cl connect.Cluster, name string) []string {
 	ctx, cancel := context.WithTimeout(ctx, warningPatience)
 	defer cancel()
-	offsets, _ := startOffsets(ctx, cl, name)
+	offsets, _ := groupOffsets(ctx, cl, queueNamed(name))
 	return offsets.TopicsSet().Topics()
 }
 

@@ -1,10 +1,8 @@
 package group
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,41 +23,38 @@ func checkQueues(ctx context.Context, cl connect.Cluster, name string) (g admin.
 		return g, err == nil, err
 	}
 	versions, err := admin.Versions(ctx, cl)
-	if err == nil && (!admin.Knows(versions, kmsg.ShareGroupHeartbeat, 1) || !hasFeature(versions, feature.Share)) {
+	if err == nil && (!admin.Knows(versions, kmsg.ShareGroupHeartbeat, 1) || !admin.HasFeature(versions, feature.Share, 1)) {
 		err = errors.New("queues need share groups: a current release of Gracchus, or Kafka 4.2, on every broker")
 	}
 	return g, false, err
 }
 
-// startOffsets returns the offsets below which a share group is done. They are −1 before its first fetch.
-func startOffsets(ctx context.Context, cl connect.Cluster, name string) (offsets kadm.Offsets, err error) {
+// queueNamed returns a share group that need not exist.
+func queueNamed(name string) admin.Group { return admin.Group{Name: name, Type: admin.ShareGroup} }
+
+// groupOffsets returns the committed offsets of a consumer group, or the start offsets of a queue.
+func groupOffsets(ctx context.Context, cl connect.Cluster, g admin.Group) (offsets kadm.Offsets, err error) {
 	err = connect.AwaitCoordinator(ctx, func() error {
-		described, err := cl.Admin.DescribeShareGroupOffsets(ctx, name)
-		offsets = kadm.Offsets{}
-		described[name].Offsets.Each(func(o kadm.ShareOffset) {
-			if errors.Is(o.Err, kerr.UnknownTopicOrPartition) || errors.Is(o.Err, kerr.UnknownTopicID) {
-				return // the topic was deleted
-			}
-			offsets.AddOffset(o.Topic, o.Partition, o.StartOffset, -1)
-			err = cmp.Or(err, o.Err)
-		})
-		return explain.For(cmp.Or(err, described[name].Err), "", "group %s", name)
+		offsets, err = admin.GroupOffsets(ctx, cl.Admin, g)
+		return err
 	})
-	return offsets, err
+	return offsets, explain.For(err, "", "group %s", g.Name)
 }
 
-// setStartOffsets resets partitions of a share group. It creates a group that does not exist.
-func setStartOffsets(ctx context.Context, cl connect.Cluster, name string, plan []offsetreset.Offset) error {
-	offsets := offsetreset.Offsets(plan)
-	alter := func() error {
-		altered, err := cl.Admin.AlterShareGroupOffsets(ctx, name, offsets)
-		errs := []error{explain.For(err, "", "group %s", name)}
-		altered.EachError(func(topic string, partition int32, err error) {
-			errs = append(errs, explain.For(err, "", "partition %d of topic %s", partition, topic))
-		})
+// setOffsets resets partitions of a group. It creates a group that does not exist.
+func setOffsets(ctx context.Context, cl connect.Cluster, g admin.Group, plan []offsetreset.Offset) error {
+	set := func() error {
+		failed, err := admin.SetGroupOffsets(ctx, cl.Admin, g, offsetreset.Offsets(plan))
+		errs := []error{explain.For(err, "", "group %s", g.Name)}
+		for _, f := range failed {
+			errs = append(errs, explain.For(f.Err, "", "partition %d of topic %s", f.Partition, f.Topic))
+		}
 		return errors.Join(errs...)
 	}
-	return awaitKnownPartitions(ctx, func() error { return connect.AwaitCoordinator(ctx, alter) })
+	if !g.IsQueue() {
+		return set()
+	}
+	return awaitKnownPartitions(ctx, func() error { return connect.AwaitCoordinator(ctx, set) })
 }
 
 // awaitKnownPartitions calls ask again for a few seconds while it fails for an unknown partition. Kafka's
@@ -77,7 +72,7 @@ func awaitKnownPartitions(ctx context.Context, ask func() error) error {
 func planStart(ctx context.Context, cl connect.Cluster, name string, exists bool, topics []string, start offsetreset.Target) (plan []offsetreset.Offset, err error) {
 	var present kadm.Offsets
 	if exists {
-		if present, err = startOffsets(ctx, cl, name); err != nil {
+		if present, err = groupOffsets(ctx, cl, queueNamed(name)); err != nil {
 			return nil, err
 		}
 	}
@@ -105,15 +100,8 @@ func CheckConsumerProtocol(ctx context.Context, cl connect.Cluster, name string)
 	if err != nil {
 		return err
 	}
-	if !admin.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) || !hasFeature(versions, feature.Group) {
+	if !admin.Knows(versions, kmsg.ConsumerGroupHeartbeat, 1) || !admin.HasFeature(versions, feature.Group, 1) {
 		return errors.New("--group-protocol consumer needs a current release of Gracchus, or Kafka 4, on every broker; leave it out to use the classic protocol")
 	}
 	return nil
-}
-
-// hasFeature reports whether a feature is on in the whole cluster.
-func hasFeature(versions *kmsg.ApiVersionsResponse, name string) bool {
-	return slices.ContainsFunc(versions.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
-		return f.Name == name && f.MaxVersionLevel > 0
-	})
 }

@@ -30,9 +30,10 @@ const maxLetterBytes = 1 << 30
 
 // resendFlags are the flags of "group resend-dead-letters".
 type resendFlags struct {
-	execute, skipOther    bool
-	from, old, superseded string
-	max                   int64
+	execute   bool
+	decisions deadletters.Decisions
+	from      string
+	max       int64
 }
 
 func queueResendCommand(c *connect.Flags) *cobra.Command {
@@ -59,10 +60,10 @@ to a compacted topic. The command names such letters and goes on, and the exit c
 			switch {
 			case cmd.Flags().Changed("max-messages") && f.max < 1:
 				return exit.Usagef("--max-messages %d is not accepted; it takes a number from 1", f.max)
-			case f.old != "" && f.old != "send" && f.old != "skip":
-				return exit.Usagef("--old-letters %q is not accepted; it takes send or skip", f.old)
-			case f.superseded != "" && f.superseded != "send" && f.superseded != "skip":
-				return exit.Usagef("--superseded-letters %q is not accepted; it takes send or skip", f.superseded)
+			case f.decisions.Old != "" && f.decisions.Old != "send" && f.decisions.Old != "skip":
+				return exit.Usagef("--old-letters %q is not accepted; it takes send or skip", f.decisions.Old)
+			case f.decisions.Superseded != "" && f.decisions.Superseded != "send" && f.decisions.Superseded != "skip":
+				return exit.Usagef("--superseded-letters %q is not accepted; it takes send or skip", f.decisions.Superseded)
 			}
 			r := &deadletters.Resender{Group: args[0], Topic: f.from, Timeout: c.Timeout, Max: f.max}
 			if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error { return f.prepare(ctx, cl, r) }); err != nil {
@@ -75,9 +76,9 @@ to a compacted topic. The command names such letters and goes on, and the exit c
 	flags.BoolVar(&f.execute, "execute", false, "send the letters")
 	flags.Int64VarP(&f.max, "max-messages", "c", 0, "end after `N` letters")
 	flags.StringVar(&f.from, "from", "", "take the letters from this `topic` (default: the queue's dead letter topic)")
-	flags.BoolVar(&f.skipOther, "skip-other-topics", false, "pass letters of topics that the queue does not read, instead of stopping there")
-	flags.StringVar(&f.old, "old-letters", "", "`send` or skip letters that are so old that an earlier run may be forgotten")
-	flags.StringVar(&f.superseded, "superseded-letters", "", "send or `skip` letters that would replace a newer value in a compacted topic")
+	flags.BoolVar(&f.decisions.SkipOtherTopics, "skip-other-topics", false, "pass letters of topics that the queue does not read, instead of stopping there")
+	flags.StringVar(&f.decisions.Old, "old-letters", "", "`send` or skip letters that are so old that an earlier run may be forgotten")
+	flags.StringVar(&f.decisions.Superseded, "superseded-letters", "", "send or `skip` letters that would replace a newer value in a compacted topic")
 	cmdline.CompleteFlag(resend, "from", c.CompleteTopics(0))
 	cmdline.CompleteFlag(resend, "old-letters", cmdline.Values("send", "skip"))
 	cmdline.CompleteFlag(resend, "superseded-letters", cmdline.Values("send", "skip"))
@@ -90,7 +91,7 @@ func (f *resendFlags) prepare(ctx context.Context, cl connect.Cluster, r *deadle
 	if err != nil {
 		return err
 	}
-	offsets, err := startOffsets(ctx, cl, r.Group)
+	offsets, err := groupOffsets(ctx, cl, g)
 	if err != nil {
 		return err
 	}
@@ -108,19 +109,7 @@ func (f *resendFlags) prepare(ctx context.Context, cl connect.Cluster, r *deadle
 	if err = errors.Join(err, found[r.Topic].Err); err != nil {
 		return explain.For(err, "", "topic %s", r.Topic)
 	}
-	if f.old != "send" {
-		r.OldBefore = time.Now().Add(-deadletters.OffsetsRetention(ctx, cl.Admin, g.Coordinator))
-	}
-	if f.old == "skip" {
-		r.Pass = append(r.Pass, deadletters.Old)
-	}
-	r.SendSuperseded = f.superseded == "send"
-	if f.superseded == "skip" {
-		r.Pass = append(r.Pass, deadletters.Superseded)
-	}
-	if f.skipOther {
-		r.Pass = append(r.Pass, deadletters.OtherTopic)
-	}
+	r.Decide(ctx, cl.Admin, g.Coordinator, f.decisions)
 	return nil
 }
 

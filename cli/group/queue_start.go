@@ -49,7 +49,7 @@ func StartQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, name s
 		return nil
 	}
 	if wantsOldest && len(g.Members) == 0 {
-		if err := setStartOffsets(ctx, cl, name, plan); !errors.Is(err, kerr.NonEmptyGroup) {
+		if err := setOffsets(ctx, cl, queueNamed(name), plan); !errors.Is(err, kerr.NonEmptyGroup) {
 			return err
 		}
 		return nil // another worker was faster

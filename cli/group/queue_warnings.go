@@ -24,20 +24,7 @@ func VisibleQueues(ctx context.Context, cl connect.Cluster) []diagnose.Queue {
 	asking, cancel := context.WithTimeout(ctx, warningPatience)
 	defer cancel()
 	listed, _ := admin.ListGroups(asking, cl.Client.Client)
-	var names []string
-	for _, g := range listed {
-		if g.Type == admin.ShareGroup {
-			names = append(names, g.Name)
-		}
-	}
-	slices.Sort(names)
-	described := admin.DescribeGroups(asking, cl.Client.Client, names...)
-	var groups []admin.Group
-	for _, name := range names {
-		if g := described[name]; g.Err == nil && g.Type == admin.ShareGroup {
-			groups = append(groups, g)
-		}
-	}
+	groups, _ := admin.DescribeQueues(asking, cl.Client.Client, listed)
 	return admin.Queues(ctx, cl.Client.Client, groups, warningPatience)
 }
 

@@ -11,7 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
@@ -57,15 +56,11 @@ Times are ` + cmdline.TimeHelp + `.`,
 				return err
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
-				isNew, isQueue, err := checkResettable(ctx, cl, args[0], len(wanted) > 0)
+				g, err := checkResettable(ctx, cl, args[0], len(wanted) > 0)
 				if err != nil {
 					return err
 				}
-				read, commit := committedOffsets, commitPlan
-				if isQueue {
-					read, commit = startOffsets, setStartOffsets
-				}
-				present, err := read(ctx, cl, args[0])
+				present, err := groupOffsets(ctx, cl, g)
 				if err != nil {
 					return err
 				}
@@ -75,13 +70,13 @@ Times are ` + cmdline.TimeHelp + `.`,
 				}
 				warnOfOutsideOffset(cmd, target, plan)
 				if execute {
-					if err := commit(ctx, cl, args[0], plan); err != nil {
+					if err := setOffsets(ctx, cl, g, plan); err != nil {
 						return err
 					}
 				}
-				if name := output.Printable(args[0]); isNew && execute {
+				if name := output.Printable(args[0]); g.Missing() && execute {
 					fmt.Fprintf(cmd.ErrOrStderr(), "warning: there was no group %s, so this has created it. If the name is wrong, remove it with gracchus group delete; gracchus group list shows the others.\n", name)
-				} else if isNew {
+				} else if g.Missing() {
 					fmt.Fprintf(cmd.ErrOrStderr(), "warning: there is no group %s; --execute would create it. gracchus group list shows those that exist.\n", name)
 				}
 				table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "OFFSET", "NEW OFFSET", "NEW LAG")
@@ -188,23 +183,17 @@ func parsePartitions(texts []string) (kadm.TopicsSet, error) {
 }
 
 // checkResettable returns an error unless a group exists and has no members, or is new and may be created.
-func checkResettable(ctx context.Context, cl connect.Cluster, name string, mayCreate bool) (isNew, isQueue bool, err error) {
+func checkResettable(ctx context.Context, cl connect.Cluster, name string, mayCreate bool) (admin.Group, error) {
 	g, err := groupState(ctx, cl, name)
-	isQueue = g.Type == admin.ShareGroup
 	switch {
-	case mayCreate && errors.Is(err, kerr.GroupIDNotFound):
-		return true, false, nil
-	case len(g.Members) > 0 && isQueue:
-		return false, true, fmt.Errorf("queue %s has %s: stop them first", name, text.Count(len(g.Members), "worker"))
+	case mayCreate && g.Missing():
+		return g, nil
+	case len(g.Members) > 0 && g.IsQueue():
+		return g, fmt.Errorf("queue %s has %s: stop them first", name, text.Count(len(g.Members), "worker"))
 	case len(g.Members) > 0:
-		return false, false, fmt.Errorf("group %s has %s: stop them first, because they would commit their own offsets", name, text.Count(len(g.Members), "member"))
+		return g, fmt.Errorf("group %s has %s: stop them first, because they would commit their own offsets", name, text.Count(len(g.Members), "member"))
 	}
-	return false, isQueue, err
-}
-
-func committedOffsets(ctx context.Context, cl connect.Cluster, name string) (kadm.Offsets, error) {
-	committed, err := cl.Admin.FetchOffsets(ctx, name)
-	return committed.Offsets(), explain.For(err, "", "group %s", name)
+	return g, err
 }
 
 // planReset returns the new offsets. No wanted topics mean all with committed offsets.
@@ -225,18 +214,4 @@ func planReset(ctx context.Context, cl connect.Cluster, name string, committed k
 		}
 	}
 	return plan, errors.Join(errs...)
-}
-
-// commitPlan commits the new offsets.
-func commitPlan(ctx context.Context, cl connect.Cluster, name string, plan []offsetreset.Offset) error {
-	offsets := offsetreset.Offsets(plan)
-	committed, err := cl.Admin.CommitOffsets(ctx, name, offsets)
-	if err != nil {
-		return explain.For(err, "", "group %s", name)
-	}
-	var errs []error
-	committed.EachError(func(o kadm.OffsetResponse) {
-		errs = append(errs, explain.For(o.Err, "", "partition %d of topic %s", o.Partition, o.Topic))
-	})
-	return errors.Join(errs...)
 }

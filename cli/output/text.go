@@ -8,7 +8,6 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"golang.org/x/term"
 )
 
@@ -91,11 +90,3 @@ func Known(n int64) *int64 {
 
 // Columns returns pairs of names and values in two columns, with an indentation.
 func Columns(pairs [][2]string) string { return AlignPairs("  ", pairs) }
-
-// OffsetOf returns the offset of a partition, or nil if it is not known.
-func OffsetOf(offsets kadm.ListedOffsets, p kadm.PartitionDetail) *int64 {
-	if o, ok := offsets.Lookup(p.Topic, p.Partition); ok && o.Err == nil {
-		return &o.Offset
-	}
-	return nil
-}

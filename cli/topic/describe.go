@@ -117,8 +117,7 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 		return described, errors.Join(errs...)
 	}
 	// Offsets of partitions without a leader, and configurations that the user may not see, stay empty.
-	starts, _ := cl.Admin.ListStartOffsets(ctx, known...)
-	ends, _ := cl.Admin.ListEndOffsets(ctx, known...)
+	logs := admin.ListLogs(ctx, cl.Admin, known...)
 	settings, _ := admin.DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
 	for _, name := range known {
 		t := found[name]
@@ -132,9 +131,9 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 			}
 		}
 		for _, p := range t.Partitions.Sorted() {
-			one := describedPartition{Partition: p.Partition, Replicas: nonNil(p.Replicas), InSync: nonNil(p.ISR), StartOffset: output.OffsetOf(starts, p), EndOffset: output.OffsetOf(ends, p)}
-			if p.Leader >= 0 {
-				one.Leader = new(int64(p.Leader))
+			one := describedPartition{
+				Partition: p.Partition, Leader: output.Known(int64(p.Leader)), Replicas: nonNil(p.Replicas), InSync: nonNil(p.ISR),
+				StartOffset: output.Known(logs.Start(name, p.Partition)), EndOffset: output.Known(logs.End(name, p.Partition)),
 			}
 			d.Partitions = append(d.Partitions, one)
 		}

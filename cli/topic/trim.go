@@ -11,8 +11,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
@@ -113,12 +111,11 @@ func (t *topicTrim) plan(ctx context.Context, cl connect.Cluster) (plan []Trimme
 	if err := t.check(ctx, cl); err != nil {
 		return nil, err
 	}
-	const latest, earliest = -1, -2
-	starts, err := t.offsets(ctx, cl, earliest)
+	starts, err := t.offsets(ctx, cl, admin.Earliest)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := t.offsets(ctx, cl, latest) // before the search by time, so that records written meanwhile stay
+	ends, err := t.offsets(ctx, cl, admin.Latest) // before the search by time, so that records written meanwhile stay
 	if err != nil {
 		return nil, err
 	}
@@ -175,30 +172,17 @@ func (t *topicTrim) check(ctx context.Context, cl connect.Cluster) error {
 
 // offsets returns an offset for each partition. It asks only their leaders, so that other partitions may be offline.
 func (t *topicTrim) offsets(ctx context.Context, cl connect.Cluster, timestamp int64) (map[int32]int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: t.topic}}
-	for _, n := range t.partitions {
-		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = n, timestamp
-		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
+	offsets, err := admin.ListOffsets(ctx, cl, map[string][]int32{t.topic: t.partitions}, timestamp, admin.ReadUncommitted)
+	if failed, ok := errors.AsType[*admin.PartitionError](err); ok {
+		return nil, explain.For(failed.Err, "", "partition %d of topic %s", failed.Partition, t.topic)
 	}
-	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
 		return nil, explain.For(err, "", "topic %s", t.topic)
 	}
-	offsets := map[int32]int64{}
-	for _, topic := range resp.Topics {
-		for _, p := range topic.Partitions {
-			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return nil, explain.For(err, "", "partition %d of topic %s", p.Partition, t.topic)
-			}
-			offsets[p.Partition] = p.Offset
-		}
-	}
-	if len(offsets) < len(t.partitions) {
+	if len(offsets[t.topic]) < len(t.partitions) {
 		return nil, fmt.Errorf("topic %s: the brokers did not report the offsets of all partitions", t.topic)
 	}
-	return offsets, nil
+	return offsets[t.topic], nil
 }
 
 // execute deletes the records, and marks the partitions that are done.
