@@ -3,8 +3,8 @@ package coordinator
 import (
 	"fmt"
 	"log/slog"
-	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
@@ -13,18 +13,17 @@ import (
 // requests that are already being handled, and states that are loaded from the log, because they
 // must be served. Safe for concurrent use.
 type limit struct {
-	max      Usage
-	property string // the name of the setting for max.Bytes
+	property string // the name of the setting for the limit of bytes
 	keys     string // what the keys are, for the log; see Config.Keys
-	bytes    atomic.Int64
-	requests atomic.Int64
+	bytes    budget.Counter
+	requests budget.Counter
 	logger   *slog.Logger
 	refusals loglimit.Limit // lines about refused requests
 }
 
 // room returns by how much the states may grow. It is negative if they exceed the limit.
 func (l *limit) room() Usage {
-	return Usage{Bytes: l.max.Bytes - int(l.bytes.Load()), Requests: l.max.Requests - int(l.requests.Load())}
+	return Usage{Bytes: int(l.bytes.Left()), Requests: int(l.requests.Left())}
 }
 
 // charge counts the change of one state's usage.
@@ -41,6 +40,6 @@ func (l *limit) charge(before, now Usage) {
 // choose very long ones.
 func (l *limit) refused() {
 	if l.refusals.Allow() {
-		l.logger.Warn(fmt.Sprintf("refused a request because the %s use all the memory that is allowed for them", l.keys), "bytes", l.bytes.Load(), l.property, l.max.Bytes)
+		l.logger.Warn(fmt.Sprintf("refused a request because the %s use all the memory that is allowed for them", l.keys), "bytes", l.bytes.Used(), l.property, l.bytes.Limit)
 	}
 }

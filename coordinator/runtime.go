@@ -84,7 +84,9 @@ func New[M StateMachine[A], A any](cfg Config[M, A]) *Runtime[M, A] {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
 	r := &Runtime[M, A]{cfg: cfg, logger: cfg.Logger, epochs: map[int32]int32{}, loadSlots: make(chan struct{}, max(1, runtime.GOMAXPROCS(0)-1))}
-	r.limit = limit{max: cfg.Max, property: cfg.MaxBytesSetting, keys: cfg.Keys, logger: cfg.Logger}
+	r.limit = limit{property: cfg.MaxBytesSetting, keys: cfg.Keys, logger: cfg.Logger}
+	r.limit.bytes.Limit = int64(cfg.Max.Bytes)
+	r.limit.requests.Limit = int64(cfg.Max.Requests)
 	r.led.Store(&map[int32]*Partition[M, A]{})
 	return r
 }
@@ -135,7 +137,7 @@ func (r *Runtime[M, A]) Running() bool { return r.running.Load() }
 
 // Usage is what all keys use together.
 func (r *Runtime[M, A]) Usage() Usage {
-	return Usage{Bytes: int(r.limit.bytes.Load()), Requests: int(r.limit.requests.Load())}
+	return Usage{Bytes: int(r.limit.bytes.Used()), Requests: int(r.limit.requests.Used())}
 }
 
 // Loads returns how many partitions were loaded since New.

@@ -50,7 +50,7 @@ func (r *Relay) admit(p *replica.Partition, cfg *config.Topic, b record.Batch) e
 	case pending+records > settings.MaxPending:
 		err = apierror.New(kerr.PolicyViolation, "The partition has %d pending records, and %s is %d. Wait, or raise the limit.",
 			pending, relayconfig.MaxPending, settings.MaxPending)
-	case r.memory.pending.Load()+(unread+records)*state.RecordBytes > r.cfg.MemoryBytes:
+	case (unread+records)*state.RecordBytes > r.memory.pending.Left():
 		err = apierror.New(kerr.PolicyViolation, "The pending records of this broker have reached gracchus.relay.memory.bytes, which is %d. "+
 			"Wait, or raise the limit.", r.cfg.MemoryBytes)
 	}

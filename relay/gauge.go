@@ -2,14 +2,14 @@ package relay
 
 import (
 	"sync"
-	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
 // memory is the sum of the bytes that all workers of a broker use.
-type memory struct{ pending, cached atomic.Int64 }
+type memory struct{ pending, cached budget.Counter }
 
 func (m *memory) change(from, to *machine.Counts) {
 	m.pending.Add(to.Memory - from.Memory)

@@ -51,6 +51,8 @@ func New(cfg Config) (*Relay, error) {
 		return nil, errors.New("relay: the configuration is not complete")
 	}
 	r := &Relay{cfg: cfg, sender: newSender(cfg), turns: newTurns(), workers: map[protocol.TopicPartition]*worker{}}
+	r.memory.pending.Limit = cfg.MemoryBytes
+	r.memory.cached.Limit = maxCachedBytes
 	cfg.Replicas.SetRelayCheck(r.admit)
 	cfg.Replicas.Subscribe(func(e replica.RoleEvent) { r.update(e.Partition) })
 	return r, nil
@@ -152,7 +154,7 @@ const maxCachedBytes = 64 << 20
 
 // pressure returns the pressure if the cached payloads grow by so many bytes.
 func (r *Relay) pressure(growth int64) machine.Pressure {
-	return machine.Pressure{Pending: r.memory.pending.Load()/2 > r.cfg.MemoryBytes, Cached: r.memory.cached.Load()+growth > maxCachedBytes}
+	return machine.Pressure{Pending: r.memory.pending.Used()/2 > r.cfg.MemoryBytes, Cached: growth > r.memory.cached.Left()}
 }
 
 // partitions returns the number of partitions of a topic in the view, or 0 if it is not there.

@@ -8,13 +8,13 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -51,7 +51,7 @@ type Store interface {
 type Manager struct {
 	cfg      Config
 	began    time.Time
-	memory   budget
+	memory   budget.Counter
 	sessions sessions
 	// letterSlots has an element for each share-partition that holds dead letters in memory.
 	letterSlots chan struct{}
@@ -71,7 +71,7 @@ func New(cfg Config) (*Manager, error) {
 		return nil, errors.New("share: the configuration is not complete")
 	}
 	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, maxLetterWriters)}
-	m.memory.limit = cfg.MemoryBytes
+	m.memory.Limit = cfg.MemoryBytes
 	m.sessions.byKey = map[sessionKey]*session{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m, nil
@@ -172,7 +172,7 @@ func (m *Manager) loadedOrNew(key state.Key, l replica.Leadership) (p *partition
 	if m.ctx.Err() != nil {
 		return nil, false, errStopped
 	}
-	if !m.memory.take(partitionBytes + int64(len(key.Group))) {
+	if !m.memory.TryAdd(partitionBytes + int64(len(key.Group))) {
 		return nil, false, apierror.New(kerr.KafkaStorageError, "The broker has no memory for another share-partition. Give it more memory, or use fewer share groups.")
 	}
 	p = newPartition(m, key, l)
@@ -187,7 +187,7 @@ func (m *Manager) forget(p *partition) {
 	if m.partitions[p.key] == p {
 		delete(m.partitions, p.key)
 	}
-	m.memory.add(-partitionBytes - int64(len(p.key.Group)))
+	m.memory.Add(-partitionBytes - int64(len(p.key.Group)))
 }
 
 // spawn runs f in a goroutine for which Stop waits. After Stop it does nothing.
@@ -205,21 +205,3 @@ const (
 	entryBytes     = 128
 	partitionBytes = 1536
 )
-
-// budget counts memory against a limit.
-type budget struct {
-	limit int64
-	used  atomic.Int64
-}
-
-// take counts n bytes if they are within the limit.
-func (b *budget) take(n int64) bool {
-	if b.used.Add(n) > b.limit {
-		b.used.Add(-n)
-		return false
-	}
-	return true
-}
-
-func (b *budget) add(n int64)    { b.used.Add(n) }
-func (b *budget) exceeded() bool { return b.used.Load() > b.limit }

@@ -94,7 +94,7 @@ func (p *partition) failure() error {
 // input reads what the machine needs for an event. Call it inside the event, so that the time and the
 // offsets never go back from one event to the next.
 func (p *partition) input() machine.Input {
-	in := machine.Input{Now: p.m.now(), Rules: p.rules(), MemoryExceeded: p.m.memory.exceeded()}
+	in := machine.Input{Now: p.m.now(), Rules: p.rules(), MemoryExceeded: p.m.memory.Exceeded()}
 	log, err := p.leadership.Log()
 	if err != nil {
 		in.LogErr = err
@@ -138,7 +138,7 @@ func (p *partition) transition(event func(*stateMachine)) effects {
 	event(&p.machine)
 	e := p.machine.TakeEffects()
 	if e.Memory != 0 {
-		p.m.memory.add(e.Memory)
+		p.m.memory.Add(e.Memory)
 	}
 	p.setTimer(e.TickAt)
 	if e.Closed != nil {

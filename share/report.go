@@ -58,7 +58,7 @@ func (m *Manager) Groups() (groups []string) {
 
 // WriteMetrics writes the metrics of sessions and share-partitions, if there are any.
 func (m *Manager) WriteMetrics(w *metrics.Writer) {
-	sessions, memory := m.sessions.len(), m.memory.used.Load()
+	sessions, memory := m.sessions.len(), m.memory.Used()
 	if memory == 0 {
 		return
 	}

@@ -133,7 +133,7 @@ func (m *Manager) sessionOrNew(key sessionKey, c Connection) (*session, error) {
 	if len(t.byKey) >= m.cfg.MaxSessions {
 		return nil, apierror.New(kerr.ShareSessionLimitReached, "The broker has %d share sessions, which is its group.share.max.share.sessions.", len(t.byKey))
 	}
-	if !m.memory.take(key.bytes()) {
+	if !m.memory.TryAdd(key.bytes()) {
 		return nil, errSessionRoom
 	}
 	t.lastHolder++
@@ -184,7 +184,7 @@ func (s *session) closeAndUnlock(release bool) {
 		}
 		e.detach()
 	}
-	s.m.memory.add(-s.key.bytes() - entryBytes*int64(len(entries)))
+	s.m.memory.Add(-s.key.bytes() - entryBytes*int64(len(entries)))
 }
 
 // update adds and forgets the partitions of a fetch. The caller holds mu.
@@ -201,7 +201,7 @@ func (s *session) update(req *Request) error {
 		if len(s.entries) >= maxUnknownPartitions+s.m.cfg.View.Snapshot().PartitionCount() {
 			return apierror.New(kerr.InvalidRequest, "The share session has %d partitions, far more than the cluster.", len(s.entries))
 		}
-		if !s.m.memory.take(entryBytes) {
+		if !s.m.memory.TryAdd(entryBytes) {
 			return errSessionRoom
 		}
 		e := &entry{id: id}
@@ -228,7 +228,7 @@ func (s *session) prune() {
 		}
 		e.detach()
 		delete(s.byID, e.id)
-		s.m.memory.add(-entryBytes)
+		s.m.memory.Add(-entryBytes)
 		return true
 	})
 }

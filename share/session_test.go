@@ -96,7 +96,7 @@ func TestThousandsOfSessions(t *testing.T) {
 			w.disconnect()
 		}
 		time.Sleep(machine.KeepUnused + time.Second)
-		if n := f.m.memory.used.Load(); n != 0 || len(f.m.Groups()) != 0 {
+		if n := f.m.memory.Used(); n != 0 || len(f.m.Groups()) != 0 {
 			f.Errorf("%d bytes and the groups %v are left", n, f.m.Groups())
 		}
 		f.worker().fetch("0-0×2")
@@ -108,7 +108,7 @@ func TestMemoryLimit(t *testing.T) {
 		f.produce(1000, 10)
 		w := f.worker()
 		w.fetch("0-999×1")
-		f.m.memory.limit = f.m.memory.used.Load() + 100
+		f.m.memory.Limit = f.m.memory.Used() + 100
 		f.worker().fetch("SHARE_SESSION_LIMIT_REACHED")
 		var every2nd []Ack
 		for offset := int64(1); offset < 1000; offset += 2 {
