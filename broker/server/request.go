@@ -104,14 +104,6 @@ func (r *Request) SetClientSoftware(name, version string) {
 	r.conn.software.Store(&clientSoftware{name, version})
 }
 
-// ClientSoftware returns the name and version that the client has sent, or empty strings.
-func (r *Request) ClientSoftware() (name, version string) {
-	if s := r.conn.software.Load(); s != nil {
-		return s.name, s.version
-	}
-	return "", ""
-}
-
 type clientSoftware struct{ name, version string }
 
 // Draining returns a channel that is closed when the broker starts to stop. Handlers that wait for

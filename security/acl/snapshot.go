@@ -94,14 +94,6 @@ type PatternEntries struct {
 	Entries []Entry
 }
 
-// Entries returns the ACLs of one pattern. The caller must not change them.
-func (s *Snapshot) Entries(p Pattern) []Entry {
-	if r := s.rules[p]; r != nil {
-		return r.entries
-	}
-	return nil
-}
-
 // Find returns the ACLs that a filter matches, in the order of their patterns.
 func (s *Snapshot) Find(f *Filter) []PatternEntries {
 	var found []PatternEntries

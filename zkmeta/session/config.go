@@ -43,8 +43,6 @@ type Config struct {
 	// MaxPacketBytes limits the size of a request (jute.maxbuffer). It does not limit a response:
 	// small requests can make a list of children as long as they like, and it must stay readable.
 	MaxPacketBytes int
-	// Auth is sent after each connect.
-	Auth []Auth
 	// SASL returns the client's side of SASL authentication, which precedes all other requests of a
 	// connection. server is one of Servers, and address is the same or one of its resolved
 	// addresses. If an error wraps ErrAuthFailed, Start does not try again. Default: no authentication.
@@ -62,12 +60,6 @@ type Config struct {
 	Secure func(ctx context.Context, conn net.Conn, server string) (net.Conn, error)
 	// Logger logs connects, disconnects and expired sessions. Default: none.
 	Logger *slog.Logger
-}
-
-// Auth is one credential, for example {"digest", []byte("user:password")}.
-type Auth struct {
-	Scheme string
-	Auth   []byte
 }
 
 // dial connects to an address of a server.
@@ -122,8 +114,6 @@ func (c Config) withDefaults() (Config, error) {
 	if c.ACL == nil {
 		c.ACL = func(string) []ACL { return OpenACL() }
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c, nil
 }

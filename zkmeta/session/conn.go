@@ -225,8 +225,6 @@ func (cn *conn) handle(h zkproto.ReplyHeader, body []byte) error {
 		cn.mu.Unlock()
 		cn.client.recordContact(at)
 		return nil
-	case zkproto.XIDAuth:
-		return h.Err.AsError()
 	case zkproto.XIDSetWatches:
 		if h.Err != 0 {
 			return fmt.Errorf("set the watches again: %w", h.Err)

@@ -38,13 +38,6 @@ func TestStartFails(t *testing.T) {
 		"no quorum": func(pc *fakeServerConn) {
 			pc.write(zkproto.AppendFrame(nil, &zkproto.ConnectResponse{TimeoutMS: 9000, SessionID: 1, Password: testPassword, ReadOnly: true, HasReadOnly: true}))
 		},
-		"auth failed": func(pc *fakeServerConn) {
-			pc.grant(1)
-			if h, body := pc.next(); h.Op != zkproto.OpAuth || h.XID != zkproto.XIDAuth || body.(*zkproto.AuthRequest).Scheme != "digest" {
-				pc.t.Errorf("first request %v %+v, want authentication with scheme digest", h, body)
-			}
-			pc.response(zkproto.XIDAuth, 0, zkproto.ErrAuthFailed, nil)
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -52,7 +45,6 @@ func TestStartFails(t *testing.T) {
 				cfg := p.config()
 				cfg.ConnectTimeout = 4 * time.Second
 				cfg.Chroot = "/k" // so that connecting alone does not suffice
-				cfg.Auth = []Auth{{"digest", []byte("u:p")}}
 				c, err := New(cfg)
 				if err != nil {
 					t.Fatal(err)

@@ -60,7 +60,7 @@ func (c *Client) connectFailed(err error) {
 }
 
 // connect connects to one address, opens or resumes the session, and authenticates. It queues
-// credentials and watches before any other request.
+// the watches before any other request.
 func (c *Client) connect(ctx context.Context, server target, timeout time.Duration) (*conn, error) {
 	c.mu.Lock()
 	session := c.session
@@ -82,10 +82,6 @@ func (c *Client) connect(ctx context.Context, server target, timeout time.Durati
 		timeout: granted.timeout,
 		wake:    make(chan struct{}, 1),
 		dead:    make(chan struct{}),
-	}
-	for _, a := range c.cfg.Auth {
-		cn.out = zkproto.AppendRequest(cn.out, zkproto.RequestHeader{XID: zkproto.XIDAuth, Op: zkproto.OpAuth},
-			&zkproto.AuthRequest{Scheme: a.Scheme, Auth: a.Auth})
 	}
 	for _, r := range c.watches.rearm(c.lastZxid) {
 		cn.out = zkproto.AppendRequest(cn.out, zkproto.RequestHeader{XID: zkproto.XIDSetWatches, Op: zkproto.OpSetWatches}, &r)

@@ -478,34 +478,6 @@ func onlyCreator(string) []session.ACL {
 	return []session.ACL{{Perms: zkproto.PermAll, Scheme: "auth"}}
 }
 
-// TestAuth checks that credentials are sent on every connection.
-func TestAuth(t *testing.T) {
-	s := zkmetatest.Start(t)
-	relay := newRelay(t, s)
-	other := connect(t, s, s.Dial, nil) // creates the chroot, which everybody may use
-	cfg := config(s, relay.Dial)
-	cfg.Auth = []session.Auth{{Scheme: "digest", Auth: []byte("user:secret")}}
-	cfg.ACL = onlyCreator
-	c, err := session.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx := bounded(t)
-	if err := c.Start(ctx); err != nil {
-		t.Fatal(err)
-	}
-	defer c.Stop(context.Background())
-	r, err := c.Do1(ctx, 0, session.Create("/mine", []byte("x"), session.Persistent))
-	must(t, r, err)
-	if _, err := other.Do1(ctx, 0, session.Get("/mine", nil)); !errors.Is(err, session.ErrNoAuth) {
-		t.Errorf("read without credentials: error %v, want ErrNoAuth", err)
-	}
-	relay.Cut()
-	if r, err := c.Do1(ctx, 0, session.Get("/mine", nil)); err != nil || string(r.Data) != "x" {
-		t.Errorf("read after a reconnect: %q, error %v; want x", r.Data, err)
-	}
-}
-
 // TestTimedOutBeforeExpiry checks that TimedOut always comes before the server deletes the
 // session's nodes, whenever the connection is lost.
 func TestTimedOutBeforeExpiry(t *testing.T) {
