@@ -157,8 +157,7 @@ func (s *Settings) ValidateDynamic(stored, next map[string]string, forOne bool) 
 	if err := firstRefusal(changed, refused); err != nil {
 		return err
 	}
-	var known *inKafkasWords
-	if errors.As(err, &known) {
+	if known, ok := errors.AsType[*inKafkasWords](err); ok {
 		return refuse("%s", known.text)
 	}
 	if err != nil {

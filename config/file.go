@@ -14,8 +14,7 @@ import (
 func readProperties(file string) (map[string]string, error) {
 	content, err := os.ReadFile(file)
 	if err != nil {
-		var pathErr *os.PathError
-		if errors.As(err, &pathErr) {
+		if pathErr, ok := errors.AsType[*os.PathError](err); ok {
 			err = pathErr.Err
 		}
 		return nil, fmt.Errorf("cannot read the properties file %s: %w", filepath.Clean(file), err)

@@ -137,8 +137,7 @@ func (d directories) get(path, key string) (value, missing string, err error) {
 }
 
 func cannotRead(path string, err error) error {
-	var pathErr *fs.PathError
-	if errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
 	}
 	return fmt.Errorf("cannot read %s: %w%s", path, err, misreadHint(path))

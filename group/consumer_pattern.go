@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/namepattern"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -90,9 +91,7 @@ func (j *patternJob) compute(ctx context.Context, c *Coordinator) {
 	keeps := c.patternJobs.Add(1) <= maxKeptPatterns
 	defer c.patternJobs.Add(-1)
 	for len(j.results) < len(j.patterns) && j.budget >= 0 {
-		select {
-		case c.matching <- struct{}{}:
-		case <-ctx.Done():
+		if async.Acquire(ctx, c.matching) != nil {
 			return
 		}
 		j.match(patternTurn)

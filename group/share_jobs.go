@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
@@ -88,10 +89,8 @@ func awaitAll[T any](ctx context.Context, n int, call func(i int, done func(T)))
 			}
 		})
 	}
-	select {
-	case <-complete:
-		return results, true
-	case <-ctx.Done():
+	if async.Wait(ctx, complete) != nil {
 		return nil, false
 	}
+	return results, true
 }

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -24,8 +25,7 @@ const (
 type QueueLosses struct {
 	reporter *QueueReporter
 	logger   *slog.Logger
-	cancel   context.CancelFunc
-	stopped  chan struct{}
+	running  async.Group
 	found    atomic.Pointer[[]queueLoss] // by the latest check; only run stores it
 }
 
@@ -36,31 +36,17 @@ type queueLoss struct {
 
 // WatchQueueLosses checks the share groups once a minute, until Stop.
 func WatchQueueLosses(r *QueueReporter, logger *slog.Logger) *QueueLosses {
-	ctx, cancel := context.WithCancel(context.Background())
-	l := &QueueLosses{reporter: r, logger: logger, cancel: cancel, stopped: make(chan struct{})}
+	l := &QueueLosses{reporter: r, logger: logger}
 	l.found.Store(new([]queueLoss))
-	go l.run(ctx)
+	l.running.Go(l.run)
 	return l
 }
 
 // Stop returns when the checks have ended.
-func (l *QueueLosses) Stop() {
-	l.cancel()
-	<-l.stopped
-}
+func (l *QueueLosses) Stop() { l.running.Stop() }
 
 func (l *QueueLosses) run(ctx context.Context) {
-	defer close(l.stopped)
-	ticker := time.NewTicker(lossInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			l.check(ctx)
-		case <-ctx.Done():
-			return
-		}
-	}
+	async.Every(ctx, lossInterval, func(time.Time) { l.check(ctx) })
 }
 
 // check logs the losses that have grown. Where a broker does not respond, the last number stays.

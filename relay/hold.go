@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // errHeld is why a partition is paused after a restore. With outdated routes, records would miss their targets,
@@ -23,10 +24,8 @@ func (w *worker) awaitRelease(ctx context.Context) error {
 			w.gauge.stop(errHeld)
 			w.logger.Warn("the relay partition is paused; it accepts records, and passes none on", "err", errHeld)
 		}
-		select {
-		case <-w.changed:
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := async.Wait(ctx, w.changed); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -71,17 +72,10 @@ func (r *Relay) Stop(ctx context.Context) error {
 	r.mu.Lock()
 	r.cancel()
 	r.mu.Unlock()
-	stopped := make(chan struct{})
-	go func() {
-		r.running.Wait()
-		close(stopped)
-	}()
-	select {
-	case <-stopped:
-		return nil
-	case <-ctx.Done():
+	if async.WaitGroup(ctx, &r.running) != nil {
 		return errors.New("relay: a partition has not stopped; its disk may hang")
 	}
+	return nil
 }
 
 // TopicChanged must be called after the logs of a topic have got a new configuration.

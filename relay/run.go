@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/growstack"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
@@ -214,10 +215,7 @@ func (r *run) getProducerID(ctx context.Context) func(int64) error {
 	id, err := r.w.relay.cfg.NextProducerID(ctx)
 	if err != nil {
 		r.w.logger.Debug("the relay has no producer id yet", "err", err)
-		select {
-		case <-time.After(producerIDBackoff):
-		case <-ctx.Done():
-		}
+		async.Sleep(ctx, producerIDBackoff)
 	}
 	return func(int64) error {
 		if r.askingForID = false; err == nil {

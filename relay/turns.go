@@ -3,6 +3,7 @@ package relay
 import (
 	"context"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/relay/internal/machine"
 )
 
@@ -41,13 +42,11 @@ func (t *turn) take(slots chan struct{}, has *bool) error {
 	if *has {
 		return nil
 	}
-	select {
-	case slots <- struct{}{}:
-		*has = true
-		return nil
-	case <-t.ctx.Done():
-		return t.ctx.Err()
+	if err := async.Acquire(t.ctx, slots); err != nil {
+		return err
 	}
+	*has = true
+	return nil
 }
 
 // end lets the next worker go on.

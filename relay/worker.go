@@ -9,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/replica"
 )
@@ -71,10 +72,7 @@ func (w *worker) Changed(uint32, bool) func() {
 }
 
 func (w *worker) wake() {
-	select {
-	case w.changed <- struct{}{}:
-	default:
-	}
+	async.Signal(w.changed)
 }
 
 // settingsOf returns the parsed settings of a configuration. Any goroutine may call it.
@@ -103,9 +101,7 @@ func (w *worker) run() {
 			pause = minPause
 		}
 		w.logger.Error("the relay partition is paused; it accepts records, and passes none on", "retry_in", pause, "err", err)
-		select {
-		case <-time.After(pause):
-		case <-w.ctx.Done():
+		if async.Sleep(w.ctx, pause) != nil {
 			return
 		}
 	}

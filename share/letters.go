@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/replica/produce"
@@ -87,7 +88,7 @@ func (w *letterWriter) run(ctx context.Context) {
 		if err == nil && (!again || len(w.refused) < refused) {
 			continue
 		}
-		sleep(ctx, pause)
+		async.Sleep(ctx, pause)
 		pause = min(2*pause, maxLetterPause)
 	}
 }
@@ -145,12 +146,10 @@ func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
 	if err != nil {
 		return err
 	}
-	select {
-	case w.slots <- struct{}{}:
-		defer func() { <-w.slots }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := async.Acquire(ctx, w.slots); err != nil {
+		return err
 	}
+	defer func() { <-w.slots }()
 	log, err := w.leadership.Log()
 	if err != nil {
 		return err

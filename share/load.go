@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -89,22 +90,5 @@ func firstOffset(p *replica.Partition, rules *groupconfig.Queue) (int64, error) 
 func await(ctx context.Context, start func(done func(error))) error {
 	result := make(chan error, 1)
 	start(func(err error) { result <- err })
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return async.Result(ctx, result)
 }

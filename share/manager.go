@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/sys/budget"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
@@ -85,17 +86,10 @@ func (m *Manager) Stop(ctx context.Context) error {
 	for _, p := range m.all() {
 		p.close(errStopped)
 	}
-	stopped := make(chan struct{})
-	go func() {
-		m.running.Wait()
-		close(stopped)
-	}()
-	select {
-	case <-stopped:
-		return nil
-	case <-ctx.Done():
+	if async.WaitGroup(ctx, &m.running) != nil {
 		return errors.New("share: a share-partition has not stopped; its disk may hang")
 	}
+	return nil
 }
 
 var errStopped = fmt.Errorf("the broker stops: %w", kerr.NotLeaderForPartition)

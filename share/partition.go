@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
@@ -188,7 +189,7 @@ func (p *partition) send(r *machine.Request[pendingAck]) {
 	switch r.Op {
 	case machine.Load:
 		p.m.spawn(func() {
-			if sleep(p.m.ctx, token.Start-p.m.now()) {
+			if async.Sleep(p.m.ctx, token.Start-p.m.now()) == nil {
 				stored, leaderEpoch, err := p.load(p.m.ctx)
 				p.apply(func(m *stateMachine) { m.LoadDone(token, stored, leaderEpoch, err, p.input()) })
 			}

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -60,9 +61,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View, sender peer.Sender
 	if cfg.MaxTimeout <= 0 || cfg.Expiration <= 0 || cfg.AbortInterval <= 0 || cfg.ExpirationInterval <= 0 || cfg.RequestTimeout <= 0 || cfg.LoadBufferBytes <= 0 || cfg.MemoryBytes <= 0 {
 		return nil, errors.New("txn: timeouts, intervals, load buffer and memory must be positive")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Coordinator{settings: cfg.Settings, nextProducerID: cfg.NextProducerID, markers: newMarkerSender(cfg, view, sender)}
 	c.adds = newAddSender(sender, cfg.RequestTimeout)
 	c.timeouts.logger = cfg.Logger

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/report"
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -33,13 +34,10 @@ func (c *configReads) read(ctx context.Context, names []string, from func(contex
 	var found []zkmeta.ConfigEntry
 	c.request.Yield(func() {
 		if !c.acquired {
-			select {
-			case c.semaphore <- struct{}{}:
-				c.acquired = true
-			case <-ctx.Done():
-				err = ctx.Err()
+			if err = async.Acquire(ctx, c.semaphore); err != nil {
 				return
 			}
+			c.acquired = true
 		}
 		found, err = from(ctx, names)
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/share/state"
@@ -176,10 +177,8 @@ func untilDraining(ctx context.Context, r *server.Request) (context.Context, con
 	ctx, cancel := context.WithCancel(ctx)
 	draining := r.Draining()
 	go func() {
-		select {
-		case <-draining:
+		if async.Wait(ctx, draining) == nil {
 			cancel()
-		case <-ctx.Done():
 		}
 	}()
 	return ctx, cancel

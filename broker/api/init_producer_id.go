@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/txn"
 )
@@ -51,12 +52,10 @@ func refuseProducer(r *server.Request, transactionalID *string) error {
 // initIdempotent returns a new id for a producer without transactions. A producer that sends its old id
 // (KIP-360) gets a new one, too: its sequence numbers start again, and there is nothing to fence.
 func (h *txnHandlers) initIdempotent(ctx context.Context) (txn.InitResult, error) {
-	select {
-	case h.idSlots <- struct{}{}:
-		defer func() { <-h.idSlots }()
-	case <-ctx.Done():
-		return txn.InitResult{}, ctx.Err()
+	if err := async.Acquire(ctx, h.idSlots); err != nil {
+		return txn.InitResult{}, err
 	}
+	defer func() { <-h.idSlots }()
 	id, err := h.ids.Next(ctx)
 	if err != nil {
 		return txn.InitResult{ProducerID: txn.NoProducerID, Epoch: txn.NoEpoch, Err: err}, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -90,12 +91,7 @@ func addIfExists(c *group.Commit, topic *cluster.Topic, metadata *string, o grou
 func awaitCommit(ctx context.Context, groups *group.Coordinator, c *group.Commit) error {
 	done := make(chan struct{}, 1)
 	groups.CommitOffsets(c, func() { done <- struct{}{} })
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return async.Wait(ctx, done)
 }
 
 // commitOutcomes are the results of a commit, in the order of the request.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
@@ -40,12 +41,10 @@ func (h *groupHandlers) offsetFetch(ctx context.Context, r *server.Request, req 
 		return nil
 	}
 	unconfirmed := h.groups.ConfirmLeader(ctx, described.Allowed(groups)...)
-	select {
-	case h.fetchSlots <- struct{}{}:
-		defer func() { <-h.fetchSlots }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := async.Acquire(ctx, h.fetchSlots); err != nil {
+		return err
 	}
+	defer func() { <-h.fetchSlots }()
 	if r.Header.Version < 8 {
 		g := h.fetchOldGroup(r, onlyGroup(req), unconfirmed, req.RequireStable)
 		r.Expect(smallBody + offsetSize*countOffsets(&g))

@@ -267,8 +267,7 @@ func (p *produceCall) describe(out *producePartition, tp protocol.TopicPartition
 	if p.req.version >= 10 && errors.Is(err, kerr.NotLeaderForPartition) {
 		out.currentLeader = p.hints.leader(tp)
 	}
-	var invalid *record.InvalidRecordError
-	if errors.As(err, &invalid) {
+	if invalid, ok := errors.AsType[*record.InvalidRecordError](err); ok {
 		out.recordErrors = invalid.RecordErrors[:min(len(invalid.RecordErrors), maxDescribed-p.described)]
 		p.described += len(out.recordErrors)
 		out.message = stringPtr(invalid.Text())

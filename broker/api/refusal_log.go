@@ -38,8 +38,7 @@ func (r *refusalLog) logErrors(request string, partition func(i int) protocol.To
 			continue // a stale request has no effect, and elections log the wait for other replicas
 		}
 		code := int16(-1)
-		var known *kerr.Error
-		if errors.As(err, &known) {
+		if known, ok := errors.AsType[*kerr.Error](err); ok {
 			code = known.Code
 		}
 		if r.logged[tp] == code {

@@ -88,9 +88,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	if err := d.validate(); err != nil {
 		return nil, err
 	}
-	if d.Logger == nil {
-		d.Logger = slog.New(slog.DiscardHandler)
-	}
+	d.Logger = cmp.Or(d.Logger, slog.New(slog.DiscardHandler))
 	if d.Levels == nil {
 		d.Levels = loglevel.New(d.Logger.Handler())
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // createForm is the page that creates a topic.
@@ -101,9 +103,7 @@ func awaitTopic(ctx context.Context, admin *kadm.Client, name string) {
 		if topics, err := admin.ListTopics(ctx, name); err != nil || !kerr.IsRetriable(topics[name].Err) {
 			return
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
+		if async.Sleep(ctx, 50*time.Millisecond) != nil {
 			return
 		}
 	}

@@ -22,8 +22,7 @@ func (p problem) Error() string { return p.title }
 
 // asProblem returns the page for an error of a handler.
 func asProblem(err error) problem {
-	var p problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[problem](err); ok {
 		return p
 	}
 	status := http.StatusBadGateway

@@ -215,8 +215,7 @@ func (c *conn) loop() error {
 		case c.ending() && errors.Is(err, os.ErrDeadlineExceeded):
 			return nil
 		default:
-			var violation *frameError
-			if errors.As(err, &violation) {
+			if _, ok := errors.AsType[*frameError](err); ok {
 				c.waitResponses()
 			}
 			return err

@@ -134,8 +134,7 @@ func shortened(name string) string { return text.Truncate(name, maxLoggedName) }
 
 // stackOf returns the stack as an attribute for the log if the error is a panic.
 func stackOf(err error) []any {
-	var crash *panicError
-	if errors.As(err, &crash) {
+	if crash, ok := errors.AsType[*panicError](err); ok {
 		return []any{"stack", string(crash.stack)}
 	}
 	return nil

@@ -147,8 +147,7 @@ func errorName(code int16) string {
 	if code == kerr.NotLeaderForPartition.Code {
 		return "NOT_LEADER_OR_FOLLOWER" // kerr has the old name
 	}
-	var known *kerr.Error
-	if errors.As(kerr.ErrorForCode(code), &known) {
+	if known, ok := errors.AsType[*kerr.Error](kerr.ErrorForCode(code)); ok {
 		return known.Message
 	}
 	return "NONE"

@@ -237,8 +237,7 @@ func (a *authenticator) messageOf(err error) string {
 
 func failureOf(err error) *authFailure {
 	f := &authFailure{reason: err}
-	var failed *sasl.AuthError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*sasl.AuthError](err); ok {
 		f.user = failed.User
 	}
 	return f

@@ -80,8 +80,7 @@ func (x *saslExchange) nextStep(packet []byte) (step authStep) {
 // readError returns the error for a packet that could not be read.
 func (x *saslExchange) readError(err error) error {
 	c := x.conn
-	var violation *frameError
-	if errors.As(err, &violation) {
+	if violation, ok := errors.AsType[*frameError](err); ok {
 		c.frames.release()
 		return x.refuse(authStep{failed: &authFailure{reason: violation}})
 	}

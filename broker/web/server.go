@@ -93,8 +93,7 @@ func (s *Server) Start(ctx context.Context) error {
 		}
 	}
 	if err != nil {
-		var op *net.OpError
-		if errors.As(err, &op) {
+		if op, ok := errors.AsType[*net.OpError](err); ok {
 			err = op.Err
 		}
 		hint := ""

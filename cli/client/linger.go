@@ -3,6 +3,8 @@ package client
 import (
 	"context"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // LastRequests is how long a command still waits for brokers after it was told to end.
@@ -12,7 +14,7 @@ const LastRequests = 5 * time.Second
 func Linger(ctx context.Context) (context.Context, context.CancelFunc) {
 	lasting, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
-		_ = Pause(lasting, LastRequests) // both results end it
+		_ = async.Sleep(lasting, LastRequests) // both results end it
 		cancel()
 	})
 	return lasting, func() { stop(); cancel() }

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Span is a range of offsets in a partition.
@@ -97,7 +99,7 @@ func (r *Reader) Read(ctx context.Context, spans []Span, deliver func([]*kgo.Rec
 			if !isTemporary(err) || time.Since(good) > patience && !r.Persistent {
 				return err
 			}
-			if err := Pause(ctx, retryAfter); err != nil {
+			if err := async.Sleep(ctx, retryAfter); err != nil {
 				return err
 			}
 		}
@@ -130,16 +132,6 @@ type OffsetGoneError struct{ Span }
 
 func (e *OffsetGoneError) Error() string {
 	return fmt.Sprintf("partition %d of topic %s has no offset %d any more: it may have been deleted and created again", e.Partition, e.Topic, e.Next)
-}
-
-// Pause waits, or returns the error of a context that has ended.
-func Pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // round asks which brokers lead the partitions, and reads from all of them at the same time. It ends when all

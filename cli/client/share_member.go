@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // sharePartition is a partition as the requests of share groups name it.
@@ -62,7 +64,7 @@ func (m *shareMember) run(ctx context.Context) error {
 		case err != nil:
 			interval = retryAfter
 		}
-		if err := Pause(ctx, interval); err != nil {
+		if err := async.Sleep(ctx, interval); err != nil {
 			return err
 		}
 	}

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Worker reads topics as a member of a share group, and accepts exactly the records that it has handled.
@@ -91,9 +93,9 @@ func (w *Worker) work(ctx context.Context) error {
 			return context.Cause(ctx)
 		case err != nil:
 			w.planned = time.Time{}
-			_ = Pause(ctx, retryAfter) // the next round sees the end of ctx
+			_ = async.Sleep(ctx, retryAfter) // the next round sees the end of ctx
 		case len(assigned) == 0:
-			_ = Pause(ctx, eagerInterval/4)
+			_ = async.Sleep(ctx, eagerInterval/4)
 		}
 		switch err = cmp.Or(err, doubt); {
 		case w.Quiet == 0:

@@ -53,12 +53,7 @@ func Exactly(n int, what string) cobra.PositionalArgs {
 }
 
 func ContainsFold(all []string, text string) bool {
-	for _, one := range all {
-		if strings.EqualFold(one, text) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(all, func(one string) bool { return strings.EqualFold(one, text) })
 }
 
 // OneOf makes a command need exactly one of some flags.

@@ -22,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -123,7 +124,7 @@ func AwaitCoordinator(ctx context.Context, ask func() error) error {
 		if !errors.Is(err, kerr.CoordinatorNotAvailable) && !errors.Is(err, kerr.CoordinatorLoadInProgress) && !errors.Is(err, kerr.NotCoordinator) {
 			return err
 		}
-		if client.Pause(ctx, 100*time.Millisecond) != nil {
+		if async.Sleep(ctx, 100*time.Millisecond) != nil {
 			return err
 		}
 	}

@@ -24,8 +24,7 @@ func shown(conn net.Conn, where string) *diagnose.Certificate {
 
 // refused returns the certificate because of which a connection has failed, or nil.
 func refused(err error, where string) *diagnose.Certificate {
-	var invalid x509.CertificateInvalidError
-	if errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert != nil {
+	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired && invalid.Cert != nil {
 		return new(diagnose.CertificateOf(invalid.Cert, where))
 	}
 	return nil

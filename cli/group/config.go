@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
-	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/config"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -23,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -220,7 +220,7 @@ func alterGroup(ctx context.Context, cl connect.Cluster, group string, set []adm
 	for _, b := range all.Brokers {
 		for {
 			own, err := admin.GroupResource(group).Describe(ctx, cl.Broker(int(b.NodeID)))
-			if err != nil || !slices.ContainsFunc(slices.Collect(maps.Values(own)), isOld) || client.Pause(ctx, 20*time.Millisecond) != nil {
+			if err != nil || !slices.ContainsFunc(slices.Collect(maps.Values(own)), isOld) || async.Sleep(ctx, 20*time.Millisecond) != nil {
 				break
 			}
 		}

@@ -12,9 +12,9 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/offsetreset"
-	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // checkQueues returns an error unless the brokers serve the share group, which need not exist.
@@ -62,7 +62,7 @@ func setOffsets(ctx context.Context, cl connect.Cluster, g admin.Group, plan []o
 func awaitKnownPartitions(ctx context.Context, ask func() error) error {
 	for begun := time.Now(); ; {
 		err := ask()
-		if !errors.Is(err, kerr.UnknownTopicOrPartition) || time.Since(begun) >= connect.CreationWait || client.Pause(ctx, 100*time.Millisecond) != nil {
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) || time.Since(begun) >= connect.CreationWait || async.Sleep(ctx, 100*time.Millisecond) != nil {
 			return err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/broker"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Config says which cluster to run.
@@ -244,7 +245,7 @@ func (c *cluster) status() (all []Status) {
 		s := Status{ID: i + 1, Running: p.running(), Address: c.cfg.address(i + 1), Log: c.cfg.dataOf(i+1) + ".log"}
 		if s.Running {
 			s.Process = p.cmd.Process.Pid
-			if isClosed(p.ready) {
+			if async.IsClosed(p.ready) {
 				s.Console = p.console
 			}
 		}

@@ -6,6 +6,8 @@ import (
 	"os/exec"
 	"strings"
 	"syscall"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // process is a process of a broker.
@@ -48,7 +50,7 @@ func startProcess(args []string, logFile string, tell func(text string)) (*proce
 		}
 		if err := p.cmd.Wait(); err == nil {
 			tell("has stopped")
-		} else if isClosed(p.ready) {
+		} else if async.IsClosed(p.ready) {
 			tell("has ended without stopping (" + err.Error() + ")")
 		}
 	}()
@@ -60,7 +62,7 @@ func (p *process) note(line string, tell func(text string)) {
 	p.lastLine = strings.TrimPrefix(line, "gracchus: ")
 	_, event, _ := strings.Cut(line, " ") // after the time
 	switch {
-	case strings.HasPrefix(event, "level=INFO msg=ready ") && !isClosed(p.ready):
+	case strings.HasPrefix(event, "level=INFO msg=ready ") && !async.IsClosed(p.ready):
 		_, console, _ := strings.Cut(event, " console=")
 		p.console, _, _ = strings.Cut(console, " ")
 		tell("is ready")
@@ -72,7 +74,7 @@ func (p *process) note(line string, tell func(text string)) {
 	}
 }
 
-func (p *process) running() bool { return p != nil && !isClosed(p.ended) }
+func (p *process) running() bool { return p != nil && !async.IsClosed(p.ended) }
 
 // end sends a signal, and waits for the end of the process.
 func (p *process) end(signal syscall.Signal) {
@@ -80,13 +82,4 @@ func (p *process) end(signal syscall.Signal) {
 	_ = p.cmd.Process.Signal(signal)
 	_ = p.cmd.Process.Signal(syscall.SIGCONT)
 	<-p.ended
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

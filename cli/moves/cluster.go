@@ -22,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Cluster sends the requests that moves need.
@@ -231,7 +232,7 @@ func (c Cluster) retry(ctx context.Context, step func() error) error {
 		if err == nil || refused(err) || time.Now().After(deadline) {
 			return err
 		}
-		if err := pause(ctx, wait); err != nil {
+		if err := async.Sleep(ctx, wait); err != nil {
 			return err
 		}
 	}
@@ -241,15 +242,6 @@ func (c Cluster) retry(ctx context.Context, step func() error) error {
 func refused(err error) bool {
 	var known *kerr.Error
 	return errors.As(err, &known) && !known.Retriable && known != kerr.BrokerNotAvailable && known != kerr.UnknownServerError
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }
 
 // errorOf returns the error of a response with the broker's message.

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // A command locks the cluster while it starts moves or changes their throttle. Kafka's protocol has no lock, so the
@@ -49,7 +51,7 @@ func (c Cluster) Locked(ctx context.Context, do func() error) error {
 		written = true
 		if err = c.lock(ctx, own, locks); errors.As(err, new(lockedError)) { // both have written: each gives way
 			written = c.removeLocks(ctx, own) != nil
-			_ = pause(ctx, rand.N(500*time.Millisecond))
+			_ = async.Sleep(ctx, rand.N(500*time.Millisecond))
 		}
 		return err
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Progress says how far the running moves are.
@@ -93,7 +94,7 @@ func (c Cluster) follow(ctx context.Context, report func(Progress), look func() 
 		}
 		report(p)
 		// The brokers of a large cluster should not spend their time on these requests.
-		if err := pause(ctx, max(wait, min(time.Since(began), 5*time.Second))); err != nil {
+		if err := async.Sleep(ctx, max(wait, min(time.Since(began), 5*time.Second))); err != nil {
 			return err
 		}
 	}

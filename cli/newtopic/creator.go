@@ -18,11 +18,11 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config/copytopic"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -177,7 +177,7 @@ func (c Creator) Await(ctx context.Context, names []string) {
 	for _, b := range all.Brokers {
 		for {
 			own, err := connect.MetadataOf(ctx, c.Cluster.Broker(int(b.NodeID)), names)
-			if err != nil || !slices.ContainsFunc(own.Topics, unknown) || client.Pause(ctx, 20*time.Millisecond) != nil {
+			if err != nil || !slices.ContainsFunc(own.Topics, unknown) || async.Sleep(ctx, 20*time.Millisecond) != nil {
 				break
 			}
 		}

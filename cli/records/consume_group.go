@@ -22,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/group"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Quiet is how long a member of a group waits for further records before --exit ends it. It may get more
@@ -227,7 +228,7 @@ func (m *member) run(ctx context.Context) error {
 		case m.flags.exit && time.Since(complete) > m.timeout:
 			return missing
 		}
-		_ = client.Pause(ctx, Quiet/25) // the loop sees the end of ctx
+		_ = async.Sleep(ctx, Quiet/25) // the loop sees the end of ctx
 	}
 	return ctx.Err()
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -143,7 +144,7 @@ func (p *producer) createTopic(ctx context.Context, cl connect.Cluster) (kadm.To
 			fmt.Fprintf(p.cmd.ErrOrStderr(), "Topic %s did not exist. The brokers have created it.\n", p.topic)
 			return topics, nil
 		}
-		if err := client.Pause(ctx, 50*time.Millisecond); err != nil {
+		if err := async.Sleep(ctx, 50*time.Millisecond); err != nil {
 			return nil, err
 		}
 	}
@@ -238,7 +239,7 @@ func (p *producer) write(ctx context.Context, n numbered) {
 // interrupted has ended. Records may have old timestamps, by which the client would measure their age.
 func (p *producer) watch(ctx, interrupted context.Context, abort context.CancelCauseFunc) {
 	var before int64
-	for since := time.Now(); client.Pause(ctx, min(p.timeout, client.LastRequests)/20) == nil; {
+	for since := time.Now(); async.Sleep(ctx, min(p.timeout, client.LastRequests)/20) == nil; {
 		if now := p.written.Load() + p.lost.Load(); now != before || p.cl.BufferedProduceRecords() == 0 {
 			before, since = now, time.Now()
 		}

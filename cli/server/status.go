@@ -25,6 +25,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 func StatusCommand() *cobra.Command {
@@ -161,10 +162,8 @@ func (c healthClients) await(ctx context.Context, safe bool, wait time.Duration)
 		if err != nil || h.exitCode(safe) == 0 || time.Now().Add(pause).After(deadline) {
 			return h, err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
-			return h, ctx.Err()
+		if err := async.Sleep(ctx, pause); err != nil {
+			return h, err
 		}
 	}
 }
@@ -257,8 +256,7 @@ func (c *healthClient) explain(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return err
 	}
-	var op *url.Error
-	if errors.As(err, &op) {
+	if op, ok := errors.AsType[*url.Error](err); ok {
 		err = op.Err
 	}
 	switch {

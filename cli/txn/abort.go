@@ -15,11 +15,11 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -86,7 +86,7 @@ func (a *txnAbort) run(cmd *cobra.Command, c *connect.Flags) error {
 	if err := cmdline.Confirm(cmd, "Abort %s? Consumers with read_committed will never get these records.", what); err != nil {
 		return err
 	}
-	if err := client.Pause(cmd.Context(), SecondLook); err != nil {
+	if err := async.Sleep(cmd.Context(), SecondLook); err != nil {
 		return err
 	}
 	return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
@@ -171,7 +171,7 @@ func fenceProducer(ctx context.Context, cl connect.Cluster, t diagnose.Transacti
 			if !errors.Is(err, kerr.ConcurrentTransactions) {
 				return explain.For(err, "", "%s", transactionName(t))
 			}
-			if client.Pause(ctx, 100*time.Millisecond) != nil {
+			if async.Sleep(ctx, 100*time.Millisecond) != nil {
 				return fmt.Errorf("the coordinator is still ending %s: its partitions need a leader and enough in-sync replicas", transactionName(t))
 			}
 		}

@@ -18,11 +18,11 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/admin/recordjson"
-	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Command returns the commands for transactions.
@@ -99,7 +99,7 @@ func readTransactions(ctx context.Context, cl connect.Cluster) ([]diagnose.Trans
 		found := admin.AllTransactions(ctx, cl.Client.Client, metadata, patience)
 		err = cmp.Or(found.Err, found.Silent)
 		// Leaders and coordinators need a moment after a change.
-		if err != nil && exit.CodeOf(err) != exit.Denied && time.Now().Before(retries) && client.Pause(ctx, 200*time.Millisecond) == nil {
+		if err != nil && exit.CodeOf(err) != exit.Denied && time.Now().Before(retries) && async.Sleep(ctx, 200*time.Millisecond) == nil {
 			continue
 		}
 		slices.SortStableFunc(found.List, func(a, b diagnose.Transaction) int { return cmp.Compare(urgency(a), urgency(b)) })

@@ -49,9 +49,7 @@ func New(cfg Config, view *cluster.View) (*Pool, error) {
 	cfg.MaxInFlight = cmp.Or(cfg.MaxInFlight, 5)
 	cfg.MaxQueued = cmp.Or(cfg.MaxQueued, 1024)
 	cfg.MaxResponse = cmp.Or(cfg.MaxResponse, 100<<20)
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &Pool{cfg: cfg, view: view, links: map[linkKey]*link{}}, nil
 }
 

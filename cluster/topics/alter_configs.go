@@ -57,8 +57,7 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 			return err
 		}
 		err := m.settings.ValidateTopicAll(overrides)
-		var invalid *config.InvalidTopicConfig
-		if errors.As(err, &invalid) {
+		if invalid, ok := errors.AsType[*config.InvalidTopicConfig](err); ok {
 			return apierror.New(kerr.InvalidConfig, "%s", invalid.AlterMessage(topic))
 		}
 		if err == nil {

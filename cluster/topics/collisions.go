@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -30,12 +31,10 @@ func newCollisionIndex(list *zkmeta.TopicList) *collisionIndex {
 
 // refresh reads which topics were created and deleted since the last call.
 func (x *collisionIndex) refresh(ctx context.Context) error {
-	select {
-	case x.reading <- struct{}{}:
-		defer func() { <-x.reading }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := async.Acquire(ctx, x.reading); err != nil {
+		return err
 	}
+	defer func() { <-x.reading }()
 	changes, err := x.list.Next(ctx, nil)
 	if err != nil {
 		return err

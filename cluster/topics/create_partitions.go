@@ -8,12 +8,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // CreatePartitions adds partitions to topics, and waits as Create does. Errors are in the
@@ -159,7 +161,7 @@ func checkNewPartitions(req CreatePartitionsRequest, old, factor, added int, bro
 		}
 	}
 	if len(unknown) > 0 {
-		return apierror.New(kerr.InvalidReplicaAssignment, "Unknown broker(s) in replica assignment: %s.", joinIDs(unknown))
+		return apierror.New(kerr.InvalidReplicaAssignment, "Unknown broker(s) in replica assignment: %s.", text.Join(unknown, ", "))
 	}
 	if len(req.Assignment) != added {
 		return apierror.New(kerr.InvalidReplicaAssignment, "Increasing the number of partitions by %d but %d assignments provided.", added, len(req.Assignment))
@@ -172,7 +174,7 @@ func checkNewPartitions(req CreatePartitionsRequest, old, factor, added int, bro
 		}
 		for j, id := range replicas {
 			if slices.Contains(replicas[:j], id) {
-				return apierror.New(kerr.InvalidReplicaAssignment, "Duplicate brokers not allowed in replica assignment: %s for partition id %d.", joinIDs(replicas), number)
+				return apierror.New(kerr.InvalidReplicaAssignment, "Duplicate brokers not allowed in replica assignment: %s for partition id %d.", text.Join(replicas, ", "), number)
 			}
 		}
 		if len(replicas) != factor {
@@ -181,7 +183,7 @@ func checkNewPartitions(req CreatePartitionsRequest, old, factor, added int, bro
 	}
 	if len(numbers) > 0 {
 		return apierror.New(kerr.InvalidReplicaAssignment, "Inconsistent replication factor between partitions, "+
-			"partition 0 has %d while partitions [%s] have replication factors [%s], respectively.", factor, joinIDs(numbers), joinIDs(factors))
+			"partition 0 has %d while partitions [%s] have replication factors [%s], respectively.", factor, text.Join(numbers, ", "), text.Join(factors, ", "))
 	}
 	return nil
 }

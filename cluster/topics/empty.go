@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/logend"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -37,9 +38,7 @@ func (m *Manager) checkEmpty(ctx context.Context, topic zkmeta.TopicEntry) error
 		case err == nil:
 			return nil
 		}
-		select {
-		case <-time.After(emptyBackoff):
-		case <-ctx.Done():
+		if async.Sleep(ctx, emptyBackoff) != nil {
 			return invalidRelay("only an empty topic can become a relay topic, and it is unknown whether %s has records (%v); try again later", topic.Name, err)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // TestPlacementIsKafkas compares with recorded results of Kafka's own code. Errors contain
@@ -54,7 +56,7 @@ func TestPlacementIsKafkas(t *testing.T) {
 		}
 		var out strings.Builder
 		for i, ids := range placed {
-			fmt.Fprintf(&out, "%d: %s\n", first+i, strings.ReplaceAll(joinIDs(ids), " ", ""))
+			fmt.Fprintf(&out, "%d: %s\n", first+i, strings.ReplaceAll(text.Join(ids, ", "), " ", ""))
 		}
 		return out.String()
 	})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 )
 
@@ -115,7 +116,7 @@ func (m *Manager) checkRelayFeature(ctx context.Context) error {
 		}
 	}
 	if len(lacking) > 0 {
-		return invalidRelay("every broker needs the feature %s 1; first replace or upgrade the brokers that lack it: %s", feature.Relay, joinIDs(lacking))
+		return invalidRelay("every broker needs the feature %s 1; first replace or upgrade the brokers that lack it: %s", feature.Relay, text.Join(lacking, ", "))
 	}
 	return nil
 }

@@ -4,6 +4,7 @@
 package topics
 
 import (
+	"cmp"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
@@ -62,9 +63,7 @@ func New(cfg Config, zk *zkmeta.Client, view *cluster.View, settings *config.Set
 	if cfg.LostRelay == nil {
 		cfg.LostRelay = func(string) bool { return false }
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &Manager{cfg: cfg, zk: zk, view: view, settings: settings, collisions: newCollisionIndex(zk.Topics.NewList()), creating: map[string]bool{}}, nil
 }
 

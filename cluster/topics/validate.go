@@ -3,12 +3,15 @@ package topics
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // ValidateName is protocol.ValidateTopicName with Kafka's messages for the client.
@@ -88,7 +91,7 @@ func checkAssignment(by map[int32][]int32) ([][]int32, error) {
 			return nil, apierror.New(kerr.InvalidReplicaAssignment, "Cannot have replication factor of 0 for partition id %d.", number)
 		}
 		if slices.Min(replicas) < 0 {
-			return nil, apierror.New(kerr.InvalidReplicaAssignment, "Invalid broker id in replica list: %s", joinIDs(replicas))
+			return nil, apierror.New(kerr.InvalidReplicaAssignment, "Invalid broker id in replica list: %s", text.Join(replicas, ", "))
 		}
 		assignment[number] = replicas
 	}
@@ -96,24 +99,11 @@ func checkAssignment(by map[int32][]int32) ([][]int32, error) {
 }
 
 func assignmentText(by map[int32][]int32) string {
-	var numbers []int32
-	for number := range by {
-		numbers = append(numbers, number)
-	}
-	slices.Sort(numbers)
-	parts := make([]string, len(numbers))
-	for i, number := range numbers {
-		parts[i] = fmt.Sprintf("%d -> ArrayBuffer(%s)", number, joinIDs(by[number]))
+	var parts []string
+	for _, number := range slices.Sorted(maps.Keys(by)) {
+		parts = append(parts, fmt.Sprintf("%d -> ArrayBuffer(%s)", number, text.Join(by[number], ", ")))
 	}
 	return "HashMap(" + strings.Join(parts, ", ") + ")"
-}
-
-func joinIDs(ids []int32) string {
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = fmt.Sprint(id)
-	}
-	return strings.Join(texts, ", ")
 }
 
 // configValues turns a list of configuration values into a map.

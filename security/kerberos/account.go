@@ -79,9 +79,7 @@ func open(cfg config.Kerberos, conf *conf, env Env) (*Account, error) {
 	if env.Replays == nil {
 		env.Replays = NewReplayCache()
 	}
-	if env.Logger == nil {
-		env.Logger = slog.New(slog.DiscardHandler)
-	}
+	env.Logger = cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
 	return &Account{
 		conf: conf, name: name, keys: keys, rules: rules, kdcs: &kdcs{conf: conf, dial: env.Dial}, hostNames: env.HostNames, logger: env.Logger,
 		replays: env.Replays, services: map[principal]ticket{},

@@ -144,8 +144,7 @@ func (a *Account) requestTGT(ctx context.Context) (ticket, error) {
 		return ticket{}, err
 	}
 	response, err := a.send(ctx, a.name.Realm, &request)
-	var refusal messages.KRBError
-	if errors.As(err, &refusal) && refusal.ErrorCode == errorcode.KDC_ERR_PREAUTH_REQUIRED {
+	if refusal, ok := errors.AsType[messages.KRBError](err); ok && refusal.ErrorCode == errorcode.KDC_ERR_PREAUTH_REQUIRED {
 		response, err = a.preauthenticate(ctx, &request, preauthEncryption(refusal, known))
 	}
 	if err != nil {

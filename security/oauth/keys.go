@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -142,11 +143,7 @@ func (k *keySet) mayLookUp(id string) bool {
 		return false
 	}
 	if len(k.unknown) >= maxUnknownIDs {
-		for other, until := range k.unknown {
-			if !now.Before(until) {
-				delete(k.unknown, other)
-			}
-		}
+		maps.DeleteFunc(k.unknown, func(_ string, until time.Time) bool { return !now.Before(until) })
 	}
 	return len(k.unknown) < maxUnknownIDs
 }

@@ -90,8 +90,7 @@ func checkExtension(name, value string) error {
 
 // refusal is a server's response to a token that it does not accept.
 func refusal(err error) string {
-	var scope *scopeError
-	if errors.As(err, &scope) {
+	if scope, ok := errors.AsType[*scopeError](err); ok {
 		return `{"status":"insufficient_scope", "scope":"[` + strings.Join(scope.required, ", ") + `]"}`
 	}
 	return `{"status":"invalid_token"}`

@@ -130,8 +130,7 @@ func storeError(s config.Store, err error) error {
 	if what == "" {
 		what = "the PEM text"
 	}
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err
 	}
 	return fmt.Errorf("%s: %s cannot be used: %w", s.Properties, what, err)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,9 +84,7 @@ type call struct {
 
 // NewClient returns the client of the broker with this coordinator. It needs no start.
 func NewClient(cfg ClientConfig, local *Coordinator) *Client {
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	t := &async.Group{}
 	return &Client{
 		cfg: cfg, local: local, tasks: t, onReset: func(Key) {}, queues: map[Key]*queue{},

@@ -67,9 +67,7 @@ func New(cfg Config, log coordinator.Log, view *cluster.View) (*Coordinator, err
 	if cfg.LoadBufferBytes <= 0 || cfg.WriteTimeout <= 0 || cfg.PruneInterval <= 0 || cfg.ColdSnapshotInterval <= 0 || cfg.MemoryBytes <= 0 {
 		return nil, errors.New("share coordinator: timeout, intervals, load buffer and memory must be positive")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Coordinator{cfg: cfg, log: log, view: view}
 	c.states = coordinator.New(coordinator.Config[*machine, action]{
 		Topic: protocol.ShareGroupStateTopic,

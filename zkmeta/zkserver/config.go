@@ -68,9 +68,7 @@ func (c Config) withDefaults() (Config, error) {
 	c.MaxOutstanding = cmp.Or(c.MaxOutstanding, 1000)
 	c.MaxSessions = cmp.Or(c.MaxSessions, 10_000)
 	c.MaxWatchBytes = cmp.Or(c.MaxWatchBytes, 32<<20)
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("zkserver: "+format, args...)) }
 	if c.TickTime < time.Millisecond {

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
@@ -70,8 +71,8 @@ const groupsEvery = 3
 
 // History has the samples. It is safe for concurrent use.
 type History struct {
-	source Source
-	stop   func()
+	source  Source
+	running async.Group
 
 	mu     sync.Mutex
 	taken  int // number of samples
@@ -102,21 +103,10 @@ func New(source Source) *History {
 }
 
 // Start begins to take samples.
-func (h *History) Start() {
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan struct{})
-	h.stop = func() {
-		cancel()
-		<-ended
-	}
-	go func() {
-		defer close(ended)
-		h.run(ctx)
-	}()
-}
+func (h *History) Start() { h.running.Go(h.run) }
 
 // Stop returns when no sample is taken any more. The samples stay readable.
-func (h *History) Stop() { h.stop() }
+func (h *History) Stop() { h.running.Stop() }
 
 func (h *History) run(ctx context.Context) {
 	ticker := time.NewTicker(Interval)

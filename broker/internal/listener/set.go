@@ -57,8 +57,7 @@ func (s *Set) Bind(ctx context.Context, cfg *config.Broker) error {
 		b, err := listen(ctx, s.cfg.Env, l)
 		if err != nil {
 			closeSockets(all)
-			var op *net.OpError
-			if errors.As(err, &op) {
+			if op, ok := errors.AsType[*net.OpError](err); ok {
 				err = op.Err
 			}
 			hint := ""
