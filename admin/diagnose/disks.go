@@ -3,6 +3,8 @@ package diagnose
 import (
 	"fmt"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // Disk is a log directory of a broker.
@@ -46,9 +48,9 @@ func Disks(disks []Disk) []Problem {
 		}
 		switch percent := 100 * float64(d.Free) / float64(d.Total); {
 		case d.Free < fullBytes:
-			add(Failure, "full-disk", fmt.Sprintf("is full: %s of %s are free.", size(d.Free), size(d.Total)), "Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk.")
+			add(Failure, "full-disk", fmt.Sprintf("is full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), "Delete topics that nobody needs, shorten retention.ms of the largest ones, or enlarge the disk.")
 		case percent < lowPercent:
-			add(Warning, "full-disk", fmt.Sprintf("is almost full: %s of %s are free.", size(d.Free), size(d.Total)), "Shorten retention.ms of the largest topics, or enlarge the disk.")
+			add(Warning, "full-disk", fmt.Sprintf("is almost full: %s of %s are free.", text.Bytes(d.Free, text.ThreeDigits), text.Bytes(d.Total, text.ThreeDigits)), "Shorten retention.ms of the largest topics, or enlarge the disk.")
 		}
 	}
 	return problems

@@ -6,10 +6,10 @@ package diagnose
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strconv"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // Level says how bad a problem is.
@@ -95,44 +95,14 @@ func (c *causes[C]) problems(describe func(cause C, total int) Problem) []Proble
 
 // number returns "1 partition has" or "1,234 partitions have", for example.
 func number(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return grouped(int64(n)) + " " + many
-}
-
-// grouped writes a number with commas between thousands.
-func grouped(n int64) string {
-	digits := strconv.FormatInt(n, 10)
-	for i := len(digits) - 3; i > 0 && digits[i-1] != '-'; i -= 3 {
-		digits = digits[:i] + "," + digits[i:]
-	}
-	return digits
-}
-
-// size writes a number of bytes.
-func size(n int64) string {
-	const units = "kMGTPE"
-	if n < 1000 {
-		return fmt.Sprintf("%d B", n)
-	}
-	value, unit := float64(n)/1000, 0
-	for value >= 999.5 && unit < len(units)-1 {
-		value /= 1000
-		unit++
-	}
-	return fmt.Sprintf("%.3g %cB", value, units[unit])
+	return text.Thousands(n) + " " + text.Plural(n, one, many)
 }
 
 // brokerList is a set of broker ids that can be compared.
 type brokerList string
 
 func listOf(ids []int32) brokerList {
-	texts := make([]string, 0, len(ids))
-	for _, id := range slices.Sorted(slices.Values(ids)) {
-		texts = append(texts, strconv.Itoa(int(id)))
-	}
-	return brokerList(strings.Join(texts, ", "))
+	return brokerList(text.Join(slices.Sorted(slices.Values(ids)), ", "))
 }
 
 func (b brokerList) single() bool { return !strings.Contains(string(b), ",") }

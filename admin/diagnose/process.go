@@ -3,6 +3,8 @@ package diagnose
 import (
 	"fmt"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // OpenFiles finds a limit of open files that a broker has almost reached, or that is low for a
@@ -21,11 +23,11 @@ func openFiles(broker, process, where string, used, limit int64) []Problem {
 	case limit <= 0:
 	case used >= 0 && float64(used) >= many*float64(limit):
 		return []Problem{{Level: Warning, Check: "open-files",
-			What: fmt.Sprintf("%s has %s of at most %s files open.", broker, grouped(used), grouped(limit)),
+			What: fmt.Sprintf("%s has %s of at most %s files open.", broker, text.Thousands(used), text.Thousands(limit)),
 			Do:   "Raise the limit of open files (ulimit -n, or LimitNOFILE of the service), then restart the broker."}}
 	case limit < low:
 		return []Problem{{Level: Warning, Check: "open-files",
-			What: fmt.Sprintf("%s may open only %s files%s; a broker with many partitions and clients needs more.", process, grouped(limit), where),
+			What: fmt.Sprintf("%s may open only %s files%s; a broker with many partitions and clients needs more.", process, text.Thousands(limit), where),
 			Do:   "Raise the limit of open files (ulimit -n, or LimitNOFILE of the service) to 100,000."}}
 	}
 	return nil

@@ -14,6 +14,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // An action changes the cluster. Its form is a GET and its change a POST of the same path. The POST goes
@@ -281,8 +283,5 @@ func pairs(text, what string) (all [][2]string, err error) {
 
 // counted returns a number with its noun.
 func counted(n int64, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return formatCount(n) + " " + noun
+	return formatCount(n) + " " + text.Plural(n, noun, noun+"s")
 }

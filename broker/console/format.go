@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // unknown stands for a number that could not be read. Pages show it as a dash.
@@ -26,18 +28,7 @@ func formatCount(number any) string {
 	if n == unknown {
 		return "–"
 	}
-	digits := strconv.FormatInt(max(n, -n), 10)
-	var b strings.Builder
-	if n < 0 {
-		b.WriteString("−")
-	}
-	for i, d := range digits {
-		if i > 0 && (len(digits)-i)%3 == 0 {
-			b.WriteByte(',')
-		}
-		b.WriteRune(d)
-	}
-	return b.String()
+	return strings.Replace(text.Thousands(n), "-", "−", 1)
 }
 
 // formatBytes writes a size with the largest unit that fits, such as 1.5 GiB.
@@ -45,20 +36,7 @@ func formatBytes(n int64) string {
 	if n == unknown {
 		return "–"
 	}
-	const units = "KMGTPE"
-	if n < 1024 {
-		return strconv.FormatInt(n, 10) + "\u00a0B"
-	}
-	size, unit := float64(n)/1024, 0
-	for size >= 999.5 && unit < len(units)-1 {
-		size /= 1024
-		unit++
-	}
-	decimals := 1
-	if size >= 99.95 {
-		decimals = 0
-	}
-	return strconv.FormatFloat(size, 'f', decimals, 64) + "\u00a0" + units[unit:unit+1] + "iB"
+	return text.Bytes(n, text.Binary)
 }
 
 // formatPercent writes which part of a whole something is.
@@ -69,16 +47,7 @@ func formatPercent(part, whole int64) string {
 	return strconv.FormatFloat(100*float64(part)/float64(whole), 'f', 0, 64) + "\u00a0%"
 }
 
-func joinNumbers(numbers []int32) string {
-	var b strings.Builder
-	for i, n := range numbers {
-		if i > 0 {
-			b.WriteString(", ")
-		}
-		b.WriteString(strconv.Itoa(int(n)))
-	}
-	return b.String()
-}
+func joinNumbers(numbers []int32) string { return text.Join(numbers, ", ") }
 
 // formatDuration writes a duration with its two largest units, such as 7 days or 1 h 30 min.
 func formatDuration(d time.Duration) string {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/broker/console/history"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // plot is a picture of values over time, with a table of the same values. It is drawn on the server, so
@@ -83,13 +84,7 @@ func binaryTop(highest float64) float64 {
 // formatShort writes a number with at most three digits and a unit.
 func formatShort(v float64) string {
 	if v >= 9.995e3 {
-		const units = "kMGTPE"
-		size, unit := v/1000, 0
-		for size >= 999.5 && unit < len(units)-1 {
-			size /= 1000
-			unit++
-		}
-		return strconv.FormatFloat(size, 'g', 3, 64) + "\u00a0" + units[unit:unit+1]
+		return text.Metric(v)
 	}
 	if v < 10 && v != math.Trunc(v) {
 		return strconv.FormatFloat(v, 'g', 2, 64)

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // examineCluster looks at the cluster as its clients do. An error means that no client can start.
@@ -111,7 +112,7 @@ func (r *Report) examineAddresses(ctx context.Context, cfg *client.Config, serve
 	r.add(strangers, "")
 	good := ""
 	if len(strangers) == 0 {
-		good = fmt.Sprintf("Clients reach %s at the addresses that the cluster gives them.", count(len(brokers), "broker", "brokers"))
+		good = fmt.Sprintf("Clients reach %s at the addresses that the cluster gives them.", text.Count(len(brokers), "broker"))
 	}
 	r.add(diagnose.Brokers(server, brokers), good)
 	return reached, certificates
@@ -168,14 +169,6 @@ func (r *Report) examinePartitions(ctx context.Context, cl kmsg.Requestor, metad
 		r.good("There are no topics yet.")
 		return
 	}
-	r.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", count(len(partitions), "partition", "partitions"), count(len(topics), "topic", "topics")))
+	r.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", text.Count(len(partitions), "partition"), text.Count(len(topics), "topic")))
 	r.add(diagnose.QueueState(len(running), partitions), "")
-}
-
-// count returns "1 broker" or "3 brokers".
-func count(n int, one, many string) string {
-	if n != 1 {
-		one = many
-	}
-	return fmt.Sprintf("%d %s", n, one)
 }

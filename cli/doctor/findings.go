@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // examineBrokers asks the brokers what they know to be wrong, as the console does.
@@ -26,10 +27,10 @@ func (r *Report) examineBrokers(ctx context.Context, cl *client.Client, brokers 
 		return slices.ContainsFunc(problems, func(p diagnose.Problem) bool { return slices.Contains(checks, p.Check) })
 	}
 	if f.Dirs > 0 && !has("full-disk", "failed-disk") {
-		r.good("There is room in %s.", count(f.Dirs, "log directory", "log directories"))
+		r.good("There is room in %s.", text.CountAs(f.Dirs, "log directory", "log directories"))
 	}
 	if len(f.Own) > 0 && !has("zookeeper", "slow-disk", "certificate", "open-files") {
-		r.good("%s nothing wrong with ZooKeeper, the speed of disks, certificates or open files.", count(len(f.Own), "broker finds", "brokers find"))
+		r.good("%s nothing wrong with ZooKeeper, the speed of disks, certificates or open files.", text.CountAs(len(f.Own), "broker finds", "brokers find"))
 	}
 	if f.LagKnown && len(f.Lag) == 0 {
 		r.good("No group has a lag that has grown for minutes.")

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // examineMachine looks at the broker with these settings on this machine.
@@ -32,7 +33,7 @@ func (r *Report) examineKeyStores(b *config.Broker) {
 		found = append(found, certificates...)
 	}
 	if len(found) > 0 {
-		r.add(diagnose.Certificates(time.Now(), found), fmt.Sprintf("%s in the key stores will be valid for weeks.", count(len(found), "certificate", "certificates")))
+		r.add(diagnose.Certificates(time.Now(), found), fmt.Sprintf("%s in the key stores will be valid for weeks.", text.Count(len(found), "certificate")))
 	}
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/service"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -144,7 +145,7 @@ func (m *migration) examineBrokers(ctx context.Context, live []zkmeta.BrokerRegi
 		}
 	}
 	if len(live) > 0 && len(m.facts.Releases) == len(live) {
-		m.good("%s with these releases of Kafka: %s.", count(len(live), "broker runs", "brokers run"), strings.Join(slices.Compact(slices.Sorted(maps.Values(m.facts.Releases))), ", "))
+		m.good("%s with these releases of Kafka: %s.", text.CountAs(len(live), "broker runs", "brokers run"), strings.Join(slices.Compact(slices.Sorted(maps.Values(m.facts.Releases))), ", "))
 	}
 }
 
@@ -261,7 +262,7 @@ func (m *migration) examineTopics() {
 		}
 	})
 	if len(running) > 0 {
-		m.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", count(len(partitions), "partition", "partitions"), count(topics, "topic", "topics")))
+		m.add(diagnose.Partitions(running, partitions), fmt.Sprintf("All replicas of %s in %s are in sync.", text.Count(len(partitions), "partition"), text.Count(topics, "topic")))
 	}
 }
 

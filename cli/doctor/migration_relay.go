@@ -6,6 +6,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -25,7 +26,7 @@ func (m *migration) examineRelays(ctx context.Context, live []zkmeta.BrokerRegis
 			names += " and more"
 		}
 		m.good("The cluster has %s: %s. Kafka passes no pending records on, and does not know relay settings. Before you go back to Kafka, "+
-			"repeat this check with --to-kafka. %s", count(len(m.relays), "relay topic", "relay topics"), names, diagnose.RelaySteps)
+			"repeat this check with --to-kafka. %s", text.Count(len(m.relays), "relay topic"), names, diagnose.RelaySteps)
 		return
 	}
 	reports, err := m.relayReports(ctx, live)

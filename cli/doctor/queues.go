@@ -8,6 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // examineQueues looks at the share groups.
@@ -35,7 +36,7 @@ func (r *Report) addQueues(queues []diagnose.Queue) {
 	if len(queues) == 0 {
 		return
 	}
-	good := fmt.Sprintf("Nothing holds up %s.", count(len(queues), "queue", "queues"))
+	good := fmt.Sprintf("Nothing holds up %s.", text.Count(len(queues), "queue"))
 	for _, q := range queues {
 		gaps := q.Gaps
 		if q.Err != nil {

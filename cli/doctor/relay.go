@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // examineRelays asks the leaders of relay topics for their reports. It asks only the brokers that it has reached.
@@ -31,7 +32,7 @@ func (r *Report) examineRelays(ctx context.Context, cl *client.Client, metadata 
 	}
 	good := ""
 	if unknown == 0 {
-		good = fmt.Sprintf("Nothing holds up %s, with %s.", count(len(topics), "relay topic", "relay topics"), count(int(pending), "pending record", "pending records"))
+		good = fmt.Sprintf("Nothing holds up %s, with %s.", text.Count(len(topics), "relay topic"), text.Count(int(pending), "pending record"))
 	}
 	r.add(diagnose.Relays(topics), good)
 }

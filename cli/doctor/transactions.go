@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // examineTransactions looks for transactions that hold back consumers.
@@ -19,7 +20,7 @@ func (r *Report) examineTransactions(ctx context.Context, cl *client.Client, met
 	if found.Err != nil {
 		r.skip("some open transactions", found.Err)
 	} else if found.Silent == nil && len(found.List) > 0 {
-		good = fmt.Sprintf("%s open, for less than %v.", count(len(found.List), "transaction is", "transactions are"), diagnose.LongTransaction)
+		good = fmt.Sprintf("%s open, for less than %v.", text.CountAs(len(found.List), "transaction is", "transactions are"), diagnose.LongTransaction)
 	}
 	r.add(diagnose.Transactions(time.Now(), found.List), good)
 }

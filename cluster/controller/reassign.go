@@ -8,15 +8,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
-	"github.com/twmb/franz-go/pkg/kerr"
 )
 
 // Reassignment is a request to move one partition to other replicas (KIP-455).
@@ -249,13 +249,7 @@ func (m *mover) checkTarget(p *partition, target []int32, alive bool) error {
 }
 
 // listOf returns ids as Kafka's messages show them.
-func listOf(kind string, ids []int32) string {
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = strconv.Itoa(int(id))
-	}
-	return kind + "(" + strings.Join(texts, ", ") + ")"
-}
+func listOf(kind string, ids []int32) string { return kind + "(" + text.Join(ids, ", ") + ")" }
 
 // RunningReassignment is a partition with its replicas during a reassignment.
 type RunningReassignment struct {
