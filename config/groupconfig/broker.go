@@ -177,7 +177,9 @@ func (b *Broker) readLimits(p values) {
 		if s.limit == (limit{}) {
 			continue
 		}
-		own, least, most := s.brokerProperty(""), s.brokerProperty("min."), s.brokerProperty("max.")
+		own := s.brokerProperty("")
+		least := s.brokerProperty("min.")
+		most := s.brokerProperty("max.")
 		l := limit{p.number(own, s.limit.value), p.number(least, s.limit.min), p.number(most, s.limit.max)}
 		if _, given := p[own]; !given {
 			// The operator has moved a bound past the default.

@@ -45,7 +45,8 @@ func parseTerm(text string) (t term, err error) {
 		if name == "" {
 			return t, fmt.Errorf("%.100q has no header name before the colon; write %%3A for a colon in a routing key", text)
 		}
-		if t.header, err = unescape(name); err != nil {
+		t.header, err = unescape(name)
+		if err != nil {
 			return t, err
 		}
 		text = rest

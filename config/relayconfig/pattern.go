@@ -56,7 +56,9 @@ func (p *pattern) matches(v *value) bool {
 	if v.tooLong || len(v.words) < p.minWords {
 		return false
 	}
-	next, afterHash, resume := 0, -1, 0
+	next := 0
+	afterHash := -1
+	resume := 0
 	for i := 0; i < len(v.words); {
 		switch {
 		case next < len(p.words) && p.words[next].kind == anyWords:

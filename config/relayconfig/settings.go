@@ -103,7 +103,9 @@ func Parse(overrides map[string]string) (*Settings, error) {
 	if !Enabled(own) {
 		return nil, checkDisabled(own)
 	}
-	values, routes, size := Defaults(), map[string]string{}, 0
+	values := Defaults()
+	routes := map[string]string{}
+	size := 0
 	for _, name := range slices.Sorted(maps.Keys(own)) {
 		size += len(name) + len(own[name])
 		if target, isRoute := strings.CutPrefix(name, RoutePrefix); isRoute {

@@ -119,7 +119,10 @@ func (l *Limit) beginWindow(now time.Time) {
 			succeeded[address] = at
 		}
 	}
-	l.began, l.total.failed, l.byAddress, l.succeeded = now, 0, running, succeeded
+	l.began = now
+	l.total.failed = 0
+	l.byAddress = running
+	l.succeeded = succeeded
 }
 
 func (l *Limit) end(address netip.Prefix, r Result) {
@@ -135,7 +138,8 @@ func (l *Limit) end(address netip.Prefix, r Result) {
 	case r == Succeeded && (known || len(l.succeeded) < maxRemembered):
 		l.succeeded[address] = time.Now()
 	}
-	if l.byAddress[address] = own; own == (tally{}) {
+	l.byAddress[address] = own
+	if own == (tally{}) {
 		delete(l.byAddress, address)
 	}
 	if l.changed != nil {

@@ -80,7 +80,8 @@ func (c *Container) mounted(name string) string {
 
 // prepareBitnami finds the mounted files, and renames the variables that have older names.
 func (c *Container) prepareBitnami() error {
-	if c.bitnami = c.isBitnami(); !c.bitnami {
+	c.bitnami = c.isBitnami()
+	if !c.bitnami {
 		return nil
 	}
 	for _, old := range slices.Sorted(maps.Keys(bitnamiAliases)) {

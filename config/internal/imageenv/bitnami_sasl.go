@@ -98,7 +98,8 @@ func (c *Container) addUsers() error {
 			write := writeModules && !c.has(property)
 			forBrokers := l.name == c.interBroker() && (mechanism == ownMechanism || !isSCRAM && hasBroker) && (write || isSCRAM && !a.defaultForBroker && hasBroker)
 			if write {
-				if c.Properties[property], err = c.oneValue(clientPasswords, property, a.loginModule(isSCRAM, forBrokers)); err != nil {
+				c.Properties[property], err = c.oneValue(clientPasswords, property, a.loginModule(isSCRAM, forBrokers))
+				if err != nil {
 					return err
 				}
 			}

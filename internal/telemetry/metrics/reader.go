@@ -38,7 +38,8 @@ func (w *Writer) pass(value float64, labels []string) bool {
 	w.sample.Family, w.sample.Value = w.family, value
 	w.sample.Labels = append(w.sample.Labels[:0], labels...) // a copy, so that callers need no memory for their labels
 	w.read(&w.sample)
-	if w.passed++; w.passed%samplesPerRest == 0 {
+	w.passed++
+	if w.passed%samplesPerRest == 0 {
 		w.rest()
 	}
 	return true
