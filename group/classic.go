@@ -60,11 +60,8 @@ func (c *classicMembership) setDeadline(d *time.Time, at time.Time) {
 	c.tickAt(at)
 }
 
-func (c *classicMembership) tickAt(at time.Time) {
-	if c.nextTick.IsZero() || at.Before(c.nextTick) {
-		c.nextTick = at
-	}
-}
+// tickAt has tick called at this time, unless it is zero.
+func (c *classicMembership) tickAt(at time.Time) { c.nextTick = earlier(c.nextTick, at) }
 
 // supportsProtocols reports whether a member with these protocols can join the group. A member
 // that rejoins is compared with its own old protocols, too, as in Kafka.
@@ -162,7 +159,7 @@ func (c *classicMembership) loaded(now time.Time, fx *effects) {
 
 func (c *classicMembership) written(now time.Time, w coordinator.Write, err error, fx *effects) {
 	if w, ok := w.(*metadataWrite); ok {
-		c.metadataWritten(now, w, groupMetadataError(err), fx)
+		c.metadataWritten(now, w, membershipError(err, errRebalancing), fx)
 	}
 }
 

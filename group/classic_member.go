@@ -17,6 +17,10 @@ type Protocol struct {
 	Metadata []byte
 }
 
+func (p Protocol) equal(q Protocol) bool {
+	return p.Name == q.Name && bytes.Equal(p.Metadata, q.Metadata)
+}
+
 // member is a member of a group.
 type member struct {
 	id              string
@@ -52,9 +56,7 @@ func (m *member) metadata(protocol string) []byte {
 
 // sameProtocols reports whether a join has the protocols that the member has already.
 func (m *member) sameProtocols(protocols []Protocol) bool {
-	return slices.EqualFunc(m.protocols, protocols, func(a, b Protocol) bool {
-		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
-	})
+	return slices.EqualFunc(m.protocols, protocols, Protocol.equal)
 }
 
 // update takes over the protocols and timeouts of a join.

@@ -18,7 +18,7 @@ func (c *classicMembership) prepareRebalance(now time.Time, why cause, fx *effec
 	if c.state == PreparingRebalance {
 		return
 	}
-	fx.Do(rebalanceStarted{c.generation, why})
+	fx.Do(rebalanceStarted{epoch: groupEpoch{Classic, c.generation}, cause: why})
 	if c.state == CompletingRebalance {
 		c.failSyncs(now, errRebalancing, fx)
 	}
@@ -72,7 +72,7 @@ func (c *classicMembership) nextGeneration(now time.Time, fx *effects) {
 		c.subscribedTopics = c.members.subscriptions(c.protocolType, c.protocol)
 		c.transition(Empty, now)
 		fx.Write(c.metadataWrite(now, nil))
-		fx.Do(rebalanceCompleted{generation: c.generation})
+		fx.Do(rebalanceCompleted{epoch: groupEpoch{Classic, c.generation}})
 		return
 	}
 	c.protocol = c.members.selectProtocol()
@@ -104,7 +104,7 @@ func (c *classicMembership) removePendingSync(now time.Time, fx *effects) {
 	}
 	c.prepareRebalance(now, late[0].cause(reasonNotSynced, ""), fx)
 	for _, m := range late[1:] {
-		fx.Do(memberRemoved{c.generation, m.cause(reasonNotSynced, "")})
+		fx.Do(memberRemoved{groupEpoch{Classic, c.generation}, m.cause(reasonNotSynced, "")})
 	}
 }
 
@@ -112,7 +112,7 @@ func (c *classicMembership) removePendingSync(now time.Time, fx *effects) {
 func (c *classicMembership) removeMember(now time.Time, m *member, why cause, fx *effects) {
 	c.members.remove(m, fx)
 	if c.state == PreparingRebalance {
-		fx.Do(memberRemoved{c.generation, why})
+		fx.Do(memberRemoved{groupEpoch{Classic, c.generation}, why})
 		return
 	}
 	c.prepareRebalance(now, why, fx)

@@ -112,7 +112,7 @@ func (c *classicMembership) metadataWritten(now time.Time, w *metadataWrite, err
 			c.members.update(m, func() { m.assignment = stored.assignment })
 		}
 		c.transition(Stable, now)
-		fx.Do(rebalanceCompleted{c.generation, len(c.members.list), c.members.leader, c.protocol})
+		fx.Do(rebalanceCompleted{epoch: groupEpoch{Classic, c.generation}, members: len(c.members.list), assignor: c.protocol, leader: c.members.leader})
 		for _, m := range c.members.list {
 			if c.members.finishSync(m, c.syncResult(m), fx) {
 				c.restartSession(m, now)

@@ -82,13 +82,9 @@ func (c *classicMembership) resetNextTick() {
 	if c.state == PreparingRebalance {
 		c.tickAt(c.joinPhase.deadline)
 	}
-	if !c.pendingSyncDeadline.IsZero() {
-		c.tickAt(c.pendingSyncDeadline)
-	}
+	c.tickAt(c.pendingSyncDeadline)
 	for _, m := range c.members.list {
-		if !m.sessionDeadline.IsZero() {
-			c.tickAt(m.sessionDeadline)
-		}
+		c.tickAt(m.sessionDeadline)
 	}
 	for _, at := range c.members.pending {
 		c.tickAt(at)

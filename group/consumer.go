@@ -95,7 +95,7 @@ func (c *consumerMembership) removeAll(list []*consumerMember, causes []cause, f
 	for i, m := range list {
 		c.remove(m)
 		if c.rebalancing || i > 0 {
-			fx.Do(consumerRemoved{c.epoch, causes[i]})
+			fx.Do(memberRemoved{groupEpoch{Consumer, c.epoch}, causes[i]})
 		}
 	}
 	if len(list) > 0 {
@@ -143,7 +143,7 @@ func (c *consumerMembership) raiseEpoch(why cause, fx *effects) {
 	c.measureTopics()
 	c.epoch = c.epoch%math.MaxInt32 + 1
 	c.journal.writeGroup(c.epoch, c.topicsHash)
-	fx.Do(epochRaised{c.epoch, why, !c.rebalancing})
+	fx.Do(rebalanceStarted{epoch: groupEpoch{Consumer, c.epoch}, cause: why, silent: c.rebalancing})
 	c.rebalancing = true
 }
 
@@ -151,7 +151,8 @@ func (c *consumerMembership) raiseEpoch(why cause, fx *effects) {
 func (c *consumerMembership) endStep(now time.Time, fx *effects) {
 	if state := c.state(); c.rebalancing && (state == Stable || state == Empty) {
 		c.rebalancing = false
-		fx.Do(consumersReconciled{c.epoch, len(c.members.byID), c.members.preferredAssignor(c.limits.Env.Broker.Consumer.Assignors)})
+		assignor := c.members.preferredAssignor(c.limits.Env.Broker.Consumer.Assignors)
+		fx.Do(rebalanceCompleted{epoch: groupEpoch{Consumer, c.epoch}, members: len(c.members.byID), assignor: assignor})
 	}
 	c.journal.flush(now, fx)
 }

@@ -1,7 +1,6 @@
 package group
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 	"strings"
@@ -92,9 +91,7 @@ func (p *classicProfile) equal(q *classicProfile) bool {
 	if p == nil || q == nil {
 		return p == q
 	}
-	return p.sessionTimeoutMS == q.sessionTimeoutMS && slices.EqualFunc(p.protocols, q.protocols, func(a, b Protocol) bool {
-		return a.Name == b.Name && bytes.Equal(a.Metadata, b.Metadata)
-	})
+	return p.sessionTimeoutMS == q.sessionTimeoutMS && slices.EqualFunc(p.protocols, q.protocols, Protocol.equal)
 }
 
 // size is at least what the profile takes in a record. The names count for each member although members

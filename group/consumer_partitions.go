@@ -165,5 +165,5 @@ func assignableTopic(s *cluster.Snapshot, name string) (id protocol.TopicID, par
 	if !exists || t.ID.IsZero() || len(t.Partitions) == 0 {
 		return id, 0, false
 	}
-	return t.ID, t.Partitions[len(t.Partitions)-1].ID + 1, true
+	return t.ID, partitionCount(t), true
 }

@@ -69,7 +69,7 @@ func (c *Coordinator) getForConsumer(r *ConsumerHeartbeatRequest) (*groupEntry, 
 	case r.Epoch > joinEpoch:
 		return nil, errUnknownMember // see becomeConsumerGroup
 	}
-	return nil, apierror.New(kerr.GroupIDNotFound, "Group %s not found.", r.Group)
+	return nil, errNoGroup(r.Group)
 }
 
 // problem returns what is wrong with the request itself, or "".
@@ -130,7 +130,7 @@ func (c *Coordinator) DescribeConsumerGroup(group string) (DescribedConsumerGrou
 	if group == "" {
 		return DescribedConsumerGroup{}, kerr.InvalidGroupID
 	}
-	e, err := c.getOr(group, apierror.New(kerr.GroupIDNotFound, "Group %s not found.", group))
+	e, err := c.getOr(group, errNoGroup(group))
 	if err != nil {
 		return DescribedConsumerGroup{}, err
 	}

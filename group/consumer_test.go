@@ -59,7 +59,7 @@ func TestConsumerRebalance(t *testing.T) {
 	l.logged(`"a group is empty" group=g epoch=5`)
 	l.step(func(fx *effects) { is(t, "deletion", l.g.delete(l.now, fx), nil) })
 	l.same("records", len(compacted(l.records)), 0)
-	l.same("rebalances", l.c.stats.consumerRebalances.Load(), 4)
+	l.same("rebalances", l.c.rebalances.started[Consumer].Load(), 4)
 }
 
 func TestConsumerEpochsAreChecked(t *testing.T) {

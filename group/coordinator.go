@@ -31,7 +31,6 @@ type Coordinator struct {
 
 	settings    Settings
 	groups      *coordinator.Runtime[*group, action]
-	stats       counters
 	rebalances  rebalanceLog
 	shares      *Shares       // nil until NewShares
 	effects     sync.Pool     // of *effects, so that the heartbeat of a consumer allocates nothing
@@ -81,7 +80,6 @@ func New(cfg Config, log coordinator.Log) (*Coordinator, error) {
 			Step:     (*group).expireOffsets,
 			Done: func(expired int) {
 				if expired > 0 {
-					c.stats.expired.Add(uint64(expired))
 					cfg.Logger.Info("removed offsets whose retention is over", "offsets", expired)
 				}
 			},

@@ -254,8 +254,8 @@ func TestTimers(t *testing.T) {
 		if d, _ := l.c.Describe(g); d.State != Empty {
 			t.Errorf("the group is %v after the session has ended, want Empty", d.State)
 		}
-		if s := l.c.Stats(); s.Groups[Empty] != 1 || s.Offsets != 1 || s.Commits != 1 {
-			t.Errorf("statistics %+v; want 1 empty group, 1 offset and 1 commit", s)
+		if s := l.c.Stats(); s.Groups[Empty] != 1 || s.Offsets != 1 {
+			t.Errorf("statistics %+v; want 1 empty group and 1 offset", s)
 		}
 		time.Sleep(7*24*time.Hour - time.Second)
 		l.expect(g, "t-0=7")

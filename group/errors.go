@@ -38,15 +38,15 @@ func offsetCommitError(err error) error {
 	return err
 }
 
-// groupMetadataError translates an error of the log for members that wait until their group
-// is stored, as Kafka does.
-func groupMetadataError(err error) error {
-	switch err := offsetCommitError(err); {
+// membershipError translates an error of the log for members that wait until their group is stored, as
+// Kafka does. timedOut is the error that their protocol has for a timeout.
+func membershipError(err, timedOut error) error {
+	err = offsetCommitError(err)
+	switch {
 	case errors.Is(err, kerr.RequestTimedOut):
-		return errRebalancing
+		return timedOut
 	case errors.Is(err, kerr.InvalidCommitOffsetSize):
 		return errUnknownServerError
-	default:
-		return err
 	}
+	return err
 }

@@ -158,14 +158,14 @@ func (j *journal) written(now time.Time, w coordinator.Write, err error, fx *eff
 		return
 	}
 	j.writing = nil
-	switch err = offsetCommitError(err); {
+	switch {
 	case err == nil:
 		j.advance(len(done.records), fx)
-	case errors.Is(err, kerr.InvalidCommitOffsetSize) && len(done.records) > 1:
+	case errors.Is(offsetCommitError(err), kerr.InvalidCommitOffsetSize) && len(done.records) > 1:
 		j.maxBytes = done.Size() / 2
 	default:
 		j.retryAt = now.Add(journalRetry)
-		j.fail(journalError(err), fx)
+		j.fail(membershipError(err, errNotAvailable), fx)
 	}
 	j.flush(now, fx)
 }
@@ -197,17 +197,6 @@ func (j *journal) fail(err error, fx *effects) {
 		fx.Do(w.response)
 	}
 	j.waiting = nil
-}
-
-// journalError translates a result of offsetCommitError for a member, as Kafka does.
-func journalError(err error) error {
-	switch {
-	case errors.Is(err, kerr.RequestTimedOut):
-		return errNotAvailable
-	case errors.Is(err, kerr.InvalidCommitOffsetSize):
-		return errUnknownServerError
-	}
-	return err
 }
 
 // journalWrite writes the first records of a journal.

@@ -59,7 +59,7 @@ func (c *Coordinator) writeProtocolMetrics(w *metrics.Writer, counts *[Share + 1
 		w.Int(counts[Consumer][state], "state", strings.ToLower(state.String()))
 	}
 	w.Family(prefix+"consumer_group_rebalance_total", metrics.CounterKind, "Rebalances of groups with the consumer protocol: each new group epoch is one.")
-	w.Int(int64(c.stats.consumerRebalances.Load()))
+	w.Int(c.rebalances.started[Consumer].Load())
 }
 
 func sumOf(states *[Dead + 1]int64) (n int64) {

@@ -29,7 +29,6 @@ func (c *Coordinator) CommitOffsets(r *Commit, done func()) {
 	g, now := e.Begin()
 	g.commit(now, r, &fx)
 	e.End(&fx)
-	c.stats.commits.Add(uint64(len(r.Offsets)))
 }
 
 // getForCommit finds the group of a commit. It creates the group for a client that is not a

@@ -2,6 +2,7 @@ package group
 
 import (
 	"log/slog"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
@@ -21,6 +22,12 @@ const (
 	reasonNotSynced       = "a member sent no SyncGroup within the rebalance timeout"
 	reasonWriteFailed     = "the assignments could not be stored"
 	reasonTooLarge        = "the group has more members than group.max.size"
+
+	// Only consumer groups have these.
+	reasonNotRevoked     = "a member did not give up its partitions within the rebalance timeout"
+	reasonTopicsChanged  = "a subscribed topic was created or deleted, or has new partitions"
+	reasonPatternChanged = "a regular expression matches other topics"
+	reasonDowngraded     = "the last member with the consumer protocol is gone"
 )
 
 // cause says why a group rebalances or loses a member. Only reason is always set.
@@ -51,45 +58,78 @@ func (c *cause) attrs() []any {
 	return attrs
 }
 
-// rebalanceStarted is the action that logs the start of a rebalance.
+// groupEpoch is the generation of a classic group, or the epoch of another group.
+type groupEpoch struct {
+	kind   Type
+	number int32
+}
+
+// rebalanceStarted is the action that counts and logs the start of a rebalance.
 type rebalanceStarted struct {
-	generation int32 // the one that ends
+	epoch groupEpoch // the generation that ends, or the epoch that begins
 	cause
+	silent bool // a consumer group begins it during another rebalance
 }
 
 func (a rebalanceStarted) run(c *Coordinator, e *groupEntry) {
-	if l := &c.rebalances; l.lines.Allow() {
-		l.info("a group rebalances", e.Key, a.generation, a.attrs()...)
+	l := &c.rebalances
+	l.started[a.epoch.kind].Add(1)
+	if !a.silent && l.lines.Allow() {
+		l.info("a group rebalances", e.Key, a.epoch, a.attrs()...)
 	}
 }
 
 // memberRemoved is the action that logs the removal of a member during a rebalance. At other times
 // the removal starts a rebalance, whose line names the member.
 type memberRemoved struct {
-	generation int32
+	epoch groupEpoch
 	cause
 }
 
 func (a memberRemoved) run(c *Coordinator, e *groupEntry) {
 	if l := &c.rebalances; l.removals.Allow() {
-		l.info("a group lost a member during a rebalance", e.Key, a.generation, a.attrs()...)
+		l.info("a group lost a member during a rebalance", e.Key, a.epoch, a.attrs()...)
 	}
 }
 
 // rebalanceCompleted is the action that logs the end of a rebalance.
 type rebalanceCompleted struct {
-	generation       int32 // the new one
-	members          int
-	leader, protocol string
+	epoch    groupEpoch // the new one
+	members  int
+	assignor string // or the protocol of a classic group
+	leader   string // of a classic group
 }
 
 func (a rebalanceCompleted) run(c *Coordinator, e *groupEntry) {
 	switch l := &c.rebalances; {
 	case !l.lines.Allow():
 	case a.members == 0:
-		l.info("a group is empty", e.Key, a.generation)
+		l.info("a group is empty", e.Key, a.epoch)
+	case a.epoch.kind == Classic:
+		l.info("a group has rebalanced", e.Key, a.epoch, "members", a.members, "leader", loglimit.Shorten(a.leader), "protocol", loglimit.Shorten(a.assignor))
 	default:
-		l.info("a group has rebalanced", e.Key, a.generation, "members", a.members, "leader", loglimit.Shorten(a.leader), "protocol", loglimit.Shorten(a.protocol))
+		l.info("a group has rebalanced", e.Key, a.epoch, "members", a.members, "assignor", a.assignor)
+	}
+}
+
+// protocolChanged is the action that logs the conversion of a group with members.
+type protocolChanged struct {
+	from, to Type
+	members  int
+}
+
+func (a protocolChanged) run(c *Coordinator, e *groupEntry) {
+	if l := &c.rebalances; l.lines.Allow() {
+		l.logger.Info("a group changed its protocol", "group", loglimit.Shorten(e.Key), "from", a.from.String(), "to", a.to.String(), "members", a.members)
+	}
+}
+
+// shareFailed is the action that logs that the states of a share group were not created, replaced or deleted.
+type shareFailed struct{ err error }
+
+func (a shareFailed) run(c *Coordinator, e *groupEntry) {
+	if l := &c.rebalances; l.removals.Allow() {
+		l.logger.Warn("cannot change the share-partitions of a group", "group", loglimit.Shorten(e.Key), "err", a.err)
 	}
 }
 
@@ -101,10 +141,15 @@ type rebalanceLog struct {
 	// removals has its own limit, so that a large group that loses all its members does not hide
 	// the rebalances of other groups.
 	removals loglimit.Limit
+	started  [Share + 1]atomic.Int64 // the number of rebalances, by the type of the group
 }
 
-func (l *rebalanceLog) info(message, id string, generation int32, attrs ...any) {
-	l.logger.Info(message, append([]any{"group", loglimit.Shorten(id), "generation", generation}, attrs...)...)
+func (l *rebalanceLog) info(message, id string, epoch groupEpoch, attrs ...any) {
+	key := "epoch"
+	if epoch.kind == Classic {
+		key = "generation"
+	}
+	l.logger.Info(message, append([]any{"group", loglimit.Shorten(id), key, epoch.number}, attrs...)...)
 }
 
 // logSuppressed logs how many lines were left out since the last call.

@@ -10,12 +10,16 @@ import (
 // This file has the values of a consumer group's records, as Kafka 4 writes them. All have version 0 and
 // are flexible. A reader fails if a value is malformed.
 
-func newConsumerValue(size int) []byte { return wire.AppendInt16(make([]byte, 0, size), 0) }
+// newValue begins a value of a consumer group or a share group.
+func newValue(size int) []byte { return wire.AppendInt16(make([]byte, 0, size), 0) }
+
+// endStruct ends a structure without tags.
+func endStruct(b []byte) []byte { return wire.AppendNoTags(b, true) }
 
 // appendTag ends a structure with tag 0, or without tags if field is nil.
 func appendTag(b, field []byte) []byte {
 	if field == nil {
-		return wire.AppendNoTags(b, true)
+		return endStruct(b)
 	}
 	return append(wire.AppendUvarint(append(b, 1, 0), len(field)), field...)
 }
@@ -38,7 +42,7 @@ func epochValue(epoch int32, tagged int64) []byte {
 	if tagged != 0 {
 		field = wire.AppendInt64(nil, tagged)
 	}
-	return appendTag(wire.AppendInt32(newConsumerValue(17), epoch), field)
+	return appendTag(wire.AppendInt32(newValue(17), epoch), field)
 }
 
 func readEpochValue(f *wire.Reader) (epoch int32, tagged int64) {
@@ -65,7 +69,7 @@ func readNames(f *wire.Reader) (names []string) {
 }
 
 func profileValue(p *memberProfile) []byte {
-	b := wire.AppendNullableString(newConsumerValue(int(p.size())), nilIfEmpty(p.instanceID), true)
+	b := wire.AppendNullableString(newValue(int(p.size())), nilIfEmpty(p.instanceID), true)
 	b = wire.AppendNullableString(b, nilIfEmpty(p.rack), true)
 	b = wire.AppendString(b, p.clientID, true)
 	b = wire.AppendString(b, p.clientHost, true)
@@ -145,7 +149,7 @@ func readAssignment(f *wire.Reader, epoch int32) assignment {
 }
 
 func targetValue(target assignment) []byte {
-	return appendTag(appendAssignment(newConsumerValue(8+20*target.topicCount()+4*len(target)), target, false), nil)
+	return appendTag(appendAssignment(newValue(8+20*target.topicCount()+4*len(target)), target, false), nil)
 }
 
 func readTarget(f *wire.Reader) assignment {
@@ -156,7 +160,7 @@ func readTarget(f *wire.Reader) assignment {
 
 func progressValue(p *memberProgress) []byte {
 	topics, partitions := p.assigned.topicCount()+p.revoking.topicCount(), len(p.assigned)+len(p.revoking)
-	b := wire.AppendInt32(newConsumerValue(16+24*topics+8*partitions), p.epoch)
+	b := wire.AppendInt32(newValue(16+24*topics+8*partitions), p.epoch)
 	b = append(wire.AppendInt32(b, p.previousEpoch), byte(p.state))
 	return appendTag(appendAssignment(appendAssignment(b, p.assigned, true), p.revoking, true), nil)
 }
@@ -176,7 +180,7 @@ func readProgress(f *wire.Reader) (p memberProgress) {
 
 // patternValue has 0 for the version of the metadata, which only KRaft has.
 func patternValue(topics []string, timeMS int64) []byte {
-	return appendTag(wire.AppendInt64(wire.AppendInt64(appendNames(newConsumerValue(64), topics), 0), timeMS), nil)
+	return appendTag(wire.AppendInt64(wire.AppendInt64(appendNames(newValue(64), topics), 0), timeMS), nil)
 }
 
 func readPattern(f *wire.Reader) (topics []string, timeMS int64) {

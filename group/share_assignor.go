@@ -30,12 +30,6 @@ type shareOffer struct {
 	subscribers []int // indexes of members, ascending
 }
 
-// sharePartition is one partition in an assignment.
-type sharePartition struct {
-	topic  protocol.TopicID
-	number int32
-}
-
 // assignShares is the assignor simple. It returns the target of each member. previous has the targets
 // before, and offers is sorted by topic id.
 //
@@ -45,7 +39,7 @@ type sharePartition struct {
 func assignShares(previous [][]ShareTopic, offers []shareOffer) [][]ShareTopic {
 	offers = slices.Clone(offers)
 	slices.SortStableFunc(offers, func(a, b shareOffer) int { return slices.Compare(a.subscribers, b.subscribers) })
-	assigned := make([][]sharePartition, len(previous))
+	assigned := make([][]partitionID, len(previous))
 	for len(offers) > 0 {
 		n := 1
 		for n < len(offers) && slices.Equal(offers[n].subscribers, offers[0].subscribers) {
@@ -62,11 +56,11 @@ func assignShares(previous [][]ShareTopic, offers []shareOffer) [][]ShareTopic {
 }
 
 // assignSharePool adds the partitions of topics with the same subscribers to assigned.
-func assignSharePool(assigned [][]sharePartition, previous [][]ShareTopic, pool []shareOffer) {
-	var partitions []sharePartition
+func assignSharePool(assigned [][]partitionID, previous [][]ShareTopic, pool []shareOffer) {
+	var partitions []partitionID
 	for _, offer := range pool {
 		for _, n := range offer.Partitions {
-			partitions = append(partitions, sharePartition{offer.ID, n})
+			partitions = append(partitions, partitionID{offer.ID, n})
 		}
 	}
 	members := slices.Clone(pool[0].subscribers)
@@ -77,13 +71,13 @@ func assignSharePool(assigned [][]sharePartition, previous [][]ShareTopic, pool 
 	slices.SortStableFunc(members, func(a, b int) int { return cmp.Compare(len(assigned[a]), len(assigned[b])) })
 	sharing := (len(members) + len(partitions) - 1) / len(partitions)
 	quota, extra := len(partitions)*sharing/len(members), len(partitions)*sharing%len(members)
-	free := make(map[sharePartition]int, len(partitions)) // how many more members each partition needs
+	free := make(map[partitionID]int, len(partitions)) // how many more members each partition needs
 	for _, p := range partitions {
 		free[p] = sharing
 	}
-	got := make([][]sharePartition, len(members))
+	got := make([][]partitionID, len(members))
 	// With a sharing of 1, a free partition is nobody's. Otherwise a member has at most two.
-	take := func(i int, p sharePartition) bool {
+	take := func(i int, p partitionID) bool {
 		if free[p] == 0 || sharing > 1 && slices.Contains(got[i], p) {
 			return false
 		}
@@ -99,7 +93,7 @@ func assignSharePool(assigned [][]sharePartition, previous [][]ShareTopic, pool 
 					if len(got[i]) == limit {
 						return
 					}
-					take(i, sharePartition{offer.ID, n})
+					take(i, partitionID{offer.ID, n})
 				}
 			}
 		}
@@ -132,16 +126,14 @@ func assignSharePool(assigned [][]sharePartition, previous [][]ShareTopic, pool 
 }
 
 // shareTopicsOf groups partitions by topic. It sorts them.
-func shareTopicsOf(partitions []sharePartition) (topics []ShareTopic) {
-	slices.SortFunc(partitions, func(a, b sharePartition) int {
-		return cmp.Or(bytes.Compare(a.topic[:], b.topic[:]), cmp.Compare(a.number, b.number))
-	})
+func shareTopicsOf(partitions []partitionID) (topics []ShareTopic) {
+	slices.SortFunc(partitions, partitionID.compare)
 	for i, p := range partitions {
 		if i == 0 || partitions[i-1].topic != p.topic {
 			topics = append(topics, ShareTopic{ID: p.topic})
 		}
 		last := &topics[len(topics)-1]
-		last.Partitions = append(last.Partitions, p.number)
+		last.Partitions = append(last.Partitions, p.index)
 	}
 	return topics
 }

@@ -17,12 +17,12 @@ func shareOfferOf(topic byte, partitions int, subscribers []int) shareOffer {
 }
 
 // shareHolders returns the members of each partition, and the number of partitions of each member.
-func shareHolders(targets [][]ShareTopic) (holders map[sharePartition][]int, loads []int) {
-	holders, loads = map[sharePartition][]int{}, make([]int, len(targets))
+func shareHolders(targets [][]ShareTopic) (holders map[partitionID][]int, loads []int) {
+	holders, loads = map[partitionID][]int{}, make([]int, len(targets))
 	for member, topics := range targets {
 		for _, t := range topics {
 			for _, n := range t.Partitions {
-				holders[sharePartition{t.ID, n}] = append(holders[sharePartition{t.ID, n}], member)
+				holders[partitionID{t.ID, n}] = append(holders[partitionID{t.ID, n}], member)
 				loads[member]++
 			}
 		}
@@ -71,7 +71,7 @@ func TestShareAssignorWithMixedSubscriptions(t *testing.T) {
 		holders, loads := shareHolders(targets)
 		for _, offer := range offers {
 			for _, n := range offer.Partitions {
-				p := sharePartition{offer.ID, n}
+				p := partitionID{offer.ID, n}
 				if len(holders[p]) == 0 || slices.ContainsFunc(holders[p], func(m int) bool { return !slices.Contains(offer.subscribers, m) }) {
 					t.Fatalf("%v has the members %v, and the subscribers %v", p, holders[p], offer.subscribers)
 				}

@@ -86,7 +86,7 @@ func (s *shareMembership) heartbeat(now time.Time, r *ShareHeartbeat, response *
 		s.refresh(now, view, cause{reason: reason, memberID: m.id, clientHost: m.clientHost}, left, fx)
 	}
 	if reason != "" && s.states.awaited() {
-		m.held, s.heldUntil = response, shareEarliest(s.heldUntil, now.Add(maxShareHold))
+		m.held, s.heldUntil = response, earlier(s.heldUntil, now.Add(maxShareHold))
 		return nil
 	}
 	s.respond(now, view, m, response, fx)
@@ -243,7 +243,7 @@ func (s *shareMembership) assign(now time.Time, view *cluster.Snapshot, fx *effe
 	}
 	s.targetEpoch, s.assignedAt = s.epoch, now
 	s.journal.add(groupKey(keyShareTargetEpoch, s.groupID), shareTargetEpochValue(s.targetEpoch, now.UnixMilli()))
-	fx.Do(shareRebalanced{s.epoch, len(members)})
+	fx.Do(rebalanceCompleted{epoch: groupEpoch{Share, s.epoch}, members: len(members), assignor: ShareAssignor})
 }
 
 // reconcile assigns a member its target, without the topics that were dropped or deleted since. It

@@ -3,6 +3,7 @@ package group
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -93,11 +94,7 @@ func newShareMembership(groupID string, env *Environment) *shareMembership {
 
 // sortedMembers returns the members by id.
 func (s *shareMembership) sortedMembers() []*shareMember {
-	members := make([]*shareMember, 0, len(s.members))
-	for _, id := range slices.Sorted(maps.Keys(s.members)) {
-		members = append(members, s.members[id])
-	}
-	return members
+	return slices.SortedFunc(maps.Values(s.members), func(a, b *shareMember) int { return strings.Compare(a.id, b.id) })
 }
 
 // change changes a member, and counts its memory.
@@ -110,17 +107,7 @@ func (s *shareMembership) change(m *shareMember, f func()) {
 // touch restarts the session of a member.
 func (s *shareMembership) touch(now time.Time, m *shareMember) {
 	m.expires = now.Add(s.env.Group(s.groupID).Share.SessionTimeout)
-	s.nextExpiry = shareEarliest(s.nextExpiry, m.expires)
-}
-
-// shareEarliest returns the earliest time that is not zero.
-func shareEarliest(times ...time.Time) (earliest time.Time) {
-	for _, t := range times {
-		if !t.IsZero() && (earliest.IsZero() || t.Before(earliest)) {
-			earliest = t
-		}
-	}
-	return earliest
+	s.nextExpiry = earlier(s.nextExpiry, m.expires)
 }
 
 // remove removes a member.
@@ -137,7 +124,7 @@ func (s *shareMembership) remove(m *shareMember, reason string, fx *effects) {
 	}
 	s.bump(cause{reason: reason, memberID: m.id, clientHost: m.clientHost}, fx)
 	if len(s.members) == 0 {
-		fx.Do(shareRebalanced{epoch: s.epoch})
+		fx.Do(rebalanceCompleted{epoch: groupEpoch{Share, s.epoch}})
 	}
 }
 
@@ -153,7 +140,7 @@ func (m *shareMember) failHeld(err error, fx *effects) {
 func (s *shareMembership) bump(why cause, fx *effects) {
 	s.epoch++
 	s.writeEpoch()
-	fx.Do(shareRebalancing{s.epoch, why})
+	fx.Do(rebalanceStarted{epoch: groupEpoch{Share, s.epoch}, cause: why})
 }
 
 func (s *shareMembership) writeEpoch() {
@@ -165,7 +152,7 @@ func (s *shareMembership) expire(now time.Time, fx *effects) {
 	s.nextExpiry = time.Time{}
 	for _, m := range s.sortedMembers() {
 		if m.expires.After(now) {
-			s.nextExpiry = shareEarliest(s.nextExpiry, m.expires)
+			s.nextExpiry = earlier(s.nextExpiry, m.expires)
 		} else {
 			s.remove(m, reasonSessionTimeout, fx)
 		}
@@ -233,15 +220,14 @@ func (s *shareMembership) written(now time.Time, w coordinator.Write, err error,
 }
 
 func (s *shareMembership) tick(now time.Time, fx *effects) {
-	due := func(t time.Time) bool { return !t.IsZero() && !t.After(now) }
-	if due(s.nextExpiry) {
+	if isDue(s.nextExpiry, now) {
 		s.expire(now, fx)
 		s.initializeAdded(now, fx)
 	}
-	if due(s.heldUntil) {
+	if isDue(s.heldUntil, now) {
 		s.releaseHeld(now, fx)
 	}
-	if due(s.states.retryAt) {
+	if isDue(s.states.retryAt, now) {
 		s.states.retryAt, s.topicsStale = time.Time{}, true
 		s.resumeDeletion(now, fx)
 		s.initializeAdded(now, fx)
@@ -250,7 +236,7 @@ func (s *shareMembership) tick(now time.Time, fx *effects) {
 }
 
 func (s *shareMembership) nextDeadline() time.Time {
-	return shareEarliest(s.nextExpiry, s.heldUntil, s.states.retryAt, s.journal.retryAt)
+	return earlier(earlier(s.nextExpiry, s.heldUntil), earlier(s.states.retryAt, s.journal.retryAt))
 }
 
 func (s *shareMembership) close(err error, fx *effects) {

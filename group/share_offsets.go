@@ -24,7 +24,7 @@ var ErrShareGroup = apierror.New(kerr.GroupIDNotFound, "The group is a share gro
 // Partitions returns the partitions that a group has initialized, by topic name. A group that does not
 // exist has none, and so has a group of another type.
 func (s *Shares) Partitions(id string) (partitions []ShareOffset, err error) {
-	err = s.step(id, errNoShareGroup(id), func(_ time.Time, m *shareMembership, _ room, _ *effects) error {
+	err = s.step(id, errNoGroup(id), func(_ time.Time, m *shareMembership, _ room, _ *effects) error {
 		view, ready := m.env.topics()
 		if !ready {
 			return errLoading
@@ -71,9 +71,9 @@ func (s *Shares) Summaries(ctx context.Context, id string, partitions []ShareOff
 // distinctPartitions returns each partition once, with its last offset. places has the index in distinct
 // for each element of the list.
 func distinctPartitions(list []ShareOffset) (distinct []ShareOffset, places []int) {
-	known, places := map[sharePartition]int{}, make([]int, len(list))
+	known, places := map[partitionID]int{}, make([]int, len(list))
 	for i, o := range list {
-		key := sharePartition{o.TopicID, o.Partition}
+		key := partitionID{o.TopicID, o.Partition}
 		at, seen := known[key]
 		if !seen {
 			at, known[key] = len(distinct), len(distinct)
@@ -158,7 +158,7 @@ var errNoShareOffsets = apierror.New(kerr.UnknownTopicOrPartition, "There is no 
 // of each topic. err wraps kerr.InvalidGroupID, GroupIDNotFound or NonEmptyGroup.
 func (s *Shares) DeleteOffsets(ctx context.Context, id string, topics []protocol.TopicID) (failed map[protocol.TopicID]error, err error) {
 	job, failed := &shareJob{kind: shareDelete}, map[protocol.TopicID]error{}
-	err = s.operate(ctx, id, errNoShareGroup(id), job, func(now time.Time, m *shareMembership, _ room, fx *effects) error {
+	err = s.operate(ctx, id, errNoGroup(id), job, func(now time.Time, m *shareMembership, _ room, fx *effects) error {
 		for _, topic := range topics {
 			if m.states.partitions[topic] == nil {
 				failed[topic] = errNoShareOffsets
@@ -189,7 +189,7 @@ func (s *Shares) DeleteOffsets(ctx context.Context, id string, topics []protocol
 // DeleteOffsets.
 func (s *Shares) Delete(ctx context.Context, id string) error {
 	job := &shareJob{kind: shareDelete, endsGroup: true}
-	err := s.operate(ctx, id, errNoShareGroup(id), job, func(now time.Time, m *shareMembership, _ room, fx *effects) error {
+	err := s.operate(ctx, id, errNoGroup(id), job, func(now time.Time, m *shareMembership, _ room, fx *effects) error {
 		job.topics = m.states.partitions.ids()
 		m.deleteTopics(now, job, fx)
 		return nil

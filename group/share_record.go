@@ -15,46 +15,38 @@ import (
 // This file has the records of share groups, as Kafka 4.3 writes them. All values have version 0 and
 // are flexible.
 
-func newShareValue() []byte { return wire.AppendInt16(make([]byte, 0, 32), 0) }
-
-func endShareValue(b []byte) []byte { return wire.AppendNoTags(b, true) }
-
 // shareMemberValue is the value of keyShareMember.
 func shareMemberValue(m *shareMember) []byte {
-	b := wire.AppendNullableString(newShareValue(), m.rack, true)
+	b := wire.AppendNullableString(newValue(32), m.rack, true)
 	b = wire.AppendString(wire.AppendString(b, m.clientID, true), m.clientHost, true)
-	b = wire.AppendArrayLen(b, len(m.topics), true)
-	for _, name := range m.topics {
-		b = wire.AppendString(b, name, true)
-	}
-	return endShareValue(b)
+	return endStruct(appendNames(b, m.topics))
 }
 
 // shareGroupValue is the value of keyShareGroup.
 func shareGroupValue(epoch int32, hash int64) []byte {
-	return endShareValue(wire.AppendInt64(wire.AppendInt32(newShareValue(), epoch), hash))
+	return endStruct(wire.AppendInt64(wire.AppendInt32(newValue(32), epoch), hash))
 }
 
 // shareTargetEpochValue is the value of keyShareTargetEpoch.
 func shareTargetEpochValue(epoch int32, timeMS int64) []byte {
-	return wire.AppendInt64(append(wire.AppendInt32(newShareValue(), epoch), 1, 0, 8), timeMS) // one field: tag 0, with 8 bytes
+	return wire.AppendInt64(append(wire.AppendInt32(newValue(32), epoch), 1, 0, 8), timeMS) // one field: tag 0, with 8 bytes
 }
 
 // shareTargetValue is the value of keyShareTarget.
 func shareTargetValue(target []ShareTopic) []byte {
-	return endShareValue(appendShareTopics(newShareValue(), target))
+	return endStruct(appendShareTopics(newValue(32), target))
 }
 
 // shareCurrentValue is the value of keyShareCurrent. The member's state is always 0, stable.
 func shareCurrentValue(m *shareMember) []byte {
-	b := append(wire.AppendInt32(wire.AppendInt32(newShareValue(), m.epoch), m.previousEpoch), 0)
-	return endShareValue(appendShareTopics(b, m.assigned))
+	b := append(wire.AppendInt32(wire.AppendInt32(newValue(32), m.epoch), m.previousEpoch), 0)
+	return endStruct(appendShareTopics(b, m.assigned))
 }
 
 func appendShareTopics(b []byte, topics []ShareTopic) []byte {
 	b = wire.AppendArrayLen(b, len(topics), true)
 	for _, t := range topics {
-		b = endShareValue(wire.AppendInt32s(append(b, t.ID[:]...), t.Partitions, true))
+		b = endStruct(wire.AppendInt32s(append(b, t.ID[:]...), t.Partitions, true))
 	}
 	return b
 }
@@ -79,7 +71,7 @@ func sharePartitionsValue(s sharePartitions, missing ...string) []byte {
 			if len(partitions) > 0 {
 				lists[i] = wire.AppendInt32s(wire.AppendString(append(lists[i], id[:]...), t.name, true), partitions, true)
 				if t.firstAdded == t.listedEnd() {
-					lists[i] = endShareValue(lists[i])
+					lists[i] = endStruct(lists[i])
 				} else {
 					lists[i] = endWithOwnTag(lists[i], wire.AppendInt32(nil, t.firstAdded))
 				}
@@ -87,18 +79,18 @@ func sharePartitionsValue(s sharePartitions, missing ...string) []byte {
 			}
 		}
 		if t.deleting {
-			lists[2] = endShareValue(wire.AppendString(append(lists[2], id[:]...), t.name, true))
+			lists[2] = endStruct(wire.AppendString(append(lists[2], id[:]...), t.name, true))
 			counts[2]++
 		}
 	}
-	b := newShareValue()
+	b := newValue(32)
 	for i, list := range lists {
 		b = append(wire.AppendArrayLen(b, counts[i], true), list...)
 	}
 	if len(missing) > 0 {
 		return endWithOwnTag(b, []byte(strings.Join(missing, ",")))
 	}
-	return endShareValue(b)
+	return endStruct(b)
 }
 
 func readShareNumbers(r *wire.Reader) []int32 {
@@ -206,10 +198,7 @@ func (s *storedShare) add(k storedShareKey, value []byte) error {
 	version, r := coordinator.ReadValue(value, 0)
 	switch k.version {
 	case keyShareMember:
-		m.rack = nil
-		if rack := r.NullableString(); rack != nil {
-			m.rack = new(string(rack))
-		}
+		m.rack = nullableString(r.NullableString())
 		m.clientID, m.clientHost, m.topics = string(r.String()), string(r.String()), make([]string, r.ArrayLen(1))
 		for i := range m.topics {
 			m.topics[i] = string(r.String())

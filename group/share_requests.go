@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 	"unicode/utf8"
 
@@ -36,7 +35,6 @@ type ShareStates interface {
 type Shares struct {
 	coordinator *Coordinator
 	states      ShareStates
-	rebalances  atomic.Uint64
 }
 
 // NewShares makes a coordinator serve share groups. It must be called before the coordinator starts,
@@ -51,7 +49,7 @@ var (
 	errShareDeleted = errors.New("the group was deleted during the request")
 )
 
-func errNoShareGroup(id string) error {
+func errNoGroup(id string) error {
 	return apierror.New(kerr.GroupIDNotFound, "Group %s not found.", id)
 }
 
@@ -129,7 +127,7 @@ func (s *Shares) Heartbeat(r *ShareHeartbeat, respond func(ShareHeartbeatResult)
 		r.Topics = slices.Compact(r.Topics)
 		var missing error
 		if r.Epoch == -1 {
-			missing = errNoShareGroup(r.Group)
+			missing = errNoGroup(r.Group)
 		} else if r.Epoch > 0 {
 			missing = errUnknownMember // the member joins again; after GROUP_ID_NOT_FOUND it would stop
 		}
@@ -184,7 +182,7 @@ func (s *Shares) Describe(id string) (d DescribedShareGroup, err error) {
 	if id == "" {
 		return d, kerr.InvalidGroupID
 	}
-	err = s.step(id, errNoShareGroup(id), func(_ time.Time, g *shareMembership, _ room, _ *effects) error {
+	err = s.step(id, errNoGroup(id), func(_ time.Time, g *shareMembership, _ room, _ *effects) error {
 		d = DescribedShareGroup{State: g.status().state, Epoch: g.epoch, AssignmentEpoch: g.targetEpoch}
 		for _, m := range g.sortedMembers() {
 			d.Members = append(d.Members, DescribedShareMember{m.id, m.rack, m.epoch, m.clientID, m.clientHost, m.topics, m.assigned})
@@ -205,7 +203,7 @@ func (s *Shares) WriteMetrics(w *metrics.Writer) {
 			e.Unlock()
 		}
 	}
-	rebalances := s.rebalances.Load()
+	rebalances := s.coordinator.rebalances.started[Share].Load()
 	if groups[Empty]+groups[Stable] == 0 && rebalances == 0 {
 		return
 	}
@@ -213,5 +211,5 @@ func (s *Shares) WriteMetrics(w *metrics.Writer) {
 	w.Int(groups[Empty], "state", "empty")
 	w.Int(groups[Stable], "state", "stable")
 	w.Family("kafka_server_group_coordinator_metrics_share_group_rebalance_count", metrics.CounterKind, "Rebalances of share groups.")
-	w.Int(int64(rebalances))
+	w.Int(rebalances)
 }

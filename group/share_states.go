@@ -242,7 +242,7 @@ func (s *shareMembership) replace(now time.Time, job *shareJob, minEpoch int32, 
 	if err := s.operatorRefusal(); err != nil {
 		return err
 	}
-	var partitions []sharePartition
+	var partitions []partitionID
 	names, size := map[protocol.TopicID]string{}, 0
 	for _, p := range job.partitions {
 		known := s.states.partitions[p.TopicID]
@@ -255,7 +255,7 @@ func (s *shareMembership) replace(now time.Time, job *shareJob, minEpoch int32, 
 		if known == nil || !known.has(p.Partition) {
 			size += 4
 		}
-		partitions, names[p.TopicID] = append(partitions, sharePartition{p.TopicID, p.Partition}), p.Topic
+		partitions, names[p.TopicID] = append(partitions, partitionID{p.TopicID, p.Partition}), p.Topic
 	}
 	if size > s.recordSpace() || !left.allows(memorySize(size), fx) {
 		return errShareTooLarge
@@ -317,11 +317,11 @@ func (s *shareMembership) jobDone(now time.Time, job *shareJob, fx *effects) (en
 
 // record notes what a job has achieved, and reports whether that is a change.
 func (s *shareStates) record(job *shareJob) (changed bool) {
-	var succeeded []sharePartition
+	var succeeded []partitionID
 	failed := map[protocol.TopicID]bool{}
 	for _, p := range job.partitions {
 		if p.Err == nil {
-			succeeded = append(succeeded, sharePartition{p.TopicID, p.Partition})
+			succeeded = append(succeeded, partitionID{p.TopicID, p.Partition})
 		} else {
 			failed[p.TopicID] = true
 		}

@@ -172,7 +172,7 @@ func (l *shareLab) checkSettled(workers []*walkingWorker) {
 		for _, name := range w.topics {
 			if t, exists := l.world.view.Snapshot().Topic(name); exists {
 				for _, p := range t.Partitions {
-					if len(holders[sharePartition{t.ID, p.ID}]) == 0 || loads[i] == 0 {
+					if len(holders[partitionID{t.ID, p.ID}]) == 0 || loads[i] == 0 {
 						l.t.Fatalf("%s-%d has no member, or member %s has no partition: %v", name, p.ID, w.id, targets)
 					}
 				}

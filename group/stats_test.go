@@ -5,17 +5,13 @@ type Stats struct {
 	Groups  map[State]int // the number of groups in each state
 	Offsets int           // committed offsets
 	Bytes   int           // what the groups take in memory, about
-	// Since New: offsets in commits, and expired offsets.
-	Commits, Expired uint64
 }
 
 // Stats returns the present figures.
 func (c *Coordinator) Stats() Stats {
 	s := Stats{
-		Groups:  map[State]int{},
-		Bytes:   c.groups.Usage().Bytes,
-		Commits: c.stats.commits.Load(),
-		Expired: c.stats.expired.Load(),
+		Groups: map[State]int{},
+		Bytes:  c.groups.Usage().Bytes,
 	}
 	for e := range c.groups.Entries() {
 		g := e.Lock()
