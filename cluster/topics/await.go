@@ -2,33 +2,31 @@ package topics
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/cluster"
 )
 
-// await waits until done is true for every topic in wanted, or the deadline passes. It
-// returns the topics for which it is not. A change of the view costs little: finished topics
-// are not checked again, and the check stops at the first unfinished one.
-func (m *Manager) await(ctx context.Context, deadline time.Time, wanted map[string]int32, done func(s *cluster.Snapshot, name string, partitions int32) bool) (missing map[string]bool) {
-	left := slices.Collect(maps.Keys(wanted))
-	ctx, cancel := context.WithDeadline(ctx, deadline)
+// await waits until done is true for each topic without an error, or the deadline passes. Then the others get
+// kerr.RequestTimedOut. If the request had no time at all, every topic gets that error. A change of the view costs
+// little: finished topics are not checked again, and the check stops at the first unfinished one.
+func (m *Manager) await(ctx context.Context, began time.Time, timeout time.Duration, errs []error, done func(s *cluster.Snapshot, i int) bool) {
+	ctx, cancel := context.WithDeadline(ctx, began.Add(timeout))
 	defer cancel()
-	last, _ := m.view.Wait(ctx, func(s *cluster.Snapshot) bool { // after an error, left has the result
-		for len(left) > 0 && done(s, left[0], wanted[left[0]]) {
-			left = left[1:]
+	next := 0
+	last, _ := m.view.Wait(ctx, func(s *cluster.Snapshot) bool { // after an error, next has the result
+		for next < len(errs) && (errs[next] != nil || done(s, next)) {
+			next++
 		}
-		return len(left) == 0
+		return next == len(errs)
 	})
-	missing = map[string]bool{}
-	for _, name := range left {
-		if !done(last, name, wanted[name]) {
-			missing[name] = true
+	for i := range errs {
+		if errs[i] == nil && (timeout <= 0 || i >= next && !done(last, i)) {
+			errs[i] = kerr.RequestTimedOut
 		}
 	}
-	return missing
 }
 
 // hasLeaders reports whether partitions 0 to partitions-1 of a topic have leaders.
@@ -43,10 +41,4 @@ func hasLeaders(s *cluster.Snapshot, name string, partitions int32) bool {
 		}
 	}
 	return true
-}
-
-// isGone reports whether the topic does not exist.
-func isGone(s *cluster.Snapshot, name string, _ int32) bool {
-	_, ok := s.Topic(name)
-	return !ok
 }

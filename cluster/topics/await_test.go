@@ -38,10 +38,11 @@ func TestCostOfAwait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const n = 200
 		m := &Manager{view: cluster.NewView()}
-		wanted := map[string]int32{"never": 1}
+		wanted := []string{"never"}
 		for i := range n {
-			wanted[strconv.Itoa(i)] = 1
+			wanted = append(wanted, strconv.Itoa(i))
 		}
+		wanted[0], wanted[n/2] = wanted[n/2], wanted[0]
 		go func() {
 			for i := range n {
 				time.Sleep(time.Millisecond)
@@ -49,10 +50,17 @@ func TestCostOfAwait(t *testing.T) {
 			}
 		}()
 		checks := 0
-		missing := m.await(t.Context(), time.Now().Add(time.Second), wanted, func(s *cluster.Snapshot, name string, partitions int32) bool {
+		errs := make([]error, len(wanted))
+		m.await(t.Context(), time.Now(), time.Second, errs, func(s *cluster.Snapshot, i int) bool {
 			checks++
-			return hasLeaders(s, name, partitions)
+			return hasLeaders(s, wanted[i], 1)
 		})
+		missing := map[string]bool{}
+		for i, err := range errs {
+			if err != nil {
+				missing[wanted[i]] = true
+			}
+		}
 		if len(missing) != 1 || !missing["never"] || checks > 3*n {
 			t.Errorf("missing %v after %d checks; want one topic, and at most %d checks", missing, checks, 3*n)
 		}

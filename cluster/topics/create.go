@@ -6,14 +6,16 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/semaphore"
+
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"golang.org/x/sync/semaphore"
 )
 
 // maxParallel limits how many topics of one request are written at the same time.
@@ -24,7 +26,7 @@ const maxParallel = 32
 // topic's error is kerr.RequestTimedOut, although the topic was written. With timeout <= 0
 // all topics have that error. New partitions count for the quota in ctx, see [quota.Take].
 func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout time.Duration, validateOnly bool) []CreateResult {
-	deadline := time.Now().Add(timeout)
+	began := time.Now()
 	results := make([]CreateResult, 0, len(requests))
 	for left := requests; len(left) > 0; {
 		n := nextBatch(left)
@@ -34,17 +36,13 @@ func (m *Manager) Create(ctx context.Context, requests []CreateRequest, timeout 
 	if validateOnly {
 		return results
 	}
-	wanted := map[string]int32{}
-	for _, r := range results {
-		if r.Err == nil {
-			wanted[r.Name] = r.Partitions
-		}
-	}
-	missing := m.await(ctx, deadline, wanted, hasLeaders)
+	errs := make([]error, len(results))
 	for i := range results {
-		if r := &results[i]; r.Err == nil && (timeout <= 0 || missing[r.Name]) {
-			r.Err = kerr.RequestTimedOut
-		}
+		errs[i] = results[i].Err
+	}
+	m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool { return hasLeaders(s, results[i].Name, results[i].Partitions) })
+	for i, err := range errs {
+		results[i].Err = err
 	}
 	return results
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
@@ -21,25 +22,13 @@ import (
 // CreatePartitions adds partitions to topics, and waits as Create does. Errors are in the
 // order of the requests.
 func (m *Manager) CreatePartitions(ctx context.Context, requests []CreatePartitionsRequest, timeout time.Duration, validateOnly bool) []error {
-	deadline := time.Now().Add(timeout)
+	began := time.Now()
 	errs := make([]error, len(requests))
 	forEachByPartitions(len(requests), func(i int) int { return int(requests[i].Count) }, func(i int) {
 		errs[i] = m.createPartitions(ctx, requests[i], validateOnly)
 	})
-	if validateOnly {
-		return errs
-	}
-	wanted := map[string]int32{}
-	for i, r := range requests {
-		if errs[i] == nil {
-			wanted[r.Name] = r.Count
-		}
-	}
-	missing := m.await(ctx, deadline, wanted, hasLeaders)
-	for i, r := range requests {
-		if errs[i] == nil && (timeout <= 0 || missing[r.Name]) {
-			errs[i] = kerr.RequestTimedOut
-		}
+	if !validateOnly {
+		m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool { return hasLeaders(s, requests[i].Name, requests[i].Count) })
 	}
 	return errs
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/security/quota"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/security/quota"
 )
 
 // Delete requests the deletion of topics and waits until they are gone from this broker's
@@ -14,21 +16,13 @@ import (
 // kerr.RequestTimedOut if the deletion takes longer than timeout. With timeout <= 0 all
 // existing topics have that error.
 func (m *Manager) Delete(ctx context.Context, names []string, timeout time.Duration) []error {
-	deadline := time.Now().Add(timeout)
+	began := time.Now()
 	errs := make([]error, len(names))
 	forEach(len(names), func(i int) { errs[i] = m.deleteTopic(ctx, names[i]) })
-	wanted := map[string]int32{}
-	for i, name := range names {
-		if errs[i] == nil {
-			wanted[name] = 0
-		}
-	}
-	missing := m.await(ctx, deadline, wanted, isGone)
-	for i, name := range names {
-		if errs[i] == nil && (timeout <= 0 || missing[name]) {
-			errs[i] = kerr.RequestTimedOut
-		}
-	}
+	m.await(ctx, began, timeout, errs, func(s *cluster.Snapshot, i int) bool {
+		_, exists := s.Topic(names[i])
+		return !exists
+	})
 	return errs
 }
 
