@@ -76,17 +76,7 @@ func writeMetrics(w *metrics.Writer, lags []Lag, delays []time.Duration) {
 			}
 		}
 		w.Family(s.name+"_sum", metrics.GaugeKind, s.help+" The sum of all partitions of the topic.")
-		for i := 0; i < len(lags); {
-			first, sum, known := &lags[i], int64(0), false
-			for ; i < len(lags) && lags[i].Group == first.Group && lags[i].Topic == first.Topic; i++ {
-				if n := s.value(&lags[i]); n != Unknown {
-					sum, known = sum+n, true
-				}
-			}
-			if known {
-				w.Int(sum, "consumergroup", first.Group, "topic", first.Topic)
-			}
-		}
+		writeSums(w, "consumergroup", lags, s.value)
 	}
 	if !w.WantsPartitions() {
 		return
@@ -95,6 +85,22 @@ func writeMetrics(w *metrics.Writer, lags []Lag, delays []time.Duration) {
 	for i := range lags {
 		if l := &lags[i]; l.Lag != Unknown {
 			w.IntOf(delays[i].Milliseconds(), labels[i])
+		}
+	}
+}
+
+// writeSums writes the sum of the known values for each group and topic. lags is sorted by these.
+func writeSums(w *metrics.Writer, groupLabel string, lags []Lag, value func(*Lag) int64) {
+	for i := 0; i < len(lags); {
+		first := &lags[i]
+		sum, known := int64(0), false
+		for ; i < len(lags) && lags[i].Group == first.Group && lags[i].Topic == first.Topic; i++ {
+			if n := value(&lags[i]); n != Unknown {
+				sum, known = sum+n, true
+			}
+		}
+		if known {
+			w.Int(sum, groupLabel, first.Group, "topic", first.Topic)
 		}
 	}
 }

@@ -26,18 +26,13 @@ type QueueLosses struct {
 	reporter *QueueReporter
 	logger   *slog.Logger
 	running  async.Group
-	found    atomic.Pointer[[]queueLoss] // by the latest check; only run stores it
-}
-
-type queueLoss struct {
-	queuePartition
-	records int64
+	found    atomic.Pointer[[]Lag] // by the latest check, with the lost records as Lag; only run stores it
 }
 
 // WatchQueueLosses checks the share groups once a minute, until Stop.
 func WatchQueueLosses(r *QueueReporter, logger *slog.Logger) *QueueLosses {
 	l := &QueueLosses{reporter: r, logger: logger}
-	l.found.Store(new([]queueLoss))
+	l.found.Store(new([]Lag))
 	l.running.Go(l.run)
 	return l
 }
@@ -68,9 +63,9 @@ func (l *QueueLosses) check(ctx context.Context) {
 
 	before := map[queuePartition]int64{}
 	for _, loss := range *l.found.Load() {
-		before[loss.queuePartition] = loss.records
+		before[queuePartition{loss.Group, loss.TopicPartition}] = loss.Lag
 	}
-	var found []queueLoss
+	var found []Lag
 	for _, q := range l.reporter.Queues(asking) {
 		for _, p := range q.Lags {
 			key := queuePartition{q.Group, p.TopicPartition}
@@ -82,7 +77,7 @@ func (l *QueueLosses) check(ctx context.Context) {
 				l.logger.Warn("retention or DeleteRecords has removed records that wait for the workers of a share group; start workers, or raise the topic's retention",
 					"group", q.Group, "partition", p.TopicPartition.String(), "records", records-before[key], "workers", q.Workers)
 			}
-			found = append(found, queueLoss{key, records})
+			found = append(found, Lag{Group: q.Group, TopicPartition: p.TopicPartition, Lag: records})
 		}
 	}
 	l.found.Store(&found)
@@ -95,11 +90,5 @@ func (l *QueueLosses) WriteMetrics(w *metrics.Writer) {
 		return
 	}
 	w.Family("gracchus_share_lag_deleted", metrics.GaugeKind, "Records of the share group's lag that retention or DeleteRecords has removed.")
-	for i := 0; i < len(found); {
-		first, sum := found[i], int64(0)
-		for ; i < len(found) && found[i].group == first.group && found[i].Topic == first.Topic; i++ {
-			sum += found[i].records
-		}
-		w.Int(sum, "group", first.group, "topic", first.Topic)
-	}
+	writeSums(w, "group", found, func(loss *Lag) int64 { return loss.Lag })
 }

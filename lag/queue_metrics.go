@@ -75,16 +75,6 @@ func writeQueueMetrics(w *metrics.Writer, queues []Queue) {
 	}
 	w.Family("gracchus_share_lag_sum", metrics.GaugeKind, help+" The sum of all partitions of the topic.")
 	for _, q := range queues {
-		for i := 0; i < len(q.Lags); {
-			topic, sum, known := q.Lags[i].Topic, int64(0), false
-			for ; i < len(q.Lags) && q.Lags[i].Topic == topic; i++ {
-				if lag := q.Lags[i].Lag; lag != Unknown {
-					sum, known = sum+lag, true
-				}
-			}
-			if known {
-				w.Int(sum, "group", q.Group, "topic", topic)
-			}
-		}
+		writeSums(w, "group", q.Lags, func(l *Lag) int64 { return l.Lag })
 	}
 }
