@@ -1,7 +1,6 @@
 package relay
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -44,9 +43,7 @@ func (r *Relay) reports(topic string) (all []report) {
 			all = append(all, p)
 		}
 	}
-	slices.SortFunc(all, func(a, b report) int {
-		return cmp.Or(cmp.Compare(a.tp.Topic, b.tp.Topic), cmp.Compare(a.tp.Partition, b.tp.Partition))
-	})
+	slices.SortFunc(all, func(a, b report) int { return a.tp.Compare(b.tp) })
 	return all
 }
 

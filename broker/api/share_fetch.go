@@ -10,6 +10,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/security/quota"
@@ -145,10 +146,8 @@ type shareWait struct {
 // end ends the wait for records. If the broker stops, it also limits the wait for acknowledgements.
 func (w *shareWait) end() {
 	w.call.End()
-	select {
-	case <-w.draining:
+	if async.IsClosed(w.draining) {
 		time.AfterFunc(shareDrainGrace, func() { w.send(share.Response{Err: kerr.ShareSessionNotFound}) })
-	default:
 	}
 }
 

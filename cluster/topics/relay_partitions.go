@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
@@ -49,9 +49,7 @@ func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsR
 		case unknown == nil || ctx.Err() == nil:
 			unknown = err
 		}
-		select {
-		case <-time.After(emptyBackoff):
-		case <-ctx.Done():
+		if async.Sleep(ctx, emptyBackoff) != nil {
 			return apierror.New(kerr.PolicyViolation, "It is unknown whether the relay topic %s has half messages or timers with an id (%v). %s "+
 				"Pause its producers, and try again when gracchus relay describe shows no problem.", req.Name, unknown, effect)
 		}
