@@ -28,7 +28,9 @@ func showActivity(r *request) error {
 		return err
 	}
 	query := r.URL.Query()
-	p, title, chosen := activityPage{}, activitySection.Title, query.Get("broker")
+	var p activityPage
+	title := activitySection.Title
+	chosen := query.Get("broker")
 	if len(brokers) > 1 {
 		p.Brokers = []view{{Title: "All brokers", Address: address(r.URL.Path, query, "broker", ""), Current: chosen == ""}}
 		for _, id := range brokers {

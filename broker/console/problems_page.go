@@ -70,7 +70,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 		mu     sync.Mutex // guards found and d
 		found  [][]diagnose.Problem
 	)
-	add := func(problems []diagnose.Problem, notes ...string) {
+	add := func(problems []diagnose.Problem, notes []string) {
 		mu.Lock()
 		defer mu.Unlock()
 		if len(problems) > 0 {
@@ -86,13 +86,12 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 				responding = append(responding, b.ID)
 			}
 		}
-		add(diagnose.Brokers("", brokers))
+		add(diagnose.Brokers("", brokers), nil)
 	})
 	reported := make(chan struct{})
 	checks.Go(func() {
 		defer close(reported)
-		problems, notes := checkBrokers(ctx, r.client, meta)
-		add(problems, notes...)
+		add(checkBrokers(ctx, r.client, meta))
 	})
 	select {
 	case <-reported:
@@ -102,24 +101,15 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	checks.Go(func() {
 		var noMinimum error
 		if partitions, noMinimum = admin.Partitions(ctx, r.client, meta); noMinimum != nil {
-			add(nil, "Partitions were not compared with min.insync.replicas: "+explain(noMinimum)+".")
+			add(nil, []string{"Partitions were not compared with min.insync.replicas: " + explain(noMinimum) + "."})
 		}
 	})
-	checks.Go(func() {
-		problems, notes := checkRelays(ctx, r, meta)
-		add(problems, notes...)
-	})
-	checks.Go(func() {
-		problems, notes := checkQueues(r)
-		add(problems, notes...)
-	})
-	checks.Go(func() {
-		problems, notes := checkTransactions(ctx, r.client, meta)
-		add(problems, notes...)
-	})
+	checks.Go(func() { add(checkRelays(ctx, r, meta)) })
+	checks.Go(func() { add(checkQueues(r)) })
+	checks.Go(func() { add(checkTransactions(ctx, r.client, meta)) })
 	checks.Wait()
 	running := diagnose.Running(admin.BrokerIDs(meta), responding, slices.Concat(found...))
-	add(append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...))
+	add(append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...), nil)
 	// The order must not depend on which check ends first.
 	slices.SortFunc(found, func(a, b []diagnose.Problem) int { return strings.Compare(a[0].What, b[0].What) })
 	slices.Sort(d.notes)

@@ -8,14 +8,12 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/client"
@@ -133,18 +131,9 @@ func AwaitCoordinator(ctx context.Context, ask func() error) error {
 // CreationWait is how long a new topic may take, if the brokers do not say whether they create topics.
 const CreationWait = 5 * time.Second
 
-// MetadataOf asks for the named topics, or for all. It creates none.
-func MetadataOf(ctx context.Context, from kmsg.Requestor, names []string) (*kmsg.MetadataResponse, error) {
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	return req.RequestWith(ctx, from)
-}
-
 // RelayQuery asks for the named topics, or for all. One broker gets at most half of the time that is left.
 func RelayQuery(ctx context.Context, cl Cluster, names []string) (admin.RelayQuery, error) {
-	metadata, err := MetadataOf(ctx, cl, names)
+	metadata, err := admin.Metadata(ctx, cl, names...)
 	q := admin.RelayQuery{Client: cl.Client.Client, Metadata: metadata, Patience: 5 * time.Second}
 	if deadline, ok := ctx.Deadline(); ok {
 		q.Patience = min(q.Patience, time.Until(deadline)/2)

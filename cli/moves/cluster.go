@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
@@ -116,7 +117,7 @@ func (c Cluster) Read(ctx context.Context) (*State, error) {
 func (c Cluster) metadata(ctx context.Context, from kmsg.Requestor) (*State, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, from)
+	resp, err := admin.Metadata(ctx, from)
 	if err != nil {
 		return nil, err
 	}
@@ -187,9 +188,7 @@ func (c Cluster) broker(id int32) kmsg.Requestor { return c.Client.Broker(int(id
 type controller struct{ Cluster }
 
 func (c controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
-	ask := kmsg.NewPtrMetadataRequest()
-	ask.Topics = []kmsg.MetadataRequestTopic{} // none
-	resp, err := ask.RequestWith(ctx, c.Client)
+	resp, err := admin.Brokers(ctx, c.Client)
 	if err != nil {
 		return nil, err
 	}

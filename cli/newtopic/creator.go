@@ -167,7 +167,7 @@ func (c Creator) Await(ctx context.Context, names []string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, connect.CreationWait)
 	defer cancel()
-	all, err := connect.MetadataOf(ctx, c.Cluster, names)
+	all, err := admin.Metadata(ctx, c.Cluster, names...)
 	if err != nil {
 		return
 	}
@@ -176,14 +176,14 @@ func (c Creator) Await(ctx context.Context, names []string) {
 	}
 	for _, b := range all.Brokers {
 		for {
-			own, err := connect.MetadataOf(ctx, c.Cluster.Broker(int(b.NodeID)), names)
+			own, err := admin.Metadata(ctx, c.Cluster.Broker(int(b.NodeID)), names...)
 			if err != nil || !slices.ContainsFunc(own.Topics, unknown) || async.Sleep(ctx, 20*time.Millisecond) != nil {
 				break
 			}
 		}
 	}
 	// The client has cached the first response, which may lack the topics. Those of single brokers do not replace it.
-	_, _ = connect.MetadataOf(ctx, c.Cluster, names)
+	_, _ = admin.Metadata(ctx, c.Cluster, names...)
 }
 
 func pointers(values map[string]string) map[string]*string {
@@ -209,7 +209,7 @@ func (c Creator) ForTargets(ctx context.Context, relay string, planned map[strin
 	}
 	maps.Copy(own, planned)
 	if c.Size.Replicas < 0 {
-		metadata, err := connect.MetadataOf(ctx, c.Cluster, []string{relay})
+		metadata, err := admin.Metadata(ctx, c.Cluster, relay)
 		if err != nil {
 			return c, nil, err
 		}

@@ -263,7 +263,7 @@ func (p *relayPlan) compare(ctx context.Context, c newtopic.Creator, presence re
 	differs := func(format string, args ...any) error {
 		return exit.Errorf(exit.Exists, "relay topic %s exists already, but %s", p.name, fmt.Sprintf(format, args...))
 	}
-	metadata, err := connect.MetadataOf(ctx, c.Cluster, []string{p.name})
+	metadata, err := admin.Metadata(ctx, c.Cluster, p.name)
 	if err != nil {
 		return err
 	}

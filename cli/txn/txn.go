@@ -12,7 +12,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -92,7 +91,7 @@ func readTransactions(ctx context.Context, cl connect.Cluster) ([]diagnose.Trans
 	deadline, _ := ctx.Deadline()
 	patience := time.Until(deadline) / 5
 	for retries := time.Now().Add(min(patience, 3*time.Second)); ; {
-		metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
+		metadata, err := admin.Metadata(ctx, cl)
 		if err != nil {
 			return nil, err
 		}
