@@ -1,15 +1,19 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
 // Resource is something that has a configuration: a topic, a group, a broker or the loggers of a broker.
@@ -186,4 +190,37 @@ func (r Resource) Replace(ctx context.Context, cl kmsg.Requestor, set []Property
 	return explain.Each(resp.Resources, func(result kmsg.AlterConfigsResponseResource) error {
 		return explain.Code(result.ErrorCode, result.ErrorMessage, "%s", r)
 	})
+}
+
+// describeTopics returns the settings with these names, or all settings, by topic. After an error, it
+// returns what it has got so far.
+func describeTopics(ctx context.Context, broker kmsg.Requestor, topics []string, settings ...string) (map[string]kmsg.DescribeConfigsResponseResource, error) {
+	return configreport.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeTopic, topics, settings)
+}
+
+// valuesOf returns the settings of a resource by name. A hidden value is "".
+func valuesOf(r kmsg.DescribeConfigsResponseResource) map[string]string {
+	values := make(map[string]string, len(r.Configs))
+	for _, c := range r.Configs {
+		values[c.Name] = text(c.Value)
+	}
+	return values
+}
+
+// BrokerSettings asks a broker for its settings with these names, or for all. Another broker would refuse with
+// kerr.InvalidRequest.
+func BrokerSettings(ctx context.Context, broker kmsg.Requestor, id int32, names ...string) ([]kmsg.DescribeConfigsResponseResourceConfig, error) {
+	name := strconv.Itoa(int(id))
+	found, err := configreport.Describe(ctx, broker.Request, kmsg.ConfigResourceTypeBroker, []string{name}, names)
+	return found[name].Configs, cmp.Or(err, kerr.ErrorForCode(found[name].ErrorCode))
+}
+
+// firstError returns the error of the first topic that has one. A topic that was deleted meanwhile has none.
+func firstError(resources map[string]kmsg.DescribeConfigsResponseResource) error {
+	for _, name := range slices.Sorted(maps.Keys(resources)) {
+		if err := kerr.ErrorForCode(resources[name].ErrorCode); err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return fmt.Errorf("the settings of topic %s: %w", name, err)
+		}
+	}
+	return nil
 }
