@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
+	"github.com/gracchus-mq/gracchus/share/state"
 )
 
 func withLetters(t *testing.T, test func(f *fixture, w *worker)) {
@@ -73,6 +74,32 @@ func TestLetterIsNeverGivenUp(t *testing.T) {
 		if s := f.status(); s.Blocked != nil || s.Lag() != 0 {
 			f.Errorf("status %+v", s)
 		}
+	})
+}
+
+// slowStore blocks the writes of batches until free is closed, like a coordinator on a slow disk of this broker.
+type slowStore struct {
+	Store
+	free chan struct{}
+}
+
+func (s slowStore) Write(key state.Key, u state.Update, done func(error)) {
+	if len(u.Batches) > 0 {
+		<-s.free
+	}
+	s.Store.Write(key, u, done)
+}
+
+func TestLetterDoesNotWaitForTheWriteOfTheState(t *testing.T) {
+	withLetters(t, func(f *fixture, w *worker) {
+		store := slowStore{f.store, make(chan struct{})}
+		defer close(store.free)
+		f.m.cfg.Store = store
+		f.set(func(r *queue.Rules) { r.DeliveryLimit = 1 })
+		f.produce(1)
+		w.fetch("0-0×1")
+		time.Sleep(f.settings.Load().Queue.LockDuration)
+		f.wantLetters("offset=0")
 	})
 }
 

@@ -119,15 +119,15 @@ func (p *partition) apply(event func(*stateMachine)) {
 		p.m.forget(p)
 	}
 	p.logFailures(&e)
+	if e.WriteLetters { // before the request, which may wait for a disk
+		w := &letterWriter{source: &p.source, queue: p, slots: p.m.letterSlots, checked: &p.letterTopic}
+		p.m.spawn(func() { w.run(p.ctx) })
+	}
 	if e.Request.Op != machine.None {
 		p.send(&e.Request)
 	}
 	for _, a := range e.Acks {
 		a.complete(e.AckErr)
-	}
-	if e.WriteLetters {
-		w := &letterWriter{source: &p.source, queue: p, slots: p.m.letterSlots, checked: &p.letterTopic}
-		p.m.spawn(func() { w.run(p.ctx) })
 	}
 }
 
