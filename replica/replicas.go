@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -77,9 +78,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 	if cfg.Peers != nil && (cfg.BrokerEpoch == nil || cfg.Replication.LagTimeMax <= 0) {
 		return nil, errors.New("replica: with Peers, Config needs BrokerEpoch and Replication")
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	if cfg.MoveRate == nil {
 		cfg.MoveRate = unlimited()
 	}

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,9 +80,7 @@ type Store struct {
 //
 // After an error nothing is locked. After success [Store.Stop] must be called.
 func Open(cfg Config, fsys vfs.FS, files *commitlog.FileCache, logger *slog.Logger) (*Store, error) {
-	if logger == nil {
-		logger = slog.New(slog.DiscardHandler)
-	}
+	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
 	if len(cfg.Dirs) == 0 {
 		return nil, errors.New("log.dirs names no directory")
 	}

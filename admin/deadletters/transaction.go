@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // ProducerOptions returns the options of Producer.
@@ -137,9 +138,7 @@ func retry(ctx context.Context, ask func(context.Context) error) error {
 		if !kerr.IsRetriable(err) && !errors.Is(err, kerr.ConcurrentTransactions) || errors.Is(err, kerr.UnknownTopicOrPartition) {
 			return err
 		}
-		select {
-		case <-time.After(20 * time.Millisecond):
-		case <-ctx.Done():
+		if async.Sleep(ctx, 20*time.Millisecond) != nil {
 			return err
 		}
 	}

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 const (
@@ -108,12 +110,10 @@ func (all *sessions) add(id, user, password string, client *kgo.Client) *session
 // connect returns the client of a session, and opens it if necessary. The caller calls release when
 // it needs the client no longer.
 func (all *sessions) connect(ctx context.Context, s *session) (client *kgo.Client, release func(), err error) {
-	select {
-	case s.opening <- struct{}{}:
-		defer func() { <-s.opening }()
-	case <-ctx.Done():
-		return nil, nil, ctx.Err()
+	if err := async.Acquire(ctx, s.opening); err != nil {
+		return nil, nil, err
 	}
+	defer func() { <-s.opening }()
 	release = func() { all.release(s) }
 	if client := all.take(s, nil); client != nil {
 		return client, release, nil

@@ -13,6 +13,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,9 +96,7 @@ func New(cfg Config, zk *zkmeta.Client, sender Sender) (*Controller, error) {
 	if cfg.RetryBackoff == 0 {
 		cfg.RetryBackoff = time.Second
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	root, cancel := context.WithCancel(context.Background())
 	c := &Controller{cfg: cfg, zk: zk, sender: sender, inbox: newInbox(root), cancel: cancel}
 	c.loop = newLoop(c)

@@ -137,8 +137,7 @@ func (e *elector) hasRequiredLeader(why election, p *partition) bool {
 // /admin/preferred_replica_election, where old tools write it.
 func (e *elector) electPreferred() error {
 	requested, exists, err := e.zk.Requests.PreferredElection(e.ctx, e.watch.preferred)
-	var malformed *zkmeta.MalformedError
-	if errors.As(err, &malformed) {
+	if _, ok := errors.AsType[*zkmeta.MalformedError](err); ok {
 		e.logger.Error("cannot parse the request for preferred leaders in /admin/preferred_replica_election; deleting it", "err", err)
 		return e.fenced.DeletePreferredElection(e.ctx)
 	}

@@ -28,8 +28,7 @@ const oldInterval = 100 * time.Microsecond
 // readOldRequests reads requests of old tools and queues those that are new.
 func (m *mover) readOldRequests() error {
 	targets, unchanged, _, err := m.zk.Requests.ChangedReassignment(m.ctx, m.oldTools.written, m.watch.reassignments)
-	var malformed *zkmeta.MalformedError
-	if errors.As(err, &malformed) {
+	if _, ok := errors.AsType[*zkmeta.MalformedError](err); ok {
 		m.logger.Error("cannot parse the request for reassignments in /admin/reassign_partitions; deleting it", "err", err)
 		m.oldTools = oldRequests{}
 		_, err := m.fenced.SetReassignment(m.ctx, nil)

@@ -1,6 +1,7 @@
 package dynconfig
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -70,9 +71,7 @@ func NewWatcher(cfg WatcherOptions, zk *zkmeta.Configs, settings *config.Setting
 	if cfg.Broker == nil {
 		cfg.Broker = func(context.Context) error { return nil }
 	}
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	w := &Watcher{cfg: cfg, zk: zk, settings: settings, changeLog: newChangeLog(cfg.Logger, settings)}
 	w.follower = zkmeta.NewFollower(zk.Changes(), zkmeta.FollowerConfig{Load: w.load, Apply: w.changed, Log: cfg.Logger})
 	return w, nil

@@ -67,9 +67,7 @@ func New(cfg Config, sender Sender, view *cluster.View) (*Allocator, error) {
 	}
 	cfg.Backoff = cmp.Or(cfg.Backoff, 50*time.Millisecond)
 	cfg.MaxWait = cmp.Or(cfg.MaxWait, time.Second)
-	if cfg.Logger == nil {
-		cfg.Logger = slog.New(slog.DiscardHandler)
-	}
+	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	return &Allocator{
 		cfg: cfg, sender: sender, view: view,
 		wanted:  make(chan struct{}, 1),

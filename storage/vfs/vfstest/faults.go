@@ -293,8 +293,7 @@ func (f *faultyFile) WriteAt(p []byte, off int64) (int, error) {
 	if err == nil {
 		return f.File.WriteAt(p, off)
 	}
-	var short *ShortWrite
-	if errors.As(err, &short) && short.N > 0 {
+	if short, ok := errors.AsType[*ShortWrite](err); ok && short.N > 0 {
 		n, werr := f.File.WriteAt(p[:min(short.N, len(p))], off)
 		if werr != nil {
 			err = werr
