@@ -38,10 +38,10 @@ func FuzzAnswer(f *testing.F) {
 		{Op: zkproto.OpError, Err: zkproto.ErrBadVersion}, {Op: zkproto.OpError, Err: zkproto.ErrRuntimeInconsistency},
 		{Op: zkproto.OpError, Err: zkproto.ErrRuntimeInconsistency}, {Op: zkproto.OpError, Err: zkproto.ErrRuntimeInconsistency},
 	}}
-	f.Add(byte(7), int32(0), multi.Encode(nil))
-	f.Add(byte(7), int32(0), refused.Encode(nil))
+	f.Add(byte(7), int32(0), zkproto.Append(nil, &multi))
+	f.Add(byte(7), int32(0), zkproto.Append(nil, &refused))
 	for i, op := range ops[:7] {
-		f.Add(byte(i), int32(0), zkproto.NewResponse(op.kind).Encode(nil))
+		f.Add(byte(i), int32(0), zkproto.Append(nil, zkproto.NewResponse(op.kind)))
 	}
 	f.Add(byte(0), int32(zkproto.ErrNoNode), []byte{})
 	for _, frame := range traffic.ZooKeeper(f) {

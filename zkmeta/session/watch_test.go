@@ -199,7 +199,7 @@ func TestRearm(t *testing.T) {
 			}
 			requests++
 			r := body.(*zkproto.SetWatchesRequest)
-			if size := len(r.Encode(nil)); size > 128<<10+100 {
+			if size := len(zkproto.Append(nil, r)); size > 128<<10+100 {
 				t.Errorf("a request has %d bytes, want at most %d", size, 128<<10+100)
 			}
 			if r.RelativeZxid != 0x42 || h.XID != zkproto.XIDSetWatches {

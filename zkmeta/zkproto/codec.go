@@ -23,20 +23,11 @@ import (
 // ErrMalformed is wrapped by every decoding error.
 var ErrMalformed = errors.New("malformed ZooKeeper record")
 
-// Record is the body of a request or of a response.
-type Record interface {
-	// Encode appends the record to dst and returns the extended slice.
-	Encode(dst []byte) []byte
-	// Decode reads the record from d, which keeps the first error. Byte buffers in the
-	// record alias the decoder's input; strings are copies.
-	Decode(d *Decoder)
-}
-
 // Unmarshal decodes one record from the start of body. It ignores remaining bytes, as
 // ZooKeeper does.
 func Unmarshal(body []byte, r Record) error {
 	d := NewDecoder(body)
-	r.Decode(d)
+	d.Record(r)
 	return d.Err()
 }
 
@@ -94,11 +85,6 @@ func (d *Decoder) Buffer() []byte { return d.r.NullableBytes() }
 // Java, bytes that are not UTF-8 become U+FFFD, which is not allowed in a path.
 func (d *Decoder) String() string {
 	return strings.ToValidUTF8(string(d.r.NullableBytes()), "\uFFFD")
-}
-
-// path reads a string that must not be null.
-func (d *Decoder) path() string {
-	return strings.ToValidUTF8(string(d.r.Bytes()), "\uFFFD")
 }
 
 // count reads the number of elements of a vector. Each element takes at least minBytes.

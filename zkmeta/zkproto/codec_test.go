@@ -95,7 +95,7 @@ func TestGoldenBytes(t *testing.T) {
 	for _, g := range golden {
 		t.Run(g.name, func(t *testing.T) {
 			want := unhex(t, g.bytes)
-			if got := g.value.Encode(nil); !bytes.Equal(got, want) {
+			if got := Append(nil, g.value); !bytes.Equal(got, want) {
 				t.Errorf("encoded\n%x, want\n%x", got, want)
 			}
 			got := reflect.New(reflect.TypeOf(g.value).Elem()).Interface().(Record)
@@ -146,7 +146,7 @@ func TestMixedMulti(t *testing.T) {
 	read := Operation{OpGetData, &PathWatchRequest{Path: "/a"}}
 	write := Operation{OpDelete, &DeleteRequest{Path: "/a"}}
 	for _, ops := range [][]Operation{{read, write}, {write, read}, {write, write, read}} {
-		b := (&MultiRequest{Ops: ops}).Encode(nil)
+		b := Append(nil, &MultiRequest{Ops: ops})
 		if err := Unmarshal(b, &MultiRequest{}); !errors.Is(err, ErrMalformed) {
 			t.Errorf("multi of %v: error %v, want ErrMalformed", ops, err)
 		}
@@ -306,11 +306,11 @@ func FuzzDecode(f *testing.F) {
 		if r == nil || Unmarshal(b, r) != nil {
 			return
 		}
-		encoded := r.Encode(nil)
+		encoded := Append(nil, r)
 		if err := Unmarshal(encoded, again); err != nil {
 			t.Fatalf("%+v encodes to %x, which is %v", r, encoded, err)
 		}
-		if !bytes.Equal(again.Encode(nil), encoded) {
+		if !bytes.Equal(Append(nil, again), encoded) {
 			t.Fatalf("%+v was encoded and decoded as %+v", r, again)
 		}
 	})

@@ -15,32 +15,11 @@ type Stat struct {
 	Pzxid          int64 // transaction of the last creation or deletion of a child
 }
 
-func (s *Stat) Encode(dst []byte) []byte {
-	dst = AppendLong(dst, s.Czxid)
-	dst = AppendLong(dst, s.Mzxid)
-	dst = AppendLong(dst, s.Ctime)
-	dst = AppendLong(dst, s.Mtime)
-	dst = AppendInt(dst, s.Version)
-	dst = AppendInt(dst, s.Cversion)
-	dst = AppendInt(dst, s.Aversion)
-	dst = AppendLong(dst, s.EphemeralOwner)
-	dst = AppendInt(dst, s.DataLength)
-	dst = AppendInt(dst, s.NumChildren)
-	return AppendLong(dst, s.Pzxid)
-}
-
-func (s *Stat) Decode(d *Decoder) {
-	s.Czxid = d.Long()
-	s.Mzxid = d.Long()
-	s.Ctime = d.Long()
-	s.Mtime = d.Long()
-	s.Version = d.Int()
-	s.Cversion = d.Int()
-	s.Aversion = d.Int()
-	s.EphemeralOwner = d.Long()
-	s.DataLength = d.Int()
-	s.NumChildren = d.Int()
-	s.Pzxid = d.Long()
+func (s *Stat) fields() []any {
+	return []any{
+		&s.Czxid, &s.Mzxid, &s.Ctime, &s.Mtime, &s.Version, &s.Cversion, &s.Aversion,
+		&s.EphemeralOwner, &s.DataLength, &s.NumChildren, &s.Pzxid,
+	}
 }
 
 // ACL is one entry of an access control list: what the identity may do.
@@ -87,13 +66,7 @@ type WatcherEvent struct {
 	Path  string
 }
 
-func (e *WatcherEvent) Encode(dst []byte) []byte {
-	return AppendString(AppendInt(AppendInt(dst, int32(e.Type)), int32(e.State)), e.Path)
-}
-
-func (e *WatcherEvent) Decode(d *Decoder) {
-	e.Type, e.State, e.Path = EventType(d.Int()), KeeperState(d.Int()), d.String()
-}
+func (e *WatcherEvent) fields() []any { return []any{(*int32)(&e.Type), (*int32)(&e.State), &e.Path} }
 
 // ClientInfo is one identity of a connection, as returned by whoAmI.
 type ClientInfo struct {

@@ -52,41 +52,32 @@ func ReadBody(r io.Reader, n int, buf []byte) ([]byte, error) {
 	return buf, nil
 }
 
-// appendFrame appends a frame. fill appends its content.
-func appendFrame(dst []byte, fill func([]byte) []byte) []byte {
-	start := len(dst)
-	dst = fill(append(dst, 0, 0, 0, 0))
-	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
-	return dst
-}
-
 // AppendRequest appends a whole frame: length, header, and body unless it is nil.
 func AppendRequest(dst []byte, h RequestHeader, body Record) []byte {
-	return appendFrame(dst, func(b []byte) []byte {
-		b = h.Encode(b)
-		if body != nil {
-			b = body.Encode(b)
-		}
-		return b
-	})
+	return AppendFrame(dst, &h, body)
 }
 
 // AppendResponse appends a whole frame: length, header, and body unless it is nil. A response
 // with an error has no body.
 func AppendResponse(dst []byte, h ReplyHeader, body Record) []byte {
-	return appendFrame(dst, func(b []byte) []byte {
-		b = h.Encode(b)
-		if body != nil && h.Err == 0 {
-			b = body.Encode(b)
-		}
-		return b
-	})
+	if h.Err != 0 {
+		body = nil
+	}
+	return AppendFrame(dst, &h, body)
 }
 
-// AppendFrame appends a frame that contains one record without a header. The two connect
-// records are sent like this.
-func AppendFrame(dst []byte, body Record) []byte {
-	return appendFrame(dst, body.Encode)
+// AppendFrame appends a frame with the records that are not nil. The two connect records are
+// sent without a header.
+func AppendFrame(dst []byte, records ...Record) []byte {
+	start := len(dst)
+	dst = append(dst, 0, 0, 0, 0)
+	for _, r := range records {
+		if r != nil {
+			dst = Append(dst, r)
+		}
+	}
+	binary.BigEndian.PutUint32(dst[start:], uint32(len(dst)-start-4))
+	return dst
 }
 
 // AppendEvent appends a watch event as a whole frame. ZooKeeper 3.8 sends -1 as zxid; later

@@ -6,13 +6,7 @@ type RequestHeader struct {
 	Op  Op
 }
 
-func (h *RequestHeader) Encode(dst []byte) []byte {
-	return AppendInt(AppendInt(dst, h.XID), int32(h.Op))
-}
-
-func (h *RequestHeader) Decode(d *Decoder) {
-	h.XID, h.Op = d.Int(), Op(d.Int())
-}
+func (h *RequestHeader) fields() []any { return []any{&h.XID, (*int32)(&h.Op)} }
 
 // ReplyHeader precedes the body of every response except connect's. If Err is not 0 there is
 // no body.
@@ -22,25 +16,19 @@ type ReplyHeader struct {
 	Err  Error
 }
 
-func (h *ReplyHeader) Encode(dst []byte) []byte {
-	return AppendInt(AppendLong(AppendInt(dst, h.XID), h.Zxid), int32(h.Err))
-}
-
-func (h *ReplyHeader) Decode(d *Decoder) {
-	h.XID, h.Zxid, h.Err = d.Int(), d.Long(), Error(d.Int())
-}
+func (h *ReplyHeader) fields() []any { return []any{&h.XID, &h.Zxid, (*int32)(&h.Err)} }
 
 // ParseRequest splits a frame into header and body.
 func ParseRequest(frame []byte) (h RequestHeader, body []byte, err error) {
 	d := NewDecoder(frame)
-	h.Decode(d)
+	d.Record(&h)
 	return h, d.Rest(), d.Err()
 }
 
 // ParseResponse splits a frame into header and body.
 func ParseResponse(frame []byte) (h ReplyHeader, body []byte, err error) {
 	d := NewDecoder(frame)
-	h.Decode(d)
+	d.Record(&h)
 	return h, d.Rest(), d.Err()
 }
 
@@ -58,26 +46,8 @@ type ConnectRequest struct {
 	HasReadOnly bool
 }
 
-func (r *ConnectRequest) Encode(dst []byte) []byte {
-	dst = AppendInt(dst, r.ProtocolVersion)
-	dst = AppendLong(dst, r.LastZxidSeen)
-	dst = AppendInt(dst, r.TimeoutMS)
-	dst = AppendLong(dst, r.SessionID)
-	dst = AppendBuffer(dst, r.Password)
-	if r.HasReadOnly {
-		dst = AppendBool(dst, r.ReadOnly)
-	}
-	return dst
-}
-
-func (r *ConnectRequest) Decode(d *Decoder) {
-	r.ProtocolVersion = d.Int()
-	r.LastZxidSeen = d.Long()
-	r.TimeoutMS = d.Int()
-	r.SessionID = d.Long()
-	r.Password = d.Buffer()
-	r.HasReadOnly = d.Len() > 0
-	r.ReadOnly = r.HasReadOnly && d.Bool()
+func (r *ConnectRequest) fields() []any {
+	return []any{&r.ProtocolVersion, &r.LastZxidSeen, &r.TimeoutMS, &r.SessionID, &r.Password, lastBool{&r.ReadOnly, &r.HasReadOnly}}
 }
 
 // ConnectResponse is the response to ConnectRequest. It has no header. If TimeoutMS and SessionID are
@@ -91,22 +61,6 @@ type ConnectResponse struct {
 	HasReadOnly     bool // set if the client has sent the byte, too
 }
 
-func (r *ConnectResponse) Encode(dst []byte) []byte {
-	dst = AppendInt(dst, r.ProtocolVersion)
-	dst = AppendInt(dst, r.TimeoutMS)
-	dst = AppendLong(dst, r.SessionID)
-	dst = AppendBuffer(dst, r.Password)
-	if r.HasReadOnly {
-		dst = AppendBool(dst, r.ReadOnly)
-	}
-	return dst
-}
-
-func (r *ConnectResponse) Decode(d *Decoder) {
-	r.ProtocolVersion = d.Int()
-	r.TimeoutMS = d.Int()
-	r.SessionID = d.Long()
-	r.Password = d.Buffer()
-	r.HasReadOnly = d.Len() > 0
-	r.ReadOnly = r.HasReadOnly && d.Bool()
+func (r *ConnectResponse) fields() []any {
+	return []any{&r.ProtocolVersion, &r.TimeoutMS, &r.SessionID, &r.Password, lastBool{&r.ReadOnly, &r.HasReadOnly}}
 }

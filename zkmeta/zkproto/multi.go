@@ -22,15 +22,17 @@ func (d *Decoder) multiHeader() (op Op, done bool, err Error) {
 	return Op(d.Int()), d.Bool(), Error(d.Int())
 }
 
-func (r *MultiRequest) Encode(dst []byte) []byte {
+func (r *MultiRequest) fields() []any { return []any{codec{r.encode, r.decode}} }
+
+func (r *MultiRequest) encode(dst []byte) []byte {
 	for _, o := range r.Ops {
 		dst = appendMultiHeader(dst, o.Op, false, -1)
-		dst = o.Request.Encode(dst)
+		dst = Append(dst, o.Request)
 	}
 	return appendMultiHeader(dst, OpError, true, -1)
 }
 
-func (r *MultiRequest) Decode(d *Decoder) {
+func (r *MultiRequest) decode(d *Decoder) {
 	r.Ops = nil
 	for {
 		op, done, _ := d.multiHeader()
@@ -45,7 +47,7 @@ func (r *MultiRequest) Decode(d *Decoder) {
 			d.fail("%v is not allowed in a multi", op)
 			return
 		}
-		req.Decode(d)
+		d.Record(req)
 		if d.r.Failed() {
 			return
 		}
@@ -92,7 +94,9 @@ func (r *MultiResponse) Err() (int, error) {
 	return -1, nil
 }
 
-func (r *MultiResponse) Encode(dst []byte) []byte {
+func (r *MultiResponse) fields() []any { return []any{codec{r.encode, r.decode}} }
+
+func (r *MultiResponse) encode(dst []byte) []byte {
 	for _, res := range r.Results {
 		if res.Op == OpError || res.Err != 0 {
 			dst = appendMultiHeader(dst, OpError, false, res.Err)
@@ -105,13 +109,13 @@ func (r *MultiResponse) Encode(dst []byte) []byte {
 		}
 		dst = appendMultiHeader(dst, op, false, 0)
 		if res.Response != nil {
-			dst = res.Response.Encode(dst)
+			dst = Append(dst, res.Response)
 		}
 	}
 	return appendMultiHeader(dst, OpError, true, -1)
 }
 
-func (r *MultiResponse) Decode(d *Decoder) {
+func (r *MultiResponse) decode(d *Decoder) {
 	r.Results = nil
 	for {
 		op, done, _ := d.multiHeader()
@@ -125,7 +129,7 @@ func (r *MultiResponse) Decode(d *Decoder) {
 		case OpDelete, OpCheck:
 		case OpCreate, OpCreate2, OpSetData, OpGetData, OpGetChildren:
 			res.Response = NewResponse(op)
-			res.Response.Decode(d)
+			d.Record(res.Response)
 		default:
 			d.fail("%v in the response to a multi", op)
 		}

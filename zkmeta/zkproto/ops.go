@@ -152,16 +152,8 @@ func (t EventType) String() string {
 // KeeperState is the state of a session that an event carries.
 type KeeperState int32
 
-// Session states.
-const (
-	StateDisconnected      KeeperState = 0
-	StateSyncConnected     KeeperState = 3
-	StateAuthFailed        KeeperState = 4
-	StateConnectedReadOnly KeeperState = 5
-	StateSASLAuthenticated KeeperState = 6
-	StateExpired           KeeperState = -112
-	StateClosed            KeeperState = 7
-)
+// StateSyncConnected is the only state that servers send. The others exist only within clients.
+const StateSyncConnected KeeperState = 3
 
 // WatcherType selects watches in checkWatches and removeWatches.
 type WatcherType int32

@@ -8,15 +8,8 @@ type CreateRequest struct {
 	Mode CreateMode
 }
 
-func (r *CreateRequest) Encode(dst []byte) []byte {
-	dst = AppendString(dst, r.Path)
-	dst = AppendBuffer(dst, r.Data)
-	dst = AppendACLs(dst, r.ACL)
-	return AppendInt(dst, int32(r.Mode))
-}
-
-func (r *CreateRequest) Decode(d *Decoder) {
-	r.Path, r.Data, r.ACL, r.Mode = d.path(), d.Buffer(), d.ACLs(), CreateMode(d.Int())
+func (r *CreateRequest) fields() []any {
+	return []any{(*requiredPath)(&r.Path), &r.Data, &r.ACL, (*int32)(&r.Mode)}
 }
 
 // CreateTTLRequest is the body of createTTL.
@@ -25,14 +18,7 @@ type CreateTTLRequest struct {
 	TTL int64 // milliseconds
 }
 
-func (r *CreateTTLRequest) Encode(dst []byte) []byte {
-	return AppendLong(r.CreateRequest.Encode(dst), r.TTL)
-}
-
-func (r *CreateTTLRequest) Decode(d *Decoder) {
-	r.CreateRequest.Decode(d)
-	r.TTL = d.Long()
-}
+func (r *CreateTTLRequest) fields() []any { return []any{&r.CreateRequest, &r.TTL} }
 
 // DeleteRequest is the body of delete.
 type DeleteRequest struct {
@@ -40,11 +26,7 @@ type DeleteRequest struct {
 	Version int32 // AnyVersion, or the version that the node must have
 }
 
-func (r *DeleteRequest) Encode(dst []byte) []byte {
-	return AppendInt(AppendString(dst, r.Path), r.Version)
-}
-
-func (r *DeleteRequest) Decode(d *Decoder) { r.Path, r.Version = d.path(), d.Int() }
+func (r *DeleteRequest) fields() []any { return []any{(*requiredPath)(&r.Path), &r.Version} }
 
 // CheckVersionRequest is the body of check.
 type CheckVersionRequest = DeleteRequest
@@ -56,11 +38,7 @@ type PathWatchRequest struct {
 	Watch bool
 }
 
-func (r *PathWatchRequest) Encode(dst []byte) []byte {
-	return AppendBool(AppendString(dst, r.Path), r.Watch)
-}
-
-func (r *PathWatchRequest) Decode(d *Decoder) { r.Path, r.Watch = d.path(), d.Bool() }
+func (r *PathWatchRequest) fields() []any { return []any{(*requiredPath)(&r.Path), &r.Watch} }
 
 // SetDataRequest is the body of setData.
 type SetDataRequest struct {
@@ -69,13 +47,7 @@ type SetDataRequest struct {
 	Version int32
 }
 
-func (r *SetDataRequest) Encode(dst []byte) []byte {
-	return AppendInt(AppendBuffer(AppendString(dst, r.Path), r.Data), r.Version)
-}
-
-func (r *SetDataRequest) Decode(d *Decoder) {
-	r.Path, r.Data, r.Version = d.path(), d.Buffer(), d.Int()
-}
+func (r *SetDataRequest) fields() []any { return []any{(*requiredPath)(&r.Path), &r.Data, &r.Version} }
 
 // PathRequest is the body of getACL, sync, getAllChildrenNumber and
 // getEphemerals (where the path is a prefix).
@@ -83,9 +55,7 @@ type PathRequest struct {
 	Path string
 }
 
-func (r *PathRequest) Encode(dst []byte) []byte { return AppendString(dst, r.Path) }
-
-func (r *PathRequest) Decode(d *Decoder) { r.Path = d.String() }
+func (r *PathRequest) fields() []any { return []any{&r.Path} }
 
 // SetACLRequest is the body of setACL. Version is the version of the ACL.
 type SetACLRequest struct {
@@ -94,13 +64,7 @@ type SetACLRequest struct {
 	Version int32
 }
 
-func (r *SetACLRequest) Encode(dst []byte) []byte {
-	return AppendInt(AppendACLs(AppendString(dst, r.Path), r.ACL), r.Version)
-}
-
-func (r *SetACLRequest) Decode(d *Decoder) {
-	r.Path, r.ACL, r.Version = d.path(), d.ACLs(), d.Int()
-}
+func (r *SetACLRequest) fields() []any { return []any{(*requiredPath)(&r.Path), &r.ACL, &r.Version} }
 
 // AuthRequest is the body of auth. Its xid is XIDAuth.
 type AuthRequest struct {
@@ -109,22 +73,14 @@ type AuthRequest struct {
 	Auth   []byte
 }
 
-func (r *AuthRequest) Encode(dst []byte) []byte {
-	return AppendBuffer(AppendString(AppendInt(dst, r.Type), r.Scheme), r.Auth)
-}
-
-func (r *AuthRequest) Decode(d *Decoder) {
-	r.Type, r.Scheme, r.Auth = d.Int(), d.String(), d.Buffer()
-}
+func (r *AuthRequest) fields() []any { return []any{&r.Type, &r.Scheme, &r.Auth} }
 
 // SASLToken is the body of sasl, and of its response: the next token of the authentication.
 type SASLToken struct {
 	Token []byte // nil is null
 }
 
-func (r *SASLToken) Encode(dst []byte) []byte { return AppendBuffer(dst, r.Token) }
-
-func (r *SASLToken) Decode(d *Decoder) { r.Token = d.Buffer() }
+func (r *SASLToken) fields() []any { return []any{&r.Token} }
 
 // SetWatchesRequest sets a client's one-shot watches again on a new connection. A watch
 // fires at once if its node has changed after RelativeZxid.
@@ -135,15 +91,8 @@ type SetWatchesRequest struct {
 	Child        []string
 }
 
-func (r *SetWatchesRequest) Encode(dst []byte) []byte {
-	dst = AppendLong(dst, r.RelativeZxid)
-	dst = AppendStrings(dst, r.Data)
-	dst = AppendStrings(dst, r.Exist)
-	return AppendStrings(dst, r.Child)
-}
-
-func (r *SetWatchesRequest) Decode(d *Decoder) {
-	r.RelativeZxid, r.Data, r.Exist, r.Child = d.Long(), d.Strings(), d.Strings(), d.Strings()
+func (r *SetWatchesRequest) fields() []any {
+	return []any{&r.RelativeZxid, &r.Data, &r.Exist, &r.Child}
 }
 
 // SetWatches2Request extends setWatches by the persistent watches of addWatch.
@@ -153,14 +102,8 @@ type SetWatches2Request struct {
 	PersistentRecursive []string
 }
 
-func (r *SetWatches2Request) Encode(dst []byte) []byte {
-	dst = r.SetWatchesRequest.Encode(dst)
-	return AppendStrings(AppendStrings(dst, r.Persistent), r.PersistentRecursive)
-}
-
-func (r *SetWatches2Request) Decode(d *Decoder) {
-	r.SetWatchesRequest.Decode(d)
-	r.Persistent, r.PersistentRecursive = d.Strings(), d.Strings()
+func (r *SetWatches2Request) fields() []any {
+	return []any{&r.SetWatchesRequest, &r.Persistent, &r.PersistentRecursive}
 }
 
 // AddWatchRequest is the body of addWatch.
@@ -169,11 +112,7 @@ type AddWatchRequest struct {
 	Mode AddWatchMode
 }
 
-func (r *AddWatchRequest) Encode(dst []byte) []byte {
-	return AppendInt(AppendString(dst, r.Path), int32(r.Mode))
-}
-
-func (r *AddWatchRequest) Decode(d *Decoder) { r.Path, r.Mode = d.path(), AddWatchMode(d.Int()) }
+func (r *AddWatchRequest) fields() []any { return []any{(*requiredPath)(&r.Path), (*int32)(&r.Mode)} }
 
 // WatchesRequest is the body of checkWatches and removeWatches.
 type WatchesRequest struct {
@@ -181,18 +120,12 @@ type WatchesRequest struct {
 	Type WatcherType
 }
 
-func (r *WatchesRequest) Encode(dst []byte) []byte {
-	return AppendInt(AppendString(dst, r.Path), int32(r.Type))
-}
-
-func (r *WatchesRequest) Decode(d *Decoder) { r.Path, r.Type = d.path(), WatcherType(d.Int()) }
+func (r *WatchesRequest) fields() []any { return []any{(*requiredPath)(&r.Path), (*int32)(&r.Type)} }
 
 // Empty is the body of ping, whoAmI and closeSession, and of responses without content.
 type Empty struct{}
 
-func (*Empty) Encode(dst []byte) []byte { return dst }
-
-func (*Empty) Decode(*Decoder) {}
+func (*Empty) fields() []any { return nil }
 
 // NewRequest returns an empty body for a request of type op. It returns nil if clients
 // cannot send that type, and for reconfig, which this package does not support.

@@ -5,9 +5,7 @@ type PathResponse struct {
 	Path string
 }
 
-func (r *PathResponse) Encode(dst []byte) []byte { return AppendString(dst, r.Path) }
-
-func (r *PathResponse) Decode(d *Decoder) { r.Path = d.String() }
+func (r *PathResponse) fields() []any { return []any{&r.Path} }
 
 // Create2Response is the response to create2, createContainer and createTTL.
 type Create2Response struct {
@@ -15,21 +13,14 @@ type Create2Response struct {
 	Stat Stat
 }
 
-func (r *Create2Response) Encode(dst []byte) []byte { return r.Stat.Encode(AppendString(dst, r.Path)) }
-
-func (r *Create2Response) Decode(d *Decoder) {
-	r.Path = d.String()
-	r.Stat.Decode(d)
-}
+func (r *Create2Response) fields() []any { return []any{&r.Path, &r.Stat} }
 
 // StatResponse is the response to exists, setData and setACL.
 type StatResponse struct {
 	Stat Stat
 }
 
-func (r *StatResponse) Encode(dst []byte) []byte { return r.Stat.Encode(dst) }
-
-func (r *StatResponse) Decode(d *Decoder) { r.Stat.Decode(d) }
+func (r *StatResponse) fields() []any { return []any{&r.Stat} }
 
 // GetDataResponse is the response to getData. Data is nil for a node without data.
 type GetDataResponse struct {
@@ -37,12 +28,7 @@ type GetDataResponse struct {
 	Stat Stat
 }
 
-func (r *GetDataResponse) Encode(dst []byte) []byte { return r.Stat.Encode(AppendBuffer(dst, r.Data)) }
-
-func (r *GetDataResponse) Decode(d *Decoder) {
-	r.Data = d.Buffer()
-	r.Stat.Decode(d)
-}
+func (r *GetDataResponse) fields() []any { return []any{&r.Data, &r.Stat} }
 
 // GetChildrenResponse is the response to getChildren. Children are names in no
 // particular order.
@@ -50,9 +36,7 @@ type GetChildrenResponse struct {
 	Children []string
 }
 
-func (r *GetChildrenResponse) Encode(dst []byte) []byte { return AppendStrings(dst, r.Children) }
-
-func (r *GetChildrenResponse) Decode(d *Decoder) { r.Children = d.Strings() }
+func (r *GetChildrenResponse) fields() []any { return []any{&r.Children} }
 
 // GetChildren2Response is the response to getChildren2.
 type GetChildren2Response struct {
@@ -60,14 +44,7 @@ type GetChildren2Response struct {
 	Stat     Stat
 }
 
-func (r *GetChildren2Response) Encode(dst []byte) []byte {
-	return r.Stat.Encode(AppendStrings(dst, r.Children))
-}
-
-func (r *GetChildren2Response) Decode(d *Decoder) {
-	r.Children = d.Strings()
-	r.Stat.Decode(d)
-}
+func (r *GetChildren2Response) fields() []any { return []any{&r.Children, &r.Stat} }
 
 // GetACLResponse is the response to getACL.
 type GetACLResponse struct {
@@ -75,21 +52,14 @@ type GetACLResponse struct {
 	Stat Stat
 }
 
-func (r *GetACLResponse) Encode(dst []byte) []byte { return r.Stat.Encode(AppendACLs(dst, r.ACL)) }
-
-func (r *GetACLResponse) Decode(d *Decoder) {
-	r.ACL = d.ACLs()
-	r.Stat.Decode(d)
-}
+func (r *GetACLResponse) fields() []any { return []any{&r.ACL, &r.Stat} }
 
 // GetEphemeralsResponse is the response to getEphemerals.
 type GetEphemeralsResponse struct {
 	Ephemerals []string
 }
 
-func (r *GetEphemeralsResponse) Encode(dst []byte) []byte { return AppendStrings(dst, r.Ephemerals) }
-
-func (r *GetEphemeralsResponse) Decode(d *Decoder) { r.Ephemerals = d.Strings() }
+func (r *GetEphemeralsResponse) fields() []any { return []any{&r.Ephemerals} }
 
 // GetAllChildrenNumberResponse is the response to getAllChildrenNumber. Total is the number of
 // descendants.
@@ -97,16 +67,16 @@ type GetAllChildrenNumberResponse struct {
 	Total int32
 }
 
-func (r *GetAllChildrenNumberResponse) Encode(dst []byte) []byte { return AppendInt(dst, r.Total) }
-
-func (r *GetAllChildrenNumberResponse) Decode(d *Decoder) { r.Total = d.Int() }
+func (r *GetAllChildrenNumberResponse) fields() []any { return []any{&r.Total} }
 
 // WhoAmIResponse is the response to whoAmI.
 type WhoAmIResponse struct {
 	ClientInfo []ClientInfo
 }
 
-func (r *WhoAmIResponse) Encode(dst []byte) []byte {
+func (r *WhoAmIResponse) fields() []any { return []any{codec{r.encode, r.decode}} }
+
+func (r *WhoAmIResponse) encode(dst []byte) []byte {
 	dst = AppendInt(dst, int32(len(r.ClientInfo)))
 	for _, c := range r.ClientInfo {
 		dst = AppendString(AppendString(dst, c.AuthScheme), c.User)
@@ -114,7 +84,7 @@ func (r *WhoAmIResponse) Encode(dst []byte) []byte {
 	return dst
 }
 
-func (r *WhoAmIResponse) Decode(d *Decoder) {
+func (r *WhoAmIResponse) decode(d *Decoder) {
 	r.ClientInfo = nil
 	for range d.count(8) {
 		r.ClientInfo = append(r.ClientInfo, ClientInfo{AuthScheme: d.String(), User: d.String()})
@@ -127,9 +97,7 @@ type ErrorResponse struct {
 	Err Error
 }
 
-func (r *ErrorResponse) Encode(dst []byte) []byte { return AppendInt(dst, int32(r.Err)) }
-
-func (r *ErrorResponse) Decode(d *Decoder) { r.Err = Error(d.Int()) }
+func (r *ErrorResponse) fields() []any { return []any{(*int32)(&r.Err)} }
 
 // NewResponse returns an empty body for the response to a request of type op, or nil if op is
 // unknown. It returns Empty for responses without a body.

@@ -102,7 +102,7 @@ func (c *rawClient) receive() (message, error) {
 		return m, nil
 	}
 	d := zkproto.NewDecoder(body)
-	m.body.Decode(d)
+	d.Record(m.body)
 	if d.Err() == nil && d.Len() != 0 {
 		return m, fmt.Errorf("%d bytes left of the response to %v", d.Len(), m.op)
 	}
