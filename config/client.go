@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -142,9 +143,7 @@ func isSecurity(name string) bool {
 // clientMechanism reads how a client authenticates.
 func clientMechanism(v values, given map[string]string) (*Mechanism, error) {
 	m := &Mechanism{Name: strings.ToUpper(trim(given[saslMechanism]))}
-	if m.Name == "" {
-		m.Name = "GSSAPI"
-	}
+	m.Name = cmp.Or(m.Name, "GSSAPI")
 	if _, known := mechanisms[m.Name]; !known {
 		return nil, wrongValue(saslMechanism, given[saslMechanism], "one of "+strings.Join(slices.Sorted(maps.Keys(mechanisms)), ", "))
 	}

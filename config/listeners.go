@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"net"
 	"net/netip"
@@ -218,12 +219,8 @@ func names(listeners []Listener) string {
 func (b *Broker) Endpoints(boundPort map[string]int, hostname string) []Listener {
 	endpoints := slices.Clone(b.Advertised)
 	for i := range endpoints {
-		if endpoints[i].Host == "" {
-			endpoints[i].Host = hostname
-		}
-		if endpoints[i].Port == 0 {
-			endpoints[i].Port = boundPort[endpoints[i].Name]
-		}
+		endpoints[i].Host = cmp.Or(endpoints[i].Host, hostname)
+		endpoints[i].Port = cmp.Or(endpoints[i].Port, boundPort[endpoints[i].Name])
 	}
 	return endpoints
 }

@@ -172,8 +172,7 @@ func (c *classicMembership) addMember(now time.Time, r *JoinRequest, id string, 
 	c.members.removePending(id)
 	m := &member{id: id, clientID: r.ClientID, clientHost: r.ClientHost, isNew: true}
 	if r.InstanceID != nil {
-		instance := *r.InstanceID
-		m.instanceID = &instance
+		m.instanceID = new(*r.InstanceID)
 	}
 	m.update(r)
 	if c.state == PreparingRebalance && c.generation == 0 {

@@ -171,12 +171,7 @@ func (s *memberSet) electLeader() bool {
 }
 
 func (s *memberSet) allSupport(protocol string) bool {
-	for _, m := range s.list {
-		if !m.supports(protocol) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.list, func(m *member) bool { return !m.supports(protocol) })
 }
 
 // selectProtocol selects, of the protocols that all members support, the one that most members

@@ -1,6 +1,10 @@
 package group
 
-import "time"
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
 
 // metadataWrite returns the write of the group's metadata, with new assignments: a member without
 // one gets an empty one. If assignments is nil, the members keep their present ones.
@@ -59,9 +63,7 @@ func replayClassic(_ storedMembership, _ recordKey, value []byte) (storedMembers
 func (v *groupMetadataValue) restore(groupID string, limits *Limits, now time.Time) membership {
 	c := newClassicMembership(groupID, limits, now)
 	c.protocolType, c.generation, c.stateMS = v.protocolType, v.generation, v.stateMS
-	if v.protocol != nil {
-		c.protocol = *v.protocol
-	}
+	c.protocol = text.OrEmpty(v.protocol)
 	for i := range v.members {
 		c.restoreMember(&v.members[i], now)
 	}

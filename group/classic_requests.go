@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -78,11 +79,7 @@ const maxName = coordinator.MaxString - 64
 
 // checkStrings returns kerr.InvalidRequest for names that cannot be stored.
 func (r *JoinRequest) checkStrings() error {
-	instance := ""
-	if r.InstanceID != nil {
-		instance = *r.InstanceID
-	}
-	for _, name := range []string{r.Group, instance, r.ClientID, r.ClientHost, r.ProtocolType} {
+	for _, name := range []string{r.Group, text.OrEmpty(r.InstanceID), r.ClientID, r.ClientHost, r.ProtocolType} {
 		if err := checkName(name); err != nil {
 			return err
 		}

@@ -1,6 +1,10 @@
 package group
 
-import "time"
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
 
 // This file serves the classic members of a consumer group. To them the coordinator acts as a leader that
 // has assigned already: their generation is their member epoch.
@@ -99,9 +103,7 @@ func (m *member) consumerProfile(groupID string, env *Environment) (p memberProf
 		rebalanceTimeoutMS: int32(m.rebalanceTimeout.Milliseconds()),
 		classic:            &classicProfile{int32(m.sessionTimeout.Milliseconds()), m.protocols},
 	}
-	if m.instanceID != nil {
-		p.instanceID = *m.instanceID
-	}
+	p.instanceID = text.OrEmpty(m.instanceID)
 	return p, sub.owned, ok
 }
 

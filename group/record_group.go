@@ -112,6 +112,5 @@ func nullableString(b []byte) *string {
 	if b == nil {
 		return nil
 	}
-	s := string(b)
-	return &s
+	return new(string(b))
 }

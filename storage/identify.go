@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -47,9 +48,7 @@ func (ds Directories) Meta() Meta {
 		if all.BrokerID < 0 {
 			all.BrokerID = d.meta.BrokerID
 		}
-		if all.ClusterID == "" {
-			all.ClusterID = d.meta.ClusterID
-		}
+		all.ClusterID = cmp.Or(all.ClusterID, d.meta.ClusterID)
 	}
 	return all
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -46,9 +47,7 @@ func (h *configHandlers) alterQuotas(ctx context.Context, q *kmsg.AlterClientQuo
 			return invalidRequest("Empty %s not supported", e.Type)
 		}
 		part := zkmeta.EntityPart{Type: kind, Default: e.Name == nil}
-		if e.Name != nil {
-			part.Name = *e.Name
-		}
+		part.Name = text.OrEmpty(e.Name)
 		parts = slices.DeleteFunc(parts, func(p zkmeta.EntityPart) bool { return p.Type == kind }) // as in Kafka, the last one counts
 		if kind == zkmeta.UserEntities {
 			parts = slices.Insert(parts, 0, part) // users stand before client ids

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
@@ -96,9 +97,7 @@ func countTopics(results []fetchResult) int {
 
 func appendFetchPartition(response *server.Response, version int16, r *fetchResult) error {
 	flexible := version >= 12
-	if response.ErrorCode == 0 {
-		response.ErrorCode = r.code
-	}
+	response.ErrorCode = cmp.Or(response.ErrorCode, r.code)
 	b := wire.AppendInt32(response.Buf, r.partition)
 	b = wire.AppendInt16(b, r.code)
 	b = wire.AppendInt64(b, r.highWatermark)

@@ -54,8 +54,8 @@ func expectFound(t *testing.T, what string, got []string, want ...string) {
 	}
 }
 
-// text returns the expected error message for a code in a version.
-func text(version, code int16) string {
+// messageOfCode returns the expected error message for a code in a version.
+func messageOfCode(version, code int16) string {
 	switch {
 	case version == 0:
 		return "null"
@@ -74,7 +74,7 @@ func TestFindCoordinator(t *testing.T) {
 		// partition 0.
 		const notAvailable, invalid = 15, 42
 		for v := range int16(lastFindCoordinator + 1) {
-			expectFound(t, fmt.Sprint("no topic, version ", v), find(w, v, groupCoordinator, "a"), fmt.Sprint("a 15 -1 :-1 ", text(v, notAvailable)))
+			expectFound(t, fmt.Sprint("no topic, version ", v), find(w, v, groupCoordinator, "a"), fmt.Sprint("a 15 -1 :-1 ", messageOfCode(v, notAvailable)))
 		}
 		if n := len(w.topics.auto); n != lastFindCoordinator+1 || w.topics.auto[0] != protocol.ConsumerOffsetsTopic {
 			t.Errorf("the topics %q were created, want %s once for each version", w.topics.auto, protocol.ConsumerOffsetsTopic)
@@ -93,7 +93,7 @@ func TestFindCoordinator(t *testing.T) {
 		w.lead(protocol.ConsumerOffsetsTopic, 2, 0)
 		for v := range int16(lastFindCoordinator + 1) {
 			got := find(w, v, groupCoordinator, "a", "b", "a", "")
-			here := " 0 1 host1:9092 " + text(v, 0)
+			here := " 0 1 host1:9092 " + messageOfCode(v, 0)
 			expectFound(t, fmt.Sprint("version ", v), got, "a"+here, "b"+here, "a"+here, here)
 			if v >= 4 {
 				expectFound(t, fmt.Sprint("nobody, version ", v), find(w, v, groupCoordinator))
@@ -104,7 +104,7 @@ func TestFindCoordinator(t *testing.T) {
 				says := " 42 -1 :-1 " + kerr.InvalidRequest.Description
 				expectFound(t, fmt.Sprintf("type %d, version %d", kind, v), find(w, v, kind, "a", "b"), "a"+says, "b"+says)
 			}
-			shares := " 42 -1 :-1 " + text(v, invalid)
+			shares := " 42 -1 :-1 " + messageOfCode(v, invalid)
 			if v >= 6 {
 				shares = " 42 -1 :-1 " // these are no keys of share-partitions
 			}
@@ -159,14 +159,14 @@ func TestFindTransactionCoordinator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, "transaction.state.log.num.partitions=2")
 		for v := int16(1); v <= lastFindCoordinator; v++ {
-			expectFound(t, fmt.Sprint("no topic, version ", v), find(w, v, transactionCoordinator, "a"), fmt.Sprint("a 15 -1 :-1 ", text(v, 15)))
+			expectFound(t, fmt.Sprint("no topic, version ", v), find(w, v, transactionCoordinator, "a"), fmt.Sprint("a 15 -1 :-1 ", messageOfCode(v, 15)))
 		}
 		if n := len(w.topics.auto); n != lastFindCoordinator || w.topics.auto[0] != protocol.TransactionStateTopic {
 			t.Errorf("the topics %q were created, want %s once for each version", w.topics.auto, protocol.TransactionStateTopic)
 		}
 		w.lead(protocol.TransactionStateTopic, 2, 0)
 		for v := int16(1); v <= lastFindCoordinator; v++ {
-			here := " 0 1 host1:9092 " + text(v, 0)
+			here := " 0 1 host1:9092 " + messageOfCode(v, 0)
 			expectFound(t, fmt.Sprint("version ", v), find(w, v, transactionCoordinator, "a", "b"), "a"+here, "b"+here)
 		}
 	})

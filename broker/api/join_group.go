@@ -9,6 +9,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -55,9 +56,7 @@ func joinRequest(r *server.Request, req *kmsg.JoinGroupRequest) *group.JoinReque
 		RequireKnownMemberID:      version >= 4,
 		SupportSkippingAssignment: version >= 9,
 	}
-	if req.Reason != nil {
-		q.Reason = *req.Reason
-	}
+	q.Reason = text.OrEmpty(req.Reason)
 	if version == 0 {
 		q.RebalanceTimeout = q.SessionTimeout
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/group"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -22,9 +23,7 @@ func (h *groupHandlers) leaveGroup(_ context.Context, r *server.Request, req *km
 		leaving = make([]group.LeavingMember, len(req.Members))
 		for i, m := range req.Members {
 			leaving[i] = group.LeavingMember{MemberID: m.MemberID, InstanceID: m.InstanceID}
-			if m.Reason != nil {
-				leaving[i].Reason = *m.Reason
-			}
+			leaving[i].Reason = text.OrEmpty(m.Reason)
 		}
 	}
 	err := h.groups.Leave(req.Group, leaving)

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -169,9 +171,7 @@ func (w *metadataWriter) topic(b []byte, t *cluster.Topic) []byte {
 }
 
 func (w *metadataWriter) topicHead(b []byte, code int16, name *string, id protocol.TopicID, internal bool, partitions int) []byte {
-	if w.failed == 0 {
-		w.failed = code
-	}
+	w.failed = cmp.Or(w.failed, code)
 	b = wire.AppendInt16(b, code)
 	b = wire.AppendNullableString(b, name, w.flexible)
 	if w.version >= 10 {

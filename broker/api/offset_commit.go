@@ -11,6 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -79,9 +80,7 @@ func addIfExists(c *group.Commit, topic *cluster.Topic, metadata *string, o grou
 		return
 	}
 	o.Topic = topic.Name
-	if metadata != nil {
-		o.Metadata = *metadata
-	}
+	o.Metadata = text.OrEmpty(metadata)
 	c.Offsets = append(c.Offsets, o)
 }
 

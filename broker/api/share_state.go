@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"sync"
 
@@ -89,9 +90,7 @@ func (w *shareStateWait) step(change func()) {
 func (w *shareStateWait) describe(p *server.Response) func(error) (int16, *string) {
 	return func(err error) (int16, *string) {
 		code, text := w.codes.withDescription(err)
-		if p.ErrorCode == 0 {
-			p.ErrorCode = code
-		}
+		p.ErrorCode = cmp.Or(p.ErrorCode, code)
 		return code, text
 	}
 }

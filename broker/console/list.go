@@ -1,6 +1,7 @@
 package console
 
 import (
+	"maps"
 	"net/url"
 	"slices"
 	"strconv"
@@ -76,9 +77,7 @@ func cut[T any](l *list, rows []T) []T {
 // address returns the address of this list with other parameters, given as names and values.
 func (l *list) address(changes ...string) string {
 	q := url.Values{}
-	for name, values := range l.query {
-		q[name] = values
-	}
+	maps.Copy(q, l.query)
 	for i := 0; i < len(changes); i += 2 {
 		if q.Del(changes[i]); changes[i+1] != "" {
 			q.Set(changes[i], changes[i+1])

@@ -213,8 +213,7 @@ func parseStart(values url.Values, f messageQuery, q *search.Query) error {
 		if err != nil {
 			return err
 		}
-		ms := t.UnixMilli()
-		q.Start.Time = &ms
+		q.Start.Time = new(t.UnixMilli())
 	}
 	return nil
 }

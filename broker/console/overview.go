@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 const (
@@ -185,9 +186,7 @@ func brokerName(id int32) string {
 // addMetadata adds the brokers and the topics.
 func (o *overview) addMetadata(m *kmsg.MetadataResponse, sizes map[string]int64, unreachable map[int32]bool) {
 	o.Controller = m.ControllerID
-	if m.ClusterID != nil {
-		o.ClusterID = *m.ClusterID
-	}
+	o.ClusterID = text.OrEmpty(m.ClusterID)
 	brokers := map[int32]*brokerSummary{}
 	at := func(id int32) *brokerSummary {
 		b := brokers[id]
@@ -200,9 +199,7 @@ func (o *overview) addMetadata(m *kmsg.MetadataResponse, sizes map[string]int64,
 	for _, b := range m.Brokers {
 		s := at(b.NodeID)
 		s.Address, s.Unreachable = hostPort(b.Host, b.Port), unreachable[b.NodeID]
-		if b.Rack != nil {
-			s.Rack = *b.Rack
-		}
+		s.Rack = text.OrEmpty(b.Rack)
 	}
 	o.Topics = make([]topicSummary, 0, len(m.Topics))
 	for _, t := range m.Topics {

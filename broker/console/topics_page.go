@@ -8,11 +8,10 @@ import (
 
 // topicsPage is what topics_page.templ shows.
 type topicsPage struct {
-	List    *list
-	Topics  []topicRow
-	Total   int
-	Notes   []string
-	HasSize bool
+	List   *list
+	Topics []topicRow
+	Total  int
+	Notes  []string
 }
 
 type topicRow struct {
@@ -50,7 +49,7 @@ func showTopics(r *request) error {
 	}
 	rows, l := choose("/topics", r.URL.Query(), o.Topics, func(t topicSummary) string { return t.Name }, topicOrders, "name")
 	l.SearchLabel = "Name contains"
-	p := topicsPage{List: l, Total: len(o.Topics), Notes: o.Notes, HasSize: len(o.Dirs) > 0}
+	p := topicsPage{List: l, Total: len(o.Topics), Notes: o.Notes}
 	var names []string
 	for _, t := range rows {
 		p.Topics = append(p.Topics, topicRow{topicSummary: t, Records: unknown})

@@ -140,8 +140,7 @@ func connOf(r *http.Request) *conn { return r.Context().Value(connKey{}).(*conn)
 // tlsState returns the state of the TLS connection of a request, or nil without TLS.
 func tlsState(r *http.Request) *tls.ConnectionState {
 	if layer := connOf(r).layer.Load(); layer != nil {
-		state := layer.ConnectionState()
-		return &state
+		return new(layer.ConnectionState())
 	}
 	return nil
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Screen shows what a broker does to a person at a terminal. While the broker starts, that is its
@@ -68,18 +70,10 @@ func (s *Screen) Print(text string) {
 func (s *Screen) Follow(ctx context.Context, starting func() string) {
 	defer s.Print("")
 	const patience, interval = time.Second, 200 * time.Millisecond
-	wait := time.NewTimer(patience)
-	defer wait.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-wait.C:
-		}
+	for wait := patience; async.Sleep(ctx, wait) == nil; wait = interval {
 		if text := starting(); text != "" {
 			s.Progress("starting " + text)
 		}
-		wait.Reset(interval)
 	}
 }
 

@@ -58,3 +58,9 @@ func TestTexts(t *testing.T) {
 		}
 	}
 }
+
+func TestOrEmpty(t *testing.T) {
+	if null, set := OrEmpty(nil), OrEmpty(new("a")); null != "" || set != "a" {
+		t.Errorf("null is %q and a is %q", null, set)
+	}
+}

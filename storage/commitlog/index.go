@@ -114,7 +114,7 @@ func (e *indexFile) load() (int, error) {
 		if err == nil {
 			err = readFull(file, block[:e.width], int64(i*e.width))
 		}
-		return err == nil && !slices.ContainsFunc(block[:e.width], func(b byte) bool { return b != 0 })
+		return err == nil && isBlank(block[:e.width])
 	}
 	// A file with room for only one entry was truncated to that size. Then an entry of zeros is
 	// a real one.

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"slices"
+	"sort"
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -130,14 +131,5 @@ func (e *indexFile) searchBlock(file vfs.File, start, inFile int, below func(ent
 // searchEntries returns the number of the last entry for which below returns true. It must be
 // true for the first one.
 func searchEntries(entries []byte, width int, below func([]byte) bool) int {
-	lo, hi := 1, len(entries)/width
-	for lo < hi {
-		mid := lo + (hi-lo)/2
-		if below(entries[mid*width:][:width]) {
-			lo = mid + 1
-		} else {
-			hi = mid
-		}
-	}
-	return lo - 1
+	return sort.Search(len(entries)/width-1, func(i int) bool { return !below(entries[(i+1)*width:][:width]) })
 }

@@ -81,8 +81,7 @@ func (s *State) remember(p *Producer) {
 func (s *State) producer(id int64) *Producer {
 	p, ok := s.producers[id]
 	if !ok {
-		fresh := newProducer(id)
-		p = &fresh
+		p = new(newProducer(id))
 		s.remember(p)
 	}
 	return p

@@ -5,6 +5,7 @@ package producerstate
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 
@@ -196,11 +197,7 @@ func (s *State) TruncateBefore(logStart int64) {
 
 // Expire removes the producers that have been inactive for too long.
 func (s *State) Expire(nowMS int64) {
-	for id, p := range s.producers {
-		if s.expired(p, nowMS) {
-			delete(s.producers, id)
-		}
-	}
+	maps.DeleteFunc(s.producers, func(_ int64, p *Producer) bool { return s.expired(p, nowMS) })
 	s.expireVerifications(nowMS)
 }
 

@@ -1,6 +1,7 @@
 package zkserver
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -68,9 +69,7 @@ func (t *tree) createInitialNodes() {
 
 // get returns a node, or nil. As in ZooKeeper, the empty path is the root.
 func (t *tree) get(path string) *node {
-	if path == "" {
-		path = "/"
-	}
+	path = cmp.Or(path, "/")
 	return t.nodes[path]
 }
 

@@ -1,6 +1,9 @@
 package history
 
-import "math"
+import (
+	"math"
+	"slices"
+)
 
 // series keeps the points of one or more quantities. Each quantity has a ring buffer for each span.
 type series struct {
@@ -50,12 +53,7 @@ func slots(ring []point, first, last int) []point {
 
 // idle reports whether all points are 0.
 func (s *series) idle() bool {
-	for _, p := range s.values {
-		if p != 0 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(s.values, func(p point) bool { return p != 0 })
 }
 
 // point is a floating-point number in 16 bits, 8 for the exponent and 8 for the mantissa. It cannot be

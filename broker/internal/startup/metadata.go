@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -38,11 +39,7 @@ func (w *MetadataWaiter) Wait(ctx context.Context) error {
 		missing, err = w.awaitPartitions(bounded, expected)
 	}
 	if err == nil && hosts(w.View.Snapshot(), w.BrokerID) {
-		select {
-		case <-w.RolesReceived:
-		case <-bounded.Done():
-			err = bounded.Err()
-		}
+		err = async.Wait(bounded, w.RolesReceived)
 	}
 	switch {
 	case ctx.Err() != nil:

@@ -7,6 +7,7 @@
 package passwords
 
 import (
+	"cmp"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/pbkdf2"
@@ -52,9 +53,7 @@ const maxIterations = 1 << 23
 
 // New checks the settings. The error names the property that is wrong.
 func New(cfg Config) (*Encoder, error) {
-	if cfg.KeyFactory == "" {
-		cfg.KeyFactory = "PBKDF2WithHmacSHA512"
-	}
+	cfg.KeyFactory = cmp.Or(cfg.KeyFactory, "PBKDF2WithHmacSHA512")
 	switch {
 	case hashes[cfg.KeyFactory] == nil:
 		return nil, fmt.Errorf("password.encoder.keyfactory.algorithm: %q is not accepted; it takes PBKDF2WithHmacSHA1, SHA224, SHA256, SHA384 or SHA512", cfg.KeyFactory)
