@@ -30,12 +30,12 @@ type acquisition struct {
 	needsStep   bool
 }
 
-// acquire acquires records for a session.
-func (p *partition) acquire(s *session, limits acquireLimits) acquisition {
-	got := acquisition{Result: Result{PartitionID: p.id()}}
+// acquire acquires records for a session, and puts them into got.
+func (p *partition) acquire(s *session, limits *acquireLimits, got *acquisition) {
+	got.PartitionID = p.id()
 	p.acquiring.Lock()
 	for again := true; again; {
-		again, got.Err = p.acquireOnce(s, limits, &got)
+		again, got.Err = p.acquireOnce(s, limits, got)
 		got.needsStep = got.needsStep || again
 	}
 	p.acquiring.Unlock()
@@ -45,12 +45,11 @@ func (p *partition) acquire(s *session, limits acquireLimits) acquisition {
 	if len(got.Deliveries) > 0 {
 		p.leadership.Partition().CountSent(got.Bytes(), replica.Consumer)
 	}
-	return got
 }
 
 // acquireOnce asks the machine for offsets, looks them up in the log, and acquires what it has found.
 // It returns again if it has got no records, but another attempt may get some.
-func (p *partition) acquireOnce(s *session, limits acquireLimits, got *acquisition) (again bool, err error) {
+func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisition) (again bool, err error) {
 	if s.closed.Load() {
 		return false, p.failure()
 	}
@@ -72,7 +71,7 @@ func (p *partition) acquireOnce(s *session, limits acquireLimits, got *acquisiti
 	if err != nil {
 		return false, err
 	}
-	found, err := p.reader.read(log, &a, limits, in.Rules)
+	found, batches, err := p.reader.read(log, &a, limits, in.Rules)
 	if err != nil && found.records == 0 { // else the next fetch gets the error
 		if errors.Is(err, kerr.OffsetOutOfRange) && log.StartOffset() > a.Ranges[0].First {
 			return true, nil // retention has just deleted the records
@@ -86,7 +85,7 @@ func (p *partition) acquireOnce(s *session, limits acquireLimits, got *acquisiti
 			got.Deliveries = m.Acquire(s.holder, &a, found.Found, p.input())
 		}
 	})
-	got.Records = found.batches
+	got.Records = batches
 	if len(got.Deliveries) == 0 {
 		got.Release()
 		got.Records = nil

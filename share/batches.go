@@ -45,6 +45,13 @@ const (
 
 var headerBuffers = sync.Pool{New: func() any { return new([headerBlock]byte) }}
 
+// begin starts a walk below an offset. Call finish before the next one.
+func (w *batchWalker) begin(log *commitlog.Log, upTo int64) {
+	w.log = log
+	w.upTo = upTo
+	w.keptBytes = 0
+}
+
 // seek moves to the first batch that ends at offset or later. wanted is the number of records that the
 // caller still needs. ok is false if there is no such batch below upTo.
 func (w *batchWalker) seek(offset, wanted int64) (b batch, ok bool, err error) {
@@ -162,5 +169,7 @@ func (w *batchWalker) finish() []commitlog.Range {
 		headerBuffers.Put(w.buffer)
 		w.buffer = nil
 	}
-	return w.kept
+	kept := w.kept
+	w.kept = nil
+	return kept
 }

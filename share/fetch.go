@@ -94,10 +94,12 @@ func (f *fetch) attempt(last bool) (over bool) {
 // acquire adds the records or the error of a share-partition to the results.
 func (f *fetch) acquire(p *partition, noLastAttempt bool) {
 	maxRecords, maxBytes := int64(f.limits.MaxRecords), int64(f.limits.MaxBytes)
-	got := p.acquire(f.session, acquireLimits{
+	limits := acquireLimits{
 		records: maxRecords - f.records, bytes: maxBytes - f.bytes, files: maxOpenFiles - f.files, firstBatch: f.bytes == 0,
 		exact: f.limits.Exact, batchSize: int64(f.limits.BatchSize), noLastAttempt: noLastAttempt,
-	})
+	}
+	var got acquisition
+	p.acquire(f.session, &limits, &got)
 	f.withheld = f.withheld || got.withheld
 	f.checking = f.checking || got.checking
 	if got.Err == nil && len(got.Deliveries) == 0 {

@@ -112,7 +112,8 @@ func (p *partition) input() machine.Input {
 // apply passes one event to the machine, and carries out its effects. The lock is held while event runs,
 // so event must not block. The effects may cause further events before apply returns.
 func (p *partition) apply(event func(*stateMachine)) {
-	e := p.transition(event)
+	var e effects // passed by pointer: large frames make the stack of a woken fetch grow
+	p.transition(event, &e)
 	if e.Closed != nil {
 		p.cancel()
 		p.leadership.Partition().Unwatch(p, 0)
@@ -133,11 +134,11 @@ func (p *partition) apply(event func(*stateMachine)) {
 
 // transition runs an event with the lock held. It also carries out those effects that must keep the order
 // of the events. None of them blocks or causes another event in this goroutine.
-func (p *partition) transition(event func(*stateMachine)) effects {
+func (p *partition) transition(event func(*stateMachine), e *effects) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	event(&p.machine)
-	e := p.machine.TakeEffects()
+	p.machine.TakeEffects(e)
 	if e.Memory != 0 {
 		p.m.memory.Add(e.Memory)
 	}
@@ -154,7 +155,6 @@ func (p *partition) transition(event func(*stateMachine)) effects {
 	for _, c := range e.Resume {
 		go c.resume()
 	}
-	return e
 }
 
 // setTimer makes sure that tick runs at that time or before. The timer is not moved to a later time,

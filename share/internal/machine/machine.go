@@ -100,11 +100,10 @@ func New[F comparable, A any]() Machine[F, A] {
 	return Machine[F, A]{sessions: 1, effects: Effects[F, A]{TickAt: queue.Never}}
 }
 
-// TakeEffects returns the effects of the last event. Call it after each event.
-func (m *Machine[F, A]) TakeEffects() Effects[F, A] {
-	e := m.effects
+// TakeEffects moves the effects of the last event to e. Call it after each event.
+func (m *Machine[F, A]) TakeEffects(e *Effects[F, A]) {
+	*e = m.effects
 	m.effects = Effects[F, A]{TickAt: queue.Never}
-	return e
 }
 
 // Step starts the work that is due: it wakes a fetch, writes changes and dead letters, and sets the timer.

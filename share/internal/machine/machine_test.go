@@ -48,7 +48,8 @@ func loaded(t *testing.T, records int64) *script {
 // want takes the effects of the last event, and compares them with a text.
 func (s *script) want(want string) {
 	s.Helper()
-	e := s.TakeEffects()
+	var e Effects[string, string]
+	s.TakeEffects(&e)
 	s.tickAt = min(s.tickAt, e.TickAt)
 	s.memory += e.Memory
 	var got []string
