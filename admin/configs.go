@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 )
 
@@ -62,7 +63,7 @@ func (v ConfigValue) Text() string {
 	if v.IsSensitive {
 		return "[hidden]"
 	}
-	return explain.Message(v.Value)
+	return text.OrEmpty(v.Value)
 }
 
 // ConfigValues has the configuration of a resource by name. A missing value is empty, and not dynamic.
@@ -202,7 +203,7 @@ func describeTopics(ctx context.Context, broker kmsg.Requestor, topics []string,
 func valuesOf(r kmsg.DescribeConfigsResponseResource) map[string]string {
 	values := make(map[string]string, len(r.Configs))
 	for _, c := range r.Configs {
-		values[c.Name] = text(c.Value)
+		values[c.Name] = text.OrEmpty(c.Value)
 	}
 	return values
 }

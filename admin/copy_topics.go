@@ -11,6 +11,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/copytopic"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // CopyTopics returns how safely topics keep their records, as far as the user may see that, and which do not exist.
@@ -25,14 +26,14 @@ func CopyTopics(ctx context.Context, from kmsg.Requestor, names []string) (found
 	described, _ := describeTopics(ctx, from, names, copytopic.Names()...)
 	missing, found = map[string]bool{}, map[string]copytopic.Topic{}
 	for _, t := range resp.Topics {
-		name := text(t.Topic)
+		name := text.OrEmpty(t.Topic)
 		topic := copytopic.Topic{Settings: valuesOf(described[name]), Overrides: map[string]string{}}
 		for _, p := range t.Partitions { // a partition that moves has more
 			topic.Replicas = min(cmp.Or(topic.Replicas, len(p.Replicas)), len(p.Replicas))
 		}
 		for _, c := range described[name].Configs {
 			if c.Source == kmsg.ConfigSourceDynamicTopicConfig {
-				topic.Overrides[c.Name] = text(c.Value)
+				topic.Overrides[c.Name] = text.OrEmpty(c.Value)
 			}
 		}
 		missing[name], found[name] = t.ErrorCode == kerr.UnknownTopicOrPartition.Code, topic

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // The types of groups, as Kafka names them.
@@ -202,7 +204,7 @@ func describeClassicGroups(ctx context.Context, client *kadm.Client, names []str
 			g.Err = kerr.GroupIDNotFound
 		}
 		for _, m := range d.Members {
-			member := GroupMember{ID: m.MemberID, InstanceID: text(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: kadm.TopicsSet{}}
+			member := GroupMember{ID: m.MemberID, InstanceID: text.OrEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost, Assigned: kadm.TopicsSet{}}
 			if a, ok := m.Assigned.AsConsumer(); ok {
 				for _, t := range a.Topics {
 					member.Assigned.Add(t.Topic, t.Partitions...)
@@ -228,7 +230,7 @@ func describeConsumerGroups(ctx context.Context, client *kadm.Client, names []st
 		g := Group{Name: name, Type: ConsumerGroup, State: d.State, ProtocolType: "consumer", Coordinator: d.Coordinator.NodeID, Assignor: d.AssignorName, Epoch: d.Epoch, AssignmentEpoch: d.AssignmentEpoch}
 		for _, m := range d.Members {
 			g.Members = append(g.Members, GroupMember{
-				ID: m.MemberID, InstanceID: text(m.InstanceID), Client: m.ClientID, Host: m.ClientHost,
+				ID: m.MemberID, InstanceID: text.OrEmpty(m.InstanceID), Client: m.ClientID, Host: m.ClientHost,
 				Epoch: m.MemberEpoch, Classic: m.MemberType == 0, Assigned: m.Assignment, Target: m.TargetAssignment,
 			})
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // groupsPerRequest limits the size of a response about many groups.
@@ -141,8 +142,8 @@ func readEnds(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataRe
 	led := partitionsByLeader{}
 	for _, t := range metadata.Topics {
 		for _, p := range t.Partitions {
-			if _, wanted := ends[text(t.Topic)][p.Partition]; wanted && p.Leader >= 0 {
-				led.add(p.Leader, text(t.Topic), p.Partition)
+			if _, wanted := ends[text.OrEmpty(t.Topic)][p.Partition]; wanted && p.Leader >= 0 {
+				led.add(p.Leader, text.OrEmpty(t.Topic), p.Partition)
 			}
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // openPartition is a partition in which a producer has an open transaction, as its leader says.
@@ -53,10 +54,10 @@ func openPartitions(ctx context.Context, client *kgo.Client, metadata *kmsg.Meta
 	for _, t := range metadata.Topics {
 		for _, p := range t.Partitions {
 			if p.Leader < 0 {
-				leaderless = fmt.Errorf("partition %s-%d has no leader", text(t.Topic), p.Partition)
+				leaderless = fmt.Errorf("partition %s-%d has no leader", text.OrEmpty(t.Topic), p.Partition)
 				continue
 			}
-			led.add(p.Leader, text(t.Topic), p.Partition)
+			led.add(p.Leader, text.OrEmpty(t.Topic), p.Partition)
 		}
 	}
 	report := askLeaders(led, func(leader int32) leaderReport {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
@@ -144,9 +145,9 @@ func (r *queueReader) readTopics(ctx context.Context) {
 	leaders := map[topicPartition]int32{}
 	missing := map[string]bool{}
 	for _, t := range resp.Topics {
-		missing[text(t.Topic)] = t.ErrorCode == kerr.UnknownTopicOrPartition.Code
+		missing[text.OrEmpty(t.Topic)] = t.ErrorCode == kerr.UnknownTopicOrPartition.Code
 		for _, p := range t.Partitions {
-			leaders[topicPartition{text(t.Topic), p.Partition}] = p.Leader
+			leaders[topicPartition{text.OrEmpty(t.Topic), p.Partition}] = p.Leader
 		}
 	}
 	for _, q := range r.queues {

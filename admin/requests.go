@@ -44,11 +44,3 @@ func BrokerIDs(metadata *kmsg.MetadataResponse) (ids []int32) {
 	slices.Sort(ids)
 	return ids
 }
-
-// text returns "" for a null string.
-func text(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
-}

@@ -24,6 +24,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // Cluster sends the requests that moves need.
@@ -121,16 +122,16 @@ func (c Cluster) metadata(ctx context.Context, from kmsg.Requestor) (*State, err
 	if err != nil {
 		return nil, err
 	}
-	s := &State{ClusterID: text(resp.ClusterID), Controller: resp.ControllerID}
+	s := &State{ClusterID: text.OrEmpty(resp.ClusterID), Controller: resp.ControllerID}
 	for _, b := range resp.Brokers {
-		s.Brokers = append(s.Brokers, &Broker{Broker: plan.Broker{ID: b.NodeID, Rack: text(b.Rack), Free: -1}, Address: address(b.Host, b.Port)})
+		s.Brokers = append(s.Brokers, &Broker{Broker: plan.Broker{ID: b.NodeID, Rack: text.OrEmpty(b.Rack), Free: -1}, Address: address(b.Host, b.Port)})
 	}
 	if len(s.Brokers) == 0 { // a broker that has just started knows nothing yet
 		return nil, kerr.BrokerNotAvailable
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			s.Partitions = append(s.Partitions, plan.Partition{ID: plan.ID{Topic: text(t.Topic), Partition: p.Partition}, Replicas: p.Replicas, ISR: p.ISR, Leader: p.Leader})
+			s.Partitions = append(s.Partitions, plan.Partition{ID: plan.ID{Topic: text.OrEmpty(t.Topic), Partition: p.Partition}, Replicas: p.Replicas, ISR: p.ISR, Leader: p.Leader})
 		}
 	}
 	slices.SortFunc(s.Brokers, func(a, b *Broker) int { return cmp.Compare(a.ID, b.ID) })
@@ -246,17 +247,10 @@ func refused(err error) bool {
 // errorOf returns the error of a response with the broker's message.
 func errorOf(code int16, message *string) error {
 	err := kerr.ErrorForCode(code)
-	if err == nil || text(message) == "" {
+	if err == nil || text.OrEmpty(message) == "" {
 		return err
 	}
 	return fmt.Errorf("%s (%w)", strings.TrimSuffix(*message, "."), err)
-}
-
-func text(s *string) string {
-	if s == nil {
-		return ""
-	}
-	return *s
 }
 
 func address(host string, port int32) string { return net.JoinHostPort(host, strconv.Itoa(int(port))) }

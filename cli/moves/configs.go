@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 const (
@@ -112,7 +113,7 @@ func (c Cluster) ReadMinISR(ctx context.Context, s *State, topics []string) erro
 	found, err := c.describe(ctx, c.Client, topicConfig, topics, name)
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
-		p.MinISR, _ = strconv.Atoi(text(found[p.Topic][name].Value)) // other topics have none
+		p.MinISR, _ = strconv.Atoi(text.OrEmpty(found[p.Topic][name].Value)) // other topics have none
 	}
 	return err
 }
@@ -122,7 +123,7 @@ func (c Cluster) RunsZooKeeper(ctx context.Context, id int32) (bool, error) {
 	const setting = "zookeeper.connect"
 	name := strconv.Itoa(int(id))
 	found, err := c.describe(ctx, c.broker(id), brokerConfig, []string{name}, setting)
-	return strings.TrimSpace(text(found[name][setting].Value)) == "embedded", err
+	return strings.TrimSpace(text.OrEmpty(found[name][setting].Value)) == "embedded", err
 }
 
 // Version returns the program and the version of a broker, such as "Kafka 3.9", or "" if the broker does not tell.

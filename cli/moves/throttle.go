@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // Throttle limits the copying for moves to a rate, in bytes per second and broker. It can be repeated, also with
@@ -93,7 +94,7 @@ func (c Cluster) listEdits(ctx context.Context, entries map[string]*[2][]string)
 	for topic, values := range present {
 		changes[topic] = edits{}
 		for i, side := range sides {
-			operator, _, _ := splitList(text(values[listName(side)].Value))
+			operator, _, _ := splitList(text.OrEmpty(values[listName(side)].Value))
 			switch list := joinList(operator, entries[topic][i]); {
 			case operator == "*":
 			case len(list) > maxList:
@@ -132,7 +133,7 @@ func (c Cluster) Unthrottle(ctx context.Context) (left []int32, err error) {
 		}
 		for topic, values := range present {
 			for name, value := range values {
-				if operator, _, marked := splitList(text(value.Value)); marked {
+				if operator, _, marked := splitList(text.OrEmpty(value.Value)); marked {
 					set(lists, topic, name, operator)
 				}
 			}
@@ -193,7 +194,7 @@ func (c Cluster) throttledPartitions(ctx context.Context, s *State) (ids []plan.
 	}
 	present, err := c.lists(ctx, s.Topics())
 	for topic, values := range present {
-		_, moved, _ := splitList(text(values[listName("follower")].Value))
+		_, moved, _ := splitList(text.OrEmpty(values[listName("follower")].Value))
 		for _, entry := range moved {
 			number, _, _ := strings.Cut(entry, ":")
 			if n, err := strconv.ParseInt(number, 10, 32); err == nil {

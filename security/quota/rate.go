@@ -49,16 +49,7 @@ func (r *Rate) Add(w Window, amount float64, now int64) {
 
 // Measure returns the rate per second, and the time in milliseconds over which it was measured.
 func (r *Rate) Measure(w Window, now int64) (perSecond float64, window int64) {
-	oldest := now
-	total := 0.0
-	for i := range r.samples {
-		s := &r.samples[i]
-		if now-s.last >= int64(w.Samples)*w.sizeMS() {
-			*s = sample{start: now, last: now}
-		}
-		oldest = min(oldest, s.start)
-		total += s.sum
-	}
+	total, oldest := r.total(w, now)
 	window = now - oldest
 	// A client that has just come has used nothing before. Without this, its first request would
 	// have an enormous rate.
@@ -92,4 +83,18 @@ func excess(perSecond, limit float64, window int64) time.Duration {
 // responses.
 func millis(ms float64) time.Duration {
 	return time.Duration(math.Floor(min(ms, math.MaxInt32)+0.5)) * time.Millisecond
+}
+
+// total resets the samples that have left the window. It returns the sum and the earliest start of all.
+func (r *Rate) total(w Window, now int64) (sum float64, oldest int64) {
+	oldest = now
+	for i := range r.samples {
+		s := &r.samples[i]
+		if now-s.last >= int64(w.Samples)*w.sizeMS() {
+			*s = sample{start: now, last: now}
+		}
+		oldest = min(oldest, s.start)
+		sum += s.sum
+	}
+	return sum, oldest
 }

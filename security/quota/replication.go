@@ -80,14 +80,6 @@ func (r *Replication) Next(now time.Time, least, most int64) (bytes int64, wait 
 // simple returns the rate per second over the time since the oldest sample, which counts as one sample at
 // least.
 func (r *Rate) simple(w Window, now int64) float64 {
-	oldest, total := now, 0.0
-	for i := range r.samples {
-		s := &r.samples[i]
-		if now-s.last >= int64(w.Samples)*w.sizeMS() {
-			*s = sample{start: now, last: now}
-		}
-		oldest = min(oldest, s.start)
-		total += s.sum
-	}
+	total, oldest := r.total(w, now)
 	return total * 1000 / float64(max(now-oldest, w.sizeMS()))
 }
