@@ -16,6 +16,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
@@ -35,7 +36,7 @@ func newOffice(t *testing.T) *office {
 	cfg, err := client.Load(kafka.Addr, "")
 	o := &office{t: t, cfg: cfg}
 	o.must(err)
-	o.cl = o.connect(append(client.ReaderOptions(), kgo.DefaultProduceTopic("dlq"))...)
+	o.cl = o.connect(append(records.ReaderOptions(), kgo.DefaultProduceTopic("dlq"))...)
 	return o
 }
 
@@ -73,7 +74,7 @@ func (o *office) post(letters ...*kgo.Record) {
 
 func (o *office) reader(committed bool) deadletters.ReadFunc {
 	return func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
-		return (&client.Reader{Client: o.cl, Committed: committed}).Read(ctx, []client.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
+		return (&records.Reader{Client: o.cl.Client, Committed: committed}).Read(ctx, []records.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
 	}
 }
 
@@ -99,20 +100,20 @@ func (o *office) wantOutcomes(want ...string) {
 }
 
 // read returns the records of a partition with their headers.
-func (o *office) read(topic string, partition int32, committed bool) (records []string) {
+func (o *office) read(topic string, partition int32, committed bool) (lines []string) {
 	ends, err := kadm.NewClient(o.cl.Client).ListEndOffsets(o.t.Context(), topic)
 	o.must(err)
-	o.must((&client.Reader{Client: o.cl, Committed: committed}).Read(o.t.Context(), []client.Span{{Topic: topic, Partition: partition, End: ends[topic][partition].Offset}}, func(all []*kgo.Record) error {
+	o.must((&records.Reader{Client: o.cl.Client, Committed: committed}).Read(o.t.Context(), []records.Span{{Topic: topic, Partition: partition, End: ends[topic][partition].Offset}}, func(all []*kgo.Record) error {
 		for _, r := range all {
 			text := string(r.Value[:min(len(r.Value), 10)])
 			for _, h := range r.Headers {
 				text += " " + strings.TrimPrefix(h.Key+"=", deadletters.SourceHeader+"=") + string(h.Value)
 			}
-			records = append(records, text)
+			lines = append(lines, text)
 		}
 		return nil
 	}))
-	return records
+	return lines
 }
 
 func (o *office) wantRecords(topic string, partition int32, committed bool, want ...string) {

@@ -110,8 +110,6 @@ func (t *Topic) Start(ctx context.Context, partition int32) (int64, error) {
 	return starts[0], nil
 }
 
-const fetchPartitionBytes = 1 << 20
-
 // The isolation levels of Fetch requests.
 const (
 	uncommitted = 0

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
 // Client is a client of a cluster.
@@ -70,7 +72,7 @@ func (c *Config) explainAll(ctx context.Context, b *brokers, err error) error {
 // If it is a broker that cannot be reached, the error names it: clients connect to the addresses that the cluster
 // gives them.
 func (cl *Client) Explain(err error) error {
-	if err == nil || errors.Is(err, context.Canceled) || errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError)) || errors.As(err, new(*ConnectError)) {
+	if err == nil || errors.Is(err, context.Canceled) || records.IsLocal(err) || errors.As(err, new(*ConnectError)) {
 		return err
 	}
 	failed, _ := cl.brokers.failures()

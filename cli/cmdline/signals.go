@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
@@ -51,7 +51,7 @@ func Interruptible(cmd *cobra.Command) (context.Context, context.CancelFunc) {
 
 // AfterSignal is how long a command may take to end after a signal. Container runtimes commonly kill it
 // after 10 seconds. Tests shorten it.
-var AfterSignal = client.LastRequests + 3*time.Second
+var AfterSignal = admin.LastRequests + 3*time.Second
 
 // AbandonAfterSignal returns the result of action. If action outlives ctx for too long, because its output
 // or a broker blocks, it returns an error that ends with the text unfinished. The process must end then.

@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -114,7 +115,7 @@ func (f *resendFlags) prepare(ctx context.Context, cl connect.Cluster, r *deadle
 }
 
 func (f *resendFlags) run(cmd *cobra.Command, c *connect.Flags, r *deadletters.Resender) error {
-	cl, err := c.Connect(cmd, append(client.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond))...)
+	cl, err := c.Connect(cmd, append(records.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
 		return err
 	}
@@ -138,9 +139,9 @@ func (f *resendFlags) run(cmd *cobra.Command, c *connect.Flags, r *deadletters.R
 }
 
 func letterReader(cl *client.Client, committed bool) deadletters.ReadFunc {
-	reader := client.Reader{Client: cl, Committed: committed, MaxBatchBytes: maxLetterBytes}
+	reader := records.Reader{Client: cl.Client, Committed: committed, MaxBatchBytes: maxLetterBytes}
 	return func(ctx context.Context, topic string, partition int32, next, end int64, deliver func([]*kgo.Record) error) error {
-		return reader.Read(ctx, []client.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
+		return reader.Read(ctx, []records.Span{{Topic: topic, Partition: partition, Next: next, End: end}}, deliver)
 	}
 }
 

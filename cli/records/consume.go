@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -196,8 +197,8 @@ func (f *consumeFlags) brokerAssigns() bool {
 	return strings.EqualFold(f.protocol, admin.ConsumerGroup)
 }
 
-func (f *consumeFlags) reader(cl *client.Client) *client.Reader {
-	return &client.Reader{Client: cl, Committed: f.committed(), MaxBatchBytes: f.maxBatchBytes}
+func (f *consumeFlags) reader(cl *client.Client) *records.Reader {
+	return &records.Reader{Client: cl.Client, Committed: f.committed(), MaxBatchBytes: f.maxBatchBytes}
 }
 
 // errEnough ends the reading after --max-messages.

@@ -18,6 +18,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/group"
@@ -36,7 +37,7 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 	if err := checkTopics(cmd, c, topics); err != nil {
 		return err
 	}
-	opts := client.ReaderOptions()
+	opts := records.ReaderOptions()
 	if f.brokerAssigns() {
 		if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 			return group.CheckConsumerProtocol(ctx, cl, f.group)
@@ -46,7 +47,7 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 		opts = append(opts, kgo.ServerSideBalancer())
 	}
 	m := &member{flags: f, timeout: c.Timeout, printer: p, next: map[topicPartition]int64{}, interrupt: func() {}}
-	lasting, abort := client.Linger(ctx)
+	lasting, abort := admin.Linger(ctx)
 	defer abort()
 	cl, err := c.Connect(cmd, append(opts, kgo.WithContext(lasting),
 		kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topics...), kgo.AutoCommitMarks(), kgo.MetadataMinAge(time.Second),
@@ -114,16 +115,16 @@ type topicPartition struct {
 const (
 	atEnd        = -1 // the end of the partition, which is not known yet
 	notFetched   = -2 // the committed offset is not known yet
-	oldestOffset = 0  // a client.Reader goes on with the oldest record that exists
+	oldestOffset = 0  // a records.Reader goes on with the oldest record that exists
 )
 
 // member reads the partitions that its group assigns to it. Package kgo handles the membership and the commits.
-// A client.Reader fetches, because only that bounds the memory of decompressed records.
+// A records.Reader fetches, because only that bounds the memory of decompressed records.
 type member struct {
 	flags   consumeFlags
 	timeout time.Duration
 	printer *recordPrinter
-	reader  *client.Reader
+	reader  *records.Reader
 
 	// mu is held while records are printed and marked, so that a partition is not revoked in between.
 	mu        sync.Mutex
@@ -208,7 +209,7 @@ func (m *member) run(ctx context.Context) error {
 		missing, err := m.read(reading, next)
 		interrupted := reading.Err() != nil
 		cancel()
-		gone, isGone := errors.AsType[*client.OffsetGoneError](err)
+		gone, isGone := errors.AsType[*records.OffsetGoneError](err)
 		switch {
 		case interrupted && (err == nil || errors.Is(err, context.Canceled)):
 			continue
@@ -250,7 +251,7 @@ func (m *member) hasTarget(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, m.timeout)
 	defer cancel()
 	id, _ := m.reader.Client.GroupMetadata()
-	g := admin.DescribeGroups(ctx, m.reader.Client.Client, m.flags.group)[m.flags.group]
+	g := admin.DescribeGroups(ctx, m.reader.Client, m.flags.group)[m.flags.group]
 	i := slices.IndexFunc(g.Members, func(other admin.GroupMember) bool { return other.ID == id })
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -277,13 +278,13 @@ func (m *member) read(ctx context.Context, next map[topicPartition]int64) (missi
 		reading, cancel = context.WithTimeout(ctx, 2*time.Second)
 		defer cancel()
 	}
-	m.moveTo(ctx, spans, func(s client.Span) int64 { return s.Next })
+	m.moveTo(ctx, spans, func(s records.Span) int64 { return s.Next })
 	err = m.reader.Read(reading, spans, func(records []*kgo.Record) error { return m.print(ctx, records) })
 	switch {
 	case errors.Is(err, context.DeadlineExceeded) && reading.Err() != nil:
 		return missing, nil
 	case err == nil && m.flags.exit:
-		m.moveTo(ctx, spans, func(s client.Span) int64 { return s.End }) // past offsets without a record
+		m.moveTo(ctx, spans, func(s records.Span) int64 { return s.End }) // past offsets without a record
 	case err == nil:
 		<-reading.Done() // it has nothing to read
 	}
@@ -291,7 +292,7 @@ func (m *member) read(ctx context.Context, next map[topicPartition]int64) (missi
 }
 
 // spans returns what to read. missing says why the end of a partition is not known.
-func (m *member) spans(ctx context.Context, next map[topicPartition]int64) (spans []client.Span, missing error) {
+func (m *member) spans(ctx context.Context, next map[topicPartition]int64) (spans []records.Span, missing error) {
 	topics := kadm.TopicsSet{}
 	for tp, offset := range next {
 		if offset == atEnd || m.flags.exit {
@@ -300,13 +301,13 @@ func (m *member) spans(ctx context.Context, next map[topicPartition]int64) (span
 	}
 	var ends kadm.ListedOffsets
 	var failed error
-	if admin := kadm.NewClient(m.reader.Client.Client); len(topics) > 0 && m.flags.committed() {
+	if admin := kadm.NewClient(m.reader.Client); len(topics) > 0 && m.flags.committed() {
 		ends, failed = admin.ListCommittedOffsets(ctx, topics.Topics()...)
 	} else if len(topics) > 0 {
 		ends, failed = admin.ListEndOffsets(ctx, topics.Topics()...)
 	}
 	for tp, offset := range next {
-		s := client.Span{Topic: tp.topic, Partition: tp.partition, Next: offset, End: client.Follow}
+		s := records.Span{Topic: tp.topic, Partition: tp.partition, Next: offset, End: records.Follow}
 		end, found := ends.Lookup(tp.topic, tp.partition)
 		switch {
 		case offset == notFetched:
@@ -328,7 +329,7 @@ func (m *member) spans(ctx context.Context, next map[topicPartition]int64) (span
 }
 
 // moveTo sets the positions of the spans, unless the assignment has changed.
-func (m *member) moveTo(ctx context.Context, spans []client.Span, offset func(client.Span) int64) {
+func (m *member) moveTo(ctx context.Context, spans []records.Span, offset func(records.Span) int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, s := range spans {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
 // --last reads twice. The first pass finds the newest records and their order, and keeps no contents. The second
@@ -31,7 +31,7 @@ type recordInfo struct {
 }
 
 // printLast prints the newest records of all partitions together, the oldest of them first.
-func printLast(ctx context.Context, reader *client.Reader, partitions []client.Span, n int, p *recordPrinter) error {
+func printLast(ctx context.Context, reader *records.Reader, partitions []records.Span, n int, p *recordPrinter) error {
 	each, err := lastOfEach(ctx, reader, partitions, n)
 	if err != nil {
 		return err
@@ -60,12 +60,12 @@ func printLast(ctx context.Context, reader *client.Reader, partitions []client.S
 }
 
 // printInOrder reads records and prints them in this order. It leaves out those that were deleted meanwhile.
-func printInOrder(ctx context.Context, reader *client.Reader, wanted []recordInfo, p *recordPrinter) error {
-	spans := map[topicPartition]client.Span{}
+func printInOrder(ctx context.Context, reader *records.Reader, wanted []recordInfo, p *recordPrinter) error {
+	spans := map[topicPartition]records.Span{}
 	for _, r := range wanted {
 		s, begun := spans[r.topicPartition]
 		if !begun {
-			s = client.Span{Topic: r.topic, Partition: r.partition, Next: r.offset}
+			s = records.Span{Topic: r.topic, Partition: r.partition, Next: r.offset}
 		}
 		s.End = r.offset + 1
 		spans[r.topicPartition] = s
@@ -91,7 +91,7 @@ func printInOrder(ctx context.Context, reader *client.Reader, wanted []recordInf
 
 // lastOfEach returns the last n records of each partition. Offsets can be without a record, so it goes further
 // back until it has enough.
-func lastOfEach(ctx context.Context, reader *client.Reader, partitions []client.Span, n int) ([][]recordInfo, error) {
+func lastOfEach(ctx context.Context, reader *records.Reader, partitions []records.Span, n int) ([][]recordInfo, error) {
 	found, index := make([][]recordInfo, len(partitions)), map[topicPartition]int{}
 	ends := make([]int64, len(partitions))
 	for i, s := range partitions {
@@ -99,23 +99,23 @@ func lastOfEach(ctx context.Context, reader *client.Reader, partitions []client.
 	}
 	last := func(records []recordInfo) []recordInfo { return records[max(len(records)-n, 0):] }
 	for step := int64(n); ; step *= 2 {
-		var windows []client.Span
+		var windows []records.Span
 		for i, s := range partitions {
 			if len(found[i]) >= n || ends[i] <= s.Next {
 				continue
 			}
 			begin := max(ends[i]-step, s.Next)
-			windows = append(windows, client.Span{Topic: s.Topic, Partition: s.Partition, Next: begin, End: ends[i]})
+			windows = append(windows, records.Span{Topic: s.Topic, Partition: s.Partition, Next: begin, End: ends[i]})
 			ends[i] = begin
 		}
 		if len(windows) == 0 {
 			return found, nil
 		}
 		parts := make([][]recordInfo, len(partitions))
-		if err := reader.Read(ctx, windows, func(records []*kgo.Record) error {
-			i := index[idOf(records[0]).topicPartition]
-			for _, r := range records {
-				parts[i] = append(parts[i], recordInfo{idOf(r), r.Timestamp, client.MemoryOf(r)})
+		if err := reader.Read(ctx, windows, func(group []*kgo.Record) error {
+			i := index[idOf(group[0]).topicPartition]
+			for _, r := range group {
+				parts[i] = append(parts[i], recordInfo{idOf(r), r.Timestamp, records.MemoryOf(r)})
 			}
 			parts[i] = last(parts[i])
 			return nil

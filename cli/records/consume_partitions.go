@@ -17,7 +17,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -34,7 +34,7 @@ func checkTopics(cmd *cobra.Command, c *connect.Flags, topics []string) error {
 
 // consumePartitions reads without a group.
 func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *recordPrinter) error {
-	cl, err := c.Connect(cmd, client.ReaderOptions()...)
+	cl, err := c.Connect(cmd, records.ReaderOptions()...)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connect.Flags
 			return nil
 		}
 		for i := range spans {
-			spans[i].Next, spans[i].End = spans[i].End, client.Follow
+			spans[i].Next, spans[i].End = spans[i].End, records.Follow
 		}
 	}
 	f.waits(cmd, p)
@@ -78,7 +78,7 @@ type ranges struct {
 }
 
 // spans returns the offsets to read of each partition. With --last they are whole partitions.
-func (r ranges) spans(ctx context.Context) ([]client.Span, error) {
+func (r ranges) spans(ctx context.Context) ([]records.Span, error) {
 	ends, err := r.list(ctx, r.Admin.ListEndOffsets)
 	if err == nil && r.flags.committed() {
 		ends, err = r.list(ctx, r.Admin.ListCommittedOffsets)
@@ -107,7 +107,7 @@ func (r ranges) spans(ctx context.Context) ([]client.Span, error) {
 			}
 		}
 	}
-	var spans []client.Span
+	var spans []records.Span
 	for _, o := range ends.Offsets().Sorted() {
 		if len(r.flags.partitions) > 0 && !slices.Contains(r.flags.partitions, o.Partition) {
 			continue
@@ -116,7 +116,7 @@ func (r ranges) spans(ctx context.Context) ([]client.Span, error) {
 		if err != nil {
 			return nil, err
 		}
-		s := client.Span{Topic: o.Topic, Partition: o.Partition, Next: next, End: client.Follow}
+		s := records.Span{Topic: o.Topic, Partition: o.Partition, Next: next, End: records.Follow}
 		if r.flags.exit || r.flags.until != "" || r.flags.last > 0 {
 			s.End = limits[o.Topic][o.Partition].Offset
 		}

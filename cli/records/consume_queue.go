@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
-	"github.com/gracchus-mq/gracchus/cli/client"
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/group"
@@ -31,14 +31,14 @@ func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 	}); err != nil {
 		return err
 	}
-	cl, err := c.Connect(cmd, append(client.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond))...)
+	cl, err := c.Connect(cmd, append(records.ReaderOptions(), kgo.MetadataMinAge(100*time.Millisecond))...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
 	cmdline.SurviveLostReaders() // else a closed pipe would end the program before it has acknowledged
 	var unacknowledged int
-	w := client.Worker{
+	w := records.Worker{
 		Reader: f.reader(cl), Group: f.queue, Topics: topics, Max: f.max, Timeout: c.Timeout,
 		Handle: func(r *kgo.Record) error {
 			if err := p.write(r); err != nil {

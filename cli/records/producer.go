@@ -239,13 +239,13 @@ func (p *producer) write(ctx context.Context, n numbered) {
 // interrupted has ended. Records may have old timestamps, by which the client would measure their age.
 func (p *producer) watch(ctx, interrupted context.Context, abort context.CancelCauseFunc) {
 	var before int64
-	for since := time.Now(); async.Sleep(ctx, min(p.timeout, client.LastRequests)/20) == nil; {
+	for since := time.Now(); async.Sleep(ctx, min(p.timeout, admin.LastRequests)/20) == nil; {
 		if now := p.written.Load() + p.lost.Load(); now != before || p.cl.BufferedProduceRecords() == 0 {
 			before, since = now, time.Now()
 		}
 		patience := p.timeout
 		if interrupted.Err() != nil {
-			patience = min(patience, client.LastRequests)
+			patience = min(patience, admin.LastRequests)
 		}
 		if time.Since(since) > patience {
 			abort(p.cl.Explain(fmt.Errorf("the brokers have taken no record for %v: %w", patience, context.DeadlineExceeded)))

@@ -1,4 +1,4 @@
-package client
+package records
 
 import (
 	"bytes"
@@ -23,18 +23,7 @@ import (
 const (
 	// groupBytes is the memory of the records that are delivered together.
 	groupBytes = 1 << 20
-	// recordBytes and headerBytes are about what a kgo.Record and a kgo.RecordHeader take beside their contents.
-	recordBytes, headerBytes = 200, 64
 )
-
-// MemoryOf returns about how many bytes of memory a record takes.
-func MemoryOf(r *kgo.Record) int {
-	n := recordBytes + len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		n += headerBytes + len(h.Key) + len(h.Value)
-	}
-	return n
-}
 
 // chunk is what a Fetch response has of one partition.
 type chunk struct {
@@ -191,7 +180,7 @@ func (r *Reader) askMaxMessageBytes(ctx context.Context, topic string) {
 	if _, asked := r.maxMessageBytes[topic]; asked || r.MaxBatchBytes != 0 {
 		return
 	}
-	described, _ := kadm.NewClient(r.Client.Client).DescribeTopicConfigs(ctx, topic) // without it, the default stays
+	described, _ := kadm.NewClient(r.Client).DescribeTopicConfigs(ctx, topic) // without it, the default stays
 	if ctx.Err() != nil {
 		return
 	}

@@ -1,4 +1,4 @@
-package client
+package records
 
 import (
 	"cmp"
@@ -36,9 +36,9 @@ func (s Span) done() bool { return s.End != Follow && s.Next >= s.End }
 // end of a partition there may be no record, but only what compaction and transactions have left. One goroutine
 // uses it.
 type Reader struct {
-	Client    *Client // made with ReaderOptions
-	Committed bool    // leave out records of open and aborted transactions
-	Grow      bool    // also read partitions that the topics get later
+	Client    *kgo.Client // made with ReaderOptions
+	Committed bool        // leave out records of open and aborted transactions
+	Grow      bool        // also read partitions that the topics get later
 	// Persistent waits for ever for errors that end by themselves.
 	Persistent bool
 	// MaxBatchBytes is the size up to which a batch is decompressed. 0 means the limit that brokers have for the
@@ -108,9 +108,14 @@ func (r *Reader) Read(ctx context.Context, spans []Span, deliver func([]*kgo.Rec
 	return nil
 }
 
+// IsLocal reports whether an error comes from the caller's own function or from the data, and not from a request.
+func IsLocal(err error) bool {
+	return errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError))
+}
+
 // isTemporary reports whether another attempt may succeed.
 func isTemporary(err error) bool {
-	if errors.As(err, new(*deliveryError)) || errors.As(err, new(*dataError)) {
+	if IsLocal(err) {
 		return false
 	}
 	refused, ok := errors.AsType[*kerr.Error](err)
@@ -142,7 +147,7 @@ func (r *Reader) round(ctx context.Context, spans *[]*Span, known *int, deliver 
 	for _, s := range *spans {
 		topics[s.Topic] = true
 	}
-	found, err := kadm.NewClient(r.Client.Client).ListTopics(ctx, slices.Collect(maps.Keys(topics))...)
+	found, err := kadm.NewClient(r.Client).ListTopics(ctx, slices.Collect(maps.Keys(topics))...)
 	if err != nil {
 		return false, err
 	}
@@ -309,7 +314,7 @@ func (r *Reader) take(ctx context.Context, s *Span, p *kmsg.FetchResponseTopicPa
 
 // skipDeleted moves a span to the first record that still exists.
 func (r *Reader) skipDeleted(ctx context.Context, s *Span) error {
-	starts, err := kadm.NewClient(r.Client.Client).ListStartOffsets(ctx, s.Topic)
+	starts, err := kadm.NewClient(r.Client).ListStartOffsets(ctx, s.Topic)
 	if err != nil {
 		return err
 	}

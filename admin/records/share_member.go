@@ -1,4 +1,4 @@
-package client
+package records
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
@@ -22,7 +23,7 @@ type sharePartition struct {
 
 // shareMember keeps the membership in a share group.
 type shareMember struct {
-	client    *Client
+	client    *kgo.Client
 	group, id string
 	topics    []string
 	epoch     int32 // only run and leave use it
@@ -34,7 +35,7 @@ type shareMember struct {
 	failure    error     // of the latest heartbeat
 }
 
-func newShareMember(client *Client, group string, topics []string) *shareMember {
+func newShareMember(client *kgo.Client, group string, topics []string) *shareMember {
 	return &shareMember{client: client, group: group, id: rand.Text(), topics: topics}
 }
 

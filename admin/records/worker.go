@@ -1,4 +1,4 @@
-package client
+package records
 
 import (
 	"cmp"
@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
@@ -61,7 +62,7 @@ const (
 // Run works until the context ends, until Max or Quiet say so, or until an error.
 func (w *Worker) Run(ctx context.Context) error {
 	var abort context.CancelFunc
-	w.lasting, abort = Linger(ctx)
+	w.lasting, abort = admin.Linger(ctx)
 	defer abort()
 	w.member = newShareMember(w.Reader.Client, w.Group, slices.Compact(slices.Sorted(slices.Values(w.Topics))))
 	w.sessions, w.most = map[int32]*shareSession{}, 1
@@ -71,7 +72,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	err := w.work(running)
 	fail(nil)
 	beating.Wait()
-	leaving, cancel := context.WithTimeout(w.lasting, min(w.Timeout, LastRequests))
+	leaving, cancel := context.WithTimeout(w.lasting, min(w.Timeout, admin.LastRequests))
 	defer cancel()
 	w.member.leave(leaving)
 	for _, s := range w.sessions {
@@ -149,7 +150,7 @@ func (w *Worker) round(ctx context.Context, assigned []sharePartition, changed t
 func (w *Worker) plan(ctx context.Context, assigned []sharePartition) (failure error) {
 	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
-	topics, err := kadm.NewClient(w.Reader.Client.Client).ListTopicsWithInternal(ctx, w.member.topics...)
+	topics, err := kadm.NewClient(w.Reader.Client).ListTopicsWithInternal(ctx, w.member.topics...)
 	if err != nil {
 		return err
 	}

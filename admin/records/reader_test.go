@@ -1,4 +1,4 @@
-package client_test
+package records_test
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
@@ -42,18 +43,18 @@ func TestReaderFollowsLeaders(t *testing.T) {
 		t.Fatal(err)
 	}
 	fill(t, cfg)
-	cl, err := cfg.Connect(t.Context(), client.ReaderOptions()...)
+	cl, err := cfg.Connect(t.Context(), records.ReaderOptions()...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	var spans []client.Span
+	var spans []records.Span
 	for p := range int32(readPartitions) {
-		spans = append(spans, client.Span{Topic: "orders", Partition: p, End: readRecords / readPartitions})
+		spans = append(spans, records.Span{Topic: "orders", Partition: p, End: readRecords / readPartitions})
 	}
 	var next [readPartitions]int64
 	stopped := false
-	reader := client.Reader{Client: cl}
+	reader := records.Reader{Client: cl.Client}
 	err = reader.Read(t.Context(), spans, func(records []*kgo.Record) error {
 		for _, r := range records {
 			if want := fmt.Sprintf("%05d", next[r.Partition]*readPartitions+int64(r.Partition)); r.Offset != next[r.Partition] || string(r.Value[:5]) != want {
