@@ -29,6 +29,11 @@ type Chunk struct {
 	Used int64
 
 	skipAborted bool // Walk does not open the batches of aborted transactions
+	// strict makes Walk verify checksums and the number of headers, and return an error for a batch that it cannot read.
+	strict bool
+	// maxBatchBytes is [Reader.MaxBatchBytes], and maxMessageBytes is the topic's setting. Both may be 0.
+	maxBatchBytes   int
+	maxMessageBytes int32
 }
 
 // Base returns the first offset of the first batch.
@@ -40,9 +45,11 @@ func (c *Chunk) Base() int64 {
 	return first.BaseOffset()
 }
 
-// limit returns the size up to which a batch is decompressed: 32 MiB, or twice its own size. All readers of the
-// process share that memory, see [record.Batch.Records].
-func (c *Chunk) limit(b record.Batch) int { return record.MaxDecompressed(int32(len(b))) }
+// limit returns the size up to which a batch is decompressed. By default that is 32 MiB, or twice its own size. All
+// readers of the process share that memory, see [record.Batch.Records].
+func (c *Chunk) limit(b record.Batch) int {
+	return cmp.Or(c.maxBatchBytes, record.MaxDecompressed(max(c.maxMessageBytes, int32(len(b)))))
+}
 
 // Walk calls visit for the records with offsets from from to before to, until visit returns false. It visits a batch
 // that cannot be read like one record, with the reason. It returns the offset after the last record that it has visited
@@ -60,7 +67,9 @@ func (c *Chunk) Walk(from, to int64, visit func(*Record) bool) (next int64, err 
 			return w.next, fmt.Errorf("after offset %d: %w", w.next-1, err)
 		}
 		c.Used += int64(len(b))
-		w.batch(b)
+		if err := w.batch(b); err != nil {
+			return w.next, err
+		}
 	}
 	return w.next, nil
 }
@@ -77,20 +86,28 @@ type walk struct {
 }
 
 // batch visits the records of a batch, or of a message in a format before 0.11.
-func (w *walk) batch(b record.Batch) {
-	r := Record{Info: w.describe(b), topic: w.chunk.Topic}
+func (w *walk) batch(b record.Batch) error {
+	r := Record{Info: w.describe(b), topic: w.chunk.Topic, leaderEpoch: record.NoLeaderEpoch}
 	end := min(record.EntryEnd(b), w.to)
 	switch {
 	case end <= w.next:
-		return
+		return nil
 	case b.Magic() < 2:
 	case b.BaseOffset() >= w.to, b.IsControl(), r.Transaction == Aborted && w.chunk.skipAborted:
 		w.removed += max(b.BaseOffset()-w.next, 0)
 		w.next = end
-		return
+		return nil
 	}
-	if err := w.records(b, &r); err != nil && w.next < end {
-		if errors.Is(err, record.ErrTooLarge) {
+	err := w.records(b, &r)
+	tooLarge := errors.Is(err, record.ErrTooLarge)
+	switch {
+	case err == nil:
+	case w.chunk.strict && tooLarge:
+		return fmt.Errorf("%w; the limit is %d bytes, and --max-batch-bytes raises it", err, w.chunk.limit(b))
+	case w.chunk.strict:
+		return err
+	case w.next < end:
+		if tooLarge {
 			err = fmt.Errorf("it decompresses to more than %d MiB, which is the console's limit; read it with gracchus consume", w.chunk.limit(b)>>20)
 		}
 		r = Record{Info: Info{Partition: r.Partition, Codec: r.Codec, Time: -1, ProducerID: r.ProducerID, Unreadable: err}}
@@ -101,6 +118,7 @@ func (w *walk) batch(b record.Batch) {
 		w.removed += end - w.next
 		w.next = end
 	}
+	return nil
 }
 
 // describe returns what all records of a batch have in common. It must see each batch, because it follows the
@@ -133,6 +151,11 @@ func (w *walk) describe(b record.Batch) Info {
 
 // records opens a batch, and visits r with the contents of each record.
 func (w *walk) records(b record.Batch, r *Record) error {
+	if w.chunk.strict {
+		if err := checkCRC(b); err != nil {
+			return err
+		}
+	}
 	if b.Magic() < 2 {
 		for one, err := range w.chunk.messageRecords(record.Message(b)) {
 			r.Record, r.Time = record.Record{Key: one.Key, Value: one.Value}, one.Timestamp
@@ -142,13 +165,26 @@ func (w *walk) records(b record.Batch, r *Record) error {
 		}
 		return nil
 	}
+	r.leaderEpoch = b.LeaderEpoch()
+	maxHeaders := w.chunk.limit(b) / headerBytes
 	for one, err := range w.chunk.batchRecords(b) {
+		offset := b.Offset(one)
+		if w.chunk.strict && int(one.HeaderCount) > maxHeaders && w.next <= offset && offset < w.to {
+			return fmt.Errorf("the record at offset %d has %d headers, which count as %d bytes each: %w", offset, one.HeaderCount, headerBytes, record.ErrTooLarge)
+		}
 		r.Record, r.Time = one, b.Timestamp(one)
-		if err != nil || !w.step(r, b.Offset(one)) {
+		if err != nil || !w.step(r, offset) {
 			return err
 		}
 	}
 	return nil
+}
+
+func checkCRC(entry record.Batch) error {
+	if entry.Magic() < 2 {
+		return record.Message(entry).CheckCRC()
+	}
+	return entry.CheckCRC()
 }
 
 // step visits a record if its offset is wanted. It reports whether later records of the batch are wanted.

@@ -39,16 +39,16 @@ func describe(records []*kgo.Record) (lines []string) {
 	return lines
 }
 
-func decodeAll(t *testing.T, c chunk) (records []*kgo.Record, next int64, err error) {
+func decodeAll(t *testing.T, c Chunk, from int64) (records []*kgo.Record, next int64, err error) {
 	t.Helper()
-	if c.batches, next, err = wholeBatches(c.batches); err != nil {
+	c.Batches, next, err = wholeBatches(c.Batches)
+	if err != nil {
 		return nil, next, err
 	}
-	d := decoder{reader: &Reader{}, deliver: func(group []*kgo.Record) error {
+	err = new(Reader).decode(t.Context(), c, from, Follow, func(group []*kgo.Record) error {
 		records = append(records, group...)
 		return nil
-	}}
-	err = d.decode(t.Context(), c)
+	})
 	return records, next, err
 }
 
@@ -89,7 +89,7 @@ func TestDecodeLikeKgo(t *testing.T) {
 	if want.Err != nil || len(want.Records) != 35 {
 		t.Fatalf("kgo finds %d records: %v", len(want.Records), want.Err)
 	}
-	got, next, err := decodeAll(t, chunk{Span: Span{Next: 1, End: Follow}, batches: log, aborted: aborted})
+	got, next, err := decodeAll(t, Chunk{Batches: log, Aborted: aborted, Decided: true}, 1)
 	if err != nil || next != wantNext || !slices.Equal(describe(got), describe(want.Records)) {
 		t.Errorf("until %d, %v:\n%s\nwant until %d:\n%s", next, err, strings.Join(describe(got), "\n"), wantNext, strings.Join(describe(want.Records), "\n"))
 	}
@@ -98,7 +98,7 @@ func TestDecodeLikeKgo(t *testing.T) {
 func TestDecodeDamagedBatch(t *testing.T) {
 	log := slices.Concat(batchAt(t, 0, record.None, record.NoProducerID), batchAt(t, 3, record.None, record.NoProducerID))
 	log[len(log)-3] ^= 1
-	got, _, err := decodeAll(t, chunk{Span: Span{End: Follow}, batches: log})
+	got, _, err := decodeAll(t, Chunk{Batches: log}, 0)
 	if len(got) != 3 || !errors.Is(err, kerr.CorruptMessage) || isTemporary(err) {
 		t.Errorf("%d records and the error %v; want those of the first batch, and a final error", len(got), err)
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
@@ -103,7 +104,7 @@ func (r *Reader) Read(ctx context.Context, spans []Span, deliver func([]*kgo.Rec
 				return err
 			}
 		}
-		left = slices.DeleteFunc(left, func(s *Span) bool { return s.done() })
+		left = slices.DeleteFunc(left, (*Span).done)
 	}
 	return nil
 }
@@ -139,6 +140,12 @@ func (e *OffsetGoneError) Error() string {
 	return fmt.Sprintf("partition %d of topic %s has no offset %d any more: it may have been deleted and created again", e.Partition, e.Topic, e.Next)
 }
 
+// fetchedSpan is a chunk with the offsets that are wanted of it.
+type fetchedSpan struct {
+	Chunk
+	next, end int64
+}
+
 // round asks which brokers lead the partitions, and reads from all of them at the same time. It ends when all
 // spans are done, a broker returns an error, or it is time to look for leaders again. known is the number of
 // partitions that the topics had so far.
@@ -161,7 +168,7 @@ func (r *Reader) round(ctx context.Context, spans *[]*Span, known *int, deliver 
 	}
 	reading, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	chunks := make(chan chunk)
+	chunks := make(chan fetchedSpan)
 	var readers sync.WaitGroup
 	for leader, own := range leaders {
 		readers.Go(func() {
@@ -175,13 +182,12 @@ func (r *Reader) round(ctx context.Context, spans *[]*Span, known *int, deliver 
 		close(chunks)
 	}()
 	var failed error
-	d := decoder{reader: r, deliver: deliver}
 	for c := range chunks { // also those that came while another broker failed
 		if failed != nil || ctx.Err() != nil {
 			continue
 		}
 		progress = true
-		if failed = d.decode(ctx, c); failed != nil {
+		if failed = r.decode(ctx, c.Chunk, c.next, c.end, deliver); failed != nil {
 			cancel(failed)
 		}
 	}
@@ -226,35 +232,30 @@ func leadersOf(spans []*Span, found kadm.TopicDetails) (leaders map[int32][]*Spa
 }
 
 // follow reads the partitions of one broker.
-func (r *Reader) follow(ctx context.Context, leader int32, spans []*Span, until time.Time, chunks chan<- chunk) error {
+func (r *Reader) follow(ctx context.Context, leader int32, spans []*Span, until time.Time, chunks chan<- fetchedSpan) error {
+	type place struct {
+		topic     string
+		partition int32
+	}
 	for len(spans) > 0 && time.Now().Before(until) {
-		resp, err := r.Client.Broker(int(leader)).Request(ctx, r.request(spans))
+		req := newFetch(r.Committed, fetchBytes, fetchPartitionBytes, spans...)
+		req.MaxWaitMillis, req.MinBytes = int32(fetchWait.Milliseconds()), 1
+		resp, err := req.RequestWith(ctx, r.Client.Broker(int(leader)))
 		if err != nil {
 			return err
 		}
-		byPartition := map[string]map[int32]*Span{}
-		for _, s := range spans {
-			if byPartition[s.Topic] == nil {
-				byPartition[s.Topic] = map[int32]*Span{}
-			}
-			byPartition[s.Topic][s.Partition] = s
-		}
-		fetched := resp.(*kmsg.FetchResponse)
-		if err := kerr.ErrorForCode(fetched.ErrorCode); err != nil {
+		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 			return err
 		}
-		isEmpty := true
-		for _, t := range fetched.Topics {
-			for i := range t.Partitions {
-				if len(t.Partitions[i].RecordBatches) > 0 {
-					isEmpty = false
-				}
-			}
+		asked := map[place]*Span{}
+		for _, s := range spans {
+			asked[place{s.Topic, s.Partition}] = s
 		}
-		had := map[*Span]bool{} // these partitions come last in the next request, so that all have their turn
-		for _, t := range fetched.Topics {
-			for i := range t.Partitions {
-				s := byPartition[t.Topic][t.Partitions[i].Partition]
+		isEmpty := !slices.ContainsFunc(resp.Topics, hasBatches)
+		rank := map[*Span]int{} // partitions that had data come last in the next request, so that all have their turn
+		for _, t := range resp.Topics {
+			for i, p := range t.Partitions {
+				s := asked[place{t.Topic, p.Partition}]
 				if s == nil {
 					continue
 				}
@@ -263,26 +264,23 @@ func (r *Reader) follow(ctx context.Context, leader int32, spans []*Span, until 
 					return err
 				}
 				if s.Next > before {
-					had[s] = true
+					rank[s] = 1
 				}
 			}
 		}
-		spans = slices.DeleteFunc(spans, func(s *Span) bool { return s.done() })
-		slices.SortStableFunc(spans, func(a, b *Span) int { return cmp.Compare(one(had[a]), one(had[b])) })
+		spans = slices.DeleteFunc(spans, (*Span).done)
+		slices.SortStableFunc(spans, func(a, b *Span) int { return cmp.Compare(rank[a], rank[b]) })
 	}
 	return nil
 }
 
-func one(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
+func hasBatches(t kmsg.FetchResponseTopic) bool {
+	return slices.ContainsFunc(t.Partitions, func(p kmsg.FetchResponseTopicPartition) bool { return len(p.RecordBatches) > 0 })
 }
 
 // take passes on the batches of one partition, and moves its span. isEmpty says that the broker had no data for
 // any partition.
-func (r *Reader) take(ctx context.Context, s *Span, p *kmsg.FetchResponseTopicPartition, isEmpty bool, chunks chan<- chunk) error {
+func (r *Reader) take(ctx context.Context, s *Span, p *kmsg.FetchResponseTopicPartition, isEmpty bool, chunks chan<- fetchedSpan) error {
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		if errors.Is(err, kerr.OffsetOutOfRange) {
 			return r.skipDeleted(ctx, s)
@@ -294,12 +292,9 @@ func (r *Reader) take(ctx context.Context, s *Span, p *kmsg.FetchResponseTopicPa
 		return &dataError{fmt.Errorf("partition %d of topic %s at offset %d: %w", s.Partition, s.Topic, s.Next, err)}
 	}
 	if len(batches) > 0 {
-		c := chunk{Span: *s, batches: batches}
-		if r.Committed {
-			c.aborted = p.AbortedTransactions
-		}
+		c := Chunk{Topic: s.Topic, Partition: s.Partition, Batches: batches, Aborted: p.AbortedTransactions, Decided: r.Committed}
 		select {
-		case chunks <- c:
+		case chunks <- fetchedSpan{c, s.Next, s.End}:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -329,11 +324,12 @@ func (r *Reader) skipDeleted(ctx context.Context, s *Span) error {
 	return nil
 }
 
-func (r *Reader) request(spans []*Span) kmsg.Request {
+// newFetch returns a request for the next offsets of spans. The broker responds to it at once.
+func newFetch(committed bool, maxBytes, partitionBytes int32, spans ...*Span) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, fetchBytes
-	if r.Committed {
-		req.IsolationLevel = 1
+	req.MaxBytes = maxBytes
+	if committed {
+		req.IsolationLevel = admin.ReadCommitted
 	}
 	topics := map[string]int{} // their places in the request
 	for _, s := range spans {
@@ -346,7 +342,8 @@ func (r *Reader) request(spans []*Span) kmsg.Request {
 			req.Topics = append(req.Topics, t)
 		}
 		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = s.Partition, s.Next, fetchPartitionBytes
+		p.Partition, p.FetchOffset = s.Partition, s.Next
+		p.PartitionMaxBytes = partitionBytes
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
 	return req

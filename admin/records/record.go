@@ -43,14 +43,15 @@ const (
 type Record struct {
 	Info
 	record.Record
-	topic string
+	topic       string
+	leaderEpoch int32
 }
 
 // copy returns a record that shares no memory with the batch.
 func (r *Record) copy() *kgo.Record {
 	c := &kgo.Record{
 		Topic: r.topic, Partition: r.Partition, Offset: r.Offset, Timestamp: time.UnixMilli(r.Time),
-		Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value),
+		LeaderEpoch: r.leaderEpoch, Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value),
 	}
 	c.Headers = slices.Grow(c.Headers, int(r.HeaderCount))
 	for h := range r.Headers() {

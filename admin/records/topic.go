@@ -10,6 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 // Topic reads a topic at any offset. It is not safe for concurrent use.
@@ -33,11 +36,7 @@ func Open(ctx context.Context, client *kgo.Client, name string) (*Topic, error) 
 func (t *Topic) Partitions() int { return len(t.leaders) }
 
 func (t *Topic) findLeaders(ctx context.Context) error {
-	req := kmsg.NewPtrMetadataRequest()
-	topic := kmsg.NewMetadataRequestTopic()
-	topic.Topic = kmsg.StringPtr(t.Name)
-	req.Topics = append(req.Topics, topic)
-	resp, err := req.RequestWith(ctx, t.client)
+	resp, err := admin.Metadata(ctx, t.client, t.Name)
 	if err != nil {
 		return err
 	}
@@ -58,41 +57,16 @@ func (t *Topic) findLeaders(ctx context.Context) error {
 	return nil
 }
 
-// Times with a special meaning for [Topic.Offsets].
-const (
-	Latest   = -1
-	Earliest = -2
-)
-
 // Offsets returns, for each of the partitions, the offset of the first record that is not older than a
-// time in ms. It is negative if there is no such record.
+// time in ms. It is negative if there is no such record. The time may also be [admin.Earliest] or [admin.Latest].
 func (t *Topic) Offsets(ctx context.Context, partitions []int32, time int64) ([]int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.ReplicaID = -1
-	topic := kmsg.NewListOffsetsRequestTopic()
-	topic.Topic = t.Name
-	for _, n := range partitions {
-		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = n, time
-		topic.Partitions = append(topic.Partitions, p)
-	}
-	req.Topics = append(req.Topics, topic)
-	resp, err := req.RequestWith(ctx, t.client)
+	found, err := admin.ListOffsets(ctx, t.client, map[string][]int32{t.Name: partitions}, time, admin.ReadUncommitted)
 	if err != nil {
 		return nil, err
 	}
-	found := map[int32]int64{}
-	for _, topic := range resp.Topics {
-		for _, p := range topic.Partitions {
-			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return nil, fmt.Errorf("partition %d: %w", p.Partition, err)
-			}
-			found[p.Partition] = p.Offset
-		}
-	}
 	offsets := make([]int64, 0, len(partitions))
 	for _, n := range partitions {
-		offset, ok := found[n]
+		offset, ok := found[t.Name][n]
 		if !ok {
 			return nil, fmt.Errorf("partition %d: %w", n, kerr.LeaderNotAvailable)
 		}
@@ -103,36 +77,28 @@ func (t *Topic) Offsets(ctx context.Context, partitions []int32, time int64) ([]
 
 // Start returns the first offset of a partition's log.
 func (t *Topic) Start(ctx context.Context, partition int32) (int64, error) {
-	starts, err := t.Offsets(ctx, []int32{partition}, Earliest)
+	starts, err := t.Offsets(ctx, []int32{partition}, admin.Earliest)
 	if err != nil {
 		return 0, err
 	}
 	return starts[0], nil
 }
 
-// The isolation levels of Fetch requests.
-const (
-	uncommitted = 0
-	committed   = 1
-)
-
 // Fetch reads about maxBytes of a partition, but always one whole batch. The chunk begins with the batch
 // that has the offset. It is empty if there is nothing from there on.
 func (t *Topic) Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) (Chunk, error) {
 	const pause, tries = 100 * time.Millisecond, 5
 	for try := 1; ; try++ {
-		c, err := t.fetchOnce(ctx, partition, offset, maxBytes, committed)
+		c, err := t.fetchOnce(ctx, partition, offset, maxBytes, true)
 		if err == nil && len(c.Batches) == 0 {
 			// Either this is the end, or a transaction is open here.
-			c, err = t.fetchOnce(ctx, partition, offset, maxBytes, uncommitted)
+			c, err = t.fetchOnce(ctx, partition, offset, maxBytes, false)
 		}
 		var kafka *kerr.Error
 		if err == nil || try == tries || !errors.As(err, &kafka) || !kafka.Retriable {
 			return c, err
 		}
-		select { // the leader changes
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if async.Sleep(ctx, pause) != nil { // the leader changes
 			return c, err
 		}
 		if err := t.findLeaders(ctx); err != nil {
@@ -141,7 +107,7 @@ func (t *Topic) Fetch(ctx context.Context, partition int32, offset int64, maxByt
 	}
 }
 
-func (t *Topic) fetchOnce(ctx context.Context, partition int32, offset int64, maxBytes int32, isolation int8) (Chunk, error) {
+func (t *Topic) fetchOnce(ctx context.Context, partition int32, offset int64, maxBytes int32, committed bool) (Chunk, error) {
 	leader := int32(-1)
 	if int(partition) < len(t.leaders) {
 		leader = t.leaders[partition]
@@ -149,15 +115,8 @@ func (t *Topic) fetchOnce(ctx context.Context, partition int32, offset int64, ma
 	if leader < 0 {
 		return Chunk{}, fmt.Errorf("partition %d: %w", partition, kerr.LeaderNotAvailable)
 	}
-	p := kmsg.NewFetchRequestTopicPartition()
-	p.Partition, p.FetchOffset = partition, offset
-	p.PartitionMaxBytes = maxBytes
-	topic := kmsg.NewFetchRequestTopic()
-	topic.Topic, topic.TopicID = t.Name, t.id
-	topic.Partitions = append(topic.Partitions, p)
-	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes, req.IsolationLevel = maxBytes, isolation
-	req.Topics = append(req.Topics, topic)
+	req := newFetch(committed, maxBytes, maxBytes, &Span{Topic: t.Name, Partition: partition, Next: offset})
+	req.Topics[0].TopicID = t.id
 	response, err := t.client.Broker(int(leader)).RetriableRequest(ctx, req)
 	if err != nil {
 		return Chunk{}, err
@@ -173,5 +132,5 @@ func (t *Topic) fetchOnce(ctx context.Context, partition int32, offset int64, ma
 	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
 		return Chunk{}, fmt.Errorf("partition %d: %w", partition, err)
 	}
-	return Chunk{Topic: t.Name, Partition: partition, Batches: got.RecordBatches, Aborted: got.AbortedTransactions, Decided: isolation == committed, VisitorWaits: t.VisitorWaits}, nil
+	return Chunk{Topic: t.Name, Partition: partition, Batches: got.RecordBatches, Aborted: got.AbortedTransactions, Decided: committed, VisitorWaits: t.VisitorWaits}, nil
 }

@@ -273,7 +273,7 @@ func (w *Worker) acknowledge(s *shareSession, f *fetched, renew bool) error {
 // handleEach calls Handle for up to left of the acquired records. The batches also have others.
 func (w *Worker) handleEach(ctx context.Context, f *fetched, names map[[16]byte]string, left int64) error {
 	for _, h := range f.all {
-		d := decoder{reader: w.Reader, deliver: func(records []*kgo.Record) error {
+		deliver := func(records []*kgo.Record) error {
 			for _, r := range records {
 				f.mu.Lock()
 				acquired, stopped := h.has(r.Offset), f.stopped
@@ -293,7 +293,7 @@ func (w *Worker) handleEach(ctx context.Context, f *fetched, names map[[16]byte]
 				f.mu.Unlock()
 			}
 			return nil
-		}}
+		}
 		f.mu.Lock()
 		span := Span{Topic: names[h.topicID], Partition: h.partition, Next: h.ranges[0].FirstOffset, End: h.ranges[len(h.ranges)-1].LastOffset + 1}
 		f.mu.Unlock()
@@ -301,7 +301,8 @@ func (w *Worker) handleEach(ctx context.Context, f *fetched, names map[[16]byte]
 		if len(batches) < len(h.batches) { // a batch that is cut off goes back to the queue
 			span.End = min(span.End, next)
 		}
-		if failure := d.decode(ctx, chunk{Span: span, batches: batches}); failure != nil || ctx.Err() != nil {
+		c := Chunk{Topic: span.Topic, Partition: span.Partition, Batches: batches}
+		if failure := w.Reader.decode(ctx, c, span.Next, span.End, deliver); failure != nil || ctx.Err() != nil {
 			return failure
 		}
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/records"
 )
 
@@ -115,11 +116,11 @@ func (t *Topic) readers(ctx context.Context, q *Query, f *filter) ([]*reader, er
 			return nil, fmt.Errorf("partition %d of %d: %w", p, t.Partitions(), ErrPartition)
 		}
 	}
-	low, err := t.Offsets(ctx, q.Partitions, records.Earliest)
+	low, err := t.Offsets(ctx, q.Partitions, admin.Earliest)
 	if err != nil {
 		return nil, err
 	}
-	high, err := t.Offsets(ctx, q.Partitions, records.Latest)
+	high, err := t.Offsets(ctx, q.Partitions, admin.Latest)
 	if err != nil {
 		return nil, err
 	}
