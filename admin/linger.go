@@ -17,5 +17,8 @@ func Linger(ctx context.Context) (context.Context, context.CancelFunc) {
 		_ = async.Sleep(lasting, LastRequests) // both results end it
 		cancel()
 	})
-	return lasting, func() { stop(); cancel() }
+	return lasting, func() {
+		stop()
+		cancel()
+	}
 }

@@ -73,7 +73,8 @@ func (m *shareMember) run(ctx context.Context) error {
 
 func (m *shareMember) heartbeat(ctx context.Context) (interval time.Duration, err error) {
 	req := kmsg.NewPtrShareGroupHeartbeatRequest()
-	req.GroupID, req.MemberID, req.MemberEpoch = m.group, m.id, m.epoch
+	req.GroupID, req.MemberID = m.group, m.id
+	req.MemberEpoch = m.epoch
 	m.mu.Lock()
 	if m.epoch == 0 || m.failure != nil { // the lost response may have had an assignment
 		req.SubscribedTopicNames = m.topics
@@ -121,7 +122,8 @@ func (m *shareMember) assignment() ([]sharePartition, time.Time, error) {
 // leave ends the membership after run has returned. If it fails, the session expires.
 func (m *shareMember) leave(ctx context.Context) {
 	req := kmsg.NewPtrShareGroupHeartbeatRequest()
-	req.GroupID, req.MemberID, req.MemberEpoch = m.group, m.id, -1
+	req.GroupID, req.MemberID = m.group, m.id
+	req.MemberEpoch = -1
 	_, _ = req.RequestWith(ctx, m.client)
 }
 

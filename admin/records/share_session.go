@@ -60,7 +60,8 @@ func (h *held) acknowledgements(renew bool) (batches []ackBatch, accepted int) {
 			r.FirstOffset = h.done[0] + 1
 		}
 		add(r.FirstOffset, min(r.LastOffset, h.next-1), ackGap)
-		if r.FirstOffset = max(r.FirstOffset, h.next); r.FirstOffset <= r.LastOffset {
+		r.FirstOffset = max(r.FirstOffset, h.next)
+		if r.FirstOffset <= r.LastOffset {
 			if renew {
 				add(r.FirstOffset, r.LastOffset, ackRenew)
 			}
@@ -84,7 +85,8 @@ type shareSession struct {
 
 // step notes the result of a request. After an error, the next request opens a new session.
 func (s *shareSession) step(err error) {
-	if s.epoch = s.epoch%math.MaxInt32 + 1; err != nil {
+	s.epoch = s.epoch%math.MaxInt32 + 1
+	if err != nil {
 		s.epoch, s.partitions = 0, nil
 	}
 }
@@ -93,9 +95,12 @@ func (s *shareSession) step(err error) {
 func (s *shareSession) fetch(ctx context.Context, partitions []sharePartition, most int32, wait time.Duration) (got []*held, err error) {
 	const recordLimit = 1 // without this mode, the broker hands out whole batches
 	req := kmsg.NewPtrShareFetchRequest()
-	req.GroupID, req.MemberID, req.ShareSessionEpoch = &s.group, &s.member, s.epoch
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(wait.Milliseconds()), 1, fetchBytes
-	req.MaxRecords, req.BatchSize, req.ShareAcquireMode = most, most, recordLimit
+	req.GroupID, req.MemberID = &s.group, &s.member
+	req.ShareSessionEpoch = s.epoch
+	req.MaxWaitMillis = int32(wait.Milliseconds())
+	req.MinBytes, req.MaxBytes = 1, fetchBytes
+	req.MaxRecords, req.BatchSize = most, most
+	req.ShareAcquireMode = recordLimit
 	if !slices.Equal(partitions, s.partitions) {
 		req.Topics, req.ForgottenTopicsData = sessionChanges(s.partitions, partitions)
 	}
@@ -104,7 +109,8 @@ func (s *shareSession) fetch(ctx context.Context, partitions []sharePartition, m
 	if err == nil {
 		err = withMessage(resp.ErrorCode, resp.ErrorMessage)
 	}
-	if s.step(err); err != nil {
+	s.step(err)
+	if err != nil {
 		return nil, err
 	}
 	s.canRenew, s.lock = resp.Version >= 2, time.Duration(resp.AcquisitionLockTimeoutMillis)*time.Millisecond
@@ -131,7 +137,8 @@ func sessionChanges(before, after []sharePartition) (added []kmsg.ShareFetchRequ
 			added = append(added, kmsg.ShareFetchRequestTopic{TopicID: p.topicID})
 		}
 		t := &added[len(added)-1]
-		t.Partitions, stays[p] = append(t.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p.partition}), true
+		t.Partitions = append(t.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p.partition})
+		stays[p] = true
 	}
 	for _, p := range before {
 		if stays[p] {
@@ -176,12 +183,14 @@ func (s *shareSession) acknowledge(ctx context.Context, a acknowledgement) (lost
 	if len(a.accepted) == 0 {
 		return 0, nil
 	}
-	a.req.GroupID, a.req.MemberID, a.req.ShareSessionEpoch = &s.group, &s.member, s.epoch
+	a.req.GroupID, a.req.MemberID = &s.group, &s.member
+	a.req.ShareSessionEpoch = s.epoch
 	resp, err := a.req.RequestWith(ctx, s.broker)
 	if err == nil {
 		err = withMessage(resp.ErrorCode, resp.ErrorMessage)
 	}
-	if s.step(err); err != nil {
+	s.step(err)
+	if err != nil {
 		for _, n := range a.accepted {
 			lost += n
 		}
@@ -203,7 +212,8 @@ func (s *shareSession) close(ctx context.Context) {
 		return
 	}
 	req := kmsg.NewPtrShareAcknowledgeRequest()
-	req.GroupID, req.MemberID, req.ShareSessionEpoch = &s.group, &s.member, -1
+	req.GroupID, req.MemberID = &s.group, &s.member
+	req.ShareSessionEpoch = -1
 	_, _ = req.RequestWith(ctx, s.broker)
 	s.epoch, s.partitions = 0, nil
 }

@@ -259,7 +259,9 @@ func (w *Worker) handleAll(ctx context.Context, s *shareSession, f *fetched) (er
 func (w *Worker) acknowledge(s *shareSession, f *fetched, renew bool) error {
 	f.mu.Lock()
 	a := newAcknowledgement(f.all, renew)
-	w.handled, f.handled, f.stopped = w.handled+f.handled, 0, f.stopped || !renew
+	w.handled += f.handled
+	f.handled = 0
+	f.stopped = f.stopped || !renew
 	f.mu.Unlock()
 	ctx, cancel := context.WithTimeout(w.lasting, w.Timeout)
 	defer cancel()
@@ -289,7 +291,9 @@ func (w *Worker) handleEach(ctx context.Context, f *fetched, names map[[16]byte]
 				}
 				left--
 				f.mu.Lock()
-				h.next, h.done, f.handled = r.Offset+1, append(h.done, r.Offset), f.handled+1
+				h.next = r.Offset + 1
+				h.done = append(h.done, r.Offset)
+				f.handled++
 				f.mu.Unlock()
 			}
 			return nil
