@@ -99,9 +99,3 @@ func (b *budget) needed(waited time.Duration) int64 {
 	}
 	return b.waiters[0].n - b.free
 }
-
-func (b *budget) inUse() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.size - b.free
-}

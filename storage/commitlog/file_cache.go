@@ -62,13 +62,6 @@ func NewSharedFileCache(b FileBudget) *FileCache { return &FileCache{budget: b} 
 // Budget returns the limits of the cache.
 func (c *FileCache) Budget() FileBudget { return c.budget }
 
-// Open returns the number of open files.
-func (c *FileCache) Open() int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.open
-}
-
 // Borrow takes a descriptor for a connection, and closes an idle file if necessary. It returns
 // false if connections have their whole share, or all other descriptors belong to files in use.
 func (c *FileCache) Borrow() bool {

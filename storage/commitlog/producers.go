@@ -92,13 +92,6 @@ func (p *Producers) Has(producerID int64) bool {
 	return known
 }
 
-// HasOpenTransaction reports whether the producer has a transaction here without a marker.
-func (p *Producers) HasOpenTransaction(producerID int64) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.state.HasOpenTransaction(producerID)
-}
-
 // OldestTransaction calls producerstate.State.OldestTransaction. It takes no lock if no
 // transaction is open.
 func (p *Producers) OldestTransaction() (t producerstate.OpenTransaction, ok bool) {
