@@ -35,6 +35,7 @@ type state struct {
 	busy        bool      // it is being compacted
 	notBefore   time.Time // do not try again before; the reason is temporary
 	uncleanable error     // the log's content cannot be compacted, for this reason
+	since       time.Time // when uncleanable was set
 	seen        bool      // found by the current check
 }
 
@@ -206,6 +207,7 @@ func (c *Cleaner) fail(log *commitlog.Log, err error, now time.Time, limits conf
 	default:
 		c.compactor.update(log, func(s *state) {
 			s.uncleanable = err
+			s.since = now
 			s.seen = true
 		})
 		c.logger.Error("a log cannot be compacted; it stays readable and writable, and compaction is tried again after the next start",

@@ -23,6 +23,7 @@ type Status struct {
 type Uncleanable struct {
 	Partition protocol.TopicPartition
 	Dir       string // the log directory
+	Since     time.Time
 	Err       error
 }
 
@@ -34,7 +35,7 @@ func (c *Cleaner) Status() Status {
 	status := Status{LastRun: k.lastRun, DirtiestRatio: k.ratio}
 	for log, s := range k.states {
 		if s.uncleanable != nil {
-			status.Uncleanable = append(status.Uncleanable, Uncleanable{log.Partition(), log.Disk().Path(), s.uncleanable})
+			status.Uncleanable = append(status.Uncleanable, Uncleanable{log.Partition(), log.Disk().Path(), s.since, s.uncleanable})
 		}
 	}
 	slices.SortFunc(status.Uncleanable, func(a, b Uncleanable) int { return a.Partition.Compare(b.Partition) })
