@@ -13,7 +13,7 @@ func TestQueueMetricsWithoutResponse(t *testing.T) {
 	queues := func(lags ...int64) []Queue {
 		q := Queue{Group: "g", Workers: 2}
 		for partition, lag := range lags {
-			q.Lags = append(q.Lags, Lag{TopicPartition: protocol.TopicPartition{Topic: "t", Partition: int32(partition)}, Lag: lag})
+			q.Lags = append(q.Lags, Lag{Group: "g", TopicPartition: protocol.TopicPartition{Topic: "t", Partition: int32(partition)}, Lag: lag})
 		}
 		return []Queue{q}
 	}
