@@ -38,7 +38,7 @@ func aclsScenario(b *bench) error {
 	consuming := Cell{Name: "consume, 16 KiB a fetch", Is: map[string]string{"acls": "10,000"}}
 	for pair := range aclPairs {
 		b.progress.at(pair, aclPairs, fmt.Sprintf("pair %d", pair+1))
-		if err := b.aclsPair(subjects, &producing, &consuming); err != nil {
+		if err := aclsPair(b, subjects, &producing, &consuming); err != nil {
 			return err
 		}
 		slices.Reverse(subjects)
@@ -49,7 +49,7 @@ func aclsScenario(b *bench) error {
 }
 
 // aclsPair starts a broker without ACLs and one with them, and adds rounds to the cells.
-func (b *bench) aclsPair(subjects []string, producing, consuming *Cell) error {
+func aclsPair(b *bench, subjects []string, producing, consuming *Cell) error {
 	for _, subject := range subjects {
 		broker := b.start(subject)
 		defer broker.StopCleanly(b)

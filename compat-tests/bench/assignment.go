@@ -51,7 +51,7 @@ func assignmentScenario(b *bench) error {
 	}
 	if b.withPeers() {
 		b.progress.at(0, 3, "warming up "+kafka4)
-		if err := b.heatAssignments(b.running[kafka4], few); err != nil {
+		if err := heatAssignments(b, b.running[kafka4], few); err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func assignmentScenario(b *bench) error {
 		for _, subject := range b.modern() {
 			turns = append(turns, turn{subject, func() (Values, error) { return formOnce(b.running[subject], b.group(), few, b.scale.joining) }})
 		}
-		if err := b.assignmentCell(formingCell, turns); err != nil {
+		if err := assignmentCell(b, formingCell, turns); err != nil {
 			return err
 		}
 	}
@@ -69,7 +69,7 @@ func assignmentScenario(b *bench) error {
 		return nil
 	}
 	b.progress.at(2, 3, oneMoreCell)
-	return b.oneMoreCell(few)
+	return measureOneMore(b, few)
 }
 
 func (c cluster) createAll(p manyPartitions) error {
@@ -82,8 +82,8 @@ func (c cluster) createAll(p manyPartitions) error {
 }
 
 // heatAssignments lets many groups form at once, until the time for the warm-up of a JVM is over.
-func (b *bench) heatAssignments(c cluster, topics manyPartitions) error {
-	return b.heatPeers([]turn{{kafka4, func() (Values, error) {
+func heatAssignments(b *bench, c cluster, topics manyPartitions) error {
+	return heatPeers(b, []turn{{kafka4, func() (Values, error) {
 		groups := groupNames(b.group(), 20)
 		return nil, together(len(groups), func(i int) error {
 			_, err := formOnce(c, groups[i], topics, b.scale.joining)
@@ -92,7 +92,7 @@ func (b *bench) heatAssignments(c cluster, topics manyPartitions) error {
 	}}}, b.scale.jvmHeat)
 }
 
-func (b *bench) assignmentCell(name string, turns []turn) error {
+func assignmentCell(b *bench, name string, turns []turn) error {
 	if err := b.warmUp(name, cpuMS, turns); err != nil {
 		return err
 	}
@@ -124,7 +124,7 @@ func formOnce(c cluster, name string, topics manyPartitions, members int) (Value
 	return Values{untilStable: took.Seconds() * 1e3, cpuMS: cpu.Seconds() * 1e3}, errors.Join(g.confirmStable(), g.shrinkTo(0))
 }
 
-func (b *bench) oneMoreCell(few manyPartitions) error {
+func measureOneMore(b *bench, few manyPartitions) error {
 	more := manyPartitions{each: few.each}
 	for range b.scale.heartbeating*partitionsPerMember/few.each - len(few.topics) {
 		more.topics = append(more.topics, b.topic())
@@ -147,7 +147,7 @@ func (b *bench) oneMoreCell(few manyPartitions) error {
 		}
 		turns = append(turns, turn{subject, func() (Values, error) { return oneMoreOnce(c, g) }})
 	}
-	return b.assignmentCell(oneMoreCell, turns)
+	return assignmentCell(b, oneMoreCell, turns)
 }
 
 // oneMoreOnce adds a member twice: first to measure the processor time, then while another group commits.

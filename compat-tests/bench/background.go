@@ -26,7 +26,7 @@ func backgroundScenario(b *bench) error {
 	all := selected(b.scale, chores())
 	for i, c := range all {
 		b.progress.at(i, len(all), c.name)
-		if err := b.backgroundCell(c); err != nil {
+		if err := backgroundCell(b, c); err != nil {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
@@ -35,10 +35,10 @@ func backgroundScenario(b *bench) error {
 
 // backgroundCell starts new brokers for a chore. The floor serves the same load at the same time. So it shows
 // how much the chore delays any program on the machine.
-func (b *bench) backgroundCell(work chore) error {
+func backgroundCell(b *bench, work chore) error {
 	b.inMemory = b.scale.diskless || work.inMemory
 	topic := b.topic()
-	f, addr, err := b.startCrowdFloor(foreground.partitions, false)
+	f, addr, err := startCrowdFloor(b, foreground.partitions, false)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (b *bench) backgroundCell(work chore) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", subject, err)
 		}
-		c, check, err := b.warmCrowd(subject, topic, foreground, b.scale.crowdHeat/3)
+		c, check, err := warmCrowd(b, subject, topic, foreground, b.scale.crowdHeat/3)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (b *bench) backgroundCell(work chore) error {
 			return fmt.Errorf("warm-up of %s: %w", subject, err)
 		}
 		checks = append(checks, check)
-		turns = append(turns, turn{subject, func() (Values, error) { return b.backgroundOnce([2]*crowd{c, atFloor}, next) }})
+		turns = append(turns, turn{subject, func() (Values, error) { return backgroundOnce(b, [2]*crowd{c, atFloor}, next) }})
 	}
 	rounds, err := b.rounds(work.name, b.scale.long, turns)
 	if err != nil {
@@ -92,7 +92,7 @@ const floorP99, floorQuietP99 = "floor p99 ms", "floor p99 ms when quiet"
 
 // backgroundOnce measures the crowds of a broker and of the floor. It repeats the chore until it has as many
 // latencies as without.
-func (b *bench) backgroundOnce(crowds [2]*crowd, next nextEpisode) (Values, error) {
+func backgroundOnce(b *bench, crowds [2]*crowd, next nextEpisode) (Values, error) {
 	var quiet, busy [2][]float64
 	measure := func(into *[2][]float64, more func() func() bool) error {
 		return together(len(crowds), func(i int) error {
@@ -112,7 +112,7 @@ func (b *bench) backgroundOnce(crowds [2]*crowd, next nextEpisode) (Values, erro
 		}()
 		return work()
 	}
-	if err := b.writeBack(); err != nil {
+	if err := writeBack(b); err != nil {
 		return nil, err
 	}
 	release := holdGarbage()

@@ -112,7 +112,7 @@ func (b *bench) do(s scenario) (cells []Cell, err error) {
 	if err := s.run(b); err != nil {
 		return nil, err
 	}
-	if err := b.memoryAtTheEnd(); err != nil {
+	if err := memoryAtTheEnd(b); err != nil {
 		return nil, err
 	}
 	return b.cells, nil

@@ -45,11 +45,11 @@ type episode struct {
 type nextEpisode func() (episode, error)
 
 func chores() []chore {
-	return []chore{{coldBacklog, false, (*bench).startColdReads}, {compacting, false, (*bench).startCompactions}, {catchingUp, true, (*bench).startCatchUps}}
+	return []chore{{coldBacklog, false, startColdReads}, {compacting, false, startCompactions}, {catchingUp, true, startCatchUps}}
 }
 
 // fillBacklog produces the data of a chore.
-func (b *bench) fillBacklog(addr, topic string, more ...kgo.Opt) (records int64, err error) {
+func fillBacklog(b *bench, addr, topic string, more ...kgo.Opt) (records int64, err error) {
 	l := load{record: 1 << 10, batch: 256 << 10, codec: "none", acks: "all", bytes: b.scale.backlog}
 	_, err = produce(addr, topic, l, b.payload.values(l.record), more...)
 	return l.bytes / int64(l.record), err
@@ -65,12 +65,12 @@ func (c cluster) segmentsOf(topic string) ([]string, error) {
 }
 
 // startColdReads lets a consumer read a topic that is not in the page cache.
-func (b *bench) startColdReads(subject, topic string) (nextEpisode, error) {
+func startColdReads(b *bench, subject, topic string) (nextEpisode, error) {
 	c, name := cluster{b.start(subject)}, b.topic()
 	if err := createTopics(c.addr(), 1, topic, name); err != nil {
 		return nil, err
 	}
-	records, err := b.fillBacklog(c.addr(), name)
+	records, err := fillBacklog(b, c.addr(), name)
 	if err != nil {
 		return nil, err
 	}
@@ -130,14 +130,14 @@ func (k *keyTwice) OnProduceRecordBuffered(r *kgo.Record) {
 }
 
 // startCompactions lets the cleaner remove every second record of a topic.
-func (b *bench) startCompactions(subject, topic string) (nextEpisode, error) {
+func startCompactions(b *bench, subject, topic string) (nextEpisode, error) {
 	c := cluster{b.start(subject, "log.cleaner.backoff.ms=20")}
 	return func() (episode, error) {
 		name := b.topic()
 		if err := createTopicWith(c.addr(), 1, name, map[string]string{"segment.bytes": fmt.Sprint(max(1<<20, b.scale.backlog/10))}); err != nil {
 			return episode{}, err
 		}
-		if _, err := b.fillBacklog(c.addr(), name, kgo.WithHooks(&keyTwice{})); err != nil {
+		if _, err := fillBacklog(b, c.addr(), name, kgo.WithHooks(&keyTwice{})); err != nil {
 			return episode{}, err
 		}
 		segments, err := c.segmentsOf(name)
@@ -149,7 +149,7 @@ func (b *bench) startCompactions(subject, topic string) (nextEpisode, error) {
 		return episode{
 			work:    func() error { return compact(c.addr(), name, last, before.Size()) },
 			cleanUp: func() error { return b.drop(c, name) },
-		}, errors.Join(err, b.writeBack())
+		}, errors.Join(err, writeBack(b))
 	}, createTopics(c.addr(), 1, topic)
 }
 
@@ -174,7 +174,7 @@ func compact(addr, topic, segment string, size int64) error {
 
 // startCatchUps lets the third broker copy what the others got while it was stopped. It also follows the
 // partition of the foreground.
-func (b *bench) startCatchUps(subject, topic string) (nextEpisode, error) {
+func startCatchUps(b *bench, subject, topic string) (nextEpisode, error) {
 	c, err := b.startClusterAt(harness.ZooKeeper(b), subject, 1)
 	if err != nil {
 		return nil, err
@@ -191,7 +191,7 @@ func (b *bench) startCatchUps(subject, topic string) (nextEpisode, error) {
 		if err := inSync(2, topic, name); err != nil {
 			return episode{}, err
 		}
-		if _, err := b.fillBacklog(c.addr(), name); err != nil {
+		if _, err := fillBacklog(b, c.addr(), name); err != nil {
 			return episode{}, err
 		}
 		return episode{

@@ -21,7 +21,7 @@ func connectionsScenario(b *bench) error {
 	for _, subject := range b.brokers {
 		turns = append(turns, turn{subject, func() (Values, error) {
 			broker := b.start(subject)
-			values, err := b.connectionsOnce(broker.Addr, broker.Pid())
+			values, err := connectionsOnce(b, broker.Addr, broker.Pid())
 			if err != nil {
 				return nil, err
 			}
@@ -30,12 +30,12 @@ func connectionsScenario(b *bench) error {
 		}})
 	}
 	turns = append(turns, turn{theFloor, func() (Values, error) {
-		f, addr, err := b.startCrowdFloor(0, false)
+		f, addr, err := startCrowdFloor(b, 0, false)
 		if err != nil {
 			return nil, err
 		}
 		defer f.stop()
-		values, err := b.connectionsOnce(addr, f.pid())
+		values, err := connectionsOnce(b, addr, f.pid())
 		delete(values, cpuPerMinute) // only that of Go's monitor, which never sleeps in the floor
 		return values, err
 	}})
@@ -48,7 +48,7 @@ func connectionsScenario(b *bench) error {
 	return nil
 }
 
-func (b *bench) connectionsOnce(addr string, pid int) (values Values, err error) {
+func connectionsOnce(b *bench, addr string, pid int) (values Values, err error) {
 	open := make([]*wire, 0, b.scale.connections)
 	defer func() {
 		for _, w := range open {

@@ -60,7 +60,7 @@ func consumeScenario(b *bench) error {
 	for i, r := range all {
 		r.bytes = b.scale.bytes(r.fetch)
 		b.progress.at(i, len(all), r.String())
-		cell, err := b.consumeCell(f, r)
+		cell, err := consumeCell(b, f, r)
 		if err != nil {
 			return err
 		}
@@ -69,7 +69,7 @@ func consumeScenario(b *bench) error {
 	return nil
 }
 
-func (b *bench) consumeCell(f *floor, r reading) (Cell, error) {
+func consumeCell(b *bench, f *floor, r reading) (Cell, error) {
 	topic, what := b.topic(), r.String()
 	var turns []turn
 	for _, subject := range b.brokers {

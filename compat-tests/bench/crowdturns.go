@@ -19,19 +19,19 @@ const (
 )
 
 // crowdCell measures a load at all brokers and at the floor. The topic exists at the brokers.
-func (b *bench) crowdCell(topic string, l crowdLoad, synced bool) error {
-	rounds, err := b.crowdRounds(append(slices.Clone(b.brokers), theFloor), topic, l, synced)
+func crowdCell(b *bench, topic string, l crowdLoad, synced bool) error {
+	rounds, err := crowdRounds(b, append(slices.Clone(b.brokers), theFloor), topic, l, synced)
 	b.add(Cell{Name: l.name, Rounds: rounds})
 	return err
 }
 
 // crowdRounds measures running brokers and the floor in turns. The clients stay connected through all rounds.
-func (b *bench) crowdRounds(subjects []string, topic string, l crowdLoad, synced bool) ([]Round, error) {
+func crowdRounds(b *bench, subjects []string, topic string, l crowdLoad, synced bool) ([]Round, error) {
 	var turns []turn
 	var checks []func() error
 	for _, subject := range subjects {
 		if subject == theFloor {
-			f, addr, err := b.startCrowdFloor(l.partitions, synced)
+			f, addr, err := startCrowdFloor(b, l.partitions, synced)
 			if err != nil {
 				return nil, err
 			}
@@ -41,20 +41,20 @@ func (b *bench) crowdRounds(subjects []string, topic string, l crowdLoad, synced
 				return nil, fmt.Errorf("%v, %s: %w", l, subject, err)
 			}
 			defer c.close()
-			turns = append(turns, b.crowdTurn(subject, f.pid(), c))
+			turns = append(turns, crowdTurn(b, subject, f.pid(), c))
 			continue
 		}
-		c, check, err := b.warmCrowd(subject, topic, l, b.scale.crowdHeat)
+		c, check, err := warmCrowd(b, subject, topic, l, b.scale.crowdHeat)
 		if err != nil {
 			return nil, err
 		}
 		defer c.close()
-		turns, checks = append(turns, b.crowdTurn(subject, b.running[subject][0].Pid(), c)), append(checks, check)
+		turns, checks = append(turns, crowdTurn(b, subject, b.running[subject][0].Pid(), c)), append(checks, check)
 	}
 	if _, err := b.rounds(l.name+", warm-up", 1, turns); err != nil {
 		return nil, err
 	}
-	if err := b.writeBack(); err != nil {
+	if err := writeBack(b); err != nil {
 		return nil, err
 	}
 	rounds, err := b.rounds(l.name, b.scale.rounds, turns)
@@ -65,7 +65,7 @@ func (b *bench) crowdRounds(subjects []string, topic string, l crowdLoad, synced
 }
 
 // warmCrowd is crowdAt for the first broker of a subject. Kafka then gets requests without pauses for a time.
-func (b *bench) warmCrowd(subject, topic string, l crowdLoad, heat time.Duration) (c *crowd, check func() error, err error) {
+func warmCrowd(b *bench, subject, topic string, l crowdLoad, heat time.Duration) (c *crowd, check func() error, err error) {
 	if c, check, err = crowdAt(b.running[subject].addr(), topic, l); err != nil {
 		return nil, nil, fmt.Errorf("%v, %s: %w", l, subject, err)
 	}
@@ -80,7 +80,7 @@ func (b *bench) warmCrowd(subject, topic string, l crowdLoad, heat time.Duration
 }
 
 // startCrowdFloor starts a floor for many clients, and returns their address. The caller stops it.
-func (b *bench) startCrowdFloor(partitions int, synced bool) (f *floor, addr string, err error) {
+func startCrowdFloor(b *bench, partitions int, synced bool) (f *floor, addr string, err error) {
 	if f, err = startFloor(b.TempDir()); err != nil {
 		return nil, "", err
 	}
@@ -91,7 +91,7 @@ func (b *bench) startCrowdFloor(partitions int, synced bool) (f *floor, addr str
 }
 
 // writeBack writes the files of the scenario to their disk now, so that the kernel does not do it during a turn.
-func (b *bench) writeBack() error {
+func writeBack(b *bench) error {
 	dir, err := unix.Open(b.TempDir(), unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err
@@ -144,7 +144,7 @@ func describeCrowdTopic(addr, name string, partitions int) (crowdTopic, error) {
 }
 
 // crowdTurn measures the process that serves a crowd.
-func (b *bench) crowdTurn(subject string, pid int, c *crowd) turn {
+func crowdTurn(b *bench, subject string, pid int, c *crowd) turn {
 	send := c.atRate
 	if c.load.rate == 0 {
 		send = c.flatOut

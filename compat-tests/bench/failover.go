@@ -28,13 +28,13 @@ func failoverScenario(b *bench) error {
 		topics = append(topics, b.topic())
 	}
 	b.progress.at(0, 2, fmt.Sprintf("creating %d partitions", b.scale.partitions))
-	if err := b.createReplicated(topics, b.scale.partitions/manyTopics); err != nil {
+	if err := createReplicated(b, topics, b.scale.partitions/manyTopics); err != nil {
 		return err
 	}
 	b.progress.at(1, 2, failoverCell)
 	var turns []turn
 	for _, subject := range b.brokers {
-		turns = append(turns, turn{subject, func() (Values, error) { return b.failoverOnce(subject, topics) }})
+		turns = append(turns, turn{subject, func() (Values, error) { return failoverOnce(b, subject, topics) }})
 	}
 	rounds, err := b.rounds(failoverCell, b.scale.long, turns)
 	if err != nil {
@@ -44,8 +44,8 @@ func failoverScenario(b *bench) error {
 	return nil
 }
 
-func (b *bench) failoverOnce(subject string, topics []string) (Values, error) {
-	c, err := b.settle(subject, topics)
+func failoverOnce(b *bench, subject string, topics []string) (Values, error) {
+	c, err := settleCluster(b, subject, topics)
 	if err != nil {
 		return nil, err
 	}

@@ -172,7 +172,7 @@ func (q *floorQueue) fetch(floorRequest, *kmsg.FetchRequest) error {
 type floorQueueClients struct{ *shareQueue }
 
 // openFloorQueue gives each worker one partition.
-func (b *bench) openFloorQueue(f *floor, l queueLoad) (*queue, error) {
+func openFloorQueue(b *bench, f *floor, l queueLoad) (*queue, error) {
 	s := &shareQueue{topic: b.topic(), group: b.group()}
 	_, err := f.put("queue " + s.topic)
 	if err == nil {
@@ -185,7 +185,7 @@ func (b *bench) openFloorQueue(f *floor, l queueLoad) (*queue, error) {
 	for i, w := range s.workers {
 		w.reads.Partitions = []int32{int32(i % queuePartitions)}
 	}
-	return b.newQueue(floorQueueClients{s}, l, f.pid())
+	return newQueue(b, floorQueueClients{s}, l, f.pid())
 }
 
 // waiting is 0, because the floor does not count, and its load has no backlog.

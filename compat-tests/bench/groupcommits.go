@@ -39,11 +39,11 @@ func groupCommitsScenario(b *bench) error {
 			return err
 		}
 		b.progress.say("warming up " + subject)
-		if err := b.heatCommits(c, topic, groups); err != nil {
+		if err := heatCommits(b, c, topic, groups); err != nil {
 			return err
 		}
 	}
-	f, addr, err := b.startCrowdFloor(offsetsPartitions, false)
+	f, addr, err := startCrowdFloor(b, offsetsPartitions, false)
 	if err != nil {
 		return err
 	}
@@ -51,8 +51,8 @@ func groupCommitsScenario(b *bench) error {
 	for i, n := range committingGroups {
 		name := commitCell(n)
 		b.progress.at(i, len(committingGroups), name)
-		turns := b.turns(func(c cluster) (Values, error) { return b.commitOnce(c, topic, groups[:n]) })
-		turns = append(turns, turn{theFloor, func() (Values, error) { return b.commitAtFloor(f, addr, topic, groups[:n]) }})
+		turns := b.turns(func(c cluster) (Values, error) { return commitOnce(b, c, topic, groups[:n]) })
+		turns = append(turns, turn{theFloor, func() (Values, error) { return commitAtFloor(b, f, addr, topic, groups[:n]) }})
 		if err := b.warmUp(name, cpuPerCommit, turns); err != nil {
 			return err
 		}
@@ -66,7 +66,7 @@ func groupCommitsScenario(b *bench) error {
 }
 
 // heatCommits warms up brokers with commits, as heat does with records.
-func (b *bench) heatCommits(c cluster, topic string, groups []string) error {
+func heatCommits(b *bench, c cluster, topic string, groups []string) error {
 	all, err := openConsumers(c.addr(), topic, groups, 1)
 	if err != nil {
 		return err
@@ -83,7 +83,7 @@ func (b *bench) heatCommits(c cluster, topic string, groups []string) error {
 }
 
 // commitOnce lets one member of each group commit for the duration of a turn.
-func (b *bench) commitOnce(c cluster, topic string, groups []string) (Values, error) {
+func commitOnce(b *bench, c cluster, topic string, groups []string) (Values, error) {
 	all, err := openConsumers(c.addr(), topic, groups, 1)
 	if err != nil {
 		return nil, err
@@ -92,7 +92,7 @@ func (b *bench) commitOnce(c cluster, topic string, groups []string) (Values, er
 	if err := all.join(); err != nil {
 		return nil, err
 	}
-	values, err := b.commitTurn(all, c.spent)
+	values, err := commitTurn(b, all, c.spent)
 	if err != nil {
 		return nil, err
 	}
@@ -100,16 +100,16 @@ func (b *bench) commitOnce(c cluster, topic string, groups []string) (Values, er
 }
 
 // commitAtFloor is commitOnce for the floor, which has no groups to join.
-func (b *bench) commitAtFloor(f *floor, addr, topic string, groups []string) (Values, error) {
+func commitAtFloor(b *bench, f *floor, addr, topic string, groups []string) (Values, error) {
 	all, err := openConsumers(addr, topic, groups, 1)
 	if err != nil {
 		return nil, err
 	}
 	defer all.close()
-	return b.commitTurn(all, f.spent)
+	return commitTurn(b, all, f.spent)
 }
 
-func (b *bench) commitTurn(all *consumers, spent func(func() error) (time.Duration, error)) (Values, error) {
+func commitTurn(b *bench, all *consumers, spent func(func() error) (time.Duration, error)) (Values, error) {
 	begin := time.Now()
 	var took []float64
 	var first atomic.Bool // a turn has a commit even if the machine stalls

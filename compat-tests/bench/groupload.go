@@ -55,7 +55,7 @@ func groupLoadScenario(b *bench) error {
 		}
 		var turns []turn
 		for _, subject := range b.brokers {
-			turns = append(turns, turn{subject, func() (Values, error) { return b.loadOnce(subject, groups, cell.offsets) }})
+			turns = append(turns, turn{subject, func() (Values, error) { return loadOnce(b, subject, groups, cell.offsets) }})
 		}
 		rounds, err := b.rounds(cell.name, cell.n, turns)
 		if err != nil {
@@ -67,7 +67,7 @@ func groupLoadScenario(b *bench) error {
 }
 
 // loadOnce stops a broker and starts it again.
-func (b *bench) loadOnce(subject string, groups []string, offsets int) (Values, error) {
+func loadOnce(b *bench, subject string, groups []string, offsets int) (Values, error) {
 	broker := b.running[subject][0]
 	broker.StopCleanly(b)
 	begin := time.Now()

@@ -34,7 +34,7 @@ func groupMembersScenario(b *bench) error {
 		}
 	}
 	b.progress.at(0, 2, joining)
-	turns := b.turns(func(c cluster) (Values, error) { return b.joinOnce(c, topic) })
+	turns := b.turns(func(c cluster) (Values, error) { return joinOnce(b, c, topic) })
 	if _, err := b.rounds(joining+", once before", 1, turns); err != nil { // a JVM loads its classes in the first round
 		return err
 	}
@@ -44,7 +44,7 @@ func groupMembersScenario(b *bench) error {
 	}
 	b.add(Cell{Name: joining, Rounds: rounds})
 	b.progress.at(1, 2, heartbeating)
-	rounds, err = b.rounds(heartbeating, b.scale.long, b.turns(func(c cluster) (Values, error) { return b.heartbeatsOnce(c, topic) }))
+	rounds, err = b.rounds(heartbeating, b.scale.long, b.turns(func(c cluster) (Values, error) { return heartbeatsOnce(b, c, topic) }))
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func groupMembersScenario(b *bench) error {
 }
 
 // joinOnce lets members join a new group.
-func (b *bench) joinOnce(c cluster, topic string) (Values, error) {
+func joinOnce(b *bench, c cluster, topic string) (Values, error) {
 	all, err := openConsumers(c.addr(), topic, []string{b.group()}, b.scale.joining)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (b *bench) joinOnce(c cluster, topic string) (Values, error) {
 }
 
 // heartbeatsOnce measures groups whose members send only heartbeats.
-func (b *bench) heartbeatsOnce(c cluster, topic string) (Values, error) {
+func heartbeatsOnce(b *bench, c cluster, topic string) (Values, error) {
 	var groups []string
 	for range max(1, b.scale.heartbeating/heartbeatGroup) {
 		groups = append(groups, b.group())
@@ -83,7 +83,7 @@ func (b *bench) heartbeatsOnce(c cluster, topic string) (Values, error) {
 		return nil, err
 	}
 	stop := all.beat()
-	values, err := b.idle(c)
+	values, err := measureIdle(b, c)
 	if err := errors.Join(err, stop()); err != nil {
 		return nil, err
 	}

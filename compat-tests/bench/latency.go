@@ -37,18 +37,18 @@ func latencyScenario(b *bench) error {
 	if err != nil {
 		return err
 	}
-	turns := b.turns(func(c cluster) (Values, error) { return b.latencyOnce(c, latencyRate) })
+	turns := b.turns(func(c cluster) (Values, error) { return latencyOnce(b, c, latencyRate) })
 	turns = append(turns, turn{theFloor, func() (Values, error) {
 		topic := b.topic()
 		if err := f.relay(topic); err != nil {
 			return nil, err
 		}
-		return b.latencyTurn(f.kafka, f.spent, topic, latencyRate)
+		return latencyTurn(b, f.kafka, f.spent, topic, latencyRate)
 	}})
-	return b.latencyRounds(latencyCell, turns)
+	return latencyRounds(b, latencyCell, turns)
 }
 
-func (b *bench) latencyRounds(name string, turns []turn) error {
+func latencyRounds(b *bench, name string, turns []turn) error {
 	b.progress.at(0, 2, name+", warm-up")
 	if err := b.warmUp(name, cpuUsRecord, turns); err != nil {
 		return err
@@ -63,12 +63,12 @@ func (b *bench) latencyRounds(name string, turns []turn) error {
 }
 
 // latencyOnce measures one turn with a new topic.
-func (b *bench) latencyOnce(c cluster, rate int) (Values, error) {
+func latencyOnce(b *bench, c cluster, rate int) (Values, error) {
 	topic := b.topic()
 	if err := createTopics(c.addr(), 1, topic); err != nil {
 		return nil, err
 	}
-	values, err := b.latencyTurn(c.addr(), c.spent, topic, rate)
+	values, err := latencyTurn(b, c.addr(), c.spent, topic, rate)
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (b *bench) latencyOnce(c cluster, rate int) (Values, error) {
 
 // latencyTurn sends records to an empty topic, at rate records a second. The scale sets the
 // duration.
-func (b *bench) latencyTurn(addr string, spent func(func() error) (time.Duration, error), topic string, rate int) (Values, error) {
+func latencyTurn(b *bench, addr string, spent func(func() error) (time.Duration, error), topic string, rate int) (Values, error) {
 	m := &meter{}
 	producer, err := kgo.NewClient(
 		kgo.SeedBrokers(addr), kgo.WithHooks(m), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),

@@ -145,9 +145,9 @@ func (c cluster) allInSync(topic string) error {
 	return nil
 }
 
-// settle restarts the brokers that have ended. It waits until every replica is in sync and
+// settleCluster restarts the brokers that have ended. It waits until every replica is in sync and
 // every partition is led by its preferred replica, so each round begins in the same state.
-func (b *bench) settle(subject string, topics []string) (cluster, error) {
+func settleCluster(b *bench, subject string, topics []string) (cluster, error) {
 	c := b.running[subject]
 	for i, broker := range c {
 		if broker.Ended() {
@@ -172,7 +172,7 @@ func (b *bench) settle(subject string, topics []string) (cluster, error) {
 
 // createReplicated creates topics in the running clusters. All brokers share the partitions of
 // each topic.
-func (b *bench) createReplicated(topics []string, each int) error {
+func createReplicated(b *bench, topics []string, each int) error {
 	for _, subject := range b.brokers {
 		for i, topic := range topics {
 			b.progress.say(fmt.Sprintf("creating topic %d of %d: %s", i+1, len(topics), subject))

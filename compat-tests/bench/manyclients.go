@@ -28,7 +28,7 @@ func manyClientsScenario(b *bench) error {
 	loads := selected(b.scale, manyClientsLoads(b.scale.clients))
 	for i, l := range loads {
 		b.progress.at(i, len(loads), l.name)
-		if err := b.crowdCell(topic, l, false); err != nil {
+		if err := crowdCell(b, topic, l, false); err != nil {
 			return err
 		}
 	}

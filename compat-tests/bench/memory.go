@@ -26,7 +26,7 @@ func memoryNow(c cluster) (Values, error) {
 	return Values{now: float64(m.resident) / 1e6, anonymous: float64(m.anonymous) / 1e6, most: float64(m.peak) / 1e6}, err
 }
 
-func (b *bench) memoryAtTheEnd() error {
+func memoryAtTheEnd(b *bench) error {
 	round := Round{}
 	for subject, c := range b.running {
 		if c.ended() {
@@ -52,10 +52,10 @@ const (
 // memoryScenario measures the resident memory after the start and its peak under load. Each
 // round starts new brokers.
 func memoryScenario(b *bench) error {
-	return b.memoryCells(func(subject string) (cluster, error) { return cluster{b.start(subject)}, nil })
+	return memoryCells(b, func(subject string) (cluster, error) { return cluster{b.start(subject)}, nil })
 }
 
-func (b *bench) memoryCells(start func(subject string) (cluster, error)) error {
+func memoryCells(b *bench, start func(subject string) (cluster, error)) error {
 	idle, load := Cell{Name: afterStart}, Cell{Name: underLoad}
 	for i := range b.scale.long {
 		b.progress.at(i, b.scale.long, "memory")
@@ -71,7 +71,7 @@ func (b *bench) memoryCells(start func(subject string) (cluster, error)) error {
 				return err
 			}
 			b.progress.say("under load: " + subject)
-			if err := b.mixedLoad(c.addr()); err != nil {
+			if err := mixedLoad(b, c.addr()); err != nil {
 				return err
 			}
 			if loaded[subject], err = memoryNow(c); err != nil {
@@ -88,7 +88,7 @@ func (b *bench) memoryCells(start func(subject string) (cluster, error)) error {
 }
 
 // mixedLoad runs four producers and then four consumers at the same time.
-func (b *bench) mixedLoad(addr string) error {
+func mixedLoad(b *bench, addr string) error {
 	loads := []load{
 		{record: 1 << 10, batch: smallBatch, codec: "none", acks: "all", bytes: b.scale.smallBatches},
 		{record: 1 << 10, batch: 1 << 20, codec: "none", acks: "all", bytes: b.scale.largeBatches},

@@ -24,7 +24,7 @@ const (
 // moveScenario moves a partition with data between brokers, and between two log directories of a broker.
 // Nothing limits the speed of the moves.
 func moveScenario(b *bench) error {
-	topic, bytes, err := b.startMovable()
+	topic, bytes, err := startMovable(b)
 	if err != nil {
 		return err
 	}
@@ -52,18 +52,18 @@ func moveScenario(b *bench) error {
 // hundredths of a second again and again.
 func moveLatencyScenario(b *bench) error {
 	b.inMemory = true
-	topic, _, err := b.startMovable()
+	topic, _, err := startMovable(b)
 	if err != nil {
 		return err
 	}
 	b.progress.at(0, 1, duringMoves)
 	rounds, err := b.rounds(duringMoves, b.scale.rounds, b.turns(func(c cluster) (Values, error) {
-		usual, err := b.latencyOnce(c, clusterLatencyRate)
+		usual, err := latencyOnce(b, c, clusterLatencyRate)
 		if err != nil {
 			return nil, err
 		}
 		stop := c.keepMoving(topic)
-		busy, err := b.latencyOnce(c, clusterLatencyRate)
+		busy, err := latencyOnce(b, c, clusterLatencyRate)
 		return Values{p99WithoutMoves: usual[p99], p99: busy[p99]}, errors.Join(err, stop())
 	}))
 	if err != nil {
@@ -74,7 +74,7 @@ func moveLatencyScenario(b *bench) error {
 }
 
 // startMovable starts the clusters, and writes bytes to a topic with one partition and one replica.
-func (b *bench) startMovable() (topic string, bytes int64, err error) {
+func startMovable(b *bench) (topic string, bytes int64, err error) {
 	for _, subject := range b.brokers {
 		if _, err := b.startClusterOn(subject, 2); err != nil {
 			return "", 0, fmt.Errorf("three brokers, %s: %w", subject, err)

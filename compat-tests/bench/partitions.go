@@ -58,14 +58,14 @@ func partitionsScenario(b *bench) error {
 	}
 	b.add(Cell{Name: creating, Rounds: rounds})
 	// Measure these first: thousands of fetches warm up the JVM for the slower measurements.
-	if err := b.idleFetchCells(many, 1, parts); err != nil {
+	if err := idleFetchCells(b, many, 1, parts); err != nil {
 		return err
 	}
-	return b.waitingCells(many, 3, parts)
+	return waitingCells(b, many, 3, parts)
 }
 
 // idleFetchCells measures idle fetches of a few partitions and of all partitions.
-func (b *bench) idleFetchCells(many manyPartitions, part, parts int) error {
+func idleFetchCells(b *bench, many manyPartitions, part, parts int) error {
 	for i, cell := range []struct {
 		name string
 		over manyPartitions
@@ -89,7 +89,7 @@ func (b *bench) idleFetchCells(many manyPartitions, part, parts int) error {
 
 // waitingCells measures brokers without clients, with a consumer that waits for records, and
 // with a consumer of all partitions while a few of them are active.
-func (b *bench) waitingCells(many manyPartitions, part, parts int) error {
+func waitingCells(b *bench, many manyPartitions, part, parts int) error {
 	for i, cell := range []struct {
 		name   string
 		client func(addr string, many manyPartitions) (stop func() error, err error)
@@ -104,7 +104,7 @@ func (b *bench) waitingCells(many manyPartitions, part, parts int) error {
 			if err != nil {
 				return nil, err
 			}
-			values, err := b.idle(c)
+			values, err := measureIdle(b, c)
 			return values, errors.Join(err, stop())
 		}))
 		if err != nil {
@@ -115,8 +115,8 @@ func (b *bench) waitingCells(many manyPartitions, part, parts int) error {
 	return nil
 }
 
-// idle measures the brokers' processor time while the benchmark does nothing.
-func (b *bench) idle(c cluster) (Values, error) { return idleFor(b.scale.idle, c.pids()...) }
+// measureIdle measures the brokers' processor time while the benchmark does nothing.
+func measureIdle(b *bench, c cluster) (Values, error) { return idleFor(b.scale.idle, c.pids()...) }
 
 func idleFor(d time.Duration, pids ...int) (Values, error) {
 	cpu, err := spent(pids, func() error {

@@ -67,7 +67,7 @@ func produceScenario(b *bench) error {
 		var turns []turn
 		for _, subject := range subjects {
 			turns = append(turns, turn{subject, func() (values Values, err error) {
-				values, last, err = b.produceOnce(b.running[subject], l)
+				values, last, err = produceOnce(b, b.running[subject], l)
 				return values, err
 			}})
 		}
@@ -93,7 +93,7 @@ const spare = 256 << 20
 
 // produceOnce sends a load to a new topic and deletes the topic afterwards. It may have options for
 // the client that sends.
-func (b *bench) produceOnce(c cluster, l load, more ...kgo.Opt) (Values, traffic, error) {
+func produceOnce(b *bench, c cluster, l load, more ...kgo.Opt) (Values, traffic, error) {
 	topic := b.topic()
 	if err := createTopics(c.addr(), 1, topic); err != nil {
 		return nil, traffic{}, fmt.Errorf("create a topic: %w", err)

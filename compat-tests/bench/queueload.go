@@ -76,7 +76,7 @@ type queue struct {
 }
 
 // newQueue fills a queue with the backlog of the load. It closes the clients if it fails.
-func (b *bench) newQueue(clients queueClients, l queueLoad, pids ...int) (*queue, error) {
+func newQueue(b *bench, clients queueClients, l queueLoad, pids ...int) (*queue, error) {
 	q := &queue{
 		queueClients: clients, load: l, pids: pids, payload: b.payload.values(messageBytes), opened: time.Now(),
 		slots: make(chan slot, l.messages+4*queueWindow), stock: make(chan struct{}, l.messages+4*queueWindow),

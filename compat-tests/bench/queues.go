@@ -48,8 +48,8 @@ func (b *bench) modern() []string {
 // wants reports whether --only selects a cell.
 func (b *bench) wants(cell string) bool { return b.scale.only == nil || b.scale.only.MatchString(cell) }
 
-func (b *bench) shareSubject(name string, c cluster) queueSubject {
-	return queueSubject{name, func(l queueLoad) (*queue, error) { return b.openShareQueue(c, l) }, 1}
+func shareSubject(b *bench, name string, c cluster) queueSubject {
+	return queueSubject{name, func(l queueLoad) (*queue, error) { return openShareQueue(b, c, l) }, 1}
 }
 
 // queuesScenario measures messages that are produced, delivered to one of several workers, and acknowledged.
@@ -58,7 +58,7 @@ func queuesScenario(b *bench) error {
 	var subjects []queueSubject
 	for _, name := range b.modern() {
 		b.progress.say("starting " + name)
-		subjects = append(subjects, b.shareSubject(name, cluster{b.start(name, queueProperties...)}))
+		subjects = append(subjects, shareSubject(b, name, cluster{b.start(name, queueProperties...)}))
 	}
 	batches := queueLoad{messages: b.scale.batchedMessages, batch: relayBatch}
 	single := queueLoad{messages: b.scale.queuedMessages, batch: 1}
@@ -67,20 +67,20 @@ func queuesScenario(b *bench) error {
 	const parts = 6
 	if b.withPeers() {
 		b.progress.at(0, parts, "warming up "+kafka4)
-		if err := b.heatQueues(subjects[len(subjects)-1], batches, single, backlog); err != nil {
+		if err := heatQueues(b, subjects[len(subjects)-1], batches, single, backlog); err != nil {
 			return fmt.Errorf("warm-up of %s: %w", kafka4, err)
 		}
-		subjects = append(subjects, b.rabbitSubjects()...)
+		subjects = append(subjects, rabbitSubjects(b)...)
 	}
 	f, err := startFloor(b.TempDir())
 	if err != nil {
 		return err
 	}
 	b.Cleanup(f.stop)
-	onFloor := queueSubject{theFloor, func(l queueLoad) (*queue, error) { return b.openFloorQueue(f, l) }, 1}
+	onFloor := queueSubject{theFloor, func(l queueLoad) (*queue, error) { return openFloorQueue(b, f, l) }, 1}
 	long := queueSubject{oursLong, func(l queueLoad) (*queue, error) {
 		l.backlog = b.scale.longBacklog
-		return b.openShareQueue(b.running[ours], l)
+		return openShareQueue(b, b.running[ours], l)
 	}, 1}
 	for i, cell := range []struct {
 		name     string
@@ -96,7 +96,7 @@ func queuesScenario(b *bench) error {
 			continue
 		}
 		b.progress.at(1+i, parts, cell.name)
-		if err := b.queueCell(cell.name, cell.load, cell.subjects); err != nil {
+		if err := queueCell(b, cell.name, cell.load, cell.subjects); err != nil {
 			return err
 		}
 	}
@@ -104,17 +104,17 @@ func queuesScenario(b *bench) error {
 		return nil
 	}
 	b.progress.at(parts-1, parts, queueIdleCell)
-	return b.idleQueueCell()
+	return idleQueueCell(b)
 }
 
 // heatQueues gives a JVM all loads in turn, until the time for its warm-up is over.
-func (b *bench) heatQueues(s queueSubject, loads ...queueLoad) error {
+func heatQueues(b *bench, s queueSubject, loads ...queueLoad) error {
 	for _, l := range loads {
 		q, err := s.open(l)
 		if err != nil {
 			return err
 		}
-		err = b.heatPeers([]turn{{s.name, q.turn}}, b.scale.jvmHeat/2)
+		err = heatPeers(b, []turn{{s.name, q.turn}}, b.scale.jvmHeat/2)
 		if err := errors.Join(err, q.close()); err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (b *bench) heatQueues(s queueSubject, loads ...queueLoad) error {
 }
 
 // queueCell measures a load. Each subject keeps its queue and its workers for all turns.
-func (b *bench) queueCell(name string, l queueLoad, subjects []queueSubject) (err error) {
+func queueCell(b *bench, name string, l queueLoad, subjects []queueSubject) (err error) {
 	var turns []turn
 	for _, s := range subjects {
 		its := l
@@ -144,7 +144,7 @@ func (b *bench) queueCell(name string, l queueLoad, subjects []queueSubject) (er
 		if s.name == kafka4 {
 			err = errors.Join(b.warmUp(name, cpuPer100k, turns[len(turns)-1:]), b.running[kafka4].untilQuiet())
 		} else {
-			err = b.heatPeers(turns[len(turns)-1:], 0)
+			err = heatPeers(b, turns[len(turns)-1:], 0)
 		}
 		if err != nil {
 			return err
@@ -171,7 +171,7 @@ func (c cluster) untilQuiet() error {
 // idleQueueCell measures queues whose workers wait for messages. Two more brokers show what Gracchus does of
 // its own accord: one has a queue whose workers send nothing, and one has no queue. All are measured at once.
 // Gracchus gets new brokers, because the one in use still returns memory and deletes files.
-func (b *bench) idleQueueCell() (err error) {
+func idleQueueCell(b *bench) (err error) {
 	subjects := append(b.modern(), oursSilent, oursUnused)
 	brokers := make([]cluster, len(subjects))
 	for i, name := range subjects {
@@ -181,7 +181,7 @@ func (b *bench) idleQueueCell() (err error) {
 		if name == oursUnused {
 			continue
 		}
-		stop, failed := b.idleQueue(brokers[i], name == oursSilent)
+		stop, failed := idleQueue(b, brokers[i], name == oursSilent)
 		if failed != nil {
 			return fmt.Errorf("%s, %s: %w", queueIdleCell, name, failed)
 		}
@@ -191,7 +191,7 @@ func (b *bench) idleQueueCell() (err error) {
 	cell := Cell{Name: queueIdleCell}
 	for range b.scale.rounds {
 		values := make([]Values, len(subjects))
-		if err := together(len(subjects), func(i int) (err error) { values[i], err = b.idle(brokers[i]); return err }); err != nil {
+		if err := together(len(subjects), func(i int) (err error) { values[i], err = measureIdle(b, brokers[i]); return err }); err != nil {
 			return err
 		}
 		round := Round{}

@@ -24,14 +24,14 @@ type rabbit struct {
 }
 
 // startRabbitMQ starts RabbitMQ with its default settings. It and its epmd listen only on the loopback interface.
-func (b *bench) startRabbitMQ() *rabbit {
+func startRabbitMQ(b *bench) *rabbit {
 	b.progress.say("starting " + rabbitMQ)
 	bin, dir := filepath.Join(harness.Fetch(b, "rabbitmq"), "bin"), b.TempDir()
 	port, epmdPort := harness.FreePort(b), fmt.Sprint(harness.FreePort(b))
 	// Otherwise Erlang starts an epmd that outlives the benchmark.
 	epmd := harness.StartProcess(b, "epmd", exec.Command(filepath.Join(bin, "epmd"), "-d", "-address", "127.0.0.1", "-port", epmdPort))
 	epmd.WaitFor("epmd running", peerStartLimit)
-	config := b.writeFile(dir, "rabbitmq.conf", fmt.Sprintf("listeners.tcp.1 = 127.0.0.1:%d\nlog.console = true\nlog.file = false\n", port))
+	config := writeFile(b, dir, "rabbitmq.conf", fmt.Sprintf("listeners.tcp.1 = 127.0.0.1:%d\nlog.console = true\nlog.file = false\n", port))
 	cmd := exec.Command(filepath.Join(bin, "rabbitmq-server"))
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"), "HOME="+dir,
@@ -47,7 +47,7 @@ func (b *bench) startRabbitMQ() *rabbit {
 }
 
 // writeFile writes a file and returns its path.
-func (b *bench) writeFile(dir, name, content string) string {
+func writeFile(b *bench, dir, name, content string) string {
 	file := filepath.Join(dir, name)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700), os.WriteFile(file, []byte(content), 0o600)); err != nil {
 		b.Fatal(err)

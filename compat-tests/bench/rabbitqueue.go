@@ -20,15 +20,15 @@ type rabbitQueue struct {
 }
 
 // rabbitSubjects starts RabbitMQ and returns both of its kinds of queues.
-func (b *bench) rabbitSubjects() []queueSubject {
-	r := b.startRabbitMQ()
+func rabbitSubjects(b *bench) []queueSubject {
+	r := startRabbitMQ(b)
 	subject := func(name, kind string) queueSubject {
 		return queueSubject{name, func(l queueLoad) (*queue, error) {
 			q := &rabbitQueue{broker: r, name: b.topic(), batch: l.batch}
 			if err := q.open(kind); err != nil {
 				return nil, errors.Join(err, q.close())
 			}
-			return b.newQueue(q, l, r.Pid())
+			return newQueue(b, q, l, r.Pid())
 		}, 5}
 	}
 	return []queueSubject{subject(rabbitClassic, amqp.QueueTypeClassic), subject(rabbitQuorum, amqp.QueueTypeQuorum)}

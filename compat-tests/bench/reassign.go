@@ -41,7 +41,7 @@ func reassignScenario(b *bench) error {
 		if subject == kafka {
 			n = 1 // it needs minutes
 		}
-		all, err := b.reassign(subject, n)
+		all, err := reassign(b, subject, n)
 		if err != nil {
 			return fmt.Errorf("%s, %s: %w", reassignCell, subject, err)
 		}
@@ -57,7 +57,7 @@ func reassignScenario(b *bench) error {
 }
 
 // reassign measures one kind of cluster n times, and ends it.
-func (b *bench) reassign(subject string, n int) ([]Values, error) {
+func reassign(b *bench, subject string, n int) ([]Values, error) {
 	c, err := b.startCluster(subject)
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (b *bench) reassign(subject string, n int) ([]Values, error) {
 	var all []Values
 	for i := range n {
 		b.progress.say(fmt.Sprintf("%s, round %d of %d: %s", reassignCell, i+1, n, subject))
-		values, err := b.reassignOnce(c, topics)
+		values, err := reassignOnce(b, c, topics)
 		if err != nil {
 			return nil, err
 		}
@@ -94,7 +94,7 @@ func createUnreplicated(addr string, partitions int, topic string) error {
 }
 
 // reassignOnce moves each partition to the next broker.
-func (b *bench) reassignOnce(c cluster, topics []string) (values Values, err error) {
+func reassignOnce(b *bench, c cluster, topics []string) (values Values, err error) {
 	err = withAdmin(c.addr(), func(ctx context.Context, admin *kadm.Client) error {
 		known, err := admin.ListTopics(ctx, topics...)
 		if err = errors.Join(err, known.Error()); err != nil {

@@ -35,23 +35,23 @@ func (b *bench) builds() []string {
 }
 
 // relayTurns returns a turn for each build, and one for the plain path. It starts the brokers that do not run yet.
-func (b *bench) relayTurns(l relayLoad) []turn {
+func relayTurns(b *bench, l relayLoad) []turn {
 	var turns []turn
 	for _, subject := range b.builds() {
 		if b.running[subject] == nil {
 			b.start(subject)
 		}
-		turns = append(turns, turn{subject, func() (Values, error) { return b.relayOnce(b.running[subject], l) }})
+		turns = append(turns, turn{subject, func() (Values, error) { return relayOnce(b, b.running[subject], l) }})
 	}
 	if l.rate > 0 { // the plain path has no due times
 		return turns
 	}
-	return append(turns, turn{plainPath, func() (Values, error) { return b.relayOnce(b.running[ours], l.plain()) }})
+	return append(turns, turn{plainPath, func() (Values, error) { return relayOnce(b, b.running[ours], l.plain()) }})
 }
 
 // heatPeers repeats the turn of each peer for a time, and at least once. While a JVM compiles, two turns
 // can cost the same, so warmUp would end too soon.
-func (b *bench) heatPeers(peers []turn, atLeast time.Duration) error {
+func heatPeers(b *bench, peers []turn, atLeast time.Duration) error {
 	for _, t := range peers {
 		b.progress.say("warming up " + t.subject)
 		for begin, done := time.Now(), false; !done; done = time.Since(begin) >= atLeast {
@@ -64,7 +64,7 @@ func (b *bench) heatPeers(peers []turn, atLeast time.Duration) error {
 }
 
 // relayCell measures a cell.
-func (b *bench) relayCell(name string, turns, peers []turn) (Cell, error) {
+func relayCell(b *bench, name string, turns, peers []turn) (Cell, error) {
 	rounds, err := b.rounds(name, b.scale.rounds, slices.Concat(turns, peers))
 	c := Cell{Name: name, Rounds: rounds}
 	b.add(c)
@@ -80,17 +80,17 @@ func routesScenario(b *bench) error {
 		return err
 	}
 	b.Cleanup(f.stop)
-	turns := append(b.relayTurns(l), turn{theFloor, func() (Values, error) { return b.routesOnFloor(f, l) }})
+	turns := append(relayTurns(b, l), turn{theFloor, func() (Values, error) { return routesOnFloor(b, f, l) }})
 	var peers []turn
 	if b.withPeers() {
-		rabbit, fewer := b.startRabbitMQ(), l
+		rabbit, fewer := startRabbitMQ(b), l
 		fewer.messages = b.scale.singleMessages
 		peers = []turn{{rabbitMQ, func() (Values, error) { return rabbit.route(b.topic(), fewer, b.payload.values(messageBytes)) }}}
 	}
-	if err := b.heatPeers(peers, 0); err != nil {
+	if err := heatPeers(b, peers, 0); err != nil {
 		return err
 	}
-	_, err = b.relayCell(routesCell, turns, peers)
+	_, err = relayCell(b, routesCell, turns, peers)
 	return err
 }
 
@@ -101,18 +101,18 @@ func halfScenario(b *bench) error {
 	l := relayLoad{messages: b.scale.singleMessages, senders: relaySenders, batch: 1, targets: 1, half: true}
 	var peers []turn
 	if b.withPeers() {
-		peers = []turn{b.startRocketMQ().turn(l)}
+		peers = []turn{startRocketMQ(b).turn(l)}
 	}
-	if err := b.heatPeers(peers, b.scale.jvmHeat); err != nil {
+	if err := heatPeers(b, peers, b.scale.jvmHeat); err != nil {
 		return err
 	}
-	alone, err := b.relayCell(halfAloneCell, b.relayTurns(l), peers)
+	alone, err := relayCell(b, halfAloneCell, relayTurns(b, l), peers)
 	if err != nil {
 		return err
 	}
 	b.progress.at(1, 2, halfBatchCell)
 	l.messages, l.senders, l.batch = b.scale.batchedMessages, 1, relayBatch
-	batched, err := b.relayCell(halfBatchCell, b.relayTurns(l), nil)
+	batched, err := relayCell(b, halfBatchCell, relayTurns(b, l), nil)
 	for i, round := range batched.Rounds {
 		if values, has := alone.Rounds[i][rocketMQ]; has {
 			round[rocketMQ] = values
@@ -130,18 +130,18 @@ func timersScenario(b *bench) error {
 	paced.rate, paced.messages = latencyRate, int(b.scale.idle.Seconds()*latencyRate)
 	var peers, pacedPeers []turn
 	if b.withPeers() {
-		rocket := b.startRocketMQ()
+		rocket := startRocketMQ(b)
 		peers = []turn{rocket.turn(relayLoad{messages: b.scale.singleMessages, senders: relaySenders, delay: l.delay})}
 		pacedPeers = []turn{rocket.turn(relayLoad{messages: paced.messages, senders: relaySenders, delay: l.delay, rate: paced.rate})}
 	}
-	if err := b.heatPeers(peers, b.scale.jvmHeat); err != nil {
+	if err := heatPeers(b, peers, b.scale.jvmHeat); err != nil {
 		return err
 	}
-	if _, err := b.relayCell(latenessCell, b.relayTurns(paced), pacedPeers); err != nil {
+	if _, err := relayCell(b, latenessCell, relayTurns(b, paced), pacedPeers); err != nil {
 		return err
 	}
 	b.progress.at(1, 2, timersCell)
-	_, err := b.relayCell(timersCell, b.relayTurns(l), peers)
+	_, err := relayCell(b, timersCell, relayTurns(b, l), peers)
 	return err
 }
 

@@ -97,7 +97,7 @@ type relayTopics struct {
 }
 
 // createRelay creates a relay topic with routes to new targets. Each topic has one partition.
-func (b *bench) createRelay(c cluster, targets int, more map[string]string) (relayTopics, error) {
+func createRelay(b *bench, c cluster, targets int, more map[string]string) (relayTopics, error) {
 	name := b.topic()
 	t := relayTopics{in: name + "-in"}
 	if targets == 0 {
@@ -131,12 +131,12 @@ func (b *bench) createRelay(c cluster, targets int, more map[string]string) (rel
 }
 
 // relayOnce measures one turn of Gracchus with new topics.
-func (b *bench) relayOnce(c cluster, l relayLoad) (Values, error) {
-	topics, err := b.createRelay(c, l.targets, nil)
+func relayOnce(b *bench, c cluster, l relayLoad) (Values, error) {
+	topics, err := createRelay(b, c, l.targets, nil)
 	if err != nil {
 		return nil, fmt.Errorf("create the topics: %w", err)
 	}
-	measured, err := b.relayTurn(c.addr(), c.spent, topics, l)
+	measured, err := relayTurn(b, c.addr(), c.spent, topics, l)
 	if err != nil {
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func (b *bench) relayOnce(c cluster, l relayLoad) (Values, error) {
 }
 
 // routesOnFloor measures one turn of the floor.
-func (b *bench) routesOnFloor(f *floor, l relayLoad) (Values, error) {
+func routesOnFloor(b *bench, f *floor, l relayLoad) (Values, error) {
 	topics := relayTopics{in: b.topic()}
 	for range l.targets {
 		topics.targets = append(topics.targets, b.topic())
@@ -160,12 +160,12 @@ func (b *bench) routesOnFloor(f *floor, l relayLoad) (Values, error) {
 	if err := f.routes(topics); err != nil {
 		return nil, err
 	}
-	measured, err := b.relayTurn(f.kafka, f.spent, topics, l)
+	measured, err := relayTurn(b, f.kafka, f.spent, topics, l)
 	return measured, errors.Join(err, f.routes(topics)) // the second call frees the files
 }
 
 // relayTurn sends the load, and receives it from each target.
-func (b *bench) relayTurn(addr string, spent func(func() error) (time.Duration, error), topics relayTopics, l relayLoad) (Values, error) {
+func relayTurn(b *bench, addr string, spent func(func() error) (time.Duration, error), topics relayTopics, l relayLoad) (Values, error) {
 	release, err := backFreeMemory(int64(2+l.targets)*int64(l.messages)*messageBytes + spare)
 	if err != nil {
 		return nil, err

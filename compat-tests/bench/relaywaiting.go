@@ -46,7 +46,7 @@ func waitingScenario(b *bench) error {
 		b.progress.at(i, 2, cell.name)
 		var turns []turn
 		for _, subject := range b.builds() {
-			turns = append(turns, turn{subject, func() (Values, error) { return b.waitingOnce(subject, cell.timers) }})
+			turns = append(turns, turn{subject, func() (Values, error) { return waitingOnce(b, subject, cell.timers) }})
 		}
 		rounds, err := b.rounds(cell.name, cell.rounds, turns)
 		if err != nil {
@@ -57,13 +57,13 @@ func waitingScenario(b *bench) error {
 	return nil
 }
 
-func (b *bench) waitingOnce(subject string, timers int) (Values, error) {
+func waitingOnce(b *bench, subject string, timers int) (Values, error) {
 	c, err := b.startCluster(subject, fmt.Sprintf("zookeeper.session.timeout.ms=%d", b.scale.session.Milliseconds()), "metrics.listener=127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 	defer c.destroy()
-	topics, err := b.createRelay(c, 1, map[string]string{"gracchus.relay.max.pending": strconv.Itoa(2 * timers)})
+	topics, err := createRelay(b, c, 1, map[string]string{"gracchus.relay.max.pending": strconv.Itoa(2 * timers)})
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (b *bench) waitingOnce(subject string, timers int) (Values, error) {
 		return nil, err
 	}
 	defer release()
-	values, err := b.fill(c[id-1], topics.in, timers)
+	values, err := fillTimers(b, c[id-1], topics.in, timers)
 	if err != nil {
 		return nil, err
 	}
@@ -102,8 +102,8 @@ func (b *bench) waitingOnce(subject string, timers int) (Values, error) {
 	return values, untilWaiting(c[id-1].Addr, topics.in, timers)
 }
 
-// fill sends timers to the leader of a relay partition, and returns what they cost there.
-func (b *bench) fill(leader *harness.Broker, topic string, timers int) (Values, error) {
+// fillTimers sends timers to the leader of a relay partition, and returns what they cost there.
+func fillTimers(b *bench, leader *harness.Broker, topic string, timers int) (Values, error) {
 	heapBefore, err := liveHeap(leader)
 	if err != nil {
 		return nil, err

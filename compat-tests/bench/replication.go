@@ -23,7 +23,7 @@ func clusterProduceScenario(b *bench) error {
 		l.bytes = b.scale.bytes(l.batch)
 		b.progress.at(i, len(loads), l.String())
 		turns := b.turns(func(c cluster) (Values, error) {
-			values, _, err := b.produceOnce(c, l)
+			values, _, err := produceOnce(b, c, l)
 			return values, err
 		})
 		if err := b.warmUp(l.String(), cpuPerGB, turns); err != nil {
@@ -67,8 +67,8 @@ func clusterLatencyScenario(b *bench) error {
 	if err := b.heat(b.brokers); err != nil {
 		return err
 	}
-	turns := b.turns(func(c cluster) (Values, error) { return b.latencyOnce(c, clusterLatencyRate) })
-	return b.latencyRounds(clusterLatencyCell, turns)
+	turns := b.turns(func(c cluster) (Values, error) { return latencyOnce(b, c, clusterLatencyRate) })
+	return latencyRounds(b, clusterLatencyCell, turns)
 }
 
 func clusterLatencyTables(r *Results) string {
@@ -85,7 +85,7 @@ func clusterLatencyTables(r *Results) string {
 
 // clusterMemoryScenario measures the same as memoryScenario, for all three brokers together.
 func clusterMemoryScenario(b *bench) error {
-	return b.memoryCells(func(subject string) (cluster, error) { return b.startCluster(subject) })
+	return memoryCells(b, func(subject string) (cluster, error) { return b.startCluster(subject) })
 }
 
 func clusterMemoryTables(r *Results) string {

@@ -33,7 +33,7 @@ func restartScenario(b *bench) error {
 		if err := createTopics(broker.Addr, b.scale.killed, topic); err != nil {
 			return err
 		}
-		if err := b.fillPartitions(broker.Addr, topic); err != nil {
+		if err := fillPartitions(b, broker.Addr, topic); err != nil {
 			return err
 		}
 		extra := 0 // records that earlier rounds added to partition 0
@@ -52,7 +52,7 @@ func restartScenario(b *bench) error {
 			}
 			first := time.Since(begin)
 			extra++
-			if err := b.allThere(broker.Addr, topic, extra); err != nil {
+			if err := allThere(b, broker.Addr, topic, extra); err != nil {
 				return nil, err
 			}
 			return Values{firstRecord: first.Seconds() * 1e3, allAnswer: time.Since(begin).Seconds() * 1e3}, nil
@@ -68,7 +68,7 @@ func restartScenario(b *bench) error {
 }
 
 // fillPartitions writes the records of each partition.
-func (b *bench) fillPartitions(addr, topic string) error {
+func fillPartitions(b *bench, addr, topic string) error {
 	client, err := kgo.NewClient(
 		kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(100000),
@@ -91,7 +91,7 @@ func (b *bench) fillPartitions(addr, topic string) error {
 
 // allThere waits until every partition reports its end offset. It fails if a partition has lost
 // records.
-func (b *bench) allThere(addr, topic string, extra int) error {
+func allThere(b *bench, addr, topic string, extra int) error {
 	client, err := kgo.NewClient(eager(addr)...)
 	if err != nil {
 		return err

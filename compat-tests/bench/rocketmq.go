@@ -34,16 +34,16 @@ osPageCacheBusyTimeOutMills=60000
 `
 
 // startRocketMQ starts a name server, a broker and a client. They listen only on the loopback interface.
-func (b *bench) startRocketMQ() *rocket {
+func startRocketMQ(b *bench) *rocket {
 	b.progress.say("starting " + rocketMQ)
 	dir := b.TempDir()
 	classes := dir + ":" + filepath.Join(harness.Fetch(b, "rocketmq"), "*")
 	sources := filepath.Join(harness.Repository(), "compat-tests", "bench", "rocketmq")
 	harness.Run(b, peerStartLimit, exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-cp", classes, "-d", dir,
 		filepath.Join(sources, "Load.java"), filepath.Join(sources, "NoReplicas.java")))
-	b.writeFile(dir, "META-INF/service/org.apache.rocketmq.store.ha.HAService", "NoReplicas\n")
+	writeFile(b, dir, "META-INF/service/org.apache.rocketmq.store.ha.HAService", "NoReplicas\n")
 	host, _ := os.Hostname()
-	hosts := b.writeFile(dir, "hosts", "127.0.0.1 localhost "+host+"\n") // Java then asks no name server
+	hosts := writeFile(b, dir, "hosts", "127.0.0.1 localhost "+host+"\n") // Java then asks no name server
 	java := func(args ...string) *exec.Cmd {
 		cmd := exec.Command("java", slices.Concat([]string{"-cp", classes, "-Duser.home=" + dir, "-Djdk.net.hosts.file=" + hosts}, args)...)
 		cmd.Dir, cmd.Env = dir, append(os.Environ(), "ROCKETMQ_HOME="+dir)
@@ -53,11 +53,11 @@ func (b *bench) startRocketMQ() *rocket {
 
 	port := harness.FreePort(b)
 	names := fmt.Sprintf("127.0.0.1:%d", port)
-	settings := b.writeFile(dir, "namesrv.conf", fmt.Sprintf("bindAddress=127.0.0.1\nlistenPort=%d\n", port))
+	settings := writeFile(b, dir, "namesrv.conf", fmt.Sprintf("bindAddress=127.0.0.1\nlistenPort=%d\n", port))
 	harness.StartProcess(b, "RocketMQ's name server", java(quickStart, "-Xmx256m", "org.apache.rocketmq.namesrv.NamesrvStartup", "-c", settings)).
 		WaitFor("boot success", peerStartLimit)
 
-	settings = b.writeFile(dir, "broker.conf", fmt.Sprintf(rocketSettings, b.rocketPort(), names))
+	settings = writeFile(b, dir, "broker.conf", fmt.Sprintf(rocketSettings, rocketPort(b), names))
 	r := &rocket{broker: harness.StartProcess(b, rocketMQ, java("-server", "-Xms2g", "-Xmx2g", "-XX:+UseG1GC", "-XX:+AlwaysPreTouch",
 		"--add-opens=java.base/java.nio=ALL-UNNAMED", "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED", "--add-opens=java.base/jdk.internal.ref=ALL-UNNAMED",
 		"org.apache.rocketmq.broker.BrokerStartup", "-c", settings))}
@@ -74,7 +74,7 @@ func (b *bench) startRocketMQ() *rocket {
 }
 
 // rocketPort returns a port for the broker, which also listens two ports below it.
-func (b *bench) rocketPort() int {
+func rocketPort(b *bench) int {
 	for {
 		port := harness.FreePort(b)
 		if l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port-2)); err == nil {

@@ -23,14 +23,14 @@ type shareQueue struct {
 }
 
 // openShareQueue creates a topic, and lets workers join a new share group.
-func (b *bench) openShareQueue(c cluster, l queueLoad) (*queue, error) {
+func openShareQueue(b *bench, c cluster, l queueLoad) (*queue, error) {
 	s := &shareQueue{topic: b.topic(), group: b.group(), stopBeating: func() error { return nil }}
 	s.drop = func() error { return b.drop(c, s.topic) }
 	if err := s.open(c, l.batch); err != nil {
 		s.disconnect()
 		return nil, err
 	}
-	q, err := b.newQueue(s, l, c[0].Pid())
+	q, err := newQueue(b, s, l, c[0].Pid())
 	if err == nil && slices.Equal(c, b.running[kafka4]) {
 		// Kafka's lag can stay wrong after several workers have acknowledged at the same time.
 		q.slack = queueWorkers * l.batch
@@ -210,8 +210,8 @@ func (s *shareQueue) disconnect() {
 
 // idleQueue passes some messages through a new queue, and leaves it empty until stop. Its workers wait for
 // messages and send heartbeats. Silent workers keep their sessions but send nothing.
-func (b *bench) idleQueue(c cluster, silent bool) (stop func() error, err error) {
-	q, err := b.openShareQueue(c, queueLoad{messages: 100, batch: 1})
+func idleQueue(b *bench, c cluster, silent bool) (stop func() error, err error) {
+	q, err := openShareQueue(b, c, queueLoad{messages: 100, batch: 1})
 	if err != nil {
 		return nil, err
 	}

@@ -21,14 +21,14 @@ func shutdownScenario(b *bench) error {
 	const parts = 3
 	topics := []string{b.topic(), b.topic()}
 	b.progress.at(0, parts, "creating the partitions")
-	if err := b.createReplicated(topics, b.scale.handedOver*clusterSize/len(topics)); err != nil {
+	if err := createReplicated(b, topics, b.scale.handedOver*clusterSize/len(topics)); err != nil {
 		return err
 	}
 	for i, cell := range []string{shutdownOther, shutdownController} {
 		b.progress.at(1+i, parts, cell)
 		var turns []turn
 		for _, subject := range b.brokers {
-			turns = append(turns, turn{subject, func() (Values, error) { return b.shutdownOnce(subject, topics, cell == shutdownController) }})
+			turns = append(turns, turn{subject, func() (Values, error) { return shutdownOnce(b, subject, topics, cell == shutdownController) }})
 		}
 		rounds, err := b.rounds(cell, b.scale.long, turns)
 		if err != nil {
@@ -39,8 +39,8 @@ func shutdownScenario(b *bench) error {
 	return nil
 }
 
-func (b *bench) shutdownOnce(subject string, topics []string, ofController bool) (Values, error) {
-	c, err := b.settle(subject, topics)
+func shutdownOnce(b *bench, subject string, topics []string, ofController bool) (Values, error) {
+	c, err := settleCluster(b, subject, topics)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func syncedScenario(b *bench) error {
 				return err
 			}
 		}
-		if err := b.crowdCell(topic, l, true); err != nil {
+		if err := crowdCell(b, topic, l, true); err != nil {
 			return err
 		}
 	}

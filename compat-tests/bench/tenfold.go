@@ -42,11 +42,11 @@ var tenfoldSizes = [2]int{1, 10}
 
 func scalings() []scaling {
 	return []scaling{
-		{"1,000 producers", []scalingAim{{"CPU time of a request", cpuPerBatch, 1.15}}, (*bench).moreProducers},
+		{"1,000 producers", []scalingAim{{"CPU time of a request", cpuPerBatch, 1.15}}, moreProducers},
 		{largeClusterCell, []scalingAim{
 			{"fail-over", leadersMoved, 10}, {"start after kill -9", untilReady, 10}, {"from that start until in sync", untilInSync, 10}, {"memory", residentOfAll, 10},
-		}, (*bench).morePartitions},
-		{"1,000 idle topics", []scalingAim{{"CPU time", cpuPerMinute, 2}}, (*bench).moreTopics},
+		}, morePartitions},
+		{"1,000 idle topics", []scalingAim{{"CPU time", cpuPerMinute, 2}}, moreTopics},
 	}
 }
 
@@ -70,7 +70,7 @@ func tenfoldScenario(b *bench) error {
 
 // moreProducers keeps the partitions and the rate of requests. It measures one subject after the other,
 // because the connections of two may exceed the limit of open files.
-func (b *bench) moreProducers(subjects []string) (all [2][]Round, err error) {
+func moreProducers(b *bench, subjects []string) (all [2][]Round, err error) {
 	topic := b.topic()
 	for _, subject := range subjects {
 		if err := createTopics(b.start(subject).Addr, b.scale.clients, topic); err != nil {
@@ -83,7 +83,7 @@ func (b *bench) moreProducers(subjects []string) (all [2][]Round, err error) {
 		l.producers *= times
 		l.name = fmt.Sprint(l.producers, " producers")
 		for _, subject := range append(slices.Clone(subjects), theFloor) {
-			rounds, err := b.crowdRounds([]string{subject}, topic, l, false)
+			rounds, err := crowdRounds(b, []string{subject}, topic, l, false)
 			if err != nil {
 				return all, err
 			}
@@ -99,13 +99,13 @@ func (b *bench) moreProducers(subjects []string) (all [2][]Round, err error) {
 }
 
 // morePartitions measures one cluster after the other, because two large ones would compete.
-func (b *bench) morePartitions(subjects []string) (all [2][]Round, err error) {
+func morePartitions(b *bench, subjects []string) (all [2][]Round, err error) {
 	for size, times := range tenfoldSizes {
 		for range b.scale.rounds {
 			all[size] = append(all[size], Round{})
 		}
 		for _, subject := range subjects {
-			if err := b.largeCluster(subject, times, all[size]); err != nil {
+			if err := largeCluster(b, subject, times, all[size]); err != nil {
 				return all, fmt.Errorf("%s: %w", subject, err)
 			}
 		}
@@ -114,7 +114,7 @@ func (b *bench) morePartitions(subjects []string) (all [2][]Round, err error) {
 }
 
 // largeCluster creates partitions with three replicas, and fills in the subject's values of each round.
-func (b *bench) largeCluster(subject string, times int, rounds []Round) error {
+func largeCluster(b *bench, subject string, times int, rounds []Round) error {
 	c, err := b.startClusterAt(harness.ZooKeeper(b), subject, 1)
 	if err != nil {
 		return err
@@ -129,19 +129,19 @@ func (b *bench) largeCluster(subject string, times int, rounds []Round) error {
 		}
 	}
 	for _, round := range rounds {
-		if _, err := b.settle(subject, topics); err != nil {
+		if _, err := settleCluster(b, subject, topics); err != nil {
 			return err
 		}
 		time.Sleep(b.scale.idle) // the followers begin to fetch
-		if round[subject], err = b.restartController(subject, topics); err != nil {
+		if round[subject], err = restartController(b, subject, topics); err != nil {
 			return err
 		}
 	}
-	return b.largeClusterFloors(c, topics, rounds)
+	return largeClusterFloors(b, c, topics, rounds)
 }
 
 // largeClusterFloors kills the cluster, and fills in the floor's values of each round.
-func (b *bench) largeClusterFloors(c cluster, topics []string, rounds []Round) (err error) {
+func largeClusterFloors(b *bench, c cluster, topics []string, rounds []Round) (err error) {
 	b.progress.say(theFloor)
 	for _, broker := range c {
 		broker.Kill()
@@ -160,7 +160,7 @@ func (b *bench) largeClusterFloors(c cluster, topics []string, rounds []Round) (
 }
 
 // restartController measures the cluster's memory, kills the controller, and starts it again.
-func (b *bench) restartController(subject string, topics []string) (Values, error) {
+func restartController(b *bench, subject string, topics []string) (Values, error) {
 	c := b.running[subject]
 	m, err := c.memory()
 	if err != nil {
@@ -199,7 +199,7 @@ func (b *bench) restartController(subject string, topics []string) (Values, erro
 }
 
 // moreTopics measures the idle brokers of both sizes at the same time. Each topic has one partition.
-func (b *bench) moreTopics(subjects []string) (all [2][]Round, err error) {
+func moreTopics(b *bench, subjects []string) (all [2][]Round, err error) {
 	var brokers []cluster
 	for _, times := range tenfoldSizes {
 		for _, subject := range subjects {

@@ -46,29 +46,29 @@ func tlsScenario(b *bench) error {
 	b.Cleanup(f.stop)
 	brokers := map[string]tlsBroker{}
 	for _, subject := range b.brokers {
-		brokers[subject] = b.startWithTLS(subject, certificates)
+		brokers[subject] = startWithTLS(b, subject, certificates)
 	}
 	records := []load{
 		{record: 1 << 10, batch: smallBatch, codec: "none", acks: "all", bytes: b.scale.smallBatches},
 		{record: 1 << 10, batch: 1 << 20, codec: "none", acks: "all", bytes: b.scale.largeBatches},
 	}
 	records = some(b.scale, records)
-	if err := b.heatTLS(brokers, certificates); err != nil {
+	if err := heatTLS(b, brokers, certificates); err != nil {
 		return err
 	}
 	cells := 2*len(records) + 2*len(tlsKeys) + 1
 	for i, l := range records {
 		b.progress.at(2*i, cells, "produce over TLS, "+l.String())
-		if err := b.tlsRecords(f, brokers, certificates, l); err != nil {
+		if err := tlsRecords(b, f, brokers, certificates, l); err != nil {
 			return err
 		}
 	}
-	if err := b.heatHandshakes(brokers, certificates); err != nil {
+	if err := heatHandshakes(b, brokers, certificates); err != nil {
 		return err
 	}
 	for i, key := range tlsKeys {
 		b.progress.at(2*len(records)+2*i, cells, "connections, "+key)
-		if err := b.tlsConnections(f, brokers, certificates, key); err != nil {
+		if err := tlsConnections(b, f, brokers, certificates, key); err != nil {
 			return err
 		}
 	}
@@ -76,16 +76,16 @@ func tlsScenario(b *bench) error {
 		brokers[subject].StopCleanly(b)
 	}
 	b.progress.at(cells-1, cells, idleTLS)
-	return b.tlsMemory(certificates)
+	return tlsMemory(b, certificates)
 }
 
 // heatTLS sends many small requests over TLS before the measurement, as heat does without.
-func (b *bench) heatTLS(brokers map[string]tlsBroker, certificates *certificates) error {
+func heatTLS(b *bench, brokers map[string]tlsBroker, certificates *certificates) error {
 	l := load{record: 1 << 10, batch: smallBatch, codec: "none", acks: "all", bytes: b.scale.heat}
 	for _, subject := range b.brokers {
 		b.progress.say("warming up " + subject)
 		for range 2 {
-			if _, _, err := b.produceOnce(b.running[subject], l, kgo.SeedBrokers(brokers[subject].listeners[tlsKeys[0]]), certificates.client()); err != nil {
+			if _, _, err := produceOnce(b, b.running[subject], l, kgo.SeedBrokers(brokers[subject].listeners[tlsKeys[0]]), certificates.client()); err != nil {
 				return err
 			}
 		}
@@ -95,7 +95,7 @@ func (b *bench) heatTLS(brokers map[string]tlsBroker, certificates *certificates
 
 // heatHandshakes opens and closes many connections before they are measured. Kafka's handshakes get
 // cheaper for thousands of connections, too slowly for warmUp to notice.
-func (b *bench) heatHandshakes(brokers map[string]tlsBroker, certificates *certificates) error {
+func heatHandshakes(b *bench, brokers map[string]tlsBroker, certificates *certificates) error {
 	for _, subject := range b.brokers {
 		b.progress.say("warming up the handshakes of " + subject)
 		err := together(len(tlsKeys), func(i int) error {
@@ -120,12 +120,12 @@ const idleTLS = "idle connections"
 
 // tlsMemory measures the memory of idle connections. Each round starts a new broker, because memory
 // grows only once.
-func (b *bench) tlsMemory(certificates *certificates) error {
+func tlsMemory(b *bench, certificates *certificates) error {
 	key := tlsKeys[len(tlsKeys)-1] // its handshakes are the fastest
 	var turns []turn
 	for _, subject := range b.brokers {
 		turns = append(turns, turn{subject, func() (Values, error) {
-			broker := b.startWithTLS(subject, certificates)
+			broker := startWithTLS(b, subject, certificates)
 			defer broker.StopCleanly(b)
 			var open []*wire
 			defer func() { hangUp(open) }()
@@ -158,7 +158,7 @@ func (b *bench) tlsMemory(certificates *certificates) error {
 }
 
 // startWithTLS starts a broker with a TLS listener for each kind of key.
-func (b *bench) startWithTLS(subject string, certificates *certificates) tlsBroker {
+func startWithTLS(b *bench, subject string, certificates *certificates) tlsBroker {
 	started := tlsBroker{listeners: map[string]string{}}
 	listeners, protocols := "listeners=PLAINTEXT://127.0.0.1:0", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT"
 	var own []string
@@ -176,7 +176,7 @@ func (b *bench) startWithTLS(subject string, certificates *certificates) tlsBrok
 }
 
 // tlsRecords measures producing and consuming the same records.
-func (b *bench) tlsRecords(f *floor, brokers map[string]tlsBroker, certificates *certificates, l load) error {
+func tlsRecords(b *bench, f *floor, brokers map[string]tlsBroker, certificates *certificates, l load) error {
 	key := tlsKeys[0] // the records are encrypted in the same way with each
 	floorAddr, err := f.decrypt(certificates.stores[key])
 	if err != nil {
@@ -188,7 +188,7 @@ func (b *bench) tlsRecords(f *floor, brokers map[string]tlsBroker, certificates 
 	for _, subject := range b.brokers {
 		broker, c := brokers[subject], b.running[subject]
 		producing = append(producing, turn{subject, func() (values Values, err error) {
-			values, last, err = b.produceOnce(c, l, kgo.SeedBrokers(broker.listeners[key]), certificates.client())
+			values, last, err = produceOnce(b, c, l, kgo.SeedBrokers(broker.listeners[key]), certificates.client())
 			return values, err
 		}})
 		if err := createTopics(c.addr(), 1, topic); err != nil {
@@ -234,7 +234,7 @@ func (b *bench) tlsRecords(f *floor, brokers map[string]tlsBroker, certificates 
 }
 
 // tlsConnections measures new connections.
-func (b *bench) tlsConnections(f *floor, brokers map[string]tlsBroker, certificates *certificates, key string) error {
+func tlsConnections(b *bench, f *floor, brokers map[string]tlsBroker, certificates *certificates, key string) error {
 	floorAddr, err := f.greet(certificates.stores[key])
 	if err != nil {
 		return err

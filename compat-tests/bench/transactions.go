@@ -55,7 +55,7 @@ var (
 // its last one is committed.
 func transactionsScenario(b *bench) error {
 	b.startAll()
-	return b.transactions()
+	return measureTransactions(b)
 }
 
 // clusterTransactionsScenario measures the same on three brokers with three replicas.
@@ -63,13 +63,13 @@ func clusterTransactionsScenario(b *bench) error {
 	if err := b.startClusters(); err != nil {
 		return err
 	}
-	return b.transactions()
+	return measureTransactions(b)
 }
 
-func (b *bench) transactions() error {
+func measureTransactions(b *bench) error {
 	for _, subject := range b.brokers {
 		b.progress.say("warming up " + subject)
-		if _, err := b.transactionsOnce(b.running[subject], slices.Max(transactingProducers), b.scale.transactionHeat, loadLimit); err != nil {
+		if _, err := transactionsOnce(b, b.running[subject], slices.Max(transactingProducers), b.scale.transactionHeat, loadLimit); err != nil {
 			return err
 		}
 	}
@@ -77,10 +77,10 @@ func (b *bench) transactions() error {
 		name := transactionsCell(producers)
 		b.progress.at(i, len(transactingProducers), name)
 		turns := b.turns(func(c cluster) (Values, error) {
-			return b.transactionsOnce(c, producers, math.MaxInt64, b.scale.transactions)
+			return transactionsOnce(b, c, producers, math.MaxInt64, b.scale.transactions)
 		})
 		turns = append(turns, turn{oursVersion1, func() (Values, error) {
-			return b.transactionsOnce(b.running[ours], producers, math.MaxInt64, b.scale.transactions, kgo.MaxVersions(harness.Version1Transactions()))
+			return transactionsOnce(b, b.running[ours], producers, math.MaxInt64, b.scale.transactions, kgo.MaxVersions(harness.Version1Transactions()))
 		}})
 		if err := b.warmUp(name, cpuPerTransaction, turns); err != nil {
 			return err
@@ -95,7 +95,7 @@ func (b *bench) transactions() error {
 }
 
 // transactionsOnce lets producers run transactions, limited by number and time.
-func (b *bench) transactionsOnce(c cluster, producers int, most int64, limit time.Duration, opts ...kgo.Opt) (Values, error) {
+func transactionsOnce(b *bench, c cluster, producers int, most int64, limit time.Duration, opts ...kgo.Opt) (Values, error) {
 	topic := b.topic()
 	if err := createTopics(c.addr(), transactionPartitions, topic); err != nil {
 		return nil, err
