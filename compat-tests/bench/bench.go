@@ -38,6 +38,25 @@ type bench struct {
 	cleanups []func()
 }
 
+// withPeers reports whether this run measures other products.
+func (b *bench) withPeers() bool { return slices.Contains(b.brokers, kafka) }
+
+// builds returns the builds of Gracchus that this run measures.
+func (b *bench) builds() []string {
+	return slices.DeleteFunc(slices.Clone(b.brokers), func(subject string) bool { return subject == kafka })
+}
+
+// modern returns the brokers to compare where Kafka 3.9 lacks the feature.
+func (b *bench) modern() []string {
+	if b.withPeers() {
+		return append(b.builds(), kafka4)
+	}
+	return b.builds()
+}
+
+// wants reports whether --only selects a cell.
+func (b *bench) wants(cell string) bool { return b.scale.only == nil || b.scale.only.MatchString(cell) }
+
 // failure is the value that Fatalf panics with and do recovers.
 type failure struct{ error }
 

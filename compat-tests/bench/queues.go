@@ -37,17 +37,6 @@ type queueSubject struct {
 	share int // it gets this fraction of the messages in batches, because it is slow
 }
 
-// modern returns the brokers to compare where Kafka 3.9 lacks the feature.
-func (b *bench) modern() []string {
-	if b.withPeers() {
-		return append(b.builds(), kafka4)
-	}
-	return b.builds()
-}
-
-// wants reports whether --only selects a cell.
-func (b *bench) wants(cell string) bool { return b.scale.only == nil || b.scale.only.MatchString(cell) }
-
 func shareSubject(b *bench, name string, c cluster) queueSubject {
 	return queueSubject{name, func(l queueLoad) (*queue, error) { return openShareQueue(b, c, l) }, 1}
 }

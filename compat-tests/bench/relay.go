@@ -26,14 +26,6 @@ const (
 	relaySenders = 8   // if messages are sent one at a time
 )
 
-// withPeers reports whether this run measures other products.
-func (b *bench) withPeers() bool { return slices.Contains(b.brokers, kafka) }
-
-// builds returns the builds of Gracchus that this run measures.
-func (b *bench) builds() []string {
-	return slices.DeleteFunc(slices.Clone(b.brokers), func(subject string) bool { return subject == kafka })
-}
-
 // relayTurns returns a turn for each build, and one for the plain path. It starts the brokers that do not run yet.
 func relayTurns(b *bench, l relayLoad) []turn {
 	var turns []turn
