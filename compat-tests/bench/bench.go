@@ -16,6 +16,7 @@ import (
 )
 
 // bench is one run of the benchmark. It implements harness.TB, as a test does.
+// It holds what all scenarios need. A scenario and its steps are functions that get it as a parameter.
 type bench struct {
 	scale    scale
 	brokers  []string // brokers to compare: ours, kafka or earlier
@@ -34,8 +35,7 @@ type bench struct {
 
 	made int // directories and topics, for their names
 
-	mu       sync.Mutex
-	cleanups []func()
+	cleanups cleanups
 }
 
 // withPeers reports whether this run measures other products.
@@ -83,18 +83,26 @@ func (b *bench) TempDir() string {
 }
 
 // Cleanup registers a function to call after the scenario, or on a signal.
-func (b *bench) Cleanup(f func()) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.cleanups = append(b.cleanups, f)
+func (b *bench) Cleanup(f func()) { b.cleanups.add(f) }
+
+// cleanups are the functions that stop a scenario's processes and remove its files.
+type cleanups struct {
+	mu    sync.Mutex
+	funcs []func()
 }
 
-// The caller of cleanUp must hold mu.
-func (b *bench) cleanUp() {
-	for _, f := range slices.Backward(b.cleanups) {
+func (c *cleanups) add(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.funcs = append(c.funcs, f)
+}
+
+// run calls the functions in reverse order. The caller must hold mu.
+func (c *cleanups) run() {
+	for _, f := range slices.Backward(c.funcs) {
 		f()
 	}
-	b.cleanups = nil
+	c.funcs = nil
 }
 
 func (b *bench) Failed() bool                 { return false } // do reports the brokers' output
@@ -106,15 +114,18 @@ func (b *bench) Fatalf(s string, args ...any) { panic(failure{fmt.Errorf(s, args
 
 // do runs a scenario, cleans up after it, and returns its cells.
 func (b *bench) do(s scenario) (cells []Cell, err error) {
-	b.cells, b.running, b.failed = nil, map[string]cluster{}, false
-	b.rough, b.inMemory = 0, false
+	b.cells = nil
+	b.running = map[string]cluster{}
+	b.failed = false
+	b.rough = 0
+	b.inMemory = false
 	defer func() {
-		b.mu.Lock()
-		defer b.mu.Unlock()
+		b.cleanups.mu.Lock()
+		defer b.cleanups.mu.Unlock()
 		if err != nil {
 			b.showLogs()
 		}
-		b.cleanUp()
+		b.cleanups.run()
 	}()
 	defer func() {
 		switch stopped := recover().(type) {
@@ -145,9 +156,9 @@ func (b *bench) endOnSignal() (undo func()) {
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
 	go func() {
 		if _, sent := <-signals; sent {
-			b.mu.Lock() // never unlocked: nothing is started or shown any more
+			b.cleanups.mu.Lock() // never unlocked: nothing is started or shown any more
 			b.progress.print("interrupted")
-			b.cleanUp()
+			b.cleanups.run()
 			harness.StopShared()
 			os.RemoveAll(b.dir)
 			os.Exit(130)
