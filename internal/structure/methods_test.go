@@ -1,4 +1,4 @@
-package broker
+package structure
 
 import (
 	"os"
@@ -15,8 +15,8 @@ func TestNoTypeHasTooManyMethods(t *testing.T) {
 	receiver := regexp.MustCompile(`(?m)^func \((?:\w+ )?\*?(\w+)`)
 	methods := map[string]int{}
 	for _, pattern := range []string{
-		"*.go", "internal/*/*.go", "server/*.go", "../storage/commitlog/*.go", "../zkmeta/*.go", "../group/*.go",
-		"../relay/*.go", "../relay/*/*.go", "../relay/*/*/*.go",
+		"../../broker/*.go", "../../broker/internal/*/*.go", "../../broker/server/*.go", "../../storage/commitlog/*.go", "../../zkmeta/*.go", "../../group/*.go",
+		"../../relay/*.go", "../../relay/*/*.go", "../../relay/*/*/*.go",
 	} {
 		files, err := filepath.Glob(pattern)
 		if err != nil || len(files) == 0 {
@@ -31,7 +31,7 @@ func TestNoTypeHasTooManyMethods(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, m := range receiver.FindAllSubmatch(source, -1) {
-				methods[filepath.Join("broker", filepath.Dir(file))+"."+string(m[1])]++
+				methods[strings.TrimPrefix(filepath.Dir(file), "../../")+"."+string(m[1])]++
 			}
 		}
 	}

@@ -1,6 +1,6 @@
-// Package importorder checks a rule about the module's structure that the compiler does not check:
+// Package structure checks a rule about the module's structure that the compiler does not check:
 // imports point one way.
-package importorder
+package structure
 
 import (
 	"encoding/json"
