@@ -51,6 +51,7 @@ type Config struct {
 // Start also gives each directory a flusher and a maintenance.
 //
 // Locks are taken in this order: a log's lock, checkpoints.mu, logTable.mu.
+// Placement.mu also comes before logTable.mu.
 type Store struct {
 	Directories Directories // their state, their identity, and small files of the broker
 	Placement   Placement   // chooses the directory for a new partition
