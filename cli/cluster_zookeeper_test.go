@@ -7,10 +7,14 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/broker"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -80,6 +84,26 @@ func startAroundEmbedded(t *testing.T, racks ...string) map[int]testBroker {
 	return brokers
 }
 
+// awaitTopicAtSeed waits until the broker that the commands ask first knows a topic. A command cannot
+// show this, because another broker may respond to it.
+func awaitTopicAtSeed(t *testing.T, topic string) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(os.Getenv(connect.ServersVariable)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+		resp, err := req.RequestWith(t.Context(), client.SeedBrokers()[0])
+		if err == nil && resp.Topics[0].ErrorCode == 0 {
+			return
+		}
+	}
+	t.Fatalf("the broker does not learn of topic %s", topic)
+}
+
 func TestBrokerThatRunsZooKeeper(t *testing.T) {
 	brokers := startAroundEmbedded(t, "a", "a")
 	safeToStop := func(id, status int, want string) {
@@ -101,7 +125,7 @@ func TestBrokerThatRunsZooKeeper(t *testing.T) {
 	mustRun(t, "cluster", "decommission", "2")
 
 	mustRun(t, "topic", "create", "events", "--replication-factor", "2")
-	awaitOutput(t, "events\t0\t", "topic", "describe", "events")
+	awaitTopicAtSeed(t, "events")
 	brokers[1].stop()
 	// The first command fails to reach broker 1, or finds no controller. The others wait for broker 2.
 	for _, command := range []string{"topic create orders", "config describe user", "config describe topic events"} {
