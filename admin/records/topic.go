@@ -61,6 +61,9 @@ func (t *Topic) findLeaders(ctx context.Context) error {
 // time in ms. It is negative if there is no such record. The time may also be [admin.Earliest] or [admin.Latest].
 func (t *Topic) Offsets(ctx context.Context, partitions []int32, time int64) ([]int64, error) {
 	found, err := admin.ListOffsets(ctx, t.client, map[string][]int32{t.Name: partitions}, time, admin.ReadUncommitted)
+	if failed, ok := errors.AsType[*admin.PartitionError](err); ok {
+		return nil, fmt.Errorf("partition %d: %w", failed.Partition, failed.Err)
+	}
 	if err != nil {
 		return nil, err
 	}
