@@ -33,7 +33,7 @@ func TestEveryFlagWithANumber(t *testing.T) {
 			case "duration":
 				want = map[string]string{"010s": "10s", "1d": "24h0m0s", "999999h": "999999h0m0s", "30": "", "-1s": "", "": "", "9999999h": ""}
 			default:
-				t.Errorf("%s --%s has the type %s: add it to checkNumberFlags if it is a number, and to this test", cmd.CommandPath(), f.Name, kind)
+				t.Errorf("%s --%s has the type %s: add it to cmdline.CheckNumberFlags if it is a number, and to this test", cmd.CommandPath(), f.Name, kind)
 			}
 			for text, value := range want {
 				if err := f.Value.Set(text); (err != nil) != (value == "") || err == nil && f.Value.String() != value {

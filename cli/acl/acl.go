@@ -36,11 +36,11 @@ An ACL allows or denies principals an operation on a resource, from some hosts:
   gracchus acl add --allow-principal User:alice --producer --topic orders
   gracchus acl add --allow-principal User:bob --consumer --topic orders --group billing
   gracchus acl remove --allow-principal User:bob --topic orders`,
-	}, aclListCommand, aclAddCommand, aclRemoveCommand)
+	}, listCommand, addCommand, removeCommand)
 }
 
-func aclListCommand(c *connect.Flags) *cobra.Command {
-	var resources aclResources
+func listCommand(c *connect.Flags) *cobra.Command {
+	var resources resourceFlags
 	var principals []string
 	list := cmdline.WithJSON(&cobra.Command{
 		Use:   "list",
@@ -80,8 +80,8 @@ func aclTable(cmd *cobra.Command, acls []admin.ACL) *output.Table {
 	return table
 }
 
-func aclAddCommand(c *connect.Flags) *cobra.Command {
-	var rules aclRules
+func addCommand(c *connect.Flags) *cobra.Command {
+	var rules ruleFlags
 	add := &cobra.Command{
 		Use:   "add",
 		Short: "Add ACLs",
@@ -111,8 +111,8 @@ groups. Without an operation, ACLs are for All.`,
 	return add
 }
 
-func aclRemoveCommand(c *connect.Flags) *cobra.Command {
-	var rules aclRules
+func removeCommand(c *connect.Flags) *cobra.Command {
+	var rules ruleFlags
 	remove := cmdline.WithYes(&cobra.Command{
 		Use:     "remove",
 		Aliases: []string{"delete"},

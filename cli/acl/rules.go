@@ -12,14 +12,14 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/exit"
 )
 
-// aclResources has the flags that name resources.
-type aclResources struct {
+// resourceFlags has the flags that name resources.
+type resourceFlags struct {
 	topics, groups, transactionalIDs, tokens []string
 	cluster                                  bool
 	pattern                                  string
 }
 
-func (r *aclResources) addTo(cmd *cobra.Command, pattern string) {
+func (r *resourceFlags) addTo(cmd *cobra.Command, pattern string) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&r.topics, "topic", nil, "a `topic`; * is a name that stands for all; may be repeated")
 	flags.StringArrayVar(&r.groups, "group", nil, "a consumer `group`; may be repeated")
@@ -36,17 +36,17 @@ func (r *aclResources) addTo(cmd *cobra.Command, pattern string) {
 // clusterName is the name of the only resource of its type.
 const clusterName = "kafka-cluster"
 
-// aclResource is one resource of an ACL.
-type aclResource struct {
+// resource is one resource of an ACL.
+type resource struct {
 	kind kmsg.ACLResourceType
 	name string
 }
 
-func (r *aclResources) all() []aclResource {
-	var all []aclResource
+func (r *resourceFlags) all() []resource {
+	var all []resource
 	add := func(kind kmsg.ACLResourceType, names []string) {
 		for _, name := range names {
-			all = append(all, aclResource{kind, name})
+			all = append(all, resource{kind, name})
 		}
 	}
 	add(kmsg.ACLResourceTypeTopic, r.topics)
@@ -60,7 +60,7 @@ func (r *aclResources) all() []aclResource {
 }
 
 // patternType returns the value of --resource-pattern-type.
-func (r *aclResources) patternType(allowed ...string) (kmsg.ACLResourcePatternType, error) {
+func (r *resourceFlags) patternType(allowed ...string) (kmsg.ACLResourcePatternType, error) {
 	p, err := kmsg.ParseACLResourcePatternType(r.pattern)
 	if err != nil || !cmdline.ContainsFold(allowed, r.pattern) {
 		return 0, exit.Usagef("--resource-pattern-type %q is not accepted; it takes %s", r.pattern, strings.Join(allowed, ", "))
@@ -69,7 +69,7 @@ func (r *aclResources) patternType(allowed ...string) (kmsg.ACLResourcePatternTy
 }
 
 // filters returns filters for the resources, or one for all of them.
-func (r *aclResources) filters(principals []string) ([]admin.ACLFilter, error) {
+func (r *resourceFlags) filters(principals []string) ([]admin.ACLFilter, error) {
 	pattern, err := r.patternType("any", "match", "literal", "prefixed")
 	if err != nil {
 		return nil, err
@@ -107,16 +107,16 @@ func checkPrincipal(principal string) error {
 	return nil
 }
 
-// aclRules has the flags of "acl add" and "acl remove".
-type aclRules struct {
-	aclResources
+// ruleFlags has the flags of "acl add" and "acl remove".
+type ruleFlags struct {
+	resourceFlags
 	allow, deny, allowHosts, denyHosts []string
 	operations                         []string
 	producer, consumer, idempotent     bool
 }
 
-func (r *aclRules) addTo(cmd *cobra.Command) {
-	r.aclResources.addTo(cmd, "literal")
+func (r *ruleFlags) addTo(cmd *cobra.Command) {
+	r.resourceFlags.addTo(cmd, "literal")
 	flags := cmd.Flags()
 	flags.StringArrayVar(&r.allow, "allow-principal", nil, "allow this `principal`, such as User:alice; may be repeated")
 	flags.StringArrayVar(&r.deny, "deny-principal", nil, "deny this `principal`; may be repeated")
@@ -142,12 +142,12 @@ var (
 
 // grant is an operation on a resource.
 type grant struct {
-	aclResource
+	resource
 	operation kmsg.ACLOperation
 }
 
 // grants returns the operations on each resource. An empty list of operations means the default.
-func (r *aclRules) grants(otherwise kmsg.ACLOperation) ([]grant, error) {
+func (r *ruleFlags) grants(otherwise kmsg.ACLOperation) ([]grant, error) {
 	resources := r.all()
 	if len(resources) == 0 && !r.idempotent {
 		return nil, exit.Usagef("name a resource, with --topic, --group, --transactional-id, --delegation-token or --cluster")
@@ -185,7 +185,7 @@ func (r *aclRules) grants(otherwise kmsg.ACLOperation) ([]grant, error) {
 		}
 	}
 	if r.idempotent {
-		all = append(all, grant{aclResource{kmsg.ACLResourceTypeCluster, clusterName}, kmsg.ACLOperationIdempotentWrite})
+		all = append(all, grant{resource{kmsg.ACLResourceTypeCluster, clusterName}, kmsg.ACLOperationIdempotentWrite})
 	}
 	return all, nil
 }
@@ -197,7 +197,7 @@ type subject struct {
 }
 
 // subjects returns each principal with each host. defaultHost stands for a missing host.
-func (r *aclRules) subjects(defaultHost string) ([]subject, error) {
+func (r *ruleFlags) subjects(defaultHost string) ([]subject, error) {
 	var all []subject
 	for _, side := range []struct {
 		principals, hosts []string
@@ -224,7 +224,7 @@ func (r *aclRules) subjects(defaultHost string) ([]subject, error) {
 }
 
 // acls returns the ACLs to add.
-func (r *aclRules) acls() (all []admin.ACL, err error) {
+func (r *ruleFlags) acls() (all []admin.ACL, err error) {
 	filters, err := r.filters(kmsg.ACLOperationAll, "*")
 	if err == nil && len(r.allow)+len(r.deny) == 0 {
 		return nil, exit.Usagef("say for whom the ACL is, with --allow-principal or --deny-principal")
@@ -237,7 +237,7 @@ func (r *aclRules) acls() (all []admin.ACL, err error) {
 
 // filters returns a filter for each principal, host, operation and resource. The arguments apply where no flag
 // names an operation or a host. The host "" matches all hosts.
-func (r *aclRules) filters(defaultOperation kmsg.ACLOperation, defaultHost string) ([]admin.ACLFilter, error) {
+func (r *ruleFlags) filters(defaultOperation kmsg.ACLOperation, defaultHost string) ([]admin.ACLFilter, error) {
 	pattern, err := r.patternType("literal", "prefixed")
 	if err != nil {
 		return nil, err

@@ -22,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
+// Command returns the command "backup".
 func Command() *cobra.Command {
 	var flags cmdline.Settings
 	cmd := &cobra.Command{

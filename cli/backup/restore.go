@@ -52,6 +52,7 @@ func (o *restoreOptions) check(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
+// RestoreCommand returns the command "restore".
 func RestoreCommand() *cobra.Command {
 	var flags cmdline.Settings
 	var o restoreOptions

@@ -49,7 +49,7 @@ which is the controller. The commands below it move partitions between brokers.
 			return cmdline.PrintResult(cmd, described, func() error { return described.print(cmd) })
 		})
 	}
-	cmd.AddCommand(clusterBalanceCommand(c), clusterDecommissionCommand(c), clusterMovesCommand(c), clusterResumeCommand(c), clusterCancelCommand(c))
+	cmd.AddCommand(balanceCommand(c), decommissionCommand(c), movesCommand(c), resumeCommand(c), cancelCommand(c))
 	return cmd
 }
 
@@ -145,7 +145,7 @@ func bytesCell(t *output.Table, bytes *int64) any {
 	return plan.Size(*bytes)
 }
 
-func clusterBalanceCommand(c *connect.Flags) *cobra.Command {
+func balanceCommand(c *connect.Flags) *cobra.Command {
 	var excluded []int32
 	cmd := &cobra.Command{
 		Use:   "balance",
@@ -167,7 +167,7 @@ replicas of each partition over the racks, and evens out the leaders.
 	return cmd
 }
 
-func clusterDecommissionCommand(c *connect.Flags) *cobra.Command {
+func decommissionCommand(c *connect.Flags) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "decommission ID...",
 		Short: "Move all replicas away from brokers",

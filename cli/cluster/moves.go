@@ -20,7 +20,7 @@ type ListedMoves struct {
 	ThrottledBrokers []int32 `json:"throttledBrokers"`
 }
 
-func clusterMovesCommand(c *connect.Flags) *cobra.Command {
+func movesCommand(c *connect.Flags) *cobra.Command {
 	return cmdline.WithJSON(&cobra.Command{
 		Use:     "moves",
 		Short:   "List the partitions that are moving",
@@ -70,7 +70,7 @@ type EndedMoves struct {
 	ThrottledBrokers []int32     `json:"throttledBrokers"` // they do not run, and keep their throttle
 }
 
-func clusterResumeCommand(c *connect.Flags) *cobra.Command {
+func resumeCommand(c *connect.Flags) *cobra.Command {
 	var throttle string
 	cmd := cmdline.WithJSON(&cobra.Command{
 		Use:   "resume",
@@ -107,7 +107,7 @@ any machine. --throttle changes the speed.`,
 	return cmd
 }
 
-func clusterCancelCommand(c *connect.Flags) *cobra.Command {
+func cancelCommand(c *connect.Flags) *cobra.Command {
 	var force bool
 	cmd := cmdline.WithJSON(cmdline.WithYes(&cobra.Command{
 		Use:   "cancel",

@@ -32,6 +32,7 @@ type PlanFlags struct {
 	throttle                     string
 }
 
+// AddPlanFlags adds the flags to a command.
 func AddPlanFlags(cmd *cobra.Command) *PlanFlags {
 	f := &PlanFlags{}
 	flags := cmd.Flags()

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 )
 
+// MoveTopicCommand returns the command "topic move".
 func MoveTopicCommand(c *connect.Flags) *cobra.Command {
 	var from, to, partitions []int32
 	cmd := &cobra.Command{

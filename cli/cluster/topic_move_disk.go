@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
+// MoveDiskCommand returns the command "topic move-disk".
 func MoveDiskCommand(c *connect.Flags) *cobra.Command {
 	var broker int32
 	var partitions []int32

@@ -42,7 +42,7 @@ func AtLeast(n int, what string) cobra.PositionalArgs {
 	}
 }
 
-// Exactly is like atLeast, and refuses further arguments.
+// Exactly is like [AtLeast], and refuses further arguments.
 func Exactly(n int, what string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) > n {
@@ -52,6 +52,7 @@ func Exactly(n int, what string) cobra.PositionalArgs {
 	}
 }
 
+// ContainsFold reports whether a list has a text, in any letter case.
 func ContainsFold(all []string, text string) bool {
 	return slices.ContainsFunc(all, func(one string) bool { return strings.EqualFold(one, text) })
 }

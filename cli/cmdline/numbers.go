@@ -68,7 +68,7 @@ func (f integerFlag) Set(text string) error {
 type durationFlag struct{ pflag.Value }
 
 func (f durationFlag) Set(text string) error {
-	span, err := time.ParseDuration(text) // it has no maxSpan, for those who mean "for ever"
+	span, err := time.ParseDuration(text) // it has no MaxSpan, for those who mean "for ever"
 	if err != nil || span < 0 {
 		if span, err = ParseSpan(text); err != nil {
 			return err

@@ -17,6 +17,7 @@ type Settings struct {
 	Environment bool
 }
 
+// Add adds the flags to a command.
 func (f *Settings) Add(cmd *cobra.Command) {
 	AddOverrides(cmd, &f.Overrides)
 	cmd.Flags().BoolVar(&f.Environment, "env", false, "read the environment variables of Kafka's container images too, such as KAFKA_LOG_DIRS for log.dirs")

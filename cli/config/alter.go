@@ -17,7 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-func configAlterCommand(c *connect.Flags) *cobra.Command {
+func alterCommand(c *connect.Flags) *cobra.Command {
 	var add, remove []string
 	var isDefault bool
 	alter := &cobra.Command{

@@ -35,7 +35,7 @@ them, such as topics or client-id, work too.
   gracchus config alter topic orders --add-config retention.ms=86400000
   gracchus config alter broker-logger 1 --add-config kafka.request.logger=DEBUG
   gracchus config alter user alice --add-config producer_byte_rate=1048576`,
-	}, configDescribeCommand, configAlterCommand)
+	}, describeCommand, alterCommand)
 }
 
 // kinds are the kinds of resources, by the names that the commands take. The values are those of Kafka's

@@ -28,6 +28,7 @@ type Described struct {
 	Config []DescribedValue   `json:"config"`
 }
 
+// DescribedValue is one value of a resource.
 type DescribedValue struct {
 	Name      string  `json:"name"`
 	Value     *string `json:"value"` // null: no value, or a secret
@@ -36,7 +37,7 @@ type DescribedValue struct {
 	ReadOnly  bool    `json:"readOnly,omitempty"`
 }
 
-func configDescribeCommand(c *connect.Flags) *cobra.Command {
+func describeCommand(c *connect.Flags) *cobra.Command {
 	var all bool
 	describe := cmdline.WithJSON(&cobra.Command{
 		Use:   "describe KIND [NAME]",

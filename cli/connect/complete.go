@@ -43,6 +43,7 @@ func (c *Flags) Complete(most int, names func(ctx context.Context, cl Cluster) (
 	}
 }
 
+// CompleteTopics completes the names of topics.
 func (c *Flags) CompleteTopics(most int) cobra.CompletionFunc {
 	return c.Complete(most, func(ctx context.Context, cl Cluster) ([]string, error) {
 		topics, err := cl.Admin.ListTopics(ctx)
@@ -50,6 +51,7 @@ func (c *Flags) CompleteTopics(most int) cobra.CompletionFunc {
 	})
 }
 
+// CompleteGroups completes the names of groups.
 func (c *Flags) CompleteGroups(most int) cobra.CompletionFunc {
 	return c.Complete(most, func(ctx context.Context, cl Cluster) ([]string, error) {
 		groups, err := cl.Admin.ListGroups(ctx)
@@ -57,6 +59,7 @@ func (c *Flags) CompleteGroups(most int) cobra.CompletionFunc {
 	})
 }
 
+// CompleteQueues completes the names of share groups.
 func (c *Flags) CompleteQueues(most int) cobra.CompletionFunc {
 	return c.Complete(most, func(ctx context.Context, cl Cluster) ([]string, error) {
 		groups, err := admin.ListGroups(ctx, cl.Client.Client)

@@ -24,7 +24,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// Flags has the flags that say how to reach a cluster.
+// Flags say how to reach a cluster.
 type Flags struct {
 	Servers, file string
 	Timeout       time.Duration

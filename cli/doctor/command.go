@@ -16,6 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 )
 
+// Command returns the command "doctor".
 func Command() *cobra.Command {
 	var flags cmdline.Settings
 	var asJSON bool

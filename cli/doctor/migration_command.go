@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/service"
 )
 
+// MigrationCommand returns the command "check-migration".
 func MigrationCommand() *cobra.Command {
 	var files, overrides []string
 	var zooKeeper, clientFile string

@@ -11,7 +11,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
-// The exit codes of the commands for clusters. Other commands have only exitFailed and exitUsage.
+// The exit codes of the commands for clusters. Other commands have only Failed and Usage.
 const (
 	Failed      = 1
 	Usage       = 2 // wrong arguments; nothing was sent
@@ -80,6 +80,7 @@ var codes = map[*kerr.Error]int{
 	kerr.SecurityDisabled:                   Failed,
 }
 
+// CodeOf returns the exit code for an error of a cluster.
 func CodeOf(err error) int {
 	var refused *kerr.Error
 	if errors.As(err, &refused) {

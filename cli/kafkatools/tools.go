@@ -21,8 +21,8 @@ import (
 // The container image has links with the names of Kafka's commands to this program, because health checks
 // and tools for tests call them. This file turns their arguments into those of gracchus.
 
-// kafkaOptions are the options of one call, by name without hyphens. Switches have the value "".
-type kafkaOptions struct {
+// options are the options of one call, by name without hyphens. Switches have the value "".
+type options struct {
 	values    map[string][]string
 	arguments []string // those without a hyphen in front
 }
@@ -31,13 +31,13 @@ type kafkaOptions struct {
 type kafkaTool struct {
 	options   string // with a value
 	switches  string
-	translate func(o *kafkaOptions) ([]string, error)
+	translate func(o *options) ([]string, error)
 }
 
 const connectionOptions = "bootstrap-server broker-list command-config producer.config consumer.config "
 
-// kafkaTools are the commands by name, without .sh.
-var kafkaTools = map[string]kafkaTool{
+// tools are the commands by name, without .sh.
+var tools = map[string]kafkaTool{
 	"kafka-topics": {connectionOptions + "topic partitions replication-factor config",
 		"list create describe delete alter if-exists if-not-exists exclude-internal under-replicated-partitions unavailable-partitions", topicsTool},
 	"kafka-console-producer": {connectionOptions + "topic property compression-codec request-required-acks", "sync", producerTool},
@@ -45,10 +45,10 @@ var kafkaTools = map[string]kafkaTool{
 	"kafka-consumer-groups": {connectionOptions + "group topic to-offset shift-by to-datetime by-duration",
 		"list describe delete reset-offsets members all-topics to-earliest to-latest to-current execute dry-run", groupsTool},
 	"kafka-configs": {connectionOptions + "entity-type entity-name topic broker broker-logger user client ip add-config delete-config", "describe alter all entity-default", configsTool},
-	"kafka-broker-api-versions": {connectionOptions, "", func(o *kafkaOptions) ([]string, error) {
+	"kafka-broker-api-versions": {connectionOptions, "", func(o *options) ([]string, error) {
 		return append([]string{"kafka-brokers", "--versions"}, o.connection()...), nil
 	}},
-	"kafka-cluster": {connectionOptions, "", func(o *kafkaOptions) ([]string, error) {
+	"kafka-cluster": {connectionOptions, "", func(o *options) ([]string, error) {
 		if !slices.Equal(o.arguments, []string{"cluster-id"}) {
 			return nil, fmt.Errorf("kafka-cluster has only the command cluster-id here")
 		}
@@ -56,16 +56,16 @@ var kafkaTools = map[string]kafkaTool{
 	}},
 	"cub":           {"b c", "", readyTool},
 	"kafka-storage": {"t c cluster-id config add-scram", "ignore-formatted standalone", storageTool},
-	"kafka-server-start": {"override", "daemon", func(o *kafkaOptions) ([]string, error) {
+	"kafka-server-start": {"override", "daemon", func(o *options) ([]string, error) {
 		return append([]string{"start"}, append(o.pass("override"), o.arguments...)...), nil
 	}},
-	"zookeeper-server-start": {"", "daemon", func(o *kafkaOptions) ([]string, error) { return append([]string{"zookeeper"}, o.arguments...), nil }},
+	"zookeeper-server-start": {"", "daemon", func(o *options) ([]string, error) { return append([]string{"zookeeper"}, o.arguments...), nil }},
 }
 
 // Name returns the command of Kafka as which this program was called, or "".
 func Name(program string) string {
 	name := strings.TrimSuffix(filepath.Base(program), ".sh")
-	if _, known := kafkaTools[name]; known {
+	if _, known := tools[name]; known {
 		return name
 	}
 	return ""
@@ -76,11 +76,11 @@ func Command(newRoot func() *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use: "kafka-tool NAME [ARGUMENT]...", Hidden: true, DisableFlagParsing: true, Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			o, err := parseKafkaOptions(args[0], args[1:])
+			o, err := parseOptions(args[0], args[1:])
 			if err != nil {
 				return err
 			}
-			own, err := kafkaTools[args[0]].translate(o)
+			own, err := tools[args[0]].translate(o)
 			if err != nil || own == nil {
 				return err
 			}
@@ -101,14 +101,14 @@ func Command(newRoot func() *cobra.Command) *cobra.Command {
 	}
 }
 
-// parseKafkaOptions reads the arguments of a command: --name value, --name=value and -name value.
-func parseKafkaOptions(tool string, args []string) (*kafkaOptions, error) {
-	known, ok := kafkaTools[tool]
+// parseOptions reads the arguments of a command: --name value, --name=value and -name value.
+func parseOptions(tool string, args []string) (*options, error) {
+	known, ok := tools[tool]
 	if !ok {
 		return nil, fmt.Errorf("%q is no command of Kafka that exists here", tool)
 	}
-	options, switches := strings.Fields(known.options), strings.Fields(known.switches)
-	o := &kafkaOptions{values: map[string][]string{}}
+	withValue, switches := strings.Fields(known.options), strings.Fields(known.switches)
+	o := &options{values: map[string][]string{}}
 	for i := 0; i < len(args); i++ {
 		name, isOption := strings.CutPrefix(args[i], "-")
 		if !isOption || name == "" {
@@ -118,7 +118,7 @@ func parseKafkaOptions(tool string, args []string) (*kafkaOptions, error) {
 		name, value, hasValue := strings.Cut(strings.TrimPrefix(name, "-"), "=")
 		switch {
 		case slices.Contains(switches, name):
-		case !slices.Contains(options, name):
+		case !slices.Contains(withValue, name):
 			return nil, fmt.Errorf("this %s has no option --%s; see gracchus --help for the commands of Gracchus", tool, name)
 		case !hasValue && i+1 == len(args):
 			return nil, fmt.Errorf("%s: --%s needs a value", tool, name)
@@ -131,10 +131,10 @@ func parseKafkaOptions(tool string, args []string) (*kafkaOptions, error) {
 	return o, nil
 }
 
-func (o *kafkaOptions) has(name string) bool { return len(o.values[name]) > 0 }
+func (o *options) has(name string) bool { return len(o.values[name]) > 0 }
 
 // get returns the last value of an option, or "".
-func (o *kafkaOptions) get(name string) string {
+func (o *options) get(name string) string {
 	if all := o.values[name]; len(all) > 0 {
 		return all[len(all)-1]
 	}
@@ -142,7 +142,7 @@ func (o *kafkaOptions) get(name string) string {
 }
 
 // pass returns those of the options that are given, in the form of gracchus.
-func (o *kafkaOptions) pass(names ...string) (args []string) {
+func (o *options) pass(names ...string) (args []string) {
 	for _, name := range names {
 		for _, value := range o.values[name] {
 			if value != "" {
@@ -154,7 +154,7 @@ func (o *kafkaOptions) pass(names ...string) (args []string) {
 	return args
 }
 
-func (o *kafkaOptions) connection() (args []string) {
+func (o *options) connection() (args []string) {
 	for own, theirs := range map[string][]string{"--bootstrap-server=": {"bootstrap-server", "broker-list"}, "--command-config=": {"command-config", "producer.config", "consumer.config"}} {
 		for _, name := range theirs {
 			if value := o.get(name); value != "" {
@@ -167,7 +167,7 @@ func (o *kafkaOptions) connection() (args []string) {
 }
 
 // names returns the values of an option behind "--", so that none of them is an option.
-func (o *kafkaOptions) names(option string) []string {
+func (o *options) names(option string) []string {
 	if !o.has(option) {
 		return nil
 	}
@@ -175,7 +175,7 @@ func (o *kafkaOptions) names(option string) []string {
 }
 
 // action returns which of the switches is given.
-func (o *kafkaOptions) action(tool string, actions ...string) (string, error) {
+func (o *options) action(tool string, actions ...string) (string, error) {
 	for _, a := range actions {
 		if o.has(a) {
 			return a, nil
@@ -184,7 +184,7 @@ func (o *kafkaOptions) action(tool string, actions ...string) (string, error) {
 	return "", fmt.Errorf("%s needs one of --%s", tool, strings.Join(actions, ", --"))
 }
 
-func topicsTool(o *kafkaOptions) ([]string, error) {
+func topicsTool(o *options) ([]string, error) {
 	action, err := o.action("kafka-topics", "list", "create", "describe", "delete", "alter")
 	if err != nil {
 		return nil, err
@@ -205,7 +205,7 @@ func topicsTool(o *kafkaOptions) ([]string, error) {
 	return append(args, o.names("topic")...), nil
 }
 
-func producerTool(o *kafkaOptions) ([]string, error) {
+func producerTool(o *options) ([]string, error) {
 	args := append([]string{"produce"}, o.connection()...)
 	keys, separator := false, `\t`
 	for _, p := range o.values["property"] {
@@ -230,7 +230,7 @@ func producerTool(o *kafkaOptions) ([]string, error) {
 	return append(args, o.names("topic")...), nil
 }
 
-func consumerTool(o *kafkaOptions) ([]string, error) {
+func consumerTool(o *options) ([]string, error) {
 	for _, p := range o.values["property"] {
 		if !strings.HasSuffix(p, "=false") {
 			return nil, fmt.Errorf("this kafka-console-consumer does not have the property %s; gracchus consume --format text shows keys, headers and times", p)
@@ -241,7 +241,7 @@ func consumerTool(o *kafkaOptions) ([]string, error) {
 	return append(args, o.names("topic")...), nil
 }
 
-func groupsTool(o *kafkaOptions) ([]string, error) {
+func groupsTool(o *options) ([]string, error) {
 	action, err := o.action("kafka-consumer-groups", "list", "describe", "delete", "reset-offsets")
 	if err != nil {
 		return nil, err
@@ -260,7 +260,7 @@ func groupsTool(o *kafkaOptions) ([]string, error) {
 	return append(args, o.names("group")...), nil
 }
 
-func configsTool(o *kafkaOptions) ([]string, error) {
+func configsTool(o *options) ([]string, error) {
 	action, err := o.action("kafka-configs", "describe", "alter")
 	if err != nil {
 		return nil, err
@@ -287,7 +287,7 @@ func configsTool(o *kafkaOptions) ([]string, error) {
 
 // readyTool is Confluent's "cub kafka-ready -b host:port brokers seconds". A ZooKeeper needs no check,
 // because the broker waits for it.
-func readyTool(o *kafkaOptions) ([]string, error) {
+func readyTool(o *options) ([]string, error) {
 	if len(o.arguments) == 3 && o.arguments[0] == "kafka-ready" {
 		args := []string{"kafka-brokers", "--at-least=" + o.arguments[1], "--within=" + o.arguments[2] + "s", "--bootstrap-server=" + o.get("b")}
 		if o.has("c") {
@@ -302,7 +302,7 @@ func readyTool(o *kafkaOptions) ([]string, error) {
 }
 
 // storageTool is for the start scripts of tools for tests. The broker formats its directories itself.
-func storageTool(o *kafkaOptions) ([]string, error) {
+func storageTool(o *options) ([]string, error) {
 	if slices.Equal(o.arguments, []string{"random-uuid"}) {
 		return []string{"kafka-brokers", "--new-id"}, nil
 	}

@@ -27,12 +27,12 @@ func TestKafkaTools(t *testing.T) {
 		"zookeeper-server-start f":                                                                           "zookeeper f",
 	} {
 		args := strings.Fields(call)
-		o, err := parseKafkaOptions(args[0], args[1:])
+		o, err := parseOptions(args[0], args[1:])
 		if err != nil {
 			t.Errorf("%s: %v", call, err)
 			continue
 		}
-		if got, err := kafkaTools[args[0]].translate(o); err != nil || strings.Join(got, " ") != want {
+		if got, err := tools[args[0]].translate(o); err != nil || strings.Join(got, " ") != want {
 			t.Errorf("%s:\n got %q, error %v\nwant %q", call, strings.Join(got, " "), err, want)
 		}
 	}
@@ -43,9 +43,9 @@ func TestKafkaTools(t *testing.T) {
 		"kafka-console-consumer --topic t --property print.key=true": "--format text",
 	} {
 		args := strings.Fields(call)
-		o, err := parseKafkaOptions(args[0], args[1:])
+		o, err := parseOptions(args[0], args[1:])
 		if err == nil {
-			_, err = kafkaTools[args[0]].translate(o)
+			_, err = tools[args[0]].translate(o)
 		}
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", call, err, want)
@@ -59,7 +59,7 @@ func TestKafkaToolsAreInTheImage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if links, known := strings.Fields(string(content)), slices.Sorted(maps.Keys(kafkaTools)); !slices.Equal(links, known) {
+	if links, known := strings.Fields(string(content)), slices.Sorted(maps.Keys(tools)); !slices.Equal(links, known) {
 		t.Errorf("the image has %q\nthe program knows %q", links, known)
 	}
 	if Name("/opt/kafka/bin/kafka-topics.sh") != "kafka-topics" || Name("/usr/bin/gracchus") != "" {

@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	localDir  = "gracchus-local"
-	localPort = 9092
+	defaultDir  = "gracchus-local"
+	defaultPort = 9092
 )
 
 // Command returns the commands for a cluster on this machine.
@@ -50,10 +50,10 @@ Data and logs stay in ./gracchus-local. Remove that folder to begin anew.`,
 			return runLocal(cmd, cfg, asJSON)
 		},
 	}
-	cmd.PersistentFlags().StringVar(&cfg.Dir, "dir", localDir, "the `folder` for data and logs")
+	cmd.PersistentFlags().StringVar(&cfg.Dir, "dir", defaultDir, "the `folder` for data and logs")
 	cmd.PersistentFlags().BoolVar(&asJSON, "json", false, "print the brokers as JSON")
 	cmd.Flags().IntVar(&cfg.Brokers, "brokers", 3, "the `number` of brokers, up to 9")
-	cmd.Flags().IntVar(&cfg.Port, "port", localPort, "the `port` of broker 1; the other brokers and ZooKeeper get the next ones")
+	cmd.Flags().IntVar(&cfg.Port, "port", defaultPort, "the `port` of broker 1; the other brokers and ZooKeeper get the next ones")
 	cmd.Flags().StringArrayVar(&cfg.Overrides, "override", nil, "set a property of all brokers, as `name=value`; may be repeated")
 	cmdline.CompleteFlag(cmd, "override", cmdline.PropertyNames)
 	for action, short := range map[string]string{
@@ -62,14 +62,14 @@ Data and logs stay in ./gracchus-local. Remove that folder to begin anew.`,
 		"kill":   "End a broker of the local cluster at once, as a crash does",
 		"start":  "Start a broker of the local cluster again",
 	} {
-		cmd.AddCommand(localActionCommand(action, short, &cfg.Dir, &asJSON))
+		cmd.AddCommand(actionCommand(action, short, &cfg.Dir, &asJSON))
 	}
-	cmd.AddCommand(localBrokerCommand())
+	cmd.AddCommand(brokerCommand())
 	return cmd
 }
 
-// localBrokerCommand is "gracchus start" for the brokers of a local cluster. They must not outlive it.
-func localBrokerCommand() *cobra.Command {
+// brokerCommand is "gracchus start" for the brokers of a local cluster. They must not outlive it.
+func brokerCommand() *cobra.Command {
 	cmd := server.StartCommand()
 	cmd.Use, cmd.Hidden = "broker", true
 	cmd.PreRun = func(cmd *cobra.Command, _ []string) {
@@ -112,14 +112,14 @@ func runLocal(cmd *cobra.Command, cfg Config, asJSON bool) error {
 			_ = json.NewEncoder(cmd.OutOrStdout()).Encode(brokers) // on one line, for a script that waits for it
 			return
 		}
-		fmt.Fprint(cmd.OutOrStdout(), localSummary(cfg, brokers))
+		fmt.Fprint(cmd.OutOrStdout(), summary(cfg, brokers))
 	}
 	cmdline.SurviveLostReaders()
 	return Run(cmdline.StopOnSignal(cmd.Context()), cfg)
 }
 
-// localSummary says where the brokers are, and what to try.
-func localSummary(cfg Config, brokers []Status) string {
+// summary says where the brokers are, and what to try.
+func summary(cfg Config, brokers []Status) string {
 	var lines [][2]string
 	var servers []string
 	for _, b := range brokers {
@@ -131,7 +131,7 @@ func localSummary(cfg Config, brokers []Status) string {
 		servers = append(servers, b.Address)
 	}
 	dir := ""
-	if cfg.Dir != localDir {
+	if cfg.Dir != defaultDir {
 		dir = " --dir '" + strings.ReplaceAll(cfg.Dir, "'", `'\''`) + "'"
 	}
 	return "\nThe cluster is ready.\n\n" + output.Columns(append(lines, [2]string{"Data", cfg.Dir})) + "\nIn another terminal, in this folder:\n\n" + output.Columns([][2]string{
@@ -143,7 +143,7 @@ func localSummary(cfg Config, brokers []Status) string {
 	}) + "\nCtrl-C stops all.\n\n"
 }
 
-func localActionCommand(action, short string, dir *string, asJSON *bool) *cobra.Command {
+func actionCommand(action, short string, dir *string, asJSON *bool) *cobra.Command {
 	cmd := &cobra.Command{Use: action + " BROKER", Short: short, Args: cmdline.Exactly(1, "the number of a broker")}
 	if action == "status" {
 		cmd.Use, cmd.Args = action, cmdline.Exactly(0, "")

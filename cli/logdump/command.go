@@ -24,11 +24,11 @@ import (
 // Command returns the commands for the files of logs.
 func Command() *cobra.Command {
 	log := &cobra.Command{Use: "log", Short: "Show and verify the files of a partition's log", RunE: cmdline.NeedsCommand}
-	log.AddCommand(logDumpCommand())
+	log.AddCommand(dumpCommand())
 	return log
 }
 
-func logDumpCommand() *cobra.Command {
+func dumpCommand() *cobra.Command {
 	var d Dump
 	var verify, batches, asJSON bool
 	dump := &cobra.Command{

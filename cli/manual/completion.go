@@ -2,6 +2,7 @@ package manual
 
 import "github.com/spf13/cobra"
 
+// CompletionCommand returns the command "completion".
 func CompletionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:                   "completion bash|zsh|fish",

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
+// ManCommand returns the command "man".
 func ManCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:                   "man",

@@ -32,11 +32,13 @@ type Size struct {
 	Replicas   int16
 }
 
+// Add adds the flags to a command.
 func (s *Size) Add(cmd *cobra.Command) {
 	cmd.Flags().Int32VarP(&s.Partitions, "partitions", "p", -1, "number of partitions of each new topic")
 	cmd.Flags().Int16VarP(&s.Replicas, "replication-factor", "r", -1, "number of replicas of each partition")
 }
 
+// Check returns an error if a flag is below 1.
 func (s *Size) Check(cmd *cobra.Command) error {
 	if cmd.Flags().Changed("partitions") && s.Partitions < 1 {
 		return exit.Usagef("--partitions %d is not accepted; it takes a number from 1", s.Partitions)

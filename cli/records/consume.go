@@ -33,6 +33,7 @@ type consumeFlags struct {
 	maxBatchBytes        int
 }
 
+// ConsumeCommand returns the command "consume".
 func ConsumeCommand() *cobra.Command {
 	var f consumeFlags
 	var format, delimiter string
@@ -84,7 +85,7 @@ Times are ` + cmdline.TimeHelp + `.
 		if err != nil {
 			return err
 		}
-		p, err := newRecordPrinter(cmd.OutOrStdout(), format, end, len(args) > 1)
+		p, err := newPrinter(cmd.OutOrStdout(), format, end, len(args) > 1)
 		if err != nil {
 			return err
 		}
@@ -205,7 +206,7 @@ func (f *consumeFlags) reader(cl *client.Client) *records.Reader {
 var errEnough = errors.New("all records that were asked for are printed")
 
 // waits tells somebody at a terminal why nothing happens.
-func (f *consumeFlags) waits(cmd *cobra.Command, p *recordPrinter) {
+func (f *consumeFlags) waits(cmd *cobra.Command, p *printer) {
 	if p.isTerminal && !f.exit && !f.fromBeginning && f.offset+f.since+f.until == "" && f.last == 0 {
 		fmt.Fprintln(cmd.ErrOrStderr(), "Waiting for new records. Ctrl-C ends this; --from-beginning shows the older ones too.")
 	}

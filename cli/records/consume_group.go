@@ -30,10 +30,11 @@ import (
 // partitions meanwhile. Tests shorten it.
 var Quiet = QuietForUsers
 
+// QuietForUsers is the value of [Quiet] outside of tests.
 const QuietForUsers = 5 * time.Second
 
 // consumeGroup reads as a member of a group. It commits only what was printed.
-func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *recordPrinter) error {
+func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *printer) error {
 	if err := checkTopics(cmd, c, topics); err != nil {
 		return err
 	}
@@ -123,7 +124,7 @@ const (
 type member struct {
 	flags   consumeFlags
 	timeout time.Duration
-	printer *recordPrinter
+	printer *printer
 	reader  *records.Reader
 
 	// mu is held while records are printed and marked, so that a partition is not revoked in between.

@@ -31,7 +31,7 @@ type recordInfo struct {
 }
 
 // printLast prints the newest records of all partitions together, the oldest of them first.
-func printLast(ctx context.Context, reader *records.Reader, partitions []records.Span, n int, p *recordPrinter) error {
+func printLast(ctx context.Context, reader *records.Reader, partitions []records.Span, n int, p *printer) error {
 	each, err := lastOfEach(ctx, reader, partitions, n)
 	if err != nil {
 		return err
@@ -60,7 +60,7 @@ func printLast(ctx context.Context, reader *records.Reader, partitions []records
 }
 
 // printInOrder reads records and prints them in this order. It leaves out those that were deleted meanwhile.
-func printInOrder(ctx context.Context, reader *records.Reader, wanted []recordInfo, p *recordPrinter) error {
+func printInOrder(ctx context.Context, reader *records.Reader, wanted []recordInfo, p *printer) error {
 	spans := map[topicPartition]records.Span{}
 	for _, r := range wanted {
 		s, begun := spans[r.topicPartition]

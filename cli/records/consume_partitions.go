@@ -33,7 +33,7 @@ func checkTopics(cmd *cobra.Command, c *connect.Flags, topics []string) error {
 }
 
 // consumePartitions reads without a group.
-func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *recordPrinter) error {
+func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *printer) error {
 	cl, err := c.Connect(cmd, records.ReaderOptions()...)
 	if err != nil {
 		return err

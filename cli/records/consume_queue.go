@@ -22,7 +22,7 @@ import (
 )
 
 // consumeQueue reads as a worker of a share group. It accepts a record when all of it is in the output.
-func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *recordPrinter) error {
+func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f consumeFlags, topics []string, p *printer) error {
 	if err := checkTopics(cmd, c, topics); err != nil {
 		return err
 	}

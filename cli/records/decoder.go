@@ -33,7 +33,7 @@ func (f *decodeFlags) add(flags *pflag.FlagSet) {
 //
 // In a pipe, only a flag turns decoding on. Files for Confluent's clients often name a registry, and scripts that
 // use such a file expect the bytes.
-func (f *decodeFlags) decoder(ctx context.Context, cmd *cobra.Command, c *connect.Flags, isTerminal bool) (*recordDecoder, error) {
+func (f *decodeFlags) decoder(ctx context.Context, cmd *cobra.Command, c *connect.Flags, isTerminal bool) (*decoder, error) {
 	given := cmd.Flags().Changed("schema-registry")
 	switch {
 	case (given || f.decode) && f.raw:
@@ -47,7 +47,7 @@ func (f *decodeFlags) decoder(ctx context.Context, cmd *cobra.Command, c *connec
 	if err != nil {
 		return nil, err
 	}
-	d := &recordDecoder{ctx: ctx, warnings: cmd.ErrOrStderr(), warned: map[string]bool{}}
+	d := &decoder{ctx: ctx, warnings: cmd.ErrOrStderr(), warned: map[string]bool{}}
 	if !given && !f.decode && !isTerminal {
 		d.offer = cfg.Settings.Property("schema.registry.url") != ""
 		return d, nil
@@ -65,8 +65,8 @@ func (f *decodeFlags) decoder(ctx context.Context, cmd *cobra.Command, c *connec
 	return d, nil
 }
 
-// recordDecoder decodes keys and values, and warns about those that it cannot decode. A nil decoder decodes nothing.
-type recordDecoder struct {
+// decoder decodes keys and values, and warns about those that it cannot decode. A nil decoder decodes nothing.
+type decoder struct {
 	ctx      context.Context
 	registry *schemas.Registry // nil: only the ids are shown
 	offer    bool              // a registry is configured but not used, and the user does not know it yet
@@ -75,7 +75,7 @@ type recordDecoder struct {
 	failures atomic.Int64 // a worker of a queue may still print when the command ends
 }
 
-func (d *recordDecoder) decode(r *kgo.Record, part string, content []byte) *schemas.Decoded {
+func (d *decoder) decode(r *kgo.Record, part string, content []byte) *schemas.Decoded {
 	if d == nil {
 		return nil
 	}
@@ -95,7 +95,7 @@ func (d *recordDecoder) decode(r *kgo.Record, part string, content []byte) *sche
 }
 
 // warn names each cause once, and only the first few.
-func (d *recordDecoder) warn(r *kgo.Record, part string, err error) {
+func (d *decoder) warn(r *kgo.Record, part string, err error) {
 	const most = 20
 	if cause := err.Error(); !d.warned[cause] && len(d.warned) < most {
 		d.warned[cause] = true
@@ -105,7 +105,7 @@ func (d *recordDecoder) warn(r *kgo.Record, part string, err error) {
 
 // interrupted returns an error if Ctrl-C may have ended the wait for a schema. Such a record is not printed, so
 // that a group gets it again.
-func (d *recordDecoder) interrupted(parts ...*schemas.Decoded) error {
+func (d *decoder) interrupted(parts ...*schemas.Decoded) error {
 	for _, part := range parts {
 		if part != nil && part.Format == "" && d.registry != nil {
 			return d.ctx.Err()
@@ -115,14 +115,14 @@ func (d *recordDecoder) interrupted(parts ...*schemas.Decoded) error {
 }
 
 // result returns an error if something was not decoded.
-func (d *recordDecoder) result() error {
+func (d *decoder) result() error {
 	if d == nil || d.failures.Load() == 0 {
 		return nil
 	}
 	return exit.Errorf(exit.Failed, "keys and values that were not decoded or do not fit their schemas: %d; all records were printed", d.failures.Load())
 }
 
-func (d *recordDecoder) close() {
+func (d *decoder) close() {
 	if d != nil {
 		d.registry.Close()
 	}

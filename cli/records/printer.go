@@ -16,20 +16,20 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 )
 
-// recordPrinter prints records in one of the formats of "consume". It escapes long contents in pieces, because
+// printer prints records in one of the formats of "consume". It escapes long contents in pieces, because
 // escapes can make them six times as long.
-type recordPrinter struct {
+type printer struct {
 	out        *bufio.Writer
 	isTerminal bool
 	format     string
 	delimiter  string
-	withTopic  bool           // several topics are read
-	left       *int64         // how many records may still come; nil: any number
-	decoder    *recordDecoder // nil: keys and values are only bytes
+	withTopic  bool     // several topics are read
+	left       *int64   // how many records may still come; nil: any number
+	decoder    *decoder // nil: keys and values are only bytes
 }
 
-func newRecordPrinter(out io.Writer, format, delimiter string, withTopic bool) (*recordPrinter, error) {
-	p := &recordPrinter{out: bufio.NewWriterSize(out, 64<<10), format: strings.ToLower(format), delimiter: delimiter, withTopic: withTopic}
+func newPrinter(out io.Writer, format, delimiter string, withTopic bool) (*printer, error) {
+	p := &printer{out: bufio.NewWriterSize(out, 64<<10), format: strings.ToLower(format), delimiter: delimiter, withTopic: withTopic}
 	switch p.format {
 	case "value", "text", "json":
 	default:
@@ -39,10 +39,10 @@ func newRecordPrinter(out io.Writer, format, delimiter string, withTopic bool) (
 	return p, nil
 }
 
-func (p *recordPrinter) flush() error { return p.out.Flush() }
+func (p *printer) flush() error { return p.out.Flush() }
 
 // print prints a record. After the last one that was asked for it returns errEnough.
-func (p *recordPrinter) print(r *kgo.Record) error {
+func (p *printer) print(r *kgo.Record) error {
 	if err := p.write(r); err != nil {
 		return err
 	}
@@ -57,7 +57,7 @@ func (p *recordPrinter) print(r *kgo.Record) error {
 }
 
 // write returns the first error of the output, which the buffer remembers.
-func (p *recordPrinter) write(r *kgo.Record) error {
+func (p *printer) write(r *kgo.Record) error {
 	end := p.delimiter
 	var key *schemas.Decoded
 	if p.format != "value" {
@@ -90,7 +90,7 @@ func (p *recordPrinter) write(r *kgo.Record) error {
 
 // writeShown writes a key or a value for people: as JSON if it is decoded, and else with the id of its schema.
 // Without a registry, a pipe gets only the bytes, because scripts cut these fields.
-func (p *recordPrinter) writeShown(content []byte, d *schemas.Decoded) {
+func (p *printer) writeShown(content []byte, d *schemas.Decoded) {
 	switch {
 	case d != nil && d.JSON != nil:
 		recordjson.Writer{Out: p.out, Printable: output.IsPrintable}.Decoded(d.JSON)
@@ -102,7 +102,7 @@ func (p *recordPrinter) writeShown(content []byte, d *schemas.Decoded) {
 }
 
 // writeText writes the fields of a record with tabs between them. There are no tabs and line ends in the fields.
-func (p *recordPrinter) writeText(r *kgo.Record, key, value *schemas.Decoded) {
+func (p *printer) writeText(r *kgo.Record, key, value *schemas.Decoded) {
 	field := func(before byte, content []byte, d *schemas.Decoded) {
 		p.out.WriteByte(before)
 		if content == nil {

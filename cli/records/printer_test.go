@@ -17,7 +17,7 @@ import (
 // Decoded strings come from others, like all contents.
 func TestDecodedRecordsOnATerminal(t *testing.T) {
 	var out bytes.Buffer
-	p := &recordPrinter{out: bufio.NewWriter(&out)}
+	p := &printer{out: bufio.NewWriter(&out)}
 	p.writeShown(nil, &schemas.Decoded{JSON: []byte("\"\u009b31m\u202eä\"")})
 	if err := p.flush(); err != nil || out.String() != `"\u009b31m\u202eä"` {
 		t.Errorf("printed %q, %v", out.String(), err)
@@ -26,7 +26,7 @@ func TestDecodedRecordsOnATerminal(t *testing.T) {
 
 func TestSchemaIDOnATerminal(t *testing.T) {
 	var out bytes.Buffer
-	p := &recordPrinter{out: bufio.NewWriter(&out), isTerminal: true}
+	p := &printer{out: bufio.NewWriter(&out), isTerminal: true}
 	p.writeShown([]byte("a"), &schemas.Decoded{ID: 7, Err: schemas.ErrNoRegistry})
 	if err := p.flush(); err != nil || out.String() != "[schema 7] a" {
 		t.Errorf("printed %q, %v", out.String(), err)
@@ -39,7 +39,7 @@ func TestLongContentsArePrintedWhole(t *testing.T) {
 		value := strings.Repeat("x", shift) + strings.Repeat("😀é\x00\"\\\u2028\x7f\t<", 3000)
 		var asJSON, asText, want strings.Builder
 		for format, out := range map[string]io.Writer{"json": &asJSON, "text": &asText} {
-			p, err := newRecordPrinter(out, format, "\n", false)
+			p, err := newPrinter(out, format, "\n", false)
 			if err != nil || p.print(&kgo.Record{Topic: "t", Value: []byte(value)}) != nil || p.flush() != nil {
 				t.Fatal(err)
 			}

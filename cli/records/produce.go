@@ -32,6 +32,7 @@ type produceFlags struct {
 	parsedHeaders                               []kgo.RecordHeader
 }
 
+// ProduceCommand returns the command "produce".
 func ProduceCommand() *cobra.Command {
 	var f produceFlags
 	produce := &cobra.Command{

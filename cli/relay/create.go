@@ -25,8 +25,8 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// relayFlags are the flags of "relay create".
-type relayFlags struct {
+// createFlags are the flags of "relay create".
+type createFlags struct {
 	size                                    newtopic.Size
 	routes, configs, checkBackoff           []string
 	checks                                  bool
@@ -35,8 +35,8 @@ type relayFlags struct {
 	checkMax, maxPending                    int64
 }
 
-func relayCreateCommand(c *connect.Flags) *cobra.Command {
-	var f relayFlags
+func createCommand(c *connect.Flags) *cobra.Command {
+	var f createFlags
 	create := &cobra.Command{
 		Use:   "create TOPIC [--route TARGET=CONDITION]...",
 		Short: "Create a relay topic and every topic that it needs",
@@ -90,15 +90,15 @@ topic its settings back if the backup lacks them.`,
 	return create
 }
 
-// relayPlan is a relay topic that the arguments describe.
-type relayPlan struct {
+// topicPlan is a relay topic that the arguments describe.
+type topicPlan struct {
 	name     string
 	configs  map[string]string
 	settings *relayconfig.Settings
 }
 
 // plan checks the arguments, as far as that is possible without the brokers.
-func (f *relayFlags) plan(cmd *cobra.Command, name string) (*relayPlan, error) {
+func (f *createFlags) plan(cmd *cobra.Command, name string) (*topicPlan, error) {
 	if err := protocol.ValidateTopicName(name); err != nil {
 		return nil, exit.Usagef("%q is not accepted as the name of a topic: %w", name, err)
 	}
@@ -126,7 +126,7 @@ func (f *relayFlags) plan(cmd *cobra.Command, name string) (*relayPlan, error) {
 	if f.checks {
 		configs[relayconfig.CheckTopic] = cmp.Or(configs[relayconfig.CheckTopic], name+".checks")
 	}
-	p := &relayPlan{name: name, configs: configs}
+	p := &topicPlan{name: name, configs: configs}
 	p.settings, err = relayconfig.Parse(configs)
 	if err != nil {
 		return nil, exit.Usagef("%w", err)
@@ -141,7 +141,7 @@ func (f *relayFlags) plan(cmd *cobra.Command, name string) (*relayPlan, error) {
 }
 
 // settings returns the relay settings that the flags give.
-func (f *relayFlags) settings(cmd *cobra.Command) (map[string]string, error) {
+func (f *createFlags) settings(cmd *cobra.Command) (map[string]string, error) {
 	configs := map[string]string{relayconfig.Enable: "true"}
 	routes, err := parseRoutes(f.routes)
 	if err != nil {
@@ -179,7 +179,7 @@ func (f *relayFlags) settings(cmd *cobra.Command) (map[string]string, error) {
 	return configs, nil
 }
 
-func (p *relayPlan) namedTopics() []string {
+func (p *topicPlan) namedTopics() []string {
 	return slices.Compact(slices.Sorted(maps.Values(p.settings.NamedTopics())))
 }
 
@@ -193,7 +193,7 @@ const (
 )
 
 // carryOut creates the topics that do not exist. The relay topic is the last, because it needs the others.
-func (p *relayPlan) carryOut(ctx context.Context, c newtopic.Creator) error {
+func (p *topicPlan) carryOut(ctx context.Context, c newtopic.Creator) error {
 	presence, err := p.presence(ctx, c.Cluster)
 	if err != nil {
 		return err
@@ -233,7 +233,7 @@ func (p *relayPlan) carryOut(ctx context.Context, c newtopic.Creator) error {
 }
 
 // giveBack gives a lost relay topic the settings of the plan.
-func (p *relayPlan) giveBack(ctx context.Context, c newtopic.Creator) error {
+func (p *topicPlan) giveBack(ctx context.Context, c newtopic.Creator) error {
 	var set []admin.Property
 	for name, value := range p.configs {
 		set = append(set, admin.Property{Name: name, Value: value})
@@ -246,7 +246,7 @@ func (p *relayPlan) giveBack(ctx context.Context, c newtopic.Creator) error {
 }
 
 // presence returns an error if an ordinary topic has the name.
-func (p *relayPlan) presence(ctx context.Context, cl connect.Cluster) (relayPresence, error) {
+func (p *topicPlan) presence(ctx context.Context, cl connect.Cluster) (relayPresence, error) {
 	switch _, err := Settings(ctx, cl, p.name); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return relayMissing, nil
@@ -259,7 +259,7 @@ func (p *relayPlan) presence(ctx context.Context, cl connect.Cluster) (relayPres
 }
 
 // compare returns an error if the topic that exists differs from the plan.
-func (p *relayPlan) compare(ctx context.Context, c newtopic.Creator, presence relayPresence) error {
+func (p *topicPlan) compare(ctx context.Context, c newtopic.Creator, presence relayPresence) error {
 	differs := func(format string, args ...any) error {
 		return exit.Errorf(exit.Exists, "relay topic %s exists already, but %s", p.name, fmt.Sprintf(format, args...))
 	}
@@ -292,7 +292,7 @@ func (p *relayPlan) compare(ctx context.Context, c newtopic.Creator, presence re
 }
 
 // printNext prints commands to try.
-func (p *relayPlan) printNext(out io.Writer, c *connect.Flags) {
+func (p *topicPlan) printNext(out io.Writer, c *connect.Flags) {
 	// The sample record has no key, so the route # takes it.
 	target := p.settings.AlternateTopic
 	if i := slices.IndexFunc(p.settings.Routes, func(r relayconfig.Route) bool { return r.Condition.String() == "#" }); i >= 0 {

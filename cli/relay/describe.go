@@ -21,7 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-func relayDescribeCommand(c *connect.Flags) *cobra.Command {
+func describeCommand(c *connect.Flags) *cobra.Command {
 	return cmdline.WithJSON(&cobra.Command{
 		Use:   "describe [TOPIC...]",
 		Short: "Show routes, and what is undecided, waiting, overdue and failed",
@@ -71,7 +71,7 @@ partition may have pending records. The layout is for people; scripts should use
 }
 
 func printRelay(out io.Writer, t *diagnose.RelayTopic) error {
-	fmt.Fprintf(out, "Relay topic %s\n%s\n", output.Printable(t.Name), output.Columns(relayDestinations(t)))
+	fmt.Fprintf(out, "Relay topic %s\n%s\n", output.Printable(t.Name), output.Columns(destinations(t)))
 	table := output.NewTable(out, "PARTITION", "LEADER", "STATE", "UNDECIDED", "WAITING", "READY", "OVERDUE", "FAILED")
 	if table.Width == 0 {
 		table.Width = 200 // this output is for people also in a pipe
@@ -95,7 +95,7 @@ func printRelay(out io.Writer, t *diagnose.RelayTopic) error {
 	if err := table.Print(); err != nil {
 		return err
 	}
-	if notes := relayNotes(t); len(notes) > 0 {
+	if notes := notesOf(t); len(notes) > 0 {
 		fmt.Fprintln(out)
 		for _, note := range notes {
 			fmt.Fprintln(out, output.Printable(note))
@@ -104,8 +104,8 @@ func printRelay(out io.Writer, t *diagnose.RelayTopic) error {
 	return nil
 }
 
-// relayDestinations lists where the records of a relay topic go.
-func relayDestinations(t *diagnose.RelayTopic) (lines [][2]string) {
+// destinations lists where the records of a relay topic go.
+func destinations(t *diagnose.RelayTopic) (lines [][2]string) {
 	add := func(kind, topic, rest string) {
 		if t.IsMissing(topic) {
 			topic += " (missing)"
@@ -124,8 +124,8 @@ func relayDestinations(t *diagnose.RelayTopic) (lines [][2]string) {
 	return lines
 }
 
-// relayNotes says what the table of partitions has no room for.
-func relayNotes(t *diagnose.RelayTopic) (notes []string) {
+// notesOf says what the table of partitions has no room for.
+func notesOf(t *diagnose.RelayTopic) (notes []string) {
 	for _, p := range t.Partitions {
 		if p.Error != "" {
 			notes = append(notes, fmt.Sprintf("Partition %d: %s", p.Partition.Partition, p.Error))

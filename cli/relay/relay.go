@@ -42,7 +42,7 @@ pending records, use "gracchus topic delete".
   echo | gracchus produce orders.in --key 17 -H relay.action=commit -H relay.id=a1
   gracchus relay route add orders.in 'eu-orders=order.*.eu'
   gracchus relay describe orders.in`,
-	}, relayCreateCommand, relayRouteCommand, relayDescribeCommand)
+	}, createCommand, routeCommand, describeCommand)
 }
 
 // ErrNotRelay is the error for an ordinary topic.

@@ -31,7 +31,7 @@ record's key. Dots separate words, * matches one word, and # matches any number 
 NAME:PATTERN looks at a header. & means "and", and | means "or". Put a route in quotes,
 because the shell knows these characters too.`
 
-func relayRouteCommand(c *connect.Flags) *cobra.Command {
+func routeCommand(c *connect.Flags) *cobra.Command {
 	route := &cobra.Command{
 		Use:     "route",
 		Aliases: []string{"routes"},

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
+// ProtectZnodesCommand returns the command "protect-znodes".
 func ProtectZnodesCommand() *cobra.Command {
 	var flags cmdline.Settings
 	cmd := cmdline.WithJSON(&cobra.Command{

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 )
 
+// ReloadCommand returns the command "reload".
 func ReloadCommand() *cobra.Command {
 	var flags cmdline.Settings
 	reload := &cobra.Command{

@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config"
 )
 
+// StartCommand returns the command "start".
 func StartCommand() *cobra.Command {
 	var topics []string
 	var flags cmdline.Settings

@@ -28,6 +28,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
+// StatusCommand returns the command "status".
 func StatusCommand() *cobra.Command {
 	var flags cmdline.Settings
 	var address, file string

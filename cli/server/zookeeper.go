@@ -14,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
 
+// ZooKeeperCommand returns the command "zookeeper".
 func ZooKeeperCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "zookeeper zookeeper.properties",

@@ -38,8 +38,8 @@ name, and the HMAC is its password.
 		RunE: cmdline.NeedsCommand,
 	}
 	c := connect.AddFlags(token)
-	token.AddCommand(tokenCreateCommand(c), tokenListCommand(c), tokenChangeCommand(c, "renew", "Let a delegation token last for another period"),
-		tokenChangeCommand(c, "expire", "End a delegation token at once"))
+	token.AddCommand(createCommand(c), listCommand(c), changeCommand(c, "renew", "Let a delegation token last for another period"),
+		changeCommand(c, "expire", "End a delegation token at once"))
 	return token
 }
 
@@ -87,7 +87,7 @@ func parsePrincipal(flag, text string) (kadm.Principal, error) {
 	return kadm.Principal{Type: kind, Name: name}, nil
 }
 
-func tokenCreateCommand(c *connect.Flags) *cobra.Command {
+func createCommand(c *connect.Flags) *cobra.Command {
 	var owner, lifetime string
 	var renewers []string
 	create := cmdline.WithJSON(&cobra.Command{
@@ -138,7 +138,7 @@ func tokenCreateCommand(c *connect.Flags) *cobra.Command {
 	return create
 }
 
-func tokenListCommand(c *connect.Flags) *cobra.Command {
+func listCommand(c *connect.Flags) *cobra.Command {
 	return cmdline.WithJSON(&cobra.Command{
 		Use:   "list",
 		Short: "List the delegation tokens that this user may see, without their secrets",
@@ -158,8 +158,8 @@ func tokenListCommand(c *connect.Flags) *cobra.Command {
 	})
 }
 
-// tokenChangeCommand returns "renew" or "expire". They look the HMAC up, because others can read arguments.
-func tokenChangeCommand(c *connect.Flags, verb, short string) *cobra.Command {
+// changeCommand returns "renew" or "expire". They look the HMAC up, because others can read arguments.
+func changeCommand(c *connect.Flags, verb, short string) *cobra.Command {
 	return cmdline.WithJSON(&cobra.Command{
 		Use:   verb + " TOKEN-ID",
 		Short: short,

@@ -41,7 +41,7 @@ type describedPartition struct {
 
 func (p describedPartition) underReplicated() bool { return len(p.InSync) < len(p.Replicas) }
 
-func topicDescribeCommand(c *connect.Flags) *cobra.Command {
+func describeCommand(c *connect.Flags) *cobra.Command {
 	var underReplicated, unavailable bool
 	describe := cmdline.WithJSON(&cobra.Command{
 		Use:   "describe [TOPIC...]",

@@ -16,7 +16,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-func topicElectCommand(c *connect.Flags) *cobra.Command {
+func electCommand(c *connect.Flags) *cobra.Command {
 	var unclean bool
 	elect := cmdline.WithYes(&cobra.Command{
 		Use:   "elect [TOPIC...]",

@@ -36,7 +36,7 @@ func Command() *cobra.Command {
   gracchus topic describe orders
   gracchus topic alter orders --partitions 6
   gracchus topic delete orders`,
-	}, topicListCommand, topicDescribeCommand, topicCreateCommand, topicAlterCommand, cluster.MoveTopicCommand, cluster.MoveDiskCommand, topicElectCommand, topicTrimCommand, topicDeleteCommand)
+	}, listCommand, describeCommand, createCommand, alterCommand, cluster.MoveTopicCommand, cluster.MoveDiskCommand, electCommand, trimCommand, deleteCommand)
 }
 
 // Listed is a topic of "topic list --json".
@@ -47,7 +47,7 @@ type Listed struct {
 	Internal          bool   `json:"internal"`
 }
 
-func topicListCommand(c *connect.Flags) *cobra.Command {
+func listCommand(c *connect.Flags) *cobra.Command {
 	var quiet, excludeInternal bool
 	list := cmdline.WithJSON(&cobra.Command{
 		Use:   "list",
@@ -91,7 +91,7 @@ In a pipe there is no header, and tabs separate the columns.`,
 	return list
 }
 
-func topicCreateCommand(c *connect.Flags) *cobra.Command {
+func createCommand(c *connect.Flags) *cobra.Command {
 	var wanted newtopic.Size
 	var configs []string
 	var ifNotExists bool
@@ -145,7 +145,7 @@ func topicCreateCommand(c *connect.Flags) *cobra.Command {
 	return create
 }
 
-func topicAlterCommand(c *connect.Flags) *cobra.Command {
+func alterCommand(c *connect.Flags) *cobra.Command {
 	var partitions, factor int
 	var flags *cluster.PlanFlags
 	alter := &cobra.Command{
@@ -198,7 +198,7 @@ configuration of a topic, use "gracchus config alter".
 	return alter
 }
 
-func topicDeleteCommand(c *connect.Flags) *cobra.Command {
+func deleteCommand(c *connect.Flags) *cobra.Command {
 	var ifExists bool
 	remove := cmdline.WithYes(&cobra.Command{
 		Use:   "delete TOPIC...",

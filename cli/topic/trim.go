@@ -43,7 +43,7 @@ type topicTrim struct {
 	at         *time.Time
 }
 
-func topicTrimCommand(c *connect.Flags) *cobra.Command {
+func trimCommand(c *connect.Flags) *cobra.Command {
 	var t topicTrim
 	var offset int64
 	var datetime string

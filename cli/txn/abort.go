@@ -27,14 +27,14 @@ import (
 // after a change of coordinators, none of them lists its transactional id.
 var SecondLook = time.Second
 
-// txnAbort is one call of "txn abort".
-type txnAbort struct {
-	txnSelection
+// abortFlags is one call of "txn abort".
+type abortFlags struct {
+	selection
 	hanging, force bool
 }
 
-func txnAbortCommand(c *connect.Flags) *cobra.Command {
-	var a txnAbort
+func abortCommand(c *connect.Flags) *cobra.Command {
+	var a abortFlags
 	abort := cmdline.WithJSON(cmdline.WithYes(&cobra.Command{
 		Use:   "abort (TRANSACTIONAL-ID... | --producer-id ID | --hanging)",
 		Short: "Abort transactions, so that consumers can go on",
@@ -62,7 +62,7 @@ which it hangs. This needs ALTER on the cluster.`,
 	return abort
 }
 
-func (a *txnAbort) run(cmd *cobra.Command, c *connect.Flags) error {
+func (a *abortFlags) run(cmd *cobra.Command, c *connect.Flags) error {
 	var chosen []diagnose.Transaction
 	var incomplete error
 	if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) (err error) {
@@ -117,7 +117,7 @@ func (a *txnAbort) run(cmd *cobra.Command, c *connect.Flags) error {
 }
 
 // choose returns the transactions to abort. It returns an error if one that was asked for cannot be aborted.
-func (a *txnAbort) choose(all []diagnose.Transaction) (chosen []diagnose.Transaction, err error) {
+func (a *abortFlags) choose(all []diagnose.Transaction) (chosen []diagnose.Transaction, err error) {
 	selected, err := a.of(all)
 	if err != nil {
 		return nil, err
@@ -196,7 +196,7 @@ func writeAbortMarkers(ctx context.Context, cl connect.Cluster, t diagnose.Trans
 }
 
 // print shows the aborted transactions as they were before.
-func (a *txnAbort) print(cmd *cobra.Command, aborted []diagnose.Transaction) error {
+func (a *abortFlags) print(cmd *cobra.Command, aborted []diagnose.Transaction) error {
 	if cmdline.WantsJSON(cmd) {
 		return output.JSON(cmd.OutOrStdout(), showTransactions(aborted))
 	}

@@ -42,23 +42,23 @@ first record of an open transaction. Besides Kafka's states there are two more:
   gracchus txn describe billing-1
   gracchus txn abort billing-1
   gracchus txn abort --hanging`,
-	}, txnListCommand, txnDescribeCommand, txnAbortCommand)
+	}, listCommand, describeCommand, abortCommand)
 }
 
 // Shown is a transaction of the commands' --json.
 type Shown struct {
-	TransactionalID *string             `json:"transactionalId"` // null: it has none, or that is unknown
-	ProducerID      int64               `json:"producerId"`
-	ProducerEpoch   int16               `json:"producerEpoch"`
-	State           string              `json:"state"`
-	Coordinator     *int64              `json:"coordinator"`
-	TimeoutMS       *int64              `json:"timeoutMs"`
-	Since           *string             `json:"since"`    // null: it is not open
-	HeldBack        int64               `json:"heldBack"` // offsets that read_committed consumers cannot read yet
-	Partitions      []shownTxnPartition `json:"partitions"`
+	TransactionalID *string          `json:"transactionalId"` // null: it has none, or that is unknown
+	ProducerID      int64            `json:"producerId"`
+	ProducerEpoch   int16            `json:"producerEpoch"`
+	State           string           `json:"state"`
+	Coordinator     *int64           `json:"coordinator"`
+	TimeoutMS       *int64           `json:"timeoutMs"`
+	Since           *string          `json:"since"`    // null: it is not open
+	HeldBack        int64            `json:"heldBack"` // offsets that read_committed consumers cannot read yet
+	Partitions      []shownPartition `json:"partitions"`
 }
 
-type shownTxnPartition struct {
+type shownPartition struct {
 	Topic       string `json:"topic"`
 	Partition   int32  `json:"partition"`
 	FirstOffset *int64 `json:"firstOffset"` // null: the transaction has no record there yet
@@ -68,7 +68,7 @@ type shownTxnPartition struct {
 func showTransactions(list []diagnose.Transaction) []Shown {
 	shown := []Shown{}
 	for _, t := range list {
-		s := Shown{ProducerID: t.ProducerID, ProducerEpoch: t.Epoch, State: t.State, Coordinator: output.Known(int64(t.Coordinator)), HeldBack: t.HeldBack(), Partitions: []shownTxnPartition{}}
+		s := Shown{ProducerID: t.ProducerID, ProducerEpoch: t.Epoch, State: t.State, Coordinator: output.Known(int64(t.Coordinator)), HeldBack: t.HeldBack(), Partitions: []shownPartition{}}
 		if t.ID != "" {
 			s.TransactionalID = &t.ID
 		}
@@ -79,7 +79,7 @@ func showTransactions(list []diagnose.Transaction) []Shown {
 			s.Since = new(t.Since.UTC().Format(recordjson.TimeLayout))
 		}
 		for _, p := range t.Partitions {
-			s.Partitions = append(s.Partitions, shownTxnPartition{p.Topic, p.Partition, output.Known(p.FirstOffset), p.HeldBack()})
+			s.Partitions = append(s.Partitions, shownPartition{p.Topic, p.Partition, output.Known(p.FirstOffset), p.HeldBack()})
 		}
 		shown = append(shown, s)
 	}
@@ -127,7 +127,7 @@ func openFor(t diagnose.Transaction) string {
 	return max(time.Since(t.Since), 0).Round(time.Second).String()
 }
 
-func txnListCommand(c *connect.Flags) *cobra.Command {
+func listCommand(c *connect.Flags) *cobra.Command {
 	var open, hanging bool
 	list := cmdline.WithJSON(&cobra.Command{
 		Use:   "list",
@@ -162,13 +162,13 @@ func warnOfDoubts(cmd *cobra.Command, list []diagnose.Transaction) {
 	}
 }
 
-// txnSelection says which transactions a command is about.
-type txnSelection struct {
+// selection says which transactions a command is about.
+type selection struct {
 	ids       []string
 	producers []int64
 }
 
-func (s *txnSelection) add(cmd *cobra.Command, c *connect.Flags) {
+func (s *selection) add(cmd *cobra.Command, c *connect.Flags) {
 	cmd.Flags().Int64SliceVar(&s.producers, "producer-id", nil, "the transaction of the producer with this `id`; may be repeated")
 	cmd.ValidArgsFunction = c.Complete(0, func(ctx context.Context, cl connect.Cluster) ([]string, error) {
 		listed, err := cl.Admin.ListTransactions(ctx, nil, nil)
@@ -176,10 +176,10 @@ func (s *txnSelection) add(cmd *cobra.Command, c *connect.Flags) {
 	})
 }
 
-func (s *txnSelection) empty() bool { return len(s.ids)+len(s.producers) == 0 }
+func (s *selection) empty() bool { return len(s.ids)+len(s.producers) == 0 }
 
 // of returns the selected transactions, and an error for each name without one.
-func (s *txnSelection) of(all []diagnose.Transaction) (selected []diagnose.Transaction, err error) {
+func (s *selection) of(all []diagnose.Transaction) (selected []diagnose.Transaction, err error) {
 	for _, t := range all {
 		if t.ID != "" && slices.Contains(s.ids, t.ID) || slices.Contains(s.producers, t.ProducerID) {
 			selected = append(selected, t)
@@ -202,28 +202,28 @@ func (s *txnSelection) of(all []diagnose.Transaction) (selected []diagnose.Trans
 	return selected, err
 }
 
-func txnDescribeCommand(c *connect.Flags) *cobra.Command {
-	var selection txnSelection
+func describeCommand(c *connect.Flags) *cobra.Command {
+	var selected selection
 	describe := cmdline.WithJSON(&cobra.Command{
 		Use:   "describe (TRANSACTIONAL-ID... | --producer-id ID)",
 		Short: "Show a transaction with its partitions, and where consumers wait",
 		Example: `  gracchus txn describe billing-1
   gracchus txn describe --producer-id 4017`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			selection.ids = args
-			if selection.empty() {
+			selected.ids = args
+			if selected.empty() {
 				return exit.Usagef("%s needs a transactional id or --producer-id; gracchus txn list shows them", cmd.CommandPath())
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 				all, incomplete := readTransactions(ctx, cl)
-				found, missing := selection.of(all)
+				found, missing := selected.of(all)
 				warnOfDoubts(cmd, found)
 				err := cmdline.PrintResult(cmd, showTransactions(found), func() error { return printTransactions(cmd, found) })
 				return errors.Join(cmp.Or(incomplete, missing), err)
 			})
 		},
 	})
-	selection.add(describe, c)
+	selected.add(describe, c)
 	return describe
 }
 

@@ -40,7 +40,7 @@ server.properties and the same --override as to "gracchus start".`,
 	}
 	c := connect.AddFlags(user)
 	user.PersistentFlags().Lookup("bootstrap-server").Usage = "`host:port` of a broker, or several with commas; without it the command uses ZooKeeper"
-	user.AddCommand(userAddCommand(c), userListCommand(c), userDeleteCommand(c))
+	user.AddCommand(addCommand(c), listCommand(c), deleteCommand(c))
 	return user
 }
 
@@ -59,7 +59,7 @@ type Changed struct {
 	Change     string   `json:"change"` // added, changed or deleted
 }
 
-func userAddCommand(c *connect.Flags) *cobra.Command {
+func addCommand(c *connect.Flags) *cobra.Command {
 	flags := userFlags{connection: c}
 	var mechanism, passwordFile string
 	var iterations int
@@ -119,7 +119,7 @@ So add it before the first start of the first broker.`,
 	return add
 }
 
-func userListCommand(c *connect.Flags) *cobra.Command {
+func listCommand(c *connect.Flags) *cobra.Command {
 	flags := userFlags{connection: c}
 	list := &cobra.Command{
 		Use:                   "list [server.properties | --bootstrap-server HOST:PORT] [--override name=value]...",
@@ -158,7 +158,7 @@ func userListCommand(c *connect.Flags) *cobra.Command {
 	return list
 }
 
-func userDeleteCommand(c *connect.Flags) *cobra.Command {
+func deleteCommand(c *connect.Flags) *cobra.Command {
 	flags := userFlags{connection: c}
 	var mechanism string
 	remove := &cobra.Command{
