@@ -5,11 +5,11 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/group"
 	"github.com/gracchus-mq/gracchus/cli/token"
-	"github.com/gracchus-mq/gracchus/cli/topic"
 	"github.com/gracchus-mq/gracchus/cli/user"
 )
 
@@ -32,8 +32,8 @@ func TestTrim(t *testing.T) {
 	expect(t, "orders\t0\t1\t3\t5\t2\norders\t1\t0\t0\t1\t0\n", "", trim("orders --to-datetime 2026-01-04 --execute")...)
 	expect(t, "4\n5\n", "", "consume", "orders", "--partition", "0", "--exit")
 	expect(t, "orders\t0\t3\t5\t5\t2\n", "", trim("orders -p 0 --to-datetime 2026-01-06")...)
-	got := decode[[]topic.TrimmedPartition](t, trim("orders --empty --execute --json")...)
-	if len(got) != 2 || got[0] != (topic.TrimmedPartition{Topic: "orders", Partition: 0, StartOffset: 3, NewStartOffset: 5, EndOffset: 5, Records: 2, Trimmed: true}) {
+	got := decode[[]admin.TrimmedPartition](t, trim("orders --empty --execute --json")...)
+	if len(got) != 2 || got[0] != (admin.TrimmedPartition{Topic: "orders", Partition: 0, StartOffset: 3, NewStartOffset: 5, EndOffset: 5, Records: 2, Trimmed: true}) {
 		t.Errorf("as JSON: %+v", got)
 	}
 	expect(t, "", "", "consume", "orders", "--exit")

@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -130,16 +129,6 @@ func AwaitCoordinator(ctx context.Context, ask func() error) error {
 
 // CreationWait is how long a new topic may take, if the brokers do not say whether they create topics.
 const CreationWait = 5 * time.Second
-
-// RelayQuery asks for the named topics, or for all. One broker gets at most half of the time that is left.
-func RelayQuery(ctx context.Context, cl Cluster, names []string) (admin.RelayQuery, error) {
-	metadata, err := admin.Metadata(ctx, cl, names...)
-	q := admin.RelayQuery{Client: cl.Client.Client, Metadata: metadata, Patience: 5 * time.Second}
-	if deadline, ok := ctx.Deadline(); ok {
-		q.Patience = min(q.Patience, time.Until(deadline)/2)
-	}
-	return q, err
-}
 
 // PrintNext prints commands to try, with the flags of the connection.
 func (c *Flags) PrintNext(out io.Writer, commands ...string) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/client"
 )
 
@@ -82,6 +83,9 @@ var codes = map[*kerr.Error]int{
 
 // CodeOf returns the exit code for an error of a cluster.
 func CodeOf(err error) int {
+	if errors.Is(err, admin.ErrNotRelay) {
+		return NotFound
+	}
 	var refused *kerr.Error
 	if errors.As(err, &refused) {
 		if code, ok := codes[refused]; ok {

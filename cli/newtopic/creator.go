@@ -71,7 +71,7 @@ func (e *SpecialTopicError) Error() string {
 
 // Missing returns those of the topics that do not exist. It returns an error if one cannot get copies.
 func (c Creator) Missing(ctx context.Context, names []string) (missing []string, err error) {
-	q, err := connect.RelayQuery(ctx, c.Cluster, names)
+	q, err := admin.NewRelayQuery(ctx, c.Cluster.Client.Client, names...)
 	if err != nil {
 		return nil, err
 	}

@@ -13,11 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
-	"github.com/gracchus-mq/gracchus/cli/relay"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 	"github.com/gracchus-mq/gracchus/relay/header"
@@ -82,9 +82,9 @@ func (f *timerFlags) checkTopic(ctx context.Context, cl connect.Cluster, topic s
 	if f.flag == "" {
 		return nil
 	}
-	found, err := relay.Settings(ctx, cl, topic)
+	found, err := admin.FindRelay(ctx, cl.Client.Client, topic)
 	switch {
-	case errors.Is(err, relay.ErrNotRelay):
+	case errors.Is(err, admin.ErrNotRelay):
 		return fmt.Errorf("topic %s is not a relay topic, so consumers would get the records at once; produce to a relay topic with a route to it: gracchus relay create %s.in --route '%s=#'", topic, topic, topic)
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return fmt.Errorf("%w; %s needs a relay topic: see gracchus relay create --help", err, f.flag)

@@ -247,12 +247,12 @@ func (p *topicPlan) giveBack(ctx context.Context, c newtopic.Creator) error {
 
 // presence returns an error if an ordinary topic has the name.
 func (p *topicPlan) presence(ctx context.Context, cl connect.Cluster) (relayPresence, error) {
-	switch _, err := Settings(ctx, cl, p.name); {
+	switch _, err := admin.FindRelay(ctx, cl.Client.Client, p.name); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return relayMissing, nil
-	case errors.Is(err, errLostRelay):
+	case errors.Is(err, admin.ErrLostRelay):
 		return relayLost, nil
-	case !errors.Is(err, ErrNotRelay):
+	case !errors.Is(err, admin.ErrNotRelay):
 		return relayExists, err
 	}
 	return relayMissing, exit.Errorf(exit.Exists, "topic %s exists already, and is not a relay topic; choose another name", p.name)

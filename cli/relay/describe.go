@@ -41,7 +41,7 @@ partition may have pending records. The layout is for people; scripts should use
   gracchus relay describe --json | jq '.[].partitions[] | select(.state != "running")'`,
 		ValidArgsFunction: completeRelays(c, 0),
 		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, args []string) error {
-			q, err := connect.RelayQuery(ctx, cl, args)
+			q, err := admin.NewRelayQuery(ctx, cl.Client.Client, args...)
 			if err != nil {
 				return err
 			}
@@ -49,7 +49,7 @@ partition may have pending records. The layout is for people; scripts should use
 			someLost := len(args) == 0 && warnOfLostRelays(ctx, cl, cmd.ErrOrStderr(), q)
 			switch {
 			case len(args) > 0:
-				err = checkRelays(ctx, cl, q, relays, err)
+				err = admin.CheckRelays(ctx, q, relays, err)
 			case errors.Is(err, kerr.TopicAuthorizationFailed):
 				fmt.Fprintln(cmd.ErrOrStderr(), "warning: relay topics may be missing here, because this user may not read the settings of some topics")
 				err = nil

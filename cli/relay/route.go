@@ -102,7 +102,7 @@ target has a route with another condition, the exit code is 4, unless you give -
 }
 
 func addRoutes(ctx context.Context, c newtopic.Creator, notes io.Writer, name string, routes []diagnose.RelayRoute, replace bool) error {
-	relay, err := Settings(ctx, c.Cluster, name)
+	relay, err := admin.FindRelay(ctx, c.Cluster.Client.Client, name)
 	if err != nil {
 		return err
 	}
@@ -172,7 +172,7 @@ stay. Records that are ready still get their copies.`,
 		Example: `  gracchus relay route remove orders.in eu-orders`,
 		Args:    cmdline.AtLeast(2, "the name of the relay topic and of a target"),
 		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, args []string) error {
-			relay, err := Settings(ctx, cl, args[0])
+			relay, err := admin.FindRelay(ctx, cl.Client.Client, args[0])
 			if err != nil {
 				return err
 			}
@@ -206,7 +206,7 @@ stay. Records that are ready still get their copies.`,
 			return completeRelays(c, 1)(cmd, args, begun)
 		}
 		return c.Complete(0, func(ctx context.Context, cl connect.Cluster) (targets []string, err error) {
-			relay, err := Settings(ctx, cl, args[0])
+			relay, err := admin.FindRelay(ctx, cl.Client.Client, args[0])
 			if err != nil {
 				return nil, err
 			}

@@ -2,7 +2,6 @@ package relay
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -33,7 +32,7 @@ func warnOfWeakTargets(ctx context.Context, cl connect.Cluster, out io.Writer, r
 // WarnOfDeletion says what the deletion of topics means for relay topics. It leaves out what the user may not see,
 // so it returns an error only if the cluster does not respond.
 func WarnOfDeletion(ctx context.Context, cl connect.Cluster, out io.Writer, deleted []string) error {
-	q, err := connect.RelayQuery(ctx, cl, nil)
+	q, err := admin.NewRelayQuery(ctx, cl.Client.Client)
 	if err != nil {
 		return err
 	}
@@ -62,17 +61,6 @@ func WarnOfDeletion(ctx context.Context, cl connect.Cluster, out io.Writer, dele
 		}
 	}
 	return nil
-}
-
-// errLostRelay is the error for a relay topic that looks like an ordinary one after a restore.
-var errLostRelay = errors.New("is a relay topic that has lost its settings in a restore")
-
-// CheckNotLost returns errLostRelay with the cure, or nil.
-func CheckNotLost(ctx context.Context, cl connect.Cluster, topic string) error {
-	if !admin.RestoredTopics(ctx, cl, topic)[topic].Waits(diagnose.LostRelay) {
-		return nil
-	}
-	return fmt.Errorf("topic %s %w, and passes nothing on; repeat gracchus relay create %[1]s with all routes and settings, then run gracchus restore --confirm %[1]s", topic, errLostRelay)
 }
 
 // warnOfLostRelays names the relay topics that a list lacks after a restore. It reports whether there are any.

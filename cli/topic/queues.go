@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/group"
 	"github.com/gracchus-mq/gracchus/cli/output"
@@ -39,8 +40,8 @@ func warnOfQueues(ctx context.Context, cl connect.Cluster, notes io.Writer, dele
 }
 
 // warnOfTrimmedJobs says which queues still need the records that a plan deletes from a topic.
-func warnOfTrimmedJobs(ctx context.Context, cl connect.Cluster, notes io.Writer, topic string, plan []TrimmedPartition) {
-	trimmed := map[int32]TrimmedPartition{}
+func warnOfTrimmedJobs(ctx context.Context, cl connect.Cluster, notes io.Writer, topic string, plan []admin.TrimmedPartition) {
+	trimmed := map[int32]admin.TrimmedPartition{}
 	for _, p := range plan {
 		if p.Records > 0 {
 			trimmed[p.Partition] = p

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,12 +8,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
@@ -79,7 +75,7 @@ func (a *abortFlags) run(cmd *cobra.Command, c *connect.Flags) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), "No transaction hangs.")
 		return a.print(cmd, nil)
 	}
-	what := transactionName(chosen[0])
+	what := admin.TransactionName(chosen[0])
 	if len(chosen) > 1 {
 		what = text.Count(len(chosen), "transaction")
 	}
@@ -96,12 +92,12 @@ func (a *abortFlags) run(cmd *cobra.Command, c *connect.Flags) error {
 		for _, t := range chosen {
 			var err error
 			switch {
-			case !slices.ContainsFunc(now, func(u diagnose.Transaction) bool { return sameTransaction(t, u) }):
-				err = fmt.Errorf("%s has changed meanwhile, and was left alone", transactionName(t))
+			case !slices.ContainsFunc(now, func(u diagnose.Transaction) bool { return admin.SameTransaction(t, u) }):
+				err = fmt.Errorf("%s has changed meanwhile, and was left alone", admin.TransactionName(t))
 			case t.Coordinator >= 0:
-				err = fenceProducer(ctx, cl, t)
+				err = connect.AwaitCoordinator(ctx, func() error { return admin.FenceProducer(ctx, cl, t) })
 			default:
-				err = writeAbortMarkers(ctx, cl, t)
+				err = admin.WriteAbortMarkers(ctx, cl.Admin, t)
 			}
 			errs = append(errs, err)
 			if err == nil {
@@ -130,9 +126,9 @@ func (a *abortFlags) choose(all []diagnose.Transaction) (chosen []diagnose.Trans
 		switch {
 		case hangs[t.ProducerID]: // the producer's later transaction is not the trouble
 		case t.State == diagnose.UnknownOwner && !a.force:
-			return nil, fmt.Errorf("%s may still be in use: %s. Repeat this while all brokers run, as a user with DESCRIBE on all transactional ids, or add --force", transactionName(t), t.Doubt)
+			return nil, fmt.Errorf("%s may still be in use: %s. Repeat this while all brokers run, as a user with DESCRIBE on all transactional ids, or add --force", admin.TransactionName(t), t.Doubt)
 		case t.Ending():
-			return nil, fmt.Errorf("%s is in the state %s: its coordinator ends it as soon as all of its partitions have a leader and enough in-sync replicas", transactionName(t), t.State)
+			return nil, fmt.Errorf("%s is in the state %s: its coordinator ends it as soon as all of its partitions have a leader and enough in-sync replicas", admin.TransactionName(t), t.State)
 		case !t.Open():
 			return nil, exit.Errorf(exit.NotFound, "%s has no open transaction: its state is %s", t.ID, t.State)
 		default:
@@ -143,65 +139,13 @@ func (a *abortFlags) choose(all []diagnose.Transaction) (chosen []diagnose.Trans
 	return chosen, nil
 }
 
-// sameTransaction reports whether a later look has found the same transaction in the same state.
-func sameTransaction(before, now diagnose.Transaction) bool {
-	if before.ProducerID != now.ProducerID || before.State != now.State || before.Epoch != now.Epoch {
-		return false
-	}
-	if before.Coordinator >= 0 {
-		return before.Since.Equal(now.Since)
-	}
-	return slices.EqualFunc(before.Partitions, now.Partitions, func(p, q diagnose.TransactionPartition) bool {
-		p.EndOffset = q.EndOffset
-		return p == q
-	})
-}
-
-// fenceProducer does what a new producer with the same transactional id does. It returns when all markers are written.
-func fenceProducer(ctx context.Context, cl connect.Cluster, t diagnose.Transaction) error {
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &t.ID, int32(t.Timeout.Milliseconds())
-	req.ProducerID, req.ProducerEpoch = -1, -1
-	return connect.AwaitCoordinator(ctx, func() error {
-		for {
-			resp, err := req.RequestWith(ctx, cl)
-			if err == nil {
-				err = kerr.ErrorForCode(resp.ErrorCode)
-			}
-			if !errors.Is(err, kerr.ConcurrentTransactions) {
-				return explain.For(err, "", "%s", transactionName(t))
-			}
-			if async.Sleep(ctx, 100*time.Millisecond) != nil {
-				return fmt.Errorf("the coordinator is still ending %s: its partitions need a leader and enough in-sync replicas", transactionName(t))
-			}
-		}
-	})
-}
-
-// writeAbortMarkers ends a transaction that has no coordinator. A leader refuses the marker if the producer or its
-// coordinator has a later epoch by now.
-func writeAbortMarkers(ctx context.Context, cl connect.Cluster, t diagnose.Transaction) error {
-	var errs []error
-	for _, p := range t.Partitions {
-		marker := kadm.TxnMarkers{ProducerID: t.ProducerID, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
-		marker.Topics.Add(p.Topic, p.Partition)
-		written, err := cl.Admin.WriteTxnMarkers(ctx, marker)
-		written.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, r.Err) })
-		errs = append(errs, explain.For(err, "", "%s in partition %s-%d", transactionName(t), p.Topic, p.Partition))
-		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
-			break
-		}
-	}
-	return errors.Join(errs...)
-}
-
 // print shows the aborted transactions as they were before.
 func (a *abortFlags) print(cmd *cobra.Command, aborted []diagnose.Transaction) error {
 	if cmdline.WantsJSON(cmd) {
 		return output.JSON(cmd.OutOrStdout(), showTransactions(aborted))
 	}
 	for _, t := range aborted {
-		fmt.Fprintf(cmd.OutOrStdout(), "aborted %s in %s\n", output.Printable(transactionName(t)), text.Count(len(t.Partitions), "partition"))
+		fmt.Fprintf(cmd.OutOrStdout(), "aborted %s in %s\n", output.Printable(admin.TransactionName(t)), text.Count(len(t.Partitions), "partition"))
 	}
 	return nil
 }

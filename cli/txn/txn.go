@@ -245,7 +245,7 @@ func printTransactions(cmd *cobra.Command, list []diagnose.Transaction) error {
 
 // transactionSummary is the line above the table on a terminal.
 func transactionSummary(t diagnose.Transaction) string {
-	text := fmt.Sprintf("%s is in the state %s, in epoch %d", transactionName(t), t.State, t.Epoch)
+	text := fmt.Sprintf("%s is in the state %s, in epoch %d", admin.TransactionName(t), t.State, t.Epoch)
 	if t.Coordinator < 0 {
 		return text + "; its last record is " + cmp.Or(openFor(t), "of an unknown time") + " old"
 	}
@@ -253,11 +253,4 @@ func transactionSummary(t diagnose.Transaction) string {
 		text += ", open for " + openFor(t)
 	}
 	return fmt.Sprintf("%s; timeout %v, coordinator broker %d", text, t.Timeout, t.Coordinator)
-}
-
-func transactionName(t diagnose.Transaction) string {
-	if t.Coordinator < 0 {
-		return fmt.Sprintf("the transaction of producer %d", t.ProducerID)
-	}
-	return "the transaction of " + t.ID
 }

@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
+
+// TransactionName names a transaction in messages.
+func TransactionName(t diagnose.Transaction) string {
+	if t.Coordinator < 0 {
+		return fmt.Sprintf("the transaction of producer %d", t.ProducerID)
+	}
+	return "the transaction of " + t.ID
+}
+
+// SameTransaction reports whether a later look has found the same transaction in the same state.
+func SameTransaction(before, now diagnose.Transaction) bool {
+	if before.ProducerID != now.ProducerID || before.State != now.State || before.Epoch != now.Epoch {
+		return false
+	}
+	if before.Coordinator >= 0 {
+		return before.Since.Equal(now.Since)
+	}
+	return slices.EqualFunc(before.Partitions, now.Partitions, func(p, q diagnose.TransactionPartition) bool {
+		p.EndOffset = q.EndOffset
+		return p == q
+	})
+}
+
+// FenceProducer does what a new producer with the same transactional id does. It returns when all markers are written.
+func FenceProducer(ctx context.Context, cl kmsg.Requestor, t diagnose.Transaction) error {
+	req := kmsg.InitProducerIDRequest{TransactionalID: &t.ID, TransactionTimeoutMillis: int32(t.Timeout.Milliseconds()), ProducerID: -1, ProducerEpoch: -1}
+	for {
+		resp, err := req.RequestWith(ctx, cl)
+		if err == nil {
+			err = kerr.ErrorForCode(resp.ErrorCode)
+		}
+		if !errors.Is(err, kerr.ConcurrentTransactions) {
+			return explain.For(err, "", "%s", TransactionName(t))
+		}
+		if async.Sleep(ctx, 100*time.Millisecond) != nil {
+			return fmt.Errorf("the coordinator is still ending %s: its partitions need a leader and enough in-sync replicas", TransactionName(t))
+		}
+	}
+}
+
+// WriteAbortMarkers ends a transaction that has no coordinator. A leader refuses the marker if the producer or its
+// coordinator has a later epoch by now.
+func WriteAbortMarkers(ctx context.Context, client *kadm.Client, t diagnose.Transaction) error {
+	var errs []error
+	for _, p := range t.Partitions {
+		marker := kadm.TxnMarkers{ProducerID: t.ProducerID, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
+		marker.Topics.Add(p.Topic, p.Partition)
+		written, err := client.WriteTxnMarkers(ctx, marker)
+		written.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, r.Err) })
+		errs = append(errs, explain.For(err, "", "%s in partition %s-%d", TransactionName(t), p.Topic, p.Partition))
+		if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+			break
+		}
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,78 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+)
+
+// The errors for a topic that is expected to be a relay topic.
+var (
+	ErrNotRelay  = errors.New("is not a relay topic")
+	ErrLostRelay = errors.New("is a relay topic that has lost its settings in a restore")
+)
+
+// NewRelayQuery asks for the named topics, or for all. One broker gets at most half of the time that is left.
+func NewRelayQuery(ctx context.Context, client *kgo.Client, names ...string) (RelayQuery, error) {
+	metadata, err := Metadata(ctx, client, names...)
+	q := RelayQuery{Client: client, Metadata: metadata, Patience: 5 * time.Second}
+	if deadline, ok := ctx.Deadline(); ok {
+		q.Patience = min(q.Patience, time.Until(deadline)/2)
+	}
+	return q, err
+}
+
+// CheckRelays returns an error for each topic of the query that is not among the relay topics. failure is
+// the error that came with them.
+func CheckRelays(ctx context.Context, q RelayQuery, relays []diagnose.RelayTopic, failure error) error {
+	var errs []error
+	for _, t := range q.Metadata.Topics {
+		name := explain.Message(t.Topic)
+		switch {
+		case slices.ContainsFunc(relays, func(r diagnose.RelayTopic) bool { return r.Name == name }):
+		case t.ErrorCode != 0 && len(t.Partitions) == 0:
+			errs = append(errs, explain.For(kerr.ErrorForCode(t.ErrorCode), "", "topic %s", name))
+		case errors.Is(failure, kerr.TopicAuthorizationFailed) && len(q.Metadata.Topics) == 1:
+			return &explain.Error{Text: fmt.Sprintf("no ACL allows this user to read the settings of topic %s (DESCRIBE_CONFIGS)", name), Err: failure}
+		case failure == nil:
+			errs = append(errs, cmp.Or(CheckNotLostRelay(ctx, q.Client, name), fmt.Errorf("topic %s %w", name, ErrNotRelay)))
+		}
+	}
+	return errors.Join(append(errs, failure)...)
+}
+
+// FindRelay returns the settings of a relay topic, without its partitions.
+func FindRelay(ctx context.Context, client *kgo.Client, name string) (*diagnose.RelayTopic, error) {
+	q, err := NewRelayQuery(ctx, client, name)
+	if err != nil {
+		return nil, err
+	}
+	relays, err := RelaySettings(ctx, q)
+	switch err = CheckRelays(ctx, q, relays, err); {
+	case err != nil:
+		return nil, err
+	case len(relays) == 0:
+		return nil, explain.For(kerr.UnknownTopicOrPartition, "", "topic %s", name)
+	case relays[0].Error != "":
+		return nil, fmt.Errorf("topic %s: %s", name, relays[0].Error)
+	}
+	return &relays[0], nil
+}
+
+// CheckNotLostRelay returns ErrLostRelay with the cure, or nil.
+func CheckNotLostRelay(ctx context.Context, cl kmsg.Requestor, topic string) error {
+	if !RestoredTopics(ctx, cl, topic)[topic].Waits(diagnose.LostRelay) {
+		return nil
+	}
+	return fmt.Errorf("topic %s %w, and passes nothing on; repeat gracchus relay create %[1]s with all routes and settings, then run gracchus restore --confirm %[1]s", topic, ErrLostRelay)
+}

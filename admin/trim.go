@@ -1,0 +1,137 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
+)
+
+// TrimmedPartition is a partition in the plan of a [Trim]. It is also the JSON of "gracchus topic trim".
+type TrimmedPartition struct {
+	Topic          string `json:"topic"`
+	Partition      int32  `json:"partition"`
+	StartOffset    int64  `json:"startOffset"` // before
+	NewStartOffset int64  `json:"newStartOffset"`
+	EndOffset      int64  `json:"endOffset"`
+	Records        int64  `json:"records"` // offsets to delete
+	Trimmed        bool   `json:"trimmed"`
+}
+
+// Trim says which of the oldest records of a topic are to be deleted.
+type Trim struct {
+	Topic      string
+	Partitions []int32 // none means all
+	Offset     *int64  // with neither this nor At, all records go
+	At         *time.Time
+}
+
+// Plan returns the new start of each partition. It fails if one of them cannot be trimmed.
+func (t *Trim) Plan(ctx context.Context, cl *kgo.Client) (plan []TrimmedPartition, err error) {
+	if err := t.check(ctx, cl); err != nil {
+		return nil, err
+	}
+	starts, err := t.offsets(ctx, cl, Earliest)
+	if err != nil {
+		return nil, err
+	}
+	ends, err := t.offsets(ctx, cl, Latest) // before the search by time, so that records written meanwhile stay
+	if err != nil {
+		return nil, err
+	}
+	var since map[int32]int64
+	if t.At != nil {
+		if since, err = t.offsets(ctx, cl, max(t.At.UnixMilli(), 0)); err != nil {
+			return nil, err
+		}
+	}
+	for _, n := range t.Partitions {
+		start, end := starts[n], ends[n]
+		to := end
+		if t.Offset != nil {
+			if to = *t.Offset; to > end {
+				return nil, &explain.Error{Text: fmt.Sprintf("partition %d of topic %s ends at offset %d, before %d; select partitions with --partition, or delete all records with --empty", n, t.Topic, end, to), Err: kerr.OffsetOutOfRange}
+			}
+		} else if t.At != nil && since[n] >= 0 {
+			to = min(since[n], end)
+		}
+		to = max(to, start)
+		plan = append(plan, TrimmedPartition{Topic: t.Topic, Partition: n, StartOffset: start, NewStartOffset: to, EndOffset: end, Records: to - start})
+	}
+	return plan, nil
+}
+
+// check completes the list of partitions, and refuses topics whose records the brokers would not delete.
+func (t *Trim) check(ctx context.Context, cl *kgo.Client) error {
+	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, t.Topic)
+	found := topics[t.Topic]
+	if err := cmp.Or(err, found.Err); err != nil {
+		return explain.For(err, "", "topic %s", t.Topic)
+	}
+	if found.IsInternal {
+		return fmt.Errorf("topic %s belongs to the brokers, and only they delete its records", t.Topic)
+	}
+	if len(t.Partitions) == 0 {
+		t.Partitions = found.Partitions.Numbers()
+	}
+	t.Partitions = slices.Compact(slices.Sorted(slices.Values(t.Partitions)))
+	for _, n := range t.Partitions {
+		if _, exists := found.Partitions[n]; !exists {
+			return &explain.Error{Text: fmt.Sprintf("topic %s has no partition %d", t.Topic, n), Err: kerr.UnknownTopicOrPartition}
+		}
+	}
+	settings, _ := TopicResource(t.Topic).Describe(ctx, cl) // if the user may not see them, the brokers refuse later
+	if policy, known := settings["cleanup.policy"]; known && !strings.Contains(policy.Text(), "delete") {
+		return fmt.Errorf("topic %s has cleanup.policy=%s, and records can be deleted only with delete or compact,delete; see gracchus config alter topic", t.Topic, policy.Text())
+	}
+	if strings.EqualFold(settings[relayconfig.Enable].Text(), "true") {
+		return fmt.Errorf("topic %s is a relay topic, and only the brokers delete its records", t.Topic)
+	}
+	return CheckNotLostRelay(ctx, cl, t.Topic)
+}
+
+// Execute deletes the records, and marks the partitions that are done. It returns an error for each other one.
+func (t *Trim) Execute(ctx context.Context, client *kadm.Client, plan []TrimmedPartition) (failed []error) {
+	offsets := kadm.Offsets{}
+	for _, p := range plan {
+		if p.Records > 0 {
+			offsets.AddOffset(p.Topic, p.Partition, p.NewStartOffset, -1)
+		}
+	}
+	deleted, requestErr := client.DeleteRecords(ctx, offsets)
+	for i := range plan {
+		p := &plan[i]
+		r, responded := deleted.Lookup(p.Topic, p.Partition)
+		if !responded && p.Records > 0 {
+			r.Err = cmp.Or(requestErr, errors.New("its leader did not respond"))
+		}
+		p.Trimmed = r.Err == nil
+		if !p.Trimmed {
+			failed = append(failed, explain.For(r.Err, "", "partition %d of topic %s", p.Partition, p.Topic))
+		}
+	}
+	return failed
+}
+
+// offsets returns an offset for each partition. It asks only their leaders, so that other partitions may be offline.
+func (t *Trim) offsets(ctx context.Context, cl kmsg.Requestor, timestamp int64) (map[int32]int64, error) {
+	offsets, err := ListOffsets(ctx, cl, map[string][]int32{t.Topic: t.Partitions}, timestamp, ReadUncommitted)
+	if failed, ok := errors.AsType[*PartitionError](err); ok {
+		return nil, explain.For(failed.Err, "", "partition %d of topic %s", failed.Partition, t.Topic)
+	}
+	if err == nil && len(offsets[t.Topic]) < len(t.Partitions) {
+		err = errors.New("the brokers did not report the offsets of all partitions")
+	}
+	return offsets[t.Topic], explain.For(err, "", "topic %s", t.Topic)
+}
