@@ -2,7 +2,6 @@
 package backup
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -124,10 +123,5 @@ func beginOf(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	var begin bytes.Buffer
-	_, err = io.CopyN(&begin, f, 100)
-	if errors.Is(err, io.EOF) {
-		err = nil
-	}
-	return begin.Bytes(), err
+	return io.ReadAll(io.LimitReader(f, 100))
 }

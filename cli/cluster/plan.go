@@ -4,11 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/signal"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -66,9 +63,8 @@ func parseThrottle(text string) (int64, error) {
 // withMoves is like [connect.Flags.Do], for actions that may take longer than --timeout. Their context ends at Ctrl-C.
 func withMoves(cmd *cobra.Command, c *connect.Flags, action func(ctx context.Context, cl moves.Cluster) error) error {
 	return c.Do(cmd, func(_ context.Context, cl connect.Cluster) error {
-		ctx, stop := signal.NotifyContext(cmd.Context(), os.Interrupt, syscall.SIGTERM)
+		ctx, stop := cmdline.Interruptible(cmd)
 		defer stop()
-		context.AfterFunc(ctx, stop) // a second Ctrl-C ends the program at once
 		err := action(ctx, moves.Cluster{Client: cl.Client.Client, Timeout: c.Timeout})
 		switch {
 		case errors.As(err, new(*exit.Error)):

@@ -86,15 +86,11 @@ func configTable(out io.Writer, described []Described, areQuotas bool) *output.T
 	}
 	for _, d := range described {
 		for _, v := range d.Config {
-			value := explain.Message(v.Value)
+			row := []any{entityText(d.Entity), v.Name, v.Value, v.Source}
 			if v.Sensitive {
-				value = "[hidden]"
+				row[2] = "[hidden]"
 			}
-			if areQuotas {
-				table.Add(entityText(d.Entity), v.Name, value)
-			} else {
-				table.Add(entityText(d.Entity), v.Name, value, v.Source)
-			}
+			table.Add(row[:len(table.Header)]...)
 		}
 	}
 	return table

@@ -2,8 +2,8 @@ package doctor
 
 import (
 	"fmt"
-	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -19,7 +19,6 @@ import (
 // Command returns the command "doctor".
 func Command() *cobra.Command {
 	var flags cmdline.Settings
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:                   "doctor [server.properties] [--bootstrap-server HOST:PORT] [--command-config FILE] [--json] [--override name=value]...",
 		DisableFlagsInUseLine: true,
@@ -53,7 +52,7 @@ Exit codes:
 	}
 	c := connect.AddFlags(cmd)
 	flags.Add(cmd)
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print the findings as JSON")
+	cmd.Flags().Bool("json", false, "print the findings as JSON")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		asked, err := c.Load()
 		if err != nil {
@@ -74,23 +73,21 @@ Exit codes:
 		if err != nil {
 			return err
 		}
-		return printReport(cmd.OutOrStdout(), report, asJSON)
+		return printReport(cmd, report)
 	}
 	return cmd
 }
 
 // printReport prints what was found. It returns the error with the exit code of the command.
-func printReport(w io.Writer, r Report, asJSON bool) error {
-	var err error
-	if asJSON {
-		err = output.JSON(w, r)
-	} else {
-		_, err = io.WriteString(w, ReportText(r))
-	}
-	if err != nil {
+func printReport(cmd *cobra.Command, r Report) error {
+	err := cmdline.PrintResult(cmd, r, func() error { return output.Write(cmd.OutOrStdout(), ReportText(r)) })
+	switch {
+	case err != nil || len(r.Problems) == 0:
 		return err
+	case slices.ContainsFunc(r.Problems, func(p diagnose.Problem) bool { return p.Level == diagnose.Failure }):
+		return &exit.Error{Code: exit.Failures}
 	}
-	return reportCode(r)
+	return &exit.Error{Code: exit.Warnings}
 }
 
 // settingsHere returns the settings of a broker on this machine, or nil if there is none. Without a
@@ -150,18 +147,4 @@ func ReportText(r Report) string {
 		fmt.Fprintf(&out, "         -> %s\n", output.Printable(p.Do))
 	}
 	return out.String()
-}
-
-func reportCode(r Report) error {
-	code := 0
-	for _, p := range r.Problems {
-		if p.Level == diagnose.Failure {
-			return &exit.Error{Code: exit.Failures}
-		}
-		code = exit.Warnings
-	}
-	if code != 0 {
-		return &exit.Error{Code: code}
-	}
-	return nil
 }

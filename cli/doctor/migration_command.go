@@ -21,7 +21,7 @@ import (
 func MigrationCommand() *cobra.Command {
 	var files, overrides []string
 	var zooKeeper, clientFile string
-	var asJSON, toKafka bool
+	var toKafka bool
 	cmd := &cobra.Command{
 		Use:                   "check-migration [--config server.properties]... [--zookeeper HOST:PORT/PATH] [--command-config FILE] [--to-kafka] [--json]",
 		DisableFlagsInUseLine: true,
@@ -74,7 +74,7 @@ Exit codes:
 			if err != nil {
 				return err
 			}
-			return printReport(cmd.OutOrStdout(), report, asJSON)
+			return printReport(cmd, report)
 		},
 	}
 	flags := cmd.Flags()
@@ -82,7 +82,7 @@ Exit codes:
 	flags.StringVar(&zooKeeper, "zookeeper", "", "`address` of ZooKeeper with the cluster's path, instead of zookeeper.connect")
 	flags.StringVar(&clientFile, "command-config", "", "a `file` with the properties of Kafka's clients, for TLS and authentication (default $"+connect.FileVariable+")")
 	flags.BoolVar(&toKafka, "to-kafka", false, "also report what would not work after going back to Kafka")
-	flags.BoolVar(&asJSON, "json", false, "print the findings as JSON")
+	flags.Bool("json", false, "print the findings as JSON")
 	cmdline.AddOverrides(cmd, &overrides)
 	return cmd
 }

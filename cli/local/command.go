@@ -30,7 +30,6 @@ const (
 // Command returns the commands for a cluster on this machine.
 func Command() *cobra.Command {
 	var cfg Config
-	var asJSON bool
 	cmd := &cobra.Command{
 		Use:   "local",
 		Short: "Run three brokers on this machine, to try fail-over",
@@ -47,11 +46,11 @@ Data and logs stay in ./gracchus-local. Remove that folder to begin anew.`,
 			if len(args) > 0 {
 				return cmdline.NeedsCommand(cmd, args)
 			}
-			return runLocal(cmd, cfg, asJSON)
+			return runLocal(cmd, cfg)
 		},
 	}
 	cmd.PersistentFlags().StringVar(&cfg.Dir, "dir", defaultDir, "the `folder` for data and logs")
-	cmd.PersistentFlags().BoolVar(&asJSON, "json", false, "print the brokers as JSON")
+	cmd.PersistentFlags().Bool("json", false, "print the brokers as JSON")
 	cmd.Flags().IntVar(&cfg.Brokers, "brokers", 3, "the `number` of brokers, up to 9")
 	cmd.Flags().IntVar(&cfg.Port, "port", defaultPort, "the `port` of broker 1; the other brokers and ZooKeeper get the next ones")
 	cmd.Flags().StringArrayVar(&cfg.Overrides, "override", nil, "set a property of all brokers, as `name=value`; may be repeated")
@@ -62,7 +61,7 @@ Data and logs stay in ./gracchus-local. Remove that folder to begin anew.`,
 		"kill":   "End a broker of the local cluster at once, as a crash does",
 		"start":  "Start a broker of the local cluster again",
 	} {
-		cmd.AddCommand(actionCommand(action, short, &cfg.Dir, &asJSON))
+		cmd.AddCommand(actionCommand(action, short, &cfg.Dir))
 	}
 	cmd.AddCommand(brokerCommand())
 	return cmd
@@ -84,7 +83,7 @@ func brokerCommand() *cobra.Command {
 	return cmd
 }
 
-func runLocal(cmd *cobra.Command, cfg Config, asJSON bool) error {
+func runLocal(cmd *cobra.Command, cfg Config) error {
 	switch {
 	case cfg.Brokers < 1 || cfg.Brokers > 9:
 		return exit.Usagef("--brokers takes 1 to 9")
@@ -108,7 +107,7 @@ func runLocal(cmd *cobra.Command, cfg Config, asJSON bool) error {
 		fmt.Fprintln(cmd.ErrOrStderr(), time.Now().Format(time.TimeOnly), output.Printable(text))
 	}
 	cfg.Ready = func(brokers []Status) {
-		if asJSON {
+		if cmdline.WantsJSON(cmd) {
 			_ = json.NewEncoder(cmd.OutOrStdout()).Encode(brokers) // on one line, for a script that waits for it
 			return
 		}
@@ -143,7 +142,7 @@ func summary(cfg Config, brokers []Status) string {
 	}) + "\nCtrl-C stops all.\n\n"
 }
 
-func actionCommand(action, short string, dir *string, asJSON *bool) *cobra.Command {
+func actionCommand(action, short string, dir *string) *cobra.Command {
 	cmd := &cobra.Command{Use: action + " BROKER", Short: short, Args: cmdline.Exactly(1, "the number of a broker")}
 	if action == "status" {
 		cmd.Use, cmd.Args = action, cmdline.Exactly(0, "")
@@ -163,9 +162,6 @@ func actionCommand(action, short string, dir *string, asJSON *bool) *cobra.Comma
 		} else if err != nil {
 			return err
 		}
-		if *asJSON {
-			return output.JSON(cmd.OutOrStdout(), brokers)
-		}
 		table := output.NewTable(cmd.OutOrStdout(), "BROKER", "STATE", "ADDRESS", "CONSOLE", "PROCESS")
 		for _, b := range brokers {
 			if b.Running {
@@ -174,7 +170,7 @@ func actionCommand(action, short string, dir *string, asJSON *bool) *cobra.Comma
 				table.Add(b.ID, "stopped", b.Address, "", "")
 			}
 		}
-		return table.Print()
+		return cmdline.PrintResult(cmd, brokers, table.Print)
 	}
 	return cmd
 }

@@ -3,12 +3,12 @@ package manual
 
 import (
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/release"
 )
 
@@ -24,8 +24,7 @@ install it.`,
   gracchus man >/usr/share/man/man1/gracchus.1`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := io.WriteString(cmd.OutOrStdout(), manual(cmd.Root()))
-			return err
+			return output.Write(cmd.OutOrStdout(), manual(cmd.Root()))
 		},
 	}
 }

@@ -188,6 +188,7 @@ func (c Creator) Await(ctx context.Context, names []string) {
 	_, _ = admin.Metadata(ctx, c.Cluster, names...)
 }
 
+// pointers returns settings in the form that package kadm takes.
 func pointers(values map[string]string) map[string]*string {
 	all := map[string]*string{}
 	for name, value := range values {

@@ -90,3 +90,9 @@ func Known(n int64) *int64 {
 
 // Columns returns pairs of names and values in two columns, with an indentation.
 func Columns(pairs [][2]string) string { return AlignPairs("  ", pairs) }
+
+// Write prints a text as it is.
+func Write(out io.Writer, text string) error {
+	_, err := io.WriteString(out, text)
+	return err
+}

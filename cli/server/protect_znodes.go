@@ -38,11 +38,8 @@ lacks that setting or is another user. You can repeat it.`,
 			if err != nil {
 				return err
 			}
-			if cmdline.WantsJSON(cmd) {
-				return output.JSON(cmd.OutOrStdout(), map[string]any{"place": place, "znodes": znodes})
-			}
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "protected %s in %s\n", text.Count(znodes, "znode"), output.Printable(place))
-			return err
+			line := fmt.Sprintf("protected %s in %s\n", text.Count(znodes, "znode"), output.Printable(place))
+			return cmdline.PrintResult(cmd, map[string]any{"place": place, "znodes": znodes}, func() error { return output.Write(cmd.OutOrStdout(), line) })
 		},
 	})
 	flags.Add(cmd)

@@ -6,7 +6,6 @@ import (
 	"context"
 	"encoding/base64"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -124,11 +123,8 @@ func createCommand(c *connect.Flags) *cobra.Command {
 				}
 				t := showToken(created)
 				t.HMAC = base64.StdEncoding.EncodeToString(created.HMAC)
-				if cmdline.WantsJSON(cmd) {
-					return output.JSON(cmd.OutOrStdout(), t)
-				}
-				_, err = fmt.Fprint(cmd.OutOrStdout(), output.AlignPairs("", [][2]string{{"id", t.ID}, {"hmac", t.HMAC}, {"owner", t.Owner}, {"expires", t.Expires}, {"latest", t.Latest}}))
-				return err
+				lines := output.AlignPairs("", [][2]string{{"id", t.ID}, {"hmac", t.HMAC}, {"owner", t.Owner}, {"expires", t.Expires}, {"latest", t.Latest}})
+				return cmdline.PrintResult(cmd, t, func() error { return output.Write(cmd.OutOrStdout(), lines) })
 			})
 		},
 	})

@@ -68,7 +68,7 @@ Times are ` + cmdline.TimeHelp + `.`,
 						err = fmt.Errorf("%d of %s failed, and you can repeat the command: %w", len(failed), text.Count(len(plan), "partition"), failed[0])
 					}
 				}
-				return errors.Join(err, printTrim(cmd, plan, execute))
+				return errors.Join(err, cmdline.PrintResult(cmd, plan, func() error { return printTrim(cmd, plan, execute) }))
 			})
 		},
 	})
@@ -83,9 +83,6 @@ Times are ` + cmdline.TimeHelp + `.`,
 }
 
 func printTrim(cmd *cobra.Command, plan []admin.TrimmedPartition, executed bool) error {
-	if cmdline.WantsJSON(cmd) {
-		return output.JSON(cmd.OutOrStdout(), plan)
-	}
 	table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITION", "START", "NEW START", "END", "RECORDS")
 	records := 0
 	for _, p := range plan {

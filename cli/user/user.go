@@ -146,11 +146,7 @@ func listCommand(c *connect.Flags) *cobra.Command {
 					rows = append(rows, [2]string{u.Name, details})
 					listed = append(listed, one)
 				}
-				if cmdline.WantsJSON(cmd) {
-					return output.JSON(cmd.OutOrStdout(), listed)
-				}
-				_, err = io.WriteString(cmd.OutOrStdout(), output.AlignPairs("", rows))
-				return err
+				return cmdline.PrintResult(cmd, listed, func() error { return output.Write(cmd.OutOrStdout(), output.AlignPairs("", rows)) })
 			})
 		},
 	}
