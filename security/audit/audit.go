@@ -56,7 +56,7 @@ func Open(cfg Config) (*Log, error) {
 // Close writes the lines that are left. Later ones are lost.
 func (l *Log) Close() {
 	if l.file != nil {
-		l.file.close()
+		l.file.running.Stop()
 	}
 }
 

@@ -2,12 +2,13 @@ package audit
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
-	"sync"
 	"sync/atomic"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 )
 
@@ -22,9 +23,7 @@ type file struct {
 	failures loglimit.Limit
 	lines    chan []byte
 	dropped  atomic.Int64
-	stopOnce sync.Once
-	stop     chan struct{}
-	ended    chan struct{}
+	running  async.Group
 }
 
 // maxQueued is how many lines can wait for the disk.
@@ -35,8 +34,8 @@ func openFile(path string, log *slog.Logger) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &file{path: path, log: log, lines: make(chan []byte, maxQueued), stop: make(chan struct{}), ended: make(chan struct{})}
-	go f.run(open)
+	f := &file{path: path, log: log, lines: make(chan []byte, maxQueued)}
+	f.running.Go(func(ctx context.Context) { f.run(ctx, open) })
 	return f, nil
 }
 
@@ -61,32 +60,17 @@ func (f *file) Write(line []byte) (int, error) {
 // takeDropped returns the number of lines that were dropped since the last call.
 func (f *file) takeDropped() int { return int(f.dropped.Swap(0)) }
 
-func (f *file) close() {
-	f.stopOnce.Do(func() { close(f.stop) })
-	<-f.ended
-}
-
-func (f *file) run(open *os.File) {
-	defer close(f.ended)
-	defer func() {
-		if open != nil {
-			open.Close()
-		}
-	}()
-	for {
+// run writes lines until ctx has ended and none is left.
+func (f *file) run(ctx context.Context, open *os.File) {
+	for ctx.Err() == nil || len(f.lines) > 0 {
 		select {
 		case line := <-f.lines:
 			open = f.write(open, line)
-		case <-f.stop:
-			for {
-				select {
-				case line := <-f.lines:
-					open = f.write(open, line)
-				default:
-					return
-				}
-			}
+		case <-ctx.Done():
 		}
+	}
+	if open != nil {
+		open.Close()
 	}
 }
 
@@ -98,9 +82,7 @@ func (f *file) write(open *os.File, line []byte) *os.File {
 		open = nil
 	}
 	if open == nil {
-		if open, err = appendTo(f.path); err != nil {
-			open = nil
-		}
+		open, err = appendTo(f.path)
 	}
 	if err == nil {
 		_, err = open.Write(line)
