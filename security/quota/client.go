@@ -66,9 +66,7 @@ func (c *Client) use(kind Kind, f func(k *counter, now int64) time.Duration) tim
 // Request, the amount is in per cent of a second.
 func (c *Client) Count(kind Kind, amount float64) time.Duration {
 	return c.use(kind, func(k *counter, now int64) time.Duration {
-		k.rate.Add(k.window, amount, now)
-		perSecond, window := k.rate.Measure(k.window, now)
-		d := excess(perSecond, k.limit, window)
+		d := k.rate.charge(k.window, amount, k.limit, now)
 		switch {
 		case kind == Request: // time cannot be saved up, so longer pauses would help nobody
 			return min(d, k.window.Size)
@@ -83,9 +81,7 @@ func (c *Client) Count(kind Kind, amount float64) time.Duration {
 func (c *Client) Try(kind Kind, amount float64) time.Duration {
 	return c.use(kind, func(k *counter, now int64) time.Duration {
 		before, _ := k.rate.Measure(k.window, now)
-		k.rate.Add(k.window, amount, now)
-		perSecond, window := k.rate.Measure(k.window, now)
-		d := excess(perSecond, k.limit, window)
+		d := k.rate.charge(k.window, amount, k.limit, now)
 		if d == 0 || k.limit == 0 || before == 0 && amount > k.most() {
 			return 0 // the client would never get a batch that is larger than the whole window
 		}

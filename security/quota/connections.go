@@ -44,10 +44,10 @@ func (c *Connections) SetRates(r Rates) {
 // SetAddress replaces the limit of an address, or that of Others. It is removed if values, the
 // address's configuration, has none.
 func (c *Connections) SetAddress(address Name, values map[string]string) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	text, set := values[ConnectionRate.Name]
 	if !set {
-		c.mu.Lock()
-		defer c.mu.Unlock()
 		delete(c.addresses, address)
 		return nil
 	}
@@ -55,8 +55,6 @@ func (c *Connections) SetAddress(address Name, values map[string]string) error {
 	if err != nil {
 		return err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	c.addresses[address] = limit
 	return nil
 }
@@ -86,10 +84,7 @@ func (c *Connections) count(r *Rate, limit int32) time.Duration {
 	if limit == Unlimited {
 		return 0
 	}
-	now := c.now()
-	r.Add(c.window, 1, now)
-	perSecond, window := r.Measure(c.window, now)
-	return min(excess(perSecond, float64(limit), window), c.window.Size)
+	return min(r.charge(c.window, 1, float64(limit), c.now()), c.window.Size)
 }
 
 // From counts a connection from an address. If the address has exceeded its limit, the connection
@@ -106,9 +101,7 @@ func (c *Connections) From(address string) time.Duration {
 	}
 	now := c.now()
 	k := c.counters.get(counterKey{connections, Entity{User: name}}, c.window, limit, now)
-	k.rate.Add(c.window, 1, now)
-	perSecond, window := k.rate.Measure(c.window, now)
-	over := excess(perSecond, limit, window)
+	over := k.rate.charge(c.window, 1, limit, now)
 	if over > 0 {
 		k.rate.Add(c.window, -1, now)
 	}

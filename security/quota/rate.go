@@ -70,9 +70,11 @@ func (r *Rate) idle(w Window, now int64) bool {
 	return true
 }
 
-// excess returns how long nothing may be used, so that the rate over the longer window is within the
-// limit again. It is 0 if the limit is kept.
-func excess(perSecond, limit float64, window int64) time.Duration {
+// charge counts an event. It returns how long nothing may be used, so that the rate over the longer
+// window is within the limit again. It is 0 if the limit is kept.
+func (r *Rate) charge(w Window, amount, limit float64, now int64) time.Duration {
+	r.Add(w, amount, now)
+	perSecond, window := r.Measure(w, now)
 	if perSecond <= limit {
 		return 0
 	}
