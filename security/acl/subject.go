@@ -1,6 +1,10 @@
 package acl
 
-import "github.com/gracchus-mq/gracchus/security"
+import (
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/security"
+)
 
 // Subject is a client as the ACLs of one snapshot see it. Subjects are equal if the same decisions
 // apply to them. The zero Subject may do nothing. Any goroutine may use a Subject.
@@ -68,15 +72,7 @@ func (s Subject) AllowsSome(o Operation, t ResourceType) bool {
 	if s.snapshot.policy.AllowUnlisted {
 		return true
 	}
-	listed := s.snapshot.listed()
-	for _, principal := range []security.Principal{s.principal, Everyone} {
-		for _, p := range listed[principal] {
-			if p.Type == t && s.on(p).allowed.Has(o) && !s.covered(o, p) {
-				return true
-			}
-		}
-	}
-	return false
+	return s.hasPattern(t, func(p Pattern) bool { return s.on(p).allowed.Has(o) && !s.covered(o, p) })
 }
 
 // AllowsAll reports whether the subject may do the operation with every resource of a type, existing
@@ -88,15 +84,14 @@ func (s Subject) AllowsAll(o Operation, t ResourceType) bool {
 	if s.snapshot == nil || !s.on(Pattern{t, Literal, Any}).allowed.implied().Has(o) {
 		return false
 	}
+	return !s.hasPattern(t, func(p Pattern) bool { return s.denies(o, p) })
+}
+
+// hasPattern reports whether accept is true for a pattern of the type whose ACLs name the subject or everyone.
+func (s Subject) hasPattern(t ResourceType, accept func(Pattern) bool) bool {
 	listed := s.snapshot.listed()
-	for _, principal := range []security.Principal{s.principal, Everyone} {
-		for _, p := range listed[principal] {
-			if p.Type == t && s.denies(o, p) {
-				return false
-			}
-		}
-	}
-	return true
+	matches := func(p Pattern) bool { return p.Type == t && accept(p) }
+	return slices.ContainsFunc(listed[s.principal], matches) || slices.ContainsFunc(listed[Everyone], matches)
 }
 
 // covered reports whether the operation is denied for all resources of a pattern.

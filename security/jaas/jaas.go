@@ -98,7 +98,7 @@ type parser struct {
 }
 
 func newParser(text string, s syntax) *parser {
-	p := &parser{tokenizer: newTokenizer(text, s)}
+	p := &parser{tokenizer: tokenizer{syntax: s, all: text}}
 	p.next()
 	return p
 }

@@ -50,8 +50,6 @@ type tokenizer struct {
 	at     int // position of the next byte
 }
 
-func newTokenizer(text string, s syntax) tokenizer { return tokenizer{syntax: s, all: text} }
-
 // peek returns the next character, or end.
 func (t *tokenizer) peek() (r rune, size int) {
 	if t.at == len(t.all) {
@@ -72,11 +70,9 @@ func (t *tokenizer) scan() token {
 	start := t.at
 	r := t.read()
 	switch {
-	case r == end:
-		return token{kind: end, at: start}
 	case r == '"' || r == '\'':
 		return token{kind: r, text: t.quoted(r), at: start}
-	case !t.syntax.begins(r):
+	case r == end || !t.syntax.begins(r):
 		return token{kind: r, at: start}
 	}
 	for {
@@ -97,11 +93,8 @@ func (t *tokenizer) skip() {
 		case r >= 0 && r <= ' ':
 			t.at += size
 		case strings.HasPrefix(rest, "/*"):
-			if i := strings.Index(rest[2:], "*/"); i >= 0 {
-				t.at += 2 + i + 2
-			} else {
-				t.at = len(t.all)
-			}
+			_, after, _ := strings.Cut(rest[2:], "*/")
+			t.at = len(t.all) - len(after)
 		case r == '/':
 			if i := strings.IndexAny(rest, "\r\n"); i >= 0 {
 				t.at += i

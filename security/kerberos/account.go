@@ -76,9 +76,7 @@ func open(cfg config.Kerberos, conf *conf, env Env) (*Account, error) {
 	if env.HostNames == nil {
 		env.HostNames = net.DefaultResolver.LookupAddr
 	}
-	if env.Replays == nil {
-		env.Replays = NewReplayCache()
-	}
+	env.Replays = cmp.Or(env.Replays, NewReplayCache())
 	env.Logger = cmp.Or(env.Logger, slog.New(slog.DiscardHandler))
 	return &Account{
 		conf: conf, name: name, keys: keys, rules: rules, kdcs: &kdcs{conf: conf, dial: env.Dial}, hostNames: env.HostNames, logger: env.Logger,

@@ -35,12 +35,7 @@ var keySizes = map[int32]int{
 // howToAccept says what to do about keys of other types.
 const howToAccept = "give the principals AES keys, or accept RC4 and 3DES with allow_weak_crypto = true in krb5.conf"
 
-// accept reports whether a key can be used.
-func (e encryptions) accept(k types.EncryptionKey) bool {
-	return slices.Contains(e, k.KeyType) && len(k.KeyValue) == keySizes[k.KeyType]
-}
-
-// check returns an error if a key from a message cannot be used.
+// check returns an error if a key cannot be used.
 func (e encryptions) check(k types.EncryptionKey) error {
 	if !slices.Contains(e, k.KeyType) {
 		return fmt.Errorf("keys of the encryption type %d are not accepted: %s", k.KeyType, howToAccept)

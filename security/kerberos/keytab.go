@@ -76,7 +76,7 @@ func (k *keys) refresh() error {
 }
 
 func (k *keys) failed(err error) error {
-	if pathErr := (*fs.PathError)(nil); errors.As(err, &pathErr) {
+	if pathErr, ok := errors.AsType[*fs.PathError](err); ok {
 		err = pathErr.Err
 	}
 	return fmt.Errorf("keytab %s cannot be read: %w", k.path, err)
@@ -99,7 +99,7 @@ func parseKeytab(content []byte, owner principal, accepted encryptions) ([]key, 
 		switch {
 		case name != owner.String():
 			others = append(others, name)
-		case !accepted.accept(e.Key):
+		case accepted.check(e.Key) != nil:
 			refused = append(refused, name)
 		default:
 			known = append(known, key{e.Key, e.KVNO, e.KVNO == uint32(e.KVNO8)})

@@ -43,12 +43,7 @@ func nameFrom(name types.PrincipalName, realm string) (principal, error) {
 	return n, nil
 }
 
-func (n principal) String() string {
-	if n.Host == "" {
-		return n.First + "@" + n.Realm
-	}
-	return n.First + "/" + n.Host + "@" + n.Realm
-}
+func (n principal) String() string { return strings.Join(n.components(), "/") + "@" + n.Realm }
 
 func (n principal) components() []string {
 	if n.Host == "" {

@@ -42,13 +42,9 @@ func (c *ReplayCache) isNew(proof []byte, made, now time.Time, period time.Durat
 	id := [16]byte(sum[:])
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !made.After(c.dropped) {
-		return false
-	}
-	if _, seen := c.newer.seen[id]; seen {
-		return false
-	}
-	if _, seen := c.older.seen[id]; seen {
+	_, inNewer := c.newer.seen[id]
+	_, inOlder := c.older.seen[id]
+	if inNewer || inOlder || !made.After(c.dropped) {
 		return false
 	}
 	if c.newer.seen == nil || len(c.newer.seen) >= c.most || now.Sub(c.newer.begun) >= period {

@@ -4,6 +4,7 @@ import (
 	"crypto/subtle"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/jcmturner/gokrb5/v8/iana/keyusage"
 	"github.com/jcmturner/gokrb5/v8/types"
@@ -46,7 +47,7 @@ func (w *wrapping) wrap(message []byte) ([]byte, error) {
 	flags, usage := w.side(w.acceptor)
 	header := binary.BigEndian.AppendUint64([]byte{5, 4, flags, 0xff, 0, 0, 0, 0}, w.sequence)
 	w.sequence++
-	signature, err := sum(append(append([]byte(nil), message...), header...), w.key, usage)
+	signature, err := sum(slices.Concat(message, header), w.key, usage)
 	if err != nil {
 		return nil, err
 	}
@@ -75,10 +76,10 @@ func (w *wrapping) unwrap(token []byte) ([]byte, error) {
 		return nil, errSignature
 	}
 	rotated %= len(body)
-	body = append(append([]byte(nil), body[rotated:]...), body[:rotated]...)
+	body = slices.Concat(body[rotated:], body[:rotated])
 	message, signature := body[:len(body)-size], body[len(body)-size:]
 	clear(header[4:8])
-	want, err := sum(append(append([]byte(nil), message...), header...), w.key, usage)
+	want, err := sum(slices.Concat(message, header), w.key, usage)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package keystore
 
 import (
+	"bytes"
 	"crypto/aes"
 	"crypto/cipher"
 	"crypto/des"
@@ -169,13 +170,8 @@ func decryptCBC(c blockCipher, key, iv, data []byte) ([]byte, error) {
 	plain := make([]byte, len(data))
 	cipher.NewCBCDecrypter(b, iv).CryptBlocks(plain, data)
 	padding := int(plain[len(plain)-1])
-	if padding < 1 || padding > c.blockSize {
+	if padding < 1 || padding > c.blockSize || !bytes.HasSuffix(plain, bytes.Repeat([]byte{byte(padding)}, padding)) {
 		return nil, ErrPassword
-	}
-	for _, p := range plain[len(plain)-padding:] {
-		if int(p) != padding {
-			return nil, ErrPassword
-		}
 	}
 	return plain[:len(plain)-padding], nil
 }
@@ -188,10 +184,7 @@ func bmpString(password string) []byte { return append(utf16BE(password), 0, 0) 
 func deriveKey(newHash func() hash.Hash, purpose byte, password, salt []byte, iterations, size int) []byte {
 	h := newHash()
 	block := h.BlockSize()
-	diversifier := make([]byte, block)
-	for i := range diversifier {
-		diversifier[i] = purpose
-	}
+	diversifier := bytes.Repeat([]byte{purpose}, block)
 	input := append(repeat(salt, block), repeat(password, block)...)
 	var key []byte
 	for {
@@ -225,9 +218,6 @@ func repeat(b []byte, block int) []byte {
 	if len(b) == 0 {
 		return nil
 	}
-	out := make([]byte, (len(b)+block-1)/block*block)
-	for i := range out {
-		out[i] = b[i%len(b)]
-	}
-	return out
+	size := (len(b) + block - 1) / block * block
+	return bytes.Repeat(b, size/len(b)+1)[:size]
 }

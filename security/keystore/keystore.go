@@ -68,11 +68,14 @@ type Store struct {
 // Keys reads a key store. Every private key must be readable, and there must be at least one.
 func Keys(content []byte, format Format, passwords Passwords) (Store, error) {
 	r := reader{passwords: passwords, withKeys: true}
-	store, err := r.read(content, format)
-	if err == nil && !slices.ContainsFunc(store.Entries, func(e Entry) bool { return e.Key != nil }) {
+	entries, err := r.parse(content, format)
+	if err != nil {
+		return Store{}, err
+	}
+	if !slices.ContainsFunc(entries, func(e Entry) bool { return e.Key != nil }) {
 		return Store{}, errors.New("it has no private key")
 	}
-	return store, err
+	return Store{Entries: entries, Skipped: r.skipped}, nil
 }
 
 // Trusted reads a trust store. As in Java, the trusted certificates are those that are stored as
@@ -80,19 +83,19 @@ func Keys(content []byte, format Format, passwords Passwords) (Store, error) {
 // changes. The file can also be one certificate in DER format.
 func Trusted(content []byte, format Format, password string) (Store, error) {
 	r := reader{passwords: Passwords{Store: password}}
-	store, err := r.read(content, format)
+	entries, err := r.parse(content, format)
 	switch {
 	case err != nil:
 		return Store{}, err
-	case len(store.Entries) == 0 && len(r.skipped) > 0:
+	case len(entries) == 0 && len(r.skipped) > 0:
 		return Store{}, r.withSkipped("it has no usable certificate")
-	case len(store.Entries) == 0:
+	case len(entries) == 0:
 		return Store{}, errors.New("it has no trusted certificate (keytool -importcert stores one, and so does openssl pkcs12 -jdktrust anyExtendedKeyUsage)")
 	}
-	for i := range store.Entries {
-		store.Entries[i].Chain = store.Entries[i].Chain[:1]
+	for i := range entries {
+		entries[i].Chain = entries[i].Chain[:1]
 	}
-	return store, nil
+	return Store{Entries: entries, Skipped: r.skipped}, nil
 }
 
 // reader reads one store.
@@ -106,14 +109,6 @@ var (
 	magicJKS   = []byte{0xfe, 0xed, 0xfe, 0xed}
 	magicJCEKS = []byte{0xce, 0xce, 0xce, 0xce}
 )
-
-func (r *reader) read(content []byte, format Format) (Store, error) {
-	entries, err := r.parse(content, format)
-	if err != nil {
-		return Store{}, err
-	}
-	return Store{Entries: entries, Skipped: r.skipped}, nil
-}
 
 func (r *reader) parse(content []byte, format Format) (entries []Entry, err error) {
 	name, parse := "PKCS12", r.parsePKCS12

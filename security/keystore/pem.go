@@ -1,14 +1,12 @@
 package keystore
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"strings"
-	"unicode"
 
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
 )
@@ -40,12 +38,7 @@ func blocks(text string) ([]block, error) {
 		if strings.Contains(body, "Proc-Type:") {
 			return nil, errors.New("a private key is encrypted in OpenSSL's old way: convert it with openssl pkcs8 -topk8")
 		}
-		der, err := base64.StdEncoding.DecodeString(strings.Map(func(r rune) rune {
-			if unicode.IsSpace(r) {
-				return -1
-			}
-			return r
-		}, withoutHeaders(body)))
+		der, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(withoutHeaders(body)), ""))
 		if err != nil {
 			return nil, fmt.Errorf("%s%s%s: the text is damaged", begin, label, dashes)
 		}
@@ -133,5 +126,5 @@ func pemKey(b block, passwords Passwords) (crypto.Signer, error) {
 
 // Inline returns the text of a PEM store whose key and certificates are separate settings.
 func Inline(key, certificates string) []byte {
-	return bytes.Join([][]byte{[]byte(key), []byte(certificates)}, []byte("\n"))
+	return []byte(key + "\n" + certificates)
 }

@@ -10,7 +10,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode/utf16"
+
+	"github.com/gracchus-mq/gracchus/security/internal/pki"
 )
 
 // The structures of PKCS #12 (RFC 7292). A file has a list of safes, which may be encrypted. A safe
@@ -240,7 +241,7 @@ func (b safeBag) attributes() (alias, keyID string, trusted bool) {
 		case a.Type.Equal(oidFriendlyName):
 			var name asn1.RawValue
 			if _, err := asn1.Unmarshal(a.Values.Bytes, &name); err == nil {
-				alias = strings.ToLower(decodeBMP(name.Bytes)) // as in Java
+				alias = strings.ToLower(pki.DecodeBMP(name.Bytes)) // as in Java
 			}
 		case a.Type.Equal(oidLocalKeyID):
 			keyID = string(a.Values.Bytes)
@@ -268,12 +269,4 @@ func (c *pkcs12Content) entries() ([]Entry, error) {
 		}
 	}
 	return entries, nil
-}
-
-func decodeBMP(b []byte) string {
-	units := make([]uint16, len(b)/2)
-	for i := range units {
-		units[i] = uint16(b[2*i])<<8 | uint16(b[2*i+1])
-	}
-	return string(utf16.Decode(units))
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 )
 
 const (
@@ -127,13 +128,7 @@ func (k *keySet) withID(id string) []jose.JSONWebKey {
 	if id == "" {
 		return k.keys
 	}
-	var found []jose.JSONWebKey
-	for _, key := range k.keys {
-		if key.KeyID == id {
-			found = append(found, key)
-		}
-	}
-	return found
+	return slices.DeleteFunc(slices.Clone(k.keys), func(key jose.JSONWebKey) bool { return key.KeyID != id })
 }
 
 // mayLookUp reports whether to look for an unknown key id.
@@ -165,15 +160,9 @@ func (k *keySet) awaitRefresh() bool {
 }
 
 func await(ctx context.Context, done <-chan struct{}, limit time.Duration) bool {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	select {
-	case <-done:
-		return true
-	case <-timer.C:
-	case <-ctx.Done():
-	}
-	return false
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return async.Wait(ctx, done) == nil
 }
 
 // refresh begins to read the keys, unless that is going on already. It returns a channel that is closed

@@ -1,6 +1,7 @@
 package oauth
 
 import (
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
@@ -39,10 +40,7 @@ func NewUnsecured(options map[string]string) (*Unsecured, error) {
 
 // option returns an option, or a default if it is missing or empty.
 func option(options map[string]string, name, otherwise string) string {
-	if value := strings.TrimSpace(options[name]); value != "" {
-		return value
-	}
-	return otherwise
+	return cmp.Or(strings.TrimSpace(options[name]), otherwise)
 }
 
 // Validate implements [Validator].

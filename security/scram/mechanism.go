@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/sha512"
+	"crypto/subtle"
 	"fmt"
 	"hash"
 	"math/big"
@@ -91,9 +92,7 @@ func (m Mechanism) saltedPassword(password string, salt []byte, iterations int) 
 // xor returns a xor b. Both have the same length.
 func xor(a, b []byte) []byte {
 	out := make([]byte, len(a))
-	for i := range a {
-		out[i] = a[i] ^ b[i]
-	}
+	subtle.XORBytes(out, a, b)
 	return out
 }
 

@@ -119,50 +119,26 @@ func parseClientFinal(message []byte) (m clientFinal, err error) {
 	return m, nil
 }
 
-var escapeName = strings.NewReplacer("=", "=3D", ",", "=2C")
+var (
+	escapeName   = strings.NewReplacer("=", "=3D", ",", "=2C")
+	unescapeName = strings.NewReplacer("=3D", "=", "=2C", ",")
+)
 
 // decodeName reads a name after its prefix. In names, =2C stands for a comma and =3D for =.
 func decodeName(field, prefix string) (string, error) {
 	name, found := strings.CutPrefix(field, prefix)
-	if !found || name == "" {
+	escapes := strings.Count(name, "=2C") + strings.Count(name, "=3D")
+	if !found || name == "" || strings.Count(name, "=") != escapes {
 		return "", errMalformed
 	}
-	first, rest, escaped := strings.Cut(name, "=")
-	if !escaped {
-		return name, nil
-	}
-	var b strings.Builder
-	b.WriteString(first)
-	for escaped {
-		switch {
-		case strings.HasPrefix(rest, "2C"):
-			b.WriteByte(',')
-		case strings.HasPrefix(rest, "3D"):
-			b.WriteByte('=')
-		default:
-			return "", errMalformed
-		}
-		first, rest, escaped = strings.Cut(rest[2:], "=")
-		b.WriteString(first)
-	}
-	return b.String(), nil
+	return unescapeName.Replace(name), nil
 }
 
 // printable reports whether s is a valid nonce: visible ASCII characters without a comma.
 func printable(s string) bool {
-	for i := range len(s) {
-		if s[i] < '!' || s[i] > '~' || s[i] == ',' {
-			return false
-		}
-	}
-	return s != ""
+	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return r < '!' || r > '~' || r == ',' })
 }
 
 func letters(s string) bool {
-	for i := range len(s) {
-		if c := s[i] | 0x20; c < 'a' || c > 'z' {
-			return false
-		}
-	}
-	return s != ""
+	return s != "" && !strings.ContainsFunc(s, func(r rune) bool { return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') })
 }

@@ -29,12 +29,9 @@ type Endpoint struct {
 // New reads the stores. With betweenBrokers, a broker with these settings must be able to connect to
 // itself, as in Kafka.
 func New(settings config.TLS, betweenBrokers bool) (*Endpoint, error) {
-	e := &Endpoint{betweenBrokers: betweenBrokers}
-	var err error
-	if settings.MappingRules != "" {
-		if e.rules, err = parseRules(settings.MappingRules); err != nil {
-			return nil, fmt.Errorf("ssl.principal.mapping.rules: %w", err)
-		}
+	rules, err := parseRules(settings.MappingRules)
+	if err != nil {
+		return nil, fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 	}
 	content, err := readStores(settings)
 	if err != nil {
@@ -49,6 +46,7 @@ func New(settings config.TLS, betweenBrokers bool) (*Endpoint, error) {
 			return nil, fmt.Errorf("brokers with these settings could not connect to each other: %w", err)
 		}
 	}
+	e := &Endpoint{betweenBrokers: betweenBrokers, rules: rules}
 	e.current.Store(s)
 	return e, nil
 }

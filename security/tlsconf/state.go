@@ -1,6 +1,7 @@
 package tlsconf
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -126,14 +127,10 @@ func format(s config.Store) keystore.Format {
 
 // storeError says which store an error is about.
 func storeError(s config.Store, err error) error {
-	what := s.Location
-	if what == "" {
-		what = "the PEM text"
-	}
 	if path, ok := errors.AsType[*fs.PathError](err); ok {
 		err = path.Err
 	}
-	return fmt.Errorf("%s: %s cannot be used: %w", s.Properties, what, err)
+	return fmt.Errorf("%s: %s cannot be used: %w", s.Properties, cmp.Or(s.Location, "the PEM text"), err)
 }
 
 // maxStoreBytes bounds how much of a file is read. The largest stores have some hundred

@@ -53,11 +53,7 @@ func (a attribute) decode() (string, bool) {
 	case !a.isText():
 		return "", false
 	case a.Value.Tag == asn1.TagBMPString:
-		units := make([]uint16, len(b)/2)
-		for i := range units {
-			units[i] = binary.BigEndian.Uint16(b[2*i:])
-		}
-		return string(utf16.Decode(units)), len(b)%2 == 0
+		return DecodeBMP(b), len(b)%2 == 0
 	case a.Value.Tag == asn1.TagT61String: // in practice Latin-1
 		runes := make([]rune, len(b))
 		for i, c := range b {
@@ -66,4 +62,13 @@ func (a attribute) decode() (string, bool) {
 		return string(runes), true
 	}
 	return string(b), utf8.Valid(b)
+}
+
+// DecodeBMP returns the text of a BMPString. It ignores an odd byte at the end.
+func DecodeBMP(b []byte) string {
+	units := make([]uint16, len(b)/2)
+	for i := range units {
+		units[i] = binary.BigEndian.Uint16(b[2*i:])
+	}
+	return string(utf16.Decode(units))
 }

@@ -1,6 +1,7 @@
 package pki
 
 import (
+	"cmp"
 	"crypto/x509"
 	"encoding/asn1"
 	"encoding/hex"
@@ -34,20 +35,15 @@ func Name(der []byte) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	slices.Reverse(name)
-	var b strings.Builder
-	for i, relative := range name {
-		if i > 0 {
-			b.WriteByte(',')
+	var parts []string
+	for _, relative := range slices.Backward(name) {
+		var attributes []string
+		for _, a := range relative {
+			attributes = append(attributes, a.text())
 		}
-		for j, a := range relative {
-			if j > 0 {
-				b.WriteByte('+')
-			}
-			a.write(&b)
-		}
+		parts = append(parts, strings.Join(attributes, "+"))
 	}
-	return b.String(), nil
+	return strings.Join(parts, ","), nil
 }
 
 // DisplayName returns the name of a certificate for logs and errors.
@@ -66,19 +62,12 @@ func parseName(der []byte) (name []relativeNameSET, err error) {
 	return name, err
 }
 
-func (a attribute) write(b *strings.Builder) {
+func (a attribute) text() string {
 	keyword, known := keywords[a.Type.String()]
-	if !known {
-		keyword = a.Type.String()
-	}
-	b.WriteString(keyword)
-	b.WriteByte('=')
 	if !known || !a.isText() {
-		b.WriteByte('#')
-		b.WriteString(hex.EncodeToString(a.Value.FullBytes))
-		return
+		return cmp.Or(keyword, a.Type.String()) + "=#" + hex.EncodeToString(a.Value.FullBytes)
 	}
-	writeEscaped(b, string(a.Value.Bytes))
+	return keyword + "=" + escape(string(a.Value.Bytes))
 }
 
 // isText reports whether the value has one of the types that Java shows as text.
@@ -90,9 +79,10 @@ func (a attribute) isText() bool {
 	return false
 }
 
-// writeEscaped writes a value with a backslash before special characters, and before spaces at both
+// escape returns a value with a backslash before special characters, and before spaces at both
 // ends. Java reads every type of text as UTF-8.
-func writeEscaped(b *strings.Builder, value string) {
+func escape(value string) string {
+	var b strings.Builder
 	isSpace := func(r rune) bool { return r == ' ' || r == '\r' }
 	inner := strings.TrimFunc(value, isSpace)
 	begin := len(value) - len(strings.TrimLeftFunc(value, isSpace))
@@ -107,4 +97,5 @@ func writeEscaped(b *strings.Builder, value string) {
 		}
 		b.WriteRune(r) // invalid bytes become U+FFFD, as in Java
 	}
+	return b.String()
 }
