@@ -120,10 +120,8 @@ func (s *segment) checkAborts(listed bool) {
 
 // isCompleteAt reports whether a later segment or snapshot shows that the broker has written the entry of a marker.
 func (s *segment) isCompleteAt(marker int64) bool {
-	entries, _ := os.ReadDir(filepath.Dir(s.path)) // without them, nothing shows it
-	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
-		name := parseName(e.Name())
-		return (name.suffix == ".log" || name.suffix == ".snapshot") && name.state == "" && name.base > marker
+	return hasFile(filepath.Dir(s.path), func(f fileName) bool {
+		return (f.suffix == ".log" || f.suffix == ".snapshot") && f.base > marker
 	})
 }
 

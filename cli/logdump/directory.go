@@ -60,6 +60,15 @@ func isGone(path string) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
+// hasFile reports whether a directory now has a file in use that is accepted. One that cannot be listed has none.
+func hasFile(dir string, accept func(fileName) bool) bool {
+	entries, _ := os.ReadDir(dir)
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		f := parseName(e.Name())
+		return f.state == "" && accept(f)
+	})
+}
+
 // directory examines the directory of a partition, or a log directory.
 func (d *Dump) directory(dir string) {
 	l, ok := d.list(dir)

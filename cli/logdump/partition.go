@@ -1,11 +1,11 @@
 package logdump
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
@@ -35,6 +35,7 @@ type gap struct {
 type partition struct {
 	*Dump
 	dir      string
+	id       protocol.TopicPartition // zero if the name of dir has none; no checkpoint has an entry for that
 	files    []fileName
 	segments []int64 // their base offsets
 	// The offsets between which the log has had records, according to its other files. They are −1 if unknown.
@@ -43,6 +44,7 @@ type partition struct {
 
 func (d *Dump) partition(dir string, l listing, saved storage.SavedOffsets) {
 	p := partition{Dump: d, dir: dir, files: l.files}
+	p.id, _ = partitionOf(dir)
 	for _, f := range l.files {
 		if f.suffix == ".log" && f.state == "" {
 			p.segments = append(p.segments, f.base)
@@ -56,11 +58,7 @@ func (d *Dump) partition(dir string, l listing, saved storage.SavedOffsets) {
 		d.path = dir
 		d.unread(0, "missing segments cannot be found without the leader epochs: %v", err)
 	}
-	var logStart int64
-	if tp, ok := partitionOf(dir); ok {
-		logStart = saved.LogStarts[tp]
-	}
-	p.examineFiles(isWhole, logStart)
+	p.examineFiles(isWhole, saved.LogStarts[p.id])
 	if isWhole {
 		p.checkEnd(saved)
 		p.checkGaps(saved)
@@ -151,10 +149,7 @@ func (p *partition) checkEnd(saved storage.SavedOffsets) {
 
 // reached returns the highest end offset that the checkpoints, the leader epochs and the snapshots have.
 func (p *partition) reached(saved storage.SavedOffsets) int64 {
-	end := p.end
-	if tp, ok := partitionOf(p.dir); ok {
-		end = max(end, saved.RecoveryPoints[tp], saved.HighWatermarks[tp])
-	}
+	end := max(p.end, saved.RecoveryPoints[p.id], saved.HighWatermarks[p.id])
 	for _, f := range p.files {
 		if f.suffix == ".snapshot" && f.state == "" && f.base > max(end, p.next) && !isGone(p.pathOf(f)) {
 			end = f.base
@@ -166,10 +161,7 @@ func (p *partition) reached(saved storage.SavedOffsets) int64 {
 // checkGaps reports the gaps that neither compaction nor the deletion of records explains. Gracchus leaves none between
 // segments. Kafka's compaction does, and so does a Kafka follower that copies a compacted log.
 func (p *partition) checkGaps(saved storage.SavedOffsets) {
-	var start, cleaned int64
-	if tp, ok := partitionOf(p.dir); ok {
-		start, cleaned = saved.LogStarts[tp], saved.Cleaned[tp]
-	}
+	start, cleaned := saved.LogStarts[p.id], saved.Cleaned[p.id]
 	for _, g := range p.gaps {
 		switch {
 		case g.to <= start || p.hasNewSegment(g):
@@ -187,10 +179,8 @@ func (p *partition) checkGaps(saved storage.SavedOffsets) {
 
 // hasNewSegment reports whether a segment begins in a gap that was not there when the directory was listed.
 func (p *partition) hasNewSegment(g gap) bool {
-	entries, _ := os.ReadDir(p.dir) // it was listed before
-	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
-		f := parseName(e.Name())
+	return hasFile(p.dir, func(f fileName) bool {
 		_, listed := slices.BinarySearch(p.segments, f.base)
-		return f.suffix == ".log" && f.state == "" && !listed && f.base >= g.from && f.base < g.to
+		return f.suffix == ".log" && !listed && f.base >= g.from && f.base < g.to
 	})
 }

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -122,11 +120,7 @@ func (s *segment) step(position int64) int64 {
 // zeros reports that the rest of the file has only zeros. A broker cuts off unused space before it begins
 // the next segment, so in an older segment they are in the place of batches.
 func (s *segment) zeros(position int64) {
-	entries, _ := os.ReadDir(filepath.Dir(s.path)) // without them, no later segment is known
-	isOlder := s.base >= 0 && slices.ContainsFunc(entries, func(e os.DirEntry) bool {
-		name := parseName(e.Name())
-		return name.suffix == ".log" && name.state == "" && name.base > s.base
-	})
+	isOlder := s.base >= 0 && hasFile(filepath.Dir(s.path), func(f fileName) bool { return f.suffix == ".log" && f.base > s.base })
 	s.f.grown()
 	if isOlder && position < s.f.size && s.f.zerosFrom(position) { // a broker may have just begun that segment
 		s.damage(s.f, position, s.f.size-position, "the segment ends with zeros, but it is not the last one: batches may be lost")
