@@ -185,10 +185,12 @@ func (c Cluster) readSizes(ctx context.Context, b *Broker) error {
 func (c Cluster) broker(id int32) kmsg.Requestor { return c.Client.Broker(int(id)) }
 
 // controller sends each request to the broker that is the controller now. The client would keep a controller that has
-// died if a proxy still accepts its connections.
+// died if a proxy still accepts its connections. Each request ends with the timeout.
 type controller struct{ Cluster }
 
 func (c controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
 	resp, err := admin.Brokers(ctx, c.Client)
 	if err != nil {
 		return nil, err
@@ -201,8 +203,6 @@ func (c controller) Request(ctx context.Context, req kmsg.Request) (kmsg.Respons
 
 // Running returns the moves that the controller has, in order. Their Bytes are 0.
 func (c Cluster) Running(ctx context.Context) ([]plan.Move, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.TimeoutMillis = c.timeoutMillis()
 	resp, err := req.RequestWith(ctx, controller{c})

@@ -124,8 +124,6 @@ func (c Cluster) assign(ctx context.Context, moves []plan.Move) error {
 		t.Partitions = append(t.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: m.Partition, Replicas: m.To})
 	}
 	return c.retry(ctx, func() error {
-		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-		defer cancel()
 		resp, err := req.RequestWith(ctx, controller{c})
 		if err == nil {
 			err = errorOf(resp.ErrorCode, resp.ErrorMessage)
@@ -264,8 +262,6 @@ func (c Cluster) Elect(ctx context.Context, ids []plan.ID) error {
 		if len(req.Topics) == 0 {
 			return nil
 		}
-		ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-		defer cancel()
 		resp, err := req.RequestWith(ctx, controller{c})
 		if err != nil {
 			return err
