@@ -62,18 +62,17 @@ func Partitions(running []int32, partitions []Partition) []Problem {
 			add(whyOffline(p, runs))
 			continue
 		}
-		missing := slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool {
-			return slices.Contains(p.ISR, r) || slices.Contains(p.Adding, r)
-		})
+		missing := slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return slices.Contains(p.ISR, r) })
 		if len(p.Replicas) < p.MinISR {
 			add(tooFewReplicas, nil)
 		}
 		// Brokers never ask for more in-sync replicas than a partition has replicas.
 		if len(p.ISR) < min(p.MinISR, len(p.Replicas)) {
-			add(belowMinimum, slices.DeleteFunc(slices.Clone(p.Replicas), func(r int32) bool { return slices.Contains(p.ISR, r) }))
+			add(belowMinimum, missing)
 		}
 		for _, r := range missing {
 			switch {
+			case slices.Contains(p.Adding, r):
 			case !runs[r]:
 				add(replicaDown, []int32{r})
 			case slices.Contains(p.Offline, r):

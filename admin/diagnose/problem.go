@@ -105,15 +105,13 @@ func listOf(ids []int32) brokerList {
 	return brokerList(text.Join(slices.Sorted(slices.Values(ids)), ", "))
 }
 
-func (b brokerList) single() bool { return !strings.Contains(string(b), ",") }
-
 // String returns "broker 3" or "brokers 2, 3".
 func (b brokerList) String() string { return b.either("broker ", "brokers ") + string(b) }
 
 // either returns one for a single broker, else many.
 func (b brokerList) either(one, many string) string {
-	if b.single() {
-		return one
+	if strings.Contains(string(b), ",") {
+		return many
 	}
-	return many
+	return one
 }

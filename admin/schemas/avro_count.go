@@ -1,6 +1,7 @@
 package schemas
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -63,9 +64,7 @@ func (c *avroCounter) value(node *avro.SchemaNode, depth int) (err error) {
 	if depth > maxDepth {
 		return errDepth
 	}
-	if defined := c.named[node.Type]; defined != nil {
-		node = defined
-	}
+	node = cmp.Or(c.named[node.Type], node)
 	if node.Type == "union" {
 		branch, err := c.choice(len(node.Branches), "types in a union")
 		if err != nil {

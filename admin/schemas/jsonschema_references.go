@@ -131,10 +131,7 @@ func (d *documents) index(value any, in *resource) {
 	}
 	for _, name := range []any{anchor, keywords["$anchor"], keywords["$dynamicAnchor"]} {
 		if name, _ := name.(string); name != "" {
-			if in.anchors == nil {
-				in.anchors = map[string]subschema{}
-			}
-			in.anchors[name] = subschema{value, in.draft}
+			put(&in.anchors, name, subschema{value, in.draft})
 		}
 	}
 	if keywords["$ref"] != nil {

@@ -26,10 +26,8 @@ func (l *byListener[T]) all() map[string]T {
 func (l *byListener[T]) change(edit func(all map[string]T)) {
 	l.writing.Lock()
 	defer l.writing.Unlock()
-	next := maps.Clone(l.all())
-	if next == nil {
-		next = map[string]T{}
-	}
+	next := map[string]T{}
+	maps.Copy(next, l.all())
 	edit(next)
 	l.current.Store(&next)
 }

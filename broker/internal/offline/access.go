@@ -133,10 +133,9 @@ func (a *access) close(ctx context.Context) error {
 	if a.session != nil {
 		errs = append(errs, a.session.Stop(ctx))
 	}
-	for len(a.opened) > 0 {
-		last := len(a.opened) - 1
-		errs = append(errs, a.opened[last](ctx))
-		a.opened = a.opened[:last]
+	for _, stop := range slices.Backward(a.opened) {
+		errs = append(errs, stop(ctx))
 	}
+	a.opened = nil
 	return errors.Join(errs...)
 }
