@@ -27,7 +27,8 @@ func translatePattern(text string, left *int) (*pattern, error) {
 	if len(text) > 4<<10 {
 		return nil, errors.New("a pattern of the schema has more than 4 KiB")
 	}
-	if *left -= 10 + len(text)/8 + foldingCost(text); *left < 0 {
+	*left -= 10 + len(text)/8 + foldingCost(text)
+	if *left < 0 {
 		return nil, errPatternSize
 	}
 	translated, err := fromJava(text)
@@ -40,7 +41,8 @@ func translatePattern(text string, left *int) (*pattern, error) {
 		return nil, fmt.Errorf("the pattern %.100q is not supported: %w", text, err)
 	}
 	p := &pattern{translated, patternSize(parsed)}
-	if *left -= p.size; *left < 0 {
+	*left -= p.size
+	if *left < 0 {
 		return nil, errPatternSize
 	}
 	return p, nil

@@ -82,7 +82,8 @@ func (c *protobufCodec) messageAt(indexes []int64, counts func(*traits) bool) (f
 		n := int64(0)
 		for i := 0; i < messages.Len() && found == nil; i++ {
 			if counts(c.traits(messages.Get(i))) {
-				if n++; n > index && index >= 0 {
+				n++
+				if n > index && index >= 0 {
 					found = messages.Get(i)
 				}
 			}

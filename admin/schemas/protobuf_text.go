@@ -175,7 +175,8 @@ func keptOption(options []*descriptorpb.UninterpretedOption, name string) string
 func checkProtoSize(text []byte) error {
 	var depth, marks, word int
 	for _, c := range text {
-		if word++; !inProtoWord(c) {
+		word++
+		if !inProtoWord(c) {
 			word = 0
 		} else if word > 4*maxName { // the parser repeats names
 			return errLongName
@@ -189,7 +190,8 @@ func checkProtoSize(text []byte) error {
 		default:
 			continue
 		}
-		if marks++; marks > maxValues {
+		marks++
+		if marks > maxValues {
 			return errors.New("it has more than 100,000 punctuation marks")
 		}
 		if depth > 10*maxDepth {

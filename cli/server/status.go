@@ -188,7 +188,8 @@ func (c *healthClient) all(ctx context.Context) (h health, err error) {
 		}
 	}
 	for path, response := range map[string]*healthResponse{"/healthz": &h.works, "/readyz": &h.serves, "/safe-to-stop": &h.safe} {
-		if *response, err = c.ask(ctx, path); errors.Is(err, errNoResponse) {
+		*response, err = c.ask(ctx, path)
+		if errors.Is(err, errNoResponse) {
 			return health{url: h.url, noResponse: err}, nil
 		} else if err != nil {
 			return h, err

@@ -29,7 +29,8 @@ func (r brokerResponse) failedPartitions() (first protocol.TopicPartition, code 
 			if c == 0 || c == kerr.StaleControllerEpoch.Code || c == kerr.LeaderNotAvailable.Code {
 				continue
 			}
-			if n++; n == 1 || tp.Compare(first) < 0 {
+			n++
+			if n == 1 || tp.Compare(first) < 0 {
 				first, code = tp, c
 			}
 		}
