@@ -1,11 +1,8 @@
-// Package structure checks a rule about the module's structure that the compiler does not check:
-// imports point one way.
 package structure
 
 import (
-	"encoding/json"
-	"io"
 	"io/fs"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -13,138 +10,121 @@ import (
 	"testing"
 )
 
-const module = "github.com/gracchus-mq/gracchus"
+const (
+	module = "github.com/gracchus-mq/gracchus"
+	root   = "../.."
+)
 
-// layers lists the packages from top to bottom. A package may import packages
-// of lower layers only; packages of one layer do not import each other.
-var layers = [][]string{
-	{"", "examples/worker"},
-	{"cli"},
-	{"cli/moves"},
-	{"cli/moves/plan"},
-	{"cli/doctor", "cli/local", "cli/logdump"},
-	{"broker", "cli/client"},
-	{"broker/internal/consoleclient", "broker/internal/control", "broker/internal/health", "broker/internal/offline", "broker/internal/reporter", "broker/internal/startup"},
-	{"broker/internal/configs", "broker/internal/listener", "broker/internal/shutdown"},
-	{"broker/internal/zookeeper"},
-	{"broker/internal/fanout", "broker/internal/heap", "broker/internal/machine", "broker/internal/openfiles"},
-	{"broker/console", "broker/web"},
-	{"broker/console/history", "broker/console/search"},
-	{"admin/recordjson"},
-	{"admin/schemas"},
-	{"broker/api"},
-	{"broker/internal/coordinators"},
-	{"broker/fetch"},
-	{"broker/server"},
-	{"broker/cruisecontrol", "lag"},
-	{"broker/backup", "cluster/controller", "group", "relay", "txn", "cluster/topics"},
-	{"share"},
-	{"share/internal/queue"},
-	{"broker/backup/review", "group/internal/assignor"},
-	{"relay/internal/machine", "share/state"},
-	{"relay/header", "relay/internal/state", "replica/produce"},
-	{"coordinator", "replica"},
-	{"cluster/logend"},
-	{"cluster/acls", "cluster/peer", "cluster/producerid", "cluster/tokens", "cluster/users"},
-	{"cluster"},
-	{"storage"},
-	{"storage/cleaner"},
-	{"storage/commitlog"},
-	{"storage/producerstate"},
-	{"cluster/dynconfig"},
-	{"zkmeta"},
-	{"zkmeta/session", "zkmeta/zkserver"},
-	{"zkmeta/zkproto"},
-	{"security/quota", "security/audit", "security/authn", "security/tlsconf"},
-	{"security/acl"},
-	{"security/digestmd5", "security/kerberos", "security/keystore", "security/oauth", "security/scram"},
-	{"security/internal/pki", "security/sasl"},
-	{"config", "admin/facts", "storage/vfs"},
-	{"config/groupconfig", "config/relayconfig", "admin/deadletters", "security/jaas", "config/internal/passwords"},
-	{"security"},
-	{"protocol/record"},
-	{"protocol"},
-	{"protocol/wire"},
-	{"admin/report"},
-	{"admin/diagnose", "internal/telemetry/metrics"},
-	{"protocol/relaystatus", "protocol/sharestatus"},
-}
-
-type goPackage struct {
-	ImportPath string
-	Imports    []string
-}
-
+// TestImportsPointOneWay checks the imports of every package. Test files may import what they need.
 func TestImportsPointOneWay(t *testing.T) {
-	depth := map[string]int{}
-	for i, layer := range layers {
-		for _, p := range layer {
-			depth[p] = i
+	imports := listImports(t)
+	folderDepth := depths(folders)
+	packageDepth := depths(layers)
+	for name := range packageDepth {
+		if _, exists := imports[name]; !exists {
+			t.Errorf("order_test.go lists %s, which is no package", name)
 		}
 	}
-	for _, p := range listPackages(t) {
-		from, helper := relative(p.ImportPath)
-		if helper {
+	for from, imported := range imports {
+		if packageDepth[from] == 0 || folderDepth[topFolder(from)] == 0 {
+			t.Errorf("%s has no place in the import order: give it one in order_test.go and in docs/ARCHITECTURE.md", from)
 			continue
 		}
-		fromDepth, known := depth[from]
-		if !known {
-			t.Errorf("package %q has no place in the import order: give it one in importorder_test.go and in docs/ARCHITECTURE.md", from)
-			continue
-		}
-		for _, imp := range p.Imports {
-			if imp != module && !strings.HasPrefix(imp, module+"/") {
-				continue
-			}
-			to, helper := relative(imp)
-			if helper {
-				if strings.HasSuffix(to, "test") {
-					t.Errorf("%s imports %s, which is for tests", from, to)
+		for _, to := range imported {
+			switch {
+			case isForTests(to) && !isForTests(from):
+				t.Errorf("%s imports %s, which is for tests", from, to)
+			case topFolder(to) == topFolder(from):
+				if packageDepth[to] <= packageDepth[from] {
+					t.Errorf("%s imports %s, which is not in a lower layer", from, to)
 				}
-				continue
-			}
-			if toDepth, known := depth[to]; known && toDepth <= fromDepth {
-				t.Errorf("%s imports %s, but imports must point downward", from, to)
+			case folderDepth[topFolder(to)] <= folderDepth[topFolder(from)]:
+				if !slices.Contains(promisedUpward[topFolder(from)], to) {
+					t.Errorf("%s imports %s, which is not in a lower folder", from, to)
+				}
 			}
 		}
 	}
 }
 
-// relative removes the module path. A helper is a package below internal/ that has no layer, or
-// the test helpers of a package (footest for foo). Every layer may use helpers.
-func relative(path string) (rel string, helper bool) {
-	rel = strings.TrimPrefix(strings.TrimPrefix(path, module), "/")
-	layered := slices.ContainsFunc(layers, func(layer []string) bool { return slices.Contains(layer, rel) })
-	return rel, strings.HasPrefix(rel, "internal/") && !layered || strings.HasSuffix(rel, "test")
+// TestDocsShowTheImportOrder compares the order in docs/ARCHITECTURE.md with the one that is tested.
+func TestDocsShowTheImportOrder(t *testing.T) {
+	page, err := os.ReadFile(filepath.Join(root, "docs/ARCHITECTURE.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var steps []string
+	for _, line := range folders[1:] {
+		steps = append(steps, strings.ReplaceAll(line, " ", ", "))
+	}
+	want := strings.Join(steps, " → ")
+	if !strings.Contains(strings.Join(strings.Fields(string(page)), " "), want) {
+		t.Errorf("docs/ARCHITECTURE.md lacks this order:\n%s", want)
+	}
 }
 
-func listPackages(t *testing.T) []goPackage {
+func TestInternalHasFewFolders(t *testing.T) {
+	const limit = 8
+	entries, err := os.ReadDir(filepath.Join(root, "internal"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(entries) > limit {
+		t.Errorf("internal has %d folders, want at most %d: put a new package beside its users, or into one of the folders", len(entries), limit)
+	}
+}
+
+// depths returns the number of the line of each name, starting at 1.
+func depths(lines []string) map[string]int {
+	depth := map[string]int{}
+	for i, line := range lines {
+		for name := range strings.FieldsSeq(line) {
+			depth[name] = i + 1
+		}
+	}
+	return depth
+}
+
+func topFolder(name string) string {
+	folder, _, _ := strings.Cut(name, "/")
+	return folder
+}
+
+func isForTests(name string) bool {
+	return strings.HasSuffix(name, "test") || strings.HasPrefix(name, "internal/testkit/")
+}
+
+// listImports returns the module's packages, each with the packages of the module that it imports.
+// The names are relative to the module.
+func listImports(t *testing.T) map[string][]string {
 	t.Helper()
 	watchSources(t)
-	cmd := exec.Command("go", "list", "-json=ImportPath,Imports", "./...")
-	cmd.Dir = "../.."
+	cmd := exec.Command("go", "list", "-f", `{{.ImportPath}} {{join .Imports " "}}`, "./...")
+	cmd.Dir = root
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
 	}
-	var packages []goPackage
-	dec := json.NewDecoder(strings.NewReader(string(out)))
-	for {
-		var p goPackage
-		if err := dec.Decode(&p); err == io.EOF {
-			return packages
-		} else if err != nil {
-			t.Fatalf("go list output: %v", err)
+	imports := map[string][]string{}
+	for line := range strings.Lines(string(out)) {
+		var names []string
+		for path := range strings.FieldsSeq(line) {
+			if path == module {
+				names = append(names, ".")
+			} else if name, ours := strings.CutPrefix(path, module+"/"); ours {
+				names = append(names, name)
+			}
 		}
-		packages = append(packages, p)
+		imports[names[0]] = names[1:]
 	}
+	return imports
 }
 
 // watchSources reads all folders, because the test cache does not know which files go list reads.
 // With this, it drops its result when a file changes.
 func watchSources(t *testing.T) {
 	t.Helper()
-	if err := filepath.WalkDir("../..", func(string, fs.DirEntry, error) error { return nil }); err != nil {
+	if err := filepath.WalkDir(root, func(string, fs.DirEntry, error) error { return nil }); err != nil {
 		t.Fatal(err)
 	}
 }

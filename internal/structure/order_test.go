@@ -1,0 +1,113 @@
+package structure
+
+// folders lists the top folders from top to bottom. A package may import packages of lower folders.
+// The folders of one line do not import each other. "." is the main package.
+// docs/ARCHITECTURE.md shows the same order.
+var folders = []string{
+	". examples",
+	"cli",
+	"brokertest",
+	"broker",
+	"admin lag",
+	"group relay txn",
+	"share",
+	"coordinator replica",
+	"cluster",
+	"zkmeta",
+	"storage",
+	"security",
+	"config",
+	"protocol",
+	"internal",
+}
+
+// promisedUpward lists the only packages that a lower folder imports, for each such folder. The
+// promised API of config has the types security.Principal and jaas.Entry.
+var promisedUpward = map[string][]string{
+	"config": {"security", "security/jaas"},
+}
+
+// layers lists the packages of each top folder from top to bottom. Within its folder, a package may
+// import packages of lower layers. The packages of one line do not import each other.
+var layers = []string{
+	".",
+	"examples/worker",
+
+	"cli",
+	"cli/local cli/records cli/topic",
+	"cli/group cli/relay cli/server",
+	"cli/acl cli/cluster cli/config cli/doctor cli/kafkatools cli/newtopic cli/token cli/txn cli/user",
+	"cli/backup cli/connect cli/logdump",
+	"cli/cmdline",
+	"cli/exit cli/manual cli/moves",
+	"cli/client cli/moves/plan cli/output",
+
+	"brokertest",
+
+	"broker",
+	"broker/internal/consoleclient broker/internal/control broker/internal/reporter broker/internal/startup",
+	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown",
+	"broker/api broker/backup broker/console broker/internal/configs broker/internal/zookeeper broker/web",
+	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",
+	"broker/internal/authlimit broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles",
+
+	"admin/deadletters admin/offsetreset admin/records",
+	"admin",
+	"admin/recordjson admin/report",
+	"admin/diagnose admin/explain admin/schemas admin/schemas/schemastest",
+
+	"lag",
+
+	"group",
+	"group/internal/assignor",
+
+	"relay",
+	"relay/internal/machine",
+	"relay/header relay/internal/state",
+
+	"txn",
+
+	"share",
+	"share/internal/machine",
+	"share/internal/queue",
+	"share/state",
+
+	"coordinator coordinator/coordinatortest",
+
+	"replica/produce",
+	"replica",
+
+	"cluster/controller cluster/topics",
+	"cluster/acls cluster/logend cluster/producerid cluster/tokens cluster/users",
+	"cluster/peer",
+	"cluster",
+	"cluster/dynconfig cluster/feature",
+
+	"zkmeta zkmeta/zkmetatest",
+	"zkmeta/session zkmeta/zkserver",
+	"zkmeta/zkproto",
+
+	"storage",
+	"storage/cleaner storage/commitlog/commitlogtest",
+	"storage/commitlog storage/vfs/vfstest",
+	"storage/producerstate storage/vfs",
+
+	"security/authn",
+	"security/audit security/digestmd5 security/kerberos security/oauth security/scram security/tlsconf",
+	"security/acl security/keystore security/quota security/sasl security/tlsconf/tlsconftest",
+	"security security/internal/javaregexp security/internal/pki security/jaas",
+
+	"config",
+	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/relayconfig",
+
+	"protocol/record",
+	"protocol",
+	"protocol/apierror protocol/configreport protocol/namepattern protocol/relaystatus protocol/sharestatus protocol/wire",
+
+	"internal/stableapi internal/structure internal/testkit/randomwalk",
+	"internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",
+	"internal/java/jvm internal/java/properties internal/sys/nowait internal/sys/service internal/telemetry/loglevel",
+	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
+	"internal/sys/async internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
+	"internal/text internal/text/bom internal/text/timetext",
+}
