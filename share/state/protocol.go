@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -28,16 +29,53 @@ type address struct {
 	partition int32
 }
 
-// byTopic calls topic before each run of requests with one topic id, and partition for each request.
-func byTopic(requests []*Request, topic func(protocol.TopicID), partition func(last int, r *Request)) {
-	last := -1
-	for i, r := range requests {
-		if i == 0 || r.Key.TopicID != requests[i-1].Key.TopicID {
-			topic(r.Key.TopicID)
-			last++
+// topic has the fields of a topic in all of these requests and responses. P is the type of its partitions.
+type topic[P any] = struct {
+	TopicID     [16]byte
+	Partitions  []P
+	UnknownTags kmsg.Tags
+}
+
+// allPartitions iterates over the partitions of topics, each with the id of its topic.
+func allPartitions[T ~topic[P], P any](topics []T) iter.Seq2[protocol.TopicID, P] {
+	return func(yield func(protocol.TopicID, P) bool) {
+		for _, t := range topics {
+			t := topic[P](t)
+			for _, p := range t.Partitions {
+				if !yield(t.TopicID, p) {
+					return
+				}
+			}
 		}
-		partition(last, r)
 	}
+}
+
+// requestTopics returns a topic for each run of requests with one topic id. encode makes the partitions.
+func requestTopics[T ~topic[P], P any](requests []*Request, encode func(*Request) P) (topics []T) {
+	var partitions []P
+	for i, r := range requests {
+		partitions = append(partitions, encode(r))
+		if i == len(requests)-1 || requests[i+1].Key.TopicID != r.Key.TopicID {
+			topics = append(topics, T{TopicID: r.Key.TopicID, Partitions: partitions})
+			partitions = nil
+		}
+	}
+	return topics
+}
+
+// responseTopics returns a topic for each topic of a request. encode gets each partition of the request
+// with its result.
+func responseTopics[T ~topic[P], A ~topic[Q], P, Q any](asked []A, results []Result, encode func(Q, Result) P) (topics []T) {
+	for _, t := range asked {
+		t := topic[Q](t)
+		partitions := make([]P, len(t.Partitions))
+		for i, p := range t.Partitions {
+			partitions[i] = encode(p, results[i])
+		}
+		results = results[len(partitions):]
+		topics = append(topics, T{TopicID: t.TopicID, Partitions: partitions})
+	}
+	return topics
 }
 
 // encodeRequest makes one of Kafka's requests of requests that differ only in their partitions and
@@ -51,53 +89,34 @@ func encodeRequest(requests []*Request) kmsg.Request {
 	}
 	switch first.Op {
 	case OpInitialize:
-		req := &kmsg.InitializeShareGroupStateRequest{GroupID: first.Key.Group, UnknownTags: tags}
-		byTopic(requests, func(id protocol.TopicID) {
-			req.Topics = append(req.Topics, kmsg.InitializeShareGroupStateRequestTopic{TopicID: id})
-		}, func(t int, r *Request) {
-			p := kmsg.InitializeShareGroupStateRequestTopicPartition{Partition: r.Key.Partition, StateEpoch: r.StateEpoch, StartOffset: r.StartOffset}
-			req.Topics[t].Partitions = append(req.Topics[t].Partitions, p)
+		topics := requestTopics[kmsg.InitializeShareGroupStateRequestTopic](requests, func(r *Request) kmsg.InitializeShareGroupStateRequestTopicPartition {
+			return kmsg.InitializeShareGroupStateRequestTopicPartition{Partition: r.Key.Partition, StateEpoch: r.StateEpoch, StartOffset: r.StartOffset}
 		})
-		return req
+		return &kmsg.InitializeShareGroupStateRequest{GroupID: first.Key.Group, Topics: topics, UnknownTags: tags}
 	case OpRead:
-		req := &kmsg.ReadShareGroupStateRequest{GroupID: first.Key.Group, UnknownTags: tags}
-		byTopic(requests, func(id protocol.TopicID) {
-			req.Topics = append(req.Topics, kmsg.ReadShareGroupStateRequestTopic{TopicID: id})
-		}, func(t int, r *Request) {
-			p := kmsg.ReadShareGroupStateRequestTopicPartition{Partition: r.Key.Partition, LeaderEpoch: r.LeaderEpoch}
-			req.Topics[t].Partitions = append(req.Topics[t].Partitions, p)
+		topics := requestTopics[kmsg.ReadShareGroupStateRequestTopic](requests, func(r *Request) kmsg.ReadShareGroupStateRequestTopicPartition {
+			return kmsg.ReadShareGroupStateRequestTopicPartition{Partition: r.Key.Partition, LeaderEpoch: r.LeaderEpoch}
 		})
-		return req
+		return &kmsg.ReadShareGroupStateRequest{GroupID: first.Key.Group, Topics: topics, UnknownTags: tags}
 	case OpWrite:
-		req := &kmsg.WriteShareGroupStateRequest{GroupID: first.Key.Group, UnknownTags: tags}
-		byTopic(requests, func(id protocol.TopicID) {
-			req.Topics = append(req.Topics, kmsg.WriteShareGroupStateRequestTopic{TopicID: id})
-		}, func(t int, r *Request) {
+		topics := requestTopics[kmsg.WriteShareGroupStateRequestTopic](requests, func(r *Request) kmsg.WriteShareGroupStateRequestTopicPartition {
 			p := kmsg.WriteShareGroupStateRequestTopicPartition{Partition: r.Key.Partition, StateEpoch: r.StateEpoch, LeaderEpoch: r.LeaderEpoch, StartOffset: r.StartOffset, DeliveryCompleteCount: -1}
 			for _, b := range r.Batches {
 				p.StateBatches = append(p.StateBatches, kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.State), DeliveryCount: b.Count})
 			}
-			req.Topics[t].Partitions = append(req.Topics[t].Partitions, p)
+			return p
 		})
-		return req
+		return &kmsg.WriteShareGroupStateRequest{GroupID: first.Key.Group, Topics: topics, UnknownTags: tags}
 	case OpDelete:
-		req := &kmsg.DeleteShareGroupStateRequest{GroupID: first.Key.Group, UnknownTags: tags}
-		byTopic(requests, func(id protocol.TopicID) {
-			req.Topics = append(req.Topics, kmsg.DeleteShareGroupStateRequestTopic{TopicID: id})
-		}, func(t int, r *Request) {
-			p := kmsg.DeleteShareGroupStateRequestTopicPartition{Partition: r.Key.Partition}
-			req.Topics[t].Partitions = append(req.Topics[t].Partitions, p)
+		topics := requestTopics[kmsg.DeleteShareGroupStateRequestTopic](requests, func(r *Request) kmsg.DeleteShareGroupStateRequestTopicPartition {
+			return kmsg.DeleteShareGroupStateRequestTopicPartition{Partition: r.Key.Partition}
 		})
-		return req
+		return &kmsg.DeleteShareGroupStateRequest{GroupID: first.Key.Group, Topics: topics, UnknownTags: tags}
 	default:
-		req := &kmsg.ReadShareGroupStateSummaryRequest{GroupID: first.Key.Group, UnknownTags: tags}
-		byTopic(requests, func(id protocol.TopicID) {
-			req.Topics = append(req.Topics, kmsg.ReadShareGroupStateSummaryRequestTopic{TopicID: id})
-		}, func(t int, r *Request) {
-			p := kmsg.ReadShareGroupStateSummaryRequestTopicPartition{Partition: r.Key.Partition, LeaderEpoch: -1}
-			req.Topics[t].Partitions = append(req.Topics[t].Partitions, p)
+		topics := requestTopics[kmsg.ReadShareGroupStateSummaryRequestTopic](requests, func(r *Request) kmsg.ReadShareGroupStateSummaryRequestTopicPartition {
+			return kmsg.ReadShareGroupStateSummaryRequestTopicPartition{Partition: r.Key.Partition, LeaderEpoch: -1}
 		})
-		return req
+		return &kmsg.ReadShareGroupStateSummaryRequest{GroupID: first.Key.Group, Topics: topics, UnknownTags: tags}
 	}
 }
 
@@ -107,43 +126,33 @@ func DecodeRequest(req kmsg.Request) (requests []*Request) {
 	switch req := req.(type) {
 	case *kmsg.InitializeShareGroupStateRequest:
 		guarded := hasOwnTag(&req.UnknownTags)
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				requests = append(requests, &Request{Op: OpInitialize, Key: Key{req.GroupID, t.TopicID, p.Partition}, Guarded: guarded, Update: Update{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}})
-			}
+		for id, p := range allPartitions(req.Topics) {
+			requests = append(requests, &Request{Op: OpInitialize, Key: Key{req.GroupID, id, p.Partition}, Guarded: guarded, Update: Update{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}})
 		}
 	case *kmsg.ReadShareGroupStateRequest:
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				requests = append(requests, &Request{Op: OpRead, Key: Key{req.GroupID, t.TopicID, p.Partition}, Update: Update{LeaderEpoch: p.LeaderEpoch}})
-			}
+		for id, p := range allPartitions(req.Topics) {
+			requests = append(requests, &Request{Op: OpRead, Key: Key{req.GroupID, id, p.Partition}, Update: Update{LeaderEpoch: p.LeaderEpoch}})
 		}
 	case *kmsg.WriteShareGroupStateRequest:
 		guarded := hasOwnTag(&req.UnknownTags)
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				u := Update{StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset}
-				for _, b := range p.StateBatches {
-					u.Batches = append(u.Batches, Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount})
-				}
-				requests = append(requests, &Request{Op: OpWrite, Key: Key{req.GroupID, t.TopicID, p.Partition}, Guarded: guarded, Update: u})
+		for id, p := range allPartitions(req.Topics) {
+			u := Update{StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset}
+			for _, b := range p.StateBatches {
+				u.Batches = append(u.Batches, Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount})
 			}
+			requests = append(requests, &Request{Op: OpWrite, Key: Key{req.GroupID, id, p.Partition}, Guarded: guarded, Update: u})
 		}
 	case *kmsg.DeleteShareGroupStateRequest:
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				requests = append(requests, &Request{Op: OpDelete, Key: Key{req.GroupID, t.TopicID, p.Partition}})
-			}
+		for id, p := range allPartitions(req.Topics) {
+			requests = append(requests, &Request{Op: OpDelete, Key: Key{req.GroupID, id, p.Partition}})
 		}
 	case *kmsg.ReadShareGroupStateSummaryRequest:
 		op := OpSummary
 		if hasOwnTag(&req.UnknownTags) {
 			op = OpReset
 		}
-		for _, t := range req.Topics {
-			for _, p := range t.Partitions {
-				requests = append(requests, &Request{Op: op, Key: Key{req.GroupID, t.TopicID, p.Partition}})
-			}
+		for id, p := range allPartitions(req.Topics) {
+			requests = append(requests, &Request{Op: op, Key: Key{req.GroupID, id, p.Partition}})
 		}
 	}
 	return requests
@@ -152,79 +161,45 @@ func DecodeRequest(req kmsg.Request) (requests []*Request) {
 // EncodeResponse returns the response to req. results belong to the requests of DecodeRequest, and
 // describe returns the code and the message of an error.
 func EncodeResponse(req kmsg.Request, results []Result, describe func(error) (int16, *string)) kmsg.Response {
-	next := func() (r Result) {
-		r, results = results[0], results[1:]
-		return r
-	}
 	switch req := req.(type) {
 	case *kmsg.InitializeShareGroupStateRequest:
-		resp := &kmsg.InitializeShareGroupStateResponse{Version: req.Version}
-		for _, t := range req.Topics {
-			topic := kmsg.InitializeShareGroupStateResponseTopic{TopicID: t.TopicID}
-			for _, p := range t.Partitions {
-				r := next()
-				out := kmsg.InitializeShareGroupStateResponseTopicPartition{Partition: p.Partition}
-				out.ErrorCode, out.ErrorMessage = describe(r.Err)
-				topic.Partitions = append(topic.Partitions, out)
-			}
-			resp.Topics = append(resp.Topics, topic)
-		}
-		return resp
+		topics := responseTopics[kmsg.InitializeShareGroupStateResponseTopic](req.Topics, results, func(p kmsg.InitializeShareGroupStateRequestTopicPartition, r Result) kmsg.InitializeShareGroupStateResponseTopicPartition {
+			out := kmsg.InitializeShareGroupStateResponseTopicPartition{Partition: p.Partition}
+			out.ErrorCode, out.ErrorMessage = describe(r.Err)
+			return out
+		})
+		return &kmsg.InitializeShareGroupStateResponse{Version: req.Version, Topics: topics}
 	case *kmsg.ReadShareGroupStateRequest:
-		resp := &kmsg.ReadShareGroupStateResponse{Version: req.Version}
-		for _, t := range req.Topics {
-			topic := kmsg.ReadShareGroupStateResponseTopic{TopicID: t.TopicID}
-			for _, p := range t.Partitions {
-				r := next()
-				out := kmsg.ReadShareGroupStateResponseTopicPartition{Partition: p.Partition, StateEpoch: r.StateEpoch, StartOffset: r.StartOffset}
-				out.ErrorCode, out.ErrorMessage = describe(r.Err)
-				for _, b := range r.Batches {
-					out.StateBatches = append(out.StateBatches, kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch{FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.State), DeliveryCount: b.Count})
-				}
-				topic.Partitions = append(topic.Partitions, out)
+		topics := responseTopics[kmsg.ReadShareGroupStateResponseTopic](req.Topics, results, func(p kmsg.ReadShareGroupStateRequestTopicPartition, r Result) kmsg.ReadShareGroupStateResponseTopicPartition {
+			out := kmsg.ReadShareGroupStateResponseTopicPartition{Partition: p.Partition, StateEpoch: r.StateEpoch, StartOffset: r.StartOffset}
+			out.ErrorCode, out.ErrorMessage = describe(r.Err)
+			for _, b := range r.Batches {
+				out.StateBatches = append(out.StateBatches, kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch{FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.State), DeliveryCount: b.Count})
 			}
-			resp.Topics = append(resp.Topics, topic)
-		}
-		return resp
+			return out
+		})
+		return &kmsg.ReadShareGroupStateResponse{Version: req.Version, Topics: topics}
 	case *kmsg.WriteShareGroupStateRequest:
-		resp := &kmsg.WriteShareGroupStateResponse{Version: req.Version}
-		for _, t := range req.Topics {
-			topic := kmsg.WriteShareGroupStateResponseTopic{TopicID: t.TopicID}
-			for _, p := range t.Partitions {
-				r := next()
-				out := kmsg.WriteShareGroupStateResponseTopicPartition{Partition: p.Partition}
-				out.ErrorCode, out.ErrorMessage = describe(r.Err)
-				topic.Partitions = append(topic.Partitions, out)
-			}
-			resp.Topics = append(resp.Topics, topic)
-		}
-		return resp
+		topics := responseTopics[kmsg.WriteShareGroupStateResponseTopic](req.Topics, results, func(p kmsg.WriteShareGroupStateRequestTopicPartition, r Result) kmsg.WriteShareGroupStateResponseTopicPartition {
+			out := kmsg.WriteShareGroupStateResponseTopicPartition{Partition: p.Partition}
+			out.ErrorCode, out.ErrorMessage = describe(r.Err)
+			return out
+		})
+		return &kmsg.WriteShareGroupStateResponse{Version: req.Version, Topics: topics}
 	case *kmsg.DeleteShareGroupStateRequest:
-		resp := &kmsg.DeleteShareGroupStateResponse{Version: req.Version}
-		for _, t := range req.Topics {
-			topic := kmsg.DeleteShareGroupStateResponseTopic{TopicID: t.TopicID}
-			for _, p := range t.Partitions {
-				r := next()
-				out := kmsg.DeleteShareGroupStateResponseTopicPartition{Partition: p.Partition}
-				out.ErrorCode, out.ErrorMessage = describe(r.Err)
-				topic.Partitions = append(topic.Partitions, out)
-			}
-			resp.Topics = append(resp.Topics, topic)
-		}
-		return resp
+		topics := responseTopics[kmsg.DeleteShareGroupStateResponseTopic](req.Topics, results, func(p kmsg.DeleteShareGroupStateRequestTopicPartition, r Result) kmsg.DeleteShareGroupStateResponseTopicPartition {
+			out := kmsg.DeleteShareGroupStateResponseTopicPartition{Partition: p.Partition}
+			out.ErrorCode, out.ErrorMessage = describe(r.Err)
+			return out
+		})
+		return &kmsg.DeleteShareGroupStateResponse{Version: req.Version, Topics: topics}
 	case *kmsg.ReadShareGroupStateSummaryRequest:
-		resp := &kmsg.ReadShareGroupStateSummaryResponse{Version: req.Version}
-		for _, t := range req.Topics {
-			topic := kmsg.ReadShareGroupStateSummaryResponseTopic{TopicID: t.TopicID}
-			for _, p := range t.Partitions {
-				r := next()
-				out := kmsg.ReadShareGroupStateSummaryResponseTopicPartition{Partition: p.Partition, StateEpoch: r.StateEpoch, LeaderEpoch: r.LeaderEpoch, StartOffset: r.StartOffset, DeliveryCompleteCount: r.Complete}
-				out.ErrorCode, out.ErrorMessage = describe(r.Err)
-				topic.Partitions = append(topic.Partitions, out)
-			}
-			resp.Topics = append(resp.Topics, topic)
-		}
-		return resp
+		topics := responseTopics[kmsg.ReadShareGroupStateSummaryResponseTopic](req.Topics, results, func(p kmsg.ReadShareGroupStateSummaryRequestTopicPartition, r Result) kmsg.ReadShareGroupStateSummaryResponseTopicPartition {
+			out := kmsg.ReadShareGroupStateSummaryResponseTopicPartition{Partition: p.Partition, StateEpoch: r.StateEpoch, LeaderEpoch: r.LeaderEpoch, StartOffset: r.StartOffset, DeliveryCompleteCount: r.Complete}
+			out.ErrorCode, out.ErrorMessage = describe(r.Err)
+			return out
+		})
+		return &kmsg.ReadShareGroupStateSummaryResponse{Version: req.Version, Topics: topics}
 	}
 	return req.ResponseKind()
 }
@@ -234,38 +209,28 @@ func decodeResponse(resp kmsg.Response) map[address]Result {
 	results := map[address]Result{}
 	switch resp := resp.(type) {
 	case *kmsg.InitializeShareGroupStateResponse:
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				results[address{t.TopicID, p.Partition}] = Result{Err: errorOf(p.ErrorCode, p.ErrorMessage)}
-			}
+		for id, p := range allPartitions(resp.Topics) {
+			results[address{id, p.Partition}] = Result{Err: errorOf(p.ErrorCode, p.ErrorMessage)}
 		}
 	case *kmsg.ReadShareGroupStateResponse:
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				batches := make([]Batch, len(p.StateBatches))
-				for i, b := range p.StateBatches {
-					batches[i] = Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount}
-				}
-				results[address{t.TopicID, p.Partition}] = Result{Summary: Summary{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}, Batches: batches, Err: errorOf(p.ErrorCode, p.ErrorMessage)}
+		for id, p := range allPartitions(resp.Topics) {
+			batches := make([]Batch, len(p.StateBatches))
+			for i, b := range p.StateBatches {
+				batches[i] = Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount}
 			}
+			results[address{id, p.Partition}] = Result{Summary: Summary{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}, Batches: batches, Err: errorOf(p.ErrorCode, p.ErrorMessage)}
 		}
 	case *kmsg.WriteShareGroupStateResponse:
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				results[address{t.TopicID, p.Partition}] = Result{Err: errorOf(p.ErrorCode, p.ErrorMessage)}
-			}
+		for id, p := range allPartitions(resp.Topics) {
+			results[address{id, p.Partition}] = Result{Err: errorOf(p.ErrorCode, p.ErrorMessage)}
 		}
 	case *kmsg.DeleteShareGroupStateResponse:
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				results[address{t.TopicID, p.Partition}] = Result{Err: errorOf(p.ErrorCode, p.ErrorMessage)}
-			}
+		for id, p := range allPartitions(resp.Topics) {
+			results[address{id, p.Partition}] = Result{Err: errorOf(p.ErrorCode, p.ErrorMessage)}
 		}
 	case *kmsg.ReadShareGroupStateSummaryResponse:
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				results[address{t.TopicID, p.Partition}] = Result{Summary: Summary{p.StateEpoch, p.LeaderEpoch, p.StartOffset, p.DeliveryCompleteCount}, Err: errorOf(p.ErrorCode, p.ErrorMessage)}
-			}
+		for id, p := range allPartitions(resp.Topics) {
+			results[address{id, p.Partition}] = Result{Summary: Summary{p.StateEpoch, p.LeaderEpoch, p.StartOffset, p.DeliveryCompleteCount}, Err: errorOf(p.ErrorCode, p.ErrorMessage)}
 		}
 	}
 	return results
