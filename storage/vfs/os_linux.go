@@ -32,16 +32,10 @@ func open(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	}
 }
 
-// lockFile takes an open file description lock on the whole file. It conflicts with the POSIX
+// setLock takes an open file description lock on the whole file. It conflicts with the POSIX
 // record lock of Kafka's broker. A lock of flock(2) would not. A POSIX lock would be lost as
 // soon as anything else in this process closed the file.
-func lockFile(f *os.File) error {
-	err := unix.FcntlFlock(f.Fd(), unix.F_OFD_SETLK, &unix.Flock_t{Type: unix.F_WRLCK})
-	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
-		return ErrLocked
-	}
-	return err
-}
+const setLock = unix.F_OFD_SETLK
 
 // preadCached is nowait.Pread, but tells the scheduler.
 func preadCached(fd uintptr, p []byte, off int64) (int, error) {
@@ -51,30 +45,25 @@ func preadCached(fd uintptr, p []byte, off int64) (int, error) {
 
 // syncData calls fdatasync(2), which syncs the content and the size but not the times.
 func syncData(f *os.File) error {
-	for {
-		err := unix.Fdatasync(int(f.Fd()))
-		if errors.Is(err, unix.EINTR) {
-			continue
-		}
-		if err != nil {
-			return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
-		}
-		return nil
-	}
+	return call("fdatasync", f, unix.Fdatasync)
 }
 
 // allocate calls fallocate(2). The error is errors.ErrUnsupported if the file system does not
 // support it.
 func allocate(f *os.File, size int64) error {
+	return call("fallocate", f, func(fd int) error { return unix.Fallocate(fd, 0, 0, size) })
+}
+
+// call makes a system call on a file, and repeats it if a signal interrupts it. op names it in the error.
+func call(op string, f *os.File, syscall func(fd int) error) error {
 	for {
-		err := unix.Fallocate(int(f.Fd()), 0, 0, size)
-		if errors.Is(err, unix.EINTR) {
-			continue
+		err := syscall(int(f.Fd()))
+		if err == nil {
+			return nil
 		}
-		if err != nil {
-			return &fs.PathError{Op: "fallocate", Path: f.Name(), Err: err}
+		if !errors.Is(err, unix.EINTR) {
+			return &fs.PathError{Op: op, Path: f.Name(), Err: err}
 		}
-		return nil
 	}
 }
 
@@ -84,12 +73,4 @@ func syncFS(f *os.File) error {
 		return &fs.PathError{Op: "syncfs", Path: f.Name(), Err: err}
 	}
 	return nil
-}
-
-func statfs(name string) (usable, total int64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(name, &st); err != nil {
-		return 0, 0, err
-	}
-	return int64(st.Bavail) * st.Bsize, int64(st.Blocks) * st.Bsize, nil
 }
