@@ -11,5 +11,6 @@ func (c *FileCache) Open() int {
 func (p *Producers) HasOpenTransaction(producerID int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.HasOpenTransaction(producerID)
+	producer, known := p.state.Producer(producerID)
+	return known && producer.TxnFirstOffset >= 0
 }

@@ -74,22 +74,13 @@ func (p *Producer) find(first, last int32) (CachedBatch, bool) {
 
 // checkFirst checks a batch of an unknown producer.
 func (s *State) checkFirst(b record.Batch, o record.Origin) error {
-	if err := s.checkVerified(b); err != nil {
+	if err := s.checkVerified(b); err != nil || o != record.Client {
 		return err
 	}
-	if err := checkFirstEpoch(b, o); err != nil || o != record.Client {
-		return err
-	}
-	return s.checkLowest(b)
-}
-
-// checkFirstEpoch is checkEpoch for an unknown producer. Kafka takes −1 as its latest epoch, so
-// only lower epochs are rejected.
-func checkFirstEpoch(b record.Batch, o record.Origin) error {
-	if o == record.Client && b.ProducerEpoch() < record.NoProducerEpoch {
+	if b.ProducerEpoch() < record.NoProducerEpoch { // Kafka takes −1 as the latest epoch of an unknown producer
 		return fmt.Errorf("producer %d came with the negative epoch %d: %w", b.ProducerID(), b.ProducerEpoch(), kerr.InvalidProducerEpoch)
 	}
-	return nil
+	return s.checkLowest(b)
 }
 
 func (p *Producer) checkEpoch(epoch int16) error {

@@ -195,20 +195,17 @@ func (s *State) TruncateBefore(logStart int64) {
 	s.endOffset = max(s.endOffset, logStart)
 }
 
-// Expire removes the producers that have been inactive for too long.
+// Expire removes the producers that have been inactive for too long, and old verifications that no
+// batch has used.
 func (s *State) Expire(nowMS int64) {
 	maps.DeleteFunc(s.producers, func(_ int64, p *Producer) bool { return s.expired(p, nowMS) })
-	s.expireVerifications(nowMS)
+	maps.DeleteFunc(s.verifying, func(_ int64, v *Verification) bool {
+		return v.pending == 0 && nowMS-v.requestedMS >= s.expiration.Milliseconds()
+	})
 }
 
 func (s *State) expired(p *Producer, nowMS int64) bool {
 	return p.TxnFirstOffset < 0 && nowMS-p.LastTimestamp >= s.expiration.Milliseconds()
-}
-
-// HasOpenTransaction reports whether the producer has a transaction here without a marker.
-func (s *State) HasOpenTransaction(producerID int64) bool {
-	p, ok := s.producers[producerID]
-	return ok && p.TxnFirstOffset >= 0
 }
 
 // isInOpenTransaction reports whether a batch with this epoch cannot begin a transaction, because

@@ -314,3 +314,8 @@ func TestCheckAllocatesNothing(t *testing.T) {
 		t.Errorf("%v allocations, want none", allocs)
 	}
 }
+
+// HasOpenTransaction reports whether the producer has a transaction here without a marker.
+func (s *State) HasOpenTransaction(producerID int64) bool {
+	return s.isInOpenTransaction(producerID, math.MinInt16)
+}

@@ -99,12 +99,3 @@ func (s *State) checkLowest(b record.Batch) error {
 	}
 	return fmt.Errorf("producer %d sent sequence number %d before %d: %w", b.ProducerID(), b.BaseSequence(), lowest, kerr.OutOfOrderSequenceNumber)
 }
-
-// expireVerifications removes old results that no batch has used.
-func (s *State) expireVerifications(nowMS int64) {
-	for id, v := range s.verifying {
-		if v.pending == 0 && nowMS-v.requestedMS >= s.expiration.Milliseconds() {
-			delete(s.verifying, id)
-		}
-	}
-}
