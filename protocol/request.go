@@ -26,12 +26,9 @@ func EncodeRequest(dst []byte, correlationID int32, clientID string, req kmsg.Re
 	dst = wire.AppendInt32(dst, correlationID)
 	if key != ControlledShutdown || version != 0 {
 		// Even in the flexible header the client id is no compact string.
-		dst = wire.AppendInt16(dst, int16(len(clientID)))
-		dst = append(dst, clientID...)
+		dst = wire.AppendString(dst, clientID, false)
 	}
-	if req.IsFlexible() {
-		dst = append(dst, 0) // no tagged fields
-	}
+	dst = wire.AppendNoTags(dst, req.IsFlexible())
 	body := len(dst)
 	dst = req.AppendTo(dst)
 	if key == StopReplica && version == stopReplicaKRaft {

@@ -1,6 +1,7 @@
 package protocol
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"strings"
@@ -37,13 +38,7 @@ func (tp TopicPartition) Compare(other TopicPartition) int {
 	if c := strings.Compare(tp.Topic, other.Topic); c != 0 {
 		return c
 	}
-	switch {
-	case tp.Partition < other.Partition:
-		return -1
-	case tp.Partition > other.Partition:
-		return 1
-	}
-	return 0
+	return cmp.Compare(tp.Partition, other.Partition)
 }
 
 // TopicEntry returns the entry of a topic in a request or response that lists partitions by topic. If
@@ -64,15 +59,8 @@ func TopicEntry[K comparable, T any](topics *[]T, index map[K]int, key K, create
 // is not the name of a partition.
 func ParseTopicPartitionDir(name string) (tp TopicPartition, ok bool) {
 	i := strings.LastIndexByte(name, '-')
-	if i <= 0 || i == len(name)-1 {
-		return TopicPartition{}, false
-	}
-	digits := name[i+1:]
-	if digits[0] < '0' || digits[0] > '9' { // ParseInt would accept a sign
-		return TopicPartition{}, false
-	}
-	n, err := strconv.ParseInt(digits, 10, 32)
-	if err != nil {
+	n, err := strconv.ParseUint(name[i+1:], 10, 31) // accepts no sign
+	if i <= 0 || err != nil {
 		return TopicPartition{}, false
 	}
 	return TopicPartition{Topic: name[:i], Partition: int32(n)}, true

@@ -57,9 +57,7 @@ func (b *Builder) SetCodec(c Codec, level int) *Builder {
 // SetProducer sets producer id, epoch, and the sequence number of the first
 // record.
 func (b *Builder) SetProducer(id int64, epoch int16, sequence int32) *Builder {
-	wire.PutInt64(b.header[posProducerID:], id)
-	wire.PutInt16(b.header[posProducerEpoch:], epoch)
-	wire.PutInt32(b.header[posBaseSequence:], sequence)
+	Batch(b.header[:]).putProducer(id, epoch, sequence)
 	return b
 }
 
@@ -88,10 +86,14 @@ func (b Batch) ReplaceProducer(id int64, epoch int16, sequence int32) {
 	if id == b.ProducerID() && epoch == b.ProducerEpoch() && sequence == b.BaseSequence() {
 		return
 	}
+	b.putProducer(id, epoch, sequence)
+	b.updateCRC()
+}
+
+func (b Batch) putProducer(id int64, epoch int16, sequence int32) {
 	wire.PutInt64(b[posProducerID:], id)
 	wire.PutInt16(b[posProducerEpoch:], epoch)
 	wire.PutInt32(b[posBaseSequence:], sequence)
-	b.updateCRC()
 }
 
 // Append adds a record at the next offset. Key, value and headers are copied;

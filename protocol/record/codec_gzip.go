@@ -13,7 +13,7 @@ const defaultGzipLevel = 6
 // The codecs keep coders in pools, because the tables of a coder are large compared with most
 // batches. A coder in a pool holds no reference to the data it worked on.
 var (
-	gzipReaders sync.Pool
+	gzipReaders = sync.Pool{New: func() any { return new(gzipReader) }}
 	gzipWriters [gzip.BestCompression + 1]sync.Pool // by level
 )
 
@@ -49,10 +49,7 @@ func compressGzip(dst, src []byte, level int) ([]byte, error) {
 }
 
 func decompressGzip(dst, src []byte, limit int) ([]byte, error) {
-	r, _ := gzipReaders.Get().(*gzipReader)
-	if r == nil {
-		r = new(gzipReader)
-	}
+	r := gzipReaders.Get().(*gzipReader)
 	defer func() {
 		r.src.Reset(nil)
 		gzipReaders.Put(r)

@@ -13,8 +13,8 @@ import (
 const defaultLZ4Level = 9
 
 var (
-	lz4Readers sync.Pool
-	lz4Writers sync.Pool
+	lz4Readers = sync.Pool{New: func() any { return &lz4Reader{lz4: lz4.NewReader(nil)} }}
+	lz4Writers = sync.Pool{New: func() any { return lz4.NewWriter(nil) }}
 )
 
 type lz4Reader struct {
@@ -37,10 +37,7 @@ func lz4Level(level int) lz4.CompressionLevel {
 // compressLZ4 writes frames like Kafka's producers: independent blocks of 64 KiB, without checksums
 // of blocks or content, and without content size. Java's consumer can read only independent blocks.
 func compressLZ4(dst, src []byte, level int) ([]byte, error) {
-	w, _ := lz4Writers.Get().(*lz4.Writer)
-	if w == nil {
-		w = lz4.NewWriter(nil)
-	}
+	w := lz4Writers.Get().(*lz4.Writer)
 	defer func() {
 		w.Reset(nil)
 		lz4Writers.Put(w)
@@ -65,7 +62,7 @@ func compressLZ4(dst, src []byte, level int) ([]byte, error) {
 }
 
 func decompressLZ4(dst, src []byte, limit int) ([]byte, error) {
-	r := getLZ4Reader()
+	r := lz4Readers.Get().(*lz4Reader)
 	defer putLZ4Reader(r)
 	restart := func() (io.Reader, error) {
 		r.src.Reset(src)
@@ -73,14 +70,6 @@ func decompressLZ4(dst, src []byte, limit int) ([]byte, error) {
 		return r.lz4, nil
 	}
 	return readBounded(dst, restart, len(src), limit)
-}
-
-func getLZ4Reader() *lz4Reader {
-	r, _ := lz4Readers.Get().(*lz4Reader)
-	if r == nil {
-		r = &lz4Reader{lz4: lz4.NewReader(nil)}
-	}
-	return r
 }
 
 func putLZ4Reader(r *lz4Reader) {

@@ -67,7 +67,7 @@ func decompressLZ4Format0(dst, src []byte, limit int) ([]byte, error) {
 	var header [lz4MaxHeader]byte
 	copy(header[:n], src)
 	header[n-1] = lz4HeaderChecksum(header[lz4MagicSize : n-1])
-	r := getLZ4Reader()
+	r := lz4Readers.Get().(*lz4Reader)
 	defer func() {
 		r.lz4.Reset(&r.src) // drops the references to src
 		putLZ4Reader(r)

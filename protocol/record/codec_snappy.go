@@ -7,8 +7,6 @@ import (
 
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/snappy/xerial"
-
-	"github.com/gracchus-mq/gracchus/protocol/wire"
 )
 
 // Java's snappy library writes a header of 16 bytes (magic, version, lowest compatible version) and
@@ -65,15 +63,11 @@ func decompressSnappy(dst, src []byte, limit int) ([]byte, error) {
 }
 
 func nextSnappyBlock(src []byte) (block, rest []byte, err error) {
-	if len(src) < 4 {
+	block, rest, ok := sized(src)
+	if !ok || block == nil {
 		return nil, nil, errSnappyFrame
 	}
-	size := int64(wire.Int32(src))
-	src = src[4:]
-	if size < 0 || size > int64(len(src)) {
-		return nil, nil, errSnappyFrame
-	}
-	return src[:size], src[size:], nil
+	return block, rest, nil
 }
 
 // snappyLen returns the decompressed size that a block claims. It returns an error if the block is

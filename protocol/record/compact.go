@@ -1,7 +1,6 @@
 package record
 
 import (
-	"encoding/binary"
 	"fmt"
 	"math"
 
@@ -272,10 +271,10 @@ func (c *Compactor) retainMessages(dst []byte, m Message, limit int, keep func(O
 func AppendEmpty(dst []byte, b Batch) []byte {
 	dst = append(dst, b[:HeaderSize]...)
 	e := Batch(dst[len(dst)-HeaderSize:])
-	binary.BigEndian.PutUint32(e[posLength:], HeaderSize-LogOverhead)
+	wire.PutInt32(e[posLength:], HeaderSize-LogOverhead)
 	wire.PutInt16(e[posAttributes:], e.Attributes()&^(attrCodec|attrDeleteHorizon))
-	binary.BigEndian.PutUint64(e[posBaseTimestamp:], math.MaxUint64) // none
-	binary.BigEndian.PutUint32(e[posCount:], 0)
+	wire.PutInt64(e[posBaseTimestamp:], NoTimestamp)
+	wire.PutInt32(e[posCount:], 0)
 	e.updateCRC()
 	return dst
 }
@@ -286,9 +285,7 @@ func AppendFiller(dst []byte, b Batch) []byte {
 	dst = AppendEmpty(dst, b)
 	e := Batch(dst[len(dst)-HeaderSize:])
 	wire.PutInt16(e[posAttributes:], e.Attributes()&^(attrTransactional|attrControl))
-	binary.BigEndian.PutUint64(e[posProducerID:], math.MaxUint64) // none, like the next two
-	binary.BigEndian.PutUint16(e[posProducerEpoch:], math.MaxUint16)
-	binary.BigEndian.PutUint32(e[posBaseSequence:], math.MaxUint32)
+	e.putProducer(NoProducerID, NoProducerEpoch, NoSequence)
 	e.updateCRC()
 	return dst
 }

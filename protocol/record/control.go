@@ -1,7 +1,6 @@
 package record
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -62,7 +61,7 @@ func ParseMarker(b Batch) (m Marker, ok bool, err error) {
 	if len(r.Key) < controlKeySize || wire.Int16(r.Key) < 0 {
 		return Marker{}, false, fmt.Errorf("control batch at offset %d: key of %d bytes: %w", b.BaseOffset(), len(r.Key), kerr.InvalidRecord)
 	}
-	t := ControlType(binary.BigEndian.Uint16(r.Key[2:]))
+	t := ControlType(wire.Int16(r.Key[2:]))
 	if t != ControlAbort && t != ControlCommit {
 		return Marker{}, false, nil
 	}

@@ -141,18 +141,14 @@ type MessageRecord struct {
 // the content of the wrapper is wrong, and ErrTooLarge if it exceeds the limit.
 func (m Message) Records(maxDecompressed int) iter.Seq2[MessageRecord, error] {
 	return func(yield func(MessageRecord, error) bool) {
-		var failed error
 		err := m.open(new([]byte), maxDecompressed, func(w *messageWalker) error {
 			for {
 				r, more, err := w.next()
-				if failed = err; err != nil || !more || !yield(r, nil) {
-					return nil
+				if err != nil || !more || !yield(r, nil) {
+					return err
 				}
 			}
 		})
-		if err == nil {
-			err = failed
-		}
 		if err != nil {
 			yield(MessageRecord{}, fmt.Errorf("message at offset %d: %w", m.Offset(), err))
 		}

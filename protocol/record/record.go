@@ -56,7 +56,6 @@ func (b Batch) Timestamp(r Record) int64 {
 // a few batches can be open at a time.
 func (b Batch) Records(maxDecompressed int) iter.Seq2[Record, error] {
 	return func(yield func(Record, error) bool) {
-		var failed error
 		each := func(payload []byte) error {
 			w := walker{rest: payload, left: b.Count()}
 			var r Record
@@ -65,14 +64,10 @@ func (b Batch) Records(maxDecompressed int) iter.Seq2[Record, error] {
 					return nil
 				}
 			}
-			failed = w.err()
-			return nil
+			return w.err()
 		}
 		if err := b.open(maxDecompressed, each); err != nil {
-			failed = err
-		}
-		if failed != nil {
-			yield(Record{}, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), failed))
+			yield(Record{}, fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err))
 		}
 	}
 }
