@@ -2,7 +2,10 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
@@ -77,4 +80,19 @@ func readAll(ctx context.Context, log Log, partition, bufferBytes int32, add fun
 		}
 	}
 	return end, ctx.Err()
+}
+
+// ClientError translates an error of Log.Append for a client, as Kafka's group and transaction
+// coordinators do. tooLarge is the result for records that the log refuses because of their size.
+func ClientError(err, tooLarge error) error {
+	switch {
+	case err == nil:
+	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
+		return kerr.CoordinatorNotAvailable
+	case errors.Is(err, kerr.NotLeaderForPartition), errors.Is(err, kerr.KafkaStorageError):
+		return kerr.NotCoordinator
+	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge), errors.Is(err, kerr.InvalidFetchSize):
+		return tooLarge
+	}
+	return err
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
 // These are the plain errors of Kafka, without a text of ours: clients get them in normal
@@ -26,27 +28,15 @@ var (
 // offsetCommitError translates an error of the log for a client that commits offsets, as
 // Kafka does.
 func offsetCommitError(err error) error {
-	switch {
-	case err == nil:
-	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.NotEnoughReplicasAfterAppend):
-		return kerr.CoordinatorNotAvailable
-	case errors.Is(err, kerr.NotLeaderForPartition), errors.Is(err, kerr.KafkaStorageError):
-		return errNotCoordinator
-	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge), errors.Is(err, kerr.InvalidFetchSize):
-		return kerr.InvalidCommitOffsetSize
-	}
-	return err
+	return coordinator.ClientError(err, kerr.InvalidCommitOffsetSize)
 }
 
 // membershipError translates an error of the log for members that wait until their group is stored, as
 // Kafka does. timedOut is the error that their protocol has for a timeout.
 func membershipError(err, timedOut error) error {
-	err = offsetCommitError(err)
-	switch {
-	case errors.Is(err, kerr.RequestTimedOut):
+	err = coordinator.ClientError(err, errUnknownServerError)
+	if errors.Is(err, kerr.RequestTimedOut) {
 		return timedOut
-	case errors.Is(err, kerr.InvalidCommitOffsetSize):
-		return errUnknownServerError
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package group
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
@@ -86,21 +85,21 @@ func parseMemberMetadataValue(f *wire.Reader, version int16) (m memberMetadataVa
 
 // appendGroupMetadataValue writes the value as Kafka 3.9 does.
 func appendGroupMetadataValue(dst []byte, v *groupMetadataValue) []byte {
-	dst = binary.BigEndian.AppendUint16(dst, uint16(groupValueVersion))
+	dst = wire.AppendInt16(dst, groupValueVersion)
 	dst = wire.AppendString(dst, v.protocolType, false)
-	dst = binary.BigEndian.AppendUint32(dst, uint32(v.generation))
+	dst = wire.AppendInt32(dst, v.generation)
 	dst = wire.AppendNullableString(dst, v.protocol, false)
 	dst = wire.AppendNullableString(dst, v.leader, false)
-	dst = binary.BigEndian.AppendUint64(dst, uint64(v.stateMS))
-	dst = binary.BigEndian.AppendUint32(dst, uint32(len(v.members)))
+	dst = wire.AppendInt64(dst, v.stateMS)
+	dst = wire.AppendArrayLen(dst, len(v.members), false)
 	for i := range v.members {
 		m := &v.members[i]
 		dst = wire.AppendString(dst, m.id, false)
 		dst = wire.AppendNullableString(dst, m.instanceID, false)
 		dst = wire.AppendString(dst, m.clientID, false)
 		dst = wire.AppendString(dst, m.clientHost, false)
-		dst = binary.BigEndian.AppendUint32(dst, uint32(m.rebalanceTimeoutMS))
-		dst = binary.BigEndian.AppendUint32(dst, uint32(m.sessionTimeoutMS))
+		dst = wire.AppendInt32(dst, m.rebalanceTimeoutMS)
+		dst = wire.AppendInt32(dst, m.sessionTimeoutMS)
 		dst = wire.AppendBytes(dst, m.subscription, false)
 		dst = wire.AppendBytes(dst, m.assignment, false)
 	}

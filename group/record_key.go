@@ -2,7 +2,6 @@ package group
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -88,15 +87,15 @@ func parseRecordKey(b []byte) (k recordKey, err error) {
 // appendOffsetKey writes the key of a committed offset. The strings have at most
 // coordinator.MaxString bytes.
 func appendOffsetKey(dst []byte, group, topic string, partition int32) []byte {
-	dst = binary.BigEndian.AppendUint16(dst, uint16(keyOffset))
+	dst = wire.AppendInt16(dst, keyOffset)
 	dst = wire.AppendString(dst, group, false)
 	dst = wire.AppendString(dst, topic, false)
-	return binary.BigEndian.AppendUint32(dst, uint32(partition))
+	return wire.AppendInt32(dst, partition)
 }
 
 // appendGroupKey writes the key of a group's metadata.
 func appendGroupKey(dst []byte, group string) []byte {
-	dst = binary.BigEndian.AppendUint16(dst, uint16(keyGroup))
+	dst = wire.AppendInt16(dst, keyGroup)
 	return wire.AppendString(dst, group, false)
 }
 

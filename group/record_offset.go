@@ -1,7 +1,6 @@
 package group
 
 import (
-	"encoding/binary"
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/coordinator"
@@ -57,15 +56,15 @@ func appendOffsetValue(dst []byte, v *OffsetValue) []byte {
 	if v.ExpireMS != NoExpiry {
 		version = offsetValueExpiry
 	}
-	dst = binary.BigEndian.AppendUint16(dst, uint16(version))
-	dst = binary.BigEndian.AppendUint64(dst, uint64(v.Offset))
+	dst = wire.AppendInt16(dst, version)
+	dst = wire.AppendInt64(dst, v.Offset)
 	if version >= 3 {
-		dst = binary.BigEndian.AppendUint32(dst, uint32(v.LeaderEpoch))
+		dst = wire.AppendInt32(dst, v.LeaderEpoch)
 	}
 	dst = wire.AppendString(dst, v.Metadata, false)
-	dst = binary.BigEndian.AppendUint64(dst, uint64(v.CommitMS))
+	dst = wire.AppendInt64(dst, v.CommitMS)
 	if version == offsetValueExpiry {
-		dst = binary.BigEndian.AppendUint64(dst, uint64(v.ExpireMS))
+		dst = wire.AppendInt64(dst, v.ExpireMS)
 	}
 	return dst
 }

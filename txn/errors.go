@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/coordinator"
 )
 
 // These are the plain errors of Kafka, without a text of ours: clients get them in normal
@@ -31,13 +33,8 @@ func maybeWritten(err error) bool {
 
 // appendError translates an error of the log for a client, as Kafka does.
 func appendError(err error) error {
-	switch {
-	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.NotEnoughReplicas), errors.Is(err, kerr.NotEnoughReplicasAfterAppend), errors.Is(err, kerr.RequestTimedOut):
+	if errors.Is(err, kerr.RequestTimedOut) {
 		return errNotAvailable
-	case errors.Is(err, kerr.NotLeaderForPartition), errors.Is(err, kerr.KafkaStorageError):
-		return errNotCoordinator
-	case errors.Is(err, kerr.MessageTooLarge), errors.Is(err, kerr.RecordListTooLarge), errors.Is(err, kerr.InvalidFetchSize):
-		return kerr.UnknownServerError
 	}
-	return err
+	return coordinator.ClientError(err, kerr.UnknownServerError)
 }

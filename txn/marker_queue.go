@@ -166,9 +166,7 @@ func (k *queuedMarkers) requestMarker() kmsg.WriteTxnMarkersRequestMarker {
 	slices.SortFunc(k.partitions, protocol.TopicPartition.Compare)
 	for _, tp := range k.partitions {
 		if n := len(marker.Topics); n == 0 || marker.Topics[n-1].Topic != tp.Topic {
-			topic := kmsg.NewWriteTxnMarkersRequestMarkerTopic()
-			topic.Topic = tp.Topic
-			marker.Topics = append(marker.Topics, topic)
+			marker.Topics = append(marker.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: tp.Topic})
 		}
 		topic := &marker.Topics[len(marker.Topics)-1]
 		topic.Partitions = append(topic.Partitions, tp.Partition)

@@ -44,7 +44,7 @@ type markerSender struct {
 // pendingCompleteTxn is a transaction whose markers are being written. Kafka has the same name.
 type pendingCompleteTxn struct {
 	entry *txnEntry
-	*preparedTransaction
+	*logValue
 	coordinatorEpoch int32
 	partitionsLeft   int  // the number of partitions without a marker
 	done             bool // removed: complete, or no longer coordinated here
@@ -60,8 +60,8 @@ func newMarkerSender(cfg Config, view *cluster.View, sender peer.Sender) *marker
 }
 
 // add begins to write the markers of a transaction, unless the leadership has ended.
-func (m *markerSender) add(e *txnEntry, d *preparedTransaction) {
-	t := &pendingCompleteTxn{entry: e, preparedTransaction: d, coordinatorEpoch: e.Partition.Epoch, partitionsLeft: len(d.partitions)}
+func (m *markerSender) add(e *txnEntry, d *logValue) {
+	t := &pendingCompleteTxn{entry: e, logValue: d, coordinatorEpoch: e.Partition.Epoch, partitionsLeft: len(d.partitions)}
 	markers := make([]marker, len(d.partitions))
 	for i, tp := range d.partitions {
 		markers[i] = marker{t, tp}

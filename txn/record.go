@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"slices"
@@ -57,6 +56,9 @@ func (v *logValue) setVersion(version2 bool) {
 	}
 }
 
+// commit reports whether a prepared transaction will be committed.
+func (v *logValue) commit() bool { return v.state == PrepareCommit }
+
 // nextProducer returns the producer id and epoch of the transaction after a prepared or complete one.
 func (v *logValue) nextProducer() (int64, int16) {
 	if v.version2 && v.nextID != NoProducerID {
@@ -80,7 +82,7 @@ func parseKey(b []byte) ([]byte, error) {
 
 // appendKey writes the key of a transactional id, which has at most coordinator.MaxString bytes.
 func appendKey(dst []byte, id string) []byte {
-	dst = binary.BigEndian.AppendUint16(dst, uint16(keyVersion))
+	dst = wire.AppendInt16(dst, keyVersion)
 	return wire.AppendString(dst, id, false)
 }
 

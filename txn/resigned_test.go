@@ -37,7 +37,7 @@ func TestResigned(t *testing.T) {
 		}
 
 		// A transaction was prepared just before.
-		l.c.markers.add(h, &preparedTransaction{v})
+		l.c.markers.add(h, new(v))
 		nothing("a decision")
 
 		// A request has to get a new producer id.
@@ -64,7 +64,7 @@ func TestResigned(t *testing.T) {
 			t.Fatal(err)
 		}
 		l.c.markers.tasks.Stop()
-		l.c.markers.add(h, &preparedTransaction{v})
+		l.c.markers.add(h, new(v))
 		if n := l.c.Stats().PendingCompletion; n != 0 {
 			t.Errorf("after a stop %d transactions still wait for their markers", n)
 		}

@@ -207,7 +207,7 @@ func (s *scenario) effects(fx *effects) {
 	for _, a := range fx.Actions {
 		switch {
 		case a.writeMarkers != nil:
-			s.say("markers %s", describeValue(&a.writeMarkers.logValue))
+			s.say("markers %s", describeValue(a.writeMarkers))
 		case a.needsProducerID != nil:
 			s.say("needs a producer id")
 		case a.timedOut != nil:

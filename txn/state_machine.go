@@ -12,8 +12,9 @@ type action struct {
 	// respond responds to a request with result.
 	respond func(InitResult)
 	result  InitResult
-	// writeMarkers is a transaction whose markers have to be written.
-	writeMarkers *preparedTransaction
+	// writeMarkers is a transaction whose markers have to be written. Its state is PrepareCommit or
+	// PrepareAbort, and is in the log.
+	writeMarkers *logValue
 	// needsProducerID is a request that has to be handled again with a new producer id.
 	needsProducerID *request
 	// again is a request that found a dead entry. Its id has to be looked up again.
@@ -22,20 +23,12 @@ type action struct {
 	timedOut *timedOutTransaction
 }
 
-// preparedTransaction is a transaction in the state PrepareCommit or PrepareAbort, which is in
-// the log.
-type preparedTransaction struct {
-	logValue
-}
-
-func (d *preparedTransaction) commit() bool { return d.state == PrepareCommit }
-
 // The following methods make transaction a coordinator.StateMachine.
 
 // Loaded continues with the markers of a transaction that was prepared.
 func (t *transaction) Loaded(_ time.Time, fx *effects) {
 	if t.state.prepared() {
-		fx.Do(action{writeMarkers: &preparedTransaction{t.logValue}})
+		fx.Do(action{writeMarkers: new(t.logValue)})
 	}
 }
 

@@ -114,21 +114,18 @@ func (t *transaction) Written(now time.Time, w coordinator.Write, _ int64, err e
 	by := c.request
 	c.request = nil
 	c.mayBeWritten = c.mayBeWritten || err != nil && maybeWritten(err)
+	if err != nil && by != nil {
+		respond(fx, by, appendError(err))
+	}
 	switch {
 	case err == nil:
 		t.applyTransition(now, c, by, fx)
 	case c.mustSucceed() || c.mayBeWritten:
 		c.retryAt = now.Add(transitionRetry)
 		t.tickAt(c.retryAt)
-		if by != nil {
-			respond(fx, by, appendError(err))
-		}
 		return
 	default:
 		t.pendingTransition = nil
-		if by != nil {
-			respond(fx, by, appendError(err))
-		}
 		if !t.inLog {
 			t.state = Dead
 		}
@@ -151,7 +148,7 @@ func (t *transaction) applyTransition(now time.Time, c *transition, by *request,
 	t.logValue, t.inLog = c.to, true
 	t.previousProducerID, t.previousEpoch = c.previousProducerID, c.previousEpoch
 	if t.state.prepared() {
-		fx.Do(action{writeMarkers: &preparedTransaction{t.logValue}})
+		fx.Do(action{writeMarkers: new(t.logValue)})
 	}
 	switch {
 	case by == nil:

@@ -121,15 +121,10 @@ func (v *Verifier) add(ctx context.Context, id string, producerID int64, epoch i
 }
 
 func requestTransaction(id string, producerID int64, epoch int16, partitions []Verified) kmsg.AddPartitionsToTxnRequestTransaction {
-	t := kmsg.NewAddPartitionsToTxnRequestTransaction()
-	t.TransactionalID = id
-	t.ProducerID = producerID
-	t.ProducerEpoch = epoch
+	t := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: id, ProducerID: producerID, ProducerEpoch: epoch}
 	for _, p := range partitions {
 		if n := len(t.Topics); n == 0 || t.Topics[n-1].Topic != p.Topic {
-			topic := kmsg.NewAddPartitionsToTxnRequestTransactionTopic()
-			topic.Topic = p.Topic
-			t.Topics = append(t.Topics, topic)
+			t.Topics = append(t.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: p.Topic})
 		}
 		topic := &t.Topics[len(t.Topics)-1]
 		topic.Partitions = append(topic.Partitions, p.Partition)

@@ -312,11 +312,11 @@ func (w *walk) mark() {
 		return
 	}
 	m := w.marking
-	d := m.preparedTransaction
+	d := m.logValue
 	if len(m.partitions) > 0 {
 		tp := m.partitions[0]
 		m.partitions = m.partitions[1:]
-		w.note("marker %s in %v", describeValue(&d.logValue), tp)
+		w.note("marker %s in %v", describeValue(d), tp)
 		p := producer{d.producerID, 0, d.startMS}
 		if w.ended[p] == nil {
 			w.ended[p] = map[protocol.TopicPartition]bool{}
@@ -355,7 +355,7 @@ func (w *walk) effects(fx *effects) {
 		switch {
 		case a.writeMarkers != nil:
 			w.checkDecided(a.writeMarkers)
-			w.marking = &queuedMarkers{&pendingCompleteTxn{preparedTransaction: a.writeMarkers}, slices.Clone(a.writeMarkers.partitions)}
+			w.marking = &queuedMarkers{&pendingCompleteTxn{logValue: a.writeMarkers}, slices.Clone(a.writeMarkers.partitions)}
 		case a.needsProducerID != nil:
 			w.nextID++
 			a.needsProducerID.newProducerID = w.nextID
@@ -370,9 +370,9 @@ func (w *walk) effects(fx *effects) {
 }
 
 // checkDecided fails unless the decision is durable.
-func (w *walk) checkDecided(d *preparedTransaction) {
+func (w *walk) checkDecided(d *logValue) {
 	if v := w.lastDurable(); v.state != d.state || v.epoch != d.epoch || !slices.Equal(v.partitions, d.partitions) {
-		w.t.Errorf("markers were sent for %s, but the log has %s", describeValue(&d.logValue), describeValue(&v))
+		w.t.Errorf("markers were sent for %s, but the log has %s", describeValue(d), describeValue(&v))
 	}
 }
 
