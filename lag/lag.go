@@ -74,27 +74,22 @@ func (r *Reporter) FetchEnds(ctx context.Context, ends map[protocol.TopicPartiti
 
 // fetchOffsets is like FetchEnds, for the offsets at replica.Latest or replica.Earliest.
 func (r *Reporter) fetchOffsets(ctx context.Context, at int64, ends map[protocol.TopicPartition]int64) {
-	led := map[int32]map[string][]int32{}
+	led := map[int32][]protocol.TopicPartition{}
 	snapshot := r.View.Snapshot()
 	for tp := range ends {
 		if end, here := r.ownOffset(tp, at); here {
 			ends[tp] = end
 			continue
 		}
-		p, known := snapshot.Partition(tp)
-		if !known || p.Leader < 0 {
-			continue
+		if p, known := snapshot.Partition(tp); known && p.Leader >= 0 {
+			led[p.Leader] = append(led[p.Leader], tp)
 		}
-		if led[p.Leader] == nil {
-			led[p.Leader] = map[string][]int32{}
-		}
-		led[p.Leader][tp.Topic] = append(led[p.Leader][tp.Topic], tp.Partition)
 	}
 	var asking sync.WaitGroup
 	var mu sync.Mutex // guards ends
-	for leader, topics := range led {
+	for leader, partitions := range led {
 		asking.Go(func() {
-			found := r.listOffsets(ctx, leader, at, topics)
+			found := r.listOffsets(ctx, leader, at, partitions)
 			mu.Lock()
 			defer mu.Unlock()
 			maps.Copy(ends, found)
@@ -117,19 +112,16 @@ func (r *Reporter) ownOffset(tp protocol.TopicPartition, at int64) (offset int64
 }
 
 // listOffsets asks one leader. It returns the offsets that it got.
-func (r *Reporter) listOffsets(ctx context.Context, leader int32, at int64, topics map[string][]int32) map[protocol.TopicPartition]int64 {
+func (r *Reporter) listOffsets(ctx context.Context, leader int32, at int64, partitions []protocol.TopicPartition) map[protocol.TopicPartition]int64 {
 	const consumer = -1
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID = consumer
-	for topic, partitions := range topics {
-		t := kmsg.NewListOffsetsRequestTopic()
-		t.Topic = topic
-		for _, n := range partitions {
-			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = n, at
-			t.Partitions = append(t.Partitions, p)
-		}
-		req.Topics = append(req.Topics, t)
+	topics := map[string]int{}
+	for _, tp := range partitions {
+		t := protocol.TopicEntry(&req.Topics, topics, tp.Topic, func() kmsg.ListOffsetsRequestTopic { return kmsg.ListOffsetsRequestTopic{Topic: tp.Topic} })
+		p := kmsg.NewListOffsetsRequestTopicPartition()
+		p.Partition, p.Timestamp = tp.Partition, at
+		t.Partitions = append(t.Partitions, p)
 	}
 	response, err := r.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForReports}, req)
 	if err != nil {
