@@ -22,7 +22,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
@@ -30,11 +29,6 @@ import (
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
-
-// Sender is the part of peer.Pool that the controller needs.
-type Sender interface {
-	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
-}
 
 // Config configures a Controller.
 type Config struct {
@@ -63,7 +57,7 @@ type Config struct {
 type Controller struct {
 	cfg    Config
 	zk     *zkmeta.Client
-	sender Sender
+	sender peer.Sender
 	inbox  *inbox
 	loop   *loop
 	cancel context.CancelFunc // ends the loop and everything that the loop started
@@ -83,7 +77,7 @@ type activeTerm struct {
 
 // New validates the configuration. From then on the caller must pass every session event to
 // OnSession.
-func New(cfg Config, zk *zkmeta.Client, sender Sender) (*Controller, error) {
+func New(cfg Config, zk *zkmeta.Client, sender peer.Sender) (*Controller, error) {
 	if cfg.Listener == "" || cfg.InterBroker == "" || cfg.Settings == nil || cfg.Register == nil {
 		return nil, errors.New("controller: Listener, InterBroker, Settings and Register are required")
 	}

@@ -25,7 +25,7 @@ type received struct {
 	stops   map[string]string
 }
 
-// fakeBrokers implements Sender. It checks each request, records its content, and answers
+// fakeBrokers implements peer.Sender. It checks each request, records its content, and answers
 // without an error unless failing has one.
 type fakeBrokers struct {
 	t    testing.TB

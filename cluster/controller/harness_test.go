@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/internal/sys/inproc"
 	"github.com/gracchus-mq/gracchus/protocol"
@@ -38,7 +39,7 @@ type testCluster struct {
 	self           *session.Client // session of broker 1 and its controller
 	others         map[int32]*session.Client
 	fakes          *fakeBrokers
-	sender         Sender // sends to the fake brokers; fakes if nil
+	sender         peer.Sender // sends to the fake brokers; fakes if nil
 	created        int
 	beforeStart    func() // called between the registration of broker 1 and the start of its controller
 	separateWrites bool   // see zkmeta.WriteSeparately

@@ -39,7 +39,7 @@ func (e *elector) newLogEndQuery(partitions []*partition) (q logEndQuery) {
 
 // run asks the replicas. It returns the replica with the most records for each partition
 // with a response. A restored partition needs all responses.
-func (q logEndQuery) run(ctx context.Context, sender logend.Sender) map[protocol.TopicPartition]int32 {
+func (q logEndQuery) run(ctx context.Context, sender peer.Sender) map[protocol.TopicPartition]int32 {
 	byBroker := map[int32][]protocol.TopicPartition{}
 	for _, tp := range q.partitions {
 		for _, id := range q.replicas[tp] {

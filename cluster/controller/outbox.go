@@ -24,7 +24,7 @@ type outbox struct {
 	broker  int32
 	epoch   int64 // broker epoch of the registration
 	from    identity
-	sender  Sender
+	sender  peer.Sender
 	backoff time.Duration
 	report  func(brokerResponse)
 	logger  *slog.Logger

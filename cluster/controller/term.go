@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -44,7 +45,7 @@ type shared struct {
 	logger *slog.Logger
 	counts *counts
 	inbox  *inbox
-	sender Sender
+	sender peer.Sender
 	watch  watches
 
 	claim  zkmeta.Claim

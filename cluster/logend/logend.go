@@ -56,11 +56,6 @@ const AnyReplica int32 = -2
 // AnyReplica. Only Gracchus brokers that have this package support it.
 const LastEpoch int32 = math.MaxInt32
 
-// Sender is the part of peer.Pool that this package uses.
-type Sender interface {
-	Send(ctx context.Context, to peer.Target, req kmsg.Request) (kmsg.Response, error)
-}
-
 // Response is a broker's response for one replica. Err is a Kafka error. For example, a broker
 // that is starting does not know its replicas yet.
 type Response struct {
@@ -76,7 +71,7 @@ const chunk = 1000
 //
 // For a follower, Kafka and older versions of Gracchus return only the offset, not the
 // epoch.
-func Ask(ctx context.Context, s Sender, to peer.Target, partitions []protocol.TopicPartition) (map[protocol.TopicPartition]Response, error) {
+func Ask(ctx context.Context, s peer.Sender, to peer.Target, partitions []protocol.TopicPartition) (map[protocol.TopicPartition]Response, error) {
 	responses := make(map[protocol.TopicPartition]Response, len(partitions))
 	for some := range slices.Chunk(partitions, chunk) {
 		resp, err := s.Send(ctx, to, epochRequest(some))
@@ -130,7 +125,7 @@ func readEpochs(resp *kmsg.OffsetForLeaderEpochResponse, responses map[protocol.
 
 // Starts asks a broker for the log start offsets of its replicas. The result lacks those that the
 // broker does not tell.
-func Starts(ctx context.Context, s Sender, to peer.Target, partitions []protocol.TopicPartition) (map[protocol.TopicPartition]int64, error) {
+func Starts(ctx context.Context, s peer.Sender, to peer.Target, partitions []protocol.TopicPartition) (map[protocol.TopicPartition]int64, error) {
 	responses := make(map[protocol.TopicPartition]Response, len(partitions))
 	for some := range slices.Chunk(partitions, chunk) {
 		resp, err := s.Send(ctx, to, offsetRequest(some, earliest))

@@ -31,7 +31,7 @@ func TestBest(t *testing.T) {
 	}
 }
 
-// answering is a Sender with fixed responses.
+// answering is a peer.Sender with fixed responses.
 type answering struct {
 	t      *testing.T
 	epochs map[int32]kmsg.OffsetForLeaderEpochResponseTopicPartition

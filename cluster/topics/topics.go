@@ -12,7 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
-	"github.com/gracchus-mq/gracchus/cluster/logend"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -30,7 +30,7 @@ type Config struct {
 	// LostRelay reports whether a restore has lost the settings of a relay topic. Optional.
 	LostRelay func(topic string) bool
 	// Peers reaches the leaders. Without it, no existing topic can become a relay topic, and no relay topic can grow.
-	Peers  logend.Sender
+	Peers  peer.Sender
 	Logger *slog.Logger
 }
 
