@@ -45,16 +45,13 @@ func (p *parts) queues() *lag.QueueReporter {
 
 // writeState writes what is known from the beginning of the start.
 func writeState(w *metrics.Writer, state health.State) {
-	w.Family("kafka_server_kafkaserver_brokerstate", metrics.GaugeKind, "1 starting, 2 recovering logs, 3 running, 6 handing over leaderships, 7 stopping.")
-	w.Int(int64(state))
+	w.Gauge("kafka_server_kafkaserver_brokerstate", "1 starting, 2 recovering logs, 3 running, 6 handing over leaderships, 7 stopping.", int64(state))
 	read, written, ok := diskBytes()
 	if !ok {
 		return
 	}
-	w.Family("kafka_server_kafkaserver_linux_disk_read_bytes", metrics.GaugeKind, "Bytes that this process has read from disks.")
-	w.Int(read)
-	w.Family("kafka_server_kafkaserver_linux_disk_write_bytes", metrics.GaugeKind, "Bytes that this process has written to disks.")
-	w.Int(written)
+	w.Gauge("kafka_server_kafkaserver_linux_disk_read_bytes", "Bytes that this process has read from disks.", read)
+	w.Gauge("kafka_server_kafkaserver_linux_disk_write_bytes", "Bytes that this process has written to disks.", written)
 }
 
 // diskBytes returns what this process has read from disks and written to them. Only Linux reports this.

@@ -29,8 +29,7 @@ func (c *Coordinator) WriteMetrics(w *metrics.Writer) {
 	slices.SortFunc(sizes, func(a, b size) int { return strings.Compare(a.group, b.group) })
 
 	gauge := func(name string, value int64, help string) {
-		w.Family("kafka_coordinator_group_groupmetadatamanager_"+name, metrics.GaugeKind, help)
-		w.Int(value)
+		w.Gauge("kafka_coordinator_group_groupmetadatamanager_"+name, help, value)
 	}
 	states := &counts[Classic]
 	gauge("numgroups", sumOf(states), "Classic groups that this broker coordinates.")
@@ -58,8 +57,7 @@ func (c *Coordinator) writeProtocolMetrics(w *metrics.Writer, counts *[Share + 1
 	for _, state := range [...]State{Empty, Assigning, Reconciling, Stable} {
 		w.Int(counts[Consumer][state], "state", strings.ToLower(state.String()))
 	}
-	w.Family(prefix+"consumer_group_rebalance_total", metrics.CounterKind, "Rebalances of groups with the consumer protocol: each new group epoch is one.")
-	w.Int(c.rebalances.started[Consumer].Load())
+	w.Counter(prefix+"consumer_group_rebalance_total", "Rebalances of groups with the consumer protocol: each new group epoch is one.", c.rebalances.started[Consumer].Load())
 }
 
 func sumOf(states *[Dead + 1]int64) (n int64) {

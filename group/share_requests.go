@@ -210,6 +210,5 @@ func (s *Shares) WriteMetrics(w *metrics.Writer) {
 	w.Family("kafka_server_group_coordinator_metrics_share_group_count", metrics.GaugeKind, "Share groups that this broker coordinates.")
 	w.Int(groups[Empty], "state", "empty")
 	w.Int(groups[Stable], "state", "stable")
-	w.Family("kafka_server_group_coordinator_metrics_share_group_rebalance_count", metrics.CounterKind, "Rebalances of share groups.")
-	w.Int(rebalances)
+	w.Counter("kafka_server_group_coordinator_metrics_share_group_rebalance_count", "Rebalances of share groups.", rebalances)
 }

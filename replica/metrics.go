@@ -54,19 +54,15 @@ func (r *Replicas) writeTraffic(w *metrics.Writer) {
 		}
 		w.Int(sums[i])
 	}
-	counter := func(name, help string, c *metrics.Counter) {
-		w.Family(name+"_total", metrics.CounterKind, help)
-		w.Int(c.Value())
-	}
 	s := r.shared
-	counter("kafka_server_brokertopicmetrics_replicationbytesin", "Bytes that were copied from other leaders.", &s.replicatedIn)
-	counter("kafka_server_brokertopicmetrics_replicationbytesout", "Bytes that followers copied from here.", &s.replicatedOut)
-	counter("kafka_server_brokertopicmetrics_invalidoffsetorsequencerecords", "Batches that were refused because of wrong offsets or sequence numbers.", &s.refusals.wrongOffset)
-	counter("kafka_server_brokertopicmetrics_invalidmessagecrcrecords", "Batches that were refused because of a wrong checksum.", &s.refusals.wrongChecksum)
-	counter("kafka_server_brokertopicmetrics_nokeycompactedtopicrecords", "Records without a key that compacted topics refused.", &s.refusals.withoutKey)
-	counter("kafka_server_replicamanager_isrshrinks", "Times that an in-sync set shrank.", &s.isrs.shrinks)
-	counter("kafka_server_replicamanager_isrexpands", "Times that an in-sync set grew.", &s.isrs.expands)
-	counter("kafka_server_replicamanager_failedisrupdates", "Changes of an in-sync set that the controller refused.", &s.isrs.failures)
+	w.Counter("kafka_server_brokertopicmetrics_replicationbytesin_total", "Bytes that were copied from other leaders.", s.replicatedIn.Value())
+	w.Counter("kafka_server_brokertopicmetrics_replicationbytesout_total", "Bytes that followers copied from here.", s.replicatedOut.Value())
+	w.Counter("kafka_server_brokertopicmetrics_invalidoffsetorsequencerecords_total", "Batches that were refused because of wrong offsets or sequence numbers.", s.refusals.wrongOffset.Value())
+	w.Counter("kafka_server_brokertopicmetrics_invalidmessagecrcrecords_total", "Batches that were refused because of a wrong checksum.", s.refusals.wrongChecksum.Value())
+	w.Counter("kafka_server_brokertopicmetrics_nokeycompactedtopicrecords_total", "Records without a key that compacted topics refused.", s.refusals.withoutKey.Value())
+	w.Counter("kafka_server_replicamanager_isrshrinks_total", "Times that an in-sync set shrank.", s.isrs.shrinks.Value())
+	w.Counter("kafka_server_replicamanager_isrexpands_total", "Times that an in-sync set grew.", s.isrs.expands.Value())
+	w.Counter("kafka_server_replicamanager_failedisrupdates_total", "Changes of an in-sync set that the controller refused.", s.isrs.failures.Value())
 }
 
 // row is a partition with its role at one moment.
@@ -123,18 +119,14 @@ func (r *Replicas) writeSums(w *metrics.Writer, rows []row) {
 			oldest = max(oldest, now-since)
 		}
 	}
-	gauge := func(name string, value int64, help string) {
-		w.Family(name, metrics.GaugeKind, help)
-		w.Int(value)
-	}
-	gauge("kafka_server_replicamanager_partitioncount", int64(len(rows)), "Partitions with a replica here.")
-	gauge("kafka_server_replicamanager_leadercount", leaders, "Partitions that this broker leads.")
-	gauge("kafka_server_replicamanager_offlinereplicacount", offline, "Replicas here that are in a failed log directory.")
-	gauge("kafka_server_replicamanager_underreplicatedpartitions", under, "Partitions that this broker leads and of which a replica is not in sync.")
-	gauge("kafka_server_replicamanager_underminisrpartitioncount", underMin, "Partitions that this broker leads and that have fewer in-sync replicas than min.insync.replicas.")
-	gauge("kafka_server_replicamanager_atminisrpartitioncount", atMin, "Partitions that this broker leads and that have exactly min.insync.replicas in-sync replicas.")
-	gauge("kafka_server_replicamanager_reassigningpartitions", reassigned, "Partitions that this broker leads and of which replicas are being moved.")
-	gauge("kafka_server_replicamanager_produceridcount", producers, "Producers whose sequence numbers are kept.")
+	w.Gauge("kafka_server_replicamanager_partitioncount", "Partitions with a replica here.", int64(len(rows)))
+	w.Gauge("kafka_server_replicamanager_leadercount", "Partitions that this broker leads.", leaders)
+	w.Gauge("kafka_server_replicamanager_offlinereplicacount", "Replicas here that are in a failed log directory.", offline)
+	w.Gauge("kafka_server_replicamanager_underreplicatedpartitions", "Partitions that this broker leads and of which a replica is not in sync.", under)
+	w.Gauge("kafka_server_replicamanager_underminisrpartitioncount", "Partitions that this broker leads and that have fewer in-sync replicas than min.insync.replicas.", underMin)
+	w.Gauge("kafka_server_replicamanager_atminisrpartitioncount", "Partitions that this broker leads and that have exactly min.insync.replicas in-sync replicas.", atMin)
+	w.Gauge("kafka_server_replicamanager_reassigningpartitions", "Partitions that this broker leads and of which replicas are being moved.", reassigned)
+	w.Gauge("kafka_server_replicamanager_produceridcount", "Producers whose sequence numbers are kept.", producers)
 	w.Family("gracchus_oldest_open_transaction_age_seconds", metrics.GaugeKind, "Age of the oldest transaction that is open in a partition that this broker leads; 0 if none is.")
 	w.Float(float64(oldest) / 1000)
 }
@@ -150,10 +142,8 @@ func (r *Replicas) writeFollowing(w *metrics.Writer, rows []row) {
 			failing += toInt(p.copier.failing.Load())
 		}
 	}
-	w.Family("kafka_server_replicafetchermanager_maxlag", metrics.GaugeKind, "How many records the follower here that is furthest behind lacks.")
-	w.Int(lag, "clientId", replicaClient)
-	w.Family("kafka_server_replicafetchermanager_failedpartitionscount", metrics.GaugeKind, "Partitions that cannot be copied from their leader at present.")
-	w.Int(failing, "clientId", replicaClient)
+	w.Gauge("kafka_server_replicafetchermanager_maxlag", "How many records the follower here that is furthest behind lacks.", lag, "clientId", replicaClient)
+	w.Gauge("kafka_server_replicafetchermanager_failedpartitionscount", "Partitions that cannot be copied from their leader at present.", failing, "clientId", replicaClient)
 	w.Family("kafka_server_replicafetchermanager_minfetchrate", metrics.GaugeKind, "Requests per second to the leader that is asked least often.")
 	w.Float(r.fetchers.slowest(time.Now()), "clientId", replicaClient)
 }

@@ -63,10 +63,8 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 		return
 	}
 	all := m.reports(func(string) bool { return w.WantsPartitions() })
-	w.Family("gracchus_share_sessions", metrics.GaugeKind, "Share sessions on this broker.")
-	w.Int(int64(sessions))
-	w.Family("gracchus_share_memory_bytes", metrics.GaugeKind, "Memory of share sessions and share-partitions.")
-	w.Int(memory)
+	w.Gauge("gracchus_share_sessions", "Share sessions on this broker.", int64(sessions))
+	w.Gauge("gracchus_share_memory_bytes", "Memory of share sessions and share-partitions.", memory)
 	each := func(name string, kind metrics.Kind, help string, write func(r *report, labels ...string)) {
 		w.Family(name, kind, help)
 		for i := range all {

@@ -19,8 +19,7 @@ func (s *Store) WriteMetrics(w *metrics.Writer) {
 		}
 		w.Int(failed, "logDirectory", d.path)
 	}
-	w.Family("kafka_log_logmanager_offlinelogdirectorycount", metrics.GaugeKind, "Log directories that have failed.")
-	w.Int(int64(offline))
+	w.Gauge("kafka_log_logmanager_offlinelogdirectorycount", "Log directories that have failed.", int64(offline))
 
 	const millisecond, second = float64(time.Millisecond), float64(time.Second)
 	var syncs []*metrics.Histogram
@@ -30,8 +29,7 @@ func (s *Store) WriteMetrics(w *metrics.Writer) {
 	w.Family("kafka_log_logflushstats_logflushrateandtimems", metrics.GaugeKind, "Time that an fsync of a file takes, in ms, in the last minutes.")
 	all := s.recentSyncs.Of(time.Now(), syncs...)
 	w.Quantiles(all, millisecond)
-	w.Family("kafka_log_logflushstats_logflushrateandtimems_count_total", metrics.CounterKind, "Number of fsyncs of files.")
-	w.Int(int64(all.Total))
+	w.Counter("kafka_log_logflushstats_logflushrateandtimems_count_total", "Number of fsyncs of files.", int64(all.Total))
 	w.Family("gracchus_log_directory_write_seconds", metrics.GaugeKind, "Time that a write to a file takes, in the last minutes.")
 	for _, d := range s.Directories {
 		w.Quantiles(d.writeTimes.Recent(), second, "logDirectory", d.path)
@@ -53,6 +51,5 @@ func (s *Store) writeCleaner(w *metrics.Writer) {
 	for _, d := range s.Directories {
 		w.Int(uncleanable[d.path], "logDirectory", d.path)
 	}
-	w.Family("kafka_log_logcleanermanager_max_dirty_percent", metrics.GaugeKind, "Dirty part of the log that needs compaction most, in percent.")
-	w.Int(int64(100 * status.DirtiestRatio))
+	w.Gauge("kafka_log_logcleanermanager_max_dirty_percent", "Dirty part of the log that needs compaction most, in percent.", int64(100*status.DirtiestRatio))
 }

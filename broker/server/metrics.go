@@ -199,10 +199,8 @@ func (s *Server) writeQueues(w *metrics.Writer) {
 	for _, c := range s.conns.all(nil) {
 		ready += c.responses.count(delayed)
 	}
-	w.Family("kafka_network_requestchannel_requestqueuesize", metrics.GaugeKind, "requests that wait for their turn")
-	w.Int(waiting)
-	w.Family("kafka_network_requestchannel_responsequeuesize", metrics.GaugeKind, "responses that wait to be sent")
-	w.Int(ready, "processor", "0")
+	w.Gauge("kafka_network_requestchannel_requestqueuesize", "requests that wait for their turn", waiting)
+	w.Gauge("kafka_network_requestchannel_responsequeuesize", "responses that wait to be sent", ready, "processor", "0")
 	w.Family("kafka_server_delayedoperationpurgatory_purgatorysize", metrics.GaugeKind, "requests that wait for replicas or for data")
 	for _, key := range []protocol.APIKey{protocol.Produce, protocol.Fetch} {
 		w.Int(delayed[key], "delayedOperation", key.String())

@@ -76,10 +76,8 @@ func writeRuntime(w *metrics.Writer) {
 		w.Float(sum)
 	}
 	threads, _ := runtime.ThreadCreateProfile(nil)
-	w.Family("go_threads", metrics.GaugeKind, "Threads that were started.")
-	w.Int(int64(threads))
-	w.Family("go_info", metrics.GaugeKind, "The version of Go.")
-	w.Int(1, "version", runtime.Version())
+	w.Gauge("go_threads", "Threads that were started.", int64(threads))
+	w.Gauge("go_info", "The version of Go.", 1, "version", runtime.Version())
 
 	pauses := debug.GCStats{PauseQuantiles: make([]time.Duration, 5)}
 	debug.ReadGCStats(&pauses)

@@ -43,8 +43,7 @@ func (c *Controller) WriteMetrics(w *metrics.Writer, view *cluster.View) {
 	gauge("kafkacontroller_activebrokercount", len(snapshot.Brokers()), "Brokers that are alive.")
 	gauge("kafkacontroller_topicstodeletecount", int(c.counts.deletions.Load()), "Topics that wait for their deletion.")
 	gauge("controllereventmanager_eventqueuesize", c.inbox.waiting(), "Events and requests that the controller has still to handle.")
-	w.Family("kafka_controller_controllerstats_uncleanleaderelections_total", metrics.CounterKind, "Elections of replicas that were not in sync: records may be lost.")
-	w.Int(c.counts.unclean.Value())
+	w.Counter("kafka_controller_controllerstats_uncleanleaderelections_total", "Elections of replicas that were not in sync: records may be lost.", c.counts.unclean.Value())
 	w.Family("kafka_controller_controllerstats_leaderelectionrateandtimems", metrics.GaugeKind, "Time that elections take, in ms, in the last minutes.")
 	w.Quantiles(c.counts.elections.Recent(), float64(time.Millisecond))
 	if active {
@@ -72,8 +71,7 @@ func countLeaders(snapshot *cluster.Snapshot) (leaderless, elsewhere int) {
 // writeCluster writes metrics with the names of the program kafka_exporter. It looks at the whole
 // cluster, so only one broker may write them. Package replica writes those of partitions.
 func writeCluster(w *metrics.Writer, snapshot *cluster.Snapshot, listener string) {
-	w.Family("kafka_brokers", metrics.GaugeKind, "Brokers that are alive.")
-	w.Int(int64(len(snapshot.Brokers())))
+	w.Gauge("kafka_brokers", "Brokers that are alive.", int64(len(snapshot.Brokers())))
 	w.Family("kafka_broker_info", metrics.GaugeKind, "1 for each broker that is alive.")
 	for _, b := range snapshot.Brokers() {
 		address := ""

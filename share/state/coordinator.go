@@ -196,6 +196,5 @@ func (c *Coordinator) WriteMetrics(w *metrics.Writer) {
 	w.Family("kafka_server_share_coordinator_metrics_num_partitions", metrics.GaugeKind, "Partitions of __share_group_state that this broker leads.")
 	w.Int(int64(len(led))-loading, "state", "active")
 	w.Int(loading, "state", "loading")
-	w.Family("gracchus_share_state_memory_bytes", metrics.GaugeKind, "Memory that the share coordinator uses for the states of share-partitions.")
-	w.Int(int64(c.states.Usage().Bytes))
+	w.Gauge("gracchus_share_state_memory_bytes", "Memory that the share coordinator uses for the states of share-partitions.", int64(c.states.Usage().Bytes))
 }

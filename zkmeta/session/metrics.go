@@ -29,7 +29,6 @@ func (c *Client) WriteMetrics(w *metrics.Writer) {
 		{"syncconnects", "Connections to ZooKeeper.", &c.counts.connected},
 		{"authfailures", "Failed authentications to ZooKeeper.", &c.counts.refused},
 	} {
-		w.Family("kafka_server_sessionexpirelistener_zookeeper"+event.name+"_total", metrics.CounterKind, event.help)
-		w.Int(event.count.Value())
+		w.Counter("kafka_server_sessionexpirelistener_zookeeper"+event.name+"_total", event.help, event.count.Value())
 	}
 }

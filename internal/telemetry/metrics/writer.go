@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"io"
-	"math"
 	"strconv"
 	"strings"
 	"time"
@@ -66,6 +65,18 @@ func (w *Writer) Family(name string, kind Kind, help string) {
 	w.buf = append(w.buf, '\n')
 }
 
+// Gauge writes a family of gauges that has one sample. Labels are names and values in turn.
+func (w *Writer) Gauge(name, help string, value int64, labels ...string) {
+	w.Family(name, GaugeKind, help)
+	w.Int(value, labels...)
+}
+
+// Counter writes a family of counters that has one sample.
+func (w *Writer) Counter(name, help string, value int64) {
+	w.Family(name, CounterKind, help)
+	w.Int(value)
+}
+
 // WantsPartitions reports whether anybody reads samples with the label partition. The writer drops them
 // otherwise. Functions that write many of them can save the time.
 func (w *Writer) WantsPartitions() bool { return !w.totals }
@@ -123,14 +134,7 @@ func (w *Writer) Float(value float64, labels ...string) {
 		return
 	}
 	w.begin(labels)
-	switch {
-	case math.IsInf(value, 1):
-		w.buf = append(w.buf, "+Inf"...)
-	case math.IsInf(value, -1):
-		w.buf = append(w.buf, "-Inf"...)
-	default:
-		w.buf = strconv.AppendFloat(w.buf, value, 'g', -1, 64)
-	}
+	w.buf = strconv.AppendFloat(w.buf, value, 'g', -1, 64)
 	w.end()
 }
 

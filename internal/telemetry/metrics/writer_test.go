@@ -22,7 +22,10 @@ func TestWrite(t *testing.T) {
 		w.Family("idle", GaugeKind, "idle part")
 		w.Float(0.25, "quantile", "0.99")
 		w.Float(math.Inf(1))
+		w.Float(math.Inf(-1))
 		w.Float(math.NaN())
+		w.Gauge("open", "open files", 6, "kind", "log")
+		w.Counter("rolls_total", "rolls", 7)
 	})
 	var got strings.Builder
 	if err := r.Write(&got); err != nil {
@@ -39,7 +42,14 @@ requests_total 5
 # TYPE idle gauge
 idle{quantile="0.99"} 0.25
 idle +Inf
+idle -Inf
 idle NaN
+# HELP open open files
+# TYPE open gauge
+open{kind="log"} 6
+# HELP rolls_total rolls
+# TYPE rolls_total counter
+rolls_total 7
 `
 	if got.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", got.String(), want)
