@@ -34,11 +34,9 @@ func (h *Histogram) Since(begun time.Time) { h.Observe(int64(time.Since(begun)))
 
 // Sum returns about the sum of all values since the start.
 func (h *Histogram) Sum() float64 {
-	var counts [buckets]uint64
-	for i := range h.counts {
-		counts[i] = h.counts[i].Load()
-	}
-	return sumOf(&counts)
+	var d Distribution
+	d.add(h)
+	return sumOf(&d.counts)
 }
 
 // sumOf returns about the sum of the values that were counted.

@@ -7,16 +7,11 @@ type Interval struct{ before []uint64 }
 // Next returns the values since the previous call. The first call returns all values.
 func (i *Interval) Next(histograms ...*Histogram) *Distribution {
 	d := &Distribution{}
-	for _, h := range histograms {
-		for b := range h.counts {
-			d.counts[b] += h.counts[b].Load()
-		}
-	}
+	d.add(histograms...)
 	if i.before == nil {
 		i.before = make([]uint64, buckets)
 	}
 	for b, n := range d.counts {
-		d.Total += n
 		d.counts[b] = n - i.before[b]
 		d.Count += d.counts[b]
 		i.before[b] = n

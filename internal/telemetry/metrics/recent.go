@@ -57,14 +57,7 @@ func (r *Recent) Of(now time.Time, histograms ...*Histogram) *Distribution {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	d := &Distribution{}
-	for _, h := range histograms {
-		for i := range h.counts {
-			d.counts[i] += h.counts[i].Load()
-		}
-	}
-	for _, n := range d.counts {
-		d.Total += n
-	}
+	d.add(histograms...)
 	if r.past == nil {
 		r.past = history[trimmed]{{}} // the start: all counts were 0
 	}
@@ -96,6 +89,17 @@ type Distribution struct {
 	Total  uint64 // number of values since the start
 	Count  uint64 // number of values in the last minutes
 	counts [buckets]uint64
+}
+
+// add adds all values that the histograms have got since the start. It does not change Count.
+func (d *Distribution) add(histograms ...*Histogram) {
+	for _, h := range histograms {
+		for i := range h.counts {
+			n := h.counts[i].Load()
+			d.counts[i] += n
+			d.Total += n
+		}
+	}
 }
 
 // AddZeros adds zeros until there are count values. It is for values that are nearly always zero, and
