@@ -25,10 +25,6 @@ type Snapshot struct {
 	replaced        chan struct{} // closed when there is a newer snapshot
 }
 
-func newSnapshot() *Snapshot {
-	return &Snapshot{controllerID: -1, controllerEpoch: 0, replaced: make(chan struct{})}
-}
-
 // Replaced returns a channel that is closed when there is a newer snapshot.
 func (s *Snapshot) Replaced() <-chan struct{} { return s.replaced }
 

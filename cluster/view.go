@@ -25,7 +25,7 @@ type View struct {
 // NewView returns an empty view: without brokers, topics and controller.
 func NewView() *View {
 	v := &View{}
-	v.current.Store(newSnapshot())
+	v.current.Store(&Snapshot{controllerID: -1, replaced: make(chan struct{})})
 	return v
 }
 
@@ -181,26 +181,21 @@ func (m *merger) drop(t *Topic) {
 }
 
 func (m *merger) topicShard(name string) map[string]*Topic {
-	i := nameShard(name)
-	if !m.ownedTopics[i] {
-		m.ownedTopics[i] = true
-		m.next.topics[i] = cloned(m.next.topics[i])
-	}
-	return m.next.topics[i]
+	return ownShard(&m.next.topics, &m.ownedTopics, nameShard(name))
 }
 
 func (m *merger) idShard(id protocol.TopicID) map[protocol.TopicID]*Topic {
-	i := idShard(id)
-	if !m.ownedIDs[i] {
-		m.ownedIDs[i] = true
-		m.next.topicsByID[i] = cloned(m.next.topicsByID[i])
-	}
-	return m.next.topicsByID[i]
+	return ownShard(&m.next.topicsByID, &m.ownedIDs, idShard(id))
 }
 
-func cloned[K comparable, V any](in map[K]V) map[K]V {
-	if in == nil {
-		return make(map[K]V, 1)
+// ownShard returns shard i for a change. The first call replaces the shard by a copy.
+func ownShard[K comparable](all *[shards]map[K]*Topic, owned *[shards]bool, i int) map[K]*Topic {
+	if !owned[i] {
+		owned[i] = true
+		all[i] = maps.Clone(all[i])
 	}
-	return maps.Clone(in)
+	if all[i] == nil {
+		all[i] = map[K]*Topic{}
+	}
+	return all[i]
 }

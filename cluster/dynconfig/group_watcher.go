@@ -192,7 +192,7 @@ func (w *GroupWatcher) apply(ctx context.Context, stale staleGroups) (unusable [
 	next := make(map[string]*groupconfig.Settings, len(current)+len(groups))
 	maps.Copy(next, current)
 	for i, e := range entries {
-		switch err := checkedGroup(e); {
+		switch err := checkStored(e, groupconfig.CheckStored); {
 		case err != nil:
 			unusable = append(unusable, err)
 		case len(e.Values) == 0:
@@ -203,15 +203,4 @@ func (w *GroupWatcher) apply(ctx context.Context, stale staleGroups) (unusable [
 	}
 	w.current.Store(&next)
 	return unusable, nil
-}
-
-// checkedGroup returns an error that wraps ErrUnusable if the stored settings of a group cannot be used.
-func checkedGroup(e zkmeta.ConfigEntry) error {
-	if e.Err != nil {
-		return fmt.Errorf("%w: %w", ErrUnusable, e.Err)
-	}
-	if err := groupconfig.CheckStored(e.Values); err != nil {
-		return fmt.Errorf("%w: znode %s: %w", ErrUnusable, e.Entity.Path(), err)
-	}
-	return nil
 }

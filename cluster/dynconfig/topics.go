@@ -49,12 +49,20 @@ func TopicConfig(ctx context.Context, zk *zkmeta.Configs, topic string) (map[str
 	return overrides.Values, overrides.Err
 }
 
-func checked(e zkmeta.ConfigEntry) Overrides {
+// checkStored returns an error that wraps ErrUnusable if a configuration cannot be read, or check refuses it.
+func checkStored(e zkmeta.ConfigEntry, check func(values map[string]string) error) error {
 	if e.Err != nil {
-		return Overrides{Err: fmt.Errorf("%w: %w", ErrUnusable, e.Err)}
+		return fmt.Errorf("%w: %w", ErrUnusable, e.Err)
 	}
-	if err := config.CheckTopicValues(e.Values); err != nil {
-		return Overrides{Err: fmt.Errorf("%w: znode %s: %w", ErrUnusable, e.Entity.Path(), err)}
+	if err := check(e.Values); err != nil {
+		return fmt.Errorf("%w: znode %s: %w", ErrUnusable, e.Entity.Path(), err)
+	}
+	return nil
+}
+
+func checked(e zkmeta.ConfigEntry) Overrides {
+	if err := checkStored(e, config.CheckTopicValues); err != nil {
+		return Overrides{Err: err}
 	}
 	return Overrides{Values: e.Values}
 }

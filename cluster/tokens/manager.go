@@ -172,30 +172,27 @@ func (m *Manager) Expire(ctx context.Context, by security.Principal, hmac []byte
 	if periodMS >= 0 {
 		return m.change(ctx, by, hmac, periodMS)
 	}
-	id, found := m.tokens.idOf(hmac)
-	if !found {
-		return -1, kerr.DelegationTokenNotFound
-	}
-	e, found := m.tokens.find(id)
+	e, found := m.tokens.findByHMAC(hmac)
 	if !found {
 		return -1, kerr.DelegationTokenNotFound
 	}
 	if !mayChange(&e.DelegationToken, by) {
 		return -1, kerr.DelegationTokenOwnerMismatch
 	}
-	if err := m.delete(ctx, id); err != nil {
+	if err := m.zk.Delete(ctx, e.ID); err != nil {
 		return -1, err
 	}
+	m.tokens.remove(e.ID)
 	m.log("deleted a delegation token", e.DelegationToken)
 	return time.Now().UnixMilli(), nil
 }
 
 func (m *Manager) change(ctx context.Context, by security.Principal, hmac []byte, periodMS int64) (expiresMS int64, err error) {
-	id, found := m.tokens.idOf(hmac)
+	e, found := m.tokens.findByHMAC(hmac)
 	if !found {
 		return -1, kerr.DelegationTokenNotFound
 	}
-	t, err := m.zk.Update(ctx, id, func(t *zkmeta.DelegationToken) error { return change(t, time.Now(), by, periodMS) })
+	t, err := m.zk.Update(ctx, e.ID, func(t *zkmeta.DelegationToken) error { return change(t, time.Now(), by, periodMS) })
 	if errors.Is(err, session.ErrNoNode) {
 		return -1, kerr.DelegationTokenNotFound
 	}
@@ -204,14 +201,6 @@ func (m *Manager) change(ctx context.Context, by security.Principal, hmac []byte
 	}
 	m.tokens.update(t.DelegationToken, t.Changed)
 	return t.ExpiresMS, nil
-}
-
-func (m *Manager) delete(ctx context.Context, id string) error {
-	if err := m.zk.Delete(ctx, id); err != nil {
-		return err
-	}
-	m.tokens.remove(id)
-	return nil
 }
 
 // Tokens returns the tokens that show wants to have, sorted by the time of their creation.

@@ -17,9 +17,9 @@ type store struct {
 
 	mu   sync.RWMutex
 	byID map[string]*entry
-	// byHMAC has the ids of tokens by the hashes of their secrets. How long it takes to find a hash
+	// byHMAC has the tokens by the hashes of their secrets. How long it takes to find a hash
 	// tells nothing about the secret.
-	byHMAC map[[sha256.Size]byte]string
+	byHMAC map[[sha256.Size]byte]*entry
 }
 
 // entry is a token. Only its credentials change.
@@ -37,7 +37,7 @@ type credentials [len(scram.Mechanisms)]struct {
 }
 
 func newStore(secret string) *store {
-	return &store{secret: secret, byID: map[string]*entry{}, byHMAC: map[[sha256.Size]byte]string{}}
+	return &store{secret: secret, byID: map[string]*entry{}, byHMAC: map[[sha256.Size]byte]*entry{}}
 }
 
 func (s *store) newEntry(t zkmeta.DelegationToken, changed int64) *entry {
@@ -62,7 +62,7 @@ func (s *store) set(t zkmeta.DelegationToken, changed int64, add bool) {
 		e.credentials = old.credentials // the id has not changed
 	}
 	s.byID[t.ID] = e
-	s.byHMAC[sha256.Sum256(e.HMAC)] = t.ID
+	s.byHMAC[sha256.Sum256(e.HMAC)] = e
 }
 
 func (s *store) remove(id string) {
@@ -81,11 +81,11 @@ func (s *store) find(id string) (*entry, bool) {
 	return e, found
 }
 
-func (s *store) idOf(hmac []byte) (string, bool) {
+func (s *store) findByHMAC(hmac []byte) (*entry, bool) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	id, found := s.byHMAC[sha256.Sum256(hmac)]
-	return id, found
+	e, found := s.byHMAC[sha256.Sum256(hmac)]
+	return e, found
 }
 
 func (s *store) size() int {
