@@ -59,6 +59,13 @@ type session struct {
 	unbind     func() bool     // the end of connection no longer closes the session
 }
 
+// closeSet closes the set of a session that Manager.remove has returned. It does nothing for nil.
+func (s *session) closeSet() {
+	if s != nil {
+		s.set.close()
+	}
+}
+
 // New returns a Manager for at most slots sessions (max.incremental.fetch.session.cache.slots).
 func New(slots int, replicas *replica.Replicas) (*Manager, error) {
 	if replicas == nil {
@@ -146,11 +153,7 @@ func begin(c collector, respond func([]Result, time.Duration) Response) (Respons
 // claim finds the session of an incremental request, and marks it as busy.
 func (m *Manager) claim(ctx context.Context, req *Request) (*session, error) {
 	var victim *session // too large
-	defer func() {
-		if victim != nil {
-			victim.set.close()
-		}
-	}()
+	defer func() { victim.closeSet() }()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	s, ok := m.sessions[req.SessionID]
@@ -193,9 +196,7 @@ func (m *Manager) connectionEnded(s *session, connection context.Context) {
 	}
 	s = m.remove(s)
 	m.mu.Unlock()
-	if s != nil {
-		s.set.close()
-	}
+	s.closeSet()
 }
 
 func nextEpoch(epoch int32) int32 {
@@ -227,9 +228,7 @@ func (m *Manager) drop(id int32) {
 	m.mu.Lock()
 	s := m.remove(m.sessions[id])
 	m.mu.Unlock()
-	if s != nil {
-		s.set.close()
-	}
+	s.closeSet()
 }
 
 // remove removes a session. It returns the session if the caller has to close its set. The caller
@@ -274,9 +273,7 @@ func (m *Manager) create(ctx context.Context, set *set, follower bool) int32 {
 	m.partitions += s.size
 	m.bind(s, ctx)
 	m.mu.Unlock()
-	if victim != nil {
-		victim.set.close()
-	}
+	victim.closeSet()
 	return s.id
 }
 

@@ -221,8 +221,7 @@ func (c *conn) loop() error {
 			return err
 		}
 		if err := c.handleFrame(frame); err != nil {
-			var crash *panicError
-			if !errors.As(err, &crash) { // after a panic, a queued response may never be released
+			if _, crashed := errors.AsType[*panicError](err); !crashed { // after a panic, a queued response may never be released
 				c.waitResponses()
 			}
 			return err
@@ -259,10 +258,13 @@ func (c *conn) waitThrottled() error {
 	if until == 0 {
 		return nil
 	}
-	t := time.NewTimer(time.Until(time.Unix(0, until)))
-	defer t.Stop()
+	return c.sleep(time.Until(time.Unix(0, until)))
+}
+
+// sleep waits for d, or until the server drains. It returns errClosed if the connection is closed first.
+func (c *conn) sleep(d time.Duration) error {
 	select {
-	case <-t.C:
+	case <-time.After(d):
 	case <-c.srv.draining:
 	case <-c.ctx.Done():
 		return errClosed

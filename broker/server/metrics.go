@@ -102,9 +102,7 @@ func (v *viewSnapshot) read() {
 // count returns the number of requests so far.
 func (v *viewSnapshot) count() (n int64) {
 	for _, stats := range v.stats {
-		for i := range stats.versions {
-			n += stats.versions[i].Value()
-		}
+		n += stats.count()
 	}
 	return n
 }

@@ -170,18 +170,14 @@ func (u *responseBudget) waitRoom(c *conn) error {
 			u.making.Store(0)
 			continue
 		}
-		poll := time.NewTimer(responsePoll)
 		select {
 		case <-freed:
-		case <-poll.C:
+		case <-time.After(responsePoll):
 		case <-c.srv.drainExpired:
-			poll.Stop()
 			return errClosed
 		case <-c.ctx.Done():
-			poll.Stop()
 			return errClosed
 		}
-		poll.Stop()
 	}
 }
 

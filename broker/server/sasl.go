@@ -224,8 +224,7 @@ func (a *authenticator) token(token []byte, now time.Time) (challenge []byte, s 
 
 // messageOf returns what the client is told about a failure.
 func (a *authenticator) messageOf(err error) string {
-	var failed *sasl.AuthError
-	if errors.As(err, &failed) && failed.Message != "" {
+	if failed, ok := errors.AsType[*sasl.AuthError](err); ok && failed.Message != "" {
 		return failed.Message
 	}
 	during := "authentication"

@@ -98,13 +98,8 @@ func (x *saslExchange) refuse(step authStep) error {
 		what: "authentication failed", host: c.host, listener: c.listener.Name, mechanism: x.state.mechanism, user: f.user, reason: f.reason.Error(),
 	}, stackOf(f.reason)...)
 	x.state = nil // frees the mechanism's memory during the delay
-	delay := time.NewTimer(c.srv.cfg.FailedAuthDelay)
-	defer delay.Stop()
-	select {
-	case <-delay.C:
-	case <-c.srv.draining:
-	case <-c.ctx.Done():
-		return errClosed
+	if err := c.sleep(c.srv.cfg.FailedAuthDelay); err != nil {
+		return err
 	}
 	if err := x.respond(step); err != nil {
 		return err

@@ -1,9 +1,5 @@
 package server
 
-import "encoding/binary"
-
-func putInt32(b []byte, v int32) { binary.BigEndian.PutUint32(b, uint32(v)) }
-
 // write sends responses in order. The reader calls it if the response queue is empty, otherwise the
 // flusher does. They never call it at the same time. An error closes the connection.
 func (c *conn) write(responses []*Response) error {

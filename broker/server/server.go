@@ -116,10 +116,7 @@ func New(cfg Config, routes []Route, listeners []Listener) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	log := cfg.Log
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log := cmp.Or(cfg.Log, slog.New(slog.DiscardHandler))
 	s := &Server{
 		descriptorLog: loglimit.Limit{Max: 1},
 		cfg:           cfg, log: log, routes: table, listeners: opened,

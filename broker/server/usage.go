@@ -1,6 +1,7 @@
 package server
 
 import (
+	"encoding/binary"
 	"sync/atomic"
 	"time"
 
@@ -106,7 +107,7 @@ func (c *conn) throttle(u *usage, p *Response) time.Duration {
 	}
 	c.throttledUntil.extend(u.throttled)
 	if p != nil && p.ThrottleAt > 0 {
-		putInt32(p.Buf[p.ThrottleAt:], throttleMillis(u.throttled))
+		binary.BigEndian.PutUint32(p.Buf[p.ThrottleAt:], uint32(throttleMillis(u.throttled)))
 	}
 	return u.throttled
 }
