@@ -42,9 +42,6 @@ type Env struct {
 // HostEnv returns the environment of this machine: its file system and network.
 func HostEnv(logger *slog.Logger) Env { return Env(machine.HostEnv(logger)) }
 
-// maxRequestMemory is the memory that a single request may use until its response is sent.
-func (e Env) maxRequestMemory() int64 { return e.heapShare(2) }
-
 // heapShare returns the heap limit divided by parts. Without a limit, it assumes 1 GiB.
 func (e Env) heapShare(parts int64) int64 {
 	const unlimited = 1 << 30

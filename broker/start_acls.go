@@ -64,7 +64,7 @@ func (p *parts) startAuthorizer(ctx context.Context) error {
 
 // checkExposure warns if ZooKeeper lets everybody change users and ACLs.
 func (p *parts) checkExposure(context.Context) error {
-	p.exposure = zookeeper.StartExposureCheck(machine.Env(p.env).WithLogger(p.logger), p.cfg)
+	p.exposure = zookeeper.StartExposureCheck(machine.Env(p.env), p.cfg)
 	return nil
 }
 

@@ -23,7 +23,7 @@ func (p *parts) buildController(context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	p.health.SetControllerCheck(p.controller.CheckNoKRaft)
+	p.health.CheckController = p.controller.CheckNoKRaft
 	p.zookeeper.OnSession(p.controller.OnSession)
 	p.configs.OnUncleanElectionEnabled(p.controller.AllowUncleanElection)
 	return nil

@@ -10,7 +10,7 @@ import (
 func (p *parts) startReview(context.Context) error {
 	p.zookeeper.OnSession(p.review.OnSession)
 	p.configs.OnTopicChange(p.review.OnTopicChange)
-	p.health.SetRestore(p.review.Problems)
+	p.health.Restore = p.review.Problems
 	p.review.Start(review.Hooks{
 		Reconfigure: p.configs.Watcher().Reload,
 		Elect:       p.controller.AllowUncleanElection,

@@ -47,7 +47,7 @@ func (s *Server) protected(h http.HandlerFunc) http.HandlerFunc {
 // authenticate checks the credentials of a request. If it returns false, it has sent the response.
 func (s *Server) authenticate(w http.ResponseWriter, r *http.Request) bool {
 	if r.TLS == nil && !s.isLocal(r) {
-		refuse(w, http.StatusForbidden, "metrics.listener.login=true needs HTTPS on this address, so that nobody else reads the password")
+		http.Error(w, "metrics.listener.login=true needs HTTPS on this address, so that nobody else reads the password", http.StatusForbidden)
 		return false
 	}
 	if user, password, given := r.BasicAuth(); given {
@@ -56,12 +56,12 @@ func (s *Server) authenticate(w http.ResponseWriter, r *http.Request) bool {
 			return true
 		case errors.Is(err, authlimit.ErrTooManyFailures):
 			w.Header().Set("Retry-After", strconv.Itoa(int(authlimit.Window.Seconds())))
-			refuse(w, http.StatusTooManyRequests, "there were too many failed authentications; try again in a minute")
+			http.Error(w, "there were too many failed authentications; try again in a minute", http.StatusTooManyRequests)
 			return false
 		}
 	}
 	w.Header().Set("WWW-Authenticate", `Basic realm="Gracchus", charset="UTF-8"`)
-	refuse(w, http.StatusUnauthorized, "authenticate with the name and the password of a user of this broker (PLAIN or SCRAM)")
+	http.Error(w, "authenticate with the name and the password of a user of this broker (PLAIN or SCRAM)", http.StatusUnauthorized)
 	return false
 }
 
@@ -91,12 +91,12 @@ func (s *Server) serveConsole(w http.ResponseWriter, r *http.Request) {
 	case needsHTTPS && s.tls.Load() != nil && (r.Method == http.MethodGet || r.Method == http.MethodHead) && r.Host != "":
 		http.Redirect(w, r, "https://"+r.Host+r.URL.RequestURI(), http.StatusTemporaryRedirect)
 	case needsHTTPS:
-		refuse(w, http.StatusForbidden, "The console needs HTTPS for other machines: give the broker a certificate with ssl.keystore.location, or open it as localhost on the broker's own machine.\n"+
+		http.Error(w, "The console needs HTTPS for other machines: give the broker a certificate with ssl.keystore.location, or open it as localhost on the broker's own machine.\n"+
 			"For development, such as in a container, metrics.listener.console.open=true opens it to everybody who reaches this port.\n"+
-			"/metrics, /healthz, /readyz and /safe-to-stop work without HTTPS.")
+			"/metrics, /healthz, /readyz and /safe-to-stop work without HTTPS.", http.StatusForbidden)
 	case console == nil:
 		w.Header().Set("Retry-After", "1")
-		refuse(w, http.StatusServiceUnavailable, "The console is not ready yet, because the broker is starting. /readyz says what it does.")
+		http.Error(w, "The console is not ready yet, because the broker is starting. /readyz says what it does.", http.StatusServiceUnavailable)
 	default:
 		(*console).ServeHTTP(w, r)
 	}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"net/http"
 	"runtime/debug"
-	"strings"
 )
 
 // handler returns the handler of all requests.
@@ -26,7 +25,7 @@ func (s *Server) handler() http.Handler {
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
 		h.Set("Referrer-Policy", "same-origin")
 		if why := s.checkSite(r); why != "" {
-			refuse(w, http.StatusForbidden, why)
+			http.Error(w, why, http.StatusForbidden)
 			return
 		}
 		if !readBody(w, r) {
@@ -35,7 +34,7 @@ func (s *Server) handler() http.Handler {
 		c, isProbe := connOf(r), r.URL.Path == "/healthz" || r.URL.Path == "/readyz"
 		if !s.connections.beginRequest(c, isProbe) {
 			h.Set("Retry-After", "1")
-			refuse(w, http.StatusServiceUnavailable, "too many requests are running; try again later")
+			http.Error(w, "too many requests are running; try again later", http.StatusServiceUnavailable)
 			return
 		}
 		defer s.connections.endRequest(c)
@@ -52,9 +51,9 @@ func readBody(w http.ResponseWriter, r *http.Request) bool {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBodyBytes))
 	switch {
 	case errors.As(err, new(*http.MaxBytesError)):
-		refuse(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("the body of a request may have at most %d bytes", maxBodyBytes))
+		http.Error(w, fmt.Sprintf("the body of a request may have at most %d bytes", maxBodyBytes), http.StatusRequestEntityTooLarge)
 	case err != nil:
-		refuse(w, http.StatusBadRequest, "the body of the request is incomplete")
+		http.Error(w, "the body of the request is incomplete", http.StatusBadRequest)
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	return err == nil
@@ -70,12 +69,7 @@ func (s *Server) recover(w http.ResponseWriter, r *http.Request) {
 		panic(p)
 	}
 	s.cfg.Logger.Error("an HTTP request has failed", "method", r.Method, "path", r.URL.Path, "panic", fmt.Sprint(p), "stack", string(debug.Stack()))
-	refuse(w, http.StatusInternalServerError, "the broker could not respond because of an error in its program; its log says more")
-}
-
-// refuse responds with an error in one line.
-func refuse(w http.ResponseWriter, status int, why string) {
-	http.Error(w, why, status)
+	http.Error(w, "the broker could not respond because of an error in its program; its log says more", http.StatusInternalServerError)
 }
 
 // readOnly refuses requests that want to change something.
@@ -83,14 +77,10 @@ func readOnly(h http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			w.Header().Set("Allow", "GET, HEAD")
-			refuse(w, http.StatusMethodNotAllowed, fmt.Sprintf("%s does not take %s, only GET and HEAD", r.URL.Path, r.Method))
+			http.Error(w, fmt.Sprintf("%s does not take %s, only GET and HEAD", r.URL.Path, r.Method), http.StatusMethodNotAllowed)
 			return
 		}
 		w.Header().Set("Cache-Control", "no-store")
 		h(w, r)
 	}
-}
-
-func wantsJSON(r *http.Request) bool {
-	return strings.Contains(r.Header.Get("Accept"), "application/json")
 }

@@ -44,7 +44,7 @@ func respond(w http.ResponseWriter, r *http.Request, a Response) {
 		status = http.StatusServiceUnavailable
 	}
 	w.Header().Set("Vary", "Accept")
-	if wantsJSON(r) {
+	if strings.Contains(r.Header.Get("Accept"), "application/json") {
 		w.Header().Set("Content-Type", "application/json")
 		w.WriteHeader(status)
 		_ = json.NewEncoder(w).Encode(a.JSON) // fails only if the client has gone

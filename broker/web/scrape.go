@@ -23,7 +23,7 @@ func (s *Server) serveMetrics(w http.ResponseWriter, r *http.Request) {
 	case s.scrapes <- struct{}{}:
 		defer func() { <-s.scrapes }()
 	case <-time.After(scrapeWait):
-		refuse(w, http.StatusServiceUnavailable, "too many others read the metrics, and do it slowly; try again later")
+		http.Error(w, "too many others read the metrics, and do it slowly; try again later", http.StatusServiceUnavailable)
 		return
 	case <-r.Context().Done():
 		return

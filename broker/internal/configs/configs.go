@@ -144,10 +144,11 @@ func (a *Applier) defaultsChanged(ctx context.Context) error {
 	if len(here) == 0 {
 		return nil
 	}
-	configOf, err := a.topicConfigs(ctx)
+	names, own, err := a.readTopics(ctx)
 	if err != nil {
 		return err
 	}
+	configOf := a.configsOf(names, own)
 	for topic := range here {
 		cfg, err := configOf(topic)
 		if err != nil {

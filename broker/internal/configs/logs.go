@@ -75,17 +75,8 @@ func (a *Applier) readTopics(ctx context.Context) ([]string, map[string]dynconfi
 	return names, own, nil
 }
 
-// topicConfigs reads the configurations of all topics. The function that it returns has the one of each
+// configsOf takes the results of readTopics. The function that it returns has the configuration of each
 // topic with a log here.
-func (a *Applier) topicConfigs(ctx context.Context) (func(topic string) (*config.Topic, error), error) {
-	names, own, err := a.readTopics(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return a.configsOf(names, own), nil
-}
-
-// configsOf returns the function of topicConfigs.
 func (a *Applier) configsOf(names []string, own map[string]dynconfig.Overrides) func(topic string) (*config.Topic, error) {
 	known := make(map[string]bool, len(names))
 	for _, name := range names {

@@ -40,10 +40,12 @@ type Monitor struct {
 	failure atomic.Pointer[string]        // why the broker cannot go on
 	failed  chan error
 
-	safety          *Safety // set before the state is Running
-	safetyChecks    singleflight.Group
-	restore         func() []diagnose.Problem // set before the state is Running; may be nil
-	checkController func() error              // set before the state is Running; may be nil
+	safetyChecks singleflight.Group
+
+	// The broker sets the following fields before it calls Started.
+	Safety          *Safety                   // the check behind SafeToStop
+	Restore         func() []diagnose.Problem // returns what waits for the operator after a restore; may be nil
+	CheckController func() error              // its error makes a running broker not ready; may be nil
 }
 
 // New returns the monitor of a broker that does not run.
@@ -66,15 +68,6 @@ func (m *Monitor) Started() {
 
 // SetLoading names the store whose logs are being opened, for Progress. nil means that none is.
 func (m *Monitor) SetLoading(store *storage.Store) { m.loading.Store(store) }
-
-// SetSafety sets the check behind SafeToStop. Call it before Started.
-func (m *Monitor) SetSafety(s *Safety) { m.safety = s }
-
-// SetRestore sets the source of what waits for the operator after a restore. Call it before Started.
-func (m *Monitor) SetRestore(problems func() []diagnose.Problem) { m.restore = problems }
-
-// SetControllerCheck sets a check whose error makes a running broker not ready. Call it before Started.
-func (m *Monitor) SetControllerCheck(check func() error) { m.checkController = check }
 
 // Fail reports that the broker cannot continue. Only the first reason counts.
 func (m *Monitor) Fail(err error) {
@@ -136,13 +129,13 @@ func (m *Monitor) Works(context.Context) web.Response {
 // Serves implements [web.Health].
 func (m *Monitor) Serves(context.Context) web.Response {
 	a := m.status(m.State() == Running, "")
-	if a.OK && m.checkController != nil {
-		if err := m.checkController(); err != nil {
+	if a.OK && m.CheckController != nil {
+		if err := m.CheckController(); err != nil {
 			return web.Response{Text: "not ready: " + err.Error(), JSON: m.status(false, err.Error())}
 		}
 	}
-	if a.OK && m.restore != nil {
-		a.Restore = m.restore()
+	if a.OK && m.Restore != nil {
+		a.Restore = m.Restore()
 		for i := range a.Restore {
 			a.Restore[i].Affected = nil // this check needs no authentication, so it names no topics
 		}

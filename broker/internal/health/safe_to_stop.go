@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -70,7 +69,7 @@ func (m *Monitor) SafeToStop(ctx context.Context) web.Response {
 		}
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), safetyTimeout)
 		defer cancel()
-		return m.safety.check(bounded), nil
+		return m.Safety.check(bounded), nil
 	})
 	select {
 	case result := <-shared:
@@ -156,7 +155,7 @@ func (s *Safety) unresponsive(ctx context.Context, states []zkmeta.PartitionEntr
 	var mu sync.Mutex
 	var silent []int32
 	var asking sync.WaitGroup
-	for id := range maps.Keys(others) {
+	for id := range others {
 		asking.Go(func() {
 			// Any broker responds to this request, which asks for nothing.
 			if _, err := s.Peers.Send(ctx, peer.Target{Broker: id, Purpose: peer.ForReports}, kmsg.NewPtrOffsetForLeaderEpochRequest()); err != nil {

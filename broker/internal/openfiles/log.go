@@ -45,9 +45,8 @@ const advice = "raise the limit of open files: ulimit -n, or LimitNOFILE of the 
 // at the text of other values, with which a client could hide lines.
 func lacksDescriptors(r slog.Record) (found bool) {
 	r.Attrs(func(a slog.Attr) bool {
-		if err, ok := a.Value.Any().(error); ok && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) {
-			found = true
-		}
+		err, _ := a.Value.Any().(error)
+		found = errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 		return !found
 	})
 	return found
