@@ -62,15 +62,8 @@ func (b *BrokerConfigs) update(ctx context.Context, forAll bool, ops []Op, edit 
 		}
 		return nil
 	}
-	if validateOnly {
-		stored, err := b.ZooKeeper.Get(ctx, entity)
-		if err != nil {
-			return err
-		}
-		return check(stored)
-	}
-	if err := b.ZooKeeper.Update(ctx, entity, check); err != nil {
-		return ClientError(err)
+	if err := Update(ctx, b.ZooKeeper, entity, check, validateOnly); err != nil || validateOnly {
+		return err
 	}
 	// All brokers read it again, even if nothing has changed: the files of TLS may have.
 	return b.ZooKeeper.Notify(ctx, entity)

@@ -118,15 +118,8 @@ func (g *GroupConfigs) update(ctx context.Context, group string, edit func(own m
 		return err
 	}
 	zk, entity := g.ZooKeeper.Configs, zkmeta.GroupConfig(group)
-	if validateOnly {
-		own, err := zk.Get(ctx, entity)
-		if err != nil {
-			return err
-		}
-		return check(own)
-	}
-	if err := zk.Update(ctx, entity, check); err != nil {
-		return ClientError(err)
+	if err := Update(ctx, zk, entity, check, validateOnly); err != nil || validateOnly {
+		return err
 	}
 	g.Watcher.catchUp(ctx, group)
 	if empty {

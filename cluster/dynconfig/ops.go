@@ -1,11 +1,14 @@
 package dynconfig
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // Op is one change of one configuration value of a topic or broker.
@@ -13,6 +16,19 @@ type Op struct {
 	Name  string
 	Value *string
 	Op    kmsg.IncrementalAlterConfigOp // ignored by AlterConfigs
+}
+
+// Update changes the configuration of an entity in ZooKeeper with edit. With validateOnly it calls edit and
+// writes nothing. It notifies no broker.
+func Update(ctx context.Context, zk *zkmeta.Configs, entity zkmeta.ConfigEntity, edit func(map[string]string) error, validateOnly bool) error {
+	if !validateOnly {
+		return ClientError(zk.Update(ctx, entity, edit))
+	}
+	stored, err := zk.Get(ctx, entity)
+	if err != nil {
+		return err
+	}
+	return edit(stored)
 }
 
 // Replace sets values to those of ops, for AlterConfigs. It leaves out null values.

@@ -70,15 +70,8 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 		return err
 	}
 	entity := zkmeta.TopicConfig(topic)
-	if validateOnly {
-		overrides, err := m.zk.Configs.Get(ctx, entity)
-		if err != nil {
-			return err
-		}
-		return check(maps.Clone(overrides))
-	}
-	if err := m.zk.Configs.Update(ctx, entity, check); err != nil {
-		return dynconfig.ClientError(err)
+	if err := dynconfig.Update(ctx, m.zk.Configs, entity, check, validateOnly); err != nil || validateOnly {
+		return err
 	}
 	m.cfg.Logger.Debug("configured a topic", "topic", topic)
 	return m.zk.Configs.Notify(ctx, entity)
