@@ -9,7 +9,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // buildCoordinators builds the coordinators. From then on they learn which partitions of their topics
@@ -28,7 +27,7 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		PartitionsOf:   p.partitionsOf,
 		TopicIDs:       p.existingTopicIDs,
 		MayReturn:      p.review.MayReturn,
-		CreateTopic:    func(ctx context.Context, topic string) error { return createInternalTopic(ctx, p.topics, topic) },
+		CreateTopic:    p.createInternalTopic,
 		NextProducerID: p.producerIDs.Next,
 		Logger:         p.levels.Logger,
 	})
@@ -50,21 +49,16 @@ func (p *parts) partitionsOf(ctx context.Context, topic string) (int32, error) {
 	return int32(len(found[0].Partitions)), nil
 }
 
-// existingTopicIDs returns the ids of all topics. It fails while a restore may bring further ones back.
+// existingTopicIDs reads the ids of all topics from ZooKeeper. It fails while a restore may bring further ones back.
 func (p *parts) existingTopicIDs(ctx context.Context) (map[protocol.TopicID]bool, error) {
 	if err := p.review.CheckTopicsKnown(); err != nil {
 		return nil, err
 	}
-	return topicIDs(ctx, p.zk.Topics)
-}
-
-// topicIDs reads the ids of all topics from ZooKeeper.
-func topicIDs(ctx context.Context, zk *zkmeta.Topics) (map[protocol.TopicID]bool, error) {
-	names, err := zk.List(ctx, nil)
+	names, err := p.zk.Topics.List(ctx, nil)
 	if err != nil {
 		return nil, err
 	}
-	found, err := zk.Assignments(ctx, names, nil)
+	found, err := p.zk.Topics.Assignments(ctx, names, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +73,8 @@ func topicIDs(ctx context.Context, zk *zkmeta.Topics) (map[protocol.TopicID]bool
 }
 
 // createInternalTopic creates the topic of a coordinator, unless it exists or is being created.
-func createInternalTopic(ctx context.Context, manager *topics.Manager, topic string) error {
-	err := manager.AutoCreate(ctx, topic)
+func (p *parts) createInternalTopic(ctx context.Context, topic string) error {
+	err := p.topics.AutoCreate(ctx, topic)
 	if errors.Is(err, kerr.TopicAlreadyExists) || errors.Is(err, topics.ErrBeingCreated) {
 		return nil
 	}
