@@ -111,10 +111,7 @@ func settingsHere(flags *cmdline.Settings, file string, guess bool) (*config.Set
 // machine, or "" if there is none.
 func ownAddress(b *config.Broker, c *config.Client) string {
 	for _, l := range b.Listeners {
-		if useTLS := strings.HasSuffix(l.SecurityProtocol, "SSL"); l.Port == 0 || useTLS != (c.TLS != nil) {
-			continue
-		}
-		if useSASL := strings.HasPrefix(l.SecurityProtocol, "SASL"); useSASL != (c.Login != nil) {
+		if l.Port == 0 || !fits(l.SecurityProtocol, c) {
 			continue
 		}
 		if l.Everywhere() {
@@ -123,6 +120,11 @@ func ownAddress(b *config.Broker, c *config.Client) string {
 		return l.Address()
 	}
 	return ""
+}
+
+// fits reports whether a client with these settings uses the security protocol of a listener.
+func fits(protocol string, c *config.Client) bool {
+	return strings.HasSuffix(protocol, "SSL") == (c.TLS != nil) && strings.HasPrefix(protocol, "SASL") == (c.Login != nil)
 }
 
 // ReportText is a report for people.

@@ -198,13 +198,18 @@ func (m *migration) examineBroker(ctx context.Context, b zkmeta.BrokerRegistrati
 			given[c.Name] = *c.Value
 		}
 	}
-	for _, sentence := range service.Unusable(sampleDirectories(given), "") {
-		m.facts.Directories = append(m.facts.Directories, diagnose.Finding{Text: sentence, Where: fmt.Sprintf("broker %d", b.ID)})
-	}
-	for _, sentence := range config.CheckBrokerValues(given) {
-		m.facts.Refused = append(m.facts.Refused, diagnose.Finding{Text: sentence, Where: fmt.Sprintf("broker %d", b.ID)})
-	}
+	where := fmt.Sprintf("broker %d", b.ID)
+	m.facts.Directories = appendFindings(m.facts.Directories, where, service.Unusable(sampleDirectories(given), "")...)
+	m.facts.Refused = appendFindings(m.facts.Refused, where, config.CheckBrokerValues(given)...)
 	return nil
+}
+
+// appendFindings appends a finding for each sentence about one place.
+func appendFindings(all []diagnose.Finding, where string, sentences ...string) []diagnose.Finding {
+	for _, sentence := range sentences {
+		all = append(all, diagnose.Finding{Text: sentence, Where: where})
+	}
+	return all
 }
 
 // sampleDirectories returns the log directories of a running broker that come from Kafka's default or
@@ -237,7 +242,7 @@ func (m *migration) connect(ctx context.Context, live []zkmeta.BrokerRegistratio
 // endpointFor returns an address of a broker at which a client with these settings can authenticate, or "".
 func endpointFor(b zkmeta.BrokerRegistration, c *config.Client) string {
 	for _, e := range b.Endpoints {
-		if strings.HasSuffix(e.SecurityProtocol, "SSL") == (c.TLS != nil) && strings.HasPrefix(e.SecurityProtocol, "SASL") == (c.Login != nil) {
+		if fits(e.SecurityProtocol, c) {
 			return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
 		}
 	}
@@ -253,7 +258,7 @@ func (m *migration) examineTopics() {
 		topics++
 		assignment, err := zkmeta.DecodeTopicAssignment(name, data)
 		if err != nil {
-			m.facts.TopicsRefused = append(m.facts.TopicsRefused, diagnose.Finding{Text: err.Error(), Where: name})
+			m.facts.TopicsRefused = appendFindings(m.facts.TopicsRefused, name, err.Error())
 			return
 		}
 		minimum := m.examineTopicConfig(name)
@@ -291,7 +296,7 @@ func (m *migration) examineTopicConfig(topic string) int {
 		err = config.CheckTopicValues(own)
 	}
 	if err != nil {
-		m.facts.TopicsRefused = append(m.facts.TopicsRefused, diagnose.Finding{Text: err.Error(), Where: topic})
+		m.facts.TopicsRefused = appendFindings(m.facts.TopicsRefused, topic, err.Error())
 		return 0
 	}
 	if relayconfig.Enabled(own) {
@@ -305,9 +310,7 @@ func (m *migration) examineTopicConfig(topic string) int {
 		delete(own, "remote.storage.enable")
 	}
 	refused, ignored := config.TopicValuesWithoutEffect(own)
-	for _, text := range refused {
-		m.facts.TopicsRefused = append(m.facts.TopicsRefused, diagnose.Finding{Text: text, Where: topic})
-	}
+	m.facts.TopicsRefused = appendFindings(m.facts.TopicsRefused, topic, refused...)
 	for _, text := range ignored {
 		m.ignored[text] = true
 	}
@@ -320,11 +323,9 @@ func (m *migration) examineDynamic() {
 		where := "the configuration of broker " + name + " in ZooKeeper"
 		own, err := zkmeta.DecodeConfig(zkmeta.DefaultConfig(zkmeta.BrokerEntities), data)
 		if err != nil {
-			m.facts.Refused = append(m.facts.Refused, diagnose.Finding{Text: err.Error(), Where: where})
+			m.facts.Refused = appendFindings(m.facts.Refused, where, err.Error())
 			return
 		}
-		for _, sentence := range config.CheckBrokerValues(own) {
-			m.facts.Refused = append(m.facts.Refused, diagnose.Finding{Text: sentence, Where: where})
-		}
+		m.facts.Refused = appendFindings(m.facts.Refused, where, config.CheckBrokerValues(own)...)
 	})
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -98,13 +97,9 @@ func migrationConfig(files, overrides []string) (MigrationConfig, error) {
 		if err != nil {
 			return m, exit.With(exit.Usage, err)
 		}
-		for _, text := range refused {
-			m.Refused = append(m.Refused, diagnose.Finding{Text: text, Where: file})
-		}
+		m.Refused = appendFindings(m.Refused, file, refused...)
 		if settings != nil && file != "" {
-			for _, text := range service.Unusable(settings.Broker().Storage.Dirs, file) {
-				m.Directories = append(m.Directories, diagnose.Finding{Text: text, Where: file})
-			}
+			m.Directories = appendFindings(m.Directories, file, service.Unusable(settings.Broker().Storage.Dirs, file)...)
 		}
 		m.Ignored = append(append(m.Ignored, report.Ignored...), report.Unknown...)
 		if m.Settings == nil {
