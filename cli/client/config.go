@@ -125,9 +125,7 @@ func (c *Config) Warnings() []string {
 	return c.tls.Warnings()
 }
 
-// Options returns the options for a client of package kgo. Connect makes such a client with better errors.
-func (c *Config) Options() []kgo.Opt { return c.options(c.Dial) }
-
+// options returns the options for a client of package kgo.
 func (c *Config) options(dial func(ctx context.Context, address string) (net.Conn, error)) []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.SeedBrokers(c.Servers...),
@@ -150,7 +148,7 @@ const dialTimeout = 10 * time.Second
 func (c *Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := dialTCP(ctx, address)
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil || c.tls == nil {
 		return conn, err
 	}
@@ -164,9 +162,4 @@ func (c *Config) Dial(ctx context.Context, address string) (net.Conn, error) {
 		return nil, fmt.Errorf("TLS: %w", tlsconf.Explain(err))
 	}
 	return secure, nil
-}
-
-func dialTCP(ctx context.Context, address string) (net.Conn, error) {
-	var dialer net.Dialer
-	return dialer.DialContext(ctx, "tcp", address)
 }
