@@ -7,6 +7,7 @@
 package report
 
 import (
+	"cmp"
 	"strconv"
 	"strings"
 
@@ -98,4 +99,9 @@ type Traffic struct {
 	Topic string  `json:"topic"`
 	In    float64 `json:"in"`
 	Out   float64 `json:"out"`
+}
+
+// BusiestFirst sorts topics by their traffic, and then by name.
+func BusiestFirst(a, b Traffic) int {
+	return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Topic, b.Topic))
 }

@@ -72,7 +72,7 @@ func (f createForm) change(admin *kadm.Client) (*change, error) {
 		text := "The topic " + quote(f.Name) + " is ready"
 		if created.NumPartitions > 0 { // the user may see its configuration
 			ch.details = append(ch.details, "partitions", created.NumPartitions, "replicas", created.ReplicationFactor)
-			text += ", with " + counted(int64(created.NumPartitions), "partition") + " and " + counted(int64(created.ReplicationFactor), "replica")
+			text += ", with " + counted(created.NumPartitions, "partition") + " and " + counted(int64(created.ReplicationFactor), "replica")
 		}
 		awaitTopic(ctx, admin, f.Name)
 		return outcome{Title: "The topic is created", Text: text + ".", section: topicsSection, Links: []view{

@@ -74,7 +74,7 @@ type resettable struct {
 
 // running says why the group cannot be reset now, or returns "".
 func (g resettable) running() string {
-	switch n := int64(len(g.Members)); {
+	switch n := len(g.Members); {
 	case n == 0:
 		return ""
 	case g.IsQueue():
@@ -279,7 +279,7 @@ func (a *actions) resetChange(r *request, name, preview string) *change {
 		if g.IsQueue() {
 			done.section, done.Links = queuesSection, []view{{Title: "Show the queue", Address: address("/queue", nil, "id", name)}}
 		}
-		done.Text = quote(name) + " has new offsets in " + counted(int64(len(plan.offsets)), "partition") + ". The log of the broker has the old ones."
+		done.Text = quote(name) + " has new offsets in " + counted(len(plan.offsets), "partition") + ". The log of the broker has the old ones."
 		return done, nil
 	}
 	return ch

@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -148,26 +149,15 @@ func destroys(r *request, record *kgo.Record) string {
 	case record.Value == nil:
 		return "A tombstone deletes its key: compaction removes all earlier messages with this key, and consumers forget it."
 	}
-	switch compacted, known := isCompacted(r, record.Topic); {
-	case !known:
+	described, _ := r.admin.DescribeTopicConfigs(r.Context(), record.Topic) // after an error, the policy is unknown
+	topic, _ := described.On(record.Topic, nil)
+	switch i := slices.IndexFunc(topic.Configs, func(c kadm.Config) bool { return c.Key == "cleanup.policy" }); {
+	case i < 0:
 		return "This user cannot see whether the topic is compacted. If it is, this message replaces all earlier messages with its key."
-	case compacted:
+	case strings.Contains(topic.Configs[i].MaybeValue(), "compact"):
 		return "This topic is compacted, so this message replaces all earlier messages with its key."
 	}
 	return ""
-}
-
-func isCompacted(r *request, topic string) (compacted, known bool) {
-	described, _ := r.admin.DescribeTopicConfigs(r.Context(), topic) // after an error, it is unknown
-	_, _ = described.On(topic, func(d *kadm.ResourceConfig) error {
-		for _, c := range d.Configs {
-			if c.Key == "cleanup.policy" {
-				compacted, known = strings.Contains(c.MaybeValue(), "compact"), true
-			}
-		}
-		return nil
-	})
-	return compacted, known
 }
 
 // produce writes a record as the user, and sets its partition and offset.

@@ -14,8 +14,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // An action changes the cluster. Its form is a GET and its change a POST of the same path. The POST goes
@@ -279,9 +277,4 @@ func pairs(text, what string) (all [][2]string, err error) {
 		all = append(all, [2]string{name, value})
 	}
 	return all, nil
-}
-
-// counted returns a number with its noun.
-func counted(n int64, noun string) string {
-	return formatCount(n) + " " + text.Plural(n, noun, noun+"s")
 }

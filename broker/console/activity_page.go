@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"maps"
 	"net/http"
 	"slices"
@@ -74,8 +73,6 @@ func busiest(h histories) []report.Traffic {
 			sums[t.Topic] = report.Traffic{Topic: t.Topic, In: sums[t.Topic].In + t.In, Out: sums[t.Topic].Out + t.Out}
 		}
 	}
-	all := slices.SortedFunc(maps.Values(sums), func(a, b report.Traffic) int {
-		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Topic, b.Topic))
-	})
+	all := slices.SortedFunc(maps.Values(sums), report.BusiestFirst)
 	return all[:min(len(all), busiestTopics)]
 }

@@ -4,24 +4,17 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // configurationPage is what configuration_page.templ shows.
 type configurationPage struct {
-	Brokers  []brokerSummary
+	Brokers  []view // the configurations of the live brokers, with the same search
 	Broker   int32
 	List     *list // for the search
 	Settings *settings
 	Notes    []string
-}
-
-// brokerViews leads to the configurations of all brokers, with the same search.
-func (p configurationPage) brokerViews() []view {
-	var all []view
-	for _, b := range p.Brokers {
-		all = append(all, view{Title: "Broker " + strconv.Itoa(int(b.ID)), Address: configurationAddress(b.ID, p.List.Search), Current: b.ID == p.Broker})
-	}
-	return all
 }
 
 func configurationAddress(broker int32, search string) string {
@@ -41,14 +34,14 @@ func showConfiguration(r *request) error {
 	var live []int32
 	for _, b := range o.Brokers {
 		if b.Address != "" {
-			p.Brokers = append(p.Brokers, b)
+			p.Brokers = append(p.Brokers, view{Title: "Broker " + strconv.Itoa(int(b.ID)), Address: configurationAddress(b.ID, p.List.Search), Current: b.ID == p.Broker})
 			live = append(live, b.ID)
 		}
 	}
 	if !slices.Contains(live, p.Broker) {
 		return problem{status: http.StatusNotFound, title: "There is no such broker", text: "No broker with the id " + strconv.Itoa(int(p.Broker)) + " is alive. The live brokers are: " + joinNumbers(live) + "."}
 	}
-	p.Settings, p.Notes = r.brokerSettings(p.Broker)
+	p.Settings, p.Notes = readSettings(r.Context(), r.client.Broker(int(p.Broker)), kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(p.Broker)))
 	if p.Settings != nil {
 		p.Settings.only(p.List.Search)
 	}

@@ -39,7 +39,7 @@ func (p configurationPage) html() templ.Component {
 			return templ_7745c5c3_Err
 		}
 		if len(p.Brokers) > 1 {
-			templ_7745c5c3_Err = choice("Brokers", p.brokerViews()...).Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = choice("Brokers", p.Brokers...).Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

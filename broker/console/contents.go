@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -83,9 +84,7 @@ func wholeRunes(b []byte) []byte {
 func hexDump(b []byte, offset int) string {
 	const perLine = 16
 	var out strings.Builder
-	for ; len(b) > 0; offset += perLine {
-		line := b[:min(perLine, len(b))]
-		b = b[len(line):]
+	for line := range slices.Chunk(b, perLine) {
 		fmt.Fprintf(&out, "%08x  %-48s ", offset, fmt.Sprintf("% x", line))
 		for _, c := range line {
 			if c < ' ' || c > '~' {
@@ -94,6 +93,7 @@ func hexDump(b []byte, offset int) string {
 			out.WriteByte(c)
 		}
 		out.WriteByte('\n')
+		offset += perLine
 	}
 	return out.String()
 }

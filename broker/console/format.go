@@ -13,22 +13,16 @@ import (
 const unknown = -1
 
 // formatCount writes 1234567 as 1,234,567.
-func formatCount(number any) string {
-	var n int64
-	switch v := number.(type) {
-	case int:
-		n = int64(v)
-	case int32:
-		n = int64(v)
-	case int64:
-		n = v
-	default:
-		return fmt.Sprint(number)
-	}
+func formatCount[N int | int32 | int64](n N) string {
 	if n == unknown {
 		return "–"
 	}
 	return strings.Replace(text.Thousands(n), "-", "−", 1)
+}
+
+// counted returns a number with its noun.
+func counted[N int | int32 | int64](n N, noun string) string {
+	return formatCount(n) + " " + text.Plural(n, noun, noun+"s")
 }
 
 // formatBytes writes a size with the largest unit that fits, such as 1.5 GiB.

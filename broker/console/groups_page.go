@@ -10,7 +10,6 @@ import (
 type groupsPage struct {
 	List   *list
 	Groups []groupRow
-	Total  int
 	Notes  []string
 }
 
@@ -32,21 +31,21 @@ func showGroups(r *request) error {
 		return err
 	}
 	rows, l := choose("/groups", r.URL.Query(), all.Groups, func(g groupSummary) string { return g.Name }, groupOrders, "lag")
-	l.SearchLabel = "Name contains"
-	p := groupsPage{List: l, Total: len(all.Groups), Notes: all.Notes}
-	names := make([]string, len(rows))
-	for i, g := range rows {
-		names[i] = g.Name
-		p.Groups = append(p.Groups, groupRow{groupSummary: g, MemberCount: unknown})
+	p := groupsPage{List: l, Notes: all.Notes}
+	var names []string
+	for _, g := range rows {
+		names = append(names, g.Name)
 	}
 	described := admin.DescribeGroups(r.Context(), r.client, names...)
 	var failure error
-	for i, name := range names {
-		if g := described[name]; g.Err == nil {
-			p.Groups[i].MemberCount = len(g.Members)
+	for _, summary := range rows {
+		row := groupRow{groupSummary: summary, MemberCount: unknown}
+		if g := described[summary.Name]; g.Err == nil {
+			row.MemberCount = len(g.Members)
 		} else if !g.Missing() {
 			failure = g.Err
 		}
+		p.Groups = append(p.Groups, row)
 	}
 	if failure != nil {
 		p.Notes = append(p.Notes[:len(p.Notes):len(p.Notes)], "The members of some groups are missing: "+explain(failure)+".")

@@ -20,6 +20,7 @@ type list struct {
 	Page        int // from 1
 	Pages       int
 	Matching    int // number of rows on all pages
+	Total       int // number of rows without the search
 
 	query url.Values
 	sort  string // a key of the columns
@@ -34,7 +35,7 @@ type order[T any] struct {
 
 // choose returns the rows to show. all must be in the order of names, which decides between equal rows.
 func choose[T any](path string, query url.Values, all []T, name func(T) string, orders map[string]order[T], usual string) ([]T, *list) {
-	l := &list{Path: path, query: query, Search: strings.TrimSpace(query.Get("q")), sort: usual}
+	l := &list{Path: path, Total: len(all), query: query, SearchLabel: "Name contains", Search: strings.TrimSpace(query.Get("q")), sort: usual}
 	if _, known := orders[query.Get("sort")]; known {
 		l.sort = query.Get("sort")
 	}
@@ -74,35 +75,33 @@ func cut[T any](l *list, rows []T) []T {
 	return rows[min((l.Page-1)*rowsPerPage, len(rows)):min(l.Page*rowsPerPage, len(rows))]
 }
 
-// address returns the address of this list with other parameters, given as names and values.
-func (l *list) address(changes ...string) string {
+// address returns an address with some parameters changed, given as names and values.
+func address(path string, values url.Values, changes ...string) string {
 	q := url.Values{}
-	maps.Copy(q, l.query)
+	maps.Copy(q, values)
 	for i := 0; i < len(changes); i += 2 {
 		if q.Del(changes[i]); changes[i+1] != "" {
 			q.Set(changes[i], changes[i+1])
 		}
 	}
 	if len(q) == 0 {
-		return l.Path
+		return path
 	}
-	return l.Path + "?" + q.Encode()
+	return path + "?" + q.Encode()
 }
 
 // countOf says how many things there are in all, and how many the search has found.
-func (l *list) countOf(total int, what string) string {
-	text := formatCount(total) + " " + what
-	if total != 1 {
-		text += "s"
-	}
+func (l *list) countOf(what string) string {
 	if l.Search != "" {
-		return formatCount(l.Matching) + " of " + text
+		return formatCount(l.Matching) + " of " + counted(l.Total, what)
 	}
-	return text
+	return counted(l.Total, what)
 }
 
 // PageAddress returns the address of another page of the list.
-func (l *list) PageAddress(page int) string { return l.address("page", strconv.Itoa(page)) }
+func (l *list) PageAddress(page int) string {
+	return address(l.Path, l.query, "page", strconv.Itoa(page))
+}
 
 // column is the head of a column by which the list can be sorted.
 type column struct {
@@ -122,7 +121,7 @@ func (l *list) Column(key, title, class string) column {
 			c.Sorted, direction = "descending", "up"
 		}
 	}
-	c.Address = l.address("sort", key, "order", direction, "page", "")
+	c.Address = address(l.Path, l.query, "sort", key, "order", direction, "page", "")
 	return c
 }
 
@@ -132,11 +131,10 @@ type parameter struct{ Name, Value string }
 // Kept returns the parameters that stay the same when the user searches.
 func (l *list) Kept() []parameter {
 	var kept []parameter
-	for name, values := range l.query {
-		if name != "q" && name != "page" && name != "refresh" && len(values) > 0 {
+	for _, name := range slices.Sorted(maps.Keys(l.query)) {
+		if values := l.query[name]; name != "q" && name != "page" && name != "refresh" && len(values) > 0 {
 			kept = append(kept, parameter{name, values[0]})
 		}
 	}
-	slices.SortFunc(kept, func(a, b parameter) int { return strings.Compare(a.Name, b.Name) })
 	return kept
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/broker/console/search"
+	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
@@ -252,38 +253,22 @@ func (p *messagesPage) fill(values url.Values, q *search.Query, found *search.Pa
 	p.Notes = decodingNotes(found)
 	done, _ := strconv.ParseInt(values.Get("done"), 10, 64)
 	for i := range found.Next {
-		if step := found.Next[i] - found.Start[i]; step < 0 {
-			done -= step
-		} else {
-			done += step
-		}
+		step := found.Next[i] - found.Start[i]
+		done += max(step, -step)
 	}
 	p.Done, p.Total = max(done, 0), max(done, 0)+found.Left
 
 	direction := map[bool]string{true: "1", false: ""}
 	if found.Left > 0 {
-		p.GoOn = address("/messages", values, "at", positions(found.Next), "back", direction[q.Back], "done", strconv.FormatInt(p.Done, 10))
+		p.GoOn = address("/messages", values, "at", text.Join(found.Next, ","), "back", direction[q.Back], "done", strconv.FormatInt(p.Done, 10))
 	}
-	p.Other = address("/messages", values, "at", positions(found.Start), "back", direction[!q.Back], "done", "")
+	p.Other = address("/messages", values, "at", text.Join(found.Start, ","), "back", direction[!q.Back], "done", "")
 	if p.Guessed {
 		p.Everywhere = address("/messages", values, "everywhere", "1", "at", "", "back", "", "done", "")
 	}
 	p.Export = address("/export", values, "at", "", "back", "", "done", "", "refresh", "", "partition", p.Query.Partition)
 	p.Newest = address("/messages", values, "offset", "", "time", "", "at", "", "back", "", "done", "")
 	p.Oldest = address("/messages", values, "offset", "0", "time", "", "at", "", "back", "", "done", "")
-}
-
-func positions(offsets []int64) string {
-	texts := make([]string, 0, len(offsets))
-	for _, n := range offsets {
-		texts = append(texts, strconv.FormatInt(n, 10))
-	}
-	return strings.Join(texts, ",")
-}
-
-// address returns an address with some parameters changed, given as names and values.
-func address(path string, values url.Values, changes ...string) string {
-	return (&list{Path: path, query: values}).address(changes...)
 }
 
 // formatTime writes the time of a message. It is in UTC, like the logs of most servers.

@@ -15,8 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 )
 
-// problemsPage is what problems_page.templ shows.
-type problemsPage struct {
+// diagnosis is what is wrong, as far as one user can see it. problems_page.templ shows it.
+type diagnosis struct {
 	Problems []diagnose.Problem
 	Notes    []string // what could not be checked, and why
 }
@@ -35,12 +35,6 @@ func afterAffected(p diagnose.Problem, i int) string {
 	return ""
 }
 
-// diagnosis is what is wrong, as far as one user can see it.
-type diagnosis struct {
-	problems []diagnose.Problem
-	notes    []string
-}
-
 const (
 	diagnosisTime = 5 * time.Second // for which a diagnosis is kept
 	pingLimit     = 1500 * time.Millisecond
@@ -56,7 +50,7 @@ func showProblems(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.show(page{title: "Problems", content: problemsPage{d.problems, d.notes}.html()})
+	return r.show(page{title: "Problems", content: d.html()})
 }
 
 func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
@@ -76,7 +70,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 		if len(problems) > 0 {
 			found = append(found, problems)
 		}
-		d.notes = append(d.notes, notes...)
+		d.Notes = append(d.Notes, notes...)
 	}
 	var responding []int32
 	checks.Go(func() {
@@ -112,10 +106,10 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 	add(append(diagnose.Partitions(running, partitions), diagnose.QueueState(len(running), partitions)...), nil)
 	// The order must not depend on which check ends first.
 	slices.SortFunc(found, func(a, b []diagnose.Problem) int { return strings.Compare(a[0].What, b[0].What) })
-	slices.Sort(d.notes)
-	d.problems = slices.Concat(found...)
-	diagnose.BlameZooKeeper(d.problems)
-	diagnose.Sort(d.problems)
+	slices.Sort(d.Notes)
+	d.Problems = slices.Concat(found...)
+	diagnose.BlameZooKeeper(d.Problems)
+	diagnose.Sort(d.Problems)
 	return d, nil
 }
 

@@ -20,7 +20,6 @@ import (
 type queuesPage struct {
 	List  *list
 	Rows  []queueRow
-	Total int
 	Notes []string
 }
 
@@ -118,9 +117,8 @@ func showQueues(r *request) error {
 	if err != nil {
 		return err
 	}
-	p := queuesPage{Total: len(all.Rows), Notes: all.Notes}
+	p := queuesPage{Notes: all.Notes}
 	p.Rows, p.List = choose("/queues", r.URL.Query(), all.Rows, func(q queueRow) string { return q.Name }, queueOrders, "name")
-	p.List.SearchLabel = "Name contains"
 	return r.show(page{title: queuesSection.Title, content: p.html()})
 }
 

@@ -36,13 +36,13 @@ func (p queuesPage) html() templ.Component {
 		if templ_7745c5c3_Err != nil {
 			return templ_7745c5c3_Err
 		}
-		if p.Total == 0 {
+		if p.List.Total == 0 {
 			templ_7745c5c3_Err = templruntime.WriteString(templ_7745c5c3_Buffer, 2, "<p class=\"lead\">There are no queues that this user may see. This command creates one: <code>gracchus group create-queue workers --topic jobs</code></p>")
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}
 		} else {
-			templ_7745c5c3_Err = p.List.tools(p.Total, "queue").Render(ctx, templ_7745c5c3_Buffer)
+			templ_7745c5c3_Err = p.List.tools("queue").Render(ctx, templ_7745c5c3_Buffer)
 			if templ_7745c5c3_Err != nil {
 				return templ_7745c5c3_Err
 			}

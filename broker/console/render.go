@@ -23,19 +23,13 @@ type page struct {
 
 // frame is what is around the content of every page.
 type frame struct {
-	Title    string
-	Section  section
-	User     string
+	page
+	visitor
 	CanLogIn bool // and has not done so
-	Path     string
-	Refresh  int // in seconds; 0 if the page does not load itself again
 	CanWait  bool
 	Server   string // the broker and its version
 	Now      time.Time
 	Files    files
-	Scripts  []string
-	Actions  []view
-	Content  templ.Component
 }
 
 // layout writes pages with the frame around them. It does not change after New.
@@ -78,9 +72,10 @@ func (l *layout) fail(w http.ResponseWriter, v visitor, p problem) {
 
 func (l *layout) write(w http.ResponseWriter, status int, v visitor, p page) {
 	f := frame{
-		Title: p.title, Section: v.section, User: v.user, CanLogIn: l.logins && v.user == "" && v.path != "",
-		Path: v.path, Refresh: v.refresh, CanWait: status == http.StatusOK && v.path != "" && !p.still, Actions: p.actions,
-		Server: "Broker " + strconv.Itoa(int(l.brokerID)), Now: time.Now(), Files: l.files, Scripts: p.scripts, Content: p.content,
+		page: p, visitor: v,
+		CanLogIn: l.logins && v.user == "" && v.path != "",
+		CanWait:  status == http.StatusOK && v.path != "" && !p.still,
+		Server:   "Broker " + strconv.Itoa(int(l.brokerID)), Now: time.Now(), Files: l.files,
 	}
 	if l.version != "" {
 		f.Server += ", version " + l.version

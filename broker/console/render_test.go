@@ -70,7 +70,7 @@ func everyPage(t *testing.T, text string, yes bool) map[string]string {
 		"message":       filled(messagePage{}, text, yes).html(),
 		"messages":      filled(&messagesPage{}, text, yes).html(),
 		"problem":       problem{text: text}.html(),
-		"problems":      filled(problemsPage{}, text, yes).html(),
+		"problems":      new(filled(diagnosis{}, text, yes)).html(),
 		"queue":         filled(queuePage{}, text, yes).html(),
 		"queues":        filled(queuesPage{}, text, yes).html(),
 		"topic":         filled(topicPage{}, text, yes).html(),

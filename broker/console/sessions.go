@@ -157,11 +157,16 @@ func (all *sessions) release(s *session) {
 // end ends a session.
 func (all *sessions) end(s *session) {
 	all.mu.Lock()
-	s.ended = true
-	delete(all.byID, s.id)
-	idle := s.detach(nil)
+	idle := all.remove(s, nil)
 	all.mu.Unlock()
 	closeAll(idle)
+}
+
+// remove ends a session and detaches its client. The caller holds mu.
+func (all *sessions) remove(s *session, to []*kgo.Client) []*kgo.Client {
+	s.ended = true
+	delete(all.byID, s.id)
+	return s.detach(to)
 }
 
 // detach adds the client of a session to those that the caller closes after it has released the lock.
@@ -193,8 +198,7 @@ func (all *sessions) sweep() {
 			idle = s.detach(idle)
 		}
 		if now.Sub(s.lastUsed) >= sessionIdle || id == anonymous && s.open == nil {
-			s.ended = true
-			delete(all.byID, id)
+			idle = all.remove(s, idle)
 		}
 	}
 	if len(all.byID) == 0 || all.closed {
@@ -231,9 +235,7 @@ func (all *sessions) trim() (idle []*kgo.Client) {
 			clients--
 		}
 		if len(all.byID) > maxSessions {
-			idle = s.detach(idle)
-			s.ended = true
-			delete(all.byID, s.id)
+			idle = all.remove(s, idle)
 		}
 	}
 	return idle
@@ -244,10 +246,8 @@ func (all *sessions) close() {
 	all.mu.Lock()
 	all.closed = true
 	var open []*kgo.Client
-	for id, s := range all.byID {
-		s.ended = true
-		open = s.detach(open)
-		delete(all.byID, id)
+	for _, s := range all.byID {
+		open = all.remove(s, open)
 	}
 	if all.sweeps != nil {
 		all.sweeps.Stop()

@@ -96,23 +96,11 @@ func hint(name, value string) string {
 	return ""
 }
 
-// topicSettings returns the configuration of a topic, or nil and a note that says why it is missing.
-// Each broker knows it, so the one that serves the console is asked: another one might not respond.
-func (r *request) topicSettings(name string) (*settings, []string) {
-	return readSettings(r.Context(), r.client.SeedBrokers()[0], kmsg.ConfigResourceTypeTopic, name)
-}
-
-// brokerSettings does the same for a broker.
-func (r *request) brokerSettings(id int32) (*settings, []string) {
-	return readSettings(r.Context(), r.client.Broker(int(id)), kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)))
-}
-
+// readSettings returns the configuration of a topic or a broker, or nil and a note that says why it is missing.
 func readSettings(ctx context.Context, from *kgo.Broker, kind kmsg.ConfigResourceType, name string) (*settings, []string) {
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.IncludeSynonyms = true
-	resource := kmsg.NewDescribeConfigsRequestResource()
-	resource.ResourceType, resource.ResourceName = kind, name
-	req.Resources = append(req.Resources, resource)
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}
 	resp, err := from.RetriableRequest(ctx, req)
 	if err != nil {
 		return nil, []string{"The configuration is missing: " + explain(err) + "."}

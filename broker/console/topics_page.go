@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/gracchus-mq/gracchus/admin"
 )
@@ -10,7 +11,6 @@ import (
 type topicsPage struct {
 	List   *list
 	Topics []topicRow
-	Total  int
 	Notes  []string
 }
 
@@ -48,17 +48,14 @@ func showTopics(r *request) error {
 		return err
 	}
 	rows, l := choose("/topics", r.URL.Query(), o.Topics, func(t topicSummary) string { return t.Name }, topicOrders, "name")
-	l.SearchLabel = "Name contains"
-	p := topicsPage{List: l, Total: len(o.Topics), Notes: o.Notes}
 	var names []string
 	for _, t := range rows {
-		p.Topics = append(p.Topics, topicRow{topicSummary: t, Records: unknown})
 		names = append(names, t.Name)
 	}
 	logs, notes := r.logs(names...)
-	p.Notes = append(p.Notes[:len(p.Notes):len(p.Notes)], notes...) // the notes of the overview are shared
-	for i := range p.Topics {
-		p.Topics[i].Records = logs.Records(names[i])
+	p := topicsPage{List: l, Notes: slices.Concat(o.Notes, notes)}
+	for _, t := range rows {
+		p.Topics = append(p.Topics, topicRow{topicSummary: t, Records: logs.Records(t.Name)})
 	}
 	return r.show(page{title: "Topics", content: p.html()})
 }

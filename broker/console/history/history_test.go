@@ -6,6 +6,8 @@ import (
 	"math"
 	"testing"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
 // fake is a broker whose counters tests set.
@@ -74,7 +76,7 @@ func TestRates(t *testing.T) {
 	if got := f.Broker(Minutes).Values[BytesIn]; got[len(got)-1] != 220 {
 		t.Errorf("the broker got %v", got)
 	}
-	if got := f.Busiest(); len(got) != 1 || got[0] != (Traffic{"orders", 220, 0}) {
+	if got := f.Busiest(); len(got) != 1 || got[0] != (report.Traffic{Topic: "orders", In: 220}) {
 		t.Errorf("busiest: %v", got)
 	}
 }

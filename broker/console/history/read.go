@@ -1,9 +1,10 @@
 package history
 
 import (
-	"cmp"
 	"slices"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/admin/report"
 )
 
 // Samples are the points of a span, the oldest first.
@@ -60,32 +61,24 @@ func (h *History) read(s *series, quantities int, span Span) Samples {
 	return out
 }
 
-// Traffic is the present traffic of a topic in bytes per second.
-type Traffic struct {
-	Topic   string
-	In, Out float64
-}
-
 // Busiest returns the topics with traffic now, those with most first.
-func (h *History) Busiest() []Traffic {
+func (h *History) Busiest() []report.Traffic {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.taken == 0 {
 		return nil
 	}
-	var busy []Traffic
+	var busy []report.Traffic
 	now := (h.taken - 1) % points
 	for name, t := range h.topics {
 		if t.series == nil {
 			continue
 		}
 		if in, out := t.ring(0, Minutes)[now].value(), t.ring(1, Minutes)[now].value(); in+out > 0 {
-			busy = append(busy, Traffic{name, in, out})
+			busy = append(busy, report.Traffic{Topic: name, In: in, Out: out})
 		}
 	}
-	slices.SortFunc(busy, func(a, b Traffic) int {
-		return cmp.Or(cmp.Compare(b.In+b.Out, a.In+a.Out), cmp.Compare(a.Topic, b.Topic))
-	})
+	slices.SortFunc(busy, report.BusiestFirst)
 	return busy
 }
 

@@ -17,11 +17,7 @@ type sum func(values []point) point
 // newSeries returns a series of len(sums) quantities. The value before is that of the time before the
 // first sample.
 func newSeries(before point, sums ...sum) *series {
-	s := &series{sums: sums, values: make([]point, len(sums)*int(spans)*points)}
-	for i := range s.values {
-		s.values[i] = before
-	}
-	return s
+	return &series{sums: sums, values: slices.Repeat([]point{before}, len(sums)*int(spans)*points)}
 }
 
 // ring returns the points of a quantity in a span.

@@ -70,7 +70,7 @@ func activity(past *history.History, span history.Span, may describes) report.Hi
 	}
 	for _, t := range past.Busiest() {
 		if may(acl.Topic, t.Topic) {
-			h.Busiest = append(h.Busiest, report.Traffic(t))
+			h.Busiest = append(h.Busiest, t)
 		}
 	}
 	return h
