@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // ACLFilter says which ACLs are meant. A nil field and Any match all.
@@ -31,8 +32,8 @@ type ACL struct {
 // NewACL returns the ACL that has exactly the fields of a filter.
 func NewACL(f ACLFilter) ACL {
 	return ACL{
-		Principal: explain.Message(f.Principal), Permission: f.PermissionType.String(), Operation: f.Operation.String(), Host: explain.Message(f.Host),
-		ResourceType: f.ResourceType.String(), ResourceName: explain.Message(f.ResourceName), PatternType: f.ResourcePatternType.String(),
+		Principal: text.OrEmpty(f.Principal), Permission: f.PermissionType.String(), Operation: f.Operation.String(), Host: text.OrEmpty(f.Host),
+		ResourceType: f.ResourceType.String(), ResourceName: text.OrEmpty(f.ResourceName), PatternType: f.ResourcePatternType.String(),
 		exact: f,
 	}
 }

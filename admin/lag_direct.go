@@ -139,7 +139,7 @@ func failAll(groups []namedLag, err error) {
 
 // readEnds asks the leaders for the partitions in ends, and stores their end offsets there.
 func readEnds(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse, ends Offsets) error {
-	led := partitionsByLeader{}
+	led := byLeader[int32]{}
 	for _, t := range metadata.Topics {
 		for _, p := range t.Partitions {
 			if _, wanted := ends[text.OrEmpty(t.Topic)][p.Partition]; wanted && p.Leader >= 0 {

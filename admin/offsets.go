@@ -135,12 +135,12 @@ func ListOffsets(ctx context.Context, from kmsg.Requestor, partitions map[string
 	return offsets, err
 }
 
-// partitionsByLeader has the partitions of each leader, by topic.
-type partitionsByLeader map[int32]map[string][]int32
+// byLeader has the partitions of each leader, by topic.
+type byLeader[P any] map[int32]map[string][]P
 
-func (all partitionsByLeader) add(leader int32, topic string, partition int32) {
+func (all byLeader[P]) add(leader int32, topic string, partition P) {
 	if all[leader] == nil {
-		all[leader] = map[string][]int32{}
+		all[leader] = map[string][]P{}
 	}
 	all[leader][topic] = append(all[leader][topic], partition)
 }

@@ -33,7 +33,7 @@ type leaderReport struct {
 }
 
 // askLeaders calls ask for each leader at the same time, and joins the reports.
-func askLeaders(led partitionsByLeader, ask func(leader int32) leaderReport) (all leaderReport) {
+func askLeaders(led byLeader[int32], ask func(leader int32) leaderReport) (all leaderReport) {
 	reports, _ := AskAll(slices.Sorted(maps.Keys(led)), func(leader int32) (leaderReport, error) { return ask(leader), nil })
 	for _, one := range reports {
 		all.open = append(all.open, one.open...)
@@ -49,7 +49,7 @@ func askLeaders(led partitionsByLeader, ask func(leader int32) leaderReport) (al
 // openPartitions finds the open transactions in all partitions of the metadata. It asks for the producers only
 // where the last stable offset is behind, because a partition can have thousands of them.
 func openPartitions(ctx context.Context, client *kgo.Client, metadata *kmsg.MetadataResponse) leaderReport {
-	led := partitionsByLeader{}
+	led := byLeader[int32]{}
 	var leaderless error
 	for _, t := range metadata.Topics {
 		for _, p := range t.Partitions {
@@ -132,7 +132,7 @@ func stillOpen(ctx context.Context, client *kgo.Client, before []openPartition) 
 		partition         int32
 		producerID, first int64
 	}
-	led := partitionsByLeader{}
+	led := byLeader[int32]{}
 	ends := Offsets{}
 	known := map[key]bool{}
 	for _, o := range before {

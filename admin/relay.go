@@ -51,18 +51,15 @@ func Relays(ctx context.Context, q RelayQuery) ([]diagnose.RelayTopic, error) {
 	return topics, err
 }
 
-// ledPartitions are the partitions of one leader, by topic.
-type ledPartitions map[string][]*diagnose.RelayPartition
-
 // listPartitions gives the topics their partitions, and returns them by leader.
-func listPartitions(topics []diagnose.RelayTopic, metadata *kmsg.MetadataResponse) map[int32]ledPartitions {
+func listPartitions(topics []diagnose.RelayTopic, metadata *kmsg.MetadataResponse) byLeader[*diagnose.RelayPartition] {
 	partitions := map[string][]kmsg.MetadataResponseTopicPartition{}
 	for _, t := range metadata.Topics {
 		if t.Topic != nil {
 			partitions[*t.Topic] = t.Partitions
 		}
 	}
-	byLeader := map[int32]ledPartitions{}
+	led := byLeader[*diagnose.RelayPartition]{}
 	for i := range topics {
 		t := &topics[i]
 		for _, p := range partitions[t.Name] {
@@ -77,17 +74,14 @@ func listPartitions(topics []diagnose.RelayTopic, metadata *kmsg.MetadataRespons
 				p.State, p.Error = diagnose.RelayNoLeader, "the partition has no leader"
 				continue
 			}
-			if byLeader[p.Leader] == nil {
-				byLeader[p.Leader] = ledPartitions{}
-			}
-			byLeader[p.Leader][t.Name] = append(byLeader[p.Leader][t.Name], p)
+			led.add(p.Leader, t.Name, p)
 		}
 	}
-	return byLeader
+	return led
 }
 
 // askLeader fills in the reports of one leader.
-func askLeader(ctx context.Context, q RelayQuery, leader int32, led ledPartitions) {
+func askLeader(ctx context.Context, q RelayQuery, leader int32, led map[string][]*diagnose.RelayPartition) {
 	ctx, cancel := context.WithTimeout(ctx, q.patience())
 	defer cancel()
 	send := q.Client.Broker(int(leader)).Request

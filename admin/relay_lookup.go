@@ -14,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // The errors for a topic that is expected to be a relay topic.
@@ -37,7 +38,7 @@ func NewRelayQuery(ctx context.Context, client *kgo.Client, names ...string) (Re
 func CheckRelays(ctx context.Context, q RelayQuery, relays []diagnose.RelayTopic, failure error) error {
 	var errs []error
 	for _, t := range q.Metadata.Topics {
-		name := explain.Message(t.Topic)
+		name := text.OrEmpty(t.Topic)
 		switch {
 		case slices.ContainsFunc(relays, func(r diagnose.RelayTopic) bool { return r.Name == name }):
 		case t.ErrorCode != 0 && len(t.Partitions) == 0:

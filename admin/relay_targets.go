@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,15 +14,15 @@ import (
 // RelayTargets notes the named topics of relay topics that do not exist, and those that are weaker than their
 // relay topic. It notes nothing about a topic on which it gets no response.
 func RelayTargets(ctx context.Context, q RelayQuery, topics []diagnose.RelayTopic) {
-	asked := map[string]bool{}
+	var names []string
 	for i := range topics {
-		for _, name := range append(topics[i].NamedTopics(), topics[i].Name) {
-			asked[name] = true
-		}
+		names = append(names, topics[i].Name)
+		names = append(names, topics[i].NamedTopics()...)
 	}
+	slices.Sort(names)
 	ctx, cancel := context.WithTimeout(ctx, q.patience())
 	defer cancel()
-	found, missing, _ := CopyTopics(ctx, cmp.Or[kmsg.Requestor](q.SettingsFrom, q.Client), slices.Sorted(maps.Keys(asked)))
+	found, missing, _ := CopyTopics(ctx, cmp.Or[kmsg.Requestor](q.SettingsFrom, q.Client), slices.Compact(names))
 	for i := range topics {
 		t := &topics[i]
 		for _, name := range t.NamedTopics() {

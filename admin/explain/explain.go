@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
 // Error is the error of a broker about one topic, group or other resource.
@@ -54,33 +56,25 @@ func For(err error, message, format string, args ...any) error {
 	if !errors.As(err, &known) {
 		return fmt.Errorf("%s: %w", resource, err)
 	}
-	text, usual := sentences[known]
+	sentence, usual := sentences[known]
 	switch {
 	case usual && message != "" && (known == kerr.PolicyViolation || known == kerr.InvalidTopicException || known == kerr.InvalidRecord):
-		text = resource + ": " + message
+		sentence = resource + ": " + message
 	case known == kerr.TopicAuthorizationFailed && strings.Contains(message, " needs "): // it names the missing right
-		text = resource + ": " + message
+		sentence = resource + ": " + message
 	case usual:
-		text = fmt.Sprintf(text, resource)
+		sentence = fmt.Sprintf(sentence, resource)
 	case message != "":
-		text = resource + ": " + message
+		sentence = resource + ": " + message
 	default:
-		text = fmt.Sprintf("%s: %s (%s)", resource, strings.TrimSuffix(known.Description, "."), known.Message)
+		sentence = fmt.Sprintf("%s: %s (%s)", resource, strings.TrimSuffix(known.Description, "."), known.Message)
 	}
-	return &Error{text, err}
+	return &Error{sentence, err}
 }
 
 // Code does the same for the error code and the message of a response.
-func Code(code int16, text *string, format string, args ...any) error {
-	return For(kerr.ErrorForCode(code), Message(text), format, args...)
-}
-
-// Message returns a text of a response, or "" for null.
-func Message(text *string) string {
-	if text == nil {
-		return ""
-	}
-	return *text
+func Code(code int16, message *string, format string, args ...any) error {
+	return For(kerr.ErrorForCode(code), text.OrEmpty(message), format, args...)
 }
 
 // Each calls do for each item, and returns all errors.

@@ -335,11 +335,9 @@ func newFetch(committed bool, maxBytes, partitionBytes int32, spans ...*Span) *k
 	for _, s := range spans {
 		i, ok := topics[s.Topic]
 		if !ok {
-			t := kmsg.NewFetchRequestTopic()
-			t.Topic = s.Topic
 			i = len(req.Topics)
 			topics[s.Topic] = i
-			req.Topics = append(req.Topics, t)
+			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: s.Topic})
 		}
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset = s.Partition, s.Next

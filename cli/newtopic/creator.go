@@ -76,7 +76,7 @@ func (c Creator) Missing(ctx context.Context, names []string) (missing []string,
 		return nil, err
 	}
 	for _, t := range q.Metadata.Topics {
-		switch name := explain.Message(t.Topic); {
+		switch name := text.OrEmpty(t.Topic); {
 		case t.IsInternal: // also if it does not exist yet
 			return nil, &SpecialTopicError{Name: name, Internal: true}
 		case t.ErrorCode == kerr.UnknownTopicOrPartition.Code:

@@ -11,7 +11,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
@@ -52,7 +51,7 @@ func WarnOfDeletion(ctx context.Context, cl connect.Cluster, out io.Writer, dele
 		}
 	}
 	only := *q.Metadata
-	only.Topics = slices.DeleteFunc(slices.Clone(only.Topics), func(t kmsg.MetadataResponseTopic) bool { return !doomed[explain.Message(t.Topic)] })
+	only.Topics = slices.DeleteFunc(slices.Clone(only.Topics), func(t kmsg.MetadataResponseTopic) bool { return !doomed[text.OrEmpty(t.Topic)] })
 	q.Metadata = &only
 	relays, _ = admin.Relays(ctx, q)
 	for _, relay := range relays {
