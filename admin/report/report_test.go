@@ -8,7 +8,7 @@ func TestParse(t *testing.T) {
 			t.Errorf("%+v became %+v, %v", q, got, ok)
 		}
 	}
-	for _, name := range []string{"", "log.dirs", "topic.0.a", prefix, prefix + "topic.0", prefix + "topic.3.a", prefix + "topic.-1.a", prefix + "topic.x.a", prefix + "other.0.a"} {
+	for _, name := range []string{"", "log.dirs", "topic.0.a", Prefix, Prefix + "topic.0", Prefix + "topic.3.a", Prefix + "topic.-1.a", Prefix + "topic.x.a", Prefix + "other.0.a"} {
 		if q, ok := Parse(name); ok {
 			t.Errorf("%q is the report %+v", name, q)
 		}
