@@ -26,7 +26,10 @@ type shareMember struct {
 	client    *kgo.Client
 	group, id string
 	topics    []string
-	epoch     int32 // only run and leave use it
+
+	// Only run and leave use these.
+	epoch       int32
+	coordinator *kgo.Broker // nil after an error
 
 	mu         sync.Mutex
 	assigned   []sharePartition
@@ -80,11 +83,15 @@ func (m *shareMember) heartbeat(ctx context.Context) (interval time.Duration, er
 		req.SubscribedTopicNames = m.topics
 	}
 	m.mu.Unlock()
-	resp, err := req.RequestWith(ctx, m.client)
+	if err := m.findCoordinator(ctx); err != nil {
+		return 0, err
+	}
+	resp, err := req.RequestWith(ctx, m.coordinator)
 	if err == nil {
 		err = withMessage(resp.ErrorCode, resp.ErrorMessage)
 	}
 	if err != nil {
+		m.coordinator = nil
 		return 0, err
 	}
 	m.epoch = resp.MemberEpoch
@@ -92,6 +99,24 @@ func (m *shareMember) heartbeat(ctx context.Context) (interval time.Duration, er
 		m.assign(resp.Assignment.TopicPartitions)
 	}
 	return max(time.Duration(resp.HeartbeatIntervalMillis)*time.Millisecond, eagerInterval), nil
+}
+
+// findCoordinator asks for the group's coordinator unless it is known. Package kgo would keep sending
+// heartbeats to a broker that responds NOT_COORDINATOR.
+func (m *shareMember) findCoordinator(ctx context.Context) error {
+	if m.coordinator != nil {
+		return nil
+	}
+	req := kmsg.NewPtrFindCoordinatorRequest()
+	req.CoordinatorKey = m.group
+	resp, err := req.RequestWith(ctx, m.client)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err == nil {
+		m.coordinator = m.client.Broker(int(resp.NodeID))
+	}
+	return err
 }
 
 func (m *shareMember) assign(topics []kmsg.ShareGroupHeartbeatResponseAssignmentTopicPartition) {

@@ -1,0 +1,81 @@
+package records_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/records"
+	"github.com/gracchus-mq/gracchus/brokertest"
+)
+
+// Only a heartbeat tells a worker of a new partition. So a record of that partition shows that the
+// heartbeats have followed the coordinator.
+func TestWorkerFollowsItsCoordinator(t *testing.T) {
+	cluster := brokertest.Start(t, brokertest.Brokers(2), brokertest.Topic("jobs", 1),
+		brokertest.Property("offsets.topic.num.partitions", "1"),
+		brokertest.Property("offsets.topic.replication.factor", "1"),
+		brokertest.Property("group.share.min.heartbeat.interval.ms", "100"),
+		brokertest.Property("group.share.heartbeat.interval.ms", "100"))
+	connect := func() *kgo.Client {
+		client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addrs...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.MetadataMinAge(10*time.Millisecond))
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(client.Close)
+		return client
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	var handled [2]atomic.Bool // by partition
+	worker := records.Worker{
+		Reader: &records.Reader{Client: connect()}, Group: "workers", Topics: []string{"jobs"}, Timeout: 10 * time.Second,
+		Handle: func(r *kgo.Record) error {
+			handled[r.Partition].Store(true)
+			return nil
+		},
+		Unacknowledged: func(int, error) {},
+	}
+	ended := make(chan error)
+	go func() { ended <- worker.Run(ctx) }()
+	defer func() {
+		cancel()
+		t.Log("the worker ended with", <-ended)
+	}()
+	await := func(what string, done func() bool) {
+		t.Helper()
+		for !done() {
+			if ctx.Err() != nil {
+				t.Fatalf("timed out before %s", what)
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+	}
+	awaitJob := func(partition int32) {
+		t.Helper()
+		producer := connect()
+		await("the worker got a record", func() bool {
+			if producer.ProduceSync(ctx, &kgo.Record{Topic: "jobs", Partition: partition}).FirstErr() != nil {
+				producer.ForceMetadataRefresh()
+			}
+			return handled[partition].Load()
+		})
+	}
+	awaitJob(0)
+
+	admin := kadm.NewClient(connect())
+	coordinator := func() int32 { return admin.FindGroupCoordinators(ctx, "workers")["workers"].NodeID }
+	other := 3 - coordinator()
+	if _, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{"__consumer_offsets": {0: {other}}}); err != nil {
+		t.Fatal(err)
+	}
+	await("the coordinator moved", func() bool { return coordinator() == other })
+	if _, err := admin.CreatePartitions(ctx, 1, "jobs"); err != nil {
+		t.Fatal(err)
+	}
+	awaitJob(1)
+}
