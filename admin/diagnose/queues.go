@@ -79,10 +79,10 @@ func (q *Queue) Total() QueueTotal {
 	return t
 }
 
-// Topics returns the topics of a queue, sorted.
+// Topics returns the topics of a queue, sorted. Other goroutines may write the other fields of the partitions meanwhile.
 func (q *Queue) Topics() (topics []string) {
-	for _, p := range q.Partitions {
-		topics = append(topics, p.Topic)
+	for i := range q.Partitions {
+		topics = append(topics, q.Partitions[i].Topic)
 	}
 	return slices.Compact(topics)
 }
