@@ -258,18 +258,7 @@ func (c *conn) waitThrottled() error {
 	if until == 0 {
 		return nil
 	}
-	return c.sleep(time.Until(time.Unix(0, until)))
-}
-
-// sleep waits for d, or until the server drains. It returns errClosed if the connection is closed first.
-func (c *conn) sleep(d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-c.srv.draining:
-	case <-c.ctx.Done():
-		return errClosed
-	}
-	return nil
+	return c.srv.sleep(c.ctx, time.Until(time.Unix(0, until)))
 }
 
 // waitPipeline waits until a request with this key can be handled. A large frame is read only then.

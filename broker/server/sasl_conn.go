@@ -98,7 +98,7 @@ func (x *saslExchange) refuse(step authStep) error {
 		what: "authentication failed", host: c.host, listener: c.listener.Name, mechanism: x.state.mechanism, user: f.user, reason: f.reason.Error(),
 	}, stackOf(f.reason)...)
 	x.state = nil // frees the mechanism's memory during the delay
-	if err := c.sleep(c.srv.cfg.FailedAuthDelay); err != nil {
+	if err := c.srv.sleep(c.ctx, c.srv.cfg.FailedAuthDelay); err != nil {
 		return err
 	}
 	if err := x.respond(step); err != nil {

@@ -356,3 +356,14 @@ func (s *Server) Stop(ctx context.Context) error {
 	}
 	return nil
 }
+
+// sleep waits for d, or until the server drains. It returns errClosed if the connection's context ends first.
+func (s *Server) sleep(conn context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-s.draining:
+	case <-conn.Done():
+		return errClosed
+	}
+	return nil
+}
