@@ -139,6 +139,13 @@ func (w *memberWorld) rollingChange() {
 	for step, newMembers := range []int{1, 2, 3, 2, 1, 0} {
 		replaced := members[step%size]
 		stopMembers(w.t, replaced...)
+		if step == 0 {
+			// The next member converts the group. A join that waits then gets REBALANCE_IN_PROGRESS, as with
+			// Kafka, and franz-go reports its partitions as lost. So the classic rebalance ends first.
+			for _, group := range groups {
+				w.awaitShared(group, 6)
+			}
+		}
 		for i, r := range classic {
 			if step < size {
 				r.mode = "uniform"
