@@ -61,8 +61,10 @@ func (r *Reporter) Stop() {
 
 func (r *Reporter) run(ctx context.Context) {
 	r.meter.report(r.cfg.BrokerID, time.Now(), r.cfg.Metrics) // the first one only reads the counters
+	ticker := time.NewTicker(r.cfg.Settings.Interval)
+	defer ticker.Stop()
 	ready := r.prepareTopic(ctx)
-	async.Every(ctx, r.cfg.Settings.Interval, func(now time.Time) {
+	async.OnTick(ctx, ticker, func(now time.Time) {
 		ready = ready || r.prepareTopic(ctx)
 		r.send(ctx, r.meter.report(r.cfg.BrokerID, now, r.cfg.Metrics))
 	})

@@ -109,8 +109,10 @@ func (h *History) Start() { h.running.Go(h.run) }
 func (h *History) Stop() { h.running.Stop() }
 
 func (h *History) run(ctx context.Context) {
+	ticker := time.NewTicker(Interval)
+	defer ticker.Stop()
 	h.Sample(ctx, time.Now())
-	async.Every(ctx, Interval, func(now time.Time) { h.Sample(ctx, now) })
+	async.OnTick(ctx, ticker, func(now time.Time) { h.Sample(ctx, now) })
 }
 
 // Sample takes one sample. The first one only reads the counters.

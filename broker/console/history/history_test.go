@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"math"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // fake is a broker whose counters tests set.
@@ -151,6 +153,25 @@ func TestLagAndLatency(t *testing.T) {
 	if _, known := f.Group("billing", Minutes); known {
 		t.Error("a deleted group is still there")
 	}
+}
+
+func TestSlowFirstSampleDoesNotDelayTheSecond(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		samples := make(chan time.Time, 2)
+		source := newFake().source
+		source.Queues = func(context.Context) map[string]*sharestatus.Partition {
+			samples <- time.Now()
+			time.Sleep(Interval / 2)
+			return nil
+		}
+		h := New(source)
+		h.Start()
+		defer h.Stop()
+		first, second := <-samples, <-samples
+		if got := second.Sub(first); got != Interval {
+			t.Errorf("the second sample began %v after the first, want %v", got, Interval)
+		}
+	})
 }
 
 func TestPoint(t *testing.T) {

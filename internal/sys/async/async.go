@@ -18,6 +18,11 @@ func Sleep(ctx context.Context, d time.Duration) error {
 func Every(ctx context.Context, interval time.Duration, f func(now time.Time)) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
+	OnTick(ctx, ticker, f)
+}
+
+// OnTick calls f at each tick until ctx ends. It is for callers whose first interval begins before other work.
+func OnTick(ctx context.Context, ticker *time.Ticker, f func(now time.Time)) {
 	for {
 		now, err := Receive(ctx, ticker.C)
 		if err != nil {
