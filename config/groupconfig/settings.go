@@ -32,6 +32,22 @@ type Queue struct {
 
 	DeadLetterTopic string // "" without dead letters
 	CopyRecord      bool   // a dead letter has the key, value and headers of its record
+
+	Prefetch      int32         // the records that a member may hold; 0 is no limit; or PrefetchAuto
+	OrderByKey    bool          // a record waits until the earlier ones with its key are done
+	SessionLock   bool          // a lock does not expire while its member lives
+	TopicPriority []string      // a member gets the records of an earlier topic first
+	MessageTTL    time.Duration // older records are not delivered; 0 is no limit
+	Paused        bool          // no records are delivered
+}
+
+// PrefetchAuto makes the prefetch of a member follow the pace of its acknowledgements.
+const PrefetchAuto = -1
+
+// IsJobQueue reports whether the group has a setting for jobs. Without one, its members get their partitions and
+// records as in Kafka.
+func (q *Queue) IsJobQueue() bool {
+	return q.Prefetch != 0 || q.OrderByKey || q.SessionLock || len(q.TopicPriority) > 0
 }
 
 // OffsetReset says where a share group starts in a partition. The zero value means at the end.

@@ -46,8 +46,45 @@ type Partition struct {
 	Lost       int64 `json:"lost,omitempty"`
 	LastLossMS int64 `json:"lastLossMs,omitempty"`
 
+	// Expired counts the records that were older than gracchus.message.ttl.ms. DeadLetters or Discarded has them, too.
+	Expired int64 `json:"expired,omitempty"`
+	// LockTimeouts counts the deliveries whose lock has expired.
+	LockTimeouts int64 `json:"lockTimeouts,omitempty"`
+
 	Blocked *Blocked `json:"blocked,omitempty"` // nil unless the last attempt to write dead letters failed
+
+	// WaitingForKey is the part of Waiting that waits for an earlier record with the same key.
+	WaitingForKey int64 `json:"waitingForKey,omitempty"`
+	// OldestLock is the record that a worker has held for the longest time, or nil.
+	OldestLock *Lock `json:"oldestLock,omitempty"`
+	// Limit says why the partition delivers no new records although the log has some. It is "" if it delivers them.
+	Limit Limit `json:"limit,omitempty"`
 }
+
+// Lock is a record that a worker holds.
+type Lock struct {
+	Offset  int64 `json:"offset"`
+	SinceMS int64 `json:"sinceMs"` // the time of its delivery
+}
+
+// Limit is a reason for which a partition delivers no new records.
+type Limit string
+
+// The limits. A later release may add more.
+const (
+	// LimitLocks means that share.partition.max.record.locks records are in flight.
+	LimitLocks Limit = "locks"
+	// LimitWindow means that the start offset is share.partition.max.record.locks offsets behind, as in Kafka.
+	LimitWindow Limit = "window"
+	// LimitMemory means that the queues of the leader have used up their memory.
+	LimitMemory Limit = "memory"
+	// LimitCoordinator means that the share coordinator has no room for a larger state.
+	LimitCoordinator Limit = "coordinator"
+	// LimitFeature means that waiting records count as locks, because a broker lacks the feature queue.version.
+	LimitFeature Limit = "feature"
+	// LimitBatch means that the broker cannot read the keys of a batch. Its records are delivered one at a time, after all earlier ones.
+	LimitBatch Limit = "batch"
+)
 
 // Lag returns the number of offsets that the group is not done with.
 func (p *Partition) Lag() int64 { return p.Ready + p.Unacknowledged + p.Waiting }

@@ -116,7 +116,7 @@ func overlay(dst, old []Batch, b Batch, joinFinal bool) []Batch {
 				return
 			}
 		}
-		dst = append(dst, Batch{first, last, like.State, like.Count})
+		dst = append(dst, Batch{First: first, Last: last, State: like.State, Count: like.Count})
 	}
 	next := b.First // the first offset of b that is not in dst yet
 	for _, o := range old {

@@ -18,7 +18,7 @@ func TestBatchesAgainstAnArray(t *testing.T) {
 			if random.IntN(300) == 0 {
 				length = 400
 			}
-			b := Batch{first, min(first+random.Int64N(length), int64(len(model))-1), []DeliveryState{Available, Available, Archiving, Acknowledged, Archived}[random.IntN(5)], int16(random.IntN(3))}
+			b := Batch{First: first, Last: min(first+random.Int64N(length), int64(len(model))-1), State: []DeliveryState{Available, Available, Archiving, Acknowledged, Archived}[random.IntN(5)], Count: int16(random.IntN(3))}
 			list.put(b)
 			for o := b.First; o <= b.Last; o++ {
 				if model[o] == nil || !model[o].State.Final() || b.State.Final() {
@@ -69,10 +69,10 @@ func compareBatches(t *testing.T, seed uint64, list *batchList, model []*Batch) 
 // One record waits, and those behind it are accepted and rejected in turn.
 func TestFinalBatchesDoNotPileUp(t *testing.T) {
 	var list batchList
-	list.put(Batch{0, 0, Available, 1})
+	list.put(Batch{First: 0, Last: 0, State: Available, Count: 1})
 	const n = 100_000
 	for o := int64(1); o <= n; o++ {
-		list.put(Batch{o, o, []DeliveryState{Acknowledged, Archived}[o%2], 1})
+		list.put(Batch{First: o, Last: o, State: []DeliveryState{Acknowledged, Archived}[o%2], Count: 1})
 	}
 	if list.count > exactBatches+1 || list.final != n {
 		t.Errorf("%d batches have %d final offsets", list.count, list.final)

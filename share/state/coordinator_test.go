@@ -42,8 +42,8 @@ func TestLifeOfAState(t *testing.T) {
 		l.is("read before initialize", err, ErrNotInitialized)
 		l.is("write before initialize", <-beginWrite(c, key, 0), ErrNotInitialized)
 		l.open(c, key)
-		l.write(c, key, 5, accepted(3, 5), accepted(8, 9), Batch{7, 7, Available, 2})
-		l.write(c, key, 2, Batch{6, 10, Available, 1}) // a late write
+		l.write(c, key, 5, accepted(3, 5), accepted(8, 9), Batch{First: 7, Last: 7, State: Available, Count: 2})
+		l.write(c, key, 2, Batch{First: 6, Last: 10, State: Available, Count: 1}) // a late write
 		l.is("initialize again", wait(func(done func(error)) { c.Initialize(key, 7, NoOffset, done) }), nil)
 		for range 2 {
 			l.expect(c, key, "5: 5-5/2×1 6-7/0×1 8-9/2×1 10-10/0×1")
@@ -303,7 +303,7 @@ func TestWriteCostsWhatChanged(t *testing.T) {
 		const writes = 20_000
 		before := len(l.log.Batches(0))
 		for i := range int64(writes) {
-			l.write(c, key, NoOffset, Batch{i % 4000 * 2, i % 4000 * 2, Available, int16(2 + i/4000)})
+			l.write(c, key, NoOffset, Batch{First: i % 4000 * 2, Last: i % 4000 * 2, State: Available, Count: int16(2 + i/4000)})
 		}
 		bytes := 0
 		for _, b := range l.log.Batches(0)[before:] {
@@ -318,7 +318,7 @@ func TestWriteCostsWhatChanged(t *testing.T) {
 func fillWithWaiting(l *lab, waiting int64) {
 	var batches []Batch
 	for i := range waiting {
-		batches = append(batches, Batch{2 * i, 2 * i, Available, 1}, accepted(2*i+1, 2*i+1))
+		batches = append(batches, Batch{First: 2 * i, Last: 2 * i, State: Available, Count: 1}, accepted(2*i+1, 2*i+1))
 	}
 	l.write(l.clients[0], keyOf(0), 0, batches...)
 }
@@ -334,7 +334,7 @@ func BenchmarkWrite(b *testing.B) {
 			done, batch := func(err error) { l.is("write", err, nil) }, make([]Batch, 1)
 			b.ReportAllocs()
 			for i := int64(0); b.Loop(); i++ {
-				batch[0] = Batch{i % waiting * 2, i % waiting * 2, Available, int16(i / waiting % 5)}
+				batch[0] = Batch{First: i % waiting * 2, Last: i % waiting * 2, State: Available, Count: int16(i / waiting % 5)}
 				l.clients[0].Write(keyOf(0), Update{1, 1, NoOffset, batch}, done)
 			}
 		})

@@ -207,7 +207,9 @@ func (l *lab) expect(c *Client, key Key, want string) {
 	}
 }
 
-func accepted(first, last int64) Batch { return Batch{first, last, Acknowledged, 1} }
+func accepted(first, last int64) Batch {
+	return Batch{First: first, Last: last, State: Acknowledged, Count: 1}
+}
 
 func (l *lab) bounds() (start, end int64) {
 	start, end, _ = l.log.Bounds(0)

@@ -138,7 +138,7 @@ func DecodeRequest(req kmsg.Request) (requests []*Request) {
 		for id, p := range allPartitions(req.Topics) {
 			u := Update{StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset}
 			for _, b := range p.StateBatches {
-				u.Batches = append(u.Batches, Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount})
+				u.Batches = append(u.Batches, Batch{First: b.FirstOffset, Last: b.LastOffset, State: DeliveryState(b.DeliveryState), Count: b.DeliveryCount})
 			}
 			requests = append(requests, &Request{Op: OpWrite, Key: Key{req.GroupID, id, p.Partition}, Guarded: guarded, Update: u})
 		}
@@ -216,7 +216,7 @@ func decodeResponse(resp kmsg.Response) map[address]Result {
 		for id, p := range allPartitions(resp.Topics) {
 			batches := make([]Batch, len(p.StateBatches))
 			for i, b := range p.StateBatches {
-				batches[i] = Batch{b.FirstOffset, b.LastOffset, DeliveryState(b.DeliveryState), b.DeliveryCount}
+				batches[i] = Batch{First: b.FirstOffset, Last: b.LastOffset, State: DeliveryState(b.DeliveryState), Count: b.DeliveryCount}
 			}
 			results[address{id, p.Partition}] = Result{Summary: Summary{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}, Batches: batches, Err: errorOf(p.ErrorCode, p.ErrorMessage)}
 		}

@@ -2,6 +2,8 @@ package state
 
 import (
 	"errors"
+	"iter"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -55,7 +57,22 @@ type Batch struct {
 	First, Last int64
 	State       DeliveryState
 	Count       int16 // of deliveries
+	// Kafka's format lacks the last two fields. They are 0 if a broker without them has stored the batch.
+	Cause Cause // of the state Archiving
+	DueMS int64 // the Unix time at which the back-off of an available batch ends; 0 without a back-off
 }
+
+// Cause says why a record gets a dead letter. The numbers are stored.
+type Cause int8
+
+// The causes of dead letters.
+const (
+	UnknownCause  Cause = 0
+	Rejected      Cause = 1
+	DeliveryLimit Cause = 2
+	LockExpired   Cause = 3 // in the last delivery
+	TTLExpired    Cause = 4
+)
 
 // NoOffset is the start offset of a share-partition that has not been fetched yet. In an Update it
 // keeps the start offset.
@@ -69,6 +86,9 @@ type State struct {
 	// available, and has a delivery count of 0.
 	Batches []Batch
 }
+
+// All iterates over the batches in order.
+func (s State) All() iter.Seq[Batch] { return slices.Values(s.Batches) }
 
 // Update is a change of a State. It never makes a final record available, and never moves the start
 // offset back.

@@ -75,7 +75,7 @@ func walk(l *lab, w *randomwalk.Walk) {
 func (k *walkedKey) write(c *Client, key Key, random *rand.Rand) {
 	k.mu.Lock()
 	offset := k.start + min(random.Int64N(8), random.Int64N(8))
-	b := Batch{offset, offset, Available, 1}
+	b := Batch{First: offset, Last: offset, State: Available, Count: 1}
 	if random.IntN(4) > 0 {
 		b.State, k.written[offset] = Acknowledged, true
 	}
