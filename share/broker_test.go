@@ -88,7 +88,12 @@ func TestRequestsOfBothVersions(t *testing.T) {
 	m.fetch(m.fetchRequest(acks(0, 0, accept), acks(2, 3, release, accept)), "2-2×2")
 
 	want := sharestatus.Partition{Topic: "jobs", StartOffset: 2, EndOffset: 10, Unacknowledged: 4, Accepted: 5, Redelivered: 4, Discarded: 1}
-	if got := c.status(c.client, 1); len(got) != 1 || got[0] != want || c.lag() != 4 {
+	got := c.status(c.client, 1)
+	if len(got) != 1 || got[0].OldestLock == nil || got[0].OldestLock.Offset != 7 {
+		t.Fatalf("the status %+v lacks the oldest lock", got)
+	}
+	want.OldestLock = got[0].OldestLock
+	if got[0] != want || c.lag() != 4 {
 		t.Errorf("the status is %+v and the lag %d", got, c.lag())
 	}
 	page, err := http.Get("http://" + socket.Addr().String() + "/metrics")

@@ -1,8 +1,6 @@
 package share
 
 import (
-	"time"
-
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
@@ -110,7 +108,7 @@ func (p *partition) lettersBlocked(err error) {
 	p.apply(func(m *stateMachine) { m.LettersBlocked(err, p.input()) })
 }
 
-func (p *partition) report(zero time.Time) (r machine.Report, ok bool) {
-	p.apply(func(m *stateMachine) { r, ok = m.Report(zero, p.input()) })
+func (p *partition) report() (r machine.Report, ok bool) {
+	p.apply(func(m *stateMachine) { r, ok = m.Report(p.input()) })
 	return r, ok
 }

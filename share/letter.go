@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
+	"github.com/gracchus-mq/gracchus/share/state"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -51,7 +52,7 @@ type origin struct {
 // appendTo adds the letter with this content to a batch.
 func (l *letter) appendTo(b *record.Builder, o origin, content *record.Record) {
 	message := "The record has reached the delivery limit."
-	if l.Rejected {
+	if l.Cause == state.Rejected {
 		message = "A consumer has rejected the record."
 	}
 	if l.note != "" {

@@ -105,6 +105,12 @@ func (m *Manager) Reset(key state.Key) {
 // now returns the time for queues. It does not follow changes of the wall clock.
 func (m *Manager) now() time.Duration { return time.Since(m.began) }
 
+// origin returns the time of day at which now was 0. That is m.began, unless somebody has set the clock.
+func (m *Manager) origin() time.Time {
+	now := time.Now()
+	return now.Round(0).Add(-now.Sub(m.began))
+}
+
 func (m *Manager) all() []*partition {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

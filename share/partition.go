@@ -8,6 +8,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
@@ -59,6 +60,7 @@ type partition struct {
 
 	mu      sync.Mutex // only transition takes it
 	machine stateMachine
+	bytes   int64 // the memory of the machine
 	timer   *time.Timer
 	timerAt time.Duration
 }
@@ -68,7 +70,7 @@ func newPartition(m *Manager, key state.Key, l replica.Leadership) *partition {
 	p := &partition{
 		source:  source{cfg: &m.cfg, key: key, name: l.Partition().TopicPartition(), leadership: l},
 		m:       m,
-		machine: machine.New[*Call, pendingAck](),
+		machine: machine.New[*Call, pendingAck](m.origin),
 		timerAt: queue.Never,
 	}
 	p.ctx, p.cancel = context.WithCancel(m.ctx)
@@ -92,10 +94,14 @@ func (p *partition) failure() error {
 	return nil
 }
 
+// memoryShare limits a share-partition to a multiple of the memory that is still free. So one that has a large state
+// leaves memory for the others, and for the sessions of the workers that can finish its records.
+const memoryShare = 3
+
 // input reads what the machine needs for an event. Call it inside the event, so that the time and the
 // offsets never go back from one event to the next.
 func (p *partition) input() machine.Input {
-	in := machine.Input{Now: p.m.now(), Rules: p.rules(), MemoryExceeded: p.m.memory.Exceeded()}
+	in := machine.Input{Now: p.m.now(), Rules: p.rules(), MemoryExceeded: p.bytes > memoryShare*p.m.memory.Left()}
 	log, err := p.leadership.Log()
 	if err != nil {
 		in.LogErr = err
@@ -140,6 +146,7 @@ func (p *partition) transition(event func(*stateMachine), e *effects) {
 	event(&p.machine)
 	p.machine.TakeEffects(e)
 	if e.Memory != 0 {
+		p.bytes += e.Memory
 		p.m.memory.Add(e.Memory)
 	}
 	p.setTimer(e.TickAt)
@@ -181,6 +188,15 @@ func (p *partition) logFailures(e *effects) {
 	if e.Lost > 0 {
 		p.warn("retention or DeleteRecords has removed records that a share group had not finished; add workers, or raise the topic's retention", "records", e.Lost)
 	}
+	if e.Limit != "" {
+		p.warn(limitWarnings[e.Limit])
+	}
+}
+
+var limitWarnings = map[sharestatus.Limit]string{
+	sharestatus.LimitMemory:      "a queue delivers no new records until earlier ones are done, because it has no memory for more; raise gracchus.share.memory.bytes",
+	sharestatus.LimitCoordinator: "a queue delivers no new records until earlier ones are done, because its share coordinator has no room for more; raise gracchus.share.state.memory.bytes",
+	sharestatus.LimitFeature:     "a queue delivers no new records, because share.partition.max.record.locks records wait; more can wait once all brokers have the feature queue.version",
 }
 
 // send sends a request to the share coordinator. Its result is the next event.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
@@ -20,13 +19,11 @@ type report struct {
 
 // reports returns the reports of the groups that keep accepts, in order.
 func (m *Manager) reports(keep func(group string) bool) (all []report) {
-	now := time.Now()
-	zero := now.Add(-now.Sub(m.began)) // m.began, unless somebody has set the clock
 	for _, p := range m.all() {
 		if !keep(p.key.Group) {
 			continue
 		}
-		if r, ok := p.report(zero); ok {
+		if r, ok := p.report(); ok {
 			r.Topic = p.name.Topic
 			r.Partition.Partition = p.name.Partition
 			all = append(all, report{p.key.Group, r})
@@ -94,6 +91,10 @@ func (m *Manager) WriteMetrics(w *metrics.Writer) {
 		func(c *queue.Counters) int64 { return c.Discarded })
 	counter("gracchus_share_lost_total", "Records that retention or DeleteRecords has removed before the share group was done with them.",
 		func(c *queue.Counters) int64 { return c.Lost })
+	counter("gracchus_share_expired_total", "Records that were older than gracchus.message.ttl.ms, and were not delivered.",
+		func(c *queue.Counters) int64 { return c.Expired })
+	each("gracchus_share_records_waiting_for_key", metrics.GaugeKind, "Waiting records that an earlier record with the same key holds up.",
+		func(r *report, labels ...string) { w.Int(r.WaitingForKey, labels...) })
 	each("gracchus_share_blocked_dead_letters", metrics.GaugeKind, "Dead letters that cannot be written now.", func(r *report, labels ...string) {
 		if r.Blocked != nil {
 			w.Int(r.Blocked.Letters, labels...)

@@ -7,10 +7,6 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// smallQueue is the memory that a queue may take even if the broker's limit is exceeded, so that each
-// queue makes progress.
-const smallQueue = 4 << 10
-
 var errNothingHeld = apierror.New(kerr.InvalidRecordState, "The member holds no records of the partition. They are released when its leader changes.")
 
 // gap says that the log has no whole batch from an offset to below logEnd. There is nothing to fetch
@@ -26,11 +22,15 @@ func (m *Machine[F, A]) acquirableEnd(in Input) (int64, error) {
 		return 0, in.LogErr
 	}
 	m.followLogStart(in)
+	if in.Rules.Paused || m.orderChanged(in) {
+		return 0, nil
+	}
+	m.queue.SmallState = in.SmallState
 	end := in.LogEnd
 	if end == m.gap.logEnd {
 		end = m.gap.from
 	}
-	if m.bytes > smallQueue && in.MemoryExceeded {
+	if m.memoryLimit(in) != "" {
 		end = min(end, m.queue.End())
 	}
 	return end, nil
@@ -65,7 +65,7 @@ type Acquirable struct {
 func (m *Machine[F, A]) Acquirable(maxRecords int64, noLastAttempt bool, scratch []queue.Range, in Input) (Acquirable, error) {
 	end, err := m.acquirableEnd(in)
 	if end == 0 {
-		return Acquirable{}, err
+		return Acquirable{NeedsStep: m.queue != nil && m.orderChanged(in)}, err
 	}
 	limits := queue.Limits{MaxRecords: maxRecords, UpTo: end, NoLastAttempt: noLastAttempt}
 	a := Acquirable{
@@ -80,7 +80,37 @@ func (m *Machine[F, A]) Acquirable(maxRecords int64, noLastAttempt bool, scratch
 		a.Checking = true
 		m.startCheck(in.Now, true)
 	}
+	if len(a.Ranges) == 0 && !a.NeedsKeys {
+		m.reportLimit(in)
+	}
 	return a, nil
+}
+
+// KeysWanted is like Acquirable, but only asks for keys. It does so until the queue has read ahead by about so many
+// records. It works while the queue is paused.
+func (m *Machine[F, A]) KeysWanted(ahead int64, in Input) Acquirable {
+	a := Acquirable{LogEnd: in.LogEnd, generation: m.generation}
+	if m.queue == nil || in.LogErr != nil || m.memoryLimit(in) != "" {
+		return a
+	}
+	m.followLogStart(in)
+	m.queue.SmallState = in.SmallState
+	from, ok := m.queue.NextKeys(in.LogEnd, in.Rules)
+	a.KeysFrom = from
+	a.NeedsKeys = ok && m.gap != gap{from, in.LogEnd} && m.queue.ReadAhead() < ahead
+	return a
+}
+
+// AddKeys gives the queue the keys that a has asked for. Without runs, the log has no whole batch there. Call Step after
+// the last one.
+func (m *Machine[F, A]) AddKeys(a *Acquirable, runs []queue.KeyRun, in Input) {
+	switch {
+	case len(runs) == 0:
+		m.gap = gap{a.KeysFrom, a.LogEnd}
+	case m.isCurrent(a.generation):
+		m.queue.AddKeys(runs, in.Rules)
+		m.setBytes(m.queue.Bytes()) // the next read must see the memory limit
+	}
 }
 
 // NoGap is the value of Found.GapFrom if the log has had a batch for each offset that was looked up.
@@ -97,7 +127,7 @@ func (m *Machine[F, A]) Acquire(h queue.Holder, a *Acquirable, found Found, in I
 	if found.GapFrom != NoGap {
 		m.gap = gap{found.GapFrom, a.LogEnd}
 	}
-	if !m.isCurrent(a.generation) {
+	if !m.isCurrent(a.generation) || in.Rules.Paused {
 		return nil
 	}
 	return m.queue.Acquire(h, found.Ranges, in.Rules, in.Now)
@@ -117,12 +147,4 @@ func (m *Machine[F, A]) Acknowledge(h queue.Holder, acks []queue.Ack, pending A,
 		m.store.acks = append(m.store.acks, pending)
 	}
 	return waits, err
-}
-
-// Holds reports whether a session has records, and whether one of them is in its last delivery.
-func (m *Machine[F, A]) Holds(h queue.Holder, rules *queue.Rules) (some, lastAttempt bool) {
-	if m.queue == nil {
-		return false, false
-	}
-	return m.queue.Holds(h, rules)
 }

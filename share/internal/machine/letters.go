@@ -15,7 +15,7 @@ type letters struct {
 }
 
 func (m *Machine[F, A]) startLetters() {
-	if m.queue.Counts().Letters > 0 && !m.letters.writing {
+	if m.queue.HasLetters() && !m.letters.writing {
 		m.letters.writing = true
 		m.effects.WriteLetters = true
 	}
@@ -36,7 +36,7 @@ func (m *Machine[F, A]) NextLetters(limit int) (due []queue.Letter, g Generation
 // LettersDone finishes records of NextLetters. written says whether they have got their dead letters.
 func (m *Machine[F, A]) LettersDone(g Generation, offsets []int64, written bool, in Input) {
 	if m.isCurrent(g) {
-		m.queue.Archive(offsets, written)
+		m.queue.Archive(offsets, written, in.Rules)
 	}
 	m.Step(in)
 }

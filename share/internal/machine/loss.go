@@ -20,7 +20,7 @@ func (l *losses) take() int64 {
 
 // followLogStart lets the queue give up the records that the log has deleted.
 func (m *Machine[F, A]) followLogStart(in Input) {
-	if n := m.queue.FollowLogStart(in.LogStart); n > 0 {
+	if n := m.queue.FollowLogStart(in.LogStart, in.Rules); n > 0 {
 		m.losses.last = in.Now
 		m.losses.unlogged += n
 		m.tickAt(m.losses.logAfter)

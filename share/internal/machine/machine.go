@@ -9,6 +9,7 @@
 //   - store.go loads the queue from the share coordinator, and writes its changes;
 //   - lease.go says how long the leader may deliver records without asking the share coordinator;
 //   - fetch.go acquires and acknowledges records, and waiters.go has the fetches that wait;
+//   - holder.go has what one session holds, and limit.go what keeps the queue from growing;
 //   - letters.go has the events of the dead letter writer;
 //   - loss.go follows the start of the log.
 //
@@ -28,6 +29,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
@@ -43,7 +45,8 @@ type Input struct {
 	// The group may read the offsets from LogStart to below LogEnd.
 	LogStart, LogEnd int64
 	LogErr           error // the leadership has ended, and the offsets are unknown
-	MemoryExceeded   bool  // of all sessions and share-partitions of the broker
+	MemoryExceeded   bool  // the share-partition has its share of the broker's memory
+	SmallState       bool  // see queue.Queue.SmallState
 }
 
 // Effects is what the caller must do after an event.
@@ -67,7 +70,8 @@ type Effects[F comparable, A any] struct {
 
 	// These are for the broker's log.
 	LoadFailure, WriteFailure error
-	Lost                      int64 // records that the log has deleted before they were done
+	Lost                      int64             // records that the log has deleted before they were done
+	Limit                     sharestatus.Limit // it keeps new records from being delivered
 }
 
 // Generation identifies one queue of a machine, from the start of its load until it is dropped.
@@ -78,6 +82,7 @@ type Generation int
 // F identifies a fetch, and A the acknowledgements of one request. The machine only hands them back.
 type Machine[F comparable, A any] struct {
 	queue      *queue.Queue // nil while it loads, and after the close
+	origin     queue.Origin
 	generation Generation
 	closed     error
 	bytes      int64 // of the queue, as the effects have reported them
@@ -90,14 +95,15 @@ type Machine[F comparable, A any] struct {
 	waiters waiters[F]
 	letters letters
 	losses  losses
+	limits  limits
 	gap     gap
 
 	effects Effects[F, A] // of the last event
 }
 
 // New returns a share-partition that has one session. Call Reload next.
-func New[F comparable, A any]() Machine[F, A] {
-	return Machine[F, A]{sessions: 1, effects: Effects[F, A]{TickAt: queue.Never}}
+func New[F comparable, A any](origin queue.Origin) Machine[F, A] {
+	return Machine[F, A]{origin: origin, sessions: 1, effects: Effects[F, A]{TickAt: queue.Never}}
 }
 
 // TakeEffects moves the effects of the last event to e. Call it after each event.
@@ -114,10 +120,15 @@ func (m *Machine[F, A]) Step(in Input) {
 	if m.queue == nil {
 		return
 	}
+	if m.orderChanged(in) && !m.queue.NeedsWrite() && !m.queue.Writing() {
+		m.Reload(in)
+		return
+	}
 	m.effects.Wake = m.nextWaiter(in)
 	m.setBytes(m.queue.Bytes())
 	m.startLetters()
-	m.startWrite(in.Now)
+	m.startWrite(in)
+	m.checkRoom(in.Now)
 	m.tickAt(m.queue.Deadline())
 	if m.sessions == 0 {
 		m.tickAt(m.unusedSince + KeepUnused)

@@ -33,7 +33,7 @@ type script struct {
 // loading returns a machine that waits for its first load.
 func loading(t *testing.T, records int64) *script {
 	rules := groupconfig.Default().Queue
-	s := &script{T: t, Machine: New[string, string](), in: Input{Rules: &rules, LogEnd: records}, tickAt: queue.Never}
+	s := &script{T: t, Machine: New[string, string](func() time.Time { return time.UnixMilli(5).Add(-1) }), in: Input{Rules: &rules, LogEnd: records}, tickAt: queue.Never}
 	s.Reload(s.in)
 	s.want("load")
 	return s
@@ -469,7 +469,7 @@ func TestLetters(t *testing.T) {
 	s.LettersBlocked(errAway, s.in)
 	s.in.Now++
 	s.LettersBlocked(errAway, s.in)
-	if r, _ := s.Report(time.UnixMilli(5).Add(-1), s.in); r.Blocked == nil || r.Blocked.Letters != 1 || r.Blocked.SinceMS != 5 {
+	if r, _ := s.Report(s.in); r.Blocked == nil || r.Blocked.Letters != 1 || r.Blocked.SinceMS != 5 {
 		t.Fatalf("the blocked letters are %+v", r.Blocked)
 	}
 	_, current := s.NextLetters(10)

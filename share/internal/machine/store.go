@@ -88,13 +88,17 @@ func (m *Machine[F, A]) Reload(in Input) {
 	m.request(Load, in.Now)
 }
 
+// orderChanged reports whether the group has turned its order on or off since the load. Then the queue delivers nothing
+// until it is loaded again.
+func (m *Machine[F, A]) orderChanged(in Input) bool { return m.queue.Ordered() != in.Rules.OrderByKey }
+
 // LoadDone ends a load. It has read the state with this leader epoch, or it has failed. The machine tries
 // again as long as a session needs the state, and this broker may still be its leader.
 func (m *Machine[F, A]) LoadDone(t Token[A], stored state.State, leaderEpoch int32, err error, in Input) {
 	switch {
 	case t.generation != m.generation:
 	case err == nil:
-		m.queue = queue.New(stored, in.Rules, in.Now)
+		m.queue = queue.New(stored, in.Rules, in.Now, m.origin)
 		m.store.stateEpoch = stored.StateEpoch
 		m.store.leaderEpoch = leaderEpoch
 		m.lease.renew(t.Start, in.Now)
@@ -115,7 +119,8 @@ func (m *Machine[F, A]) LoadDone(t Token[A], stored state.State, leaderEpoch int
 }
 
 // startWrite writes all changes of the queue, unless a write is in flight.
-func (m *Machine[F, A]) startWrite(now time.Duration) {
+func (m *Machine[F, A]) startWrite(in Input) {
+	now := in.Now
 	if !m.queue.NeedsWrite() || m.queue.Writing() {
 		return
 	}
@@ -124,7 +129,7 @@ func (m *Machine[F, A]) startWrite(now time.Duration) {
 		return
 	}
 	r := m.request(Write, now)
-	r.Update.StartOffset, r.Update.Batches = m.queue.BeginWrite(nil)
+	r.Update.StartOffset, r.Update.Batches = m.queue.BeginWrite(nil, in.Rules, now)
 	r.Token.acks = m.store.takeAcks()
 }
 
@@ -158,6 +163,9 @@ func (m *Machine[F, A]) WriteDone(t Token[A], err error, in Input) {
 
 // respond gives acknowledgements their result. All those of one event have the same.
 func (m *Machine[F, A]) respond(acks []A, err error) {
+	if len(acks) == 0 {
+		return
+	}
 	m.effects.Acks = append(acks, m.effects.Acks...) // copies nothing in the usual case of one call
 	m.effects.AckErr = err
 }

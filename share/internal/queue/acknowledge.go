@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/share/state"
 )
 
 // The types of acknowledgements, with the numbers of the protocol.
@@ -75,7 +76,7 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 		}
 	}
 	q.write.wanted = q.write.wanted || mustWrite
-	q.normalize()
+	q.normalize(rules)
 	return mustWrite, nil
 }
 
@@ -102,7 +103,7 @@ func (q *Queue) checkHeld(h Holder, a Ack, rules *Rules) error {
 	}
 	offset := max(a.First, q.start)
 	for i := q.search(offset); offset <= a.Last; i++ {
-		if i == len(q.spans) || q.spans[i].first > offset || q.spans[i].phase != acquired || q.spans[i].holder != h || q.spans[i].ack != noAck {
+		if i == len(q.spans) || q.spans[i].first > offset || !q.spans[i].isLockedBy(h) {
 			return apierror.New(kerr.InvalidRecordState,
 				"The member does not hold offset %d. It has not acquired the record, has acknowledged it before, or its lock has expired.", offset)
 		}
@@ -145,10 +146,21 @@ func (q *Queue) applyAck(s *span, rules *Rules, now time.Duration) {
 	if s.next == archived && s.ackType != Gap {
 		q.Counters.Discarded += s.len()
 	}
-	s.spanState = spanState{phase: s.next, count: s.count, deliverySize: s.deliverySize, rejected: s.ackType == Reject}
+	s.spanState = spanState{phase: s.next, count: s.count, deliverySize: s.deliverySize, cause: s.causeAfterAck()}
 	if s.phase == available {
 		s.retry(rules.Wait(s.count), now)
 	}
+}
+
+// causeAfterAck returns why the acknowledgement of a span leads to a dead letter, if it does.
+func (s *span) causeAfterAck() state.Cause {
+	switch {
+	case s.next != archiving:
+		return state.UnknownCause
+	case s.ackType == Reject:
+		return state.Rejected
+	}
+	return state.DeliveryLimit
 }
 
 // deadPhase returns the phase of a record that gets no further delivery.
@@ -163,6 +175,7 @@ func deadPhase(rules *Rules) phase {
 func (s *span) retry(wait, now time.Duration) {
 	s.phase = available
 	s.holder = 0
+	s.since = 0
 	s.due = 0
 	if wait > 0 {
 		s.phase, s.due = waiting, now+wait
@@ -174,8 +187,19 @@ func (s *span) finish(p phase) {
 	s.spanState = spanState{phase: p, count: s.count, dirty: true}
 }
 
+// kill ends the deliveries of a span at once. Its records get dead letters, or are discarded.
+func (q *Queue) kill(s *span, cause state.Cause, rules *Rules) {
+	s.finish(deadPhase(rules))
+	if s.phase == archived {
+		q.Counters.Discarded += s.len()
+	} else {
+		s.cause = cause
+	}
+}
+
 // Expire ends the locks and back-offs that are due.
 func (q *Queue) Expire(rules *Rules, now time.Duration) {
+	q.now = now
 	if now < q.deadline {
 		return
 	}
@@ -185,29 +209,29 @@ func (q *Queue) Expire(rules *Rules, now time.Duration) {
 		case s.due > now:
 		case s.phase == waiting:
 			s.retry(0, now)
-		case s.phase == acquired && s.ack == noAck:
+		case s.phase != acquired || s.ack != noAck:
+		case rules.SessionLock && s.holder != 0:
+			s.due = now + rules.LockDuration
+		default:
 			q.releaseLock(s, rules, now)
 		}
 	}
-	q.normalize()
+	q.normalize(rules)
 }
 
 // releaseLock ends a lock without an acknowledgement.
 func (q *Queue) releaseLock(s *span, rules *Rules, now time.Duration) {
-	wait := time.Duration(0)
+	wait, cause := time.Duration(0), state.DeliveryLimit
 	if s.holder != 0 {
 		q.Counters.TimedOut += s.len()
-		wait = rules.Wait(s.count)
+		wait, cause = rules.Wait(s.count), state.LockExpired
 	}
 	if s.count < rules.DeliveryLimit {
 		s.retry(wait, now)
 		s.dirty = true
 		return
 	}
-	s.finish(deadPhase(rules))
-	if s.phase == archived {
-		q.Counters.Discarded += s.len()
-	}
+	q.kill(s, cause, rules)
 }
 
 // EndSession releases what a holder has, without a back-off. Records whose acknowledgement is not stored
@@ -218,6 +242,6 @@ func (q *Queue) EndSession(h Holder, rules *Rules, now time.Duration) {
 			s.holder, s.due = 0, now
 		}
 	}
-	q.normalize()
+	q.normalize(rules)
 	q.Expire(rules, now)
 }

@@ -1,6 +1,10 @@
 package queue
 
-import "time"
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/share/state"
+)
 
 // Range is a range of offsets.
 type Range struct{ First, Last int64 }
@@ -27,6 +31,9 @@ type Acquirable struct {
 	LastAttempt bool
 	// Withheld means that Limits.NoLastAttempt has left out a record.
 	Withheld bool
+	// NeedsKeys asks for a call of AddKeys with the offsets from KeysFrom on. There are no ranges then.
+	NeedsKeys bool
+	KeysFrom  int64
 }
 
 // throttleFrom returns the delivery count from which on each delivery has fewer records.
@@ -37,20 +44,13 @@ func isLastAttempt(count int16, rules *Rules) bool {
 	return count >= throttleFrom(rules) && count+1 >= rules.DeliveryLimit
 }
 
-// freeLocks returns how many new records may be acquired.
-//
-// Usually all offsets between start and end count, as in Kafka. Then one record that waits for long
-// would stop the partition. So only unfinished records count if records can wait.
-func (q *Queue) freeLocks(rules *Rules) int64 {
-	used := q.end - q.start
-	if len(rules.Backoff) > 0 || q.records[waiting]+q.records[archiving] > 0 {
-		used = q.records[available] + q.records[waiting] + q.records[acquired] + q.records[archiving]
-	}
-	return int64(rules.MaxRecordLocks) - used
-}
-
 // NextFetchOffset returns the first offset below upTo that a fetch may acquire.
 func (q *Queue) NextFetchOffset(upTo int64, rules *Rules) (offset int64, ok bool) {
+	q.refill(1, rules)
+	free := q.freeLocks(rules)
+	if q.order != nil && free <= 0 {
+		return 0, false
+	}
 	if q.records[available] > 0 {
 		for i := range q.spans {
 			if s := &q.spans[i]; s.phase == available {
@@ -58,13 +58,21 @@ func (q *Queue) NextFetchOffset(upTo int64, rules *Rules) (offset int64, ok bool
 			}
 		}
 	}
-	return q.end, q.end < upTo && q.freeLocks(rules) > 0
+	if q.order != nil {
+		return q.NextKeys(upTo, rules)
+	}
+	return q.end, q.end < upTo && free > 0
 }
 
 // Acquirable returns what a fetch may acquire: available records first, then new ones. It appends the
 // ranges to scratch. Call Acquire next; no other fetch may acquire in between.
 func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Acquirable {
+	q.refill(limits.MaxRecords, rules)
 	a := Acquirable{Ranges: scratch, MaxRecords: limits.MaxRecords}
+	free := q.freeLocks(rules)
+	if q.order != nil {
+		a.MaxRecords = min(a.MaxRecords, free)
+	}
 	found := int64(0)
 	var throttled *span // the first span that is found, if it has failed often
 	for i := 0; i < len(q.spans) && q.records[available] > 0; i++ {
@@ -93,7 +101,14 @@ func (q *Queue) Acquirable(limits Limits, rules *Rules, scratch []Range) Acquira
 		a.Ranges = append(a.Ranges, r)
 		found += r.Len()
 	}
-	if free := q.freeLocks(rules); throttled == nil && found < a.MaxRecords && free > 0 && q.end < limits.UpTo {
+	switch {
+	case throttled != nil || found >= a.MaxRecords:
+	case q.order != nil:
+		from, ok := q.NextKeys(limits.UpTo, rules)
+		if ok && (found == 0 || q.order.index.behind < readAhead) {
+			return Acquirable{Ranges: scratch, NeedsKeys: true, KeysFrom: from}
+		}
+	case free > 0 && q.end < limits.UpTo:
 		a.Ranges = append(a.Ranges, Range{q.end, limits.UpTo - 1})
 		a.MaxRecords = min(a.MaxRecords, found+free)
 	}
@@ -105,6 +120,8 @@ type LogRange struct {
 	Range
 	// Skip means that the range has nothing to deliver: a gap, a control batch or an aborted transaction.
 	Skip bool
+	// Expired means that the records are older than the group's TTL. They are not delivered.
+	Expired bool
 }
 
 // Delivery is a range of records that a member has acquired.
@@ -113,12 +130,12 @@ type Delivery struct {
 	Count int16
 }
 
-// Acquire locks records for a holder, and archives the offsets to skip. The ranges are in order, and
-// leave out no offset after End. It returns the deliveries: at least one for each range that is still available.
+// Acquire locks records for a holder, archives the offsets to skip, and kills expired records. The ranges are in
+// order, and leave out no offset after End. It returns the deliveries: at least one for each range that is still available.
 func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Duration) (deliveries []Delivery) {
 	deliverySize := int64(0)
 	for _, r := range ranges {
-		if !r.Skip {
+		if !r.Skip && !r.Expired {
 			deliverySize += r.Len()
 		}
 	}
@@ -134,12 +151,16 @@ func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Dura
 			case s.phase != available:
 			case r.Skip:
 				s.finish(archived)
+			case r.Expired:
+				q.kill(s, state.TTLExpired, rules)
+				q.Counters.Expired += s.len()
 			default:
 				s.phase = acquired
 				s.holder = h
+				s.since = now
 				s.due = now + rules.LockDuration
 				s.count++
-				s.deliverySize = int32(min(deliverySize, 1<<30))
+				s.deliverySize = int32(min(deliverySize, maxDeliverySize))
 				deliveries = append(deliveries, Delivery{Range{s.first, s.last}, s.count})
 				q.Counters.Delivered += s.len()
 				if s.count > 1 {
@@ -148,28 +169,26 @@ func (q *Queue) Acquire(h Holder, ranges []LogRange, rules *Rules, now time.Dura
 			}
 		}
 	}
-	q.normalize()
+	q.normalize(rules)
 	return deliveries
-}
-
-// Holds reports whether a holder has records, and whether one of them is in its last delivery.
-func (q *Queue) Holds(h Holder, rules *Rules) (some, lastAttempt bool) {
-	for i := range q.spans {
-		if s := &q.spans[i]; s.phase == acquired && s.holder == h {
-			some = true
-			lastAttempt = lastAttempt || s.ack == noAck && isLastAttempt(s.count-1, rules)
-		}
-	}
-	return some, lastAttempt
 }
 
 // FollowLogStart gives up the records that the log has deleted. A member may still acknowledge those
 // that it holds, and dead letters are still written. It returns the number of offsets that it has given up.
-func (q *Queue) FollowLogStart(logStart int64) (lost int64) {
+func (q *Queue) FollowLogStart(logStart int64, rules *Rules) (lost int64) {
 	if logStart <= q.start {
 		return 0
 	}
 	lost = max(logStart-q.end, 0)
+	if q.order != nil {
+		lost += q.followLogStartInOrder(logStart)
+	}
+	q.backlog.dropBelow(logStart, func(e entry) {
+		lost += int64(e.length)
+		if q.order != nil {
+			q.finishKeys(e.first, e.last(), rules)
+		}
+	})
 	spans := q.spansIn(q.start, logStart-1)
 	for i := range spans {
 		if s := &spans[i]; s.phase == available || s.phase == waiting {
@@ -179,6 +198,6 @@ func (q *Queue) FollowLogStart(logStart int64) (lost int64) {
 	}
 	q.end = max(q.end, logStart)
 	q.Counters.Lost += lost
-	q.normalize()
+	q.normalize(rules)
 	return lost
 }

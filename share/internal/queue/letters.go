@@ -1,25 +1,30 @@
 package queue
 
+import "github.com/gracchus-mq/gracchus/share/state"
+
 // Letter is a record whose dead letter is not written yet.
 type Letter struct {
-	Offset   int64
-	Count    int16 // of deliveries
-	Rejected bool  // else it has reached the delivery limit
+	Offset int64
+	Count  int16 // of deliveries
+	Cause  state.Cause
 }
+
+// HasLetters reports whether Letters would return any.
+func (q *Queue) HasLetters() bool { return q.records[archiving] > 0 }
 
 // Letters returns the first records that need a dead letter, at most limit.
 func (q *Queue) Letters(limit int) (letters []Letter) {
 	for i := range q.spans {
 		s := &q.spans[i]
 		for offset := s.first; s.phase == archiving && offset <= s.last && len(letters) < limit; offset++ {
-			letters = append(letters, Letter{offset, s.count, s.rejected})
+			letters = append(letters, Letter{offset, s.count, s.cause})
 		}
 	}
 	return letters
 }
 
 // Archive finishes records of Letters. written says whether they have got their dead letters.
-func (q *Queue) Archive(offsets []int64, written bool) {
+func (q *Queue) Archive(offsets []int64, written bool, rules *Rules) {
 	for _, offset := range offsets {
 		spans := q.spansIn(offset, offset)
 		if len(spans) == 0 || spans[0].phase != archiving {
@@ -32,5 +37,5 @@ func (q *Queue) Archive(offsets []int64, written bool) {
 			q.Counters.Discarded++
 		}
 	}
-	q.normalize()
+	q.normalize(rules)
 }

@@ -5,9 +5,16 @@
 // The caller reads the log ([Queue.Acquirable], [Queue.Acquire]), stores changes ([Queue.BeginWrite],
 // [Queue.EndWrite]), writes dead letters ([Queue.Letters]) and calls [Queue.Expire] at
 // [Queue.Deadline].
+//
+// An unfinished record is in one of three places:
+//
+//   - The spans have the records in flight. They are few, and each change looks at all of them.
+//   - The backlog has those that wait for a retry (backlog.go). A fetch moves the ones that are due to the spans.
+//   - In an ordered queue, the key index has those that wait for an earlier record with their key (order.go).
 package queue
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -60,6 +67,7 @@ type span struct {
 
 type spanState struct {
 	due          time.Duration // the end of the lock or the back-off
+	since        time.Duration // the time of the delivery, while the span is acquired
 	holder       Holder        // 0 in an acquired span: its session has ended
 	deliverySize int32         // the number of records that the last delivery had
 	count        int16         // of deliveries
@@ -71,10 +79,14 @@ type spanState struct {
 	next    phase // follows when it is stored
 
 	// Other changes take effect at once, and are stored afterwards.
-	dirty    bool
-	writing  bool // the write in flight has the span
-	rejected bool // else it has reached the delivery limit
+	dirty   bool
+	writing bool // the write in flight has the span
+
+	cause state.Cause // of its dead letter
 }
+
+// maxDeliverySize keeps deliverySize within its type.
+const maxDeliverySize = 1 << 30
 
 func (s *span) len() int64 { return s.last - s.first + 1 }
 
@@ -84,18 +96,31 @@ type Counters struct {
 	Accepted, Released, Rejected, Renewed int64
 	TimedOut                              int64
 	DeadLetters, Discarded                int64
+	Expired                               int64 // older than the TTL; they are dead letters or discarded, too
 	Lost                                  int64 // the log has deleted them before they were done
 }
 
 // Queue is the state of a share-partition. It is not safe for concurrent use.
 //
 // Offsets below start are done, and those from end on were never delivered. An offset between them is
-// done if no span has it. So memory depends on the unfinished records, not on the distance.
+// done if the queue does not have it. So memory depends on the unfinished records, not on the distance.
 type Queue struct {
 	Counters Counters
+	// SmallState says that the share coordinator may run a release that stores only small states. Then the records that
+	// wait count as locks.
+	SmallState bool
 
 	start, end int64
 	spans      []span // sorted and disjoint; a final one stays until it is stored
+	backlog    backlog
+	order      *order // nil unless the queue keeps the order of each key
+
+	// normalize moves these to the spans.
+	added    []span
+	released []unreadRange
+
+	now    time.Duration // of the last call of Expire
+	origin Origin
 
 	storedStart int64
 	write       struct {
@@ -110,65 +135,36 @@ type Queue struct {
 	dirty    bool
 }
 
-// New returns the queue of a stored state. Its start offset must be set. Back-offs begin again.
-func New(stored state.State, rules *Rules, now time.Duration) *Queue {
-	q := &Queue{start: stored.StartOffset, end: stored.StartOffset, storedStart: stored.StartOffset}
-	for _, b := range stored.Batches {
-		if b.Last < q.end {
-			continue
-		}
-		if b.First > q.end {
-			q.spans = append(q.spans, span{first: q.end, last: b.First - 1})
-		}
-		s := span{first: max(b.First, q.end), last: b.Last}
-		s.count, s.deliverySize = b.Count, int32(min(s.len(), math.MaxInt32))
-		q.end = b.Last + 1
-		switch {
-		case b.State.Final():
-			continue
-		case b.State == state.Archiving:
-			s.phase, s.rejected = archiving, b.Count < rules.DeliveryLimit
-		default:
-			s.retry(rules.Wait(s.count), now)
-		}
-		q.spans = append(q.spans, s)
-	}
-	q.normalize()
-	return q
-}
-
 // Start returns the offset below which all records are done.
 func (q *Queue) Start() int64 { return q.start }
 
-// End returns the offset from which on no record was delivered.
+// End returns the offset from which on no record was delivered. An ordered queue has read no key there.
 func (q *Queue) End() int64 { return q.end }
 
 // Deadline returns when the next lock or back-off ends, or Never.
-func (q *Queue) Deadline() time.Duration { return q.deadline }
+func (q *Queue) Deadline() time.Duration {
+	if due := q.backlog.nextDue(); due > q.now {
+		return min(q.deadline, due)
+	}
+	return q.deadline // the next fetch takes what is due
+}
 
 // Bytes returns the memory that the state of the records takes.
-func (q *Queue) Bytes() int64 { return int64(cap(q.spans)) * int64(unsafe.Sizeof(span{})) }
-
-// Counts are the numbers of unfinished records below End.
-type Counts struct {
-	Available, Acquired, Waiting int64
-	Letters                      int64 // their dead letters are not written yet
-}
-
-// Counts returns the numbers of unfinished records.
-func (q *Queue) Counts() Counts {
-	return Counts{q.records[available], q.records[acquired], q.records[waiting], q.records[archiving]}
-}
-
-// NextRetry returns when the next back-off ends, or Never.
-func (q *Queue) NextRetry() time.Duration {
-	next := Never
-	for i := range q.spans {
-		if s := &q.spans[i]; s.phase == waiting {
-			next = min(next, s.due)
-		}
+func (q *Queue) Bytes() int64 {
+	n := int64(cap(q.spans)+cap(q.added))*int64(unsafe.Sizeof(span{})) + q.backlog.bytes
+	if q.order != nil {
+		n += q.order.bytes() + int64(cap(q.released))*int64(unsafe.Sizeof(unreadRange{}))
 	}
-	return next
+	return n
+}
+
+// firstOutside returns the lowest offset that is in the backlog or unread, or else End.
+func (q *Queue) firstOutside() int64 {
+	first := min(q.end, q.backlog.first())
+	if q.order != nil && len(q.order.unread) > 0 {
+		first = min(first, q.order.unread[0].First)
+	}
+	return first
 }
 
 // search returns the index of the first span that ends at offset or later.
@@ -195,16 +191,61 @@ func (q *Queue) spansIn(first, last int64) []span {
 	return q.spans[from:to]
 }
 
-// normalize ends every change. It drops and merges spans, counts their records, and moves the start offset.
-func (q *Queue) normalize() {
+// isStored reports whether the share coordinator has the last change of a span.
+func (s *span) isStored() bool { return !s.dirty && !s.writing }
+
+// mergeAdded moves the added spans to the others.
+func (q *Queue) mergeAdded() {
+	slices.SortFunc(q.added, func(a, b span) int { return cmp.Compare(a.first, b.first) })
+	old := len(q.spans) - 1
+	q.spans = append(q.spans, q.added...)
+	for to, added := len(q.spans)-1, len(q.added)-1; added >= 0; to-- {
+		if old >= 0 && q.spans[old].first > q.added[added].first {
+			q.spans[to] = q.spans[old]
+			old--
+		} else {
+			q.spans[to] = q.added[added]
+			added--
+		}
+	}
+	q.added = emptied(q.added)
+}
+
+// emptied returns an empty slice. It keeps the array of s unless that is large.
+func emptied[T any](s []T) []T {
+	if cap(s) > 1024 {
+		return nil
+	}
+	return s[:0]
+}
+
+// normalize ends every change. It drops, parks and merges spans, counts their records, and moves the start offset.
+func (q *Queue) normalize(rules *Rules) {
+	if q.order != nil {
+		for i := range q.spans {
+			if s := &q.spans[i]; s.phase.final() && s.isStored() {
+				q.finishKeys(s.first, s.last, rules)
+			}
+		}
+		q.addReleased(rules)
+	}
+	if len(q.added) > 0 {
+		q.mergeAdded()
+	}
 	q.records = [phases]int64{}
 	q.deadline = Never
 	q.dirty = false
+	q.start = q.firstOutside()
 	kept := q.spans[:0]
 	for i := range q.spans {
 		s := &q.spans[i]
-		// The start offset stands for the final spans at the front.
-		if s.phase.final() && (len(kept) == 0 || !s.dirty && !s.writing) {
+		// The start offset stands for the final spans at the front. An ordered queue must know when they are stored.
+		if s.phase.final() && (s.isStored() || s.first < q.start && q.order == nil) {
+			continue
+		}
+		q.start = min(q.start, s.first)
+		if s.phase == waiting && s.isStored() {
+			q.park(s, rules)
 			continue
 		}
 		q.records[s.phase] += s.len()
@@ -221,8 +262,5 @@ func (q *Queue) normalize() {
 	if cap(kept) > 64 && len(kept) < cap(kept)/4 {
 		kept = append(make([]span, 0, 2*len(kept)), kept...)
 	}
-	q.spans, q.start = kept, q.end
-	if len(kept) > 0 {
-		q.start = kept[0].first
-	}
+	q.spans = kept
 }

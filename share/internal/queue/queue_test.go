@@ -15,6 +15,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
+func origin() time.Time { return time.Unix(1_700_000_000, 0) }
+
 // script drives a queue on a log in which each offset has a record.
 type script struct {
 	*testing.T
@@ -26,7 +28,7 @@ type script struct {
 
 func newScript(t *testing.T, records int64, batches ...state.Batch) *script {
 	s := &script{T: t, rules: groupconfig.Default().Queue, upTo: records}
-	s.Queue = New(state.State{Batches: batches}, &s.rules, 0)
+	s.Queue = New(state.State{Batches: batches}, &s.rules, 0, origin)
 	return s
 }
 
@@ -64,7 +66,7 @@ func (s *script) ack(h Holder, first, last int64, types ...byte) {
 }
 
 func (s *script) write(stored bool) (start int64, batches []state.Batch) {
-	start, batches = s.BeginWrite(nil)
+	start, batches = s.BeginWrite(nil, &s.rules, s.now)
 	s.EndWrite(stored, &s.rules, s.now)
 	return start, batches
 }
@@ -229,7 +231,7 @@ func TestBackoff(t *testing.T) {
 		s.fetch(1, 1, fmt.Sprintf("0-0×%d", i+2))
 		s.pass(s.rules.LockDuration)
 	}
-	s.Queue = New(state.State{Batches: []state.Batch{{Count: 4}}}, &s.rules, s.now)
+	s.Queue = New(state.State{Batches: []state.Batch{{Count: 4}}}, &s.rules, s.now, origin)
 	s.want(0, Counts{Waiting: 1}) // a new leader waits again
 	s.pass(time.Minute)
 	s.fetch(1, 1, "0-0×5")
@@ -262,13 +264,13 @@ func TestLogStartSparesHeldRecordsAndLetters(t *testing.T) {
 	s.rules.DeadLetterTopic, s.rules.Backoff = "dlq.a", []time.Duration{time.Hour}
 	s.fetch(1, 3, "0-2×1")
 	s.ack(1, 0, 1, Release, Reject)
-	s.FollowLogStart(50)
+	s.FollowLogStart(50, &s.rules)
 	s.want(1, Counts{Acquired: 1, Letters: 1})
 	s.fetch(2, 1, "50-50×1")
 	s.ack(1, 2, 2, Accept)
-	if letters := s.Letters(10); !slices.Equal(letters, []Letter{{1, 1, true}}) {
+	if letters := s.Letters(10); !slices.Equal(letters, []Letter{{1, 1, state.Rejected}}) {
 		t.Fatalf("letters %v", letters)
 	}
-	s.Archive([]int64{1}, true)
+	s.Archive([]int64{1}, true, &s.rules)
 	s.want(50, Counts{Acquired: 1})
 }

@@ -125,7 +125,7 @@ func (w *walk) step() {
 func (w *walk) holder(worker int) Holder { return w.sessions + Holder(worker) }
 
 func (w *walk) fetch(worker int) {
-	w.q.FollowLogStart(w.logStart)
+	w.q.FollowLogStart(w.logStart, &w.rules)
 	o := w.q.Acquirable(Limits{MaxRecords: 1 + w.Rand.Int64N(12), UpTo: w.logEnd}, &w.rules, nil)
 	if _, ok := w.q.NextFetchOffset(w.logEnd, &w.rules); ok != (len(o.Ranges) > 0) {
 		w.Fatalf("NextFetchOffset says %t, but Acquirable returns %+v", ok, o)
@@ -134,7 +134,7 @@ func (w *walk) fetch(worker int) {
 	left := o.MaxRecords
 	for _, r := range o.Ranges {
 		for offset := r.First; offset <= r.Last && left > 0; offset++ {
-			ranges = append(ranges, LogRange{Range{offset, offset}, w.skipped[offset]})
+			ranges = append(ranges, LogRange{Range: Range{offset, offset}, Skip: w.skipped[offset]})
 			if !w.skipped[offset] {
 				left--
 			}
@@ -220,7 +220,7 @@ func (w *walk) write() {
 		}
 		if w.q.NeedsWrite() {
 			w.underWay = &walkWrite{answers: w.marked}
-			w.underWay.start, w.underWay.batches = w.q.BeginWrite(nil)
+			w.underWay.start, w.underWay.batches = w.q.BeginWrite(nil, &w.rules, w.now)
 			w.marked = nil
 		}
 		return
@@ -250,14 +250,14 @@ func (w *walk) store(write *walkWrite) {
 func (w *walk) letters() {
 	var offsets []int64
 	for _, l := range w.q.Letters(1 + w.Rand.IntN(5)) {
-		if !l.Rejected && l.Count < w.rules.DeliveryLimit {
+		if l.Cause != state.Rejected && l.Count < w.rules.DeliveryLimit {
 			w.Fatalf("letter %+v is below the limit", l)
 		}
 		w.lettered[l.Offset] = true
 		offsets = append(offsets, l.Offset)
 	}
 	if w.calm || w.Rand.IntN(3) > 0 { // else the response is lost
-		w.q.Archive(offsets, true)
+		w.q.Archive(offsets, true, &w.rules)
 	}
 }
 
@@ -271,7 +271,7 @@ func (w *walk) newLeader() {
 			loaded.Batches = append(loaded.Batches, b)
 		}
 	}
-	w.q, w.underWay, w.marked = New(loaded, &w.rules, w.now), nil, nil
+	w.q, w.underWay, w.marked = New(loaded, &w.rules, w.now, origin), nil, nil
 	w.sessions += Holder(len(w.held))
 	w.owner, w.lastStart = [walkRecords]Holder{}, w.storedStart
 }

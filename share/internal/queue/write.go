@@ -20,22 +20,27 @@ func (q *Queue) Writing() bool { return q.write.inFlight }
 
 // BeginWrite returns the changes to store, with the start offset that follows from them. It appends the
 // batches to scratch. Call EndWrite before the next BeginWrite.
-func (q *Queue) BeginWrite(scratch []state.Batch) (start int64, batches []state.Batch) {
-	start, batches = q.end, scratch
+func (q *Queue) BeginWrite(scratch []state.Batch, rules *Rules, now time.Duration) (start int64, batches []state.Batch) {
+	start, batches = q.startAfterWrite(), scratch
+	var zero time.Time // few writes need it
 	for i := range q.spans {
 		s := &q.spans[i]
-		b, changed := s.stored(), s.dirty || s.ack == ackPending
+		changed := s.dirty || s.ack == ackPending
 		if s.ack == ackPending {
 			s.ack = ackWriting
 		}
 		s.writing, s.dirty = s.dirty, false
-		if !b.State.Final() {
-			start = min(start, s.first)
-		}
 		if !changed || s.first < start {
 			continue
 		}
-		if n := len(batches); n > 0 && batches[n-1].Last+1 == b.First && batches[n-1].State == b.State && batches[n-1].Count == b.Count {
+		b := s.stored()
+		if b.State == state.Available && (s.phase == waiting || rules.Wait(b.Count) > 0) {
+			if zero.IsZero() {
+				zero = q.origin()
+			}
+			b.DueMS = zero.Add(s.dueAfterAck(rules, now) + time.Millisecond - 1).UnixMilli()
+		}
+		if n := len(batches); n > 0 && continues(batches[n-1], b) {
 			batches[n-1].Last = b.Last
 		} else {
 			batches = append(batches, b)
@@ -48,18 +53,55 @@ func (q *Queue) BeginWrite(scratch []state.Batch) (start int64, batches []state.
 	return start, batches
 }
 
+// continues reports whether b follows a, and differs from it in nothing else.
+func continues(a, b state.Batch) bool {
+	return a.Last+1 == b.First && a.State == b.State && a.Count == b.Count && a.Cause == b.Cause && a.DueMS == b.DueMS
+}
+
+// startAfterWrite returns the first offset that is unfinished after all acknowledgements.
+func (q *Queue) startAfterWrite() int64 {
+	start := q.firstOutside()
+	for i := range q.spans {
+		if s := &q.spans[i]; !s.phaseAfterAck().final() {
+			start = min(start, s.first)
+			break
+		}
+	}
+	if q.order != nil {
+		return q.order.index.firstBehind(start)
+	}
+	return start
+}
+
+func (s *span) phaseAfterAck() phase {
+	if s.ack != noAck {
+		return s.next
+	}
+	return s.phase
+}
+
+// dueAfterAck returns when an unfinished span may be delivered again, without jitter.
+func (s *span) dueAfterAck(rules *Rules, now time.Duration) time.Duration {
+	switch {
+	case s.ack != noAck:
+		return now + rules.Wait(s.count)
+	case s.phase == waiting:
+		return s.due
+	}
+	return now
+}
+
 // stored returns the span as the share coordinator keeps it, after its acknowledgement.
 func (s *span) stored() state.Batch {
 	b := state.Batch{First: s.first, Last: s.last, State: state.Available, Count: s.count}
-	p := s.phase
-	if s.ack != noAck {
-		p = s.next
-	}
-	switch p {
+	switch s.phaseAfterAck() {
 	case acquired:
 		b.Count-- // a delivery counts when it has ended
 	case archiving:
-		b.State = state.Archiving
+		b.State, b.Cause = state.Archiving, s.cause
+		if s.ack != noAck {
+			b.Cause = s.causeAfterAck()
+		}
 	case acknowledged:
 		b.State = state.Acknowledged
 	case archived:
@@ -71,6 +113,7 @@ func (s *span) stored() state.Batch {
 // EndWrite applies the acknowledgements of a write that is stored. Otherwise it undoes them: their
 // members hold the records as before. Other changes stay, and the next write has them again.
 func (q *Queue) EndWrite(stored bool, rules *Rules, now time.Duration) {
+	q.now = now
 	for i := range q.spans {
 		s := &q.spans[i]
 		s.dirty = s.dirty || s.writing && !stored
@@ -89,6 +132,6 @@ func (q *Queue) EndWrite(stored bool, rules *Rules, now time.Duration) {
 		q.storedStart = max(q.storedStart, q.write.start)
 	}
 	q.write.inFlight = false
-	q.normalize()
+	q.normalize(rules)
 	q.Expire(rules, now)
 }

@@ -1,0 +1,30 @@
+package machine
+
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
+)
+
+// Holds reports whether a session has records, and whether one of them is in its last delivery.
+func (m *Machine[F, A]) Holds(h queue.Holder, rules *queue.Rules) (some, lastAttempt bool) {
+	if m.queue == nil {
+		return false, false
+	}
+	return m.queue.Holds(h, rules)
+}
+
+// Held returns the number of records that a session has, and has not acknowledged.
+func (m *Machine[F, A]) Held(h queue.Holder) int64 {
+	if m.queue == nil {
+		return 0
+	}
+	return m.queue.Held(h)
+}
+
+// ExtendLocks renews the locks of the records that a session has got at deliveredSince or later.
+func (m *Machine[F, A]) ExtendLocks(h queue.Holder, deliveredSince time.Duration, in Input) {
+	if m.queue != nil {
+		m.queue.ExtendLocks(h, deliveredSince, in.Rules, in.Now)
+	}
+}

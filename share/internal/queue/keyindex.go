@@ -1,0 +1,163 @@
+package queue
+
+import (
+	"math/bits"
+	"sort"
+	"unsafe"
+
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// keyState is the place of a record among those with its key.
+type keyState int8
+
+const (
+	firstOfKey keyState = iota // all earlier records with its key are done
+	behindKey
+	removed
+)
+
+// keyed is an unfinished record that has a key.
+type keyed struct {
+	offset int64
+	hash   uint64
+	next   uint32 // the position of the next record with its key, or 0
+	state  keyState
+
+	// A record behind its key has been delivered before only if the order was turned on later.
+	cause state.Cause // not UnknownCause if it needs a dead letter
+	count int16       // of deliveries
+}
+
+const (
+	minSlots = 16
+	// minRemoved is the number of removed records below which the index is not rebuilt.
+	minRemoved = 2048
+	// maxKeyed keeps positions within 32 bits.
+	maxKeyed = 1 << 31
+)
+
+// keyIndex links the unfinished records that have the same key. It knows only the hashes of the keys. Two keys with the
+// same hash count as one, which never breaks their order. The zero value is empty.
+type keyIndex struct {
+	records []keyed // sorted by offset; removed ones stay until the next rebuild
+	front   int     // all records before this position are removed
+	live    int     // records that are not removed
+	behind  int64   // records in the state behindKey
+
+	// slots is a hash table with linear probing. A slot has 1 + the position of a key's last record, or 0.
+	slots []uint32
+	keys  int // slots in use
+}
+
+func (x *keyIndex) bytes() int64 {
+	return int64(cap(x.records))*int64(unsafe.Sizeof(keyed{})) + 4*int64(cap(x.slots))
+}
+
+// add adds a record after all others. It reports whether the record must wait for an earlier one.
+func (x *keyIndex) add(r keyed) (behind bool) {
+	if 2*x.keys >= len(x.slots) {
+		x.rebuild(x.keys)
+	}
+	return x.link(r)
+}
+
+func (x *keyIndex) link(r keyed) (behind bool) {
+	position, mask := uint32(len(x.records)), uint64(len(x.slots)-1)
+	slot := r.hash & mask
+	for x.slots[slot] != 0 && x.records[x.slots[slot]-1].hash != r.hash {
+		slot = (slot + 1) & mask
+	}
+	r.next = 0
+	r.state = firstOfKey
+	if x.slots[slot] == 0 {
+		x.keys++
+	} else if last := &x.records[x.slots[slot]-1]; last.state != removed {
+		last.next = position
+		r.state = behindKey
+		x.behind++
+	}
+	x.slots[slot] = position + 1
+	x.records = append(x.records, r)
+	x.live++
+	return r.state == behindKey
+}
+
+// rebuild drops the removed records, and links the others again. It leaves room for more keys than it has.
+func (x *keyIndex) rebuild(more int) {
+	old, live := x.records[x.front:], x.live
+	slots := max(minSlots, 1<<bits.Len(uint(2*(live-int(x.behind)+more))))
+	*x = keyIndex{records: x.records[:0], slots: x.slots}
+	if cap(x.records) > 2*live+4*minRemoved {
+		x.records = make([]keyed, 0, live+live/4)
+	}
+	if len(x.slots) < slots || len(x.slots) > 4*slots+8*minRemoved {
+		x.slots = make([]uint32, slots)
+	} else {
+		clear(x.slots)
+	}
+	for _, r := range old {
+		if r.state != removed {
+			x.link(r)
+		}
+	}
+}
+
+// from returns the records from an offset on, with the removed ones.
+func (x *keyIndex) from(offset int64) []keyed {
+	records := x.records[x.front:]
+	return records[sort.Search(len(records), func(i int) bool { return records[i].offset >= offset }):]
+}
+
+// finish removes the records of a range, which are the first of their keys. It passes the next record of each key to
+// released.
+func (x *keyIndex) finish(first, last int64, released func(*keyed)) {
+	records := x.from(first)
+	for i := 0; i < len(records) && records[i].offset <= last; i++ {
+		r := &records[i]
+		if r.state == removed {
+			continue
+		}
+		r.state = removed
+		x.live--
+		if r.next != 0 {
+			next := &x.records[r.next]
+			next.state = firstOfKey
+			x.behind--
+			released(next)
+		}
+	}
+	for x.front < len(x.records) && x.records[x.front].state == removed {
+		x.front++
+	}
+	if len(x.records)-x.live > max(minRemoved, x.live/2) {
+		x.rebuild(0)
+	}
+}
+
+// firstBehind returns the lowest offset that waits for its key, or else limit.
+func (x *keyIndex) firstBehind(limit int64) int64 {
+	for i := x.front; i < len(x.records) && x.records[i].offset < limit; i++ {
+		if x.records[i].state == behindKey {
+			return x.records[i].offset
+		}
+	}
+	return limit
+}
+
+// dropBehind removes the records below an offset that wait for their keys, unless they need a dead letter. It returns
+// their number.
+func (x *keyIndex) dropBehind(offset int64) (dropped int64) {
+	for i := x.front; i < len(x.records) && x.records[i].offset < offset; i++ {
+		if r := &x.records[i]; r.state == behindKey && r.cause == state.UnknownCause {
+			r.state = removed
+			dropped++
+		}
+	}
+	if dropped > 0 {
+		x.live -= int(dropped)
+		x.behind -= dropped
+		x.rebuild(0)
+	}
+	return dropped
+}

@@ -1,0 +1,72 @@
+package queue
+
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// longestWait is the longest back-off that a group can have. A later due time comes from a wrong clock.
+const longestWait = 24 * time.Hour
+
+// Origin returns the time of day at which the queue's times were 0. It changes if somebody sets the clock.
+type Origin func() time.Time
+
+// New returns the queue of a stored state. Its start offset must be set.
+func New(stored state.State, rules *Rules, now time.Duration, origin Origin) *Queue {
+	q := &Queue{start: stored.StartOffset, end: stored.StartOffset, storedStart: stored.StartOffset, now: now, origin: origin}
+	if rules.OrderByKey {
+		q.order = &order{}
+	}
+	zero := origin()
+	for b := range stored.All() {
+		if b.Last < q.end {
+			continue
+		}
+		if b.First > q.end {
+			q.load(unreadRange{Range: Range{q.end, b.First - 1}}, rules)
+		}
+		u := unreadRange{Range: Range{max(b.First, q.end), b.Last}, count: b.Count}
+		q.end = b.Last + 1
+		switch {
+		case b.State.Final():
+			continue
+		case b.State == state.Archiving:
+			u.cause = storedCause(b, rules)
+		case b.DueMS != 0:
+			u.due = min(max(time.UnixMilli(b.DueMS).Sub(zero), 0), now+longestWait)
+		case rules.Wait(b.Count) > 0: // the state has no due time, so the back-off begins again
+			u.due = now + rules.Wait(b.Count)
+		}
+		q.load(u, rules)
+	}
+	q.normalize(rules)
+	return q
+}
+
+// load adds unfinished records of the stored state.
+func (q *Queue) load(u unreadRange, rules *Rules) {
+	if o := q.order; o != nil {
+		o.unread = append(o.unread, u)
+		o.unreadCap = cap(o.unread)
+		return
+	}
+	if s := u.span(u.First, u.Last); s.phase == archiving {
+		q.spans = append(q.spans, s)
+	} else {
+		q.park(&s, rules)
+	}
+}
+
+// storedCause guesses the cause of a dead letter if the state has none.
+func storedCause(b state.Batch, rules *Rules) state.Cause {
+	switch {
+	case b.Cause != state.UnknownCause:
+		return b.Cause
+	case b.Count == 0:
+		return state.TTLExpired
+	case b.Count < rules.DeliveryLimit:
+		return state.Rejected
+	}
+	return state.DeliveryLimit
+}
