@@ -65,6 +65,7 @@ func (s *script) want(want string) {
 	add(e.WriteLetters, "letters")
 	add(e.LoadFailure != nil || e.WriteFailure != nil, "warning")
 	add(e.Lost > 0, "lost %d", e.Lost)
+	add(e.Limit != "", "limit %s", e.Limit)
 	add(e.Request.Op == Load, "load")
 	add(e.Request.Op == Check, "check")
 	add(e.Request.Op == Write, "write from %d", e.Request.Update.StartOffset)
@@ -433,7 +434,7 @@ func TestLargeQueueTakesNoNewRecordsAtTheMemoryLimit(t *testing.T) {
 		s.fetch(1, 1)
 		s.in.Now++ // each lock has a span of its own
 	}
-	s.fetch(1, 0)
+	s.acquire(s.acquirable(1, "limit memory"), 0)
 	s.in.MemoryExceeded = false
 	s.fetch(1, 1)
 }

@@ -24,6 +24,7 @@ type script struct {
 	rules Rules
 	now   time.Duration
 	upTo  int64
+	key   func(offset int64) uint64 // 0: the record has none
 }
 
 func newScript(t *testing.T, records int64, batches ...state.Batch) *script {
@@ -35,20 +36,32 @@ func newScript(t *testing.T, records int64, batches ...state.Batch) *script {
 // fetch acquires up to n records, and compares them with ranges like "0-9×1".
 func (s *script) fetch(h Holder, n int64, want string) {
 	s.Helper()
+	var got []string
+	for _, d := range s.acquire(h, n) {
+		got = append(got, fmt.Sprintf("%d-%d×%d", d.First, d.Last, d.Count))
+	}
+	if strings.Join(got, " ") != want {
+		s.Fatalf("acquired %q, want %q", got, want)
+	}
+}
+
+// acquire reads the keys that the queue asks for, and acquires up to n records.
+func (s *script) acquire(h Holder, n int64) []Delivery {
 	o := s.Acquirable(Limits{MaxRecords: n, UpTo: s.upTo}, &s.rules, nil)
+	for ; o.NeedsKeys; o = s.Acquirable(Limits{MaxRecords: n, UpTo: s.upTo}, &s.rules, nil) {
+		run := KeyRun{Range: Range{o.KeysFrom, min(s.upTo, o.KeysFrom+KeysPerRead) - 1}}
+		for offset := run.First; offset <= run.Last; offset++ {
+			run.Hashes = append(run.Hashes, s.key(offset)*0x9e3779b97f4a7c15)
+		}
+		s.AddKeys([]KeyRun{run}, &s.rules)
+	}
 	var ranges []LogRange
 	for left, i := o.MaxRecords, 0; left > 0 && i < len(o.Ranges); i++ {
 		r := o.Ranges[i]
 		r.Last = min(r.Last, r.First+left-1)
 		ranges, left = append(ranges, LogRange{Range: r}), left-r.Len()
 	}
-	var got []string
-	for _, d := range s.Acquire(h, ranges, &s.rules, s.now) {
-		got = append(got, fmt.Sprintf("%d-%d×%d", d.First, d.Last, d.Count))
-	}
-	if strings.Join(got, " ") != want {
-		s.Fatalf("acquired %q, want %q", got, want)
-	}
+	return s.Acquire(h, ranges, &s.rules, s.now)
 }
 
 func (s *script) mark(h Holder, first, last int64, types ...byte) error {

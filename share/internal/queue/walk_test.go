@@ -25,6 +25,9 @@ type walk struct {
 	// The log.
 	logStart, logEnd int64
 	skipped          [walkRecords]bool // has no record
+	keys             [walkRecords]uint64
+	unreadable       Range             // a batch whose keys are unknown
+	expired          [walkRecords]bool // is older than the TTL
 
 	// The share coordinator.
 	storedStart int64
@@ -42,12 +45,15 @@ type walk struct {
 	accepted  [walkRecords]bool // a worker has sent an accept while it held the record
 	answered  [walkRecords]bool // the accept or reject of a worker was answered
 	lettered  [walkRecords]bool
+	count     [walkRecords]int16         // of the last delivery
+	notBefore [walkRecords]time.Duration // the end of the wait after a release that has got its response
 	lastStart int64
 }
 
 type answer struct {
-	offset int64
-	kind   byte
+	offset    int64
+	kind      byte
+	notBefore time.Duration
 }
 
 type walkWrite struct {
@@ -66,9 +72,17 @@ func newWalk(t *testing.T, random *randomwalk.Walk) *walk {
 	if w.Seed%2 == 0 {
 		w.rules.Backoff = []time.Duration{0, 10 * time.Second, time.Minute}[w.Seed%3:]
 	}
+	w.rules.OrderByKey = w.Rand.IntN(2) == 0
+	w.rules.SessionLock = w.Rand.IntN(5) == 0
+	keys := 2 + w.Rand.Uint64N(20)
 	for i := range w.skipped {
 		w.skipped[i] = w.Rand.IntN(10) == 0
+		if key := w.Rand.Uint64N(keys); key > 0 && !w.skipped[i] {
+			w.keys[i] = key << 32 // all keys begin their search in the same slot
+		}
 	}
+	w.unreadable.First = w.Rand.Int64N(3 * walkRecords)
+	w.unreadable.Last = w.unreadable.First + w.Rand.Int64N(6)
 	w.newLeader()
 	return w
 }
@@ -76,6 +90,10 @@ func newWalk(t *testing.T, random *randomwalk.Walk) *walk {
 func (w *walk) run() {
 	w.Repeat(800, w.step)
 	w.calm, w.logEnd = true, walkRecords
+	if w.rules.SessionLock {
+		w.rules.SessionLock = false // workers forget the records whose acknowledgements have failed
+		w.newLeader()
+	}
 	for i := 0; w.storedStart < walkRecords; i++ {
 		if i == 50_000 {
 			w.Fatalf("the lag does not reach 0: stored start %d, spans %+v", w.storedStart, w.q.spans)
@@ -113,6 +131,7 @@ func (w *walk) step() {
 			}
 		}).If(!w.calm),
 		randomwalk.Step(3, "change the leader", w.newLeader).If(!w.calm),
+		randomwalk.Step(1, "let a record expire", func() { w.expired[w.Rand.IntN(walkRecords)] = true }).If(!w.calm),
 		randomwalk.Step(1, "delete records", func() {
 			if w.Rand.IntN(4) == 0 {
 				w.logStart = min(w.logEnd, w.logStart+w.Rand.Int64N(8))
@@ -126,15 +145,26 @@ func (w *walk) holder(worker int) Holder { return w.sessions + Holder(worker) }
 
 func (w *walk) fetch(worker int) {
 	w.q.FollowLogStart(w.logStart, &w.rules)
-	o := w.q.Acquirable(Limits{MaxRecords: 1 + w.Rand.Int64N(12), UpTo: w.logEnd}, &w.rules, nil)
-	if _, ok := w.q.NextFetchOffset(w.logEnd, &w.rules); ok != (len(o.Ranges) > 0) {
+	limits := Limits{MaxRecords: 1 + w.Rand.Int64N(12), UpTo: w.logEnd}
+	_, ok := w.q.NextFetchOffset(w.logEnd, &w.rules)
+	o := w.q.Acquirable(limits, &w.rules, nil)
+	if ok != (len(o.Ranges) > 0 || o.NeedsKeys) {
 		w.Fatalf("NextFetchOffset says %t, but Acquirable returns %+v", ok, o)
+	}
+	if !ok && w.q.Limit(&w.rules) == "" {
+		if ready := w.q.Jobs(0, w.logEnd, 1, func(s JobState) bool { return s == JobReady }); len(ready) > 0 {
+			w.Fatalf("a fetch gets nothing without a reason, although %+v is ready", ready)
+		}
+	}
+	if o.NeedsKeys {
+		w.addKeys(o.KeysFrom)
+		return
 	}
 	var ranges []LogRange
 	left := o.MaxRecords
 	for _, r := range o.Ranges {
 		for offset := r.First; offset <= r.Last && left > 0; offset++ {
-			ranges = append(ranges, LogRange{Range: Range{offset, offset}, Skip: w.skipped[offset]})
+			ranges = append(ranges, LogRange{Range: Range{offset, offset}, Skip: w.skipped[offset], Expired: w.expired[offset]})
 			if !w.skipped[offset] {
 				left--
 			}
@@ -147,14 +177,55 @@ func (w *walk) fetch(worker int) {
 			w.Fatalf("record %d comes again, although its acknowledgement was answered", offset)
 		case w.owner[offset] != 0 && w.now < w.lockEnd[offset]:
 			w.Fatalf("record %d has two holders", offset)
+		case w.now < w.notBefore[offset]:
+			w.Fatalf("record %d comes %v before its wait is over", offset, w.notBefore[offset]-w.now)
+		case w.rules.OrderByKey && w.unfinishedBefore(offset) >= 0:
+			w.Fatalf("record %d passes record %d, which has its key", offset, w.unfinishedBefore(offset))
 		case offset < w.logStart || d.Count > w.rules.DeliveryLimit:
 			w.Fatalf("delivery %+v, with the log start at %d and a limit of %d", d, w.logStart, w.rules.DeliveryLimit)
 		case d.Count == w.rules.DeliveryLimit && d.Count > 2 && len(deliveries) > 1:
 			w.Fatalf("the last attempt of record %d has company: %v", offset, deliveries)
 		}
-		w.owner[d.First], w.lockEnd[d.First] = w.holder(worker), w.now+w.rules.LockDuration
+		w.owner[d.First], w.lockEnd[d.First] = w.holder(worker), w.newLockEnd()
+		w.count[d.First] = d.Count
 		w.held[worker] = append(w.held[worker], d.First)
 	}
+}
+
+func (w *walk) newLockEnd() time.Duration {
+	if w.rules.SessionLock {
+		return Never
+	}
+	return w.now + w.rules.LockDuration
+}
+
+// addKeys reads some keys.
+func (w *walk) addKeys(from int64) {
+	var runs []KeyRun
+	for end := min(w.logEnd, from+1+w.Rand.Int64N(30)); from < end; from = runs[len(runs)-1].Last + 1 {
+		run := KeyRun{Range: Range{from, min(end-1, from+w.Rand.Int64N(8))}}
+		switch {
+		case from < w.unreadable.First:
+			run.Last = min(run.Last, w.unreadable.First-1)
+		case from <= w.unreadable.Last:
+			run.Last, run.Unreadable = min(run.Last, w.unreadable.Last), true
+		}
+		if !run.Unreadable {
+			run.Hashes = w.keys[run.First : run.Last+1]
+		}
+		runs = append(runs, run)
+	}
+	w.q.AddKeys(runs, &w.rules)
+}
+
+// unfinishedBefore returns an earlier record with the same key that a new leader could deliver, or -1.
+func (w *walk) unfinishedBefore(offset int64) int64 {
+	for earlier := max(w.logStart, w.storedStart); earlier < offset && w.keys[offset] != 0; earlier++ {
+		if w.keys[earlier] == w.keys[offset] && !w.stored[earlier].State.Final() {
+			return earlier
+		}
+	}
+	return -1
 }
 
 // acknowledge acknowledges some records that a worker has got. It may have lost them since.
@@ -173,7 +244,7 @@ func (w *walk) acknowledge(worker int) {
 		} else {
 			acks = append(acks, Ack{Range{offset, offset}, []byte{kind}})
 		}
-		answers = append(answers, answer{offset, kind})
+		answers = append(answers, answer{offset, kind, w.now + w.rules.Wait(w.count[offset])})
 	}
 	if err := CheckAcks(acks, true); err != nil {
 		w.Fatal(err)
@@ -190,7 +261,7 @@ func (w *walk) acknowledge(worker int) {
 		case w.owner[a.offset] != w.holder(worker) || w.now >= w.lockEnd[a.offset]:
 			w.Fatalf("record %d was acknowledged without its lock", a.offset)
 		case a.kind == Renew:
-			w.lockEnd[a.offset] = w.now + w.rules.LockDuration
+			w.lockEnd[a.offset] = w.newLockEnd()
 			w.held[worker] = append(w.held[worker], a.offset)
 		case a.kind == Accept:
 			w.accepted[a.offset] = true
@@ -208,6 +279,7 @@ func (w *walk) answer(answers []answer) {
 		w.answered[a.offset] = w.answered[a.offset] || a.kind == Accept || a.kind == Reject
 		if a.kind == Release {
 			w.owner[a.offset] = 0
+			w.notBefore[a.offset] = a.notBefore
 		}
 	}
 }
@@ -241,7 +313,7 @@ func (w *walk) store(write *walkWrite) {
 	for _, b := range write.batches {
 		for offset := b.First; offset <= b.Last; offset++ {
 			if b.State.Final() || !w.stored[offset].State.Final() {
-				w.stored[offset] = state.Batch{First: offset, Last: offset, State: b.State, Count: b.Count}
+				w.stored[offset] = state.Batch{First: offset, Last: offset, State: b.State, Count: b.Count, Cause: b.Cause, DueMS: b.DueMS}
 			}
 		}
 	}
@@ -250,7 +322,10 @@ func (w *walk) store(write *walkWrite) {
 func (w *walk) letters() {
 	var offsets []int64
 	for _, l := range w.q.Letters(1 + w.Rand.IntN(5)) {
-		if l.Cause != state.Rejected && l.Count < w.rules.DeliveryLimit {
+		if l.Cause == state.TTLExpired && !w.expired[l.Offset] {
+			w.Fatalf("letter %+v has not expired", l)
+		}
+		if l.Cause != state.Rejected && l.Cause != state.TTLExpired && l.Count < w.rules.DeliveryLimit {
 			w.Fatalf("letter %+v is below the limit", l)
 		}
 		w.lettered[l.Offset] = true
@@ -271,7 +346,12 @@ func (w *walk) newLeader() {
 			loaded.Batches = append(loaded.Batches, b)
 		}
 	}
-	w.q, w.underWay, w.marked = New(loaded, &w.rules, w.now, origin), nil, nil
+	if w.Rand.IntN(10) == 0 {
+		w.rules.OrderByKey = !w.rules.OrderByKey
+	}
+	w.q = New(loaded, &w.rules, w.now, origin)
+	w.q.SmallState = w.Rand.IntN(4) == 0
+	w.underWay, w.marked = nil, nil
 	w.sessions += Holder(len(w.held))
 	w.owner, w.lastStart = [walkRecords]Holder{}, w.storedStart
 }
@@ -292,5 +372,31 @@ func (w *walk) check() {
 			w.Fatalf("spans %+v between %d and %d", w.q.spans, w.q.start, w.q.end)
 		}
 		next = s.last + 1
+	}
+	w.checkJobs()
+}
+
+// checkJobs compares the list of jobs with the counts, and looks for records that wait for another key.
+func (w *walk) checkJobs() {
+	var listed [JobDead + 1]int64
+	var unfinished [walkRecords]bool
+	earlier := map[uint64]bool{}
+	for _, job := range w.q.Jobs(0, w.q.End(), walkRecords, func(JobState) bool { return true }) {
+		if unfinished[job.Offset] {
+			w.Fatalf("the queue has record %d twice", job.Offset)
+		}
+		unfinished[job.Offset] = true
+		listed[job.State]++
+		key := w.keys[job.Offset]
+		if w.unreadable.First <= job.Offset && job.Offset <= w.unreadable.Last {
+			key = unknownKey
+		}
+		if job.State == JobBehindKey && (key == 0 || !earlier[key] && !w.q.NeedsWrite() && !w.q.Writing()) {
+			w.Fatalf("record %d waits for no earlier one", job.Offset)
+		}
+		earlier[key] = true
+	}
+	if n := w.q.Counts(); n != (Counts{listed[JobReady], listed[JobAcquired], listed[JobWaiting], listed[JobDead], listed[JobBehindKey]}) {
+		w.Fatalf("the counts are %+v, but the list has %v", n, listed)
 	}
 }
