@@ -14,6 +14,16 @@ const (
 	RetryBackoff    = "gracchus.retry.backoff.ms"
 	AutoOffsetReset = "share.auto.offset.reset"
 	IsolationLevel  = "share.isolation.level"
+	LockDuration    = "share.record.lock.duration.ms"
+	DeliveryLimit   = "share.delivery.count.limit"
+
+	// Of a queue for jobs.
+	Prefetch      = "gracchus.prefetch"
+	Order         = "gracchus.order"
+	Lock          = "gracchus.lock"
+	TopicPriority = "gracchus.topic.priority"
+	MessageTTL    = "gracchus.message.ttl.ms"
+	Paused        = "gracchus.paused"
 
 	// TopicEnable is the setting with which a topic accepts dead letters.
 	TopicEnable = "errors.deadletterqueue.group.enable"
@@ -66,10 +76,10 @@ var table = []setting{
 	{name: "share.session.timeout.ms", kind: kmsg.ConfigTypeInt, limit: limit{45000, 45000, 60000}, floor: 1,
 		number: func(s *Settings, n int64) { s.Share.SessionTimeout = millis(n) },
 		doc:    "The share group removes a member that has sent no heartbeat for this many milliseconds."},
-	{name: "share.record.lock.duration.ms", kind: kmsg.ConfigTypeInt, limit: limit{30000, 15000, 60000}, floor: 1000, ceiling: 3600000,
+	{name: LockDuration, kind: kmsg.ConfigTypeInt, limit: limit{30000, 15000, 60000}, floor: 1000, ceiling: 3600000,
 		number: func(s *Settings, n int64) { s.Queue.LockDuration = millis(n) },
 		doc:    "A member has this many milliseconds to acknowledge a record. Then the record is delivered again."},
-	{name: "share.delivery.count.limit", kind: kmsg.ConfigTypeInt, limit: limit{5, 2, 10}, floor: 2, ceiling: 25,
+	{name: DeliveryLimit, kind: kmsg.ConfigTypeInt, limit: limit{5, 2, 10}, floor: 2, ceiling: 25,
 		number: func(s *Settings, n int64) { s.Queue.DeliveryLimit = int16(n) },
 		doc:    "A record is delivered at most this many times."},
 	{name: "share.partition.max.record.locks", kind: kmsg.ConfigTypeInt, limit: limit{2000, 100, 4000}, floor: 100, ceiling: 10000,
@@ -92,6 +102,19 @@ var table = []setting{
 		doc:   "If this is true, a dead letter has the key, value and headers of its record. Otherwise it only says where the record is."},
 	{name: RetryBackoff, kind: kmsg.ConfigTypeList, parse: parseBackoff,
 		doc: "A record waits this many milliseconds after its first, second and further failed deliveries. The last value repeats."},
+	{name: Prefetch, kind: kmsg.ConfigTypeString, parse: parsePrefetch,
+		doc: "A member holds at most this many records from each broker. With auto, the number follows the pace of its acknowledgements. If it is empty or none, the client decides."},
+	{name: Order, kind: kmsg.ConfigTypeString, value: "none", parse: parseOrder,
+		doc: "With key, a record is delivered only when all earlier records with its key in its partition are done. With none, records have no order."},
+	{name: Lock, kind: kmsg.ConfigTypeString, value: "timed", parse: parseLock,
+		doc: "With session, a member keeps its records for as long as it lives. With timed, it keeps them for share.record.lock.duration.ms."},
+	{name: TopicPriority, kind: kmsg.ConfigTypeList, parse: parseTopicPriority,
+		doc: "On each broker, a member gets the records of an earlier topic in this list first. Other topics come last."},
+	{name: MessageTTL, kind: kmsg.ConfigTypeLong, value: "0", parse: parseMessageTTL,
+		doc: "A record that is older than this many milliseconds is not delivered. It becomes a dead letter, if the group has a dead letter topic. 0 means no limit."},
+	{name: Paused, kind: kmsg.ConfigTypeBoolean, value: "false",
+		parse: func(s *Settings, text string) (string, error) { return parseBool(&s.Queue.Paused, text) },
+		doc:   "If this is true, the share group delivers no records. Members can still acknowledge the records that they hold."},
 }
 
 func find(name string) *setting {
