@@ -21,6 +21,7 @@ const (
 	shareInitializingInterval = 500 * time.Millisecond
 
 	reasonSharePartitions = "the partitions of its topics changed"
+	reasonShareSettings   = "its settings changed"
 	reasonShareTopics     = "a member changed its subscription"
 )
 
@@ -82,7 +83,7 @@ func (s *shareMembership) heartbeat(now time.Time, r *ShareHeartbeat, response *
 		return err
 	}
 	m.failHeld(errLoading, fx) // its client has given up
-	if s.topicsStale {
+	if s.topicsStale || s.jobQueue != s.isJobQueue() {
 		s.refresh(now, view, cause{reason: reason, memberID: m.id, clientHost: m.clientHost}, left, fx)
 	}
 	if reason != "" && s.states.awaited() {
@@ -193,6 +194,8 @@ func (s *shareMembership) refresh(now time.Time, view *cluster.Snapshot, why cau
 	s.initialize(now, subscriptions, left, fx)
 }
 
+func (s *shareMembership) isJobQueue() bool { return s.env.Group(s.groupID).Queue.IsJobQueue() }
+
 func (s *shareMembership) rehash(subscriptions []shareSubscription, why cause, fx *effects) {
 	hash := int64(0)
 	if offers := s.offers(subscriptions); len(offers) > 0 {
@@ -202,8 +205,17 @@ func (s *shareMembership) rehash(subscriptions []shareSubscription, why cause, f
 		}
 		hash = int64(h.Sum64())
 	}
+	// The stored hash tells the next coordinator how the targets were computed. One that does not know
+	// job queues finds another hash, and assigns again. So does the one after it.
+	s.jobQueue = s.isJobQueue()
+	if s.jobQueue && hash != 0 {
+		hash = ^hash
+	}
 	if why.reason == "" && hash != s.hash {
 		why = cause{reason: reasonSharePartitions}
+		if hash == ^s.hash {
+			why.reason = reasonShareSettings
+		}
 	}
 	if s.hash = hash; why.reason != "" {
 		s.bump(why, fx)
@@ -213,7 +225,9 @@ func (s *shareMembership) rehash(subscriptions []shareSubscription, why cause, f
 // respond gives a member its target, and responds when that is durable.
 func (s *shareMembership) respond(now time.Time, view *cluster.Snapshot, m *shareMember, response *shareResponse, fx *effects) {
 	settings := s.env.Group(s.groupID).Share
-	if s.targetEpoch < s.epoch && (s.assignedAt.IsZero() || now.Sub(s.assignedAt) >= settings.AssignmentInterval) {
+	// A new worker of a job queue does not wait, because it changes no other target.
+	atOnce := s.assignedAt.IsZero() || s.jobQueue && !s.limited && len(m.target) == 0
+	if s.targetEpoch < s.epoch && (atOnce || now.Sub(s.assignedAt) >= settings.AssignmentInterval) {
 		s.assign(now, view, fx)
 	}
 	result := &response.result
@@ -222,7 +236,7 @@ func (s *shareMembership) respond(now time.Time, view *cluster.Snapshot, m *shar
 		result.HasAssignment = s.reconcile(view, m) || result.HasAssignment
 	}
 	result.Epoch, result.Assignment, result.Interval = m.epoch, m.assigned, settings.HeartbeatInterval
-	if len(m.assigned) == 0 && s.states.awaited() {
+	if len(m.assigned) == 0 && (s.states.awaited() || s.jobQueue && s.targetEpoch < s.epoch) {
 		result.Interval = min(result.Interval, shareInitializingInterval)
 	}
 	s.journal.respond(s.journal.end(), response, fx)
@@ -235,7 +249,14 @@ func (s *shareMembership) assign(now time.Time, view *cluster.Snapshot, fx *effe
 	for i, m := range members {
 		previous[i] = m.target
 	}
-	for i, target := range assignShares(previous, s.offers(shareSubscriptions(view, members))) {
+	offers := s.offers(shareSubscriptions(view, members))
+	var targets [][]ShareTopic
+	if s.jobQueue {
+		targets, s.limited = assignJobQueue(previous, offers)
+	} else {
+		targets, s.limited = assignShares(previous, offers), false
+	}
+	for i, target := range targets {
 		if m := members[i]; !equalShareTopics(m.target, target) {
 			s.change(m, func() { m.target = target })
 			s.journal.add(memberKey(keyShareTarget, s.groupID, m.id), shareTargetValue(target))

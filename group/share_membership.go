@@ -38,6 +38,8 @@ type shareMembership struct {
 	members    map[string]*shareMember
 	memory     memorySize // of the members
 	assignedAt time.Time  // when the targets were computed; zero if the next time need not wait
+	jobQueue   bool       // the group was a job queue when hash was computed
+	limited    bool       // the job queue was too large for each member to get all partitions
 	// topicsStale says that hash may be out of date, and that partitions may have to be initialized.
 	topicsStale bool
 	nextExpiry  time.Time // no session ends before; zero without members
@@ -49,7 +51,7 @@ type shareMembership struct {
 // shareEpochs are the epochs of a share group.
 type shareEpochs struct {
 	epoch       int32 // grows when the targets become out of date
-	hash        int64 // of the partitions that can be assigned in that epoch
+	hash        int64 // of the partitions that can be assigned in that epoch, and of whether the group is a job queue
 	targetEpoch int32 // the epoch for which the targets were computed
 }
 

@@ -72,6 +72,7 @@ func (l *shareLab) walk(walk *randomwalk.Walk) {
 				partitions++
 				l.setTopic("t", partitions)
 			}),
+			randomwalk.Step(3, "change the settings", func() { l.world.settings.Queue.Prefetch = int32(random.IntN(2)) }),
 			randomwalk.Step(2, "hold appends", func() { l.log.Hold(true) }),
 			randomwalk.Step(2, "time out appends", func() { l.log.Acknowledge(kerr.RequestTimedOut, false) }),
 			randomwalk.Step(1, "refuse appends", func() { l.log.Refuse(kerr.NotEnoughReplicas) }),
@@ -174,6 +175,9 @@ func (l *shareLab) checkSettled(workers []*walkingWorker) {
 				for _, p := range t.Partitions {
 					if len(holders[partitionID{t.ID, p.ID}]) == 0 || loads[i] == 0 {
 						l.t.Fatalf("%s-%d has no member, or member %s has no partition: %v", name, p.ID, w.id, targets)
+					}
+					if l.world.settings.Queue.IsJobQueue() && !slices.Contains(holders[partitionID{t.ID, p.ID}], i) {
+						l.t.Fatalf("member %s of a job queue lacks %s-%d: %v", w.id, name, p.ID, targets)
 					}
 				}
 			}
