@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 
+	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	batches "github.com/gracchus-mq/gracchus/replica/produce"
@@ -20,6 +21,7 @@ func (p *parts) buildShares(context.Context) (err error) {
 		View:        p.view,
 		Replicas:    p.replicas,
 		Store:       p.coordinators.ShareClient,
+		LargeStates: func() bool { return p.features.Finalized().Levels[feature.Queue] >= 1 },
 		CheckHold:   p.review.CheckQueues,
 		PrepareLetters: func(ctx context.Context, topic, source string) error {
 			// The topic manager is built later, with the server.

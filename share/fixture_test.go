@@ -401,8 +401,8 @@ func (s *fakeStore) Read(key state.Key, leaderEpoch int32, done func(state.State
 	done(result, err)
 }
 
-func (s *fakeStore) Write(key state.Key, u state.Update, done func(error)) {
-	done(s.with(key, u.StateEpoch, u.LeaderEpoch, func(st *fakeState) {
+func (s *fakeStore) Write(key state.Key, u state.Update, done func(bool, error)) {
+	done(false, s.with(key, u.StateEpoch, u.LeaderEpoch, func(st *fakeState) {
 		s.writes++
 		st.start = max(st.start, u.StartOffset)
 		for _, b := range u.Batches {
@@ -413,13 +413,13 @@ func (s *fakeStore) Write(key state.Key, u state.Update, done func(error)) {
 	}))
 }
 
-func (s *fakeStore) Check(key state.Key, stateEpoch, leaderEpoch int32, done func(error)) {
+func (s *fakeStore) Check(key state.Key, stateEpoch, leaderEpoch int32, done func(bool, error)) {
 	err := s.with(key, stateEpoch, leaderEpoch, func(*fakeState) {})
 	if s.checkTakes == 0 {
-		done(err)
+		done(false, err)
 		return
 	}
-	time.AfterFunc(s.checkTakes, func() { done(err) })
+	time.AfterFunc(s.checkTakes, func() { done(false, err) })
 }
 
 func (s *fakeStore) Replace(key state.Key, stateEpoch int32, start int64, done func(error)) {

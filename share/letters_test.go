@@ -83,7 +83,7 @@ type slowStore struct {
 	free chan struct{}
 }
 
-func (s slowStore) Write(key state.Key, u state.Update, done func(error)) {
+func (s slowStore) Write(key state.Key, u state.Update, done func(bool, error)) {
 	if len(u.Batches) > 0 {
 		<-s.free
 	}

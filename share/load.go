@@ -53,11 +53,13 @@ func (s *source) loadOnce(ctx context.Context, leaderEpoch int32) (stored state.
 		// A later leader would choose a later offset, and skip the records in between. An earlier attempt
 		// may have stored another offset.
 		u := state.Update{StateEpoch: stored.StateEpoch, LeaderEpoch: leaderEpoch, StartOffset: start}
-		return stored, true, await(ctx, func(done func(error)) { store.Write(s.key, u, done) })
+		return stored, true, await(ctx, func(done func(error)) {
+			store.Write(s.key, u, func(_ bool, err error) { done(err) })
+		})
 	}
 	end := stored.StartOffset
-	if n := len(stored.Batches); n > 0 {
-		end = stored.Batches[n-1].Last + 1
+	for b := range stored.All() {
+		end = b.Last + 1
 	}
 	if _, err := s.leadership.Log(); err != nil || end <= logEnd {
 		return stored, false, err

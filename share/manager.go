@@ -30,6 +30,8 @@ type Config struct {
 	View        *cluster.View
 	Replicas    *replica.Replicas
 	Store       Store
+	// LargeStates reports whether all brokers can store large states (queue.version). Optional; nil means true.
+	LargeStates func() bool
 	// CheckHold returns an error if no group may get the records of a topic yet, after a restore. Optional.
 	CheckHold func(ctx context.Context, topic string) error
 	// PrepareLetters returns nil if a topic takes the dead letters of source. It may create the topic.
@@ -43,8 +45,8 @@ type Config struct {
 // Store keeps the state of share-partitions: *state.Client.
 type Store interface {
 	Read(key state.Key, leaderEpoch int32, done func(state.State, error))
-	Write(key state.Key, u state.Update, done func(error))
-	Check(key state.Key, stateEpoch, leaderEpoch int32, done func(error))
+	Write(key state.Key, u state.Update, done func(full bool, err error))
+	Check(key state.Key, stateEpoch, leaderEpoch int32, done func(full bool, err error))
 	Replace(key state.Key, stateEpoch int32, startOffset int64, done func(error))
 }
 

@@ -211,11 +211,11 @@ func (p *partition) send(r *machine.Request[pendingAck]) {
 			}
 		})
 	case machine.Check:
-		p.cfg.Store.Check(p.key, r.Update.StateEpoch, r.Update.LeaderEpoch, func(err error) {
+		p.cfg.Store.Check(p.key, r.Update.StateEpoch, r.Update.LeaderEpoch, func(_ bool, err error) {
 			p.apply(func(m *stateMachine) { m.CheckDone(token, err, p.input()) })
 		})
 	case machine.Write:
-		p.cfg.Store.Write(p.key, r.Update, func(err error) {
+		p.cfg.Store.Write(p.key, r.Update, func(_ bool, err error) {
 			p.apply(func(m *stateMachine) { m.WriteDone(token, err, p.input()) })
 		})
 	}

@@ -27,7 +27,7 @@ func TestLeadershipGoesAndComesBack(t *testing.T) {
 		w.ack("ack:NOT_LEADER_FOR_PARTITION", ack(0, 0, queue.Accept))
 
 		// The other leader has an acknowledgement stored.
-		f.store.Write(key0, state.Update{StateEpoch: 1, LeaderEpoch: f.epoch, Batches: []state.Batch{{First: 2, Last: 2, State: state.Acknowledged}}}, f.must)
+		f.store.Write(key0, state.Update{StateEpoch: 1, LeaderEpoch: f.epoch, Batches: []state.Batch{{First: 2, Last: 2, State: state.Acknowledged}}}, func(_ bool, err error) { f.must(err) })
 		f.elect(1)
 		w.ack("ack:UNKNOWN_TOPIC_OR_PARTITION", ack(0, 0, queue.Accept))
 		w.fetch("0-0×1 3-3×1")

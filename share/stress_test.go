@@ -18,8 +18,10 @@ import (
 // lateStore stores at once, and responds later.
 type lateStore struct{ *fakeStore }
 
-func (s lateStore) Write(key state.Key, u state.Update, done func(error)) {
-	s.fakeStore.Write(key, u, func(err error) { time.AfterFunc(time.Duration(u.StartOffset%3)*time.Millisecond, func() { done(err) }) })
+func (s lateStore) Write(key state.Key, u state.Update, done func(bool, error)) {
+	s.fakeStore.Write(key, u, func(full bool, err error) {
+		time.AfterFunc(time.Duration(u.StartOffset%3)*time.Millisecond, func() { done(full, err) })
+	})
 }
 
 // stress has what concurrent workers have seen.

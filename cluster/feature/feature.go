@@ -9,6 +9,7 @@ import "slices"
 // The names of the features.
 const (
 	Group       = "group.version"       // level 1: consumer groups (KIP-848)
+	Queue       = "queue.version"       // level 1: large states of share-partitions
 	Relay       = "relay.version"       // level 1: relay topics
 	Share       = "share.version"       // level 1: share groups (KIP-932)
 	Transaction = "transaction.version" // level 2: transactions of version 2 (KIP-890)
@@ -23,6 +24,7 @@ type Range struct {
 // table is sorted by name. Clients act on what it announces, so it has only what is built.
 var table = []Range{
 	{Name: Group, Min: 0, Max: 1},
+	{Name: Queue, Min: 0, Max: 1},
 	{Name: Relay, Min: 0, Max: 1},
 	{Name: Share, Min: 0, Max: 1},
 	{Name: Transaction, Min: 0, Max: 2},

@@ -79,6 +79,7 @@ type call struct {
 	withdrawn bool
 	// One of these is set.
 	done       func(error)
+	written    func(full bool, err error)
 	withResult func(Result)
 }
 
@@ -107,12 +108,15 @@ func (c *Client) Read(key Key, leaderEpoch int32, done func(State, error)) {
 
 // Write changes the state that Read has returned. With a nil error the change is durable. u.Batches
 // must not change until done is called. Errors are those of Read, and kerr.FencedStateEpoch.
-func (c *Client) Write(key Key, u Update, done func(error)) {
-	c.enqueue(key, call{op: OpWrite, update: u, guarded: true, done: done})
+//
+// full says that the state should not grow. The leader then delivers no new records, until a Check
+// or a Write reports that there is room again.
+func (c *Client) Write(key Key, u Update, done func(full bool, err error)) {
+	c.enqueue(key, call{op: OpWrite, update: u, guarded: true, written: done})
 }
 
-// Check returns the error that a Write with these epochs would get. It writes nothing.
-func (c *Client) Check(key Key, stateEpoch, leaderEpoch int32, done func(error)) {
+// Check returns the result that a Write with these epochs would get. It writes nothing.
+func (c *Client) Check(key Key, stateEpoch, leaderEpoch int32, done func(full bool, err error)) {
 	c.Write(key, Update{StateEpoch: stateEpoch, LeaderEpoch: leaderEpoch, StartOffset: NoOffset}, done)
 }
 
@@ -309,9 +313,12 @@ func (c *Client) abandon(q *queue) {
 
 func completeAll(calls []call, result Result) {
 	for _, c := range calls {
-		if c.done != nil {
+		switch {
+		case c.written != nil:
+			c.written(result.Full, result.Err)
+		case c.done != nil:
 			c.done(result.Err)
-		} else {
+		default:
 			c.withResult(result)
 		}
 	}

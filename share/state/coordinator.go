@@ -69,14 +69,15 @@ func New(cfg Config, log coordinator.Log, view *cluster.View) (*Coordinator, err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Coordinator{cfg: cfg, log: log, view: view}
+	limits := limitsOf(cfg)
 	c.states = coordinator.New(coordinator.Config[*machine, action]{
 		Topic: protocol.ShareGroupStateTopic,
 		Keys:  "share-partitions",
 		New: func(name string) *machine {
 			key, _ := ParseKey(name)
-			return newMachine(key, int(cfg.UpdatesPerSnapshot))
+			return newMachine(key, limits)
 		},
-		NewLoader: func() coordinator.Loader[*machine] { return newLoader(int(cfg.UpdatesPerSnapshot)) },
+		NewLoader: func() coordinator.Loader[*machine] { return newLoader(limits) },
 		Do:        c.do,
 		LogStart: &coordinator.LogStart[*machine]{
 			Interval:     cfg.PruneInterval,

@@ -81,7 +81,7 @@ func TestLeaderLearnsOfResets(t *testing.T) {
 		check := func(want error) {
 			t.Helper()
 			_, before := l.bounds()
-			l.is("check", wait(func(done func(error)) { c.Check(key, 1, 1, done) }), want)
+			l.is("check", wait(func(done func(error)) { c.Check(key, 1, 1, withoutFull(done)) }), want)
 			if _, after := l.bounds(); after != before {
 				t.Error("a check has written a record")
 			}
@@ -331,7 +331,7 @@ func BenchmarkWrite(b *testing.B) {
 			l.open(l.clients[0], keyOf(0))
 			fillWithWaiting(l, waiting)
 			l.log.Discard = true
-			done, batch := func(err error) { l.is("write", err, nil) }, make([]Batch, 1)
+			done, batch := func(_ bool, err error) { l.is("write", err, nil) }, make([]Batch, 1)
 			b.ReportAllocs()
 			for i := int64(0); b.Loop(); i++ {
 				batch[0] = Batch{First: i % waiting * 2, Last: i % waiting * 2, State: Available, Count: int16(i / waiting % 5)}
@@ -354,7 +354,7 @@ func TestMemorySize(t *testing.T) {
 		entries, counted, before := map[string]*entry{}, 0, heap()
 		var machines []*machine
 		for n := range int32(1000) {
-			m := newMachine(keyOf(n), 500)
+			m := newMachine(keyOf(n), &limits{})
 			for i := range batches {
 				m.batches.put(accepted(2*i, 2*i))
 			}

@@ -183,8 +183,12 @@ func (l *lab) open(c *Client, key Key) {
 	l.expect(c, key, "-1:")
 }
 
+func withoutFull(done func(error)) func(bool, error) {
+	return func(_ bool, err error) { done(err) }
+}
+
 func beginWrite(c *Client, key Key, start int64, batches ...Batch) <-chan error {
-	return begin(func(done func(error)) { c.Write(key, Update{1, 1, start, batches}, done) })
+	return begin(func(done func(error)) { c.Write(key, Update{1, 1, start, batches}, withoutFull(done)) })
 }
 
 func (l *lab) write(c *Client, key Key, start int64, batches ...Batch) {

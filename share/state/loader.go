@@ -8,12 +8,12 @@ import (
 
 // loader builds the state machines of one partition of __share_group_state.
 type loader struct {
-	updatesPerSnapshot int
-	machines           map[Key]*machine
+	limits   *limits
+	machines map[Key]*machine
 }
 
-func newLoader(updatesPerSnapshot int) *loader {
-	return &loader{updatesPerSnapshot: updatesPerSnapshot, machines: map[Key]*machine{}}
+func newLoader(l *limits) *loader {
+	return &loader{limits: l, machines: map[Key]*machine{}}
 }
 
 // Add implements coordinator.Loader.
@@ -33,7 +33,7 @@ func (l *loader) Add(r coordinator.Record) error {
 	m := l.machines[key]
 	switch {
 	case recordType == snapshotRecord:
-		m = newMachine(key, l.updatesPerSnapshot)
+		m = newMachine(key, l.limits)
 		m.exists, m.header, m.snapshotAt = true, h, r.BatchOffset
 		l.machines[key] = m
 	case m == nil:

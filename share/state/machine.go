@@ -24,6 +24,16 @@ const (
 	batchBytes   = 48
 )
 
+// limits is what all state machines of a coordinator keep to.
+type limits struct {
+	updatesPerSnapshot int
+	reserveBytes       int // the memory that is left when states become full
+}
+
+func limitsOf(cfg Config) *limits {
+	return &limits{updatesPerSnapshot: int(cfg.UpdatesPerSnapshot), reserveBytes: int(cfg.MemoryBytes / 4)}
+}
+
 // action is a response that a step asks for.
 type action struct {
 	request *Request
@@ -36,8 +46,8 @@ type effects = coordinator.Effects[action]
 // machine is the state machine of one share-partition. It has one write under way at a time, and
 // its state changes when that write is durable.
 type machine struct {
-	key                Key
-	updatesPerSnapshot int
+	key    Key
+	limits *limits
 
 	stored
 	exists     bool  // stored is valid
@@ -53,8 +63,8 @@ type machine struct {
 	dead    bool
 }
 
-func newMachine(key Key, updatesPerSnapshot int) *machine {
-	return &machine{key: key, updatesPerSnapshot: updatesPerSnapshot}
+func newMachine(key Key, l *limits) *machine {
+	return &machine{key: key, limits: l}
 }
 
 // handle is the step for a valid request.
@@ -143,6 +153,11 @@ func (m *machine) mayGrow(u Update) bool {
 	return after <= maxBatches && 2*len(u.Batches)*batchBytes <= m.room.Bytes
 }
 
+// full reports whether the leader should deliver no new records.
+func (m *machine) full() bool {
+	return m.batches.count >= maxBatches/4*3 || m.batches.count > freeBatches && m.room.Bytes < m.limits.reserveBytes
+}
+
 func (m *machine) initialize(now time.Time, r *Request, fx *effects) {
 	fresh := &stored{header: header{stateEpoch: r.StateEpoch, leaderEpoch: unread, startOffset: r.StartOffset, createdMS: now.UnixMilli(), writtenMS: now.UnixMilli()}}
 	if m.exists {
@@ -158,7 +173,7 @@ func (m *machine) initialize(now time.Time, r *Request, fx *effects) {
 // two snapshots, so that the work for each update does not depend on the size of the state.
 func (m *machine) update(now time.Time, r *Request, u Update, fx *effects) {
 	w := &write{request: r, update: u, hasUpdate: true, snapshotEpoch: m.snapshotEpoch}
-	if m.uncertain || m.updates >= max(m.updatesPerSnapshot, m.batches.count) {
+	if m.uncertain || m.updates >= max(m.limits.updatesPerSnapshot, m.batches.count) {
 		w.snapshot = m.snapshot(now)
 		w.snapshotEpoch++
 	}
@@ -176,7 +191,7 @@ func (m *machine) snapshot(now time.Time) []byte {
 func (m *machine) rewrite(now time.Time, fx *effects) {
 	switch {
 	case m.pending != nil:
-		m.updates = max(m.updatesPerSnapshot, 2*maxBatches) // the next update writes a snapshot
+		m.updates = max(m.limits.updatesPerSnapshot, 2*maxBatches) // the next update writes a snapshot
 	case m.exists:
 		m.write(&write{snapshot: m.snapshot(now)}, now, fx)
 	case m.uncertain:
@@ -191,7 +206,7 @@ func (m *machine) write(w *write, now time.Time, fx *effects) {
 
 // respond responds to a request that has succeeded.
 func (m *machine) respond(r *Request, fx *effects) {
-	result := Result{Summary: noState}
+	result := Result{Summary: noState, Full: m.full()}
 	if m.exists {
 		result.Summary = Summary{StateEpoch: m.stateEpoch, LeaderEpoch: max(m.leaderEpoch, 0), StartOffset: m.startOffset, Complete: m.complete()}
 	}

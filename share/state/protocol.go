@@ -15,7 +15,8 @@ import (
 // many partitions.
 
 // ownTag is a tagged field of ours, without content, at the top of a request. In the requests that
-// initialize and write it means Request.Guarded. It turns a request for summaries into OpReset.
+// initialize and write it means Request.Guarded. It turns a request for summaries into OpReset. In a partition
+// of the response to a write it means Result.Full.
 const ownTag = 10_000
 
 func hasOwnTag(tags *kmsg.Tags) (found bool) {
@@ -182,6 +183,9 @@ func EncodeResponse(req kmsg.Request, results []Result, describe func(error) (in
 	case *kmsg.WriteShareGroupStateRequest:
 		topics := responseTopics[kmsg.WriteShareGroupStateResponseTopic](req.Topics, results, func(p kmsg.WriteShareGroupStateRequestTopicPartition, r Result) kmsg.WriteShareGroupStateResponseTopicPartition {
 			out := kmsg.WriteShareGroupStateResponseTopicPartition{Partition: p.Partition}
+			if r.Full {
+				out.UnknownTags.Set(ownTag, nil)
+			}
 			out.ErrorCode, out.ErrorMessage = describe(r.Err)
 			return out
 		})
@@ -222,7 +226,7 @@ func decodeResponse(resp kmsg.Response) map[address]Result {
 		}
 	case *kmsg.WriteShareGroupStateResponse:
 		for id, p := range allPartitions(resp.Topics) {
-			results[address{id, p.Partition}] = Result{Err: errorOf(p.ErrorCode, p.ErrorMessage)}
+			results[address{id, p.Partition}] = Result{Full: hasOwnTag(&p.UnknownTags), Err: errorOf(p.ErrorCode, p.ErrorMessage)}
 		}
 	case *kmsg.DeleteShareGroupStateResponse:
 		for id, p := range allPartitions(resp.Topics) {

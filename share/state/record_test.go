@@ -55,7 +55,7 @@ func TestRecordsAreThoseOfKafka(t *testing.T) {
 
 func TestLoadKafkasRecords(t *testing.T) {
 	load := func(records []coordinator.Record) (states []string) {
-		l := newLoader(500)
+		l := newLoader(&limits{})
 		for _, r := range records {
 			if err := l.Add(r); err != nil {
 				t.Fatal(err)
@@ -75,7 +75,7 @@ func TestLoadKafkasRecords(t *testing.T) {
 		records []coordinator.Record
 		want    []string
 	}{
-		{records[:5], []string{"s0 3 4 6 [{8 9 2 1}]"}},
+		{records[:5], []string{"s0 3 4 6 [{8 9 2 1 0 0}]"}},
 		{records[2:5], nil}, // updates whose snapshot was cut off
 		{records, []string{"new0 1 0 -1 []", "new0 1 0 100 []", "new1 1 0 -5 []"}},
 	} {
@@ -90,7 +90,7 @@ func FuzzRecord(f *testing.F) {
 		f.Add(r.Key, r.Value)
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		l := newLoader(500)
+		l := newLoader(&limits{})
 		if l.Add(coordinator.Record{Key: key, Value: value}) != nil {
 			return
 		}

@@ -49,6 +49,7 @@ type Request struct {
 type Result struct {
 	Summary         // of OpRead and OpSummary
 	Batches []Batch // of OpRead
+	Full    bool    // of OpWrite: the state should not grow
 	Err     error
 }
 

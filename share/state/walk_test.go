@@ -84,7 +84,7 @@ func (k *walkedKey) write(c *Client, key Key, random *rand.Rand) {
 	}
 	start := k.start
 	k.mu.Unlock()
-	c.Write(key, Update{1, 1, start, []Batch{b}}, func(err error) {
+	c.Write(key, Update{1, 1, start, []Batch{b}}, func(_ bool, err error) {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		if err == nil {
