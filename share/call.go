@@ -56,10 +56,12 @@ func (m *Manager) Handle(req *Request) *Call {
 		c.fetching = errors.Is(err, kerr.ShareSessionLimitReached) && req.Limits.MaxWait > 0
 		return c
 	}
-	c.response.LockDuration = m.cfg.Settings(req.Group).Queue.LockDuration
+	rules := &m.cfg.Settings(req.Group).Queue
+	c.response.LockDuration = rules.LockDuration
 	rights := rights{mayRead: req.MayRead}
 	written := c.acknowledge(s, req, &rights)
-	var previous *Call
+	var previous, waiting *Call
+	var jobs *prefetch
 	switch {
 	case req.Epoch == CloseEpoch:
 		s.closeAndUnlock(true)
@@ -69,13 +71,27 @@ func (m *Manager) Handle(req *Request) *Call {
 		previous, s.fetch = s.fetch, c
 		fallthrough
 	default:
+		if rules.IsJobQueue() {
+			jobs = s.newPrefetch(rules)
+			if c.fetch.session != nil {
+				c.fetch.prepareJobs(jobs)
+			} else if !req.Fetch {
+				waiting = s.fetch
+			}
+		}
 		s.mu.Unlock()
 	}
 	if previous != nil {
 		previous.End() // it waits only if it came on another connection
 	}
+	if jobs != nil && len(written) > 0 {
+		jobs.acknowledged(req, written, m.now())
+	}
 	for _, p := range written {
 		p.step()
+	}
+	if waiting != nil {
+		waiting.resume() // the acknowledgements may have made room
 	}
 	if c.fetch.session != nil {
 		c.fetching = !c.fetch.attempt(req.Limits.MaxWait <= 0)
@@ -251,5 +267,6 @@ func (c *Call) collect() Response {
 	c.acks = nil
 	c.fetch.results = nil
 	c.fetch.parts = nil
+	c.fetch.prefetch = nil
 	return resp
 }

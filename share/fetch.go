@@ -1,6 +1,7 @@
 package share
 
 import (
+	"slices"
 	"time"
 )
 
@@ -16,18 +17,19 @@ const (
 
 // fetch is the part of a call that acquires records. One goroutine at a time uses it.
 type fetch struct {
-	call    *Call
-	session *session // nil if the request is refused
-	limits  Limits
-	began   time.Duration
-	parts   []*partition // in the order in which they are tried
-	results []Result
+	call     *Call
+	session  *session // nil if the request is refused
+	limits   Limits
+	began    time.Duration
+	parts    []*partition // in the order in which they are tried
+	results  []Result
+	prefetch *prefetch // nil unless the group is a job queue
 
 	records, bytes int64 // acquired so far
 	files          int
 	full           bool // the response takes no more records
 	urgent         bool // it has records, or an error that the client must hear of
-	withheld       bool // the last attempt has left out a record in its last delivery
+	withheld       bool // the last attempt has left out a record in its last delivery, or a level of priority
 	checking       bool // it has made a leader renew its lease at the share coordinator
 	registered     bool
 }
@@ -65,6 +67,9 @@ func (f *fetch) wait() time.Duration {
 		return f.limits.MaxWait
 	}
 	left := f.limits.MaxWait - (f.session.m.now() - f.began)
+	if f.prefetch != nil {
+		left = min(left, f.prefetch.wait(f.session.m.now()))
+	}
 	if f.withheld {
 		return min(left, withheldWait)
 	}
@@ -81,22 +86,62 @@ func (f *fetch) attempt(last bool) (over bool) {
 		return false
 	}
 	f.withheld = false
-	holdsLastAttempt := f.session.holdsLastAttempt()
-	for _, p := range f.parts {
-		f.acquire(p, holdsLastAttempt || f.records > 0)
-		if f.full {
-			break
-		}
+	if f.prefetch == nil {
+		f.acquireFrom(f.parts, &f.limits)
+	} else {
+		f.acquireJobs(last)
 	}
 	return last || f.urgent || len(f.parts) == 0 && len(f.results) == 0
 }
 
+// prepareJobs applies the settings of a job queue to a prepared fetch. The caller holds the session's lock.
+func (f *fetch) prepareJobs(p *prefetch) {
+	f.prefetch = p
+	if p.rules.Prefetch != 0 || p.rules.OrderByKey { // the member may never be allowed to take MinBytes
+		f.limits.MinBytes = 1
+	}
+	if len(p.rules.TopicPriority) > 0 {
+		sortByPriority(f.parts, p.rules.TopicPriority, f.session.turn)
+	}
+}
+
+// acquireJobs acquires within the prefetch, and from one level of priority: clients may reorder the topics of a response.
+func (f *fetch) acquireJobs(last bool) {
+	p := f.prefetch
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	limits := p.narrow(f.limits, f.session.m.now())
+	for rest := f.parts; len(rest) > 0 && !p.atLimit; {
+		level := rest[:levelLength(rest, p.rules.TopicPriority)]
+		rest = rest[len(level):]
+		if f.acquireFrom(level, &limits); f.records > 0 {
+			p.pace.Delivered(f.records, f.session.m.now())
+			return
+		}
+		if !last && len(rest) > 0 && slices.ContainsFunc(level, (*partition).awaitsCoordinator) {
+			f.withheld = true // this level may have records in a moment
+			return
+		}
+	}
+}
+
+// acquireFrom acquires from share-partitions in their order, until the response is full.
+func (f *fetch) acquireFrom(parts []*partition, limits *Limits) {
+	holdsLastAttempt := f.session.holdsLastAttempt()
+	for _, p := range parts {
+		f.acquire(p, limits, holdsLastAttempt || f.records > 0)
+		if f.full {
+			break
+		}
+	}
+}
+
 // acquire adds the records or the error of a share-partition to the results.
-func (f *fetch) acquire(p *partition, noLastAttempt bool) {
-	maxRecords, maxBytes := int64(f.limits.MaxRecords), int64(f.limits.MaxBytes)
+func (f *fetch) acquire(p *partition, most *Limits, noLastAttempt bool) {
+	maxRecords, maxBytes := int64(most.MaxRecords), int64(most.MaxBytes)
 	limits := acquireLimits{
 		records: maxRecords - f.records, bytes: maxBytes - f.bytes, files: maxOpenFiles - f.files, firstBatch: f.bytes == 0,
-		exact: f.limits.Exact, batchSize: int64(f.limits.BatchSize), noLastAttempt: noLastAttempt,
+		exact: most.Exact, batchSize: int64(most.BatchSize), noLastAttempt: noLastAttempt,
 	}
 	var got acquisition
 	p.acquire(f.session, &limits, &got)
@@ -139,7 +184,7 @@ func (f *fetch) register() (changed bool) {
 				p.awaitMinBytes(f.call)
 				changed = true
 			}
-		case f.withheld: // it would be woken for the record that it cannot take
+		case f.withheld, f.prefetch != nil && f.prefetch.atLimit: // it would be woken for a record that it cannot take
 			p.leave(f.call)
 		default:
 			changed = p.await(f.call) || changed

@@ -36,8 +36,9 @@ type session struct {
 	epoch     int32 // of the next request
 	entries   []*entry
 	byID      map[PartitionID]*entry
-	turn      int   // counts fetches, so that each partition is the first in turn
-	fetch     *Call // the last fetch
+	turn      int         // counts fetches, so that each partition is the first in turn
+	fetch     *Call       // the last fetch
+	pace      *memberPace // nil until the first request to a job queue
 	stopWatch func() bool
 }
 
