@@ -97,6 +97,7 @@ func Queues(queues []Queue) []Problem {
 		problems = append(problems, deadLetterProblems(q)...)
 		problems = append(problems, WeakLetterTopic(q)...)
 		problems = append(problems, lossProblems(q, time.Now())...)
+		problems = append(problems, Holdups(q, time.Now())...)
 		var waiting int64
 		for j := range q.Partitions {
 			waiting += q.Partitions[j].Remaining()

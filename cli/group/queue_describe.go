@@ -28,6 +28,16 @@ type queueRecords struct {
 	Unacknowledged *int64               `json:"unacknowledged"`
 	Waiting        *int64               `json:"waiting"`
 	Blocked        *sharestatus.Blocked `json:"blocked,omitempty"` // of a partition
+	queueHoldups
+}
+
+// queueHoldups has what slows a partition down. Empty fields are left out.
+type queueHoldups struct {
+	WaitingForKey int64             `json:"waitingForKey,omitempty"` // a part of waiting
+	OldestLock    *sharestatus.Lock `json:"oldestLock,omitempty"`
+	Limit         sharestatus.Limit `json:"limit,omitempty"`
+	Expired       int64             `json:"expired,omitempty"`
+	LockTimeouts  int64             `json:"lockTimeouts,omitempty"`
 }
 
 // readQueue returns the state of a share group. Each of its three steps gets a part of the time that is left.
@@ -51,11 +61,11 @@ func (g *Described) addQueue(ctx context.Context, cl connect.Cluster, found admi
 	}
 	total := q.Total()
 	g.Lag = max(total.Lag, 0)
-	g.Queue = &describedQueue{queueRecords{output.Known(total.Ready), output.Known(total.Unacknowledged), output.Known(total.Waiting), nil}, q.DeadLetterTopic, output.Known(q.Dead)}
+	g.Queue = &describedQueue{queueRecords{output.Known(total.Ready), output.Known(total.Unacknowledged), output.Known(total.Waiting), nil, queueHoldups{}}, q.DeadLetterTopic, output.Known(q.Dead)}
 	for _, p := range q.Partitions {
 		records := &queueRecords{}
 		if r := p.Report; r != nil {
-			records = &queueRecords{&r.Ready, &r.Unacknowledged, &r.Waiting, r.Blocked}
+			records = &queueRecords{&r.Ready, &r.Unacknowledged, &r.Waiting, r.Blocked, queueHoldups{r.WaitingForKey, r.OldestLock, r.Limit, r.Expired, r.LockTimeouts}}
 		}
 		g.Partitions = append(g.Partitions, groupPartition{
 			Topic: p.Topic, Partition: p.Partition, Offset: output.Known(p.StartOffset), EndOffset: output.Known(p.EndOffset), Lag: output.Known(p.Lag), Queue: records,
@@ -65,6 +75,9 @@ func (g *Described) addQueue(ctx context.Context, cl connect.Cluster, found admi
 		if p.Level == diagnose.Failure || p.Check == "queue-lost-records" || p.Check == "queue-dead-letter-loop" {
 			g.warnings = append(g.warnings, p.What+" "+p.Do)
 		}
+	}
+	for _, p := range diagnose.Holdups(&q, time.Now()) {
+		g.warnings = append(g.warnings, p.What+" "+p.Do)
 	}
 	for _, err := range waitingQueues(ctx, cl, q.Topics()) {
 		g.warnings = append(g.warnings, err.Error())

@@ -1,0 +1,181 @@
+package diagnose
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+)
+
+// A healthy queue stays below these values.
+const (
+	longLock      = time.Hour   // a worker holds one job
+	stuckLock     = time.Minute // a worker holds one job of a partition that is at a limit of locks
+	manyWaiting   = 1000        // jobs in a back-off, or behind their keys
+	manyTimeouts  = 10          // expired locks
+	notablePart   = 20          // one of so many jobs expires, or loses its lock
+	pausedSetting = "gracchus.paused"
+)
+
+// Paused reports whether an operator has stopped the deliveries.
+func (q *Queue) Paused() bool {
+	return strings.EqualFold(strings.TrimSpace(q.Settings[pausedSetting]), "true")
+}
+
+// Holdups finds what stops or slows the deliveries of a queue.
+func Holdups(q *Queue, now time.Time) []Problem {
+	if q.Paused() {
+		return []Problem{{Level: Warning, Check: "queue-paused",
+			What: fmt.Sprintf("Queue %s is paused, so its workers get no jobs.", q.Name),
+			Do:   "Restart the deliveries with gracchus group resume."}}
+	}
+	return slices.Concat(limitProblems(q, now), longLockProblems(q, now), waitProblems(q, now), lockTimeoutProblems(q), expiryProblems(q))
+}
+
+// sumReports adds up a count of each report. It also returns the partitions whose count is above 0.
+func sumReports(q *Queue, count func(*sharestatus.Partition) int64) (sum int64, partitions []string) {
+	for _, p := range q.Partitions {
+		if p.Report == nil {
+			continue
+		}
+		if n := count(p.Report); n > 0 {
+			sum += n
+			partitions = append(partitions, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+		}
+	}
+	return sum, partitions
+}
+
+// heldFor returns how long a worker has held the oldest job of a partition.
+func heldFor(r *sharestatus.Partition, now time.Time) time.Duration {
+	if r == nil || r.OldestLock == nil {
+		return 0
+	}
+	return now.Sub(time.UnixMilli(r.OldestLock.SinceMS))
+}
+
+// inBackoff counts the jobs that wait for their next delivery.
+func inBackoff(r *sharestatus.Partition) int64 {
+	n := r.Waiting - r.WaitingForKey
+	if r.Blocked != nil {
+		n -= r.Blocked.Letters
+	}
+	return n
+}
+
+// limitAdvice has the cause of each limit, and what to do.
+var limitAdvice = map[sharestatus.Limit]struct{ cause, do string }{
+	sharestatus.LimitLocks: {"share.partition.max.record.locks records are in flight",
+		"Restart the workers that hang. If the jobs are only slow, set gracchus.prefetch=auto, or raise that limit."},
+	sharestatus.LimitWindow: {"the oldest unfinished job is share.partition.max.record.locks offsets behind",
+		"Restart the worker that holds this job, or raise that limit."},
+	sharestatus.LimitMemory: {"the queues of the leader have used up their memory",
+		"Let the workers finish the waiting jobs, or give the broker more memory."},
+	sharestatus.LimitCoordinator: {"the share coordinator has no room for a larger state",
+		"Let the workers finish the waiting jobs, or raise gracchus.share.state.memory.bytes."},
+	sharestatus.LimitFeature: {"waiting jobs count as locks while a broker lacks the feature queue.version",
+		"Upgrade all brokers."},
+	sharestatus.LimitBatch: {"the broker cannot read the keys of a batch, and delivers its records one at a time",
+		"Wait until the workers have passed the batch, and let the producers send smaller batches."},
+}
+
+// limitProblems returns a problem for each limit. A busy queue often reaches a limit of locks for a moment, so
+// that counts only with a job that is held for long, or with many that wait.
+func limitProblems(q *Queue, now time.Time) (problems []Problem) {
+	limited := map[sharestatus.Limit][]string{}
+	for _, p := range q.Partitions {
+		r := p.Report
+		if r == nil || r.Limit == "" {
+			continue
+		}
+		ofLocks := r.Limit == sharestatus.LimitLocks || r.Limit == sharestatus.LimitWindow
+		if !ofLocks || heldFor(r, now) >= stuckLock || inBackoff(r) >= manyWaiting {
+			limited[r.Limit] = append(limited[r.Limit], fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+		}
+	}
+	for _, limit := range slices.Sorted(maps.Keys(limited)) {
+		advice, known := limitAdvice[limit]
+		if !known {
+			advice.cause, advice.do = fmt.Sprintf("the leader has reached the limit %q", limit), "Run doctor of the brokers' release, which knows this limit."
+		}
+		problems = append(problems, Problem{Level: Warning, Check: "queue-limit", Do: advice.do,
+			What: fmt.Sprintf("Queue %s holds back new jobs in %s, because %s.", q.Name, number(len(limited[limit]), "partition", "partitions"), advice.cause),
+		}.affecting(limited[limit]))
+	}
+	return problems
+}
+
+// longLockProblems names the job that a worker has held for the longest time, if that is very long.
+func longLockProblems(q *Queue, now time.Time) []Problem {
+	var oldest QueuePartition
+	var partitions []string
+	for _, p := range q.Partitions {
+		if held := heldFor(p.Report, now); held >= longLock {
+			partitions = append(partitions, fmt.Sprintf("%s-%d", p.Topic, p.Partition))
+			if held > heldFor(oldest.Report, now) {
+				oldest = p
+			}
+		}
+	}
+	if len(partitions) == 0 {
+		return nil
+	}
+	return []Problem{Problem{Level: Warning, Check: "queue-long-job",
+		What: fmt.Sprintf("A worker of queue %s has held the job at offset %d of %s-%d for %s.", q.Name, oldest.Report.OldestLock.Offset,
+			oldest.Topic, oldest.Partition, number(int(heldFor(oldest.Report, now).Minutes()), "minute", "minutes")),
+		Do: "If the job should not take so long, restart its worker. The job then comes again.",
+	}.affecting(partitions)}
+}
+
+// waitProblems finds many jobs in a back-off, and many behind their keys. A backlog of an ordered queue always
+// has jobs behind their keys, so these count only while the jobs before them do not advance.
+func waitProblems(q *Queue, now time.Time) (problems []Problem) {
+	if n, partitions := sumReports(q, inBackoff); n >= manyWaiting {
+		problems = append(problems, Problem{Level: Warning, Check: "queue-retries",
+			What: fmt.Sprintf("Queue %s has %s for another delivery.", q.Name, number(int(n), "failed job that waits", "failed jobs that wait")),
+			Do:   "Look in the workers' logs for the cause, such as a service that is down. gracchus group pause saves the jobs' deliveries until it is back.",
+		}.affecting(partitions))
+	}
+	n, partitions := sumReports(q, func(r *sharestatus.Partition) int64 {
+		if heldFor(r, now) >= stuckLock || r.Unacknowledged == 0 && r.Waiting > r.WaitingForKey {
+			return r.WaitingForKey
+		}
+		return 0
+	})
+	if n >= manyWaiting {
+		problems = append(problems, Problem{Level: Warning, Check: "queue-blocked-keys",
+			What: fmt.Sprintf("Queue %s has %s for earlier jobs with the same keys.", q.Name, number(int(n), "job that waits", "jobs that wait")),
+			Do:   "Find out why the first jobs of these keys fail or take so long. The others follow when those are accepted or dead.",
+		}.affecting(partitions))
+	}
+	return problems
+}
+
+// lockTimeoutProblems warns if locks expire often. The counts begin when a broker becomes the leader.
+func lockTimeoutProblems(q *Queue) []Problem {
+	n, partitions := sumReports(q, func(r *sharestatus.Partition) int64 { return r.LockTimeouts })
+	accepted, _ := sumReports(q, func(r *sharestatus.Partition) int64 { return r.Accepted })
+	if n < manyTimeouts || n < accepted/notablePart {
+		return nil
+	}
+	return []Problem{Problem{Level: Warning, Check: "queue-lock-timeouts",
+		What: fmt.Sprintf("In queue %s, %s expired, so jobs can run twice or become dead letters.", q.Name, number(int(n), "lock has", "locks have")),
+		Do:   "Set gracchus.prefetch=auto, so that no job waits in a client. For slow jobs, raise share.record.lock.duration.ms or set gracchus.lock=session.",
+	}.affecting(partitions)}
+}
+
+// expiryProblems warns if jobs often get too old. The counts begin when a broker becomes the leader.
+func expiryProblems(q *Queue) []Problem {
+	n, partitions := sumReports(q, func(r *sharestatus.Partition) int64 { return r.Expired })
+	accepted, _ := sumReports(q, func(r *sharestatus.Partition) int64 { return r.Accepted })
+	if n == 0 || n < accepted/notablePart {
+		return nil
+	}
+	return []Problem{Problem{Level: Warning, Check: "queue-expired-jobs",
+		What: fmt.Sprintf("In queue %s, %s older than gracchus.message.ttl.ms, and expired.", q.Name, number(int(n), "job was", "jobs were")),
+		Do:   "Start more workers, or raise that setting.",
+	}.affecting(partitions)}
+}
