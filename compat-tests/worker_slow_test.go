@@ -1,0 +1,60 @@
+package compat
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/compat-tests/harness"
+)
+
+func workerPath(elements ...string) string {
+	return filepath.Join(append([]string{harness.Repository(), "examples", "worker"}, elements...)...)
+}
+
+func TestSlowWorkerGo(t *testing.T) {
+	t.Parallel()
+	binary := filepath.Join(t.TempDir(), "worker")
+	harness.Run(t, 10*time.Minute, exec.Command("go", "-C", workerPath(), "build", "-o", binary, "."))
+	testSlowWorker(t, "timed", binary)
+}
+
+// The Java and Python workers use the libraries of examples/half, which has the same versions.
+func TestSlowWorkerJava(t *testing.T) {
+	t.Parallel()
+	jars, classes := harness.Fetch(t, "half-java")+"/*", t.TempDir()
+	harness.Run(t, 2*time.Minute, exec.Command("javac", "-J-XX:TieredStopAtLevel=1", "-proc:none", "-Xlint:all,-path", "-Werror",
+		"-cp", jars, "-d", classes, workerPath("java", "Worker.java")))
+	testSlowWorker(t, "timed", "java", "-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", classes+":"+jars, "Worker")
+}
+
+func TestSlowWorkerPython(t *testing.T) {
+	t.Parallel()
+	testSlowWorker(t, "session", harness.Fetch(t, "half-python"), workerPath("python", "worker.py"))
+}
+
+// testSlowWorker gives a worker a job that outlasts its lock, and then another job. Each must run once.
+func testSlowWorker(t *testing.T, lock string, program ...string) {
+	b := harness.StartGracchus(t, harness.Options{Properties: []string{
+		"offsets.topic.num.partitions=1", "group.share.min.record.lock.duration.ms=1000", "group.share.record.lock.duration.ms=3000",
+	}})
+	runCommands(t, b, `gracchus group create-queue workers --topic jobs
+gracchus config alter group workers --add-config gracchus.lock=`+lock+`
+echo 'slow a' | gracchus produce jobs`)
+	cmd := exec.Command(program[0], program[1:]...)
+	cmd.Env = append(os.Environ(), "BROKERS="+b.Addr)
+	worker := harness.StartProcess(t, "the worker", cmd)
+	worker.WaitFor("^done slow a$", time.Minute)
+	runCommands(t, b, "echo last | gracchus produce jobs")
+	worker.WaitFor("^done last$", time.Minute)
+	if err := cmd.Process.Signal(os.Interrupt); err != nil {
+		t.Fatal(err)
+	}
+	_ = worker.Wait("after the signal", time.Minute) // the JVM's exit code names the signal
+	if out := worker.Output(); strings.Count(out, "done ") != 2 || strings.Contains(out, "acknowledgement failed") {
+		t.Fatalf("a job has run twice, or has lost its lock:\n%s", out)
+	}
+}
