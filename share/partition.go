@@ -102,6 +102,9 @@ const memoryShare = 3
 // offsets never go back from one event to the next.
 func (p *partition) input() machine.Input {
 	in := machine.Input{Now: p.m.now(), Rules: p.rules(), MemoryExceeded: p.bytes > memoryShare*p.m.memory.Left()}
+	if (len(in.Rules.Backoff) > 0 || in.Rules.OrderByKey) && p.cfg.LargeStates != nil { // other queues have small states
+		in.SmallState = !p.cfg.LargeStates()
+	}
 	log, err := p.leadership.Log()
 	if err != nil {
 		in.LogErr = err
@@ -211,12 +214,24 @@ func (p *partition) send(r *machine.Request[pendingAck]) {
 			}
 		})
 	case machine.Check:
-		p.cfg.Store.Check(p.key, r.Update.StateEpoch, r.Update.LeaderEpoch, func(_ bool, err error) {
-			p.apply(func(m *stateMachine) { m.CheckDone(token, err, p.input()) })
+		p.cfg.Store.Check(p.key, r.Update.StateEpoch, r.Update.LeaderEpoch, func(full bool, err error) {
+			p.apply(func(m *stateMachine) {
+				in := p.input()
+				if err == nil {
+					m.CoordinatorFull(full, in)
+				}
+				m.CheckDone(token, err, in)
+			})
 		})
 	case machine.Write:
-		p.cfg.Store.Write(p.key, r.Update, func(_ bool, err error) {
-			p.apply(func(m *stateMachine) { m.WriteDone(token, err, p.input()) })
+		p.cfg.Store.Write(p.key, r.Update, func(full bool, err error) {
+			p.apply(func(m *stateMachine) {
+				in := p.input()
+				if err == nil {
+					m.CoordinatorFull(full, in)
+				}
+				m.WriteDone(token, err, in)
+			})
 		})
 	}
 }
