@@ -41,6 +41,9 @@ type Resender struct {
 	// Timeout is how long each request or transaction may take.
 	Timeout time.Duration
 
+	// Filter chooses the letters. The others stay for a later run.
+	Filter Filter
+
 	Max int64 // letters to send; 0 means all
 	// Until limits the run to the letters of a preview: it has an end offset for each partition. Nil means all.
 	Until map[int32]int64
@@ -137,10 +140,10 @@ func (r *Resender) Run(ctx context.Context) (err error) {
 		if r.Until != nil {
 			s.End = min(s.End, r.Until[s.Partition])
 		}
-		if s.Next >= s.End {
+		if s.Next >= s.End || r.Filter.Partition != nil && *r.Filter.Partition != s.Partition {
 			continue
 		}
-		p := partitionRun{Resender: r, Span: s}
+		p := partitionRun{Resender: r, Span: s, condition: r.Filter.condition(), first: s.Next}
 		switch err := p.run(ctx); {
 		case errors.Is(err, errEnough):
 			return errors.Join(stopped...)
@@ -213,6 +216,11 @@ type partitionRun struct {
 	*Resender
 	admin.Span
 
+	condition   condition
+	first       int64 // the position before this run
+	earlierRuns filteredRuns
+	noted       bool // this run has committed its condition
+
 	// What an interrupted run has left.
 	earlierEnds ends
 	sentBefore  map[int64]bool // offsets of letters
@@ -269,14 +277,16 @@ func (p *partitionRun) runTo(ctx context.Context, end int64) error {
 // findSent reads what an interrupted run has written to the targets.
 func (p *partitionRun) findSent(ctx context.Context) error {
 	p.sentBefore = map[int64]bool{}
-	if p.Metadata == "" || p.ReadCommitted {
+	p.earlierRuns = filteredRuns{}
+	if p.Metadata == "" {
 		return nil
 	}
-	if err := json.Unmarshal([]byte(p.Metadata), &p.earlierEnds); err != nil {
+	if err := json.Unmarshal([]byte(p.Metadata), &p.earlierEnds); err != nil && !p.ReadCommitted {
 		return fmt.Errorf("the metadata of the offset of group %s: %w", admin.PositionGroup(p.Group), err)
 	}
+	p.earlierRuns = parseFilteredRuns(p.earlierEnds)
 	maps.DeleteFunc(p.earlierEnds, func(topic string, _ map[int32]int64) bool { return p.Targets[topic] == nil })
-	if len(p.earlierEnds) == 0 {
+	if len(p.earlierEnds) == 0 || p.ReadCommitted {
 		return nil
 	}
 	now, err := p.listEnds(ctx, slices.Collect(maps.Keys(p.earlierEnds)))
@@ -334,6 +344,17 @@ func (p *partitionRun) listOffsets(ctx context.Context, list func(context.Contex
 func (p *partitionRun) judge(record *kgo.Record) Letter {
 	l := parse(record, p.Group)
 	switch {
+	case p.earlierRuns.handled(record):
+		p.isDuplicate(record, l) // a second letter of its record is not sent either
+		delete(p.sentBefore, l.Offset)
+		l.Outcome = notOurGroup
+	case !p.condition.matches(record):
+		// A run with a filter stores a position, too. After that, no run would see that this letter is old.
+		if l.Outcome == Sent && !p.Positioned && record.Timestamp.Before(p.OldBefore) {
+			l.Outcome = Old
+		} else {
+			l.Outcome = notOurGroup
+		}
 	case l.Outcome != Sent:
 	case !p.Targets.Lookup(l.Topic, l.SourcePartition):
 		l.Outcome = OtherTopic
@@ -414,10 +435,12 @@ func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
 
 // flush sends the records, and moves the position to next.
 func (p *partitionRun) flush(ctx context.Context, next int64) error {
-	if p.Producer != nil && next > p.Next {
+	// A filter that has found nothing is not worth remembering.
+	if p.Producer != nil && next > p.Next && (p.condition == everything || p.noted || len(p.letters) > 0) {
 		if err := p.send(context.WithoutCancel(ctx), next); err != nil {
 			return err
 		}
+		p.noted = true
 	}
 	for _, l := range p.letters {
 		p.Report(l)
@@ -443,13 +466,26 @@ func (p *partitionRun) send(ctx context.Context, next int64) error {
 			noted[topic] = maps.Clone(partitions)
 		}
 		p.targets.Each(func(topic string, partition int32) { noted.note(topic, partition, now[topic][partition].Offset) })
-		if err := commit(ctx, p.Producer, admin.PositionGroup(p.Group), nil, position{p.Topic, p.Partition, p.Next, noted.String()}); err != nil {
+		before, err := p.position(p.Next, noted)
+		if err != nil {
+			return err
+		}
+		if err := commit(ctx, p.Producer, admin.PositionGroup(p.Group), nil, before); err != nil {
 			return err
 		}
 	}
-	maps.DeleteFunc(p.sentBefore, func(offset int64, _ bool) bool { return offset < next })
+	for _, l := range p.letters {
+		delete(p.sentBefore, l.Offset)
+	}
+	if p.condition == everything {
+		maps.DeleteFunc(p.sentBefore, func(offset int64, _ bool) bool { return offset < next })
+	}
 	if len(p.sentBefore) == 0 {
 		p.earlierEnds = nil
 	}
-	return p.explainRefusal(p.commitFitting(ctx, position{p.Topic, p.Partition, next, p.earlierEnds.String()}))
+	after, err := p.position(next, p.earlierEnds)
+	if err != nil {
+		return err
+	}
+	return p.explainRefusal(p.commitFitting(ctx, after))
 }

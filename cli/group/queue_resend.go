@@ -35,6 +35,7 @@ type resendFlags struct {
 	decisions deadletters.Decisions
 	from      string
 	max       int64
+	filter    letterFilterFlags
 }
 
 func queueResendCommand(c *connect.Flags) *cobra.Command {
@@ -49,6 +50,10 @@ shows what it would do.
 
 Each letter is sent once, also if you interrupt the command and run it again. The letters
 stay in the dead letter topic. The group gracchus.resend.GROUP remembers how far it came.
+
+--key, --partition, --from-offset, --to-offset, --since and --before choose letters. The
+others stay for a later run. Partition, offset and time are those of the letter in the
+dead letter topic.
 
 A letter without a copy of its record cannot be sent. A letter without a key cannot be sent
 to a compacted topic. The command names such letters and goes on, and the exit code is 1.`,
@@ -66,13 +71,21 @@ to a compacted topic. The command names such letters and goes on, and the exit c
 			case f.decisions.Superseded != "" && f.decisions.Superseded != "send" && f.decisions.Superseded != "skip":
 				return exit.Usagef("--superseded-letters %q is not accepted; it takes send or skip", f.decisions.Superseded)
 			}
-			r := &deadletters.Resender{Group: args[0], Topic: f.from, Timeout: c.Timeout, Max: f.max}
+			filter, chooses, err := f.filter.parse(cmd)
+			if err != nil {
+				return err
+			}
+			if chooses && f.decisions.Old == "skip" {
+				return exit.Usagef("--old-letters skip would also pass the old letters that the filter leaves out; use --old-letters send, or no filter")
+			}
+			r := &deadletters.Resender{Filter: filter, Group: args[0], Topic: f.from, Timeout: c.Timeout, Max: f.max}
 			if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error { return f.prepare(ctx, cl, r) }); err != nil {
 				return err
 			}
 			return exit.Classify(f.run(cmd, c, r))
 		},
 	})
+	f.filter.add(resend)
 	flags := resend.Flags()
 	flags.BoolVar(&f.execute, "execute", false, "send the letters")
 	flags.Int64VarP(&f.max, "max-messages", "c", 0, "end after `N` letters")
@@ -132,6 +145,7 @@ func (f *resendFlags) run(cmd *cobra.Command, c *connect.Flags, r *deadletters.R
 	r.Read = letterReader(cl, false)
 	r.ReadStable = letterReader(cl, true)
 	report := &ResendReport{Group: r.Group, Topic: r.Topic, Executed: f.execute, Counts: map[deadletters.Outcome]int64{}, Letters: []deadletters.Letter{}}
+	report.filtered = f.filter.given
 	r.Report = report.add
 	ctx, stop := cmdline.Interruptible(cmd)
 	defer stop()
@@ -174,6 +188,8 @@ func explainResend(r *deadletters.Resender, err error) error {
 	case isStopped:
 		return fmt.Errorf("stopped at offset %d of partition %d of %s, because queue %s does not read partition %d of topic %s; --skip-other-topics passes such letters",
 			stopped.Offset, stopped.Partition, r.Topic, r.Group, stopped.SourcePartition, stopped.Topic)
+	case errors.Is(err, deadletters.ErrTooManyFilters):
+		return fmt.Errorf("%w; repeat an earlier filter, or send the remaining letters without one", err)
 	case errors.Is(err, context.Canceled):
 		return errors.New("interrupted; run the command again to go on")
 	case errors.Is(err, kerr.ProducerFenced) || errors.Is(err, kerr.InvalidProducerEpoch):
@@ -191,6 +207,8 @@ type ResendReport struct {
 	Executed bool                          `json:"executed"`
 	Counts   map[deadletters.Outcome]int64 `json:"counts"`
 	Letters  []deadletters.Letter          `json:"letters"` // the first of each outcome
+
+	filtered bool
 }
 
 // listedLetters is how many letters of each outcome a report lists.
@@ -239,6 +257,8 @@ func (r *ResendReport) print(out, notes io.Writer, complete bool) error {
 		}
 	}
 	switch sent := text.Count(r.Counts[deadletters.Sent], "letter"); {
+	case len(r.Counts) == 0 && complete && r.filtered:
+		fmt.Fprintf(notes, "No new dead letter of %s in topic %s matches the filter.\n", output.Printable(r.Group), r.Topic)
 	case len(r.Counts) == 0 && complete:
 		fmt.Fprintf(notes, "Topic %s has no new dead letters of %s.\n", r.Topic, output.Printable(r.Group))
 	case r.Executed:

@@ -1,0 +1,127 @@
+package deadletters
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"maps"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Filter chooses letters. A letter must meet all its conditions. A nil or zero field is no condition.
+type Filter struct {
+	Key       []byte // of the record that failed
+	Partition *int32 // of the dead letter topic
+	// FromOffset and ToOffset are the first and the last offset in the dead letter topic.
+	FromOffset, ToOffset *int64
+	// Since and Before limit the time at which the record became a letter.
+	Since, Before time.Time
+}
+
+// ErrTooManyFilters means that a position has no room to remember another filter.
+var ErrTooManyFilters = errors.New("too many runs with different filters are remembered")
+
+// condition is a Filter within one partition. Its ranges include both ends.
+type condition struct {
+	Key                  [16]byte // the beginning of the key's hash, or zeros for any key
+	FromOffset, ToOffset int64
+	FromMS, ToMS         int64
+}
+
+// everything is the condition of a run without a filter.
+var everything = condition{ToOffset: math.MaxInt64, FromMS: math.MinInt64, ToMS: math.MaxInt64}
+
+func shortHash(key []byte) [16]byte {
+	sum := sha256.Sum256(key)
+	return [16]byte(sum[:16])
+}
+
+func (f *Filter) condition() condition {
+	c := everything
+	if f.Key != nil {
+		c.Key = shortHash(f.Key)
+	}
+	if f.FromOffset != nil {
+		c.FromOffset = *f.FromOffset
+	}
+	if f.ToOffset != nil {
+		c.ToOffset = *f.ToOffset
+	}
+	if !f.Since.IsZero() {
+		c.FromMS = f.Since.UnixMilli()
+	}
+	if !f.Before.IsZero() {
+		c.ToMS = f.Before.UnixMilli() - 1
+	}
+	return c
+}
+
+func (c condition) matches(r *kgo.Record) bool {
+	ms := r.Timestamp.UnixMilli()
+	return r.Offset >= c.FromOffset && r.Offset <= c.ToOffset && ms >= c.FromMS && ms <= c.ToMS &&
+		(c.Key == everything.Key || r.Key != nil && shortHash(r.Key) == c.Key)
+}
+
+// filteredRuns says up to which offset the letters that meet a condition were handled. A run with a filter leaves
+// the position where it is, and notes its progress in the position's metadata. There each condition looks like a
+// topic of [ends] with an impossible name, which earlier releases skip.
+type filteredRuns map[condition]int64
+
+const (
+	filterPrefix = "?"
+	// maxFilters keeps the filters and the ends together below the default of offset.metadata.max.bytes.
+	maxFilters = 11
+)
+
+// parseFilteredRuns returns the runs in the metadata of a position.
+func parseFilteredRuns(metadata ends) filteredRuns {
+	runs := filteredRuns{}
+	for name, offsets := range metadata {
+		text, isFilter := strings.CutPrefix(name, filterPrefix)
+		data, err := base64.RawStdEncoding.DecodeString(text)
+		if !isFilter || err != nil {
+			continue
+		}
+		var c condition
+		if _, err := binary.Decode(data, binary.BigEndian, &c); err == nil {
+			runs[c] = offsets[0]
+		}
+	}
+	return runs
+}
+
+// handled reports whether one of the runs has sent or passed a letter.
+func (runs filteredRuns) handled(r *kgo.Record) bool {
+	for c, end := range runs {
+		if r.Offset < end && c.matches(r) {
+			return true
+		}
+	}
+	return false
+}
+
+// position returns what to commit when the letters of this run before next are handled.
+func (p *partitionRun) position(next int64, noted ends) (position, error) {
+	runs := maps.Clone(p.earlierRuns)
+	if p.condition != everything {
+		runs[p.condition] = max(runs[p.condition], next)
+		next = p.first
+	}
+	if len(runs) > maxFilters {
+		return position{}, ErrTooManyFilters
+	}
+	metadata := ends{}
+	maps.Copy(metadata, noted)
+	for c, end := range runs {
+		if end > next && c.ToOffset >= next {
+			data, _ := binary.Append(nil, binary.BigEndian, c) // a struct of numbers cannot fail
+			metadata.note(filterPrefix+base64.RawStdEncoding.EncodeToString(data), 0, end)
+		}
+	}
+	return position{p.Topic, p.Partition, next, metadata.String()}, nil
+}

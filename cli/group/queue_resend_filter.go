@@ -1,0 +1,76 @@
+package group
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/deadletters"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
+)
+
+// letterFilterFlags are the flags that choose dead letters.
+type letterFilterFlags struct {
+	key, since, before   string
+	partition            int32
+	fromOffset, toOffset int64
+	given                bool // set by parse: one of the flags is there
+}
+
+func (f *letterFilterFlags) add(cmd *cobra.Command) {
+	flags := cmd.Flags()
+	flags.StringVar(&f.key, "key", "", "send only the letters with this `key`")
+	flags.Int32Var(&f.partition, "partition", 0, "send only the letters in partition `N` of the dead letter topic")
+	flags.Int64Var(&f.fromOffset, "from-offset", 0, "send only the letters from this `offset` of the dead letter topic on")
+	flags.Int64Var(&f.toOffset, "to-offset", 0, "send only the letters up to and including this `offset` of the dead letter topic")
+	flags.StringVar(&f.since, "since", "", "send only the letters that were written at this `time` or later")
+	flags.StringVar(&f.before, "before", "", "send only the letters that were written before this `time`")
+}
+
+// parse checks the flags. chooses reports whether they choose among the letters of a partition.
+func (f *letterFilterFlags) parse(cmd *cobra.Command) (filter deadletters.Filter, chooses bool, err error) {
+	given := cmd.Flags().Changed
+	if f.partition < 0 || f.fromOffset < 0 || f.toOffset < 0 {
+		return filter, false, exit.Usagef("--partition, --from-offset and --to-offset take a number from 0")
+	}
+	if given("key") {
+		filter.Key = append([]byte{}, f.key...)
+	}
+	if given("partition") {
+		filter.Partition = &f.partition
+	}
+	if given("from-offset") {
+		filter.FromOffset = &f.fromOffset
+	}
+	if given("to-offset") {
+		filter.ToOffset = &f.toOffset
+	}
+	if filter.Since, err = timeFlag(cmd, "since", f.since); err != nil {
+		return filter, false, err
+	}
+	if filter.Before, err = timeFlag(cmd, "before", f.before); err != nil {
+		return filter, false, err
+	}
+	switch {
+	case given("to-offset") && f.toOffset < f.fromOffset:
+		err = exit.Usagef("--to-offset %d is below --from-offset %d, so no letter matches", f.toOffset, f.fromOffset)
+	case given("before") && !filter.Since.Before(filter.Before):
+		err = exit.Usagef("--before is not later than --since, so no letter matches")
+	}
+	chooses = given("key") || given("from-offset") || given("to-offset") || given("since") || given("before")
+	f.given = chooses || given("partition")
+	return filter, chooses, err
+}
+
+// timeFlag returns the time of a flag, or the zero time without the flag.
+func timeFlag(cmd *cobra.Command, name, value string) (time.Time, error) {
+	if !cmd.Flags().Changed(name) {
+		return time.Time{}, nil
+	}
+	t, err := timetext.Parse(value)
+	if err != nil {
+		return t, exit.Usagef("--%s: %v", name, err)
+	}
+	return t, nil
+}
