@@ -1,0 +1,48 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+// addUrgentTopic adds the topic urgent, and returns its partition.
+func (f *fixture) addUrgentTopic() PartitionID {
+	id := protocol.TopicID{9}
+	f.view.Apply(cluster.Update{Topics: []cluster.TopicUpdate{{Name: "urgent", ID: id, Partitions: []cluster.Partition{{Leader: 1, LeaderEpoch: 1}}}}})
+	errs, err := f.replicas.Roles.Apply(context.Background(), 1, []replica.RoleChange{{Partition: protocol.TopicPartition{Topic: "urgent"}, TopicID: id,
+		Leader: 1, LeaderEpoch: 1, PartitionEpoch: 1, Replicas: []int32{1}, ISR: []int32{1}}})
+	f.must(errors.Join(append(errs, err)...))
+	f.store.Replace(state.Key{Group: "g", TopicID: id}, 1, state.NoOffset, f.must)
+	return PartitionID{id, 0}
+}
+
+func TestResponseHasOneLevelOfPriority(t *testing.T) {
+	bubble(t, func(f *fixture) {
+		f.set(func(q *queue.Rules) { q.TopicPriority = []string{"urgent"} })
+		urgent := f.addUrgentTopic()
+		f.produce(7)
+		f.appendTo(urgent, f.build(record.NewBuilder(), 2, 0))
+		f.appendTo(urgent, f.build(record.NewBuilder(), 3, 0))
+		w := f.worker()
+		w.partitions = []PartitionID{jobs0, urgent}
+		w.limits.MaxRecords = 2
+		w.fetch("0-1×1")
+		w.limits.MaxRecords = 100
+		w.fetch("2-4×1")
+		w.fetch("0-6×1")
+
+		idle := f.worker()
+		idle.partitions = w.partitions
+		waiting := idle.begin()
+		f.produce(1)
+		f.want(<-waiting, "7-7×1")
+	})
+}
