@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/gracchus-mq/gracchus/cluster/feature"
@@ -16,7 +17,7 @@ func (p *parts) buildShares(context.Context) (err error) {
 	sender := &batches.Sender{BrokerID: p.id, View: p.view, Replicas: p.replicas, Peers: p.peers, MaxRequestBytes: p.cfg.Network.MaxRequestBytes}
 	p.shares, err = share.New(share.Config{
 		MaxSessions: int(groups.Limits.Share.MaxSessions),
-		MemoryBytes: p.env.heapShare(16),
+		MemoryBytes: cmp.Or(groups.Limits.Share.MemoryBytes, p.env.heapShare(16)),
 		Settings:    groups.Watcher.Settings,
 		View:        p.view,
 		Replicas:    p.replicas,

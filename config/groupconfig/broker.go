@@ -51,6 +51,7 @@ type ShareGroups struct {
 	MaxSize         int32
 	MaxSessions     int32         // on this broker
 	InitializeRetry time.Duration // between two attempts to initialize a share-partition
+	MemoryBytes     int64         // of sessions and share-partitions; 0 means a share of the heap limit
 }
 
 // ShareState has the settings of the share coordinator and of its topic, __share_group_state.
@@ -96,6 +97,7 @@ func NewBroker(properties map[string]string) *Broker {
 			MaxSize:         int32(p.number("group.share.max.size", 200)),
 			MaxSessions:     int32(p.number("group.share.max.share.sessions", 2000)),
 			InitializeRetry: millis(p.number("group.share.initialize.retry.interval.ms", 30000)),
+			MemoryBytes:     p.number("gracchus.share.memory.bytes", 0),
 		},
 		State: shareStateOf(p),
 		DeadLetters: DeadLetters{

@@ -145,6 +145,8 @@ func (b *Broker) checkNumbers(numbers map[string]int64, changed map[string]strin
 			numbers[s.name] = max(min(n, l.max), l.min)
 		case n < l.min:
 			return apierror.New(kerr.InvalidConfig, "%s must be greater than or equal to %s, which is %d on this broker. For %d, lower that property on all brokers.", s.name, s.brokerProperty("min."), l.min, n)
+		case n > l.max && l.max == s.ceiling:
+			return apierror.New(kerr.InvalidConfig, "%s must be less than or equal to %s, which is %d on this broker. No broker allows more.", s.name, s.brokerProperty("max."), l.max)
 		case n > l.max && s.ceiling > 0 && n > s.ceiling:
 			return apierror.New(kerr.InvalidConfig, "%s must be less than or equal to %s, which is %d on this broker. That property can be at most %d.", s.name, s.brokerProperty("max."), l.max, s.ceiling)
 		case n > l.max:

@@ -54,7 +54,8 @@ func TestDurationsOfOffsetResets(t *testing.T) {
 }
 
 func TestChangesThatAreRefused(t *testing.T) {
-	b := NewBroker(map[string]string{"group.consumer.min.session.timeout.ms": "1000"})
+	b := NewBroker(map[string]string{"group.consumer.min.session.timeout.ms": "1000",
+		"group.share.max.delivery.count.limit": "10", "group.share.max.record.lock.duration.ms": "60000"})
 	for _, c := range []struct{ name, value, want string }{
 		{RetryBackoff, "1,,2", "from 0 to 86400000"},
 		{RetryBackoff, "-1", "from 0 to 86400000"},
@@ -86,13 +87,14 @@ func TestChangesThatAreRefused(t *testing.T) {
 
 // The broker's bounds have become narrower, and a later release has left a setting.
 func TestOldValuesDoNotBlockAChange(t *testing.T) {
+	b := NewBroker(map[string]string{"group.share.max.delivery.count.limit": "10"})
 	before := map[string]string{"share.delivery.count.limit": "20", "of.a.later.release": "x"}
 	after := map[string]string{"share.delivery.count.limit": "20", "of.a.later.release": "x", AutoOffsetReset: "earliest"}
-	if err := DefaultBroker().CheckChange(before, after); err != nil {
+	if err := b.CheckChange(before, after); err != nil {
 		t.Error(err)
 	}
 	after["share.delivery.count.limit"] = "19"
-	if err := DefaultBroker().CheckChange(before, after); !errors.Is(err, kerr.InvalidConfig) {
+	if err := b.CheckChange(before, after); !errors.Is(err, kerr.InvalidConfig) {
 		t.Errorf("a new value out of bounds: %v", err)
 	}
 }

@@ -74,3 +74,29 @@ func parseMessageTTL(s *Settings, text string) (string, error) {
 	s.Queue.MessageTTL = millis(n)
 	return strconv.FormatInt(n, 10), nil
 }
+
+// jobSettings need the feature queue.version: earlier releases ignore them.
+var jobSettings = []string{Lock, MessageTTL, Order, Paused, Prefetch, TopicPriority}
+
+// IsJobSetting reports whether brokers without the feature queue.version lack a setting.
+func IsJobSetting(name string) bool { return slices.Contains(jobSettings, name) }
+
+// TurnsOff reports whether a value is valid for a setting for jobs, and has the effect of its default.
+func TurnsOff(name, value string) bool {
+	if !IsJobSetting(name) {
+		return false
+	}
+	var s Settings
+	_, err := find(name).parse(&s, strings.TrimSpace(value))
+	return err == nil && !s.Queue.IsJobQueue() && s.Queue.MessageTTL == 0 && !s.Queue.Paused
+}
+
+// JobSettings returns the sorted names of the settings for jobs that these values turn on.
+func JobSettings(values map[string]string) (names []string) {
+	for _, name := range jobSettings {
+		if value, given := values[name]; given && !TurnsOff(name, value) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
