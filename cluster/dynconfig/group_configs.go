@@ -36,20 +36,13 @@ type DeadLetterRights interface {
 	CheckRead(ctx context.Context, group string) error
 }
 
-// copiesOtherwise reports whether the new rules put copies of records into dead letters, and do so in another topic
-// or for other records than the old ones.
-func copiesOtherwise(old, now *groupconfig.Queue) bool {
-	return now.CopyRecord && now.DeadLetterTopic != "" && (!old.CopyRecord || old.DeadLetterTopic != now.DeadLetterTopic ||
-		old.DeliveryLimit != now.DeliveryLimit || old.LockDuration != now.LockDuration || old.Renew != now.Renew || old.ReadCommitted != now.ReadCommitted)
-}
-
 // Groups lists the groups that have settings, sorted.
 func (g *GroupConfigs) Groups(ctx context.Context) ([]string, error) {
 	return g.ZooKeeper.Configs.Groups(ctx, nil)
 }
 
 // Own returns the values that are set for groups, in their order. It reads ZooKeeper, so it also has the
-// changes that another broker has just made.
+// changes that another broker has just made. This broker applies them first, so whoever sees a pause can rely on it.
 func (g *GroupConfigs) Own(ctx context.Context, groups []string) ([]zkmeta.ConfigEntry, error) {
 	tooLong := func(group string) bool { return len(group) > maxGroupBytes } // it has no settings
 	found, err := g.ZooKeeper.Configs.GroupSettings(ctx, slices.DeleteFunc(slices.Clone(groups), tooLong), nil)
@@ -57,9 +50,18 @@ func (g *GroupConfigs) Own(ctx context.Context, groups []string) ([]zkmeta.Confi
 		return nil, err
 	}
 	entries := make([]zkmeta.ConfigEntry, len(groups))
+	var behind []string
 	for i, group := range groups {
 		if !tooLong(group) {
 			entries[i], found = found[0], found[1:]
+			if g.Watcher.lags(group, entries[i]) {
+				behind = append(behind, group)
+			}
+		}
+	}
+	if len(behind) > 0 {
+		if err := g.Watcher.catchUp(ctx, behind...); err != nil {
+			return nil, err
 		}
 	}
 	return entries, nil
@@ -106,6 +108,9 @@ func (g *GroupConfigs) update(ctx context.Context, group string, edit func(own m
 				return err
 			}
 		}
+		if err := g.checkQueueFeature(ctx, before, own); err != nil {
+			return err
+		}
 		topic := strings.TrimSpace(own[groupconfig.DeadLetterTopic])
 		if topic == "" || topic == strings.TrimSpace(before[groupconfig.DeadLetterTopic]) {
 			return nil
@@ -121,7 +126,9 @@ func (g *GroupConfigs) update(ctx context.Context, group string, edit func(own m
 	if err := Update(ctx, zk, entity, check, validateOnly); err != nil || validateOnly {
 		return err
 	}
-	g.Watcher.catchUp(ctx, group)
+	limited, cancel := context.WithTimeout(ctx, maxCatchUp)
+	defer cancel()
+	_ = g.Watcher.catchUp(limited, group) // the watch brings the change in any case
 	if empty {
 		return zk.RemoveIfEmpty(ctx, entity)
 	}

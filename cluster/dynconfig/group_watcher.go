@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 	"github.com/gracchus-mq/gracchus/zkmeta/session"
 )
@@ -132,15 +134,27 @@ func (w *GroupWatcher) run(ctx context.Context) {
 	}
 }
 
-// catchUp applies the change that this broker has just written. It waits for one second at most: the watch
-// brings the change in any case.
-func (w *GroupWatcher) catchUp(ctx context.Context, group string) {
-	ctx, cancel := context.WithTimeout(ctx, maxCatchUp)
-	defer cancel()
-	w.markStale(staleGroups{groups: map[string]bool{group: true}})
-	if w.update(ctx) != nil {
+// lags reports whether the watcher has not applied settings that were just read, and that it can apply.
+func (w *GroupWatcher) lags(group string, e zkmeta.ConfigEntry) bool {
+	applied := (*w.current.Load())[group]
+	if applied == nil && len(e.Values) == 0 || checkStored(e, groupconfig.CheckStored) != nil {
+		return false
+	}
+	return !reflect.DeepEqual(w.Settings(group), w.limits.Settings(e.Values))
+}
+
+// catchUp applies changes of these groups that the watch has not brought yet.
+func (w *GroupWatcher) catchUp(ctx context.Context, groups ...string) error {
+	stale := staleGroups{groups: map[string]bool{}}
+	for _, group := range groups {
+		stale.groups[group] = true
+	}
+	w.markStale(stale)
+	err := w.update(ctx)
+	if err != nil {
 		async.Signal(w.wake)
 	}
+	return err
 }
 
 func (w *GroupWatcher) update(ctx context.Context) error {
@@ -202,5 +216,18 @@ func (w *GroupWatcher) apply(ctx context.Context, stale staleGroups) (unusable [
 		}
 	}
 	w.current.Store(&next)
+	for _, group := range groups {
+		w.logPause(group, current[group], next[group])
+	}
 	return unusable, nil
+}
+
+// logPause logs that a queue stops or restarts. A group without settings has nil.
+func (w *GroupWatcher) logPause(group string, old, now *groupconfig.Settings) {
+	switch was, is := old != nil && old.Queue.Paused, now != nil && now.Queue.Paused; {
+	case is && !was:
+		w.log.Info("a queue is paused, and delivers no records until gracchus group resume", "group", loglimit.Shorten(group))
+	case was && !is:
+		w.log.Info("a queue is resumed", "group", loglimit.Shorten(group))
+	}
 }
