@@ -5,11 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strconv"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,7 +19,6 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
@@ -40,6 +36,7 @@ then the command warns. Classic groups have no such settings.
 ` + queueSettingsHelp,
 		Example: `  gracchus group config workers --all
   gracchus group config workers --retry 1s,10s,5m --max-deliveries 4 --dead-letters
+  gracchus group config workers --order key --lock session --ttl 1d
   gracchus group config workers --delete-config gracchus.retry.backoff.ms
   gracchus group config billing --add-config consumer.session.timeout.ms=60000`,
 		Args:              cmdline.Exactly(1, "the name of a group"),
@@ -54,7 +51,11 @@ then the command warns. Classic groups have no such settings.
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 				if len(set)+len(remove) > 0 {
-					if err := f.apply(ctx, newtopic.Creator{Cluster: cl, Out: cmd.ErrOrStderr(), Size: f.size}, cmd.ErrOrStderr(), args[0], nil, set, remove); err != nil {
+					change, err := f.planChange(ctx, cl, args[0], set, remove)
+					if err != nil {
+						return err
+					}
+					if err := f.apply(ctx, newtopic.Creator{Cluster: cl, Out: cmd.ErrOrStderr(), Size: f.size}, cmd.ErrOrStderr(), nil, change); err != nil {
 						return err
 					}
 				}
@@ -69,6 +70,7 @@ then the command warns. Classic groups have no such settings.
 		},
 	})
 	f.add(config, "add-config")
+	cmdline.CompleteFlag(config, "priority", c.CompleteTopics(0))
 	config.Flags().StringSliceVar(&remove, "delete-config", nil, "delete the setting with this `name`; may be repeated")
 	config.Flags().BoolVar(&all, "all", false, "show the defaults too")
 	return config
@@ -84,15 +86,17 @@ func warnOfUnknownGroup(ctx context.Context, cl connect.Cluster, notes io.Writer
 }
 
 const queueSettingsHelp = `A queue delivers a record again if a worker releases it, or holds it for longer than --lock.
---retry makes it wait first. After --max-deliveries, or if a worker rejects it, the record
-is dropped. With --dead-letters a copy goes to the topic dlq.GROUP, which this creates.`
+--retry makes it wait first. After --max-deliveries, or if a worker rejects it, or if it is
+older than --ttl, the record is dropped. With --dead-letters a copy goes to the topic
+dlq.GROUP, which this creates. Each wait needs a further delivery, so --retry raises a limit
+that is too low, unless you give --max-deliveries. A span for --lock ends --lock session.`
 
 // groupSettingsFlags are the flags that change the settings of a group.
 type groupSettingsFlags struct {
 	size            newtopic.Size
 	retry, configs  []string
 	configFlag      string
-	lock            string
+	jobs            jobFlags
 	maxDeliveries   int
 	deadLetters     bool
 	deadLetterTopic string
@@ -105,7 +109,7 @@ func (f *groupSettingsFlags) add(cmd *cobra.Command, configFlag string) {
 	flags := cmd.Flags()
 	flags.StringSliceVar(&f.retry, "retry", nil, "the `waits` before a queue delivers a record again, such as 1s,10s,5m; the last one repeats")
 	flags.IntVar(&f.maxDeliveries, "max-deliveries", 0, "a queue gives a record up after this `number` of deliveries (default 5)")
-	flags.StringVar(&f.lock, "lock", "", "how long a worker may hold a record, as a `span` (default 30s)")
+	f.jobs.add(cmd)
 	flags.BoolVar(&f.deadLetters, "dead-letters", false, "copy the records that a queue gives up to the topic dlq.GROUP")
 	flags.StringVar(&f.deadLetterTopic, "dead-letter-topic", "", "like --dead-letters, but with this `topic`, whose name begins with dlq.")
 	flags.StringArrayVar(&f.configs, configFlag, nil, "another setting of the group, as `name=value`; may be repeated")
@@ -120,21 +124,18 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []a
 	if err := f.size.Check(cmd); err != nil {
 		return nil, err
 	}
-	for _, s := range []struct {
-		flag, name string
-		spans      []string
-	}{{"retry", groupconfig.RetryBackoff, f.retry}, {"lock", "share.record.lock.duration.ms", []string{f.lock}}} {
-		if !changed(s.flag) {
-			continue
-		}
-		spans, err := cmdline.SpansFlag(s.flag, s.spans)
+	if set, err = f.jobs.settings(cmd); err != nil {
+		return nil, err
+	}
+	if changed("retry") {
+		spans, err := cmdline.SpansFlag("retry", f.retry)
 		if err != nil {
 			return nil, err
 		}
-		set = append(set, admin.Property{Name: s.name, Value: spans})
+		set = append(set, admin.Property{Name: groupconfig.RetryBackoff, Value: spans})
 	}
 	if changed("max-deliveries") {
-		set = append(set, admin.Property{Name: "share.delivery.count.limit", Value: strconv.Itoa(f.maxDeliveries)})
+		set = append(set, admin.Property{Name: groupconfig.DeliveryLimit, Value: strconv.Itoa(f.maxDeliveries)})
 	}
 	if changed("dead-letters") && !f.deadLetters {
 		if changed("dead-letter-topic") {
@@ -161,22 +162,21 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []a
 
 // apply changes the settings of a group, and prepares its dead letter topic. The group reads these topics too, or
 // is about to.
-func (f *groupSettingsFlags) apply(ctx context.Context, c newtopic.Creator, notes io.Writer, group string, topics []string, set []admin.Property, remove []string) error {
-	if err := admin.GroupResource(group).CheckSupport(ctx, c.Cluster); err != nil {
-		return err
+func (f *groupSettingsFlags) apply(ctx context.Context, c newtopic.Creator, notes io.Writer, topics []string, change *settingsChange) error {
+	group, hasPriority := change.group.Group, admin.HasProperty(change.set, groupconfig.TopicPriority)
+	if f.deadLetterTopic != "" || hasPriority {
+		topics = slices.Compact(slices.Sorted(slices.Values(append(queueTopics(ctx, c.Cluster, group), topics...))))
+	}
+	if hasPriority && len(topics) > 0 {
+		change.checkPriority(topics)
 	}
 	if f.deadLetterTopic != "" {
-		// A mistake in the settings should leave no topic behind.
-		if err := admin.GroupResource(group).Validate(ctx, c.Cluster, set, remove); err != nil {
+		if err := prepareDeadLetterTopic(ctx, c, f.deadLetterTopic, topics); err != nil {
 			return err
 		}
-		sources := slices.Compact(slices.Sorted(slices.Values(append(queueTopics(ctx, c.Cluster, group), topics...))))
-		if err := prepareDeadLetterTopic(ctx, c, f.deadLetterTopic, sources); err != nil {
-			return err
-		}
-		warnOfWeakLetterTopic(ctx, c.Cluster, notes, group, f.deadLetterTopic, sources)
+		warnOfWeakLetterTopic(ctx, c.Cluster, notes, group, f.deadLetterTopic, topics)
 	}
-	return alterGroup(ctx, c.Cluster, group, set, remove)
+	return change.commit(ctx, notes)
 }
 
 // prepareDeadLetterTopic creates a topic that takes dead letters, or lets an existing one take them.
@@ -202,28 +202,5 @@ func prepareDeadLetterTopic(ctx context.Context, c newtopic.Creator, name string
 		return err
 	}
 	fmt.Fprintf(c.Out, "topic %s takes dead letters now\n", name)
-	return nil
-}
-
-// alterGroup changes the settings of a group. It waits a few seconds at most until each broker has the change.
-func alterGroup(ctx context.Context, cl connect.Cluster, group string, set []admin.Property, remove []string) error {
-	if err := admin.GroupResource(group).Alter(ctx, cl, set, remove); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, connect.CreationWait)
-	defer cancel()
-	all, _ := cl.Admin.BrokerMetadata(ctx) // without it, there is no broker to wait for
-	isOld := func(v admin.ConfigValue) bool {
-		i := slices.IndexFunc(set, func(p admin.Property) bool { return p.Name == v.Name })
-		return i >= 0 && (!v.Dynamic() || strings.TrimSpace(v.Text()) != strings.TrimSpace(set[i].Value)) || v.Dynamic() && slices.Contains(remove, v.Name)
-	}
-	for _, b := range all.Brokers {
-		for {
-			own, err := admin.GroupResource(group).Describe(ctx, cl.Broker(int(b.NodeID)))
-			if err != nil || !slices.ContainsFunc(slices.Collect(maps.Values(own)), isOld) || async.Sleep(ctx, 20*time.Millisecond) != nil {
-				break
-			}
-		}
-	}
 	return nil
 }

@@ -1,11 +1,11 @@
 package group
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -32,12 +32,16 @@ func queueCreateCommand(c *connect.Flags) *cobra.Command {
 		Long: `Creates a queue: a share group that reads a topic. It also creates a missing topic. The
 queue begins with the oldest record, so records wait until a worker comes. It gets no records
 of open or aborted transactions, unless you add --config share.isolation.level=read_uncommitted.
+A new queue has --prefetch auto and --lock 5m, as far as the brokers allow them.
 
 ` + queueSettingsHelp + `
 
-You can repeat the command. It then changes the settings, and the queue keeps its place.`,
+You can repeat the command. It then changes only the settings that you name, and the queue
+keeps its place.`,
 		Example: `  gracchus group create-queue workers --topic jobs
-  gracchus group create-queue mailers --topic mails --retry 10s,1m,1h --max-deliveries 4 --dead-letters`,
+  gracchus group create-queue mailers --topic mails --retry 10s,1m,1h --dead-letters
+  gracchus group create-queue ledger --topic payments --order key
+  gracchus group create-queue encoders --topic urgent --topic normal --priority urgent,normal --lock session`,
 		Args:              cmdline.Exactly(1, "the name of the queue"),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -74,6 +78,7 @@ You can repeat the command. It then changes the settings, and the queue keeps it
 	create.Flags().StringArrayVar(&topics, "topic", nil, "a `topic` that the queue reads; may be repeated")
 	create.Flags().BoolVar(&latest, "only-new", false, "leave out the records that the topic has now")
 	cmdline.CompleteFlag(create, "topic", c.CompleteTopics(0))
+	cmdline.CompleteFlag(create, "priority", c.CompleteTopics(0))
 	return create
 }
 
@@ -100,7 +105,11 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator
 		return err
 	}
 	missing, err := c.Missing(ctx, topics)
-	if err = cmp.Or(explainQueueTopic(err), admin.GroupResource(name).Validate(ctx, c.Cluster, set, nil)); err != nil {
+	if err != nil {
+		return explainQueueTopic(err)
+	}
+	change, err := f.planChange(ctx, c.Cluster, name, set, nil)
+	if err != nil {
 		return err
 	}
 	if err := c.CreateAll(ctx, missing, nil); err != nil {
@@ -110,7 +119,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator
 	if err != nil {
 		return err
 	}
-	if err := chooseIsolation(ctx, c.Cluster, notes, name, exists, topics, set); err != nil {
+	if err := prepareQueue(ctx, c.Cluster, change, exists, topics); err != nil {
 		return err
 	}
 	// Only a queue without workers takes offsets. Workers begin with the oldest record by the setting.
@@ -119,7 +128,7 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator
 			return err
 		}
 	}
-	if err := f.apply(ctx, c, notes, name, topics, set, nil); err != nil {
+	if err := f.apply(ctx, c, notes, topics, change); err != nil {
 		return err
 	}
 	warnOfLetterLoop(ctx, c.Cluster, notes, name, topics)
@@ -128,26 +137,37 @@ func (f *groupSettingsFlags) createQueue(ctx context.Context, c newtopic.Creator
 	} else {
 		fmt.Fprintf(c.Out, "created queue %s\n", output.Printable(name))
 	}
+	if change.value(groupconfig.Paused) == "true" {
+		fmt.Fprintln(notes, output.Printable(pauseText(name)))
+	}
 	return nil
 }
 
-// chooseIsolation gives a new queue read_committed, unless the user has chosen a level, now or before. It runs before
-// the group is created, because a repeated command leaves the level of an existing queue as it is.
-func chooseIsolation(ctx context.Context, cl connect.Cluster, notes io.Writer, name string, exists bool, topics []string, set []admin.Property) error {
-	if admin.HasProperty(set, groupconfig.IsolationLevel) {
+// prepareQueue gives a new queue its defaults. It stores them before the group is created, because a repeated command
+// adds none to a queue that exists. The order and a pause come as early, so that they hold for the first record.
+func prepareQueue(ctx context.Context, cl connect.Cluster, change *settingsChange, exists bool, topics []string) error {
+	name := change.group.Group
+	// This command always sets the offset reset. A queue that has lost it in a restore counts as new.
+	if exists && (change.present[groupconfig.AutoOffsetReset].Dynamic() || !isLostQueue(ctx, cl, name, topics)) {
+		if change.isOpen(groupconfig.IsolationLevel) {
+			change.note("warning: queue %s also gets the records of aborted transactions. To leave them out, add --config %s=read_committed", name, groupconfig.IsolationLevel)
+		}
 		return nil
 	}
-	present, err := admin.GroupResource(name).Describe(ctx, cl)
-	if err != nil || present[groupconfig.IsolationLevel].Dynamic() {
+	asked := len(change.set)
+	if err := change.addJobDefaults(ctx); err != nil {
 		return err
 	}
-	// This command always sets the offset reset. A queue that has lost it in a restore counts as new.
-	configured := present[groupconfig.AutoOffsetReset].Dynamic()
-	if exists && (configured || !isLostQueue(ctx, cl, name, topics)) {
-		fmt.Fprintf(notes, "warning: queue %s also gets the records of aborted transactions. To leave them out, add --config %s=read_committed\n", output.Printable(name), groupconfig.IsolationLevel)
+	early := slices.Clone(change.set[asked:])
+	for _, p := range change.set[:asked] {
+		if p.Name == groupconfig.Order || p.Name == groupconfig.Paused {
+			early = append(early, p)
+		}
+	}
+	if len(early) == 0 {
 		return nil
 	}
-	return alterGroup(ctx, cl, name, []admin.Property{{Name: groupconfig.IsolationLevel, Value: "read_committed"}}, nil)
+	return alterGroup(ctx, change.group, early, nil)
 }
 
 // explainQueueTopic says why a queue does not read a topic that is not an ordinary one.

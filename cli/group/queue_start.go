@@ -36,6 +36,13 @@ func StartQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, name s
 	if !exists {
 		warnOfNewQueue(ctx, cl, notes, name, topics)
 	}
+	settings, _ := admin.GroupResource(name).Describe(ctx, cl) // a worker need not have that right
+	if isPaused(settings) {
+		if untilEmpty { // the queue would look empty
+			return errors.New(pauseText(name))
+		}
+		output.Warn(notes, pauseText(name))
+	}
 	plan, err := planStart(ctx, cl, name, exists, topics, offsetreset.Target{Earliest: true})
 	wantsOldest := fromBeginning || untilEmpty
 	if err != nil && !exists && wantsOldest {
@@ -44,7 +51,6 @@ func StartQueue(ctx context.Context, cl connect.Cluster, notes io.Writer, name s
 		return nil
 	}
 	warnOfLetterLoop(ctx, cl, notes, name, topics)
-	settings, _ := admin.GroupResource(name).Describe(ctx, cl) // a worker need not have that right
 	if reset := settings[groupconfig.AutoOffsetReset]; reset.Text() == "earliest" || reset.Dynamic() && !fromBeginning {
 		return nil
 	}

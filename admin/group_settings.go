@@ -1,0 +1,180 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/feature"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
+
+// GroupSettings reads and changes the settings of a group. In a cluster with several releases, it asks a broker
+// that knows the settings for jobs.
+type GroupSettings struct {
+	Group string
+
+	client *kgo.Client
+	QueueSupport
+}
+
+// QueueSupport says which brokers have the settings for jobs.
+type QueueSupport struct {
+	// Broker knows these settings if Known is true. Otherwise it is any broker.
+	Broker kmsg.Requestor
+	Known  bool
+	// Older has the sorted ids of the brokers that have share groups without these settings.
+	Older []int32
+}
+
+// brokerPatience limits the wait for a broker that is not needed for the result.
+const brokerPatience = 2 * time.Second
+
+// FindQueueSupport asks the brokers for the feature queue.version. It leaves out those that do not respond.
+func FindQueueSupport(ctx context.Context, client *kgo.Client) (QueueSupport, error) {
+	support := QueueSupport{Broker: client, Known: true}
+	if versions, err := Versions(ctx, client); err != nil || HasFeature(versions, feature.Queue, 1) {
+		return support, err
+	}
+	ids, err := brokerIDs(ctx, client)
+	ctx, cancel := context.WithTimeout(ctx, brokerPatience)
+	defer cancel()
+	all := make([]*kmsg.ApiVersionsResponse, len(ids))
+	var asking sync.WaitGroup
+	for i, id := range ids {
+		asking.Go(func() { all[i], _ = Versions(ctx, client.Broker(int(id))) })
+	}
+	asking.Wait()
+	support.Known = false
+	for i, versions := range all {
+		switch {
+		case versions == nil:
+		case slices.ContainsFunc(versions.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == feature.Queue }):
+			support.Broker, support.Known = client.Broker(int(ids[i])), true
+		case Knows(versions, kmsg.ShareGroupHeartbeat, 1):
+			support.Older = append(support.Older, ids[i])
+		}
+	}
+	return support, err
+}
+
+// brokerIDs returns the sorted ids of the brokers that run.
+func brokerIDs(ctx context.Context, client *kgo.Client) (ids []int32, err error) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all
+	resp, err := req.RequestWith(ctx, client)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range resp.Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	slices.Sort(ids)
+	return ids, nil
+}
+
+// OpenGroupSettings returns an error if the brokers have no settings for groups.
+func OpenGroupSettings(ctx context.Context, client *kgo.Client, group string) (*GroupSettings, error) {
+	support, err := FindQueueSupport(ctx, client)
+	if err == nil && !support.Known {
+		err = GroupResource(group).CheckSupport(ctx, client)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &GroupSettings{Group: group, client: client, QueueSupport: support}, nil
+}
+
+// Describe returns the settings of the group, with the defaults.
+func (s *GroupSettings) Describe(ctx context.Context) (ConfigValues, error) {
+	return GroupResource(s.Group).Describe(ctx, s.Broker)
+}
+
+// Validate asks the brokers whether they would accept a change.
+func (s *GroupSettings) Validate(ctx context.Context, set []Property, remove []string) error {
+	return s.change(ctx, set, remove, true)
+}
+
+// Alter sets and deletes values.
+func (s *GroupSettings) Alter(ctx context.Context, set []Property, remove []string) error {
+	return s.change(ctx, set, remove, false)
+}
+
+func (s *GroupSettings) change(ctx context.Context, set []Property, remove []string, validateOnly bool) error {
+	resource := GroupResource(s.Group)
+	common := slices.DeleteFunc(slices.Clone(set), func(p Property) bool { return groupconfig.IsJobSetting(p.Name) })
+	if !s.Known {
+		for _, p := range set {
+			if groupconfig.TurnsOff(p.Name, p.Value) {
+				remove = append(slices.Clip(remove), p.Name)
+			} else if groupconfig.IsJobSetting(p.Name) {
+				return fmt.Errorf("%s: %s %w", resource, p.Name, ErrNoJobSettings)
+			}
+		}
+		return resource.alterIncrementally(ctx, s.Broker, common, remove, validateOnly)
+	}
+	// An older broker has narrower bounds, and would use its bound in place of the value.
+	for _, id := range s.Older {
+		if len(common) == 0 {
+			break
+		}
+		if err := resource.Validate(ctx, s.client.Broker(int(id)), common, remove); err != nil {
+			return fmt.Errorf("broker %d, which has an earlier release: %w", id, err)
+		}
+	}
+	return resource.alterIncrementally(ctx, s.Broker, set, remove, validateOnly)
+}
+
+// ErrNoJobSettings means that no broker has the feature queue.version.
+var ErrNoJobSettings = errors.New("needs a current release of Gracchus on every broker (the feature " + feature.Queue + ")")
+
+// Await waits until each broker shows a change, or ctx ends. Gracchus shows only settings that it has applied.
+// The error names the brokers that have not shown it.
+func (s *GroupSettings) Await(ctx context.Context, set []Property, remove []string) error {
+	ids, err := brokerIDs(ctx, s.client)
+	if err != nil {
+		return err
+	}
+	errs := make([]error, len(ids))
+	var asking sync.WaitGroup
+	for i, id := range ids {
+		asking.Go(func() {
+			if err := s.awaitBroker(ctx, id, set, remove); err != nil {
+				errs[i] = fmt.Errorf("broker %d has not confirmed the change: %w", id, err)
+			}
+		})
+	}
+	asking.Wait()
+	return errors.Join(errs...)
+}
+
+func (s *GroupSettings) awaitBroker(ctx context.Context, id int32, set []Property, remove []string) error {
+	for {
+		present, err := GroupResource(s.Group).Describe(ctx, s.client.Broker(int(id)))
+		if err != nil || present.show(set, remove) {
+			return err
+		}
+		if err := async.Sleep(ctx, 20*time.Millisecond); err != nil {
+			return err
+		}
+	}
+}
+
+// show reports whether the values have a change. It ignores the names that the broker does not know.
+func (all ConfigValues) show(set []Property, remove []string) bool {
+	plain := func(value string) string { return strings.ToLower(strings.Join(strings.Fields(value), "")) }
+	for _, p := range set {
+		if v, known := all[p.Name]; known && (!v.Dynamic() || plain(v.Text()) != plain(p.Value)) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(remove, func(name string) bool { return all[name].Dynamic() })
+}

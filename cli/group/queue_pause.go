@@ -1,0 +1,95 @@
+package group
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// PauseReport is the output of "group pause --json" and "group resume --json".
+type PauseReport struct {
+	Group   string `json:"group"`
+	Paused  bool   `json:"paused"`
+	Changed bool   `json:"changed"` // false if the queue was in this state already
+}
+
+func queuePauseCommand(c *connect.Flags) *cobra.Command {
+	return pauseCommand(c, true, &cobra.Command{
+		Use:   "pause GROUP",
+		Short: "Stop the deliveries of a queue",
+		Long: `Stops the deliveries of a queue until gracchus group resume. When the command succeeds, every
+broker has stopped. Workers stay connected, and can still acknowledge the records that they
+hold. Producers go on, and so does the retention of the topic.`,
+		Example: `  gracchus group pause workers`,
+	})
+}
+
+func queueResumeCommand(c *connect.Flags) *cobra.Command {
+	return pauseCommand(c, false, &cobra.Command{
+		Use:     "resume GROUP",
+		Short:   "Restart the deliveries of a paused queue",
+		Long:    `Restarts the deliveries of a queue after gracchus group pause, or after --paused.`,
+		Example: `  gracchus group resume workers`,
+	})
+}
+
+// pauseCommand completes a command that gives gracchus.paused this value.
+func pauseCommand(c *connect.Flags, paused bool, command *cobra.Command) *cobra.Command {
+	command.Args = cmdline.Exactly(1, "the name of a queue")
+	command.ValidArgsFunction = c.CompleteGroups(1)
+	command.RunE = c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, args []string) error {
+		report, err := setPaused(ctx, cl, args[0], paused)
+		if err != nil {
+			return err
+		}
+		return cmdline.PrintResult(cmd, report, func() error {
+			_, err := fmt.Fprintln(cmd.OutOrStdout(), output.Printable(report.text()))
+			return err
+		})
+	})
+	return cmdline.WithJSON(command)
+}
+
+func setPaused(ctx context.Context, cl connect.Cluster, name string, paused bool) (PauseReport, error) {
+	if _, err := queueState(ctx, cl, name); err != nil {
+		return PauseReport{}, err
+	}
+	group, err := admin.OpenGroupSettings(ctx, cl.Client.Client, name)
+	if err != nil {
+		return PauseReport{}, err
+	}
+	present, err := group.Describe(ctx)
+	if err != nil {
+		return PauseReport{}, err
+	}
+	report := PauseReport{Group: name, Paused: paused, Changed: isPaused(present) != paused}
+	return report, alterGroup(ctx, group, []admin.Property{{Name: groupconfig.Paused, Value: strconv.FormatBool(paused)}}, nil)
+}
+
+func isPaused(settings admin.ConfigValues) bool { return settings[groupconfig.Paused].Text() == "true" }
+
+func (r PauseReport) text() string {
+	switch {
+	case r.Paused && r.Changed:
+		return fmt.Sprintf("paused queue %s; its workers can still acknowledge the records that they hold", r.Group)
+	case r.Paused:
+		return fmt.Sprintf("queue %s is paused already", r.Group)
+	case r.Changed:
+		return "resumed queue " + r.Group
+	}
+	return fmt.Sprintf("queue %s is not paused", r.Group)
+}
+
+// pauseText says that a queue is paused, and how to end that.
+func pauseText(name string) string {
+	return fmt.Sprintf("queue %s is paused, and delivers nothing until you run: gracchus group resume %s", name, text.ShellWord(name))
+}
