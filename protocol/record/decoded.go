@@ -1,0 +1,157 @@
+package record
+
+import (
+	"fmt"
+	"iter"
+	"math"
+	"sort"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Decoded has the uncompressed records of an entry, and finds them by offset. An entry is a batch, or a
+// message of format 0 or 1. After Decode, it is safe for concurrent use.
+type Decoded struct {
+	header  [HeaderSize]byte // of a batch
+	isBatch bool
+	base    int64 // the offset from which the deltas count
+	payload []byte
+	index   []position
+	count   int32
+}
+
+// position says where a record begins in the payload.
+type position struct{ offsetDelta, at int32 }
+
+// indexInterval is the number of records for each position. So the index is much smaller than the payload.
+const indexInterval = 16
+
+// Stamped is the key of a record, with its offset and its timestamp.
+type Stamped struct {
+	Offset, Timestamp int64
+	Key               []byte // nil if absent
+}
+
+// Decode verifies the checksum of an entry, and reads its records. d keeps a reference to a batch that is
+// not compressed. The errors are those of CheckCRC and Records.
+func (d *Decoded) Decode(entry Batch, maxDecompressed int) (err error) {
+	*d = Decoded{isBatch: entry.Magic() >= 2, index: d.index[:0]}
+	if !d.isBatch {
+		return d.decodeMessage(Message(entry), maxDecompressed)
+	}
+	if err := entry.CheckCRC(); err != nil {
+		return err
+	}
+	copy(d.header[:], entry)
+	d.base, d.payload = entry.BaseOffset(), entry.Payload()
+	if entry.Codec() != None {
+		if d.payload, err = Decompress(d.payload, entry.Codec(), min(maxDecompressed, math.MaxInt32)); err != nil {
+			return err
+		}
+	}
+	return d.buildIndex(entry.Count(), entry.LastOffsetDelta())
+}
+
+// decodeMessage stores the keys and timestamps of a message as records of format 2.
+func (d *Decoded) decodeMessage(m Message, maxDecompressed int) error {
+	if err := m.CheckCRC(); err != nil {
+		return err
+	}
+	count := int32(0)
+	for r, err := range m.Records(maxDecompressed) {
+		if err != nil {
+			return err
+		}
+		if count == 0 {
+			d.base = r.Offset
+		}
+		if r.Offset < d.base || r.Offset > m.Offset() || r.Offset-d.base > math.MaxInt32 {
+			return fmt.Errorf("message at offset %d has one with offset %d: %w", m.Offset(), r.Offset, kerr.InvalidRecord)
+		}
+		d.payload = appendRecord(d.payload, r.Timestamp, int32(r.Offset-d.base), r.Key, nil, 0, nil)
+		count++
+	}
+	return d.buildIndex(count, math.MaxInt32)
+}
+
+func (d *Decoded) buildIndex(count, lastDelta int32) error {
+	d.count = count
+	w := walker{rest: d.payload, left: count}
+	var r Record
+	previous := int32(-1)
+	for i, at := 0, 0; w.next(&r); i, at = i+1, len(d.payload)-len(w.rest) {
+		if r.OffsetDelta <= previous || r.OffsetDelta > lastDelta {
+			return fmt.Errorf("the offsets of the records from %d on are out of order: %w", d.base, kerr.InvalidRecord)
+		}
+		previous = r.OffsetDelta
+		if i%indexInterval == 0 {
+			d.index = append(d.index, position{r.OffsetDelta, int32(at)})
+		}
+	}
+	return w.err()
+}
+
+// Len returns the number of records.
+func (d *Decoded) Len() int { return int(d.count) }
+
+// Bytes returns the memory of the records and the index.
+func (d *Decoded) Bytes() int { return cap(d.payload) + 8*cap(d.index) }
+
+// seek returns the payload from the first record at or after an offset.
+func (d *Decoded) seek(offset int64) []byte {
+	i := sort.Search(len(d.index), func(i int) bool { return d.base+int64(d.index[i].offsetDelta) > offset })
+	if i == 0 {
+		return d.payload
+	}
+	rest := d.payload[d.index[i-1].at:]
+	for len(rest) > 0 {
+		var r Record
+		next, _ := r.Decode(rest)
+		if d.base+int64(r.OffsetDelta) >= offset {
+			break
+		}
+		rest = next
+	}
+	return rest
+}
+
+// From iterates over the records from an offset on.
+func (d *Decoded) From(offset int64) iter.Seq[Stamped] {
+	return func(yield func(Stamped) bool) {
+		var r Record
+		for rest := d.seek(offset); len(rest) > 0; {
+			rest, _ = r.Decode(rest)
+			s := Stamped{d.base + int64(r.OffsetDelta), r.TimestampDelta, r.Key}
+			if d.isBatch {
+				s.Timestamp = Batch(d.header[:]).Timestamp(r)
+			}
+			if !yield(s) {
+				return
+			}
+		}
+	}
+}
+
+// Encoded returns the uncompressed bytes of the records from first to last.
+func (d *Decoded) Encoded(first, last int64) []byte {
+	from := d.seek(first)
+	return from[:len(from)-len(d.seek(last+1))]
+}
+
+// AppendTrimmed appends the batch to dst with only some of its records: results of Encoded, in order. The batch
+// keeps what it keeps in [Compactor.Retain], but it keeps its codec only with compress. The entry must have format 2.
+func (d *Decoded) AppendTrimmed(dst, records []byte, compress bool) ([]byte, error) {
+	header := d.header
+	b := Batch(header[:])
+	if !compress {
+		b[posAttributes+1] &^= attrCodec
+	}
+	s := filterResult{bytes: records, maxTimestamp: NoTimestamp}
+	for len(records) > 0 {
+		var r Record
+		records, _ = r.Decode(records)
+		s.records++
+		s.maxTimestamp = max(s.maxTimestamp, b.Timestamp(r))
+	}
+	return rebuild(dst, b, s, false, 0)
+}
