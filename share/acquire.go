@@ -62,6 +62,10 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 	got.withheld = got.withheld || a.Withheld
 	got.checking = got.checking || a.Checking
 	got.needsStep = got.needsStep || a.NeedsStep
+	if a.NeedsKeys {
+		err = p.addKeys(&a, in.Rules)
+		return err == nil, err
+	}
 	if len(a.Ranges) == 0 {
 		return a.Checking, err // a coordinator on this broker may have responded already
 	}

@@ -15,6 +15,11 @@ type batch struct {
 	first, last   int64
 	pos, size     int // in the walker's range
 	producerID    int64
+	maxTimestamp  int64
+	crc           uint32
+	old           bool // a message of format 0 or 1
+	compressed    bool
+	oneTimestamp  bool // each offset has a record with maxTimestamp
 	transactional bool
 	empty         bool // a control batch, or one that compaction has emptied
 }
@@ -29,7 +34,7 @@ type batchWalker struct {
 	current  batch           // in open; its size is 0 before the first
 	from, to int             // the bytes of open to keep
 
-	kept      []commitlog.Range
+	kept      []Part
 	keptBytes int64
 
 	buffer *[headerBlock]byte // from headerBuffers
@@ -70,7 +75,7 @@ func (w *batchWalker) seek(offset, wanted int64) (b batch, ok bool, err error) {
 	} else if previous.size < smallBatch {
 		ahead = int(min(wanted/(previous.last-previous.first+1), headerBlock)) * previous.size
 	}
-	head, err := w.read(pos, ahead)
+	head, err := w.read(pos, min(record.HeaderSize, w.open.Len-pos), ahead)
 	if err != nil {
 		return batch{}, false, err
 	}
@@ -82,10 +87,9 @@ func (w *batchWalker) seek(offset, wanted int64) (b batch, ok bool, err error) {
 	return b, true, nil
 }
 
-// read returns the header at a position of the open range. If it must read the file, it reads some bytes
+// read returns n bytes at a position of the open range. If it must read the file, it reads some bytes
 // ahead.
-func (w *batchWalker) read(pos, ahead int) ([]byte, error) {
-	n := min(record.HeaderSize, w.open.Len-pos)
+func (w *batchWalker) read(pos, n, ahead int) ([]byte, error) {
 	if pos < w.at || pos+n > w.at+len(w.block) {
 		if w.buffer == nil {
 			w.buffer = headerBuffers.Get().(*[headerBlock]byte)
@@ -109,7 +113,10 @@ func parseBatch(head record.Batch, offset int64) (b batch, ok bool) {
 	}
 	b = batch{first: head.BaseOffset(), last: head.BaseOffset(), size: head.Size()}
 	if head.Magic() < 2 {
-		if record.Message(head).Codec() != record.None {
+		m := record.Message(head)
+		b.old, b.compressed = true, m.Codec() != record.None
+		b.maxTimestamp = m.Timestamp()
+		if b.compressed {
 			b.first = offset // a compressed message has only its last offset; clients report gaps
 		}
 		return b, b.size >= minMessage
@@ -119,6 +126,9 @@ func parseBatch(head record.Batch, offset int64) (b batch, ok bool) {
 	}
 	b.last, b.producerID = head.LastOffset(), head.ProducerID()
 	b.transactional, b.empty = head.IsTransactional(), head.IsControl() || head.Count() == 0
+	b.maxTimestamp, b.crc = head.MaxTimestamp(), head.CRC()
+	b.compressed = head.Codec() != record.None
+	b.oneTimestamp = int64(head.Count()) == b.last-b.first+1 && (head.Count() == 1 || head.TimestampType() == record.LogAppendTime)
 	return b, b.size >= record.HeaderSize && b.last >= b.first
 }
 
@@ -140,6 +150,33 @@ func (w *batchWalker) keepCurrent() {
 	w.to = w.current.pos + w.current.size
 }
 
+// split ends the file range of the batches that were kept before the current one. It fails if the log has just
+// replaced or deleted the segment.
+func (w *batchWalker) split() (ok bool) {
+	if w.to == 0 {
+		return true
+	}
+	r, err := w.log.Reader.ReadAll(w.open.Cursor(w.current.last, w.current.pos), w.current.last, w.upTo) // holds the file once more
+	if err != nil || r.File != w.open.File {
+		r.Release()
+		return false
+	}
+	r.Pos, r.Len = w.open.Pos+int64(w.from), w.to-w.from
+	w.kept, w.keptBytes = append(w.kept, Part{Range: r}), w.keptBytes+int64(r.Len)
+	w.from, w.to = 0, 0
+	return true
+}
+
+// keepData keeps a batch that is in memory. Call split first.
+func (w *batchWalker) keepData(data []byte) {
+	w.keptBytes += int64(len(data))
+	if n := len(w.kept); n > 0 && w.kept[n-1].Data != nil {
+		w.kept[n-1].Data = append(w.kept[n-1].Data, data...)
+	} else {
+		w.kept = append(w.kept, Part{Data: data})
+	}
+}
+
 // setCursor remembers where an offset is. It is in the current batch, or the first after it.
 func (w *batchWalker) setCursor(offset int64) {
 	pos := w.current.pos
@@ -152,7 +189,7 @@ func (w *batchWalker) setCursor(offset int64) {
 func (w *batchWalker) closeRange() {
 	if w.to > 0 {
 		w.open.Pos, w.open.Len = w.open.Pos+int64(w.from), w.to-w.from
-		w.kept, w.keptBytes = append(w.kept, w.open), w.keptBytes+int64(w.open.Len)
+		w.kept, w.keptBytes = append(w.kept, Part{Range: w.open}), w.keptBytes+int64(w.open.Len)
 	} else {
 		w.open.Release()
 	}
@@ -163,7 +200,7 @@ func (w *batchWalker) closeRange() {
 }
 
 // finish returns the ranges of the batches to keep. The caller releases them.
-func (w *batchWalker) finish() []commitlog.Range {
+func (w *batchWalker) finish() []Part {
 	w.closeRange()
 	if w.buffer != nil {
 		headerBuffers.Put(w.buffer)

@@ -49,12 +49,22 @@ type origin struct {
 	copyRecord bool
 }
 
+// causeText says why a record is a dead letter.
+func causeText(cause state.Cause) string {
+	switch cause {
+	case state.Rejected:
+		return "A consumer has rejected the record."
+	case state.LockExpired:
+		return "The record has reached the delivery limit. Its last lock has expired."
+	case state.TTLExpired:
+		return "The record has expired: it is older than gracchus.message.ttl.ms."
+	}
+	return "The record has reached the delivery limit."
+}
+
 // appendTo adds the letter with this content to a batch.
 func (l *letter) appendTo(b *record.Builder, o origin, content *record.Record) {
-	message := "The record has reached the delivery limit."
-	if l.Cause == state.Rejected {
-		message = "A consumer has rejected the record."
-	}
+	message := causeText(l.Cause)
 	if l.note != "" {
 		message += " " + l.note
 	}

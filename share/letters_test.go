@@ -40,7 +40,7 @@ func TestContentOfLetters(t *testing.T) {
 		f.wantLetters("v1 own=x topic=jobs partition=0 offset=1 group=g delivery.count=1 message=A consumer has rejected the record.")
 		f.set(func(r *queue.Rules) { r.CopyRecord = false })
 		time.Sleep(time.Minute)
-		if f.status().DeadLetters != 2 || f.letters[0] != " topic=jobs partition=0 offset=2 group=g delivery.count=2 message=The record has reached the delivery limit." {
+		if f.status().DeadLetters != 2 || f.letters[0] != " topic=jobs partition=0 offset=2 group=g delivery.count=2 message=The record has reached the delivery limit. Its last lock has expired." {
 			f.Errorf("letters %q", f.letters)
 		}
 		f.wantStoredStart(3)

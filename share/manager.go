@@ -56,6 +56,7 @@ type Manager struct {
 	began    time.Time
 	memory   budget.Counter
 	sessions sessions
+	batches  *batchCache
 	// letterSlots has an element for each share-partition that holds dead letters in memory.
 	letterSlots chan struct{}
 
@@ -75,6 +76,7 @@ func New(cfg Config) (*Manager, error) {
 	}
 	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, maxLetterWriters)}
 	m.memory.Limit = cfg.MemoryBytes
+	m.batches = newBatchCache(cfg.MemoryBytes)
 	m.sessions.byKey = map[sessionKey]*session{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m, nil
@@ -184,6 +186,7 @@ func (m *Manager) loadedOrNew(key state.Key, l replica.Leadership) (p *partition
 
 // forget removes a share-partition that is closed.
 func (m *Manager) forget(p *partition) {
+	m.batches.Drop(p.leadership)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.partitions[p.key] == p {

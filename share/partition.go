@@ -75,6 +75,7 @@ func newPartition(m *Manager, key state.Key, l replica.Leadership) *partition {
 	}
 	p.ctx, p.cancel = context.WithCancel(m.ctx)
 	p.onCommit = p.wake
+	p.reader.decoder = batchDecoder{source: &p.source, cache: m.batches}
 	return p
 }
 

@@ -1,16 +1,20 @@
 package share
 
 import (
+	"time"
+
 	"github.com/gracchus-mq/gracchus/share/internal/machine"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
-// logReader looks up acquirable offsets in the log. It reads only the headers of the batches. It is not
-// safe for concurrent use.
+// logReader looks up acquirable offsets in the log. It reads only the headers of the batches, unless the
+// group needs keys, timestamps or trimmed batches. It is not safe for concurrent use.
 type logReader struct {
-	walker  batchWalker // its cursor stays at the first record that was never delivered
-	aborted abortedCache
+	walker    batchWalker // its cursor stays at the first record that was never delivered
+	aborted   abortedCache
+	decoder   batchDecoder
+	keyCursor commitlog.Cursor // at the first record whose key was not read
 
 	// These belong to one read.
 	selection
@@ -18,7 +22,11 @@ type logReader struct {
 	batchSize     int64 // 0: no limit
 	// excess is how many records beyond the limit may be taken to finish a batch. Without such a bound, one
 	// compressed batch could put millions of records in flight.
-	excess int64
+	excess        int64
+	expiredBefore int64 // in ms since 1970; 0 without a TTL
+	expired       int64 // records
+	jobQueue      bool
+	trim          trimmer
 }
 
 // selection is the offsets that a reader has chosen for a fetch.
@@ -29,18 +37,29 @@ type selection struct {
 
 // read chooses the batches for acquirable offsets. After an error it returns those before the error. The
 // caller releases the batches. The selection is valid until the next read.
-func (rd *logReader) read(log *commitlog.Log, a *machine.Acquirable, limits *acquireLimits, rules *queue.Rules) (*selection, []commitlog.Range, error) {
+func (rd *logReader) read(log *commitlog.Log, a *machine.Acquirable, limits *acquireLimits, rules *queue.Rules) (*selection, []Part, error) {
 	rd.Ranges = rd.Ranges[:0]
 	rd.GapFrom = machine.NoGap
 	rd.records = 0
 	rd.readCommitted = rules.ReadCommitted
 	rd.batchSize, rd.excess = 0, 0
-	if !a.Exact && !limits.exact {
+	if !a.Exact && !limits.exact && !rules.OrderByKey {
 		rd.batchSize = limits.batchSize
 		rd.excess = int64(rules.MaxRecordLocks)
 	}
+	rd.expiredBefore, rd.expired = 0, 0
+	if rules.MessageTTL > 0 {
+		rd.expiredBefore = time.Now().UnixMilli() - rules.MessageTTL.Milliseconds()
+	}
+	rd.jobQueue = rules.IsJobQueue()
+	rd.trim.room, rd.trim.files = maxTrimmedLater, limits.files
+	if limits.firstBatch {
+		rd.trim.room = maxTrimmed
+	}
 	rd.walker.begin(log, a.LogEnd)
 	err := rd.selectBatches(a, limits)
+	rd.keepTaken()
+	rd.decoder.finish()
 	return &rd.selection, rd.walker.finish(), err
 }
 
@@ -53,10 +72,10 @@ func (rd *logReader) selectBatches(a *machine.Acquirable, limits *acquireLimits)
 	for _, r := range a.Ranges {
 		for offset := r.First; offset <= r.Last; steps++ {
 			wanted := a.MaxRecords - rd.records
-			if wanted <= 0 || steps == maxSelectionSteps {
+			if wanted <= 0 || steps == maxSelectionSteps || rd.expired >= maxExpired {
 				return nil
 			}
-			b, ok, err := rd.walker.seek(offset, wanted)
+			b, ok, err := rd.seek(offset, wanted)
 			if err != nil {
 				return err
 			}
@@ -65,33 +84,68 @@ func (rd *logReader) selectBatches(a *machine.Acquirable, limits *acquireLimits)
 				return nil
 			}
 			if offset < b.first { // compaction has removed these
-				rd.add(Range{First: offset, Last: min(b.first-1, r.Last)}, true)
+				rd.add(queue.LogRange{Range: Range{First: offset, Last: min(b.first-1, r.Last)}, Skip: true})
 				offset = b.first
 				continue
 			}
-			skip := b.empty
-			if !skip && b.transactional && rd.readCommitted {
-				if skip, err = rd.aborted.has(rd.walker.log, b); err != nil {
+			found := queue.LogRange{Range: Range{First: offset, Last: min(b.last, r.Last)}}
+			if found.Skip, err = rd.skips(&b); err != nil {
+				return err
+			}
+			if !found.Skip && rd.expiredBefore > 0 {
+				if err := rd.applyTTL(&found, wanted+rd.excess); err != nil {
 					return err
 				}
 			}
-			last := min(b.last, r.Last)
-			if !skip {
-				if !rd.currentFits(limits) {
+			if found.Expired {
+				rd.expired += found.Len()
+			} else if !found.Skip {
+				found.Last = min(found.Last, offset+wanted+rd.excess-1)
+				if !rd.take(found.Range, limits) {
 					return nil
 				}
-				rd.walker.keepCurrent()
-				last = min(last, offset+wanted+rd.excess-1)
-				rd.records += last - offset + 1
 			}
-			rd.add(Range{First: offset, Last: last}, skip)
-			offset = last + 1
+			rd.add(found)
+			offset = found.Last + 1
 			if offset > a.NewFrom {
 				rd.walker.setCursor(offset)
 			}
 		}
 	}
 	return nil
+}
+
+func (rd *logReader) seek(offset, wanted int64) (b batch, ok bool, err error) {
+	if rd.jobQueue {
+		return rd.seekNear(offset, wanted)
+	}
+	return rd.walker.seek(offset, wanted)
+}
+
+// skips reports whether a batch has nothing to deliver.
+func (rd *logReader) skips(b *batch) (bool, error) {
+	if !b.empty && b.transactional && rd.readCommitted {
+		return rd.aborted.has(rd.walker.log, *b)
+	}
+	return b.empty, nil
+}
+
+// take puts records of the current batch into the response, if that has room.
+func (rd *logReader) take(r Range, limits *acquireLimits) bool {
+	w := &rd.walker
+	if rd.jobQueue && w.current.pos-w.to >= minSaving {
+		w.split() // leaves out the skipped batches
+	}
+	if !rd.currentFits(limits) && len(rd.trim.taken) == 0 {
+		return false
+	}
+	if rd.jobQueue {
+		rd.trim.taken = append(rd.trim.taken, r)
+	} else {
+		w.keepCurrent()
+	}
+	rd.records += r.Len()
+	return true
 }
 
 // currentFits reports whether the response has room for the walker's current batch.
@@ -102,16 +156,16 @@ func (rd *logReader) currentFits(limits *acquireLimits) bool {
 }
 
 // add adds a range. It extends the previous one until that has the batch size.
-func (rd *logReader) add(r Range, skip bool) {
+func (rd *logReader) add(r queue.LogRange) {
 	if n := len(rd.Ranges); n > 0 {
 		previous := &rd.Ranges[n-1]
-		hasRoom := skip || rd.batchSize <= 0 || previous.Len() < rd.batchSize
-		if previous.Skip == skip && previous.Last+1 == r.First && hasRoom {
+		hasRoom := r.Skip || r.Expired || rd.batchSize <= 0 || previous.Len() < rd.batchSize
+		if previous.Skip == r.Skip && previous.Expired == r.Expired && previous.Last+1 == r.First && hasRoom {
 			previous.Last = r.Last
 			return
 		}
 	}
-	rd.Ranges = append(rd.Ranges, queue.LogRange{Range: r, Skip: skip})
+	rd.Ranges = append(rd.Ranges, r)
 }
 
 // abortedCache has the aborted transactions of a range of offsets below the last stable offset. They never

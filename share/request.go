@@ -80,14 +80,26 @@ type Result struct {
 	Err    error // of the fetch
 	AckErr error
 	// Records has whole batches in order. The caller releases them.
-	Records    []commitlog.Range
+	Records    []Part
 	Deliveries []Delivery
 }
+
+// Part has batches: in a range of a log's file, or else in memory.
+type Part struct {
+	commitlog.Range
+	Data []byte
+}
+
+// Size returns the bytes of the batches.
+func (p *Part) Size() int { return p.Len + len(p.Data) }
+
+// AppendTo appends the batches to dst.
+func (p *Part) AppendTo(dst []byte) ([]byte, error) { return p.Range.AppendTo(append(dst, p.Data...)) }
 
 // Bytes returns the size of the records.
 func (r *Result) Bytes() (n int) {
 	for i := range r.Records {
-		n += r.Records[i].Len
+		n += r.Records[i].Size()
 	}
 	return n
 }

@@ -76,6 +76,10 @@ func (e *shareEncoder) appendPartition(response *server.Response, r *share.Resul
 		response.Buf = wire.AppendUvarint(response.Buf, r.Bytes()+1)
 		for i := range r.Records {
 			part := &r.Records[i]
+			if part.Data != nil {
+				response.Buf = append(response.Buf, part.Data...)
+				continue
+			}
 			if err := response.AppendRange(server.Range{File: part.File, Offset: part.Pos, Len: part.Len, Owner: part}); err != nil {
 				return err
 			}

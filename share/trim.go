@@ -1,0 +1,90 @@
+package share
+
+const (
+	// minSaving is the number of bytes from which on it pays to leave them out of a response.
+	minSaving = 8 << 10
+	// maxTrimmed limits the trimmed batches of the first partition in a response, and maxTrimmedLater those of each
+	// other one. They are in memory until the response is sent.
+	maxTrimmed, maxTrimmedLater = 1 << 20, 64 << 10
+)
+
+// trimmer is the state of a read for a job queue. Such a read keeps a batch only when it knows all the records
+// that the fetch takes from it.
+type trimmer struct {
+	taken []Range // of the walker's current batch
+	room  int     // for trimmed batches, in bytes
+	files int     // the limit of parts
+}
+
+// keepTaken keeps the records that the fetch takes from the current batch: in a trimmed batch, or else in the file.
+func (rd *logReader) keepTaken() {
+	if len(rd.trim.taken) == 0 {
+		return
+	}
+	w := &rd.walker
+	if data := rd.trimmed(); data != nil && w.split() {
+		w.keepData(data)
+		rd.trim.room -= len(data)
+	} else {
+		w.keepCurrent()
+	}
+	rd.trim.taken = rd.trim.taken[:0]
+}
+
+// trimmed returns the current batch with only the taken records. It returns nil if the whole batch should be sent.
+func (rd *logReader) trimmed() []byte {
+	w, b := &rd.walker, &rd.walker.current
+	taken := int64(0)
+	for _, r := range rd.trim.taken {
+		taken += r.Len()
+	}
+	parts := len(w.kept) + 1
+	if w.to > 0 {
+		parts++
+	}
+	// The rest of the last batch matters little after a larger file range.
+	if b.old || b.size < minSaving || 2*taken > b.last-b.first+1 || w.to-w.from > b.size || parts > rd.trim.files {
+		return nil
+	}
+	decoded, _ := rd.decoder.decode(w) // sending the file reports an error of the disk
+	if decoded == nil {
+		return nil
+	}
+	var records []byte
+	for _, r := range rd.trim.taken {
+		encoded := decoded.Encoded(r.First, r.Last)
+		if len(records)+len(encoded) > rd.trim.room {
+			return nil
+		}
+		records = append(records, encoded...)
+	}
+	if len(records) == 0 {
+		return nil
+	}
+	data, err := decoded.AppendTrimmed(nil, records, len(records) > b.size/4)
+	if err != nil || len(data) > b.size*3/4 {
+		return nil
+	}
+	return data
+}
+
+// seekNear is the walker's seek for a job queue, whose acquirable offsets are often scattered. It walks over a few
+// small batches, because a search costs more, and begins another part of the response.
+func (rd *logReader) seekNear(offset, wanted int64) (b batch, ok bool, err error) {
+	w := &rd.walker
+	if offset > w.current.last {
+		rd.keepTaken()
+	}
+	for from := w.current.pos + w.current.size; w.current.size > 0 && offset > w.current.last+1; {
+		c := &w.current
+		end := c.pos + c.size
+		batches := (offset - c.last - 1) / (c.last - c.first + 1)
+		if end >= w.open.Len || batches > minSaving || int64(end-from)+batches*int64(c.size) >= minSaving {
+			break
+		}
+		if b, ok, err = w.seek(c.last+1, wanted+offset-c.last); err != nil || !ok {
+			return b, ok, err
+		}
+	}
+	return w.seek(offset, wanted)
+}
