@@ -59,9 +59,9 @@ func (m *Manager) Handle(req *Request) *Call {
 	rules := &m.cfg.Settings(req.Group).Queue
 	c.response.LockDuration = rules.LockDuration
 	rights := rights{mayRead: req.MayRead}
-	written := c.acknowledge(s, req, &rights)
+	jobs := s.newPrefetch(rules)
+	written := c.acknowledge(s, req, &rights, jobs)
 	var previous, waiting *Call
-	var jobs *prefetch
 	switch {
 	case req.Epoch == CloseEpoch:
 		s.closeAndUnlock(true)
@@ -71,8 +71,8 @@ func (m *Manager) Handle(req *Request) *Call {
 		previous, s.fetch = s.fetch, c
 		fallthrough
 	default:
-		if rules.IsJobQueue() {
-			jobs = s.newPrefetch(rules)
+		if jobs != nil {
+			jobs.parts = s.attached()
 			if c.fetch.session != nil {
 				c.fetch.prepareJobs(jobs)
 			} else if !req.Fetch {
@@ -85,7 +85,7 @@ func (m *Manager) Handle(req *Request) *Call {
 		previous.End() // it waits only if it came on another connection
 	}
 	if jobs != nil && len(written) > 0 {
-		jobs.acknowledged(req, written, m.now())
+		jobs.noteProgress(m.now())
 	}
 	for _, p := range written {
 		p.step()
@@ -105,7 +105,7 @@ func (m *Manager) Handle(req *Request) *Call {
 
 // acknowledge marks the acknowledgements of a request. It returns the share-partitions that need a step
 // when the caller has released the session's lock.
-func (c *Call) acknowledge(s *session, req *Request, rights *rights) (marked []*partition) {
+func (c *Call) acknowledge(s *session, req *Request, rights *rights, jobs *prefetch) (marked []*partition) {
 	for i := range req.Partitions {
 		q := &req.Partitions[i]
 		if req.Fetch && len(q.Acks) == 0 {
@@ -118,7 +118,11 @@ func (c *Call) acknowledge(s *session, req *Request, rights *rights) (marked []*
 		result := &c.acks[len(c.acks)-1]
 		p, err := s.ackTarget(q, req.Renew, rights)
 		if err == nil && p != nil {
-			err = p.acknowledge(s.holder, q.Acks, pendingAck{c, result})
+			if jobs != nil {
+				err = jobs.acknowledge(p, q.Acks, pendingAck{c, result})
+			} else {
+				err = p.acknowledge(s.holder, q.Acks, pendingAck{c, result})
+			}
 			marked = append(marked, p)
 		}
 		if err != nil {

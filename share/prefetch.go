@@ -27,55 +27,64 @@ type prefetch struct {
 	holder queue.Holder
 	rules  *queue.Rules
 	parts  []*partition // in which the member may hold records; also forgotten ones
+
+	oldestAcked time.Duration // the earliest delivery that the request acknowledges, or queue.Never
+	accepted    bool          // the request accepts a record
+
 	// These are facts of the last attempt.
 	held    int64
 	atLimit bool
 }
 
-// newPrefetch returns the prefetch of a request. The caller holds the session's lock.
+// newPrefetch returns the prefetch of a request, or nil unless the group is a job queue. The caller holds the session's lock.
 func (s *session) newPrefetch(rules *queue.Rules) *prefetch {
+	if !rules.IsJobQueue() {
+		return nil
+	}
 	if s.pace == nil {
 		s.pace = &memberPace{}
 	}
-	p := &prefetch{memberPace: s.pace, holder: s.holder, rules: rules, parts: make([]*partition, 0, len(s.entries))}
-	for _, e := range s.entries {
-		if e.part != nil {
-			p.parts = append(p.parts, e.part)
-		}
-	}
-	return p
+	return &prefetch{memberPace: s.pace, holder: s.holder, rules: rules, oldestAcked: queue.Never}
 }
 
-// acknowledged notes the acknowledgements of a request. Call it before the step of the marked share-partitions.
-func (p *prefetch) acknowledged(req *Request, marked []*partition, now time.Duration) {
+// attached returns the share-partitions of the session. The caller holds its lock.
+func (s *session) attached() []*partition {
+	parts := make([]*partition, 0, len(s.entries))
+	for _, e := range s.entries {
+		if e.part != nil {
+			parts = append(parts, e.part)
+		}
+	}
+	return parts
+}
+
+// acknowledge passes acknowledgements to a share-partition, and notes what they say about the member's progress.
+// The caller holds the session's lock.
+func (p *prefetch) acknowledge(part *partition, acks []Ack, pending pendingAck) error {
+	var delivered time.Duration
+	part.apply(func(m *stateMachine) { delivered = m.DeliveredAt(p.holder, acks[0].First) })
+	if err := part.acknowledge(p.holder, acks, pending); err != nil {
+		return err
+	}
+	p.oldestAcked = min(p.oldestAcked, delivered)
+	p.accepted = p.accepted || slices.ContainsFunc(acks, func(a Ack) bool { return slices.Contains(a.Types, queue.Accept) })
+	return nil
+}
+
+// noteProgress follows the acknowledgements of a request. It renews the locks of the records that may wait in the
+// client behind the acknowledged ones. A record of an earlier delivery keeps its lock, because its job may hang.
+func (p *prefetch) noteProgress(now time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if slices.ContainsFunc(req.Partitions, acceptsRecords) {
+	if p.accepted {
 		p.pace.Accepted()
 	}
 	p.count(now)
-	if p.held > 0 && p.rules.Prefetch == groupconfig.PrefetchAuto && now-p.extended >= extendEvery {
-		p.extendLocks(marked, now)
-	}
-}
-
-func acceptsRecords(q PartitionRequest) bool {
-	return slices.ContainsFunc(q.Acks, func(a Ack) bool { return slices.Contains(a.Types, queue.Accept) })
-}
-
-// extendLocks renews the locks of the records that wait in the client behind those that it has acknowledged. A
-// record of an earlier delivery keeps its lock, because its job may hang.
-func (p *prefetch) extendLocks(marked []*partition, now time.Duration) {
-	since := queue.Never
-	for _, part := range marked {
-		part.apply(func(m *stateMachine) { since = min(since, m.OldestAcknowledged(p.holder)) })
-	}
-	if since == queue.Never {
+	if p.held == 0 || p.rules.Prefetch != groupconfig.PrefetchAuto || p.oldestAcked == queue.Never || now-p.extended < extendEvery {
 		return
 	}
 	p.extended = now
-	// The partitions of one response are acquired one after the other.
-	since -= extendEvery
+	since := p.oldestAcked - extendEvery // the partitions of one response are acquired one after the other
 	for _, part := range p.parts {
 		part.apply(func(m *stateMachine) { m.ExtendLocks(p.holder, since, part.input()) })
 	}
@@ -87,7 +96,7 @@ func (p *prefetch) count(now time.Duration) {
 	for _, part := range p.parts {
 		part.apply(func(m *stateMachine) { p.held += m.Held(p.holder) })
 	}
-	p.pace.Observe(p.held, now)
+	p.pace.Observe(p.held, p.rules.LockDuration, now)
 }
 
 // narrow returns the limits of an attempt. The caller holds mu.

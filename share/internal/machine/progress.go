@@ -6,13 +6,12 @@ import (
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// OldestAcknowledged returns the earliest time of delivery of the records whose acknowledgement by a session is
-// not stored yet, or queue.Never.
-func (m *Machine[F, A]) OldestAcknowledged(h queue.Holder) time.Duration {
+// DeliveredAt returns when a session has got the record at an offset, or queue.Never if it does not hold that record.
+func (m *Machine[F, A]) DeliveredAt(h queue.Holder, offset int64) time.Duration {
 	if m.queue == nil {
 		return queue.Never
 	}
-	return m.queue.OldestAcknowledged(h)
+	return m.queue.DeliveredAt(h, offset)
 }
 
 // AwaitsCoordinator reports whether deliveries wait for a load or a check that is under way.

@@ -5,17 +5,28 @@
 // delivery, and ends when the member has finished as many records as it held then.
 package pace
 
-import "time"
+import (
+	"cmp"
+	"math"
+	"time"
+)
 
 const (
-	// target is the work that a member may hold.
-	target = 25 * time.Millisecond
+	// oneJob is the time of a job of which a member gets exactly one. Of quicker ones it gets at most mostWork.
+	oneJob   = 25 * time.Millisecond
+	mostWork = 250 * time.Millisecond
+	// lockFraction is the part of a lock in which a member must finish its records at its slowest recent pace.
+	lockFraction = 4
+	// failuresPerRecord is the number of failures in a row that raise the limit by one.
+	failuresPerRecord = 32
 	// slow is the length of a round, or of a pause, after which the limit is one again. No lock is shorter.
 	slow = time.Second
 	// growth is the largest factor between the size of a round and the next limit.
 	growth = 4
-	// trialEvery is the number of rounds with one record after which a member gets two, as a trial.
-	trialEvery = 32
+	// firstTrial is the number of rounds with one record after which a member gets two, as a trial. It doubles with
+	// each trial that fails.
+	firstTrial        = 32
+	maxTrialDoublings = 5
 	// shortestWait and waitFraction bound the request rate: a fetch waits for this fraction of the job's age.
 	shortestWait = time.Millisecond
 	waitFraction = 8
@@ -29,6 +40,10 @@ type Pace struct {
 
 	single  time.Duration // a low estimate of the length of a round with one record
 	singles int           // rounds with one record since the last trial
+	trials  int           // since the last one that has succeeded
+
+	slowest time.Duration // the longest recent time of a record, in rounds with an accepted one
+	failed  int64         // records since the last such round
 
 	changed  time.Duration // when held has last changed
 	busy     time.Duration // the member has been seen at work for so long after that
@@ -51,11 +66,11 @@ func (p *Pace) Delivered(records int64, now time.Duration) {
 	}
 }
 
-// Accepted notes that the member has accepted a record. One that only fails its jobs gets no higher limit.
+// Accepted notes that the member has accepted a record.
 func (p *Pace) Accepted() { p.round.accepted = true }
 
-// Observe notes how many records the member holds without an acknowledgement.
-func (p *Pace) Observe(held int64, now time.Duration) {
+// Observe notes how many records the member holds without an acknowledgement. lock is the duration of their locks.
+func (p *Pace) Observe(held int64, lock, now time.Duration) {
 	finished := p.held - held
 	p.held = held
 	if finished <= 0 {
@@ -69,43 +84,57 @@ func (p *Pace) Observe(held int64, now time.Duration) {
 	}
 	p.changed, p.busy = now, 0
 	if p.round.done += finished; p.round.size > 0 && p.round.done >= p.round.size {
-		p.limit = p.nextLimit(max(now-p.round.began, 1))
-		p.round = round{}
+		p.endRound(max(now-p.round.began, time.Microsecond), lock)
 	}
 }
 
-// nextLimit returns the limit after a round.
-func (p *Pace) nextLimit(took time.Duration) int64 {
-	size := p.round.size
+// endRound sets the limit after a round.
+func (p *Pace) endRound(took, lock time.Duration) {
+	r := p.round
+	p.round = round{}
+	p.limit = p.nextLimit(r.size, took)
+	if r.accepted {
+		p.slowest = max(took/time.Duration(r.size), p.slowest-p.slowest/8)
+		p.failed = 0
+	} else { // a failure says little about the time of a job that succeeds
+		p.failed += r.size
+		p.limit = min(p.limit, max(r.size, p.failed/failuresPerRecord))
+	}
+	if p.slowest > 0 {
+		p.limit = min(p.limit, int64(lock/lockFraction/p.slowest))
+	}
+}
+
+// nextLimit returns the limit that suits the time of a round.
+func (p *Pace) nextLimit(size int64, took time.Duration) int64 {
 	if size == 1 {
 		p.singles++
-		if p.single == 0 {
-			p.single = took
-		}
-		p.single = min(took, p.single+p.single/8)
+		p.single = min(took, cmp.Or(p.single+p.single/8, took))
 	}
+	// If several records take about as long as one, the member runs them concurrently, or the network takes the time.
+	likeSingle := p.single + p.single/4
 	switch {
 	case took >= slow:
 		return 1
-	case took > p.allowed():
-		return max(1, size*int64(p.allowed())/int64(took))
-	case !p.round.accepted:
-		return p.limit
-	}
-	limit := max(p.limit, min(growth*size, size*int64(target)/int64(took)))
-	if size > 1 && took <= p.likeSingle() || p.singles >= trialEvery {
+	case size > 1 && took <= likeSingle:
+		p.trials = 0
+		return max(2*size, min(growth*size, suitable(size, took)))
+	case size == 1 && p.singles >= firstTrial<<p.trials:
 		p.singles = 0
-		limit = max(limit, 2*size)
+		p.trials = min(p.trials+1, maxTrialDoublings)
+		return 2
 	}
-	return limit
+	most := max(suitable(size, took), size*int64(likeSingle)/int64(took))
+	return min(most, max(p.limit, growth*size))
 }
 
-// likeSingle returns the length of a round that takes about as long as one record. If several records take no
-// longer, the member runs them concurrently, or the network takes most of the time.
-func (p *Pace) likeSingle() time.Duration { return p.single + p.single/4 }
-
-// allowed returns how long a round may take without lowering the limit.
-func (p *Pace) allowed() time.Duration { return max(target, p.likeSingle()) }
+// suitable returns how many records suit a member that has finished size records in a time. The quicker its jobs
+// are, the more a request costs in relation to them, and so the more work it gets.
+func suitable(size int64, took time.Duration) int64 {
+	job := float64(took) / float64(size)
+	work := min(float64(oneJob)*math.Sqrt(float64(oneJob)/job), float64(mostWork))
+	return int64(work / job)
+}
 
 // Limit returns how many records the member may hold.
 func (p *Pace) Limit(now time.Duration) int64 {

@@ -2,14 +2,10 @@ package queue
 
 import "time"
 
-// OldestAcknowledged returns the earliest time of delivery of the records whose acknowledgement by a holder is
-// not stored yet, or Never.
-func (q *Queue) OldestAcknowledged(h Holder) time.Duration {
-	oldest := Never
-	for i := range q.spans {
-		if s := &q.spans[i]; s.phase == acquired && s.holder == h && s.ack != noAck {
-			oldest = min(oldest, s.since)
-		}
+// DeliveredAt returns when a holder has got the record at an offset, or Never if it does not hold that record.
+func (q *Queue) DeliveredAt(h Holder, offset int64) time.Duration {
+	if i := q.search(offset); i < len(q.spans) && q.spans[i].first <= offset && q.spans[i].isLockedBy(h) {
+		return q.spans[i].since
 	}
-	return oldest
+	return Never
 }
