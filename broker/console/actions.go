@@ -51,6 +51,8 @@ const (
 	createPath = "/actions/create-topic"
 	resetPath  = "/actions/reset-offsets"
 	resendPath = "/actions/resend"
+	pausePath  = "/actions/pause"
+	resumePath = "/actions/resume"
 	resultPath = "/actions/result"
 )
 
@@ -66,6 +68,8 @@ func (a *actions) routes() []route {
 		form(createPath, topicsSection, a.showCreate, a.postCreate),
 		form(resetPath, groupsSection, a.showReset, a.postReset),
 		form(resendPath, queuesSection, a.showResend, a.postResend),
+		form(pausePath, queuesSection, a.showPause, a.postPause),
+		form(resumePath, queuesSection, a.showPause, a.postPause),
 		[]route{{path: resultPath, handle: a.allowed(a.showResult)}},
 	)
 }

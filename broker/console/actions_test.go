@@ -160,7 +160,7 @@ func (o *operator) has(topic string, want ...string) {
 
 func TestActionsAreOffByDefault(t *testing.T) {
 	s := startSite(t, "false")
-	for _, path := range []string{"/actions/write?topic=orders", "/actions/create-topic", "/actions/reset-offsets?id=g", "/actions/resend?id=g"} {
+	for _, path := range []string{"/actions/write?topic=orders", "/actions/create-topic", "/actions/reset-offsets?id=g", "/actions/resend?id=g", "/actions/pause?id=g", "/actions/resume?id=g"} {
 		if status, page := s.get(path); status != http.StatusForbidden || !strings.Contains(page, "metrics.listener.console.actions=true") {
 			t.Errorf("GET %s: %d %s", path, status, text(page))
 		}
@@ -417,6 +417,7 @@ func TestActionsUseTheACLsOfThePerson(t *testing.T) {
 		create, write := o.open("/actions/create-topic"), o.open("/actions/write?topic=jobs")
 		reset, resend := o.open("/actions/reset-offsets?id=billing"), o.open("/actions/resend?id=workers")
 		create.submit("name", "new").says(403, "User:alice needs CREATE")
+		o.open("/actions/pause?id=workers").submit().says(403, "User:alice needs ALTER_CONFIGS")
 		write.submit("value", "c").says(403, "User:alice needs WRITE")
 		reset.submit("to", "latest").says(403, "User:alice needs READ on the topic “jobs”")
 		resend.submit().says(403, "User:alice needs", "transactional id")

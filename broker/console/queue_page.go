@@ -2,32 +2,25 @@ package console
 
 import (
 	"context"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
-	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // queuePage is what queue_page.templ shows.
 type queuePage struct {
 	queueRow
-	List           *list // of partitions
-	Shown          []diagnose.QueuePartition
-	Members        []admin.GroupMember
-	Rules          []queueRule
-	Letters        []letterRow
-	LettersMissing string // why the dead letter topic was not read
-	Plots          *plots
-	Notes          []string
+	List            *list // of partitions
+	Shown           []diagnose.QueuePartition
+	Members         []admin.GroupMember
+	Delivery, Rules []queueRule
+	Letters         []letterRow
+	LettersMissing  string // why the dead letter topic was not read
+	Plots           *plots
+	Notes           []string
 }
-
-// queueRule is a setting in words.
-type queueRule struct{ Name, Value string }
 
 // letterRow is a dead letter.
 type letterRow struct {
@@ -48,7 +41,7 @@ func showQueue(r *request, ms *messages) error {
 	}
 	p := queuePage{
 		queueRow: newQueueRow(q), List: &list{Path: "/queue", query: r.URL.Query()}, Members: g.Members,
-		Rules: queueRules(q.Settings), Plots: r.queuePlots(q), Notes: queueNotes(q),
+		Delivery: deliveryRules(q.Settings), Rules: queueRules(q.Settings), Plots: r.queuePlots(q), Notes: queueNotes(q),
 	}
 	p.Shown = cut(p.List, q.Partitions)
 	if q.DeadLetterTopic != "" && !q.DeadLetterTopicMissing {
@@ -57,28 +50,7 @@ func showQueue(r *request, ms *messages) error {
 			p.LettersMissing = "The dead letter topic cannot be read: " + explain(err) + "."
 		}
 	}
-	return r.show(page{title: name, scripts: []string{"plot.js"}, content: p.html()})
-}
-
-// queueRules says what a queue does with a record that fails.
-func queueRules(settings map[string]string) []queueRule {
-	if settings == nil {
-		return nil
-	}
-	spans := func(name string) string {
-		var all []string
-		for text := range strings.SplitSeq(settings[name], ",") {
-			if ms, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64); err == nil {
-				all = append(all, formatDuration(time.Duration(ms)*time.Millisecond))
-			}
-		}
-		return strings.Join(all, ", ")
-	}
-	retry := "At once"
-	if waits := spans(groupconfig.RetryBackoff); waits != "" {
-		retry = "After " + waits
-	}
-	return []queueRule{{"Lock", spans("share.record.lock.duration.ms")}, {"Retries", retry}, {"Deliveries at most", settings["share.delivery.count.limit"]}}
+	return r.show(page{title: name, scripts: []string{"plot.js"}, content: p.html(), actions: []view{pauseLink(name, q.Paused())}})
 }
 
 // readLetters returns the queue's letters among the newest records of its dead letter topic.

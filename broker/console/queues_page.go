@@ -75,14 +75,20 @@ func (r *request) readQueues(ctx context.Context) (*queueList, error) {
 
 // queue returns a share group with its state. The error says if there is no such queue.
 func (r *request) queue(ctx context.Context, name string, patience time.Duration) (admin.Group, diagnose.Queue, error) {
-	switch g := admin.DescribeGroup(ctx, r.client, name); {
-	case g.Missing(), errors.Is(g.Err, kerr.CoordinatorNotAvailable), g.Err == nil && !g.IsQueue():
-		return g, diagnose.Queue{}, problem{status: http.StatusNotFound, title: "There is no such queue", text: "The group " + quote(name) + " does not exist, is a consumer group, or has no coordinator at the moment."}
-	case g.Err != nil:
-		return g, diagnose.Queue{}, g.Err
-	default:
-		return g, admin.Queues(ctx, r.client, []admin.Group{g}, patience)[0], nil
+	g, err := r.queueGroup(ctx, name)
+	if err != nil {
+		return g, diagnose.Queue{}, err
 	}
+	return g, admin.Queues(ctx, r.client, []admin.Group{g}, patience)[0], nil
+}
+
+// queueGroup is like queue, without the state.
+func (r *request) queueGroup(ctx context.Context, name string) (admin.Group, error) {
+	g := admin.DescribeGroup(ctx, r.client, name)
+	if g.Missing() || errors.Is(g.Err, kerr.CoordinatorNotAvailable) || g.Err == nil && !g.IsQueue() {
+		return g, problem{status: http.StatusNotFound, title: "There is no such queue", text: "The group " + quote(name) + " does not exist, is a consumer group, or has no coordinator at the moment."}
+	}
+	return g, g.Err
 }
 
 // queueNotes says what is unknown about queues, with the first cause of each.

@@ -51,7 +51,9 @@ func (r *request) show(p page) error {
 		r.response.Header().Set("Refresh", strconv.Itoa(seconds))
 	}
 	if r.layout.actions {
-		p.actions = actionLinks(r.URL)
+		p.actions = append(p.actions, actionLinks(r.URL)...)
+	} else {
+		p.actions = nil
 	}
 	r.layout.write(r.response, http.StatusOK, v, p)
 	return nil

@@ -1,0 +1,61 @@
+package console
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+)
+
+// queueRule is a setting in words.
+type queueRule struct{ Name, Value string }
+
+// deliveryRules says which worker gets which record. It returns nil if the broker lacks these settings.
+func deliveryRules(settings map[string]string) []queueRule {
+	if _, known := settings[groupconfig.Order]; !known {
+		return nil
+	}
+	prefetch, order, ttl := settings[groupconfig.Prefetch], "None", "No limit"
+	switch prefetch {
+	case "", "none":
+		prefetch = "As the client asks"
+	case "auto":
+		prefetch = "Automatic"
+	}
+	if settings[groupconfig.Order] == "key" {
+		order = "By key"
+	}
+	if settings[groupconfig.MessageTTL] != "0" {
+		ttl = spansText(settings[groupconfig.MessageTTL])
+	}
+	priority := cmp.Or(strings.ReplaceAll(settings[groupconfig.TopicPriority], ",", ", "), "None")
+	return []queueRule{{"Prefetch", prefetch}, {"Order", order}, {"Topic priority", priority}, {"Time to live", ttl}}
+}
+
+// queueRules says what a queue does with a record that fails.
+func queueRules(settings map[string]string) []queueRule {
+	if settings == nil {
+		return nil
+	}
+	lock, retry := spansText(settings[groupconfig.LockDuration]), "At once"
+	if settings[groupconfig.Lock] == "session" {
+		lock = "While the worker lives"
+	}
+	if waits := spansText(settings[groupconfig.RetryBackoff]); waits != "" {
+		retry = "After " + waits
+	}
+	return []queueRule{{"Lock", lock}, {"Retries", retry}, {"Deliveries at most", settings[groupconfig.DeliveryLimit]}}
+}
+
+// spansText writes a list of milliseconds for people.
+func spansText(list string) string {
+	var all []string
+	for text := range strings.SplitSeq(list, ",") {
+		if ms, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64); err == nil {
+			all = append(all, formatDuration(time.Duration(ms)*time.Millisecond))
+		}
+	}
+	return strings.Join(all, ", ")
+}
