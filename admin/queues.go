@@ -38,7 +38,7 @@ func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience ti
 	}
 	for _, steps := range [][]func(context.Context){
 		{r.readOffsets, r.readSettings},
-		{r.readTopics},
+		{r.readTopics, r.readOlderBrokers},
 		{r.readReports, r.readEnds, r.readDeadLetterTopics, r.countDead},
 	} {
 		limited, cancel := context.WithTimeout(ctx, patience)
@@ -127,6 +127,19 @@ func (r *queueReader) readSettings(ctx context.Context) {
 		})
 	}
 	asking.Wait()
+}
+
+// readOlderBrokers finds the settings that some brokers ignore.
+func (r *queueReader) readOlderBrokers(ctx context.Context) {
+	support, err := FindQueueSupport(ctx, r.client)
+	if err != nil || !support.Known || len(support.Older) == 0 {
+		return
+	}
+	// readSettings notes the gap if the user may not see the settings.
+	described, _ := configreport.Describe(ctx, support.Broker.Request, kmsg.ConfigResourceTypeGroupConfig, slices.Collect(maps.Keys(r.queues)), nil)
+	for name, q := range r.queues {
+		q.OlderBrokers, q.JobSettings = support.Older, groupconfig.JobSettings(valuesOf(described[name]))
+	}
 }
 
 // readTopics finds the leaders of the partitions, and the dead letter topics that do not exist.

@@ -28,6 +28,10 @@ type Queue struct {
 	Partitions  []QueuePartition  // sorted
 	Settings    map[string]string // nil if they are unknown
 
+	// OlderBrokers have share groups, but no settings for jobs. If there are any, JobSettings names those that the queue has.
+	OlderBrokers []int32
+	JobSettings  []string
+
 	DeadLetterTopic         string // "" if there is none
 	DeadLetterTopicMissing  bool
 	DeadLetterTopicDisabled bool // its settings do not allow dead letters
@@ -95,6 +99,7 @@ func Queues(queues []Queue) []Problem {
 	for i := range queues {
 		q := &queues[i]
 		problems = append(problems, deadLetterProblems(q)...)
+		problems = append(problems, ignoredSettingProblems(q)...)
 		problems = append(problems, WeakLetterTopic(q)...)
 		problems = append(problems, lossProblems(q, time.Now())...)
 		problems = append(problems, Holdups(q, time.Now())...)

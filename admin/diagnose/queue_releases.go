@@ -1,0 +1,28 @@
+package diagnose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// ignoredSettingProblems reports settings that brokers of an earlier release ignore. It is a failure if such a
+// broker leads a partition of the queue.
+func ignoredSettingProblems(q *Queue) []Problem {
+	if len(q.JobSettings) == 0 || len(q.OlderBrokers) == 0 {
+		return nil
+	}
+	p := Problem{Level: Warning, Check: "queue-ignored-settings",
+		What: fmt.Sprintf("Queue %s has %s. Brokers of an earlier release ignore that in the partitions that they lead: %s.", q.Name, strings.Join(q.JobSettings, ", "), text.Join(q.OlderBrokers, ", ")),
+		Do:   "Upgrade these brokers. If the queue must keep its order, its time to live or a pause, stop its workers until then."}
+	var led []string
+	for _, partition := range q.Partitions {
+		if slices.Contains(q.OlderBrokers, partition.Leader) {
+			p.Level = Failure
+			led = append(led, fmt.Sprintf("%s-%d", partition.Topic, partition.Partition))
+		}
+	}
+	return []Problem{p.affecting(led)}
+}
