@@ -19,14 +19,17 @@ func init() {
 		api{74, "kafka4_list_config_resources", listConfigResourcesCases()},
 	)
 	const setting, fields = `Resources\[0\]\.Configs\.`, `(\{\}|\..*)`
+	const wider = "we allow locks of an hour and 25 deliveries by default"
 	differences = append(differences,
-		known{api: "kafka4_describe_configs", cases: `a group .*`, path: setting + `(errors\.deadletterqueue|gracchus)` + fields, reason: "Kafka 4.3 has no dead letters and no back-off"},
+		known{api: "kafka4_describe_configs", cases: `a group .*`, path: setting + `(errors\.deadletterqueue|gracchus)` + fields, reason: "Kafka 4.3 has no dead letters, no back-off and no settings for jobs"},
 		known{api: "kafka4_describe_configs", cases: `a group .*`, path: setting + `streams` + fields, reason: "we have no streams groups"},
 		known{api: "kafka4_describe_configs", cases: `properties of the broker`, path: setting + `group\.coordinator\.rebalance\.protocols\.Value`, reason: "we have no streams groups"},
 		known{api: "kafka4_describe_configs", cases: `properties of the broker`, path: setting + `group\.(consumer|share)\.assignment\.interval\.ms\.ReadOnly`, reason: "we change it for one group, or with a restart"},
 		known{api: "kafka4_describe_configs", cases: `properties of the broker`, path: setting + `share\.coordinator\.cached\.buffer\.max\.bytes` + fields, reason: "we have no such buffer"},
+		known{api: "kafka4_describe_configs", cases: `properties of the broker`, path: setting + `group\.share\.max\.(record\.lock\.duration\.ms|delivery\.count\.limit)\.Value`, reason: wider},
+		known{api: "kafka4_incremental_alter_configs", cases: `values`, responses: `21|24`, path: `Resources\[0\]\.Error(Code|Message)`, reason: wider},
 		known{api: "kafka4_incremental_alter_configs", cases: `refused`, responses: `3`, path: `Resources\[0\]\.ErrorMessage`, reason: "we have the text of Kafka 3.9 for all resources"},
-		known{api: "kafka4_incremental_alter_configs", cases: `values`, responses: `[3-7]|1[0-35-9]|2[0-2457]`, path: `Resources\[0\]\.ErrorMessage`, reason: "we add the broker's bounds to Kafka's text"},
+		known{api: "kafka4_incremental_alter_configs", cases: `values`, responses: `[3-7]|1[0-35-9]|2[0257]`, path: `Resources\[0\]\.ErrorMessage`, reason: "we add the broker's bounds to Kafka's text"},
 	)
 	const rights = "Group DescribeConfigs,Group AlterConfigs,Group Describe,Group Read,Cluster DescribeConfigs,Cluster AlterConfigs"
 	perGroup := func(request func(group string) kmsg.Request) aclRequest {

@@ -54,6 +54,17 @@ func TestCopiesInDeadLettersNeedRead(t *testing.T) {
 		{"alice", "workers", "share.delivery.count.limit", "2", denied},
 		{"alice", "workers", "share.record.lock.duration.ms", "15000", denied},
 		{"alice", "workers", groupconfig.RetryBackoff, "10", nil},
+		{"alice", "workers", groupconfig.Lock, "session", denied},
+		{"alice", "workers", groupconfig.Prefetch, "1", denied},
+		{"alice", "workers", groupconfig.Paused, "true", nil},
+		{"alice", "workers", groupconfig.MessageTTL, "1000", denied},
+		{"bob", "workers", groupconfig.MessageTTL, "1000", nil},
+		{"alice", "workers", groupconfig.Paused, "false", nil},
+		{"alice", "workers", groupconfig.Paused, "true", denied}, // now a record that waits becomes a letter
+		{"alice", "workers", groupconfig.Order, "key", denied},
+		{"alice", "workers", groupconfig.TopicPriority, "other", denied},
+		{"alice", "workers", groupconfig.RetryBackoff, "5000", denied},
+		{"alice", "workers", "share.partition.max.record.locks", "100", denied},
 		{"alice", "other", groupconfig.DeadLetterTopic, "dlq.b", nil},
 		{"alice", "other", groupconfig.CopyRecord, "true", nil},
 	} {
