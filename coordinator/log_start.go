@@ -18,13 +18,18 @@ type LogStart[M any] struct {
 // that one of its states needs.
 func (r *Runtime[M, A]) advanceLogStarts(time.Time) {
 	for _, p := range r.Partitions() {
-		start, ok := p.oldestNeeded(r.cfg.LogStart.OldestNeeded)
-		if !ok {
-			continue
-		}
-		if err := r.cfg.Log.DeleteRecords(p.Number, p.Epoch, start); err != nil && !p.Resigned() {
-			r.logger.Warn(fmt.Sprintf("cannot delete old records of %s", r.cfg.Topic), "partition", p.Number, "offset", start, "err", err)
-		}
+		r.AdvanceLogStart(p)
+	}
+}
+
+// AdvanceLogStart does at once for one partition what the runtime does in each LogStart.Interval.
+func (r *Runtime[M, A]) AdvanceLogStart(p *Partition[M, A]) {
+	start, ok := p.oldestNeeded(r.cfg.LogStart.OldestNeeded)
+	if !ok {
+		return
+	}
+	if err := r.cfg.Log.DeleteRecords(p.Number, p.Epoch, start); err != nil && !p.Resigned() {
+		r.logger.Warn(fmt.Sprintf("cannot delete old records of %s", r.cfg.Topic), "partition", p.Number, "offset", start, "err", err)
 	}
 }
 

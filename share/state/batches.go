@@ -2,6 +2,7 @@ package state
 
 import (
 	"iter"
+	"math"
 	"slices"
 	"sort"
 )
@@ -18,17 +19,33 @@ const (
 // batchList is the batches of a share-partition, sorted and without overlaps. They are kept in
 // chunks, so that a change moves only its neighbours. The zero value is empty.
 type batchList struct {
-	chunks [][]Batch // none is empty
-	count  int       // of batches
-	final  int64     // the number of offsets in final batches
+	chunks [][]Batch   // none is empty
+	packed *packedList // has the batches instead, if they are many
+	tally
+}
+
+// tally counts the batches of a list.
+type tally struct {
+	count int   // of batches
+	final int64 // the number of offsets in final batches
 }
 
 // all iterates over the batches in order.
-func (l *batchList) all() iter.Seq[Batch] {
+func (l *batchList) all() iter.Seq[Batch] { return l.from(0) }
+
+// from iterates over the batches from an offset on. It shortens a batch that begins before.
+func (l *batchList) from(offset int64) iter.Seq[Batch] {
 	return func(yield func(Batch) bool) {
+		visit := func(b Batch) bool {
+			b.First = max(b.First, offset)
+			return b.First > b.Last || yield(b)
+		}
+		if l.packed != nil {
+			l.packed.from(offset)(visit)
+		}
 		for _, chunk := range l.chunks {
 			for _, b := range chunk {
-				if !yield(b) {
+				if !visit(b) {
 					return
 				}
 			}
@@ -36,8 +53,43 @@ func (l *batchList) all() iter.Seq[Batch] {
 	}
 }
 
+// end returns the offset after the last batch, or 0.
+func (l *batchList) end() int64 {
+	switch {
+	case l.count == 0:
+		return 0
+	case l.packed != nil:
+		return l.packed.chunk(l.packed.find(math.MaxInt64)).last + 1
+	}
+	last := l.chunks[len(l.chunks)-1]
+	return last[len(last)-1].Last + 1
+}
+
+// bytes returns the memory that the batches take.
+func (l *batchList) bytes() int {
+	if l.packed != nil {
+		return l.packed.bytes
+	}
+	return l.count * batchBytes
+}
+
+// fit packs a list with more than limit batches, and unpacks one that has become much shorter.
+func (l *batchList) fit(limit int) {
+	var other batchList
+	switch {
+	case l.packed == nil && l.count > limit:
+		other.packed = &packedList{}
+	case l.packed == nil || l.count > limit/8:
+		return
+	}
+	for _, b := range slices.Collect(l.all()) {
+		other.put(b)
+	}
+	*l = other
+}
+
 // note adds a batch to the counts, or subtracts it if sign is −1.
-func (l *batchList) note(b Batch, sign int) {
+func (l *tally) note(b Batch, sign int) {
 	l.count += sign
 	if b.State.Final() {
 		l.final += int64(sign) * (b.Last - b.First + 1)
@@ -46,6 +98,9 @@ func (l *batchList) note(b Batch, sign int) {
 
 // dropBelow removes the offsets below start.
 func (l *batchList) dropBelow(start int64) {
+	if l.packed != nil {
+		l.packed.dropBelow(start, &l.tally)
+	}
 	for len(l.chunks) > 0 && l.chunks[0][0].First < start {
 		b := &l.chunks[0][0]
 		l.note(*b, -1)
@@ -61,6 +116,10 @@ func (l *batchList) dropBelow(start int64) {
 
 // put gives the offsets of b its state and count. Final offsets stay as they are unless b is final.
 func (l *batchList) put(b Batch) {
+	if l.packed != nil {
+		l.packed.put(b, &l.tally)
+		return
+	}
 	if len(l.chunks) == 0 {
 		l.chunks = [][]Batch{{b}}
 		l.note(b, 1)
@@ -111,12 +170,14 @@ func overlay(dst, old []Batch, b Batch, joinFinal bool) []Batch {
 		}
 		if n := len(dst); n > 0 && dst[n-1].Last+1 == first {
 			before := &dst[n-1]
-			if before.State == like.State && before.Count == like.Count || joinFinal && before.State.Final() && like.State.Final() {
+			same := before.State == like.State && before.Count == like.Count && before.Cause == like.Cause && before.DueMS == like.DueMS
+			if same || joinFinal && before.State.Final() && like.State.Final() {
 				before.Last = last
 				return
 			}
 		}
-		dst = append(dst, Batch{First: first, Last: last, State: like.State, Count: like.Count})
+		like.First, like.Last = first, last
+		dst = append(dst, like)
 	}
 	next := b.First // the first offset of b that is not in dst yet
 	for _, o := range old {

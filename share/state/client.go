@@ -69,6 +69,7 @@ type queue struct {
 	request Request
 	merged  int // the number of calls in the request
 	wait    time.Duration
+	read    pagedRead
 }
 
 type call struct {
@@ -102,7 +103,7 @@ func (c *Client) Stop() { c.tasks.Stop() }
 // ErrNotInitialized, kerr.FencedLeaderEpoch and kerr.UnknownTopicOrPartition.
 func (c *Client) Read(key Key, leaderEpoch int32, done func(State, error)) {
 	c.enqueue(key, call{op: OpRead, update: Update{LeaderEpoch: leaderEpoch}, withResult: func(r Result) {
-		done(State{StateEpoch: r.StateEpoch, StartOffset: r.StartOffset, Batches: r.Batches}, r.Err)
+		done(State{StateEpoch: r.StateEpoch, StartOffset: r.StartOffset, Batches: r.Batches, pages: r.pages}, r.Err)
 	}})
 }
 
@@ -226,6 +227,7 @@ func (q *queue) merge() {
 	r.Op = first.op
 	r.Update = first.update
 	r.Guarded = first.guarded
+	r.paged, r.pageOffset = first.op == OpRead, q.read.next
 	r.Batches = slices.Clip(r.Batches) // they belong to the caller
 	for q.merged = 1; first.op == OpWrite && q.merged < len(q.calls); q.merged++ {
 		next := q.calls[q.merged]
@@ -256,6 +258,11 @@ func (c *Client) receiver(q *queue) (broker int32, err error) {
 
 // finish ends an attempt: it completes its calls, or repeats those that have time left.
 func (c *Client) finish(q *queue, result Result) {
+	if q.request.Op == OpRead && q.read.add(&result) {
+		q.wait = 0
+		c.goOn(q)
+		return
+	}
 	repeat := c.repeats(q.request.Key, result.Err)
 	c.mu.Lock()
 	complete := q.calls[:q.merged]
@@ -283,6 +290,11 @@ func (c *Client) finish(q *queue, result Result) {
 	if !repeat {
 		q.wait = 0
 	}
+	c.goOn(q)
+}
+
+// goOn makes the next attempt of a queue in another goroutine.
+func (c *Client) goOn(q *queue) {
 	if !c.tasks.Go(func(ctx context.Context) { c.resume(ctx, q) }) {
 		c.abandon(q)
 	}

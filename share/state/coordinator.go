@@ -30,14 +30,16 @@ func SettingsOf(s Settings, memoryBytes int64) Settings {
 	return s
 }
 
-// Config is what a Coordinator needs. Only Logger is optional.
+// Config is what a Coordinator needs. LargeStates and Logger are optional.
 type Config struct {
 	Settings
 	// PartitionsOf reads from ZooKeeper how many partitions a topic has, 0 if it does not exist.
 	PartitionsOf func(ctx context.Context, topic string) (int32, error)
 	// TopicIDs reads the ids of all topics from ZooKeeper.
 	TopicIDs func(ctx context.Context) (map[protocol.TopicID]bool, error)
-	Logger   *slog.Logger
+	// LargeStates reports whether all brokers know large states (queue.version). nil means true.
+	LargeStates func() bool
+	Logger      *slog.Logger
 }
 
 // Coordinator keeps the states of the share-partitions whose partitions of __share_group_state this
@@ -46,6 +48,7 @@ type Coordinator struct {
 	coordinator.Service // states, as the broker drives it
 
 	cfg    Config
+	limits *limits
 	log    coordinator.Log
 	view   *cluster.View
 	states *coordinator.Runtime[*machine, action]
@@ -69,15 +72,15 @@ func New(cfg Config, log coordinator.Log, view *cluster.View) (*Coordinator, err
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	c := &Coordinator{cfg: cfg, log: log, view: view}
-	limits := limitsOf(cfg)
+	c.limits = limitsOf(cfg)
 	c.states = coordinator.New(coordinator.Config[*machine, action]{
 		Topic: protocol.ShareGroupStateTopic,
 		Keys:  "share-partitions",
 		New: func(name string) *machine {
 			key, _ := ParseKey(name)
-			return newMachine(key, limits)
+			return newMachine(key, c.limits)
 		},
-		NewLoader: func() coordinator.Loader[*machine] { return newLoader(limits) },
+		NewLoader: func() coordinator.Loader[*machine] { return newLoader(c.limits) },
 		Do:        c.do,
 		LogStart: &coordinator.LogStart[*machine]{
 			Interval:     cfg.PruneInterval,
@@ -175,7 +178,9 @@ func partitionOf(s *cluster.Snapshot, k Key) (*cluster.Partition, bool) {
 }
 
 func (c *Coordinator) do(e *entry, a action) {
-	if !a.again {
+	if a.request == nil {
+		_ = e.Partition.Go(func(ctx context.Context) { c.cutLog(ctx, e, a.snapshotBatches) }) // otherwise the maintenance does it
+	} else if !a.again {
 		a.request.Respond(a.result)
 	} else if err := e.Partition.Go(func(context.Context) { c.handle(e.Key, a.request) }); err != nil {
 		a.request.Respond(Result{Err: err})

@@ -354,7 +354,7 @@ func TestMemorySize(t *testing.T) {
 		entries, counted, before := map[string]*entry{}, 0, heap()
 		var machines []*machine
 		for n := range int32(1000) {
-			m := newMachine(keyOf(n), &limits{})
+			m := newMachine(keyOf(n), limitsOf(Config{}))
 			for i := range batches {
 				m.batches.put(accepted(2*i, 2*i))
 			}

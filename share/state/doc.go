@@ -4,7 +4,10 @@
 // Each share-partition is a pure state machine (machine.go). Its state changes only when the record
 // of the change is durable (record.go). A change is an update with the batches that differ. From
 // time to time a snapshot has the whole state, and the log is cut below the oldest snapshot that is
-// still needed (maintenance.go). [Coordinator] runs the state machines on the runtime of package
+// still needed (maintenance.go). A large state is packed in memory (packed.go), has its snapshots in
+// parts (parts.go), and is read in pages (pages.go).
+//
+// [Coordinator] runs the state machines on the runtime of package
 // coordinator.
 //
 // The leaders of partitions and the group coordinator use a [Client]. It calls a coordinator on the

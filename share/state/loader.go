@@ -30,18 +30,36 @@ func (l *loader) Add(r coordinator.Record) error {
 	if err != nil {
 		return err
 	}
-	m := l.machines[key]
+	m, u := l.machines[key], Update{LeaderEpoch: h.leaderEpoch, StartOffset: h.startOffset, Batches: batches}
 	switch {
+	case recordType == snapshotRecord && h.part == firstPart && m != nil:
+		// The batches stay, because the other parts may be missing.
+		m.progress = &progress{base: r.BatchOffset, redundant: m.progress == nil || m.progress.redundant}
+		m.snapshotEpoch, m.writtenMS = h.snapshotEpoch, h.writtenMS
+		m.since = backlog{}
 	case recordType == snapshotRecord:
 		m = newMachine(key, l.limits)
-		m.exists, m.header, m.snapshotAt = true, h, r.BatchOffset
+		if h.part == firstPart {
+			m.progress = &progress{base: r.BatchOffset}
+		}
+		m.exists, m.snapshotAt = true, r.BatchOffset
+		m.header = h
+		m.part = noPart
 		l.machines[key] = m
 	case m == nil:
 		return nil // its snapshot was cut off, so a newer one follows
+	case h.part == noPart || m.progress == nil:
+		m.applyUpdate(u)
+		return nil
 	default:
-		m.updates++
+		if m.progress.redundant {
+			u.Batches = nil
+		}
+		if h.part == lastPart {
+			m.snapshotAt, m.progress = m.progress.base, nil
+		}
 	}
-	m.apply(Update{LeaderEpoch: h.leaderEpoch, StartOffset: h.startOffset, Batches: batches})
+	m.restore(u)
 	return nil
 }
 

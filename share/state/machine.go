@@ -10,11 +10,6 @@ import (
 )
 
 const (
-	// maxBatches is the number of batches from which a state grows only by writes that move its start
-	// offset. Those may take it to twice as many.
-	maxBatches = 40_000
-	// freeBatches is the number of batches that a state may have although the memory limit is reached.
-	freeBatches = 16
 	// maxWaiting is the number of requests that may wait for the write of one share-partition.
 	maxWaiting = 256
 
@@ -24,21 +19,13 @@ const (
 	batchBytes   = 48
 )
 
-// limits is what all state machines of a coordinator keep to.
-type limits struct {
-	updatesPerSnapshot int
-	reserveBytes       int // the memory that is left when states become full
-}
-
-func limitsOf(cfg Config) *limits {
-	return &limits{updatesPerSnapshot: int(cfg.UpdatesPerSnapshot), reserveBytes: int(cfg.MemoryBytes / 4)}
-}
-
-// action is a response that a step asks for.
+// action is a response that a step asks for. Without a request it says that a snapshot in parts is complete.
 type action struct {
 	request *Request
 	result  Result
 	again   bool // the request found a dead entry, and has to look its key up again
+	// snapshotBatches is the size of that snapshot, or 0 if it was written only to let the log be cut.
+	snapshotBatches int
 }
 
 type effects = coordinator.Effects[action]
@@ -52,15 +39,25 @@ type machine struct {
 	stored
 	exists     bool  // stored is valid
 	snapshotAt int64 // the offset of the batch with the newest snapshot
-	updates    int   // since that snapshot
+	since      backlog
+	progress   *progress // of a snapshot in parts; nil if none is due
 	// uncertain means that a write has failed, and may be in the log nevertheless. The next write has
 	// the whole state, so that a load builds the state that is in memory.
 	uncertain bool
+	// repeat is a deletion or a replacement of a large state that has failed, and may be in the log
+	// nevertheless. It is written again before anything else.
+	repeat *write
 
 	pending *write
 	waiting []*Request
 	room    coordinator.Usage
 	dead    bool
+}
+
+// backlog is what the log has got since the last snapshot of a state began.
+type backlog struct {
+	updates, batches int // of this state
+	others           int // batches in the snapshots of other large states
 }
 
 func newMachine(key Key, l *limits) *machine {
@@ -88,6 +85,11 @@ func (m *machine) dieIfEmpty() { m.dead = m.dead || !m.exists && !m.uncertain &&
 
 // begin responds to a request, or begins its write.
 func (m *machine) begin(now time.Time, r *Request, fx *effects) {
+	if m.repeat != nil && r.Op != OpSummary && !r.isCheck() {
+		m.waiting = slices.Insert(m.waiting, 0, r)
+		m.rewrite(now, fx)
+		return
+	}
 	if err := m.refusal(r); err != nil {
 		fail(fx, r, err)
 		return
@@ -107,7 +109,7 @@ func (m *machine) begin(now time.Time, r *Request, fx *effects) {
 		// This is written even if the epoch is known. A coordinator that was replaced cannot write, and
 		// so cannot give a leader an old state.
 		m.update(now, r, Update{LeaderEpoch: r.LeaderEpoch, StartOffset: NoOffset}, fx)
-	case m.mayGrow(r.Update):
+	case m.mayGrow(r):
 		m.update(now, r, r.Update, fx)
 	default:
 		fx.NoRoom = true
@@ -129,6 +131,8 @@ func (m *machine) refusal(r *Request) error {
 			return ErrNotInitialized
 		case older(r.LeaderEpoch, m.leaderEpoch):
 			return kerr.FencedLeaderEpoch
+		case r.pageOffset > 0 && m.leaderEpoch == unread: // it was replaced after the first page
+			return kerr.FencedStateEpoch
 		case r.Op == OpRead:
 		case older(r.StateEpoch, m.stateEpoch):
 			return kerr.FencedStateEpoch
@@ -138,24 +142,6 @@ func (m *machine) refusal(r *Request) error {
 		}
 	}
 	return nil
-}
-
-// mayGrow reports whether there is room for an update. One that moves the start offset needs no
-// room, because that is how a state shrinks.
-func (m *machine) mayGrow(u Update) bool {
-	after := m.batches.count + 2*len(u.Batches) // at most
-	switch {
-	case len(u.Batches) == 0, after <= freeBatches:
-		return true
-	case u.StartOffset > m.startOffset:
-		return after <= 2*maxBatches
-	}
-	return after <= maxBatches && 2*len(u.Batches)*batchBytes <= m.room.Bytes
-}
-
-// full reports whether the leader should deliver no new records.
-func (m *machine) full() bool {
-	return m.batches.count >= maxBatches/4*3 || m.batches.count > freeBatches && m.room.Bytes < m.limits.reserveBytes
 }
 
 func (m *machine) initialize(now time.Time, r *Request, fx *effects) {
@@ -169,29 +155,43 @@ func (m *machine) initialize(now time.Time, r *Request, fx *effects) {
 	m.write(&write{request: r, snapshot: appendSnapshot(nil, fresh.header, &fresh.batches, fresh.complete()), replacement: fresh}, now, fx)
 }
 
-// update writes an update, after a snapshot if one is due. A large state has more updates between
+// update writes an update, after a snapshot if one is due. A larger state has more updates between
 // two snapshots, so that the work for each update does not depend on the size of the state.
 func (m *machine) update(now time.Time, r *Request, u Update, fx *effects) {
 	w := &write{request: r, update: u, hasUpdate: true, snapshotEpoch: m.snapshotEpoch}
-	if m.uncertain || m.updates >= max(m.limits.updatesPerSnapshot, m.batches.count) {
+	n := m.batches.count
+	due := m.since.updates >= m.limits.updatesPerSnapshot && (m.since.updates >= n || m.since.batches >= 4*n)
+	if m.uncertain || due && !m.large() {
 		w.snapshot = m.snapshot(now)
 		w.snapshotEpoch++
 	}
 	m.write(w, now, fx)
 }
 
-// snapshot returns the value of the next snapshot.
-func (m *machine) snapshot(now time.Time) []byte {
+// nextHeader returns the header of the next snapshot.
+func (m *machine) nextHeader(now time.Time) header {
 	h := m.header
 	h.snapshotEpoch, h.writtenMS = h.snapshotEpoch+1, now.UnixMilli()
-	return appendSnapshot(nil, h, &m.batches, m.complete())
+	return h
+}
+
+// snapshot returns the value of the next snapshot.
+func (m *machine) snapshot(now time.Time) []byte {
+	return appendSnapshot(nil, m.nextHeader(now), &m.batches, m.complete())
 }
 
 // rewrite writes the state again, so that its older records are not needed any more.
 func (m *machine) rewrite(now time.Time, fx *effects) {
 	switch {
+	case m.repeat != nil:
+		if m.pending == nil {
+			m.write(new(*m.repeat), now, fx)
+		}
+	case m.large() && !m.uncertain:
+		m.planParts(true)
+		m.writePart(now, fx)
 	case m.pending != nil:
-		m.updates = max(m.limits.updatesPerSnapshot, 2*maxBatches) // the next update writes a snapshot
+		m.since.updates = max(m.limits.updatesPerSnapshot, 2*maxBatches) // the next update writes a snapshot
 	case m.exists:
 		m.write(&write{snapshot: m.snapshot(now)}, now, fx)
 	case m.uncertain:
@@ -210,8 +210,21 @@ func (m *machine) respond(r *Request, fx *effects) {
 	if m.exists {
 		result.Summary = Summary{StateEpoch: m.stateEpoch, LeaderEpoch: max(m.leaderEpoch, 0), StartOffset: m.startOffset, Complete: m.complete()}
 	}
-	if r.Op == OpRead {
-		result.Batches = slices.AppendSeq(make([]Batch, 0, m.batches.count), m.batches.all())
+	switch {
+	case r.Op != OpRead:
+	case r.pageOffset > 0:
+		result.pages = []page{m.batches.pageFrom(r.pageOffset, m.limits.pageBytes)}
+	case r.paged && m.batches.packed != nil:
+		result.pages = []page{m.batches.pageFrom(0, m.limits.firstPageBytes)}
+	default:
+		// A leader that knows no pages gets as many batches as its release allows. It takes later records for available.
+		result.Batches = make([]Batch, 0, min(m.batches.count, 2*maxBatches))
+		for b := range m.batches.all() {
+			if len(result.Batches) == 2*maxBatches {
+				break
+			}
+			result.Batches = append(result.Batches, b)
+		}
 	}
 	fx.Do(action{request: r, result: result})
 }
@@ -224,9 +237,11 @@ func (m *machine) Written(now time.Time, _ coordinator.Write, base int64, err er
 	if w == nil { // resigned
 		return
 	}
-	m.pending, m.uncertain = nil, err != nil
+	m.pending = nil
 	if err == nil {
-		m.commit(w, base)
+		m.commit(w, base, fx)
+	} else {
+		m.failed(now, w, fx)
 	}
 	switch {
 	case w.request == nil:
@@ -235,26 +250,73 @@ func (m *machine) Written(now time.Time, _ coordinator.Write, base int64, err er
 	default:
 		m.respond(w.request, fx)
 	}
+	if w.part == noPart { // parts and requests take turns
+		m.writePart(now, fx)
+	}
 	for len(m.waiting) > 0 && m.pending == nil {
 		r := m.waiting[0]
 		m.waiting = slices.Delete(m.waiting, 0, 1)
 		m.begin(now, r, fx)
 	}
+	m.writePart(now, fx)
 	m.dieIfEmpty()
 }
 
-func (m *machine) commit(w *write, base int64) {
+func (m *machine) commit(w *write, base int64, fx *effects) {
+	m.uncertain, m.repeat = false, nil
 	switch {
+	case w.part != noPart:
+		m.commitPart(w, base, fx)
+		return
 	case w.tombstone:
 		m.exists, m.stored = false, stored{}
+		m.progress = nil
 	case w.replacement != nil:
-		m.exists, m.stored, m.snapshotAt, m.updates = true, *w.replacement, base, 0
+		m.exists, m.stored = true, *w.replacement
 	case w.snapshot != nil:
-		m.snapshotEpoch, m.writtenMS, m.snapshotAt, m.updates = m.snapshotEpoch+1, w.timeMS, base, 0
+		m.snapshotEpoch, m.writtenMS = m.snapshotEpoch+1, w.timeMS
+	}
+	if w.snapshot != nil {
+		m.snapshotAt, m.since = base, backlog{}
+		m.progress = nil
 	}
 	if w.hasUpdate {
-		m.apply(w.update)
-		m.updates++
+		m.applyUpdate(w.update)
+		if m.since.batches >= m.batches.count+m.limits.updatesPerSnapshot && m.large() {
+			m.planParts(false)
+		}
+	}
+}
+
+// applyUpdate applies an update that is in the log.
+func (m *machine) applyUpdate(u Update) {
+	m.restore(u)
+	m.since.updates++
+	m.since.batches += max(1, len(u.Batches))
+}
+
+// restore applies the contents of any record.
+func (m *machine) restore(u Update) {
+	m.apply(u)
+	m.batches.fit(m.limits.packedBatches)
+}
+
+// failed notes a write that has failed, and may be in the log nevertheless. The next write cannot have the
+// whole of a large state. So a failed update of one may take effect at the next load, as if only
+// its response had been lost.
+func (m *machine) failed(now time.Time, w *write, fx *effects) {
+	switch {
+	case w.part != noPart:
+		m.progress.retryAt = now.Add(partRetry)
+	case m.repeat != nil:
+		for _, r := range m.waiting {
+			fail(fx, r, kerr.CoordinatorNotAvailable)
+		}
+		m.waiting = nil
+	case m.uncertain || !m.large():
+		m.uncertain, m.progress = true, nil
+	case w.tombstone || w.replacement != nil:
+		m.repeat, m.progress = &write{tombstone: w.tombstone, snapshot: w.snapshot, replacement: w.replacement}, nil
 	}
 }
 
@@ -269,16 +331,22 @@ func (m *machine) Resign(_ time.Time, fx *effects) {
 	m.pending, m.waiting, m.dead = nil, nil, true
 }
 
-func (m *machine) Loaded(time.Time, *effects) {}
+// Loaded begins a snapshot again that the last coordinator has not finished.
+func (m *machine) Loaded(now time.Time, fx *effects) { m.writePart(now, fx) }
 
-func (m *machine) Tick(time.Time, *effects) {}
+func (m *machine) Tick(now time.Time, fx *effects) { m.writePart(now, fx) }
 
-func (m *machine) NextTick() time.Time { return time.Time{} }
+func (m *machine) NextTick() time.Time {
+	if m.progress == nil || m.pending != nil {
+		return time.Time{}
+	}
+	return m.progress.retryAt
+}
 
 func (m *machine) Dead() bool { return m.dead }
 
 func (m *machine) Usage() coordinator.Usage {
-	return coordinator.Usage{Bytes: machineBytes + 2*len(m.key.Group) + m.batches.count*batchBytes, Requests: len(m.waiting)}
+	return coordinator.Usage{Bytes: machineBytes + 2*len(m.key.Group) + m.batches.bytes(), Requests: len(m.waiting)}
 }
 
 func (m *machine) SetRoom(room coordinator.Usage) { m.room = room }

@@ -28,12 +28,39 @@ func (c *Coordinator) rewriteOld(p *partition) {
 	entries := p.Entries()
 	oldBelow := end - int64(2*len(entries)) - int64(c.cfg.UpdatesPerSnapshot)
 	for _, e := range entries {
+		oldBelow -= int64(e.Lock().batches.count / c.limits.partBatches)
+		e.Unlock()
+	}
+	for _, e := range entries {
 		var fx effects
 		m, now := e.Begin()
-		if !m.dead && (m.uncertain || m.exists && m.snapshotAt < oldBelow) {
+		below := oldBelow
+		if m.large() { // its snapshot is expensive
+			below -= int64(m.batches.count / 16)
+		}
+		if !m.dead && (m.uncertain || m.repeat != nil || m.exists && m.snapshotAt < below) {
 			m.rewrite(now, &fx)
 		}
 		e.End(&fx)
+	}
+}
+
+// cutLog cuts the log soon after a snapshot in parts, because a load reads all that is left. Another state
+// is written again first, once such snapshots have cost several times as much as its own.
+func (c *Coordinator) cutLog(ctx context.Context, written *entry, batches int) {
+	entries := written.Partition.Entries()
+	for _, e := range entries {
+		var fx effects
+		m, now := e.Begin()
+		if e != written && batches > 0 && !m.dead && m.exists {
+			if m.since.others += batches; m.since.others >= 2*m.batches.count+16*len(entries) {
+				m.rewrite(now, &fx)
+			}
+		}
+		e.End(&fx)
+	}
+	if async.Sleep(ctx, time.Second) == nil { // for these writes
+		c.states.AdvanceLogStart(written.Partition)
 	}
 }
 

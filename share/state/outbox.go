@@ -15,6 +15,8 @@ import (
 const (
 	// maxSent is the number of partitions and batches from which no more are added to a request.
 	maxSent = 10_000
+	// maxPages is the number of large pages that one request asks for.
+	maxPages = 8
 	// maxConcurrent is the number of requests to one broker that are under way at a time.
 	maxConcurrent = 16
 )
@@ -63,6 +65,9 @@ func bundle(requests []*Request) (bundles [][]*Request) {
 		}
 		bundles[p.index] = append(bundles[p.index], r)
 		p.size += 1 + len(r.Batches)
+		if r.pageOffset > 0 {
+			p.size += maxSent / maxPages
+		}
 		open[k] = p
 	}
 	return bundles

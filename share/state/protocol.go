@@ -1,6 +1,7 @@
 package state
 
 import (
+	"encoding/binary"
 	"iter"
 	"slices"
 
@@ -20,7 +21,7 @@ import (
 const ownTag = 10_000
 
 func hasOwnTag(tags *kmsg.Tags) (found bool) {
-	tags.Each(func(tag uint32, _ []byte) { found = found || tag == ownTag })
+	_, found = taggedField(tags, ownTag)
 	return found
 }
 
@@ -96,7 +97,11 @@ func encodeRequest(requests []*Request) kmsg.Request {
 		return &kmsg.InitializeShareGroupStateRequest{GroupID: first.Key.Group, Topics: topics, UnknownTags: tags}
 	case OpRead:
 		topics := requestTopics[kmsg.ReadShareGroupStateRequestTopic](requests, func(r *Request) kmsg.ReadShareGroupStateRequestTopicPartition {
-			return kmsg.ReadShareGroupStateRequestTopicPartition{Partition: r.Key.Partition, LeaderEpoch: r.LeaderEpoch}
+			p := kmsg.ReadShareGroupStateRequestTopicPartition{Partition: r.Key.Partition, LeaderEpoch: r.LeaderEpoch}
+			if r.paged {
+				p.UnknownTags.Set(pageTag, binary.AppendVarint(nil, r.pageOffset))
+			}
+			return p
 		})
 		return &kmsg.ReadShareGroupStateRequest{GroupID: first.Key.Group, Topics: topics, UnknownTags: tags}
 	case OpWrite:
@@ -105,6 +110,7 @@ func encodeRequest(requests []*Request) kmsg.Request {
 			for _, b := range r.Batches {
 				p.StateBatches = append(p.StateBatches, kmsg.WriteShareGroupStateRequestTopicPartitionStateBatch{FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.State), DeliveryCount: b.Count})
 			}
+			setDetails(&p.UnknownTags, r.Batches)
 			return p
 		})
 		return &kmsg.WriteShareGroupStateRequest{GroupID: first.Key.Group, Topics: topics, UnknownTags: tags}
@@ -132,7 +138,12 @@ func DecodeRequest(req kmsg.Request) (requests []*Request) {
 		}
 	case *kmsg.ReadShareGroupStateRequest:
 		for id, p := range allPartitions(req.Topics) {
-			requests = append(requests, &Request{Op: OpRead, Key: Key{req.GroupID, id, p.Partition}, Update: Update{LeaderEpoch: p.LeaderEpoch}})
+			r := &Request{Op: OpRead, Key: Key{req.GroupID, id, p.Partition}, Update: Update{LeaderEpoch: p.LeaderEpoch}}
+			if field, paged := taggedField(&p.UnknownTags, pageTag); paged {
+				r.paged, r.pageOffset = true, parsePageOffset(field)
+				r.malformed = r.pageOffset < 0
+			}
+			requests = append(requests, r)
 		}
 	case *kmsg.WriteShareGroupStateRequest:
 		guarded := hasOwnTag(&req.UnknownTags)
@@ -141,7 +152,7 @@ func DecodeRequest(req kmsg.Request) (requests []*Request) {
 			for _, b := range p.StateBatches {
 				u.Batches = append(u.Batches, Batch{First: b.FirstOffset, Last: b.LastOffset, State: DeliveryState(b.DeliveryState), Count: b.DeliveryCount})
 			}
-			requests = append(requests, &Request{Op: OpWrite, Key: Key{req.GroupID, id, p.Partition}, Guarded: guarded, Update: u})
+			requests = append(requests, &Request{Op: OpWrite, Key: Key{req.GroupID, id, p.Partition}, Guarded: guarded, Update: u, malformed: !takeDetails(&p.UnknownTags, u.Batches)})
 		}
 	case *kmsg.DeleteShareGroupStateRequest:
 		for id, p := range allPartitions(req.Topics) {
@@ -176,6 +187,10 @@ func EncodeResponse(req kmsg.Request, results []Result, describe func(error) (in
 			out.ErrorCode, out.ErrorMessage = describe(r.Err)
 			for _, b := range r.Batches {
 				out.StateBatches = append(out.StateBatches, kmsg.ReadShareGroupStateResponseTopicPartitionStateBatch{FirstOffset: b.First, LastOffset: b.Last, DeliveryState: int8(b.State), DeliveryCount: b.Count})
+			}
+			setDetails(&out.UnknownTags, r.Batches)
+			if r.pages != nil {
+				out.UnknownTags.Set(pageTag, r.pages[0].encode())
 			}
 			return out
 		})
@@ -218,11 +233,7 @@ func decodeResponse(resp kmsg.Response) map[address]Result {
 		}
 	case *kmsg.ReadShareGroupStateResponse:
 		for id, p := range allPartitions(resp.Topics) {
-			batches := make([]Batch, len(p.StateBatches))
-			for i, b := range p.StateBatches {
-				batches[i] = Batch{First: b.FirstOffset, Last: b.LastOffset, State: DeliveryState(b.DeliveryState), Count: b.DeliveryCount}
-			}
-			results[address{id, p.Partition}] = Result{Summary: Summary{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}, Batches: batches, Err: errorOf(p.ErrorCode, p.ErrorMessage)}
+			results[address{id, p.Partition}] = decodeState(p)
 		}
 	case *kmsg.WriteShareGroupStateResponse:
 		for id, p := range allPartitions(resp.Topics) {
@@ -238,6 +249,22 @@ func decodeResponse(resp kmsg.Response) map[address]Result {
 		}
 	}
 	return results
+}
+
+func decodeState(p kmsg.ReadShareGroupStateResponseTopicPartition) Result {
+	r := Result{Summary: Summary{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}, Batches: make([]Batch, len(p.StateBatches)), Err: errorOf(p.ErrorCode, p.ErrorMessage)}
+	for i, b := range p.StateBatches {
+		r.Batches[i] = Batch{First: b.FirstOffset, Last: b.LastOffset, State: DeliveryState(b.DeliveryState), Count: b.DeliveryCount}
+	}
+	ok := takeDetails(&p.UnknownTags, r.Batches)
+	if field, paged := taggedField(&p.UnknownTags, pageTag); paged && ok {
+		r.pages = make([]page, 1)
+		r.pages[0], ok = parsePage(field)
+	}
+	if !ok {
+		return Result{Err: errResponse}
+	}
+	return r
 }
 
 // errorOf returns the error of a partition in a response. ErrNotInitialized has no code of its own,

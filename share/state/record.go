@@ -3,7 +3,6 @@ package state
 import (
 	"errors"
 	"fmt"
-	"iter"
 	"math"
 	"slices"
 
@@ -32,6 +31,7 @@ type header struct {
 	snapshotEpoch, stateEpoch, leaderEpoch int32
 	startOffset                            int64
 	createdMS, writtenMS                   int64
+	part                                   part // of a record; noPart in a state
 }
 
 // stored is the state of a share-partition that follows from its records.
@@ -46,6 +46,12 @@ func (s *stored) apply(u Update) {
 	s.startOffset = max(s.startOffset, u.StartOffset)
 	s.batches.dropBelow(s.startOffset)
 	for _, b := range u.Batches {
+		if b.State != Available {
+			b.DueMS = 0
+		}
+		if b.State != Archiving {
+			b.Cause = UnknownCause
+		}
 		if b.First = max(b.First, s.startOffset); b.First <= b.Last {
 			s.batches.put(b)
 		}
@@ -83,25 +89,47 @@ func appendSnapshot(dst []byte, h header, batches *batchList, complete int32) []
 	dst = wire.AppendInt16(slices.Grow(dst, 64+batches.count*batchRecordBytes), 0)
 	dst = wire.AppendInt32(wire.AppendInt32(wire.AppendInt32(dst, h.snapshotEpoch), h.stateEpoch), h.leaderEpoch)
 	dst = wire.AppendInt64(wire.AppendInt64(wire.AppendInt64(dst, h.startOffset), h.createdMS), h.writtenMS)
-	dst = appendBatches(dst, batches.count, batches.all())
-	if complete == -1 { // the default of a tagged field is left out
-		return wire.AppendNoTags(dst, true)
+	dst = wire.AppendArrayLen(dst, batches.count, true)
+	var d details
+	for b := range batches.all() {
+		dst = appendBatch(dst, b)
+		d.add(b)
 	}
-	return wire.AppendInt32(append(dst, 1, 0, 4), complete) // one field: tag 0, with 4 bytes
+	return appendTags(dst, complete, d.data, h.part)
 }
 
 // appendUpdate leaves out DeliveryCompleteCount, because it follows from the batches.
-func appendUpdate(dst []byte, snapshotEpoch int32, u Update) []byte {
+func appendUpdate(dst []byte, snapshotEpoch int32, u Update, p part) []byte {
 	dst = wire.AppendInt32(wire.AppendInt32(wire.AppendInt16(dst, 0), snapshotEpoch), u.LeaderEpoch)
-	dst = appendBatches(wire.AppendInt64(dst, u.StartOffset), len(u.Batches), slices.Values(u.Batches))
-	return wire.AppendNoTags(dst, true)
+	dst = wire.AppendArrayLen(wire.AppendInt64(dst, u.StartOffset), len(u.Batches), true)
+	var d details
+	for _, b := range u.Batches {
+		dst = appendBatch(dst, b)
+		d.add(b)
+	}
+	return appendTags(dst, -1, d.data, p)
 }
 
-func appendBatches(dst []byte, n int, batches iter.Seq[Batch]) []byte {
-	dst = wire.AppendArrayLen(dst, n, true)
-	for b := range batches {
-		dst = append(wire.AppendInt64(wire.AppendInt64(dst, b.First), b.Last), byte(b.State))
-		dst = wire.AppendNoTags(wire.AppendInt16(dst, b.Count), true)
+func appendBatch(dst []byte, b Batch) []byte {
+	dst = append(wire.AppendInt64(wire.AppendInt64(dst, b.First), b.Last), byte(b.State))
+	return wire.AppendNoTags(wire.AppendInt16(dst, b.Count), true)
+}
+
+// appendTags appends the tagged fields of a value that do not have their defaults.
+func appendTags(dst []byte, complete int32, details []byte, p part) []byte {
+	count := len(dst)
+	dst = append(dst, 0)
+	if complete != -1 {
+		dst[count]++
+		dst = wire.AppendInt32(append(dst, 0, 4), complete) // tag 0, with 4 bytes
+	}
+	if details != nil {
+		dst[count]++
+		dst = append(wire.AppendUvarint(wire.AppendUvarint(dst, detailsTag), len(details)), details...)
+	}
+	if p != noPart {
+		dst[count]++
+		dst = append(wire.AppendUvarint(dst, partTag), 1, byte(p))
 	}
 	return dst
 }
@@ -127,7 +155,19 @@ func parseValue(recordType int16, value []byte) (h header, batches []Batch, err 
 			r.Fail()
 		}
 	}
-	if r.Tags(nil); r.Failed() {
+	r.Tags(func(tag int, field []byte) bool {
+		switch tag {
+		case detailsTag:
+			return parseDetails(field, batches)
+		case partTag:
+			if len(field) != 1 {
+				return false
+			}
+			h.part = part(field[0])
+		}
+		return true
+	})
+	if r.Failed() {
 		return header{}, nil, fmt.Errorf("value %x: %w", value[:min(len(value), 64)], errRecord)
 	}
 	return h, batches, nil

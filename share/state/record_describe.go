@@ -22,11 +22,14 @@ func DescribeRecord(key, value []byte) (describedKey, describedValue map[string]
 	}
 	ranges := make([]describedBatch, len(batches))
 	for i, b := range batches {
-		ranges[i] = describedBatch{b.First, b.Last, stateName(b.State), b.Count}
+		ranges[i] = describedBatch{b.First, b.Last, stateName(b.State), b.Count, b.DueMS, causeName(b.Cause)}
 	}
 	describedValue = map[string]any{"snapshotEpoch": h.snapshotEpoch, "leaderEpoch": h.leaderEpoch, "startOffset": h.startOffset, "batches": ranges}
 	if recordType == snapshotRecord {
 		describedValue["stateEpoch"], describedValue["createdMs"], describedValue["writtenMs"] = h.stateEpoch, h.createdMS, h.writtenMS
+	}
+	if h.part != noPart {
+		describedValue["part"] = nameOf(h.part, "", "first", "middle", "last")
 	}
 	return describedKey, describedValue, nil
 }
@@ -36,14 +39,24 @@ type describedBatch struct {
 	Last       int64  `json:"last"`
 	State      string `json:"state"`
 	Deliveries int16  `json:"deliveries"`
+	DueMS      int64  `json:"dueMs,omitempty"`
+	Cause      string `json:"cause,omitempty"`
 }
 
 func stateName(s DeliveryState) string {
-	names := [...]string{Available: "available", Acquired: "acquired", Acknowledged: "acknowledged", Archiving: "archiving", Archived: "archived"}
-	if s < 0 || int(s) >= len(names) {
-		return strconv.Itoa(int(s))
+	return nameOf(s, "available", "acquired", "acknowledged", "archiving", "archived")
+}
+
+func causeName(c Cause) string {
+	return nameOf(c, "", "rejected", "delivery-limit", "lock-expired", "ttl-expired")
+}
+
+// nameOf returns names[n], or else the number.
+func nameOf[N ~int8](n N, names ...string) string {
+	if n < 0 || int(n) >= len(names) {
+		return strconv.Itoa(int(n))
 	}
-	return names[s]
+	return names[n]
 }
 
 // KeyOfRecord returns the share-partition in the key of a record of __share_group_state.

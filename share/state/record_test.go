@@ -45,7 +45,7 @@ func TestRecordsAreThoseOfKafka(t *testing.T) {
 		s, want := stored{header: h}, r.Value
 		got := appendSnapshot(nil, h, &s.batches, s.complete())
 		if recordType == updateRecord { // ours has no tagged field
-			got, want = appendUpdate(nil, h.snapshotEpoch, Update{0, h.leaderEpoch, h.startOffset, batches}), append(slices.Clone(want[:len(want)-7]), 0)
+			got, want = appendUpdate(nil, h.snapshotEpoch, Update{0, h.leaderEpoch, h.startOffset, batches}, noPart), append(slices.Clone(want[:len(want)-7]), 0)
 		}
 		if err != nil || !bytes.Equal(got, want) {
 			t.Errorf("value %x is written as %x, error %v", want, got, err)
@@ -55,7 +55,7 @@ func TestRecordsAreThoseOfKafka(t *testing.T) {
 
 func TestLoadKafkasRecords(t *testing.T) {
 	load := func(records []coordinator.Record) (states []string) {
-		l := newLoader(&limits{})
+		l := newLoader(limitsOf(Config{}))
 		for _, r := range records {
 			if err := l.Add(r); err != nil {
 				t.Fatal(err)
@@ -90,7 +90,7 @@ func FuzzRecord(f *testing.F) {
 		f.Add(r.Key, r.Value)
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
-		l := newLoader(&limits{})
+		l := newLoader(limitsOf(Config{}))
 		if l.Add(coordinator.Record{Key: key, Value: value}) != nil {
 			return
 		}

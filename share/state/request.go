@@ -41,6 +41,10 @@ type Request struct {
 	// Guarded adds a condition that Kafka does not have. OpInitialize keeps a state that exists.
 	// OpWrite needs the very state epoch, and an OpRead since the state was initialized.
 	Guarded bool
+	// paged says that an OpRead takes a large state in pages. It asks for the page that begins at pageOffset.
+	paged      bool
+	pageOffset int64
+	malformed  bool // a tagged field cannot be read
 	// Respond is called once, when no lock is held. It must not block.
 	Respond func(Result)
 }
@@ -51,10 +55,14 @@ type Result struct {
 	Batches []Batch // of OpRead
 	Full    bool    // of OpWrite: the state should not grow
 	Err     error
+	pages   []page // of OpRead, instead of Batches
 }
 
 // noState is the summary of a share-partition that is not initialized.
 var noState = Summary{StartOffset: NoOffset, Complete: -1}
+
+// errResponse says that a tagged field of a response cannot be read.
+var errResponse = apierror.New(kerr.UnknownServerError, "The response of the share coordinator is malformed.")
 
 // maxUpdateBatches is the number of batches that one write may have.
 const maxUpdateBatches = 20_000
@@ -64,6 +72,8 @@ func (r *Request) validate() error {
 	switch {
 	case r.Key.Group == "" || len(r.Key.Group) > coordinator.MaxString:
 		return apierror.New(kerr.InvalidRequest, "The group id must have 1 to %d bytes.", coordinator.MaxString)
+	case r.malformed:
+		return apierror.New(kerr.InvalidRequest, "A tagged field of the partition is malformed.")
 	case r.Key.Partition < 0:
 		return apierror.New(kerr.InvalidRequest, "The partition must not be negative.")
 	case r.StartOffset < NoOffset:

@@ -3,7 +3,6 @@ package state
 import (
 	"errors"
 	"iter"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -84,11 +83,28 @@ type State struct {
 	StartOffset int64 // all records below it are done
 	// Batches are sorted, do not overlap, and begin at StartOffset or later. An offset in no batch is
 	// available, and has a delivery count of 0.
+	// The read of a large state leaves them empty, so use All.
 	Batches []Batch
+	pages   []page
 }
 
 // All iterates over the batches in order.
-func (s State) All() iter.Seq[Batch] { return slices.Values(s.Batches) }
+func (s State) All() iter.Seq[Batch] {
+	return func(yield func(Batch) bool) {
+		for _, b := range s.Batches {
+			if !yield(b) {
+				return
+			}
+		}
+		for _, p := range s.pages {
+			for b := range (coder{dueBase: p.dueBase}).batches(p.data) {
+				if !yield(b) {
+					return
+				}
+			}
+		}
+	}
+}
 
 // Update is a change of a State. It never makes a final record available, and never moves the start
 // offset back.

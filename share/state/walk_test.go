@@ -16,6 +16,7 @@ import (
 // walkedKey is what the leader of a share-partition has written, and what was answered.
 type walkedKey struct {
 	mu                   sync.Mutex
+	spread               int64 // of the offsets that are written
 	start, answeredStart int64
 	written, answered    map[int64]bool // accepted offsets
 }
@@ -23,17 +24,28 @@ type walkedKey struct {
 // Under random faults, an acknowledgement that was answered is never lost, and none is made up.
 func TestWalk(t *testing.T) {
 	randomwalk.Run(t, 30, func(t *testing.T, random *randomwalk.Walk) {
-		bubble(t, func(l *lab) { walk(l, random) }, func(s *Settings) {
+		bubble(t, func(l *lab) { walk(l, random, 8) }, func(s *Settings) {
 			s.UpdatesPerSnapshot, s.PruneInterval, s.ColdSnapshotInterval = 5, 3*time.Second, 4*time.Second
 		})
 	})
 }
 
-func walk(l *lab, w *randomwalk.Walk) {
+// The same holds for states that are packed, have snapshots in parts, and are read in pages.
+func TestWalkWithLargeStates(t *testing.T) {
+	randomwalk.Run(t, 30, func(t *testing.T, random *randomwalk.Walk) {
+		bubble(t, func(l *lab) { l.shrinkLimits(); walk(l, random, 30) }, func(s *Settings) {
+			s.UpdatesPerSnapshot = 2
+			s.PruneInterval, s.ColdSnapshotInterval = 3*time.Second, 4*time.Second
+		})
+	})
+}
+
+func walk(l *lab, w *randomwalk.Walk, spread int64) {
 	random := w.Rand
 	var keys [4]walkedKey
 	for n := range keys {
 		keys[n].written, keys[n].answered = map[int64]bool{}, map[int64]bool{}
+		keys[n].spread = spread
 		l.open(l.clients[n%2], keyOf(int32(n)))
 		l.write(l.clients[n%2], keyOf(int32(n)), 0)
 	}
@@ -48,6 +60,7 @@ func walk(l *lab, w *randomwalk.Walk) {
 				keys[n].write(l.clients[n%2], keyOf(int32(n)), random)
 			}),
 			randomwalk.Step(4, "hold appends", func() { l.log.Hold(true) }),
+			randomwalk.Step(10, "acknowledge an append", func() { l.log.Acknowledge(nil, true) }),
 			randomwalk.Step(4, "time out appends", func() { l.log.Acknowledge(kerr.RequestTimedOut, false) }),
 			randomwalk.Step(2, "refuse appends", func() { l.log.Refuse(kerr.NotEnoughReplicas) }),
 			randomwalk.Step(3, "lose responses", func() { l.lose.Store(2) }),
@@ -74,8 +87,8 @@ func walk(l *lab, w *randomwalk.Walk) {
 
 func (k *walkedKey) write(c *Client, key Key, random *rand.Rand) {
 	k.mu.Lock()
-	offset := k.start + min(random.Int64N(8), random.Int64N(8))
-	b := Batch{First: offset, Last: offset, State: Available, Count: 1}
+	offset := k.start + min(random.Int64N(k.spread), random.Int64N(k.spread))
+	b := Batch{First: offset, Last: offset, State: Available, Count: 1, DueMS: someTimeMS + offset}
 	if random.IntN(4) > 0 {
 		b.State, k.written[offset] = Acknowledged, true
 	}
@@ -101,10 +114,14 @@ func (k *walkedKey) check(l *lab, key Key) {
 	if s.StartOffset < k.answeredStart || s.StartOffset > k.start {
 		l.t.Fatalf("%v starts at %d, want %d to %d", key, s.StartOffset, k.answeredStart, k.start)
 	}
-	for o := s.StartOffset; o < k.start+8; o++ {
-		final := slices.ContainsFunc(s.Batches, func(b Batch) bool { return b.State.Final() && b.First <= o && o <= b.Last })
+	batches := slices.Collect(s.All())
+	if slices.ContainsFunc(batches, func(b Batch) bool { return b.State == Available && b.DueMS != someTimeMS+b.Last }) {
+		l.t.Fatalf("%v has a wrong due time: %+v", key, batches)
+	}
+	for o := s.StartOffset; o < k.start+k.spread; o++ {
+		final := slices.ContainsFunc(batches, func(b Batch) bool { return b.State.Final() && b.First <= o && o <= b.Last })
 		if k.answered[o] && !final || final && !k.written[o] {
-			l.t.Fatalf("%v: offset %d was written: %v, answered: %v, but the state is %+v", key, o, k.written[o], k.answered[o], s)
+			l.t.Fatalf("%v: offset %d was written: %v, answered: %v, but the state is %+v", key, o, k.written[o], k.answered[o], batches)
 		}
 	}
 }

@@ -9,6 +9,7 @@ type write struct {
 	timeMS  int64
 	request *Request // that waits for it; nil for maintenance
 
+	part        part // of a snapshot in parts; the state does not change then
 	tombstone   bool
 	snapshot    []byte  // the value; nil if there is none
 	replacement *stored // what the snapshot has, unless that is the present state
@@ -22,7 +23,7 @@ type write struct {
 const recordBytes = 96
 
 func (w *write) Size() int {
-	return 2*(recordBytes+len(w.key.Group)) + len(w.snapshot) + len(w.update.Batches)*batchRecordBytes
+	return 2*(recordBytes+len(w.key.Group)) + len(w.snapshot) + len(w.update.Batches)*(batchRecordBytes+maxDetailBytes)
 }
 
 func (w *write) Kind() coordinator.Kind { return coordinator.Kind{} }
@@ -37,7 +38,7 @@ func (w *write) AppendTo(b *coordinator.BatchBuilder) {
 		b.Add(w.timeMS)
 	}
 	if w.hasUpdate {
-		b.Key, b.Value = appendKey(b.Key[:0], updateRecord, w.key), appendUpdate(b.Value[:0], w.snapshotEpoch, w.update)
+		b.Key, b.Value = appendKey(b.Key[:0], updateRecord, w.key), appendUpdate(b.Value[:0], w.snapshotEpoch, w.update, w.part)
 		b.Add(w.timeMS)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"strconv"
 
+	"github.com/gracchus-mq/gracchus/cluster/feature"
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -91,6 +92,7 @@ var kinds = []Kind{{
 	build: func(s *Set, d Deps, log coordinator.Log, logger *slog.Logger) (_ coordinator.Service, err error) {
 		s.ShareState, err = state.New(state.Config{
 			Settings:     state.SettingsOf(d.GroupLimits.State, d.HeapBytes/16),
+			LargeStates:  func() bool { return d.Features().Levels[feature.Queue] >= 1 },
 			PartitionsOf: d.PartitionsOf,
 			TopicIDs:     d.TopicIDs,
 			Logger:       logger,

@@ -1,0 +1,89 @@
+package state
+
+import "time"
+
+// This file has the snapshot of a large state. Its first part is a snapshot record without batches. The
+// other parts are update records that repeat the present batches, in the order of their offsets. Parts
+// and requests take turns. Once the last part is durable, the records from the first part on have the whole
+// state: each batch is in a part, or in an update since the first part.
+
+// partTag is a tagged field of ours in a record. It has one byte, a part.
+const partTag = 10_003
+
+// part says which part of a snapshot a record is. The numbers are stored.
+type part int8
+
+const (
+	noPart     part = 0
+	firstPart  part = 1
+	middlePart part = 2
+	lastPart   part = 3
+)
+
+// partRetry is the wait after a part has failed.
+const partRetry = time.Second
+
+// progress is how far a snapshot in parts has come.
+type progress struct {
+	begun     bool  // the first part is durable
+	base      int64 // the offset of the batch with the first part
+	next, end int64 // the offsets that are left
+	retryAt   time.Time
+	rewrite   bool // it is written to let the log be cut, not because of updates
+	redundant bool // during a load: the records before it have the whole state
+}
+
+// planParts plans a snapshot of a large state. While a broker lacks large states, the log keeps all
+// updates instead.
+func (m *machine) planParts(rewrite bool) {
+	if m.progress == nil && m.limits.largeStates() {
+		m.progress = &progress{rewrite: rewrite}
+	}
+}
+
+// writePart begins to write the next part, if one is due.
+func (m *machine) writePart(now time.Time, fx *effects) {
+	p := m.progress
+	if p == nil || m.pending != nil || now.Before(p.retryAt) {
+		return
+	}
+	if !p.begun {
+		h := m.nextHeader(now)
+		h.part = firstPart
+		m.write(&write{part: firstPart, snapshot: appendSnapshot(nil, h, &batchList{}, -1)}, now, fx)
+		return
+	}
+	w := &write{part: lastPart, hasUpdate: true, snapshotEpoch: m.snapshotEpoch}
+	w.update = Update{LeaderEpoch: m.leaderEpoch, StartOffset: m.startOffset, Batches: make([]Batch, 0, m.limits.partBatches)}
+	for b := range m.batches.from(p.next) {
+		if b.First >= p.end {
+			break
+		}
+		if len(w.update.Batches) == m.limits.partBatches {
+			w.part = middlePart
+			break
+		}
+		w.update.Batches = append(w.update.Batches, b)
+	}
+	m.write(w, now, fx)
+}
+
+// commitPart notes that a part is durable.
+func (m *machine) commitPart(w *write, base int64, fx *effects) {
+	p := m.progress
+	switch w.part {
+	case firstPart:
+		*p = progress{begun: true, base: base, end: m.batches.end(), rewrite: p.rewrite}
+		m.snapshotEpoch, m.writtenMS = m.snapshotEpoch+1, w.timeMS
+		m.since = backlog{}
+	case middlePart:
+		p.next = w.update.Batches[len(w.update.Batches)-1].Last + 1
+	case lastPart:
+		m.snapshotAt, m.progress = p.base, nil
+		var caused int
+		if !p.rewrite {
+			caused = m.batches.count
+		}
+		fx.Do(action{snapshotBatches: caused})
+	}
+}
