@@ -120,11 +120,11 @@ func TestRelayCreate(t *testing.T) {
 	expect(t, "orders\norders.in\norders.in.checks\norders.in.failed\n", "", "topic", "list", "--quiet")
 
 	succeed(t, "", strings.Fields("relay create all --alternate-topic rest --failed-topic lost --check-topic asked --check-backoff 1s,2m "+
-		"--check-max 3 --delay 1.5s --max-delay 2d --max-pending 7 --config max.message.bytes=2000")...)
+		"--check-max 3 --delay 1.5s --max-delay 2d --max-pending 7 --dedup-window 10m --config max.message.bytes=2000")...)
 	want := map[string]string{}
 	for name, value := range map[string]string{
 		"enable": "true", "alternate.topic": "rest", "failed.topic": "lost", "check.topic": "asked", "check.backoff.ms": "1000,120000",
-		"check.max": "3", "delay.ms": "1500", "max.delay.ms": "172800000", "max.pending": "7",
+		"check.max": "3", "delay.ms": "1500", "max.delay.ms": "172800000", "max.pending": "7", "dedup.window.ms": "600000",
 	} {
 		want["gracchus.relay."+name] = value
 	}

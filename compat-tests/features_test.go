@@ -34,7 +34,7 @@ func TestFeatures(t *testing.T) {
 			c := &featureCluster{t: t, zookeeper: harness.ZooKeeper(t), epoch: -1}
 			conn, root := dialZooKeeper(t, c.zookeeper)
 			const off = `{"version":2,"status":1,"features":{}}`
-			const on = `{"version":2,"status":1,"features":{},"gracchus":{"group.version":1,"queue.version":1,"relay.version":1,"share.version":1,"transaction.version":2}}`
+			const on = `{"version":2,"status":1,"features":{},"gracchus":{"group.version":1,"queue.version":1,"relay.version":2,"share.version":1,"transaction.version":2}}`
 			expectStored := func(want string) {
 				t.Helper()
 				if data, _, err := conn.Get(root + "/feature"); err != nil || string(data) != want {
@@ -43,7 +43,7 @@ func TestFeatures(t *testing.T) {
 			}
 			options := c.options(1)
 			present := harness.StartGracchus(t, options)
-			c.awaitLevel(present, 1)
+			c.awaitLevel(present, 2)
 			expectStored(on)
 			createTopic(t, present, "failed", 1, nil)
 
@@ -66,7 +66,7 @@ func TestFeatures(t *testing.T) {
 			checkTopic(t, present, "ordinary", 2, 10)
 
 			other.StopCleanly(t)
-			c.awaitLevel(present, 1)
+			c.awaitLevel(present, 2)
 			c.await(present, "is the controller", func(m *kmsg.MetadataResponse) bool { return m.ControllerID == 1 && len(m.Brokers) == 1 })
 			if message, err := c.createRelay(present); err != nil {
 				t.Errorf("the creation of a relay topic returned %v: %s", err, message)
@@ -172,5 +172,5 @@ func TestKafkaToolsMakeARelayTopic(t *testing.T) {
 	}
 	expect(configs, "--topic in --alter --add-config gracchus.relay.route.missing=#", "the topic missing does not exist")
 	expect(configs, "--topic in --alter --delete-config gracchus.relay.route.out", "Completed updating")
-	expect("org.apache.kafka.tools.FeatureCommand", "describe", "Feature: relay.version\tSupportedMinVersion: 0\tSupportedMaxVersion: 1\tFinalizedVersionLevel: 1")
+	expect("org.apache.kafka.tools.FeatureCommand", "describe", "Feature: relay.version\tSupportedMinVersion: 0\tSupportedMaxVersion: 2\tFinalizedVersionLevel: 2")
 }

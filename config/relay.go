@@ -25,11 +25,13 @@ var relayDocs = map[string]string{
 	relayconfig.DelayMS:        "The delay of records without a time header, in milliseconds.",
 	relayconfig.MaxDelayMS:     "The longest delay of a record, in milliseconds.",
 	relayconfig.MaxPending:     "The limit of pending records in each partition.",
+	relayconfig.DedupWindowMS:  "Records of a partition with the same header relay.dedup.id are passed on once within this time. 0 refuses the header.",
 }
 
 var relayTypes = map[string]kmsg.ConfigType{
 	relayconfig.Enable: kmsg.ConfigTypeBoolean, relayconfig.CheckMax: kmsg.ConfigTypeInt,
 	relayconfig.DelayMS: kmsg.ConfigTypeLong, relayconfig.MaxDelayMS: kmsg.ConfigTypeLong, relayconfig.MaxPending: kmsg.ConfigTypeLong,
+	relayconfig.DedupWindowMS: kmsg.ConfigTypeLong,
 }
 
 func isRelayConfig(name string) bool { return strings.HasPrefix(name, relayconfig.Prefix) }

@@ -24,6 +24,8 @@ const (
 	// copyRoom is more than a copy adds to a record: the broker's headers, and the header of a batch.
 	// Without that room, a record could not reach a target that has the same max.message.bytes.
 	copyRoom = 700
+	// maxDedupIDs limits the window of a partition. With those of all pending records, it has fewer than 2³¹ ids.
+	maxDedupIDs = 1_000_000_000
 )
 
 // admit is the replica.RelayCheck. It refuses a batch with an invalid record, and new records at a
@@ -46,16 +48,24 @@ func (r *Relay) admit(p *replica.Partition, cfg *config.Topic, b record.Batch) e
 		return err
 	}
 	pending, unread := w.gauge.pending(log.EndOffset())
+	full := false
 	switch {
 	case pending+records > settings.MaxPending:
 		err = apierror.New(kerr.PolicyViolation, "The partition has %d pending records, and %s is %d. Wait, or raise the limit.",
 			pending, relayconfig.MaxPending, settings.MaxPending)
 	case (unread+records)*state.RecordBytes > r.memory.pending.Left():
-		err = apierror.New(kerr.PolicyViolation, "The pending records of this broker have reached gracchus.relay.memory.bytes, which is %d. "+
-			"Wait, or raise the limit.", r.cfg.MemoryBytes)
+		err = apierror.New(kerr.PolicyViolation, "The pending records and the remembered ids of this broker have reached gracchus.relay.memory.bytes, "+
+			"which is %d. Wait, or raise the limit.", r.cfg.MemoryBytes)
+		full = true
+	case settings.DedupWindowMS > 0 && w.gauge.dedupIDs() >= maxDedupIDs:
+		err = apierror.New(kerr.PolicyViolation, "The partition remembers %d ids, which is the limit. Wait, or lower %s.", maxDedupIDs, relayconfig.DedupWindowMS)
 	}
 	if err != nil && isRepeated(log, b) {
 		return nil
+	}
+	if full && r.refusals.note(nowMS()) {
+		w.logger.Warn("relay topics refuse records, because pending records and remembered ids have reached gracchus.relay.memory.bytes; "+
+			"raise it, or lower "+relayconfig.DedupWindowMS, "limit", r.cfg.MemoryBytes, "used", r.memory.pending.Used())
 	}
 	return err
 }

@@ -59,6 +59,13 @@ func (g *gauge) pending(end int64) (all, unread int64) {
 	return g.counts.Pending() + unread, unread
 }
 
+// dedupIDs returns the number of ids in the window.
+func (g *gauge) dedupIDs() int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.counts.DedupIDs
+}
+
 func (g *gauge) report(end int64) relaystatus.Partition {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -58,6 +58,11 @@ func TestMetrics(t *testing.T) {
 	defer func() { t.Logf("the last scrape has %v", got) }()
 	c.await("the metrics", func() bool { got = c.scrape(url); return maps.Equal(got, want) })
 
+	c.alter("in", ".dedup.window.ms=3600000")
+	c.await("the count of duplicates", func() bool { _, shown := c.scrape(url)["duplicates_total{}"]; return shown })
+	c.produce(message("a", "relay.dedup.id=a"), message("b", "relay.dedup.id=a"))
+	c.await("a duplicate", func() bool { return c.scrape(url)["duplicates_total{}"] == 1 })
+
 	_, err = c.admin.DeleteTopic(c.ctx, "failed")
 	c.must(err)
 	c.produce(action("commit", "a"), action("commit", "b"), action("commit", "c"), action("commit", "d"))

@@ -17,7 +17,7 @@ import (
 // Config has the settings and dependencies of a Relay.
 type Config struct {
 	BrokerID        int32
-	MemoryBytes     int64 // limits the memory of all pending records
+	MemoryBytes     int64 // limits the memory of all pending records and remembered ids
 	MaxRequestBytes int32 // socket.request.max.bytes
 	View            *cluster.View
 	Replicas        *replica.Replicas
@@ -32,10 +32,11 @@ type Config struct {
 
 // Relay runs the relay partitions that this broker leads. It is safe for concurrent use.
 type Relay struct {
-	cfg    Config
-	sender *sender
-	memory memory
-	turns  turns
+	cfg      Config
+	sender   *sender
+	memory   memory
+	turns    turns
+	refusals refusals
 
 	// mu guards the fields below. It is never held while waiting.
 	mu      sync.RWMutex

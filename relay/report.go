@@ -29,7 +29,14 @@ func (p *report) count() bool {
 	}
 	p.Partition = p.w.gauge.report(log.EndOffset())
 	p.Partition.Partition = p.tp.Partition
+	p.MemoryFull = p.w.relay.refusals.recent(nowMS())
 	return true
+}
+
+// hasWindow reports whether the topic drops duplicates.
+func (p *report) hasWindow() bool {
+	parsed := p.w.settings.Load()
+	return parsed != nil && parsed.settings != nil && parsed.settings.DedupWindowMS > 0
 }
 
 // reports returns the counts of all partitions of a topic, or of all topics for "", in order.
@@ -102,4 +109,8 @@ func (r *Relay) WriteMetrics(w *metrics.Writer) {
 			w.Int(p.Failed[name], append(labels, "error", name)...)
 		}
 	})
+	if all = slices.DeleteFunc(all, func(p report) bool { return !p.hasWindow() }); len(all) > 0 {
+		w.Family("gracchus_relay_duplicates_total", metrics.CounterKind, "Records that were dropped for their relay.dedup.id since this broker began to lead.")
+		each(func(p *relaystatus.Partition, labels ...string) { w.Int(p.Duplicates, labels...) })
+	}
 }

@@ -137,7 +137,7 @@ func (r *run) load(ctx context.Context, settings *relayconfig.Settings) (err err
 	counts := r.machine.Counts()
 	r.w.gauge.set(counts)
 	r.turn.end()
-	r.w.logger.Info("loaded a relay partition", "pending", counts.Pending(), "took", time.Since(began).Round(time.Millisecond))
+	r.w.logger.Info("loaded a relay partition", "pending", counts.Pending(), "dedup_ids", counts.DedupIDs, "took", time.Since(began).Round(time.Millisecond))
 	return nil
 }
 

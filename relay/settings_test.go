@@ -219,7 +219,7 @@ func TestFeatureIsOnWhenTheBrokerIsReady(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
-		return f.Name == "relay.version" && f.MaxVersionLevel == 1
+		return f.Name == "relay.version" && f.MaxVersionLevel == 2
 	}) {
 		t.Errorf("the features are %+v", resp.FinalizedFeatures)
 	}

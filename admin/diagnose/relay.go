@@ -19,7 +19,7 @@ const (
 // Relays finds what keeps relay topics from passing records on. It leaves partitions without a leader
 // to [Partitions].
 func Relays(topics []RelayTopic) []Problem {
-	problems := relayLeaders(topics)
+	problems := append(relayLeaders(topics), fullRelayLeaders(topics)...)
 	relays := map[string]bool{}
 	for _, t := range topics {
 		relays[t.Name] = true
@@ -64,6 +64,30 @@ func relayLeaders(topics []RelayTopic) []Problem {
 		return Problem{Level: Warning, Check: "relay-no-report",
 			What: fmt.Sprintf("The state of %s is not known, because %s.", partitions, c.text),
 			Do:   fmt.Sprintf("Look again in a moment; if this stays, look at the log of broker %d.", c.leader)}
+	})
+}
+
+// fullRelayLeaders finds the brokers that refuse records at their limit of memory.
+func fullRelayLeaders(topics []RelayTopic) []Problem {
+	var found causes[int32]
+	pending, ids := map[int32]int64{}, map[int32]int64{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if p.MemoryFull {
+				found.add(p.Leader, t.partitionName(p))
+				pending[p.Leader] += p.Pending()
+				ids[p.Leader] += p.DedupIDs
+			}
+		}
+	}
+	return found.problems(func(leader int32, _ int) Problem {
+		do := "Raise gracchus.relay.memory.bytes, or spread the relay partitions over more brokers."
+		if ids[leader] > 0 {
+			do += " A lower gracchus.relay.dedup.window.ms frees ids."
+		}
+		return Problem{Level: Failure, Check: "relay-memory", Do: do,
+			What: fmt.Sprintf("Broker %d has refused records for relay topics in the last minute, because their memory is full. It has %s and %s.",
+				leader, number(int(pending[leader]), "pending record", "pending records"), number(int(ids[leader]), "remembered id", "remembered ids"))}
 	})
 }
 

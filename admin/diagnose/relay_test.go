@@ -29,6 +29,8 @@ func TestRelays(t *testing.T) {
 			want: []string{"warning relay-no-report [in-0 in-1] The state of 2 relay partitions is not known, because broker 3"}},
 		"unanswered": {report: relaystatus.Partition{State: relaystatus.Running, Undecided: 4, Unanswered: 3},
 			want: []string{"warning relay-unanswered [in-0 in-1] Nobody answers the checks of 6 half messages in relay topic in"}},
+		"full": {report: relaystatus.Partition{State: relaystatus.Running, Waiting: 1, DedupIDs: 40, MemoryFull: true},
+			want: []string{"failure relay-memory [in-0 in-1] Broker 3 has refused records for relay topics in the last minute, because their memory is full. It has 2 pending records and 80 remembered ids."}},
 		"overdue": {report: relaystatus.Partition{State: relaystatus.Running, OverdueMS: 90_500},
 			want: []string{"warning relay-overdue [in-0 in-1] Timers or checks of relay topic in are up to 1m30s late."}},
 		"blocked": {report: relaystatus.Partition{State: relaystatus.Running, OverdueMS: 60_000, Blocked: []relaystatus.Blocked{blocked("out", 1000), blocked("rest", 60_000)}},

@@ -3,7 +3,10 @@ package diagnose
 import (
 	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
+	"github.com/gracchus-mq/gracchus/config/relayconfig"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
@@ -67,12 +70,20 @@ func (t *RelayTopic) Total() (sum relaystatus.Partition, uncounted int) {
 		sum.Ready += p.Ready
 		sum.Unread += p.Unread
 		sum.Unanswered += p.Unanswered
+		sum.Duplicates += p.Duplicates
+		sum.DedupIDs += p.DedupIDs
 		sum.OverdueMS = max(sum.OverdueMS, p.OverdueMS)
 		for name, n := range p.Failed {
 			sum.Failed[name] += n
 		}
 	}
 	return sum, uncounted
+}
+
+// DedupWindowMS returns the time within which the topic drops duplicates, or 0 if it drops none.
+func (t *RelayTopic) DedupWindowMS() int64 {
+	ms, _ := strconv.ParseInt(strings.TrimSpace(t.Config[relayconfig.DedupWindowMS]), 10, 64) // the brokers have checked it
+	return ms
 }
 
 // NamedTopics returns the targets and the alternate, failed and check topics, sorted and each once.

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAnnouncedFeatures(t *testing.T) {
-	highest := map[string]int16{"group.version": 1, "queue.version": 1, "relay.version": 1, "share.version": 1, "transaction.version": 2}
+	highest := map[string]int16{"group.version": 1, "queue.version": 1, "relay.version": 2, "share.version": 1, "transaction.version": 2}
 	all := len(feature.Supported())
 	var h apiVersions // one for all cases, because it keeps its last list
 	for _, test := range []struct {
@@ -36,7 +36,7 @@ func TestAnnouncedFeatures(t *testing.T) {
 			}
 		}
 		for _, f := range resp.FinalizedFeatures {
-			if f.Name != "relay.version" || f.MinVersionLevel != 1 || f.MaxVersionLevel != 1 {
+			if level := min(test.levels[f.Name], highest[f.Name]); f.Name != "relay.version" || f.MinVersionLevel != level || f.MaxVersionLevel != level {
 				t.Errorf("%+v: %+v is finalized", test, f)
 			}
 		}

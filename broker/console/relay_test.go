@@ -85,6 +85,20 @@ func TestRelayPages(t *testing.T) {
 	})
 }
 
+func TestRelayPageCountsDuplicates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startCluster(t)
+		c.createRelay(1)
+		c.must(c.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: "gracchus.relay.dedup.window.ms", Value: new("600000")}}, "in"))
+		settle()
+		for range 3 {
+			c.produceRelayed("k", "again", "relay.dedup.id=a")
+		}
+		settle()
+		c.wants("/relay?name=in", "Duplicates 2 Window for duplicates 600,000 ms Ids in the window 1")
+	})
+}
+
 func TestRelayPageWithASilentLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t)

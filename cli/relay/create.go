@@ -31,7 +31,7 @@ type createFlags struct {
 	routes, configs, checkBackoff           []string
 	checks                                  bool
 	checkTopic, failedTopic, alternateTopic string
-	delay, maxDelay                         string
+	delay, maxDelay, dedupWindow            string
 	checkMax, maxPending                    int64
 }
 
@@ -83,6 +83,7 @@ topic its settings back if the backup lacks them.`,
 	flags.StringVar(&f.delay, "delay", "", "the delay of records without their own, as a `span` such as 30s or 7d")
 	flags.StringVar(&f.maxDelay, "max-delay", "", "the longest delay, as a `span` (default 366d)")
 	flags.Int64Var(&f.maxPending, "max-pending", 0, "the highest `number` of pending records in each partition (default 10000000)")
+	flags.StringVar(&f.dedupWindow, "dedup-window", "", "pass records with the same header relay.dedup.id on once within this `span`")
 	flags.StringArrayVar(&f.configs, "config", nil, "another configuration of the relay topic, as `name=value`; may be repeated")
 	for _, name := range []string{"check-topic", "failed-topic", "alternate-topic"} {
 		cmdline.CompleteFlag(create, name, c.CompleteTopics(0))
@@ -163,6 +164,7 @@ func (f *createFlags) settings(cmd *cobra.Command) (map[string]string, error) {
 		{flag: "check-backoff", name: relayconfig.CheckBackoffMS, spans: f.checkBackoff},
 		{flag: "delay", name: relayconfig.DelayMS, spans: []string{f.delay}},
 		{flag: "max-delay", name: relayconfig.MaxDelayMS, spans: []string{f.maxDelay}},
+		{flag: "dedup-window", name: relayconfig.DedupWindowMS, spans: []string{f.dedupWindow}},
 	} {
 		if !cmd.Flags().Changed(s.flag) {
 			continue

@@ -130,6 +130,9 @@ func notesOf(t *diagnose.RelayTopic) (notes []string) {
 		if p.Error != "" {
 			notes = append(notes, fmt.Sprintf("Partition %d: %s", p.Partition.Partition, p.Error))
 		}
+		if p.MemoryFull {
+			notes = append(notes, fmt.Sprintf("Partition %d: its leader has refused records at gracchus.relay.memory.bytes in the last minute", p.Partition.Partition))
+		}
 		for _, b := range p.Blocked {
 			notes = append(notes, fmt.Sprintf("Partition %d: %s has blocked for %s, with %d to copy: %s",
 				p.Partition.Partition, diagnose.BlockedName(b), cmdline.FormatMS(time.Now().UnixMilli()-b.SinceMS), b.Copies, b.Error))
@@ -138,6 +141,9 @@ func notesOf(t *diagnose.RelayTopic) (notes []string) {
 	total, _ := t.Total()
 	if total.Unanswered > 0 {
 		notes = append(notes, fmt.Sprintf("Unanswered: nobody has answered the checks of %s", text.Count(total.Unanswered, "half message")))
+	}
+	if window := t.DedupWindowMS(); window > 0 {
+		notes = append(notes, fmt.Sprintf("Duplicates: %d dropped; the window of %s has %s", total.Duplicates, cmdline.FormatMS(window), text.Count(total.DedupIDs, "id")))
 	}
 	var failed []string
 	for _, name := range slices.Sorted(maps.Keys(total.Failed)) {

@@ -10,7 +10,7 @@ import "slices"
 const (
 	Group       = "group.version"       // level 1: consumer groups (KIP-848)
 	Queue       = "queue.version"       // level 1: large states of share-partitions
-	Relay       = "relay.version"       // level 1: relay topics
+	Relay       = "relay.version"       // level 1: relay topics; level 2: they drop duplicates
 	Share       = "share.version"       // level 1: share groups (KIP-932)
 	Transaction = "transaction.version" // level 2: transactions of version 2 (KIP-890)
 )
@@ -25,7 +25,7 @@ type Range struct {
 var table = []Range{
 	{Name: Group, Min: 0, Max: 1},
 	{Name: Queue, Min: 0, Max: 1},
-	{Name: Relay, Min: 0, Max: 1},
+	{Name: Relay, Min: 0, Max: 2},
 	{Name: Share, Min: 0, Max: 1},
 	{Name: Transaction, Min: 0, Max: 2},
 }

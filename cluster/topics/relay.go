@@ -35,6 +35,18 @@ func (c relayChange) enables() bool {
 	return relayconfig.Enabled(c.after) && !relayconfig.Enabled(c.before)
 }
 
+// neededLevel returns the level of the relay feature that every broker needs for the change. Level 1 knows no
+// window against duplicates, not even one of 0.
+func (c relayChange) neededLevel() int16 {
+	if window, set := c.after[relayconfig.DedupWindowMS]; set && window != c.before[relayconfig.DedupWindowMS] {
+		return 2
+	}
+	if c.enables() {
+		return 1
+	}
+	return 0
+}
+
 // steers reports whether the change can affect where records go. Removing a route does, and so does a shorter
 // wait for a decision: both send records to the failed topic.
 func (c relayChange) steers() bool {
@@ -93,7 +105,9 @@ func (m *Manager) checkRelay(ctx context.Context, c relayChange) error {
 		if m.isInternal(c.topic) {
 			return invalidRelay("%s is an internal topic, and cannot be a relay topic", c.topic)
 		}
-		if err := m.checkRelayFeature(ctx); err != nil {
+	}
+	if level := c.neededLevel(); level > 0 {
+		if err := m.checkRelayFeature(ctx, level); err != nil {
 			return err
 		}
 	}
@@ -101,22 +115,22 @@ func (m *Manager) checkRelay(ctx context.Context, c relayChange) error {
 }
 
 // checkRelayFeature reads the registrations, and not /feature, which follows them a moment later.
-func (m *Manager) checkRelayFeature(ctx context.Context) error {
+func (m *Manager) checkRelayFeature(ctx context.Context, level int16) error {
 	live, unreadable, err := m.zk.Brokers.List(ctx, nil, nil)
 	if err != nil {
 		return err
 	}
 	if len(unreadable) > 0 {
-		return invalidRelay("every broker needs the feature %s 1, and the registration of one cannot be read", feature.Relay)
+		return invalidRelay("every broker needs the feature %s %d, and the registration of one cannot be read", feature.Relay, level)
 	}
 	var lacking []int32
 	for _, b := range live {
-		if b.Features[feature.Relay].Max < 1 {
+		if b.Features[feature.Relay].Max < level {
 			lacking = append(lacking, b.ID)
 		}
 	}
 	if len(lacking) > 0 {
-		return invalidRelay("every broker needs the feature %s 1; first replace or upgrade the brokers that lack it: %s", feature.Relay, text.Join(lacking, ", "))
+		return invalidRelay("every broker needs the feature %s %d; first replace or upgrade the brokers that lack it: %s", feature.Relay, level, text.Join(lacking, ", "))
 	}
 	return nil
 }

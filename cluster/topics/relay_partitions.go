@@ -22,6 +22,7 @@ import (
 
 // checkRelayExpansion refuses new partitions for a relay topic while a decision may come for one of its records.
 // Producers choose the partition by the key, so the decision would miss its record, and a cancelled timer would fire.
+// It also refuses them while a partition remembers ids, because their duplicates would pass.
 func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsRequest) error {
 	topic, known := m.view.Snapshot().Topic(req.Name)
 	if !known || int(req.Count) <= len(topic.Partitions) {
@@ -39,11 +40,14 @@ func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsR
 		open[p.ID] = true
 	}
 	for unknown := error(nil); ; {
-		decidable, err := m.countDecidable(ctx, req.Name, open)
+		decidable, ids, err := m.countBound(ctx, req.Name, open)
 		switch {
 		case decidable > 0:
 			return apierror.New(kerr.PolicyViolation, "The relay topic %s has half messages or timers with an id (%d). %s "+
 				"Wait until they are finished, or create a new relay topic with the same routes for new records.", req.Name, decidable, effect)
+		case ids > 0:
+			return apierror.New(kerr.PolicyViolation, "The relay topic %s remembers ids against duplicates (%d). With more partitions, a duplicate "+
+				"would go to another partition than its first record. Pause the producers for %s, which you can lower first.", req.Name, ids, relayconfig.DedupWindowMS)
 		case len(open) == 0:
 			return nil
 		case unknown == nil || ctx.Err() == nil:
@@ -56,9 +60,9 @@ func (m *Manager) checkRelayExpansion(ctx context.Context, req CreatePartitionsR
 	}
 }
 
-// countDecidable asks the leaders of the open partitions how many records may still get a decision. It removes the
-// partitions that have none. The error says why another one is not known.
-func (m *Manager) countDecidable(ctx context.Context, topic string, open map[int32]bool) (decidable int64, unknown error) {
+// countBound asks the leaders of the open partitions how many records may still get a decision, and how many ids they
+// remember. It removes the partitions that have neither. The error says why another one is not known.
+func (m *Manager) countBound(ctx context.Context, topic string, open map[int32]bool) (decidable, ids int64, unknown error) {
 	leaders := map[int32]bool{}
 	if t, known := m.view.Snapshot().Topic(topic); known {
 		for _, p := range t.Partitions {
@@ -76,6 +80,8 @@ func (m *Manager) countDecidable(ctx context.Context, topic string, open map[int
 			switch n := r.Undecided + r.Waiting - r.WithoutID; {
 			case n > 0:
 				decidable += n
+			case r.DedupIDs > 0:
+				ids += r.DedupIDs
 			case r.State != relaystatus.Running:
 				unknown = fmt.Errorf("partition %d is %s", r.Partition, r.State)
 			case r.Unread > 0:
@@ -88,7 +94,7 @@ func (m *Manager) countDecidable(ctx context.Context, topic string, open map[int
 	if unknown == nil && len(open) > 0 {
 		unknown = fmt.Errorf("no leader reports on partition %d", slices.Min(slices.Collect(maps.Keys(open))))
 	}
-	return decidable, unknown
+	return decidable, ids, unknown
 }
 
 // relayReports asks a broker about the partitions of a relay topic that it leads.

@@ -26,6 +26,7 @@ const (
 	DelayMS        = Prefix + "delay.ms"
 	MaxDelayMS     = Prefix + "max.delay.ms"
 	MaxPending     = Prefix + "max.pending"
+	DedupWindowMS  = Prefix + "dedup.window.ms"
 )
 
 const (
@@ -47,7 +48,7 @@ func Defaults() map[string]string {
 	return map[string]string{
 		Enable: "false", AlternateTopic: "", FailedTopic: "", CheckTopic: "",
 		CheckBackoffMS: "6000,30000,60000,300000,3600000", CheckMax: "100",
-		DelayMS: "0", MaxDelayMS: "31622400000", MaxPending: "10000000",
+		DelayMS: "0", MaxDelayMS: "31622400000", MaxPending: "10000000", DedupWindowMS: "0",
 	}
 }
 
@@ -70,6 +71,7 @@ type Settings struct {
 	DelayMS        int64
 	MaxDelayMS     int64
 	MaxPending     int64
+	DedupWindowMS  int64 // 0 if duplicates are not dropped
 }
 
 // Route sends a copy of each record that meets the condition to the target topic.
@@ -131,6 +133,7 @@ func Parse(overrides map[string]string) (*Settings, error) {
 		CheckMax:       int(p.number(CheckMax, values[CheckMax], 1, maxChecks)),
 		MaxDelayMS:     p.number(MaxDelayMS, values[MaxDelayMS], 0, maxDurationsMS),
 		MaxPending:     p.number(MaxPending, values[MaxPending], 1, maxPending),
+		DedupWindowMS:  p.number(DedupWindowMS, values[DedupWindowMS], 0, maxDurationsMS),
 	}
 	s.DelayMS = p.number(DelayMS, values[DelayMS], 0, s.MaxDelayMS)
 	for _, target := range slices.Sorted(maps.Keys(routes)) {

@@ -42,6 +42,12 @@ type Partition struct {
 	OverdueMS int64 `json:"overdueMs"`
 	// Failed counts the copies in the failed topic by their relay.error, since this broker began to lead.
 	Failed map[string]int64 `json:"failed,omitempty"`
+	// Duplicates counts the records that were dropped for their relay.dedup.id, since this broker began to lead.
+	Duplicates int64 `json:"duplicates,omitempty"`
+	// DedupIDs is the number of ids in the window.
+	DedupIDs int64 `json:"dedupIds,omitempty"`
+	// MemoryFull means that the leader has refused records at gracchus.relay.memory.bytes in the last minute.
+	MemoryFull bool `json:"memoryFull,omitempty"`
 
 	Blocked []Blocked `json:"blocked,omitempty"` // the queues that have waited longest, at most MaxListed
 	Next    []Record  `json:"next,omitempty"`    // the records that are due first, at most MaxListed

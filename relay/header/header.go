@@ -18,6 +18,7 @@ const (
 	DelayMS = "relay.delay.ms"
 	AtMS    = "relay.at.ms"
 	Key     = "relay.key"
+	DedupID = "relay.dedup.id"
 )
 
 // The broker sets these headers in copies. It ignores those that a producer sends, so a copy can be
@@ -58,6 +59,7 @@ type Values struct {
 	Action     Verb
 	ID         []byte // nil if the record has none
 	RoutingKey []byte // relay.key, or else the record's key
+	DedupID    []byte // nil if the record has none
 
 	delayMS, atMS int64
 }
@@ -74,7 +76,7 @@ func Parse(r record.Record) (Values, error) {
 	if r.HeaderCount > maxHeaders {
 		return v, fmt.Errorf("the record has %d headers, and a relay topic takes at most %d", r.HeaderCount, maxHeaders)
 	}
-	var action, id, delay, at optional
+	var action, id, dedup, delay, at optional
 	for h := range r.Headers() {
 		if !bytes.HasPrefix(h.Key, []byte(prefix)) {
 			continue
@@ -90,12 +92,15 @@ func Parse(r record.Record) (Values, error) {
 			at = optional{h.Value, true}
 		case Key:
 			v.RoutingKey = h.Value
+		case DedupID:
+			dedup = optional{h.Value, true}
 		case Source, Check, Error, Target:
 		default:
 			return v, fmt.Errorf("there is no header %.100q; names that begin with %q are reserved", h.Key, prefix)
 		}
 	}
 	v.Action, v.ID = verbs[string(action.value)], id.value
+	v.DedupID = dedup.value
 	switch {
 	case action.given && v.Action == None:
 		return v, fmt.Errorf("%s must be half, commit, rollback or cancel, not %.50q", Action, action.value)
@@ -103,6 +108,8 @@ func Parse(r record.Record) (Values, error) {
 		return v, fmt.Errorf("%s needs the header %s", Action, ID)
 	case id.given && (len(id.value) == 0 || len(id.value) > maxIDBytes):
 		return v, fmt.Errorf("%s must have 1 to %d bytes, not %d", ID, maxIDBytes, len(id.value))
+	case dedup.given && (len(dedup.value) == 0 || len(dedup.value) > maxIDBytes):
+		return v, fmt.Errorf("%s must have 1 to %d bytes, not %d", DedupID, maxIDBytes, len(dedup.value))
 	case delay.given && at.given:
 		return v, fmt.Errorf("a record cannot have both %s and %s", DelayMS, AtMS)
 	}
@@ -142,6 +149,9 @@ func (v *Values) Allowed(appendMS int64, s *relayconfig.Settings) error {
 	if v.Action.IsDecision() {
 		return nil
 	}
+	if v.DedupID != nil && s.DedupWindowMS == 0 {
+		return fmt.Errorf("%s needs the topic setting %s", DedupID, relayconfig.DedupWindowMS)
+	}
 	if v.Action == Half && s.CheckTopic == "" {
 		return fmt.Errorf("half messages need the topic setting %s", relayconfig.CheckTopic)
 	}
@@ -151,10 +161,11 @@ func (v *Values) Allowed(appendMS int64, s *relayconfig.Settings) error {
 	return nil
 }
 
-// Copied reports whether a copy keeps the original's header with this name.
+// Copied reports whether a copy keeps the original's header with this name. With DedupID, a copy that
+// somebody produces again would be dropped.
 func Copied(name []byte) bool {
 	switch string(name) {
-	case Action, DelayMS, AtMS, Source, Check, Error, Target:
+	case Action, DelayMS, AtMS, DedupID, Source, Check, Error, Target:
 		return false
 	}
 	return true

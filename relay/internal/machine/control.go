@@ -17,7 +17,11 @@ import (
 //	move               source offset, append time, codec, then the record as in a batch
 //
 // Numbers are varints. A batch has one step, one part of a checkpoint, or any number of moves.
-const controlVersion = 1
+const (
+	controlVersion = 1
+	// dedupVersion is the version of steps and checkpoints from the first relay.dedup.id of a partition on.
+	dedupVersion = 2
+)
 
 // controlKey is version 0 and the control type 18258.
 var controlKey = []byte{0, 0, 0x47, 0x52}
@@ -41,8 +45,8 @@ type control struct {
 	operations []byte
 }
 
-func (c control) appendTo(dst []byte) []byte {
-	dst = binary.AppendVarint(append(dst, controlVersion, byte(c.kind)), c.checkpoint)
+func (c control) appendTo(dst []byte, version byte) []byte {
+	dst = binary.AppendVarint(append(dst, version, byte(c.kind)), c.checkpoint)
 	return append(dst, c.operations...)
 }
 
@@ -60,7 +64,7 @@ func controlKindOf(b record.Batch) (kind controlKind, rest []byte, err error) {
 	switch {
 	case !ok || !bytes.Equal(r.Key, controlKey):
 		return 0, nil, nil
-	case len(r.Value) > 0 && r.Value[0] > controlVersion:
+	case len(r.Value) > 0 && r.Value[0] > dedupVersion:
 		return 0, nil, fmt.Errorf("version %d at offset %d: %w", r.Value[0], b.BaseOffset(), ErrNewerFormat)
 	case len(r.Value) < 2 || r.Value[1] == 0 || controlKind(r.Value[1]) > kindMove:
 		return 0, nil, fmt.Errorf("offset %d: %w", b.BaseOffset(), state.ErrMalformed)

@@ -21,6 +21,7 @@ type intake struct {
 	journal  *journal
 	payloads *payloads
 	router   *router
+	dedup    *dedup
 
 	budget int        // work that is left in this Step
 	group  []incoming // the next records of the batch that is being read
@@ -99,6 +100,7 @@ type incoming struct {
 
 // readRecords applies the records of a batch from the position on.
 func (in *intake) readRecords(o *openBatch, nowMS int64) error {
+	in.dedup.readMS = o.appendMS
 	for in.state.Position < o.end {
 		if err := in.parseGroup(o); err != nil {
 			return err
@@ -159,9 +161,8 @@ func (in *intake) apply(next *incoming, batchBytes int, nowMS int64) error {
 		return in.decide(m, h.Action, id, nowMS)
 	}
 	if h.ID != nil {
-		if _, _, taken := in.state.Records.Find(id); taken {
-			in.router.fail(m, state.DuplicateID, "")
-			return nil
+		if _, first, taken := in.state.Records.Find(id); taken {
+			return in.refuseTaken(next, first.Location)
 		}
 	}
 	r := state.Record{Source: m.source, Location: m.location, Size: m.size(), ID: id, Stage: state.Waiting, Due: h.Due(m.appendMS, settings)}
@@ -169,13 +170,29 @@ func (in *intake) apply(next *incoming, batchBytes int, nowMS int64) error {
 	case h.Action == header.Half:
 		r.Stage, r.Due = state.Undecided, m.appendMS+settings.Backoff(0)
 	case in.isReady(r.Due, m, m.appendMS, nowMS):
-		in.router.route(m, h.RoutingKey)
+		in.dedup.pass(m, h, m.appendMS)
 		return nil
 	}
 	slot := in.state.Records.Add(r)
 	if batchBytes > in.limits.LargeBatch && batchBytes > 4*len(m.encoded) && in.journal.canMove(m.size()) {
 		in.toMove, in.slots = append(in.toMove, *m), append(in.slots, slot)
 	}
+	return nil
+}
+
+// refuseTaken handles a record whose relay.id belongs to the pending record at location.
+func (in *intake) refuseTaken(next *incoming, location int64) error {
+	if next.headers.DedupID != nil {
+		var first message
+		if err := in.payloads.read(location, &first); err != nil {
+			return err
+		}
+		in.budget -= len(first.encoded)
+		if in.dedup.repeats(&next.headers, &first) {
+			return nil
+		}
+	}
+	in.router.fail(&next.message, state.DuplicateID, "")
 	return nil
 }
 
@@ -239,8 +256,11 @@ func (in *intake) commit(slot state.Slot, r state.Record, commitMS, nowMS int64)
 	in.state.History.Remember(r.ID, state.WasCommitted)
 	if r.Stage, r.Due = state.Committed, h.Due(m.appendMS, in.router.settings); in.isReady(r.Due, &m, commitMS, nowMS) {
 		in.state.Records.Remove(slot)
-		in.router.route(&m, h.RoutingKey)
+		in.dedup.pass(&m, &h, commitMS)
 	} else {
+		if h.DedupID != nil { // the window counts from the due time, which must not be before the commit
+			r.Due = max(r.Due, commitMS)
+		}
 		in.state.Records.Update(slot, r)
 	}
 	return nil

@@ -44,6 +44,8 @@ type journal struct {
 		active bool
 		begin  int64
 		next   state.Slot
+		// The ids of the window that it still lacks. Steps have the later ones.
+		nextID, endID int64
 	}
 
 	builder *record.Builder
@@ -94,7 +96,11 @@ func (j *journal) saveLate(nowMS int64, e *Effects) error {
 }
 
 func (j *journal) appendControl(kind controlKind, operations []byte, nowMS int64) (int64, error) {
-	j.value = control{kind, j.checkpoint, operations}.appendTo(j.value[:0])
+	version := byte(controlVersion)
+	if j.state.Window.WasUsed() {
+		version = dedupVersion
+	}
+	j.value = control{kind, j.checkpoint, operations}.appendTo(j.value[:0], version)
 	j.add(nowMS)
 	batch, err := j.endBatch(newBuffer(j.builder.Size()))
 	if err != nil {
@@ -222,6 +228,7 @@ func (j *journal) continueCheckpoint(nowMS int64) error {
 	}
 	if !w.active {
 		w.active, w.next = true, 0
+		w.nextID, w.endID = 0, j.state.Window.End()
 		kind := kindCheckpointBegin
 		for part := range j.state.CheckpointHead(j.limits.Step) {
 			offset, err := j.appendControl(kind, part, nowMS)
@@ -232,6 +239,12 @@ func (j *journal) continueCheckpoint(nowMS int64) error {
 				w.begin, kind = offset, kindCheckpointPart
 			}
 		}
+	}
+	if w.nextID < w.endID {
+		var part []byte
+		part, w.nextID = j.state.Window.Checkpoint(w.nextID, w.endID, j.limits.Step)
+		_, err := j.appendControl(kindCheckpointPart, part, nowMS)
+		return err
 	}
 	part, next, done := j.state.CheckpointRecords(nil, w.next, j.limits.Step)
 	if w.next = next; len(part) > 0 {

@@ -50,6 +50,9 @@ func load(ctx context.Context, log Log, nowMS int64) (*loaded, error) {
 		l.state.Usage.Cut(s.End, nowMS-settleMS)
 	}
 	l.state.Index()
+	if err := l.state.Window.Index(); err != nil {
+		return nil, err
+	}
 	if l.lost == 0 && offsets.Start > 0 {
 		l.dropDeleted(offsets.Start)
 	}

@@ -8,7 +8,8 @@
 //
 //  1. intake reads committed records, and applies half messages, timers and decisions;
 //  2. timers acts on what is due;
-//  3. router has put a copy of each ready record into the queue of each target partition;
+//  3. dedup has dropped the duplicates, and router has put a copy of each other ready record into
+//     the queue of each target partition;
 //  4. dispatcher opens one batch for each queue;
 //  5. journal appends the changes of the state to the log, as a step;
 //  6. dispatcher releases the batches whose step is committed;
@@ -106,6 +107,7 @@ type Machine struct {
 	journal    *journal
 	payloads   *payloads
 	router     *router
+	dedup      *dedup
 	intake     *intake
 	timers     *timers
 	dispatcher *dispatcher
@@ -131,7 +133,8 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 	m.payloads = &payloads{log: cfg.Log, reserve: cfg.Reserve}
 	m.router = &router{queues: &s.Queues, partitions: cfg.Partitions, spread: map[string]uint32{}}
 	m.router.setSettings(cfg.Settings)
-	m.intake = &intake{log: cfg.Log, limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, router: m.router}
+	m.dedup = &dedup{state: s, journal: m.journal, router: m.router}
+	m.intake = &intake{log: cfg.Log, limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, router: m.router, dedup: m.dedup}
 	m.dispatcher = &dispatcher{
 		limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, router: m.router,
 		copier: newCopier(cfg.Partition, &s.Queues, m.payloads), producerID: noProducerID,
@@ -139,7 +142,7 @@ func Load(ctx context.Context, cfg Config, nowMS int64) (*Machine, error) {
 	}
 	m.timers = &timers{
 		limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, router: m.router,
-		loadedEnd: l.end, blocked: m.dispatcher.blocks, backlog: m.dispatcher.backlog,
+		dedup: m.dedup, loadedEnd: l.end, blocked: m.dispatcher.blocks, backlog: m.dispatcher.backlog,
 	}
 	m.cleaner = &cleaner{log: cfg.Log, limits: cfg.Limits, state: s, journal: m.journal, payloads: m.payloads, segments: l.segments}
 	if l.lost != 0 {
@@ -183,6 +186,9 @@ func (m *Machine) Step(nowMS int64) (Effects, error) {
 		}
 	} else {
 		e.wakeAt(nowMS + maxSleepMS)
+	}
+	if err := m.dedup.forget(offsets.End, nowMS, &e); err != nil {
+		return e, err
 	}
 	if err := m.dispatcher.open(nowMS, &e); err != nil {
 		return e, err

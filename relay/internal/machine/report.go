@@ -13,11 +13,13 @@ type Counts struct {
 	Undecided, Unanswered, Waiting, WithoutID, Ready int64
 	// Read is the log end offset without the records that the machine has not read.
 	Read   int64
-	Memory int64 // bytes of pending records and copies
+	Memory int64 // bytes of pending records, copies and ids
 	Cached int64 // bytes of cached payloads
 	// DueMS is the earliest due time, or the time since which a queue is blocked. It is 0 if there is neither.
 	DueMS  int64
 	Failed [state.Kinds]int64
+	// DedupIDs is the number of ids in the window. Duplicates counts the records that were dropped since the load.
+	DedupIDs, Duplicates int64
 }
 
 // Pending returns the number of pending records among those that the machine has read.
@@ -27,7 +29,7 @@ func (c *Counts) Pending() int64 { return c.Undecided + c.Waiting + c.Ready }
 func (c *Counts) Report(end, nowMS int64) relaystatus.Partition {
 	p := relaystatus.Partition{
 		State: relaystatus.Running, Undecided: c.Undecided, Unanswered: c.Unanswered, Waiting: c.Waiting, Ready: c.Ready,
-		WithoutID: c.WithoutID, Unread: max(end-c.Read, 0),
+		WithoutID: c.WithoutID, Unread: max(end-c.Read, 0), DedupIDs: c.DedupIDs, Duplicates: c.Duplicates,
 	}
 	if c.DueMS != 0 {
 		p.OverdueMS = max(nowMS-c.DueMS, 0)
@@ -49,8 +51,8 @@ func (m *Machine) Counts() Counts {
 	undecided, unanswered := s.Records.Undecided()
 	c := Counts{
 		Undecided: int64(undecided), Unanswered: int64(unanswered), Waiting: int64(s.Records.Len() - undecided), Ready: int64(s.Queues.Ready()),
-		WithoutID: int64(s.Records.WithoutID()),
-		Read:      s.Position + m.journal.ownOffsets, Memory: s.Memory(), Cached: int64(m.payloads.bytes()), Failed: m.dispatcher.failed,
+		WithoutID: int64(s.Records.WithoutID()), DedupIDs: int64(s.Window.Len()), Duplicates: m.dedup.duplicates,
+		Read: s.Position + m.journal.ownOffsets, Memory: s.Memory(), Cached: int64(m.payloads.bytes()), Failed: m.dispatcher.failed,
 	}
 	if _, r, ok := s.Records.Next(); ok {
 		c.DueMS = max(r.Due, 1)

@@ -21,6 +21,7 @@ type timers struct {
 	journal  *journal
 	payloads *payloads
 	router   *router
+	dedup    *dedup
 	blocked  func(topic string, size int32) bool
 	backlog  func() int // see dispatcher.backlog
 	// loadedEnd is the end of the log when the leadership began. The previous leader may have
@@ -88,7 +89,7 @@ func (t *timers) act(slot state.Slot, r state.Record, nowMS int64) error {
 	case r.Stage != state.Undecided:
 		h, _ := header.Parse(m.Record) // it was checked when the record became pending
 		records.Remove(slot)
-		t.router.route(&m, h.RoutingKey)
+		t.dedup.passTimer(&m, &h, r.Due)
 	case r.Checks < settings.CheckMax:
 		r.Stage = state.Checking
 		r.Checks++

@@ -15,19 +15,31 @@ import (
 // TestWalk runs random histories, and checks the promises at their end. In every fourth one the
 // partition gets a new leader after every step.
 func TestWalk(t *testing.T) {
+	randomwalk.Run(t, 8, func(t *testing.T, random *randomwalk.Walk) { runWalk(t, random, 0) })
+}
+
+// TestWalkWithDuplicates gives records a relay.dedup.id. In half of the walks ids expire all the time. In the
+// others they stay, and timers and half messages have them too.
+func TestWalkWithDuplicates(t *testing.T) {
 	randomwalk.Run(t, 8, func(t *testing.T, random *randomwalk.Walk) {
-		w := &walk{Walk: random, restless: random.Seed%4 == 0}
-		w.world = newWorld(t, "route.out=#", "route.some=k1 | k2", "route.strict=k2 | k3")
-		w.topics["out"].partitions, w.topics["failed"].partitions = 3, 2
-		w.topics["some"], w.topics["strict"] = &topic{partitions: 2}, &topic{partitions: 1, maxBytes: strictBytes}
-		w.log.segmentBytes = 16 << 10
-		w.limits = Limits{Read: 200 + w.Rand.IntN(4000), Step: 20 + w.Rand.IntN(500), Batch: 2000, LargeBatch: 1000, Checkpoint: 3000, TickMS: 1 + w.Rand.Int64N(20)}
-		w.pressure.Cached = w.Seed%3 == 0
-		w.load()
-		w.Repeat(2000, w.act)
-		w.finish()
-		w.check()
+		runWalk(t, random, []int64{shortWindowMS, day}[random.Seed/4%2])
 	})
+}
+
+const shortWindowMS = 3000
+
+func runWalk(t *testing.T, random *randomwalk.Walk, windowMS int64) {
+	w := &walk{Walk: random, restless: random.Seed%4 == 0, windowMS: windowMS}
+	w.world = newWorld(t, "route.out=#", "route.some=k1 | k2", "route.strict=k2 | k3", fmt.Sprint("dedup.window.ms=", windowMS))
+	w.topics["out"].partitions, w.topics["failed"].partitions = 3, 2
+	w.topics["some"], w.topics["strict"] = &topic{partitions: 2}, &topic{partitions: 1, maxBytes: strictBytes}
+	w.log.segmentBytes = 16 << 10
+	w.limits = Limits{Read: 200 + w.Rand.IntN(4000), Step: 20 + w.Rand.IntN(500), Batch: 2000, LargeBatch: 1000, Checkpoint: 3000, TickMS: 1 + w.Rand.Int64N(20)}
+	w.pressure.Cached = w.Seed%3 == 0
+	w.load()
+	w.Repeat(2000, w.act)
+	w.finish()
+	w.check()
 }
 
 const strictBytes = 600
@@ -36,6 +48,7 @@ type walk struct {
 	*world
 	*randomwalk.Walk
 	restless bool
+	windowMS int64
 	sent     []*sentRecord // in the order of the log
 	late     []Send        // attempts that may still reach their targets
 }
@@ -47,6 +60,7 @@ type sentRecord struct {
 	verb, id, key    string
 	delayMS          int64
 	large            bool
+	dedupID          string
 }
 
 func (w *walk) act() {
@@ -97,6 +111,15 @@ func (w *walk) produceSome() {
 		if w.Rand.IntN(2) == 0 {
 			r.delayMS = 1 + w.Rand.Int64N([]int64{500, 5000, 50_000}[w.Rand.IntN(3)])
 			m.headers = append(m.headers, fmt.Sprint("relay.delay.ms=", r.delayMS))
+		}
+		switch {
+		case w.windowMS == shortWindowMS && r.verb == "" && r.delayMS == 0:
+			r.dedupID = fmt.Sprint(w.Rand.IntN(20))
+		case w.windowMS == day:
+			r.dedupID = fmt.Sprint(len(w.sent)/8 + w.Rand.IntN(10))
+		}
+		if r.dedupID != "" {
+			m.headers = append(m.headers, "relay.dedup.id="+r.dedupID)
 		}
 		if r.large { // random, so that compression does not help
 			noise := make([]byte, strictBytes)
@@ -159,6 +182,8 @@ func (w *walk) changeLeader() {
 
 func describe(s *state.State) string {
 	lines := []string{fmt.Sprint("position ", s.Position, " ready ", s.Queues.Ready(), " first ", s.Records.First(3))}
+	ids, _ := s.Window.Checkpoint(0, s.Window.End(), 1<<30)
+	lines = append(lines, fmt.Sprintf("ids %x", ids))
 	for slot, r := range s.Records.From(0) {
 		lines = append(lines, fmt.Sprint(slot, r))
 	}
@@ -220,8 +245,32 @@ func (w *walk) fates() map[int64]*fate {
 	return fates
 }
 
+// duplicates returns the offsets of the records that must not be passed on, because another one has used their id.
+func (w *walk) duplicates(fates map[int64]*fate) map[int64]bool {
+	duplicates, first := map[int64]bool{}, map[string]*sentRecord{}
+	for _, r := range w.sent {
+		if w.windowMS == day && fates[r.offset].firstMS != 0 { // any one of the records with an id may be the first that is ready
+			first[r.dedupID] = r
+		}
+	}
+	for _, r := range w.sent {
+		switch used := first[r.dedupID]; {
+		case r.dedupID == "":
+		case used != nil && used != r && r.appendMS < used.appendMS+w.windowMS:
+			duplicates[r.offset] = true
+		case w.windowMS == shortWindowMS:
+			first[r.dedupID] = r
+		}
+	}
+	if w.windowMS > 0 && len(duplicates) == 0 {
+		w.Errorf("the walk has no duplicates")
+	}
+	return duplicates
+}
+
 func (w *walk) check() {
 	fates := w.fates()
+	duplicates := w.duplicates(fates)
 	for i, r := range w.sent {
 		if r.verb != "" && r.verb != "half" {
 			if f := fates[r.offset].copies; len(f) > 1 || len(f) == 1 && f[0] != "failed:conflict" && f[0] != "failed:unknown-id" {
@@ -237,7 +286,11 @@ func (w *walk) check() {
 			}
 		}
 		got := strings.Join(f.copies[checks:], " ")
-		if allowed := r.allowed(w.sent[i+1:], fates); !slices.Contains(allowed, got) || got == "failed:expired" && checks != 3 {
+		allowed := r.allowed(w.sent[i+1:], fates)
+		if duplicates[r.offset] && allowed[0] != "failed:expired" {
+			allowed = []string{""}
+		}
+		if !slices.Contains(allowed, got) || got == "failed:expired" && checks != 3 {
 			w.Errorf("%+v has the copies %q after %d checks, want one of %q", r, got, checks, allowed)
 		}
 		if f.firstMS != 0 && r.delayMS > 0 && f.firstMS <= r.appendMS+r.delayMS {

@@ -4,10 +4,10 @@ import "iter"
 
 // CheckpointBytes estimates the size of a checkpoint.
 func (s *State) CheckpointBytes() int64 {
-	return 36*int64(s.Records.Len()) + 12*int64(s.Queues.Copies()) + 14*int64(len(s.History.ring))
+	return 36*int64(s.Records.Len()) + 12*int64(s.Queues.Copies()) + 14*int64(len(s.History.ring)) + 36*int64(s.Window.Len())
 }
 
-// CheckpointHead returns everything but the records, in parts of about maxBytes. There is at least
+// CheckpointHead returns everything but the records and the ids of the window, in parts of about maxBytes. There is at least
 // one part. The state must not change until the loop ends. A part is valid until the next one.
 func (s *State) CheckpointHead(maxBytes int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
@@ -31,6 +31,9 @@ func (s *State) CheckpointHead(maxBytes int) iter.Seq[[]byte] {
 				}
 			}
 			e.open(q, q.Open)
+		}
+		if s.Window.WasUsed() {
+			e.op(opWindow, s.Window.first, s.Window.next)
 		}
 		e.op(opPosition, s.Position)
 		yield(e.take())

@@ -23,6 +23,11 @@ const (
 	opOpen                   // queue, producer id, epoch, sequence, count
 	opPop                    // queue, count
 	opMoveCopy               // queue, index, location
+
+	// These need version 2.
+	opWindow // number of the first id, number of the next id
+	opSeen   // number, time, 24 bytes of a hash
+	opForget // number of the first id that stays
 )
 
 type encoder struct{ buf []byte }
@@ -151,6 +156,8 @@ func (s *State) replayOne(kind byte, d *decoder) {
 		qs.names, qs.numbers = nil, map[string]int{}
 	case opPush, opOpen, opPop, opMoveCopy:
 		qs.replay(kind, d)
+	case opWindow, opSeen, opForget:
+		s.Window.replay(kind, d)
 	default:
 		d.bad = true
 	}

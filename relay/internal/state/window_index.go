@@ -1,0 +1,124 @@
+package state
+
+import (
+	"hash/maphash"
+	"iter"
+)
+
+const (
+	// numberMask selects the bits of an id's number that the index stores.
+	numberMask = 1<<31 - 1
+	minBuckets = 8
+)
+
+// windowIndex finds the numbers of an id in a Window. It takes 11 to 24 bytes for each id.
+//
+// It has many shards, so that growing one of them causes no long pause.
+type windowIndex struct {
+	shards [64]windowShard
+
+	prefetched windowBucket // keeps the compiler from removing the reads of addAll
+}
+
+// windowShard is a hash table with linear probing.
+type windowShard struct {
+	buckets []windowBucket // its length is a power of two
+	len     int
+}
+
+// windowBucket has the high half of a hash, a set bit, and the low bits of a number. An empty one is 0.
+type windowBucket uint64
+
+// windowHash is the hash of an id. Its lowest bits select the shard, and its high half selects the first bucket.
+type windowHash uint64
+
+func windowHashOf(id DedupID) windowHash { return windowHash(maphash.Comparable(seed, id)) }
+
+func (h windowHash) bucket(number int64) windowBucket {
+	return windowBucket(h>>32<<32) | (numberMask + 1) | windowBucket(number&numberMask)
+}
+
+func (b windowBucket) home() int { return int(b >> 33) }
+
+// newWindowIndex returns an index with room for about n ids.
+func newWindowIndex(n int) *windowIndex {
+	x, size := &windowIndex{}, minBuckets
+	for size*3/4 < n/len(x.shards) {
+		size *= 2
+	}
+	for i := range x.shards {
+		x.shards[i].buckets = make([]windowBucket, size)
+	}
+	return x
+}
+
+func (x *windowIndex) shard(h windowHash) *windowShard { return &x.shards[h%windowHash(len(x.shards))] }
+
+// candidates iterates over the low bits of the numbers whose ids may have this hash.
+func (x *windowIndex) candidates(h windowHash) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		buckets, wanted := x.shard(h).buckets, h.bucket(0)
+		for i, mask := wanted.home(), len(buckets)-1; buckets[i&mask] != 0; i++ {
+			if b := buckets[i&mask]; b&^numberMask == wanted && !yield(int64(b&numberMask)) {
+				return
+			}
+		}
+	}
+}
+
+func (x *windowIndex) add(h windowHash, number int64) {
+	shard := x.shard(h)
+	if shard.len++; shard.len > len(shard.buckets)*3/4 {
+		shard.resize(2 * len(shard.buckets))
+	}
+	shard.insert(h.bucket(number))
+}
+
+// addAll adds ids with the numbers from first on. It reads their buckets first, so that the cache misses overlap.
+func (x *windowIndex) addAll(hashes []windowHash, first int64) {
+	var read windowBucket
+	for _, h := range hashes {
+		buckets := x.shard(h).buckets
+		read |= buckets[h.bucket(0).home()&(len(buckets)-1)]
+	}
+	x.prefetched = read
+	for i, h := range hashes {
+		x.add(h, first+int64(i))
+	}
+}
+
+func (x *windowIndex) remove(h windowHash, number int64) {
+	shard, b := x.shard(h), h.bucket(number)
+	hole, mask := b.home(), len(shard.buckets)-1
+	for shard.buckets[hole&mask] != b {
+		hole++
+	}
+	// A search stops at an empty bucket. So each later entry whose search passes the hole moves into it.
+	for i := hole + 1; shard.buckets[i&mask] != 0; i++ {
+		if later := shard.buckets[i&mask]; (i-later.home())&mask >= i-hole {
+			shard.buckets[hole&mask], hole = later, i
+		}
+	}
+	shard.buckets[hole&mask] = 0
+	if shard.len--; len(shard.buckets) > minBuckets && shard.len < len(shard.buckets)/3 {
+		shard.resize(len(shard.buckets) / 2)
+	}
+}
+
+func (shard *windowShard) insert(b windowBucket) {
+	i, mask := b.home(), len(shard.buckets)-1
+	for shard.buckets[i&mask] != 0 {
+		i++
+	}
+	shard.buckets[i&mask] = b
+}
+
+func (shard *windowShard) resize(size int) {
+	old := shard.buckets
+	shard.buckets = make([]windowBucket, size)
+	for _, b := range old {
+		if b != 0 {
+			shard.insert(b)
+		}
+	}
+}

@@ -1,0 +1,18 @@
+package relay
+
+import "sync/atomic"
+
+// refusals remembers when the broker last refused records at its limit of memory. It is safe for concurrent use.
+type refusals struct{ lastMS, loggedMS atomic.Int64 }
+
+// note notes a refusal, and reports whether to log it.
+func (r *refusals) note(nowMS int64) bool {
+	r.lastMS.Store(nowMS)
+	logged := r.loggedMS.Load()
+	return !isRecent(logged, nowMS) && r.loggedMS.CompareAndSwap(logged, nowMS)
+}
+
+// recent reports whether there was a refusal in the last minute.
+func (r *refusals) recent(nowMS int64) bool { return isRecent(r.lastMS.Load(), nowMS) }
+
+func isRecent(ms, nowMS int64) bool { return ms > nowMS-repeatAfterMS && ms < nowMS+repeatAfterMS }
