@@ -106,10 +106,11 @@ class Member:
                 verbs = {"retry": "release" if m.delivery_count() == 1 else "accept", "poison": "release", "reject": "reject"}
                 verb = verbs.get(m.value().decode().split()[0], "accept")  # librdkafka cannot renew
                 partitions.add(f"{m.topic()}-{m.partition()}")
-                self.say("got", f"{m.topic()}-{m.partition()}", m.offset(), m.delivery_count(), verb)
+                self.say("got", f"{m.topic()}-{m.partition()}", m.offset(), m.delivery_count(), verb, time.time_ns() // 10**6)
                 consumer.acknowledge(m, AcknowledgeType[verb.upper()])
             if not partitions:
                 continue
+            self.say("acknowledging", time.time_ns() // 10**6)
             results = {f"{p.topic}-{p.partition}": error for p, error in consumer.commit_sync().items()}
             for p in partitions:
                 if error := results.get(p, "no result"):

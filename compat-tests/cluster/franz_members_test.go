@@ -167,7 +167,7 @@ func (m *franzThread) shareOptions() []kgo.Opt {
 
 // OnFetchRecordBuffered reports a delivery when it arrives. franz-go fetches ahead, so a poll may return it much later.
 func (m *franzThread) OnFetchRecordBuffered(r *kgo.Record) {
-	m.say("fetched", partitionName(r.Topic, r.Partition), r.Offset, r.DeliveryCount())
+	m.say("fetched", partitionName(r.Topic, r.Partition), r.Offset, r.DeliveryCount(), time.Now().UnixMilli())
 }
 
 func (m *franzThread) share(ctx context.Context, c *kgo.Client) {
@@ -195,12 +195,13 @@ func (m *franzThread) acknowledge(c *kgo.Client, records []*kgo.Record, pass int
 			statuses[i] = kgo.AckAccept
 		}
 		partitions[partitionName(r.Topic, r.Partition)] = true
-		m.say("got", partitionName(r.Topic, r.Partition), r.Offset, r.DeliveryCount(), statuses[i])
+		m.say("got", partitionName(r.Topic, r.Partition), r.Offset, r.DeliveryCount(), statuses[i], time.Now().UnixMilli())
 	}
 	time.Sleep(10 * time.Millisecond) // the work, so that faults meet acquired records
 	m.mu.Lock()
 	clear(m.results)
 	m.mu.Unlock()
+	m.say("acknowledging", time.Now().UnixMilli())
 	for i, r := range records {
 		r.Ack(statuses[i])
 	}

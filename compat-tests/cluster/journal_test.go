@@ -25,6 +25,7 @@ import (
 //	read PARTITION OFFSET            before it commits the offset
 //	fetched PARTITION OFFSET COUNT   a delivery of a share group has reached a client that fetches ahead
 //	got PARTITION OFFSET COUNT VERB  a delivery has reached the member, before it is acknowledged with this verb
+//	acknowledging                    the member has done these jobs, and has not sent their acknowledgements yet
 //	confirmed PARTITION              the response to these acknowledgements had no error
 //	unconfirmed PARTITION ERROR      there was an error, or no response
 //	warning ERROR                    the client goes on
@@ -32,6 +33,7 @@ import (
 //	closed                           the member has left
 //	killed                           the test is about to kill its process
 //
+// The events fetched, got and acknowledging end with the time in milliseconds.
 // Only the test's goroutine uses a journal.
 type journal struct {
 	file    *os.File
@@ -79,7 +81,7 @@ func (j *journal) read(t *testing.T) {
 	for line := range strings.Lines(string(data)) {
 		words := strings.Fields(line)
 		j.group(words[0]).note(words[1], words[2], words[3:])
-		if !slices.Contains([]string{"read", "fetched", "got", "confirmed", "killed"}, words[2]) {
+		if !slices.Contains([]string{"read", "fetched", "got", "acknowledging", "confirmed", "killed"}, words[2]) {
 			j.recent = append(j.recent[max(len(j.recent)-39, 0):], line)
 		}
 	}
@@ -110,12 +112,13 @@ func (j *journal) await(t *testing.T, what string, is func() bool) {
 }
 
 // groupBook checks the events of one group. In a consumer group, no record is skipped, no partition has two
-// owners, and the coordinator removes no member that lives. queueBook has the rules of a share group.
+// owners, and the coordinator removes no member that lives. queueBook and jobBook have the rules of a share group.
 type groupBook struct {
 	members map[string]*memberState
 	owners  map[string]string // by partition
 	next    map[string]int64  // by partition: all records before this offset were read
 	queue   *queueBook
+	jobs    *jobBook
 	wrong   []string
 	mayLose bool // the coordinator is away for so long that members may give up their partitions
 }
@@ -130,6 +133,7 @@ type memberState struct {
 func newGroupBook() *groupBook {
 	g := &groupBook{members: map[string]*memberState{}, owners: map[string]string{}, next: map[string]int64{}}
 	g.queue = newQueueBook(g.bad)
+	g.jobs = newJobBook(g.bad, g.queue.counts)
 	return g
 }
 
@@ -147,6 +151,9 @@ func (g *groupBook) member(name string) *memberState {
 func (g *groupBook) note(name, event string, args []string) {
 	m := g.member(name)
 	number := func(i int) int64 {
+		if i == len(args) { // planted events may have no time
+			return 0
+		}
 		n, err := strconv.ParseInt(args[i], 10, 64)
 		if err != nil {
 			g.bad("%s %s: %v", name, event, err)
@@ -181,12 +188,18 @@ func (g *groupBook) note(name, event string, args []string) {
 		m.records++
 	case "fetched":
 		g.queue.fetched(name, place{args[0], number(1)}, number(2))
+		g.jobs.fetched(delivery{place: place{args[0], number(1)}, member: name, count: number(2)}, number(3))
 	case "got":
 		g.queue.got(name, place{args[0], number(1)}, number(2), args[3])
+		g.jobs.got(delivery{place: place{args[0], number(1)}, member: name, count: number(2)}, args[3], number(4))
+	case "acknowledging":
+		g.jobs.acknowledging(name, number(0))
 	case "confirmed":
 		m.records += g.queue.confirmed(name, args[0])
+		g.jobs.responded(name, args[0], true)
 	case "unconfirmed":
 		g.queue.unconfirmed(name, args[0], strings.Join(args[1:], " "))
+		g.jobs.responded(name, args[0], false)
 	case "warning":
 	default:
 		g.bad("%s %s %s", name, event, strings.Join(args, " "))

@@ -145,8 +145,7 @@ func (q *queueBook) checkOnce(sent map[place]string) {
 func (q *queueBook) checkLetters(sent map[place]string, letters []*kgo.Record) {
 	dead := map[place]bool{}
 	for _, l := range letters {
-		offset, err := strconv.ParseInt(headerOf(l, "__dlq.errors.offset"), 10, 64)
-		at := place{headerOf(l, "__dlq.errors.topic") + "-" + headerOf(l, "__dlq.errors.partition"), offset}
+		at, err := placeOfLetter(l)
 		count := headerOf(l, "__dlq.errors.delivery.count")
 		switch value := sent[at]; {
 		case err != nil || value != string(l.Value):
@@ -164,9 +163,16 @@ func (q *queueBook) checkLetters(sent map[place]string, letters []*kgo.Record) {
 	q.counts["records"], q.counts["dead letters"], q.counts["duplicate letters"] = len(sent), len(dead), len(letters)-len(dead)
 }
 
+// placeOfLetter returns the place of a letter's record.
+func placeOfLetter(l *kgo.Record) (place, error) {
+	offset, err := strconv.ParseInt(headerOf(l, "__dlq.errors.offset"), 10, 64)
+	return place{headerOf(l, "__dlq.errors.topic") + "-" + headerOf(l, "__dlq.errors.partition"), offset}, err
+}
+
 // bookOf returns a book that has read events. They are separated by commas.
-func bookOf(events string) *groupBook {
+func bookOf(events string, waits ...int64) *groupBook {
 	g := newGroupBook()
+	g.jobs.waits = waits
 	for event := range strings.SplitSeq(events, ",") {
 		words := strings.Fields(event)
 		g.note(words[0], words[1], words[2:])

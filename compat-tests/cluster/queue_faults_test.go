@@ -1,9 +1,11 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -16,15 +18,20 @@ import (
 
 const (
 	queueTopic = "jobs"
+	keyedTopic = "bookings"
 	queueLock  = 2 * time.Second
 )
 
 // queueGroups are the share groups of TestQueueFaults. The second one waits before its retries.
 var queueGroups = []string{"plain", "patient"}
 
-// TestQueueFaults runs two share groups with workers of all libraries during faults of brokers and workers. The
+// orderedGroups are its queues with an order by key. The first has the prefetch auto and waits before its retries.
+var orderedGroups = []string{"ordered", "ordered-3"}
+
+// TestQueueFaults runs four share groups with workers of all libraries during faults of brokers and workers. The
 // workers accept, renew, release and reject records. At the end the lag is 0, and each record is accepted or in
 // the dead letter topic. No record comes again after the response to its accept or reject, see queueBook.
+// No retry comes early, and no job passes an earlier one with its key, see jobBook.
 //
 // CLUSTER_FAULTS is the number of faults (default 5). CLUSTER_SEED repeats their choice.
 func TestQueueFaults(t *testing.T) {
@@ -36,11 +43,14 @@ func TestQueueFaults(t *testing.T) {
 		"replica.lag.time.max.ms=2000", "replica.fetch.backoff.ms=100", "leader.imbalance.check.interval.seconds=5", "leader.imbalance.per.broker.percentage=0",
 		"group.share.session.timeout.ms=3000", fmt.Sprint("group.share.record.lock.duration.ms=", queueLock.Milliseconds()),
 		"share.coordinator.snapshot.update.records.per.snapshot=200", "share.coordinator.state.topic.prune.interval.ms=2000",
+		"transaction.state.log.replication.factor=3", "transaction.state.log.num.partitions=3",
+		"transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
 	)})
 	w := &queueWorld{memberWorld: newMemberWorld(t, c, c.Addrs(), libraries...), counts: map[string]int{}}
 	w.random = rand.New(rand.NewPCG(uint64(seed), 0))
-	w.start()
+	w.start(seed)
 	defer w.describeFailure(w.feed, queueGroups...)
+	defer w.describeFailure(w.keyed, orderedGroups...)
 	var deck []queueFault
 	for n := range faults {
 		if len(deck) == 0 {
@@ -50,6 +60,7 @@ func TestQueueFaults(t *testing.T) {
 		victim := deck[0].cause()
 		w.awaitInSync()
 		w.awaitFinishing(w.feed, queueGroups...)
+		w.awaitFinishing(w.keyed, orderedGroups...)
 		t.Logf("%s fault %d of %d, %.1f s: %s %s", began.Format("15:04:05.000"), n+1, faults, time.Since(began).Seconds(), victim, deck[0].name)
 		w.counts["faults: "+deck[0].name]++
 		deck = deck[1:]
@@ -64,17 +75,24 @@ func TestQueueFaults(t *testing.T) {
 type queueWorld struct {
 	*memberWorld
 	feed   *feed
+	keyed  *feed
 	counts map[string]int
 }
 
-func (w *queueWorld) start() {
+func (w *queueWorld) start(seed int) {
 	w.create(queueTopic, queuePartitions)
-	for _, group := range queueGroups {
-		w.create("dlq."+group, 2, "errors.deadletterqueue.group.enable=true")
-		w.configure(group, "share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq."+group, "errors.deadletterqueue.copy.record.enable=true")
+	w.create(keyedTopic, queuePartitions)
+	for _, group := range slices.Concat(queueGroups, orderedGroups) {
+		w.createQueue(group)
 	}
-	w.configure("patient", "gracchus.retry.backoff.ms=50,300")
+	w.backOff("patient", 50, 300, 300, 4000) // the last wait outlasts the change of a leader
+	w.backOff("ordered", 50, 50, 50, 3000)
+	w.configure("ordered", "gracchus.order=key", "gracchus.prefetch=auto", "share.isolation.level=read_committed")
+	w.configure("ordered-3", "gracchus.order=key", "gracchus.prefetch=3", "share.isolation.level=read_committed")
 	for _, p := range w.programs {
+		for _, group := range orderedGroups {
+			p.start(role{group: group, topic: keyedTopic, mode: "share"})
+		}
 		for _, group := range queueGroups {
 			p.start(role{group: group, topic: queueTopic, mode: "share"})
 			p.start(role{group: group, topic: queueTopic, mode: "share-limit"})
@@ -84,10 +102,24 @@ func (w *queueWorld) start() {
 	tasks[5], tasks[6], tasks[15], tasks[25], tasks[35], tasks[45] = "retry", "retry", "reject", "renew", "retry", "poison"
 	w.feed = w.startFeed(queueTopic, queuePartitions, tasks...)
 	w.keepUp(w.feed, queueGroups...)
+	w.keyed = w.startKeyedFeed(keyedTopic, seed)
+	w.keepUpInOrder(w.keyed, orderedGroups...)
 	for _, p := range w.programs {
 		w.awaitWorking(p)
 	}
 	w.awaitInSync()
+}
+
+// createQueue lets a group begin at the earliest offsets, and gives it the dead letter topic dlq.GROUP.
+func (w *memberWorld) createQueue(group string) {
+	w.create("dlq."+group, 2, "errors.deadletterqueue.group.enable=true", "message.timestamp.type=LogAppendTime")
+	w.configure(group, "share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=dlq."+group, "errors.deadletterqueue.copy.record.enable=true")
+}
+
+// backOff sets the waits of a group in milliseconds, and lets its book check them.
+func (w *memberWorld) backOff(group string, waits ...int64) {
+	w.journal.group(group).jobs.waits = waits
+	w.configure(group, "gracchus.retry.backoff.ms="+strings.ReplaceAll(strings.Trim(fmt.Sprint(waits), "[]"), " ", ","))
 }
 
 // awaitWorking waits until a member of a program has acknowledged more records.
@@ -149,7 +181,7 @@ func (w *queueWorld) faults() []queueFault {
 // second. If the name ends with "replaced", this second begins when other brokers have taken over.
 func (w *queueWorld) ofBroker(name string, do, undo func(*harness.Member)) queueFault {
 	return queueFault{name, func() string {
-		topics := []string{queueTopic, queueTopic, shareStateTopic, shareStateTopic, offsetsTopic, "dlq.plain"}
+		topics := []string{queueTopic, keyedTopic, keyedTopic, shareStateTopic, shareStateTopic, offsetsTopic, "dlq.plain", "dlq.ordered"}
 		topic, partition, lasts := topics[w.random.IntN(len(topics))], w.random.IntN(6), time.Duration(w.random.Int64N(int64(time.Second)))
 		var leader int32
 		w.await(topic+" has a leader", func() bool {
@@ -190,7 +222,14 @@ func (w *queueWorld) restartAll() {
 func (w *queueWorld) finish() {
 	t := w.t
 	w.feed.end(t)
+	w.keyed.end(t)
+	w.await("no transaction is open", func() bool {
+		stable, err := w.admin.ListCommittedOffsets(w.soon(), keyedTopic)
+		all, allErr := w.admin.ListEndOffsets(w.soon(), keyedTopic)
+		return errors.Join(err, allErr, stable.Error(), all.Error()) == nil && reflect.DeepEqual(stable.Offsets(), all.Offsets())
+	})
 	w.awaitNoLag(queueTopic, queuePartitions, queueGroups...)
+	w.awaitNoLag(keyedTopic, queuePartitions, orderedGroups...)
 	stopMembers(t, w.members()...)
 	w.restartAll()
 	w.awaitInSync()
@@ -206,7 +245,18 @@ func (w *queueWorld) finish() {
 	for _, group := range queueGroups {
 		book := w.journal.group(group).queue
 		book.checkLetters(w.feed.sent, readTopic(t, w.cluster, "dlq."+group, kgo.ReadUncommitted()))
-		for what, n := range book.counts {
+	}
+	records, committed := readTopic(t, w.cluster, keyedTopic, kgo.ReadCommitted()), map[place]string{}
+	for _, r := range records {
+		committed[place{partitionName(r.Topic, r.Partition), r.Offset}] = string(r.Value)
+	}
+	for _, group := range orderedGroups {
+		book, letters := w.journal.group(group), readTopic(t, w.cluster, "dlq."+group, kgo.ReadUncommitted())
+		book.queue.checkLetters(committed, letters)
+		book.jobs.checkOrder(records, letters)
+	}
+	for _, book := range w.journal.groups {
+		for what, n := range book.queue.counts {
 			w.counts[what] += n
 		}
 	}

@@ -110,9 +110,10 @@ public class Members {
                             case "reject" -> "reject";
                             default -> "accept";
                         };
-                        say("got " + delivery + " " + verb);
+                        say("got " + delivery + " " + verb + " " + System.currentTimeMillis());
                         consumer.acknowledge(r, AcknowledgeType.valueOf(verb.toUpperCase(Locale.ROOT)));
                     }
+                    say("acknowledging " + System.currentTimeMillis());
                     Map<TopicPartition, Optional<KafkaException>> results = new HashMap<>();
                     consumer.commitSync().forEach((p, error) -> results.put(p.topicPartition(), error));
                     for (TopicPartition p : records.partitions()) {
