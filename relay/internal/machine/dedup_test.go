@@ -155,9 +155,10 @@ func TestOnlyIDsNeedVersion2(t *testing.T) {
 	for _, test := range []struct {
 		m       msg
 		version byte
-	}{{plain("", "no id"), 1}, {withID("id", "a"), 2}} {
+	}{{plain("", "no id"), 1}, {withID("timer", "a", "relay.delay.ms=700"), 2}, {withID("id", "b"), 2}} {
 		w.produce(test.m)
 		w.pass(500)
+		w.load()
 		var r record.Record
 		if r.Decode(w.log.batches[len(w.log.batches)-1].Payload()); r.Value[0] != test.version {
 			t.Errorf("the step after %q has version %d", test.m.value, r.Value[0])

@@ -173,6 +173,9 @@ func (in *intake) apply(next *incoming, batchBytes int, nowMS int64) error {
 		in.dedup.pass(m, h, m.appendMS)
 		return nil
 	}
+	if h.DedupID != nil {
+		in.state.Window.MarkUsed() // an earlier release would misread the headers of this record
+	}
 	slot := in.state.Records.Add(r)
 	if batchBytes > in.limits.LargeBatch && batchBytes > 4*len(m.encoded) && in.journal.canMove(m.size()) {
 		in.toMove, in.slots = append(in.toMove, *m), append(in.slots, slot)

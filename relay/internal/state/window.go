@@ -34,7 +34,15 @@ type windowEntry struct {
 // Len returns the number of ids.
 func (w *Window) Len() int { return int(w.next - w.first) }
 
-// WasUsed reports whether the window has ever had an id.
+// MarkUsed makes WasUsed true, also for later leaders.
+func (w *Window) MarkUsed() {
+	if !w.WasUsed() {
+		w.first, w.next = 1, 1
+		w.ops.op(opWindow, w.first, w.next)
+	}
+}
+
+// WasUsed reports whether the window has ever had an id, or was marked.
 func (w *Window) WasUsed() bool { return w.next > 0 }
 
 // Oldest returns the time of the id that Forget removes first. The window must not be empty.
