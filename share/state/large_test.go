@@ -260,3 +260,117 @@ func BenchmarkLoad(b *testing.B) {
 		})
 	}
 }
+
+func TestLeaderLearnsThatMemoryIsShort(t *testing.T) {
+	for id := range 2 {
+		bubble(t, func(l *lab) {
+			c, n := l.clients[id], int64(0)
+			l.open(c, keyOf(0))
+			for ; !check(c); n += 50 {
+				l.write(c, keyOf(0), 0, everyTenth(n, 50)...)
+			}
+			for <-beginWrite(c, keyOf(0), 0, everyTenth(n, 50)...) == nil { // records that were in flight
+				n += 50
+			}
+			if used := l.clients[0].local.states.Usage().Bytes; used < 190_000 || used > 200_000 {
+				t.Errorf("the state takes %d bytes", used)
+			}
+			l.write(c, keyOf(0), 0, append(everyTenth(n, 100), accepted(10, 10))...)
+			l.write(c, keyOf(0), 0, accepted(20, 10*n))
+			if check(c) {
+				t.Error("the state is still full")
+			}
+		}, func(s *Settings) { s.MemoryBytes = 200_000 })
+	}
+}
+
+// While a broker lacks large states, the largest state fits into one record, and no record is a part.
+func TestNoPartsWithoutTheFeature(t *testing.T) {
+	bubble(t, func(l *lab) {
+		c := l.clients[0]
+		c.local.limits.largeStates = func() bool { return false }
+		l.open(c, keyOf(0))
+		l.write(c, keyOf(0), 0, everyTenth(0, 10_000)...)
+		l.write(c, keyOf(0), 1, everyTenth(10_000, 10_000)...)
+		l.log.Refuse(kerr.NotEnoughReplicas)
+		written := beginWrite(c, keyOf(0), 1, everyTenth(0, 5000)...)
+		synctest.Wait()
+		l.log.Refuse(nil)
+		l.is("write after a snapshot", <-written, nil)
+		l.write(c, keyOf(0), 2, everyTenth(20_000, 5000)...)
+		_, before := l.bounds()
+		for range 10 {
+			l.write(c, keyOf(0), 2, everyTenth(0, 5000)...)
+		}
+		time.Sleep(time.Hour)
+		if _, after := l.bounds(); after != before+10 {
+			t.Errorf("10 writes have made %d records", after-before)
+		}
+	})
+}
+
+func TestLeaderWithoutPagesGetsTheFirstBatches(t *testing.T) {
+	m, all := newMachine(keyOf(0), limitsOf(Config{})), everyTenth(0, 50_000)
+	m.applyUpdate(Update{Batches: all})
+	var fx effects
+	if m.respond(&Request{Op: OpRead}, &fx); !slices.Equal(fx.Actions[0].result.Batches, all[:2*maxBatches]) {
+		t.Error("the leader has got other batches")
+	}
+}
+
+func TestReadBeginsAgainIfTheStateChanges(t *testing.T) {
+	for name, change := range map[string]Request{
+		"late write":  {Op: OpWrite, Update: Update{1, 1, 55, nil}},
+		"replacement": {Op: OpInitialize, Update: Update{StateEpoch: 1}},
+	} {
+		bubble(t, func(l *lab) {
+			l.shrinkLimits()
+			c := l.clients[0]
+			l.open(c, keyOf(0))
+			l.write(c, keyOf(0), 0, everyTenth(0, 10)...)
+			l.log.Hold(true)
+			var got State
+			result := begin(func(done func(error)) { c.Read(keyOf(0), 1, func(s State, err error) { got = s; done(err) }) })
+			synctest.Wait()
+			change.Key, change.Respond = keyOf(0), func(Result) {}
+			c.Serve(&change)
+			l.log.Acknowledge(nil, false)
+			l.is("read", <-result, nil)
+			want, _ := read(c, keyOf(0), 1)
+			if got.StartOffset != want.StartOffset || !slices.Equal(slices.Collect(got.All()), slices.Collect(want.All())) {
+				t.Errorf("%s: read %v", name, slices.Collect(got.All()))
+			}
+		})
+	}
+}
+
+func TestDescribeDueTimesAndCauses(t *testing.T) {
+	u := Update{Batches: []Batch{{0, 0, Available, 1, 0, 1234}, {1, 1, Archiving, 1, TTLExpired, 0}, accepted(2, 2)}}
+	_, value, err := DescribeRecord(appendKey(nil, updateRecord, keyOf(0)), appendUpdate(nil, 0, u, lastPart))
+	const want = `last [{0 0 available 1 1234 } {1 1 archiving 1 0 ttl-expired} {2 2 acknowledged 1 0 }]`
+	if got := fmt.Sprintf("%v %v", value["part"], value["batches"]); err != nil || got != want {
+		t.Errorf("described as %s, error %v", got, err)
+	}
+}
+
+func FuzzTaggedFields(f *testing.F) {
+	var list batchList
+	for _, b := range everyTenth(0, 3) {
+		list.put(b)
+	}
+	field := list.pageFrom(0, 100).encode()
+	for n := range len(field) + 1 {
+		f.Add(field[:n])
+	}
+	f.Fuzz(func(t *testing.T, field []byte) {
+		parseDetails(field, make([]Batch, 3))
+		p, _ := parsePage(field)
+		next := int64(0)
+		for b := range (State{pages: []page{p}}).All() {
+			if !b.valid() || b.First < next {
+				t.Fatalf("the page has %+v", b)
+			}
+			next = b.Last + 1
+		}
+	})
+}
