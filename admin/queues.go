@@ -54,6 +54,11 @@ func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience ti
 			q.Partitions[i].CountDeletedAsLost(time.Now())
 		}
 	}
+	limited, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	for i, g := range groups {
+		addHolders(limited, client, g, &queues[i])
+	}
 	return queues
 }
 

@@ -47,6 +47,7 @@ type Store interface {
 	Read(key state.Key, leaderEpoch int32, done func(state.State, error))
 	Write(key state.Key, u state.Update, done func(full bool, err error))
 	Check(key state.Key, stateEpoch, leaderEpoch int32, done func(full bool, err error))
+	ReadSummary(key state.Key, done func(state.Summary, error))
 	Replace(key state.Key, stateEpoch int32, startOffset int64, done func(error))
 }
 

@@ -41,6 +41,9 @@ func shortHash(key []byte) [16]byte {
 	return [16]byte(sum[:16])
 }
 
+// Chooses reports whether the filter chooses among the letters of a partition.
+func (f *Filter) Chooses() bool { return f.condition() != everything }
+
 func (f *Filter) condition() condition {
 	c := everything
 	if f.Key != nil {
@@ -67,6 +70,14 @@ func (c condition) matches(r *kgo.Record) bool {
 		(c.Key == everything.Key || r.Key != nil && shortHash(r.Key) == c.Key)
 }
 
+// endsLimit returns how many bytes the ends of one transaction may take beside the filters.
+func (p *partitionRun) endsLimit() int {
+	if len(p.earlierRuns) == 0 && p.condition == everything {
+		return maxEndsBytes
+	}
+	return maxEndsBytes - maxFilterBytes/2
+}
+
 // filteredRuns says up to which offset the letters that meet a condition were handled. A run with a filter leaves
 // the position where it is, and notes its progress in the position's metadata. There each condition looks like a
 // topic of [ends] with an impossible name, which earlier releases skip.
@@ -74,21 +85,60 @@ type filteredRuns map[condition]int64
 
 const (
 	filterPrefix = "?"
-	// maxFilters keeps the filters and the ends together below the default of offset.metadata.max.bytes.
-	maxFilters = 11
+	// maxFilterBytes leaves room for ends below the default of offset.metadata.max.bytes.
+	maxFilterBytes = 2500
 )
+
+// bounds returns the numbers of a condition, in the order of its name.
+func (c *condition) bounds() [4]*int64 {
+	return [...]*int64{&c.FromOffset, &c.ToOffset, &c.FromMS, &c.ToMS}
+}
+
+// name returns a condition as short text. A bound that is not set takes one byte, and a key that is not set none.
+func (c condition) name() string {
+	var data []byte
+	for i, bound := range c.bounds() {
+		data = binary.AppendUvarint(data, uint64(*bound^*everything.bounds()[i]))
+	}
+	if c.Key != everything.Key {
+		data = append(data, c.Key[:]...)
+	}
+	return filterPrefix + base64.RawStdEncoding.EncodeToString(data)
+}
+
+// parseCondition is the inverse of name.
+func parseCondition(name string) (c condition, ok bool) {
+	text, isFilter := strings.CutPrefix(name, filterPrefix)
+	data, err := base64.RawStdEncoding.DecodeString(text)
+	if !isFilter || err != nil {
+		return c, false
+	}
+	c = everything
+	for _, bound := range c.bounds() {
+		n, size := binary.Uvarint(data)
+		if size <= 0 {
+			return c, false
+		}
+		*bound ^= int64(n)
+		data = data[size:]
+	}
+	copy(c.Key[:], data)
+	return c, len(data) == 0 || len(data) == len(c.Key)
+}
+
+// bytes returns about what the runs take in the metadata.
+func (runs filteredRuns) bytes() (n int) {
+	for c := range runs {
+		n += len(c.name()) + len(`"":{"0":123456789},`)
+	}
+	return n
+}
 
 // parseFilteredRuns returns the runs in the metadata of a position.
 func parseFilteredRuns(metadata ends) filteredRuns {
 	runs := filteredRuns{}
 	for name, offsets := range metadata {
-		text, isFilter := strings.CutPrefix(name, filterPrefix)
-		data, err := base64.RawStdEncoding.DecodeString(text)
-		if !isFilter || err != nil {
-			continue
-		}
-		var c condition
-		if _, err := binary.Decode(data, binary.BigEndian, &c); err == nil {
+		if c, ok := parseCondition(name); ok {
 			runs[c] = offsets[0]
 		}
 	}
@@ -112,15 +162,14 @@ func (p *partitionRun) position(next int64, noted ends) (position, error) {
 		runs[p.condition] = max(runs[p.condition], next)
 		next = p.first
 	}
-	if len(runs) > maxFilters {
+	if runs.bytes() > maxFilterBytes {
 		return position{}, ErrTooManyFilters
 	}
 	metadata := ends{}
 	maps.Copy(metadata, noted)
 	for c, end := range runs {
 		if end > next && c.ToOffset >= next {
-			data, _ := binary.Append(nil, binary.BigEndian, c) // a struct of numbers cannot fail
-			metadata.note(filterPrefix+base64.RawStdEncoding.EncodeToString(data), 0, end)
+			metadata.note(c.name(), 0, end)
 		}
 	}
 	return position{p.Topic, p.Partition, next, metadata.String()}, nil

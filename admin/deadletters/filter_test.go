@@ -45,16 +45,20 @@ func TestFiltersSendEachLetterOnce(t *testing.T) {
 
 func TestTooManyFilters(t *testing.T) {
 	o := newOffice(t)
-	for i := range 12 {
+	for i := range 100 {
 		o.post(letter(fmt.Sprint("jobs:0:", i), "job"))
 	}
-	for i := range int64(12) {
-		r := o.resender(true)
+	r := o.resender(true)
+	var err error
+	for i := int64(0); i < 100 && err == nil; i++ {
 		r.Filter = deadletters.Filter{FromOffset: &i, ToOffset: &i}
-		if err := r.Run(t.Context()); errors.Is(err, deadletters.ErrTooManyFilters) != (i == 11) {
-			t.Fatalf("run %d: %v", i, err)
-		}
+		err = r.Run(t.Context())
+	}
+	if !errors.Is(err, deadletters.ErrTooManyFilters) || len(o.outcomes) < 50 {
+		t.Fatalf("after %d runs: %v", len(o.outcomes), err)
 	}
 	o.must(o.resender(true).Run(t.Context()))
-	o.wantOutcomes("11 sent")
+	if got := o.read("jobs", 0, false); len(got) != 100 {
+		t.Errorf("the topic has %d records, want 100", len(got))
+	}
 }

@@ -32,6 +32,8 @@ type Resender struct {
 	Targets kadm.TopicsSet
 	// ReadCommitted says that the group's workers get no records of aborted transactions.
 	ReadCommitted bool
+	// Ordered says that the group keeps the order of each key. Run ignores it, but users need a warning.
+	Ordered bool
 
 	Admin *kadm.Client
 	// Producer is a client with [Resender.ProducerOptions]. Without it, Run is a preview that changes nothing.
@@ -406,7 +408,7 @@ func (p *partitionRun) add(ctx context.Context, record *kgo.Record) error {
 	for _, h := range record.Headers {
 		size += len(h.Key) + len(h.Value) + 2 // the lengths
 	}
-	if len(p.letters) >= maxLetters || p.bytes > 0 && p.bytes+size > p.batchBytes() || p.endsBytes >= maxEndsBytes {
+	if len(p.letters) >= maxLetters || p.bytes > 0 && p.bytes+size > p.batchBytes() || p.endsBytes >= p.endsLimit() {
 		if err := p.flush(ctx, l.Offset); err != nil {
 			return err
 		}

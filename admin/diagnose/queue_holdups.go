@@ -1,28 +1,31 @@
 package diagnose
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
 // A healthy queue stays below these values.
 const (
-	longLock      = time.Hour   // a worker holds one job
-	stuckLock     = time.Minute // a worker holds one job of a partition that is at a limit of locks
-	manyWaiting   = 1000        // jobs in a back-off, or behind their keys
-	manyTimeouts  = 10          // expired locks
-	notablePart   = 20          // one of so many jobs expires, or loses its lock
-	pausedSetting = "gracchus.paused"
+	longLock     = time.Hour        // a worker holds one job
+	stuckLock    = time.Minute      // a worker holds one job of a partition that is at a limit of locks
+	manyWaiting  = 1000             // jobs in a back-off, or behind their keys
+	manyTimeouts = 10               // expired locks
+	notablePart  = 20               // one of so many jobs expires, or loses its lock
+	slowLock     = 10 * time.Second // a worker holds one job while others idle
+	manyHeld     = 10               // jobs of one worker while others idle
 )
 
 // Paused reports whether an operator has stopped the deliveries.
 func (q *Queue) Paused() bool {
-	return strings.EqualFold(strings.TrimSpace(q.Settings[pausedSetting]), "true")
+	return strings.EqualFold(strings.TrimSpace(q.Settings[groupconfig.Paused]), "true")
 }
 
 // Holdups finds what stops or slows the deliveries of a queue.
@@ -32,7 +35,25 @@ func Holdups(q *Queue, now time.Time) []Problem {
 			What: fmt.Sprintf("Queue %s is paused, so its workers get no jobs.", q.Name),
 			Do:   "Restart the deliveries with gracchus group resume."}}
 	}
-	return slices.Concat(limitProblems(q, now), longLockProblems(q, now), waitProblems(q, now), lockTimeoutProblems(q), expiryProblems(q))
+	return slices.Concat(limitProblems(q, now), longLockProblems(q, now), sharingProblems(q), waitProblems(q, now), lockTimeoutProblems(q), expiryProblems(q))
+}
+
+// HasSlowJob reports whether a worker has held a job for so long that Holdups needs to know the holders.
+func (q *Queue) HasSlowJob(now time.Time) bool {
+	return slices.ContainsFunc(q.Partitions, func(p QueuePartition) bool { return heldFor(p.Report, now) >= slowLock })
+}
+
+// sharingProblems finds workers that have taken many slow jobs, while the other workers of their partitions have none.
+func sharingProblems(q *Queue) []Problem {
+	held, partitions := sumReports(q, func(r *sharestatus.Partition) int64 { return r.Unacknowledged })
+	prefetch := strings.TrimSpace(q.Settings[groupconfig.Prefetch])
+	if q.Holders == 0 || 2*q.Holders > q.Workers || q.Workers <= len(q.Partitions) || held < int64(manyHeld*q.Holders) || prefetch != "" && prefetch != "none" {
+		return nil
+	}
+	return []Problem{Problem{Level: Warning, Check: "queue-idle-workers",
+		What: fmt.Sprintf("In queue %s, %s all %d jobs in flight, and %s none.", q.Name, number(q.Holders, "worker holds", "workers hold"), held, number(q.Workers-q.Holders, "worker has", "workers have")),
+		Do:   "Let the brokers share the jobs: set gracchus.prefetch=auto with gracchus group config.",
+	}.affecting(partitions)}
 }
 
 // sumReports adds up a count of each report. It also returns the partitions whose count is above 0.
@@ -69,11 +90,11 @@ func inBackoff(r *sharestatus.Partition) int64 {
 // limitAdvice has the cause of each limit, and what to do.
 var limitAdvice = map[sharestatus.Limit]struct{ cause, do string }{
 	sharestatus.LimitLocks: {"share.partition.max.record.locks records are in flight",
-		"Restart the workers that hang. If the jobs are only slow, set gracchus.prefetch=auto, or raise that limit."},
+		"Restart the workers that hang: gracchus group peek --state unacknowledged names them. If the jobs are only slow, set gracchus.prefetch=auto, or raise that limit."},
 	sharestatus.LimitWindow: {"the oldest unfinished job is share.partition.max.record.locks offsets behind",
-		"Restart the worker that holds this job, or raise that limit."},
+		"Restart the worker that holds this job, or raise that limit. gracchus group peek names the worker."},
 	sharestatus.LimitMemory: {"the queues of the leader have used up their memory",
-		"Let the workers finish the waiting jobs, or give the broker more memory."},
+		"Let the workers finish the waiting jobs, or raise gracchus.share.memory.bytes."},
 	sharestatus.LimitCoordinator: {"the share coordinator has no room for a larger state",
 		"Let the workers finish the waiting jobs, or raise gracchus.share.state.memory.bytes."},
 	sharestatus.LimitFeature: {"waiting jobs count as locks while a broker lacks the feature queue.version",
@@ -124,7 +145,7 @@ func longLockProblems(q *Queue, now time.Time) []Problem {
 		return nil
 	}
 	return []Problem{Problem{Level: Warning, Check: "queue-long-job",
-		What: fmt.Sprintf("A worker of queue %s has held the job at offset %d of %s-%d for %s.", q.Name, oldest.Report.OldestLock.Offset,
+		What: fmt.Sprintf("In queue %s, %s has held the job at offset %d of %s-%d for %s.", q.Name, cmp.Or(oldest.OldestHolder, "a worker"), oldest.Report.OldestLock.Offset,
 			oldest.Topic, oldest.Partition, number(int(heldFor(oldest.Report, now).Minutes()), "minute", "minutes")),
 		Do: "If the job should not take so long, restart its worker. The job then comes again.",
 	}.affecting(partitions)}
@@ -148,7 +169,7 @@ func waitProblems(q *Queue, now time.Time) (problems []Problem) {
 	if n >= manyWaiting {
 		problems = append(problems, Problem{Level: Warning, Check: "queue-blocked-keys",
 			What: fmt.Sprintf("Queue %s has %s for earlier jobs with the same keys.", q.Name, number(int(n), "job that waits", "jobs that wait")),
-			Do:   "Find out why the first jobs of these keys fail or take so long. The others follow when those are accepted or dead.",
+			Do:   "gracchus group peek --blocking-keys lists the first jobs of these keys. Find out why they fail or take so long.",
 		}.affecting(partitions))
 	}
 	return problems

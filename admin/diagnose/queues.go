@@ -24,6 +24,7 @@ func AddKnown(sum, n int64) int64 {
 type Queue struct {
 	Name        string
 	Workers     int
+	Holders     int // the workers that hold jobs; 0 unless [Queue.HasSlowJob] and all leaders have told
 	Coordinator int32
 	Partitions  []QueuePartition  // sorted
 	Settings    map[string]string // nil if they are unknown
@@ -59,6 +60,7 @@ type QueuePartition struct {
 	Leader                      int32 // negative if there is none
 	StartOffset, EndOffset, Lag int64
 	Report                      *sharestatus.Partition // nil if the leader has given none
+	OldestHolder                string                 // the worker that holds Report.OldestLock; may be unknown
 	LogStartOffset              int64                  // or Unknown
 	Retention                   *QueueRetention        // nil if it was not asked for, or is unknown
 }

@@ -43,6 +43,7 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeTopic, name: diagnose.RestoreConfig, value: restoredTopicReport},
 	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.ConfigName, value: shareReport,
 		doc: "The unfinished records of the partitions that this broker leads, as JSON."},
+	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.JobsPrefix, rights: jobsReportRights, value: jobsReport},
 }
 
 // withReports returns the settings of a resource, and the reports that the request names.

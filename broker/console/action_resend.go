@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/url"
 	"strconv"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/admin/records"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
 )
 
 const (
@@ -31,9 +33,11 @@ type resendForm struct {
 	Group, Topic string
 	Letters      []deadletters.Letter // the first ones
 	ToSend, All  int64
-	LeftOut      []string // what is not sent, and why
-	More         bool     // the preview has not reached the end
-	Until        string   // JSON: by partition, the offset after the last letter of the preview
+	LeftOut      []string   // what is not sent, and why
+	More         bool       // the preview has not reached the end
+	Until        string     // JSON: by partition, the offset after the last letter of the preview
+	Query        url.Values // has the fields of the filter
+	Filtered     bool
 
 	// Letters about which the user has to decide, and the decisions.
 	AskOld, AskOther, AskSuperseded bool
@@ -89,6 +93,10 @@ func resendNeeds(queue string) string {
 func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	query := r.URL.Query()
 	name := query.Get("id")
+	filter, err := parseLetterFilter(query)
+	if err != nil {
+		return nil, err
+	}
 	_, q, err := r.queue(ctx, name, readLimit)
 	switch {
 	case err != nil:
@@ -110,7 +118,7 @@ func (r *request) resender(ctx context.Context) (*deadletters.Resender, error) {
 	}
 	s := &deadletters.Resender{
 		Group: name, Topic: q.DeadLetterTopic, Targets: kadm.TopicsSet{}, ReadCommitted: q.Settings["share.isolation.level"] == "read_committed",
-		Admin: r.admin, Timeout: 10 * time.Second, Max: maxResent,
+		Admin: r.admin, Timeout: 10 * time.Second, Max: maxResent, Filter: filter, Ordered: q.Settings[groupconfig.Order] == "key",
 		Read: r.reader(false), ReadStable: r.reader(true),
 	}
 	for _, p := range q.Partitions {
@@ -181,6 +189,8 @@ func (a *actions) previewResend(r *request, f *resendForm) error {
 	})
 	text, _ := json.Marshal(until) // a map of numbers cannot fail
 	f.Topic = s.Topic
+	f.Query = r.URL.Query()
+	f.Filtered = s.Filter.Chooses() || s.Filter.Partition != nil
 	f.Until = string(text)
 	f.More = more
 	f.ToSend = counts[deadletters.Sent]
@@ -188,6 +198,9 @@ func (a *actions) previewResend(r *request, f *resendForm) error {
 	f.AskOld = counts[deadletters.Old] > 0
 	f.AskOther = counts[deadletters.OtherTopic] > 0
 	f.AskSuperseded = counts[deadletters.Superseded] > 0
+	if s.Ordered && f.ToSend > 0 {
+		f.LeftOut = append(f.LeftOut, "This queue keeps the order of each key, but a letter becomes a new job, and runs after the newer jobs with its key.")
+	}
 	for _, topic := range s.Unchecked {
 		f.LeftOut = append(f.LeftOut, "You may not read the settings of the topic "+quote(topic)+". If it is compacted, a letter can replace a newer value.")
 	}
@@ -234,6 +247,8 @@ func (a *actions) resend(ctx context.Context, r *request, ch *change) (outcome, 
 	switch {
 	case errors.As(err, new(problem)), forbidden(err) && sent == 0:
 		return outcome{}, err
+	case errors.Is(err, deadletters.ErrTooManyFilters):
+		return outcome{}, problem{status: http.StatusConflict, text: text + " Too many different filters are remembered. Repeat an earlier one, or send the remaining letters without one."}
 	case errors.Is(err, kerr.ProducerFenced), errors.Is(err, kerr.InvalidProducerEpoch):
 		return outcome{}, problem{status: http.StatusConflict, text: text + " Then another run has taken over."}
 	case err != nil:

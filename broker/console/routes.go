@@ -53,6 +53,7 @@ func pageRoutes(ms *messages) []route {
 		{path: "/group", section: groupsSection, handle: showGroup},
 		{path: "/queues", section: queuesSection, handle: showQueues},
 		{path: "/queue", section: queuesSection, limit: readLimit + pageLimit, handle: func(r *request) error { return showQueue(r, ms) }},
+		{path: "/jobs", section: queuesSection, limit: readLimit + 2*pageLimit, handle: ms.showJobs},
 		{path: "/activity", section: activitySection, handle: showActivity},
 		{path: "/problems", section: problemsSection, handle: showProblems},
 		{path: "/configuration", section: configurationSection, handle: showConfiguration},

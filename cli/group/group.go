@@ -40,7 +40,7 @@ and deletes them. A group has one of three types:
   gracchus group delete billing
   gracchus group create-queue workers --topic jobs --retry 1s,1m --dead-letters
   gracchus group resend-dead-letters workers --execute`,
-	}, groupListCommand, groupDescribeCommand, groupResetCommand, groupDeleteOffsetsCommand, groupDeleteCommand, groupConfigCommand, queueCreateCommand, queuePauseCommand, queueResumeCommand, queueResendCommand)
+	}, groupListCommand, groupDescribeCommand, groupResetCommand, groupDeleteOffsetsCommand, groupDeleteCommand, groupConfigCommand, queueCreateCommand, queuePauseCommand, queueResumeCommand, queuePeekCommand, queueResendCommand)
 }
 
 // Listed is a group of "group list --json".

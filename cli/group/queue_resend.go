@@ -71,11 +71,11 @@ to a compacted topic. The command names such letters and goes on, and the exit c
 			case f.decisions.Superseded != "" && f.decisions.Superseded != "send" && f.decisions.Superseded != "skip":
 				return exit.Usagef("--superseded-letters %q is not accepted; it takes send or skip", f.decisions.Superseded)
 			}
-			filter, chooses, err := f.filter.parse(cmd)
+			filter, err := f.filter.parse(cmd)
 			if err != nil {
 				return err
 			}
-			if chooses && f.decisions.Old == "skip" {
+			if filter.Chooses() && f.decisions.Old == "skip" {
 				return exit.Usagef("--old-letters skip would also pass the old letters that the filter leaves out; use --old-letters send, or no filter")
 			}
 			r := &deadletters.Resender{Filter: filter, Group: args[0], Topic: f.from, Timeout: c.Timeout, Max: f.max}
@@ -115,6 +115,7 @@ func (f *resendFlags) prepare(ctx context.Context, cl connect.Cluster, r *deadle
 		return err
 	}
 	r.Topic = cmp.Or(r.Topic, settings[groupconfig.DeadLetterTopic].Text())
+	r.Ordered = settings[groupconfig.Order].Text() == "key"
 	r.ReadCommitted = settings[groupconfig.IsolationLevel].Text() == "read_committed"
 	if r.Topic == "" {
 		return exit.Errorf(exit.NotFound, "queue %s has no dead letter topic; gracchus group config %s --dead-letters gives it one", r.Group, text.ShellWord(r.Group))
@@ -122,6 +123,9 @@ func (f *resendFlags) prepare(ctx context.Context, cl connect.Cluster, r *deadle
 	found, err := cl.Admin.ListTopics(ctx, r.Topic)
 	if err = errors.Join(err, found[r.Topic].Err); err != nil {
 		return explain.For(err, "", "topic %s", r.Topic)
+	}
+	if p := r.Filter.Partition; p != nil && int(*p) >= len(found[r.Topic].Partitions) {
+		return exit.Errorf(exit.NotFound, "the dead letter topic %s has no partition %d", r.Topic, *p)
 	}
 	r.Decide(ctx, cl.Admin, g.Coordinator, f.decisions)
 	return nil
@@ -145,7 +149,7 @@ func (f *resendFlags) run(cmd *cobra.Command, c *connect.Flags, r *deadletters.R
 	r.Read = letterReader(cl, false)
 	r.ReadStable = letterReader(cl, true)
 	report := &ResendReport{Group: r.Group, Topic: r.Topic, Executed: f.execute, Counts: map[deadletters.Outcome]int64{}, Letters: []deadletters.Letter{}}
-	report.filtered = f.filter.given
+	report.filtered = r.Filter.Chooses() || r.Filter.Partition != nil
 	r.Report = report.add
 	ctx, stop := cmdline.Interruptible(cmd)
 	defer stop()
@@ -162,6 +166,9 @@ func letterReader(cl *client.Client, committed bool) deadletters.ReadFunc {
 // send sends the letters, and prints the report.
 func (f *resendFlags) send(ctx context.Context, cmd *cobra.Command, cl *client.Client, r *deadletters.Resender, report *ResendReport) (err error) {
 	failure := explainResend(r, cl.Explain(r.Run(ctx)))
+	if r.Ordered && report.Counts[deadletters.Sent] > 0 {
+		output.Warn(cmd.ErrOrStderr(), "this queue keeps the order of each key, but a letter becomes a new job, and runs after the newer jobs with its key")
+	}
 	for _, topic := range r.Unchecked {
 		fmt.Fprintf(cmd.ErrOrStderr(), "warning: you may not read the settings of topic %s. If it is compacted, a letter can replace a newer value.\n", output.Printable(topic))
 	}

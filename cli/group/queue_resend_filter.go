@@ -15,7 +15,6 @@ type letterFilterFlags struct {
 	key, since, before   string
 	partition            int32
 	fromOffset, toOffset int64
-	given                bool // set by parse: one of the flags is there
 }
 
 func (f *letterFilterFlags) add(cmd *cobra.Command) {
@@ -28,11 +27,11 @@ func (f *letterFilterFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.before, "before", "", "send only the letters that were written before this `time`")
 }
 
-// parse checks the flags. chooses reports whether they choose among the letters of a partition.
-func (f *letterFilterFlags) parse(cmd *cobra.Command) (filter deadletters.Filter, chooses bool, err error) {
+// parse checks the flags.
+func (f *letterFilterFlags) parse(cmd *cobra.Command) (filter deadletters.Filter, err error) {
 	given := cmd.Flags().Changed
 	if f.partition < 0 || f.fromOffset < 0 || f.toOffset < 0 {
-		return filter, false, exit.Usagef("--partition, --from-offset and --to-offset take a number from 0")
+		return filter, exit.Usagef("--partition, --from-offset and --to-offset take a number from 0")
 	}
 	if given("key") {
 		filter.Key = append([]byte{}, f.key...)
@@ -47,10 +46,10 @@ func (f *letterFilterFlags) parse(cmd *cobra.Command) (filter deadletters.Filter
 		filter.ToOffset = &f.toOffset
 	}
 	if filter.Since, err = timeFlag(cmd, "since", f.since); err != nil {
-		return filter, false, err
+		return filter, err
 	}
 	if filter.Before, err = timeFlag(cmd, "before", f.before); err != nil {
-		return filter, false, err
+		return filter, err
 	}
 	switch {
 	case given("to-offset") && f.toOffset < f.fromOffset:
@@ -58,9 +57,7 @@ func (f *letterFilterFlags) parse(cmd *cobra.Command) (filter deadletters.Filter
 	case given("before") && !filter.Since.Before(filter.Before):
 		err = exit.Usagef("--before is not later than --since, so no letter matches")
 	}
-	chooses = given("key") || given("from-offset") || given("to-offset") || given("since") || given("before")
-	f.given = chooses || given("partition")
-	return filter, chooses, err
+	return filter, err
 }
 
 // timeFlag returns the time of a flag, or the zero time without the flag.

@@ -51,6 +51,7 @@ var layers = []string{
 	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",
 	"broker/internal/authlimit broker/internal/fanout broker/internal/heap broker/internal/machine broker/internal/openfiles",
 
+	"admin/peek",
 	"admin/deadletters admin/offsetreset admin/records",
 	"admin",
 	"admin/recordjson admin/report",

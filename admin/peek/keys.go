@@ -1,0 +1,102 @@
+package peek
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin/records"
+)
+
+// fetchBytes is small, because the jobs may be far apart.
+const fetchBytes = 256 << 10
+
+// keyReader reads the keys of jobs.
+type keyReader struct {
+	client    *kgo.Client
+	wanted    []byte // nil means any key
+	committed bool   // the queue skips aborted records
+
+	topic *records.Topic // of the last call
+}
+
+// read returns jobs of one partition with their keys. They must be in the order of their offsets. It leaves out other
+// keys than the wanted one, and the offsets that no worker will get, such as transaction markers.
+func (k *keyReader) read(ctx context.Context, jobs []Job) ([]Job, error) {
+	partition := jobs[0].Partition
+	if k.topic == nil || k.topic.Name != jobs[0].Topic {
+		topic, err := records.Open(ctx, k.client, jobs[0].Topic)
+		if err != nil {
+			return nil, err
+		}
+		k.topic = topic
+	}
+	m := matcher{keyReader: k, left: jobs}
+	for len(m.left) > 0 {
+		from := m.left[0].Offset
+		chunk, err := k.topic.Fetch(ctx, partition, from, fetchBytes)
+		if errors.Is(err, kerr.OffsetOutOfRange) {
+			if start, failed := k.topic.Start(ctx, partition); failed == nil && start > from {
+				m.passTo(start)
+				continue
+			}
+		}
+		if err != nil {
+			return nil, err
+		}
+		end := jobs[len(jobs)-1].Offset + 1
+		next, err := chunk.Walk(from, end, m.visit)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(chunk.Batches) == 0: // compaction has removed the rest
+			next = end
+		case next == from:
+			return nil, fmt.Errorf("the broker sent no whole batch at offset %d", from)
+		}
+		m.passTo(next)
+	}
+	return m.kept, nil
+}
+
+// matcher pairs jobs with the records of the log.
+type matcher struct {
+	*keyReader
+	left, kept []Job
+	unreadable bool // the last batch
+}
+
+// passTo handles the jobs below an offset, for which there was no record. A job that was delivered stays in the queue
+// although its record is gone.
+func (m *matcher) passTo(offset int64) {
+	for ; len(m.left) > 0 && m.left[0].Offset < offset; m.left = m.left[1:] {
+		if m.wanted == nil && (m.unreadable || m.left[0].Deliveries > 0) {
+			m.kept = append(m.kept, m.left[0])
+		}
+	}
+	m.unreadable = false
+}
+
+func (m *matcher) visit(r *records.Record) bool {
+	m.passTo(r.Offset)
+	m.unreadable = r.Unreadable != nil
+	if m.unreadable || len(m.left) == 0 || m.left[0].Offset != r.Offset {
+		return true
+	}
+	job := m.left[0]
+	m.left = m.left[1:]
+	skipped := m.committed && r.Transaction == records.Aborted && job.Deliveries == 0
+	if skipped || m.wanted != nil && (r.Key == nil || !bytes.Equal(r.Key, m.wanted)) {
+		return true
+	}
+	job.KeySize = NoKey
+	if r.Key != nil {
+		job.Key, job.KeySize = bytes.Clone(r.Key[:min(len(r.Key), MaxKeyBytes)]), len(r.Key)
+	}
+	m.kept = append(m.kept, job)
+	return true
+}

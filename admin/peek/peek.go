@@ -1,0 +1,180 @@
+// Package peek lists the jobs of a queue, and uses up none of their deliveries. It is a Kafka client, and no promised API.
+//
+// The leaders report offsets and states. The keys come from ordinary fetches, so the right to read the topic guards them.
+package peek
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+)
+
+// Query chooses jobs.
+type Query struct {
+	Topic     string                 // "" means all
+	Partition int32                  // a negative number means all
+	States    []sharestatus.JobState // nil means all
+	Key       []byte                 // nil means all
+	From      int64                  // the first offset in each partition
+	Limit     int
+}
+
+// Reads reports whether the query covers a partition.
+func (q *Query) Reads(p diagnose.QueuePartition) bool {
+	return (q.Topic == "" || q.Topic == p.Topic) && (q.Partition < 0 || q.Partition == p.Partition)
+}
+
+// The values of Job.KeySize that are no size.
+const (
+	NoKey      = -1
+	UnknownKey = -2
+)
+
+// MaxKeyBytes is how much of its key a Job has.
+const MaxKeyBytes = 256
+
+// Job is a record that a queue has not finished.
+type Job struct {
+	Topic     string
+	Partition int32
+	sharestatus.Job
+	Holder  admin.GroupMember // of an unacknowledged job
+	Key     []byte            // at most MaxKeyBytes
+	KeySize int               // of the whole key, or NoKey or UnknownKey
+	// Behind is the number of jobs that wait for this one. Only the jobs of Result.Keys have it.
+	Behind int64
+}
+
+// Result is what a queue has.
+type Result struct {
+	Jobs []Job // by topic, partition and offset
+	More bool  // further jobs match the query
+	// Keys has the first jobs of the keys that hold up the most. The worst is the first.
+	Keys []Job
+	// Provisional says that some partitions have no start offset yet. Their jobs are those that a first fetch would get now.
+	Provisional bool
+	// Keyless has the topics that the user may not read. Their jobs have unknown keys.
+	Keyless []string
+	// Gaps has the partitions whose jobs are missing, or some of them.
+	Gaps []diagnose.Gap
+}
+
+// List returns the jobs of a queue that [admin.Queues] has described. When ctx ends, it returns what it has found.
+func List(ctx context.Context, client *kgo.Client, g admin.Group, queue *diagnose.Queue, q Query) Result {
+	l := lister{
+		client: client, group: g, query: q,
+		ordered: strings.EqualFold(strings.TrimSpace(queue.Settings[groupconfig.Order]), "key"),
+		keys:    keyReader{client: client, wanted: q.Key, committed: queue.Settings[groupconfig.IsolationLevel] == "read_committed"},
+	}
+	for _, p := range queue.Partitions {
+		if !q.Reads(p) || l.More && !l.ordered {
+			continue
+		}
+		if next, err := l.partition(ctx, p); err != nil {
+			what := fmt.Sprintf("the jobs of %s-%d", p.Topic, p.Partition)
+			if next > q.From {
+				what += fmt.Sprintf(" from offset %d on", next)
+			}
+			if ctx.Err() != nil {
+				l.Gaps = append(l.Gaps, diagnose.Gap{What: what + ", and those of later partitions", Err: err})
+				break
+			}
+			l.Gaps = append(l.Gaps, diagnose.Gap{What: what, Err: err})
+		}
+	}
+	return l.Result
+}
+
+// lister is the state of one call of List.
+type lister struct {
+	Result
+	client  *kgo.Client
+	group   admin.Group
+	query   Query
+	ordered bool
+	keys    keyReader
+}
+
+// partition adds the jobs of one partition. It returns the offset up to which it has got.
+func (l *lister) partition(ctx context.Context, p diagnose.QueuePartition) (next int64, err error) {
+	q := sharestatus.JobsQuery{Topic: p.Topic, Partition: p.Partition, From: l.query.From, States: l.query.States, Keys: l.ordered}
+	for first := true; ; first = false {
+		switch {
+		case l.More:
+		case first && l.query.Key == nil:
+			q.Limit = min(l.query.Limit-len(l.Jobs)+1, sharestatus.MaxJobs)
+		default: // many offsets may be left out
+			q.Limit = sharestatus.MaxJobs
+		}
+		found, err := admin.AskJobs(ctx, l.client, p.Leader, l.group.Name, &q)
+		if err != nil {
+			return q.From, err
+		}
+		l.Provisional = l.Provisional || found.Provisional
+		if err := l.addKeys(ctx, p, found.Keys); err != nil {
+			return q.From, err
+		}
+		if err := l.addJobs(ctx, p, found.Jobs); err != nil || l.More || len(found.Jobs) < q.Limit {
+			return q.From, err
+		}
+		q.From, q.Keys = found.Jobs[len(found.Jobs)-1].Offset+1, false
+	}
+}
+
+func (l *lister) newJob(p diagnose.QueuePartition, j sharestatus.Job) Job {
+	return Job{Topic: p.Topic, Partition: p.Partition, Job: j, Holder: l.group.Member(j.Member), KeySize: UnknownKey}
+}
+
+func (l *lister) addJobs(ctx context.Context, p diagnose.QueuePartition, found []sharestatus.Job) error {
+	var jobs []Job
+	for _, j := range found {
+		jobs = append(jobs, l.newJob(p, j))
+	}
+	jobs, err := l.withKeys(ctx, jobs)
+	room := l.query.Limit - len(l.Jobs)
+	l.More = l.More || len(jobs) > room
+	l.Jobs = append(l.Jobs, jobs[:min(len(jobs), room)]...)
+	return err
+}
+
+// addKeys keeps the worst keys of all partitions so far.
+func (l *lister) addKeys(ctx context.Context, p diagnose.QueuePartition, found []sharestatus.BlockingKey) error {
+	var jobs []Job
+	for _, k := range found {
+		if len(l.Keys) < sharestatus.MaxBlockingKeys || k.Waiting > l.Keys[len(l.Keys)-1].Behind {
+			job := l.newJob(p, k.First)
+			job.Behind = k.Waiting
+			jobs = append(jobs, job)
+		}
+	}
+	slices.SortFunc(jobs, func(a, b Job) int { return cmp.Compare(a.Offset, b.Offset) })
+	jobs, err := l.withKeys(ctx, jobs)
+	l.Keys = append(l.Keys, jobs...)
+	slices.SortStableFunc(l.Keys, func(a, b Job) int { return cmp.Compare(b.Behind, a.Behind) })
+	l.Keys = l.Keys[:min(len(l.Keys), sharestatus.MaxBlockingKeys)]
+	return err
+}
+
+// withKeys is like keyReader.read. If the user may not read the topic, it returns the jobs as they are.
+func (l *lister) withKeys(ctx context.Context, jobs []Job) ([]Job, error) {
+	if len(jobs) == 0 || slices.Contains(l.Keyless, jobs[0].Topic) {
+		return jobs, nil
+	}
+	kept, err := l.keys.read(ctx, jobs)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) && l.query.Key == nil {
+		l.Keyless = append(l.Keyless, jobs[0].Topic)
+		return jobs, nil
+	}
+	return kept, err
+}

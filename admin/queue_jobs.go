@@ -1,0 +1,101 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+)
+
+// loadPatience is how long AskJobs waits for a leader that loads a share-partition.
+const loadPatience = 5 * time.Second
+
+// AskJobs asks the leader of a partition for unfinished records of a queue.
+func AskJobs(ctx context.Context, client *kgo.Client, leader int32, group string, q *sharestatus.JobsQuery) (none sharestatus.Jobs, err error) {
+	if leader < 0 {
+		return none, kerr.LeaderNotAvailable
+	}
+	began := time.Now()
+	for pause := time.Millisecond; ; pause = min(2*pause, 200*time.Millisecond) {
+		got := configreport.Ask[sharestatus.Jobs](ctx, client.Broker(int(leader)).Request, kmsg.ConfigResourceTypeGroupConfig, q.Name(), group)[group]
+		switch {
+		case errors.Is(got.Err, configreport.ErrMissing), errors.Is(got.Err, kerr.InvalidRequest):
+			return none, fmt.Errorf("broker %d cannot list jobs; it needs a newer release of Gracchus", leader)
+		case got.Err != nil || got.Report.Unavailable == "":
+			return got.Report, got.Err
+		case time.Since(began) > loadPatience || async.Sleep(ctx, pause) != nil:
+			return none, fmt.Errorf("broker %d: %s", leader, got.Report.Unavailable)
+		}
+	}
+}
+
+// Member returns the member with an id. If the group does not have it, the result has only the id.
+func (g Group) Member(id string) GroupMember {
+	for _, m := range g.Members {
+		if m.ID == id {
+			return m
+		}
+	}
+	return GroupMember{ID: id}
+}
+
+// String returns the client id and the host of a member, or else its id.
+func (m GroupMember) String() string {
+	if m.Host == "" {
+		return m.ID
+	}
+	return m.Client + "@" + strings.TrimPrefix(m.Host, "/")
+}
+
+// addHolders finds out who holds the jobs of a queue, if one of them has been held for a while. It leaves the holders
+// unknown after an error, because they only add to what the reports say.
+func addHolders(ctx context.Context, client *kgo.Client, g Group, q *diagnose.Queue) {
+	if !q.HasSlowJob(time.Now()) {
+		return
+	}
+	holders := map[string]bool{}
+	complete := true
+	for i := range q.Partitions {
+		p := &q.Partitions[i]
+		if p.Report == nil {
+			complete = false
+		}
+		if p.Report == nil || p.Report.OldestLock == nil {
+			continue
+		}
+		query := sharestatus.JobsQuery{Topic: p.Topic, Partition: p.Partition, Limit: sharestatus.MaxJobs, States: []sharestatus.JobState{sharestatus.JobUnacknowledged}}
+		for range maxHolderPages {
+			found, err := AskJobs(ctx, client, p.Leader, g.Name, &query)
+			if err != nil {
+				return
+			}
+			for _, job := range found.Jobs {
+				holders[job.Member] = true
+				query.From = job.Offset + 1
+				if job.Offset == p.Report.OldestLock.Offset {
+					p.OldestHolder = g.Member(job.Member).String()
+				}
+			}
+			if len(found.Jobs) < query.Limit {
+				break
+			}
+		}
+		complete = complete && p.Report.Unacknowledged <= maxHolderPages*sharestatus.MaxJobs
+	}
+	if complete && !holders[""] {
+		q.Holders = len(holders)
+	}
+}
+
+// maxHolderPages covers the jobs in flight with the default of share.partition.max.record.locks.
+const maxHolderPages = 4

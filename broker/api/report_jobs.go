@@ -1,0 +1,49 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// jobsQuery returns the query of a request for the jobs of a partition. Such a request asks for nothing else, so it
+// cannot multiply the work. Before version 4, a value cannot be longer than 32 KiB.
+func jobsQuery(q *describedResource) (query sharestatus.JobsQuery, ok bool) {
+	if q.shares == nil || !q.req.IsFlexible() || len(q.req.Resources) != 1 || len(q.ConfigNames) != 1 {
+		return query, false
+	}
+	return sharestatus.ParseJobsQuery(q.ConfigNames[0])
+}
+
+// jobsReportRights needs DESCRIBE_CONFIGS on the group, and DESCRIBE on the topic.
+func jobsReportRights(q *describedResource) (applies bool, err error) {
+	switch query, ok := jobsQuery(q); {
+	case !ok:
+		return false, nil
+	case !q.r.Authorize(acl.DescribeConfigs, acl.Group, q.ResourceName).Allows(0):
+		return true, withKafkaText(kerr.GroupAuthorizationFailed)
+	case !q.r.Authorize(acl.Describe, acl.Topic, query.Topic).Allows(0):
+		return true, withKafkaText(kerr.TopicAuthorizationFailed)
+	}
+	return true, nil
+}
+
+// jobsReport lists unfinished records of a share group. It names members only to a client that may describe the group.
+func jobsReport(q *describedResource) any {
+	query, ok := jobsQuery(q)
+	if !ok {
+		return nil
+	}
+	var found sharestatus.Jobs
+	q.r.Yield(func() { found = q.shares.Peek(q.ctx, q.ResourceName, &query) }) // it may wait for the share coordinator
+	if !q.r.Allows(acl.Describe, acl.Group, q.ResourceName) {
+		for i := range found.Jobs {
+			found.Jobs[i].Member = ""
+		}
+		for i := range found.Keys {
+			found.Keys[i].First.Member = ""
+		}
+	}
+	return found
+}

@@ -1,0 +1,125 @@
+package console
+
+import (
+	"context"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/admin/peek"
+	"github.com/gracchus-mq/gracchus/broker/console/search"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+)
+
+// maxJobRows is how many jobs a page lists.
+const maxJobRows = 100
+
+// jobsPage is what jobs_page.templ shows.
+type jobsPage struct {
+	peek.Result
+	Queue  string
+	Topics []string
+	Query  url.Values
+	Next   string // the address of the next jobs of the last partition, or ""
+	Notes  []string
+}
+
+var jobStateTitles = map[sharestatus.JobState]string{
+	sharestatus.JobReady:          "Ready",
+	sharestatus.JobUnacknowledged: "Unacknowledged",
+	sharestatus.JobWaiting:        "Waiting",
+	sharestatus.JobWaitingForKey:  "Waiting for its key",
+	sharestatus.JobDead:           "Dead",
+}
+
+func (ms *messages) showJobs(r *request) error {
+	p := jobsPage{Query: r.URL.Query()}
+	p.Queue = p.Query.Get("id")
+	query, err := parseJobsQuery(p.Query)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
+	defer cancel()
+	g, q, err := r.queue(ctx, p.Queue, queuePatience)
+	if err != nil {
+		return err
+	}
+	if q.Err != nil {
+		return q.Err
+	}
+	ctx, cancel = context.WithTimeout(r.Context(), pageLimit)
+	defer cancel()
+	release, err := ms.reading.acquire(ctx)
+	if err != nil {
+		return err
+	}
+	p.Result = peek.List(ctx, r.client, g, &q, query)
+	release()
+	p.Topics = q.Topics()
+	p.addNotes(q.Paused())
+	if p.More {
+		last := p.Jobs[len(p.Jobs)-1]
+		p.Next = address("/jobs", p.Query, "topic", last.Topic, "partition", strconv.Itoa(int(last.Partition)), "offset", strconv.FormatInt(last.Offset+1, 10))
+	}
+	return r.show(page{title: "Jobs of " + p.Queue, content: p.html()})
+}
+
+func parseJobsQuery(values url.Values) (q peek.Query, err error) {
+	q = peek.Query{Topic: values.Get("topic"), Partition: -1, Limit: maxJobRows}
+	if key := values.Get("key"); key != "" {
+		q.Key = []byte(key)
+	}
+	if s := sharestatus.JobState(values.Get("state")); slices.Contains(sharestatus.JobStates, s) {
+		q.States = append(q.States, s)
+	} else if s != "" {
+		return q, errInput("%s is not the state of a job. Choose one from the list.", quote(string(s)))
+	}
+	partition, err := optionalNumber(values.Get("partition"), "a partition", 32)
+	if err != nil {
+		return q, err
+	}
+	if partition != nil {
+		q.Partition = int32(*partition)
+	}
+	from, err := optionalNumber(values.Get("offset"), "an offset", 64)
+	if from != nil {
+		q.From = *from
+	}
+	return q, err
+}
+
+// optionalNumber reads a number from 0 that fits into so many bits with a sign. It returns nil for an empty field.
+func optionalNumber(text, what string, bits int) (*int64, error) {
+	if text = strings.TrimSpace(text); text == "" {
+		return nil, nil
+	}
+	n, err := parseNumber(text)
+	if err != nil || n>>(bits-1) != 0 {
+		return nil, errInput("%s is not %s. Enter a number from 0, or nothing.", quote(text), what)
+	}
+	return &n, nil
+}
+
+// addNotes says what the list does not show.
+func (p *jobsPage) addNotes(paused bool) {
+	const mostGaps = 3
+	for _, gap := range p.Gaps[:min(len(p.Gaps), mostGaps)] {
+		p.Notes = append(p.Notes, "The list lacks "+gap.What+": "+explain(gap.Err)+".")
+	}
+	if n := len(p.Gaps) - mostGaps; n > 0 {
+		p.Notes = append(p.Notes, "It also lacks "+counted(n, "other partition")+".")
+	}
+	for _, topic := range p.Keyless {
+		p.Notes = append(p.Notes, "You may not read the topic "+quote(topic)+", so its jobs have no keys here, and ready ones may be transaction markers.")
+	}
+	if p.Provisional {
+		p.Notes = append(p.Notes, "No worker has fetched from some partitions yet. share.auto.offset.reset will choose their first jobs.")
+	}
+	if paused {
+		p.Notes = append(p.Notes, "The queue is paused.")
+	}
+}
+
+func jobKey(j peek.Job) contents { return summary(search.Content{Bytes: j.Key, Size: j.KeySize}) }

@@ -1,0 +1,245 @@
+package group
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/admin/peek"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+)
+
+// maxPeeked bounds the memory of "group peek".
+const maxPeeked = 100_000
+
+// peekFlags are the flags of "group peek".
+type peekFlags struct {
+	query    peek.Query
+	states   []string
+	key      string
+	keysOnly bool
+}
+
+func queuePeekCommand(c *connect.Flags) *cobra.Command {
+	var f peekFlags
+	command := cmdline.WithJSON(&cobra.Command{
+		Use:   "peek QUEUE",
+		Short: "List the jobs of a queue without delivering them",
+		Long: `Lists the jobs that a queue has not finished, by topic, partition and offset. It uses up
+no delivery. A job has one of these states:
+
+  ready            a worker can get it
+  unacknowledged   a worker holds it; DUE is the end of its lock
+  waiting          it has failed; DUE is the time of its next delivery
+  waiting-for-key  an earlier job with its key is not done
+  dead             its dead letter is not written yet
+
+--blocking-keys lists the keys that hold up the most jobs in a queue with --order key.`,
+		Example: `  gracchus group peek workers
+  gracchus group peek workers --state waiting,unacknowledged
+  gracchus group peek workers --key account-17 --json
+  gracchus group peek workers --blocking-keys`,
+		Args:              cmdline.Exactly(1, "the name of a queue"),
+		ValidArgsFunction: c.CompleteQueues(1),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.check(cmd); err != nil {
+				return err
+			}
+			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error { return f.run(ctx, cl, cmd, args[0]) })
+		},
+	})
+	flags := command.Flags()
+	flags.StringVar(&f.query.Topic, "topic", "", "list only the jobs of this `topic`")
+	flags.Int32Var(&f.query.Partition, "partition", 0, "list only the jobs of partition `N`")
+	flags.StringSliceVar(&f.states, "state", nil, "list only the jobs in these `states`")
+	flags.StringVar(&f.key, "key", "", "list only the jobs with this `key`")
+	flags.Int64Var(&f.query.From, "from-offset", 0, "begin at this `offset` in each partition")
+	flags.IntVarP(&f.query.Limit, "max-messages", "c", 100, "end after `N` jobs")
+	flags.BoolVar(&f.keysOnly, "blocking-keys", false, "list the keys that hold up the most, each with its first job")
+	var states []string
+	for _, s := range sharestatus.JobStates {
+		states = append(states, string(s))
+	}
+	cmdline.CompleteFlag(command, "topic", c.CompleteTopics(0))
+	cmdline.CompleteFlag(command, "state", cmdline.Values(states...))
+	return command
+}
+
+// check completes the query.
+func (f *peekFlags) check(cmd *cobra.Command) error {
+	given := cmd.Flags().Changed
+	switch q := &f.query; {
+	case q.Partition < 0 || q.From < 0:
+		return exit.Usagef("--partition and --from-offset take a number from 0")
+	case q.Limit < 1 || q.Limit > maxPeeked:
+		return exit.Usagef("--max-messages %d is not accepted; it takes a number from 1 to %d", q.Limit, maxPeeked)
+	case f.keysOnly && slices.ContainsFunc([]string{"state", "key", "from-offset", "max-messages"}, given):
+		return exit.Usagef("--blocking-keys can be combined only with --topic and --partition")
+	}
+	for _, s := range f.states {
+		if !slices.Contains(sharestatus.JobStates, sharestatus.JobState(s)) {
+			return exit.Usagef("--state %q is not accepted; it takes ready, unacknowledged, waiting, waiting-for-key or dead", s)
+		}
+		f.query.States = append(f.query.States, sharestatus.JobState(s))
+	}
+	if !given("partition") {
+		f.query.Partition = -1
+	}
+	if given("key") {
+		f.query.Key = append([]byte{}, f.key...)
+	}
+	if f.keysOnly {
+		f.query.Limit = 0
+	}
+	return nil
+}
+
+func (f *peekFlags) run(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, name string) error {
+	g, err := queueState(ctx, cl, name)
+	if err != nil {
+		return err
+	}
+	q, err := readQueue(ctx, cl, g)
+	if err != nil {
+		return err
+	}
+	if (f.query.Topic != "" || f.query.Partition >= 0) && !slices.ContainsFunc(q.Partitions, f.query.Reads) {
+		return exit.Errorf(exit.NotFound, "queue %s reads no such topic or partition; gracchus group describe %s lists them", name, text.ShellWord(name))
+	}
+	found := peek.List(ctx, cl.Client.Client, g, &q, f.query)
+	peeked := Peeked{Group: name, Jobs: peekedJobs(found.Jobs), More: found.More && !f.keysOnly, BlockingKeys: peekedJobs(found.Keys)}
+	err = cmdline.PrintResult(cmd, peeked, func() error {
+		if f.keysOnly {
+			return printJobs(cmd.OutOrStdout(), found.Keys, true)
+		}
+		return printJobs(cmd.OutOrStdout(), found.Jobs, false)
+	})
+	f.printNotes(cmd.ErrOrStderr(), &found, q.Paused())
+	const mostErrors = 3
+	for _, gap := range found.Gaps[:min(len(found.Gaps), mostErrors)] {
+		err = errors.Join(err, explain.For(gap.Err, "", "%s in queue %s", gap.What, name))
+	}
+	if n := len(found.Gaps) - mostErrors; n > 0 {
+		err = errors.Join(err, fmt.Errorf("the list also lacks %s", text.Count(n, "other partition")))
+	}
+	return err
+}
+
+// printNotes says what the list does not show.
+func (f *peekFlags) printNotes(out io.Writer, found *peek.Result, paused bool) {
+	for _, topic := range found.Keyless {
+		output.Warn(out, "you may not read topic "+topic+", so its jobs have no keys here, and ready ones may be transaction markers")
+	}
+	if found.Provisional {
+		output.Warn(out, "no worker has fetched from some partitions yet; share.auto.offset.reset will choose their first jobs")
+	}
+	if paused {
+		output.Warn(out, "the queue is paused")
+	}
+	switch {
+	case len(found.Gaps) > 0:
+	case f.keysOnly && len(found.Keys) == 0:
+		fmt.Fprintln(out, "No key holds up a job.")
+	case f.keysOnly:
+		return
+	case found.More:
+		fmt.Fprintln(out, "More jobs follow. Raise --max-messages, or choose with --partition, --from-offset or --state.")
+	case len(found.Jobs) == 0:
+		fmt.Fprintln(out, "The queue has no such jobs.")
+	}
+	if len(found.Keys) > 0 && !f.keysOnly {
+		worst := &found.Keys[0]
+		fmt.Fprintf(out, "The key %s holds up %s. --blocking-keys lists the worst keys.\n", output.Printable(keyText(worst)), text.Count(worst.Behind, "job"))
+	}
+}
+
+func printJobs(out io.Writer, jobs []peek.Job, blocking bool) error {
+	header := []string{"TOPIC", "PARTITION", "OFFSET", "STATE", "KEY", "DELIVERIES", "HOLDER", "DUE"}
+	if blocking {
+		header = append(header, "HOLDS UP")
+	}
+	table := output.NewTable(out, header...)
+	for i := range jobs {
+		j, due := &jobs[i], ""
+		if j.DueMS != 0 {
+			due = time.UnixMilli(j.DueMS).UTC().Format(time.RFC3339)
+		}
+		row := []any{j.Topic, j.Partition, j.Offset, string(j.State), keyText(j), int(j.Deliveries), j.Holder.String(), due, j.Behind}
+		table.Add(row[:len(header)]...)
+	}
+	return table.Print()
+}
+
+// keyText returns the key of a job for people. The caller makes it printable.
+func keyText(j *peek.Job) string {
+	switch {
+	case j.KeySize == peek.UnknownKey:
+		return "?"
+	case j.KeySize == 0:
+		return `""`
+	case j.KeySize > len(j.Key):
+		return fmt.Sprintf("%s… (%d bytes)", j.Key, j.KeySize)
+	}
+	return string(j.Key)
+}
+
+// Peeked is the output of "group peek --json".
+type Peeked struct {
+	Group        string      `json:"group"`
+	Jobs         []peekedJob `json:"jobs"`
+	More         bool        `json:"more"`
+	BlockingKeys []peekedJob `json:"blockingKeys"` // the first job of each
+}
+
+type peekedJob struct {
+	Topic      string               `json:"topic"`
+	Partition  int32                `json:"partition"`
+	Offset     int64                `json:"offset"`
+	State      sharestatus.JobState `json:"state"`
+	Key        *string              `json:"key"`                 // null unless the key is text
+	KeyBase64  []byte               `json:"keyBase64,omitempty"` // any other key
+	KeySize    *int                 `json:"keySize"`             // −1: no key; null: unknown
+	Deliveries int16                `json:"deliveries"`
+	Holder     *peekedHolder        `json:"holder,omitempty"`
+	SinceMS    int64                `json:"sinceMs,omitempty"`
+	DueMS      int64                `json:"dueMs,omitempty"`
+	HoldsUp    int64                `json:"holdsUp,omitempty"`
+}
+
+type peekedHolder struct {
+	ID     string `json:"id"`
+	Client string `json:"client"`
+	Host   string `json:"host"`
+}
+
+func peekedJobs(jobs []peek.Job) []peekedJob {
+	all := make([]peekedJob, len(jobs))
+	for i, j := range jobs {
+		p := &all[i]
+		*p = peekedJob{Topic: j.Topic, Partition: j.Partition, Offset: j.Offset, State: j.State, Deliveries: j.Deliveries, SinceMS: j.SinceMS, DueMS: j.DueMS, HoldsUp: j.Behind}
+		if j.KeySize != peek.UnknownKey {
+			p.KeySize = new(j.KeySize)
+		}
+		if j.KeySize >= 0 && utf8.Valid(j.Key) {
+			p.Key = new(string(j.Key))
+		} else {
+			p.KeyBase64 = j.Key
+		}
+		if h := j.Holder; h.ID != "" {
+			p.Holder = &peekedHolder{h.ID, h.Client, h.Host}
+		}
+	}
+	return all
+}

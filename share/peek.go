@@ -1,0 +1,165 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/share/internal/queue"
+	"github.com/gracchus-mq/gracchus/share/state"
+)
+
+const (
+	// summaryWait is how long Peek waits for the share coordinator.
+	summaryWait = time.Second
+	// maxMemberBytes cuts the ids of members in a report, because clients choose them.
+	maxMemberBytes = 255
+)
+
+var errLoading = errors.New("the leader has not loaded the state from the share coordinator yet")
+
+var jobStates = map[queue.JobState]sharestatus.JobState{
+	queue.JobReady:     sharestatus.JobReady,
+	queue.JobAcquired:  sharestatus.JobUnacknowledged,
+	queue.JobWaiting:   sharestatus.JobWaiting,
+	queue.JobBehindKey: sharestatus.JobWaitingForKey,
+	queue.JobDead:      sharestatus.JobDead,
+}
+
+// Peek lists unfinished records of a share group, and delivers none. If the share-partition is not loaded, Peek
+// begins the load, and the caller asks again. It neither makes a state nor stores a start offset.
+func (m *Manager) Peek(ctx context.Context, group string, q *sharestatus.JobsQuery) sharestatus.Jobs {
+	jobs, err := m.peek(ctx, group, q)
+	if err != nil {
+		return sharestatus.Jobs{Unavailable: err.Error()}
+	}
+	return jobs
+}
+
+func (m *Manager) peek(ctx context.Context, group string, q *sharestatus.JobsQuery) (none sharestatus.Jobs, err error) {
+	topic, ok := m.cfg.View.Snapshot().Topic(q.Topic)
+	if !ok {
+		return none, kerr.UnknownTopicOrPartition
+	}
+	id := PartitionID{topic.ID, q.Partition}
+	l, err := m.leadership(id)
+	if err != nil {
+		return none, err
+	}
+	key := state.Key{Group: group, TopicID: id.Topic, Partition: id.Partition}
+	p := m.loaded(key)
+	if p == nil || p.leadership != l {
+		// A load would choose and store a start offset if there is none.
+		switch started, err := hasStartOffset(ctx, m.cfg.Store, key); {
+		case err != nil:
+			return none, fmt.Errorf("the share coordinator does not respond: %w", err)
+		case !started:
+			return provisionalJobs(l, &m.cfg.Settings(group).Queue, q)
+		}
+		if p, err = m.attach(group, id); err != nil {
+			return none, err
+		}
+		p.detach() // it stays for machine.KeepUnused
+	}
+	return p.peek(q)
+}
+
+func hasStartOffset(ctx context.Context, store Store, key state.Key) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, summaryWait)
+	defer cancel()
+	var start int64 // the callback may set it after ctx has ended
+	err := await(ctx, func(done func(error)) {
+		store.ReadSummary(key, func(s state.Summary, err error) {
+			start = s.StartOffset
+			done(err)
+		})
+	})
+	return err == nil && start != state.NoOffset, err
+}
+
+// provisionalJobs returns the jobs that a group would get if its first fetch came now.
+func provisionalJobs(l replica.Leadership, rules *queue.Rules, q *sharestatus.JobsQuery) (sharestatus.Jobs, error) {
+	found := sharestatus.Jobs{Provisional: true}
+	log, err := l.Log()
+	if err != nil {
+		return found, err
+	}
+	end := log.HighWatermark()
+	if rules.ReadCommitted {
+		end = log.LastStableOffset()
+	}
+	start, err := firstOffset(l.Partition(), rules)
+	if err != nil || !q.Wants(sharestatus.JobReady) {
+		return found, err
+	}
+	for offset := max(start, q.From); offset < end && len(found.Jobs) < q.Limit; offset++ {
+		found.Jobs = append(found.Jobs, sharestatus.Job{Offset: offset, State: sharestatus.JobReady})
+	}
+	return found, nil
+}
+
+func (p *partition) peek(q *sharestatus.JobsQuery) (found sharestatus.Jobs, err error) {
+	p.readKeysAhead()
+	var wanted [queue.JobDead + 1]bool
+	for s, name := range jobStates {
+		wanted[s] = q.Wants(name)
+	}
+	var jobs, firsts []queue.Job
+	var keys []queue.BlockingKey
+	var loaded bool
+	p.apply(func(m *stateMachine) {
+		in := p.input()
+		jobs = m.Jobs(q.From, q.Limit, func(s queue.JobState) bool { return wanted[s] }, in)
+		if q.Keys {
+			keys = m.BlockingKeys(sharestatus.MaxBlockingKeys)
+		}
+		for _, k := range keys {
+			first := queue.Job{Offset: k.Offset}
+			if at := m.Jobs(k.Offset, 1, func(s queue.JobState) bool { return s != queue.JobBehindKey }, in); len(at) == 1 && at[0].Offset == k.Offset {
+				first = at[0]
+			}
+			firsts = append(firsts, first)
+		}
+		_, loaded = m.Report(in) // also takes the step that Jobs asks for
+	})
+	if !loaded {
+		return found, errLoading
+	}
+	members, origin := p.m.sessions.members(p.key.Group), p.m.origin()
+	for _, j := range jobs {
+		found.Jobs = append(found.Jobs, describeJob(j, members, origin))
+	}
+	for i, k := range keys {
+		found.Keys = append(found.Keys, sharestatus.BlockingKey{First: describeJob(firsts[i], members, origin), Waiting: k.Waiting})
+	}
+	return found, nil
+}
+
+func describeJob(j queue.Job, members map[queue.Holder]string, origin time.Time) sharestatus.Job {
+	job := sharestatus.Job{Offset: j.Offset, State: jobStates[j.State], Deliveries: j.Deliveries}
+	if j.State == queue.JobAcquired {
+		job.Member, job.SinceMS = members[j.Holder], origin.Add(j.Since).UnixMilli()
+	}
+	if (j.State == queue.JobAcquired || j.State == queue.JobWaiting) && j.Due != queue.Never {
+		job.DueMS = origin.Add(j.Due).UnixMilli()
+	}
+	return job
+}
+
+// members returns the ids of a group's members that have a session.
+func (t *sessions) members(group string) map[queue.Holder]string {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	members := map[queue.Holder]string{}
+	for key, s := range t.byKey {
+		if key.group == group {
+			members[s.holder] = key.member[:min(len(key.member), maxMemberBytes)]
+		}
+	}
+	return members
+}
