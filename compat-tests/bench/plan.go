@@ -217,6 +217,10 @@ func scenarios() []scenario {
 			quick: 5 * time.Minute, full: 9 * time.Minute, run: queuesScenario, tables: queuesTables,
 		},
 		{
+			name: "jobs", about: "queues for jobs: 32 slow workers, order by key, a million waiting jobs; beside Kafka 4.3.1",
+			quick: 3 * time.Minute, full: 5 * time.Minute, run: jobsScenario, tables: jobsTables,
+		},
+		{
 			name: "transactions", about: "transactions of ten records, of one producer and of eight",
 			quick: 60 * time.Second, full: 130 * time.Second, run: transactionsScenario, tables: transactionsTables,
 		},

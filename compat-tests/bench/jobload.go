@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// jobQueue is a topic with one partition and a share group. Its clients are franz-go's, at their defaults.
+type jobQueue struct {
+	addr, topic, group string
+}
+
+// openJobQueue creates a queue with NAME=VALUE settings. Brokers other than ours work without those that they refuse.
+func openJobQueue(b *bench, c cluster, strict bool, settings ...string) (jobQueue, error) {
+	q := jobQueue{c.addr(), b.topic(), b.group()}
+	if err := createTopics(q.addr, 1, q.topic); err != nil {
+		return q, err
+	}
+	if err := errors.Join(c.untilLed(q.topic), untilCoordinated(q.addr, []string{q.group}, 0)); err != nil {
+		return q, err
+	}
+	admin, err := dial(q.addr)
+	if err != nil {
+		return q, err
+	}
+	defer admin.close()
+	for _, setting := range append([]string{"share.auto.offset.reset=earliest"}, settings...) {
+		name, value, _ := strings.Cut(setting, "=")
+		if err := admin.setGroupConfig(q.group, name, value); err != nil && (strict || !errors.Is(err, kerr.InvalidConfig)) {
+			return q, err
+		}
+	}
+	return q, nil
+}
+
+// send produces n jobs. key returns the key of a job; nil means none.
+func (q jobQueue) send(n int, values [][]byte, key func(i int) int) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(q.addr), kgo.DefaultProduceTopic(q.topic))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), adminLimit)
+	defer cancel()
+	first := kgo.AbortingFirstErrPromise(client)
+	for i := range n {
+		r := &kgo.Record{Value: values[i%len(values)]}
+		if key != nil {
+			r.Key = fmt.Append(nil, "account-", key(i))
+		}
+		client.Produce(ctx, r, first.Promise())
+	}
+	return errors.Join(client.Flush(ctx), first.Err())
+}
+
+// crew are workers that run until stop.
+type crew struct {
+	done, busy atomic.Int64 // jobs, and workers that have had one
+	failed     atomic.Bool
+	stop       func() error
+}
+
+// hire starts workers that acknowledge each job as do says. With the option of another kind of group, they are consumers.
+func (q jobQueue) hire(workers int, group kgo.Opt, do func(*kgo.Record) kgo.AckStatus) *crew {
+	c := &crew{}
+	c.stop = inBackground(func(ctx context.Context) error {
+		return together(workers, func(int) error {
+			err := c.work(ctx, do, kgo.SeedBrokers(q.addr), kgo.ConsumeTopics(q.topic), group)
+			c.failed.CompareAndSwap(false, err != nil)
+			return err
+		})
+	})
+	return c
+}
+
+func (c *crew) work(ctx context.Context, do func(*kgo.Record) kgo.AckStatus, opts ...kgo.Opt) error {
+	client, err := kgo.NewClient(opts...)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	for first := true; ctx.Err() == nil; {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil && ctx.Err() == nil {
+			return err
+		}
+		for jobs := fetches.RecordIter(); !jobs.Done() && ctx.Err() == nil; {
+			r := jobs.Next()
+			if r.DeliveryCount() > 1 {
+				return fmt.Errorf("offset %d was delivered again", r.Offset)
+			}
+			if first {
+				first = false
+				c.busy.Add(1)
+			}
+			r.Ack(do(r))
+			c.done.Add(1)
+		}
+	}
+	return nil
+}
+
+// until waits until a counter has reached n, a worker has failed, or the limit is over.
+func (c *crew) until(counter *atomic.Int64, n int, limit time.Duration) error {
+	for deadline := time.Now().Add(limit); counter.Load() < int64(n); time.Sleep(5 * time.Millisecond) {
+		if c.failed.Load() || time.Now().After(deadline) {
+			return fmt.Errorf("the workers have reached %d of %d", counter.Load(), n)
+		}
+	}
+	return nil
+}
+
+// finish waits until n jobs are done, and stops the workers.
+func (c *crew) finish(n int) error { return errors.Join(c.until(&c.done, n, adminLimit), c.stop()) }
+
+func acceptJob(*kgo.Record) kgo.AckStatus { return kgo.AckAccept }

@@ -1,0 +1,198 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	slowJobsCell  = "32 workers, jobs of 20 ms"
+	quickJobsCell = "jobs that take no time"
+)
+
+// The subjects beside Gracchus in the scenario of jobs.
+const (
+	oneConsumer    = "gracchus, one consumer"
+	oursAuto       = "gracchus, prefetch auto"
+	oursKeysInTurn = "gracchus, in order, keys in turn"
+	oursRandomKeys = "gracchus, in order, random keys"
+)
+
+const (
+	jobsASecond  = "jobs/s"
+	cpuToDeliver = "cpu s/100,000, without producing"
+)
+
+const (
+	slowWorkers = 32
+	slowJob     = 20 * time.Millisecond
+	autoSetting = "gracchus.prefetch=auto"
+	keySetting  = "gracchus.order=key"
+)
+
+// jobsScenario measures queues with the settings for jobs.
+func jobsScenario(b *bench) error {
+	for _, name := range b.modern() {
+		b.progress.say("starting " + name)
+		b.start(name, queueProperties...)
+	}
+	for i, cell := range []struct {
+		name   string
+		rounds int
+		turns  []turn
+	}{
+		{slowJobsCell, b.scale.long, slowJobTurns(b)},
+		{quickJobsCell, b.scale.rounds, quickJobTurns(b)},
+		{fewRetries, b.scale.long, []turn{{ours, func() (Values, error) { return retriesOnce(b, b.scale.longBacklog/10) }}}},
+		{manyRetries, 1, []turn{{ours, func() (Values, error) { return retriesOnce(b, b.scale.longBacklog) }}}},
+	} {
+		if !b.wants(cell.name) {
+			continue
+		}
+		b.progress.at(i, 4, cell.name)
+		rounds, err := b.rounds(cell.name, cell.rounds, cell.turns)
+		if err != nil {
+			return err
+		}
+		b.add(Cell{Name: cell.name, Rounds: rounds})
+	}
+	return nil
+}
+
+// jobTurn returns a turn with a new queue. It runs on our broker, unless the subject has one of its own.
+func jobTurn(b *bench, subject string, measure func(cluster, jobQueue) (Values, error), settings ...string) turn {
+	return turn{subject, func() (Values, error) {
+		c := b.running[subject]
+		if c == nil {
+			c = b.running[ours]
+		}
+		q, err := openJobQueue(b, c, subject != earlier && subject != kafka4, settings...)
+		if err != nil {
+			return nil, err
+		}
+		values, err := measure(c, q)
+		return values, errors.Join(err, b.drop(c, q.topic))
+	}}
+}
+
+func slowJobTurns(b *bench) []turn {
+	measure := func(workers int) func(cluster, jobQueue) (Values, error) {
+		return func(_ cluster, q jobQueue) (Values, error) { return slowJobsOnce(b, q, workers) }
+	}
+	turns := []turn{jobTurn(b, oneConsumer, measure(1)), jobTurn(b, oursRandomKeys, measure(slowWorkers), autoSetting, keySetting)}
+	for _, name := range b.builds() {
+		turns = append(turns, jobTurn(b, name, measure(slowWorkers), autoSetting))
+	}
+	if b.withPeers() {
+		turns = append(turns, jobTurn(b, kafka4, measure(slowWorkers)))
+	}
+	return turns
+}
+
+// slowJobsOnce measures the rate at which workers work off a backlog. A single one is a plain consumer.
+func slowJobsOnce(b *bench, q jobQueue, workers int) (Values, error) {
+	jobs := 1000 + 3*slowWorkers*int(b.scale.idle/slowJob)
+	if err := q.send(jobs, b.payload.values(messageBytes), func(int) int { return rand.IntN(1000) }); err != nil {
+		return nil, err
+	}
+	var group kgo.Opt = kgo.ShareGroup(q.group)
+	if workers == 1 {
+		group = kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())
+	}
+	c := q.hire(workers, group, func(*kgo.Record) kgo.AckStatus { time.Sleep(slowJob); return kgo.AckAccept })
+	if err := c.until(&c.done, 1, loadLimit); err != nil {
+		return nil, errors.Join(err, c.stop())
+	}
+	_ = c.until(&c.busy, workers, b.scale.idle) // without a prefetch, most workers never get a job
+	before, begin := c.done.Load(), time.Now()
+	time.Sleep(b.scale.idle)
+	err := c.until(&c.done, int(before)+1, loadLimit)
+	rate := float64(c.done.Load()-before) / time.Since(begin).Seconds()
+	return Values{jobsASecond: rate}, errors.Join(err, c.stop())
+}
+
+func quickJobTurns(b *bench) []turn {
+	const keys = 10000
+	measure := func(key func(int) int) func(cluster, jobQueue) (Values, error) {
+		return func(c cluster, q jobQueue) (Values, error) { return quickJobsOnce(b, c, q, key) }
+	}
+	inTurn, random := measure(func(i int) int { return i % keys }), measure(func(int) int { return rand.IntN(keys) })
+	turns := []turn{
+		jobTurn(b, oursAuto, random, autoSetting),
+		jobTurn(b, oursKeysInTurn, inTurn, autoSetting, keySetting), jobTurn(b, oursRandomKeys, random, autoSetting, keySetting),
+	}
+	for _, name := range b.modern() {
+		turns = append(turns, jobTurn(b, name, random))
+	}
+	return turns
+}
+
+// quickJobsOnce measures the processor time of producing a backlog, and of working it off.
+func quickJobsOnce(b *bench, c cluster, q jobQueue, key func(int) int) (Values, error) {
+	jobs := 2 * b.scale.batchedMessages
+	release, err := backFreeMemory(2 * int64(jobs) * messageBytes)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	producing, err := c.spent(func() error { return q.send(jobs, b.payload.values(messageBytes), key) })
+	if err != nil {
+		return nil, err
+	}
+	delivering, err := c.spent(func() error { return q.hire(queueWorkers, kgo.ShareGroup(q.group), acceptJob).finish(jobs) })
+	per100k := 1e5 / float64(jobs)
+	return Values{cpuPer100k: (producing + delivering).Seconds() * per100k, cpuToDeliver: delivering.Seconds() * per100k}, err
+}
+
+func jobsTables(r *Results) string {
+	m := r.of("jobs")
+	slow, quick := m.cell(slowJobsCell), m.cell(quickJobsCell)
+	var rates, costs, retries [][]string
+	for _, s := range []string{oneConsumer, ours, oursRandomKeys, kafka4} {
+		rates = append(rates, []string{s, number(slow.median(s, jobsASecond)), spread(slow.ratios(s, oneConsumer, jobsASecond))})
+	}
+	for _, s := range []string{ours, oursAuto, oursKeysInTurn, oursRandomKeys, kafka4} {
+		costs = append(costs, []string{
+			s, number(quick.median(s, cpuPer100k)), spread(quick.ratios(s, ours, cpuPer100k)),
+			number(quick.median(s, cpuToDeliver)), spread(quick.ratios(s, ours, cpuToDeliver)),
+		})
+	}
+	for _, value := range []string{heapPerRetry, cpuToAccept, leaderWorks} {
+		retries = append(retries, []string{
+			value, number(m.cell(fewRetries).median(ours, value)), number(m.cell(manyRetries).median(ours, value)), ratio(retryGrowth(m, value)),
+		})
+	}
+	return table("lrr", []string{slowJobsCell, jobsASecond, "Of one consumer"}, rates) + "\n" +
+		table("lrrrr", []string{quickJobsCell, cpuPer100k, "Of no settings", cpuToDeliver, "Of no settings"}, costs) + "\n" +
+		table("lrrr", []string{"", fewRetries, manyRetries, "Cost of all, times"}, retries)
+}
+
+func jobAims() []aim {
+	of := func(cell, subject, to, value string) func(*Results) (float64, string) {
+		return func(r *Results) (float64, string) { return r.of("jobs").cell(cell).ratio(subject, to, value), "" }
+	}
+	waiting := func(value string) func(*Results) (float64, string) {
+		return func(r *Results) (float64, string) { return r.of("jobs").cell(manyRetries).median(ours, value), "" }
+	}
+	const ordered = "in order, 10,000 %s: CPU time relative to no order"
+	return []aim{
+		{slowJobsCell + ": rate relative to one consumer", 25, "", of(slowJobsCell, ours, oneConsumer, jobsASecond), true},
+		{slowJobsCell + ", in order: rate relative to one consumer", 25, "", of(slowJobsCell, oursRandomKeys, oneConsumer, jobsASecond), true},
+		{fmt.Sprintf(ordered, "keys in turn"), 2, "", of(quickJobsCell, oursKeysInTurn, ours, cpuPer100k), false},
+		{fmt.Sprintf(ordered, "random keys"), 2, "", of(quickJobsCell, oursRandomKeys, ours, cpuPer100k), false},
+		{manyRetries + ": live heap for each", 64, "B", waiting(heapPerRetry), false},
+		{manyRetries + ": until a new leader works", 10, "s", waiting(leaderWorks), false},
+		{"ten times the waiting jobs: the cost grows by a factor", 10, "", func(r *Results) (value float64, where string) {
+			for i, of := range []string{heapPerRetry, cpuToAccept, leaderWorks} {
+				if g := retryGrowth(r.of("jobs"), of); i == 0 || g > value {
+					value, where = g, of
+				}
+			}
+			return value, where
+		}, false},
+	}
+}
