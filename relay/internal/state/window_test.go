@@ -2,6 +2,8 @@ package state
 
 import (
 	"encoding/binary"
+	"encoding/hex"
+	"errors"
 	"math/rand/v2"
 	"runtime"
 	"strconv"
@@ -59,5 +61,29 @@ func BenchmarkWindowFill(b *testing.B) {
 			b.ReportMetric((heap()-before)/float64(ids), "B/id")
 			runtime.KeepAlive(w)
 		})
+	}
+}
+
+// TestStoredWindow replays operations as a broker has to write them: the range 5 to 7, the new id 7, the end of the
+// id 5, and then a part of the checkpoint with the id 6. The ids are "a" and "b".
+func TestStoredWindow(t *testing.T) {
+	const (
+		head  = "0c0a0e"
+		steps = "0d0ec801ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72" + "0e0c"
+		part  = "0d0c643e23e8160039594a33894f6564e1b1348bbd7a0088d42c4a"
+	)
+	load := func(stored string) (*Window, error) {
+		ops, err := hex.DecodeString(stored)
+		s := New(0)
+		return &s.Window, errors.Join(err, s.Replay(ops), s.Window.Index())
+	}
+	w, err := load(head + steps + part)
+	if err != nil || w.Len() != 2 || !w.Has(DedupIDOf([]byte("a")), 99, 101) || !w.Has(DedupIDOf([]byte("b")), 49, 51) {
+		t.Errorf("the window has %d ids; error %v", w.Len(), err)
+	}
+	for _, stored := range []string{head, head + steps, head + head, steps, head + "0e10", head + part[:20]} {
+		if _, err := load(stored); !errors.Is(err, ErrMalformed) {
+			t.Errorf("%s: the error is %v", stored, err)
+		}
 	}
 }
