@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 // mayBeZero are the values that a tiny turn may be too short for. For example, the kernel adds up the processor time
 // of a running thread only every few milliseconds.
 var mayBeZero = []string{
-	cpuPerMinute, grown, grownPerConnection, heapPerTimer, heapPerRetry, residentPerTimer, cpuAddedMS, cpuPerBatch, switchesPerRequest, callsPerRequest,
+	cpuPerMinute, grown, grownPerConnection, heapPerTimer, heapPerRetry, residentPerTimer, heapPerID, residentPerID, cpuAddedMS, cpuPerBatch, switchesPerRequest, callsPerRequest,
 }
 
 // TestAllScenarios runs every scenario at the smallest scale, without Kafka.

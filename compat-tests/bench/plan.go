@@ -45,6 +45,7 @@ type scale struct {
 	jvmHeat         time.Duration // how long RocketMQ or Kafka 4 gets a load before the measurements
 	timerDelay      time.Duration // the shortest delay of a timer
 	waitingTimers   int           // in one partition
+	dedupIDs        int           // in the window of one partition
 
 	queuedMessages int // in a turn of a queue without batches, and in its short backlog
 	longBacklog    int // messages
@@ -68,7 +69,7 @@ func scales() map[string]scale {
 			session: 6 * time.Second, handedOver: 1000,
 			commitHeat: 20000, commits: 800 * time.Millisecond, joining: 100, heartbeating: 1000, offsets: 1e6,
 			handshakeHeat: 15000, transactionHeat: 2000, transactions: 2 * time.Second,
-			batchedMessages: 100000, singleMessages: 20000, jvmHeat: 35 * time.Second, timerDelay: time.Second, waitingTimers: 10e6,
+			batchedMessages: 100000, singleMessages: 20000, jvmHeat: 35 * time.Second, timerDelay: time.Second, waitingTimers: 10e6, dedupIDs: 1e6,
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 1500 * time.Millisecond, crowdHeat: 15 * time.Second,
 			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second,
@@ -79,7 +80,7 @@ func scales() map[string]scale {
 			session: 6 * time.Second, handedOver: 1000,
 			commitHeat: 40000, commits: 2 * time.Second, joining: 100, heartbeating: 1000, offsets: 1e6,
 			handshakeHeat: 15000, transactionHeat: 2000, transactions: 4 * time.Second,
-			batchedMessages: 200000, singleMessages: 50000, jvmHeat: 2 * time.Minute, timerDelay: time.Second, waitingTimers: 10e6,
+			batchedMessages: 200000, singleMessages: 50000, jvmHeat: 2 * time.Minute, timerDelay: time.Second, waitingTimers: 10e6, dedupIDs: 10e6,
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 4 * time.Second, crowdHeat: 30 * time.Second,
 			backlog: 1e9, grownTopics: 10, longIdle: time.Minute,
@@ -90,7 +91,7 @@ func scales() map[string]scale {
 			session: time.Second, handedOver: 10,
 			commitHeat: 1000, commits: 50 * time.Millisecond, joining: 10, heartbeating: 20, offsets: 10000,
 			handshakeHeat: 5, transactionHeat: 20, transactions: 50 * time.Millisecond,
-			batchedMessages: 1000, singleMessages: 100, timerDelay: 50 * time.Millisecond, waitingTimers: 10000,
+			batchedMessages: 1000, singleMessages: 100, timerDelay: 50 * time.Millisecond, waitingTimers: 10000, dedupIDs: 10000,
 			queuedMessages: 50, longBacklog: 2000,
 			clients: 20, crowd: time.Millisecond, diskless: true,
 			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond,
@@ -239,6 +240,10 @@ func scenarios() []scenario {
 		{
 			name: "relay-waiting", about: "1 and 10 million waiting timers on three brokers: memory, and a new leader",
 			quick: 150 * time.Second, full: 4 * time.Minute, run: waitingScenario, tables: waitingTables,
+		},
+		{
+			name: "relay-dedup", about: "1 and 10 million ids against duplicates, a tenth in a quick run: memory, and a new leader",
+			quick: 90 * time.Second, full: 5 * time.Minute, run: dedupScenario, tables: dedupTables,
 		},
 		{
 			name: "cluster-produce", about: "three brokers: processor time of producing to three replicas",

@@ -1,0 +1,205 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	fewIDs  = "a tenth of the ids"
+	manyIDs = "all ids"
+)
+
+// bytesPerID is more than the memory that a record with an id takes in the page cache of three replicas and in two leaders.
+const bytesPerID = 700
+
+// These values are those of the partition's leader.
+const (
+	idsInWindow   = "ids in the window"
+	heapPerID     = "live heap B/id"
+	residentPerID = "resident B/id"
+)
+
+// dedupScenario fills the window of one partition with ids, and then kills its leader. Each turn has three new brokers.
+func dedupScenario(b *bench) error {
+	for i, cell := range []struct {
+		name        string
+		ids, rounds int
+	}{{fewIDs, b.scale.dedupIDs / 10, b.scale.rounds}, {manyIDs, b.scale.dedupIDs, b.scale.long}} {
+		b.progress.at(i, 2, cell.name)
+		// Another build may lack the setting.
+		rounds, err := b.rounds(cell.name, cell.rounds, []turn{{ours, func() (Values, error) { return dedupOnce(b, cell.ids) }}})
+		if err != nil {
+			return err
+		}
+		b.add(Cell{Name: cell.name, Rounds: rounds})
+	}
+	return nil
+}
+
+func dedupOnce(b *bench, ids int) (Values, error) {
+	c, err := b.startCluster(ours, fmt.Sprintf("zookeeper.session.timeout.ms=%d", b.scale.session.Milliseconds()), "metrics.listener=127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	defer c.destroy()
+	topics, err := createRelay(b, c, 1, map[string]string{"gracchus.relay.dedup.window.ms": "86400000"})
+	if err != nil {
+		return nil, err
+	}
+	id, err := leaderID(c.addr(), topics.in)
+	if err != nil {
+		return nil, err
+	}
+	release, err := backFreeMemory(int64(ids)*bytesPerID + spare)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	values, err := fillWindow(b, cluster{c[id-1]}, topics, ids)
+	if err != nil {
+		return nil, err
+	}
+	if err := c.allInSync(topics.in); err != nil {
+		return nil, err
+	}
+	c[id-1].Kill()
+	rest := c.without(id)
+	if err := c.untilLedByOthers(failoverLimit, []string{topics.in}, id); err != nil {
+		return nil, err
+	}
+	elected := time.Now()
+	if err := c.untilLedByOthers(failoverLimit, topics.targets, id); err != nil {
+		return nil, err
+	}
+	// The new leader must drop the oldest and the newest id, and pass on a new one.
+	if err := sendIDs(rest.addr(), topics.in, 0, 1); err != nil {
+		return nil, err
+	}
+	if err := sendIDs(rest.addr(), topics.in, ids-1, ids+1); err != nil {
+		return nil, err
+	}
+	if id, err = leaderID(rest.addr(), topics.in); err != nil {
+		return nil, err
+	}
+	if err := untilCopied(c[id-1].Addr, topics, ids+1); err != nil {
+		return nil, err
+	}
+	values[leaderWorks] = time.Since(elected).Seconds()
+	return values, nil
+}
+
+// fillWindow sends records with ids to the leader of a relay partition, and returns what they cost there.
+func fillWindow(b *bench, only cluster, topics relayTopics, ids int) (Values, error) {
+	leader := only[0]
+	heapBefore, err := liveHeap(leader)
+	if err != nil {
+		return nil, err
+	}
+	residentBefore := leader.Memory("VmRSS")
+	cpu, err := only.spent(func() error {
+		if err := sendIDs(leader.Addr, topics.in, 0, ids); err != nil {
+			return err
+		}
+		return untilCopied(leader.Addr, topics, ids)
+	})
+	if err != nil {
+		return nil, err
+	}
+	time.Sleep(2 * b.scale.timerDelay) // an idle leader drops its cache of records after a second
+	resident := leader.Memory("VmRSS")
+	heap, err := liveHeap(leader)
+	return Values{
+		idsInWindow: float64(ids), cpuToAccept: cpu.Seconds(), heapPerID: (heap - heapBefore) / float64(ids),
+		residentPerID: float64(resident-residentBefore) / float64(ids),
+	}, err
+}
+
+// sendIDs sends a record without a value for each id from first up to end.
+func sendIDs(addr, topic string, first, end int) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.DefaultProduceTopic(topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(smallBatch))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), adminLimit)
+	defer cancel()
+	promise := kgo.AbortingFirstErrPromise(client)
+	for i := first; i < end; i++ {
+		client.Produce(ctx, &kgo.Record{Headers: []kgo.RecordHeader{numberHeader("relay.dedup.id", int64(i))}}, promise.Promise())
+	}
+	if err := client.Flush(ctx); err != nil {
+		return err
+	}
+	return promise.Err()
+}
+
+// untilCopied waits until the leader of a relay partition has read its log, and the target has want records. It fails
+// if the target has more.
+func untilCopied(leader string, topics relayTopics, want int) error {
+	if err := untilWaiting(leader, topics.in, 0); err != nil {
+		return err
+	}
+	target := topics.targets[0]
+	return withAdmin(leader, func(ctx context.Context, admin *kadm.Client) error {
+		for ; ; time.Sleep(20 * time.Millisecond) {
+			ends, err := admin.ListEndOffsets(ctx, target)
+			switch got := ends[target][0].Offset; {
+			case err == nil && got == int64(want):
+				return nil
+			case got > int64(want) || ctx.Err() != nil:
+				return fmt.Errorf("%s has %d records, want %d; error %v", target, got, want, err)
+			}
+		}
+	})
+}
+
+// dedupGrowth returns how many times as much all ids cost as a tenth of them.
+func dedupGrowth(m Measured, value string) float64 {
+	times := m.cell(manyIDs).median(ours, value) / m.cell(fewIDs).median(ours, value)
+	if value == heapPerID || value == residentPerID {
+		return 10 * times
+	}
+	return times
+}
+
+func dedupAims() []aim {
+	many := func(value string) func(*Results) (float64, string) {
+		return func(r *Results) (float64, string) {
+			cell := r.of("relay-dedup").cell(manyIDs)
+			if len(cell.Rounds) == 0 {
+				return math.NaN(), ""
+			}
+			return cell.median(ours, value), number(cell.median(ours, idsInWindow)) + " ids"
+		}
+	}
+	worst := func(r *Results) (value float64, where string) {
+		value = math.NaN()
+		for _, of := range []string{heapPerID, cpuToAccept, leaderWorks} {
+			if g := dedupGrowth(r.of("relay-dedup"), of); !math.IsNaN(g) && !(g <= value) {
+				value, where = g, of
+			}
+		}
+		return value, where
+	}
+	return []aim{
+		{"ids against duplicates: live heap for each", 64, "B", many(heapPerID), false},
+		{"ids against duplicates: until a new leader works", 10, "s", many(leaderWorks), false},
+		{"ids against duplicates: cost of ten times as many", 10, "", worst, false},
+	}
+}
+
+func dedupTables(r *Results) string {
+	m := r.of("relay-dedup")
+	var rows [][]string
+	for _, value := range []string{idsInWindow, heapPerID, residentPerID, cpuToAccept, leaderWorks} {
+		rows = append(rows, []string{value, number(m.cell(fewIDs).median(ours, value)), number(m.cell(manyIDs).median(ours, value)), ratio(dedupGrowth(m, value))})
+	}
+	return table("lrrr", []string{"", fewIDs, manyIDs, "Cost of all, times"}, rows)
+}
