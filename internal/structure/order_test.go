@@ -82,7 +82,8 @@ var layers = []string{
 	"cluster/acls cluster/logend cluster/producerid cluster/tokens cluster/users",
 	"cluster/peer",
 	"cluster",
-	"cluster/dynconfig cluster/feature",
+	"cluster/dynconfig",
+	"cluster/feature",
 
 	"zkmeta zkmeta/zkmetatest",
 	"zkmeta/session zkmeta/zkserver",
