@@ -47,7 +47,7 @@ func jobsScenario(b *bench) error {
 	}{
 		{slowJobsCell, b.scale.long, slowJobTurns(b)},
 		{quickJobsCell, b.scale.rounds, quickJobTurns(b)},
-		{fewRetries, b.scale.long, []turn{{ours, func() (Values, error) { return retriesOnce(b, b.scale.longBacklog/10) }}}},
+		{fewRetries, 1, []turn{{ours, func() (Values, error) { return retriesOnce(b, b.scale.longBacklog/10) }}}},
 		{manyRetries, 1, []turn{{ours, func() (Values, error) { return retriesOnce(b, b.scale.longBacklog) }}}},
 	} {
 		if !b.wants(cell.name) {

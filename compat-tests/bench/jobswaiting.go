@@ -48,7 +48,7 @@ func retriesOnce(b *bench, waiting int) (Values, error) {
 	if err != nil {
 		return nil, err
 	}
-	time.Sleep(2 * b.scale.timerDelay) // an idle leader drops its cache of batches
+	time.Sleep(b.scale.longIdle * 3 / 4) // an idle leader drops its cache of batches within 20 s
 	heap, err := liveHeap(broker)
 	if err != nil {
 		return nil, err
