@@ -83,7 +83,7 @@ func (s *shareMembership) heartbeat(now time.Time, r *ShareHeartbeat, response *
 		return err
 	}
 	m.failHeld(errLoading, fx) // its client has given up
-	if s.topicsStale || s.jobQueue != s.isJobQueue() {
+	if s.topicsStale || s.jobQueue != s.env.Group(s.groupID).Queue.IsJobQueue() {
 		s.refresh(now, view, cause{reason: reason, memberID: m.id, clientHost: m.clientHost}, left, fx)
 	}
 	if reason != "" && s.states.awaited() {
@@ -194,8 +194,6 @@ func (s *shareMembership) refresh(now time.Time, view *cluster.Snapshot, why cau
 	s.initialize(now, subscriptions, left, fx)
 }
 
-func (s *shareMembership) isJobQueue() bool { return s.env.Group(s.groupID).Queue.IsJobQueue() }
-
 func (s *shareMembership) rehash(subscriptions []shareSubscription, why cause, fx *effects) {
 	hash := int64(0)
 	if offers := s.offers(subscriptions); len(offers) > 0 {
@@ -207,7 +205,7 @@ func (s *shareMembership) rehash(subscriptions []shareSubscription, why cause, f
 	}
 	// The stored hash tells the next coordinator how the targets were computed. One that does not know
 	// job queues finds another hash, and assigns again. So does the one after it.
-	s.jobQueue = s.isJobQueue()
+	s.jobQueue = s.env.Group(s.groupID).Queue.IsJobQueue()
 	if s.jobQueue && hash != 0 {
 		hash = ^hash
 	}

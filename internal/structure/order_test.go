@@ -69,7 +69,7 @@ var layers = []string{
 	"txn",
 
 	"share",
-	"share/internal/machine",
+	"share/internal/batchcache share/internal/machine share/internal/pace",
 	"share/internal/queue",
 	"share/state",
 
