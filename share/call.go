@@ -74,7 +74,7 @@ func (m *Manager) Handle(req *Request) *Call {
 		if jobs != nil {
 			jobs.parts = s.attached()
 			if c.fetch.session != nil {
-				c.fetch.prepareJobs(jobs)
+				c.fetch.prepareJobs(jobs, req.Software)
 			} else if !req.Fetch {
 				waiting = s.fetch
 			}
@@ -94,7 +94,7 @@ func (m *Manager) Handle(req *Request) *Call {
 		waiting.resume() // the acknowledgements may have made room
 	}
 	if c.fetch.session != nil {
-		c.fetching = !c.fetch.attempt(req.Limits.MaxWait <= 0)
+		c.fetching = !c.fetch.attempt(c.fetch.limits.MaxWait <= 0)
 		if f := &c.fetch; f.checking && !f.urgent { // or a member that rarely asks would never get a record
 			c.fetching = true
 			f.limits.MaxWait = max(f.limits.MaxWait, checkWait)
@@ -271,6 +271,9 @@ func (c *Call) collect() Response {
 	c.acks = nil
 	c.fetch.results = nil
 	c.fetch.parts = nil
-	c.fetch.prefetch = nil
+	if f := &c.fetch; f.prefetch != nil {
+		f.prefetch.visits.end(f.session.m.now())
+		f.prefetch = nil
+	}
 	return resp
 }

@@ -95,8 +95,12 @@ func (f *fetch) attempt(last bool) (over bool) {
 }
 
 // prepareJobs applies the settings of a job queue to a prepared fetch. The caller holds the session's lock.
-func (f *fetch) prepareJobs(p *prefetch) {
+func (f *fetch) prepareJobs(p *prefetch, software string) {
 	f.prefetch = p
+	if asksBrokersInTurn(software) {
+		brokers := len(f.session.m.cfg.View.Snapshot().Brokers())
+		f.limits.MaxWait = min(f.limits.MaxWait, p.visits.begin(brokers, f.began))
+	}
 	if p.rules.Prefetch != 0 || p.rules.OrderByKey { // the member may never be allowed to take MinBytes
 		f.limits.MinBytes = 1
 	}

@@ -19,6 +19,8 @@ type memberPace struct {
 	mu       sync.Mutex
 	pace     pace.Pace
 	extended time.Duration
+
+	visits visits // needs no lock
 }
 
 // prefetch applies the prefetch of a job queue to one request, and limits the wait of its fetch.

@@ -36,8 +36,9 @@ type Request struct {
 	Group, Member string
 	Epoch         int32
 	Connection    Connection
-	Fetch         bool // ShareFetch: the partitions are added to the session
-	Renew         bool // acknowledgements may renew locks
+	Software      string // the name of the client's library, or ""
+	Fetch         bool   // ShareFetch: the partitions are added to the session
+	Renew         bool   // acknowledgements may renew locks
 	Partitions    []PartitionRequest
 	Forgotten     []PartitionID
 	Limits        Limits

@@ -55,6 +55,7 @@ func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
 		return nil
 	}
 	q.Connection = share.Connection{Number: r.Connection(), Context: ctx, Draining: r.Draining()}
+	q.Software = r.ClientSoftware()
 	if r.Restricted() {
 		q.MayRead = func(topic string) bool { return r.Authorize(acl.Read, acl.Topic, topic).Allows(0) }
 	}

@@ -104,6 +104,14 @@ func (r *Request) SetClientSoftware(name, version string) {
 	r.conn.software.Store(&clientSoftware{name, version})
 }
 
+// ClientSoftware returns the name that the client has sent, or "".
+func (r *Request) ClientSoftware() string {
+	if s := r.conn.software.Load(); s != nil {
+		return s.name
+	}
+	return ""
+}
+
 type clientSoftware struct{ name, version string }
 
 // Draining returns a channel that is closed when the broker starts to stop. Handlers that wait for

@@ -48,6 +48,7 @@ type Pace struct {
 	changed  time.Duration // when held has last changed
 	busy     time.Duration // the member has been seen at work for so long after that
 	expected time.Duration // a low estimate of the time until its next acknowledgement
+	wasEarly bool          // the last job has ended before that time
 }
 
 type round struct {
@@ -77,11 +78,16 @@ func (p *Pace) Observe(held int64, lock, now time.Duration) {
 		return
 	}
 	// The broker does not see when a job ends, only that it was over after a wait. So the estimate falls quickly.
-	if p.busy >= p.expected {
+	early := p.busy < p.expected
+	switch {
+	case !early:
 		p.expected = min(p.busy, p.expected+p.expected/4+shortestWait)
-	} else {
+	case p.wasEarly:
 		p.expected /= 2
+	default:
+		p.expected -= p.expected / 8
 	}
+	p.wasEarly = early
 	p.changed, p.busy = now, 0
 	if p.round.done += finished; p.round.size > 0 && p.round.done >= p.round.size {
 		p.endRound(max(now-p.round.began, time.Microsecond), lock)
@@ -152,5 +158,9 @@ func (p *Pace) Limit(now time.Duration) int64 {
 // acknowledgement may be waiting in the client for the response.
 func (p *Pace) Wait(now time.Duration) time.Duration {
 	p.busy = now - p.changed
-	return max(shortestWait, p.expected-p.busy, p.busy/waitFraction)
+	step := p.busy / waitFraction
+	if p.busy < 2*p.expected { // the job will probably end soon
+		step /= 2
+	}
+	return max(shortestWait, p.expected-p.busy, step)
 }
