@@ -271,6 +271,8 @@ func TestGroupsBesideKafka(t *testing.T) {
 	others := slices.DeleteFunc(slices.Clone(groups), func(group string) bool { return group == moved })
 
 	guest.Terminate(time.Minute)
+	// Kafka must not start before the member has found its new coordinator: it would get the next heartbeat, and refuse it.
+	w.awaitNextCommit(moved)
 	guest.Replace()
 	guest.Start()
 	w.awaitFeatures(false)
@@ -307,6 +309,20 @@ func TestGroupsBesideKafka(t *testing.T) {
 	stopMembers(t, w.members()...)
 	w.journal.group(queue).queue.checkLetters(f.sent, nil)
 	w.journal.read(t)
+}
+
+// awaitNextCommit waits until a consumer group has committed new offsets.
+func (w *memberWorld) awaitNextCommit(group string) {
+	w.t.Helper()
+	var before map[string]int64
+	w.await(group+" commits new offsets", func() bool {
+		w.client.ForceMetadataRefresh() // so that the client forgets a coordinator that has stopped
+		now := w.committed(group)
+		if before == nil {
+			before = now
+		}
+		return now != nil && !maps.Equal(now, before)
+	})
 }
 
 // coordinatorAt returns the id of a group's coordinator, as broker 1 knows it.
