@@ -362,6 +362,21 @@ func FuzzTaggedFields(f *testing.F) {
 	for n := range len(field) + 1 {
 		f.Add(field[:n])
 	}
+	var ofKafka batchList
+	for _, r := range kafkaRecords(f) {
+		if r.Value == nil {
+			continue
+		}
+		recordType, _, keyErr := parseKey(r.Key)
+		_, batches, err := parseValue(recordType, r.Value)
+		if keyErr != nil || err != nil {
+			f.Fatal(keyErr, err)
+		}
+		for _, b := range batches {
+			ofKafka.put(b)
+			f.Add(ofKafka.pageFrom(0, 100).encode())
+		}
+	}
 	f.Fuzz(func(t *testing.T, field []byte) {
 		parseDetails(field, make([]Batch, 3))
 		p, _ := parsePage(field)
