@@ -22,6 +22,7 @@ func (p *parts) buildShares(context.Context) (err error) {
 		View:        p.view,
 		Replicas:    p.replicas,
 		Store:       p.coordinators.ShareClient,
+		Members:     share.GroupClient{View: p.view, Sender: p.peers}.Members,
 		LargeStates: func() bool { return p.features.Finalized().Levels[feature.Queue] >= 1 },
 		CheckHold:   p.review.CheckQueues,
 		PrepareLetters: func(ctx context.Context, topic, source string) error {

@@ -2,6 +2,7 @@ package share_test
 
 import (
 	"context"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -21,6 +22,7 @@ import (
 	"github.com/gracchus-mq/gracchus/brokertest"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
@@ -326,4 +328,12 @@ func TestRights(t *testing.T) {
 	if p := fetch(alice, "a").Topics[0].Partitions[0]; len(p.AcquiredRecords) != 1 || len(c.status(alice, 1)) != 1 {
 		t.Errorf("with all rights: %+v", p)
 	}
+	members := func() configreport.Result[[][]byte] {
+		return configreport.Ask[[][]byte](c.ctx, alice.Broker(1).Request, kmsg.ConfigResourceTypeGroupConfig, sharestatus.MembersName, "other")["other"]
+	}
+	if got := members(); !errors.Is(got.Err, kerr.ClusterAuthorizationFailed) {
+		t.Errorf("a client gets the report of members: %+v", got)
+	}
+	allow(kadm.OpClusterAction, func(b *kadm.ACLBuilder, _ ...string) *kadm.ACLBuilder { return b.Clusters() }, "")
+	c.await("the report of members, with only the right of a broker", func() bool { return members().Err == nil })
 }

@@ -56,6 +56,7 @@ func (m *Manager) Handle(req *Request) *Call {
 		c.fetching = errors.Is(err, kerr.ShareSessionLimitReached) && req.Limits.MaxWait > 0
 		return c
 	}
+	s.lastRequest = c.fetch.began
 	rules := &m.cfg.Settings(req.Group).Queue
 	c.response.LockDuration = rules.LockDuration
 	rights := rights{mayRead: req.MayRead}

@@ -48,6 +48,7 @@ type fixture struct {
 	replicas *replica.Replicas
 	store    *fakeStore
 	settings atomic.Pointer[groupconfig.Settings]
+	members  atomic.Pointer[[]string]
 	epoch    int32
 	workers  uint64
 	draining chan struct{}
@@ -85,7 +86,7 @@ func newFixture(t testing.TB) *fixture {
 	f.must(err)
 	f.must(errors.Join(logs.Start(ctx), f.replicas.Start(ctx)))
 	f.m, err = New(Config{
-		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store,
+		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store, Members: f.groupMembers,
 		Settings:       func(string) *groupconfig.Settings { return f.settings.Load() },
 		PrepareLetters: func(context.Context, string, string) error { return nil }, Produce: f.takeLetters,
 		Logger: slog.New(slog.NewTextHandler(f, nil)),
@@ -250,16 +251,26 @@ type worker struct {
 	epoch      int32
 	connection Connection
 	disconnect context.CancelFunc
+	keptOpen   *atomic.Bool
 	partitions []PartitionID
 	limits     Limits
 	mayRead    func(string) bool
 }
 
 func (f *fixture) worker() *worker {
-	f.workers++
-	ctx, cancel := context.WithCancel(context.Background())
-	return &worker{f: f, id: "m" + strconv.Itoa(int(f.workers)), connection: Connection{f.workers, ctx, f.draining}, disconnect: cancel,
+	w := &worker{f: f, keptOpen: new(atomic.Bool),
 		partitions: []PartitionID{jobs0}, limits: Limits{MaxWait: 100 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 20, MaxRecords: 500}}
+	w.connect()
+	w.id = "m" + strconv.Itoa(int(f.workers))
+	return w
+}
+
+// connect gives the worker a new connection.
+func (w *worker) connect() {
+	w.f.workers++
+	ctx, cancel := context.WithCancel(context.Background())
+	w.connection = Connection{w.f.workers, ctx, w.f.draining, func() { w.keptOpen.Store(true) }}
+	w.disconnect = cancel
 }
 
 // send starts a request in the worker's session.

@@ -30,6 +30,8 @@ type Config struct {
 	View        *cluster.View
 	Replicas    *replica.Replicas
 	Store       Store
+	// Members returns the members of groups: [GroupClient.Members].
+	Members func(ctx context.Context, groups []string) (map[string][]string, error)
 	// LargeStates reports whether all brokers can store large states (queue.version). Optional; nil means true.
 	LargeStates func() bool
 	// CheckHold returns an error if no group may get the records of a topic yet, after a restore. Optional.
@@ -61,9 +63,10 @@ type Manager struct {
 	// letterSlots has an element for each share-partition that holds dead letters in memory.
 	letterSlots chan struct{}
 
-	ctx     context.Context // ends with Stop
-	cancel  context.CancelFunc
-	running sync.WaitGroup
+	ctx        context.Context // ends with Stop
+	cancel     context.CancelFunc
+	running    sync.WaitGroup
+	watchLocks sync.Once // the first session starts the lockWatcher
 
 	mu         sync.RWMutex
 	partitions map[state.Key]*partition
@@ -72,7 +75,7 @@ type Manager struct {
 // New returns a Manager that is ready for requests.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Settings == nil || cfg.View == nil || cfg.Replicas == nil || cfg.Store == nil || cfg.PrepareLetters == nil ||
-		cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
+		cfg.Members == nil || cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
 		return nil, errors.New("share: the configuration is not complete")
 	}
 	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, maxLetterWriters)}

@@ -131,21 +131,22 @@ func (p *partition) peek(q *sharestatus.JobsQuery) (found sharestatus.Jobs, err 
 		return found, errLoading
 	}
 	members, origin := p.m.sessions.members(p.key.Group), p.m.origin()
+	rules := p.rules()
 	for _, j := range jobs {
-		found.Jobs = append(found.Jobs, describeJob(j, members, origin))
+		found.Jobs = append(found.Jobs, describeJob(j, members, origin, rules))
 	}
 	for i, k := range keys {
-		found.Keys = append(found.Keys, sharestatus.BlockingKey{First: describeJob(firsts[i], members, origin), Waiting: k.Waiting})
+		found.Keys = append(found.Keys, sharestatus.BlockingKey{First: describeJob(firsts[i], members, origin, rules), Waiting: k.Waiting})
 	}
 	return found, nil
 }
 
-func describeJob(j queue.Job, members map[queue.Holder]string, origin time.Time) sharestatus.Job {
+func describeJob(j queue.Job, members map[queue.Holder]string, origin time.Time, rules *queue.Rules) sharestatus.Job {
 	job := sharestatus.Job{Offset: j.Offset, State: jobStates[j.State], Deliveries: j.Deliveries}
 	if j.State == queue.JobAcquired {
 		job.Member, job.SinceMS = members[j.Holder], origin.Add(j.Since).UnixMilli()
 	}
-	if (j.State == queue.JobAcquired || j.State == queue.JobWaiting) && j.Due != queue.Never {
+	if j.State == queue.JobWaiting || j.State == queue.JobAcquired && !rules.SessionLock {
 		job.DueMS = origin.Add(j.Due).UnixMilli()
 	}
 	return job

@@ -46,11 +46,13 @@ type Request struct {
 	MayRead func(topic string) bool
 }
 
-// Connection is the connection of a request. A session ends with the connection that has opened it.
+// Connection is the connection of a request. A session ends with the connection that has opened it, unless
+// session locks keep it.
 type Connection struct {
 	Number   uint64
 	Context  context.Context // ends with the connection
 	Draining <-chan struct{} // closed when the broker begins to stop
+	KeepOpen func()          // restarts the time after which the broker closes an idle connection
 }
 
 // PartitionRequest is one partition of a request.

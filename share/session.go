@@ -2,13 +2,16 @@ package share
 
 import (
 	"context"
+	"maps"
 	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
@@ -24,22 +27,26 @@ type sessions struct {
 
 // session is a share session: the partitions from which one member fetches on this broker.
 type session struct {
-	m          *Manager
-	key        sessionKey
-	holder     queue.Holder
-	connection uint64
-	closed     atomic.Bool
+	m      *Manager
+	key    sessionKey
+	holder queue.Holder
+	closed atomic.Bool
 	// lastAttempt is the share-partition that has last given it a record in its last delivery.
 	lastAttempt atomic.Pointer[partition]
 
-	mu        sync.Mutex
-	epoch     int32 // of the next request
-	entries   []*entry
-	byID      map[PartitionID]*entry
-	turn      int         // counts fetches, so that each partition is the first in turn
-	fetch     *Call       // the last fetch
-	pace      *memberPace // nil until the first request to a job queue
-	stopWatch func() bool
+	mu      sync.Mutex
+	epoch   int32 // of the next request
+	entries []*entry
+	byID    map[PartitionID]*entry
+	turn    int         // counts fetches, so that each partition is the first in turn
+	fetch   *Call       // the last fetch
+	pace    *memberPace // nil until the first request to a job queue
+
+	connection   uint64
+	disconnected bool // session locks keep the session although its connection is closed
+	lastRequest  time.Duration
+	keepOpen     func()
+	stopWatch    func() bool
 }
 
 // entry is a partition of a session.
@@ -63,6 +70,12 @@ func (t *sessions) get(key sessionKey) *session {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return t.byKey[key]
+}
+
+func (t *sessions) all() []*session {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Collect(maps.Values(t.byKey))
 }
 
 func (t *sessions) len() int {
@@ -91,6 +104,9 @@ func (m *Manager) lockSession(req *Request) (*session, error) {
 		return nil, apierror.New(kerr.InvalidShareSessionEpoch, "The share session expects epoch %d, not %d.", expected, req.Epoch)
 	}
 	s.epoch = s.epoch%math.MaxInt32 + 1
+	if s.disconnected && req.Fetch {
+		s.connect(req.Connection)
+	}
 	return s, nil
 }
 
@@ -102,6 +118,7 @@ func (m *Manager) openSession(key sessionKey, req *Request) (*session, error) {
 	if slices.ContainsFunc(req.Partitions, func(p PartitionRequest) bool { return len(p.Acks) > 0 }) {
 		return nil, apierror.New(kerr.InvalidRequest, "A request that opens a share session cannot acknowledge records.")
 	}
+	m.watchLocks.Do(func() { m.spawn((&lockWatcher{m: m}).run) })
 	for {
 		s, err := m.sessionOrNew(key, req.Connection)
 		if err != nil {
@@ -113,8 +130,7 @@ func (m *Manager) openSession(key sessionKey, req *Request) (*session, error) {
 			continue
 		}
 		if s.stopWatch == nil {
-			draining := req.Connection.Draining
-			s.stopWatch = context.AfterFunc(req.Connection.Context, func() { s.disconnected(draining) })
+			s.connect(req.Connection)
 		}
 		s.epoch = 1
 		for _, e := range s.entries {
@@ -145,13 +161,23 @@ func (m *Manager) sessionOrNew(key sessionKey, c Connection) (*session, error) {
 
 func (k sessionKey) bytes() int64 { return sessionBytes + int64(len(k.group)+len(k.member)) }
 
-// disconnected ends a session whose connection is closed. If the broker has closed it in order to stop,
-// the deliveries have not failed, and must not count towards the limit.
-func (s *session) disconnected(draining <-chan struct{}) {
+// connect makes a connection that of the session. The caller holds mu.
+func (s *session) connect(c Connection) {
+	s.connection = c.Number
+	s.disconnected = false
+	s.keepOpen = c.KeepOpen
+	s.stopWatch = context.AfterFunc(c.Context, func() { s.connectionClosed(c.Draining) })
+}
+
+// connectionClosed ends the session, unless its member may be busy with a long job.
+func (s *session) connectionClosed(draining <-chan struct{}) {
 	s.mu.Lock()
-	select {
-	case <-draining:
+	switch {
+	case async.IsClosed(draining): // the deliveries have not failed, and must not count towards the limit
 		s.closeAndUnlock(false)
+	case s.isSilent() && s.hasSessionLocks():
+		s.disconnected = true
+		s.mu.Unlock()
 	default:
 		s.closeAndUnlock(true)
 	}

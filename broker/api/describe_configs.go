@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
+	"github.com/gracchus-mq/gracchus/group"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglevel"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -42,6 +43,7 @@ type describeConfigs struct {
 	// The sources of the reports. Each may be nil.
 	relay           Relay
 	shares          *share.Manager
+	shareGroups     *group.Shares
 	reporter        Reporter
 	restoreProblems func() []diagnose.Problem
 	restoredTopics  func(context.Context, []string) map[string]diagnose.RestoredTopic

@@ -137,7 +137,8 @@ func Routes(d Deps) ([]server.Route, error) {
 		shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels, codes: codes}
 	describer := &describeConfigs{brokerID: d.BrokerID, view: d.View, settings: d.Settings, topics: d.Topics, groups: d.GroupConfigs, groupLimits: d.GroupLimits,
 		levels: d.Levels, codes: codes, zooKeeperLost: d.ZooKeeperLost, semaphore: make(chan struct{}, computing),
-		relay: d.Relay, shares: d.Shares, reporter: d.Reporter, restoreProblems: d.RestoreProblems, restoredTopics: d.RestoredTopics}
+		relay: d.Relay, shares: d.Shares, shareGroups: d.Coordinators.ShareGroups, reporter: d.Reporter,
+		restoreProblems: d.RestoreProblems, restoredTopics: d.RestoredTopics}
 
 	stateRoute := func(key protocol.APIKey, maxVersion int16) server.Route {
 		return server.Route{Key: key, Min: 0, Max: maxVersion, InterBroker: true, Overlap: true, Handle: shares.shareState,

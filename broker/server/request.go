@@ -53,6 +53,10 @@ var errUndecided = errors.New("handler returned without a response")
 // numbers.
 func (r *Request) Connection() uint64 { return r.conn.number }
 
+// KeepOpen returns a function that restarts the idle time of the connection. Any goroutine may call it,
+// also after the handler has returned.
+func (r *Request) KeepOpen() func() { return r.conn.frames.touch }
+
 // Size returns the number of bytes of the request with its header.
 func (r *Request) Size() int { return r.size }
 

@@ -51,7 +51,7 @@ const (
 	// ForLeaderCheck is for requests with which a broker checks whether it is still the
 	// leader. Clients wait for the result.
 	ForLeaderCheck
-	// ForReports is for requests that only reports for operators need.
+	// ForReports is for the requests of reports. They are not urgent.
 	ForReports
 	// ForRelay is for the copies of relay topics.
 	ForRelay
