@@ -52,8 +52,10 @@ func (m *Manager) Handle(req *Request) *Call {
 	}
 	if err != nil {
 		c.response.Err = err
-		// Clients ask again at once, so this refusal takes as long as an empty fetch.
-		c.fetching = errors.Is(err, kerr.ShareSessionLimitReached) && req.Limits.MaxWait > 0
+		if errors.Is(err, kerr.ShareSessionLimitReached) {
+			m.logRefusal(req.Group, err)
+			c.fetching = req.Limits.MaxWait > 0 // clients ask again at once, so this takes as long as an empty fetch
+		}
 		return c
 	}
 	s.lastRequest = c.fetch.began

@@ -20,6 +20,9 @@ const (
 	maxKeyBytes = 8 << 20
 	// readsPerBatch limits the reads of keys from one batch, because the cache may lose it between them.
 	readsPerBatch = 64
+	// A read takes one key for each freeBytesPerKey of free memory, but it may always take minKeys.
+	freeBytesPerKey = 512
+	minKeys         = 16
 )
 
 // keySeed is secret, so that no producer can choose keys that have the same hash.
@@ -38,6 +41,7 @@ type keyRuns struct {
 	runs   []queue.KeyRun
 	hashes []uint64 // of all runs
 	next   int64    // the offset after the last run
+	room   int64    // the broker has memory for so many keys
 }
 
 var keyRunsPool = sync.Pool{New: func() any { return new(keyRuns) }}
@@ -63,7 +67,7 @@ func (k *keyRuns) add(offset int64, hash uint64) {
 }
 
 // addBatch adds the keys of at most limit records of a batch.
-func (k *keyRuns) addBatch(records *record.Decoded, last int64, limit int) {
+func (k *keyRuns) addBatch(records *record.Decoded, last, limit int64) {
 	for r := range records.From(k.next) {
 		if limit == 0 {
 			return
@@ -85,8 +89,9 @@ func (rd *logReader) readKeys(log *commitlog.Log, a *machine.Acquirable, rules *
 		rd.decoder.finish()
 		w.finish()
 	}()
-	for bytes := 0; k.next < min(a.KeysFrom+queue.KeysPerRead, a.LogEnd) && bytes < maxKeyBytes; {
-		wanted := a.KeysFrom + queue.KeysPerRead - k.next
+	end := a.KeysFrom + min(queue.KeysPerRead, k.room)
+	for bytes := 0; k.next < min(end, a.LogEnd) && bytes < maxKeyBytes; {
+		wanted := end - k.next
 		b, ok, err := w.seek(k.next, wanted)
 		if err != nil || !ok {
 			return err
@@ -107,7 +112,7 @@ func (rd *logReader) readKeys(log *commitlog.Log, a *machine.Acquirable, rules *
 				k.runs = append(k.runs, queue.KeyRun{Range: Range{First: k.next, Last: b.last}, Unreadable: true})
 				return nil
 			}
-			k.addBatch(records, b.last, max(int(wanted), records.Len()/readsPerBatch))
+			k.addBatch(records, b.last, min(max(wanted, int64(records.Len()/readsPerBatch)), k.room))
 			bytes += max(b.size, records.Bytes())
 		}
 		w.setCursor(k.next)
@@ -123,7 +128,7 @@ func (p *partition) addKeys(a *machine.Acquirable, rules *queue.Rules) error {
 	}
 	k := keyRunsPool.Get().(*keyRuns)
 	defer keyRunsPool.Put(k)
-	*k = keyRuns{runs: k.runs[:0], hashes: k.hashes[:0], next: a.KeysFrom}
+	*k = keyRuns{runs: k.runs[:0], hashes: k.hashes[:0], next: a.KeysFrom, room: max(p.m.memory.Left()/freeBytesPerKey, minKeys)}
 	if err := p.reader.readKeys(log, a, rules, k); err != nil && len(k.runs) == 0 { // else the next read gets the error
 		if errors.Is(err, kerr.OffsetOutOfRange) && log.StartOffset() > a.KeysFrom {
 			return nil // retention has just deleted the records
@@ -139,7 +144,7 @@ func (p *partition) addKeys(a *machine.Acquirable, rules *queue.Rules) error {
 func (p *partition) readKeysAhead() {
 	read := false
 	for range 2 * keysAhead / queue.KeysPerRead {
-		if !p.readNextKeys() {
+		if !p.m.memory.isPlentiful() || !p.readNextKeys() {
 			break
 		}
 		read = true

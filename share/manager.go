@@ -15,7 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
-	"github.com/gracchus-mq/gracchus/internal/sys/budget"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/replica"
@@ -57,8 +57,9 @@ type Store interface {
 type Manager struct {
 	cfg      Config
 	began    time.Time
-	memory   budget.Counter
+	memory   memory
 	sessions sessions
+	refusals loglimit.Limit // of sessions
 	batches  *batchCache
 	// letterSlots has an element for each share-partition that holds dead letters in memory.
 	letterSlots chan struct{}
@@ -80,6 +81,7 @@ func New(cfg Config) (*Manager, error) {
 	}
 	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, maxLetterWriters)}
 	m.memory.Limit = cfg.MemoryBytes
+	m.refusals.Max = 1
 	m.batches = newBatchCache(cfg.MemoryBytes)
 	m.sessions.byKey = map[sessionKey]*session{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -180,8 +182,8 @@ func (m *Manager) loadedOrNew(key state.Key, l replica.Leadership) (p *partition
 	if m.ctx.Err() != nil {
 		return nil, false, errStopped
 	}
-	if !m.memory.TryAdd(partitionBytes + int64(len(key.Group))) {
-		return nil, false, apierror.New(kerr.KafkaStorageError, "The broker has no memory for another share-partition. Give it more memory, or use fewer share groups.")
+	if !m.memory.reserve(partitionBytes + int64(len(key.Group))) {
+		return nil, false, apierror.New(kerr.KafkaStorageError, "The broker has no memory for another share-partition. Raise gracchus.share.memory.bytes, or use fewer share groups.")
 	}
 	p = newPartition(m, key, l)
 	m.partitions[key] = p
@@ -196,7 +198,7 @@ func (m *Manager) forget(p *partition) {
 	if m.partitions[p.key] == p {
 		delete(m.partitions, p.key)
 	}
-	m.memory.Add(-partitionBytes - int64(len(p.key.Group)))
+	m.memory.release(partitionBytes + int64(len(p.key.Group)))
 }
 
 // spawn runs f in a goroutine for which Stop waits. After Stop it does nothing.
@@ -207,10 +209,3 @@ func (m *Manager) spawn(f func()) {
 		m.running.Go(f)
 	}
 }
-
-// The memory of the parts, in bytes, without names and the state of records.
-const (
-	sessionBytes   = 512
-	entryBytes     = 128
-	partitionBytes = 1536
-)

@@ -95,14 +95,10 @@ func (p *partition) failure() error {
 	return nil
 }
 
-// memoryShare limits a share-partition to a multiple of the memory that is still free. So one that has a large state
-// leaves memory for the others, and for the sessions of the workers that can finish its records.
-const memoryShare = 3
-
 // input reads what the machine needs for an event. Call it inside the event, so that the time and the
 // offsets never go back from one event to the next.
 func (p *partition) input() machine.Input {
-	in := machine.Input{Now: p.m.now(), Rules: p.rules(), MemoryExceeded: p.bytes > memoryShare*p.m.memory.Left()}
+	in := machine.Input{Now: p.m.now(), Rules: p.rules(), MemoryExceeded: p.m.memory.exceededBy(p.bytes)}
 	if (len(in.Rules.Backoff) > 0 || in.Rules.OrderByKey) && p.cfg.LargeStates != nil { // other queues have small states
 		in.SmallState = !p.cfg.LargeStates()
 	}

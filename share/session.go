@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
@@ -63,7 +64,7 @@ const maxUnknownPartitions = 1000
 
 var (
 	errNoSession   = apierror.New(kerr.ShareSessionNotFound, "The share session was not found. It ends with its connection; open a new one with epoch 0.")
-	errSessionRoom = apierror.New(kerr.ShareSessionLimitReached, "The broker has no memory for more share sessions and their partitions.")
+	errSessionRoom = apierror.New(kerr.ShareSessionLimitReached, "The broker has no memory for more share sessions and their partitions. Raise gracchus.share.memory.bytes.")
 )
 
 func (t *sessions) get(key sessionKey) *session {
@@ -150,13 +151,20 @@ func (m *Manager) sessionOrNew(key sessionKey, c Connection) (*session, error) {
 	if len(t.byKey) >= m.cfg.MaxSessions {
 		return nil, apierror.New(kerr.ShareSessionLimitReached, "The broker has %d share sessions, which is its group.share.max.share.sessions.", len(t.byKey))
 	}
-	if !m.memory.TryAdd(key.bytes()) {
+	if !m.memory.reserve(key.bytes()) {
 		return nil, errSessionRoom
 	}
 	t.lastHolder++
 	s := &session{m: m, key: key, holder: t.lastHolder, connection: c.Number, byID: map[PartitionID]*entry{}, turn: int(t.lastHolder % 1024)}
 	t.byKey[key] = s
 	return s, nil
+}
+
+// logRefusal logs that a session was refused. Most clients try again, and tell nobody.
+func (m *Manager) logRefusal(group string, err error) {
+	if m.refusals.Allow() {
+		m.cfg.Logger.Warn("refused a share session, so a worker gets no records", "group", loglimit.Shorten(group), "err", err, "suppressed", m.refusals.Suppressed())
+	}
 }
 
 func (k sessionKey) bytes() int64 { return sessionBytes + int64(len(k.group)+len(k.member)) }
@@ -211,7 +219,7 @@ func (s *session) closeAndUnlock(release bool) {
 		}
 		e.detach()
 	}
-	s.m.memory.Add(-s.key.bytes() - entryBytes*int64(len(entries)))
+	s.m.memory.release(s.key.bytes() + entryBytes*int64(len(entries)))
 }
 
 // update adds and forgets the partitions of a fetch. The caller holds mu.
@@ -228,7 +236,7 @@ func (s *session) update(req *Request) error {
 		if len(s.entries) >= maxUnknownPartitions+s.m.cfg.View.Snapshot().PartitionCount() {
 			return apierror.New(kerr.InvalidRequest, "The share session has %d partitions, far more than the cluster.", len(s.entries))
 		}
-		if !s.m.memory.TryAdd(entryBytes) {
+		if !s.m.memory.reserve(entryBytes) {
 			return errSessionRoom
 		}
 		e := &entry{id: id}
@@ -255,7 +263,7 @@ func (s *session) prune() {
 		}
 		e.detach()
 		delete(s.byID, e.id)
-		s.m.memory.Add(-entryBytes)
+		s.m.memory.release(entryBytes)
 		return true
 	})
 }

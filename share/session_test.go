@@ -110,6 +110,7 @@ func TestMemoryLimit(t *testing.T) {
 		w.fetch("0-999×1")
 		f.m.memory.Limit = f.m.memory.Used() + 100
 		f.worker().fetch("SHARE_SESSION_LIMIT_REACHED")
+		f.wantLog("Raise gracchus.share.memory.bytes", 1)
 		var every2nd []Ack
 		for offset := int64(1); offset < 1000; offset += 2 {
 			every2nd = append(every2nd, ack(offset, offset, queue.Accept))

@@ -32,7 +32,7 @@ type keyed struct {
 const (
 	minSlots = 16
 	// minRemoved is the number of removed records below which the index is not rebuilt.
-	minRemoved = 2048
+	minRemoved = 16
 	// maxKeyed keeps positions within 32 bits.
 	maxKeyed = 1 << 31
 )
@@ -57,7 +57,7 @@ func (x *keyIndex) bytes() int64 {
 // add adds a record after all others. It reports whether the record must wait for an earlier one.
 func (x *keyIndex) add(r keyed) (behind bool) {
 	if 2*x.keys >= len(x.slots) {
-		x.rebuild(x.keys)
+		x.rebuild(x.keys / 2) // this doubles a table in which all keys have records
 	}
 	return x.link(r)
 }
@@ -130,6 +130,10 @@ func (x *keyIndex) finish(first, last int64, released func(*keyed)) {
 	for x.front < len(x.records) && x.records[x.front].state == removed {
 		x.front++
 	}
+}
+
+// compact frees the memory of the removed records, if they are many.
+func (x *keyIndex) compact() {
 	if len(x.records)-x.live > max(minRemoved, x.live/2) {
 		x.rebuild(0)
 	}

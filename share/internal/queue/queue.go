@@ -228,6 +228,7 @@ func (q *Queue) normalize(rules *Rules) {
 			}
 		}
 		q.addReleased(rules)
+		q.order.index.compact()
 	}
 	if len(q.added) > 0 {
 		q.mergeAdded()
@@ -261,6 +262,8 @@ func (q *Queue) normalize(rules *Rules) {
 	}
 	if cap(kept) > 64 && len(kept) < cap(kept)/4 {
 		kept = append(make([]span, 0, 2*len(kept)), kept...)
+		q.added = nil
+		q.released = nil
 	}
 	q.spans = kept
 }

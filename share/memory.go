@@ -1,0 +1,49 @@
+package share
+
+import "github.com/gracchus-mq/gracchus/internal/sys/budget"
+
+// The memory of the fixed parts, in bytes, without names.
+const (
+	sessionBytes   = 512
+	entryBytes     = 128
+	partitionBytes = 1536
+)
+
+const (
+	// stateShare limits the state of a share-partition to a multiple of the memory that is still free. So a large one
+	// leaves memory for the others, and for the growth of its own arrays.
+	stateShare = 3
+	// The fixed parts can always have 1/fixedShare of the limit. Only workers can make the states smaller, so the
+	// states must not keep them out.
+	fixedShare = 4
+)
+
+// memory counts the bytes of sessions and share-partitions. It is safe for concurrent use.
+type memory struct {
+	budget.Counter                // the fixed parts, and the states of the records
+	fixed          budget.Counter // only the fixed parts
+}
+
+// reserve takes the memory of a fixed part, and reports whether there was room.
+func (m *memory) reserve(bytes int64) bool {
+	if !m.TryAdd(bytes) {
+		if m.fixed.Used()+bytes > m.Limit/fixedShare {
+			return false
+		}
+		m.Add(bytes)
+	}
+	m.fixed.Add(bytes)
+	return true
+}
+
+// release gives back what reserve has taken.
+func (m *memory) release(bytes int64) {
+	m.fixed.Add(-bytes)
+	m.Add(-bytes)
+}
+
+// exceededBy reports whether a share-partition with a state of this size has its share.
+func (m *memory) exceededBy(state int64) bool { return state > stateShare*m.Left() }
+
+// isPlentiful reports whether there is memory for work that no worker has asked for.
+func (m *memory) isPlentiful() bool { return m.Used() < m.Limit/2 }
