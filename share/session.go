@@ -137,6 +137,9 @@ func (m *Manager) openSession(key sessionKey, req *Request) (*session, error) {
 		for _, e := range s.entries {
 			e.forgotten = true
 		}
+		for _, p := range s.attached() { // a client that begins again may have dropped its records
+			p.apply(func(m *stateMachine) { m.TimeLocks(s.holder, p.input()) })
+		}
 		return s, nil
 	}
 }

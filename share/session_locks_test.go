@@ -2,6 +2,7 @@ package share
 
 import (
 	"context"
+	"math"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -107,4 +108,28 @@ func TestSessionWithoutConnectionEndsWithItsLocks(t *testing.T) {
 			f.Errorf("the broker has %d sessions, want none", n)
 		}
 	})
+}
+
+func TestSessionLockOfAForgottenRecordExpires(t *testing.T) {
+	for name, forget := range map[string]func(*worker){
+		"a failed write": func(w *worker) {
+			w.f.store.fail(kerr.CoordinatorNotAvailable)
+			w.ack("ack:KAFKA_STORAGE_ERROR", ack(0, 0, queue.Accept))
+			w.f.store.fail(nil)
+		},
+		"a refused request": func(w *worker) { w.ack("ack:INVALID_REQUEST", ack(0, math.MaxInt64, queue.Accept)) },
+		"a new session": func(w *worker) {
+			w.epoch = OpenEpoch
+			w.fetch("")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, func(f *fixture) {
+				forget(f.beginLongJob())
+				f.worker().fetch("")
+				time.Sleep(f.settings.Load().Queue.LockDuration)
+				f.worker().fetch("0-0×2")
+			})
+		})
+	}
 }

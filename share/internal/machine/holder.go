@@ -28,3 +28,10 @@ func (m *Machine[F, A]) ExtendLocks(h queue.Holder, deliveredSince time.Duration
 		m.queue.ExtendLocks(h, deliveredSince, in.Rules, in.Now)
 	}
 }
+
+// TimeLocks lets the session locks of a session expire.
+func (m *Machine[F, A]) TimeLocks(h queue.Holder, in Input) {
+	if m.queue != nil {
+		m.queue.TimeLocks(h, in.Rules, in.Now)
+	}
+}

@@ -59,6 +59,7 @@ func (q *Queue) Acknowledge(h Holder, acks []Ack, rules *Rules, now time.Duratio
 	q.Expire(rules, now)
 	for _, a := range acks {
 		if err := q.checkHeld(h, a, rules); err != nil {
+			q.timeRefused(h, acks, rules, now)
 			return false, err
 		}
 	}
@@ -116,6 +117,7 @@ func (q *Queue) markAck(s *span, ackType byte, rules *Rules, now time.Duration) 
 	switch ackType {
 	case Renew:
 		s.due = now + rules.LockDuration
+		s.timed = false
 		q.Counters.Renewed += s.len()
 		return
 	case Gap:
@@ -131,6 +133,7 @@ func (q *Queue) markAck(s *span, ackType byte, rules *Rules, now time.Duration) 
 		}
 	}
 	s.ack, s.ackType = ackPending, ackType
+	s.timeLock(rules, now) // the write may fail
 }
 
 // applyAck carries out an acknowledgement that is stored.
@@ -175,6 +178,7 @@ func deadPhase(rules *Rules) phase {
 func (s *span) retry(wait, now time.Duration) {
 	s.phase = available
 	s.holder = 0
+	s.timed = false
 	s.since = 0
 	s.due = 0
 	if wait > 0 {
@@ -210,7 +214,7 @@ func (q *Queue) Expire(rules *Rules, now time.Duration) {
 		case s.phase == waiting:
 			s.retry(0, now)
 		case s.phase != acquired || s.ack != noAck:
-		case rules.SessionLock && s.holder != 0:
+		case rules.SessionLock && s.holder != 0 && !s.timed:
 			s.due = now + rules.LockDuration
 		default:
 			q.releaseLock(s, rules, now)

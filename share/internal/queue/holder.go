@@ -26,7 +26,7 @@ func (q *Queue) Held(h Holder) (records int64) {
 // ExtendLocks renews the locks of the records that a holder has got at deliveredSince or later.
 func (q *Queue) ExtendLocks(h Holder, deliveredSince time.Duration, rules *Rules, now time.Duration) {
 	for i := range q.spans {
-		if s := &q.spans[i]; s.isLockedBy(h) && s.since >= deliveredSince {
+		if s := &q.spans[i]; s.isLockedBy(h) && !s.timed && s.since >= deliveredSince {
 			s.due = max(s.due, now+rules.LockDuration)
 		}
 	}

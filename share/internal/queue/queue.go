@@ -72,6 +72,7 @@ type spanState struct {
 	deliverySize int32         // the number of records that the last delivery had
 	count        int16         // of deliveries
 	phase        phase
+	timed        bool // its lock expires also in a group with session locks; see timeLock
 
 	// An acknowledgement takes effect when it is stored. Until then the span stays acquired.
 	ack     ackState

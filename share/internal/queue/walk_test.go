@@ -90,10 +90,6 @@ func newWalk(t *testing.T, random *randomwalk.Walk) *walk {
 func (w *walk) run() {
 	w.Repeat(800, w.step)
 	w.calm, w.logEnd = true, walkRecords
-	if w.rules.SessionLock {
-		w.rules.SessionLock = false // workers forget the records whose acknowledgements have failed
-		w.newLeader()
-	}
 	for i := 0; w.storedStart < walkRecords; i++ {
 		if i == 50_000 {
 			w.Fatalf("the lag does not reach 0: stored start %d, spans %+v", w.storedStart, w.q.spans)
@@ -252,6 +248,15 @@ func (w *walk) acknowledge(worker int) {
 	w.q.Expire(&w.rules, w.now)
 	start := w.q.Start()
 	mustWrite, err := w.q.Acknowledge(w.holder(worker), acks, &w.rules, w.now)
+	for _, a := range answers {
+		switch {
+		case w.owner[a.offset] != w.holder(worker) || w.lockEnd[a.offset] != Never:
+		case a.kind != Renew: // the worker forgets the record, also if the acknowledgement fails
+			w.lockEnd[a.offset] = w.now + w.rules.LockDuration
+		case err != nil: // its job still runs
+			w.held[worker] = append(w.held[worker], a.offset)
+		}
+	}
 	if err != nil {
 		return
 	}
