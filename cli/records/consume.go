@@ -63,7 +63,7 @@ the exit code is 1.
 
 On a terminal, characters that could control it are escaped in every format.
 
-Times are ` + cmdline.TimeHelp + `.
+Times are ` + admin.TimeHelp + `.
 
 ` + exit.Help,
 		Example: `  gracchus consume orders --from-beginning --exit

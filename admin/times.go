@@ -1,0 +1,81 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
+)
+
+// The forms of times, for help texts and errors.
+const (
+	PointHelp = `2026-12-20T15:04:05Z, 2026-12-20 15:04 (UTC), milliseconds since 1970`
+	TimeHelp  = PointHelp + `, or a time span such as 90m or 7d`
+)
+
+// ParseTime reads a point in time, or how long ago it is.
+func ParseTime(text string, now time.Time) (time.Time, error) {
+	if t, err := timetext.Parse(text); !errors.Is(err, timetext.ErrNoTime) {
+		return t, err
+	}
+	if span, err := ParseSpan(text); err == nil {
+		return timetext.Since1970(now.Add(-span)), nil
+	} else if errors.Is(err, errLongSpan) {
+		return time.Time{}, err
+	}
+	return time.Time{}, fmt.Errorf("%q is no time; write %s", text, TimeHelp)
+}
+
+var (
+	days    = regexp.MustCompile(`^(\d+(?:\.\d+)?)d(.*)$`)
+	goSpan  = regexp.MustCompile(`^(?:\d+(?:\.\d+)?(?:ns|us|ms|s|m|h))+$`)
+	isoSpan = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$`)
+)
+
+// ParseSpan reads Go's durations, also with days, and those of ISO 8601, which Kafka's tools take.
+func ParseSpan(text string) (time.Duration, error) {
+	wrong := fmt.Errorf("%q is no time span; write 90m, 12h, 7d or PT1H30M", text)
+	tooLong := fmt.Errorf("%q %w", text, errLongSpan)
+	if parts := isoSpan.FindStringSubmatch(strings.ToUpper(text)); parts != nil && len(text) > 2 {
+		var total time.Duration
+		for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
+			if parts[i+1] == "" {
+				continue
+			}
+			n, err := strconv.ParseFloat(parts[i+1], 64)
+			if err != nil || n > MaxSpan.Seconds()/unit.Seconds() {
+				return 0, tooLong
+			}
+			total += time.Duration(n * float64(unit))
+		}
+		return total, nil
+	}
+	var total time.Duration
+	if parts := days.FindStringSubmatch(text); parts != nil {
+		n, err := strconv.ParseFloat(parts[1], 64)
+		if err != nil || n > MaxSpan.Hours()/24 {
+			return 0, tooLong
+		}
+		total = time.Duration(n * 24 * float64(time.Hour))
+		if text = parts[2]; text == "" {
+			return total, nil
+		}
+	}
+	rest, err := time.ParseDuration(text)
+	if rest > MaxSpan || err != nil && goSpan.MatchString(text) {
+		return 0, tooLong
+	}
+	if err != nil || rest < 0 {
+		return 0, wrong
+	}
+	return total + rest, nil
+}
+
+// MaxSpan keeps sums of spans within a duration.
+const MaxSpan = 50 * 365 * 24 * time.Hour
+
+var errLongSpan = errors.New("is too long; a time span has at most 50 years")
