@@ -49,12 +49,12 @@ func (g Group) Member(id string) GroupMember {
 	return GroupMember{ID: id}
 }
 
-// String returns the client id and the host of a member, or else its id.
+// String returns the client id, the host and the start of the id of a member, or else its whole id.
 func (m GroupMember) String() string {
 	if m.Host == "" {
 		return m.ID
 	}
-	return m.Client + "@" + strings.TrimPrefix(m.Host, "/")
+	return fmt.Sprintf("%s@%s/%.6s", m.Client, strings.TrimPrefix(m.Host, "/"), m.ID)
 }
 
 // addHolders finds out who holds the jobs of a queue, if one of them has been held for a while. It leaves the holders

@@ -43,7 +43,7 @@ func TestPeek(t *testing.T) {
 	if first.Offset != 0 || first.DeliveryCount() != 1 {
 		t.Fatalf("the first job is offset %d in delivery %d", first.Offset, first.DeliveryCount())
 	}
-	wantParts(t, succeed(t, "", peek("--state", "unacknowledged", "--key", "a")...).out, "jobs 0 0 unacknowledged a 1 resizer@127.0.0.1 20")
+	wantParts(t, succeed(t, "", peek("--state", "unacknowledged", "--key", "a")...).out, "jobs 0 0 unacknowledged a 1 resizer@127.0.0.1/")
 	first.Ack(kgo.AckRelease)
 	if err := worker.FlushAcks(t.Context()); err != nil {
 		t.Fatal(err)
@@ -52,6 +52,16 @@ func TestPeek(t *testing.T) {
 
 	refused(t, exit.NotFound, "reads no such topic or partition", peek("--partition", "1")...)
 	refused(t, exit.NotFound, "there is no group other", "group", "peek", "other")
+}
+
+func TestPeekCutsAKeyBetweenCharacters(t *testing.T) {
+	useBroker(t, quickGroups...)
+	succeedLine(t, "", "group create-queue q --topic jobs")
+	succeed(t, "job\n", "produce", "jobs", "--key", strings.Repeat("€", 100))
+	job := decode[group.Peeked](t, "group", "peek", "q", "--json").Jobs[0]
+	if job.Key == nil || *job.Key != strings.Repeat("€", 85) || *job.KeySize != 300 {
+		t.Errorf("the job is %+v", job)
+	}
 }
 
 func TestResendWithFilters(t *testing.T) {
@@ -69,8 +79,10 @@ func TestResendWithFilters(t *testing.T) {
 	succeed(t, "", "group", "config", "workers", "--order", "key")
 	wantParts(t, succeed(t, "", resend("--key", "b", "--execute")...).err, "Sent 1 letter", "after the newer jobs with its key")
 	wantParts(t, succeed(t, "", resend("--key", "b", "--execute")...).err, "matches the filter")
-	wantParts(t, succeed(t, "", resend("--before", "2020-01-01")...).err, "matches the filter")
+	wantParts(t, succeed(t, "", resend("--until", "2020-01-01")...).err, "matches the filter")
 	wantParts(t, succeed(t, "", resend("--since", "2020-01-01", "--from-offset", "0", "--to-offset", "2")...).err, "send 2 letters")
+	wantParts(t, succeed(t, "", resend("--since", "1h")...).err, "send 2 letters")
+	wantParts(t, succeed(t, "", resend("--since", "7d", "--until", "1h")...).err, "matches the filter")
 	refused(t, exit.NotFound, "has no partition 7", resend("--partition", "7")...)
 	wantParts(t, succeed(t, "", resend("--execute")...).err, "Sent 2 letters")
 }
@@ -83,8 +95,8 @@ func TestMistakesWithPeekAndFilters(t *testing.T) {
 		"take a number from 0":   "peek q --partition -1",
 		"can be combined only":   "peek q --blocking-keys --key a",
 		"is below --from-offset": "resend q --from-offset 5 --to-offset 4",
-		"--since":                "resend q --since soon",
-		"is not later":           "resend q --since 2026-01-02 --before 2026-01-01",
+		"such as 90m or 7d":      "resend q --since soon",
+		"is not later":           "resend q --since 2026-01-02 --until 2026-01-01",
 		"would also pass":        "resend q --key a --old-letters skip",
 	} {
 		refused(t, exit.Usage, message, strings.Fields("group "+command)...)

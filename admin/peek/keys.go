@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -95,8 +96,19 @@ func (m *matcher) visit(r *records.Record) bool {
 	}
 	job.KeySize = NoKey
 	if r.Key != nil {
-		job.Key, job.KeySize = bytes.Clone(r.Key[:min(len(r.Key), MaxKeyBytes)]), len(r.Key)
+		job.Key, job.KeySize = bytes.Clone(cutKey(r.Key)), len(r.Key)
 	}
 	m.kept = append(m.kept, job)
 	return true
+}
+
+// cutKey returns at most MaxKeyBytes of a key. It cuts UTF-8 between characters.
+func cutKey(key []byte) []byte {
+	end := min(len(key), MaxKeyBytes)
+	if end < len(key) && utf8.Valid(key) {
+		for !utf8.RuneStart(key[end]) {
+			end--
+		}
+	}
+	return key[:end]
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -41,12 +43,15 @@ func queuePeekCommand(c *connect.Flags) *cobra.Command {
 no delivery. A job has one of these states:
 
   ready            a worker can get it
-  unacknowledged   a worker holds it; DUE is the end of its lock
+  unacknowledged   a worker holds it; DUE is the end of its lock, unless that is a session lock
   waiting          it has failed; DUE is the time of its next delivery
   waiting-for-key  an earlier job with its key is not done
   dead             its dead letter is not written yet
 
---blocking-keys lists the keys that hold up the most jobs in a queue with --order key.`,
+TRIES counts the deliveries. HOLDER has the client id, the host and the start of the member id.
+
+--blocking-keys lists the keys that hold up the most jobs in a queue with --order key. HOLDS
+counts these jobs.`,
 		Example: `  gracchus group peek workers
   gracchus group peek workers --state waiting,unacknowledged
   gracchus group peek workers --key account-17 --json
@@ -121,10 +126,11 @@ func (f *peekFlags) run(ctx context.Context, cl connect.Cluster, cmd *cobra.Comm
 	found := peek.List(ctx, cl.Client.Client, g, &q, f.query)
 	peeked := Peeked{Group: name, Jobs: peekedJobs(found.Jobs), More: found.More && !f.keysOnly, BlockingKeys: peekedJobs(found.Keys)}
 	err = cmdline.PrintResult(cmd, peeked, func() error {
+		table := output.NewTable(cmd.OutOrStdout())
 		if f.keysOnly {
-			return printJobs(cmd.OutOrStdout(), found.Keys, true)
+			return printJobs(table, found.Keys, true, time.Now())
 		}
-		return printJobs(cmd.OutOrStdout(), found.Jobs, false)
+		return printJobs(table, found.Jobs, false, time.Now())
 	})
 	f.printNotes(cmd.ErrOrStderr(), &found, q.Paused())
 	const mostErrors = 3
@@ -165,34 +171,57 @@ func (f *peekFlags) printNotes(out io.Writer, found *peek.Result, paused bool) {
 	}
 }
 
-func printJobs(out io.Writer, jobs []peek.Job, blocking bool) error {
-	header := []string{"TOPIC", "PARTITION", "OFFSET", "STATE", "KEY", "DELIVERIES", "HOLDER", "DUE"}
+// printJobs fills and prints an empty table. Its titles are short, so that it fits 80 columns.
+func printJobs(table *output.Table, jobs []peek.Job, blocking bool, now time.Time) error {
+	table.Header = []string{"TOPIC", "PART", "OFFSET", "STATE", "KEY", "TRIES", "HOLDER", "DUE"}
+	table.Whole = []string{"STATE", "DUE"}
 	if blocking {
-		header = append(header, "HOLDS UP")
+		table.Header = append(table.Header, "HOLDS")
 	}
-	table := output.NewTable(out, header...)
 	for i := range jobs {
-		j, due := &jobs[i], ""
-		if j.DueMS != 0 {
-			due = time.UnixMilli(j.DueMS).UTC().Format(time.RFC3339)
+		j := &jobs[i]
+		var due string
+		switch at := time.UnixMilli(j.DueMS); {
+		case j.DueMS == 0:
+		case table.Width > 0:
+			due = dueIn(at.Sub(now))
+		default:
+			due = at.UTC().Format(time.RFC3339)
 		}
 		row := []any{j.Topic, j.Partition, j.Offset, string(j.State), keyText(j), int(j.Deliveries), j.Holder.String(), due, j.Behind}
-		table.Add(row[:len(header)]...)
+		table.Add(row[:len(table.Header)]...)
 	}
 	return table.Print()
 }
 
-// keyText returns the key of a job for people. The caller makes it printable.
+// dueIn returns the time that is left, rounded to one unit.
+func dueIn(left time.Duration) string {
+	switch {
+	case left < time.Second:
+		return "now"
+	case left < 99*time.Second:
+		return fmt.Sprintf("in %.0fs", left.Seconds())
+	case left < 99*time.Minute:
+		return fmt.Sprintf("in %.0fm", left.Minutes())
+	case left < 48*time.Hour:
+		return fmt.Sprintf("in %.0fh", left.Hours())
+	}
+	return fmt.Sprintf("in %.0fd", left.Hours()/24)
+}
+
+// keyText returns the key of a job for people. It quotes a key that could be taken for a missing, unknown or quoted one.
+// The caller makes it printable.
 func keyText(j *peek.Job) string {
+	key := string(j.Key)
 	switch {
 	case j.KeySize == peek.UnknownKey:
 		return "?"
-	case j.KeySize == 0:
-		return `""`
 	case j.KeySize > len(j.Key):
-		return fmt.Sprintf("%s… (%d bytes)", j.Key, j.KeySize)
+		return fmt.Sprintf("%s… (%d bytes)", key, j.KeySize)
+	case j.KeySize == 0, key == "-", key == "?", strings.HasPrefix(key, `"`):
+		return strconv.Quote(key)
 	}
-	return string(j.Key)
+	return key
 }
 
 // Peeked is the output of "group peek --json".

@@ -51,9 +51,11 @@ shows what it would do.
 Each letter is sent once, also if you interrupt the command and run it again. The letters
 stay in the dead letter topic. The group gracchus.resend.GROUP remembers how far it came.
 
---key, --partition, --from-offset, --to-offset, --since and --before choose letters. The
+--key, --partition, --from-offset, --to-offset, --since and --until choose letters. The
 others stay for a later run. Partition, offset and time are those of the letter in the
 dead letter topic.
+
+Times are ` + admin.TimeHelp + `.
 
 A letter without a copy of its record cannot be sent. A letter without a key cannot be sent
 to a compacted topic. The command names such letters and goes on, and the exit code is 1.`,

@@ -5,14 +5,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/cli/exit"
-	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // letterFilterFlags are the flags that choose dead letters.
 type letterFilterFlags struct {
-	key, since, before   string
+	key, since, until    string
 	partition            int32
 	fromOffset, toOffset int64
 }
@@ -24,7 +24,7 @@ func (f *letterFilterFlags) add(cmd *cobra.Command) {
 	flags.Int64Var(&f.fromOffset, "from-offset", 0, "send only the letters from this `offset` of the dead letter topic on")
 	flags.Int64Var(&f.toOffset, "to-offset", 0, "send only the letters up to and including this `offset` of the dead letter topic")
 	flags.StringVar(&f.since, "since", "", "send only the letters that were written at this `time` or later")
-	flags.StringVar(&f.before, "before", "", "send only the letters that were written before this `time`")
+	flags.StringVar(&f.until, "until", "", "send only the letters that were written before this `time`")
 }
 
 // parse checks the flags.
@@ -45,27 +45,28 @@ func (f *letterFilterFlags) parse(cmd *cobra.Command) (filter deadletters.Filter
 	if given("to-offset") {
 		filter.ToOffset = &f.toOffset
 	}
-	if filter.Since, err = timeFlag(cmd, "since", f.since); err != nil {
+	now := time.Now()
+	if filter.Since, err = timeFlag(cmd, "since", f.since, now); err != nil {
 		return filter, err
 	}
-	if filter.Before, err = timeFlag(cmd, "before", f.before); err != nil {
+	if filter.Before, err = timeFlag(cmd, "until", f.until, now); err != nil {
 		return filter, err
 	}
 	switch {
 	case given("to-offset") && f.toOffset < f.fromOffset:
 		err = exit.Usagef("--to-offset %d is below --from-offset %d, so no letter matches", f.toOffset, f.fromOffset)
-	case given("before") && !filter.Since.Before(filter.Before):
-		err = exit.Usagef("--before is not later than --since, so no letter matches")
+	case given("until") && !filter.Since.Before(filter.Before):
+		err = exit.Usagef("--until is not later than --since, so no letter matches")
 	}
 	return filter, err
 }
 
 // timeFlag returns the time of a flag, or the zero time without the flag.
-func timeFlag(cmd *cobra.Command, name, value string) (time.Time, error) {
+func timeFlag(cmd *cobra.Command, name, value string, now time.Time) (time.Time, error) {
 	if !cmd.Flags().Changed(name) {
 		return time.Time{}, nil
 	}
-	t, err := timetext.Parse(value)
+	t, err := admin.ParseTime(value, now)
 	if err != nil {
 		return t, exit.Usagef("--%s: %v", name, err)
 	}

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/admin/recordjson"
@@ -22,6 +23,7 @@ type Table struct {
 	Width  int  // of the terminal; 0 if there is none
 	Plain  bool // no escape sequences
 	Header []string
+	Whole  []string // the titles of the columns that never shrink
 	Rows   [][]string
 }
 
@@ -99,14 +101,15 @@ func (t *Table) columns(gap int) (widths []int, numeric []bool) {
 		}
 	}
 	for {
-		total, widest := gap*(len(widths)-1), 0
+		total, widest := gap*(len(widths)-1), -1
 		for column, width := range widths {
 			total += width
-			if !numeric[column] && (numeric[widest] || width > widths[widest]) {
+			shrinks := !numeric[column] && !slices.Contains(t.Whole, t.Header[column])
+			if shrinks && (widest < 0 || width > widths[widest]) {
 				widest = column
 			}
 		}
-		if total <= t.Width || numeric[widest] || widths[widest] <= minColumn {
+		if total <= t.Width || widest < 0 || widths[widest] <= minColumn {
 			return widths, numeric
 		}
 		widths[widest]--
