@@ -71,6 +71,7 @@ type GroupMember struct {
 	Classic                      bool  // a member of a consumer group that uses the classic protocol
 	Assigned                     kadm.TopicsSet
 	Target                       kadm.TopicsSet // only in consumer groups
+	Subscribed                   []string       // the topics; only in share groups
 }
 
 // CountPartitions returns the number of partitions in an assignment.
@@ -251,7 +252,7 @@ func describeShareGroups(ctx context.Context, client *kadm.Client, names []strin
 		}
 		g := Group{Name: name, Type: ShareGroup, State: d.GroupState, ProtocolType: "share", Coordinator: d.Coordinator.NodeID, Assignor: d.Assignor, Epoch: d.GroupEpoch, AssignmentEpoch: d.AssignmentEpoch}
 		for _, m := range d.Members {
-			g.Members = append(g.Members, GroupMember{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Epoch: m.MemberEpoch, Assigned: m.Assignment})
+			g.Members = append(g.Members, GroupMember{ID: m.MemberID, Client: m.ClientID, Host: m.ClientHost, Epoch: m.MemberEpoch, Assigned: m.Assignment, Subscribed: m.SubscribedTopicNames})
 		}
 		groups[name] = g
 	}

@@ -34,6 +34,7 @@ func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience ti
 	r := queueReader{client: client, admin: kadm.NewClient(client), queues: map[string]*diagnose.Queue{}}
 	for i, g := range groups {
 		queues[i] = diagnose.Queue{Name: g.Name, Workers: len(g.Members), Coordinator: g.Coordinator, Dead: diagnose.Unknown}
+		queues[i].Subscribed = g.subscribedTopics()
 		r.queues[g.Name] = &queues[i]
 	}
 	for _, steps := range [][]func(context.Context){
@@ -60,6 +61,17 @@ func Queues(ctx context.Context, client *kgo.Client, groups []Group, patience ti
 		addHolders(limited, client, g, &queues[i])
 	}
 	return queues
+}
+
+// subscribedTopics returns the topics to which any member of a share group subscribes.
+func (g Group) subscribedTopics() map[string]bool {
+	topics := map[string]bool{}
+	for _, m := range g.Members {
+		for _, topic := range m.Subscribed {
+			topics[topic] = true
+		}
+	}
+	return topics
 }
 
 // queueReader fills in queues. Steps that run at the same time write different fields, but for Gaps.

@@ -35,7 +35,27 @@ func Holdups(q *Queue, now time.Time) []Problem {
 			What: fmt.Sprintf("Queue %s is paused, so its workers get no jobs.", q.Name),
 			Do:   "Restart the deliveries with gracchus group resume."}}
 	}
-	return slices.Concat(limitProblems(q, now), longLockProblems(q, now), sharingProblems(q), waitProblems(q, now), lockTimeoutProblems(q), expiryProblems(q))
+	return slices.Concat(subscriptionProblems(q), limitProblems(q, now), longLockProblems(q, now), sharingProblems(q), waitProblems(q, now), lockTimeoutProblems(q), expiryProblems(q))
+}
+
+// subscriptionProblems finds the topics with jobs that all workers of a queue leave out.
+func subscriptionProblems(q *Queue) (problems []Problem) {
+	if len(q.Subscribed) == 0 {
+		return nil
+	}
+	jobs := map[string]int64{}
+	for _, p := range q.Partitions {
+		if !q.Subscribed[p.Topic] && p.Remaining() > 0 {
+			jobs[p.Topic] += p.Remaining()
+		}
+	}
+	for _, topic := range slices.Sorted(maps.Keys(jobs)) {
+		problems = append(problems, Problem{Level: Warning, Check: "queue-topic-without-workers",
+			What: fmt.Sprintf("No worker of queue %s subscribes to topic %s, where %s.", q.Name, topic, number(int(jobs[topic]), "job waits", "jobs wait")),
+			Do:   "Add the topic to the workers' subscription. If the queue no longer needs it, stop the workers and remove it with gracchus group delete-offsets.",
+		})
+	}
+	return problems
 }
 
 // HasSlowJob reports whether a worker has held a job for so long that Holdups needs to know the holders.

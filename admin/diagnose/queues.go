@@ -24,7 +24,8 @@ func AddKnown(sum, n int64) int64 {
 type Queue struct {
 	Name        string
 	Workers     int
-	Holders     int // the workers that hold jobs; 0 unless [Queue.HasSlowJob] and all leaders have told
+	Holders     int             // the workers that hold jobs; 0 unless [Queue.HasSlowJob] and all leaders have told
+	Subscribed  map[string]bool // the topics of all workers
 	Coordinator int32
 	Partitions  []QueuePartition  // sorted
 	Settings    map[string]string // nil if they are unknown
