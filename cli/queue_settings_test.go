@@ -46,6 +46,17 @@ func TestFlagsAndDefaultsForJobs(t *testing.T) {
 	refused(t, exit.Usage, "also takes none", "group", "config", "q", "--ttl", "soon")
 }
 
+func TestNoneTurnsListsOff(t *testing.T) {
+	useBroker(t, quickGroups...)
+	for _, off := range []string{"none", ""} {
+		succeedLine(t, "", "group create-queue q --topic jobs --retry 1s --priority jobs")
+		wantWarning(t, "", "group config q --priority="+off)
+		wantWarning(t, "", "group config q --retry="+off)
+		wantSettings(t, "q", "gracchus.retry.backoff.ms=-", "gracchus.topic.priority=-")
+	}
+	refused(t, exit.Usage, "also takes none", "group", "config", "q", "--retry", "never")
+}
+
 func TestRetryRaisesTheDeliveryLimit(t *testing.T) {
 	useBroker(t, quickGroups...)
 	waits := func(n int) string { return " --retry 1s" + strings.Repeat(",1s", n-1) }

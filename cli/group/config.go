@@ -107,7 +107,7 @@ func (f *groupSettingsFlags) add(cmd *cobra.Command, configFlag string) {
 	f.configFlag = configFlag
 	f.size.Add(cmd)
 	flags := cmd.Flags()
-	flags.StringSliceVar(&f.retry, "retry", nil, "the `waits` before a queue delivers a record again, such as 1s,10s,5m; the last one repeats")
+	flags.StringSliceVar(&f.retry, "retry", nil, "the `waits` before a queue delivers a record again, such as 1s,10s,5m; the last one repeats, and none turns this off")
 	flags.IntVar(&f.maxDeliveries, "max-deliveries", 0, "a queue gives a record up after this `number` of deliveries (default 5)")
 	f.jobs.add(cmd)
 	flags.BoolVar(&f.deadLetters, "dead-letters", false, "copy the records that a queue gives up to the topic dlq.GROUP")
@@ -128,9 +128,9 @@ func (f *groupSettingsFlags) settings(cmd *cobra.Command, group string) (set []a
 		return nil, err
 	}
 	if changed("retry") {
-		spans, err := cmdline.SpansFlag("retry", f.retry)
+		spans, err := cmdline.SpansFlag("retry", unlessNone(f.retry))
 		if err != nil {
-			return nil, err
+			return nil, exit.Usagef("%w; --retry also takes none", err)
 		}
 		set = append(set, admin.Property{Name: groupconfig.RetryBackoff, Value: spans})
 	}

@@ -24,7 +24,7 @@ func (f *jobFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.lock, "lock", "", "how long a worker may hold a record: a `span`, or session for as long as the worker lives")
 	flags.StringVar(&f.prefetch, "prefetch", "", "the `number` of records that a worker may hold from each broker; auto follows its pace, and none lets its client decide")
 	flags.StringVar(&f.order, "order", "", "the `order` of deliveries: key for one record of each key at a time, or none")
-	flags.StringSliceVar(&f.priority, "priority", nil, "workers get the records of earlier `topics` first, such as urgent,normal; \"\" turns this off")
+	flags.StringSliceVar(&f.priority, "priority", nil, "workers get the records of earlier `topics` first, such as urgent,normal; none turns this off")
 	flags.StringVar(&f.ttl, "ttl", "", "give up records that are older than this `span`, such as 1h or 30d; none turns this off")
 	flags.BoolVar(&f.paused, "paused", false, "deliver no records until gracchus group resume")
 	cmdline.CompleteFlag(cmd, "lock", cmdline.Values("session", "30s", "5m", "1h"))
@@ -57,7 +57,15 @@ func (f *jobFlags) settings(cmd *cobra.Command) (set []admin.Property, err error
 	add("ttl", groupconfig.MessageTTL, ttl)
 	add("prefetch", groupconfig.Prefetch, f.prefetch)
 	add("order", groupconfig.Order, f.order)
-	add("priority", groupconfig.TopicPriority, strings.Join(f.priority, ","))
+	add("priority", groupconfig.TopicPriority, strings.Join(unlessNone(f.priority), ","))
 	add("paused", groupconfig.Paused, strconv.FormatBool(f.paused))
 	return set, nil
+}
+
+// unlessNone returns the values of a list flag, or nil if its only value is "none".
+func unlessNone(values []string) []string {
+	if len(values) == 1 && values[0] == "none" {
+		return nil
+	}
+	return values
 }
