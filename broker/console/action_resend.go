@@ -188,6 +188,7 @@ func (a *actions) previewResend(r *request, f *resendForm) error {
 		}
 	})
 	text, _ := json.Marshal(until) // a map of numbers cannot fail
+	f.Form.Address = withFixedTimes(f.Form.Address, s.Filter)
 	f.Topic = s.Topic
 	f.Query = r.URL.Query()
 	f.Filtered = s.Filter.Chooses() || s.Filter.Partition != nil

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 )
 
@@ -19,11 +20,13 @@ func parseLetterFilter(query url.Values) (f deadletters.Filter, err error) {
 		err = cmp.Or(err, failed)
 		return n
 	}
+	now := time.Now()
 	moment := func(name string) (t time.Time) {
 		if text := strings.TrimSpace(query.Get(name)); text != "" {
 			var failed error
-			t, failed = parseTime(text)
-			err = cmp.Or(err, failed)
+			if t, failed = admin.ParseTime(text, now); failed != nil && err == nil {
+				err = errInput("%.300s.", failed.Error())
+			}
 		}
 		return t
 	}
@@ -36,4 +39,15 @@ func parseLetterFilter(query url.Values) (f deadletters.Filter, err error) {
 		err = errInput("Old letters can be skipped only without a filter, because that also skips those that the filter leaves out.")
 	}
 	return f, err
+}
+
+// withFixedTimes puts the times of a filter into an address. A span such as 1h would choose other letters than
+// the preview when the user confirms it later.
+func withFixedTimes(address string, f deadletters.Filter) string {
+	for name, t := range map[string]time.Time{"since": f.Since, "before": f.Before} {
+		if !t.IsZero() {
+			address = withParameter(address, name, t.UTC().Format(time.RFC3339Nano))
+		}
+	}
+	return address
 }

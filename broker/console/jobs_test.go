@@ -65,7 +65,18 @@ func TestActionSendsChosenLetters(t *testing.T) {
 		const chosen = "/actions/resend?id=workers&from=1&to=1"
 		o.open(chosen).says(200, "1 letter of the topic").submit().says(200, "sent 1 letter")
 		o.open(chosen).says(200, "matches the filter")
-		o.open("/actions/resend?id=workers&since=soon").says(400, "is not a time")
+		o.open("/actions/resend?id=workers&since=soon").says(400, "such as 90m or 7d")
 		o.open("/actions/resend?id=workers").submit().says(200, "sent 1 letter")
+	})
+}
+
+func TestSpansCountFromThePreview(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := withActions(startCluster(t, "share.coordinator.state.topic.num.partitions=1", "transaction.state.log.num.partitions=1"))
+		o.createQueue()
+		o.open("/actions/resend?id=workers&before=1h").says(200, "matches the filter")
+		preview := o.open("/actions/resend?id=workers&since=1m").says(200, "2 letters of the topic")
+		time.Sleep(2 * time.Minute) // the clock of the test
+		preview.submit().says(200, "sent 2 letters")
 	})
 }
