@@ -138,7 +138,7 @@ func (r *request) queuePlots(q diagnose.Queue) *plots {
 		p.Plots = append(p.Plots,
 			newPlot("queued", "Queued records", "The records that the queue is not done with.", amount, span, samples,
 				[]string{"Ready", "Unacknowledged", "Waiting"}, history.Ready, history.Unacknowledged, history.Waiting),
-			newPlot("rates", "Records per second", "Dead records were rejected, or have reached the limit of deliveries.", amount, span, samples,
+			newPlot("rates", "Records per second", "Dead records were rejected, have reached the limit of deliveries, or were older than the TTL.", amount, span, samples,
 				[]string{"Accepted", "Redelivered", "Dead"}, history.Accepted, history.Redelivered, history.Dead))
 	}
 	return p

@@ -165,7 +165,7 @@ func TestConsolesShowTheSame(t *testing.T) {
 			"/group?id=lag-a":           {"Lag over time", "As a table"},
 			"/group?id=lag-b":           {"Lag over time", "As a table"},
 			"/group?id=lag-c&span=2h":   {"Lag over time", "As a table"},
-			"/queue?id=mailers":         {"Queued records", "As a table"},
+			"/queue?id=mailers":         {"Queued records", "older than the TTL", "As a table"},
 			"/topic?name=orders":        {"In 3.0 KiB/s", "lag-a No members 0 751", "lag-secret No members 0 751", "mailers Queue No workers 0 75"},
 			"/topic?name=secret":        {"Members Lag lag-secret No members 0 25 Partitions"},
 			"/activity":                 {"All brokers Broker 1 Broker 2 Broker 3", "clients send. In 3.1 ", "orders 3.0 KiB/s", "slowest broker"},
