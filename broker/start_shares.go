@@ -16,15 +16,15 @@ func (p *parts) buildShares(context.Context) (err error) {
 	groups := p.configs.Groups()
 	sender := &batches.Sender{BrokerID: p.id, View: p.view, Replicas: p.replicas, Peers: p.peers, MaxRequestBytes: p.cfg.Network.MaxRequestBytes}
 	p.shares, err = share.New(share.Config{
-		MaxSessions: int(groups.Limits.Share.MaxSessions),
-		MemoryBytes: cmp.Or(groups.Limits.Share.MemoryBytes, p.env.heapShare(16)),
-		Settings:    groups.Watcher.Settings,
-		View:        p.view,
-		Replicas:    p.replicas,
-		Store:       p.coordinators.ShareClient,
-		Members:     share.GroupClient{View: p.view, Sender: p.peers}.Members,
-		LargeStates: func() bool { return p.features.Finalized().Levels[feature.Queue] >= 1 },
-		CheckHold:   p.review.CheckQueues,
+		MaxSessions:    int(groups.Limits.Share.MaxSessions),
+		MemoryBytes:    cmp.Or(groups.Limits.Share.MemoryBytes, p.env.heapShare(16)),
+		Settings:       groups.Watcher.Settings,
+		View:           p.view,
+		Replicas:       p.replicas,
+		Store:          p.coordinators.ShareClient,
+		DescribeGroups: share.GroupClient{View: p.view, Sender: p.peers}.Describe,
+		LargeStates:    func() bool { return p.features.Finalized().Levels[feature.Queue] >= 1 },
+		CheckHold:      p.review.CheckQueues,
 		PrepareLetters: func(ctx context.Context, topic, source string) error {
 			// The topic manager is built later, with the server.
 			return deadLetterTopics{groups, p.view, p.topics}.prepare(ctx, topic, source)

@@ -21,6 +21,7 @@ const (
 	shareMemberBytes = 300
 	shareNameBytes   = 24  // a topic in a subscription
 	shareTopicBytes  = 56  // a topic in an assignment
+	shareLeftBytes   = 64  // a member that has left, with its id
 	shareStateBytes  = 120 // a topic in sharePartitions, beside its size in the record
 )
 
@@ -37,6 +38,7 @@ type shareMembership struct {
 	shareEpochs
 	members    map[string]*shareMember
 	memory     memorySize // of the members
+	left       []string   // see sharestatus.Group.Left; it is not stored
 	assignedAt time.Time  // when the targets were computed; zero if the next time need not wait
 	jobQueue   bool       // the group was a job queue when hash was computed
 	limited    bool       // the job queue was too large for each member to get all partitions
@@ -116,6 +118,7 @@ func (s *shareMembership) touch(now time.Time, m *shareMember) {
 func (s *shareMembership) remove(m *shareMember, reason string, fx *effects) {
 	m.failHeld(errUnknownMember, fx)
 	delete(s.members, m.id)
+	s.noteRemoval(m.id, reason)
 	s.memory -= m.size()
 	for _, version := range []int16{keyShareCurrent, keyShareTarget, keyShareMember} {
 		s.journal.add(memberKey(version, s.groupID, m.id), nil)
@@ -127,6 +130,15 @@ func (s *shareMembership) remove(m *shareMember, reason string, fx *effects) {
 	s.bump(cause{reason: reason, memberID: m.id, clientHost: m.clientHost}, fx)
 	if len(s.members) == 0 {
 		fx.Do(rebalanceCompleted{epoch: groupEpoch{Share, s.epoch}})
+	}
+}
+
+// noteRemoval remembers whether a member has left by itself. Such a member keeps its session locks.
+func (s *shareMembership) noteRemoval(member, reason string) {
+	s.left = slices.DeleteFunc(s.left, func(id string) bool { return id == member })
+	if reason == reasonLeft && s.env.Group(s.groupID).Queue.SessionLock {
+		s.left = append(s.left, member)
+		s.left = slices.Delete(s.left, 0, max(len(s.left)-int(s.env.Broker.Share.MaxSize), 0))
 	}
 }
 
@@ -190,7 +202,7 @@ func (s *shareMembership) status() status {
 }
 
 func (s *shareMembership) size() memorySize {
-	return shareBytes + s.memory + s.states.memory + s.journal.memory
+	return shareBytes + s.memory + memorySize(shareLeftBytes*len(s.left)) + s.states.memory + s.journal.memory
 }
 
 func (s *shareMembership) recordKeys() (keys [][]byte) {

@@ -2,8 +2,13 @@ package group
 
 import (
 	"cmp"
+	"errors"
 	"slices"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
@@ -31,4 +36,24 @@ func (c *Coordinator) ShareGroups() (groups []ShareOverview) {
 	}
 	slices.SortFunc(groups, func(a, b ShareOverview) int { return cmp.Compare(a.ID, b.ID) })
 	return groups
+}
+
+// Report describes a share group for the leaders of its partitions.
+func (s *Shares) Report(id string) (report sharestatus.Group, err error) {
+	err = s.step(id, kerr.GroupIDNotFound, func(_ time.Time, g *shareMembership, _ room, _ *effects) error {
+		for member := range g.members {
+			report.Members = append(report.Members, []byte(member))
+		}
+		for _, member := range g.left {
+			report.Left = append(report.Left, []byte(member))
+		}
+		for topicID := range g.states.partitions {
+			report.Topics = append(report.Topics, topicID)
+		}
+		return nil
+	})
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		err = nil
+	}
+	return report, err
 }

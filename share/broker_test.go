@@ -328,8 +328,8 @@ func TestRights(t *testing.T) {
 	if p := fetch(alice, "a").Topics[0].Partitions[0]; len(p.AcquiredRecords) != 1 || len(c.status(alice, 1)) != 1 {
 		t.Errorf("with all rights: %+v", p)
 	}
-	members := func() configreport.Result[[][]byte] {
-		return configreport.Ask[[][]byte](c.ctx, alice.Broker(1).Request, kmsg.ConfigResourceTypeGroupConfig, sharestatus.MembersName, "other")["other"]
+	members := func() configreport.Result[sharestatus.Group] {
+		return configreport.Ask[sharestatus.Group](c.ctx, alice.Broker(1).Request, kmsg.ConfigResourceTypeGroupConfig, sharestatus.GroupName, "other")["other"]
 	}
 	if got := members(); !errors.Is(got.Err, kerr.ClusterAuthorizationFailed) {
 		t.Errorf("a client gets the report of members: %+v", got)

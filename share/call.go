@@ -59,7 +59,7 @@ func (m *Manager) Handle(req *Request) *Call {
 		return c
 	}
 	s.lastRequest = c.fetch.began
-	rules := &m.cfg.Settings(req.Group).Queue
+	rules := s.rules()
 	c.response.LockDuration = rules.LockDuration
 	rights := rights{mayRead: req.MayRead}
 	jobs := s.newPrefetch(rules)
@@ -77,7 +77,7 @@ func (m *Manager) Handle(req *Request) *Call {
 		if jobs != nil {
 			jobs.parts = s.attached()
 			if c.fetch.session != nil {
-				c.fetch.prepareJobs(jobs, req.Software)
+				c.fetch.prepareJobs(jobs)
 			} else if !req.Fetch {
 				waiting = s.fetch
 			}

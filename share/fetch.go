@@ -95,9 +95,9 @@ func (f *fetch) attempt(last bool) (over bool) {
 }
 
 // prepareJobs applies the settings of a job queue to a prepared fetch. The caller holds the session's lock.
-func (f *fetch) prepareJobs(p *prefetch, software string) {
+func (f *fetch) prepareJobs(p *prefetch) {
 	f.prefetch = p
-	if asksBrokersInTurn(software) {
+	if f.session.librdkafka {
 		brokers := len(f.session.m.cfg.View.Snapshot().Brokers())
 		f.limits.MaxWait = min(f.limits.MaxWait, p.visits.begin(brokers, f.began))
 	}

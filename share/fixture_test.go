@@ -48,7 +48,7 @@ type fixture struct {
 	replicas *replica.Replicas
 	store    *fakeStore
 	settings atomic.Pointer[groupconfig.Settings]
-	members  atomic.Pointer[[]string]
+	group    atomic.Pointer[sharestatus.Group]
 	epoch    int32
 	workers  uint64
 	draining chan struct{}
@@ -86,7 +86,7 @@ func newFixture(t testing.TB) *fixture {
 	f.must(err)
 	f.must(errors.Join(logs.Start(ctx), f.replicas.Start(ctx)))
 	f.m, err = New(Config{
-		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store, Members: f.groupMembers,
+		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store, DescribeGroups: f.describeGroups,
 		Settings:       func(string) *groupconfig.Settings { return f.settings.Load() },
 		PrepareLetters: func(context.Context, string, string) error { return nil }, Produce: f.takeLetters,
 		Logger: slog.New(slog.NewTextHandler(f, nil)),
@@ -269,7 +269,7 @@ func (f *fixture) worker() *worker {
 func (w *worker) connect() {
 	w.f.workers++
 	ctx, cancel := context.WithCancel(context.Background())
-	w.connection = Connection{w.f.workers, ctx, w.f.draining, func() { w.keptOpen.Store(true) }}
+	w.connection = Connection{w.f.workers, ctx, w.f.draining, func() { w.keptOpen.Store(true) }, ""}
 	w.disconnect = cancel
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/state"
 )
@@ -30,8 +31,8 @@ type Config struct {
 	View        *cluster.View
 	Replicas    *replica.Replicas
 	Store       Store
-	// Members returns the members of groups: [GroupClient.Members].
-	Members func(ctx context.Context, groups []string) (map[string][]string, error)
+	// DescribeGroups asks the coordinators of groups: [GroupClient.Describe].
+	DescribeGroups func(ctx context.Context, groups []string) (map[string]sharestatus.Group, error)
 	// LargeStates reports whether all brokers can store large states (queue.version). Optional; nil means true.
 	LargeStates func() bool
 	// CheckHold returns an error if no group may get the records of a topic yet, after a restore. Optional.
@@ -59,15 +60,16 @@ type Manager struct {
 	began    time.Time
 	memory   memory
 	sessions sessions
-	refusals loglimit.Limit // of sessions
 	batches  *batchCache
 	// letterSlots has an element for each share-partition that holds dead letters in memory.
 	letterSlots chan struct{}
+	// These limit the log lines about refused sessions, and about errors of DescribeGroups.
+	refusals, groupFailures loglimit.Limit
 
-	ctx        context.Context // ends with Stop
-	cancel     context.CancelFunc
-	running    sync.WaitGroup
-	watchLocks sync.Once // the first session starts the lockWatcher
+	ctx          context.Context // ends with Stop
+	cancel       context.CancelFunc
+	running      sync.WaitGroup
+	watchHolders sync.Once // the first session starts the calls of checkHolders
 
 	mu         sync.RWMutex
 	partitions map[state.Key]*partition
@@ -76,12 +78,13 @@ type Manager struct {
 // New returns a Manager that is ready for requests.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Settings == nil || cfg.View == nil || cfg.Replicas == nil || cfg.Store == nil || cfg.PrepareLetters == nil ||
-		cfg.Members == nil || cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
+		cfg.DescribeGroups == nil || cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
 		return nil, errors.New("share: the configuration is not complete")
 	}
 	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, maxLetterWriters)}
 	m.memory.Limit = cfg.MemoryBytes
 	m.refusals.Max = 1
+	m.groupFailures.Max = 1
 	m.batches = newBatchCache(cfg.MemoryBytes)
 	m.sessions.byKey = map[sessionKey]*session{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -208,4 +211,9 @@ func (m *Manager) spawn(f func()) {
 	if m.ctx.Err() == nil {
 		m.running.Go(f)
 	}
+}
+
+// every calls f at an interval until Stop.
+func (m *Manager) every(interval time.Duration, f func()) {
+	m.spawn(func() { async.Every(m.ctx, interval, func(time.Time) { f() }) })
 }

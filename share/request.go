@@ -36,9 +36,8 @@ type Request struct {
 	Group, Member string
 	Epoch         int32
 	Connection    Connection
-	Software      string // the name of the client's library, or ""
-	Fetch         bool   // ShareFetch: the partitions are added to the session
-	Renew         bool   // acknowledgements may renew locks
+	Fetch         bool // ShareFetch: the partitions are added to the session
+	Renew         bool // acknowledgements may renew locks
 	Partitions    []PartitionRequest
 	Forgotten     []PartitionID
 	Limits        Limits
@@ -47,12 +46,13 @@ type Request struct {
 }
 
 // Connection is the connection of a request. A session ends with the connection that has opened it, unless
-// session locks keep it.
+// its member is busy with a long job.
 type Connection struct {
 	Number   uint64
 	Context  context.Context // ends with the connection
 	Draining <-chan struct{} // closed when the broker begins to stop
 	KeepOpen func()          // restarts the time after which the broker closes an idle connection
+	Software string          // the name of the client's library, or ""
 }
 
 // PartitionRequest is one partition of a request.

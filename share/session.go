@@ -44,7 +44,9 @@ type session struct {
 	pace    *memberPace // nil until the first request to a job queue
 
 	connection   uint64
-	disconnected bool // session locks keep the session although its connection is closed
+	disconnected bool // the session has outlived its connection; see long_jobs.go
+	leftGroup    bool // the member has left its group by itself
+	librdkafka   bool
 	lastRequest  time.Duration
 	keepOpen     func()
 	stopWatch    func() bool
@@ -119,7 +121,7 @@ func (m *Manager) openSession(key sessionKey, req *Request) (*session, error) {
 	if slices.ContainsFunc(req.Partitions, func(p PartitionRequest) bool { return len(p.Acks) > 0 }) {
 		return nil, apierror.New(kerr.InvalidRequest, "A request that opens a share session cannot acknowledge records.")
 	}
-	m.watchLocks.Do(func() { m.spawn((&lockWatcher{m: m}).run) })
+	m.watchHolders.Do(func() { m.every(holderCheckInterval, m.checkHolders) })
 	for {
 		s, err := m.sessionOrNew(key, req.Connection)
 		if err != nil {
@@ -176,6 +178,7 @@ func (k sessionKey) bytes() int64 { return sessionBytes + int64(len(k.group)+len
 func (s *session) connect(c Connection) {
 	s.connection = c.Number
 	s.disconnected = false
+	s.librdkafka = isLibrdkafka(c.Software)
 	s.keepOpen = c.KeepOpen
 	s.stopWatch = context.AfterFunc(c.Context, func() { s.connectionClosed(c.Draining) })
 }
@@ -186,7 +189,7 @@ func (s *session) connectionClosed(draining <-chan struct{}) {
 	switch {
 	case async.IsClosed(draining): // the deliveries have not failed, and must not count towards the limit
 		s.closeAndUnlock(false)
-	case s.isSilent() && s.hasSessionLocks():
+	case s.outlivesConnection():
 		s.disconnected = true
 		s.mu.Unlock()
 	default:

@@ -18,8 +18,8 @@ const (
 	busyWait = time.Millisecond
 )
 
-// asksBrokersInTurn reports whether a client library fetches from one broker at a time, as librdkafka does.
-func asksBrokersInTurn(software string) bool {
+// isLibrdkafka reports whether a client is built on librdkafka, which fetches from one broker at a time.
+func isLibrdkafka(software string) bool {
 	return strings.Contains(software, "rdkafka") || strings.HasPrefix(software, "confluent-kafka")
 }
 

@@ -16,11 +16,12 @@ func TestEmptyBrokerDoesNotHoldUpLibrdkafka(t *testing.T) {
 			"kgo":                    {100 * time.Millisecond},
 		} {
 			w := f.worker()
+			w.connection.Software = software
 			w.fetch("")
 			time.Sleep(20 * time.Millisecond) // a job of another broker
 			for i, want := range waits {
 				began := time.Now()
-				f.want(<-w.send(Request{Fetch: true, Software: software, Limits: w.limits}), "")
+				f.want(<-w.send(Request{Fetch: true, Limits: w.limits}), "")
 				if waited := time.Since(began); waited != want {
 					t.Errorf("fetch %d of %s has waited for %v, want %v", i, software, waited, want)
 				}

@@ -44,7 +44,7 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.ConfigName, value: shareReport,
 		doc: "The unfinished records of the partitions that this broker leads, as JSON."},
 	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.JobsPrefix, rights: jobsReportRights, value: jobsReport},
-	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.MembersName, rights: membersReportRights, value: membersReport},
+	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.GroupName, rights: groupReportRights, value: groupReport},
 }
 
 // withReports returns the settings of a resource, and the reports that the request names.

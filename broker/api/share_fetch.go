@@ -54,8 +54,7 @@ func (h *shareRecords) handle(ctx context.Context, r *server.Request) error {
 		respond(share.Response{Err: err})
 		return nil
 	}
-	q.Connection = share.Connection{Number: r.Connection(), Context: ctx, Draining: r.Draining(), KeepOpen: r.KeepOpen()}
-	q.Software = r.ClientSoftware()
+	q.Connection = share.Connection{Number: r.Connection(), Context: ctx, Draining: r.Draining(), KeepOpen: r.KeepOpen(), Software: r.ClientSoftware()}
 	if r.Restricted() {
 		q.MayRead = func(topic string) bool { return r.Authorize(acl.Read, acl.Topic, topic).Allows(0) }
 	}

@@ -12,10 +12,6 @@ package sharestatus
 // ConfigName is the name under which DescribeConfigs returns the report.
 const ConfigName = "gracchus.share.status"
 
-// MembersName is the name of the report in which a group's coordinator lists the members for another broker. Its
-// value is a JSON array of their ids. They are in base64, because an id need not be UTF-8.
-const MembersName = "gracchus.share.members"
-
 // The values of the label state in metrics.
 const (
 	Ready          = "ready"

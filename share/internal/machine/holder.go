@@ -35,3 +35,10 @@ func (m *Machine[F, A]) TimeLocks(h queue.Holder, in Input) {
 		m.queue.TimeLocks(h, in.Rules, in.Now)
 	}
 }
+
+// StretchLocks lets the locks of a session last for a multiple of their duration.
+func (m *Machine[F, A]) StretchLocks(h queue.Holder, times int, rules *queue.Rules) {
+	if m.queue != nil {
+		m.queue.StretchLocks(h, times, rules)
+	}
+}

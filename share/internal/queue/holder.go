@@ -33,6 +33,16 @@ func (q *Queue) ExtendLocks(h Holder, deliveredSince time.Duration, rules *Rules
 	q.normalize(rules)
 }
 
+// StretchLocks lets the locks of a holder last for a multiple of their duration, from their deliveries on.
+func (q *Queue) StretchLocks(h Holder, times int, rules *Rules) {
+	for i := range q.spans {
+		if s := &q.spans[i]; s.isLockedBy(h) {
+			s.due = max(s.due, s.since+time.Duration(times)*rules.LockDuration)
+		}
+	}
+	q.normalize(rules)
+}
+
 func (s *span) isLockedBy(h Holder) bool {
 	return s.phase == acquired && s.holder == h && s.ack == noAck
 }

@@ -9,24 +9,27 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
 
-// groupMembers plays the group's coordinator. It does not respond while f.members is nil.
-func (f *fixture) groupMembers(context.Context, []string) (map[string][]string, error) {
-	if ids := f.members.Load(); ids != nil {
-		return map[string][]string{"g": *ids}, nil
+// describeGroups plays the group's coordinator. It does not respond while f.group is nil.
+func (f *fixture) describeGroups(context.Context, []string) (map[string]sharestatus.Group, error) {
+	if g := f.group.Load(); g != nil {
+		return map[string]sharestatus.Group{"g": *g}, nil
 	}
 	return nil, kerr.CoordinatorNotAvailable
 }
+
+func (w *worker) asList() sharestatus.MemberIDs { return sharestatus.MemberIDs{[]byte(w.id)} }
 
 // beginLongJob returns a member that holds offset 0 with a session lock.
 func (f *fixture) beginLongJob() *worker {
 	f.set(func(q *queue.Rules) { q.SessionLock = true })
 	f.produce(1)
 	w := f.worker()
-	f.members.Store(&[]string{w.id})
+	f.group.Store(&sharestatus.Group{Members: w.asList()})
 	w.fetch("0-0×1")
 	return w
 }
@@ -59,20 +62,20 @@ func TestSessionLockEndsWithTheMembership(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(f *fixture) {
 				w, other := f.beginLongJob(), f.worker()
-				f.members.Store(nil)
+				f.group.Store(nil)
 				time.Sleep(silentAfter)
 				if killed {
 					w.disconnect()
 				}
-				time.Sleep(50 * time.Second)
+				time.Sleep(4 * holderCheckInterval)
 				other.fetch("")
 				f.wantLog("they keep their records meanwhile", 1)
 
-				f.members.Store(&[]string{other.id})
-				time.Sleep(lockCheckInterval)
+				f.group.Store(&sharestatus.Group{Members: other.asList()})
+				time.Sleep(holderCheckInterval)
 				other.fetch("0-0×2")
 				w.ack("SHARE_SESSION_NOT_FOUND", ack(0, 0, queue.Accept))
-				f.wantLog("its session locks end", 1)
+				f.wantLog("its jobs are delivered again", 1)
 			})
 		})
 	}
@@ -103,7 +106,7 @@ func TestSessionWithoutConnectionEndsWithItsLocks(t *testing.T) {
 		synctest.Wait()
 		w.connect()
 		w.ack("", ack(0, 0, queue.Accept))
-		time.Sleep(silentAfter + 2*lockCheckInterval)
+		time.Sleep(silentAfter + 2*holderCheckInterval)
 		if n := f.m.sessions.len(); n != 0 {
 			f.Errorf("the broker has %d sessions, want none", n)
 		}
@@ -130,6 +133,63 @@ func TestSessionLockOfAForgottenRecordExpires(t *testing.T) {
 				time.Sleep(f.settings.Load().Queue.LockDuration)
 				f.worker().fetch("0-0×2")
 			})
+		})
+	}
+}
+
+func TestSessionLockOutlivesThePollInterval(t *testing.T) {
+	bubble(t, func(f *fixture) {
+		w, other := f.beginLongJob(), f.worker()
+		time.Sleep(5 * time.Minute)
+		f.group.Store(&sharestatus.Group{Left: w.asList()})
+		time.Sleep(time.Minute)
+		f.group.Store(&sharestatus.Group{}) // of a new coordinator
+		time.Sleep(time.Hour)
+		other.fetch("")
+		w.disconnect()
+		time.Sleep(holderCheckInterval)
+		other.fetch("0-0×2")
+	})
+}
+
+func TestWhichTimedLocksOutliveAnIdleConnection(t *testing.T) {
+	for _, c := range []struct {
+		prefetch       int32
+		software, want string
+	}{{1, "kgo", ""}, {1, "librdkafka", "0-0×2"}, {0, "kgo", "0-0×2"}} {
+		bubble(t, func(f *fixture) {
+			f.set(func(q *queue.Rules) { q.Prefetch = c.prefetch })
+			f.produce(1)
+			w := f.worker()
+			w.connection.Software = c.software
+			f.group.Store(&sharestatus.Group{Members: w.asList()})
+			w.fetch("0-0×1")
+			time.Sleep(silentAfter)
+			w.disconnect()
+			time.Sleep(2 * holderCheckInterval)
+			f.worker().fetch(c.want)
+		})
+	}
+}
+
+func TestLockAllowsForTheJobsOfOtherLeaders(t *testing.T) {
+	here, both := [][16]byte{jobsID}, [][16]byte{jobsID, protocol.TopicID{2}}
+	for _, c := range []struct {
+		topics   [][16]byte
+		software string
+		locks    time.Duration
+	}{{both, "kgo", 2}, {here, "kgo", 1}, {both, "librdkafka", 1}} {
+		bubble(t, func(f *fixture) {
+			f.set(autoPrefetch)
+			f.produce(1)
+			w, other := f.worker(), f.worker()
+			w.connection.Software = c.software
+			f.group.Store(&sharestatus.Group{Members: w.asList(), Topics: c.topics})
+			w.fetch("0-0×1")
+			time.Sleep(c.locks*f.settings.Load().Queue.LockDuration - time.Second)
+			other.fetch("")
+			time.Sleep(time.Second)
+			other.fetch("0-0×2")
 		})
 	}
 }

@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,14 +15,19 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 )
 
+// describeTimeout limits the wait for the coordinators.
+const describeTimeout = 2 * time.Second
+
 // GroupClient asks group coordinators about share groups. It is safe for concurrent use.
 type GroupClient struct {
 	View   *cluster.View
 	Sender peer.Sender
 }
 
-// Members returns the ids of the members of each group whose coordinator responds. The error is about one of the others.
-func (c GroupClient) Members(ctx context.Context, groups []string) (members map[string][]string, failure error) {
+// Describe returns each group whose coordinator responds. The error is about one of the others.
+func (c GroupClient) Describe(ctx context.Context, groups []string) (described map[string]sharestatus.Group, failure error) {
+	ctx, cancel := context.WithTimeout(ctx, describeTimeout)
+	defer cancel()
 	finder := coordinator.Client{Topic: protocol.ConsumerOffsetsTopic, View: c.View}
 	byBroker := map[int32][]string{}
 	for _, group := range groups {
@@ -31,21 +37,17 @@ func (c GroupClient) Members(ctx context.Context, groups []string) (members map[
 			byBroker[broker] = append(byBroker[broker], group)
 		}
 	}
-	members = map[string][]string{}
-	for broker, results := range configreport.AskBrokers[[][]byte](ctx, c.sendTo, kmsg.ConfigResourceTypeGroupConfig, sharestatus.MembersName, byBroker) {
+	described = map[string]sharestatus.Group{}
+	for broker, results := range configreport.AskBrokers[sharestatus.Group](ctx, c.sendTo, kmsg.ConfigResourceTypeGroupConfig, sharestatus.GroupName, byBroker) {
 		for group, got := range results {
 			if got.Err != nil {
 				failure = fmt.Errorf("group %q on broker %d: %w", group, broker, got.Err)
-				continue
+			} else {
+				described[group] = got.Report
 			}
-			ids := make([]string, len(got.Report))
-			for i, id := range got.Report {
-				ids[i] = string(id)
-			}
-			members[group] = ids
 		}
 	}
-	return members, failure
+	return described, failure
 }
 
 func (c GroupClient) sendTo(broker int32) configreport.Send {

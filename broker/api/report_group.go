@@ -1,0 +1,27 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/security/acl"
+)
+
+// groupReportRights allows only brokers to ask. Their user need not have any right to the group.
+func groupReportRights(q *describedResource) (applies bool, err error) {
+	if !q.r.FilterCluster(acl.ClusterAction) {
+		return true, withKafkaText(kerr.ClusterAuthorizationFailed)
+	}
+	return true, nil
+}
+
+// groupReport has the members and topics of a share group. Only a coordinator that has loaded its groups gives it.
+func groupReport(q *describedResource) any {
+	if q.shareGroups == nil || !q.req.IsFlexible() { // before version 4, a value cannot be longer than 32 KiB
+		return nil
+	}
+	g, err := q.shareGroups.Report(q.ResourceName)
+	if err != nil {
+		return nil
+	}
+	return g
+}
