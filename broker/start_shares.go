@@ -16,12 +16,14 @@ func (p *parts) buildShares(context.Context) (err error) {
 	groups := p.configs.Groups()
 	sender := &batches.Sender{BrokerID: p.id, View: p.view, Replicas: p.replicas, Peers: p.peers, MaxRequestBytes: p.cfg.Network.MaxRequestBytes}
 	p.shares, err = share.New(share.Config{
+		BrokerID:       p.id,
 		MaxSessions:    int(groups.Limits.Share.MaxSessions),
 		MemoryBytes:    cmp.Or(groups.Limits.Share.MemoryBytes, p.env.heapShare(16)),
 		Settings:       groups.Watcher.Settings,
 		View:           p.view,
 		Replicas:       p.replicas,
 		Store:          p.coordinators.ShareClient,
+		GroupsWith:     groups.Watcher.GroupsWith,
 		DescribeGroups: share.GroupClient{View: p.view, Sender: p.peers}.Describe,
 		LargeStates:    func() bool { return p.features.Finalized().Levels[feature.Queue] >= 1 },
 		CheckHold:      p.review.CheckQueues,

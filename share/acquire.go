@@ -18,6 +18,7 @@ type acquireLimits struct {
 	exact          bool
 	batchSize      int64 // 0: no limit
 	noLastAttempt  bool
+	onlyExpired    bool // it takes nothing, and ends before the first record that could be delivered
 }
 
 // acquisition is what a fetch has got from one share-partition.

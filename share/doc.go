@@ -7,8 +7,9 @@
 // to the machine, and carries out its effects: it reads the log, sets the timer, writes to the coordinator
 // and writes the dead letters. docs/share-groups.md has the design.
 //
-// A share-partition has no goroutine, except while it loads or writes dead letters. Requests, timers and
-// the callbacks of writes do its work.
+// A share-partition has no goroutine, except while it loads, writes dead letters or lets records expire.
+// Requests, timers and the callbacks of writes do its work. The Manager has two periodic checks:
+// long_jobs.go and unattended.go.
 //
 // Locks are taken in this order: session.mu, partition.acquiring, partition.mu. Only partition.acquiring
 // is held while the log is read.

@@ -86,7 +86,8 @@ func newFixture(t testing.TB) *fixture {
 	f.must(err)
 	f.must(errors.Join(logs.Start(ctx), f.replicas.Start(ctx)))
 	f.m, err = New(Config{
-		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store, DescribeGroups: f.describeGroups,
+		MaxSessions: 2000, MemoryBytes: 16 << 20, View: f.view, Replicas: f.replicas, Store: f.store,
+		BrokerID: 1, GroupsWith: f.groupsWith, DescribeGroups: f.describeGroups,
 		Settings:       func(string) *groupconfig.Settings { return f.settings.Load() },
 		PrepareLetters: func(context.Context, string, string) error { return nil }, Produce: f.takeLetters,
 		Logger: slog.New(slog.NewTextHandler(f, nil)),
@@ -410,6 +411,13 @@ func (s *fakeStore) Read(key state.Key, leaderEpoch int32, done func(state.State
 		}
 	})
 	done(result, err)
+}
+
+func (s *fakeStore) ReadSummary(key state.Key, done func(state.Summary, error)) {
+	s.mu.Lock()
+	summary, err := state.Summary{StartOffset: s.states[key].start}, s.err
+	s.mu.Unlock()
+	done(summary, err)
 }
 
 func (s *fakeStore) Write(key state.Key, u state.Update, done func(bool, error)) {

@@ -2,6 +2,8 @@ package share
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
@@ -12,6 +14,40 @@ import (
 
 // sameStateEpoch replaces a state without a new state epoch. Those belong to the group coordinator.
 const sameStateEpoch = -1
+
+// summaryWait is how long loadIfStarted waits for the share coordinator.
+const summaryWait = time.Second
+
+var errNoSummary = errors.New("the share coordinator does not respond")
+
+// loadIfStarted begins to load a share-partition that has no session. It returns nil if the group has no start offset
+// there, because a load would choose and store one.
+func (m *Manager) loadIfStarted(ctx context.Context, key state.Key) (*partition, error) {
+	switch started, err := hasStartOffset(ctx, m.cfg.Store, key); {
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", errNoSummary, err)
+	case !started:
+		return nil, nil
+	}
+	p, err := m.attach(key.Group, PartitionID{key.TopicID, key.Partition})
+	if err == nil {
+		p.detach() // it stays for machine.KeepUnused
+	}
+	return p, err
+}
+
+func hasStartOffset(ctx context.Context, store Store, key state.Key) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, summaryWait)
+	defer cancel()
+	var start int64 // the callback may set it after ctx has ended
+	err := await(ctx, func(done func(error)) {
+		store.ReadSummary(key, func(s state.Summary, err error) {
+			start = s.StartOffset
+			done(err)
+		})
+	})
+	return err == nil && start != state.NoOffset, err
+}
 
 // load returns the stored state, and the leader epoch with which it was read.
 func (s *source) load(ctx context.Context) (stored state.State, leaderEpoch int32, err error) {

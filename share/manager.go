@@ -25,12 +25,15 @@ import (
 
 // Config has the settings and dependencies of a Manager.
 type Config struct {
+	BrokerID    int32
 	MaxSessions int
 	MemoryBytes int64 // limits the memory of sessions and share-partitions
 	Settings    groupconfig.Lookup
 	View        *cluster.View
 	Replicas    *replica.Replicas
 	Store       Store
+	// GroupsWith returns the groups whose own settings meet a condition.
+	GroupsWith func(func(*groupconfig.Queue) bool) []string
 	// DescribeGroups asks the coordinators of groups: [GroupClient.Describe].
 	DescribeGroups func(ctx context.Context, groups []string) (map[string]sharestatus.Group, error)
 	// LargeStates reports whether all brokers can store large states (queue.version). Optional; nil means true.
@@ -75,10 +78,10 @@ type Manager struct {
 	partitions map[state.Key]*partition
 }
 
-// New returns a Manager that is ready for requests.
+// New returns a Manager that is ready for requests. The caller must stop it.
 func New(cfg Config) (*Manager, error) {
 	if cfg.Settings == nil || cfg.View == nil || cfg.Replicas == nil || cfg.Store == nil || cfg.PrepareLetters == nil ||
-		cfg.DescribeGroups == nil || cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
+		cfg.GroupsWith == nil || cfg.DescribeGroups == nil || cfg.Produce == nil || cfg.Logger == nil || cfg.MemoryBytes <= 0 {
 		return nil, errors.New("share: the configuration is not complete")
 	}
 	m := &Manager{cfg: cfg, began: time.Now(), partitions: map[state.Key]*partition{}, letterSlots: make(chan struct{}, maxLetterWriters)}
@@ -88,6 +91,7 @@ func New(cfg Config) (*Manager, error) {
 	m.batches = newBatchCache(cfg.MemoryBytes)
 	m.sessions.byKey = map[sessionKey]*session{}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.every(unattendedInterval, m.checkUnattended)
 	return m, nil
 }
 

@@ -56,6 +56,7 @@ type partition struct {
 	ranges    []queue.Range // scratch
 	reader    logReader
 
+	expiring    atomic.Bool  // expireAll runs
 	letterTopic checkedTopic // belongs to the dead letter writer
 
 	mu      sync.Mutex // only transition takes it

@@ -3,7 +3,6 @@ package share
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,12 +13,8 @@ import (
 	"github.com/gracchus-mq/gracchus/share/state"
 )
 
-const (
-	// summaryWait is how long Peek waits for the share coordinator.
-	summaryWait = time.Second
-	// maxMemberBytes cuts the ids of members in a report, because clients choose them.
-	maxMemberBytes = 255
-)
+// maxMemberBytes cuts the ids of members in a report, because clients choose them.
+const maxMemberBytes = 255
 
 var errLoading = errors.New("the leader has not loaded the state from the share coordinator yet")
 
@@ -54,32 +49,14 @@ func (m *Manager) peek(ctx context.Context, group string, q *sharestatus.JobsQue
 	key := state.Key{Group: group, TopicID: id.Topic, Partition: id.Partition}
 	p := m.loaded(key)
 	if p == nil || p.leadership != l {
-		// A load would choose and store a start offset if there is none.
-		switch started, err := hasStartOffset(ctx, m.cfg.Store, key); {
+		switch p, err = m.loadIfStarted(ctx, key); {
 		case err != nil:
-			return none, fmt.Errorf("the share coordinator does not respond: %w", err)
-		case !started:
+			return none, err
+		case p == nil:
 			return provisionalJobs(l, &m.cfg.Settings(group).Queue, q)
 		}
-		if p, err = m.attach(group, id); err != nil {
-			return none, err
-		}
-		p.detach() // it stays for machine.KeepUnused
 	}
 	return p.peek(q)
-}
-
-func hasStartOffset(ctx context.Context, store Store, key state.Key) (bool, error) {
-	ctx, cancel := context.WithTimeout(ctx, summaryWait)
-	defer cancel()
-	var start int64 // the callback may set it after ctx has ended
-	err := await(ctx, func(done func(error)) {
-		store.ReadSummary(key, func(s state.Summary, err error) {
-			start = s.StartOffset
-			done(err)
-		})
-	})
-	return err == nil && start != state.NoOffset, err
 }
 
 // provisionalJobs returns the jobs that a group would get if its first fetch came now.

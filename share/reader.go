@@ -92,6 +92,9 @@ func (rd *logReader) selectBatches(a *machine.Acquirable, limits *acquireLimits)
 			if found.Skip, err = rd.skips(&b); err != nil {
 				return err
 			}
+			if limits.onlyExpired && !found.Skip && !rd.isExpired(b.maxTimestamp) { // this saves decoding the batch
+				return nil
+			}
 			if !found.Skip && rd.expiredBefore > 0 {
 				if err := rd.applyTTL(&found, wanted+rd.excess); err != nil {
 					return err
@@ -101,7 +104,7 @@ func (rd *logReader) selectBatches(a *machine.Acquirable, limits *acquireLimits)
 				rd.expired += found.Len()
 			} else if !found.Skip {
 				found.Last = min(found.Last, offset+wanted+rd.excess-1)
-				if !rd.take(found.Range, limits) {
+				if limits.onlyExpired || !rd.take(found.Range, limits) {
 					return nil
 				}
 			}

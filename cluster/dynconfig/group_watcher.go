@@ -69,6 +69,16 @@ func (w *GroupWatcher) Settings(group string) *groupconfig.Settings {
 	return &w.limits.Defaults
 }
 
+// GroupsWith returns the groups whose own settings meet a condition.
+func (w *GroupWatcher) GroupsWith(wanted func(*groupconfig.Queue) bool) (groups []string) {
+	for group, own := range *w.current.Load() {
+		if wanted(&own.Queue) {
+			groups = append(groups, group)
+		}
+	}
+	return groups
+}
+
 // count returns how many groups have settings.
 func (w *GroupWatcher) count() int { return len(*w.current.Load()) }
 

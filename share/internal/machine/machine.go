@@ -11,7 +11,7 @@
 //   - fetch.go acquires and acknowledges records, and waiters.go has the fetches that wait;
 //   - holder.go has what one session holds, and limit.go what keeps the queue from growing;
 //   - letters.go has the events of the dead letter writer;
-//   - loss.go follows the start of the log.
+//   - loss.go follows the start of the log, and expiry.go applies the TTL without a fetch.
 //
 // # Late responses
 //
@@ -173,6 +173,9 @@ func (m *Machine[F, A]) Detach(in Input) {
 	m.unusedSince = in.Now
 	m.Step(in)
 }
+
+// Use keeps a share-partition open for KeepUnused, although it may have no session.
+func (m *Machine[F, A]) Use(in Input) { m.unusedSince = in.Now }
 
 // EndSession releases the records of a session.
 func (m *Machine[F, A]) EndSession(h queue.Holder, in Input) {

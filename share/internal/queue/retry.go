@@ -48,10 +48,13 @@ func (q *Queue) refill(wanted int64, rules *Rules) {
 	if n = min(n, int64(maxSpans-len(q.spans))); n <= 0 {
 		return
 	}
-	q.backlog.takeDue(q.now, n, func(e entry) {
-		q.added = append(q.added, span{e.first, e.last(), spanState{count: e.count, deliverySize: int32(e.deliverySize)}})
-	})
+	q.backlog.takeDue(q.now, n, q.addAvailable)
 	q.normalize(rules)
+}
+
+// addAvailable makes records available that have left the backlog.
+func (q *Queue) addAvailable(e entry) {
+	q.added = append(q.added, span{e.first, e.last(), spanState{count: e.count, deliverySize: int32(e.deliverySize)}})
 }
 
 // NextRetry returns when the next back-off ends, or Never.

@@ -128,6 +128,7 @@ func (w *walk) step() {
 		}).If(!w.calm),
 		randomwalk.Step(3, "change the leader", w.newLeader).If(!w.calm),
 		randomwalk.Step(1, "let a record expire", func() { w.expired[w.Rand.IntN(walkRecords)] = true }).If(!w.calm),
+		randomwalk.Step(2, "let the oldest records expire", w.expireOldest).If(!w.calm && w.Seed%3 == 0),
 		randomwalk.Step(1, "delete records", func() {
 			if w.Rand.IntN(4) == 0 {
 				w.logStart = min(w.logEnd, w.logStart+w.Rand.Int64N(8))
@@ -186,6 +187,25 @@ func (w *walk) fetch(worker int) {
 		w.count[d.First] = d.Count
 		w.held[worker] = append(w.held[worker], d.First)
 	}
+}
+
+// expireOldest applies the TTL without a fetch. A write may end while it reads the log.
+func (w *walk) expireOldest() {
+	w.q.FollowLogStart(w.logStart, &w.rules)
+	o := w.q.Oldest(w.logEnd, &w.rules)
+	if o.NeedsKeys {
+		w.addKeys(o.KeysFrom)
+	}
+	var ranges []LogRange
+	most := w.Rand.IntN(4)
+	for _, r := range o.Ranges {
+		for offset := r.First; offset <= r.Last && len(ranges) < most; offset++ {
+			w.expired[offset] = true
+			ranges = append(ranges, LogRange{Range: Range{offset, offset}, Skip: w.skipped[offset], Expired: true})
+		}
+	}
+	w.write()
+	w.q.ExpireRecords(ranges, &w.rules, w.now)
 }
 
 func (w *walk) newLockEnd() time.Duration {
