@@ -38,10 +38,10 @@ type shareMembership struct {
 	shareEpochs
 	members    map[string]*shareMember
 	memory     memorySize // of the members
-	left       []string   // see sharestatus.Group.Left; it is not stored
-	assignedAt time.Time  // when the targets were computed; zero if the next time need not wait
-	jobQueue   bool       // the group was a job queue when hash was computed
-	limited    bool       // the job queue was too large for each member to get all partitions
+	left       leftMembers
+	assignedAt time.Time // when the targets were computed; zero if the next time need not wait
+	jobQueue   bool      // the group was a job queue when hash was computed
+	limited    bool      // the job queue was too large for each member to get all partitions
 	// topicsStale says that hash may be out of date, and that partitions may have to be initialized.
 	topicsStale bool
 	nextExpiry  time.Time // no session ends before; zero without members
@@ -118,7 +118,10 @@ func (s *shareMembership) touch(now time.Time, m *shareMember) {
 func (s *shareMembership) remove(m *shareMember, reason string, fx *effects) {
 	m.failHeld(errUnknownMember, fx)
 	delete(s.members, m.id)
-	s.noteRemoval(m.id, reason)
+	s.left.remove(m.id)
+	if reason == reasonLeft && s.env.Group(s.groupID).Queue.SessionLock {
+		s.left.add(m.id, int(s.env.Broker.Share.MaxSize))
+	}
 	s.memory -= m.size()
 	for _, version := range []int16{keyShareCurrent, keyShareTarget, keyShareMember} {
 		s.journal.add(memberKey(version, s.groupID, m.id), nil)
@@ -133,13 +136,15 @@ func (s *shareMembership) remove(m *shareMember, reason string, fx *effects) {
 	}
 }
 
-// noteRemoval remembers whether a member has left by itself. Such a member keeps its session locks.
-func (s *shareMembership) noteRemoval(member, reason string) {
-	s.left = slices.DeleteFunc(s.left, func(id string) bool { return id == member })
-	if reason == reasonLeft && s.env.Group(s.groupID).Queue.SessionLock {
-		s.left = append(s.left, member)
-		s.left = slices.Delete(s.left, 0, max(len(s.left)-int(s.env.Broker.Share.MaxSize), 0))
-	}
+// leftMembers has the last members that have left by themselves. They keep their session locks. It is not stored.
+type leftMembers []string
+
+func (l *leftMembers) add(member string, limit int) {
+	*l = slices.Delete(append(*l, member), 0, max(len(*l)+1-limit, 0))
+}
+
+func (l *leftMembers) remove(member string) {
+	*l = slices.DeleteFunc(*l, func(id string) bool { return id == member })
 }
 
 func (m *shareMember) failHeld(err error, fx *effects) {
