@@ -5,8 +5,8 @@
 // GROUP resource only to a request that names it. Its value is a JSON array of [Partition], with the
 // partitions that this broker leads.
 //
-// A leader loads a partition's state at the group's first fetch. Until then the report does not have
-// the partition, and its whole lag is ready.
+// A leader loads a partition's state at the group's first fetch at the latest. Until then the report
+// does not have the partition, and its whole lag is ready.
 package sharestatus
 
 // ConfigName is the name under which DescribeConfigs returns the report.
