@@ -69,7 +69,7 @@ func (p *partition) acknowledge(h queue.Holder, acks []Ack, a pendingAck) (err e
 }
 
 func (p *partition) holds(h queue.Holder) (some, lastAttempt bool) {
-	p.apply(func(m *stateMachine) { some, lastAttempt = m.Holds(h, p.rules()) })
+	p.apply(func(m *stateMachine) { some, lastAttempt = m.LocksOf(h).Any(p.rules()) })
 	return some, lastAttempt
 }
 

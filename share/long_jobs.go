@@ -89,7 +89,7 @@ func (s *session) stretchLocks(leaders int) {
 		return
 	}
 	for _, p := range s.attached() {
-		p.apply(func(m *stateMachine) { m.StretchLocks(s.holder, leaders, p.rules()) })
+		p.apply(func(m *stateMachine) { m.LocksOf(s.holder).Stretch(leaders, p.rules()) })
 	}
 }
 

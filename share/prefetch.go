@@ -64,7 +64,7 @@ func (s *session) attached() []*partition {
 // The caller holds the session's lock.
 func (p *prefetch) acknowledge(part *partition, acks []Ack, pending pendingAck) error {
 	var delivered time.Duration
-	part.apply(func(m *stateMachine) { delivered = m.DeliveredAt(p.holder, acks[0].First) })
+	part.apply(func(m *stateMachine) { delivered = m.LocksOf(p.holder).DeliveredAt(acks[0].First) })
 	if err := part.acknowledge(p.holder, acks, pending); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (p *prefetch) noteProgress(now time.Duration) {
 	p.extended = now
 	since := p.oldestAcked - extendEvery // the partitions of one response are acquired one after the other
 	for _, part := range p.parts {
-		part.apply(func(m *stateMachine) { m.ExtendLocks(p.holder, since, part.input()) })
+		part.apply(func(m *stateMachine) { m.LocksOf(p.holder).Renew(since, p.rules, now) })
 	}
 }
 
@@ -96,7 +96,7 @@ func (p *prefetch) noteProgress(now time.Duration) {
 func (p *prefetch) count(now time.Duration) {
 	p.held = 0
 	for _, part := range p.parts {
-		part.apply(func(m *stateMachine) { p.held += m.Held(p.holder) })
+		part.apply(func(m *stateMachine) { p.held += m.LocksOf(p.holder).Count() })
 	}
 	p.pace.Observe(p.held, p.rules.LockDuration, now)
 }

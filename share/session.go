@@ -140,7 +140,7 @@ func (m *Manager) openSession(key sessionKey, req *Request) (*session, error) {
 			e.forgotten = true
 		}
 		for _, p := range s.attached() { // a client that begins again may have dropped its records
-			p.apply(func(m *stateMachine) { m.TimeLocks(s.holder, p.input()) })
+			p.apply(func(m *stateMachine) { m.LocksOf(s.holder).MakeTimed(p.rules(), p.m.now()) })
 		}
 		return s, nil
 	}

@@ -148,3 +148,11 @@ func (m *Machine[F, A]) Acknowledge(h queue.Holder, acks []queue.Ack, pending A,
 	}
 	return waits, err
 }
+
+// LocksOf returns the locks of a session. It has none while there is no queue.
+func (m *Machine[F, A]) LocksOf(h queue.Holder) queue.Locks {
+	if m.queue == nil {
+		return new(queue.Queue).LocksOf(h)
+	}
+	return m.queue.LocksOf(h)
+}

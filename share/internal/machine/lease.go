@@ -36,6 +36,11 @@ func (l *lease) renew(began, now time.Duration) {
 // suspended reports whether deliveries wait for a check, or for the pause after one.
 func (l *lease) suspended() bool { return l.checks > 0 || l.pausedUntil != 0 }
 
+// AwaitsCoordinator reports whether deliveries wait for a load or a check that is under way.
+func (m *Machine[F, A]) AwaitsCoordinator() bool {
+	return m.closed == nil && (m.queue == nil || m.lease.checks > 0)
+}
+
 // Check asks the share coordinator whether the queue is still the stored one. No records are acquired
 // meanwhile. A session that adds the partition needs it, because the offsets of a group can be reset while
 // it has no members.

@@ -9,7 +9,7 @@
 //   - store.go loads the queue from the share coordinator, and writes its changes;
 //   - lease.go says how long the leader may deliver records without asking the share coordinator;
 //   - fetch.go acquires and acknowledges records, and waiters.go has the fetches that wait;
-//   - holder.go has what one session holds, and limit.go what keeps the queue from growing;
+//   - limit.go has what keeps the queue from growing;
 //   - letters.go has the events of the dead letter writer;
 //   - loss.go follows the start of the log, and expiry.go applies the TTL without a fetch.
 //

@@ -16,8 +16,8 @@ func TestSessionLockLastsUntilTheSessionEnds(t *testing.T) {
 	s.fetch(2, 500, "1-99×1")
 	s.ack(2, 1, 99, Accept)
 	s.fetch(2, 1, "100-100×1") // the long job does not stop the partition
-	if offset, since, _ := s.OldestLock(); offset != 0 || since != 0 || s.Held(1) != 1 {
-		t.Errorf("the oldest lock is that of %d since %v, and its holder has %d records", offset, since, s.Held(1))
+	if offset, since, _ := s.OldestLock(); offset != 0 || since != 0 || s.LocksOf(1).Count() != 1 {
+		t.Errorf("the oldest lock is that of %d since %v, and its holder has %d records", offset, since, s.LocksOf(1).Count())
 	}
 	s.EndSession(1, &s.rules, s.now)
 	s.fetch(2, 1, "0-0×2")
@@ -30,7 +30,7 @@ func TestExtendLocksLeavesOutEarlierDeliveries(t *testing.T) {
 	s.fetch(1, 1, "1-1×1")
 	s.fetch(2, 1, "2-2×1")
 	s.pass(time.Second)
-	s.ExtendLocks(1, time.Second, &s.rules, s.now)
+	s.LocksOf(1).Renew(time.Second, &s.rules, s.now)
 	s.pass(s.rules.LockDuration - 1)
 	s.fetch(3, 3, "0-0×2 2-2×2")
 }

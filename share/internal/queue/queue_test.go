@@ -214,7 +214,7 @@ func TestPoisonedRecordTakesNoOtherAlong(t *testing.T) {
 		t.Fatalf("acquirable without last attempts: %+v", o)
 	}
 	s.fetch(1, 100, "1-1×6")
-	if _, last := s.Holds(1, &s.rules); !last || s.Counters.Discarded != 1 {
+	if _, last := s.LocksOf(1).Any(&s.rules); !last || s.Counters.Discarded != 1 {
 		t.Fatalf("holds a last attempt: %t; %+v", last, s.Counters)
 	}
 }

@@ -33,13 +33,3 @@ func (q *Queue) timeRefused(h Holder, acks []Ack, rules *Rules, now time.Duratio
 	}
 	q.normalize(rules)
 }
-
-// TimeLocks lets the session locks of a holder expire, because its client may have forgotten the records.
-func (q *Queue) TimeLocks(h Holder, rules *Rules, now time.Duration) {
-	for i := range q.spans {
-		if s := &q.spans[i]; s.isLockedBy(h) {
-			s.timeLock(rules, now)
-		}
-	}
-	q.normalize(rules)
-}
