@@ -7,15 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
-	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/batchcache"
 )
 
-type batchCache = batchcache.Cache[replica.Leadership]
+type batchCache = batchcache.Cache[*source]
 
 // newBatchCache returns the cache of a broker that has this much memory for share groups.
 func newBatchCache(memoryBytes int64) *batchCache {
-	return batchcache.New[replica.Leadership](memoryBytes / 2)
+	return batchcache.New[*source](memoryBytes / 2)
 }
 
 // decodeWarningInterval limits the warnings of a share-partition about batches that cannot be decoded.
@@ -26,6 +25,7 @@ type batchDecoder struct {
 	source *source
 	cache  *batchCache
 	small  *batchcache.Batch // points into the walker's buffer
+	start  int64             // of the queue
 	warned time.Time
 }
 
@@ -60,14 +60,13 @@ func (d *batchDecoder) load(w *batchWalker) (*batchcache.Batch, error) {
 		d.small.Err = d.small.Decode(data, 0)
 		return d.small, nil
 	}
-	key := batchcache.Key[replica.Leadership]{Owner: d.source.leadership, LastOffset: b.last, Size: b.size, CRC: b.crc}
+	key := batchcache.Key[*source]{Owner: d.source, LastOffset: b.last, Size: b.size, CRC: b.crc}
 	limit := record.MaxDecompressed(max(w.log.Config().MaxMessageBytes, int32(b.size))) // the setting may have been lowered
-	return d.cache.Get(key, limit, func() ([]byte, error) {
-		data := make([]byte, b.size)
+	return d.cache.Get(key, d.start, limit, func(data []byte) error {
 		if _, err := w.open.ReadAt(data, int64(b.pos)); err != nil {
-			return nil, fmt.Errorf("read a batch: %w: %w", err, kerr.KafkaStorageError)
+			return fmt.Errorf("read a batch: %w: %w", err, kerr.KafkaStorageError)
 		}
-		return data, nil
+		return nil
 	})
 }
 

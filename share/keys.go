@@ -81,6 +81,7 @@ func (k *keyRuns) addBatch(records *record.Decoded, last, limit int64) {
 // readKeys reads the keys that a asks for. After an error, k has those before the error.
 func (rd *logReader) readKeys(log *commitlog.Log, a *machine.Acquirable, rules *queue.Rules, k *keyRuns) error {
 	rd.readCommitted = rules.ReadCommitted
+	rd.decoder.start = a.Start
 	w := &rd.walker
 	w.begin(log, a.LogEnd)
 	w.cursor, rd.keyCursor = rd.keyCursor, w.cursor

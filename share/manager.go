@@ -199,7 +199,7 @@ func (m *Manager) loadedOrNew(key state.Key, l replica.Leadership) (p *partition
 
 // forget removes a share-partition that is closed.
 func (m *Manager) forget(p *partition) {
-	m.batches.Drop(p.leadership)
+	m.batches.Drop(&p.source)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.partitions[p.key] == p {

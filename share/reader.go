@@ -56,6 +56,7 @@ func (rd *logReader) read(log *commitlog.Log, a *machine.Acquirable, limits *acq
 	if limits.firstBatch {
 		rd.trim.room = maxTrimmed
 	}
+	rd.decoder.start = a.Start
 	rd.walker.begin(log, a.LogEnd)
 	err := rd.selectBatches(a, limits)
 	rd.keepTaken()

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/klauspost/compress/snappy"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -98,7 +99,10 @@ func decompress(dst, src []byte, codec Codec, limit int) ([]byte, error) {
 	case Gzip:
 		dst, err = decompressGzip(dst[:0], src, limit)
 	case Snappy:
-		dst, err = decompressSnappy(dst[:0], src, limit)
+		dst, err = decompressSnappy(dst[:0], src, limit, snappy.DecodeStrict)
+	case lenientSnappy:
+		codec = Snappy // for the error
+		dst, err = decompressSnappy(dst[:0], src, limit, snappy.Decode)
 	case LZ4:
 		dst, err = decompressLZ4(dst[:0], src, limit)
 	case Zstd:

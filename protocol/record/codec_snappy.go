@@ -18,6 +18,13 @@ const xerialHeader = 16
 
 var errSnappyFrame = errors.New("snappy blocks are cut off")
 
+// snappyDecoder decodes one block.
+type snappyDecoder func(dst, block []byte) ([]byte, error)
+
+// lenientSnappy is Snappy with a faster decoder, which also accepts the extensions of S2. Clients may refuse those,
+// so it must not validate a batch. No batch has this number.
+const lenientSnappy Codec = lz4Format0 + 1
+
 func compressSnappy(dst, src []byte) []byte {
 	if len(dst) == 0 {
 		return xerial.Encode(dst, src)
@@ -25,9 +32,9 @@ func compressSnappy(dst, src []byte) []byte {
 	return append(dst, xerial.Encode(nil, src)...)
 }
 
-func decompressSnappy(dst, src []byte, limit int) ([]byte, error) {
+func decompressSnappy(dst, src []byte, limit int, decode snappyDecoder) ([]byte, error) {
 	if !bytes.HasPrefix(src, xerialMagic) {
-		return appendSnappyBlock(dst, src, limit)
+		return appendSnappyBlock(dst, src, limit, decode)
 	}
 	if len(src) < xerialHeader {
 		return nil, errSnappyFrame
@@ -54,7 +61,7 @@ func decompressSnappy(dst, src []byte, limit int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if dst, err = appendSnappyBlock(dst, block, limit); err != nil {
+		if dst, err = appendSnappyBlock(dst, block, limit, decode); err != nil {
 			return nil, err
 		}
 		src = rest
@@ -81,7 +88,7 @@ func snappyLen(block []byte) (int, error) {
 	return n, err
 }
 
-func appendSnappyBlock(dst, block []byte, limit int) ([]byte, error) {
+func appendSnappyBlock(dst, block []byte, limit int, decode snappyDecoder) ([]byte, error) {
 	n, err := snappyLen(block)
 	if err != nil {
 		return nil, err
@@ -90,7 +97,7 @@ func appendSnappyBlock(dst, block []byte, limit int) ([]byte, error) {
 		return nil, ErrTooLarge
 	}
 	dst = slices.Grow(dst, n)
-	out, err := snappy.DecodeStrict(dst[len(dst):len(dst)+n:len(dst)+n], block)
+	out, err := decode(dst[len(dst):len(dst)+n:len(dst)+n], block)
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ type Decoded struct {
 	isBatch bool
 	base    int64 // the offset from which the deltas count
 	payload []byte
+	inEntry bool // payload is a part of the entry
 	index   []position
 	count   int32
 }
@@ -23,8 +24,8 @@ type Decoded struct {
 // position says where a record begins in the payload.
 type position struct{ offsetDelta, at int32 }
 
-// indexInterval is the number of records for each position. So the index is much smaller than the payload.
-const indexInterval = 16
+// indexInterval is the least number of bytes between two positions. So the index is much smaller than the payload.
+const indexInterval = 96
 
 // Stamped is the key of a record, with its offset and its timestamp.
 type Stamped struct {
@@ -33,9 +34,13 @@ type Stamped struct {
 }
 
 // Decode verifies the checksum of an entry, and reads its records. d keeps a reference to a batch that is
-// not compressed. The errors are those of CheckCRC and Records.
-func (d *Decoded) Decode(entry Batch, maxDecompressed int) (err error) {
-	*d = Decoded{isBatch: entry.Magic() >= 2, index: d.index[:0]}
+// not compressed. It uses the memory of its earlier records again. The errors are those of CheckCRC and Records.
+func (d *Decoded) Decode(entry Batch, maxDecompressed int) error {
+	var buffer []byte
+	if !d.inEntry {
+		buffer = d.payload[:0]
+	}
+	*d = Decoded{payload: buffer, isBatch: entry.Magic() >= 2, index: d.index[:0]}
 	if !d.isBatch {
 		return d.decodeMessage(Message(entry), maxDecompressed)
 	}
@@ -43,14 +48,31 @@ func (d *Decoded) Decode(entry Batch, maxDecompressed int) (err error) {
 		return err
 	}
 	copy(d.header[:], entry)
-	d.base, d.payload = entry.BaseOffset(), entry.Payload()
-	if entry.Codec() != None {
-		if d.payload, err = Decompress(d.payload, entry.Codec(), min(maxDecompressed, math.MaxInt32)); err != nil {
-			return err
-		}
+	d.base = entry.BaseOffset()
+	if entry.Codec() == None {
+		d.payload = entry.Payload()
+		d.inEntry = true
+	} else if err := d.decompress(entry, min(maxDecompressed, math.MaxInt32)); err != nil {
+		return err
 	}
 	return d.buildIndex(entry.Count(), entry.LastOffsetDelta())
 }
+
+func (d *Decoded) decompress(b Batch, limit int) error {
+	codec := b.Codec()
+	if codec == Snappy {
+		codec = lenientSnappy
+	}
+	return openPayload(&d.payload, b.Payload(), codec, limit, func(payload []byte) error {
+		if len(d.payload) == 0 { // a large payload is in a buffer of the pool
+			d.payload = append(d.payload, payload...)
+		}
+		return nil
+	})
+}
+
+// RefersToEntry reports whether d uses the bytes of the entry.
+func (d *Decoded) RefersToEntry() bool { return d.inEntry }
 
 // decodeMessage stores the keys and timestamps of a message as records of format 2.
 func (d *Decoded) decodeMessage(m Message, maxDecompressed int) error {
@@ -79,12 +101,12 @@ func (d *Decoded) buildIndex(count, lastDelta int32) error {
 	w := walker{rest: d.payload, left: count}
 	var r Record
 	previous := int32(-1)
-	for i, at := 0, 0; w.next(&r); i, at = i+1, len(d.payload)-len(w.rest) {
+	for at := 0; w.next(&r); at = len(d.payload) - len(w.rest) {
 		if r.OffsetDelta <= previous || r.OffsetDelta > lastDelta {
 			return fmt.Errorf("the offsets of the records from %d on are out of order: %w", d.base, kerr.InvalidRecord)
 		}
 		previous = r.OffsetDelta
-		if i%indexInterval == 0 {
+		if at == 0 || at-int(d.index[len(d.index)-1].at) >= indexInterval {
 			d.index = append(d.index, position{r.OffsetDelta, int32(at)})
 		}
 	}
@@ -104,6 +126,9 @@ func (d *Decoded) seek(offset int64) []byte {
 		return d.payload
 	}
 	rest := d.payload[d.index[i-1].at:]
+	if d.base+int64(d.index[i-1].offsetDelta) == offset {
+		return rest
+	}
 	for len(rest) > 0 {
 		var r Record
 		next, _ := r.Decode(rest)

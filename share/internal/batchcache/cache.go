@@ -5,13 +5,13 @@ import (
 	"container/list"
 	"sync"
 	"time"
-
-	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
 const (
-	// IdleTime is how long an unused batch stays at least. It goes within twice that time.
+	// IdleTime is how long an unused batch stays, unless its memory is needed. It goes within twice that time.
 	IdleTime = 10 * time.Second
+	// reuseAfter is the time after which an unused batch gives its memory to the next one of its owner.
+	reuseAfter = 250 * time.Millisecond
 	// maxLoads limits the batches that are read and decoded at the same time.
 	maxLoads = 4
 	// entryBytes is the memory of an entry without its records.
@@ -26,26 +26,22 @@ type Key[O comparable] struct {
 	CRC        uint32
 }
 
-// Batch is the result of decoding a batch. Nobody may change it.
-type Batch struct {
-	record.Decoded
-	Err error // why the batch cannot be decoded
-}
-
 type entry[O comparable] struct {
-	key   Key[O]
-	batch *Batch
-	used  bool // since the last sweep
+	key          Key[O]
+	batch        *Batch
+	used         time.Time
+	inAll, inOwn *list.Element
 }
 
-// Cache keeps the batches that were used last. It is safe for concurrent use.
+// Cache keeps the batches that were used last. It is safe for concurrent use by different owners.
 type Cache[O comparable] struct {
 	limit int64
 	loads chan struct{}
 
 	mu      sync.Mutex
-	entries map[Key[O]]*list.Element
-	order   list.List // of *entry, the one that was used last first
+	entries map[Key[O]]*entry[O]
+	all     list.List        // of *entry, the one that was used last first
+	own     map[O]*list.List // the same for each owner
 	bytes   int64
 	timer   *time.Timer // nil if no sweep is due
 }
@@ -53,23 +49,20 @@ type Cache[O comparable] struct {
 // New returns a cache of at most limit bytes. A single batch may exceed the limit: otherwise each fetch
 // would decode it again.
 func New[O comparable](limit int64) *Cache[O] {
-	return &Cache[O]{limit: limit, loads: make(chan struct{}, maxLoads), entries: map[Key[O]]*list.Element{}}
+	return &Cache[O]{limit: limit, loads: make(chan struct{}, maxLoads), entries: map[Key[O]]*entry[O]{}, own: map[O]*list.List{}}
 }
 
-// Get returns a batch. If the cache lacks it, Get calls read and decodes the result. The error is that of read.
-func (c *Cache[O]) Get(key Key[O], maxDecompressed int, read func() ([]byte, error)) (*Batch, error) {
+// Get returns a batch, which is valid until the owner's next call. If the cache lacks it, Get calls read and decodes
+// the result. The error is that of read. The owner no longer needs the offsets below start.
+func (c *Cache[O]) Get(key Key[O], start int64, maxDecompressed int, read func([]byte) error) (*Batch, error) {
 	if b := c.find(key); b != nil {
 		return b, nil
 	}
 	c.loads <- struct{}{}
 	defer func() { <-c.loads }()
-	data, err := read()
-	if err != nil {
+	b := c.reuse(key.Owner, start)
+	if err := b.load(key.Size, maxDecompressed, read); err != nil {
 		return nil, err
-	}
-	b := new(Batch)
-	if b.Err = b.Decode(data, maxDecompressed); b.Err != nil {
-		b.Decoded = record.Decoded{}
 	}
 	c.add(key, b)
 	return b, nil
@@ -78,48 +71,68 @@ func (c *Cache[O]) Get(key Key[O], maxDecompressed int, read func() ([]byte, err
 func (c *Cache[O]) find(key Key[O]) *Batch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	element := c.entries[key]
-	if element == nil {
+	e := c.entries[key]
+	if e == nil {
 		return nil
 	}
-	c.order.MoveToFront(element)
-	e := element.Value.(*entry[O])
-	e.used = true
+	c.all.MoveToFront(e.inAll)
+	c.own[key.Owner].MoveToFront(e.inOwn)
+	e.used = time.Now()
 	return e.batch
+}
+
+// reuse removes and returns a batch that an owner no longer needs, or else returns a new one. Fresh memory costs
+// more than decompressing into it.
+func (c *Cache[O]) reuse(owner O, start int64) *Batch {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if own := c.own[owner]; own != nil {
+		if e := own.Back().Value.(*entry[O]); e.key.LastOffset < start || time.Since(e.used) >= reuseAfter {
+			c.remove(e)
+			return e.batch
+		}
+	}
+	return new(Batch)
 }
 
 func (c *Cache[O]) add(key Key[O], b *Batch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.entries[key] != nil {
-		return
+	if c.own[key.Owner] == nil {
+		c.own[key.Owner] = list.New()
 	}
-	c.entries[key] = c.order.PushFront(&entry[O]{key, b, true})
+	e := &entry[O]{key: key, batch: b, used: time.Now()}
+	e.inAll = c.all.PushFront(e)
+	e.inOwn = c.own[key.Owner].PushFront(e)
+	c.entries[key] = e
 	c.bytes += entryBytes + int64(b.Bytes())
-	for c.bytes > c.limit && c.order.Len() > 1 {
-		c.remove(c.order.Back())
+	for c.bytes > c.limit && c.all.Len() > 1 {
+		c.remove(c.all.Back().Value.(*entry[O]))
 	}
 	if c.timer == nil {
 		c.timer = time.AfterFunc(IdleTime, c.sweep)
 	}
 }
 
-func (c *Cache[O]) remove(element *list.Element) {
-	e := c.order.Remove(element).(*entry[O])
+func (c *Cache[O]) remove(e *entry[O]) {
+	own := c.own[e.key.Owner]
+	own.Remove(e.inOwn)
+	if own.Len() == 0 {
+		delete(c.own, e.key.Owner)
+	}
+	c.all.Remove(e.inAll)
 	delete(c.entries, e.key)
 	c.bytes -= entryBytes + int64(e.batch.Bytes())
 }
 
-// sweep removes the batches that nobody has used since the last sweep.
+// sweep removes the idle batches.
 func (c *Cache[O]) sweep() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, element := range c.entries {
-		e := element.Value.(*entry[O])
-		if !e.used {
-			c.remove(element)
+	for _, e := range c.entries {
+		if time.Since(e.used) >= IdleTime {
+			c.remove(e)
 		}
-		e.used = false
 	}
 	c.timer = nil
 	if len(c.entries) > 0 {
@@ -131,10 +144,8 @@ func (c *Cache[O]) sweep() {
 func (c *Cache[O]) Drop(owner O) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for key, element := range c.entries {
-		if key.Owner == owner {
-			c.remove(element)
-		}
+	for c.own[owner] != nil {
+		c.remove(c.own[owner].Back().Value.(*entry[O]))
 	}
 }
 

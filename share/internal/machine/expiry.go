@@ -7,7 +7,13 @@ func (m *Machine[F, A]) Oldest(in Input) Acquirable {
 	if end == 0 {
 		return Acquirable{}
 	}
-	return Acquirable{Acquirable: m.queue.Oldest(end, in.Rules), NewFrom: m.queue.End(), LogEnd: in.LogEnd, generation: m.generation}
+	return Acquirable{
+		Acquirable: m.queue.Oldest(end, in.Rules),
+		Start:      m.queue.Start(),
+		NewFrom:    m.queue.End(),
+		LogEnd:     in.LogEnd,
+		generation: m.generation,
+	}
 }
 
 // ExpireRecords finishes the records that were found for a. If the lease has ended, it only renews that. Call Step afterwards.

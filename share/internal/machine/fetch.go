@@ -50,6 +50,7 @@ func (m *Machine[F, A]) NextFetchOffset(in Input) (offset int64, ok bool, err er
 // Acquirable has the offsets that a fetch may look up in the log, and then acquire.
 type Acquirable struct {
 	queue.Acquirable
+	Start   int64 // the records below it are done
 	NewFrom int64 // the records from here on were never delivered
 	LogEnd  int64 // of the Input
 	// Checking means that the lease has expired, and a check has begun. There are no ranges then.
@@ -70,6 +71,7 @@ func (m *Machine[F, A]) Acquirable(maxRecords int64, noLastAttempt bool, scratch
 	limits := queue.Limits{MaxRecords: maxRecords, UpTo: end, NoLastAttempt: noLastAttempt}
 	a := Acquirable{
 		Acquirable: m.queue.Acquirable(limits, in.Rules, scratch),
+		Start:      m.queue.Start(),
 		NewFrom:    m.queue.End(),
 		LogEnd:     in.LogEnd,
 		NeedsStep:  m.queue.NeedsWrite() && !m.queue.Writing() && m.store.writeAfter == 0,
