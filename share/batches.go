@@ -167,13 +167,14 @@ func (w *batchWalker) split() (ok bool) {
 	return true
 }
 
-// keepData keeps a batch that is in memory. Call split first.
-func (w *batchWalker) keepData(data []byte) {
-	w.keptBytes += int64(len(data))
+// keepData keeps a batch that is in a buffer of trimBuffers, and takes that over. Call split first.
+func (w *batchWalker) keepData(data *[]byte) {
+	w.keptBytes += int64(len(*data))
 	if n := len(w.kept); n > 0 && w.kept[n-1].Data != nil {
-		w.kept[n-1].Data = append(w.kept[n-1].Data, data...)
+		w.kept[n-1].Data = append(w.kept[n-1].Data, *data...)
+		trimBuffers.Put(data)
 	} else {
-		w.kept = append(w.kept, Part{Data: data})
+		w.kept = append(w.kept, Part{Data: *data})
 	}
 }
 

@@ -73,7 +73,7 @@ func TestFullQueueTakesWorkersAndDrains(t *testing.T) {
 func TestPeekLeavesMemoryForWorkers(t *testing.T) {
 	bubble(t, func(f *fixture) {
 		f.orderDistinctKeys(5)
-		f.worker().fetch("0-499×1")
+		f.worker().fetch("0-999×1")
 		f.m.memory.Add(f.m.memory.Limit / 2)
 		before := f.m.memory.Used()
 		f.m.all()[0].readKeysAhead()

@@ -43,7 +43,7 @@ func (rd *logReader) read(log *commitlog.Log, a *machine.Acquirable, limits *acq
 	rd.records = 0
 	rd.readCommitted = rules.ReadCommitted
 	rd.batchSize, rd.excess = 0, 0
-	if !a.Exact && !limits.exact && !rules.OrderByKey {
+	if !a.Exact && !limits.exact {
 		rd.batchSize = limits.batchSize
 		rd.excess = int64(rules.MaxRecordLocks)
 	}

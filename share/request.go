@@ -93,6 +93,15 @@ type Part struct {
 	Data []byte
 }
 
+// Release releases the file or the memory. It may be called again.
+func (p *Part) Release() {
+	p.Range.Release()
+	if p.Data != nil {
+		trimBuffers.Put(new(p.Data))
+		p.Data = nil
+	}
+}
+
 // Size returns the bytes of the batches.
 func (p *Part) Size() int { return p.Len + len(p.Data) }
 

@@ -1,12 +1,26 @@
 package share
 
+import "sync"
+
 const (
 	// minSaving is the number of bytes from which on it pays to leave them out of a response.
 	minSaving = 8 << 10
+	// A trimmed batch is compressed only if it has at most 1/compressedPart of the records. Otherwise that costs more
+	// than sending the whole batch.
+	compressedPart = 8
 	// maxTrimmed limits the trimmed batches of the first partition in a response, and maxTrimmedLater those of each
 	// other one. They are in memory until the response is sent.
 	maxTrimmed, maxTrimmedLater = 1 << 20, 64 << 10
 )
+
+var trimBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// takeBuffer returns an empty buffer of trimBuffers.
+func takeBuffer() *[]byte {
+	b := trimBuffers.Get().(*[]byte)
+	*b = (*b)[:0]
+	return b
+}
 
 // trimmer is the state of a read for a job queue. Such a read keeps a batch only when it knows all the records
 // that the fetch takes from it.
@@ -22,17 +36,19 @@ func (rd *logReader) keepTaken() {
 		return
 	}
 	w := &rd.walker
-	if data := rd.trimmed(); data != nil && w.split() {
+	data := takeBuffer()
+	if rd.trimInto(data) && w.split() {
+		rd.trim.room -= len(*data)
 		w.keepData(data)
-		rd.trim.room -= len(data)
 	} else {
+		trimBuffers.Put(data)
 		w.keepCurrent()
 	}
 	rd.trim.taken = rd.trim.taken[:0]
 }
 
-// trimmed returns the current batch with only the taken records. It returns nil if the whole batch should be sent.
-func (rd *logReader) trimmed() []byte {
+// trimInto puts the current batch with only the taken records into a buffer. It fails if the whole batch should be sent.
+func (rd *logReader) trimInto(data *[]byte) (ok bool) {
 	w, b := &rd.walker, &rd.walker.current
 	taken := int64(0)
 	for _, r := range rd.trim.taken {
@@ -44,28 +60,32 @@ func (rd *logReader) trimmed() []byte {
 	}
 	// The rest of the last batch matters little after a larger file range.
 	if b.old || b.size < minSaving || 2*taken > b.last-b.first+1 || w.to-w.from > b.size || parts > rd.trim.files {
-		return nil
+		return false
 	}
 	decoded, _ := rd.decoder.decode(w) // sending the file reports an error of the disk
 	if decoded == nil {
-		return nil
+		return false
 	}
-	var records []byte
+	records := takeBuffer()
+	defer trimBuffers.Put(records)
+	worthwhile := b.size * 3 / 4
+	most := rd.trim.room
+	if compressedPart*taken > b.last-b.first+1 {
+		most = min(most, worthwhile)
+	}
 	for _, r := range rd.trim.taken {
 		encoded := decoded.Encoded(r.First, r.Last)
-		if len(records)+len(encoded) > rd.trim.room {
-			return nil
+		if len(*records)+len(encoded) > most {
+			return false
 		}
-		records = append(records, encoded...)
+		*records = append(*records, encoded...)
 	}
-	if len(records) == 0 {
-		return nil
+	if len(*records) == 0 {
+		return false
 	}
-	data, err := decoded.AppendTrimmed(nil, records, len(records) > b.size/4)
-	if err != nil || len(data) > b.size*3/4 {
-		return nil
-	}
-	return data
+	var err error
+	*data, err = decoded.AppendTrimmed(*data, *records, len(*records) > worthwhile)
+	return err == nil && len(*data) <= worthwhile
 }
 
 // seekNear is the walker's seek for a job queue, whose acquirable offsets are often scattered. It walks over a few

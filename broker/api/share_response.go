@@ -77,7 +77,9 @@ func (e *shareEncoder) appendPartition(response *server.Response, r *share.Resul
 		for i := range r.Records {
 			part := &r.Records[i]
 			if part.Data != nil {
+				response.Grow(len(part.Data))
 				response.Buf = append(response.Buf, part.Data...)
+				part.Release()
 				continue
 			}
 			if err := response.AppendRange(server.Range{File: part.File, Offset: part.Pos, Len: part.Len, Owner: part}); err != nil {
