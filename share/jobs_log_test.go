@@ -200,3 +200,22 @@ func BenchmarkOrder(b *testing.B) {
 		}
 	}
 }
+
+func TestTrimmedBatchIsCompressedOnlyForFewRecords(t *testing.T) {
+	bubble(t, func(f *fixture) {
+		f.set(func(q *queue.Rules) { q.Prefetch = 100 })
+		b := record.NewBuilder().SetCodec(record.Gzip, record.DefaultLevel)
+		random := rand.NewChaCha8([32]byte{})
+		for range 8 {
+			value := make([]byte, 50_000)
+			random.Read(value[:2000])
+			b.Append(time.Now().UnixMilli(), nil, value)
+		}
+		f.appendBuilt(b)
+		w := f.worker()
+		w.limits.MaxRecords = 1
+		w.fetchSent("0-0×1", 0)
+		w.limits.MaxRecords = 2
+		w.fetchSent("1-2×1", 0, 1, 2, 3, 4, 5, 6, 7)
+	})
+}

@@ -5,9 +5,9 @@ import "sync"
 const (
 	// minSaving is the number of bytes from which on it pays to leave them out of a response.
 	minSaving = 8 << 10
-	// A trimmed batch is compressed only if it has at most 1/compressedPart of the records. Otherwise that costs more
-	// than sending the whole batch.
-	compressedPart = 8
+	// A fetch takes few records of a batch if it takes at most 1/fewDivisor. For more, compressing them again costs
+	// more than sending the whole batch. For a member that takes whole batches, so does copying them.
+	fewDivisor = 8
 	// maxTrimmed limits the trimmed batches of the first partition in a response, and maxTrimmedLater those of each
 	// other one. They are in memory until the response is sent.
 	maxTrimmed, maxTrimmedLater = 1 << 20, 64 << 10
@@ -54,12 +54,17 @@ func (rd *logReader) trimInto(data *[]byte) (ok bool) {
 	for _, r := range rd.trim.taken {
 		taken += r.Len()
 	}
+	all := b.last - b.first + 1
+	few := fewDivisor*taken <= all
+	if 2*taken > all || !few && b.compressed && rd.excess > 0 {
+		return false
+	}
 	parts := len(w.kept) + 1
 	if w.to > 0 {
 		parts++
 	}
 	// The rest of the last batch matters little after a larger file range.
-	if b.old || b.size < minSaving || 2*taken > b.last-b.first+1 || w.to-w.from > b.size || parts > rd.trim.files {
+	if b.old || b.size < minSaving || w.to-w.from > b.size || parts > rd.trim.files {
 		return false
 	}
 	decoded, _ := rd.decoder.decode(w) // sending the file reports an error of the disk
@@ -70,7 +75,7 @@ func (rd *logReader) trimInto(data *[]byte) (ok bool) {
 	defer trimBuffers.Put(records)
 	worthwhile := b.size * 3 / 4
 	most := rd.trim.room
-	if compressedPart*taken > b.last-b.first+1 {
+	if !few {
 		most = min(most, worthwhile)
 	}
 	for _, r := range rd.trim.taken {
