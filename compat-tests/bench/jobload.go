@@ -41,8 +41,8 @@ func openJobQueue(b *bench, c cluster, strict bool, settings ...string) (jobQueu
 }
 
 // send produces n jobs. key returns the key of a job; nil means none.
-func (q jobQueue) send(n int, values [][]byte, key func(i int) int) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(q.addr), kgo.DefaultProduceTopic(q.topic))
+func (q jobQueue) send(n int, values [][]byte, key func(i int) int, options ...kgo.Opt) error {
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(q.addr), kgo.DefaultProduceTopic(q.topic)}, options...)...)
 	if err != nil {
 		return err
 	}

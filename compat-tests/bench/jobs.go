@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -12,6 +13,7 @@ import (
 const (
 	slowJobsCell  = "32 workers, jobs of 20 ms"
 	quickJobsCell = "jobs that take no time"
+	plainJobsCell = "jobs that take no time, uncompressed batches of 16 KiB"
 )
 
 // The subjects beside Gracchus in the scenario of jobs.
@@ -20,6 +22,7 @@ const (
 	oursAuto       = "gracchus, prefetch auto"
 	oursKeysInTurn = "gracchus, in order, keys in turn"
 	oursRandomKeys = "gracchus, in order, random keys"
+	orderFloor     = "floor of the order"
 )
 
 const (
@@ -47,13 +50,14 @@ func jobsScenario(b *bench) error {
 	}{
 		{slowJobsCell, b.scale.long, slowJobTurns(b)},
 		{quickJobsCell, b.scale.rounds, quickJobTurns(b)},
+		{plainJobsCell, b.scale.rounds, quickJobTurns(b, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(smallBatch))},
 		{fewRetries, 1, []turn{{ours, func() (Values, error) { return retriesOnce(b, b.scale.longBacklog/10) }}}},
 		{manyRetries, 1, []turn{{ours, func() (Values, error) { return retriesOnce(b, b.scale.longBacklog) }}}},
 	} {
 		if !b.wants(cell.name) {
 			continue
 		}
-		b.progress.at(i, 4, cell.name)
+		b.progress.at(i, 5, cell.name)
 		rounds, err := b.rounds(cell.name, cell.rounds, cell.turns)
 		if err != nil {
 			return err
@@ -115,14 +119,25 @@ func slowJobsOnce(b *bench, q jobQueue, workers int) (Values, error) {
 	return Values{jobsASecond: rate}, errors.Join(err, c.stop())
 }
 
-func quickJobTurns(b *bench) []turn {
+func quickJobTurns(b *bench, producer ...kgo.Opt) []turn {
 	const keys = 10000
 	measure := func(key func(int) int) func(cluster, jobQueue) (Values, error) {
-		return func(c cluster, q jobQueue) (Values, error) { return quickJobsOnce(b, c, q, key) }
+		return func(c cluster, q jobQueue) (Values, error) { return quickJobsOnce(b, c, q, key, producer) }
 	}
 	inTurn, random := measure(func(i int) int { return i % keys }), measure(func(int) int { return rand.IntN(keys) })
+	floor := func(c cluster, q jobQueue) (Values, error) {
+		values, err := random(c, q)
+		if err != nil {
+			return nil, err
+		}
+		opening, err := timeToOpen(filepath.Join(c[0].Options.Dirs[0], q.topic+"-0"), quickJobs(b))
+		for _, value := range []string{cpuPer100k, cpuToDeliver} {
+			values[value] += opening.Seconds() * 1e5 / float64(quickJobs(b))
+		}
+		return values, err
+	}
 	turns := []turn{
-		jobTurn(b, oursAuto, random, autoSetting),
+		jobTurn(b, orderFloor, floor), jobTurn(b, oursAuto, random, autoSetting),
 		jobTurn(b, oursKeysInTurn, inTurn, autoSetting, keySetting), jobTurn(b, oursRandomKeys, random, autoSetting, keySetting),
 	}
 	for _, name := range b.modern() {
@@ -131,15 +146,17 @@ func quickJobTurns(b *bench) []turn {
 	return turns
 }
 
+func quickJobs(b *bench) int { return 2 * b.scale.batchedMessages }
+
 // quickJobsOnce measures the processor time of producing a backlog, and of working it off.
-func quickJobsOnce(b *bench, c cluster, q jobQueue, key func(int) int) (Values, error) {
-	jobs := 2 * b.scale.batchedMessages
+func quickJobsOnce(b *bench, c cluster, q jobQueue, key func(int) int, producer []kgo.Opt) (Values, error) {
+	jobs := quickJobs(b)
 	release, err := backFreeMemory(2 * int64(jobs) * messageBytes)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	producing, err := c.spent(func() error { return q.send(jobs, b.payload.values(messageBytes), key) })
+	producing, err := c.spent(func() error { return q.send(jobs, b.payload.values(messageBytes), key, producer...) })
 	if err != nil {
 		return nil, err
 	}
@@ -150,16 +167,10 @@ func quickJobsOnce(b *bench, c cluster, q jobQueue, key func(int) int) (Values, 
 
 func jobsTables(r *Results) string {
 	m := r.of("jobs")
-	slow, quick := m.cell(slowJobsCell), m.cell(quickJobsCell)
-	var rates, costs, retries [][]string
+	slow := m.cell(slowJobsCell)
+	var rates, retries [][]string
 	for _, s := range []string{oneConsumer, ours, oursRandomKeys, kafka4} {
 		rates = append(rates, []string{s, number(slow.median(s, jobsASecond)), spread(slow.ratios(s, oneConsumer, jobsASecond))})
-	}
-	for _, s := range []string{ours, oursAuto, oursKeysInTurn, oursRandomKeys, kafka4} {
-		costs = append(costs, []string{
-			s, number(quick.median(s, cpuPer100k)), spread(quick.ratios(s, ours, cpuPer100k)),
-			number(quick.median(s, cpuToDeliver)), spread(quick.ratios(s, ours, cpuToDeliver)),
-		})
 	}
 	for _, value := range []string{heapPerRetry, cpuToAccept, leaderWorks} {
 		retries = append(retries, []string{
@@ -167,8 +178,20 @@ func jobsTables(r *Results) string {
 		})
 	}
 	return table("lrr", []string{slowJobsCell, jobsASecond, "Of one consumer"}, rates) + "\n" +
-		table("lrrrr", []string{quickJobsCell, cpuPer100k, "Of no settings", cpuToDeliver, "Of no settings"}, costs) + "\n" +
+		quickJobsTable(m, quickJobsCell) + "\n" + quickJobsTable(m, plainJobsCell) + "\n" +
 		table("lrrr", []string{"", fewRetries, manyRetries, "Cost of all, times"}, retries)
+}
+
+func quickJobsTable(m Measured, cell string) string {
+	quick := m.cell(cell)
+	var costs [][]string
+	for _, s := range []string{ours, oursAuto, orderFloor, oursKeysInTurn, oursRandomKeys, kafka4} {
+		costs = append(costs, []string{
+			s, number(quick.median(s, cpuPer100k)), spread(quick.ratios(s, ours, cpuPer100k)),
+			number(quick.median(s, cpuToDeliver)), spread(quick.ratios(s, ours, cpuToDeliver)),
+		})
+	}
+	return table("lrrrr", []string{cell, cpuPer100k, "Of no settings", cpuToDeliver, "Of no settings"}, costs)
 }
 
 func jobAims() []aim {
@@ -178,12 +201,16 @@ func jobAims() []aim {
 	waiting := func(value string) func(*Results) (float64, string) {
 		return func(r *Results) (float64, string) { return r.of("jobs").cell(manyRetries).median(ours, value), "" }
 	}
-	const ordered = "in order, 10,000 %s: CPU time relative to no order"
+	const ordered = "in order, 10,000 %s: CPU time relative to %s"
 	return []aim{
 		{slowJobsCell + ": rate relative to one consumer", 25, "", of(slowJobsCell, ours, oneConsumer, jobsASecond), true},
 		{slowJobsCell + ", in order: rate relative to one consumer", 25, "", of(slowJobsCell, oursRandomKeys, oneConsumer, jobsASecond), true},
-		{fmt.Sprintf(ordered, "keys in turn"), 2, "", of(quickJobsCell, oursKeysInTurn, ours, cpuPer100k), false},
-		{fmt.Sprintf(ordered, "random keys"), 2, "", of(quickJobsCell, oursRandomKeys, ours, cpuPer100k), false},
+		{fmt.Sprintf(ordered, "keys in turn", "no order"), 2, "", of(quickJobsCell, oursKeysInTurn, ours, cpuPer100k), false},
+		{fmt.Sprintf(ordered, "keys in turn", "the floor"), 1.15, "", of(quickJobsCell, oursKeysInTurn, orderFloor, cpuPer100k), false},
+		{fmt.Sprintf(ordered, "keys in turn, uncompressed", "no order"), 2, "", of(plainJobsCell, oursKeysInTurn, ours, cpuPer100k), false},
+		{fmt.Sprintf(ordered, "random keys", "no order"), 2, "", of(quickJobsCell, oursRandomKeys, ours, cpuPer100k), false},
+		{fmt.Sprintf(ordered, "random keys", "the floor"), 1.15, "", of(quickJobsCell, oursRandomKeys, orderFloor, cpuPer100k), false},
+		{fmt.Sprintf(ordered, "random keys, uncompressed", "no order"), 2, "", of(plainJobsCell, oursRandomKeys, ours, cpuPer100k), false},
 		{manyRetries + ": live heap for each", 64, "B", waiting(heapPerRetry), false},
 		{manyRetries + ": until a new leader works", 10, "s", waiting(leaderWorks), false},
 		{"ten times the waiting jobs: the cost grows by a factor", 10, "", func(r *Results) (value float64, where string) {

@@ -219,7 +219,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "jobs", about: "queues for jobs: 32 slow workers, order by key, a million waiting jobs; beside Kafka 4.3.1",
-			quick: 3 * time.Minute, full: 5 * time.Minute, run: jobsScenario, tables: jobsTables,
+			quick: 5 * time.Minute, full: 10 * time.Minute, run: jobsScenario, tables: jobsTables,
 		},
 		{
 			name: "transactions", about: "transactions of ten records, of one producer and of eight",
