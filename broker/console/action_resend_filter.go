@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // parseLetterFilter reads the fields that choose dead letters.
@@ -24,7 +24,7 @@ func parseLetterFilter(query url.Values) (f deadletters.Filter, err error) {
 	moment := func(name string) (t time.Time) {
 		if text := strings.TrimSpace(query.Get(name)); text != "" {
 			var failed error
-			if t, failed = admin.ParseTime(text, now); failed != nil && err == nil {
+			if t, failed = timetext.ParseTimeOrAgo(text, now); failed != nil && err == nil {
 				err = errInput("%.300s.", failed.Error())
 			}
 		}

@@ -12,11 +12,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/moves"
 	"github.com/gracchus-mq/gracchus/cli/moves/plan"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // finishMoves shows the progress of moves until they end, removes the throttle, and elects the preferred leaders, also
@@ -136,7 +136,7 @@ func brokersText(ids []int32) string {
 
 // secondsText returns a time span such as 45s or 2h10m.
 func secondsText(seconds int64) string {
-	span := time.Duration(min(seconds, int64(admin.MaxSpan.Seconds()))) * time.Second
+	span := time.Duration(min(seconds, int64(timetext.MaxSpan.Seconds()))) * time.Second
 	if span < 10*time.Minute {
 		return cmp.Or(span, time.Second).String()
 	}

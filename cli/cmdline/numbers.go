@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // integerBits has the size of each type of integer flag. An int has 32 bits, because requests have no more for it.
@@ -70,9 +70,9 @@ func (f integerFlag) Set(text string) error {
 type durationFlag struct{ pflag.Value }
 
 func (f durationFlag) Set(text string) error {
-	span, err := time.ParseDuration(text) // it has no admin.MaxSpan, for those who mean "for ever"
+	span, err := time.ParseDuration(text) // it has no timetext.MaxSpan, for those who mean "for ever"
 	if err != nil || span < 0 {
-		if span, err = admin.ParseSpan(text); err != nil {
+		if span, err = timetext.ParseSpan(text); err != nil {
 			return err
 		}
 	}

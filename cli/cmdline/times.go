@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // FutureText says that the time of a flag has not come yet.
@@ -19,7 +19,7 @@ func FutureText(flag string, t, now time.Time) string {
 func SpansFlag(flag string, spans []string) (string, error) {
 	var all []string
 	for _, text := range spans {
-		span, err := admin.ParseSpan(strings.TrimSpace(text))
+		span, err := timetext.ParseSpan(strings.TrimSpace(text))
 		if err != nil {
 			return "", exit.Usagef("--%s: %w", flag, err)
 		}
@@ -34,7 +34,7 @@ func RoundUpMS(span time.Duration) int64 { return (span + time.Millisecond - 1).
 // FormatMS writes a span in whole seconds, or a very long one in years.
 func FormatMS(ms int64) string {
 	const year = 365 * 24 * time.Hour
-	if ms > admin.MaxSpan.Milliseconds() {
+	if ms > timetext.MaxSpan.Milliseconds() {
 		return fmt.Sprintf("%d years", ms/year.Milliseconds())
 	}
 	return (time.Duration(max(ms, 0)/1000) * time.Second).String()

@@ -24,6 +24,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/config/groupconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // maxLetterBytes is the size up to which a letter is decompressed. It can exceed the limits of its topic.
@@ -55,7 +56,7 @@ stay in the dead letter topic. The group gracchus.resend.GROUP remembers how far
 others stay for a later run. Partition, offset and time are those of the letter in the
 dead letter topic.
 
-Times are ` + admin.TimeHelp + `.
+Times are ` + timetext.TimeHelp + `.
 
 A letter without a copy of its record cannot be sent. A letter without a key cannot be sent
 to a compacted topic. The command names such letters and goes on, and the exit code is 1.`,

@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/deadletters"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // letterFilterFlags are the flags that choose dead letters.
@@ -66,7 +66,7 @@ func timeFlag(cmd *cobra.Command, name, value string, now time.Time) (time.Time,
 	if !cmd.Flags().Changed(name) {
 		return time.Time{}, nil
 	}
-	t, err := admin.ParseTime(value, now)
+	t, err := timetext.ParseTimeOrAgo(value, now)
 	if err != nil {
 		return t, exit.Usagef("--%s: %v", name, err)
 	}

@@ -39,7 +39,7 @@ its start or its end. With --topic, a group that does not exist is created, with
 A queue forgets what was acknowledged in the partitions that are reset: its workers get
 every record from the new offset on.
 
-Times are ` + admin.TimeHelp + `.`,
+Times are ` + timetext.TimeHelp + `.`,
 		Example: `  gracchus group reset-offsets billing --topic orders --to-earliest
   gracchus group reset-offsets billing --topic orders:0,2 --to-offset 1500 --execute
   gracchus group reset-offsets billing --all-topics --to-datetime "2026-12-20 08:00" --execute
@@ -126,7 +126,7 @@ func (f *resetFlags) target(cmd *cobra.Command, now time.Time) (t offsetreset.Ta
 	case changed("shift-by"):
 		t.Shift = &f.shift
 	case changed("to-datetime"):
-		at, err := admin.ParseTime(f.datetime, now)
+		at, err := timetext.ParseTimeOrAgo(f.datetime, now)
 		if err != nil {
 			return t, exit.Usagef("--to-datetime: %w", err)
 		}
@@ -135,7 +135,7 @@ func (f *resetFlags) target(cmd *cobra.Command, now time.Time) (t offsetreset.Ta
 			fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s. The group skips all records before it; the column OFFSET has the way back.\n", cmdline.FutureText("to-datetime", at, now))
 		}
 	case changed("by-duration"):
-		ago, err := admin.ParseSpan(f.span)
+		ago, err := timetext.ParseSpan(f.span)
 		if err != nil {
 			return t, exit.Usagef("--by-duration: %w", err)
 		}

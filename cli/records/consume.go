@@ -19,6 +19,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // consumeFlags says which records are read.
@@ -63,7 +64,7 @@ the exit code is 1.
 
 On a terminal, characters that could control it are escaped in every format.
 
-Times are ` + admin.TimeHelp + `.
+Times are ` + timetext.TimeHelp + `.
 
 ` + exit.Help,
 		Example: `  gracchus consume orders --from-beginning --exit

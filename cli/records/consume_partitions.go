@@ -142,7 +142,7 @@ func (r ranges) list(ctx context.Context, ask func(context.Context, ...string) (
 }
 
 func (r ranges) at(ctx context.Context, flag, text string) (kadm.ListedOffsets, error) {
-	t, err := admin.ParseTime(text, time.Now())
+	t, err := timetext.ParseTimeOrAgo(text, time.Now())
 	if err != nil {
 		return nil, exit.Usagef("--%s: %w", flag, err)
 	}
@@ -183,12 +183,12 @@ func (r ranges) begin(ctx context.Context, starts kadm.ListedOffsets) (func(end 
 
 // checkPeriod checks --since and --until, which may be empty.
 func checkPeriod(since, until string, now time.Time, warnings io.Writer) error {
-	from, err := admin.ParseTime(cmp.Or(since, "0"), now)
+	from, err := timetext.ParseTimeOrAgo(cmp.Or(since, "0"), now)
 	if err != nil {
 		return exit.Usagef("--since: %w", err)
 	}
 	if until != "" {
-		to, err := admin.ParseTime(until, now)
+		to, err := timetext.ParseTimeOrAgo(until, now)
 		if err != nil {
 			return exit.Usagef("--until: %w", err)
 		}

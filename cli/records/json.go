@@ -15,8 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/recordjson"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // "produce --format json" reads the lines of "consume --format json" and of "kcat -J". It refuses a line of which
@@ -200,7 +200,7 @@ func (o jsonObject) timestamp() (t time.Time, err error) {
 	_, notNumber := strconv.ParseUint(string(o["timestamp"]), 10, 64)
 	switch {
 	case notNumber == nil:
-		if t, err = admin.ParseTime(string(o["timestamp"]), time.Now()); err != nil { // which refuses seconds
+		if t, err = timetext.ParseTimeOrAgo(string(o["timestamp"]), time.Now()); err != nil { // which refuses seconds
 			return t, fmt.Errorf("its timestamp: %w", err)
 		}
 	case err != nil:

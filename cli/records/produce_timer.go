@@ -34,7 +34,7 @@ type timerFlags struct {
 
 func (f *timerFlags) add(flags *pflag.FlagSet) {
 	flags.StringVar(&f.delay, "delay", "", "a relay topic passes the records on after this `span`, such as 10m or 7d")
-	flags.StringVar(&f.at, "at", "", "a relay topic passes the records on at this `time`: "+admin.PointHelp)
+	flags.StringVar(&f.at, "at", "", "a relay topic passes the records on at this `time`: "+timetext.PointHelp)
 }
 
 // parse checks the flags. headers are those of --header.
@@ -45,7 +45,7 @@ func (f *timerFlags) parse(flags *pflag.FlagSet, headers []kgo.RecordHeader, now
 	case hasDelay && hasAt, slices.ContainsFunc(headers, isTimeHeader):
 		return exit.Usagef("give only one of --delay, --at, and the headers %s and %s", header.DelayMS, header.AtMS)
 	case hasDelay:
-		span, err := admin.ParseSpan(f.delay)
+		span, err := timetext.ParseSpan(f.delay)
 		if err != nil {
 			return exit.Usagef("--delay: %w", err)
 		}
@@ -55,7 +55,7 @@ func (f *timerFlags) parse(flags *pflag.FlagSet, headers []kgo.RecordHeader, now
 	}
 	at, err := timetext.Parse(f.at)
 	if errors.Is(err, timetext.ErrNoTime) {
-		return exit.Usagef("--at %q is not accepted; write %s, or give a span with --delay", f.at, admin.PointHelp)
+		return exit.Usagef("--at %q is not accepted; write %s, or give a span with --delay", f.at, timetext.PointHelp)
 	} else if err != nil {
 		return exit.Usagef("--at: %w", err)
 	}

@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/cli/output"
+	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // Command returns the commands for delegation tokens.
@@ -98,7 +98,7 @@ func createCommand(c *connect.Flags) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			wanted := kadm.CreateDelegationToken{MaxLifetime: -time.Millisecond} // the brokers' maximum
 			if cmd.Flags().Changed("lifetime") {
-				wanted.MaxLifetime, err = admin.ParseSpan(lifetime)
+				wanted.MaxLifetime, err = timetext.ParseSpan(lifetime)
 				if err != nil || wanted.MaxLifetime < time.Millisecond {
 					return exit.Usagef("--lifetime %q is not accepted; write 12h or 7d", lifetime)
 				}

@@ -28,7 +28,7 @@ func trimCommand(c *connect.Flags) *cobra.Command {
 		Long: `Deletes the records before an offset or a time, or all records. The topic stays, and new
 records continue its offsets. Without --execute this only shows what would be deleted.
 
-Times are ` + admin.TimeHelp + `.`,
+Times are ` + timetext.TimeHelp + `.`,
 		Example: `  gracchus topic trim orders --partition 0 --to-offset 1500
   gracchus topic trim orders --to-datetime 7d --execute
   gracchus topic trim orders --empty --execute`,
@@ -46,7 +46,7 @@ Times are ` + admin.TimeHelp + `.`,
 				t.Offset = &offset
 			case cmd.Flags().Changed("to-datetime"):
 				now := time.Now()
-				at, err := admin.ParseTime(datetime, now)
+				at, err := timetext.ParseTimeOrAgo(datetime, now)
 				if err != nil {
 					return exit.Usagef("--to-datetime: %w", err)
 				}

@@ -1,4 +1,4 @@
-// Package timetext reads the points in time that people give to the commands and the console.
+// Package timetext reads the points in time and the time spans that people give to the commands and the console.
 package timetext
 
 import (

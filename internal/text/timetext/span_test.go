@@ -1,4 +1,4 @@
-package admin
+package timetext
 
 import (
 	"testing"
@@ -23,13 +23,13 @@ func TestTimes(t *testing.T) {
 		"PT1H30M":                   "2026-12-20T10:30:00Z",
 		"P1DT1S":                    "2026-12-19T11:59:59Z",
 	} {
-		got, err := ParseTime(text, now)
+		got, err := ParseTimeOrAgo(text, now)
 		if err != nil || got.UTC().Format(time.RFC3339Nano) != want {
 			t.Errorf("%q: %v, %v, want %s", text, got, err, want)
 		}
 	}
 	for _, text := range []string{"", "yesterday", "-5", "-5m", "2026-13-01", "P", "PT", "99999999999d", "9999999999999h"} {
-		if got, err := ParseTime(text, now); err == nil {
+		if got, err := ParseTimeOrAgo(text, now); err == nil {
 			t.Errorf("%q is accepted as %v", text, got)
 		}
 	}

@@ -1,4 +1,4 @@
-package admin
+package timetext
 
 import (
 	"errors"
@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
 // The forms of times, for help texts and errors.
@@ -17,13 +15,13 @@ const (
 	TimeHelp  = PointHelp + `, or a time span such as 90m or 7d`
 )
 
-// ParseTime reads a point in time, or how long ago it is.
-func ParseTime(text string, now time.Time) (time.Time, error) {
-	if t, err := timetext.Parse(text); !errors.Is(err, timetext.ErrNoTime) {
+// ParseTimeOrAgo reads a point in time, or how long ago it is.
+func ParseTimeOrAgo(text string, now time.Time) (time.Time, error) {
+	if t, err := Parse(text); !errors.Is(err, ErrNoTime) {
 		return t, err
 	}
 	if span, err := ParseSpan(text); err == nil {
-		return timetext.Since1970(now.Add(-span)), nil
+		return Since1970(now.Add(-span)), nil
 	} else if errors.Is(err, errLongSpan) {
 		return time.Time{}, err
 	}
