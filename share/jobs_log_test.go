@@ -219,3 +219,14 @@ func TestTrimmedBatchIsCompressedOnlyForFewRecords(t *testing.T) {
 		w.fetchSent("1-2×1", 0, 1, 2, 3, 4, 5, 6, 7)
 	})
 }
+
+func TestQuickWorkerGetsTrimmedBatchOnlyForFewRecords(t *testing.T) {
+	bubble(t, func(f *fixture) {
+		f.set(func(q *queue.Rules) { q.OrderByKey = true })
+		f.appendKeys(record.Snappy, 2000, "a", "b", "a", "a", "a", "a", "a", "a")
+		w := f.worker()
+		w.fetchSent("0-1×1", 0, 1, 2, 3, 4, 5, 6, 7)
+		w.ack("", ack(0, 1, queue.Accept))
+		w.fetchSent("2-2×1", 2)
+	})
+}
