@@ -86,6 +86,10 @@ func peerHeadlines() []peerHeadline {
 		{headline{"the same (our queue with a backlog of a million)", "queues", queueBacklogCell, cpuPer100k}, oursLong},
 		{headline{"queue, producer to a waiting worker: p99, ms (Kafka 4.3)", "queues", queueLatencyCell, p99}, kafka4},
 		{headline{"idle queue, 8 waiting workers: CPU ms a minute (Kafka 4.3)", "queues", queueIdleCell, cpuPerMinute}, kafka4},
+		{headline{"one partition, 32 workers, jobs of 20 ms: jobs/s (one consumer)", "jobs", slowJobsCell, jobsASecond}, oneConsumer},
+		{headline{"the same (our queue with order by key)", "jobs", slowJobsCell, jobsASecond}, oursRandomKeys},
+		{headline{"1 million waiting jobs: bytes of live heap for each", "jobs", manyRetries, heapPerRetry}, ""},
+		{headline{"1 million waiting jobs: until a new leader works, s", "jobs", manyRetries, leaderWorks}, ""},
 		{headline{"routes to three targets, batches of 100: CPU s (RabbitMQ)", "relay-routes", routesCell, cpuPer100k}, rabbitMQ},
 		{headline{"the same (the floor)", "relay-routes", routesCell, cpuPer100k}, theFloor},
 		{headline{"the same (our plain produce and consume)", "relay-routes", routesCell, cpuPer100k}, plainPath},
@@ -97,6 +101,10 @@ func peerHeadlines() []peerHeadline {
 		{headline{"10 million waiting timers: resident bytes for each", "relay-waiting", manyTimers, residentPerTimer}, ""},
 		{headline{"10 million waiting timers: until a new leader works, s", "relay-waiting", manyTimers, leaderWorks}, ""},
 		{headline{"1 million waiting timers: until a new leader works, s", "relay-waiting", fewTimers, leaderWorks}, ""},
+		{headline{"10 million ids against duplicates: bytes of live heap for each", "relay-dedup", manyIDs, heapPerID}, ""},
+		{headline{"10 million ids against duplicates: resident bytes for each", "relay-dedup", manyIDs, residentPerID}, ""},
+		{headline{"10 million ids against duplicates: until a new leader works, s", "relay-dedup", manyIDs, leaderWorks}, ""},
+		{headline{"1 million ids against duplicates: until a new leader works, s", "relay-dedup", fewIDs, leaderWorks}, ""},
 		{headline{"three brokers, 5,000 partitions: new leaders, s", "tenfold", partitions[0], leadersMoved}, ""},
 		{headline{"the same with 50,000", "tenfold", partitions[1], leadersMoved}, ""},
 		{headline{"three brokers, 5,000 partitions: start after kill -9, s", "tenfold", partitions[0], untilReady}, ""},
@@ -139,4 +147,22 @@ func resultsTable(r *Results) string {
 		rows = append(rows, h.row(r, h.peer))
 	}
 	return table("lrrr", []string{"", "Gracchus", "Peer", "Of the peer"}, rows)
+}
+
+// orderTable shows what the order by key costs.
+func orderTable(r *Results) string {
+	var rows [][]string
+	for _, row := range []struct{ what, cell, subject string }{
+		{"uncompressed batches of 16 KiB, keys in turn", plainJobsCell, oursKeysInTurn},
+		{"the same with random keys", plainJobsCell, oursRandomKeys},
+		{"Snappy batches of up to 1 MB, keys in turn", quickJobsCell, oursKeysInTurn},
+		{"the same with random keys", quickJobsCell, oursRandomKeys},
+	} {
+		c := r.of("jobs").cell(row.cell)
+		rows = append(rows, []string{
+			row.what, number(c.median(row.subject, cpuPer100k)),
+			spread(c.ratios(row.subject, ours, cpuPer100k)), spread(c.ratios(row.subject, orderFloor, cpuPer100k)),
+		})
+	}
+	return table("lrrr", []string{"100,000 jobs in order", "CPU s", "Of no order", "Of the floor"}, rows)
 }

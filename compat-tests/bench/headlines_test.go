@@ -15,7 +15,7 @@ func TestHeadlinesAreMeasured(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for row := range strings.Lines(resultsTable(r)) {
+	for row := range strings.Lines(resultsTable(r) + orderTable(r)) {
 		if strings.Contains(row, "| "+missing) || strings.Contains(row, missing+" |") {
 			t.Errorf("this row lacks a measurement: %s", row)
 		}

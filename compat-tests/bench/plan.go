@@ -219,7 +219,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "jobs", about: "queues for jobs: 32 slow workers, order by key, a million waiting jobs; beside Kafka 4.3.1",
-			quick: 5 * time.Minute, full: 10 * time.Minute, run: jobsScenario, tables: jobsTables,
+			quick: 5 * time.Minute, full: 19 * time.Minute, run: jobsScenario, tables: jobsTables,
 		},
 		{
 			name: "transactions", about: "transactions of ten records, of one producer and of eight",
@@ -243,7 +243,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "relay-dedup", about: "1 and 10 million ids against duplicates, a tenth in a quick run: memory, and a new leader",
-			quick: 90 * time.Second, full: 5 * time.Minute, run: dedupScenario, tables: dedupTables,
+			quick: 90 * time.Second, full: 8 * time.Minute, run: dedupScenario, tables: dedupTables,
 		},
 		{
 			name: "cluster-produce", about: "three brokers: processor time of producing to three replicas",

@@ -18,7 +18,7 @@ func writeReport(docs string, r *Results) error {
 		return err
 	}
 	text := string(content)
-	for _, part := range [][2]string{{"results", resultsTable(r)}, {"machines", machinesOf(r)}} {
+	for _, part := range [][2]string{{"results", resultsTable(r)}, {"order", orderTable(r)}, {"machines", machinesOf(r)}} {
 		if text, err = between(text, part[0], part[1]); err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
