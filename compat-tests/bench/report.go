@@ -38,9 +38,10 @@ func between(text, name, content string) (string, error) {
 	return before + begin + "\n" + content + "\n" + end + after, nil
 }
 
-// machinesOf names the machines and programs behind the table of results.
+// machinesOf names the machines and programs behind the table of results. For each machine but the first, it lists the scenarios.
 func machinesOf(r *Results) string {
-	var lines []string
+	var machines []string
+	measured := map[string][]string{}
 	all := headlines()
 	for _, h := range peerHeadlines() {
 		all = append(all, h.headline)
@@ -50,12 +51,22 @@ func machinesOf(r *Results) string {
 		if len(m.Cells) == 0 {
 			continue
 		}
-		line := fmt.Sprintf("- %d cores of %s, %d GB; Go %s; Kafka %s on Java %s\n", m.Run.Cores, m.Run.CPU, m.Run.MemoryGB, m.Run.Go, m.Run.Kafka, m.Run.Java)
-		if !slices.Contains(lines, line) {
-			lines = append(lines, line)
+		machine := fmt.Sprintf("%d cores of %s, %d GB; Go %s; Kafka %s on Java %s", m.Run.Cores, m.Run.CPU, m.Run.MemoryGB, m.Run.Go, m.Run.Kafka, m.Run.Java)
+		if measured[machine] == nil {
+			machines = append(machines, machine)
+		}
+		if !slices.Contains(measured[machine], h.scenario) {
+			measured[machine] = append(measured[machine], h.scenario)
 		}
 	}
-	return strings.Join(lines, "")
+	var out strings.Builder
+	for i, machine := range machines {
+		if i > 0 {
+			machine = fmt.Sprintf("for `%s`: %s", strings.Join(measured[machine], "`, `"), machine)
+		}
+		fmt.Fprintf(&out, "- %s\n", machine)
+	}
+	return out.String()
 }
 
 // runsOf lists the runs and the scenarios that each one measured.
