@@ -58,6 +58,7 @@ type worker struct {
 	attempts int
 	done     atomic.Bool
 	says     io.Writer
+	logger   abortLogger
 }
 
 // runWorker is the main function of a worker process.
@@ -187,7 +188,7 @@ func needsNewClient(err error) error {
 // transfer moves amounts between accounts until an error occurs. Each partition has one
 // account.
 func (w *worker) transfer() error {
-	client, err := kgo.NewClient(w.options()...)
+	client, err := kgo.NewClient(append(w.options(), kgo.WithLogger(&w.logger))...)
 	if err != nil {
 		return err
 	}
@@ -213,10 +214,11 @@ func (w *worker) transferOnce(client *kgo.Client) error {
 		return &kgo.Record{Topic: accountsTopic, Partition: int32(account), Key: []byte(attempt), Value: fmt.Append(nil, amount)}
 	}
 	failed := client.ProduceSync(ctx, half(from, -amount), half(to, amount)).FirstErr()
+	w.logger.aborted.Store(false)
 	err := client.EndTransaction(ctx, kgo.TransactionEndTry(commit && failed == nil))
 	if err != nil {
 		return fmt.Errorf("end of %s: %w", attempt, errors.Join(failed, err))
 	}
-	w.say(commit && failed == nil, attempt, 2)
+	w.say(commit && failed == nil && !w.logger.aborted.Load(), attempt, 2)
 	return needsNewClient(failed)
 }

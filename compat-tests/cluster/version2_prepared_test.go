@@ -107,9 +107,10 @@ type transactor struct {
 	client *kgo.Client
 }
 
-func newTransactor(t *testing.T, c *harness.Cluster, id string) *transactor {
-	return &transactor{t, client(t, c.Addrs(), kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute), kgo.ProducerLinger(0),
-		kgo.RequestRetries(10_000), kgo.RetryTimeout(2*time.Minute), forgetsBrokers)}
+func newTransactor(t *testing.T, c *harness.Cluster, id string, options ...kgo.Opt) *transactor {
+	options = append(options, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute), kgo.ProducerLinger(0),
+		kgo.RequestRetries(10_000), kgo.RetryTimeout(2*time.Minute), forgetsBrokers)
+	return &transactor{t, client(t, c.Addrs(), options...)}
 }
 
 func (p *transactor) write(topic, value string) error {
