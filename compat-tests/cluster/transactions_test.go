@@ -273,6 +273,7 @@ type workerProcess struct {
 	version1 bool // it keeps to version 1 of transactions
 	java     bool // it is Transfers.java
 	perID    int  // see workerPerID
+	mixed    bool // see workerMixed
 	brokers  []string
 	book     *book
 	lives    int
@@ -303,7 +304,7 @@ func (p *workerProcess) start(t *testing.T) {
 	}
 	cmd.Stdin, cmd.ExtraFiles = input, []*os.File{says}
 	cmd.Env = append(os.Environ(), workerRole+"="+p.role, workerID+"="+p.id, workerLife+"="+strconv.Itoa(p.lives), workerBrokers+"="+strings.Join(p.brokers, ","),
-		workerVersion1+"="+strconv.FormatBool(p.version1), workerPerID+"="+strconv.Itoa(p.perID))
+		workerVersion1+"="+strconv.FormatBool(p.version1), workerPerID+"="+strconv.Itoa(p.perID), workerMixed+"="+strconv.FormatBool(p.mixed))
 	p.process = harness.StartProcess(t, fmt.Sprintf("worker %s.%d", p.id, p.lives), cmd)
 	input.Close()
 	says.Close()

@@ -29,6 +29,8 @@ const (
 	workerVersion1 = "CLUSTER_WORKER_VERSION1" // true keeps it to version 1 of transactions
 	// After so many transactions it takes the next transactional id: ID-0, ID-1, and so on. With 0 it keeps ID.
 	workerPerID = "CLUSTER_WORKER_PER_ID"
+	// true means that it goes on with version 2 beside Kafka 3.9. Only then may its client abort a commit; see abortLogger.
+	workerMixed = "CLUSTER_WORKER_MIXED"
 )
 
 // Roles of workers.
@@ -188,7 +190,11 @@ func needsNewClient(err error) error {
 // transfer moves amounts between accounts until an error occurs. Each partition has one
 // account.
 func (w *worker) transfer() error {
-	client, err := kgo.NewClient(append(w.options(), kgo.WithLogger(&w.logger))...)
+	options := w.options()
+	if os.Getenv(workerMixed) == "true" {
+		options = append(options, kgo.WithLogger(&w.logger))
+	}
+	client, err := kgo.NewClient(options...)
 	if err != nil {
 		return err
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// abortLogger notices when franz-go aborts a transaction because it takes it for empty. EndTransaction returns
+// abortLogger notices when franz-go aborts a transaction that it considers empty. EndTransaction returns
 // no error then, even for a commit.
 type abortLogger struct{ aborted atomic.Bool }
 

@@ -83,6 +83,7 @@ func TestKafkaJoinsVersion2Transactions(t *testing.T) {
 	w.groups, w.keepWorkers = nil, true
 	workers := w.useJavaAndFranz(0)
 	w.workers[0].version1 = true
+	workers[1].mixed = true
 	finish := w.begin()
 	w.awaitVersion2(workers)
 	// Kafka leads partitions of these workers. TestOlderCoordinatorOfVersion2Transactions makes it the coordinator.
