@@ -97,31 +97,48 @@ public class Members {
             Set<String> renewed = new HashSet<>(); // poll returns a renewed record once more
             try (ShareConsumer<String, String> consumer = new KafkaShareConsumer<>(config)) {
                 consumer.subscribe(List.of(topic));
-                while (!stopped.contains(name)) {
+                for (boolean holdsRenewed = false; !stopped.contains(name); ) {
                     ConsumerRecords<String, String> records = consumer.poll(POLL);
-                    if (records.isEmpty()) continue;
-                    for (ConsumerRecord<String, String> r : records) {
-                        int count = r.deliveryCount().orElseThrow();
-                        String delivery = r.topic() + "-" + r.partition() + " " + r.offset() + " " + count;
-                        String verb = switch (r.value().split(" ")[0]) {
-                            case "retry" -> count == 1 ? "release" : "accept";
-                            case "renew" -> renewed.add(delivery) ? "renew" : "accept";
-                            case "poison" -> "release";
-                            case "reject" -> "reject";
-                            default -> "accept";
-                        };
-                        say("got " + delivery + " " + verb + " " + System.currentTimeMillis());
-                        consumer.acknowledge(r, AcknowledgeType.valueOf(verb.toUpperCase(Locale.ROOT)));
-                    }
-                    say("acknowledging " + System.currentTimeMillis());
-                    Map<TopicPartition, Optional<KafkaException>> results = new HashMap<>();
-                    consumer.commitSync().forEach((p, error) -> results.put(p.topicPartition(), error));
-                    for (TopicPartition p : records.partitions()) {
-                        Optional<KafkaException> error = results.getOrDefault(p, Optional.of(new KafkaException("no result")));
-                        say(error.isEmpty() ? "confirmed " + p : "unconfirmed " + p + " " + error.get());
-                    }
+                    if (!records.isEmpty()) holdsRenewed = acknowledge(consumer, records, renewed);
+                    else if (holdsRenewed) throw new IllegalStateException("poll has not returned a renewed record");
                 }
             }
+        }
+
+        /** Acknowledges records, and waits for the responses. Returns whether a leader has confirmed a renewal. */
+        boolean acknowledge(ShareConsumer<String, String> consumer, ConsumerRecords<String, String> records, Set<String> renewed) {
+            List<ConsumerRecord<String, String>> renewals = new ArrayList<>();
+            for (ConsumerRecord<String, String> r : records) {
+                int count = r.deliveryCount().orElseThrow();
+                String delivery = r.topic() + "-" + r.partition() + " " + r.offset() + " " + count;
+                String verb = switch (r.value().split(" ")[0]) {
+                    case "retry" -> count == 1 ? "release" : "accept";
+                    case "renew" -> renewed.add(delivery) ? "renew" : "accept";
+                    case "poison" -> "release";
+                    case "reject" -> "reject";
+                    default -> "accept";
+                };
+                say("got " + delivery + " " + verb + " " + System.currentTimeMillis());
+                if (verb.equals("renew")) renewals.add(r);
+                else consumer.acknowledge(r, AcknowledgeType.valueOf(verb.toUpperCase(Locale.ROOT)));
+            }
+            say("acknowledging " + System.currentTimeMillis());
+            Map<TopicPartition, Optional<KafkaException>> results = new HashMap<>();
+            // Client 4.3.1 loses the renewals of a commitSync if the leader that responds last has got none. Then poll
+            // never returns a record again. So renewals get their own commit if several leaders may be involved.
+            if (records.partitions().size() > 1) commit(consumer, results);
+            renewals.forEach(r -> consumer.acknowledge(r, AcknowledgeType.RENEW));
+            commit(consumer, results);
+            for (TopicPartition p : records.partitions()) {
+                Optional<KafkaException> error = results.computeIfAbsent(p, unused -> Optional.of(new KafkaException("no result")));
+                say(error.isEmpty() ? "confirmed " + p : "unconfirmed " + p + " " + error.get());
+            }
+            return renewals.stream().anyMatch(r -> results.get(new TopicPartition(r.topic(), r.partition())).isEmpty());
+        }
+
+        /** Adds the results of a commit. A partition keeps its first error. */
+        static void commit(ShareConsumer<String, String> consumer, Map<TopicPartition, Optional<KafkaException>> results) {
+            consumer.commitSync().forEach((p, error) -> results.merge(p.topicPartition(), error, (first, next) -> first.or(() -> next)));
         }
     }
 }
