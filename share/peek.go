@@ -124,7 +124,7 @@ func describeJob(j queue.Job, members map[queue.Holder]string, origin time.Time,
 		job.Member, job.SinceMS = members[j.Holder], origin.Add(j.Since).UnixMilli()
 	}
 	if j.State == queue.JobWaiting || j.State == queue.JobAcquired && !rules.SessionLock {
-		job.DueMS = origin.Add(j.Due).UnixMilli()
+		job.DueMS = origin.Add(j.Due).Round(time.Millisecond).UnixMilli()
 	}
 	return job
 }

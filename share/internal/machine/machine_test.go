@@ -505,3 +505,16 @@ func TestLossesAreLoggedAtIntervals(t *testing.T) {
 	s.Close(errReplaced)
 	s.want("closed NOT_LEADER_FOR_PARTITION, lost 4")
 }
+
+func TestReportHasTheStoredDueTime(t *testing.T) {
+	s := loading(t, 1)
+	waiting := state.Batch{State: state.Available, Count: 1, DueMS: 60_000}
+	s.LoadDone(s.token, state.State{StateEpoch: 3, Batches: []state.Batch{waiting}}, 7, nil, s.in)
+	atLoad := s.origin()
+	for _, noise := range []time.Duration{-20, 20} {
+		s.origin = func() time.Time { return atLoad.Add(noise) }
+		if r, _ := s.Report(s.in); r.NextRetryMS != waiting.DueMS {
+			t.Errorf("if the origin moves by %v, the retry is due at %d, want %d", noise, r.NextRetryMS, waiting.DueMS)
+		}
+	}
+}

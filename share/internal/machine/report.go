@@ -1,6 +1,8 @@
 package machine
 
 import (
+	"time"
+
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 )
@@ -36,7 +38,7 @@ func (m *Machine[F, A]) Report(in Input) (r Report, ok bool) {
 		r.LastLossMS = zero.Add(m.losses.last).UnixMilli()
 	}
 	if next := m.queue.NextRetry(); next != queue.Never {
-		r.NextRetryMS = zero.Add(next).UnixMilli()
+		r.NextRetryMS = zero.Add(next).Round(time.Millisecond).UnixMilli() // the origin varies by nanoseconds
 	}
 	if err := m.letters.err; err != nil && n.Letters > 0 {
 		since := zero.Add(m.letters.blockedSince).UnixMilli()

@@ -137,7 +137,7 @@ func (q *Queue) markAck(s *span, ackType byte, rules *Rules, now time.Duration) 
 }
 
 // applyAck carries out an acknowledgement that is stored.
-func (q *Queue) applyAck(s *span, rules *Rules, now time.Duration) {
+func (q *Queue) applyAck(s *span, rules *Rules) {
 	switch s.ackType {
 	case Accept:
 		q.Counters.Accepted += s.len()
@@ -151,7 +151,7 @@ func (q *Queue) applyAck(s *span, rules *Rules, now time.Duration) {
 	}
 	s.spanState = spanState{phase: s.next, count: s.count, deliverySize: s.deliverySize, cause: s.causeAfterAck()}
 	if s.phase == available {
-		s.retry(rules.Wait(s.count), now)
+		s.retry(rules.Wait(s.count), q.write.began)
 	}
 }
 

@@ -126,6 +126,7 @@ type Queue struct {
 	storedStart int64
 	write       struct {
 		inFlight bool
+		began    time.Duration // the back-offs of its acknowledgements count from then
 		start    int64
 		wanted   bool // an acknowledgement waits for the next write
 	}

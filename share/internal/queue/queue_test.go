@@ -287,3 +287,20 @@ func TestLogStartSparesHeldRecordsAndLetters(t *testing.T) {
 	s.Archive([]int64{1}, true, &s.rules)
 	s.want(50, Counts{Acquired: 1})
 }
+
+func TestSlowWriteStoresTheDueTimeOfTheLeader(t *testing.T) {
+	s := newScript(t, 1)
+	s.rules.Backoff = []time.Duration{time.Minute}
+	s.fetch(1, 1, "0-0×1")
+	s.pass(time.Second)
+	if err := s.mark(1, 0, 0, Release); err != nil {
+		t.Fatal(err)
+	}
+	_, batches := s.BeginWrite(nil, &s.rules, s.now)
+	s.pass(time.Second)
+	s.EndWrite(true, &s.rules, s.now)
+	next := New(state.State{Batches: batches}, &s.rules, s.now, origin)
+	if want := time.Second + time.Minute; s.NextRetry() != want || next.NextRetry() != want {
+		t.Errorf("the retry is due at %v, and on the next leader at %v, want %v", s.NextRetry(), next.NextRetry(), want)
+	}
+}

@@ -47,6 +47,7 @@ func (q *Queue) BeginWrite(scratch []state.Batch, rules *Rules, now time.Duratio
 		}
 	}
 	q.write.inFlight = true
+	q.write.began = now
 	q.write.start = start
 	q.write.wanted = false
 	q.dirty = false
@@ -121,7 +122,7 @@ func (q *Queue) EndWrite(stored bool, rules *Rules, now time.Duration) {
 		switch {
 		case s.ack != ackWriting:
 		case stored:
-			q.applyAck(s, rules, now)
+			q.applyAck(s, rules)
 		default:
 			s.ack = noAck
 			s.ackType = 0
