@@ -128,13 +128,17 @@ func produce(t *testing.T, c *kgo.Client, topic string, partitions int32, n int)
 	}
 }
 
-// ends returns the latest offsets of a topic's partitions.
+// ends returns the latest offsets of a topic's partitions. It waits for a new leader whose high watermark is behind.
 func ends(t *testing.T, c *kgo.Client, topic string) map[int32]int64 {
 	t.Helper()
-	listed, err := kadm.NewClient(c).ListEndOffsets(within(t, 30*time.Second), topic)
-	if err == nil {
-		err = listed.Error()
-	}
+	var listed kadm.ListedOffsets
+	var err error
+	eventually(t, 30*time.Second, "the high watermarks of "+topic+" have caught up", func() bool {
+		if listed, err = kadm.NewClient(c).ListEndOffsets(within(t, 30*time.Second), topic); err == nil {
+			err = listed.Error()
+		}
+		return !errors.Is(err, kerr.OffsetNotAvailable)
+	})
 	if err != nil {
 		t.Fatalf("end offsets of %s: %v", topic, err)
 	}
