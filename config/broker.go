@@ -1,6 +1,10 @@
 package config
 
-import "time"
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+)
 
 // Broker is an immutable snapshot of the broker's settings. [Settings.Broker] returns the current
 // one.
@@ -29,6 +33,8 @@ type Broker struct {
 	Groups           Groups
 	Transactions     Transactions
 	RelayMemoryBytes int64 // gracchus.relay.memory.bytes; 0 means a share of the heap limit
+
+	Remote *remoteconfig.Config // nil if tiered storage is off
 	Shutdown         Shutdown
 	Authorizer       Authorizer
 	RequestTimeout   time.Duration // request.timeout.ms: broker to broker

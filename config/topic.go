@@ -31,6 +31,12 @@ type Topic struct {
 	Delete         bool // cleanup.policy contains delete
 	Compact        bool // cleanup.policy contains compact
 
+	// RemoteStorage is remote.storage.enable. With it, the local limits apply to the disk, and the limits above to
+	// the whole log. A local limit of −1 means none, and one that is not set has the value of the total limit.
+	RemoteStorage       bool
+	LocalRetentionMS    int64
+	LocalRetentionBytes int64
+
 	FlushMessages int64 // fsync after this number of records; 1 means before each acknowledgement
 	FlushMS       int64 // fsync at the latest this long after an append
 

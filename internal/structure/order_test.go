@@ -10,7 +10,7 @@ var folders = []string{
 	"broker",
 	"admin lag",
 	"group relay txn",
-	"share",
+	"share tiering",
 	"coordinator replica",
 	"cluster",
 	"zkmeta",
@@ -73,6 +73,10 @@ var layers = []string{
 	"share/internal/queue",
 	"share/state",
 
+	"tiering",
+	"tiering/reader",
+	"tiering/catalog",
+
 	"coordinator coordinator/coordinatortest",
 
 	"replica/produce",
@@ -90,9 +94,9 @@ var layers = []string{
 	"zkmeta/zkproto",
 
 	"storage",
-	"storage/cleaner storage/commitlog/commitlogtest",
-	"storage/commitlog storage/vfs/vfstest",
-	"storage/producerstate storage/vfs",
+	"storage/cleaner storage/commitlog/commitlogtest storage/remote/bucket/buckettest storage/remote/objects",
+	"storage/commitlog storage/remote/bucket storage/vfs/vfstest",
+	"storage/producerstate storage/remote storage/vfs",
 
 	"security/authn",
 	"security/audit security/digestmd5 security/kerberos security/oauth security/scram security/tlsconf",
@@ -100,11 +104,11 @@ var layers = []string{
 	"security security/internal/javaregexp security/internal/pki security/jaas",
 
 	"config",
-	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/relayconfig",
+	"config/copytopic config/groupconfig config/internal/imageenv config/internal/passwords config/relayconfig config/remoteconfig",
 
 	"protocol/record",
 	"protocol",
-	"protocol/apierror protocol/configreport protocol/namepattern protocol/relaystatus protocol/sharestatus protocol/wire",
+	"protocol/apierror protocol/configreport protocol/namepattern protocol/relaystatus protocol/sharestatus protocol/tierstatus protocol/wire",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",

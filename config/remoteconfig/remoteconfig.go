@@ -1,0 +1,93 @@
+// Package remoteconfig has the settings of tiered storage. It is not a promised API.
+package remoteconfig
+
+import "time"
+
+// MetadataTopicName is the topic that lists the remote segments.
+const MetadataTopicName = "__remote_log_metadata"
+
+// Config is a broker's configuration of tiered storage. It is immutable.
+type Config struct {
+	Store    Store
+	Objects  Objects
+	Metadata Metadata
+
+	TaskInterval time.Duration // remote.log.manager.task.interval.ms
+	Copiers      int           // how many segments are uploaded at a time
+	Expirers     int           // how many partitions delete remote segments at a time
+	CopyQuota    Quota
+	FetchQuota   Quota
+	FetchWait    time.Duration // remote.fetch.max.wait.ms
+	MemoryBytes  int64         // gracchus.remote.memory.bytes: the budget of remote reads, or 0 for the default
+	UploadAfter  time.Duration // gracchus.remote.upload.ms: the age at which a segment is rolled, or 0 for never
+}
+
+// Quota limits the bytes that a whole broker transfers.
+type Quota struct {
+	BytesPerSecond int64 // 2⁶³−1 means no limit
+	Samples        int
+	SampleTime     time.Duration
+}
+
+// Metadata has the settings of the topic __remote_log_metadata.
+type Metadata struct {
+	Partitions  int32
+	Replicas    int16 // 0 if it is not set
+	RetentionMS int64
+	Wait        time.Duration // how long a broker waits until it has read its own write
+}
+
+// Store says where the objects are: in a folder, or in an S3 bucket.
+type Store struct {
+	Folder string // "" for S3
+	S3     S3
+}
+
+// S3 has the address of a bucket, and the way to authenticate there.
+type S3 struct {
+	Bucket       string
+	Region       string // "" takes the region of the environment
+	Endpoint     string // a URL; "" takes the endpoint of the environment, or that of AWS
+	PathStyle    *bool  // nil chooses by the endpoint
+	StorageClass string
+	PartBytes    int64 // the size of the parts of an upload
+
+	CallTimeout, AttemptTimeout time.Duration // 0 takes the default
+	SkipCertificateCheck        bool
+
+	// Without keys and without a file, the credentials come from AWS's default chain.
+	AccessKeyID, SecretAccessKey, SessionToken Secret
+	CredentialsFile                            string
+}
+
+// Objects says how segments are turned into objects.
+type Objects struct {
+	KeyPrefix      string
+	ChunkBytes     int32
+	Compress       bool
+	SkipCompressed bool // a segment is not compressed if its first batch is
+
+	KeyPairID string             // the pair that encrypts new segments; "" if encryption is off
+	KeyPairs  map[string]KeyPair // by id
+
+	CustomFields   []string // REMOTE_SIZE, OBJECT_PREFIX, OBJECT_KEY
+	MaxCustomBytes int
+
+	UploadBytesPerSecond int64 // 0 means no limit
+}
+
+// KeyPair has the paths of two PEM files.
+type KeyPair struct{ PublicKeyFile, PrivateKeyFile string }
+
+// Secret is text that is hidden when it is printed or encoded. A conversion to string reveals it.
+type Secret string
+
+const hidden = "[hidden]"
+
+func (Secret) String() string { return hidden }
+
+// GoString hides the secret from the verb %#v.
+func (Secret) GoString() string { return hidden }
+
+// MarshalText hides the secret from JSON and from logs.
+func (Secret) MarshalText() ([]byte, error) { return []byte(hidden), nil }

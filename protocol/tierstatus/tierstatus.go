@@ -1,0 +1,60 @@
+// Package tierstatus describes what the leader of a tiered partition reports about it. It is not a promised API.
+//
+// Clients get the report with DescribeConfigs: a broker returns the read-only setting [ConfigName] of a tiered topic
+// only to a request that names it. Its value is a JSON array of [Partition], with the partitions that this broker leads.
+package tierstatus
+
+// ConfigName is the name under which DescribeConfigs returns the report.
+const ConfigName = "gracchus.remote.status"
+
+// Partition is the report about one partition. Times are Unix times in ms.
+type Partition struct {
+	Partition int32 `json:"partition"`
+	// Loading means that the leader has not read the list of remote segments yet. Copied, and the figures of what is
+	// remote or behind, are unknown then.
+	Loading bool `json:"loading,omitempty"`
+
+	Start      int64 `json:"start"`      // the log start offset
+	LocalStart int64 `json:"localStart"` // the first offset on the leader's disk
+	Copied     int64 `json:"copied"`     // the highest offset in the store, or −1
+	End        int64 `json:"end"`        // the log end offset
+
+	LocalBytes     int64 `json:"localBytes"`
+	RemoteBytes    int64 `json:"remoteBytes"` // before compression
+	RemoteSegments int64 `json:"remoteSegments"`
+
+	// The segments that are rolled, but not copied yet.
+	BehindBytes    int64 `json:"behindBytes"`
+	BehindSegments int64 `json:"behindSegments"`
+	BehindSinceMS  int64 `json:"behindSinceMs,omitempty"` // when the oldest of them was last written
+	// Unstable means that the oldest of them waits for an open transaction, or for the high watermark.
+	Unstable bool `json:"unstable,omitempty"`
+
+	Failures []Failure `json:"failures,omitempty"` // at most one for each operation
+}
+
+// Failure describes an operation that keeps failing.
+type Failure struct {
+	Operation string `json:"operation"`
+	Cause     string `json:"cause"`
+	Error     string `json:"error"`
+	SinceMS   int64  `json:"sinceMs"`
+}
+
+// The values of Failure.Operation.
+const (
+	Load   = "load"
+	Copy   = "copy"
+	Read   = "read"
+	Delete = "delete"
+)
+
+// The values of Failure.Cause.
+const (
+	Unavailable = "unavailable" // the store is slow or away, or reports another error
+	Denied      = "denied"      // the store refuses the credentials
+	Missing     = "missing"     // an object is missing, or no segment has the offset
+	Damaged     = "damaged"     // an object is damaged or cut, or cannot be decrypted
+	Metadata    = "metadata"    // __remote_log_metadata cannot be read or written
+	Disk        = "disk"        // the local log cannot be read
+)

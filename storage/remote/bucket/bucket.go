@@ -1,0 +1,46 @@
+// Package bucket stores objects by key, in S3 or in a folder.
+package bucket
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"time"
+)
+
+var (
+	// ErrNotFound means that the bucket has no object with the key.
+	ErrNotFound = errors.New("the object is missing")
+	// ErrDenied means that the store refuses the credentials, or that they lack a permission.
+	ErrDenied = errors.New("the store denies access")
+	// ErrTooShort means that an object ends before the requested range does.
+	ErrTooShort = errors.New("the object is too short")
+)
+
+// Bucket is a store of objects. Any goroutine may call its methods. A call ends with its context, and fails if the
+// store makes no progress. Errors name the key and the cause, and never contain a secret.
+type Bucket interface {
+	// Put stores an object. It appears whole or not at all, and is durable when Put returns. size is −1 if it is
+	// unknown. An *io.SectionReader is sent without a copy in memory.
+	Put(ctx context.Context, key string, body io.Reader, size int64) error
+	// GetRange returns length bytes from a position on, or all of them if length is −1.
+	GetRange(ctx context.Context, key string, position, length int64) (io.ReadCloser, error)
+	// Delete removes objects in the given order. A missing object is no error.
+	Delete(ctx context.Context, keys ...string) error
+	// AbortUploads removes what interrupted calls of Put have left for the keys with this prefix.
+	AbortUploads(ctx context.Context, prefix string) error
+	// List yields the objects whose keys have the prefix. It ends after an error.
+	List(ctx context.Context, prefix string) iter.Seq2[Object, error]
+	// Close closes idle connections.
+	Close()
+	// String returns the bucket's URL.
+	String() string
+}
+
+// Object is an entry of a listing.
+type Object struct {
+	Key      string
+	Size     int64
+	Modified time.Time
+}

@@ -1,0 +1,57 @@
+// Package remote describes the segments in tiered storage (KIP-405): their records in the topic
+// __remote_log_metadata, the table that these records build, and the rules that choose segments to read and to delete.
+// It does no I/O. Package objects stores the segments, and package tiering moves them.
+package remote
+
+import (
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// Partition names a partition. The id tells a topic from an earlier one with the same name.
+type Partition struct {
+	protocol.TopicPartition
+	TopicID protocol.TopicID
+}
+
+// SegmentID is a random id. Each attempt to copy a segment gets a new one.
+type SegmentID [16]byte
+
+// String returns the id as it stands in the keys of objects.
+func (id SegmentID) String() string { return protocol.TopicID(id).String() }
+
+// State is the state of a remote segment. The values are Kafka's.
+type State int8
+
+// The states in their order. A segment whose copy has failed skips CopyFinished.
+const (
+	CopyStarted State = iota
+	CopyFinished
+	DeleteStarted
+	DeleteFinished
+)
+
+// Epoch is a leader epoch and its first offset.
+type Epoch struct {
+	Epoch int32
+	Start int64
+}
+
+// Segment describes a copy of a log segment. A segment in a [Table] is immutable.
+type Segment struct {
+	Partition      *Partition // all segments of a table share it
+	ID             SegmentID
+	Start, End     int64 // the first and the last offset
+	MaxTimestamp   int64
+	EventTimestamp int64   // when the copy began
+	Epochs         []Epoch // in ascending order; the first one begins at Start
+	Custom         []byte  // the custom metadata of package objects, or nil
+	Broker         int32   // the broker that made the copy
+	Size           int32   // the size of the segment's file
+	State          State
+}
+
+func (s *Segment) String() string {
+	return fmt.Sprintf("remote segment %v of %v (offsets %d to %d)", s.ID, s.Partition.TopicPartition, s.Start, s.End)
+}
