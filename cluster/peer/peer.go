@@ -59,6 +59,10 @@ const (
 	ForRelayRetries
 	// ForShareState is for requests to share coordinators.
 	ForShareState
+	// ForRemoteMetadata is for the fetches of __remote_log_metadata, which wait for records.
+	ForRemoteMetadata
+	// ForRemoteOffsets is for requests for the offsets of that topic.
+	ForRemoteOffsets
 )
 
 // ForAddPartitions is the first of AddPartitionsConnections purposes with which a leader adds its

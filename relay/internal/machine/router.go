@@ -120,7 +120,7 @@ func (r *router) choose(topic string, partitions int32, m *message) protocol.Top
 	case n == 1:
 		target.Partition = 0
 	case m.Key != nil:
-		target.Partition = int32(murmur2(m.Key) & 0x7fffffff % n)
+		target.Partition = protocol.PartitionForKey(m.Key, int32(n))
 	default:
 		r.spread[topic]++
 		target.Partition = int32(r.spread[topic] % n)

@@ -1,6 +1,11 @@
-package machine
+package protocol
 
 import "encoding/binary"
+
+// PartitionForKey returns the partition that Java's producer chooses for a key.
+func PartitionForKey(key []byte, partitions int32) int32 {
+	return int32(murmur2(key)&0x7fffffff) % partitions
+}
 
 // murmur2 is MurmurHash2 with the seed of Java's producer.
 func murmur2(key []byte) uint32 {

@@ -1,0 +1,60 @@
+package remote
+
+import (
+	"cmp"
+	"slices"
+	"sort"
+)
+
+// Lineage is the history of a log: which leader epoch wrote which offsets. Two logs that have an offset in the same
+// epoch have the same records up to it. So the lineage tells a log's own remote segments from foreign ones, which an
+// unclean election has left behind.
+type Lineage struct {
+	Epochs []Epoch // in ascending order. An epoch may have no records.
+	End    int64   // the log end offset
+}
+
+// EpochAt returns the epoch of the record at an offset, and the last offset of that epoch. Both are −1 if the lineage
+// does not have the offset.
+func (l Lineage) EpochAt(offset int64) (epoch int32, last int64) {
+	i := sort.Search(len(l.Epochs), func(i int) bool { return l.Epochs[i].Start > offset }) - 1
+	if i < 0 || offset >= l.End {
+		return -1, -1
+	}
+	return l.Epochs[i].Epoch, l.last(i)
+}
+
+// Between returns the epochs that have records from first to last. None of them begins below first.
+func (l Lineage) Between(first, last int64) []Epoch {
+	var epochs []Epoch
+	for i, e := range l.Epochs {
+		if start := max(e.Start, first); start <= min(l.last(i), last) {
+			epochs = append(epochs, Epoch{e.Epoch, start})
+		}
+	}
+	return epochs
+}
+
+// LastShared returns the highest offset at which a segment has this log's record, or −1 if there is none.
+func (l Lineage) LastShared(s *Segment) int64 {
+	for i, e := range slices.Backward(s.Epochs) {
+		j, found := slices.BinarySearchFunc(l.Epochs, e.Epoch, func(own Epoch, epoch int32) int { return cmp.Compare(own.Epoch, epoch) })
+		if !found {
+			continue
+		}
+		if last := min(s.lineage().last(i), l.last(j)); last >= max(e.Start, l.Epochs[j].Start) {
+			return last
+		}
+	}
+	return -1
+}
+
+// last returns the last offset of Epochs[i]. It is below the epoch's start if the epoch has no records.
+func (l Lineage) last(i int) int64 {
+	if i+1 < len(l.Epochs) {
+		return min(l.Epochs[i+1].Start, l.End) - 1
+	}
+	return l.End - 1
+}
+
+func (s *Segment) lineage() Lineage { return Lineage{s.Epochs, s.End + 1} }

@@ -1,0 +1,148 @@
+package remote
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+)
+
+// A value begins with three varints: the version of this header, the record's type, and the type's version.
+const (
+	headerVersion = 1
+	typeVersion   = 0
+
+	typeSegment           = 0
+	typeUpdate            = 1
+	typePartitionDeletion = 2
+	typeSnapshot          = 3
+)
+
+// ErrUnusedType is the error for the types of records that Kafka 3.9 defines, but does not write.
+var ErrUnusedType = errors.New("the record's type is not in use")
+
+// Record is the value of a record in __remote_log_metadata. In the state CopyStarted it adds a segment. In the other
+// states it updates one, and has only Partition, ID, Broker, EventTimestamp, Custom and State.
+//
+// Kafka stops reading the topic at a record that it cannot parse, so nothing may be added to the format.
+type Record struct{ Segment }
+
+// Added returns the record that adds a segment. The segment must have an epoch.
+func Added(s *Segment) Record {
+	r := Record{*s}
+	r.State = CopyStarted
+	return r
+}
+
+// Updated returns the record that moves a segment to a later state.
+func Updated(s *Segment, state State, broker int32, nowMS int64) Record {
+	return Record{Segment{Partition: s.Partition, ID: s.ID, Broker: broker, EventTimestamp: nowMS, Custom: s.Custom, State: state}}
+}
+
+// Encode returns the record's bytes.
+func (r Record) Encode() []byte {
+	b := append(make([]byte, 0, 128), headerVersion, typeUpdate, typeVersion)
+	b = wire.AppendString(b, r.Partition.Topic, true)
+	b = append(b, r.Partition.TopicID[:]...)
+	b = wire.AppendNoTags(wire.AppendInt32(b, r.Partition.Partition), true)
+	b = wire.AppendNoTags(append(b, r.ID[:]...), true)
+	if r.State == CopyStarted {
+		b[1] = typeSegment
+		b = r.appendSegment(b)
+	} else {
+		b = wire.AppendInt64(wire.AppendInt32(b, r.Broker), r.EventTimestamp)
+	}
+	if r.Custom == nil {
+		b = wire.AppendUvarint(b, 0) // null
+	} else {
+		b = wire.AppendBytes(b, r.Custom, true)
+	}
+	return wire.AppendNoTags(append(b, byte(r.State)), true)
+}
+
+func (r *Record) appendSegment(b []byte) []byte {
+	b = wire.AppendInt64(wire.AppendInt64(b, r.Start), r.End)
+	b = wire.AppendInt32(b, r.Broker)
+	b = wire.AppendInt64(wire.AppendInt64(b, r.MaxTimestamp), r.EventTimestamp)
+	b = wire.AppendArrayLen(b, len(r.Epochs), true)
+	for _, e := range r.Epochs {
+		b = wire.AppendNoTags(wire.AppendInt64(wire.AppendInt32(b, e.Epoch), e.Start), true)
+	}
+	return wire.AppendInt32(b, r.Size)
+}
+
+// Decode parses and checks a record's bytes. The result does not refer to them.
+func Decode(value []byte) (Record, error) {
+	in := wire.NewReader(value, true)
+	header, kind, version := in.Uvarint(), in.Uvarint(), in.Uvarint()
+	switch {
+	case in.Failed():
+		return Record{}, in.Err()
+	case header != headerVersion || kind > typeSnapshot || version != typeVersion:
+		return Record{}, fmt.Errorf("%w: header %d, type %d and version %d are unknown", wire.ErrMalformed, header, kind, version)
+	case kind == typePartitionDeletion || kind == typeSnapshot:
+		return Record{}, ErrUnusedType
+	}
+	r := Record{Segment{Partition: &Partition{}}}
+	r.Partition.Topic, r.Partition.TopicID, r.Partition.Partition = string(in.String()), in.UUID(), in.Int32()
+	in.Tags(nil)
+	r.ID = in.UUID()
+	in.Tags(nil)
+	if kind == typeSegment {
+		r.readSegment(&in)
+	} else {
+		r.Broker, r.EventTimestamp = in.Int32(), in.Int64()
+	}
+	r.Custom, r.State = slices.Clone(in.NullableBytes()), State(in.Int8())
+	in.Tags(nil)
+	switch {
+	case in.Failed():
+		return Record{}, in.Err()
+	case r.State < CopyStarted || r.State > DeleteFinished || (r.State == CopyStarted) != (kind == typeSegment):
+		return Record{}, fmt.Errorf("%w: a record of type %d has state %d", wire.ErrMalformed, kind, r.State)
+	case kind == typeSegment:
+		return r, r.Check()
+	}
+	return r, nil
+}
+
+func (r *Record) readSegment(in *wire.Reader) {
+	const epochBytes = 13
+	r.Start, r.End, r.Broker = in.Int64(), in.Int64(), in.Int32()
+	r.MaxTimestamp, r.EventTimestamp = in.Int64(), in.Int64()
+	r.Epochs = make([]Epoch, max(in.ArrayLen(epochBytes), 0))
+	for i := range r.Epochs {
+		r.Epochs[i] = Epoch{in.Int32(), in.Int64()}
+		in.Tags(nil)
+	}
+	slices.SortStableFunc(r.Epochs, func(a, b Epoch) int { return cmp.Compare(a.Epoch, b.Epoch) })
+	r.Size = in.Int32()
+}
+
+// Check returns an error if a segment's offsets, epochs or size are impossible.
+func (s *Segment) Check() error {
+	valid := s.Start >= 0 && s.Start <= s.End && s.End < math.MaxInt64 && s.Size >= 0 && len(s.Epochs) > 0
+	previous := Epoch{Epoch: -1}
+	for _, e := range s.Epochs {
+		valid = valid && e.Epoch > previous.Epoch && e.Start >= previous.Start
+		previous = e
+	}
+	if !valid {
+		return fmt.Errorf("%w: the offsets, leader epochs or size of segment %v are impossible", wire.ErrMalformed, s.ID)
+	}
+	return nil
+}
+
+// MetadataPartition returns the partition of __remote_log_metadata that has the records of p. The hash is Java's.
+func MetadataPartition(p Partition, count int32) int32 {
+	fold := func(half []byte) int32 { return wire.Int32(half) ^ wire.Int32(half[4:]) }
+	hash := int32(1)
+	for _, v := range []int32{fold(p.TopicID[8:]), fold(p.TopicID[:8]), p.Partition} {
+		hash = 31*hash + v
+	}
+	return protocol.PartitionForKey(wire.AppendInt32(nil, hash), count)
+}

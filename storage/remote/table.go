@@ -1,0 +1,175 @@
+package remote
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"sort"
+	"sync"
+)
+
+// Table has the remote segments of one partition. Replicas roll at different offsets, so segments can overlap after a
+// change of the leader. A Table is safe for concurrent use.
+type Table struct {
+	partition Partition
+
+	mu      sync.RWMutex
+	byID    map[SegmentID]*Segment
+	ordered []*Segment // by compareSegments
+	// widest is the largest End − Start so far. It limits the search for the segments that have an offset.
+	widest  int64
+	highest int64           // the highest End of a finished copy so far, or −1
+	deleted map[int32]int64 // for each epoch, the highest offset of a finished copy that was deleted
+	totals  Totals
+}
+
+// Totals counts the segments whose copy is finished.
+type Totals struct{ Segments, Bytes int64 }
+
+// NewTable returns an empty table.
+func NewTable(p Partition) *Table { return &Table{partition: p, highest: -1} }
+
+// Partition returns the table's partition.
+func (t *Table) Partition() *Partition { return &t.partition }
+
+// Apply applies the next record of the partition. As Kafka does, it ignores updates of unknown segments, and steps
+// that lead back or skip DeleteStarted. So a record may be written twice.
+func (t *Table) Apply(r Record) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch s := t.byID[r.ID]; {
+	case s == nil && r.State == CopyStarted:
+		t.add(r.Segment)
+	case s == nil || r.State <= s.State:
+	case r.State != DeleteFinished:
+		t.update(s, r.State, r.Custom)
+	case s.State == DeleteStarted:
+		t.remove(s)
+	}
+}
+
+func (t *Table) add(s Segment) {
+	if t.byID == nil {
+		t.byID = map[SegmentID]*Segment{}
+	}
+	s.Partition = &t.partition
+	t.byID[s.ID] = &s
+	t.ordered = slices.Insert(t.ordered, t.position(&s), &s)
+	t.widest = max(t.widest, s.End-s.Start)
+}
+
+func (t *Table) update(old *Segment, state State, custom []byte) {
+	s := *old
+	s.State = state
+	if custom != nil {
+		s.Custom = custom
+	}
+	t.byID[s.ID], t.ordered[t.position(old)] = &s, &s
+	switch {
+	case state == CopyFinished:
+		t.totals = Totals{t.totals.Segments + 1, t.totals.Bytes + int64(s.Size)}
+		t.highest = max(t.highest, s.End)
+	case old.State == CopyFinished:
+		t.totals = Totals{t.totals.Segments - 1, t.totals.Bytes - int64(s.Size)}
+		if t.deleted == nil {
+			t.deleted = map[int32]int64{}
+		}
+		for i, e := range s.Epochs {
+			t.deleted[e.Epoch] = max(t.deleted[e.Epoch], s.lineage().last(i))
+		}
+	}
+}
+
+// remove moves the shorter side of the list, because most segments leave at one of its ends.
+func (t *Table) remove(s *Segment) {
+	delete(t.byID, s.ID)
+	switch i := t.position(s); {
+	case len(t.ordered) == 1:
+		t.byID, t.ordered = nil, nil
+	case i < len(t.ordered)/2:
+		copy(t.ordered[1:], t.ordered[:i])
+		t.ordered[0] = nil
+		t.ordered = t.ordered[1:]
+	default:
+		t.ordered = slices.Delete(t.ordered, i, i+1)
+	}
+}
+
+// position returns the index that s has in the list, or that it would get.
+func (t *Table) position(s *Segment) int {
+	switch n := len(t.ordered); {
+	case n == 0 || t.ordered[n-1].Start < s.Start:
+		return n
+	case t.ordered[n-1] == s:
+		return n - 1
+	}
+	i, _ := slices.BinarySearchFunc(t.ordered, s, compareSegments)
+	return i
+}
+
+func compareSegments(a, b *Segment) int {
+	if a.Start != b.Start {
+		return cmp.Compare(a.Start, b.Start)
+	}
+	return cmp.Or(cmp.Compare(a.End, b.End), bytes.Compare(a.ID[:], b.ID[:]))
+}
+
+// Segment returns the segment with an id, or nil.
+func (t *Table) Segment(id SegmentID) *Segment {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.byID[id]
+}
+
+// Segments returns the segments of all states, in the order of their offsets.
+func (t *Table) Segments() []*Segment {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return slices.Clone(t.ordered)
+}
+
+// Totals counts the finished copies, also those that overlap or are foreign.
+func (t *Table) Totals() Totals {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.totals
+}
+
+// Lookup returns a finished copy that has the offset in this epoch, or nil.
+func (t *Table) Lookup(epoch int32, offset int64) *Segment {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.lookup(epoch, offset)
+}
+
+func (t *Table) lookup(epoch int32, offset int64) *Segment {
+	if epoch < 0 || offset > t.highest {
+		return nil
+	}
+	above := sort.Search(len(t.ordered), func(i int) bool { return t.ordered[i].Start > offset })
+	for _, s := range slices.Backward(t.ordered[:above]) {
+		if offset-s.Start > t.widest {
+			break
+		}
+		if has, _ := s.lineage().EpochAt(offset); has == epoch && s.State == CopyFinished {
+			return s
+		}
+	}
+	return nil
+}
+
+// Find returns a finished copy that has the log's own records from offset to last, or nil. After an unclean election,
+// the segment can have foreign records above last.
+func (t *Table) Find(l Lineage, offset int64) (s *Segment, last int64) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	return t.find(l, offset)
+}
+
+func (t *Table) find(l Lineage, offset int64) (s *Segment, last int64) {
+	epoch, _ := l.EpochAt(offset)
+	if s = t.lookup(epoch, offset); s == nil {
+		return nil, -1
+	}
+	return s, l.LastShared(s)
+}
