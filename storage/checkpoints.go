@@ -16,7 +16,7 @@ type checkpointKind int
 
 const (
 	recoveryPoints checkpointKind = iota // the first offset that may not be durable
-	logStarts                            // the log start offset, if it is inside a segment
+	logStarts                            // the log start offset, if it is inside a segment or the log is tiered
 	highWatermarks
 	cleanerOffsets // where the next compaction begins
 	checkpointKinds

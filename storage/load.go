@@ -242,12 +242,14 @@ func (l *loader) open(f *foundDir) error {
 	if !found {
 		cleaned = noEntry
 	}
+	start, hasStart := offsets[logStarts][f.tp]
 	log, err := l.opener.open(d, f.name, f.tp, l.configs[f.tp.Topic], commitlog.Options{
-		Clean:         d.clean,
-		RecoveryPoint: offsets[recoveryPoints][f.tp],
-		StartOffset:   offsets[logStarts][f.tp],
-		HighWatermark: offsets[highWatermarks][f.tp],
-		CleanedOffset: cleaned,
+		Clean:          d.clean,
+		RecoveryPoint:  offsets[recoveryPoints][f.tp],
+		StartOffset:    start,
+		HasStartOffset: hasStart,
+		HighWatermark:  offsets[highWatermarks][f.tp],
+		CleanedOffset:  cleaned,
 	})
 	if err != nil {
 		d.tainted.Store(true)

@@ -45,9 +45,9 @@ func (h *partitionLog) checkpointOffset(kind checkpointKind) int64 {
 	// The log start offset needs no entry if it is at the beginning of a segment. It may be
 	// above the durable end of the log: if a power loss takes the end, so that the log ends
 	// below its start offset, all remaining records had been deleted. The next start empties
-	// such a log and begins it at the start offset.
+	// such a log and begins it at the start offset. A tiered log always has an entry, as in Kafka.
 	start := h.log.StartOffset()
-	if start <= h.log.BaseOffset() {
+	if start <= h.log.BaseOffset() && !h.log.Tier.Enabled() {
 		return noEntry
 	}
 	return start

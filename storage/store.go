@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/cleaner"
@@ -165,6 +166,9 @@ func (s *Store) Logs() iter.Seq2[protocol.TopicPartition, *commitlog.Log] {
 func (s *Store) SetTopicConfig(topic string, cfg *config.Topic) {
 	for _, h := range s.table.setConfig(topic, cfg) {
 		h.checkFlushInterval()
+		if cfg.RemoteStorage {
+			async.Signal(h.dir.checkpointRequest) // its start offset needs an entry
+		}
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"sync/atomic"
+	"time"
 
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -94,6 +95,9 @@ func (a *appender) write(batches []byte, x batchRange) (AppendInfo, error) {
 func (a *appender) updateState(s *segment, batches []byte, position int64) error {
 	cfg := a.cfg.Load()
 	s.synced = false
+	if position == 0 {
+		s.firstAppendMS = time.Now().UnixMilli()
+	}
 	transactional := false
 	for rest := batches; len(rest) > 0; {
 		h, b, next, err := splitBatch(rest)

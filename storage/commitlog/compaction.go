@@ -37,6 +37,7 @@ type Compactor struct {
 	snapshots *snapshots
 	flusher   *Flusher
 	deleted   *deletedFiles
+	tier      *tierState
 
 	cleaned     atomic.Int64 // notCleaned, or at most the end offset; changed with mu held
 	paused      atomic.Bool  // set with syncMu held
@@ -64,8 +65,9 @@ func (c *Compactor) Pause() {
 // Resume ends the effect of Pause.
 func (c *Compactor) Resume() { c.paused.Store(false) }
 
-// Paused reports whether the log must not be compacted now.
-func (c *Compactor) Paused() bool { return c.paused.Load() }
+// Paused reports whether the log must not be compacted now. A tiered log is never compacted: a
+// tombstone would vanish while remote storage keeps the record that it deletes.
+func (c *Compactor) Paused() bool { return c.paused.Load() || c.tier.enabled() }
 
 // Compaction is one compaction of a log. Only one goroutine may use it.
 type Compaction struct {
@@ -118,7 +120,7 @@ func (c *Compaction) checkUnchanged() error {
 	if err := c.compactor.status.checkOpen(); err != nil {
 		return err
 	}
-	if c.compactor.Paused() {
+	if c.compactor.paused.Load() {
 		return fmt.Errorf("compaction of %s is paused: %w", c.compactor.status.partition, ErrReplaced)
 	}
 	if c.compactor.truncations != c.truncations {
@@ -136,6 +138,9 @@ func (c *Compaction) swap(s *segment, old []*segment) error {
 	cp := c.compactor
 	cp.syncMu.Lock()
 	defer cp.syncMu.Unlock()
+	if cp.tier.enabled() {
+		return fmt.Errorf("%s is tiered: %w", cp.status.partition, ErrReplaced)
+	}
 	cp.mu.Lock()
 	list, err := c.replaceInList(old, s)
 	cp.mu.Unlock()

@@ -17,6 +17,8 @@ import (
 // continue. Its segments begin where those of the source begin. Checksums are not verified; consumers
 // and compaction verify them as before.
 //
+// The copy of a tiered log begins at the first local segment, and gets the start offset and all epochs.
+//
 // The source must not be compacted meanwhile (see [Compactor.Pause]): a tombstone could vanish
 // after the record that it deletes was copied.
 //
@@ -52,14 +54,15 @@ func (l *Log) BeginCopy(to *Log) (*Copy, error) {
 }
 
 func (c *Copy) removeDifference() error {
-	from, to := c.from.Metadata.history(c.from.StartOffset()), c.to.Metadata.history(c.to.BaseOffset())
+	from, to := c.from.Metadata.history(c.from.StartOffset()), c.to.Metadata.history(min(c.to.BaseOffset(), c.to.StartOffset()))
+	local := c.from.LocalStartOffset()
 	emptied := c.from.BaseOffset() == from.end && to.start < from.end
 	// Begin again if the source has done so, or if the copy lacks its beginning. After a crash, the source may
 	// have an older start offset than the copy.
-	if emptied || c.to.StartOffset() > from.start {
+	if emptied || c.to.StartOffset() > from.start || c.to.LocalStartOffset() > local {
 		return c.to.TruncateFullyAndStartAt(from.start)
 	}
-	common, err := c.beforeGap(commonEnd(from, to, c.from.HighWatermark()), from.start)
+	common, err := c.beforeGap(commonEnd(from, to, c.from.HighWatermark()), local)
 	if err != nil || common >= to.end {
 		return err
 	}
@@ -76,7 +79,7 @@ func (c *Copy) beforeGap(end, start int64) (int64, error) {
 			return end, err
 		}
 		r, err := c.from.Reader.Read(max(h.base, start), 1, math.MaxInt64, true)
-		if errors.Is(err, kerr.OffsetOutOfRange) {
+		if errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, ErrRemote) {
 			return end, nil // retention has removed it meanwhile
 		}
 		if err != nil {
@@ -188,6 +191,9 @@ func (c *Copy) Next(maxBytes int32) (copied int, done bool, err error) {
 	if errors.Is(err, kerr.OffsetOutOfRange) {
 		return 0, false, c.resync()
 	}
+	if errors.Is(err, ErrRemote) {
+		return 0, false, c.skipRemote()
+	}
 	if err != nil {
 		return 0, false, err
 	}
@@ -226,10 +232,20 @@ func (c *Copy) resync() error {
 	return c.to.TruncateTo(c.from.EndOffset())
 }
 
-// followOffsets takes over the high watermark and the start offset, so that retention removes the
+// skipRemote continues at the first local segment of the source.
+func (c *Copy) skipRemote() error {
+	part, ok, err := c.from.Tier.remotePart()
+	if !ok {
+		return err
+	}
+	return c.to.startAfter(part)
+}
+
+// followOffsets takes over the high watermark and the start offsets, so that retention removes the
 // same segments from both logs.
 func (c *Copy) followOffsets() error {
 	c.to.SetHighWatermark(c.from.HighWatermark())
+	c.to.offsets.setCopiedEnd(c.from.offsets.remoteEnd.Load())
 	if start := min(c.from.StartOffset(), c.to.HighWatermark()); start > c.to.StartOffset() {
 		return c.to.Retention.AdvanceStartOffset(start)
 	}
@@ -262,6 +278,7 @@ func (c *Copy) Finish(commitSwitch func() error) error {
 	to.offsets.setHighWatermark(from.HighWatermark())
 	to.Retention.advanceStart(from.StartOffset())
 	to.Compactor.cleaned.Store(from.Compactor.CleanedOffset())
+	to.offsets.setCopiedEnd(from.offsets.copiedEnd.Load())
 	to.offsets.lostBelow.Store(from.LostBelow())
 	to.Flusher.takeOver(&from.Flusher, commitSwitch)
 	to.Producers.updateFirstUnstable()

@@ -23,6 +23,7 @@ type deletedFile struct {
 type deletedFiles struct {
 	dir       *logDir
 	snapshots *snapshots
+	tier      *tierState
 
 	files []deletedFile // oldest first; guarded by the log's mu
 }
@@ -42,7 +43,21 @@ func (df *deletedFiles) dropAll(segments iter.Seq2[int, *segment]) (err error) {
 // drop renames a segment's files and the producer snapshot at its base offset, so that they no
 // longer belong to the log, even after a crash. Ranges that are held stay readable.
 func (df *deletedFiles) drop(s *segment) error {
-	set, err := df.rename(append(s.files(), df.snapshots.file(s.base)))
+	files := append(s.files(), df.snapshots.file(s.base))
+	if df.tier.mayHaveRemote() {
+		// The batches go first. A power loss must not bring them back without their aborted transactions
+		// and producers, because consumers still read these offsets.
+		if err := df.dropFiles(files[:1]); err != nil {
+			return err
+		}
+		files = files[1:]
+	}
+	return df.dropFiles(files)
+}
+
+// dropFiles durably marks files as deleted.
+func (df *deletedFiles) dropFiles(files []*cachedFile) error {
+	set, err := df.rename(files)
 	df.add(set)
 	if err != nil {
 		return err

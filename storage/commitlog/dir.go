@@ -51,6 +51,15 @@ func (d *logDir) open(name string, flag int) (vfs.File, error) {
 	return d.fs.OpenFile(path, os.O_RDWR|flag, 0o644)
 }
 
+// touch creates an empty file, unless it exists.
+func (d *logDir) touch(name string) error {
+	f, err := d.open(name, os.O_CREATE)
+	if err != nil {
+		return err
+	}
+	return f.Close()
+}
+
 // setModTime sets a file's modification time, unless the directory is abandoned.
 func (d *logDir) setModTime(f *cachedFile, modified time.Time) error {
 	f.mu.Lock()
@@ -75,6 +84,7 @@ func (d *logDir) String() string { return d.join("") }
 type listing struct {
 	files                 []diskFile
 	hasTopicID, hasEpochs bool // metadataFile and epochsFile exist
+	tiered                bool // tieredFile exists
 }
 
 // list lists the directory, and creates it if it is missing.
@@ -99,6 +109,8 @@ func (d *logDir) list() (listing, error) {
 			found.hasTopicID = true
 		case strings.EqualFold(e.Name(), epochsFile):
 			found.hasEpochs = true
+		case e.Name() == tieredFile:
+			found.tiered = true
 		case tmp && (index || unfinished == epochsFile || unfinished == metadataFile):
 			if err := d.fs.Remove(d.join(e.Name())); err != nil {
 				return listing{}, err

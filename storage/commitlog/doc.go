@@ -16,6 +16,7 @@
 //	00000000000000001000.snapshot    producer state before offset 1000
 //	leader-epoch-checkpoint          leader epoch → first offset
 //	partition.metadata               the topic's id
+//	gracchus-tiered                  empty; older records may be in remote storage
 //
 // Only the last segment, the active one, is written to. All others are sealed: their indexes
 // are complete and have their final size. They do not change until retention, compaction or
@@ -24,9 +25,16 @@
 // # Parts
 //
 // A [Log] appends, truncates, closes and reports its offsets. Its parts do the rest: [Reader],
-// [Metadata], [Producers], [Flusher], [Retention] and [Compactor]. [Open] loads a log and
+// [Metadata], [Producers], [Flusher], [Tier], [Retention] and [Compactor]. [Open] loads a log and
 // recovers it after a crash. A [Copy] moves it to another directory while it is in use. All logs
 // of a broker share one [FileCache].
+//
+// # Tiered storage
+//
+// A tiered log begins below its first segment. The records from the start offset to the local start
+// offset are only in remote storage, and reading them returns [ErrRemote]. The log keeps their leader
+// epochs, because these tell its remote segments from those of a history that an unclean election
+// has ended. The files tier*.go have all of this.
 //
 // # Durability
 //

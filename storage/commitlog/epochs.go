@@ -199,26 +199,40 @@ func (e *epochs) at(offset int64) int32 {
 
 // truncateEnd removes the epochs that begin at end or above.
 func (e *epochs) truncateEnd(end int64) (wrote bool, err error) {
-	i := sort.Search(len(e.entries), func(i int) bool { return e.entries[i].offset >= end })
-	if i == len(e.entries) {
+	kept := epochsBelow(e.entries, end)
+	if len(kept) == len(e.entries) {
 		return false, nil
 	}
-	e.replace(slices.Clone(e.entries[:i]))
+	e.replace(kept)
 	return e.write()
 }
 
-// truncateStart makes the list begin at start. Of the epochs that begin at start or below, only
-// the latest stays, and it is moved to start. It reports whether anything changed. The file can
+// truncateStart makes the list begin at start. It reports whether anything changed. The file can
 // be written later, because loading does the same with an outdated file.
 func (e *epochs) truncateStart(start int64) (changed bool) {
-	i := sort.Search(len(e.entries), func(i int) bool { return e.entries[i].offset > start }) - 1
-	if i < 0 || i == 0 && e.entries[0].offset == start {
+	kept := epochsFrom(e.entries, start)
+	if slices.Equal(kept, e.entries) {
 		return false
 	}
-	kept := slices.Clone(e.entries[i:])
-	kept[0].offset = start
 	e.replace(kept)
 	return true
+}
+
+// epochsBelow returns the epochs that begin below end.
+func epochsBelow(entries []epochStart, end int64) []epochStart {
+	return slices.Clip(entries[:sort.Search(len(entries), func(i int) bool { return entries[i].offset >= end })])
+}
+
+// epochsFrom returns the epochs of a log that begins at start. Of those that begin at start or below, only
+// the latest stays, and it is moved to start.
+func epochsFrom(entries []epochStart, start int64) []epochStart {
+	i := sort.Search(len(entries), func(i int) bool { return entries[i].offset > start }) - 1
+	if i < 0 || i == 0 && entries[0].offset == start {
+		return entries
+	}
+	kept := slices.Clone(entries[i:])
+	kept[0].offset = start
+	return kept
 }
 
 // clear removes all entries.

@@ -290,6 +290,18 @@ func (e *indexFile) readLocked(i int, dst []byte) error {
 	return e.file.with(func(f vfs.File) error { return readFull(f, dst[:e.width], int64(i*e.width)) })
 }
 
+// bytes returns all entries.
+func (e *indexFile) bytes() ([]byte, error) {
+	if _, err := e.len(); err != nil {
+		return nil, err
+	}
+	e.mu.RLock()
+	defer e.mu.RUnlock()
+	data := make([]byte, e.count*e.width-len(e.tail), e.count*e.width)
+	err := e.file.with(func(f vfs.File) error { return readFull(f, data, 0) })
+	return append(data, e.tail...), err
+}
+
 // readFull is ReadAt that returns an error if the file is too short.
 func readFull(f vfs.File, p []byte, off int64) error {
 	n, err := f.ReadAt(p, off)

@@ -40,6 +40,7 @@ func (ld *loader) load() error {
 	if err != nil {
 		return err
 	}
+	l.tierState.marked = found.tiered
 	names := found.files
 	hadFiles := len(names) > 0
 	l.Producers.snapshots.exist.Store(slices.ContainsFunc(names, func(f diskFile) bool { return f.suffix == snapshotSuffix }))
@@ -64,6 +65,7 @@ func (ld *loader) load() error {
 	if err := l.Metadata.loadEpochs(&l.segments, found.hasEpochs); err != nil {
 		return err
 	}
+	ld.loadRemoteRange()
 	ld.unused = ld.isUnused(found)
 	rc := recovery{
 		status: &l.status, dir: &l.dir, offsets: &l.offsets, segments: &l.segments, metadata: &l.Metadata,
@@ -72,12 +74,8 @@ func (ld *loader) load() error {
 	if err := rc.run(); err != nil {
 		return err
 	}
-	if len(l.segments.list()) > 0 && l.offsets.end.Load() < o.StartOffset {
-		l.status.logger().Warn("the log ends before its start offset, so its files are lost; starting an empty log", "end", l.offsets.end.Load(), "start", o.StartOffset)
-		if err := l.Retention.deleted.dropAll(slices.Backward(l.segments.list())); err != nil {
-			return err
-		}
-		l.segments.publish(nil)
+	if err := ld.dropUselessSegments(); err != nil {
+		return err
 	}
 	recovered := len(ld.due) > 0
 	if len(l.segments.list()) == 0 {
@@ -88,7 +86,30 @@ func (ld *loader) load() error {
 		// Files without a segment show that a crash interrupted a removal, which must not be undone later.
 		recovered = recovered || o.RecoveryPoint > 0 || hadFiles
 	}
-	return ld.finish(recovered)
+	if err := ld.finish(recovered); err != nil {
+		return err
+	}
+	return ld.finishTier()
+}
+
+// dropUselessSegments removes all segments if they do not fit the start offset.
+func (ld *loader) dropUselessSegments() error {
+	l, start := ld.log, ld.options.StartOffset
+	switch {
+	case len(l.segments.list()) == 0:
+		return nil
+	case l.EndOffset() < start:
+		l.status.logger().Warn("the log ends before its start offset, so its files are lost; starting an empty log", "end", l.EndOffset(), "start", start)
+	case ld.isUnfinishedStart():
+		l.status.logger().Warn("a crash has interrupted the start of a tiered replica; starting an empty log", "end", l.EndOffset(), "start", start)
+	default:
+		return nil
+	}
+	if err := l.Retention.deleted.dropAll(slices.Backward(l.segments.list())); err != nil {
+		return err
+	}
+	l.segments.publish(nil)
+	return nil
 }
 
 // finish adjusts all offsets and files to the end of the log.
@@ -166,6 +187,7 @@ func (ld *loader) loadSegments(files []diskFile) error {
 		}
 		s.size.Store(info.Size())
 		s.sealed, s.synced = true, true
+		s.firstAppendMS = min(s.firstAppendMS, info.ModTime().UnixMilli())
 		list = append(list, s)
 		if !present[fileName(f.base, indexSuffix)] {
 			l.status.logger().Warn("a segment has no index", "file", l.dir.join(f.name()))

@@ -35,18 +35,20 @@ type Log struct {
 	Metadata  Metadata  // the topic's id and the leader epochs
 	Producers Producers // the state of producers and their transactions
 	Flusher   Flusher   // makes records durable
+	Tier      Tier      // hands segments to tiered storage
 	Retention Retention // removes the beginning of the log
 	Compactor Compactor // replaces segments with compacted ones
 	appender  appender
 
 	// The parts share these.
-	syncMu   sync.Mutex
-	mu       appenderMutex
-	cfg      atomic.Pointer[config.Topic]
-	status   status
-	dir      logDir
-	offsets  logOffsets
-	segments segmentList
+	syncMu    sync.Mutex
+	mu        appenderMutex
+	cfg       atomic.Pointer[config.Topic]
+	status    status
+	dir       logDir
+	offsets   logOffsets
+	segments  segmentList
+	tierState tierState
 
 	disk          Disk
 	copying       atomic.Pointer[Copy] // the running Copy of this log, or nil
@@ -65,6 +67,7 @@ func newLog(o Options) *Log {
 	// After a crash it is unknown which names are durable.
 	l.dir = logDir{fs: o.FS, cache: o.Files, status: st, path: o.Dir, changed: !o.Clean}
 	l.segments = segmentList{cfg: cfg, dir: dir}
+	l.tierState = tierState{cfg: cfg, dir: dir, offsets: offsets}
 	l.Reader = Reader{mu: mu, status: st, offsets: offsets, segments: segments}
 	l.Metadata = Metadata{mu: mu, status: st, dir: dir, offsets: offsets, onTruncate: o.OnTruncate, epochs: epochs{dir: dir}}
 	l.Producers = Producers{
@@ -79,13 +82,18 @@ func newLog(o Options) *Log {
 		mu: mu, cfg: cfg, status: st, dir: dir, offsets: offsets, segments: segments,
 		tail: &l.Reader.tail, metadata: metadata, producers: producers, flusher: flusher, checkSpace: o.CheckSpace,
 	}
+	l.Tier = Tier{
+		syncMu: syncMu, mu: mu, status: st, dir: dir, offsets: offsets, segments: segments, state: &l.tierState,
+		metadata: metadata, producers: producers, flusher: flusher, appender: &l.appender,
+	}
 	l.Retention = Retention{
 		syncMu: syncMu, mu: mu, cfg: cfg, status: st, dir: dir, offsets: offsets, segments: segments,
-		metadata: metadata, producers: producers, appender: &l.appender, deleted: deletedFiles{dir: dir, snapshots: snaps},
+		metadata: metadata, producers: producers, appender: &l.appender, tier: &l.Tier,
+		deleted: deletedFiles{dir: dir, snapshots: snaps, tier: &l.tierState},
 	}
 	l.Compactor = Compactor{
 		syncMu: syncMu, mu: mu, cfg: cfg, status: st, dir: dir, offsets: offsets, segments: segments,
-		producers: producers, snapshots: snaps, flusher: flusher, deleted: deleted,
+		producers: producers, snapshots: snaps, flusher: flusher, deleted: deleted, tier: &l.tierState,
 	}
 
 	mu.producers = producers
@@ -106,11 +114,15 @@ func (l *Log) Disk() Disk { return l.disk }
 // Dir returns the partition's directory.
 func (l *Log) Dir() string { return l.dir.String() }
 
-// BaseOffset returns the first offset of the oldest segment. It is not above StartOffset.
+// BaseOffset returns the first offset of the oldest segment. It is not above LocalStartOffset.
 func (l *Log) BaseOffset() int64 { return l.segments.list()[0].base }
 
 // StartOffset returns the log start offset, the first offset that can be read.
 func (l *Log) StartOffset() int64 { return l.offsets.start.Load() }
+
+// LocalStartOffset returns the first offset that can be read from the disk. It is above StartOffset if
+// older records are only in remote storage.
+func (l *Log) LocalStartOffset() int64 { return l.offsets.localStart() }
 
 // EndOffset returns the log end offset, which the next record gets.
 func (l *Log) EndOffset() int64 { return l.offsets.end.Load() }
@@ -120,9 +132,7 @@ func (l *Log) HighWatermark() int64 { return l.offsets.highWatermark.Load() }
 
 // LastStableOffset returns the high watermark or, if it is lower, the first offset of a
 // transaction that is open or whose marker is not below the high watermark yet.
-func (l *Log) LastStableOffset() int64 {
-	return max(min(l.offsets.highWatermark.Load(), l.Producers.firstUnstable.Load()), l.offsets.start.Load())
-}
+func (l *Log) LastStableOffset() int64 { return l.Producers.lastStableOffset() }
 
 // AdvanceHighWatermark raises the high watermark, at most to the end offset, and returns it. A
 // lower offset changes nothing.

@@ -9,13 +9,13 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/record"
 )
 
-// OffsetForTimestamp finds the first record from the start offset to upTo (exclusive) whose
+// OffsetForTimestamp finds the first record from the local start offset to upTo (exclusive) whose
 // timestamp is ≥ ts, in ms. It returns the record's offset, timestamp and leader epoch. The
 // offset is −1 if there is none.
 func (rd *Reader) OffsetForTimestamp(ts, upTo int64) (offset, timestamp int64, leaderEpoch int32, err error) {
 	r := notFound
 	err = rd.segments.retryIfReplaced(func(list []*segment) (err error) {
-		start := rd.offsets.start.Load()
+		start := rd.offsets.localStart()
 		for i := max(0, floor(list, start)); i < len(list) && list[i].base < upTo && r.offset < 0; i++ {
 			newest, err := list[i].maxTimestampSoFar()
 			if err == nil && newest.timestamp >= ts {

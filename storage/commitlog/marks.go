@@ -3,18 +3,11 @@ package commitlog
 import (
 	"errors"
 	"io/fs"
-	"os"
 )
 
 // Mark creates an empty file in the log's directory, unless it is there. Such a mark says something about the log
 // when ZooKeeper has lost it. Mark does not wait for the disk, and a copy of the log has no marks.
-func (l *Log) Mark(name string) error {
-	f, err := l.dir.open(name, os.O_CREATE)
-	if err != nil {
-		return err
-	}
-	return f.Close()
-}
+func (l *Log) Mark(name string) error { return l.dir.touch(name) }
 
 // HasMark reports whether Mark was called with this name.
 func (l *Log) HasMark(name string) (bool, error) {

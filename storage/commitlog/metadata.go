@@ -189,11 +189,11 @@ func (m *Metadata) history(start int64) history {
 // takeEpochs takes over the leader epochs of the source, as far as this log has records of them. The
 // caller holds mu.
 func (m *Metadata) takeEpochs(from *Metadata) error {
-	epochs := from.history(0).epochs
-	end := m.offsets.end.Load()
-	if i := slices.IndexFunc(epochs, func(e epochStart) bool { return e.offset >= end }); i >= 0 {
-		epochs = epochs[:i]
-	}
+	return m.setEpochs(epochsBelow(from.history(0).epochs, m.offsets.end.Load()))
+}
+
+// setEpochs replaces the leader epochs and writes them. The caller holds mu.
+func (m *Metadata) setEpochs(epochs []epochStart) error {
 	if slices.Equal(epochs, m.epochs.entries) {
 		return nil
 	}

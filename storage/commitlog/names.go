@@ -18,6 +18,7 @@ const (
 
 	epochsFile   = "leader-epoch-checkpoint"
 	metadataFile = "partition.metadata"
+	tieredFile   = "gracchus-tiered" // see tierState
 )
 
 func fileName(base int64, suffix string) string {
@@ -31,7 +32,7 @@ func fileName(base int64, suffix string) string {
 func IsLogFile(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp")
 	_, ok := parseFileName(name)
-	return ok || name == epochsFile || name == metadataFile
+	return ok || name == epochsFile || name == metadataFile || name == tieredFile
 }
 
 // diskFile is the parsed name of a segment's file or a producer snapshot.

@@ -9,7 +9,9 @@ import (
 //
 // Whenever nobody holds the log's mu, the offsets of a log are in this order:
 //
-//	0 ≤ base offset ≤ start ≤ last stable offset ≤ high watermark ≤ end
+//	0 ≤ start ≤ last stable offset ≤ high watermark ≤ end
+//	local start = max(start, base offset) ≤ high watermark
+//	−1 ≤ copied offset < end (see Tier)
 //	0 ≤ recovery point ≤ synced offset ≤ end (see Flusher)
 //	−1 ≤ cleaned offset ≤ end (see Compactor)
 //
@@ -17,10 +19,15 @@ import (
 // records may be committed or deleted before they are synced. Each load is atomic, but two loads
 // may see different moments.
 type logOffsets struct {
-	// start is the first offset that can be read. It is not below the base offset of the first
+	// start is the first offset that can be read. Only in a tiered log can it be below the first
 	// segment. Only truncation lowers it. It changes with the log's mu held.
 	start atomic.Int64
-	// highWatermark is between start and end. Truncation and a follower may lower it. It changes
+	// remoteEnd is the base offset of the first segment if that is above start. Otherwise it is at most
+	// start, and 0 in a log that was never tiered. It changes with the log's mu held.
+	remoteEnd atomic.Int64
+	// copiedEnd is Tier.Copied plus one. It changes with hwMu held.
+	copiedEnd atomic.Int64
+	// highWatermark is between the local start and end. Truncation and a follower may lower it. It changes
 	// with hwMu held.
 	highWatermark atomic.Int64
 	// end is the offset of the next record. It is not below the base offset of the active segment.
@@ -32,6 +39,17 @@ type logOffsets struct {
 	// hwMu keeps the high watermark in its range. It is held only for comparisons, so that moving
 	// the high watermark never waits for the disk.
 	hwMu sync.Mutex
+}
+
+// localStart returns the first offset that can be read from the disk.
+func (o *logOffsets) localStart() int64 { return max(o.start.Load(), o.remoteEnd.Load()) }
+
+// hasRemote reports whether some records are only in remote storage.
+func (o *logOffsets) hasRemote() bool { return o.start.Load() < o.remoteEnd.Load() }
+
+// isRemote reports whether the record at an offset is only in remote storage.
+func (o *logOffsets) isRemote(offset int64) bool {
+	return offset < o.remoteEnd.Load() && offset >= o.start.Load()
 }
 
 // advanceHighWatermark raises the high watermark, at most to the end, and returns it.
@@ -53,7 +71,7 @@ func (o *logOffsets) setHighWatermark(offset int64) int64 {
 
 // storeHighWatermark is setHighWatermark for a caller that holds hwMu.
 func (o *logOffsets) storeHighWatermark(offset int64) int64 {
-	offset = max(min(offset, o.end.Load()), o.start.Load())
+	offset = max(min(offset, o.end.Load()), o.localStart())
 	o.highWatermark.Store(offset)
 	return offset
 }
@@ -66,12 +84,48 @@ func (o *logOffsets) raiseStart(offset int64) {
 	o.highWatermark.Store(max(o.highWatermark.Load(), offset)) // a follower's high watermark may have decreased meanwhile
 }
 
+// raiseLocalStart notes that the segments below base leave the disk. The caller holds the log's mu.
+func (o *logOffsets) raiseLocalStart(base int64) {
+	o.hwMu.Lock()
+	defer o.hwMu.Unlock()
+	o.remoteEnd.Store(base)
+	o.storeHighWatermark(o.highWatermark.Load())
+}
+
+// skipRemote moves the end of an empty log past records in remote storage. The caller holds the log's mu.
+func (o *logOffsets) skipRemote(end int64) {
+	o.hwMu.Lock()
+	defer o.hwMu.Unlock()
+	o.remoteEnd.Store(end)
+	o.end.Store(end)
+	o.copiedEnd.Store(end)
+	o.highWatermark.Store(end)
+}
+
+// setCopiedEnd sets copiedEnd, at most to the end.
+func (o *logOffsets) setCopiedEnd(offset int64) {
+	o.hwMu.Lock()
+	defer o.hwMu.Unlock()
+	o.copiedEnd.Store(min(offset, o.end.Load()))
+}
+
+// reset makes the log begin and end at offset. The caller holds the log's mu, and sets the high watermark.
+func (o *logOffsets) reset(offset int64) {
+	o.hwMu.Lock()
+	defer o.hwMu.Unlock()
+	o.remoteEnd.Store(0)
+	o.copiedEnd.Store(0)
+	o.start.Store(offset)
+	o.end.Store(offset)
+}
+
 // truncate lowers the end, and the offsets that are above it. The caller holds the log's mu.
 func (o *logOffsets) truncate(end int64) {
 	o.hwMu.Lock()
 	defer o.hwMu.Unlock()
 	lower(&o.highWatermark, end)
 	lower(&o.start, end)
+	lower(&o.copiedEnd, end)
 	o.end.Store(end)
 }
 

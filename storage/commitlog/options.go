@@ -24,6 +24,8 @@ type Options struct {
 	// RecoveryPoint, StartOffset and HighWatermark are the log's entries in the checkpoint
 	// files, or 0. They are limited to the range of the log.
 	RecoveryPoint, StartOffset, HighWatermark int64
+	// HasStartOffset tells an entry of 0 from a missing one. It matters only for a tiered log.
+	HasStartOffset bool
 	// CleanedOffset is the log's entry in the cleaner's checkpoint, or −1; see
 	// [Compactor.CleanedOffset].
 	CleanedOffset int64
@@ -39,7 +41,8 @@ type Options struct {
 	// offset may have decreased, and before anything is appended. It must write their
 	// checkpoints. Otherwise, after a later crash, a recovery point could be above what is
 	// durable, or a log that ends below its start offset would be taken for lost. It is called
-	// with the log's locks held, and may only read the log's offsets.
+	// with the log's locks held, and may only read the log's offsets. A tiered log also calls it
+	// when its first segment no longer shows the start offset.
 	OnTruncate func() error
 	// CheckSpace, if set, is called before every append. It returns an error if the disk is full.
 	// Then the append fails without changing anything.

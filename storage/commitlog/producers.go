@@ -39,6 +39,11 @@ type Producers struct {
 	count            atomic.Int64
 }
 
+// lastStableOffset implements Log.LastStableOffset.
+func (p *Producers) lastStableOffset() int64 {
+	return max(min(p.offsets.highWatermark.Load(), p.firstUnstable.Load()), p.offsets.start.Load())
+}
+
 // updateStableOffset updates the last stable offset after the high watermark has moved. If an
 // append is under way, that append does it at its end. Until then the offset is too low; see
 // StableOffsetPending.

@@ -2,7 +2,6 @@ package commitlog
 
 import (
 	"errors"
-	"io/fs"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -47,10 +46,20 @@ func (p *Producers) takeSnapshot(offset int64) error {
 	return p.snapshots.write(offset, p.state.Encode())
 }
 
+// ensureSnapshot is takeSnapshot for the base offset of a new segment. Tiered storage needs a file there, even
+// if the log has no producers.
+func (p *Producers) ensureSnapshot(base int64) error {
+	if base <= p.snapshots.last {
+		if missing, err := p.snapshots.isMissing(base); !missing {
+			return err
+		}
+	}
+	return p.snapshots.write(base, p.state.Encode())
+}
+
 // restoreSnapshot writes the snapshot at the beginning of a segment if it is missing.
 func (p *Producers) restoreSnapshot(offset int64) error {
-	_, err := p.dir.fs.Stat(p.dir.join(fileName(offset, snapshotSuffix)))
-	if !errors.Is(err, fs.ErrNotExist) {
+	if missing, err := p.snapshots.isMissing(offset); !missing {
 		return err
 	}
 	return p.tryTakeSnapshot(offset)
@@ -72,7 +81,7 @@ func (p *Producers) rebuild(upTo int64) error {
 	if err != nil {
 		return err
 	}
-	if err := p.replay(from, upTo); err != nil {
+	if err := p.replay(p.state, from, upTo); err != nil {
 		return err
 	}
 	p.updateFirstUnstable()
@@ -112,9 +121,9 @@ func (p *Producers) loadSnapshot(upTo int64) (from int64, err error) {
 	return first, nil
 }
 
-// replay adds the batches in [from, upTo) to the producers' state. It reads only the headers of
+// replay adds the batches in [from, upTo) to a state. It reads only the headers of
 // data batches, but whole markers.
-func (p *Producers) replay(from, upTo int64) error {
+func (p *Producers) replay(state *producerstate.State, from, upTo int64) error {
 	return p.segments.eachBatch(from, upTo, func(s *segment, h header, b record.Batch) error {
 		if h.magic < 2 {
 			return nil
@@ -125,7 +134,7 @@ func (p *Producers) replay(from, upTo int64) error {
 				return err
 			}
 		}
-		p.state.Append(b)
+		state.Append(b)
 		return nil
 	})
 }

@@ -27,12 +27,15 @@ type Reader struct {
 // watermark. All of them are in one segment, so more batches may follow. The range is empty if
 // from is not below upTo.
 //
-// Errors wrap kerr.OffsetOutOfRange if from is not between StartOffset and EndOffset, otherwise
-// kerr.KafkaStorageError.
+// Errors wrap kerr.OffsetOutOfRange if from is not between StartOffset and EndOffset, ErrRemote if it
+// is below LocalStartOffset, otherwise kerr.KafkaStorageError.
 func (rd *Reader) Read(from int64, maxBytes int32, upTo int64, minOne bool) (Range, error) {
 	end, start := rd.offsets.end.Load(), rd.offsets.start.Load()
 	if from < start || from > end {
 		return Range{}, fmt.Errorf("read of %s at %d, but the log has offsets %d to %d: %w", rd.status.partition, from, start, end, kerr.OffsetOutOfRange)
+	}
+	if rd.offsets.isRemote(from) {
+		return Range{}, rd.remoteError(from)
 	}
 	upTo = min(upTo, end)
 	if from >= upTo {
@@ -44,6 +47,8 @@ func (rd *Reader) Read(from int64, maxBytes int32, upTo int64, minOne bool) (Ran
 		switch {
 		case err == nil:
 			return r, nil
+		case rd.offsets.isRemote(from):
+			return Range{}, rd.remoteError(from)
 		case errors.Is(err, errRemoved), from < rd.offsets.start.Load(), upTo > rd.offsets.end.Load():
 			return Range{}, fmt.Errorf("read of %s at %d, but retention or truncation has removed offsets meanwhile: %w", rd.status.partition, from, kerr.OffsetOutOfRange)
 		case rd.segments.current.Load() == list:
@@ -51,6 +56,10 @@ func (rd *Reader) Read(from int64, maxBytes int32, upTo int64, minOne bool) (Ran
 		}
 		// Compaction has replaced these segments, so try again.
 	}
+}
+
+func (rd *Reader) remoteError(offset int64) error {
+	return fmt.Errorf("read of %s at %d: %w", rd.status.partition, offset, ErrRemote)
 }
 
 // errRemoved means that retention or truncation has just removed the segment of an offset.
@@ -167,6 +176,9 @@ func (rd *Reader) ReadRecords(from int64, maxBytes int32, upTo int64, minOne boo
 	next, found, err := rd.nextRecords(from, min(upTo, rd.offsets.end.Load()))
 	if err != nil {
 		r.Release()
+		if rd.offsets.isRemote(from) {
+			return Range{}, rd.remoteError(from)
+		}
 		if start := rd.offsets.start.Load(); from < start || errors.Is(err, errRemoved) {
 			return Range{}, fmt.Errorf("read of %s at %d, but the log now starts at %d: %w", rd.status.partition, from, start, kerr.OffsetOutOfRange)
 		}
@@ -228,7 +240,8 @@ func (rd *Reader) UpperBound(r Range) int64 {
 }
 
 // AbortedTransactions returns the aborted transactions that overlap the offsets from
-// (inclusive) to upper (exclusive), in the order of their markers.
+// (inclusive) to upper (exclusive), in the order of their markers. The error wraps ErrRemote if
+// from is in remote storage by now, because some markers may be there, too.
 func (rd *Reader) AbortedTransactions(from, upper int64) ([]AbortedTxn, error) {
 	var txns []AbortedTxn
 	err := rd.segments.retryIfReplaced(func(list []*segment) error {
@@ -242,6 +255,9 @@ func (rd *Reader) AbortedTransactions(from, upper int64) ([]AbortedTxn, error) {
 		}
 		return nil
 	})
+	if rd.offsets.isRemote(from) {
+		return nil, rd.remoteError(from)
+	}
 	if err != nil {
 		return nil, rd.status.storageError("reading aborted transactions", err)
 	}

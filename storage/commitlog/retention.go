@@ -26,6 +26,7 @@ type Retention struct {
 	metadata  *Metadata
 	producers *Producers
 	appender  *appender
+	tier      *Tier
 
 	deleted deletedFiles
 }
@@ -62,8 +63,12 @@ func (r *Retention) advanceStart(offset int64) {
 // above the high watermark. The files are renamed now and removed by PurgeDeleted. If the disk
 // is too full for a new segment, the active one stays for now.
 //
+// A tiered log has the limits local.retention.bytes and local.retention.ms instead. They remove only
+// segments that are copied, and do not move the log start offset.
+//
 // It also writes the leader epochs if the start offset has changed since they were written.
 func (r *Retention) DeleteExpired(now time.Time) (int, error) {
+	r.tier.completeSnapshots() // tiering may have been switched on
 	r.syncMu.Lock()
 	defer r.syncMu.Unlock()
 	r.mu.Lock()
@@ -83,12 +88,16 @@ func (r *Retention) DeleteExpired(now time.Time) (int, error) {
 
 // deleteExpired is DeleteExpired for a caller that holds syncMu and mu.
 func (r *Retention) deleteExpired(now time.Time) (int, error) {
-	n, err := r.expired(now)
+	limits := r.limits()
+	n, err := r.expired(limits, now)
 	if err != nil {
 		return 0, r.status.fail("applying retention", err)
 	}
+	if n > 0 && limits.local {
+		n, err = r.tier.deletable(n)
+	}
 	if n == 0 {
-		return 0, nil
+		return 0, err
 	}
 	list := r.segments.list()
 	if n == len(list) {
@@ -100,11 +109,9 @@ func (r *Retention) deleteExpired(now time.Time) (int, error) {
 		}
 		list = r.segments.list()
 	}
-	// Make the remaining names durable first: the name of a new segment may not be.
-	if err := r.dir.syncOrFail(); err != nil {
+	if err := r.beginAt(list[n].base, limits.local); err != nil { // before readers miss the segments
 		return 0, err
 	}
-	r.advanceStart(list[n].base) // before readers miss the segments
 	r.segments.publish(slices.Clone(list[n:]))
 	if err := r.deleted.dropAll(slices.All(list[:n])); err != nil {
 		return 0, r.status.fail("applying retention", err)
@@ -112,12 +119,51 @@ func (r *Retention) deleteExpired(now time.Time) (int, error) {
 	return n, nil
 }
 
-// expired returns the number of segments to remove.
-func (r *Retention) expired(now time.Time) (int, error) {
-	cfg, list := r.cfg.Load(), r.segments.list()
+// beginAt moves the start offset, or only the local one, to the first segment that stays.
+func (r *Retention) beginAt(base int64, local bool) (err error) {
+	if local {
+		err = r.tier.prepareDeletion(base)
+	} else {
+		err = r.tier.state.unmark()
+	}
+	if err != nil {
+		return r.status.fail("applying retention", err)
+	}
+	// Make the remaining names durable first: the name of a new segment may not be.
+	if err := r.dir.syncOrFail(); err != nil {
+		return err
+	}
+	if local {
+		r.offsets.raiseLocalStart(base)
+	} else {
+		r.advanceStart(base)
+	}
+	return nil
+}
+
+// retentionLimits limit the segments on the disk.
+type retentionLimits struct {
+	ms, bytes int64 // negative: no limit
+	local     bool  // the log is tiered
+}
+
+func (r *Retention) limits() retentionLimits {
+	cfg := r.cfg.Load()
+	switch tiered := r.tier.state.enabledWith(cfg); {
+	case !cfg.Delete:
+		return retentionLimits{-1, -1, tiered}
+	case tiered:
+		return retentionLimits{cfg.LocalRetentionMS, cfg.LocalRetentionBytes, true}
+	}
+	return retentionLimits{cfg.RetentionMS, cfg.RetentionBytes, false}
+}
+
+// expired returns the number of segments that are below the start offset or exceed the limits.
+func (r *Retention) expired(limits retentionLimits, now time.Time) (int, error) {
+	list := r.segments.list()
 	excess := int64(-1)
-	if cfg.RetentionBytes >= 0 {
-		excess = r.segments.size() - cfg.RetentionBytes
+	if limits.bytes >= 0 {
+		excess = r.segments.size() - limits.bytes
 	}
 	for i, s := range list {
 		next, size := r.offsets.end.Load(), s.size.Load()
@@ -130,9 +176,9 @@ func (r *Retention) expired(now time.Time) (int, error) {
 			return i, nil
 		}
 		drop := i+1 < len(list) && next <= r.offsets.start.Load()
-		if !drop && cfg.Delete {
+		if !drop {
 			var err error
-			if drop, err = r.exceedsRetention(s, cfg, now, excess-size); err != nil {
+			if drop, err = r.exceedsRetention(s, limits, now, excess-size); err != nil {
 				return 0, err
 			}
 		}
@@ -146,11 +192,11 @@ func (r *Retention) expired(now time.Time) (int, error) {
 
 // exceedsRetention reports whether a segment is too old or the log too large. rest is the
 // excess size of the log without this segment.
-func (r *Retention) exceedsRetention(s *segment, cfg *config.Topic, now time.Time, rest int64) (bool, error) {
+func (r *Retention) exceedsRetention(s *segment, limits retentionLimits, now time.Time, rest int64) (bool, error) {
 	if rest >= 0 {
 		return true, nil
 	}
-	if cfg.RetentionMS < 0 {
+	if limits.ms < 0 {
 		return false, nil
 	}
 	newest, err := s.maxTimestampSoFar()
@@ -158,14 +204,15 @@ func (r *Retention) exceedsRetention(s *segment, cfg *config.Topic, now time.Tim
 		return false, err
 	}
 	ms := newest.timestamp
-	if ms < 0 { // the records have no timestamps
+	// The records may have no timestamps. And one in the future must not keep a copied segment on the disk.
+	if ms < 0 || limits.local && ms > now.UnixMilli() {
 		info, err := r.dir.fs.Stat(s.file.path())
 		if err != nil {
 			return false, err
 		}
 		ms = info.ModTime().UnixMilli()
 	}
-	return now.UnixMilli()-ms > cfg.RetentionMS, nil
+	return now.UnixMilli()-ms > limits.ms, nil
 }
 
 // PurgeDeleted removes the files that were deleted at least file.delete.delay.ms ago, or all

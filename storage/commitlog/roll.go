@@ -77,7 +77,7 @@ func (a *appender) roll(base int64) (err error) {
 	if err := old.seal(); err != nil {
 		return a.status.failUnlessFull("sealing a segment", err)
 	}
-	if err := a.producers.takeSnapshot(base); err != nil {
+	if err := a.producers.ensureSnapshot(base); err != nil {
 		return a.status.failUnlessFull("writing a producer snapshot", err)
 	}
 	if a.cfg.Load().Compact || a.flusher.RecoveryPoint() >= base {
@@ -93,6 +93,7 @@ func (a *appender) roll(base int64) (err error) {
 		return a.status.failUnlessFull("creating a segment", a.segments.undoCreate(s, err))
 	}
 	a.dir.changed = true
+	old.rolledMS.Store(s.created.UnixMilli())
 	a.flusher.rolled()
 	a.tail.reset(s, base, 0)
 	list := a.segments.list()

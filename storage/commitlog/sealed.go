@@ -26,10 +26,14 @@ func (l *Log) Sealed() []Sealed {
 	list := l.segments.list()
 	sealed := make([]Sealed, len(list)-1)
 	for i := range sealed {
-		s := list[i]
-		sealed[i] = Sealed{BaseOffset: s.base, NextOffset: list[i+1].base, Size: s.size.Load(), dir: &l.dir, segment: s}
+		sealed[i] = sealedAt(&l.dir, list, i)
 	}
 	return sealed
+}
+
+func sealedAt(dir *logDir, list []*segment, i int) Sealed {
+	s := list[i]
+	return Sealed{BaseOffset: s.base, NextOffset: list[i+1].base, Size: s.size.Load(), dir: dir, segment: s}
 }
 
 // IndexBytes returns the sizes of the offset index and the time index.

@@ -27,6 +27,7 @@ type segment struct {
 	txns    txnIndex
 
 	size      atomic.Int64 // size of the whole batches in bytes
+	rolledMS  atomic.Int64 // when it got a successor, or was loaded
 	rangeEnds rangeEnds
 
 	sealed     bool  // the indexes are complete and have their final size
@@ -37,6 +38,8 @@ type segment struct {
 	jitterMS   int64 // it rolls this much earlier than segment.ms
 	first      int64 // greatest timestamp of the first batch, from which segment.ms counts
 	firstKnown bool
+
+	firstAppendMS int64 // by this broker's clock; see Tier.RollIfOlder
 
 	newestMu    sync.Mutex // readers use newest, too
 	newest      timestampOffset
@@ -76,7 +79,7 @@ func (s *segment) create(cfg *config.Topic) error {
 	return s.txns.truncateEntries(0)
 }
 
-// files returns the segment's files, whether they exist or not.
+// files returns the segment's files, whether they exist or not. The first one has the batches.
 func (s *segment) files() []*cachedFile {
 	return []*cachedFile{s.file, s.offsets.file, s.times.file, s.txns.file}
 }

@@ -73,7 +73,8 @@ func (sl *segmentList) retryIfReplaced(in func(list []*segment) error) error {
 }
 
 // eachBatch calls visit for the batches that have offsets in [from, upTo), until visit returns an error.
-// head has the header of a batch in format 2, and is valid only during the call. The caller holds mu.
+// head has the header of a batch in format 2, and is valid only during the call. The caller holds mu, or
+// syncMu if the batches are in sealed segments.
 func (sl *segmentList) eachBatch(from, upTo int64, visit func(s *segment, h header, head record.Batch) error) error {
 	list := sl.list()
 	// If from is upTo, the segment may have no complete batch yet.
@@ -121,6 +122,8 @@ func (sl *segmentList) undoCreate(s *segment, err error) error {
 func (sl *segmentList) newSegment(base int64, hasTxns bool) *segment {
 	cfg := sl.cfg.Load()
 	s := &segment{base: base, created: time.Now(), jitterMS: jitter(cfg)}
+	s.firstAppendMS = s.created.UnixMilli()
+	s.rolledMS.Store(s.firstAppendMS)
 	s.file = newCachedFile(sl.dir.cache, sl.dir, base, logSuffix)
 	s.offsets.init(newCachedFile(sl.dir.cache, sl.dir, base, indexSuffix), base, cfg.SegmentIndexBytes)
 	s.times.init(newCachedFile(sl.dir.cache, sl.dir, base, timeSuffix), base, cfg.SegmentIndexBytes)

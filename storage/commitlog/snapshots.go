@@ -40,6 +40,25 @@ func (sn *snapshots) write(offset int64, state []byte) error {
 	return nil
 }
 
+// writeDurably writes a snapshot at any offset. A crash never leaves a part of it. The caller holds mu.
+func (sn *snapshots) writeDurably(offset int64, state []byte) error {
+	sn.exist.Store(true)
+	sn.dir.changed = true
+	if err := vfs.ReplaceFile(sn.dir.fs, sn.dir.join(fileName(offset, snapshotSuffix)), state); err != nil {
+		return err
+	}
+	sn.last = max(sn.last, offset)
+	return nil
+}
+
+func (sn *snapshots) isMissing(offset int64) (bool, error) {
+	_, err := sn.dir.fs.Stat(sn.dir.join(fileName(offset, snapshotSuffix)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return true, nil
+	}
+	return false, err
+}
+
 // takeUnsynced returns the offsets of the snapshots that the caller must now sync. The caller
 // holds mu.
 func (sn *snapshots) takeUnsynced() (offsets []int64) {
@@ -114,8 +133,12 @@ func (sn *snapshots) drop(at int64) error {
 	return nil
 }
 
+func (sn *snapshots) readFile(at int64) ([]byte, error) {
+	return vfs.ReadFile(sn.dir.fs, sn.dir.join(fileName(at, snapshotSuffix)), maxSnapshotBytes)
+}
+
 func (sn *snapshots) read(at int64) ([]producerstate.Producer, error) {
-	data, err := vfs.ReadFile(sn.dir.fs, sn.dir.join(fileName(at, snapshotSuffix)), maxSnapshotBytes)
+	data, err := sn.readFile(at)
 	if err != nil {
 		return nil, err
 	}

@@ -11,6 +11,9 @@ import (
 // log already ends at offset or before, no record is removed. But an epoch that begins at the
 // end is: this broker led in it without writing anything, and other leaders may not know it.
 //
+// If the record at offset is only in remote storage, the log is emptied at its start offset, because it
+// cannot know the producers' state at offset. A follower then gets that state as a new one does.
+//
 // When it returns, the removal is durable. Otherwise a power loss could bring old batches back
 // behind new ones, and no checksum would show it.
 func (l *Log) TruncateTo(offset int64) error {
@@ -28,7 +31,7 @@ func (l *Log) TruncateTo(offset int64) error {
 		return nil
 	}
 	if offset < l.segments.list()[0].base {
-		return l.truncateFully(offset)
+		return l.truncateFully(min(offset, l.offsets.start.Load()))
 	}
 	if err := l.truncate(offset); err != nil {
 		return l.status.fail("truncating", err)
@@ -102,9 +105,8 @@ func (l *Log) truncateFully(offset int64) error {
 	l.appender.unchangedEmpty = false
 	list := l.segments.list()
 	l.Compactor.truncate(notCleaned)
-	l.offsets.start.Store(offset) // update the offsets for readers first
-	l.offsets.end.Store(offset)
-	l.noteTruncation(0) // what the log knew about producers is gone, too
+	l.offsets.reset(offset) // for readers first
+	l.noteTruncation(0)     // what the log knew about producers is gone, too
 	if err := l.Retention.deleted.dropAll(slices.Backward(list)); err != nil {
 		return l.status.fail("truncating", err)
 	}
@@ -122,12 +124,14 @@ func (l *Log) truncateFully(offset int64) error {
 
 // startEmpty creates the first segment of a log that begins and ends at offset.
 func (l *Log) startEmpty(offset int64) error {
-	l.offsets.start.Store(offset)
-	l.offsets.end.Store(offset)
+	l.offsets.reset(offset)
 	if err := l.Producers.snapshots.dropIf(func(int64) bool { return true }); err != nil {
 		return err
 	}
 	if err := l.Metadata.epochsChanged(l.Metadata.epochs.clear()); err != nil {
+		return err
+	}
+	if err := l.forgetRemote(); err != nil {
 		return err
 	}
 	s, err := l.createFirst(offset)
@@ -141,6 +145,23 @@ func (l *Log) startEmpty(offset int64) error {
 	l.offsets.setHighWatermark(offset)
 	l.Flusher.reset(offset)
 	return nil
+}
+
+// forgetRemote makes sure that no crash leaves the new segment of an emptied log with the old epochs. They would
+// pass for those of remote records.
+func (l *Log) forgetRemote() error {
+	if !l.tierState.mayHaveRemote() || !l.tierState.marked && l.EndOffset() == 0 {
+		return nil
+	}
+	if l.Metadata.epochs.dirty { // the disk may be too full to replace the file
+		if err := l.dir.remove(epochsFile); err != nil {
+			return err
+		}
+	}
+	if err := l.tierState.unmark(); err != nil {
+		return err
+	}
+	return l.dir.syncOrFail()
 }
 
 // createFirst creates the only segment of a log. A log needs one, so on a full disk it first

@@ -62,15 +62,28 @@ func (x *txnIndex) add(t *producerstate.CompletedTxn) error {
 func (x *txnIndex) addTxn(t AbortedTxn) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	var e [txnEntrySize]byte
-	for i, v := range []int64{t.ProducerID, t.FirstOffset, t.LastOffset, t.LastStableOffset} {
-		wire.PutInt64(e[2+8*i:], v)
-	}
-	x.tail = append(slices.Clip(x.tail), e[:]...)
+	x.tail = appendTxn(slices.Clip(x.tail), t)
 	if err := x.flushLocked(); !vfs.IsNoSpace(err) {
 		return err
 	}
 	return nil
+}
+
+func appendTxn(dst []byte, t AbortedTxn) []byte {
+	var e [txnEntrySize]byte
+	for i, v := range []int64{t.ProducerID, t.FirstOffset, t.LastOffset, t.LastStableOffset} {
+		wire.PutInt64(e[2+8*i:], v)
+	}
+	return append(dst, e[:]...)
+}
+
+// bytes returns all entries, or nil if there are none.
+func (x *txnIndex) bytes() (data []byte, err error) {
+	err = x.each(func(_ int, t AbortedTxn) bool {
+		data = appendTxn(data, t)
+		return true
+	})
+	return data, err
 }
 
 // hasUnwritten reports whether some entries are only in memory. The file may not exist then.

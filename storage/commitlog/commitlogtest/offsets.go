@@ -16,7 +16,9 @@ func CheckOffsets(l *commitlog.Log) error {
 		names   string
 		offsets []int64
 	}{
-		{"0 ≤ base ≤ start ≤ last stable ≤ high watermark ≤ end", []int64{0, l.BaseOffset(), l.StartOffset(), l.LastStableOffset(), l.HighWatermark(), end}},
+		{"0 ≤ start ≤ last stable ≤ high watermark ≤ end", []int64{0, l.StartOffset(), l.LastStableOffset(), l.HighWatermark(), end}},
+		{"0 ≤ base ≤ local start ≤ max(base, start) ≤ high watermark", []int64{0, l.BaseOffset(), l.LocalStartOffset(), max(l.BaseOffset(), l.StartOffset()), l.HighWatermark()}},
+		{"−1 ≤ copied ≤ end − 1", []int64{-1, l.Tier.Copied(), end - 1}},
 		{"0 ≤ synced ≤ end", []int64{0, l.Flusher.SyncedOffset(), end}},
 		// A log that has just replaced another one may have its recovery point above the synced offset.
 		{"0 ≤ recovery point ≤ end", []int64{0, l.Flusher.RecoveryPoint(), end}},

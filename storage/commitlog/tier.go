@@ -1,0 +1,104 @@
+package commitlog
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+// ErrRemote means that an offset belongs to the log, but only remote storage has its record.
+var ErrRemote = errors.New("the offset is in remote storage")
+
+// Tier is the part of a log that tiered storage (KIP-405) uses. It hands out sealed segments, and learns
+// which ones have been copied. It never accesses remote storage.
+type Tier struct {
+	syncMu    *sync.Mutex
+	mu        *appenderMutex
+	status    *status
+	dir       *logDir
+	offsets   *logOffsets
+	segments  *segmentList
+	state     *tierState
+	metadata  *Metadata
+	producers *Producers
+	flusher   *Flusher
+	appender  *appender
+
+	snapshotsChecked sync.Once // see completeSnapshots
+}
+
+// Enabled reports whether the log is tiered. That is so with remote.storage.enable, and without it for as
+// long as some records are only in remote storage.
+func (t *Tier) Enabled() bool { return t.state.enabled() }
+
+// Lineage returns the leader epochs and the end offset. It never waits for the disk.
+func (t *Tier) Lineage() remote.Lineage {
+	h := t.metadata.history(0)
+	epochs := epochsBelow(h.epochs, h.end+1) // an append or a truncation may be under way
+	return remote.Lineage{Epochs: exportEpochs(epochs), End: h.end}
+}
+
+// Copied returns the highest offset that is known to be in remote storage, or −1. It is not stored.
+func (t *Tier) Copied() int64 { return t.offsets.copiedEnd.Load() - 1 }
+
+// SetCopied notes that remote storage has all records up to offset, so that retention may delete their
+// segments. epoch is the leader epoch of that record. The call is ignored if the log does not have the
+// record, because it was truncated meanwhile.
+func (t *Tier) SetCopied(offset int64, epoch int32) {
+	o := t.offsets
+	o.hwMu.Lock()
+	defer o.hwMu.Unlock()
+	if offset < o.localStart() || offset < o.end.Load() && t.metadata.EpochAt(offset) == epoch {
+		o.copiedEnd.Store(max(offset+1, 0))
+	}
+}
+
+// Backlog describes the local records that are not in remote storage yet.
+type Backlog struct {
+	Segments int   // the sealed segments
+	Bytes    int64 // their size
+	// Since is when the oldest of them was sealed or loaded. It is zero if there is none.
+	Since time.Time
+	// Unstable means that the oldest one cannot be copied yet, because it reaches above the last stable offset.
+	Unstable bool
+	// UncopiedBytes is Bytes with the active segment. A segment that is partly copied counts as a whole.
+	UncopiedBytes int64
+}
+
+// Backlog returns what remains to be copied. It never waits for the disk.
+func (t *Tier) Backlog() Backlog {
+	var b Backlog
+	list, from := t.segments.list(), max(t.offsets.copiedEnd.Load(), t.offsets.start.Load())
+	for i := max(0, floor(list, from)); i < len(list)-1; i++ {
+		if b.Segments == 0 {
+			b.Since, b.Unstable = time.UnixMilli(list[i].rolledMS.Load()), list[i+1].base > t.producers.lastStableOffset()
+		}
+		b.Segments++
+		b.Bytes += list[i].size.Load()
+	}
+	b.UncopiedBytes = b.Bytes
+	if from < t.offsets.end.Load() {
+		b.UncopiedBytes += list[len(list)-1].size.Load()
+	}
+	return b
+}
+
+// RollIfOlder begins a new segment if the active one got its first batch at least age ago, so that it can
+// be copied. For a segment from before the start, the age counts from its last write before the start.
+// Errors wrap kerr.KafkaStorageError.
+func (t *Tier) RollIfOlder(age time.Duration, now time.Time) error {
+	if t.segments.active().size.Load() == 0 {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := t.status.checkOpen(); err != nil {
+		return err
+	}
+	if s := t.segments.active(); s.size.Load() == 0 || now.Sub(time.UnixMilli(s.firstAppendMS)) < age {
+		return nil
+	}
+	return t.appender.roll(t.offsets.end.Load())
+}

@@ -1,0 +1,54 @@
+package commitlog
+
+import (
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// This file has the local retention of a tiered log. Its functions need a caller that holds syncMu and mu.
+
+// deletable returns how many of the first expired segments may leave the disk: those that are copied, or
+// below the start offset. If only the active segment must stay, it is rolled, so that it can be copied.
+func (t *Tier) deletable(expired int) (int, error) {
+	list, end := t.segments.list(), t.offsets.end.Load()
+	copied := t.offsets.copiedEnd.Load()
+	if err := t.metadata.write(); vfs.IsNoSpace(err) {
+		copied = min(copied, t.flusher.SyncedOffset()) // the epochs of later records may be only in their batches
+	} else if err != nil {
+		return 0, t.status.fail("writing the metadata", err)
+	}
+	limit := max(copied, t.offsets.start.Load())
+	if limit >= end {
+		return expired, nil
+	}
+	n := min(expired, max(0, floor(list, limit)))
+	if expired == len(list) && n == expired-1 {
+		if err := t.appender.roll(end); err != nil && !vfs.IsNoSpace(err) {
+			return 0, err
+		}
+	}
+	return n, nil
+}
+
+// prepareDeletion writes what the log must know after a crash, when its first segment begins at base. A full
+// disk is no error, because the deletion makes room. The caller syncs the directory.
+func (t *Tier) prepareDeletion(base int64) error {
+	// With an older start offset, the log would claim records that were never copied.
+	if !t.state.marked || base > t.offsets.copiedEnd.Load() {
+		if err := t.metadata.reportTruncation(); err != nil {
+			return err
+		}
+	}
+	if err := t.state.mark(); err != nil {
+		return err
+	}
+	err := t.producers.keepSnapshot(base)
+	if vfs.IsNoSpace(err) || errors.Is(err, kerr.CorruptMessage) {
+		t.status.logger().Warn("deleting local segments without a producer snapshot at their end", "offset", base, "err", err)
+		return nil
+	}
+	return err
+}

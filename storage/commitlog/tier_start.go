@@ -1,0 +1,147 @@
+package commitlog
+
+import (
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// remotePart is all that a log keeps of its remote records.
+type remotePart struct {
+	start, next int64
+	epochs      []epochStart // from start on, and below next
+	snapshot    []byte       // the producers' state at next
+}
+
+// StartAt empties the log, and continues it after records that only remote storage has: those from start to
+// next − 1. epochs and snapshot come from the remote segment that ends there. Invalid ones change nothing.
+//
+// The result is durable. A crash or a full disk leaves a beginning of the old log, an empty log, or the result.
+// It never leaves a log at next without its epochs and producers.
+func (l *Log) StartAt(next, start int64, epochs, snapshot []byte) error {
+	part, err := parseRemotePart(next, start, epochs, snapshot)
+	if err != nil {
+		return fmt.Errorf("start %s at offset %d: %w", l.status.partition, next, err)
+	}
+	return l.startAfter(part)
+}
+
+func parseRemotePart(next, start int64, checkpoint, snapshot []byte) (remotePart, error) {
+	if start < 0 || start > next {
+		return remotePart{}, fmt.Errorf("the log start offset is %d", start)
+	}
+	epochs, err := parseEpochs(checkpoint)
+	if err != nil {
+		return remotePart{}, err
+	}
+	if epochs = epochsBelow(epochsFrom(epochs, start), next); len(epochs) == 0 && start < next {
+		return remotePart{}, fmt.Errorf("%w: it has no epoch below that offset", errEpochsFile)
+	}
+	producers, err := producerstate.Decode(snapshot)
+	if err != nil {
+		return remotePart{}, err
+	}
+	for _, p := range producers {
+		if last, ok := p.LastBatch(); p.TxnFirstOffset >= next || ok && last.LastOffset >= next {
+			return remotePart{}, fmt.Errorf("%w: producer %d has later records", producerstate.ErrSnapshot, p.ID)
+		}
+	}
+	return remotePart{start, next, epochs, snapshot}, nil
+}
+
+// startAfter does the work of StartAt in three durable steps. It empties the log at the start offset. It writes
+// the snapshot and the epochs, which a load would remove, because they are past the end. Then it replaces the
+// empty segment.
+func (l *Log) startAfter(part remotePart) error {
+	const doing = "starting after the remote records"
+	l.syncMu.Lock()
+	defer l.syncMu.Unlock()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.status.checkOpen(); err != nil {
+		return err
+	}
+	if err := l.truncateFully(part.start); err != nil {
+		return err
+	}
+	if err := l.writeRemotePart(part); err != nil {
+		if err := l.Producers.snapshots.dropIf(func(int64) bool { return true }); err != nil {
+			return l.status.fail(doing, err)
+		}
+		l.Metadata.syncDirBeforeAppend()
+		return l.status.failUnlessFull(doing, err)
+	}
+	if err := l.adoptRemotePart(part); err != nil {
+		return l.status.fail(doing, err)
+	}
+	return nil
+}
+
+// writeRemotePart writes the files of the second step. After an error the log has no new epochs.
+func (l *Log) writeRemotePart(part remotePart) error {
+	if err := l.Metadata.write(); err != nil {
+		return err
+	}
+	if err := l.tierState.mark(); err != nil {
+		return err
+	}
+	if err := l.Producers.snapshots.writeDurably(part.next, part.snapshot); err != nil {
+		return err
+	}
+	if err := vfs.ReplaceFile(l.dir.fs, l.dir.join(epochsFile), formatEpochs(part.epochs)); err != nil {
+		return err
+	}
+	return l.dir.syncOrFail()
+}
+
+// adoptRemotePart does the last step.
+func (l *Log) adoptRemotePart(part remotePart) error {
+	if part.start < part.next {
+		if err := l.replaceEmptySegment(part.next); err != nil {
+			return err
+		}
+	}
+	// Before the offsets move, so that the last stable offset never passes an open transaction.
+	if err := l.Producers.rebuild(part.next); err != nil {
+		return err
+	}
+	l.Metadata.epochs.replace(part.epochs)
+	l.Metadata.epochs.dirty = false
+	l.offsets.skipRemote(part.next)
+	l.Flusher.reset(part.next)
+	return l.Metadata.reportTruncation()
+}
+
+// replaceEmptySegment durably replaces the only segment with one at a higher offset.
+func (l *Log) replaceEmptySegment(base int64) error {
+	old := l.segments.active()
+	defer old.discard()
+	if err := l.Retention.deleted.drop(old); err != nil {
+		return err
+	}
+	s, err := l.createFirst(base)
+	if err != nil {
+		return err
+	}
+	l.segments.publish([]*segment{s})
+	l.Reader.tail.reset(s, base, 0)
+	return l.dir.syncOrFail()
+}
+
+// remotePart returns what a Copy needs to begin at the first local segment. ok is false if the log has no
+// remote records.
+func (t *Tier) remotePart() (part remotePart, ok bool, err error) {
+	t.syncMu.Lock()
+	defer t.syncMu.Unlock()
+	epochs := t.metadata.history(0).epochs
+	part = remotePart{start: t.offsets.start.Load(), next: t.offsets.remoteEnd.Load()}
+	if part.start >= part.next {
+		return remotePart{}, false, nil
+	}
+	part.epochs = epochsBelow(epochsFrom(epochs, part.start), part.next)
+	if part.snapshot, _, err = t.producers.snapshotAt(part.next); err != nil {
+		return remotePart{}, false, t.status.storageError("reading a producer snapshot", err)
+	}
+	return part, true, nil
+}
