@@ -125,7 +125,7 @@ func LaunchGracchus(t TB, o Options) *Broker {
 		limit := fmt.Sprintf(`ulimit -n %d && exec "$0" "$@"`, o.OpenFiles)
 		cmd = exec.Command("bash", append([]string{"-c", limit, binary}, args...)...)
 	}
-	cmd.Env = append(os.Environ(), "KAFKA_OPTS="+o.JavaOpts)
+	cmd.Env = append(os.Environ(), "KAFKA_OPTS="+o.JavaOpts, noInstanceMetadata)
 	return &Broker{Process: start(t, "gracchus", cmd), Options: o}
 }
 
@@ -153,7 +153,7 @@ func launchKafka(t TB, o Options) *Broker {
 		t.Fatal(err)
 	}
 	cmd := Kafka(t, o.kafkaCommand(), file)
-	cmd.Env = append(os.Environ(), "KAFKA_OPTS="+o.JavaOpts)
+	cmd.Env = append(os.Environ(), "KAFKA_OPTS="+o.JavaOpts, noInstanceMetadata)
 	if o.Release != "" {
 		Fetch(t, "kafka-"+o.Release)
 		cmd.Env = append(cmd.Env, "KAFKA_RELEASE="+o.Release)
