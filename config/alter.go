@@ -55,11 +55,8 @@ func (s *Settings) ValidateTopicAll(own map[string]string) error {
 		return &InvalidTopicConfig{Message: "conflict topic config setting min.compaction.lag.ms (" + strconv.FormatInt(least, 10) +
 			") > max.compaction.lag.ms (" + strconv.FormatInt(most, 10) + ")"}
 	}
-	if v.bool("remote.log.delete.on.disable") || v.bool("remote.log.copy.disable") {
-		return &InvalidTopicConfig{Message: "It is invalid to set `remote.log.delete.on.disable` or `remote.log.copy.disable` under Zookeeper's mode."}
-	}
-	if v.bool("remote.storage.enable") {
-		return &InvalidTopicConfig{Message: "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.", value: true}
+	if err := s.Broker().checkTiered(own, v); err != nil {
+		return err
 	}
 	return checkRelay(own, v)
 }

@@ -34,11 +34,11 @@ type Broker struct {
 	Transactions     Transactions
 	RelayMemoryBytes int64 // gracchus.relay.memory.bytes; 0 means a share of the heap limit
 
-	Remote *remoteconfig.Config // nil if tiered storage is off
-	Shutdown         Shutdown
-	Authorizer       Authorizer
-	RequestTimeout   time.Duration // request.timeout.ms: broker to broker
-	ProtocolVersion  string        // inter.broker.protocol.version as given, e.g. "3.9-IV0"
+	Remote          *remoteconfig.Config // nil if tiered storage is off; its fields are not promised
+	Shutdown        Shutdown
+	Authorizer      Authorizer
+	RequestTimeout  time.Duration // request.timeout.ms: broker to broker
+	ProtocolVersion string        // inter.broker.protocol.version as given, e.g. "3.9-IV0"
 
 	DelegationTokens     DelegationTokens
 	SASL                 map[string]SASL // the settings of authentication, by the names of listeners that have it

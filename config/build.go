@@ -53,6 +53,9 @@ func build(given map[string]string, java JVM) (*Broker, error) {
 	if b.CruiseControl, err = cruiseControlOf(v, given); err != nil {
 		return nil, err
 	}
+	if b.Remote, err = remoteOf(v, given); err != nil {
+		return nil, remoteError{err}
+	}
 	if b.ZooKeeper, err = zooKeeperOf(v, given, java); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -23,6 +24,12 @@ func Check(file string, overrides []string) (s *Settings, r Report, refused []st
 		s, r, err := Parse(given)
 		if err == nil {
 			return s, r, refused, nil
+		}
+		if _, ok := errors.AsType[remoteError](err); ok {
+			refused = append(refused, err.Error())
+			delete(given, remoteEnable)
+			delete(given, remoteURL)
+			continue
 		}
 		name, sentence := firstRefused(err.Error(), given)
 		refused = append(refused, sentence)
@@ -56,6 +63,9 @@ func CheckBrokerValues(given map[string]string) (refused []string) {
 			refused = append(refused, err.Error())
 		}
 	}
+	if err := checkRemoteClasses(given); err != nil && isTrue(given[remoteEnable]) {
+		refused = append(refused, err.Error())
+	}
 	return refused
 }
 
@@ -66,6 +76,8 @@ func TopicValuesWithoutEffect(own map[string]string) (dangerous, ignored []strin
 		p := topicTable.byName[name]
 		switch {
 		case isRelayConfig(name):
+		case isConfluentTiering(name, own[name]):
+			dangerous = append(dangerous, name+"="+own[name])
 		case p == nil:
 			ignored = append(ignored, name)
 		case p.isDefault(own[name]):

@@ -42,9 +42,10 @@ func TestCheckNamesEverySettingThatPreventsTheStart(t *testing.T) {
 
 func TestTopicValuesWithoutEffect(t *testing.T) {
 	dangerous, ignored := TopicValuesWithoutEffect(map[string]string{
-		"remote.storage.enable": "true", "retention.ms": "1", "remote.log.copy.disable": "false", "of.the.future": "1",
+		"remote.storage.enable": "true", "confluent.tier.enable": "true", "remote.log.delete.on.disable": "true",
+		"retention.ms": "1", "remote.log.copy.disable": "false", "of.the.future": "1",
 	})
-	if !reflect.DeepEqual(dangerous, []string{"remote.storage.enable=true"}) || !reflect.DeepEqual(ignored, []string{"of.the.future"}) {
+	if !reflect.DeepEqual(dangerous, []string{"confluent.tier.enable=true", "remote.log.delete.on.disable=true"}) || !reflect.DeepEqual(ignored, []string{"of.the.future"}) {
 		t.Errorf("dangerous %q, ignored %q", dangerous, ignored)
 	}
 }

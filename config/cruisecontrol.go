@@ -85,7 +85,7 @@ func (b *Broker) ofCruiseControl(name string) bool {
 // cruiseControlWarnings says why the topic is not created although it should be. As in Kafka, that does not stop
 // the start.
 func (b *Broker) cruiseControlWarnings(given map[string]string) []string {
-	if b.CruiseControl == nil || b.CruiseControl.Create != nil || !strings.EqualFold(trim(given[cruiseControlCreate]), "true") {
+	if b.CruiseControl == nil || b.CruiseControl.Create != nil || !isTrue(given[cruiseControlCreate]) {
 		return nil
 	}
 	return []string{fmt.Sprintf("%s has no effect: it needs %s and %s from 1 on, and %s can be at most the latter",

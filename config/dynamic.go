@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 )
 
 // This file decides which properties can change while the broker runs, as Kafka 3.9 does.
@@ -30,7 +32,10 @@ type dynamicError struct {
 	reason   reason
 	name     string
 	listener string // only with listenerOpen
+	cause    error  // optional
 }
+
+func (e *dynamicError) Unwrap() error { return e.cause }
 
 func (e *dynamicError) Error() string {
 	if e.reason == listenerOpen {
@@ -65,6 +70,8 @@ func (l *layers) checkDynamic(name, value string, before map[string]string, forO
 		p = dynamicOnly.byName[name]
 	}
 	switch {
+	case p == nil && l.changesPlugin(name, value):
+		return &dynamicError{reason: notDynamic, name: name, cause: remoteconfig.ErrOnlyInFile}
 	case p == nil:
 		return nil // like Kafka, keep unknown properties
 	case slices.Contains(stores, name):

@@ -91,14 +91,9 @@ func (l *layers) checkLocalRetention() error {
 		{"log.local.retention.ms", "log.retention.ms", retentionMS(l.values)},
 		{"log.local.retention.bytes", "log.retention.bytes", l.values["log.retention.bytes"]},
 	} {
-		local := l.values.int64(c.name)
-		limit, err := strconv.ParseInt(c.limit, 10, 64)
-		switch {
-		case err != nil || limit == -1 || local == -2:
-		case local == -1:
-			return refuse("Invalid value -1 for configuration %s: Value must not be -1 as %s value is set as %d.", c.name, c.whole, limit)
-		case local > limit:
-			return refuse("Invalid value %d for configuration %s: Value must not be more than %s property value: %d", local, c.name, c.whole, limit)
+		limit, _ := strconv.ParseInt(c.limit, 10, 64) // the table has parsed it
+		if err := checkLocalLimit(c.name, l.values.int64(c.name), c.whole, limit); err != nil {
+			return err
 		}
 	}
 	return nil

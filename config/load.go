@@ -78,6 +78,11 @@ func parseForProcess(given map[string]string, java func() (JVM, error)) (*Settin
 	if err := service.CheckPrivateTmp("log.dirs", b.Storage.Dirs...); err != nil {
 		return nil, Report{}, err
 	}
+	if folder, property := s.layers.Load().remoteFolder(); folder != "" {
+		if err := service.CheckPrivateTmp(property, folder); err != nil {
+			return nil, Report{}, err
+		}
+	}
 	if file := b.Authorizer.AuditFile; file != "" {
 		if err := service.CheckPrivateTmp("gracchus.audit.log.file", file); err != nil {
 			return nil, Report{}, err
@@ -122,12 +127,7 @@ func parse(given map[string]string, java func() (JVM, error)) (*Settings, Report
 	} else if id, ok := given["node.id"]; ok {
 		given["broker.id"] = id
 	}
-	var assumed []string
-	if trim(given["zookeeper.connect"]) == embedded {
-		assumed = assume(given, withEmbedded)
-	}
-	assumed = append(assumed, assume(given, shareStateOfSmallCluster(given))...)
-	slices.Sort(assumed)
+	assumed := assumeDefaults(given)
 	if err := checkGiven(given); err != nil {
 		return nil, Report{}, err
 	}
@@ -148,6 +148,9 @@ func parse(given map[string]string, java func() (JVM, error)) (*Settings, Report
 	if err := s.setEncoders(state.values); err != nil {
 		return nil, Report{}, err
 	}
+	if err := state.checkRemoteFolder(); err != nil {
+		return nil, Report{}, remoteError{err}
+	}
 	s.layers.Store(state)
 	surprises, err := checkDirectories(state.current.Storage.Dirs)
 	if err != nil {
@@ -157,6 +160,19 @@ func parse(given map[string]string, java func() (JVM, error)) (*Settings, Report
 	r.Assumed = assumed
 	r.Warnings = slices.Concat(warnings, surprises, r.Warnings)
 	return s, r, nil
+}
+
+// assumeDefaults adds the defaults that follow from other properties, and returns them as name=value, sorted.
+func assumeDefaults(given map[string]string) (assumed []string) {
+	if trim(given["zookeeper.connect"]) == embedded {
+		assumed = assume(given, withEmbedded)
+	}
+	if trim(given[remoteURL]) != "" {
+		assumed = append(assumed, assume(given, withRemoteURL)...)
+	}
+	assumed = append(assumed, assume(given, shareStateOfSmallCluster(given))...)
+	slices.Sort(assumed)
+	return assumed
 }
 
 // assume adds the values that are missing in given, and returns them as name=value.
@@ -193,6 +209,8 @@ func checkOne(name, value string) error {
 			}
 			return wrongValue(name, value, p.accepts())
 		}
+	} else if err := checkUnknownRemote(name, value); err != nil {
+		return err
 	}
 	if base != name {
 		return nil // checkRefused checks it when the listeners are known
@@ -213,7 +231,7 @@ func report(given map[string]string, b *Broker, v values) Report {
 		if name == providersProperty || strings.HasPrefix(name, providersProperty+".") {
 			continue // resolve has used it
 		}
-		if b.ofCruiseControl(name) {
+		if b.ofCruiseControl(name) || b.reportPlugin(&r, name, v) {
 			continue
 		}
 		switch p := row(baseProperty(name)); {
@@ -246,6 +264,7 @@ func report(given map[string]string, b *Broker, v values) Report {
 	}
 	r.Warnings = append(r.Warnings, b.Authorizer.warnings(given)...)
 	r.Warnings = append(r.Warnings, b.cruiseControlWarnings(given)...)
+	r.Warnings = append(r.Warnings, b.remoteWarnings(v)...)
 	if z := b.ZooKeeper; strings.Contains(z.Chroot, ",") {
 		r.Warnings = append(r.Warnings, fmt.Sprintf("zookeeper.connect: all that follows the first slash is the path, as in Kafka: the cluster is under %s, and only %s is used. "+
 			"To use more servers, name them all before the path", z.Chroot, strings.Join(z.Servers, ",")))

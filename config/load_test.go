@@ -174,7 +174,7 @@ func TestErrors(t *testing.T) {
 		{"inter.broker.protocol.version=3.8", "only 3.9 is"},
 		{"inter.broker.protocol.version=9", "a release of Kafka"},
 		{"inter.broker.protocol.version=3.9-IV1", "a release of Kafka"},
-		{"remote.log.storage.system.enable=true", "only false is"},
+		{"remote.log.storage.system.enable=true", "needs a store"},
 
 		{"listeners=", "at least one name://host:port"},
 		{"listeners=127.0.0.1:9092", "name://host:port"},

@@ -134,6 +134,9 @@ func (b *Broker) ignores(name, value string, v values) bool {
 	if name == metricReporters {
 		return b.CruiseControl == nil
 	}
+	if slices.ContainsFunc(remoteProperties, func(p property) bool { return p.name == name }) {
+		return b.Remote == nil && name != remoteEnable && name != remoteURL
+	}
 	base := baseProperty(name)
 	inUse, ok := b.users(name, v)
 	by := needs(base)

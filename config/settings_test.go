@@ -84,6 +84,7 @@ func TestTopicsGetWhatTheBrokerHas(t *testing.T) {
 	got := s.Topic(map[string]string{"segment.bytes": "100", "retention.bytes": "nonsense", "min.insync.replicas": " 2 ", "leader.replication.throttled.replicas": "0:1, 1:2"})
 	want := DefaultTopic()
 	want.RetentionMS, want.SegmentMS, want.SegmentJitterMS, want.FlushMS = -1, hourMS, 7, 9
+	want.LocalRetentionMS = -1
 	want.TimestampBeforeMaxMS, want.TimestampAfterMaxMS = 100, 200
 	want.Compact, want.MessageTimestampType, want.FullValidation, want.DownConversion = true, LogAppendTime, true, false
 	want.SegmentBytes, want.MinInsyncReplicas, want.LeaderThrottledReplicas = 100, 2, []string{"0:1", "1:2"}
@@ -101,7 +102,7 @@ func TestDefaultTopic(t *testing.T) {
 		RetentionMS: 7 * 24 * hourMS, RetentionBytes: -1, Delete: true, FlushMessages: math.MaxInt64, FlushMS: math.MaxInt64,
 		MaxMessageBytes: 1<<20 + 12, CompressionType: "producer", CompressionGzipLevel: -1, CompressionLZ4Level: 9, CompressionZstdLevel: 3,
 		TimestampBeforeMaxMS: math.MaxInt64, TimestampAfterMaxMS: math.MaxInt64, MinInsyncReplicas: 1, DeleteRetentionMS: 24 * hourMS,
-		MaxCompactionLagMS: math.MaxInt64, MinCleanableDirtyRatio: 0.5, DownConversion: true,
+		MaxCompactionLagMS: math.MaxInt64, MinCleanableDirtyRatio: 0.5, DownConversion: true, LocalRetentionMS: 7 * 24 * hourMS, LocalRetentionBytes: -1,
 	}
 	if got := DefaultTopic(); !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)

@@ -7,7 +7,7 @@ import "slices"
 var (
 	brokerTable = index(slices.Concat(listenerProperties, identityProperties, zooKeeperProperties, topicDefaultProperties, logProperties,
 		replicationProperties, requestProperties, coordinatorProperties, groupProperties, securityProperties, authorizerProperties, otherProperties, ownProperties,
-		registryProperties))
+		registryProperties, remoteProperties))
 	topicTable = index(topicProperties)
 )
 

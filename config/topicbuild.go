@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 )
 
 // DefaultTopic returns the configuration of a topic if neither the broker nor the topic has any
@@ -55,6 +56,8 @@ func topicFrom(broker values, overrides map[string]string) *Topic {
 		SegmentIndexBytes: v.int32("segment.index.bytes"), IndexIntervalBytes: v.int32("index.interval.bytes"),
 		Preallocate: v.bool("preallocate"), FileDeleteDelayMS: v.int64("file.delete.delay.ms"),
 		RetentionMS: v.int64("retention.ms"), RetentionBytes: v.int64("retention.bytes"),
+		RemoteStorage:    v.bool(remoteconfig.TopicEnable) && !relayconfig.Enabled(overrides),
+		LocalRetentionMS: localLimit(v, "retention.ms"), LocalRetentionBytes: localLimit(v, "retention.bytes"),
 		FlushMessages: v.int64("flush.messages"), FlushMS: v.int64("flush.ms"),
 		MaxMessageBytes: v.int32("max.message.bytes"), CompressionType: v.string("compression.type"),
 		CompressionGzipLevel: v.int32("compression.gzip.level"), CompressionLZ4Level: v.int32("compression.lz4.level"),

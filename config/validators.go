@@ -51,6 +51,20 @@ func (r numberRange) accepts(k kind) string {
 
 func plain(f float64) string { return strconv.FormatFloat(f, 'f', -1, 64) }
 
+// orAtLeast is a whole number from least, or one with a special meaning.
+type orAtLeast struct{ special, least float64 }
+
+func (o orAtLeast) check(name, canonical string) (string, string) {
+	if canonical == plain(o.special) {
+		return "", ""
+	}
+	return atLeast(o.least).check(name, canonical)
+}
+
+func (o orAtLeast) accepts(k kind) string {
+	return atLeast(o.least).accepts(k) + ", or " + plain(o.special)
+}
+
 // gzipLevel is 1 to 9, or −1 for the codec's own default.
 type gzipLevel struct{}
 

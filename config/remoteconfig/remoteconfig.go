@@ -1,10 +1,19 @@
 // Package remoteconfig has the settings of tiered storage. It is not a promised API.
 package remoteconfig
 
-import "time"
+import (
+	"errors"
+	"time"
+)
 
 // MetadataTopicName is the topic that lists the remote segments.
 const MetadataTopicName = "__remote_log_metadata"
+
+// TopicEnable is the property that switches on tiered storage for a topic.
+const TopicEnable = "remote.storage.enable"
+
+// ErrOnlyInFile is wrapped by the reason for which a dynamic property of the store or its objects is refused.
+var ErrOnlyInFile = errors.New("this property of tiered storage belongs in server.properties")
 
 // Config is a broker's configuration of tiered storage. It is immutable.
 type Config struct {
@@ -55,10 +64,24 @@ type S3 struct {
 	CallTimeout, AttemptTimeout time.Duration // 0 takes the default
 	SkipCertificateCheck        bool
 
-	// Without keys and without a file, the credentials come from AWS's default chain.
+	// Without keys and without a file, the credentials come from the provider.
 	AccessKeyID, SecretAccessKey, SessionToken Secret
 	CredentialsFile                            string
+	Provider                                   Provider
 }
+
+// Provider is AWS's default chain of credentials, or the only one of its sources that may be used.
+type Provider int8
+
+// The providers of credentials.
+const (
+	DefaultChain Provider = iota
+	Environment           // AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+	WebIdentity           // AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN
+	Profile               // ~/.aws/credentials
+	Container             // the role of an ECS task or an EKS pod
+	Instance              // the role of an EC2 instance
+)
 
 // Objects says how segments are turned into objects.
 type Objects struct {

@@ -121,7 +121,7 @@ func (d *description) text(t types.Type) string {
 func (d *description) visit(t types.Type) {
 	switch t := types.Unalias(t).(type) {
 	case *types.Named:
-		if o := t.Obj(); o.Pkg() != nil && strings.HasPrefix(o.Pkg().Path(), module) {
+		if o := t.Obj(); o.Pkg() != nil && strings.HasPrefix(o.Pkg().Path(), module) && o.Pkg().Path() != opaque {
 			d.object(o)
 		}
 	case *types.Pointer:

@@ -21,6 +21,10 @@ const (
 // promised are the packages that other programs may import.
 var promised = []string{module + "broker", module + "brokertest", module + "config"}
 
+// opaque is a package whose types the API names without promising their fields. Programs may only compare
+// config.Broker.Remote with nil.
+const opaque = module + "config/remoteconfig"
+
 // broken lists the promises that cannot be kept, because a later promise contradicts them.
 var broken = []string{
 	// c830785 promises the field Create, which is a slice.

@@ -10,6 +10,20 @@ import (
 // other characters. Broker.ID and broker_id are like broker.id.
 func Alike(a, b string) bool { return essence(a) == essence(b) }
 
+// Near reports whether two names are alike but for two typing errors at most.
+func Near(a, b string) bool { return withinEdits(essence(a), essence(b), 2) }
+
+// withinEdits reports whether adding, removing or replacing at most n bytes turns a into b.
+func withinEdits(a, b string, n int) bool {
+	for a != "" && b != "" && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	if a == "" || b == "" {
+		return len(a)+len(b) <= n
+	}
+	return n > 0 && (withinEdits(a[1:], b, n-1) || withinEdits(a, b[1:], n-1) || withinEdits(a[1:], b[1:], n-1))
+}
+
 func essence(name string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsLetter(r) || unicode.IsDigit(r) {

@@ -31,7 +31,7 @@ func CheckPrivateTmp(property string, paths ...string) error {
 
 func checkMounts(table mounts.Table, bySystemd bool, property string, paths []string) error {
 	for _, path := range paths {
-		m := table.Of(resolve(path))
+		m := table.Of(Resolve(path))
 		// systemd mounts a directory of the machine's /tmp, or one of a tmpfs that only the service has.
 		private := strings.Contains(m.Root, "/systemd-private-") || bySystemd && m.Type == "tmpfs" && m.Root != "/"
 		if private && slices.Contains(temporary, m.Point) {
@@ -47,10 +47,10 @@ func checkMounts(table mounts.Table, bySystemd bool, property string, paths []st
 // is a trial and gets no sentence: the service could not read the file either.
 func Unusable(dirs []string, file string) (sentences []string) {
 	for _, dir := range dirs {
-		switch folder := temporaryFolder(resolve(dir)); {
+		switch folder := temporaryFolder(Resolve(dir)); {
 		case !filepath.IsAbs(dir):
 			sentences = append(sentences, fmt.Sprintf("%s is relative, and the service starts in /var/lib/gracchus: write the full path", dir))
-		case folder != "" && (file == "" || folder != temporaryFolder(resolve(file))):
+		case folder != "" && (file == "" || folder != temporaryFolder(Resolve(file))):
 			sentences = append(sentences, fmt.Sprintf("%s is in %s, and the service has a private one (PrivateTmp=yes): %s", dir, filepath.Dir(folder), moveDirectory))
 		}
 	}
@@ -68,8 +68,8 @@ func temporaryFolder(path string) string {
 	return ""
 }
 
-// resolve returns an absolute path without symbolic links. It also follows a link whose target is missing.
-func resolve(path string) string {
+// Resolve returns an absolute path without symbolic links. It also follows a link whose target is missing.
+func Resolve(path string) string {
 	const maxLinks = 40
 	path, _ = filepath.Abs(path)
 	done, rest := "/", strings.Split(path, "/")

@@ -1,0 +1,78 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+)
+
+// remoteObjectsOf reads how segments are turned into objects.
+func remoteObjectsOf(v pluginValues) (o remoteconfig.Objects, err error) {
+	o = remoteconfig.Objects{
+		KeyPrefix: v.string(rsmKeyPrefix), ChunkBytes: v.int32(rsmChunkSize), Compress: v.bool(rsmCompress), SkipCompressed: v.bool(rsmHeuristic),
+		CustomFields: v.list(rsmCustomFields), UploadBytesPerSecond: v.int64(rsmUploadRate),
+	}
+	switch {
+	case v.string(rsmFormat) != "kafka":
+		return o, notSupported(v.prefix+rsmFormat, v.string(rsmFormat), "only kafka is supported")
+	case v.bool(rsmMaskPrefix):
+		return o, notSupported(v.prefix+rsmMaskPrefix, "true", "logs and reports show the prefix; remove the property if they may")
+	case o.SkipCompressed && !o.Compress:
+		return o, fmt.Errorf("%s: it needs %s=true; set that, or remove it", v.prefix+rsmHeuristic, v.prefix+rsmCompress)
+	}
+	if o.KeyPairID, err = activeKeyPairOf(v); err != nil {
+		return o, err
+	}
+	o.KeyPairs, err = keyPairsOf(v)
+	return o, err
+}
+
+// activeKeyPairOf returns the id of the pair that encrypts new segments, or "".
+func activeKeyPairOf(v pluginValues) (string, error) {
+	for key := range v.values {
+		if strings.HasPrefix(key, "encryption.") && !v.has(rsmEncrypt) {
+			return "", fmt.Errorf("%s: it is missing, although key pairs are set; write true, or false to upload plain text", v.prefix+rsmEncrypt)
+		}
+	}
+	if !v.bool(rsmEncrypt) {
+		return "", nil
+	}
+	if err := v.require(rsmEncrypt, rsmKeyPairID, rsmKeyPairs); err != nil {
+		return "", err
+	}
+	id := v.string(rsmKeyPairID)
+	if !slices.Contains(v.list(rsmKeyPairs), id) || strings.Contains(id, ":") { // a colon ends the id in a manifest
+		return "", wrongValue(v.prefix+rsmKeyPairID, id, "one of the ids in "+v.prefix+rsmKeyPairs+", without a colon")
+	}
+	return id, nil
+}
+
+// The keys of a pair's files are rsmKeyPairs, a dot, the pair's id, and one of these.
+const (
+	publicKeyFile  = ".public.key.file"
+	privateKeyFile = ".private.key.file"
+)
+
+func isKeyFile(key string) bool {
+	return strings.HasPrefix(key, rsmKeyPairs+".") && (strings.HasSuffix(key, publicKeyFile) || strings.HasSuffix(key, privateKeyFile))
+}
+
+// keyPairsOf returns the listed pairs even if encryption is off, because older segments may need them.
+func keyPairsOf(v pluginValues) (map[string]remoteconfig.KeyPair, error) {
+	pairs := map[string]remoteconfig.KeyPair{}
+	for _, id := range v.list(rsmKeyPairs) {
+		public, private := rsmKeyPairs+"."+id+publicKeyFile, rsmKeyPairs+"."+id+privateKeyFile
+		if err := v.require(rsmKeyPairs, public, private); err != nil {
+			return nil, err
+		}
+		for _, key := range []string{public, private} {
+			if strings.Contains(v.string(key), "-----BEGIN") { // the error about a missing file would show the key
+				return nil, wrongValue(v.prefix+key, hidden, "the path of a PEM file, not its content")
+			}
+		}
+		pairs[id] = remoteconfig.KeyPair{PublicKeyFile: v.string(public), PrivateKeyFile: v.string(private)}
+	}
+	return pairs, nil
+}

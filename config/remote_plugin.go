@@ -1,0 +1,169 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
+)
+
+// plugin describes the properties that Kafka passes to one of the two classes of tiered storage. The name of such a
+// property is a prefix and a key.
+type plugin struct {
+	prefix        string
+	table         table
+	withoutEffect []string // beginnings of keys
+}
+
+func storagePlugin(v values) plugin {
+	return plugin{v.string(remoteStoragePrefix), rsmTable, rsmWithoutEffect}
+}
+
+func metadataPlugin(v values) plugin {
+	return plugin{v.string(remoteCatalogPrefix), rlmmTable, rlmmWithoutEffect}
+}
+
+func plugins(v values) []plugin { return []plugin{storagePlugin(v), metadataPlugin(v)} }
+
+// pluginValues has a plugin's values by their keys.
+type pluginValues struct {
+	values
+	prefix string
+}
+
+// parse takes the plugin's values from the broker's properties.
+func (p plugin) parse(given map[string]string) (pluginValues, error) {
+	own := values{}
+	for name, value := range given {
+		if key, ok := strings.CutPrefix(name, p.prefix); ok {
+			own[key] = trim(value)
+		}
+	}
+	parsed, invalid := p.table.parseAll(own)
+	if invalid != nil { // every secret is valid, so this shows none
+		return pluginValues{}, wrongValue(p.prefix+invalid.name, own[invalid.name], p.table.byName[invalid.name].accepts())
+	}
+	maps.Copy(own, parsed)
+	return pluginValues{own, p.prefix}, nil
+}
+
+func (v pluginValues) has(key string) bool {
+	_, ok := v.values[key]
+	return ok
+}
+
+// require returns an error if one of the keys has no value. by is the key that needs them.
+func (v pluginValues) require(by string, keys ...string) error {
+	for _, key := range keys {
+		if v.string(key) == "" {
+			return fmt.Errorf("%s: it is missing or empty, and %s needs it", v.prefix+key, v.prefix+by)
+		}
+	}
+	return nil
+}
+
+// pluginStatus says what the broker does with a property of one of the plugins, while tiered storage is on.
+func pluginStatus(name string, v values) (s status, known bool) {
+	if key, ok := strings.CutPrefix(name, v.string(remoteStoragePrefix)); ok && isKeyFile(key) {
+		return effective, true
+	}
+	for _, p := range plugins(v) {
+		key, ok := strings.CutPrefix(name, p.prefix)
+		switch {
+		case !ok:
+		case p.table.byName[key] != nil:
+			return effective, true
+		case slices.ContainsFunc(p.withoutEffect, func(start string) bool { return strings.HasPrefix(key, start) }):
+			return noEffect, true
+		}
+	}
+	return noEffect, false
+}
+
+// unknownOfPlugin reports whether an unknown property seems to be for one of the plugins. It also returns the property
+// that is probably meant, or "".
+func unknownOfPlugin(name string, v values) (meant string, ok bool) {
+	if _, known := pluginStatus(name, v); known || row(baseProperty(name)) != nil {
+		return "", false
+	}
+	ok = strings.HasPrefix(name, "rsm.") || strings.HasPrefix(name, "rlmm.")
+	for _, p := range plugins(v) {
+		key, prefixed := strings.CutPrefix(name, p.prefix)
+		ok = ok || prefixed
+		for i := range p.table.rows {
+			known := p.table.rows[i].name
+			misplaced := name == known || ok && strings.HasSuffix(name, "."+known) || prefixed && strings.HasSuffix(known, "."+key)
+			if misplaced || properties.Near(name, p.prefix+known) {
+				return p.prefix + known, true
+			}
+		}
+	}
+	return "", ok
+}
+
+// criticalWords are parts of the keys about encryption, credentials, or where data goes.
+var criticalWords = []string{
+	"crypt", "kms", ".sse", "key", "credential", "secret", "token", "password", "role", "profile", "cert", "ssl", "tls",
+	"proxy", "backend", "bucket", "endpoint", "region", "prefix", "root", "format",
+}
+
+func isCritical(name string) bool {
+	return slices.ContainsFunc(criticalWords, func(word string) bool { return strings.Contains(strings.ToLower(name), word) })
+}
+
+// checkPluginNames calls checkPluginName for each property.
+func checkPluginNames(v values, given map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		if err := checkPluginName(name, given[name], v); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkPluginName refuses a critical property that the broker cannot obey, because it is unknown or its reference has
+// no value.
+func checkPluginName(name, value string, v values) error {
+	if s, _ := pluginStatus(name, v); (s == effective && isCritical(name) || name == remoteURL) && reference.MatchString(value) {
+		return fmt.Errorf("%s: its reference ${...} has no value; check %s, and the variable or file that the reference names", name, providersProperty)
+	}
+	if meant, ok := unknownOfPlugin(name, v); ok && (isCritical(name) || isCritical(meant)) {
+		return fmt.Errorf("%s: Gracchus does not know this property, and does not ignore it, because it seems to concern encryption, credentials or where data goes; %s",
+			name, nameAdvice(meant))
+	}
+	return nil
+}
+
+func nameAdvice(meant string) string {
+	if meant == "" {
+		return "correct its name, or remove it"
+	}
+	return "write " + meant
+}
+
+// reportPlugin adds a property to the report and returns true, if it is for one of the plugins.
+func (b *Broker) reportPlugin(r *Report, name string, v values) bool {
+	if s, known := pluginStatus(name, v); known {
+		if s == noEffect || b.Remote == nil {
+			r.Ignored = append(r.Ignored, name)
+		}
+		return true
+	}
+	meant, ok := unknownOfPlugin(name, v)
+	if ok {
+		r.Unknown = append(r.Unknown, name)
+		r.Warnings = append(r.Warnings, name+" has no effect; "+nameAdvice(meant))
+	}
+	return ok
+}
+
+// changesPlugin reports whether a dynamic value would replace what the file says about the store or its objects.
+func (l *layers) changesPlugin(name, value string) bool {
+	if static, given := l.static[name]; l.current.Remote == nil || given && trim(static) == trim(value) {
+		return false
+	}
+	s, _ := pluginStatus(name, l.values)
+	return s == effective || checkPluginName(name, value, l.values) != nil
+}

@@ -1,0 +1,127 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+)
+
+// checkBackend refuses the plugin's other backends.
+func checkBackend(v values, given map[string]string) error {
+	name := v.string(remoteStoragePrefix) + rsmBackend
+	class := trim(given[name])
+	instead := "Gracchus has only " + s3Backend + " and " + folderBackend
+	switch {
+	case class == "", class == s3Backend, class == folderBackend:
+		return nil
+	case strings.HasSuffix(class, ".GcsStorage"):
+		instead = "it is for Google Cloud Storage, and " + instead
+	case strings.HasSuffix(class, ".AzureBlobStorage"):
+		instead = "it is for Azure Blob Storage, and " + instead
+	}
+	return notSupported(name, class, instead)
+}
+
+// remoteStoreOf reads where the objects are.
+func remoteStoreOf(v pluginValues) (remoteconfig.Store, error) {
+	switch v.string(rsmBackend) {
+	case folderBackend:
+		return remoteconfig.Store{Folder: v.string(rsmRoot)}, v.require(rsmBackend, rsmRoot)
+	case s3Backend:
+		return remoteconfig.Store{S3: s3Of(v)}, cmp.Or(checkS3Address(v), checkS3Credentials(v))
+	}
+	return remoteconfig.Store{}, fmt.Errorf(`%s: "true" needs a store; set %s=s3://bucket/prefix, or %s`, remoteEnable, remoteURL, v.prefix+rsmBackend)
+}
+
+func s3Of(v pluginValues) remoteconfig.S3 {
+	secret := func(key string) remoteconfig.Secret { return remoteconfig.Secret(v.string(key)) }
+	s3 := remoteconfig.S3{
+		Bucket: v.string(rsmBucket), Region: v.string(rsmRegion), Endpoint: v.string(rsmEndpoint),
+		StorageClass: v.string(rsmStorageClass), PartBytes: v.int64(rsmPartSize),
+		CallTimeout: v.millis(rsmCallTimeout), AttemptTimeout: v.millis(rsmAttemptTimeout), SkipCertificateCheck: !v.bool(rsmCheckCerts),
+		AccessKeyID: secret(rsmAccessKey), SecretAccessKey: secret(rsmSecretKey), SessionToken: secret(rsmSessionToken),
+		CredentialsFile: v.string(rsmCredentialsFile), Provider: awsProviders[strings.TrimPrefix(v.string(rsmProvider), awsProviderPackage)],
+	}
+	if v.has(rsmPathStyle) {
+		s3.PathStyle = new(v.bool(rsmPathStyle))
+	}
+	return s3
+}
+
+// What the parts of a bucket's address accept, for errors.
+const (
+	bucketNames = "the name of a bucket: 3 to 63 letters, digits, dots, hyphens or underscores"
+	regionNames = "the name of a region, such as eu-west-1"
+	endpoints   = "http://host:port or https://host:port, without credentials, path or parameters"
+)
+
+// checkS3Address shows no value in its error, because a URL with credentials may have been pasted there.
+func checkS3Address(v pluginValues) error {
+	switch {
+	case v.has(rsmBucket) && !isBucketName(v.string(rsmBucket)):
+		return wrongValue(v.prefix+rsmBucket, hidden, bucketNames)
+	case v.has(rsmRegion) && !isPlainName(v.string(rsmRegion)):
+		return wrongValue(v.prefix+rsmRegion, hidden, regionNames)
+	case v.has(rsmEndpoint) && !isEndpoint(v.string(rsmEndpoint)):
+		return wrongValue(v.prefix+rsmEndpoint, hidden, endpoints)
+	}
+	return v.require(rsmBackend, rsmBucket)
+}
+
+func isPlainName(name string) bool {
+	const letters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
+	return name != "" && strings.Trim(name, letters+".-_") == "" && strings.Trim(name, ".-_") == name
+}
+
+func isBucketName(name string) bool { return isPlainName(name) && len(name) >= 3 && len(name) <= 63 }
+
+func isEndpoint(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || len(u.Path) > 1 || strings.ContainsAny(address, "@?#") {
+		return false
+	}
+	port, err := strconv.ParseUint(u.Port(), 10, 16)
+	return u.Port() == "" || err == nil && port > 0
+}
+
+const awsProviderPackage = "software.amazon.awssdk.auth.credentials."
+
+// awsProviders has the classes of AWS's Java SDK whose work Gracchus does.
+var awsProviders = map[string]remoteconfig.Provider{
+	"DefaultCredentialsProvider":              remoteconfig.DefaultChain,
+	"EnvironmentVariableCredentialsProvider":  remoteconfig.Environment,
+	"WebIdentityTokenFileCredentialsProvider": remoteconfig.WebIdentity,
+	"ProfileCredentialsProvider":              remoteconfig.Profile,
+	"ContainerCredentialsProvider":            remoteconfig.Container,
+	"InstanceProfileCredentialsProvider":      remoteconfig.Instance,
+}
+
+// checkS3Credentials allows one complete source of credentials at most.
+func checkS3Credentials(v pluginValues) error {
+	for _, key := range []string{rsmAccessKey, rsmSecretKey, rsmSessionToken, rsmCredentialsFile} {
+		switch {
+		case !v.has(key):
+		case v.string(key) == "":
+			return fmt.Errorf("%s: it is empty; give it a value, or remove it", v.prefix+key)
+		case key != rsmCredentialsFile:
+			if err := v.require(key, rsmAccessKey, rsmSecretKey); err != nil {
+				return err
+			}
+		}
+	}
+	sources := slices.DeleteFunc([]string{rsmAccessKey, rsmCredentialsFile, rsmProvider}, func(key string) bool { return !v.has(key) })
+	if len(sources) > 1 {
+		return fmt.Errorf("%s: %s also says where the credentials come from; remove one of them", v.prefix+sources[0], v.prefix+sources[1])
+	}
+	if _, known := awsProviders[strings.TrimPrefix(v.string(rsmProvider), awsProviderPackage)]; v.has(rsmProvider) && !known {
+		return notSupported(v.prefix+rsmProvider, v.string(rsmProvider),
+			"remove it, or write "+awsProviderPackage+" and one of "+strings.Join(slices.Sorted(maps.Keys(awsProviders)), ", "))
+	}
+	return nil
+}

@@ -1,0 +1,123 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// gracchus.remote.url is a short form of some keys of Aiven's plugin. A wrong URL may have a secret anywhere, so no
+// error shows a part of it.
+
+// addURL adds the values that the URL stands for. Properties may repeat them, but not contradict them.
+func (v pluginValues) addURL(address string) error {
+	if address == "" {
+		return nil
+	}
+	implied, err := parseRemoteURL(address)
+	if err != nil {
+		return fmt.Errorf("%s: %w", remoteURL, err)
+	}
+	for _, key := range slices.Sorted(maps.Keys(implied)) {
+		if v.has(key) && v.string(key) != implied[key] {
+			return fmt.Errorf("%s: it contradicts %s; remove one of them", v.prefix+key, remoteURL)
+		}
+		v.values[key] = implied[key]
+	}
+	return nil
+}
+
+// parseRemoteURL returns the plugin's values by their keys. A key with the value "" must not be set.
+func parseRemoteURL(address string) (values, error) {
+	const forms = "write s3://bucket/prefix or file:///path"
+	scheme, _, complete := strings.Cut(address, "://")
+	scheme = strings.ToLower(scheme)
+	u, err := url.Parse(address)
+	switch {
+	case scheme != "file" && strings.Contains(address, "@"): // everybody who may describe the broker could read them
+		return nil, errors.New("the URL must not have credentials; " + credentialsAdvice)
+	case slices.Contains([]string{"gs", "gcs"}, scheme):
+		return nil, errors.New("the API of Google Cloud Storage is not supported yet; " + forms)
+	case slices.Contains([]string{"az", "azure", "azblob", "abfs", "abfss", "wasb", "wasbs"}, scheme):
+		return nil, errors.New("the API of Azure Blob Storage is not supported yet; " + forms)
+	case scheme == "http" || scheme == "https":
+		return nil, errors.New("the URL names a server, not a bucket; " + endpointAdvice)
+	case !complete || scheme != "s3" && scheme != "file":
+		return nil, errors.New("the URL does not begin with s3:// or file://; " + forms + ", without quotes")
+	case strings.ContainsAny(address, "#$") || strings.ContainsFunc(address, unicode.IsSpace):
+		return nil, errors.New("the URL has a space, # or $; a comment needs a line of its own, and nothing expands variables here; in a name, write %20, %23 or %24")
+	case err != nil:
+		return nil, errors.New("the URL is malformed; " + forms + ", and a percent sign as %25")
+	case scheme == "file":
+		return folderURLValues(u)
+	}
+	return bucketURLValues(u)
+}
+
+const (
+	credentialsAdvice = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in the environment, or the properties rsm.config." + rsmAccessKey + " and rsm.config." + rsmSecretKey
+	endpointAdvice    = "write s3://bucket/prefix?endpoint=https://host:port"
+)
+
+func folderURLValues(u *url.URL) (values, error) {
+	folder := path.Clean(u.Path)
+	switch {
+	case u.Host != "" || u.User != nil || !path.IsAbs(folder) || folder == "/" || strings.HasPrefix(folder, "/~"):
+		return nil, errors.New("the URL needs three slashes and the full path of a folder, such as file:///var/lib/gracchus-remote")
+	case u.RawQuery != "":
+		return nil, errors.New("the URL of a folder takes no parameters; remove them")
+	}
+	return values{rsmBackend: folderBackend, rsmRoot: folder, rsmBucket: "", rsmEndpoint: ""}, nil
+}
+
+func bucketURLValues(u *url.URL) (values, error) {
+	switch {
+	case u.Port() != "":
+		return nil, errors.New("the URL names a server, not a bucket; " + endpointAdvice)
+	case !isBucketName(u.Host):
+		return nil, errors.New("s3:// must be followed by " + bucketNames)
+	}
+	v, err := urlParameters(u.RawQuery)
+	if err != nil {
+		return nil, err
+	}
+	v[rsmBackend], v[rsmBucket], v[rsmRoot] = s3Backend, u.Host, ""
+	if u.Path == "" || u.Path == "/" {
+		return v, nil
+	}
+	prefix := strings.TrimSuffix(u.Path[1:], "/")
+	if !fs.ValidPath(prefix) || prefix == "." || strings.Contains(prefix, "&") || strings.ContainsFunc(prefix, unicode.IsControl) {
+		return nil, errors.New(`the prefix has "//", "&", a control character, or "." or ".." as a name; write s3://bucket/prefix, and "?" before the first parameter`)
+	}
+	v[rsmKeyPrefix] = prefix + "/"
+	return v, nil
+}
+
+func urlParameters(query string) (values, error) {
+	parameters, err := url.ParseQuery(query)
+	if err != nil {
+		return nil, errors.New("the parameters are malformed; write ?endpoint=https://host:port&region=name")
+	}
+	v := values{}
+	for _, name := range slices.Sorted(maps.Keys(parameters)) {
+		key, value := map[string]string{"endpoint": rsmEndpoint, "region": rsmRegion}[name], parameters.Get(name)
+		switch {
+		case key == "":
+			return nil, errors.New("the URL takes only the parameters endpoint and region; for credentials, " + credentialsAdvice)
+		case len(parameters[name]) > 1:
+			return nil, fmt.Errorf("the URL has the parameter %s twice; remove one", name)
+		case key == rsmEndpoint && !isEndpoint(value):
+			return nil, errors.New("the parameter endpoint takes " + endpoints)
+		case key == rsmRegion && !isPlainName(value):
+			return nil, errors.New("the parameter region takes " + regionNames)
+		}
+		v[key] = value
+	}
+	return v, nil
+}
