@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -62,6 +64,9 @@ func (h *topicHandlers) deleteTopics(ctx context.Context, r *server.Request, req
 	for i, err := range errs {
 		for _, place := range places[names[i]] {
 			resp.Topics[place].ErrorCode = h.codes.of(err)
+			if errors.Is(err, topics.ErrListsSegments) { // Kafka sends no text with the other errors
+				resp.Topics[place].ErrorMessage = new(err.Error())
+			}
 		}
 	}
 	h.from.waitIdle() // otherwise a new topic of the same name could still have the committed offsets

@@ -23,8 +23,8 @@ type BrokerConfigs struct {
 }
 
 // Alter replaces the dynamic configuration of this broker, or the defaults for all brokers, and notifies
-// the brokers. The error is kerr.InvalidRequest with Kafka's message, or kerr.NotController while the
-// cluster has no controller.
+// the brokers. The error is kerr.InvalidRequest with Kafka's message, kerr.InvalidConfig if tiered topics would be
+// compacted, or kerr.NotController while the cluster has no controller.
 func (b *BrokerConfigs) Alter(ctx context.Context, forAll bool, values []Op, validateOnly bool) error {
 	return b.update(ctx, forAll, values, func(stored map[string]string, encrypted []Op) error {
 		Replace(stored, encrypted)
@@ -60,7 +60,7 @@ func (b *BrokerConfigs) update(ctx context.Context, forAll bool, ops []Op, edit 
 		if err != nil {
 			return apierror.New(kerr.InvalidRequest, "%v", err)
 		}
-		return nil
+		return b.checkTieredTopics(ctx, before, stored, forAll)
 	}
 	if err := Update(ctx, b.ZooKeeper, entity, check, validateOnly); err != nil || validateOnly {
 		return err

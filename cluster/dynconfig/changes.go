@@ -2,11 +2,13 @@ package dynconfig
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -29,7 +31,8 @@ func (w *Watcher) load(ctx context.Context) error {
 }
 
 // begin reads the broker's dynamic configuration for the first time. There are no previous
-// values to keep, so it is an error if a default of topics is unknown.
+// values to keep, so it is an error if a default of topics is unknown, or if ZooKeeper and the file
+// disagree about the remote store.
 func (w *Watcher) begin(ctx context.Context) error {
 	entries, err := w.zk.GetAll(ctx, w.brokerEntities())
 	if err != nil {
@@ -40,6 +43,9 @@ func (w *Watcher) begin(ctx context.Context) error {
 			return fmt.Errorf("%w: %w", ErrUnusable, e.Err)
 		}
 		for name, reason := range w.setBroker(e) {
+			if errors.Is(reason, remoteconfig.ErrOnlyInFile) {
+				return fmt.Errorf("%w: znode %s: %s: %w", ErrUnusable, e.Entity.Path(), name, remoteconfig.ErrOnlyInFile)
+			}
 			if config.DefaultUnknown(name, reason) {
 				return fmt.Errorf("%w: znode %s: %w", ErrUnusable, e.Entity.Path(), reason)
 			}

@@ -19,16 +19,14 @@ type Overrides struct {
 	// Err is set if the configuration cannot be used. Do not treat it as empty then: using
 	// the defaults instead could delete records.
 	Err error
+	// Tiered says that the topic uses tiered storage. It is also set if another value is invalid.
+	Tiered bool
 }
 
 // TopicConfigs reads the overrides of all topics. Topics that are not in the result have
 // none.
 func TopicConfigs(ctx context.Context, zk *zkmeta.Configs) (map[string]Overrides, error) {
-	entities, err := zk.Entities(ctx, zkmeta.TopicEntities)
-	if err != nil {
-		return nil, err
-	}
-	entries, err := zk.GetAll(ctx, entities)
+	entries, err := topicEntries(ctx, zk)
 	if err != nil {
 		return nil, err
 	}
@@ -37,6 +35,14 @@ func TopicConfigs(ctx context.Context, zk *zkmeta.Configs) (map[string]Overrides
 		overrides[e.Entity.Name()] = checked(e)
 	}
 	return overrides, nil
+}
+
+func topicEntries(ctx context.Context, zk *zkmeta.Configs) ([]zkmeta.ConfigEntry, error) {
+	entities, err := zk.Entities(ctx, zkmeta.TopicEntities)
+	if err != nil {
+		return nil, err
+	}
+	return zk.GetAll(ctx, entities)
 }
 
 // TopicConfig reads the overrides of one topic. It returns an error if they cannot be used.
@@ -62,7 +68,7 @@ func checkStored(e zkmeta.ConfigEntry, check func(values map[string]string) erro
 
 func checked(e zkmeta.ConfigEntry) Overrides {
 	if err := checkStored(e, config.CheckTopicValues); err != nil {
-		return Overrides{Err: err}
+		return Overrides{Err: err, Tiered: isTieredEntry(e)}
 	}
-	return Overrides{Values: e.Values}
+	return Overrides{Values: e.Values, Tiered: isTieredEntry(e)}
 }

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -53,7 +54,7 @@ func (m *Manager) updateConfigs(ctx context.Context, topic string, edit func(ove
 		if err := edit(overrides); err != nil {
 			return err
 		}
-		if err := checkStaysRelay(topic, change.before, overrides); err != nil {
+		if err := cmp.Or(checkStaysRelay(topic, change.before, overrides), checkTiered(topic, change.before, overrides)); err != nil {
 			return err
 		}
 		err := m.settings.ValidateTopicAll(overrides)

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/apierror"
 	"github.com/gracchus-mq/gracchus/security/quota"
@@ -200,7 +202,7 @@ func (m *Manager) plan(ctx context.Context, req CreateRequest, refresh func() er
 			return nil, nil, err
 		}
 	}
-	if err := m.settings.ValidateTopicAll(configs); err != nil {
+	if err := cmp.Or(checkTiered(req.Name, nil, configs), m.settings.ValidateTopicAll(configs)); err != nil {
 		return nil, nil, err
 	}
 	addStoredRelayValues(configs)
@@ -225,6 +227,9 @@ func (m *Manager) AutoCreate(ctx context.Context, name string) error {
 	}
 	if m.cfg.CheckNewPartitions(name) != nil {
 		return kerr.UnknownTopicOrPartition // producers try again, and keep their records meanwhile
+	}
+	if name == remoteconfig.MetadataTopicName {
+		return kerr.UnknownTopicOrPartition // tiered storage creates it with its own settings
 	}
 	if !m.startCreating(name) {
 		return ErrBeingCreated

@@ -1,6 +1,7 @@
 package topics
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -43,7 +44,7 @@ func (m *Manager) createPartitions(ctx context.Context, req CreatePartitionsRequ
 	if protocol.ValidateTopicName(req.Name) != nil {
 		return apierror.New(kerr.UnknownTopicOrPartition, "The topic '%s' does not exist.", req.Name)
 	}
-	if err := m.cfg.CheckNewPartitions(req.Name); err != nil {
+	if err := cmp.Or(checkMetadataExpansion(req.Name), m.cfg.CheckNewPartitions(req.Name)); err != nil {
 		return err
 	}
 	deleting, err := m.zk.Topics.DeletionRequested(ctx, req.Name)

@@ -12,7 +12,7 @@ import (
 )
 
 // Delete requests the deletion of topics and waits until they are gone from this broker's
-// view. Errors are in the order of names: kerr.UnknownTopicOrPartition, or
+// view. Errors are in the order of names: kerr.UnknownTopicOrPartition, ErrListsSegments, or
 // kerr.RequestTimedOut if the deletion takes longer than timeout. With timeout <= 0 all
 // existing topics have that error.
 func (m *Manager) Delete(ctx context.Context, names []string, timeout time.Duration) []error {
@@ -33,6 +33,9 @@ func (m *Manager) deleteTopic(ctx context.Context, name string) error {
 	topic, known := m.view.Snapshot().Topic(name)
 	if !known {
 		return kerr.UnknownTopicOrPartition
+	}
+	if err := m.checkMetadataDeletion(ctx, name); err != nil {
+		return err
 	}
 	if err := quota.Take(ctx, len(topic.Partitions)); err != nil {
 		return err

@@ -32,25 +32,34 @@ type strays struct {
 }
 
 // effective returns the configuration for the logs of a topic with these overrides. It also records whether
-// the topic is tiered.
+// this broker refuses the topic because it is tiered.
 func (a *Applier) effective(topic string, own map[string]string) *config.Topic {
-	a.noteTiering(topic, own)
-	cfg := a.cfg.Settings.Topic(own)
-	if !dynconfig.IsTiered(own) && !a.cfg.Holds(topic) && !a.strays.has(topic) {
+	refused := a.noteTiering(topic, own)
+	cfg := a.withTieringRules(topic, own)
+	if !refused && !a.cfg.Holds(topic) && !a.strays.has(topic) {
 		return cfg
 	}
-	// The cleanup policy stays, because it also decides which records and which gaps are valid.
 	held := *cfg
-	held.RetentionMS, held.RetentionBytes, held.UncleanLeaderElection = -1, -1, false
-	held.MinCompactionLagMS, held.MaxCompactionLagMS = math.MaxInt64, math.MaxInt64
+	suspendRetention(&held)
+	suspendCompaction(&held)
+	held.UncleanLeaderElection = false
 	switch {
-	case dynconfig.IsTiered(own) || a.strays.has(topic):
+	case refused || a.strays.has(topic):
 		held.Relay = nil // the relay would delete finished records
 	case held.Relay != nil || a.cfg.LostRelay(topic):
 		// Also without its settings, no client may delete its records, and new timers count from their append.
 		held.Relay, held.MessageTimestampType = relayconfig.Hold(held.Relay), config.LogAppendTime
 	}
 	return &held
+}
+
+func suspendRetention(cfg *config.Topic) {
+	cfg.RetentionMS, cfg.RetentionBytes, cfg.LocalRetentionMS, cfg.LocalRetentionBytes = -1, -1, -1, -1
+}
+
+// suspendCompaction keeps the cleanup policy, because that also decides which records and which gaps are valid.
+func suspendCompaction(cfg *config.Topic) {
+	cfg.MinCompactionLagMS, cfg.MaxCompactionLagMS = math.MaxInt64, math.MaxInt64
 }
 
 // TopicConfig reads the configuration for a new log of a topic.
@@ -85,7 +94,10 @@ func (a *Applier) configsOf(names []string, own map[string]dynconfig.Overrides) 
 	return func(topic string) (*config.Topic, error) {
 		if !known[topic] {
 			a.strays.add(topic)
-			return a.cfg.Settings.Topic(KeepEverything()), nil
+			cfg := a.cfg.Settings.Topic(KeepEverything())
+			cfg.RemoteStorage = own[topic].Tiered
+			suspendRetention(cfg)
+			return cfg, nil
 		}
 		if err := own[topic].Err; err != nil {
 			return nil, err
@@ -138,8 +150,8 @@ func (a *Applier) LoadLogs(ctx context.Context) error {
 	return err
 }
 
-// tryLoadLogs opens the logs with the configurations of their topics, if all of these are valid and no topic of the
-// cluster is tiered.
+// tryLoadLogs opens the logs with the configurations of their topics, if all of these are valid. Without tiered
+// storage, no topic of the cluster may be tiered.
 func (a *Applier) tryLoadLogs(ctx context.Context) error {
 	var configOf func(topic string) (*config.Topic, error)
 	read := sync.OnceValue(func() error {

@@ -3,19 +3,23 @@ package configs
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
 	"github.com/gracchus-mq/gracchus/broker/internal/fanout"
 	"github.com/gracchus-mq/gracchus/cluster/dynconfig"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// The older records of a tiered topic are in remote storage, which Gracchus cannot read. Serving such a topic
-// would hide them. Opening its log would also drop the leader epochs below the local segments, and without these
-// Kafka cannot find the remote records either.
+// The older records of a tiered topic are in remote storage, which a broker without tiered storage cannot read.
+// Serving such a topic would hide them, so that broker refuses it.
 
-// tieredTopics are the topics with remote.storage.enable=true, as of the last reading of each one's configuration.
+const addRemoteStore = "set gracchus.remote.url, or remote.log.storage.system.enable=true and rsm.config.*, for the store that has the remote segments"
+
+// tieredTopics are the tiered topics that this broker refuses, as of the last reading of each one's configuration.
 type tieredTopics struct {
 	names   sync.Map                   // a set of topics
 	changed fanout.Subscribers[string] // gets the topic
@@ -31,32 +35,63 @@ func (t *tieredTopics) note(topic string, tiered bool) (changed bool) {
 	return !was
 }
 
-// IsTiered reports whether a topic uses tiered storage.
+// IsTiered reports whether a topic uses tiered storage although this broker has it off.
 func (a *Applier) IsTiered(topic string) bool {
 	_, tiered := a.tiered.names.Load(topic)
 	return tiered
 }
 
-// OnTieringChange calls f when a topic begins or ceases to use tiered storage.
+// OnTieringChange calls f when the result of IsTiered changes for a topic.
 func (a *Applier) OnTieringChange(f func(topic string)) { a.tiered.changed.Add(f) }
 
-// noteTiering records a topic's configuration.
-func (a *Applier) noteTiering(topic string, own map[string]string) {
-	tiered := dynconfig.IsTiered(own)
-	if !a.tiered.note(topic, tiered) {
-		return
+// noteTiering records a topic's configuration, and reports whether this broker refuses the topic.
+func (a *Applier) noteTiering(topic string, own map[string]string) (refused bool) {
+	refused = a.cfg.Settings.Broker().Remote == nil && dynconfig.IsTiered(own) && dynconfig.CanBeTiered(topic)
+	if !a.tiered.note(topic, refused) {
+		return refused
 	}
-	if tiered {
-		a.cfg.Logger.Error("a topic uses tiered storage, which Gracchus does not support; this broker leaves its partitions alone, and will not start again while the topic exists", "topic", topic)
+	if refused {
+		a.cfg.Logger.Error("a topic uses tiered storage, but this broker has it off; it leaves the topic's partitions alone, and will not start again until you "+addRemoteStore, "topic", topic)
 	}
 	a.tiered.changed.Publish(topic)
+	return refused
 }
 
-// refuseTiered returns an error if one of the cluster's topics is tiered. A topic that is being deleted does not
-// count, because its deletion may wait for this broker.
+// withTieringRules returns the configuration of a topic. It keeps the rules of tiered storage even if the znode or
+// the broker's defaults break them.
+func (a *Applier) withTieringRules(topic string, own map[string]string) *config.Topic {
+	if topic == remoteconfig.MetadataTopicName {
+		own = metadataOverrides(own)
+	}
+	cfg := a.cfg.Settings.Topic(own)
+	cfg.RemoteStorage = cfg.RemoteStorage && dynconfig.CanBeTiered(topic)
+	if cfg.RemoteStorage && cfg.Compact {
+		a.cfg.Logger.Warn("a tiered topic has or inherits the cleanup policy compact, and is not compacted; set its cleanup.policy=delete", "topic", topic)
+		suspendCompaction(cfg)
+	}
+	if cfg.RemoteStorage && !cfg.Delete {
+		suspendRetention(cfg)
+	}
+	return cfg
+}
+
+// metadataOverrides protects the list of remote segments. It inherits no retention from the broker. Its records are
+// synced before they are acknowledged, because local segments are deleted afterwards.
+func metadataOverrides(own map[string]string) map[string]string {
+	all := KeepEverything()
+	maps.Copy(all, own)
+	all["cleanup.policy"], all["flush.messages"] = "delete", "1"
+	return all
+}
+
+// refuseTiered returns an error if one of the cluster's topics is tiered, and this broker has tiered storage off. A
+// topic that is being deleted does not count, because its deletion may wait for this broker.
 func (a *Applier) refuseTiered(ctx context.Context, topics []string, own map[string]dynconfig.Overrides) error {
+	if a.cfg.Settings.Broker().Remote != nil {
+		return nil
+	}
 	const most = 10
-	tiered := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !dynconfig.IsTiered(own[topic].Values) })
+	tiered := slices.DeleteFunc(slices.Clone(topics), func(topic string) bool { return !own[topic].Tiered })
 	if len(tiered) > 0 && a.cfg.Settings.Broker().Topics.DeleteEnable {
 		deleting, err := a.zk.Topics.DeletionRequests(ctx, nil)
 		if err != nil {
@@ -67,6 +102,6 @@ func (a *Applier) refuseTiered(ctx context.Context, topics []string, own map[str
 	if len(tiered) == 0 {
 		return nil
 	}
-	return fmt.Errorf("the cluster has topics with remote.storage.enable=true (%s), and Gracchus does not support tiered storage: "+
-		"keep Kafka, or let Kafka copy their records to other topics and delete them; no log was opened", text.List(tiered, most))
+	return fmt.Errorf("the cluster has topics with remote.storage.enable=true (%s), but this broker has tiered storage off: %s; no log was opened",
+		text.List(tiered, most), addRemoteStore)
 }
