@@ -33,6 +33,8 @@
 // a follower changes its log only under the role's lock, and only if the role is the one in
 // which it sent the request.
 //
+// A follower of a tiered partition copies only what the leader has on its disk (remote_start.go).
+//
 // # Parts
 //
 // [Replicas] and [Partition] list their parts. A job that has state of its own is a part, and gets only
@@ -41,8 +43,8 @@
 //
 // # Logs that stay untouched
 //
-// The broker takes no role for a tiered topic, or for a log that a restored backup does not
-// account for (guard.go).
+// The broker takes no role for a tiered topic while it has tiered storage off, or for a log that a
+// restored backup does not account for (guard.go).
 //
 // # Locks
 //

@@ -26,7 +26,7 @@ func (f *fetcher) apply(ctx context.Context) error {
 			if c == nil || !c.inSession {
 				continue
 			}
-			f.applyOne(c, q)
+			f.applyOne(ctx, c, q)
 		}
 	}
 	clear(f.response.Topics) // otherwise they would keep a large buffer alive while the partitions are idle
@@ -39,12 +39,14 @@ func (f *fetcher) apply(ctx context.Context) error {
 }
 
 // applyOne applies the response for one partition.
-func (f *fetcher) applyOne(c *fetchedPartition, q *kmsg.FetchResponseTopicPartition) {
+func (f *fetcher) applyOne(ctx context.Context, c *fetchedPartition, q *kmsg.FetchResponseTopicPartition) {
 	switch err := kerr.ErrorForCode(q.ErrorCode); err {
 	case nil:
 		f.applyData(c, q)
 	case kerr.OffsetOutOfRange:
 		f.outOfRange = append(f.outOfRange, c)
+	case kerr.OffsetMovedToTieredStorage:
+		f.beginRemoteStart(ctx, c)
 	default:
 		// The broker is not the leader yet or not any more, or one side does not know the topic
 		// yet. A request of the controller will change that.
@@ -159,25 +161,15 @@ func (f *fetcher) checkMissingRecords(ctx context.Context) error {
 
 // leaderOffset asks the leader for its log start or log end offset.
 func (f *fetcher) leaderOffset(ctx context.Context, c *fetchedPartition, timestamp int64) (int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	req.Version = lastListOffsets
-	req.ReplicaID = f.broker
-	q := kmsg.NewListOffsetsRequestTopicPartition()
-	q.Partition = c.p.tp.Partition
-	q.CurrentLeaderEpoch = c.role.leaderEpoch
-	q.Timestamp = timestamp
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: c.p.tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{q}}}
+	req := listOffsetRequest(f.broker, c.p.tp, c.role.leaderEpoch, timestamp)
 	resp := kmsg.NewPtrListOffsetsResponse()
 	resp.Version = req.Version
 	if err := f.conn.roundTrip(ctx, req, resp, 0); err != nil {
 		f.conn.close()
 		return -1, err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return -1, errors.New("the response to ListOffsets is not about the requested partition")
-	}
-	listed := resp.Topics[0].Partitions[0]
-	return listed.Offset, kerr.ErrorForCode(listed.ErrorCode)
+	offset, _, err := listedOffset(resp)
+	return offset, err
 }
 
 // applied decides how to go on with a partition.

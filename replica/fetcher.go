@@ -42,7 +42,7 @@ type fetcher struct {
 	epoch          int64 // the broker epoch that the session's requests carry
 	partitions     map[*Partition]*fetchedPartition
 	byTarget       map[fetchTarget]*fetchedPartition
-	delayed        map[*fetchedPartition]time.Time // failed partitions, and when to try them again
+	delayed        map[*fetchedPartition]time.Time // partitions that have failed or wait, and when to try them again
 	missingRecords map[*fetchedPartition]time.Time // partitions that lack committed records, and when the leader was last asked for its log end offset
 	withoutTopicID int                             // number of partitions whose topic has no id
 	conn           leaderConn
@@ -164,6 +164,9 @@ func (f *fetcher) begin(c *fetchedPartition) {
 }
 
 func (f *fetcher) drop(c *fetchedPartition) {
+	if c.starting != nil {
+		c.starting.cancel()
+	}
 	f.leaveOut(c)
 	delete(f.partitions, c.p)
 	delete(f.delayed, c)
@@ -216,15 +219,26 @@ const firstBackoff = 50 * time.Millisecond
 
 // backoff grows up to replica.fetch.backoff.ms. Kafka waits that long after the first failure.
 func (f *fetcher) backoff(failures int) time.Duration {
-	return min(firstBackoff<<min(failures-1, 10), f.settings.FetchBackoff)
+	return backoffUpTo(f.settings.FetchBackoff, failures)
+}
+
+func backoffUpTo(limit time.Duration, failures int) time.Duration {
+	return min(firstBackoff<<min(failures-1, 10), limit)
 }
 
 func (f *fetcher) retryDelayed(now time.Time) {
 	for c, at := range f.delayed {
-		if !at.After(now) {
-			delete(f.delayed, c)
-			f.begin(c)
+		if at.After(now) {
+			continue
 		}
+		if c.starting != nil {
+			if wait := f.pollRemoteStart(c); wait > 0 {
+				f.delayed[c] = now.Add(wait)
+				continue
+			}
+		}
+		delete(f.delayed, c)
+		f.begin(c)
 	}
 }
 

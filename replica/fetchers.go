@@ -36,6 +36,7 @@ type fetchers struct {
 
 	saveLogStarts func([]protocol.TopicPartition) []error
 	throttles     Throttles
+	remoteStarter *remoteStarter
 	tasks         async.Group
 
 	mu      sync.Mutex

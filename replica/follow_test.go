@@ -34,12 +34,12 @@ func TestOldLeaderCannotChangeLog(t *testing.T) {
 		"follows in a new epoch": func(w *world) { w.follows(1) },
 		"leads":                  func(w *world) { w.leads(t0, 1, self, 2) },
 		"deleted": func(w *world) {
-			if _, err := w.replicas.Roles.StopReplicas(1, []StopChange{{Partition: t0, LeaderEpoch: -2, Delete: true}}); err != nil {
+			if _, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{Partition: t0, LeaderEpoch: -2, Delete: true}}); err != nil {
 				w.t.Fatal(err)
 			}
 		},
 		"stopped": func(w *world) {
-			if _, err := w.replicas.Roles.StopReplicas(1, []StopChange{{Partition: t0, LeaderEpoch: 0}}); err != nil {
+			if _, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{Partition: t0, LeaderEpoch: 0}}); err != nil {
 				w.t.Fatal(err)
 			}
 		},

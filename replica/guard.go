@@ -8,9 +8,9 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 )
 
-// This file keeps replicas away from logs that this broker must not change: those of tiered topics, and those
-// that a restored backup does not account for. To the controller they look like logs on a failed disk, so it
-// elects other replicas.
+// This file keeps replicas away from logs that this broker must not change: those of tiered topics while it has
+// tiered storage off, and those that a restored backup does not account for. To the controller they look like
+// logs on a failed disk, so it elects other replicas.
 
 // RestoreGuard protects logs after a restore. Its methods must return at once.
 type RestoreGuard interface {
@@ -34,7 +34,7 @@ func (g guards) isStray(tp protocol.TopicPartition) bool {
 func (g guards) checkRole(tp protocol.TopicPartition) error {
 	switch {
 	case g.isTiered != nil && g.isTiered(tp.Topic):
-		return fmt.Errorf("%v uses tiered storage, which Gracchus does not support; move it to a Kafka broker: %w", tp, kerr.KafkaStorageError)
+		return fmt.Errorf("%v uses tiered storage, which is off on this broker; set gracchus.remote.url or remote.log.storage.system.enable: %w", tp, kerr.KafkaStorageError)
 	case g.isStray(tp):
 		return fmt.Errorf("%v has a log here that the restored state does not account for; see gracchus restore --pending: %w", tp, kerr.KafkaStorageError)
 	}

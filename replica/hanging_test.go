@@ -145,7 +145,7 @@ func TestDeletionHangs(t *testing.T) {
 		t.Helper()
 		within(t, "deletion", func() {
 			var err error
-			if errs, err = w.replicas.Roles.StopReplicas(1, []StopChange{{t0, epochDuringDelete, true}, {elsewhere, epochDuringDelete, true}}); err != nil {
+			if errs, err = w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{t0, epochDuringDelete, true}, {elsewhere, epochDuringDelete, true}}); err != nil {
 				t.Error(err)
 			}
 		})

@@ -50,7 +50,7 @@ func TestTrafficOfDeletedTopic(t *testing.T) {
 	mustAppend(t, p, produce, batch(t, 1000, 2))
 	const name = "kafka_server_brokertopicmetrics_messagesin_total"
 	w.expectMetrics(name+`{topic="t"} 3`, name+`{topic="u"} 2`, name+" 5")
-	if errs, err := w.replicas.Roles.StopReplicas(1, []StopChange{{Partition: t0, LeaderEpoch: epochDuringDelete, Delete: true}}); err != nil || errs[0] != nil {
+	if errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{Partition: t0, LeaderEpoch: epochDuringDelete, Delete: true}}); err != nil || errs[0] != nil {
 		t.Fatal(err, errs)
 	}
 	w.expectMetrics(name+`{topic="u"} 2`, name+" 5")

@@ -174,7 +174,7 @@ func TestMoveEndsEarly(t *testing.T) {
 	if err := w.replicas.MoveToDir(t0, others[0]); err != nil {
 		t.Fatal(err)
 	}
-	if errs, err := w.replicas.Roles.StopReplicas(1, []StopChange{{Partition: t0, LeaderEpoch: epochDuringDelete, Delete: true}}); err != nil || errs[0] != nil {
+	if errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{Partition: t0, LeaderEpoch: epochDuringDelete, Delete: true}}); err != nil || errs[0] != nil {
 		t.Fatal(err, errs)
 	}
 	if got := future(); len(got) != 0 {

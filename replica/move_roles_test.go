@@ -203,7 +203,7 @@ func TestTargetIsFullWhenMoveCompletes(t *testing.T) {
 			}
 		},
 		"delete": func(t *testing.T, w *world, _ *Partition, _ string) {
-			errs, err := w.replicas.Roles.StopReplicas(1, []StopChange{{Partition: t0, LeaderEpoch: epochDuringDelete, Delete: true}})
+			errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{Partition: t0, LeaderEpoch: epochDuringDelete, Delete: true}})
 			if err := errors.Join(append(errs, err)...); err != nil {
 				t.Error(err)
 			}

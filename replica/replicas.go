@@ -42,11 +42,14 @@ type Config struct {
 	Throttles   Throttles // optional
 	// MoveRate limits the copying between log directories. Optional.
 	MoveRate *quota.Replication
+	// RemoteStart and BeforeTopicDeletion are nil without tiered storage.
+	RemoteStart         RemoteStart
+	BeforeTopicDeletion BeforeTopicDeletion
 	// ResendRoles asks the controller to send this broker all its roles again, as after the
 	// failure of a log directory. Optional.
 	ResendRoles func()
-	// IsTiered reports whether a topic uses tiered storage. This broker takes no role in its partitions. It is
-	// called after TopicConfig, and must return at once. Optional.
+	// IsTiered reports whether a topic uses tiered storage while this broker has it off. This broker takes no
+	// role in its partitions. It is called after TopicConfig, and must return at once. Optional.
 	IsTiered func(topic string) bool
 	Restore  RestoreGuard // optional
 	Logger   *slog.Logger // nil discards all messages
@@ -99,12 +102,13 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		r.elections = newElections(cfg, s, r.table, &r.events)
 		r.fetchers = newFetchers(cfg.BrokerID, cfg.BrokerEpoch, cfg.Replication, cfg.Peers, cfg.Logger)
 		r.fetchers.saveLogStarts, r.fetchers.throttles = store.SaveStartOffsets, s.throttles
+		r.fetchers.remoteStarter = newRemoteStarter(cfg)
 	}
 	r.mover = &mover{logger: cfg.Logger, rate: cfg.MoveRate, table: r.table, fetchers: r.fetchers, queues: map[string][]*storage.Move{}}
 	r.Roles = Roles{
 		shared: s, store: store, table: r.table, events: &r.events, fetchers: r.fetchers, elections: r.elections, mover: r.mover,
 		logs:   logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig},
-		resend: cfg.ResendRoles, logger: cfg.Logger, received: make(chan struct{}),
+		resend: cfg.ResendRoles, beforeTopicDeletion: cfg.BeforeTopicDeletion, logger: cfg.Logger, received: make(chan struct{}),
 	}
 	store.Monitor.OnDirFailure(r.Roles.dirFailed)
 	store.Monitor.OnStall(r.Roles.stallChanged)

@@ -46,6 +46,8 @@ type Roles struct {
 	resend    func() // Config.ResendRoles
 	logger    *slog.Logger
 
+	beforeTopicDeletion BeforeTopicDeletion // may be nil
+
 	receivedOnce sync.Once
 	received     chan struct{} // closed when the first roles have been applied
 	deleting     sync.Map      // a protocol.TopicPartition for each running deletion, perhaps on a disk that hangs

@@ -152,7 +152,7 @@ func TestControllerEpochs(t *testing.T) {
 		return err
 	}
 	stop := func(epoch int32) error {
-		_, err := w.replicas.Roles.StopReplicas(epoch, nil)
+		_, err := w.replicas.Roles.StopReplicas(t.Context(), epoch, nil)
 		return err
 	}
 	for _, step := range []struct {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -33,7 +34,11 @@ type StopChange struct {
 //
 // Without deletion the role stays, as in Kafka. The replica only stops fetching from its
 // leader. A stray log is not deleted, see RestoreGuard.
-func (r *Roles) StopReplicas(controllerEpoch int32, changes []StopChange) (errs []error, err error) {
+func (r *Roles) StopReplicas(ctx context.Context, controllerEpoch int32, changes []StopChange) (errs []error, err error) {
+	if err := r.ObserveController(controllerEpoch); err != nil {
+		return nil, err
+	}
+	announced := r.announceDeletions(ctx, changes) // writes to ZooKeeper, so take no lock yet
 	defer r.events.deliver()
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -48,6 +53,9 @@ func (r *Roles) StopReplicas(controllerEpoch int32, changes []StopChange) (errs 
 		if !c.Delete || r.shared.guards.isStray(c.Partition) { // the controller does not know the records of a stray log
 			stops = append(stops, c)
 			stopIndexes = append(stopIndexes, i)
+			continue
+		}
+		if errs[i] = announced[c.Partition.Topic]; errs[i] != nil {
 			continue
 		}
 		if _, under := r.deleting.LoadOrStore(c.Partition, true); under {

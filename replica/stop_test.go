@@ -41,7 +41,7 @@ func TestStopReplicas(t *testing.T) {
 			if _, done := p.Committer.NotifyAt(1, 5, func(err error) { heard = err }); done {
 				t.Fatal("the high watermark passed the record before a follower had it")
 			}
-			errs, err := w.replicas.Roles.StopReplicas(1, []StopChange{c.stop})
+			errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{c.stop})
 			if err != nil || !errors.Is(errs[0], c.err) {
 				t.Fatalf("%v, %v; want %v", errs, err, c.err)
 			}
@@ -85,7 +85,7 @@ func TestStopWhatIsNotHosted(t *testing.T) {
 		t.Fatal(err)
 	}
 	nowhere := protocol.TopicPartition{Topic: "nowhere"}
-	errs, err := w.replicas.Roles.StopReplicas(1, []StopChange{{t0, epochDuringDelete, true}, {nowhere, epochDuringDelete, true}})
+	errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{t0, epochDuringDelete, true}, {nowhere, epochDuringDelete, true}})
 	if err := errors.Join(append(errs, err)...); err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestDeletedMeanwhile(t *testing.T) {
 	p := w.leads(t0, 5)
 	mustAppend(t, p, produce, batch(t, 1, 1))
 	before := p.role.Load()
-	if errs, err := w.replicas.Roles.StopReplicas(1, []StopChange{{t0, epochDuringDelete, true}}); err != nil || errs[0] != nil {
+	if errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{t0, epochDuringDelete, true}}); err != nil || errs[0] != nil {
 		t.Fatal(errs, err)
 	}
 	_, read := before.log.Reader.Read(0, 1000, 1, true)
@@ -120,7 +120,7 @@ func TestRecreatedAfterDeletion(t *testing.T) {
 	w := newWorld(t)
 	old := w.leads(t0, 5)
 	mustAppend(t, old, produce, batch(t, 1, 3))
-	if errs, err := w.replicas.Roles.StopReplicas(1, []StopChange{{t0, epochDuringDelete, true}}); err != nil || errs[0] != nil {
+	if errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{t0, epochDuringDelete, true}}); err != nil || errs[0] != nil {
 		t.Fatal(errs, err)
 	}
 	again := change(epoch(0), version(0), id(protocol.TopicID{1}))
@@ -142,7 +142,7 @@ func TestDeletionThatFails(t *testing.T) {
 	w.leads(t1, 1)
 	bad, _ := w.store.Log(t1)
 	w.faults.Inject(vfstest.FailOp(vfstest.OpRename, bad.Dir(), errors.New("disk on fire")))
-	errs, err := w.replicas.Roles.StopReplicas(1, []StopChange{{t0, 1, true}, {t1, 1, true}})
+	errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{t0, 1, true}, {t1, 1, true}})
 	w.faults.Inject(nil)
 	if err != nil || errs[0] != nil || !errors.Is(errs[1], kerr.KafkaStorageError) {
 		t.Errorf("errors %v and %v, want KafkaStorageError only for the second partition", errs, err)
@@ -188,7 +188,7 @@ func TestFailedDirectory(t *testing.T) {
 		if _, err := w.replicas.Partition(t0); !errors.Is(err, kerr.KafkaStorageError) {
 			t.Errorf("Partition: error %v, want KafkaStorageError", err)
 		}
-		if errs, _ := w.replicas.Roles.StopReplicas(1, []StopChange{{t0, epochDuringDelete, true}}); !errors.Is(errs[0], kerr.KafkaStorageError) {
+		if errs, _ := w.replicas.Roles.StopReplicas(t.Context(), 1, []StopChange{{t0, epochDuringDelete, true}}); !errors.Is(errs[0], kerr.KafkaStorageError) {
 			t.Errorf("deletion: errors %v, want KafkaStorageError", errs)
 		}
 		mustAppend(t, good, produce, batch(t, 1, 1))

@@ -11,9 +11,9 @@ import (
 )
 
 // stopReplica stops replicas on this broker, and deletes them if requested.
-func (h *fromController) stopReplica(_ context.Context, r *server.Request, req *kmsg.StopReplicaRequest, resp *kmsg.StopReplicaResponse) error {
+func (h *fromController) stopReplica(ctx context.Context, r *server.Request, req *kmsg.StopReplicaRequest, resp *kmsg.StopReplicaResponse) error {
 	changes := stopChanges(r.Header.Version, req)
-	errs, err := h.applyStops(r, req, changes)
+	errs, err := h.applyStops(ctx, r, req, changes)
 	resp.ErrorCode = h.codes.of(err)
 	h.stopRefusals.logErrors("StopReplica", func(i int) protocol.TopicPartition { return changes[i].Partition }, errs)
 	// Every partition gets an entry. Without one, the controller assumes that the deletion is still
@@ -28,13 +28,13 @@ func (h *fromController) stopReplica(_ context.Context, r *server.Request, req *
 	return nil
 }
 
-func (h *fromController) applyStops(r *server.Request, req *kmsg.StopReplicaRequest, changes []replica.StopChange) ([]error, error) {
+func (h *fromController) applyStops(ctx context.Context, r *server.Request, req *kmsg.StopReplicaRequest, changes []replica.StopChange) ([]error, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}
-	return h.replicas.Roles.StopReplicas(req.ControllerEpoch, changes)
+	return h.replicas.Roles.StopReplicas(ctx, req.ControllerEpoch, changes)
 }
 
 func stopChanges(version int16, req *kmsg.StopReplicaRequest) (changes []replica.StopChange) {

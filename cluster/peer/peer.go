@@ -61,7 +61,7 @@ const (
 	ForShareState
 	// ForRemoteMetadata is for the fetches of __remote_log_metadata, which wait for records.
 	ForRemoteMetadata
-	// ForRemoteOffsets is for requests for the offsets of that topic.
+	// ForRemoteOffsets is for requests for the offsets of that topic, and of tiered partitions.
 	ForRemoteOffsets
 )
 

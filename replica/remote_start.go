@@ -1,0 +1,169 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+// This file handles OFFSET_MOVED_TO_TIERED_STORAGE: the leader's disk no longer has a follower's next record. The
+// follower takes the leader epochs and the producers' state from a remote segment, and continues at its end.
+
+// RemoteStart finds the remote segment that has the record at offset in this leader epoch. It returns the offset
+// after the segment, and the segment's leader epochs and producer snapshot. It may be slow.
+type RemoteStart func(ctx context.Context, p remote.Partition, epoch int32, offset int64) (next int64, epochs, snapshot []byte, err error)
+
+const (
+	maxRemoteStarts       = 8                     // under way in the whole broker
+	remoteStartTimeout    = time.Minute           // for one attempt
+	remoteStartPoll       = 50 * time.Millisecond // how often an idle fetcher looks for the result
+	maxRemoteStartBackoff = 5 * time.Second
+	remoteStartWarnEvery  = 60 // failures of a partition
+)
+
+// remoteStartAttempt is an attempt that is under way. Its partition is delayed meanwhile.
+type remoteStartAttempt struct {
+	cancel context.CancelFunc
+	result chan error // has room for the result
+}
+
+// beginRemoteStart begins an attempt in another goroutine, so that the fetcher's other partitions do not wait.
+func (f *fetcher) beginRemoteStart(ctx context.Context, c *fetchedPartition) {
+	ctx, cancel := context.WithCancel(ctx)
+	attempt := &remoteStartAttempt{cancel, make(chan error, 1)}
+	c.starting = attempt
+	f.leaveOut(c)
+	f.delayed[c] = time.Now().Add(remoteStartPoll)
+	f.tasks.Go(func(context.Context) { attempt.result <- f.remoteStarter.run(ctx, c.p, c.role) })
+}
+
+// pollRemoteStart returns how much longer a partition with an attempt must wait, or 0 after a success.
+func (f *fetcher) pollRemoteStart(c *fetchedPartition) time.Duration {
+	var err error
+	select {
+	case err = <-c.starting.result:
+	default:
+		return remoteStartPoll
+	}
+	c.starting.cancel()
+	c.starting = nil
+	if err == nil || errors.Is(err, errNotFollowing) {
+		c.startFailures = 0
+		return 0
+	}
+	level := slog.LevelDebug
+	if c.startFailures%remoteStartWarnEvery == 0 {
+		level = slog.LevelWarn
+	}
+	c.startFailures++
+	c.p.copier.failing.Store(true)
+	f.logger.Log(context.Background(), level, "cannot continue a replica after the records in remote storage; it will be tried again", "partition", c.p.tp.String(), "err", err)
+	return backoffUpTo(maxRemoteStartBackoff, c.startFailures)
+}
+
+// remoteStarter does the slow part of the attempts. It is safe for concurrent use.
+type remoteStarter struct {
+	broker int32
+	peers  Peers
+	read   RemoteStart // nil without tiered storage
+	slots  chan struct{}
+	logger *slog.Logger
+}
+
+func newRemoteStarter(cfg Config) *remoteStarter {
+	return &remoteStarter{cfg.BrokerID, cfg.Peers, cfg.RemoteStart, make(chan struct{}, maxRemoteStarts), cfg.Logger}
+}
+
+// remoteState is the result of a RemoteStart.
+type remoteState struct {
+	next             int64
+	epochs, snapshot []byte
+}
+
+// run lets the log of a follower in role r continue after the leader's remote records.
+func (s *remoteStarter) run(ctx context.Context, p *Partition, r *role) error {
+	if s.read == nil {
+		return errors.New("this broker has tiered storage off: give it the leader's settings for remote storage")
+	}
+	if err := async.Acquire(ctx, s.slots); err != nil {
+		return err
+	}
+	defer func() { <-s.slots }()
+	ctx, cancel := context.WithTimeout(ctx, remoteStartTimeout)
+	defer cancel()
+	leader := leaderQueries{s.peers, s.broker, p.tp, r}
+	state, err := s.find(ctx, leader)
+	if err != nil {
+		return err
+	}
+	start, _, err := leader.offset(ctx, Earliest)
+	if err != nil {
+		return err
+	}
+	err = p.copier.truncate(r, func(log *commitlog.Log) error {
+		if end := log.EndOffset(); state.next <= end {
+			return fmt.Errorf("the remote segment ends before offset %d, and the log already ends at %d", state.next, end)
+		}
+		return log.StartAt(state.next, min(start, state.next), state.epochs, state.snapshot)
+	})
+	if err == nil {
+		s.logger.Info("a replica continues after the records in remote storage", "partition", p.tp.String(), "start", start, "localStart", state.next)
+	}
+	return err
+}
+
+// errForeignEnd means that a remote segment ends with records that an unclean election has removed.
+var errForeignEnd = errors.New("the leader does not have its last records; the replica waits until the leader has copied a segment of its own")
+
+// find returns the state after the remote segment that reaches the leader's first local record. If that
+// segment has a foreign end, it takes the leader's last remote segment.
+func (s *remoteStarter) find(ctx context.Context, leader leaderQueries) (remoteState, error) {
+	offset, epoch, err := leader.beforeLocalStart(ctx)
+	if err != nil {
+		return remoteState{}, err
+	}
+	state, err := s.stateAfter(ctx, leader, epoch, offset)
+	if !errors.Is(err, errForeignEnd) {
+		return state, err
+	}
+	copied, epoch, askErr := leader.offset(ctx, LatestTiered)
+	if askErr != nil || copied <= offset {
+		return remoteState{}, errors.Join(err, askErr)
+	}
+	return s.stateAfter(ctx, leader, epoch, copied)
+}
+
+// stateAfter reads the state after the remote segment with a record, and makes sure that the leader has the
+// segment's last record, too.
+func (s *remoteStarter) stateAfter(ctx context.Context, leader leaderQueries, epoch int32, offset int64) (state remoteState, err error) {
+	failed := func(err error) (remoteState, error) {
+		return remoteState{}, fmt.Errorf("the remote segment with offset %d of leader epoch %d: %w", offset, epoch, err)
+	}
+	p := remote.Partition{TopicPartition: leader.tp, TopicID: leader.role.log.Metadata.TopicID()}
+	if state.next, state.epochs, state.snapshot, err = s.read(ctx, p, epoch, offset); err != nil {
+		return failed(err)
+	}
+	epochs, err := commitlog.ParseEpochs(state.epochs)
+	if err != nil {
+		return failed(err)
+	}
+	lineage := remote.Lineage{Epochs: epochs, End: state.next}
+	if found, _ := lineage.EpochAt(offset); found != epoch {
+		return failed(fmt.Errorf("its list of leader epochs has epoch %d there", found))
+	}
+	last, _ := lineage.EpochAt(state.next - 1)
+	end, err := leader.epochEnd(ctx, last)
+	if err != nil {
+		return remoteState{}, err
+	}
+	if end.Epoch != last || end.EndOffset < state.next {
+		return failed(errForeignEnd)
+	}
+	return state, nil
+}

@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+)
+
+// BeforeTopicDeletion makes sure that the remote segments of a topic will be deleted. Every broker with a replica
+// calls it before it deletes the topic's logs. It may block, and no lock of this package is held. After an error the
+// logs stay, and the controller is asked to repeat its request.
+type BeforeTopicDeletion func(ctx context.Context, topic string, id protocol.TopicID) error
+
+// announceDeletions calls BeforeTopicDeletion once for each tiered topic that the changes delete. It returns
+// the result for each of these topics.
+func (r *Roles) announceDeletions(ctx context.Context, changes []StopChange) map[string]error {
+	if r.beforeTopicDeletion == nil {
+		return nil
+	}
+	results := map[string]error{}
+	for _, c := range changes {
+		topic := c.Partition.Topic
+		if _, done := results[topic]; done || !c.deletesTopic() || r.shared.guards.isStray(c.Partition) {
+			continue
+		}
+		id := r.tieredTopicID(c.Partition)
+		if id.IsZero() {
+			continue
+		}
+		results[topic] = nil
+		if err := r.beforeTopicDeletion(ctx, topic, id); err != nil {
+			results[topic] = fmt.Errorf("prepare the deletion of the remote segments of %s: %w: %w", topic, err, kerr.KafkaStorageError)
+			r.resend()
+		}
+	}
+	return results
+}
+
+// tieredTopicID returns the topic id of a tiered log. It is zero for other partitions.
+func (r *Roles) tieredTopicID(tp protocol.TopicPartition) protocol.TopicID {
+	if log, ok := r.store.Log(tp); ok && log.Tier.Enabled() {
+		return log.Metadata.TopicID()
+	}
+	return protocol.TopicID{}
+}
+
+// deletesTopic tells the deletion of a topic from the move of a replica.
+func (c StopChange) deletesTopic() bool { return c.Delete && c.LeaderEpoch == epochDuringDelete }
