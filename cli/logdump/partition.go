@@ -113,10 +113,14 @@ func (p *partition) examineFiles(isWhole bool, logStart int64) {
 }
 
 // startIsKnown reports whether the first segment must begin at start, or before it. Retention renames a segment
-// before it changes the leader epochs, and Kafka's tiered storage keeps the epochs of segments that are elsewhere.
+// before it changes the leader epochs, and tiered storage keeps the epochs of segments that are elsewhere.
 func (p *partition) startIsKnown() bool {
-	return p.start >= 0 && len(p.segments) > 0 && isGone(filepath.Join(parentOf(p.dir), tieredCache)) &&
+	return p.start >= 0 && len(p.segments) > 0 && !p.mayBeTiered() &&
 		!p.has(".deleted", func(base int64) bool { return base <= p.start })
+}
+
+func (p *partition) mayBeTiered() bool {
+	return commitlog.IsTiered(vfs.OS(), p.dir) || !isGone(filepath.Join(parentOf(p.dir), tieredCache))
 }
 
 // isOrphan reports whether an index shows that its segment is lost. A broker that deletes or replaces a segment

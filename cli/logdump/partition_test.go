@@ -102,6 +102,7 @@ func TestWhatIsMissingFromALog(t *testing.T) {
 		"compaction":              {change: func(l logDir) { l.checkpoint("cleaner", 4); l.removeSegment(2) }, gaps: 1},
 		"copy of a compacted log": {change: func(l logDir) { l.removeSegment(2); l.segment(4, "key", 4, 9) }, gaps: 1},
 		"retention":               {change: func(l logDir) { l.epochs(2); l.removeSegment(0) }},
+		"tiered storage":          {change: func(l logDir) { write(l.T, l.path("gracchus-tiered"), nil); l.removeSegment(0) }},
 		"retention left indexes":  {change: func(l logDir) { l.epochs(2); l.must(os.Remove(l.file(0, ".log"))) }},
 		"retention at work":       {change: func(l logDir) { l.must(os.Rename(l.file(0, ".log"), l.file(0, ".log.deleted"))) }},
 		"deleted records":         {change: func(l logDir) { l.checkpoint("log-start", 3); l.removeSegment(0) }},

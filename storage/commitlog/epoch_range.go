@@ -25,3 +25,10 @@ func EpochRange(fsys vfs.FS, dir string) (first, last int64, err error) {
 	}
 	return all[0].offset, all[len(all)-1].offset, nil
 }
+
+// IsTiered reports whether the directory of a log shows that older segments may be in remote storage. Kafka
+// leaves no such sign.
+func IsTiered(fsys vfs.FS, dir string) bool {
+	_, err := fsys.Stat(filepath.Join(dir, tieredFile))
+	return err == nil
+}

@@ -24,7 +24,13 @@ func checkInvariants(l *Log) error {
 	end, active := l.EndOffset(), l.segments.active()
 	f, p := &l.Flusher, &l.Producers
 
-	ascending("0 ≤ base ≤ start ≤ last stable ≤ high watermark ≤ end", 0, l.BaseOffset(), l.StartOffset(), l.LastStableOffset(), l.HighWatermark(), end)
+	if !l.Config().RemoteStorage {
+		ascending("base ≤ start", l.BaseOffset(), l.StartOffset())
+	}
+	local := max(l.BaseOffset(), l.StartOffset())
+	ascending("0 ≤ base ≤ local start = max(base, start) ≤ high watermark", 0, l.BaseOffset(), local, l.LocalStartOffset(), local, l.HighWatermark())
+	ascending("−1 ≤ copied < end", -1, l.Tier.Copied(), end-1)
+	ascending("0 ≤ start ≤ last stable ≤ high watermark ≤ end", 0, l.StartOffset(), l.LastStableOffset(), l.HighWatermark(), end)
 	ascending("active base ≤ end", active.base, end)
 	ascending("0 ≤ synced ≤ end", 0, f.SyncedOffset(), end)
 	if f.commitSwitch.Load() == nil {

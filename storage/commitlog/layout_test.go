@@ -25,7 +25,7 @@ func checkClosed(t *testing.T, fsys vfs.FS, dir string, start, end int64) {
 		f, ok := parseFileName(name)
 		switch {
 		case !ok:
-			if name != epochsFile && name != metadataFile {
+			if name != epochsFile && name != metadataFile && name != tieredFile {
 				t.Errorf("unexpected file %s", name)
 			}
 		case f.state == deletedSuffix:

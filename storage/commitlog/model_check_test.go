@@ -21,9 +21,19 @@ func (m *model) checkOffsets() {
 	}
 }
 
+// local returns the first offset that can be read from the disk.
+func (m *model) local() int64 {
+	if m.tier == nil {
+		return m.start
+	}
+	return m.log.LocalStartOffset() // modelTier.check checks it
+}
+
 // visible returns the batches that can be read.
-func (m *model) visible() []modelBatch {
-	i, _ := slices.BinarySearchFunc(m.batches, m.start, func(b modelBatch, o int64) int { return int(b.last - o) })
+func (m *model) visible() []modelBatch { return m.batchesFrom(m.local()) }
+
+func (m *model) batchesFrom(offset int64) []modelBatch {
+	i, _ := slices.BinarySearchFunc(m.batches, offset, func(b modelBatch, o int64) int { return int(b.last - o) })
 	return m.batches[i:]
 }
 
@@ -42,7 +52,7 @@ func (m *model) checkReads() {
 		want = append(want, b.raw...)
 	}
 	var got []byte
-	for from := m.start; from < m.end; {
+	for from := m.local(); from < m.end; {
 		r, err := m.log.Reader.Read(from, int32(m.rng.IntN(500)), m.end, true)
 		m.ok(err)
 		raw, err := r.AppendTo(nil)
@@ -61,10 +71,10 @@ func (m *model) checkReads() {
 		}
 	}
 	if !bytes.Equal(got, want) {
-		m.fatalf("reading from %d to %d gives %d bytes, want %d: they differ", m.start, m.end, len(got), len(want))
+		m.fatalf("reading from %d to %d gives %d bytes, want %d: they differ", m.local(), m.end, len(got), len(want))
 	}
 	for range 20 {
-		from, upTo := m.start+m.rng.Int64N(m.end-m.start+1), m.start+m.rng.Int64N(m.end-m.start+1)
+		from, upTo := m.local()+m.rng.Int64N(m.end-m.local()+1), m.local()+m.rng.Int64N(m.end-m.local()+1)
 		r, err := m.log.Reader.Read(from, 1, upTo, true)
 		m.ok(err)
 		raw, err := r.AppendTo(nil)
@@ -90,14 +100,14 @@ func (m *model) checkTimes() {
 	for _, b := range m.visible() {
 		for r, err := range b.raw.Records(1 << 20) {
 			m.ok(err)
-			if o := b.raw.Offset(r); o >= m.start {
+			if o := b.raw.Offset(r); o >= m.local() {
 				records = append(records, stamped{o, b.raw.Timestamp(r)})
 			}
 		}
 	}
 	for range 10 {
 		ts := m.now - m.rng.Int64N(1000) + 20
-		upTo := m.start + m.rng.Int64N(m.end-m.start+1)
+		upTo := m.local() + m.rng.Int64N(m.end-m.local()+1)
 		want := stamped{-1, -1}
 		if i := slices.IndexFunc(records, func(s stamped) bool { return s.ts >= ts && s.offset < upTo }); i >= 0 {
 			want = records[i]
@@ -136,7 +146,7 @@ func (m *model) checkEpochs() {
 		return slices.DeleteFunc(out, func(e epochStart) bool { return e.offset >= m.end })
 	}
 	var want []epochStart
-	for _, b := range m.visible() {
+	for _, b := range m.batchesFrom(m.start) {
 		if b.last < m.maxStart {
 			continue // its epoch may be gone, even if a gap follows
 		}
@@ -150,7 +160,7 @@ func (m *model) checkEpochs() {
 	}
 	if m.scarce {
 		// The log may know an epoch without batches, if the disk was full.
-		for _, b := range m.visible() {
+		for _, b := range m.batchesFrom(m.start) {
 			if e := m.log.Metadata.EpochAt(max(b.base, m.maxStart)); b.last >= m.maxStart && e != b.epoch {
 				m.fatalf("the batch at %d is of epoch %d and passes for one of %d: %v", b.base, b.epoch, e, m.log.Metadata.epochs.entries)
 			}
@@ -188,7 +198,7 @@ func (m *model) checkAborted() {
 		})
 	}
 	for range 5 {
-		from := m.start + m.rng.Int64N(m.end-m.start+1)
+		from := m.local() + m.rng.Int64N(m.end-m.local()+1)
 		upper := from + m.rng.Int64N(m.end-from+1)
 		got, err := m.log.Reader.AbortedTransactions(from, upper)
 		m.ok(err)

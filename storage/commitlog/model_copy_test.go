@@ -11,13 +11,16 @@ import (
 func TestModelCopied(t *testing.T) {
 	eachSeed(t, 40, 20, func(t *testing.T, seed uint64) {
 		m := newModel(t, seed)
-		must(t, m.mem.MkdirAll(copyDir, 0o755))
-		must(t, m.mem.SyncDir("/logs"))
-		c := &modelCopy{model: m}
-		m.copied = c
-		c.open(false)
+		m.beginCopies()
 		m.run(120)
 	})
+}
+
+func (m *model) beginCopies() {
+	m.ok(m.mem.MkdirAll(copyDir, 0o755))
+	m.ok(m.mem.SyncDir("/logs"))
+	m.copied = &modelCopy{model: m}
+	m.copied.open(false)
 }
 
 const copyDir = "/logs/t-0.copy-future"
@@ -36,7 +39,7 @@ func (c *modelCopy) open(clean bool) {
 	o.FS, o.Dir, o.Clean = c.mem, copyDir, clean
 	o.RecoveryPoint, o.StartOffset, o.HighWatermark = c.point, c.pointStart, c.pointHW
 	o.OnTruncate = func() error {
-		c.point, c.pointStart = min(c.point, c.to.Flusher.RecoveryPoint()), min(c.pointStart, c.to.StartOffset())
+		c.point, c.pointStart = min(c.point, c.to.Flusher.RecoveryPoint()), c.savedStart(c.pointStart, c.to)
 		return nil
 	}
 	to, err := Open(o)

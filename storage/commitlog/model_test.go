@@ -64,6 +64,7 @@ type model struct {
 	open     map[int64]bool  // producers with an open transaction
 
 	copied *modelCopy // nil except in TestModelCopied
+	tier   *modelTier // nil except in TestModelTiered
 
 	scarce  bool // the disk is full now and then
 	refused int  // operations for which there was no room
@@ -95,7 +96,7 @@ func newModel(t *testing.T, seed uint64) *model {
 		m.o.Config.SegmentIndexBytes = 50
 	}
 	m.o.OnTruncate = func() error {
-		m.point, m.pointStart = min(m.point, m.log.Flusher.RecoveryPoint()), min(m.pointStart, m.log.StartOffset())
+		m.point, m.pointStart = min(m.point, m.log.Flusher.RecoveryPoint()), m.savedStart(m.pointStart, m.log)
 		return nil
 	}
 	m.openLog(false)
@@ -173,6 +174,9 @@ func (m *model) run(steps int) {
 		}
 		if m.copied != nil {
 			m.copied.step()
+		}
+		if m.tier != nil {
+			m.tier.step()
 		}
 		m.checkOffsets()
 		if m.rng.IntN(10) == 0 {
@@ -391,10 +395,12 @@ func (m *model) retain() {
 	if m.rng.IntN(2) == 0 && m.hw > m.start {
 		m.start += m.rng.Int64N(m.hw - m.start + 1)
 		m.ok(m.log.Retention.AdvanceStartOffset(m.start))
+		m.maxStart = max(m.maxStart, m.start)
 		m.note("start %d", m.start)
 	}
 	cfg := *m.o.Config
 	cfg.RetentionBytes = int64(m.rng.IntN(6000))
+	cfg.LocalRetentionBytes = cfg.RetentionBytes / 4
 	m.log.SetConfig(&cfg)
 	size := m.log.Size()
 	n, err := m.log.Retention.DeleteExpired(time.UnixMilli(m.now))
@@ -404,13 +410,15 @@ func (m *model) retain() {
 	}
 	m.ok(err)
 	m.note("retain %d bytes: %d segments", cfg.RetentionBytes, n)
-	if !m.scarce && m.log.Size() < cfg.RetentionBytes && n > 0 && m.log.BaseOffset() > m.start {
+	if m.tier == nil && !m.scarce && m.log.Size() < cfg.RetentionBytes && n > 0 && m.log.BaseOffset() > m.start {
 		m.fatalf("of %d bytes %d are left, %d were to be", size, m.log.Size(), cfg.RetentionBytes)
 	}
 	if m.log.StartOffset() > m.hw {
 		m.fatalf("retention went past the high watermark %d, to %d", m.hw, m.log.StartOffset())
 	}
-	m.start = max(m.start, m.log.StartOffset())
+	if m.tier == nil {
+		m.start = max(m.start, m.log.StartOffset())
+	}
 	m.maxStart = max(m.maxStart, m.start)
 	if m.rng.IntN(2) == 0 {
 		waiting, err := m.log.Retention.PurgeDeleted(time.Now().Add(time.Hour), false)

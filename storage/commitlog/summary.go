@@ -59,7 +59,7 @@ func Summarize(fsys vfs.FS, dir string) (Summary, error) {
 	}
 	s.history.end, s.damaged, err = endOfSegment(fsys, d.join(last), s.history.end, leaders)
 	s.history.epochs = leaders.entries
-	if len(leaders.entries) > 0 && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == tieredFile }) {
+	if len(leaders.entries) > 0 && IsTiered(fsys, dir) {
 		s.history.start = min(s.history.start, leaders.entries[0].offset) // its remote records count, too
 	}
 	return s, err

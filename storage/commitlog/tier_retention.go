@@ -37,7 +37,7 @@ func (t *Tier) deletable(expired int) (int, error) {
 // disk is no error, because the deletion makes room. The caller syncs the directory.
 func (t *Tier) prepareDeletion(base int64) error {
 	// With an older start offset, the log would claim records that were never copied.
-	if !t.state.marked || base > t.offsets.copiedEnd.Load() {
+	if !t.offsets.hasRemote() {
 		if err := t.metadata.reportTruncation(); err != nil {
 			return err
 		}
@@ -45,10 +45,13 @@ func (t *Tier) prepareDeletion(base int64) error {
 	if err := t.state.mark(); err != nil {
 		return err
 	}
-	err := t.producers.keepSnapshot(base)
-	if vfs.IsNoSpace(err) || errors.Is(err, kerr.CorruptMessage) {
-		t.status.logger().Warn("deleting local segments without a producer snapshot at their end", "offset", base, "err", err)
-		return nil
+	list := t.segments.list()
+	for _, s := range list[1 : floor(list, base)+1] { // a crash can leave each of them as the first one
+		if err := t.producers.keepSnapshot(s.base); vfs.IsNoSpace(err) || errors.Is(err, kerr.CorruptMessage) {
+			t.status.logger().Warn("deleting a local segment without a producer snapshot at its end", "offset", s.base, "err", err)
+		} else if err != nil {
+			return err
+		}
 	}
-	return err
+	return nil
 }
