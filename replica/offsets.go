@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"fmt"
 	"math"
 
@@ -16,9 +17,9 @@ const (
 	Latest                int64 = -1
 	Earliest              int64 = -2
 	MaxTimestamp          int64 = -3 // the record with the greatest timestamp (KIP-734)
-	EarliestLocal         int64 = -4 // the same as Earliest, because there is no tiered storage (KIP-405)
-	LatestTiered          int64 = -5 // no offset, because there is no tiered storage (KIP-1005)
-	EarliestPendingUpload int64 = -6 // no offset, for the same reason (KIP-1023)
+	EarliestLocal         int64 = -4 // the local start offset (KIP-405)
+	LatestTiered          int64 = -5 // the highest offset in tiered storage (KIP-1005)
+	EarliestPendingUpload int64 = -6 // the first offset that is not in tiered storage yet (KIP-1023)
 )
 
 // ListOffsetsRequest is one partition of a ListOffsets request.
@@ -43,8 +44,21 @@ var noListedOffset = ListedOffset{-1, -1, -1}
 
 // ListOffsets finds an offset by timestamp. Errors wrap those of a role that cannot serve the
 // request, kerr.OffsetNotAvailable while a new leader does not know yet what is committed, or
-// KafkaStorageError.
+// KafkaStorageError. The error is ErrLoading if the search needs tiered storage. Call SearchOffsets then.
 func (p *Partition) ListOffsets(req ListOffsetsRequest) (ListedOffset, error) {
+	return p.listOffsets(req, func(log TieredLog, upTo int64) (ListedOffset, error) {
+		return log.localOffsetForTimestamp(req.Timestamp, 0, upTo)
+	})
+}
+
+// SearchOffsets is ListOffsets, but waits for tiered storage. Its errors can also wrap ErrNotLoaded or that of ctx.
+func (p *Partition) SearchOffsets(ctx context.Context, req ListOffsetsRequest) (ListedOffset, error) {
+	return p.listOffsets(req, func(log TieredLog, upTo int64) (ListedOffset, error) {
+		return log.offsetForTimestamp(ctx, req.Timestamp, upTo)
+	})
+}
+
+func (p *Partition) listOffsets(req ListOffsetsRequest, search func(log TieredLog, upTo int64) (ListedOffset, error)) (ListedOffset, error) {
 	r := p.role.Load()
 	if err := r.checkRequest(p.tp, !req.FollowerAllowed, req.CurrentLeaderEpoch); err != nil {
 		return noListedOffset, err
@@ -68,11 +82,14 @@ func (p *Partition) ListOffsets(req ListOffsetsRequest) (ListedOffset, error) {
 			return noListedOffset, lagging
 		}
 		return ListedOffset{Offset: bound, Timestamp: -1, LeaderEpoch: r.leaderEpoch}, nil
-	case Earliest, EarliestLocal:
-		start := log.StartOffset()
-		return ListedOffset{Offset: start, Timestamp: -1, LeaderEpoch: log.Metadata.EpochAt(start)}, nil
-	case LatestTiered, EarliestPendingUpload:
-		return noListedOffset, nil
+	case Earliest:
+		return withEpoch(log, log.StartOffset()), nil
+	case EarliestLocal:
+		return withEpoch(log, log.LocalStartOffset()), nil
+	case LatestTiered:
+		return withEpoch(log, log.Tier.Copied()), nil
+	case EarliestPendingUpload:
+		return withEpoch(log, firstUncopied(log)), nil
 	}
 	if err := p.role.checkDisk(log); err != nil {
 		return noListedOffset, err
@@ -82,7 +99,7 @@ func (p *Partition) ListOffsets(req ListOffsetsRequest) (ListedOffset, error) {
 	if req.Timestamp == MaxTimestamp {
 		found.Offset, found.Timestamp, found.LeaderEpoch, err = log.Reader.MaxTimestampOffset()
 	} else {
-		found.Offset, found.Timestamp, found.LeaderEpoch, err = log.Reader.OffsetForTimestamp(req.Timestamp, bound)
+		found, err = search(p.Tiered(log), bound)
 	}
 	switch {
 	case err != nil:
@@ -91,6 +108,24 @@ func (p *Partition) ListOffsets(req ListOffsetsRequest) (ListedOffset, error) {
 		return found, nil
 	}
 	return noListedOffset, lagging
+}
+
+// withEpoch returns the response for an offset, which may be −1.
+func withEpoch(log *commitlog.Log, offset int64) ListedOffset {
+	if offset < 0 {
+		return noListedOffset
+	}
+	return ListedOffset{Offset: offset, Timestamp: -1, LeaderEpoch: log.Metadata.EpochAt(offset)}
+}
+
+// firstUncopied returns the first offset that is not in tiered storage. It is −1 if the log is not tiered, or does not
+// know its copies yet.
+func firstUncopied(log *commitlog.Log) int64 {
+	copied := log.Tier.Copied()
+	if !log.Tier.Enabled() || copied < 0 && log.LocalStartOffset() > log.StartOffset() {
+		return -1
+	}
+	return max(copied+1, log.StartOffset())
 }
 
 // OffsetsBefore serves ListOffsets version 0. It returns the offsets that the log had reached

@@ -49,6 +49,7 @@ type shared struct {
 	guards           guards
 	leadershipChecks *leadershipChecks // nil without peers
 	relayCheck       RelayCheck        // nil without a relay
+	remoteReader     RemoteReader      // nil without tiering
 
 	// What has happened since the start.
 	topics                      topics

@@ -59,6 +59,8 @@ type ReadResult struct {
 	AwaitsCommits bool
 	// Throttled is true for a follower that gets no records because of the leader's throttle.
 	Throttled bool
+	// Pending is set if the records have to come from tiered storage first. The result has no batches then.
+	Pending *Pending
 }
 
 // NoReplica means that there is no preferred replica.
@@ -84,7 +86,8 @@ var noReadResult = ReadResult{
 //
 // Errors wrap kerr.NotLeaderForPartition, FencedLeaderEpoch, UnknownLeaderEpoch (also if the
 // follower is not one of the replicas), OffsetOutOfRange, UnknownTopicOrPartition or
-// KafkaStorageError.
+// KafkaStorageError. A follower below the local start offset gets OffsetMovedToTieredStorage,
+// together with the high watermark and the log start offset.
 func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	r := p.role.Load()
 	fromFollower := req.ReplicaID >= 0
@@ -125,7 +128,7 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 			return result, nil
 		}
 	}
-	if fromFollower && req.Follower.New && req.Offset >= result.LogStart && req.Offset <= result.LogEnd {
+	if fromFollower && req.Follower.New && req.Offset >= log.LocalStartOffset() && req.Offset <= result.LogEnd {
 		if err := p.tracker.followerFetched(r, &req, result.LogEnd); err != nil {
 			return noReadResult, err
 		}
@@ -151,19 +154,20 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	}
 	var err error
 	result.Range, err = read(req.Offset, req.MaxBytes, result.End, req.MinOne)
+	if err == nil && result.Range.Len > 0 && !fromFollower && req.ReadCommitted {
+		var aborted []commitlog.AbortedTxn
+		aborted, err = log.Reader.AbortedTransactions(req.Offset, log.Reader.UpperBound(result.Range))
+		result.Aborted = append(result.Aborted, aborted...)
+	}
 	if err != nil {
+		result.Range.Release()
+		if errors.Is(err, commitlog.ErrRemote) {
+			return p.Tiered(log).completeRead(&req, result)
+		}
 		if req.Offset > result.LogEnd {
 			err = fmt.Errorf("%w: %w", ErrPastEnd, err)
 		}
 		return noReadResult, p.readError(err)
-	}
-	if result.Range.Len > 0 && !fromFollower && req.ReadCommitted {
-		aborted, err := log.Reader.AbortedTransactions(req.Offset, log.Reader.UpperBound(result.Range))
-		if err != nil {
-			result.Range.Release()
-			return noReadResult, p.readError(err)
-		}
-		result.Aborted = append(result.Aborted, aborted...)
 	}
 	return result, nil
 }

@@ -51,8 +51,10 @@ type Config struct {
 	// IsTiered reports whether a topic uses tiered storage while this broker has it off. This broker takes no
 	// role in its partitions. It is called after TopicConfig, and must return at once. Optional.
 	IsTiered func(topic string) bool
-	Restore  RestoreGuard // optional
-	Logger   *slog.Logger // nil discards all messages
+	// RemoteReader reads the records that only tiered storage has. It is nil without tiering.
+	RemoteReader RemoteReader
+	Restore      RestoreGuard // optional
+	Logger       *slog.Logger // nil discards all messages
 }
 
 // Replicas are the partitions that this broker hosts. Its own methods find partitions, report on them, and
@@ -90,10 +92,11 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 	}
 	s := &shared{
 		broker: cfg.BrokerID, internalTopics: cfg.InternalTopics, lagMax: cfg.Replication.LagTimeMax, view: view,
-		syncer:    newSyncer(store.Files().Budget(), cfg.Logger),
-		throttles: cfg.Throttles.orUnlimited(),
-		guards:    guards{restore: cfg.Restore, isTiered: cfg.IsTiered},
-		isrLog:    isrLog{logger: cfg.Logger},
+		syncer:       newSyncer(store.Files().Budget(), cfg.Logger),
+		throttles:    cfg.Throttles.orUnlimited(),
+		guards:       guards{restore: cfg.Restore, isTiered: cfg.IsTiered},
+		remoteReader: cfg.RemoteReader,
+		isrLog:       isrLog{logger: cfg.Logger},
 	}
 	r := &Replicas{store: store, table: newTable(), shared: s}
 	if cfg.Peers != nil {

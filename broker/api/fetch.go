@@ -55,9 +55,7 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 			req.Refuse = kerr.TopicAuthorizationFailed // as Kafka does
 		}
 	}
-	if noWait {
-		req.MaxWait = 0
-	}
+	req.NoWait = noWait
 	limitFetch(r.Quota(), req)
 	var wakeups *replica.Wakeups // fetches of consumers that wait for what this one commits
 	if req.Reader.IsFollower() {
@@ -275,9 +273,10 @@ func (h *fetchEncoder) result(p *fetch.Result, hints *hints) fetchResult {
 }
 
 // code returns the error code for a version of Fetch. Before version 6 clients do not know
-// KAFKA_STORAGE_ERROR. They get NOT_LEADER_OR_FOLLOWER instead, and look for the new leader.
+// KAFKA_STORAGE_ERROR. They get NOT_LEADER_OR_FOLLOWER instead, and look for the new leader. So do they
+// if tiered storage fails.
 func (h *fetchRecords) code(version int16, err error) int16 {
-	if version < 6 && errors.Is(err, kerr.KafkaStorageError) {
+	if version < 6 && (errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, replica.ErrNotLoaded)) {
 		return kerr.NotLeaderForPartition.Code
 	}
 	return h.codes.of(err)

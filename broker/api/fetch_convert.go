@@ -102,6 +102,9 @@ func (h *fetchEncoder) convert(p *fetch.Result, stored server.Range, magic int8)
 			return converted, nil
 		}
 		converted.Owner.Release()
+		if errors.Is(err, replica.ErrLoading) {
+			return server.Range{}, nil // the client asks again
+		}
 		if err != nil {
 			return server.Range{}, err
 		}
@@ -119,6 +122,12 @@ func (h *fetchEncoder) readFrom(p *fetch.Result, offset int64, limit int32, minO
 		Offset: offset, MaxBytes: limit, MinOne: minOne, ReplicaID: replica.Consumer,
 		CurrentLeaderEpoch: replica.NoEpoch, LastFetchedEpoch: replica.NoEpoch,
 	})
+	if r.Pending != nil {
+		err = replica.ErrLoading
+		if r.Pending.Err != nil {
+			err = kerr.NotLeaderForPartition // see code
+		}
+	}
 	if err != nil || r.Range.Len == 0 {
 		return server.Range{}, err
 	}

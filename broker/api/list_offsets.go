@@ -24,7 +24,7 @@ const (
 // so once. Kafka has no limit, but then one request could ask for gigabytes of offsets.
 const maxRepeats = 10
 
-func (h *replicaHandlers) listOffsets(_ context.Context, r *server.Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) error {
+func (h *replicaHandlers) listOffsets(ctx context.Context, r *server.Request, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse) error {
 	times := map[protocol.TopicPartition]int{}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
@@ -36,28 +36,33 @@ func (h *replicaHandlers) listOffsets(_ context.Context, r *server.Request, req 
 		allowed = maxRepeats
 	}
 	described := authorizeAll(r, acl.Describe, acl.Topic, req.Topics, func(t *kmsg.ListOffsetsRequestTopic) string { return t.Topic })
+	var searches []remoteSearch
 	for n, t := range req.Topics {
-		out := kmsg.ListOffsetsResponseTopic{Topic: t.Topic}
+		out := kmsg.ListOffsetsResponseTopic{Topic: t.Topic, Partitions: make([]kmsg.ListOffsetsResponseTopicPartition, len(t.Partitions))}
 		for i := range t.Partitions {
 			tp := protocol.TopicPartition{Topic: t.Topic, Partition: t.Partitions[i].Partition}
-			p := kmsg.NewListOffsetsResponseTopicPartition()
+			p := &out.Partitions[i]
+			p.Default()
 			p.Partition = tp.Partition
 			err := error(kerr.InvalidRequest)
 			if !described.Allows(n) {
 				err = kerr.TopicAuthorizationFailed
 			} else if times[tp] <= allowed {
-				err = h.listOffset(r.Header.Version, req, tp, &t.Partitions[i], &p)
+				err = h.listOffset(r.Header.Version, req, tp, &t.Partitions[i], p, &searches)
 			}
 			p.ErrorCode = h.listOffsetsCode(r.Header.Version, err)
-			out.Partitions = append(out.Partitions, p)
 		}
 		resp.Topics = append(resp.Topics, out)
+	}
+	if len(searches) > 0 {
+		h.searchRemote(ctx, r, req, searches)
 	}
 	return nil
 }
 
-// listOffset handles one partition. After an error, out is unchanged.
-func (h *replicaHandlers) listOffset(version int16, req *kmsg.ListOffsetsRequest, tp protocol.TopicPartition, q *kmsg.ListOffsetsRequestTopicPartition, out *kmsg.ListOffsetsResponseTopicPartition) error {
+// listOffset handles one partition, or adds it to searches. After an error, out is unchanged.
+func (h *replicaHandlers) listOffset(version int16, req *kmsg.ListOffsetsRequest, tp protocol.TopicPartition, q *kmsg.ListOffsetsRequestTopicPartition,
+	out *kmsg.ListOffsetsResponseTopicPartition, searches *[]remoteSearch) error {
 	if !supportsTimestamp(version, q.Timestamp) {
 		return kerr.UnsupportedVersion
 	}
@@ -83,12 +88,15 @@ func (h *replicaHandlers) listOffset(version int16, req *kmsg.ListOffsetsRequest
 		wanted.CurrentLeaderEpoch = q.CurrentLeaderEpoch
 	}
 	found, err := p.ListOffsets(wanted)
-	if err == nil {
-		out.Offset = found.Offset
-		out.Timestamp = found.Timestamp
-		out.LeaderEpoch = found.LeaderEpoch
+	if errors.Is(err, replica.ErrLoading) {
+		*searches = append(*searches, remoteSearch{p, wanted, out})
 	}
+	setListedOffset(out, found)
 	return err
+}
+
+func setListedOffset(out *kmsg.ListOffsetsResponseTopicPartition, found replica.ListedOffset) {
+	out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
 }
 
 // supportsTimestamp reports whether the version of the request supports this special timestamp.

@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -25,12 +26,13 @@ type collector struct {
 	maxBytes, minBytes int64
 	tokens             []uint32 // scratch
 	results            []Result
-	resultTokens       []uint32 // the partition of each result
-	bytes              int64    // in results
-	openFiles          int      // results that keep a file open
-	urgent             bool     // a result must be sent without waiting for more
-	postponed          []uint32 // partitions with results that were not sent yet, oldest first
-	throttled          []uint32 // partitions whose records a follower does not get yet
+	resultTokens       []uint32         // the partition of each result
+	bytes              int64            // in results
+	openFiles          int              // results that keep a file open
+	urgent             bool             // a result must be sent without waiting for more
+	postponed          []uint32         // partitions with results that were not sent yet, oldest first
+	throttled          []uint32         // partitions whose records wait for a follower's throttle, or for tiered storage
+	pending            *replica.Pending // of a partition that waits for tiered storage, or nil
 }
 
 // run reads the partitions. It reports whether the fetch can get its response: there are enough bytes,
@@ -46,7 +48,7 @@ func (c *collector) run() (done bool) {
 		c.results, c.resultTokens = make([]Result, 0, c.set.size()), make([]uint32, 0, c.set.size())
 	}
 	c.readAll(c.set.takeQueue(c.tokens))
-	if c.done() || c.req.MaxWait <= 0 || c.set.size() == 0 {
+	if c.done() || c.req.NoWait || c.req.MaxWait <= 0 && !c.awaitsStore() || c.set.size() == 0 {
 		return true
 	}
 	if c.lazy {
@@ -83,8 +85,11 @@ func (c *collector) refuse() {
 
 // done reports whether the results are enough for a response.
 func (c *collector) done() bool {
-	return c.urgent || c.bytes >= c.minBytes || c.bytes > 0 && c.atSegmentEnd()
+	return c.urgent || c.bytes >= c.minBytes && !c.awaitsStore() || c.bytes > 0 && c.atSegmentEnd()
 }
+
+// awaitsStore reports whether the fetch has nothing to send, but tiered storage has records for it.
+func (c *collector) awaitsStore() bool { return c.pending != nil && c.bytes == 0 && !c.urgent }
 
 // atSegmentEnd reports whether a partition returned fewer bytes than requested because its records
 // continue in another segment. Waiting would not add any: a read returns one segment's records.
@@ -147,6 +152,10 @@ func (c *collector) postpone() {
 	if !c.full {
 		c.postponed = append(append(c.postponed, c.resultTokens...), c.throttled...)
 	}
+	if len(c.postponed) > 2*len(c.set.entries) { // a long wait has read the same partitions often
+		slices.Sort(c.postponed)
+		c.postponed = slices.Compact(c.postponed)
+	}
 	c.throttled = c.throttled[:0]
 	c.release()
 }
@@ -164,7 +173,7 @@ func (c *collector) release() {
 	}
 	clear(c.results)
 	c.results, c.resultTokens = c.results[:0], c.resultTokens[:0]
-	c.bytes, c.openFiles, c.urgent = 0, 0, false
+	c.bytes, c.openFiles, c.urgent, c.pending = 0, 0, false, nil
 }
 
 // maxOpenFiles is how many files one response keeps open, so that a fetch of ten thousand
@@ -187,23 +196,32 @@ func (c *collector) readPartition(token uint32) {
 	e := &c.set.entries[token]
 	res, err := c.read(token)
 	result := Result{Key: e.key(), Offset: e.data.Offset, MaxBytes: e.data.MaxBytes, Err: err, ReadResult: res}
-	if res.Range.File != nil {
+	if res.Pending != nil {
+		c.pending = res.Pending
+		if result.Err = res.Pending.Err; result.Err != nil {
+			result.ReadResult = noResult
+		}
+	}
+	held := res.Throttled || res.Pending != nil
+	if res.Range.IsRemote() {
+		c.urgent = true
+	} else if res.Range.File != nil {
 		if c.openFiles < maxOpenFiles && !res.Range.FilesScarce() {
 			c.openFiles++
 		} else if err = result.load(); err != nil {
 			result.Err = err
 		}
 	}
-	changed := err != nil || res.HighWatermark != e.highWatermark || res.LogStart != e.logStart ||
+	changed := result.Err != nil || res.HighWatermark != e.highWatermark || res.LogStart != e.logStart ||
 		res.Diverging.Epoch >= 0 || res.Preferred >= 0
-	if err == nil && !res.Throttled && (c.bytes > 0 || c.req.HardLimits) && res.Range.Len == 0 && e.data.MaxBytes > 0 && e.data.Offset < res.End {
+	if err == nil && !held && (c.bytes > 0 || c.req.HardLimits) && res.Range.Len == 0 && e.data.MaxBytes > 0 && e.data.Offset < res.End {
 		c.urgent = true // its next batch does not fit the response, and waiting does not change that
 	}
 	if e.commits && !c.full && res.HighWatermark != e.highWatermark {
 		c.urgent = true // consumers wait at this follower
 	}
 	if !c.full && !changed && res.Range.Len == 0 {
-		if res.Throttled { // it must not wake a fetch that waits
+		if held { // it must not wake a fetch that waits
 			c.throttled = append(c.throttled, token)
 		} else if more(e, &res) { // there was no room for its records, or the client asked for 0 bytes
 			c.set.enqueue(token)
@@ -219,7 +237,7 @@ func (c *collector) readPartition(token uint32) {
 }
 
 // read reads one partition within the rest of the request's byte limit. If the partition has no
-// more records, read starts to watch it.
+// more records at hand, read starts to watch it.
 func (c *collector) read(token uint32) (replica.ReadResult, error) {
 	e := &c.set.entries[token]
 	known := e.partition != nil
@@ -235,13 +253,16 @@ func (c *collector) read(token uint32) (replica.ReadResult, error) {
 			c.set.unwatch(token)
 			e.partition = nil
 		}
+		if errors.Is(err, kerr.OffsetMovedToTieredStorage) {
+			return res, err // the follower needs the log start offset
+		}
 		return noResult, err
 	}
 	if e.commits != res.AwaitsCommits {
 		e.commits = res.AwaitsCommits
 		c.set.unwatch(token)
 	}
-	if !c.lazy && !more(e, &res) && c.set.watch(token) {
+	if !c.lazy && (!more(e, &res) || res.Pending != nil) && c.set.watch(token) {
 		// It may have changed between the read and the watch.
 		res.Range.Release()
 		if res, err = c.readOnce(e); err != nil {

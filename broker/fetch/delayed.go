@@ -12,6 +12,9 @@ type Delayed struct {
 	resume    func() // continues the fetch
 	timer     *time.Timer
 
+	extended bool // the fetch waits beyond its MaxWait for tiered storage
+
+	expired      bool // guarded by set.mu: the timer has fired
 	ended        bool // guarded by set.mu: respond with what there is
 	disconnected bool // guarded by set.mu: the client does not read the response
 }
@@ -38,10 +41,18 @@ func (d *Delayed) Start(deliver func(Response), protect func(func()) func()) {
 // End ends the wait: the response has what there is, or is empty if the
 // client has disconnected. End may be called at any time, also before Start, and repeatedly.
 func (d *Delayed) End(disconnected bool) {
+	if disconnected {
+		d.signal(&d.disconnected)
+	} else {
+		d.signal(&d.ended)
+	}
+}
+
+// signal sets a flag, and continues the fetch unless another goroutine does.
+func (d *Delayed) signal(flag *bool) {
 	s := d.collector.set
 	s.mu.Lock()
-	d.ended = true
-	d.disconnected = d.disconnected || disconnected
+	*flag = true
 	taken := s.delayed == d
 	if taken {
 		s.delayed = nil
@@ -59,6 +70,7 @@ const (
 	stepWait    step = iota // the set has the fetch again, and another goroutine may continue it
 	stepRead                // read the partitions that have changed
 	stepRespond             // respond with what there is
+	stepExpire              // respond, unless the fetch may wait longer for tiered storage
 	stepDrop                // the client has disconnected
 )
 
@@ -72,6 +84,9 @@ func (d *Delayed) next() step {
 		return stepDrop
 	case d.ended:
 		return stepRespond
+	case d.expired:
+		d.expired = false
+		return stepExpire
 	case s.changed:
 		return stepRead
 	}
@@ -83,7 +98,7 @@ func (d *Delayed) run() {
 	c := &d.collector
 	if d.timer == nil {
 		c.postpone()
-		d.timer = time.AfterFunc(c.req.MaxWait, func() { d.End(false) })
+		d.timer = time.AfterFunc(c.req.MaxWait, func() { d.signal(&d.expired) })
 	}
 	for {
 		switch d.next() {
@@ -91,6 +106,12 @@ func (d *Delayed) run() {
 			return
 		case stepRead:
 			if c.readChanged() {
+				d.finish(d.response())
+				return
+			}
+			c.postpone()
+		case stepExpire:
+			if c.readAgain(); !d.extend() {
 				d.finish(d.response())
 				return
 			}
@@ -105,6 +126,22 @@ func (d *Delayed) run() {
 			return
 		}
 	}
+}
+
+// extend lets a fetch whose time is up wait on for tiered storage, and reports whether it does.
+func (d *Delayed) extend() bool {
+	c := &d.collector
+	if !c.awaitsStore() {
+		return false
+	}
+	left := c.pending.Wait - max(c.req.MaxWait, 0)
+	if d.extended || left <= 0 {
+		c.pending.Expire()
+		return false
+	}
+	d.extended, c.minBytes = true, 1
+	d.timer.Reset(left)
+	return true
 }
 
 func (d *Delayed) finish(resp Response) {

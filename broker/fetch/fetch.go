@@ -15,6 +15,13 @@
 // partition for which the fetch waits also reads the records and sends the response. To wake
 // another goroutine often means to wake a thread, which took longer and cost more than the fetch.
 // It never blocks on the socket of the client.
+//
+// # Tiered storage
+//
+// A partition whose records have to be downloaded is like one without records: it holds up no other one, and the end
+// of the download wakes the fetch. A fetch without any records waits at least remote.fetch.max.wait.ms, also if the
+// download fails, so that no client asks without a pause. Downloaded records are sent at once, whatever MinBytes is,
+// because other downloads may need their memory.
 package fetch
 
 import (
@@ -59,6 +66,8 @@ type Request struct {
 	MaxWait  time.Duration
 	MinBytes int32 // at most MaxBytes counts
 	MaxBytes int32
+	// NoWait forbids any wait. With a MaxWait of 0, a fetch still waits for tiered storage.
+	NoWait bool
 	// HardLimits apply the byte limits to the first batch, too. Before Fetch 3 a client gets
 	// nothing that is larger than it asked for (KIP-74).
 	HardLimits bool

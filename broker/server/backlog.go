@@ -4,7 +4,7 @@ import "time"
 
 // A consumer that reads a backlog from the disk could take all that the disk and a processor give. Producers
 // would then wait behind it. So while there are producers, such a consumer gets its responses in small pieces,
-// and at a bounded rate.
+// and at a bounded rate. Records from tiered storage count as records from the disk.
 const (
 	// backlogRate is how many bytes a second one consumer's connection reads from the disk at most.
 	backlogRate = 384 << 20
@@ -53,6 +53,9 @@ func backlogTime(bytes int64) time.Duration { return time.Duration(bytes) * time
 
 // cached reports whether the whole range is in the page cache. It also does so if that is unknown.
 func (r *Range) cached() bool {
+	if _, remote := r.File.(lender); remote {
+		return false
+	}
 	file := r.osFile()
 	return file == nil || inPageCache(file, r.Offset, r.Len)
 }

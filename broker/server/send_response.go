@@ -81,6 +81,7 @@ func (s *sender) writeWithFiles(p *Response) error {
 		if err := s.writeRange(&f.Range, i < len(p.files)-1 || sent < len(p.Buf)); err != nil {
 			return err
 		}
+		p.files[i].release() // a download may wait for its memory
 	}
 	return s.send(p.Buf[sent:], false)
 }
@@ -95,8 +96,41 @@ func (s *sender) writeRange(f *Range, more bool) error {
 		if file := f.osFile(); file != nil {
 			return s.sendFile(file, f.Offset, f.Len)
 		}
+		if file, ok := f.File.(lender); ok {
+			return s.sendLent(file, f.Offset, f.Len)
+		}
 	}
 	return s.copyRange(f)
+}
+
+// lender is a file in memory: records from tiered storage.
+type lender interface {
+	// Lend passes between 1 and n bytes at a position to use, which must not block.
+	Lend(position int64, n int, use func([]byte)) error
+}
+
+// sendLent sends n bytes of a lender. While it waits for the client, it has only a small copy.
+func (s *sender) sendLent(file lender, position int64, n int) error {
+	rest := s.pool.get(chunkSize)
+	defer s.pool.put(rest)
+	var sent, copied int
+	var sendErr error
+	use := func(b []byte) {
+		sent, sendErr = s.sendRawNow(b)
+		copied = copy(rest.b, b[sent:])
+	}
+	for done := 0; done < n && sendErr == nil; done += sent + copied {
+		if s.fromDisk {
+			s.work.Yield()
+		}
+		if err := file.Lend(position+int64(done), n-done, use); err != nil {
+			return truncated(n, done, err)
+		}
+		if sendErr == nil {
+			sendErr = s.send(rest.b[:copied], false)
+		}
+	}
+	return sendErr
 }
 
 // copyRange reads a file range into memory and sends it.

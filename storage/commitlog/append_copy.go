@@ -35,7 +35,7 @@ func (a *appender) appendCopy(r *Range, c *Copy) (copied int, err error) {
 		return 0, a.status.storageError("copying", err)
 	}
 	defer s.file.release()
-	err = vfs.Copy(file, position, r.File, r.Pos, int64(r.Len))
+	err = vfs.Copy(file, position, r.File.(vfs.File), r.Pos, int64(r.Len))
 	if err != nil || c.truncated.Load() != notTruncated {
 		// The source may have been overwritten while it was read.
 		if terr := file.Truncate(position); terr != nil {

@@ -8,21 +8,48 @@ import (
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
-// Range is a sequence of batches in one segment's file. The read's byte limit may cut off the
+// Range is a sequence of batches in one segment's file, or in a Source. The read's byte limit may cut off the
 // last one. The file stays open and readable until Release, whatever happens to the log. The
 // zero value is an empty range.
 //
 // Only one goroutine at a time may use a Range.
 type Range struct {
-	File vfs.File // nil if the range is empty
-	Pos  int64    // position in File
+	File io.ReaderAt // nil if the range is empty
+	Pos  int64       // position in File
 	Len  int
 	// BaseOffset is the base offset of the first batch. It may be lower than the requested
 	// offset.
 	BaseOffset int64
 
-	segment *segment
-	first   int64 // size of the first batch
+	segment *segment // nil if File is a Source
+	first   int64    // size of the first batch
+}
+
+// Source has batches of a remote segment. ReadAt takes positions in that segment.
+type Source interface {
+	io.ReaderAt
+	// Clone returns a Source with the same batches, which is released by itself.
+	Clone() Source
+	Release()
+}
+
+// RangeOf returns a range that owns a Source.
+func RangeOf(s Source, position int64, length int, baseOffset int64) Range {
+	return Range{File: s, Pos: position, Len: length, BaseOffset: baseOffset}
+}
+
+// IsRemote reports whether the range has batches of a Source.
+func (r *Range) IsRemote() bool {
+	if r.segment != nil {
+		return false
+	}
+	_, ok := r.File.(Source)
+	return ok
+}
+
+// CloneRemote returns a copy of a remote range, which is released by itself.
+func (r *Range) CloneRemote() Range {
+	return RangeOf(r.File.(Source).Clone(), r.Pos, r.Len, r.BaseOffset)
 }
 
 // ReadAt reads from the range. off counts from its beginning.
@@ -53,7 +80,13 @@ func (r *Range) AppendTo(dst []byte) ([]byte, error) {
 	}
 	n := len(dst)
 	dst = slices.Grow(dst, r.Len)[:n+r.Len]
-	if err := readFull(r.File, dst[n:], r.Pos); err != nil {
+	var err error
+	if file, ok := r.File.(vfs.File); ok {
+		err = readFull(file, dst[n:], r.Pos) // its errors name the file
+	} else {
+		_, err = r.ReadAt(dst[n:], 0)
+	}
+	if err != nil {
 		return dst[:n], err
 	}
 	return dst, nil
@@ -61,13 +94,20 @@ func (r *Range) AppendTo(dst []byte) ([]byte, error) {
 
 // FilesScarce reports whether the files in use take more descriptors than logs may have now. A caller
 // that would hold the range for long should then copy its bytes and release it.
-func (r *Range) FilesScarce() bool { return r.File != nil && r.segment.file.cache.exceeds(0) }
+func (r *Range) FilesScarce() bool {
+	return r.File != nil && r.segment != nil && r.segment.file.cache.exceeds(0)
+}
 
 // Release releases the file. It may be called more than once, but copies of a Range count as
 // the same Range.
 func (r *Range) Release() {
-	if r.File != nil {
+	switch {
+	case r.File == nil:
+		return
+	case r.segment != nil:
 		r.segment.file.release()
-		r.File, r.Len = nil, 0
+	default:
+		r.File.(Source).Release()
 	}
+	r.File, r.Len = nil, 0
 }

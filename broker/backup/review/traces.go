@@ -118,11 +118,11 @@ func eachRecord(ctx context.Context, log *commitlog.Log, use func(record.Record)
 	return errors.Join(err, unreadable)
 }
 
-// eachBatch calls use with the batches of a log, from its start, while use returns true.
+// eachBatch calls use with the local batches of a log, in order, while use returns true.
 func eachBatch(ctx context.Context, log *commitlog.Log, use func(record.Batch) bool) error {
 	var buf []byte
 	// Most searches end at the first batch, so the reads begin small.
-	for from, size := log.StartOffset(), int32(4<<10); from < log.EndOffset() && ctx.Err() == nil; size = min(4*size, 1<<20) {
+	for from, size := log.LocalStartOffset(), int32(4<<10); from < log.EndOffset() && ctx.Err() == nil; size = min(4*size, 1<<20) {
 		r, err := log.Reader.Read(from, size, math.MaxInt64, true)
 		if err != nil {
 			return err

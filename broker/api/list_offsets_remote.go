@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+const (
+	// maxSearchTime limits the searches of a request in tiered storage. It is below the 30 s that Java's clients wait.
+	maxSearchTime = 25 * time.Second
+	// maxSearches is how many partitions of a request are searched at a time.
+	maxSearches = 64
+	// firstTimeoutListOffsets is the first version of ListOffsets that has a time-out (KIP-1075).
+	firstTimeoutListOffsets = 10
+)
+
+// remoteSearch is a partition of a ListOffsets request that needs tiered storage.
+type remoteSearch struct {
+	partition *replica.Partition
+	request   replica.ListOffsetsRequest
+	out       *kmsg.ListOffsetsResponseTopicPartition
+}
+
+// searchRemote runs searches, and waits for them. Meanwhile the request does not count for the route's MaxConcurrent.
+// If there is no memory for the wait, the partitions keep their retriable error.
+func (h *replicaHandlers) searchRemote(ctx context.Context, r *server.Request, req *kmsg.ListOffsetsRequest, searches []remoteSearch) {
+	if !r.TryReserveForWait(len(r.Body) * bodyCost) {
+		return
+	}
+	r.ReleaseBody()
+	r.ReleaseReserved()
+	timeout := maxSearchTime
+	if req.Version >= firstTimeoutListOffsets && req.TimeoutMillis > 0 {
+		timeout = min(timeout, time.Duration(req.TimeoutMillis)*time.Millisecond)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		h.searchAll(ctx, req.Version, searches)
+	}()
+	r.Yield(func() {
+		select {
+		case <-done:
+		case <-r.Draining():
+			cancel()
+			<-done
+		}
+	})
+}
+
+func (h *replicaHandlers) searchAll(ctx context.Context, version int16, searches []remoteSearch) {
+	var all sync.WaitGroup
+	slots := make(chan struct{}, maxSearches)
+	for _, s := range searches {
+		if err := async.Acquire(ctx, slots); err != nil {
+			s.out.ErrorCode = h.codes.of(err)
+			continue
+		}
+		all.Go(func() {
+			defer func() { <-slots }()
+			found, err := s.partition.SearchOffsets(ctx, s.request)
+			setListedOffset(s.out, found)
+			s.out.ErrorCode = h.listOffsetsCode(version, err)
+		})
+	}
+	all.Wait()
+}

@@ -1,0 +1,236 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+// RemoteReader reads the records below a log's local start offset. It is a *reader.Reader of package tiering.
+type RemoteReader interface {
+	// Read returns whole batches of one segment, and never waits. If they are not in memory, it starts to load them, and
+	// returns ErrLoading or the error of the last attempt. It calls log.Wake soon after each error.
+	Read(log RemoteLog, req RemoteRead) (RemoteResult, error)
+	// ReadAndWait is Read, but waits for the load.
+	ReadAndWait(ctx context.Context, log RemoteLog, req RemoteRead) (RemoteResult, error)
+	// OffsetForTimestamp finds the first record that reaches a timestamp, from an offset to below log.LocalStart.
+	OffsetForTimestamp(ctx context.Context, log RemoteLog, timestamp, from int64) (ListedOffset, error)
+	// FetchWait returns remote.fetch.max.wait.ms.
+	FetchWait() time.Duration
+	// CountExpiredFetch counts a fetch that has waited in vain.
+	CountExpiredFetch()
+}
+
+// RemoteLog is what a RemoteReader knows of a log, at one moment.
+type RemoteLog struct {
+	Partition  remote.Partition
+	Lineage    remote.Lineage
+	LocalStart int64
+	Wake       func() // lets the waiting fetches read again; it does not block
+}
+
+// RemoteRead asks for batches, as commitlog.Reader.ReadRecords does.
+type RemoteRead struct {
+	Offset, UpTo  int64
+	MaxBytes      int32
+	MinOne        bool
+	ReadCommitted bool
+	// Partial means that the caller may use only the first batch, and ask for the others again.
+	Partial bool
+}
+
+// RemoteResult is the result of a RemoteRead.
+type RemoteResult struct {
+	Range commitlog.Range // the caller releases it
+	// Next is above the range's offsets. Without a range, the log has no records from the requested offset to below Next.
+	Next    int64
+	Aborted []commitlog.AbortedTxn // with ReadCommitted
+	// AbortedFrom is the offset from which on the local log may have markers of further aborted transactions, or 0.
+	AbortedFrom int64
+}
+
+var (
+	// ErrNotLoaded is part of every error that tiered storage causes. Clients retry after its code.
+	ErrNotLoaded = fmt.Errorf("the records are in tiered storage: %w", kerr.ReplicaNotAvailable)
+	// ErrLoading means that nothing has failed so far.
+	ErrLoading = fmt.Errorf("the download has not ended: %w", ErrNotLoaded)
+
+	errTieringOff = fmt.Errorf("remote.log.storage.system.enable is false on this broker: %w", ErrNotLoaded)
+)
+
+// Pending describes records that a fetch does not get yet, because they are in tiered storage. The partition's watchers
+// hear when to read again.
+type Pending struct {
+	Err  error         // why the last download has failed, or nil
+	Wait time.Duration // how long a fetch without other records waits at least
+
+	reader RemoteReader // may be nil
+}
+
+// waitWithoutTiering keeps clients from asking without a pause.
+const waitWithoutTiering = 500 * time.Millisecond
+
+// Expire counts a fetch that has waited in vain.
+func (p *Pending) Expire() {
+	if p.reader != nil {
+		p.reader.CountExpiredFetch()
+	}
+}
+
+// TieredLog reads a log, wherever its records are.
+type TieredLog struct {
+	partition *Partition
+	log       *commitlog.Log
+}
+
+// Tiered returns a reader for a log that Log has returned.
+func (p *Partition) Tiered(log *commitlog.Log) TieredLog { return TieredLog{p, log} }
+
+// Read reads batches, and never waits for tiered storage. Errors are those of commitlog.Reader.Read, but wrap
+// ErrNotLoaded instead of commitlog.ErrRemote. The partition's watchers then hear when to read again.
+func (t TieredLog) Read(req RemoteRead) (RemoteResult, error) { return t.read(req, RemoteReader.Read) }
+
+// ReadAndWait is Read, but waits for tiered storage.
+func (t TieredLog) ReadAndWait(ctx context.Context, req RemoteRead) (RemoteResult, error) {
+	return t.read(req, func(r RemoteReader, log RemoteLog, req RemoteRead) (RemoteResult, error) {
+		return r.ReadAndWait(ctx, log, req)
+	})
+}
+
+type remoteReadFunc func(RemoteReader, RemoteLog, RemoteRead) (RemoteResult, error)
+
+func (t TieredLog) read(req RemoteRead, readRemote remoteReadFunc) (result RemoteResult, err error) {
+	for {
+		if req.Offset >= t.log.LocalStartOffset() || req.Offset < t.log.StartOffset() {
+			result, err = t.readLocal(req)
+		} else {
+			result, err = t.readRemote(req, readRemote)
+		}
+		if err != nil {
+			result.Range.Release()
+		}
+		switch {
+		case errors.Is(err, commitlog.ErrRemote): // local retention has just deleted a segment
+		case errors.Is(err, ErrNotLoaded) && req.Offset < t.log.StartOffset(): // so has the total retention
+		case err == nil && result.Range.Len == 0 && result.Next > req.Offset:
+			req.Offset = result.Next
+		default:
+			return result, err
+		}
+	}
+}
+
+func (t TieredLog) readLocal(req RemoteRead) (result RemoteResult, err error) {
+	rd := &t.log.Reader
+	if result.Range, err = rd.ReadRecords(req.Offset, req.MaxBytes, req.UpTo, req.MinOne); result.Range.Len == 0 {
+		return result, err
+	}
+	result.Next = rd.UpperBound(result.Range)
+	if req.ReadCommitted {
+		result.Aborted, err = rd.AbortedTransactions(req.Offset, result.Next)
+	}
+	return result, err
+}
+
+func (t TieredLog) readRemote(req RemoteRead, read remoteReadFunc) (result RemoteResult, err error) {
+	reader := t.partition.shared.remoteReader
+	switch {
+	case req.Offset >= req.UpTo:
+		return result, nil
+	case reader == nil:
+		return result, errTieringOff
+	}
+	if result, err = read(reader, t.remoteLog(), req); err != nil || result.AbortedFrom == 0 {
+		return result, notLoaded(err)
+	}
+	local, err := t.log.Reader.AbortedTransactions(result.AbortedFrom, result.Next)
+	result.Aborted, result.AbortedFrom = append(result.Aborted, local...), 0
+	return result, err
+}
+
+func (t TieredLog) remoteLog() RemoteLog {
+	p := t.partition
+	return RemoteLog{
+		Partition:  remote.Partition{TopicPartition: p.tp, TopicID: t.log.Metadata.TopicID()},
+		LocalStart: t.log.LocalStartOffset(), // first, so that the lineage reaches it
+		Lineage:    t.log.Tier.Lineage(),
+		Wake:       func() { p.watchers.notify(Commits, nil) },
+	}
+}
+
+// notLoaded converts an error of the RemoteReader. It hides the codes inside, which could make a client skip records.
+func notLoaded(err error) error {
+	if err == nil || errors.Is(err, ErrNotLoaded) {
+		return err
+	}
+	return fmt.Errorf("%v: %w", err, ErrNotLoaded)
+}
+
+// offsetForTimestamp searches tiered storage, and then the local log below upTo.
+func (t TieredLog) offsetForTimestamp(ctx context.Context, timestamp, upTo int64) (found ListedOffset, err error) {
+	reader := t.partition.shared.remoteReader
+	for from := int64(0); ; {
+		found, err = t.localOffsetForTimestamp(timestamp, from, upTo)
+		switch {
+		case !errors.Is(err, ErrLoading):
+			return found, err
+		case reader == nil:
+			return found, errTieringOff
+		}
+		log := t.remoteLog()
+		from = max(from, t.log.StartOffset())
+		found, err = reader.OffsetForTimestamp(ctx, log, timestamp, from)
+		switch {
+		case err != nil && ctx.Err() != nil:
+			return found, ctx.Err()
+		case err != nil || found.Offset >= 0:
+			return found, notLoaded(err)
+		}
+		from = log.LocalStart
+	}
+}
+
+// localOffsetForTimestamp searches the local log. It returns ErrLoading if that lacks records from an offset on.
+func (t TieredLog) localOffsetForTimestamp(timestamp, from, upTo int64) (found ListedOffset, err error) {
+	lacks := func() bool { return t.log.LocalStartOffset() > max(from, t.log.StartOffset()) }
+	if lacks() {
+		return found, ErrLoading
+	}
+	found.Offset, found.Timestamp, found.LeaderEpoch, err = t.log.Reader.OffsetForTimestamp(timestamp, upTo)
+	if lacks() { // local retention has deleted a segment meanwhile
+		return found, ErrLoading
+	}
+	return found, err
+}
+
+// completeRead completes the result of Partition.Read for an offset below the local start offset.
+func (t TieredLog) completeRead(req *ReadRequest, result ReadResult) (ReadResult, error) {
+	p := t.partition
+	if req.ReplicaID >= 0 {
+		moved := noReadResult
+		moved.HighWatermark, moved.LogStart = result.HighWatermark, result.LogStart
+		return moved, fmt.Errorf("read of %v at %d: %w", p.tp, req.Offset, kerr.OffsetMovedToTieredStorage)
+	}
+	read, err := t.Read(RemoteRead{Offset: req.Offset, UpTo: result.End, MaxBytes: req.MaxBytes, MinOne: req.MinOne, ReadCommitted: req.ReadCommitted})
+	if err != nil && !errors.Is(err, ErrNotLoaded) {
+		return noReadResult, p.readError(err)
+	}
+	if err == nil {
+		result.Range, result.Aborted = read.Range, append(result.Aborted, read.Aborted...)
+		return result, nil
+	}
+	result.Pending = &Pending{Wait: waitWithoutTiering, reader: p.shared.remoteReader}
+	if result.Pending.reader != nil {
+		result.Pending.Wait = result.Pending.reader.FetchWait()
+	}
+	if !errors.Is(err, ErrLoading) {
+		result.Pending.Err = err
+	}
+	return result, nil
+}

@@ -1,0 +1,51 @@
+package commitlog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+)
+
+// This file has the parsers for readers of segments that are not in a log.
+
+// BatchHeader has the fields that batches and messages of all formats have.
+type BatchHeader struct {
+	Size         int64 // bytes, with base offset and length
+	Base, Last   int64 // offsets; Base = Last before format 2
+	MaxTimestamp int64
+	Epoch        int32 // leader epoch, −1 before format 2
+	Magic        int8
+}
+
+// ParseBatchHeader parses the beginning of a batch. complete is false if b is too short. The error wraps
+// kerr.CorruptMessage.
+func ParseBatchHeader(b []byte) (_ BatchHeader, complete bool, err error) {
+	h, complete, err := parseHeader(b)
+	return BatchHeader{h.size, h.base, h.last, h.maxTimestamp, h.epoch, h.magic}, complete, err
+}
+
+// FindRecord finds the first record in a whole batch of any format that match accepts. The offset is −1 if there is none.
+func FindRecord(batch []byte, match func(offset, timestamp int64) bool) (offset, timestamp int64, err error) {
+	return firstMatch(record.Batch(batch).Magic(), batch, match)
+}
+
+// ParseTxnIndex parses the transaction index of a segment with the offsets from first to last.
+func ParseTxnIndex(index []byte, first, last int64) ([]AbortedTxn, error) {
+	if len(index)%txnEntrySize != 0 {
+		return nil, fmt.Errorf("%w: it has %d bytes", errTxnIndex, len(index))
+	}
+	txns := make([]AbortedTxn, 0, len(index)/txnEntrySize)
+	for entry := range slices.Chunk(index, txnEntrySize) {
+		t, err := parseTxn(entry)
+		if err != nil {
+			return nil, err
+		}
+		if t.LastOffset < first || t.LastOffset > last || t.FirstOffset > t.LastOffset || t.LastStableOffset > t.LastOffset+1 ||
+			min(t.ProducerID, t.FirstOffset) < 0 {
+			return nil, fmt.Errorf("%w: entry %d is %+v", errTxnIndex, len(txns), t)
+		}
+		txns, first = append(txns, t), t.LastOffset+1
+	}
+	return txns, nil
+}
