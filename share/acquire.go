@@ -35,9 +35,13 @@ type acquisition struct {
 func (p *partition) acquire(s *session, limits *acquireLimits, got *acquisition) {
 	got.PartitionID = p.id()
 	p.acquiring.Lock()
+	read := p.storeWait.begin()
 	for again := true; again; {
 		again, got.Err = p.acquireOnce(s, limits, got)
 		got.needsStep = got.needsStep || again
+	}
+	if p.storeWait.end(read, got.Err) {
+		got.Err = nil
 	}
 	p.acquiring.Unlock()
 	if got.needsStep {
@@ -77,6 +81,9 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 		return false, err
 	}
 	found, batches, err := p.reader.read(log, &a, limits, in.Rules)
+	if len(found.Ranges) > 0 && errors.Is(err, replica.ErrNotLoaded) {
+		err = nil // the queue must pass the skipped records, which may soon leave the memory
+	}
 	if err != nil && found.records == 0 { // else the next fetch gets the error
 		if errors.Is(err, kerr.OffsetOutOfRange) && log.StartOffset() > a.Ranges[0].First {
 			return true, nil // retention has just deleted the records
@@ -103,7 +110,7 @@ func (p *partition) acquireOnce(s *session, limits *acquireLimits, got *acquisit
 }
 
 // bytesAhead estimates how many bytes a fetch could get. After an error it returns enough, so that the
-// fetch reports the error.
+// fetch reports the error. So it does for records in tiered storage.
 func (p *partition) bytesAhead(enough int64) int64 {
 	var in machine.Input
 	var from int64

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
 
@@ -26,11 +27,14 @@ type batch struct {
 
 // batchWalker reads the headers of batches in order, and collects the file ranges of those to keep.
 type batchWalker struct {
-	log    *commitlog.Log
-	upTo   int64
-	cursor commitlog.Cursor
+	partition     *replica.Partition
+	readCommitted bool
+	aborted       abortedCache
+	log           *commitlog.Log
+	upTo          int64
+	cursor        commitlog.Cursor
 
-	open     commitlog.Range // the rest of a segment
+	open     commitlog.Range // see openAt
 	current  batch           // in open; its size is 0 before the first
 	from, to int             // the bytes of open to keep
 
@@ -51,8 +55,9 @@ const (
 var headerBuffers = sync.Pool{New: func() any { return new([headerBlock]byte) }}
 
 // begin starts a walk below an offset. Call finish before the next one.
-func (w *batchWalker) begin(log *commitlog.Log, upTo int64) {
+func (w *batchWalker) begin(log *commitlog.Log, upTo int64, readCommitted bool) {
 	w.log = log
+	w.readCommitted = readCommitted
 	w.upTo = upTo
 	w.keptBytes = 0
 }
@@ -67,8 +72,7 @@ func (w *batchWalker) seek(offset, wanted int64) (b batch, ok bool, err error) {
 	pos, ahead := previous.pos+previous.size, 0
 	if previous.size == 0 || offset > previous.last+1 || pos >= w.open.Len {
 		w.closeRange()
-		w.open, err = w.log.Reader.ReadAll(w.cursor, offset, w.upTo)
-		if err != nil || w.open.Len == 0 {
+		if err = w.openAt(offset); err != nil || w.open.Len == 0 {
 			return batch{}, false, err
 		}
 		pos = 0
@@ -156,15 +160,26 @@ func (w *batchWalker) split() (ok bool) {
 	if w.to == 0 {
 		return true
 	}
-	r, err := w.log.Reader.ReadAll(w.open.Cursor(w.current.last, w.current.pos), w.current.last, w.upTo) // holds the file once more
-	if err != nil || r.File != w.open.File {
-		r.Release()
+	r, ok := w.holdAgain()
+	if !ok {
 		return false
 	}
 	r.Pos, r.Len = w.open.Pos+int64(w.from), w.to-w.from
 	w.kept, w.keptBytes = append(w.kept, Part{Range: r}), w.keptBytes+int64(r.Len)
 	w.from, w.to = 0, 0
 	return true
+}
+
+// holdAgain holds the file of the open range once more.
+func (w *batchWalker) holdAgain() (r commitlog.Range, ok bool) {
+	if w.open.IsRemote() {
+		return w.open.CloneRemote(), true
+	}
+	r, err := w.log.Reader.ReadAll(w.open.Cursor(w.current.last, w.current.pos), w.current.last, w.upTo)
+	if ok = err == nil && r.File == w.open.File; !ok {
+		r.Release()
+	}
+	return r, ok
 }
 
 // keepData keeps a batch that is in a buffer of trimBuffers, and takes that over. Call split first.

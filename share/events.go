@@ -10,6 +10,7 @@ import (
 
 // Changed implements replica.Watcher.
 func (p *partition) Changed(uint32, bool) func() {
+	p.storeWait.changes.Add(1)
 	if _, err := p.leadership.Log(); err != nil {
 		return p.checkLeadership
 	}

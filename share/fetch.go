@@ -122,7 +122,7 @@ func (f *fetch) acquireJobs(last bool) {
 			p.pace.Delivered(f.records, f.session.m.now())
 			return
 		}
-		if !last && len(rest) > 0 && slices.ContainsFunc(level, (*partition).awaitsCoordinator) {
+		if len(rest) > 0 && slices.ContainsFunc(level, func(p *partition) bool { return p.storeWait.isShort() || !last && p.awaitsCoordinator() }) {
 			f.withheld = true // this level may have records in a moment
 			return
 		}

@@ -80,10 +80,9 @@ func (k *keyRuns) addBatch(records *record.Decoded, last, limit int64) {
 
 // readKeys reads the keys that a asks for. After an error, k has those before the error.
 func (rd *logReader) readKeys(log *commitlog.Log, a *machine.Acquirable, rules *queue.Rules, k *keyRuns) error {
-	rd.readCommitted = rules.ReadCommitted
 	rd.decoder.start = a.Start
 	w := &rd.walker
-	w.begin(log, a.LogEnd)
+	w.begin(log, a.LogEnd, rules.ReadCommitted)
 	w.cursor, rd.keyCursor = rd.keyCursor, w.cursor
 	defer func() {
 		w.cursor, rd.keyCursor = rd.keyCursor, w.cursor
@@ -164,5 +163,11 @@ func (p *partition) readNextKeys() (ok bool) {
 		in = p.input()
 		a = m.KeysWanted(keysAhead, in)
 	})
-	return a.NeedsKeys && p.addKeys(&a, in.Rules) == nil
+	if !a.NeedsKeys {
+		return false
+	}
+	read := p.storeWait.begin()
+	err := p.addKeys(&a, in.Rules)
+	p.storeWait.end(read, err)
+	return err == nil
 }

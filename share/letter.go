@@ -1,6 +1,7 @@
 package share
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -11,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
 	"github.com/gracchus-mq/gracchus/share/state"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
@@ -127,7 +129,9 @@ func nextHops(r *record.Record) int {
 
 // readLetters reads the records of the first letters that are due, about roundBytes of them. A record
 // that is gone or cannot be decoded still gets a letter, which says so.
-func readLetters(log *commitlog.Log, due []queue.Letter, o origin) ([]letter, error) {
+func readLetters(ctx context.Context, p *replica.Partition, log *commitlog.Log, due []queue.Letter, o origin) ([]letter, error) {
+	ctx, cancel := context.WithTimeout(ctx, letterTimeout)
+	defer cancel()
 	letters := make([]letter, len(due))
 	for i, l := range due {
 		letters[i] = letter{Letter: l, note: "The log no longer has it."}
@@ -136,15 +140,17 @@ func readLetters(log *commitlog.Log, due []queue.Letter, o origin) ([]letter, er
 	size, done := 0, 0
 	for done < len(letters) && size < roundBytes {
 		offset := letters[done].Offset
-		r, err := log.Reader.Read(offset, 1, log.HighWatermark(), true) // one batch
+		r, err := p.Tiered(log).ReadAndWait(ctx, replica.RemoteRead{Offset: offset, UpTo: log.HighWatermark(), MinOne: true, Partial: true}) // one batch
 		if err == nil {
-			buf, err = r.AppendTo(buf[:0])
-			r.Release()
+			buf, err = r.Range.AppendTo(buf[:0])
+			r.Range.Release()
 		}
 		switch {
 		case errors.Is(err, kerr.OffsetOutOfRange) && offset < log.StartOffset():
 			done++
 			continue
+		case errors.Is(err, replica.ErrNotLoaded) && done > 0:
+			return letters[:done], nil
 		case err != nil:
 			return nil, err
 		case len(buf) == 0 && offset >= log.HighWatermark():

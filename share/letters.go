@@ -154,7 +154,7 @@ func (w *letterWriter) round(ctx context.Context, due []queue.Letter) error {
 	if err != nil {
 		return err
 	}
-	letters, err := readLetters(log, due, w.origin())
+	letters, err := readLetters(ctx, w.leadership.Partition(), log, due, w.origin())
 	if err != nil {
 		return fmt.Errorf("read the records: %w", err)
 	}

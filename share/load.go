@@ -18,6 +18,9 @@ const sameStateEpoch = -1
 // summaryWait is how long loadIfStarted waits for the share coordinator.
 const summaryWait = time.Second
 
+// searchTimeout limits a search by time, which may need tiered storage.
+const searchTimeout = 20 * time.Second
+
 var errNoSummary = errors.New("the share coordinator does not respond")
 
 // loadIfStarted begins to load a share-partition that has no session. It returns nil if the group has no start offset
@@ -82,7 +85,7 @@ func (s *source) loadOnce(ctx context.Context, leaderEpoch int32) (stored state.
 	stored = result
 	logEnd := log.EndOffset()
 	if stored.StartOffset == state.NoOffset {
-		start, err := firstOffset(s.leadership.Partition(), s.rules())
+		start, err := firstOffset(ctx, s.leadership.Partition(), s.rules())
 		if err != nil {
 			return stored, false, err
 		}
@@ -107,7 +110,7 @@ func (s *source) loadOnce(ctx context.Context, leaderEpoch int32) (stored state.
 }
 
 // firstOffset applies share.auto.offset.reset.
-func firstOffset(p *replica.Partition, rules *groupconfig.Queue) (int64, error) {
+func firstOffset(ctx context.Context, p *replica.Partition, rules *groupconfig.Queue) (int64, error) {
 	req := replica.ListOffsetsRequest{Timestamp: replica.Latest, CurrentLeaderEpoch: replica.NoEpoch, Client: true, ReadCommitted: rules.ReadCommitted}
 	if rules.OffsetReset.Earliest {
 		req.Timestamp = replica.Earliest
@@ -117,7 +120,9 @@ func firstOffset(p *replica.Partition, rules *groupconfig.Queue) (int64, error) 
 		return end.Offset, err
 	}
 	req.Timestamp = max(0, time.Now().UnixMilli()-rules.OffsetReset.Duration.Milliseconds())
-	found, err := p.ListOffsets(req)
+	ctx, cancel := context.WithTimeout(ctx, searchTimeout)
+	defer cancel()
+	found, err := p.SearchOffsets(ctx, req)
 	if found.Offset < 0 {
 		found = end
 	}

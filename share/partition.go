@@ -55,6 +55,7 @@ type partition struct {
 	acquiring sync.Mutex
 	ranges    []queue.Range // scratch
 	reader    logReader
+	storeWait storeWait
 
 	expiring    atomic.Bool  // expireAll runs
 	letterTopic checkedTopic // belongs to the dead letter writer
@@ -76,6 +77,7 @@ func newPartition(m *Manager, key state.Key, l replica.Leadership) *partition {
 	}
 	p.ctx, p.cancel = context.WithCancel(m.ctx)
 	p.onCommit = p.wake
+	p.reader.walker.partition = l.Partition()
 	p.reader.decoder = batchDecoder{source: &p.source, cache: m.batches}
 	return p
 }
@@ -108,6 +110,7 @@ func (p *partition) input() machine.Input {
 		in.LogErr = err
 		return in
 	}
+	in.AwaitsStore = p.storeWait.active()
 	in.LogStart = log.StartOffset()
 	in.LogEnd = log.HighWatermark()
 	if in.Rules.ReadCommitted {

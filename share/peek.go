@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
@@ -53,14 +54,14 @@ func (m *Manager) peek(ctx context.Context, group string, q *sharestatus.JobsQue
 		case err != nil:
 			return none, err
 		case p == nil:
-			return provisionalJobs(l, &m.cfg.Settings(group).Queue, q)
+			return provisionalJobs(ctx, l, &m.cfg.Settings(group).Queue, q)
 		}
 	}
-	return p.peek(q)
+	return p.peek(ctx, q)
 }
 
 // provisionalJobs returns the jobs that a group would get if its first fetch came now.
-func provisionalJobs(l replica.Leadership, rules *queue.Rules, q *sharestatus.JobsQuery) (sharestatus.Jobs, error) {
+func provisionalJobs(ctx context.Context, l replica.Leadership, rules *queue.Rules, q *sharestatus.JobsQuery) (sharestatus.Jobs, error) {
 	found := sharestatus.Jobs{Provisional: true}
 	log, err := l.Log()
 	if err != nil {
@@ -70,7 +71,7 @@ func provisionalJobs(l replica.Leadership, rules *queue.Rules, q *sharestatus.Jo
 	if rules.ReadCommitted {
 		end = log.LastStableOffset()
 	}
-	start, err := firstOffset(l.Partition(), rules)
+	start, err := firstOffset(ctx, l.Partition(), rules)
 	if err != nil || !q.Wants(sharestatus.JobReady) {
 		return found, err
 	}
@@ -80,8 +81,12 @@ func provisionalJobs(l replica.Leadership, rules *queue.Rules, q *sharestatus.Jo
 	return found, nil
 }
 
-func (p *partition) peek(q *sharestatus.JobsQuery) (found sharestatus.Jobs, err error) {
-	p.readKeysAhead()
+func (p *partition) peek(ctx context.Context, q *sharestatus.JobsQuery) (found sharestatus.Jobs, err error) {
+	ctx, cancel := context.WithTimeout(ctx, shortDownload)
+	defer cancel()
+	for again := true; again; again = p.rules().OrderByKey && p.storeWait.isShort() && async.Sleep(ctx, peekPause) == nil {
+		p.readKeysAhead()
+	}
 	var wanted [queue.JobDead + 1]bool
 	for s, name := range jobStates {
 		wanted[s] = q.Wants(name)

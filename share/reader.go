@@ -12,14 +12,12 @@ import (
 // group needs keys, timestamps or trimmed batches. It is not safe for concurrent use.
 type logReader struct {
 	walker    batchWalker // its cursor stays at the first record that was never delivered
-	aborted   abortedCache
 	decoder   batchDecoder
 	keyCursor commitlog.Cursor // at the first record whose key was not read
 
 	// These belong to one read.
 	selection
-	readCommitted bool
-	batchSize     int64 // 0: no limit
+	batchSize int64 // 0: no limit
 	// excess is how many records beyond the limit may be taken to finish a batch. Without such a bound, one
 	// compressed batch could put millions of records in flight.
 	excess        int64
@@ -41,7 +39,6 @@ func (rd *logReader) read(log *commitlog.Log, a *machine.Acquirable, limits *acq
 	rd.Ranges = rd.Ranges[:0]
 	rd.GapFrom = machine.NoGap
 	rd.records = 0
-	rd.readCommitted = rules.ReadCommitted
 	rd.batchSize, rd.excess = 0, 0
 	if !a.Exact && !limits.exact {
 		rd.batchSize = limits.batchSize
@@ -57,7 +54,7 @@ func (rd *logReader) read(log *commitlog.Log, a *machine.Acquirable, limits *acq
 		rd.trim.room = maxTrimmed
 	}
 	rd.decoder.start = a.Start
-	rd.walker.begin(log, a.LogEnd)
+	rd.walker.begin(log, a.LogEnd, rules.ReadCommitted)
 	err := rd.selectBatches(a, limits)
 	rd.keepTaken()
 	rd.decoder.finish()
@@ -128,8 +125,8 @@ func (rd *logReader) seek(offset, wanted int64) (b batch, ok bool, err error) {
 
 // skips reports whether a batch has nothing to deliver.
 func (rd *logReader) skips(b *batch) (bool, error) {
-	if !b.empty && b.transactional && rd.readCommitted {
-		return rd.aborted.has(rd.walker.log, *b)
+	if !b.empty && b.transactional && rd.walker.readCommitted {
+		return rd.walker.aborted.has(rd.walker.log, *b)
 	}
 	return b.empty, nil
 }

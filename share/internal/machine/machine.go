@@ -46,6 +46,7 @@ type Input struct {
 	LogStart, LogEnd int64
 	LogErr           error // the leadership has ended, and the offsets are unknown
 	MemoryExceeded   bool  // the share-partition has its share of the broker's memory
+	AwaitsStore      bool  // the next records have not come from tiered storage yet
 	SmallState       bool  // see queue.Queue.SmallState
 }
 

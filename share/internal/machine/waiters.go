@@ -58,7 +58,7 @@ func (m *Machine[F, A]) Appended(in Input) (wake F) {
 // fetchIsReady reports whether a fetch would get records or an error.
 func (m *Machine[F, A]) fetchIsReady(in Input) bool {
 	_, ok, err := m.NextFetchOffset(in)
-	return ok || err != nil
+	return ok && !in.AwaitsStore || err != nil
 }
 
 // nextWaiter takes the fetch to wake now out of the waiters, or returns the zero value.
