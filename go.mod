@@ -13,7 +13,9 @@ require (
 	github.com/go-zookeeper/zk v1.0.4 // tests: a client of the embedded ZooKeeper
 	github.com/google/jsonschema-go v0.4.4 // compares records with JSON Schemas
 	github.com/jcmturner/gokrb5/v8 v8.4.4 // Kerberos: encryption and messages
+	github.com/johannesboyne/gofakes3 v1.2.0 // tests: an S3 server
 	github.com/klauspost/compress v1.20.3 // gzip, snappy, zstd
+	github.com/minio/minio-go/v7 v7.4.1 // the S3 client of tiered storage
 	github.com/pierrec/lz4/v4 v4.1.33 // LZ4 frames
 	github.com/prometheus/client_golang v1.25.0 // tests: the metrics of a process and of Go's runtime
 	github.com/prometheus/common v0.72.0 // tests: their text format
@@ -30,6 +32,7 @@ require (
 	golang.org/x/term v0.47.0 // passwords that are typed
 	google.golang.org/genproto v0.0.0-20250603155806-513f23925822 // tests: the source of the built-in files of google/type
 	google.golang.org/protobuf v1.36.12 // decodes Protobuf records
+	gopkg.in/ini.v1 v1.67.3 // AWS's profiles; minio-go uses it too
 )
 
 require (
@@ -40,17 +43,32 @@ require (
 require (
 	github.com/beorn7/perks v1.0.1 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/dustin/go-humanize v1.0.1 // indirect
+	github.com/google/uuid v1.6.0 // indirect
 	github.com/hashicorp/go-uuid v1.0.3 // indirect
 	github.com/inconshreveable/mousetrap v1.1.0 // indirect
 	github.com/jcmturner/aescts/v2 v2.0.0 // indirect
 	github.com/jcmturner/dnsutils/v2 v2.0.0 // indirect
 	github.com/jcmturner/gofork v1.7.6 // indirect
 	github.com/jcmturner/rpc/v2 v2.0.3 // indirect
+	github.com/klauspost/cpuid/v2 v2.4.0 // indirect
+	github.com/klauspost/crc32 v1.3.0 // indirect
+	github.com/minio/crc64nvme v1.1.1 // indirect
+	github.com/minio/md5-simd v1.1.2 // indirect
 	github.com/munnerz/goautoneg v0.0.0-20191010083416-a7dc8b61c822 // indirect
 	github.com/pbnjay/memory v0.0.0-20210728143218-7b4eea64cf58 // indirect
+	github.com/philhofer/fwd v1.2.0 // indirect
 	github.com/pmezard/go-difflib v1.0.0 // indirect
 	github.com/prometheus/client_model v0.6.3 // indirect
 	github.com/prometheus/procfs v0.22.0 // indirect
+	github.com/rs/xid v1.6.0 // indirect
+	github.com/ryszard/goskiplist v0.0.0-20150312221310-2dfbae5fcf46 // indirect
+	github.com/tinylib/msgp v1.6.4 // indirect
+	github.com/zeebo/xxh3 v1.1.0 // indirect
+	go.shabbyrobe.org/gocovmerge v0.0.0-20230507111327-fa4f82cfbf4d // indirect
+	go.yaml.in/yaml/v3 v3.0.5 // indirect
 	golang.org/x/crypto v0.58.0 // indirect
 	golang.org/x/net v0.62.0 // indirect
+	golang.org/x/text v0.43.0 // indirect
+	golang.org/x/tools v0.52.0 // indirect
 )

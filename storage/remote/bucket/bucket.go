@@ -12,6 +12,10 @@ import (
 var (
 	// ErrNotFound means that the bucket has no object with the key.
 	ErrNotFound = errors.New("the object is missing")
+	// ErrNoBucket means that the whole bucket or folder is missing. It says nothing about the objects.
+	ErrNoBucket = errors.New("the bucket does not exist")
+	// ErrSource means that Put cannot read its body. The store is not at fault.
+	ErrSource = errors.New("cannot read the data to upload")
 	// ErrDenied means that the store refuses the credentials, or that they lack a permission.
 	ErrDenied = errors.New("the store denies access")
 	// ErrTooShort means that an object ends before the requested range does.

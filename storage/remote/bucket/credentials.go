@@ -1,0 +1,120 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+const (
+	reloadInterval     = 10 * time.Second // of credentials that state no expiry, and after a failed renewal
+	credentialsTimeout = 10 * time.Second
+)
+
+// keyCache keeps the credentials of a source, and renews them before requests. minio-go's own cache would block all
+// requests during a renewal, and drop valid credentials if the renewal fails.
+type keyCache struct {
+	source  keySource
+	signer  *credentials.Credentials // hands the current credentials to minio-go
+	loading chan struct{}            // has a value while a request asks the source
+	current atomic.Pointer[loadedKeys]
+}
+
+// loadedKeys is the immutable result of asking a source.
+type loadedKeys struct {
+	credentials.Value
+	err   error
+	renew time.Time
+}
+
+func (k *loadedKeys) valid() bool {
+	return k.err == nil && (k.Expiration.IsZero() || time.Now().Before(k.Expiration))
+}
+
+func newKeyCache(settings remoteconfig.S3, region string, fsys vfs.FS, transport *http.Transport) (*keyCache, error) {
+	source, err := chooseSource(settings, region, fsys, transport)
+	if err != nil {
+		return nil, err
+	}
+	c := &keyCache{source: source, loading: make(chan struct{}, 1)}
+	c.signer = credentials.New(c)
+	c.current.Store(&loadedKeys{err: errors.New("the credentials are not loaded")})
+	if source.local {
+		err = c.refresh(context.Background())
+	}
+	return c, err
+}
+
+// refresh asks the source if that is due. It fails if there are no valid credentials.
+func (c *keyCache) refresh(ctx context.Context) error {
+	if keys := c.current.Load(); time.Now().Before(keys.renew) || keys.valid() && len(c.loading) > 0 {
+		return keys.err
+	}
+	if err := async.Acquire(ctx, c.loading); err != nil {
+		return err
+	}
+	defer func() { <-c.loading }()
+	old := c.current.Load()
+	if time.Now().Before(old.renew) {
+		return old.err
+	}
+	keys := c.load(ctx)
+	if keys.err != nil && old.valid() {
+		keys = &loadedKeys{Value: old.Value, renew: time.Now().Add(reloadInterval)}
+	} else if keys.err != nil && ctx.Err() != nil {
+		return ctx.Err()
+	}
+	c.current.Store(keys)
+	c.signer.Expire()
+	return keys.err
+}
+
+func (c *keyCache) load(ctx context.Context) *loadedKeys {
+	ctx, cancel := context.WithTimeout(ctx, credentialsTimeout)
+	defer cancel()
+	value, err := c.source.load(ctx)
+	if err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
+		err = errors.New("the access key id or the secret access key is missing")
+	}
+	if err != nil {
+		err = fmt.Errorf("%w without credentials, and there are none from %s: %v", ErrDenied, c.source.name, err)
+		return &loadedKeys{err: err, renew: time.Now().Add(time.Second)}
+	}
+	value.SignerType = credentials.SignatureV4
+	return &loadedKeys{Value: value, renew: time.Now().Add(max(time.Until(value.Expiration)/2, reloadInterval))}
+}
+
+// hide removes the credentials from a text of the store.
+func (c *keyCache) hide(text string) string {
+	keys := c.current.Load()
+	for _, secret := range []string{keys.SessionToken, keys.SecretAccessKey, keys.AccessKeyID} {
+		if secret != "" {
+			text = strings.ReplaceAll(text, secret, remoteconfig.Secret(secret).String())
+		}
+	}
+	return text
+}
+
+// Retrieve implements credentials.Provider.
+func (c *keyCache) Retrieve() (credentials.Value, error) {
+	keys := c.current.Load()
+	return keys.Value, keys.err
+}
+
+// RetrieveWithCredContext implements credentials.Provider.
+func (c *keyCache) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	return c.Retrieve()
+}
+
+// IsExpired implements credentials.Provider. refresh tells minio-go about new credentials.
+func (c *keyCache) IsExpired() bool { return false }

@@ -1,0 +1,191 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"gopkg.in/ini.v1"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+const credentialsRemedy = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, choose a profile with AWS_PROFILE, or give the machine a role"
+
+// keySource is a place that has credentials.
+type keySource struct {
+	name  string
+	local bool // it needs no network, so Open can check it
+	load  func(context.Context) (credentials.Value, error)
+}
+
+// chooseSource returns the one source of a bucket. If it fails, no other is asked: the broker must not change its
+// identity by accident.
+func chooseSource(settings remoteconfig.S3, region string, fsys vfs.FS, transport *http.Transport) (keySource, error) {
+	switch {
+	case settings.AccessKeyID != "" || settings.SecretAccessKey != "":
+		return staticSource("the settings", string(settings.AccessKeyID), string(settings.SecretAccessKey), string(settings.SessionToken)), nil
+	case settings.CredentialsFile != "":
+		return fileSource(fsys, settings.CredentialsFile), nil
+	}
+	provider := settings.Provider
+	if provider == remoteconfig.DefaultChain {
+		provider = firstProvider()
+	}
+	switch provider {
+	case remoteconfig.Environment:
+		return staticSource("AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+			os.Getenv("AWS_ACCESS_KEY_ID"), os.Getenv("AWS_SECRET_ACCESS_KEY"), os.Getenv("AWS_SESSION_TOKEN")), nil
+	case remoteconfig.Profile:
+		return profileSource(transport)
+	case roleProvider():
+		return roleSource(provider, region, transport)
+	}
+	return keySource{}, errors.New("aws.credentials.provider.class does not match the environment: AWS_WEB_IDENTITY_TOKEN_FILE chooses " +
+		"a web identity, and AWS_CONTAINER_CREDENTIALS_RELATIVE_URI or _FULL_URI the container's role; unset all three for the instance's role")
+}
+
+// firstProvider returns the first provider of the default chain that is configured.
+func firstProvider() remoteconfig.Provider {
+	if os.Getenv("AWS_ACCESS_KEY_ID")+os.Getenv("AWS_SECRET_ACCESS_KEY") != "" {
+		return remoteconfig.Environment
+	}
+	if roleProvider() != remoteconfig.WebIdentity {
+		// profileSource reports unreadable files, and a named profile that is missing.
+		if profile, err := readProfile(); err != nil || hasCredentials(profile) || len(profile) == 0 && profileName() != "default" {
+			return remoteconfig.Profile
+		}
+	}
+	return roleProvider()
+}
+
+// roleProvider returns the kind of role that minio-go asks for. Only the environment decides that.
+func roleProvider() remoteconfig.Provider {
+	switch {
+	case os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "":
+		return remoteconfig.WebIdentity
+	case os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")+os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI") != "":
+		return remoteconfig.Container
+	}
+	return remoteconfig.Instance
+}
+
+func hasCredentials(profile map[string]string) bool {
+	return profile["aws_access_key_id"]+profile["aws_secret_access_key"]+profile["credential_process"]+profile["sso_role_name"]+profile["role_arn"] != ""
+}
+
+func profileSource(transport *http.Transport) (keySource, error) {
+	name := "the AWS profile " + profileName()
+	switch profile, err := readProfile(); {
+	case err != nil:
+		return keySource{}, err
+	case profile["role_arn"] != "": // minio-go would ignore it
+		return keySource{}, fmt.Errorf("%s has role_arn, which is not supported; use credential_process, or AWS_ROLE_ARN with AWS_WEB_IDENTITY_TOKEN_FILE", name)
+	case !hasCredentials(profile):
+		return keySource{}, fmt.Errorf("%s is missing or has no credentials; check AWS_PROFILE and ~/.aws/credentials", name)
+	}
+	return providerSource(name, &credentials.FileAWSCredentials{}, transport), nil
+}
+
+// keyValue drops the white space that files and Kubernetes secrets often have around keys.
+func keyValue(id, secret, token string) credentials.Value {
+	return credentials.Value{AccessKeyID: strings.TrimSpace(id), SecretAccessKey: strings.TrimSpace(secret), SessionToken: strings.TrimSpace(token)}
+}
+
+func staticSource(name, id, secret, token string) keySource {
+	return keySource{name: name, local: true, load: func(context.Context) (credentials.Value, error) {
+		return keyValue(id, secret, token), nil
+	}}
+}
+
+// fileSource reads the plugin's credentials file, which has the same properties as the broker's settings.
+func fileSource(fsys vfs.FS, file string) keySource {
+	return keySource{name: "the file " + file, local: true, load: func(context.Context) (credentials.Value, error) {
+		data, err := vfs.ReadFile(fsys, file, maxFileBytes)
+		if err != nil {
+			return credentials.Value{}, err
+		}
+		values, err := properties.Parse(data) // its error may quote a secret
+		get := func(name string) string { return cmp.Or(values["rsm.config.storage."+name], values[name]) }
+		value := keyValue(get("aws.access.key.id"), get("aws.secret.access.key"), get("aws.session.token"))
+		if err != nil || value.AccessKeyID == "" || value.SecretAccessKey == "" {
+			return credentials.Value{}, errors.New("it must be a properties file with aws.access.key.id and aws.secret.access.key")
+		}
+		return value, nil
+	}}
+}
+
+// roleSource asks for the role of a web identity, of the container or of the instance.
+func roleSource(provider remoteconfig.Provider, region string, transport *http.Transport) (keySource, error) {
+	if provider == remoteconfig.WebIdentity {
+		endpoint := cmp.Or(os.Getenv("AWS_ENDPOINT_URL_STS"), os.Getenv("AWS_ENDPOINT_URL"))
+		return providerSource("the web identity", &credentials.IAM{Endpoint: endpoint, Region: region}, transport), nil
+	}
+	direct := transport.Clone()
+	direct.Proxy = nil // a proxy would answer with the role of its own machine
+	if provider == remoteconfig.Container {
+		return providerSource("the container's role", &credentials.IAM{}, direct), nil
+	}
+	if envIsTrue("AWS_EC2_METADATA_DISABLED") {
+		return keySource{}, fmt.Errorf("%w without credentials; %s and unset AWS_EC2_METADATA_DISABLED", ErrDenied, credentialsRemedy)
+	}
+	endpoint := strings.TrimSuffix(os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), "/")
+	source := providerSource("the instance's role", &credentials.IAM{Endpoint: endpoint}, direct)
+	return keySource{name: source.name, load: func(ctx context.Context) (credentials.Value, error) {
+		value, err := source.load(ctx)
+		if err != nil {
+			err = fmt.Errorf("%w; %s", err, credentialsRemedy)
+		}
+		return value, err
+	}}, nil
+}
+
+// providerSource asks a provider of minio-go.
+func providerSource(name string, provider credentials.Provider, transport *http.Transport) keySource {
+	transport = transport.Clone()
+	transport.DisableKeepAlives = true
+	client := &http.Client{Transport: &watchedTransport{next: transport}}
+	return keySource{name: name, load: func(ctx context.Context) (credentials.Value, error) {
+		value, err := provider.RetrieveWithCredContext(&credentials.CredContext{Client: client, Context: ctx})
+		if ini.IsErrDelimiterNotFound(err) || ini.IsErrEmptyKeyName(err) { // these quote a line
+			err = errors.New("its file is not in INI format")
+		}
+		return value, err
+	}}
+}
+
+func profileName() string { return cmp.Or(os.Getenv("AWS_PROFILE"), "default") }
+
+// readProfile returns the settings of the chosen profile in AWS's shared files. Like minio-go, it reads them from the
+// operating system.
+func readProfile() (map[string]string, error) {
+	profile := map[string]string{}
+	for _, shared := range []struct{ variable, name string }{{"AWS_CONFIG_FILE", "config"}, {"AWS_SHARED_CREDENTIALS_FILE", "credentials"}} {
+		named := os.Getenv(shared.variable)
+		file := cmp.Or(named, filepath.Join("/", os.Getenv("HOME"), ".aws", shared.name))
+		data, err := vfs.ReadFile(vfs.OS(), file, maxFileBytes)
+		if errors.Is(err, fs.ErrNotExist) || err != nil && named == "" { // services often cannot enter their home
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", shared.variable, err)
+		}
+		sections, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, data)
+		if err != nil { // it may quote a secret
+			return nil, fmt.Errorf("%s is not in INI format", file)
+		}
+		maps.Copy(profile, sections.Section(profileName()).KeysHash())
+		maps.Copy(profile, sections.Section("profile "+profileName()).KeysHash())
+	}
+	return profile, nil
+}

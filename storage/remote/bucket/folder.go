@@ -1,0 +1,266 @@
+package bucket
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"iter"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// uploadSuffix ends the name of a file that Put has not finished.
+const uploadSuffix = ".gracchus-upload"
+
+// folder keeps each object in the file whose path below the root is the key, like the plugin's FileSystemStorage.
+// Several processes may share it. A context cannot end a system call that hangs.
+type folder struct {
+	fs   vfs.FS
+	root string
+}
+
+func openFolder(root string, env Env) (Bucket, error) {
+	root, err := filepath.Abs(root)
+	if err != nil {
+		return nil, err
+	}
+	f := &folder{fs: env.FS, root: root}
+	if !env.MustExist {
+		err = f.makeDurable(root)
+	}
+	if err == nil {
+		err = f.checkRoot()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot use the folder %s for tiered storage: %w", root, err)
+	}
+	return f, nil
+}
+
+// makeDurable creates a directory and its parents if they are missing, and syncs the new names.
+func (f *folder) makeDurable(dir string) error {
+	parent := filepath.Dir(dir)
+	if _, err := f.fs.Stat(dir); !errors.Is(err, fs.ErrNotExist) || parent == dir {
+		return err
+	}
+	if err := f.makeDurable(parent); err != nil {
+		return err
+	}
+	if err := f.fs.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	return f.fs.SyncDir(parent)
+}
+
+// checkRoot tells a missing object from a missing folder, such as one on a volume that was unmounted.
+func (f *folder) checkRoot() error {
+	info, err := f.fs.Stat(f.root)
+	if errors.Is(err, fs.ErrNotExist) || err == nil && !info.IsDir() {
+		return fmt.Errorf("%w: there is no directory %s", ErrNoBucket, f.root)
+	}
+	return err
+}
+
+func (f *folder) String() string { return "file://" + f.root }
+
+func (f *folder) Close() {}
+
+func (f *folder) path(key string) string { return filepath.Join(f.root, key) }
+
+// checkFileKey refuses keys that would leave the folder, or name the same file as another key.
+func checkFileKey(key string) error {
+	if !fs.ValidPath(key) || key == "." || strings.HasSuffix(key, uploadSuffix) {
+		return errors.New(`a key in a folder must be a relative path without "//", "." and ".."`)
+	}
+	return nil
+}
+
+func (f *folder) failed(operation, key string, err error) error {
+	if errors.Is(err, fs.ErrPermission) && !errors.Is(err, ErrSource) {
+		err = fmt.Errorf("%w: %w", ErrDenied, err)
+	}
+	return failed(f, operation, key, err)
+}
+
+func (f *folder) Put(ctx context.Context, key string, body io.Reader, size int64) error {
+	return f.failed("upload", key, f.put(ctx, key, &source{body: body, size: size}))
+}
+
+func (f *folder) put(ctx context.Context, key string, body io.Reader) error {
+	if err := errors.Join(ctx.Err(), checkFileKey(key), f.checkRoot()); err != nil {
+		return err
+	}
+	temporary := key + "." + rand.Text() + uploadSuffix
+	file, err := f.create(temporary)
+	if err != nil {
+		return err
+	}
+	if _, err = copyAll(limitedWriter{ctx, io.NewOffsetWriter(file, 0)}, body); err == nil {
+		err = file.Sync()
+	}
+	if err = errors.Join(err, file.Close()); err == nil {
+		err = f.fs.Rename(f.path(temporary), f.path(key))
+	}
+	if err != nil {
+		_ = f.remove(temporary) // AbortUploads tries again
+		return err
+	}
+	// Another process may have created a parent without syncing it yet.
+	for dir := key; dir != "." && err == nil; {
+		dir = path.Dir(dir)
+		err = f.fs.SyncDir(f.path(dir))
+	}
+	return err
+}
+
+// create makes a file and its directories. It tries again if a deletion removes an empty directory meanwhile.
+func (f *folder) create(key string) (file vfs.File, err error) {
+	for range 10 {
+		if err = f.fs.MkdirAll(f.path(path.Dir(key)), 0o755); err == nil {
+			file, err = f.fs.OpenFile(f.path(key), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+		}
+		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrExist) {
+			break
+		}
+	}
+	return file, err
+}
+
+// limitedWriter obeys a context and its limiter.
+type limitedWriter struct {
+	ctx context.Context
+	to  io.Writer
+}
+
+func (w limitedWriter) Write(p []byte) (int, error) {
+	if err := waitForLimiter(w.ctx, int64(len(p))); err != nil {
+		return 0, err
+	}
+	return w.to.Write(p)
+}
+
+func (f *folder) GetRange(ctx context.Context, key string, position, length int64) (io.ReadCloser, error) {
+	body, err := f.getRange(ctx, key, position, length)
+	return body, f.failed("read", key, err)
+}
+
+func (f *folder) getRange(ctx context.Context, key string, position, length int64) (io.ReadCloser, error) {
+	if err := errors.Join(ctx.Err(), checkFileKey(key), checkRange(position, length)); err != nil {
+		return nil, err
+	}
+	file, err := f.fs.OpenFile(f.path(key), os.O_RDONLY, 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		if err = f.checkRoot(); err == nil {
+			err = ErrNotFound
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	size, err := file.Size()
+	if err == nil {
+		length, err = rangeLength(size, position, length)
+	}
+	if err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	body := io.NewSectionReader(file, position, length)
+	return &download{ctx: ctx, body: body, left: length, url: objectURL(f, key), close: file.Close}, nil
+}
+
+func (f *folder) Delete(ctx context.Context, keys ...string) error {
+	for _, key := range keys {
+		err := errors.Join(ctx.Err(), checkFileKey(key))
+		if err == nil {
+			err = f.remove(key)
+		}
+		if err != nil {
+			return f.failed("delete", key, err)
+		}
+	}
+	return nil
+}
+
+// remove durably removes a file, and the directories that become empty.
+func (f *folder) remove(key string) error {
+	if err := f.fs.Remove(f.path(key)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for dir := path.Dir(key); dir != "."; dir = path.Dir(dir) {
+		if err := f.fs.SyncDir(f.path(dir)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		// The slash protects a symbolic link, which Remove would delete even if its directory has files.
+		if err := f.fs.Remove(f.path(dir) + "/"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return nil // the directory is not empty
+		}
+	}
+	if err := f.checkRoot(); err != nil {
+		return err
+	}
+	return f.fs.SyncDir(f.root)
+}
+
+func (f *folder) AbortUploads(ctx context.Context, prefix string) error {
+	return f.failed("abort the uploads of", prefix, f.walk(ctx, prefix, func(key string, _ fs.FileInfo) error {
+		if !strings.HasSuffix(key, uploadSuffix) {
+			return nil
+		}
+		return f.remove(key)
+	}))
+}
+
+func (f *folder) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
+	return func(yield func(Object, error) bool) {
+		err := f.walk(ctx, prefix, func(key string, info fs.FileInfo) error {
+			if strings.HasSuffix(key, uploadSuffix) || yield(Object{key, info.Size(), info.ModTime()}, nil) {
+				return nil
+			}
+			return fs.SkipAll
+		})
+		if err != nil && err != fs.SkipAll {
+			yield(Object{}, f.failed("list", prefix, err))
+		}
+	}
+}
+
+// walk visits the files whose keys have the prefix. Files may disappear meanwhile.
+func (f *folder) walk(ctx context.Context, prefix string, visit func(key string, info fs.FileInfo) error) error {
+	dir, start := path.Split(prefix)
+	if err := errors.Join(ctx.Err(), checkFileKey(dir+"file")); err != nil {
+		return err
+	}
+	entries, err := f.fs.ReadDir(f.path(dir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return f.checkRoot()
+	}
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		key := dir + entry.Name()
+		if !strings.HasPrefix(entry.Name(), start) || key == "lost+found" { // only root can read that directory
+			continue
+		}
+		info, err := f.fs.Stat(f.path(key))
+		switch {
+		case errors.Is(err, fs.ErrNotExist):
+			continue
+		case err == nil && info.IsDir():
+			err = f.walk(ctx, key+"/", visit)
+		case err == nil:
+			err = visit(key, info)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,35 @@
+package bucket
+
+import (
+	"context"
+	"net"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// Env connects a bucket to the machine. The zero value uses the operating system.
+type Env struct {
+	// FS has the folder, the plugin's credentials file and AWS_CA_BUNDLE.
+	FS vfs.FS
+	// Dial opens all connections: to the store, to proxies and to the services that give out credentials.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// MustExist makes a missing folder an error. Without it, Open creates the folder.
+	MustExist bool
+}
+
+// Open checks the settings and returns the bucket. It opens no connection and starts no goroutine.
+func Open(store remoteconfig.Store, env Env) (Bucket, error) {
+	if env.FS == nil {
+		env.FS = vfs.OS()
+	}
+	if env.Dial == nil {
+		env.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", address)
+		}
+	}
+	if store.Folder != "" {
+		return openFolder(store.Folder, env)
+	}
+	return openS3(store.S3, env)
+}

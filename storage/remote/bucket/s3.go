@@ -1,0 +1,156 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"net/http"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+)
+
+// s3 is a bucket of a store with the API of S3. minio-go signs and repeats the requests.
+type s3 struct {
+	settings  remoteconfig.S3
+	core      *minio.Core
+	transport *http.Transport
+	keys      *keyCache
+	checksums checksums
+}
+
+func (b *s3) String() string { return "s3://" + b.settings.Bucket }
+
+func (b *s3) Close() { b.transport.CloseIdleConnections() }
+
+// call runs one call of the API with fresh credentials, within the call time-out.
+func (b *s3) call(ctx context.Context, request func(context.Context) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	return b.callAndKeep(ctx, cancel, request)
+}
+
+// callAndKeep is like call, but cancels the context only at the time-out. So the caller can go on reading.
+func (b *s3) callAndKeep(ctx context.Context, cancel context.CancelCauseFunc, request func(context.Context) error) error {
+	defer cancelAfter(b.settings.CallTimeout, "s3.api.call.timeout", cancel)()
+	err := b.keys.refresh(ctx)
+	if err == nil {
+		err = b.explain(request(ctx))
+	}
+	return withCause(ctx, err)
+}
+
+// cancelAfter enforces the time-out of a setting until stop is called. 0 means no time-out.
+func cancelAfter(timeout time.Duration, setting string, cancel context.CancelCauseFunc) (stop func() bool) {
+	if timeout <= 0 {
+		return func() bool { return false }
+	}
+	return time.AfterFunc(timeout, func() {
+		cancel(fmt.Errorf("the store did not answer within %v (%s)", timeout, setting))
+	}).Stop
+}
+
+// withCause replaces an error with the reason why the context has ended, if it has.
+func withCause(ctx context.Context, err error) error {
+	if err != nil && ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
+	return err
+}
+
+func (b *s3) GetRange(ctx context.Context, key string, position, length int64) (io.ReadCloser, error) {
+	if err := checkRange(position, length); err != nil {
+		return nil, failed(b, "read", key, err)
+	}
+	var options minio.GetObjectOptions
+	if length >= 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-%d", position, position+max(length, 1)-1))
+	} else if position > 0 {
+		options.Set("Range", fmt.Sprintf("bytes=%d-", position))
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	d := &download{ctx: ctx, url: objectURL(b, key)}
+	err := b.callAndKeep(ctx, cancel, func(ctx context.Context) error {
+		body, info, header, err := b.core.GetObject(withLongResponse(ctx), b.settings.Bucket, key, options)
+		if err != nil {
+			return err
+		}
+		if d.left, err = responseLength(header.Get("Content-Range"), info.Size, position, length); err != nil {
+			return errors.Join(err, body.Close())
+		}
+		d.body, d.close = body, func() error {
+			defer cancel(nil)
+			return body.Close()
+		}
+		return nil
+	})
+	if err != nil {
+		cancel(nil)
+		return nil, failed(b, "read", key, err)
+	}
+	return d, nil
+}
+
+// responseLength checks that a response begins with the requested range. It returns the length of that range, or −1
+// if only the end of the response tells it.
+func responseLength(contentRange string, contentLength, position, length int64) (int64, error) {
+	switch {
+	case contentRange == "" && position > 0:
+		return 0, errors.New("the store or a proxy ignores the header Range")
+	case contentRange == "" && contentLength < 0:
+		return length, nil
+	case contentRange == "":
+		return rangeLength(contentLength, position, length)
+	}
+	var first, last, size int64
+	if _, err := fmt.Sscanf(contentRange, "bytes %d-%d/%d", &first, &last, &size); err == nil && first == position && size >= 0 {
+		if length, err = rangeLength(size, position, length); err != nil || last >= position+length-1 {
+			return length, err
+		}
+	}
+	return 0, fmt.Errorf("the store sent the range %.80q for %d bytes at %d", contentRange, length, position)
+}
+
+func (b *s3) Delete(ctx context.Context, keys ...string) error {
+	for _, key := range keys {
+		err := b.call(ctx, func(ctx context.Context) error {
+			return b.core.RemoveObject(ctx, b.settings.Bucket, key, minio.RemoveObjectOptions{})
+		})
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return failed(b, "delete", key, err)
+		}
+	}
+	return nil
+}
+
+func (b *s3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
+	return func(yield func(Object, error) bool) {
+		ctx, cancel := context.WithCancelCause(ctx)
+		defer cancel(nil)
+		// Core's own listing takes no context.
+		options := minio.ListObjectsOptions{Prefix: prefix, Recursive: true, FetchOwner: new(false)}
+		next, stop := iter.Pull(b.core.ListObjectsIter(ctx, b.settings.Bucket, options))
+		defer stop()
+		for {
+			var info minio.ObjectInfo
+			var more bool
+			err := b.callAndKeep(ctx, cancel, func(ctx context.Context) error {
+				if info, more = next(); !more {
+					return ctx.Err() // minio-go ends a cancelled listing as if it were complete
+				}
+				return info.Err
+			})
+			if err != nil {
+				yield(Object{}, failed(b, "list", prefix, err))
+				return
+			}
+			if !more || !yield(Object{info.Key, info.Size, info.LastModified}, nil) {
+				return
+			}
+		}
+	}
+}

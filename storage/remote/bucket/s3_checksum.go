@@ -1,0 +1,74 @@
+package bucket
+
+import (
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"hash/crc32"
+	"io"
+	"net/http"
+	"strings"
+	"sync/atomic"
+)
+
+const crcHeader = "X-Amz-Checksum-Crc32c"
+
+// checksums protects uploads against damage in transit. A signed header has the CRC32C of each request's body. This
+// takes far less CPU time than a signature of the body, or MD5. Only stores that do not know the header get MD5.
+type checksums struct {
+	safePath bool // the connection has TLS, or does not leave this machine
+
+	refused atomic.Bool // the store refuses CRC32C
+	ignored atomic.Bool // the store ignores CRC32C, and the path is not safe
+}
+
+// digest has checksums in base64. "" means that one is not sent.
+type digest struct{ crc, md5 string }
+
+func (c *checksums) digest(part *io.SectionReader) (d digest, err error) {
+	crcHash, md5Hash := crc32.New(crc32.MakeTable(crc32.Castagnoli)), md5.New()
+	refused := c.refused.Load()
+	needsMD5 := refused || c.ignored.Load()
+	var hashes io.Writer = crcHash
+	if needsMD5 {
+		hashes = io.MultiWriter(crcHash, md5Hash)
+	}
+	_, err = copyAll(hashes, &source{body: rewound(part), size: part.Size()})
+	if !refused {
+		d.crc = base64.StdEncoding.EncodeToString(crcHash.Sum(nil))
+	}
+	if needsMD5 {
+		d.md5 = base64.StdEncoding.EncodeToString(md5Hash.Sum(nil))
+	}
+	return d, err
+}
+
+// check judges the response to an upload, in which the store has repeated the CRC32C or not. It returns the upload's
+// error, and whether another attempt may succeed.
+func (c *checksums) check(sent digest, repeated string, err error) (again bool, _ error) {
+	switch {
+	case hasCode(err, "BadDigest"), hasCode(err, "InvalidDigest"), hasCode(err, "XAmzContentChecksumMismatch"):
+		return true, err
+	case err != nil:
+		return sent.crc != "" && c.noteRefusal(err), err
+	case sent.crc != "" && repeated != "" && repeated != sent.crc:
+		return true, errors.New("the store received other bytes than were sent")
+	case repeated == "" && sent.md5 == "" && !c.safePath:
+		c.ignored.Store(true)
+		return true, errors.New("the store did not confirm the checksum")
+	}
+	return false, nil
+}
+
+// noteRefusal reports whether an error means that the store does not know CRC32C, and remembers that.
+func (c *checksums) noteRefusal(err error) bool {
+	r, ok := errors.AsType[*refusal](err)
+	refused := ok && (r.status == http.StatusNotImplemented ||
+		r.status == http.StatusBadRequest && (r.code == "InvalidArgument" || strings.Contains(strings.ToLower(r.text), "checksum")))
+	if refused {
+		c.refused.Store(true)
+	}
+	return refused
+}
+
+func rewound(part *io.SectionReader) *io.SectionReader { return io.NewSectionReader(part.Outer()) }

@@ -1,0 +1,60 @@
+package bucket
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// refusal is an error response of the store.
+type refusal struct {
+	status     int
+	code, text string
+}
+
+func (r *refusal) Error() string { return r.text }
+
+func hasCode(err error, code string) bool {
+	r, ok := errors.AsType[*refusal](err)
+	return ok && r.code == code
+}
+
+// explain turns an error of minio-go into one of this package.
+func (b *s3) explain(err error) error {
+	response, ok := errors.AsType[minio.ErrorResponse](err)
+	if !ok {
+		return err
+	}
+	r := &refusal{status: response.StatusCode, code: response.Code}
+	if r.code == "" || strings.Contains(r.code, " ") {
+		// The body is not from S3. It may be a proxy's page that quotes the request with its token.
+		r.text = fmt.Sprintf("HTTP status %d %s", r.status, http.StatusText(r.status))
+	} else {
+		r.text = fmt.Sprintf("%.300q (HTTP status %d)", b.keys.hide(r.code+": "+response.Error()), r.status)
+	}
+	switch r.code {
+	case minio.NoSuchKey:
+		return ErrNotFound
+	case minio.NoSuchBucket:
+		return fmt.Errorf("%w at %v; create it, or correct its name", ErrNoBucket, b.core.EndpointURL())
+	case "RequestTimeTooSkewed":
+		return fmt.Errorf("%w: %w; correct the clock of this machine", ErrDenied, r)
+	case "InvalidObjectState":
+		return fmt.Errorf("%w; the object is archived, so check the storage class and the lifecycle rules", r)
+	case "PermanentRedirect", minio.AuthorizationHeaderMalformed, minio.InvalidRegion:
+		if response.Region != "" {
+			return fmt.Errorf("%w; set the region to %.40q", r, response.Region)
+		}
+		return fmt.Errorf("%w; check the region and the endpoint", r)
+	}
+	switch {
+	case r.status == http.StatusRequestedRangeNotSatisfiable:
+		return ErrTooShort
+	case r.status == http.StatusForbidden, r.status == http.StatusUnauthorized, r.code == "ExpiredToken", r.code == "InvalidToken":
+		return fmt.Errorf("%w: %w; check the credentials from %s, and their permissions", ErrDenied, r, b.keys.source.name)
+	}
+	return r
+}

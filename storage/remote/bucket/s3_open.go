@@ -1,0 +1,99 @@
+package bucket
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+)
+
+const (
+	defaultPartBytes = 25 << 20
+	attempts         = 3 // of each request; callers try again later
+	awsHost          = "s3.amazonaws.com"
+)
+
+func openS3(settings remoteconfig.S3, env Env) (Bucket, error) {
+	settings.PartBytes = cmp.Or(settings.PartBytes, defaultPartBytes)
+	b := &s3{settings: settings}
+	if err := b.configure(env); err != nil {
+		return nil, fmt.Errorf("cannot use %v for tiered storage: %w", b, err)
+	}
+	return b, nil
+}
+
+func (b *s3) configure(env Env) error {
+	if err := s3utils.CheckValidBucketName(b.settings.Bucket); err != nil {
+		return err
+	}
+	endpoint, region, err := locate(b.settings)
+	if err != nil {
+		return err
+	}
+	if b.transport, err = newTransport(env); err != nil {
+		return err
+	}
+	// The sources of credentials clone the transport here, so they always check certificates.
+	if b.keys, err = newKeyCache(b.settings, region, env.FS, b.transport); err != nil {
+		return err
+	}
+	b.transport.TLSClientConfig.InsecureSkipVerify = b.settings.SkipCertificateCheck
+	secure := endpoint.Scheme == "https"
+	b.checksums.safePath = secure || endpoint.Hostname() == "localhost" || net.ParseIP(endpoint.Hostname()).IsLoopback()
+	var transport http.RoundTripper = &watchedTransport{next: b.transport, attemptTimeout: b.settings.AttemptTimeout}
+	b.core, err = minio.NewCore(endpoint.Host, &minio.Options{
+		Creds: b.keys.signer, Secure: secure, Region: region, BucketLookup: bucketLookup(b.settings.PathStyle),
+		Transport: transport, MaxRetries: attempts,
+	})
+	if err != nil {
+		return err
+	}
+	b.core.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack.") || envIsTrue("AWS_USE_DUALSTACK_ENDPOINT"))
+	return nil
+}
+
+// locate returns the endpoint and the region. If the region is "", minio-go asks AWS for it.
+func locate(settings remoteconfig.S3) (*url.URL, string, error) {
+	address := cmp.Or(settings.Endpoint, os.Getenv("AWS_ENDPOINT_URL_S3"), os.Getenv("AWS_ENDPOINT_URL"))
+	region := cmp.Or(settings.Region, os.Getenv("AWS_REGION"), os.Getenv("AWS_DEFAULT_REGION"))
+	if address == "" || region == "" {
+		profile, err := readProfile()
+		if err != nil {
+			return nil, "", err
+		}
+		address, region = cmp.Or(address, profile["endpoint_url"], "https://"+awsHost), cmp.Or(region, profile["region"])
+	}
+	u, err := url.Parse(strings.TrimSuffix(address, "/"))
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || u.Path+u.RawQuery+u.Fragment != "" {
+		// The address may contain a password.
+		return nil, "", errors.New("the endpoint must be http://HOST[:PORT] or https://HOST[:PORT], without user and path; " +
+			"check the setting, AWS_ENDPOINT_URL_S3 and AWS_ENDPOINT_URL")
+	}
+	if u.Host != awsHost {
+		region = cmp.Or(region, s3utils.GetRegionFromURL(*u), "us-east-1")
+	}
+	return u, region, nil
+}
+
+func bucketLookup(pathStyle *bool) minio.BucketLookupType {
+	switch {
+	case pathStyle == nil:
+		return minio.BucketLookupAuto
+	case *pathStyle:
+		return minio.BucketLookupPath
+	}
+	return minio.BucketLookupDNS
+}
+
+func envIsTrue(name string) bool {
+	return strings.EqualFold(strings.TrimSpace(os.Getenv(name)), "true")
+}

@@ -1,0 +1,64 @@
+package bucket
+
+import (
+	"bytes"
+	"io"
+)
+
+const (
+	// maxBufferedPart limits the parts of a body that can be read only once, because each is kept in memory.
+	maxBufferedPart = 8 << 20
+	// firstBuffer is enough for small bodies of an unknown size.
+	firstBuffer = 64 << 10
+)
+
+// nextPart returns the next part of a body, which is valid until the next call. Only an empty body has an empty part.
+type nextPart func() (part *io.SectionReader, last bool, err error)
+
+// split cuts a body into parts.
+func split(body io.Reader, size, partBytes int64) nextPart {
+	if section, ok := body.(*io.SectionReader); ok {
+		position, err := section.Seek(0, io.SeekCurrent)
+		if err == nil && position == 0 && (size < 0 || size == section.Size()) {
+			return splitSection(section, partBytes)
+		}
+	}
+	partBytes = min(partBytes, maxBufferedPart)
+	if size >= 0 {
+		partBytes = min(partBytes, size)
+	}
+	return splitStream(&source{body: body, size: size}, int(partBytes))
+}
+
+func splitSection(section *io.SectionReader, partBytes int64) nextPart {
+	file, position, left := section.Outer()
+	return func() (*io.SectionReader, bool, error) {
+		part := io.NewSectionReader(file, position, min(left, partBytes))
+		position, left = position+part.Size(), left-part.Size()
+		return part, left == 0, nil
+	}
+}
+
+// splitStream reads one byte more than a part has, to learn whether another part follows.
+func splitStream(body io.Reader, partBytes int) nextPart {
+	buffer := make([]byte, 0, min(partBytes+1, firstBuffer))
+	return func() (*io.SectionReader, bool, error) {
+		if len(buffer) > partBytes {
+			buffer = append(buffer[:0], buffer[partBytes])
+		}
+		for len(buffer) <= partBytes {
+			if len(buffer) == cap(buffer) {
+				buffer = append(make([]byte, 0, partBytes+1), buffer...)
+			}
+			n, err := body.Read(buffer[len(buffer):cap(buffer)])
+			buffer = buffer[:len(buffer)+n]
+			if err == io.EOF {
+				break
+			}
+			if err != nil {
+				return nil, false, err
+			}
+		}
+		return io.NewSectionReader(bytes.NewReader(buffer), 0, int64(min(len(buffer), partBytes))), len(buffer) <= partBytes, nil
+	}
+}

@@ -1,0 +1,169 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+// abortTimeout is how long a failed or cancelled Put tries to remove its parts.
+const abortTimeout = 2 * time.Second
+
+func (b *s3) Put(ctx context.Context, key string, body io.Reader, size int64) error {
+	next := split(body, size, b.settings.PartBytes)
+	first, last, err := next()
+	switch {
+	case err != nil:
+	case last:
+		err = b.putWhole(ctx, key, first)
+	default:
+		err = (&multipart{s3: b, key: key}).run(ctx, first, next)
+	}
+	return failed(b, "upload", key, err)
+}
+
+// sendChecked calls send until the store has accepted a part with its checksum. send returns the store's CRC32C.
+func (b *s3) sendChecked(ctx context.Context, part *io.SectionReader, send func(context.Context, digest) (string, error)) error {
+	for attempt := 1; ; attempt++ {
+		if err := waitForLimiter(ctx, part.Size()); err != nil {
+			return err
+		}
+		sums, err := b.checksums.digest(part)
+		if err != nil {
+			return err
+		}
+		var repeated string
+		err = b.call(ctx, func(ctx context.Context) (err error) {
+			repeated, err = send(ctx, sums)
+			return err
+		})
+		if again, err := b.checksums.check(sums, repeated, err); !again || attempt == attempts {
+			return err
+		}
+	}
+}
+
+func (b *s3) putWhole(ctx context.Context, key string, body *io.SectionReader) error {
+	return b.sendChecked(ctx, body, func(ctx context.Context, sums digest) (string, error) {
+		options := minio.PutObjectOptions{StorageClass: b.settings.StorageClass, DisableContentSha256: true}
+		if sums.crc != "" {
+			options.UserMetadata = map[string]string{crcHeader: sums.crc}
+		}
+		info, err := b.core.PutObject(ctx, b.settings.Bucket, key, rewound(body), body.Size(), sums.md5, "", options)
+		return info.ChecksumCRC32C, err
+	})
+}
+
+// multipart is the upload of one object in several parts.
+type multipart struct {
+	*s3
+	key, id string
+	parts   []minio.CompletePart
+	creates atomic.Int32 // how often the request that creates the upload was sent
+}
+
+func (m *multipart) run(ctx context.Context, first *io.SectionReader, next nextPart) error {
+	err := m.upload(ctx, first, next)
+	// If the store does not answer now, the deletion of the segment removes what is left.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
+	defer cancel()
+	if err != nil && m.id != "" {
+		_ = m.abort(ctx, m.key, m.id)
+	}
+	if n := m.creates.Load(); n > 1 || n == 1 && m.id == "" { // a lost response has left an upload with an unknown id
+		_ = m.abortListed(ctx, m.key, func(key string) bool { return key == m.key })
+	}
+	return err
+}
+
+func (m *multipart) upload(ctx context.Context, part *io.SectionReader, next nextPart) error {
+	err := m.call(ctx, m.create)
+	if m.checksums.noteRefusal(err) {
+		err = m.call(ctx, m.create)
+	}
+	for last := false; err == nil; part, last, err = next() {
+		if err := m.putPart(ctx, part); err != nil {
+			return err
+		}
+		if last {
+			return m.call(ctx, m.complete)
+		}
+	}
+	return err
+}
+
+func (m *multipart) create(ctx context.Context) (err error) {
+	options := minio.PutObjectOptions{StorageClass: m.settings.StorageClass}
+	if !m.checksums.refused.Load() {
+		options.UserMetadata = map[string]string{"X-Amz-Checksum-Algorithm": "CRC32C"}
+	}
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { m.creates.Add(1) }})
+	m.id, err = m.core.NewMultipartUpload(ctx, m.settings.Bucket, m.key, options)
+	return err
+}
+
+func (m *multipart) putPart(ctx context.Context, part *io.SectionReader) error {
+	done := minio.CompletePart{PartNumber: len(m.parts) + 1}
+	err := m.sendChecked(ctx, part, func(ctx context.Context, sums digest) (string, error) {
+		options := minio.PutObjectPartOptions{Md5Base64: sums.md5, DisableContentSha256: true}
+		if sums.crc != "" {
+			options.CustomHeader = http.Header{crcHeader: {sums.crc}}
+		}
+		info, err := m.core.PutObjectPart(ctx, m.settings.Bucket, m.key, m.id, done.PartNumber, rewound(part), part.Size(), options)
+		done.ETag, done.ChecksumCRC32C = info.ETag, info.ChecksumCRC32C
+		return info.ChecksumCRC32C, err
+	})
+	m.parts = append(m.parts, done)
+	return err
+}
+
+func (m *multipart) complete(ctx context.Context) error {
+	_, err := m.core.CompleteMultipartUpload(ctx, m.settings.Bucket, m.key, m.id, m.parts, minio.PutObjectOptions{})
+	return err
+}
+
+func (b *s3) abort(ctx context.Context, key, id string) error {
+	err := b.call(ctx, func(ctx context.Context) error { return b.core.AbortMultipartUpload(ctx, b.settings.Bucket, key, id) })
+	if hasCode(err, minio.NoSuchUpload) {
+		return nil
+	}
+	return err
+}
+
+func (b *s3) AbortUploads(ctx context.Context, prefix string) error {
+	err := b.abortListed(ctx, prefix, func(key string) bool { return strings.HasPrefix(key, prefix) })
+	return failed(b, "abort the uploads of", prefix, err)
+}
+
+// abortListed aborts the chosen ones of the uploads that the store lists for a prefix.
+func (b *s3) abortListed(ctx context.Context, prefix string, chosen func(key string) bool) error {
+	var page minio.ListMultipartUploadsResult
+	for {
+		afterKey, afterID := page.NextKeyMarker, page.NextUploadIDMarker
+		err := b.call(ctx, func(ctx context.Context) (err error) {
+			page, err = b.core.ListMultipartUploads(ctx, b.settings.Bucket, prefix, afterKey, afterID, "", 1000)
+			return err
+		})
+		if hasCode(err, minio.NoSuchUpload) { // some stores say so instead of an empty list
+			return nil
+		}
+		for _, upload := range page.Uploads {
+			if err == nil && chosen(upload.Key) {
+				err = b.abort(ctx, upload.Key, upload.UploadID)
+			}
+		}
+		if err != nil || !page.IsTruncated {
+			return err
+		}
+		if page.NextKeyMarker == afterKey && page.NextUploadIDMarker == afterID {
+			return errors.New("the store repeats a page of its list of uploads")
+		}
+	}
+}

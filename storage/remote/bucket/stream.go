@@ -1,0 +1,99 @@
+package bucket
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math"
+	"sync"
+)
+
+// A copyBuffer makes system calls rare, and still fits into the cache of a processor.
+type copyBuffer [256 << 10]byte
+
+var copyBuffers = sync.Pool{New: func() any { return new(copyBuffer) }}
+
+// copyAll is io.Copy with a large buffer. It never calls dst.ReadFrom.
+func copyAll(dst io.Writer, src io.Reader) (int64, error) {
+	buffer := copyBuffers.Get().(*copyBuffer)
+	defer copyBuffers.Put(buffer)
+	return io.CopyBuffer(struct{ io.Writer }{dst}, src, buffer[:])
+}
+
+// source reads the body of a Put. It checks the size, and wraps all errors in ErrSource.
+type source struct {
+	body       io.Reader
+	size, read int64 // size is −1 if it is unknown
+}
+
+func (s *source) Read(p []byte) (int, error) {
+	n, err := s.body.Read(p)
+	s.read += int64(n)
+	switch {
+	case err != nil && err != io.EOF:
+		return 0, fmt.Errorf("%w: %w", ErrSource, err)
+	case s.size >= 0 && (s.read > s.size || err == io.EOF && s.read < s.size):
+		return 0, fmt.Errorf("%w: expected %d bytes, but got %d", ErrSource, s.size, s.read)
+	}
+	return n, err
+}
+
+// download is the result of GetRange. It returns io.EOF only after the whole range.
+type download struct {
+	ctx   context.Context
+	body  io.Reader
+	left  int64 // negative if it is unknown
+	url   string
+	close func() error
+}
+
+func (d *download) Read(p []byte) (n int, err error) {
+	if d.left == 0 {
+		return 0, io.EOF
+	}
+	if d.left > 0 {
+		p = p[:min(int64(len(p)), d.left)]
+	}
+	if err = d.ctx.Err(); err == nil {
+		n, err = d.body.Read(p)
+		d.left -= int64(n)
+	}
+	if err == io.EOF && d.left > 0 {
+		err = ErrTooShort
+	}
+	if err != nil && err != io.EOF {
+		err = fmt.Errorf("cannot read %s: %w", d.url, err)
+	}
+	return n, err
+}
+
+func (d *download) Close() error { return d.close() }
+
+func checkRange(position, length int64) error {
+	if position < 0 || length < -1 || length > math.MaxInt64-position {
+		return fmt.Errorf("invalid range of %d bytes at %d", length, position)
+	}
+	return nil
+}
+
+// rangeLength returns the length of a range in an object of the given size. Like S3, it refuses a range that begins
+// at the end, unless that is the whole of an empty object.
+func rangeLength(size, position, length int64) (int64, error) {
+	if position > 0 && position >= size || position+length > size {
+		return 0, fmt.Errorf("%w: it has %d bytes, but needs %d", ErrTooShort, size, position+max(length, 1))
+	}
+	if length < 0 {
+		return size - position, nil
+	}
+	return length, nil
+}
+
+func objectURL(b Bucket, key string) string { return b.String() + "/" + key }
+
+// failed adds the operation and the key to an error. It returns nil for nil.
+func failed(b Bucket, operation, key string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("cannot %s %s: %w", operation, objectURL(b, key), err)
+}

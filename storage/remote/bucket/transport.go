@@ -1,0 +1,70 @@
+package bucket
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+const (
+	connectTimeout  = 10 * time.Second
+	idleConnections = 128
+	maxFileBytes    = 4 << 20 // of files with certificates or credentials
+)
+
+// newTransport returns a transport that speaks only HTTP/1.1, so each transfer has its own connection.
+func newTransport(env Env) (*http.Transport, error) {
+	roots, err := readAuthorities(env.FS, os.Getenv("AWS_CA_BUNDLE"))
+	if err != nil {
+		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
+	}
+	return &http.Transport{
+		Proxy: http.ProxyFromEnvironment,
+		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+			ctx, cancel := context.WithTimeout(ctx, connectTimeout)
+			defer cancel()
+			conn, err := env.Dial(ctx, address)
+			if err != nil {
+				return nil, err
+			}
+			return &bulkConn{Conn: conn}, nil
+		},
+		TLSClientConfig:        &tls.Config{RootCAs: roots},
+		TLSHandshakeTimeout:    connectTimeout,
+		MaxIdleConnsPerHost:    idleConnections,
+		IdleConnTimeout:        time.Minute,
+		MaxResponseHeaderBytes: 64 << 10,
+		DisableCompression:     true,
+	}, nil
+}
+
+// readAuthorities returns the certificates of a PEM file, or nil for those of the system.
+func readAuthorities(fsys vfs.FS, file string) (*x509.CertPool, error) {
+	if file == "" {
+		return nil, nil
+	}
+	data, err := vfs.ReadFile(fsys, file, maxFileBytes)
+	if err != nil {
+		return nil, err
+	}
+	roots := x509.NewCertPool()
+	if text, err := properties.Text(data); err != nil || !roots.AppendCertsFromPEM([]byte(text)) {
+		return nil, errors.New(file + " has no certificate in PEM format")
+	}
+	return roots, nil
+}
+
+// bulkConn sends the bodies of requests in large writes.
+type bulkConn struct{ net.Conn }
+
+func (c *bulkConn) ReadFrom(body io.Reader) (int64, error) { return copyAll(c.Conn, body) }

@@ -1,0 +1,127 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"net/http"
+	"time"
+)
+
+const (
+	// A request fails after this time without progress. A write gets more, because the store syncs before it answers.
+	readStall  = 10 * time.Second
+	writeStall = 30 * time.Second
+
+	// maxResponseBytes limits all responses but objects. A page of a listing has 1,000 keys of at most 1 KiB.
+	maxResponseBytes = 8 << 20
+)
+
+type longResponseKey struct{}
+
+// withLongResponse marks a request whose response is an object.
+func withLongResponse(ctx context.Context) context.Context {
+	return context.WithValue(ctx, longResponseKey{}, true)
+}
+
+// watchedTransport ends requests that make no progress, and limits the size of responses.
+type watchedTransport struct {
+	next           http.RoundTripper
+	attemptTimeout time.Duration // until the header of the response; 0 for none
+}
+
+func (t *watchedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	stall := writeStall
+	if request.Method == http.MethodGet {
+		stall = readStall
+	}
+	w := startWatchdog(request.Context(), max(stall, t.attemptTimeout))
+	defer w.timer.Stop()
+	defer cancelAfter(t.attemptTimeout, "s3.api.call.attempt.timeout", w.cancel)()
+	request = request.WithContext(w.ctx)
+	if request.Body != nil {
+		body := &requestBody{ReadCloser: request.Body, watchdog: w, turn: make(chan struct{}, 1)}
+		body.turn <- struct{}{}
+		defer body.detach()
+		request.Body = body
+	}
+	response, err := t.next.RoundTrip(request)
+	if err != nil {
+		defer w.cancel(nil)
+		return nil, withCause(w.ctx, err)
+	}
+	body := &responseBody{body: response.Body, watchdog: w, left: maxResponseBytes}
+	if response.StatusCode < http.StatusMultipleChoices && w.ctx.Value(longResponseKey{}) != nil {
+		body.left = math.MaxInt64
+	}
+	response.Body = body
+	return response, nil
+}
+
+// watchdog cancels a request when its timer expires.
+type watchdog struct {
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	timer  *time.Timer
+	stall  time.Duration
+}
+
+func startWatchdog(ctx context.Context, stall time.Duration) *watchdog {
+	ctx, cancel := context.WithCancelCause(ctx)
+	timer := time.AfterFunc(stall, func() { cancel(fmt.Errorf("the transfer made no progress for %v", stall)) })
+	return &watchdog{ctx, cancel, timer, stall}
+}
+
+func (w *watchdog) restart() { w.timer.Reset(w.stall) }
+
+// requestBody counts each read as progress.
+type requestBody struct {
+	io.ReadCloser
+	*watchdog
+	turn chan struct{} // has a value while nobody reads; closed by detach
+}
+
+func (b *requestBody) Read(p []byte) (int, error) {
+	if _, ok := <-b.turn; !ok {
+		return 0, io.EOF // net/http reports an error if this is too early
+	}
+	defer func() { b.turn <- struct{}{} }()
+	defer b.restart()
+	return b.ReadCloser.Read(p)
+}
+
+// detach ends all reads. net/http may go on reading after a response, when the caller reuses the buffer or closes the file.
+func (b *requestBody) detach() {
+	<-b.turn
+	close(b.turn)
+}
+
+// responseBody runs the watchdog only during reads, so its reader may pause.
+type responseBody struct {
+	body io.ReadCloser
+	*watchdog
+	left int64
+}
+
+func (b *responseBody) Read(p []byte) (int, error) {
+	b.restart()
+	n, err := b.body.Read(p)
+	b.timer.Stop()
+	b.left -= int64(n)
+	switch {
+	case b.left < 0:
+		return 0, fmt.Errorf("the response has more than %d bytes", maxResponseBytes)
+	case err == io.EOF:
+		return n, err
+	case errors.Is(err, io.ErrUnexpectedEOF): // callers must not take it for the end of the object
+		err = errors.New("the connection ended in the middle of the response")
+	}
+	return n, withCause(b.ctx, err)
+}
+
+func (b *responseBody) Close() error {
+	defer b.cancel(nil)
+	return b.body.Close()
+}

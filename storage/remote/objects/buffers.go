@@ -1,0 +1,40 @@
+package objects
+
+import "sync"
+
+var chunkMemory sync.Pool // of *[]byte
+
+// chunkBuffers has room for one chunk of a segment in both of its forms.
+type chunkBuffers struct {
+	memory   *[]byte
+	stored   []byte
+	original []byte // only for compression, because encryption works in place
+}
+
+// bufferBytes returns the size of the segment's chunkBuffers.
+func (c *chunkIndex) bufferBytes() int64 {
+	switch size := c.originalSize(0); {
+	case c.plain():
+		return 0
+	case c.compressed:
+		return maxStoredBytes(size) + size + zstdSlack
+	default:
+		return maxStoredBytes(size)
+	}
+}
+
+func takeBuffers(c *chunkIndex) chunkBuffers {
+	size, split := c.bufferBytes(), maxStoredBytes(c.originalSize(0))
+	memory, ok := chunkMemory.Get().(*[]byte)
+	if !ok || int64(len(*memory)) != size { // a larger one would exceed the reader's budget
+		memory = new(make([]byte, size))
+	}
+	return chunkBuffers{memory: memory, stored: (*memory)[:split:split], original: (*memory)[split:]}
+}
+
+func (b *chunkBuffers) release() {
+	if b.memory != nil {
+		chunkMemory.Put(b.memory)
+	}
+	*b = chunkBuffers{}
+}

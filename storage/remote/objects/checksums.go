@@ -1,0 +1,54 @@
+package objects
+
+import (
+	"bytes"
+	"errors"
+	"hash/crc32"
+)
+
+// The plugin's format has no checksums for indexes and manifests, and the plugin refuses unknown keys. So our checksums
+// follow the manifest's JSON as white space: a line break, and then a space for each bit 0 and a tab for each bit 1.
+// They are the CRC32C of each index as it is stored, and then that of all bytes before the last checksum.
+const (
+	checksumDigits = " \t"
+	checksumBits   = 32
+	trailerBytes   = 1 + (int(indexKinds)+1)*checksumBits
+)
+
+type indexChecksums [indexKinds]uint32
+
+func checksum(b []byte) uint32 { return crc32.Checksum(b, crc32.MakeTable(crc32.Castagnoli)) }
+
+func appendChecksums(manifest []byte, sums *indexChecksums) []byte {
+	manifest = append(manifest, '\n')
+	for _, sum := range sums {
+		manifest = appendChecksum(manifest, sum)
+	}
+	return appendChecksum(manifest, checksum(manifest))
+}
+
+func appendChecksum(b []byte, sum uint32) []byte {
+	for bit := checksumBits - 1; bit >= 0; bit-- {
+		b = append(b, checksumDigits[sum>>bit&1])
+	}
+	return b
+}
+
+// readChecksums checks a manifest, and returns the checksums of its indexes. It returns nil if it has none.
+func readChecksums(manifest []byte) (*indexChecksums, error) {
+	start := len(bytes.TrimRight(manifest, checksumDigits)) - 1
+	if start < 0 || len(manifest)-start != trailerBytes {
+		return nil, nil
+	}
+	var sums [indexKinds + 1]uint32
+	for i, digit := range manifest[start+1:] {
+		sums[i/checksumBits] <<= 1
+		if digit == checksumDigits[1] {
+			sums[i/checksumBits]++
+		}
+	}
+	if sums[indexKinds] != checksum(manifest[:len(manifest)-checksumBits]) {
+		return nil, errors.New("its checksum is wrong")
+	}
+	return (*indexChecksums)(sums[:indexKinds]), nil
+}

@@ -1,0 +1,45 @@
+package objects
+
+import (
+	"errors"
+	"sync"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+const (
+	zstdWindow       = 1 << 20
+	zstdDecoderBytes = 512 << 10 // the tables and block buffers of a decoder
+	zstdSlack        = 16        // with this room after its output, the decoder copies faster
+)
+
+// zstdPool keeps encoders and decoders until the garbage collector takes them. They start no goroutines.
+type zstdPool struct{ encoders, decoders sync.Pool }
+
+// compress appends one frame. A frame of a single segment always states its content size, which the plugin needs.
+func (z *zstdPool) compress(dst, src []byte) []byte {
+	encoder, ok := z.encoders.Get().(*zstd.Encoder)
+	if !ok {
+		encoder, _ = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithSingleSegment(true), // the options are valid
+			zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithWindowSize(zstdWindow))
+	}
+	defer z.encoders.Put(encoder)
+	return encoder.EncodeAll(src, dst)
+}
+
+// decompress decodes a frame into dst. It fails if the content does not fit.
+func (z *zstdPool) decompress(dst, frame []byte) ([]byte, error) {
+	var header zstd.Header
+	if header.Decode(frame) != nil || !header.HasFCS {
+		return nil, errors.New("it is not a zstd frame with a content size")
+	}
+	decoder, ok := z.decoders.Get().(*zstd.Decoder)
+	if !ok {
+		decoder, _ = zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true)) // the options are valid
+	}
+	defer z.decoders.Put(decoder)
+	return decoder.DecodeAll(frame, dst[:0:len(dst)])
+}
+
+// maxStoredBytes returns the most that compression and encryption can make of a chunk.
+func maxStoredBytes(chunkBytes int64) int64 { return chunkBytes + chunkBytes>>8 + 128 + sealBytes }

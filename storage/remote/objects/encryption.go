@@ -1,0 +1,97 @@
+package objects
+
+import (
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/sha3"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+const (
+	dataKeyBytes = 32
+	nonceBytes   = 12
+	sealBytes    = nonceBytes + 16 // what encryption adds to a chunk: the nonce and the tag
+)
+
+// ErrUnknownKeyPair means that the key pair that has encrypted a segment is not configured.
+var ErrUnknownKeyPair = errors.New("encryption.key.pairs lacks the key pair")
+
+// encryptionJSON is a wrapped data key in a manifest.
+type encryptionJSON struct {
+	DataKey string `json:"dataKey"`
+	AAD     []byte `json:"aad"`
+}
+
+// dataKey encrypts the chunks and indexes of one segment with AES-256-GCM. nil leaves them as they are.
+type dataKey struct {
+	gcm cipher.AEAD
+	aad []byte
+}
+
+func makeDataKey(secret, aad []byte) (*dataKey, error) {
+	block, err := aes.NewCipher(secret)
+	if err != nil {
+		return nil, err
+	}
+	gcm, err := cipher.NewGCM(block)
+	return &dataKey{gcm, aad}, err
+}
+
+// newDataKey returns a random key, and that key wrapped by a pair. Both are nil for the id "".
+func (pairs keyPairs) newDataKey(id string) (*dataKey, *encryptionJSON, error) {
+	if id == "" {
+		return nil, nil, nil
+	}
+	secret, aad := make([]byte, dataKeyBytes), make([]byte, dataKeyBytes)
+	rand.Read(secret)
+	rand.Read(aad)
+	wrapped, err := rsa.EncryptOAEP(sha3.New512(), rand.Reader, &pairs[id].PublicKey, secret, nil)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%w; use a key of at least 2048 bits", err)
+	}
+	key, err := makeDataKey(secret, aad)
+	return key, &encryptionJSON{DataKey: id + ":" + base64.StdEncoding.EncodeToString(wrapped), AAD: aad}, err
+}
+
+func (pairs keyPairs) unwrap(e *encryptionJSON) (*dataKey, error) {
+	id, text, _ := strings.Cut(e.DataKey, ":")
+	wrapped, err := base64.StdEncoding.DecodeString(text)
+	if err != nil || len(wrapped) == 0 || len(e.AAD) != dataKeyBytes {
+		return nil, errors.New("its data key is invalid")
+	}
+	if pairs[id] == nil {
+		return nil, fmt.Errorf("%w %.100q, which has encrypted the segment", ErrUnknownKeyPair, id)
+	}
+	secret, err := rsa.DecryptOAEP(sha3.New512(), nil, pairs[id], wrapped, nil)
+	if err != nil {
+		return nil, fmt.Errorf("the key pair %q cannot decrypt it; check that the pair still has the same keys", id)
+	}
+	return makeDataKey(secret, e.AAD)
+}
+
+// seal encrypts a chunk in place. The chunk follows nonceBytes of room.
+func (k *dataKey) seal(roomAndChunk []byte) []byte {
+	nonce, chunk := roomAndChunk[:nonceBytes], roomAndChunk[nonceBytes:]
+	if k == nil {
+		return chunk
+	}
+	rand.Read(nonce)
+	return k.gcm.Seal(nonce, nonce, chunk, k.aad)
+}
+
+// open decrypts a chunk in place.
+func (k *dataKey) open(sealed []byte) ([]byte, error) {
+	if k == nil {
+		return sealed, nil
+	}
+	if len(sealed) < sealBytes {
+		return nil, errors.New("an encrypted chunk is too short")
+	}
+	nonce, chunk := sealed[:nonceBytes], sealed[nonceBytes:]
+	return k.gcm.Open(chunk[:0], nonce, chunk, k.aad)
+}

@@ -1,0 +1,91 @@
+package objects
+
+import (
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// keyPairs has the RSA keys that wrap the keys of segments, by id.
+type keyPairs map[string]*rsa.PrivateKey
+
+func readKeyPairs(settings remoteconfig.Objects, fsys vfs.FS) (keyPairs, error) {
+	pairs := keyPairs{}
+	for id, files := range settings.KeyPairs {
+		if strings.TrimSpace(id) == "" || strings.Contains(id, ":") {
+			return nil, fmt.Errorf("encryption.key.pairs has %q, but an id must not be empty or contain a colon", id)
+		}
+		var err error
+		if pairs[id], err = readKeyPair(files, fsys); err == nil {
+			_, _, err = pairs.newDataKey(id)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cannot use the key pair %q of tiered storage: %w", id, err)
+		}
+	}
+	if id := settings.KeyPairID; id != "" && pairs[id] == nil {
+		return nil, fmt.Errorf("encryption.key.pair.id is %q, but encryption.key.pairs does not have it", id)
+	}
+	return pairs, nil
+}
+
+func readKeyPair(files remoteconfig.KeyPair, fsys vfs.FS) (*rsa.PrivateKey, error) {
+	public, err := readKey(fsys, files.PublicKeyFile, "PUBLIC KEY", x509.ParsePKIXPublicKey, x509.ParsePKCS1PublicKey)
+	if err != nil {
+		return nil, err
+	}
+	private, err := readKey(fsys, files.PrivateKeyFile, "PRIVATE KEY", x509.ParsePKCS8PrivateKey, x509.ParsePKCS1PrivateKey)
+	if err != nil {
+		return nil, err
+	}
+	if !public.Equal(private.Public()) {
+		return nil, fmt.Errorf("the public key in %s does not belong to the private key in %s", files.PublicKeyFile, files.PrivateKeyFile)
+	}
+	return private, nil
+}
+
+// readKey reads an RSA key in either of its two encodings, whichever the block's label names.
+func readKey[K any](fsys vfs.FS, file, label string, parse func([]byte) (any, error), parsePKCS1 func([]byte) (*K, error)) (*K, error) {
+	data, err := vfs.ReadFile(fsys, file, 1<<20)
+	if err != nil {
+		return nil, err
+	}
+	der, err := findPEM(data, label)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if key, err := parsePKCS1(der); err == nil {
+		return key, nil
+	}
+	parsed, err := parse(der)
+	if key, ok := parsed.(*K); ok && err == nil {
+		return key, nil
+	}
+	return nil, fmt.Errorf("%s has no valid RSA key; make one with: openssl genpkey -algorithm RSA", file)
+}
+
+// findPEM returns the content of the first block whose type ends with the label. Lines may be indented.
+func findPEM(data []byte, label string) ([]byte, error) {
+	text, _ := properties.Text(data) // a binary file has no block
+	var rest []byte
+	for line := range strings.Lines(text) {
+		rest = append(append(rest, strings.TrimSpace(line)...), '\n')
+	}
+	for block, rest := pem.Decode(rest); block != nil; block, rest = pem.Decode(rest) {
+		if !strings.HasSuffix(block.Type, label) {
+			continue
+		}
+		if strings.Contains(block.Type+block.Headers["Proc-Type"], "ENCRYPTED") {
+			return nil, errors.New("the key has a password; remove it with: openssl pkey -in FILE -out NEW_FILE")
+		}
+		return block.Bytes, nil
+	}
+	return nil, fmt.Errorf("there is no complete PEM block that begins with -----BEGIN %s-----", label)
+}

@@ -1,0 +1,123 @@
+package objects
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+// The suffixes of a segment's keys. They follow a dot.
+const (
+	LogSuffix      = "log"
+	IndexesSuffix  = "indexes"
+	ManifestSuffix = "rsm-manifest"
+)
+
+// Listed is an object of a segment.
+type Listed struct {
+	Key       string
+	Partition remote.Partition
+	ID        remote.SegmentID
+	Start     int64
+	Suffix    string
+	Size      int64
+	Modified  time.Time
+}
+
+func topicPath(topic string, id protocol.TopicID) string { return fmt.Sprintf("%s-%v/", topic, id) }
+
+func partitionPath(p *remote.Partition) string {
+	return fmt.Sprintf("%s%d/", topicPath(p.Topic, p.TopicID), p.Partition)
+}
+
+// segmentPath returns a segment's key without prefix, dot and suffix.
+func segmentPath(s *remote.Segment) string {
+	return fmt.Sprintf("%s%020d-%v", partitionPath(s.Partition), s.Start, s.ID)
+}
+
+// parseKey accepts only keys that are spelled as Upload spells them.
+func parseKey(prefix, key string) (l Listed, ok bool) {
+	const idLength = 22
+	parts := strings.Split(strings.TrimPrefix(key, prefix), "/")
+	if len(parts) != 3 || len(parts[0]) <= idLength {
+		return l, false
+	}
+	dash := len(parts[0]) - idLength - 1
+	name, suffix, _ := strings.Cut(parts[2], ".")
+	startText, idText, _ := strings.Cut(name, "-")
+	// The comparison at the end finds all that these cannot parse.
+	topicID, _ := protocol.ParseTopicID(parts[0][dash+1:])
+	id, _ := protocol.ParseTopicID(idText)
+	partition, _ := strconv.ParseUint(parts[1], 10, 31)
+	start, _ := strconv.ParseUint(startText, 10, 63)
+	l = Listed{Key: key, ID: remote.SegmentID(id), Start: int64(start), Suffix: suffix}
+	l.Partition.Topic, l.Partition.Partition, l.Partition.TopicID = parts[0][:dash], int32(partition), topicID
+	return l, (suffix == LogSuffix || suffix == IndexesSuffix || suffix == ManifestSuffix) &&
+		protocol.ValidateTopicName(l.Partition.Topic) == nil &&
+		key == prefix+segmentPath(&remote.Segment{Partition: &l.Partition, ID: l.ID, Start: l.Start})+"."+suffix
+}
+
+// The tags of the custom metadata.
+const (
+	sizeTag = iota
+	prefixTag
+	pathTag
+)
+
+var customFields = [...]string{sizeTag: "REMOTE_SIZE", prefixTag: "OBJECT_PREFIX", pathTag: "OBJECT_KEY"}
+
+// customMetadata returns the configured fields for a segment whose objects have this size, or nil without fields.
+func (s *Store) customMetadata(segment *remote.Segment, size int64) ([]byte, error) {
+	if len(s.settings.CustomFields) == 0 {
+		return nil, nil
+	}
+	custom := []byte{0} // the number of fields
+	for tag, value := range [][]byte{
+		sizeTag:   wire.AppendVarint(nil, size),
+		prefixTag: wire.AppendString(nil, s.settings.KeyPrefix, true),
+		pathTag:   wire.AppendString(nil, segmentPath(segment), true),
+	} {
+		if slices.Contains(s.settings.CustomFields, customFields[tag]) {
+			custom[0]++
+			custom = append(wire.AppendUvarint(wire.AppendUvarint(custom, tag), len(value)), value...)
+		}
+	}
+	if len(custom) > s.settings.MaxCustomBytes {
+		return nil, fmt.Errorf("the custom metadata of %v has %d bytes, but remote.log.metadata.custom.metadata.max.bytes is %d; "+
+			"raise it, or shorten custom.metadata.fields.include", segment, len(custom), s.settings.MaxCustomBytes)
+	}
+	return custom, nil
+}
+
+// stem returns a segment's key up to the suffix. The custom metadata may name another prefix and path.
+func (s *Store) stem(segment *remote.Segment) (string, error) {
+	parts := [...]string{prefixTag: s.settings.KeyPrefix, pathTag: segmentPath(segment)}
+	r := wire.NewReader(segment.Custom, true)
+	if len(segment.Custom) > 0 {
+		r.Tags(func(tag int, field []byte) bool {
+			value := wire.NewReader(field, true)
+			if tag == prefixTag || tag == pathTag {
+				parts[tag] = string(value.String())
+			}
+			return !value.Failed()
+		})
+	}
+	// The id keeps a wrong record from deleting another segment's objects.
+	if r.Failed() || !strings.HasSuffix(parts[pathTag], segment.ID.String()) {
+		return "", s.damaged(s.settings.KeyPrefix+segmentPath(segment), errors.New("the segment's custom metadata is invalid"))
+	}
+	return parts[prefixTag] + parts[pathTag] + ".", nil
+}
+
+// LogKey returns the key of a segment's log, for messages.
+func (s *Store) LogKey(segment *remote.Segment) string {
+	stem, _ := s.stem(segment) // reads report invalid custom metadata
+	return stem + LogSuffix
+}

@@ -1,0 +1,166 @@
+package objects
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+const (
+	maxManifestBytes = 4 << 20
+	maxIndexBytes    = 256 << 20
+)
+
+// IndexKind names one of the files that are stored beside a segment's log.
+type IndexKind int
+
+// The kinds, in their order in the object.
+const (
+	OffsetIndex IndexKind = iota
+	TimeIndex
+	Snapshot
+	Epochs
+	TxnIndex
+	indexKinds
+)
+
+func (k IndexKind) String() string {
+	return [...]string{"offset index", "time index", "producer snapshot", "list of leader epochs", "transaction index"}[k]
+}
+
+// Manifest describes the objects of a segment. It is immutable.
+type Manifest struct {
+	chunks    chunkIndex
+	indexes   [indexKinds]extent
+	checksums *indexChecksums // nil if the plugin wrote the segment
+	segment   *segmentJSON
+	key       *dataKey
+	keyErr    error // the key pair is not configured, so only the manifest can be read
+}
+
+// LogSize returns the size of the segment's file.
+func (m *Manifest) LogSize() int64 { return m.chunks.fileBytes }
+
+// IndexSize returns the size of an index, or 0 if the segment has none.
+func (m *Manifest) IndexSize(kind IndexKind) int64 {
+	return max(0, int64(m.indexes[kind].Size)-m.chunks.overhead)
+}
+
+// ObjectSize returns the size that the object with LogSuffix or IndexesSuffix must have.
+func (m *Manifest) ObjectSize(suffix string) (size int64) {
+	if suffix == LogSuffix {
+		return m.chunks.position(m.chunks.count())
+	}
+	for _, e := range m.indexes {
+		size = max(size, int64(e.Position)+int64(e.Size))
+	}
+	return size
+}
+
+// Alignment returns the unit in which OpenLog downloads the file: 1 if it is plain, and else the chunk size.
+func (m *Manifest) Alignment() int64 {
+	if m.chunks.plain() {
+		return 1
+	}
+	return m.chunks.chunkBytes
+}
+
+// ScratchBytes returns the memory that a reader of OpenLog holds until it is closed: nothing for a plain segment, a
+// chunk for an encrypted one, and two chunks and a decoder for a compressed one.
+func (m *Manifest) ScratchBytes() int64 {
+	if m.chunks.compressed {
+		return m.chunks.bufferBytes() + zstdDecoderBytes
+	}
+	return m.chunks.bufferBytes()
+}
+
+// MemoryBytes estimates the memory of the manifest itself.
+func (m *Manifest) MemoryBytes() int64 {
+	size := 768 + 4*len(m.chunks.ends)
+	if m.segment != nil {
+		size += 40 * len(m.segment.Epochs)
+	}
+	if m.key != nil {
+		size += 1024
+	}
+	return int64(size)
+}
+
+// Segment returns the segment as its uploader described it, in state CopyFinished and without custom metadata.
+func (m *Manifest) Segment() (*remote.Segment, error) {
+	segment, err := m.segment.decode()
+	if err != nil {
+		return nil, fmt.Errorf("cannot use the manifest: %w: %v", ErrDamaged, err)
+	}
+	segment.Size = int32(m.LogSize())
+	return segment, nil
+}
+
+// Manifest downloads and checks a segment's manifest. The segment needs only Partition, ID and Start.
+func (s *Store) Manifest(ctx context.Context, segment *remote.Segment) (*Manifest, error) {
+	body, key, err := s.get(ctx, segment, ManifestSuffix, 0, -1)
+	if err != nil {
+		return nil, err
+	}
+	defer body.Close()
+	data, err := io.ReadAll(io.LimitReader(body, maxManifestBytes+1))
+	if err != nil {
+		return nil, err
+	}
+	m, err := s.decodeManifest(data, segment)
+	if err != nil {
+		return nil, s.damaged(key, err)
+	}
+	return m, nil
+}
+
+func (s *Store) decodeManifest(data []byte, segment *remote.Segment) (*Manifest, error) {
+	j, err := parseManifest(data, segment)
+	if err != nil {
+		return nil, err
+	}
+	m := &Manifest{segment: j.Segment, chunks: chunkIndex{compressed: j.Compression}}
+	if m.checksums, err = readChecksums(data); err != nil {
+		return nil, err
+	}
+	if j.Encryption != nil {
+		m.chunks.overhead = sealBytes
+		if m.key, m.keyErr = s.keyPairs.unwrap(j.Encryption); m.keyErr != nil && !errors.Is(m.keyErr, ErrUnknownKeyPair) {
+			return nil, m.keyErr
+		}
+	}
+	for kind, e := range []*extent{j.Indexes.Offset, j.Indexes.Time, j.Indexes.Snapshot, j.Indexes.Epochs, j.Indexes.Txn} {
+		if e == nil && IndexKind(kind) == TxnIndex {
+			continue
+		}
+		if e == nil || e.Position < 0 || e.Size > maxIndexBytes || e.Size != 0 && int64(e.Size) < m.chunks.overhead {
+			return nil, fmt.Errorf("it has no valid position and size of the %v", IndexKind(kind))
+		}
+		m.indexes[kind] = *e
+	}
+	return m, m.chunks.decode(j.Chunks, &s.zstd)
+}
+
+// parseManifest parses a manifest, and checks that it is the segment's own.
+func parseManifest(data []byte, segment *remote.Segment) (*manifestJSON, error) {
+	if len(data) > maxManifestBytes {
+		return nil, fmt.Errorf("it has more than %d bytes", maxManifestBytes)
+	}
+	// null resets the pointer. A damaged key must not hide the aborted transactions.
+	j := &manifestJSON{Indexes: indexesJSON{Txn: &extent{Position: -1, Size: -1}}}
+	switch err := json.Unmarshal(data, j); {
+	case err != nil:
+		return nil, fmt.Errorf("it is not a manifest: %.200s", err.Error())
+	case j.Version != manifestVersion:
+		return nil, fmt.Errorf("it has the version %.20q, but only %q is supported", j.Version, manifestVersion)
+	case j.Segment != nil && (j.Segment.Identity != identityOf(segment) || j.Segment.Start != segment.Start):
+		return nil, errors.New("it describes another segment")
+	case segment.Size != 0 && j.Chunks.FileBytes != int64(segment.Size):
+		return nil, fmt.Errorf("it describes %d bytes, but the segment has %d", j.Chunks.FileBytes, segment.Size)
+	}
+	return j, nil
+}

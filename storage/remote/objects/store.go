@@ -1,0 +1,148 @@
+// Package objects stores log segments in a bucket, in the format of Aiven's tiered storage plugin.
+//
+// A segment is three objects: the log, the indexes and a manifest. The manifest is uploaded last and deleted first, so
+// a segment with a manifest is complete. The log is cut into chunks, which may be compressed and encrypted.
+package objects
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+const (
+	defaultChunkBytes     = 4 << 20
+	defaultMaxCustomBytes = 128
+)
+
+// ErrDamaged means that an object is not what its manifest or its key says, or that it cannot be decrypted.
+var ErrDamaged = errors.New("the object is damaged or cannot be decoded")
+
+// Cause returns the cause of a store's error, as package tierstatus names it.
+func Cause(err error) string {
+	switch {
+	case errors.Is(err, bucket.ErrSource):
+		return tierstatus.Disk
+	case errors.Is(err, bucket.ErrDenied):
+		return tierstatus.Denied
+	case errors.Is(err, bucket.ErrNotFound):
+		return tierstatus.Missing
+	case errors.Is(err, ErrDamaged), errors.Is(err, bucket.ErrTooShort):
+		return tierstatus.Damaged
+	}
+	return tierstatus.Unavailable
+}
+
+// Store keeps segments in a bucket. Any goroutine may call its methods.
+type Store struct {
+	bucket   bucket.Bucket
+	settings remoteconfig.Objects
+	keyPairs keyPairs
+	limiter  *bucket.Limiter
+	zstd     zstdPool
+}
+
+// New checks the settings, and reads the key pairs.
+func New(b bucket.Bucket, settings remoteconfig.Objects, fsys vfs.FS) (*Store, error) {
+	settings.ChunkBytes = cmp.Or(settings.ChunkBytes, defaultChunkBytes)
+	settings.MaxCustomBytes = cmp.Or(settings.MaxCustomBytes, defaultMaxCustomBytes)
+	if settings.ChunkBytes < 0 || settings.ChunkBytes > maxChunkBytes && (settings.Compress || settings.KeyPairID != "") {
+		return nil, fmt.Errorf("chunk.size is %d, but a compressed or encrypted chunk must have 1 to %d bytes", settings.ChunkBytes, maxChunkBytes)
+	}
+	for _, field := range settings.CustomFields {
+		if !slices.Contains(customFields[:], field) {
+			return nil, fmt.Errorf("custom.metadata.fields.include has %q, which is not one of %v", field, customFields)
+		}
+	}
+	pairs, err := readKeyPairs(settings, fsys)
+	if err != nil {
+		return nil, err
+	}
+	return &Store{bucket: b, settings: settings, keyPairs: pairs, limiter: bucket.NewLimiter(settings.UploadBytesPerSecond)}, nil
+}
+
+// Bucket returns the bucket.
+func (s *Store) Bucket() bucket.Bucket { return s.bucket }
+
+// KeyPrefix returns what the keys of new objects begin with.
+func (s *Store) KeyPrefix() string { return s.settings.KeyPrefix }
+
+func (s *Store) damaged(key string, cause error) error {
+	return fmt.Errorf("cannot read %v/%s: %w: %v", s.bucket, key, ErrDamaged, cause)
+}
+
+// Delete removes the objects of a segment. Unless its state is CopyFinished, it also removes unfinished uploads.
+func (s *Store) Delete(ctx context.Context, segment *remote.Segment) error {
+	stem, err := s.stem(segment)
+	if err != nil {
+		return err
+	}
+	err = s.bucket.Delete(ctx, stem+ManifestSuffix, stem+IndexesSuffix, stem+LogSuffix)
+	if err != nil || segment.State == remote.CopyFinished {
+		return err
+	}
+	return s.abortUploads(ctx, stem)
+}
+
+// abortUploads accepts a refusal. Listing uploads needs a permission of its own, and retention must work without it.
+func (s *Store) abortUploads(ctx context.Context, prefix string) error {
+	if err := s.bucket.AbortUploads(ctx, prefix); !errors.Is(err, bucket.ErrDenied) {
+		return err
+	}
+	return nil
+}
+
+// DeleteTopic removes all segments and unfinished uploads of a topic below the current key prefix.
+func (s *Store) DeleteTopic(ctx context.Context, topic string, id protocol.TopicID) error {
+	prefix := s.settings.KeyPrefix + topicPath(topic, id)
+	if err := s.abortUploads(ctx, prefix); err != nil {
+		return err
+	}
+	for _, manifestsOnly := range []bool{true, false} {
+		for object, err := range s.list(ctx, prefix) {
+			if err == nil && (!manifestsOnly || object.Suffix == ManifestSuffix) {
+				err = s.bucket.Delete(ctx, object.Key)
+			}
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// List yields the objects of a partition, or of all partitions for nil. It skips keys that are not those of segments,
+// and ends after an error.
+func (s *Store) List(ctx context.Context, partition *remote.Partition) iter.Seq2[Listed, error] {
+	if partition == nil {
+		return s.list(ctx, s.settings.KeyPrefix)
+	}
+	return s.list(ctx, s.settings.KeyPrefix+partitionPath(partition))
+}
+
+func (s *Store) list(ctx context.Context, prefix string) iter.Seq2[Listed, error] {
+	return func(yield func(Listed, error) bool) {
+		for object, err := range s.bucket.List(ctx, prefix) {
+			if err != nil {
+				yield(Listed{}, err)
+				return
+			}
+			listed, ok := parseKey(s.settings.KeyPrefix, object.Key)
+			listed.Size, listed.Modified = object.Size, object.Modified
+			if ok && strings.HasPrefix(object.Key, prefix) && !yield(listed, nil) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,158 @@
+package objects
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
+)
+
+// Files has the content of a segment.
+type Files struct {
+	Log                                      *io.SectionReader
+	OffsetIndex, TimeIndex, Snapshot, Epochs []byte
+	TxnIndex                                 []byte // nil if the segment has none
+}
+
+// Upload stores a segment, and returns its custom metadata. After an error, Delete removes what is left.
+//
+// A plain log is sent from its file. Otherwise an upload holds one chunk, or two and an encoder for compression, and
+// an S3 bucket adds a part of at most 8 MiB.
+func (s *Store) Upload(ctx context.Context, segment *remote.Segment, files Files) (custom []byte, err error) {
+	if _, err := s.customMetadata(segment, files.Log.Size()); err != nil { // fails before the work
+		return nil, err
+	}
+	key, wrapped, err := s.keyPairs.newDataKey(s.settings.KeyPairID)
+	if err != nil {
+		return nil, err
+	}
+	ctx = bucket.WithLimiter(ctx, s.limiter)
+	stem := s.settings.KeyPrefix + segmentPath(segment) + "."
+	chunks, err := s.putLog(ctx, stem+LogSuffix, files.Log, key)
+	if err != nil {
+		return nil, err
+	}
+	indexes, places, sums := joinIndexes(files, key)
+	manifest, err := json.Marshal(manifestJSON{
+		Version: manifestVersion, Chunks: chunks.encode(&s.zstd), Indexes: places,
+		Compression: chunks.compressed, Encryption: wrapped, Segment: encodeSegment(segment),
+	})
+	if err != nil {
+		return nil, err
+	}
+	manifest = appendChecksums(manifest, sums)
+	// The local segment will be deleted, so the copy must be within the limits of the reader.
+	if _, err := s.decodeManifest(manifest, segment); err != nil {
+		return nil, fmt.Errorf("cannot upload %v, because its manifest would be unreadable: %w", segment, err)
+	}
+	if err := s.putBytes(ctx, stem+IndexesSuffix, indexes); err != nil {
+		return nil, err
+	}
+	if err := s.putBytes(ctx, stem+ManifestSuffix, manifest); err != nil {
+		return nil, err
+	}
+	return s.customMetadata(segment, chunks.position(chunks.count())+int64(len(indexes)+len(manifest)))
+}
+
+func (s *Store) putBytes(ctx context.Context, key string, data []byte) error {
+	size := int64(len(data))
+	return s.bucket.Put(ctx, key, io.NewSectionReader(bytes.NewReader(data), 0, size), size)
+}
+
+func (s *Store) putLog(ctx context.Context, objectKey string, log *io.SectionReader, key *dataKey) (*chunkIndex, error) {
+	c := &chunkIndex{fileBytes: log.Size(), chunkBytes: int64(s.settings.ChunkBytes)}
+	if key != nil {
+		c.overhead = sealBytes
+	}
+	size := c.position(c.count())
+	if s.settings.Compress && log.Size() > 0 && (!s.settings.SkipCompressed || !beginsCompressed(log)) {
+		c.compressed, c.chunkBytes, size = true, max(c.chunkBytes, log.Size()/maxChunks+1), -1
+	}
+	if c.plain() {
+		return c, s.bucket.Put(ctx, objectKey, io.NewSectionReader(log.Outer()), size)
+	}
+	encoder := &chunkEncoder{log: log, chunks: c, key: key, zstd: &s.zstd, buffers: takeBuffers(c)}
+	defer encoder.buffers.release()
+	return c, s.bucket.Put(ctx, objectKey, encoder, size)
+}
+
+// beginsCompressed reports whether the first entry of a log is compressed. The upload reports errors of the disk.
+func beginsCompressed(log io.ReaderAt) bool {
+	header := make(record.Batch, record.HeaderSize)
+	if n, _ := log.ReadAt(header, 0); n < len(header) {
+		return false
+	}
+	if header.Magic() < 2 {
+		return record.Message(header).Codec() != record.None
+	}
+	return header.Codec() != record.None
+}
+
+// joinIndexes returns the object with the indexes, their places in it, and their checksums.
+func joinIndexes(files Files, key *dataKey) (object []byte, _ indexesJSON, _ *indexChecksums) {
+	var sums indexChecksums
+	add := func(kind IndexKind, index []byte) *extent {
+		if key != nil && len(index) > 0 {
+			index = key.seal(append(make([]byte, nonceBytes, len(index)+sealBytes), index...))
+		}
+		place := &extent{Position: int32(len(object)), Size: int32(len(index))}
+		object, sums[kind] = append(object, index...), checksum(index)
+		return place
+	}
+	places := indexesJSON{
+		Offset: add(OffsetIndex, files.OffsetIndex), Time: add(TimeIndex, files.TimeIndex),
+		Snapshot: add(Snapshot, files.Snapshot), Epochs: add(Epochs, files.Epochs),
+	}
+	if files.TxnIndex != nil {
+		places.Txn = add(TxnIndex, files.TxnIndex)
+	}
+	return object, places, &sums
+}
+
+// chunkEncoder turns a segment's file into stored chunks, and adds compressed ones to the chunk index.
+type chunkEncoder struct {
+	log     io.ReaderAt
+	chunks  *chunkIndex
+	key     *dataKey
+	zstd    *zstdPool
+	buffers chunkBuffers
+
+	done  int64  // the number of encoded chunks
+	ready []byte // encoded, but not read yet
+}
+
+func (e *chunkEncoder) Read(p []byte) (n int, err error) {
+	if len(e.ready) == 0 {
+		e.ready, err = e.next()
+	}
+	n = copy(p, e.ready)
+	e.ready = e.ready[n:]
+	return n, err
+}
+
+func (e *chunkEncoder) next() ([]byte, error) {
+	c := e.chunks
+	if e.done == c.count() {
+		return nil, io.EOF
+	}
+	size := c.originalSize(e.done)
+	stored := e.buffers.stored[:nonceBytes+size]
+	chunk := stored[nonceBytes:]
+	if c.compressed {
+		chunk = e.buffers.original[:size]
+	}
+	if n, err := e.log.ReadAt(chunk, e.done*c.chunkBytes); n < len(chunk) {
+		return nil, fmt.Errorf("at byte %d of %d: %w", e.done*c.chunkBytes+int64(n), c.fileBytes, err)
+	}
+	if c.compressed {
+		stored = e.zstd.compress(stored[:nonceBytes], chunk)
+		c.add(int64(len(stored)) - nonceBytes + c.overhead)
+	}
+	e.done++
+	return e.key.seal(stored), nil
+}
