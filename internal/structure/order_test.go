@@ -74,7 +74,7 @@ var layers = []string{
 	"share/state",
 
 	"tiering",
-	"tiering/reader",
+	"tiering/reader tiering/reader/readertest",
 	"tiering/catalog",
 
 	"coordinator coordinator/coordinatortest",

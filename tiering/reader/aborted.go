@@ -1,0 +1,175 @@
+package reader
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+// txnBytes is the memory of a commitlog.AbortedTxn.
+const txnBytes = 32
+
+// abortedList has the aborted transactions that overlap the log's own records in a segment. It is immutable.
+type abortedList struct {
+	txns    []commitlog.AbortedTxn // in the order of their markers
+	longest int64                  // the greatest distance between a first offset and its marker
+	// localFrom is the offset from which on the local log may have further markers, or 0 if the list is complete.
+	localFrom int64
+	// Markers can be far ahead, where an unclean election replaces them. So the list is for one history of the log.
+	last  int64
+	epoch remote.Epoch
+}
+
+func (a *abortedList) bytes() int64 {
+	if a == nil {
+		return 0
+	}
+	return int64(cap(a.txns)) * txnBytes
+}
+
+// endingFrom returns the transactions whose marker is at an offset or later.
+func (a *abortedList) endingFrom(offset int64) []commitlog.AbortedTxn {
+	return a.txns[sort.Search(len(a.txns), func(i int) bool { return a.txns[i].LastOffset >= offset }):]
+}
+
+// between returns the transactions that overlap the offsets from (inclusive) to upper (exclusive).
+func (a *abortedList) between(from, upper int64) (txns []commitlog.AbortedTxn) {
+	for _, t := range a.endingFrom(from) {
+		if t.LastOffset-a.longest >= upper {
+			break
+		}
+		if t.FirstOffset < upper {
+			txns = append(txns, t)
+		}
+	}
+	return txns
+}
+
+// fits reports whether the list is still right for a log.
+func (a *abortedList) fits(log replica.RemoteLog, last int64) bool {
+	return a != nil && a.last == last && a.epoch == latestEpoch(log) && (a.localFrom == 0 || a.localFrom >= log.LocalStart)
+}
+
+func latestEpoch(log replica.RemoteLog) remote.Epoch {
+	return log.Lineage.Epochs[len(log.Lineage.Epochs)-1]
+}
+
+// hasAborted reports whether a run knows the aborted transactions up to the offset last. If not, it starts the search.
+// The caller holds the cache's lock.
+func (r *Reader) hasAborted(run *run, log replica.RemoteLog, last int64) bool {
+	if run.aborted.fits(log, last) && run.aborted.confirm(run.seenAborts) == nil {
+		run.seenAborts = nil
+		return true
+	}
+	if run.search.due() {
+		r.startSearch(run, log, last)
+	}
+	return false
+}
+
+func (r *Reader) startSearch(run *run, log replica.RemoteLog, last int64) {
+	c, seen := r.cache, slices.Clone(run.seenAborts)
+	c.start(run.partition, &run.search, func(ctx context.Context) func() error {
+		aborted, err := r.searchAborted(ctx, log, run.segment, last)
+		if err == nil {
+			err = r.indexes.damaged(run.segment, aborted.confirm(seen))
+		}
+		if err != nil {
+			r.indexes.forget(run.segment, err)
+			c.reportFailure(ctx, run.segment, run.from, err)
+		} else {
+			c.report(ctx, log.Partition, run.from, run.from, nil)
+		}
+		return func() error {
+			if err == nil {
+				run.setAborted(&c.memory, aborted)
+				run.loadedAt = time.Now()
+			}
+			return err
+		}
+	})
+}
+
+// searchAborted reads the transaction indexes from a segment on, until no transaction is open that began by last.
+func (r *Reader) searchAborted(ctx context.Context, log replica.RemoteLog, s *remote.Segment, last int64) (*abortedList, error) {
+	a := &abortedList{last: last, epoch: latestEpoch(log)}
+	for from, to := s.Start, last; ; {
+		txns, err := r.indexes.aborted(ctx, s)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range txns {
+			// Segments can overlap, and can end with foreign records.
+			if t.LastOffset >= from && t.LastOffset <= to && t.FirstOffset <= last {
+				a.txns, a.longest = append(a.txns, t), max(a.longest, t.LastOffset-t.FirstOffset)
+			}
+		}
+		if to == s.End {
+			if open, err := r.indexes.firstOpen(ctx, s); err != nil || open > last {
+				return a, err
+			}
+		}
+		if from = to + 1; from >= log.LocalStart {
+			a.localFrom = from
+			return a, nil
+		}
+		if s, to, err = r.find(ctx, log, from); err != nil {
+			return nil, err
+		}
+	}
+}
+
+// damaged returns the error for a fault in a segment's indexes, or nil.
+func (x *indexes) damaged(s *remote.Segment, fault error) error {
+	if fault == nil {
+		return nil
+	}
+	return fmt.Errorf("the indexes of %s: %w: %w", x.store.LogKey(s), objects.ErrDamaged, fault)
+}
+
+// aborted returns the transactions whose ABORT marker is in a segment.
+func (x *indexes) aborted(ctx context.Context, s *remote.Segment) (txns []commitlog.AbortedTxn, err error) {
+	key := indexKey{s.ID, abortedPart}
+	if txns, ok := x.get(key).([]commitlog.AbortedTxn); ok {
+		return txns, nil
+	}
+	err = x.read(ctx, s, objects.TxnIndex, func(index []byte) (err error) {
+		if txns, err = commitlog.ParseTxnIndex(index, s.Start, s.End); err != nil {
+			return x.damaged(s, err)
+		}
+		x.put(key, txns, int64(cap(txns))*txnBytes)
+		return nil
+	})
+	return txns, err
+}
+
+// firstOpen returns the first offset of the transactions that are open at the end of a segment, or the offset after
+// the segment. It returns 0 if the snapshot is damaged, so that the search goes on.
+func (x *indexes) firstOpen(ctx context.Context, s *remote.Segment) (first int64, err error) {
+	key := indexKey{s.ID, snapshotPart}
+	if first, ok := x.get(key).(int64); ok {
+		return first, nil
+	}
+	err = x.read(ctx, s, objects.Snapshot, func(snapshot []byte) error {
+		producers, err := producerstate.Decode(snapshot)
+		if err == nil {
+			first = s.End + 1
+		}
+		for i := range producers {
+			if offset := producers[i].TxnFirstOffset; offset >= 0 {
+				first = min(first, offset)
+			}
+		}
+		x.put(key, first, 0)
+		return nil
+	})
+	return first, err
+}

@@ -1,0 +1,276 @@
+package reader
+
+import (
+	"container/list"
+	"context"
+	"iter"
+	"runtime/debug"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+const (
+	// tickInterval is how often the cache looks for idle memory, and lets waiting fetches read again.
+	tickInterval = 200 * time.Millisecond
+	// idleAfter is the time without use after which a waiting load may take the memory of a run or a lease.
+	idleAfter = time.Second
+	// slowAfter is the time after a load from which on a waiting load may take its memory, although it is in use.
+	slowAfter = 4 * time.Second
+	// goneAfter is the time without a read after which a consumer counts as gone.
+	goneAfter = 2 * time.Second
+	// forgetAfter is the time without use after which a run is removed.
+	forgetAfter = 15 * time.Second
+
+	// The cache has one run for each budgetPerRun bytes at most, but may always have minRuns.
+	budgetPerRun = 8 << 10
+	minRuns      = 2048
+	// worthCollecting is the memory from which on an idle cache asks the runtime to return it.
+	worthCollecting = 16 << 20
+)
+
+// cache has the runs of all partitions, and loads them.
+//
+// Concurrency: mu guards the fields below it, and all partitions, runs and leases. It is never held during a download,
+// a checksum or a copy of batches. Methods need it unless they say otherwise.
+type cache struct {
+	store    *objects.Store
+	indexes  *indexes
+	failures *failures
+	stats    *stats
+	isListed func(s *remote.Segment, offset int64) bool
+	turns    turns
+	maxRuns  int
+	tasks    async.Group
+
+	mu         sync.Mutex
+	partitions map[remote.Partition]*partition
+	runs       list.List // the least recently used one is the first
+	awaited    list.List // runs that wait for a load, and have a waiting consumer
+	ahead      list.List // other runs that wait for a load
+	memory     memory
+	throttle   throttle
+	loads      int       // that are running
+	bodies     int       // that stay open between loads
+	unused     []*body   // the next tick closes them
+	consumers  int       // runs that were read lately
+	missedAt   time.Time // when a consumer last had to wait
+	ticking    bool
+}
+
+// partition has the runs of a partition, and knows who waits for them.
+type partition struct {
+	runs        map[remote.SegmentID][]*run
+	lookup      task
+	usedAt      time.Time
+	wakeFetches func()        // may be nil
+	changed     chan struct{} // nil if nobody waits
+}
+
+// await returns a channel that the next wake closes.
+func (p *partition) await() <-chan struct{} {
+	if p.changed == nil {
+		p.changed = make(chan struct{})
+	}
+	return p.changed
+}
+
+func (p *partition) wake() {
+	if p.changed == nil {
+		return
+	}
+	close(p.changed)
+	p.changed = nil
+	if p.wakeFetches != nil {
+		p.wakeFetches()
+	}
+}
+
+// find returns a run that covers an offset, or nil. Of several, it takes the one whose consumer is nearest.
+func (p *partition) find(s *remote.Segment, offset int64) (best *run) {
+	for _, r := range p.runs[s.ID] {
+		// As unsigned numbers, consumers that are past the offset come last.
+		if r.covers(offset) && (best == nil || uint64(offset-r.asked) < uint64(offset-best.asked)) {
+			best = r
+		}
+	}
+	return best
+}
+
+// partition finds or adds a partition.
+func (c *cache) partition(id remote.Partition) *partition {
+	p := c.partitions[id]
+	if p == nil {
+		p = &partition{runs: map[remote.SegmentID][]*run{}}
+		c.partitions[id] = p
+		c.ticking = c.ticking || c.tasks.Go(c.tickUntilEmpty)
+	}
+	p.usedAt = time.Now()
+	return p
+}
+
+// addRun adds an empty run. It returns nil if there are too many.
+func (c *cache) addRun(p *partition, s *remote.Segment, offset int64) *run {
+	now := time.Now()
+	if c.runs.Len() >= c.maxRuns {
+		oldest := c.runs.Front().Value.(*run)
+		if oldest.busy(now) || now.Sub(oldest.usedAt) < idleAfter {
+			c.runs.MoveToBack(oldest.element) // the next call tries another one
+			return nil
+		}
+		c.remove(oldest)
+	}
+	start := mark{0, s.Start}
+	r := &run{partition: p, segment: s, from: offset, asked: offset, marks: []mark{start}, passed: start, missed: -1, usedAt: now}
+	r.element = c.runs.PushBack(r)
+	p.runs[s.ID] = append(p.runs[s.ID], r)
+	return r
+}
+
+// touch keeps a run from being idle.
+func (c *cache) touch(r *run) {
+	r.usedAt = time.Now()
+	c.runs.MoveToBack(r.element)
+}
+
+// use notes that a consumer reads a run.
+func (c *cache) use(r *run) {
+	c.touch(r)
+	if r.readAt.IsZero() && r.consumed == 0 { // else the consumer was counted before
+		c.consumers++
+	}
+	r.readAt = r.usedAt
+}
+
+// evict frees the memory of a run that is not busy. The run remembers where its consumer goes on.
+func (c *cache) evict(r *run) {
+	r.restartAt(&c.memory, r.passed)
+	r.setAborted(&c.memory, nil)
+	r.goal, r.consumed = 0, 0
+	c.dropBody(r)
+	if r.queue == &c.ahead {
+		r.leaveQueue()
+	}
+}
+
+// remove removes a run that is not busy.
+func (c *cache) remove(r *run) {
+	c.evict(r)
+	r.leaveQueue()
+	c.runs.Remove(r.element)
+	r.element = nil
+	runs, id := r.partition.runs, r.segment.ID
+	if runs[id] = slices.DeleteFunc(runs[id], func(other *run) bool { return other == r }); len(runs[id]) == 0 {
+		delete(runs, id)
+	}
+}
+
+func (c *cache) dropBody(r *run) {
+	if r.body != nil {
+		c.unused = append(c.unused, r.body)
+		r.body = nil
+		c.bodies--
+	}
+}
+
+// runsOf yields the runs of a list. The loop may remove the current one.
+func runsOf(l *list.List) iter.Seq[*run] {
+	return func(yield func(*run) bool) {
+		for e := l.Front(); e != nil; {
+			r := e.Value.(*run)
+			if e = e.Next(); !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+// start runs an attempt of a task in a goroutine. work runs without the lock. The function that it returns runs with
+// the lock, stores the result, and returns the error of the attempt.
+func (c *cache) start(p *partition, t *task, work func(context.Context) (finish func() error)) {
+	t.retrying = t.err != nil
+	t.running = c.tasks.Go(func(ctx context.Context) {
+		finish := work(ctx)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		t.running = false
+		t.finish(finish())
+		c.schedule(false)
+		p.wake()
+	})
+}
+
+// report passes on the result of an attempt to read some offsets. It needs no lock.
+func (c *cache) report(ctx context.Context, p remote.Partition, first, last int64, err error) {
+	switch {
+	case err == nil:
+		c.failures.succeeded(p, first, last)
+	case ctx.Err() == nil:
+		c.stats.count(p.Topic, fetchErrors, 1)
+		c.failures.add(p, first, err)
+	}
+}
+
+// tickUntilEmpty runs while the cache has partitions. It takes the lock.
+func (c *cache) tickUntilEmpty(ctx context.Context) {
+	for more := true; more && async.Sleep(ctx, tickInterval) == nil; {
+		c.mu.Lock()
+		c.tick(time.Now())
+		unused, peak := c.unused, c.memory.peak
+		c.unused = nil
+		if more = len(c.partitions) > 0; !more {
+			c.ticking, c.memory.free, c.memory.peak = false, nil, 0
+			c.indexes.clear()
+		}
+		c.mu.Unlock()
+		closeBodies(unused)
+		if !more && peak >= worthCollecting {
+			debug.FreeOSMemory() // an idle broker collects its garbage only after minutes
+		}
+	}
+}
+
+func (c *cache) tick(now time.Time) {
+	c.consumers = 0
+	for r := range runsOf(&c.runs) {
+		if now.Sub(r.readAt) < goneAfter && r.served < r.size() {
+			c.consumers++
+		}
+		if r.body != nil && now.Sub(r.loadedAt) >= goneAfter {
+			c.dropBody(r)
+			r.consumed = 0 // a slow consumer gets short requests
+		}
+		if now.Sub(r.missedAt) >= goneAfter && r.awaited() || now.Sub(r.usedAt) >= goneAfter {
+			r.missed, r.goal = -1, 0
+			r.leaveQueue()
+		}
+		if now.Sub(r.usedAt) >= forgetAfter && !r.busy(now) {
+			c.remove(r)
+		}
+	}
+	c.schedule(true)
+	for id, p := range c.partitions {
+		p.wake() // those who still wait read again, which also starts retries
+		if len(p.runs) == 0 && !p.lookup.running && now.Sub(p.usedAt) >= forgetAfter {
+			delete(c.partitions, id)
+		}
+	}
+}
+
+// stop ends all waits, and returns the open responses. It takes the lock.
+func (c *cache) stop() (unused []*body) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for r := range runsOf(&c.runs) {
+		c.dropBody(r)
+	}
+	for _, p := range c.partitions {
+		p.wake()
+	}
+	unused, c.unused = c.unused, nil
+	return unused
+}

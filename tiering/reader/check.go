@@ -1,0 +1,136 @@
+package reader
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+// checker checks the downloaded batches of a segment in order.
+//
+// The checksum does not cover a batch's base offset, length and leader epoch. A wrong length gives a wrong checksum.
+// The epoch must be the segment's. The offsets must lie between those of the neighbours.
+type checker struct {
+	segment *remote.Segment
+	from    int64 // no batch below this offset is served
+	indexed int64 // the position that the index has named for an offset below from, or 0
+
+	at            mark
+	need          int64 // the check of the next batch needs the bytes up to this position
+	transactional bool
+	markers       markerTracker
+}
+
+// advance checks the batches that are complete below the position filled. It appends their marks, also after an error.
+func (c *checker) advance(b *buffer, filled int64, marks []mark) (_ []mark, err error) {
+	marked := c.at
+	for more := true; more; {
+		if more = c.at.position < filled; more {
+			more, err = c.next(b, filled)
+		}
+		if c.at.position-marked.position >= markInterval || !more && c.at != marked {
+			marks, marked = append(marks, c.at), c.at
+		}
+	}
+	if err != nil {
+		err = damagedBatch(c.at.position, err)
+	}
+	return marks, err
+}
+
+func damagedBatch(position int64, err error) error {
+	return fmt.Errorf("%w: the batch at position %d: %v", objects.ErrDamaged, position, err)
+}
+
+// next checks one batch. It returns false if it needs more bytes.
+func (c *checker) next(b *buffer, filled int64) (ok bool, err error) {
+	start, size := c.at.position, int64(c.segment.Size)
+	head := b.head(start, filled)
+	h, complete, err := commitlog.ParseBatchHeader(head)
+	if err != nil {
+		return false, err
+	}
+	end := start + h.Size
+	afterGap := h.Base > c.at.offset && end < size
+	switch {
+	case !complete:
+		c.need = filled + 1
+	case afterGap:
+		c.need = end + record.LogOverhead
+	default:
+		c.need = end
+	}
+	if c.need > size {
+		return false, errors.New("it ends after the segment")
+	}
+	if c.need > filled {
+		return false, nil
+	}
+	sum, covered := record.NewChecksum(head)
+	for at := start + int64(covered); at < end; {
+		n, _ := sum.Write(b.piece(at, end))
+		at += int64(n)
+	}
+	if err := cmp.Or(sum.Check(), c.checkHeader(h)); err != nil {
+		return false, err
+	}
+	// Compaction leaves gaps. But a batch whose base offset is too high overlaps the next one.
+	if afterGap && record.Batch(b.head(end, filled)).BaseOffset() <= h.Last {
+		return false, fmt.Errorf("its offsets %d to %d are not below those of the next batch", h.Base, h.Last)
+	}
+	if h.Magic >= 2 && h.Last >= c.from && record.Batch(head).IsTransactional() {
+		c.transactional = true
+		c.markers.add(b.joined(start, min(end, start+maxMarkerBytes)))
+	}
+	c.at = c.at.after(h)
+	return true, nil
+}
+
+func (c *checker) checkHeader(h commitlog.BatchHeader) error {
+	switch {
+	case h.Base < c.at.offset || h.Last > c.segment.End:
+		return fmt.Errorf("its offsets %d to %d are not between %d and %d", h.Base, h.Last, c.at.offset, c.segment.End)
+	case h.Last < c.from: // the segment lacks the epochs below the log start offset
+		return nil
+	case c.indexed > 0 && c.at.position == c.indexed:
+		return fmt.Errorf("it reaches offset %d, but the index says that it is below %d", h.Last, c.from)
+	}
+	if epoch := epochAt(c.segment, h.Last); h.Epoch != epoch && h.Epoch != record.NoLeaderEpoch {
+		return fmt.Errorf("its leader epoch is %d instead of %d", h.Epoch, epoch)
+	}
+	return nil
+}
+
+// epochAt returns the leader epoch of an offset in a segment, or −1.
+func epochAt(s *remote.Segment, offset int64) int32 {
+	epoch, _ := remote.Lineage{Epochs: s.Epochs, End: s.End + 1}.EpochAt(offset)
+	return epoch
+}
+
+// checkLength checks the checksum of a batch without keeping its bytes. The batch must fill the n bytes of r, except
+// for the beginning of the next one.
+func checkLength(r io.Reader, position, n int64) error {
+	head := make([]byte, record.HeaderSize)
+	if _, err := io.ReadFull(r, head); err != nil {
+		return err
+	}
+	size := int64(record.Batch(head).Size())
+	if size != n && size != n-record.LogOverhead {
+		return damagedBatch(position, errors.New("its length differs between two downloads"))
+	}
+	sum, covered := record.NewChecksum(head)
+	if _, err := io.CopyN(&sum, io.MultiReader(bytes.NewReader(head[covered:]), r), size-int64(covered)); err != nil {
+		return err
+	}
+	if err := sum.Check(); err != nil {
+		return damagedBatch(position, err)
+	}
+	return nil
+}

@@ -1,0 +1,225 @@
+package reader
+
+import (
+	"container/list"
+	"context"
+	"sort"
+	"sync"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+const (
+	// entryBytes is the memory of a cached entry without its value.
+	entryBytes = 256
+	// indexInterval is the distance in bytes of the entries that are kept of an offset index.
+	indexInterval = 32 << 10
+	// The sizes of the entries of Kafka's indexes.
+	offsetEntrySize, timeEntrySize = 8, 12
+)
+
+// indexes downloads manifests and indexes, and keeps what reads need of them. It is safe for concurrent use.
+type indexes struct {
+	store   *objects.Store
+	limit   int64               // of the entries, and again of scratch
+	scratch *semaphore.Weighted // the memory of downloads. Nobody waits for other memory while holding it.
+
+	mu      sync.Mutex
+	entries map[indexKey]*list.Element
+	order   list.List // of *indexEntry; the least recently used one is the first
+	bytes   int64
+}
+
+// part is one of the things that are kept of a segment.
+type part int
+
+const (
+	manifestPart part = iota
+	offsetsPart
+	abortedPart
+	snapshotPart
+	parts // how many there are
+)
+
+type indexKey struct {
+	segment remote.SegmentID
+	part    part
+}
+
+type indexEntry struct {
+	key   indexKey
+	value any
+	bytes int64
+}
+
+func newIndexes(store *objects.Store, limit int64) *indexes {
+	return &indexes{store: store, limit: limit, scratch: semaphore.NewWeighted(limit), entries: map[indexKey]*list.Element{}}
+}
+
+// withScratch calls f when there is memory for n bytes. If they exceed the limit, f runs alone.
+func (x *indexes) withScratch(ctx context.Context, n int64, f func() error) error {
+	n = min(max(n, x.limit/maxLoads), x.limit)
+	if err := x.scratch.Acquire(ctx, n); err != nil {
+		return err
+	}
+	defer x.scratch.Release(n)
+	return f()
+}
+
+func (x *indexes) get(key indexKey) any {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	e := x.entries[key]
+	if e == nil {
+		return nil
+	}
+	x.order.MoveToBack(e)
+	return e.Value.(*indexEntry).value
+}
+
+func (x *indexes) put(key indexKey, value any, bytes int64) {
+	if bytes += entryBytes; bytes > x.limit {
+		return
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.removeLocked(key)
+	x.entries[key] = x.order.PushBack(&indexEntry{key, value, bytes})
+	for x.bytes += bytes; x.bytes > x.limit; {
+		x.removeLocked(x.order.Front().Value.(*indexEntry).key)
+	}
+}
+
+func (x *indexes) removeLocked(key indexKey) {
+	if e := x.entries[key]; e != nil {
+		x.bytes -= x.order.Remove(e).(*indexEntry).bytes
+		delete(x.entries, key)
+	}
+}
+
+// forget drops what is kept of a segment if it may have caused an error.
+func (x *indexes) forget(s *remote.Segment, err error) {
+	if !isBadObject(err) {
+		return
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for p := range parts {
+		x.removeLocked(indexKey{s.ID, p})
+	}
+}
+
+func (x *indexes) clear() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.entries, x.bytes = map[indexKey]*list.Element{}, 0
+	x.order.Init()
+}
+
+func (x *indexes) used() int64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	return x.bytes
+}
+
+// isBadObject reports whether the store works, but an object is damaged or missing.
+func isBadObject(err error) bool {
+	if err == nil {
+		return false
+	}
+	cause := objects.Cause(err)
+	return cause == tierstatus.Damaged || cause == tierstatus.Missing
+}
+
+func (x *indexes) manifest(ctx context.Context, s *remote.Segment) (m *objects.Manifest, err error) {
+	key := indexKey{s.ID, manifestPart}
+	if m, ok := x.get(key).(*objects.Manifest); ok {
+		return m, nil
+	}
+	err = x.withScratch(ctx, 0, func() (err error) {
+		m, err = x.store.Manifest(ctx, s)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	x.put(key, m, m.MemoryBytes())
+	return m, nil
+}
+
+// read passes an index to parse, which may allocate as much again. An absent index is empty.
+func (x *indexes) read(ctx context.Context, s *remote.Segment, kind objects.IndexKind, parse func([]byte) error) error {
+	m, err := x.manifest(ctx, s)
+	if err != nil {
+		return err
+	}
+	if m.IndexSize(kind) <= 0 {
+		return parse(nil)
+	}
+	err = x.withScratch(ctx, 2*m.IndexSize(kind), func() error {
+		index, err := x.store.ReadIndex(ctx, s, m, kind)
+		if err != nil {
+			return err
+		}
+		return parse(index)
+	})
+	x.forget(s, err)
+	return err
+}
+
+// layout finds out how to read a segment from an offset on. A run can do without the index if that is damaged.
+func (x *indexes) layout(ctx context.Context, s *remote.Segment, offset int64, useIndex bool) (*layout, error) {
+	m, err := x.manifest(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	l := &layout{alignment: m.Alignment(), scratch: m.ScratchBytes()}
+	if !useIndex || offset <= s.Start || s.Size <= minLoad {
+		return l, nil
+	}
+	key := indexKey{s.ID, offsetsPart}
+	entries, ok := x.get(key).(offsetIndex)
+	if !ok {
+		err := x.read(ctx, s, objects.OffsetIndex, func(index []byte) error {
+			entries = parseOffsetIndex(index, s.Size)
+			x.put(key, entries, int64(cap(entries))*offsetEntrySize)
+			return nil
+		})
+		if err != nil && !isBadObject(err) {
+			return nil, err
+		}
+	}
+	l.indexed = entries.positionBelow(offset - s.Start)
+	return l, nil
+}
+
+// offsetIndex has some entries of a segment's offset index. They may be wrong.
+type offsetIndex []offsetEntry
+
+// offsetEntry says that the batch at a position does not exceed an offset, which counts from the segment's start.
+type offsetEntry struct{ offset, position int32 }
+
+func parseOffsetIndex(index []byte, segmentSize int32) (entries offsetIndex) {
+	var last offsetEntry
+	for ; len(index) >= offsetEntrySize; index = index[offsetEntrySize:] {
+		e := offsetEntry{wire.Int32(index), wire.Int32(index[4:])}
+		if e.offset > last.offset && int64(e.position)-int64(last.position) >= indexInterval && e.position < segmentSize {
+			entries, last = append(entries, e), e
+		}
+	}
+	return entries
+}
+
+// positionBelow returns the position of a batch that ends below an offset, or 0. That batch proves that a read from
+// there skips nothing.
+func (x offsetIndex) positionBelow(offset int64) int64 {
+	if i := sort.Search(len(x), func(i int) bool { return int64(x[i].offset) >= offset }); i > 0 {
+		return int64(x[i-1].position)
+	}
+	return 0
+}

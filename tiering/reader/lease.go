@@ -1,0 +1,145 @@
+package reader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// reloadTimeout is how long a response waits for batches that it has lost.
+const reloadTimeout = 30 * time.Second
+
+// lease gives a response the batches of a run between two marks. It implements commitlog.Source. One goroutine at a
+// time uses it. The cache's lock guards the fields.
+type lease struct {
+	cache      *cache
+	run        *run
+	layout     *layout
+	start, end mark
+	asked      int64 // the offset of the read
+	partial    bool  // see replica.RemoteRead.Partial
+
+	from    int64 // the lease holds the bytes from this position on
+	usedAt  time.Time
+	lending bool // a caller has a page
+	sent    bool // the last byte was read
+	private bool // the lease has made its run
+}
+
+func (c *cache) lease(r *run, start, end mark, partial bool) *lease {
+	l := &lease{cache: c, run: r, layout: r.layout, start: start, end: end, asked: r.asked, partial: partial, from: start.position, usedAt: r.usedAt}
+	r.leases = append(r.leases, l)
+	return l
+}
+
+// ReadAt copies the bytes at a position of the segment.
+func (l *lease) ReadAt(p []byte, position int64) (n int, err error) {
+	for n < len(p) && err == nil {
+		err = l.Lend(position+int64(n), len(p)-n, func(b []byte) { n += copy(p[n:], b) })
+	}
+	return n, err
+}
+
+// Lend passes up to n bytes at a position of the segment to use, which must not block. It waits only if the lease was
+// idle and has lost its memory.
+func (l *lease) Lend(position int64, n int, use func([]byte)) error {
+	if position < l.start.position || position >= l.end.position {
+		return io.EOF
+	}
+	c := l.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !l.has(position) {
+		if err := l.reload(position); err != nil {
+			return fmt.Errorf("read %v again for a slow client: %w", l.run.segment, err)
+		}
+	}
+	b := l.run.piece(position, min(position+int64(n), l.end.position, l.run.end().position))
+	c.touch(l.run)
+	l.from, l.usedAt, l.lending = min(l.from, position), l.run.usedAt, true
+	l.sent = l.sent || position+int64(len(b)) == l.end.position
+	c.mu.Unlock()
+	defer func() {
+		c.mu.Lock()
+		l.lending = false
+	}()
+	use(b)
+	return nil
+}
+
+func (l *lease) has(position int64) bool {
+	return position >= l.run.marks[0].position && position < l.run.end().position
+}
+
+// reload waits until the lease has a position again. It releases the cache's lock meanwhile.
+func (l *lease) reload(position int64) error {
+	c := l.cache
+	for began := time.Now(); !l.has(position); {
+		switch {
+		case c.tasks.Stopped():
+			return errStopped
+		case time.Since(began) >= reloadTimeout:
+			return context.DeadlineExceeded
+		}
+		p := c.partition(*l.run.segment.Partition)
+		if l.private && l.run.element != nil && position >= l.run.marks[0].position || l.moveToNewRun(p) {
+			r := l.run
+			c.use(r)
+			r.asked, r.passed = max(r.end().offset, r.from), r.end()
+			l.from, l.usedAt = position, r.usedAt
+			r.goal = max(r.goal, min(l.end.position, r.end().position+c.share()))
+			c.demand(r, r.asked, l.end.position-r.filled)
+			if err := r.load.state(true); !errors.Is(err, replica.ErrLoading) {
+				return err
+			}
+		}
+		changed := p.await()
+		c.mu.Unlock()
+		<-changed // at the next tick at the latest
+		c.mu.Lock()
+	}
+	return nil
+}
+
+func (l *lease) moveToNewRun(p *partition) (ok bool) {
+	r := l.cache.addRun(p, l.run.segment, l.asked)
+	if r == nil {
+		return false
+	}
+	l.leaveRun()
+	r.layout, r.leases = l.layout, []*lease{l}
+	r.restartAt(&l.cache.memory, l.start)
+	l.run, l.private = r, true
+	return true
+}
+
+func (l *lease) leaveRun() {
+	l.run.leases = slices.DeleteFunc(l.run.leases, func(other *lease) bool { return other == l })
+}
+
+// Clone implements commitlog.Source.
+func (l *lease) Clone() commitlog.Source {
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	clone := *l
+	clone.private = false
+	l.run.leases = append(l.run.leases, &clone)
+	return &clone
+}
+
+// Release ends the lease.
+func (l *lease) Release() {
+	l.cache.mu.Lock()
+	defer l.cache.mu.Unlock()
+	l.leaveRun()
+	if r := l.run; l.sent && !l.partial && (r.passed == l.start || l.private) && l.has(l.end.position-1) {
+		r.asked, r.passed = l.end.offset, l.end
+	}
+	l.cache.schedule(false)
+}

@@ -1,0 +1,263 @@
+package reader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+// DefaultMemoryBytes is the budget unless Config has one.
+const DefaultMemoryBytes = 64 << 20
+
+const (
+	minMemoryBytes = 1 << 20
+	// catalogTimeout is how long fetches wait for the list of segments before they get an error.
+	catalogTimeout = 30 * time.Second
+)
+
+// Catalog lists the remote segments. It is a *catalog.Catalog.
+type Catalog interface {
+	// Table waits until the table was loaded once. It returns a loaded table even if the context has ended.
+	Table(context.Context, remote.Partition) (*remote.Table, error)
+	// Sync also waits for all records that are committed now.
+	Sync(context.Context, remote.Partition) (*remote.Table, error)
+}
+
+// Config holds the dependencies and settings of a Reader.
+type Config struct {
+	Store       *objects.Store
+	Catalog     Catalog
+	MemoryBytes int64                       // 0 takes DefaultMemoryBytes
+	Settings    func() *remoteconfig.Config // the current ones
+	Logger      *slog.Logger                // nil discards all messages
+}
+
+// Reader implements replica.RemoteReader. It is safe for concurrent use. It has goroutines and memory only while
+// somebody reads.
+type Reader struct {
+	catalog  Catalog
+	settings func() *remoteconfig.Config
+	noWait   context.Context // has ended
+	decoding chan struct{}   // one search by time has a copy of a batch
+	indexes  *indexes
+	cache    *cache
+	failures *failures
+	stats    *stats
+}
+
+// New returns a Reader. It needs no start.
+func New(cfg Config) *Reader {
+	budget := max(cmp.Or(cfg.MemoryBytes, DefaultMemoryBytes), minMemoryBytes)
+	noWait, cancel := context.WithCancel(context.Background())
+	cancel()
+	r := &Reader{
+		catalog: cfg.Catalog, settings: cfg.Settings, noWait: noWait, decoding: make(chan struct{}, 1),
+		indexes:  newIndexes(cfg.Store, budget/8),
+		failures: newFailures(cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))),
+		stats:    &stats{topics: map[string]topicStats{}},
+	}
+	r.cache = &cache{
+		store: cfg.Store, indexes: r.indexes, failures: r.failures, stats: r.stats, isListed: r.isListed,
+		turns: newTurns(), maxRuns: max(int(budget/budgetPerRun), minRuns),
+		partitions: map[remote.Partition]*partition{},
+		memory:     memory{limit: budget - 2*(budget/8)},
+		throttle:   throttle{settings: cfg.Settings},
+	}
+	return r
+}
+
+// Stop ends all downloads. Later reads fail.
+func (r *Reader) Stop(ctx context.Context) error {
+	err := r.cache.tasks.StopWithin(ctx)
+	closeBodies(r.cache.stop())
+	return err
+}
+
+// Failure returns why reads of a partition have failed in the last minutes, or nil.
+func (r *Reader) Failure(p remote.Partition) *tierstatus.Failure { return r.failures.of(p) }
+
+// FetchWait implements replica.RemoteReader.
+func (r *Reader) FetchWait() time.Duration { return r.settings().FetchWait }
+
+// CountExpiredFetch implements replica.RemoteReader.
+func (r *Reader) CountExpiredFetch() { r.stats.expired.Inc() }
+
+// query is a read and the segment that has its offset.
+type query struct {
+	replica.RemoteRead
+	log     replica.RemoteLog
+	table   *remote.Table
+	segment *remote.Segment // nil if the table is not loaded or has none
+	last    int64           // the segment has the log's own records up to here
+	// patient is for callers that wait. They get the result of a retry instead of the error before it.
+	patient bool
+}
+
+// Read implements replica.RemoteReader.
+func (r *Reader) Read(log replica.RemoteLog, req replica.RemoteRead) (replica.RemoteResult, error) {
+	result, _, err := r.read(query{RemoteRead: req, log: log})
+	return result, err
+}
+
+// ReadAndWait implements replica.RemoteReader.
+func (r *Reader) ReadAndWait(ctx context.Context, log replica.RemoteLog, req replica.RemoteRead) (replica.RemoteResult, error) {
+	for {
+		result, changed, err := r.read(query{RemoteRead: req, log: log, patient: true})
+		if !errors.Is(err, replica.ErrLoading) {
+			return result, err
+		}
+		if err := async.Wait(ctx, changed); err != nil {
+			return result, err
+		}
+	}
+}
+
+// read reads from memory. After an error, changed is closed when another attempt makes sense.
+func (r *Reader) read(q query) (result replica.RemoteResult, changed <-chan struct{}, err error) {
+	if table, err := r.catalog.Table(r.noWait, q.log.Partition); err == nil {
+		q.table = table
+		q.segment, q.last = table.Find(q.log.Lineage, q.Offset)
+	}
+	c := r.cache
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.tasks.Stopped() {
+		return result, nil, errStopped
+	}
+	p := c.partition(q.log.Partition)
+	if q.log.Wake != nil {
+		p.wakeFetches = q.log.Wake
+	}
+	if q.segment == nil {
+		r.startLookup(p, q.log, q.Offset)
+		err = p.lookup.state(q.patient)
+	} else {
+		result, err = r.readSegment(p, &q)
+	}
+	if err != nil {
+		return result, p.await(), err
+	}
+	return result, nil, nil
+}
+
+// readSegment serves a query from its run. The caller holds the cache's lock.
+func (r *Reader) readSegment(p *partition, q *query) (result replica.RemoteResult, err error) {
+	c := r.cache
+	result.Next = q.Offset
+	run := p.find(q.segment, q.Offset)
+	if q.MaxBytes <= 0 && !q.MinOne { // the response is full
+		if run != nil {
+			c.touch(run)
+		}
+		return result, nil
+	}
+	if run == nil {
+		if run = c.addRun(p, q.segment, q.Offset); run == nil {
+			return result, replica.ErrLoading
+		}
+	}
+	c.use(run)
+	start, first, found := run.seek(q.Offset)
+	switch {
+	case !found && !run.complete():
+		c.demand(run, q.Offset, q.firstLoad())
+		return result, run.load.state(q.patient)
+	case !found || first.Base > q.last: // compaction has removed the rest
+		result.Next = q.last + 1
+		return result, nil
+	case first.Last > q.last:
+		return result, fmt.Errorf("the log's leader epoch ends at offset %d, inside of a batch of %v", q.last, q.segment)
+	}
+	end := run.endOfRead(start, q.limit(first), min(q.UpTo, q.last+1))
+	if end == start {
+		c.schedule(false) // the consumer may have passed batches
+		return result, nil
+	}
+	if q.ReadCommitted && run.transactional {
+		if !r.hasAborted(run, q.log, q.last) {
+			return result, run.search.state(q.patient)
+		}
+		result.Aborted, result.AbortedFrom = run.aborted.between(q.Offset, end.offset), run.aborted.localFrom
+	}
+	result.Range = commitlog.RangeOf(c.lease(run, start, end, q.Partial), start.position, int(end.position-start.position), first.Base)
+	result.Next = end.offset
+	if q.Partial {
+		end = start.after(first)
+	}
+	r.readAhead(run, end.position, q)
+	return result, nil
+}
+
+// limit returns the most bytes that the read may return.
+func (q *query) limit(first commitlog.BatchHeader) int64 {
+	if q.MinOne {
+		return max(int64(q.MaxBytes), first.Size)
+	}
+	return int64(q.MaxBytes)
+}
+
+// firstLoad returns how many bytes to load for a consumer of which nothing else is known.
+func (q *query) firstLoad() int64 {
+	if q.Partial {
+		return minLoad
+	}
+	return min(max(int64(q.MaxBytes), minLoad), maxFirstLoad)
+}
+
+// startLookup waits in the background until the catalog has a segment. The caller holds the cache's lock.
+func (r *Reader) startLookup(p *partition, log replica.RemoteLog, offset int64) {
+	if !p.lookup.due() {
+		return
+	}
+	r.cache.start(p, &p.lookup, func(ctx context.Context) func() error {
+		_, _, err := r.find(ctx, log, offset)
+		r.cache.report(ctx, log.Partition, offset, offset, err)
+		return func() error { return err }
+	})
+}
+
+var (
+	errStopped   = errors.New("the broker is stopping")
+	errCatalog   = errors.New("cannot read the list of remote segments from " + remoteconfig.MetadataTopicName)
+	errNoSegment = errors.New(remoteconfig.MetadataTopicName + " lists no segment")
+)
+
+// find is Table.Find, but waits for the catalog.
+func (r *Reader) find(ctx context.Context, log replica.RemoteLog, offset int64) (s *remote.Segment, last int64, err error) {
+	if table, err := r.catalog.Table(r.noWait, log.Partition); err == nil {
+		if s, last = table.Find(log.Lineage, offset); s != nil {
+			return s, last, nil
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
+	defer cancel()
+	for _, load := range []func(context.Context, remote.Partition) (*remote.Table, error){r.catalog.Table, r.catalog.Sync} {
+		table, err := load(ctx, log.Partition)
+		if err != nil {
+			return nil, 0, fmt.Errorf("%w: %w", errCatalog, err)
+		}
+		if s, last = table.Find(log.Lineage, offset); s != nil {
+			return s, last, nil
+		}
+	}
+	epoch, _ := log.Lineage.EpochAt(offset)
+	return nil, 0, fmt.Errorf("%w for offset %d in leader epoch %d", errNoSegment, offset, epoch)
+}
+
+// isListed reports whether the catalog still has a copy of an offset of a segment. Retention may have deleted it.
+func (r *Reader) isListed(s *remote.Segment, offset int64) bool {
+	table, err := r.catalog.Table(r.noWait, *s.Partition)
+	offset = min(offset, s.End)
+	return err == nil && table.Lookup(epochAt(s, offset), offset) != nil
+}

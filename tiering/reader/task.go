@@ -1,0 +1,46 @@
+package reader
+
+import (
+	"errors"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/replica"
+)
+
+// The pause after a failure doubles between these.
+const minPause, maxPause = 100 * time.Millisecond, 2 * time.Second
+
+// task is background work that reads start, and start again after a failure. The cache's lock guards it.
+type task struct {
+	running  bool
+	retrying bool  // an attempt after err runs or waits for memory
+	err      error // of the last attempt
+	pause    time.Duration
+	retryAt  time.Time
+}
+
+// due reports whether an attempt may begin.
+func (t *task) due() bool { return !t.running && (t.err == nil || !time.Now().Before(t.retryAt)) }
+
+// state returns the error for a read that needs the task's result.
+func (t *task) state(patient bool) error {
+	if t.err == nil || patient && t.retrying {
+		return replica.ErrLoading
+	}
+	return t.err
+}
+
+// errUnfinished is the result of a step after which the attempt goes on. An earlier failure may still repeat.
+var errUnfinished = errors.New("the attempt needs another step")
+
+func (t *task) finish(err error) {
+	if errors.Is(err, errUnfinished) {
+		return
+	}
+	if err == nil {
+		*t = task{}
+		return
+	}
+	pause := min(max(2*t.pause, minPause), maxPause)
+	*t = task{err: err, pause: pause, retryAt: time.Now().Add(pause)}
+}

@@ -1,0 +1,138 @@
+package reader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"math"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/protocol/wire"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+var notFound = replica.ListedOffset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
+
+// OffsetForTimestamp implements replica.RemoteReader.
+func (r *Reader) OffsetForTimestamp(ctx context.Context, log replica.RemoteLog, timestamp, from int64) (replica.ListedOffset, error) {
+	for from < log.LocalStart {
+		s, last, err := r.find(ctx, log, from)
+		if err != nil {
+			r.cache.report(ctx, log.Partition, from, from, err)
+			return notFound, err
+		}
+		if s.MaxTimestamp >= timestamp {
+			search := timeSearch{reader: r, log: log, timestamp: timestamp, from: from, upTo: min(last+1, log.LocalStart)}
+			if found, err := search.in(ctx, s); err != nil || found.Offset >= 0 {
+				return found, err
+			}
+		}
+		from = last + 1
+	}
+	return notFound, nil
+}
+
+// timeSearch looks in one segment for the first record from an offset on that reaches a timestamp.
+type timeSearch struct {
+	reader     *Reader
+	log        replica.RemoteLog
+	timestamp  int64
+	from, upTo int64
+	hint       *timeEntry // the next batch must confirm it
+}
+
+// timeEntry is an entry of a time index: the batch with the offset has the greatest timestamp so far.
+type timeEntry struct{ timestamp, offset int64 }
+
+var errWrongHint = errors.New("the time index does not match the batches")
+
+func (t *timeSearch) in(ctx context.Context, s *remote.Segment) (replica.ListedOffset, error) {
+	if s.Size > minLoad {
+		err := t.reader.indexes.read(ctx, s, objects.TimeIndex, func(index []byte) error {
+			t.chooseHint(index, s.Start)
+			return nil
+		})
+		if err != nil && !isBadObject(err) {
+			t.reader.cache.reportFailure(ctx, s, t.from, err)
+			return notFound, err
+		}
+	}
+	if t.hint != nil {
+		if found, err := t.scan(ctx, t.hint.offset); t.hint == nil || err != nil && !errors.Is(err, errWrongHint) {
+			return found, err
+		}
+		t.hint = nil
+	}
+	return t.scan(ctx, t.from)
+}
+
+// chooseHint takes the last entry of a time index that is older than the timestamp. It takes none if the index is out
+// of order.
+func (t *timeSearch) chooseHint(index []byte, base int64) {
+	last := timeEntry{-1, -1}
+	best := last
+	for ; len(index) >= timeEntrySize; index = index[timeEntrySize:] {
+		e := timeEntry{wire.Int64(index), base + int64(wire.Int32(index[8:]))}
+		if e.timestamp < last.timestamp || e.offset < last.offset {
+			return
+		}
+		if last = e; e.timestamp < t.timestamp && e.offset < t.upTo {
+			best = e
+		}
+	}
+	if best.offset > t.from {
+		t.hint = &best
+	}
+}
+
+// scan reads the batches from an offset on.
+func (t *timeSearch) scan(ctx context.Context, offset int64) (replica.ListedOffset, error) {
+	for offset < t.upTo {
+		read, err := t.reader.ReadAndWait(ctx, t.log, replica.RemoteRead{Offset: offset, UpTo: math.MaxInt64, MinOne: true, Partial: true})
+		if err != nil {
+			return notFound, err
+		}
+		found, err := t.inBatch(ctx, &read.Range)
+		read.Range.Release()
+		if err = cmp.Or(err, ctx.Err()); err != nil || found.Offset >= 0 || read.Next <= offset {
+			return found, err
+		}
+		offset = read.Next
+	}
+	return notFound, nil
+}
+
+// inBatch searches a range that has one batch or none.
+func (t *timeSearch) inBatch(ctx context.Context, r *commitlog.Range) (found replica.ListedOffset, err error) {
+	if r.Len == 0 {
+		return notFound, nil
+	}
+	head := make([]byte, min(r.Len, record.HeaderSize))
+	if _, err := r.ReadAt(head, 0); err != nil {
+		return notFound, err
+	}
+	h, _, _ := commitlog.ParseBatchHeader(head)
+	if t.hint != nil && t.hint.timestamp != h.MaxTimestamp {
+		return notFound, errWrongHint
+	}
+	if t.hint = nil; h.MaxTimestamp < t.timestamp {
+		return notFound, nil
+	}
+	if err := async.Acquire(ctx, t.reader.decoding); err != nil {
+		return notFound, err
+	}
+	defer func() { <-t.reader.decoding }()
+	batch, err := r.AppendTo(nil)
+	if err != nil {
+		return notFound, err
+	}
+	found.LeaderEpoch = h.Epoch
+	found.Offset, found.Timestamp, err = commitlog.FindRecord(batch, func(offset, timestamp int64) bool {
+		return timestamp >= t.timestamp && offset >= t.from && offset < t.upTo
+	})
+	return found, err
+}
