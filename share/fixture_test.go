@@ -31,6 +31,8 @@ import (
 	"github.com/gracchus-mq/gracchus/storage"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
+	"github.com/gracchus-mq/gracchus/tiering/reader"
+	"github.com/gracchus-mq/gracchus/tiering/reader/readertest"
 )
 
 var (
@@ -47,6 +49,7 @@ type fixture struct {
 	view     *cluster.View
 	replicas *replica.Replicas
 	store    *fakeStore
+	tier     *readertest.Tier
 	settings atomic.Pointer[groupconfig.Settings]
 	group    atomic.Pointer[sharestatus.Group]
 	epoch    int32
@@ -68,19 +71,30 @@ func bubble(t *testing.T, test func(f *fixture)) {
 	synctest.Test(t, func(t *testing.T) { test(newFixture(t)) })
 }
 
-func newFixture(t testing.TB) *fixture {
-	f := &fixture{TB: t, view: cluster.NewView(), store: &fakeStore{states: map[state.Key]*fakeState{}}, maxLetters: 1 << 20, draining: make(chan struct{})}
+func newFixture(t testing.TB) *fixture { return newFixtureOn(t, nil) }
+
+// newFixtureOn makes the topic tiered, unless tier is nil.
+func newFixtureOn(t testing.TB, tier *readertest.Tier) *fixture {
+	overrides := map[string]string{"segment.bytes": "65536"}
+	var remoteReader replica.RemoteReader
+	if tier != nil {
+		r := reader.New(reader.Config{Store: tier.Store, Catalog: tier, Settings: readertest.Settings})
+		t.Cleanup(func() { r.Stop(context.Background()) })
+		overrides, remoteReader = readertest.Topic(65536), r
+		overrides["local.retention.bytes"] = "0"
+	}
+	f := &fixture{TB: t, tier: tier, view: cluster.NewView(), store: &fakeStore{states: map[state.Key]*fakeState{}}, maxLetters: 1 << 20, draining: make(chan struct{})}
 	f.settings.Store(groupconfig.Default())
 	f.set(func(q *queue.Rules) { q.OffsetReset.Earliest = true })
 	settings, _, err := config.Parse(map[string]string{"zookeeper.connect": "embedded", "broker.id": "1", "log.dirs": "/data"})
 	f.must(err)
-	topicConfig := func(string) *config.Topic { return settings.Topic(map[string]string{"segment.bytes": "65536"}) }
+	topicConfig := func(string) *config.Topic { return settings.Topic(overrides) }
 	logs, err := storage.Open(storage.Config{Storage: config.Storage{Dirs: []string{"/data"}}, VerifyTransactions: func() bool { return false }},
 		vfstest.NewMem(), commitlog.NewFileCache(100), nil)
 	f.must(err)
 	ctx := context.Background()
 	f.must(errors.Join(logs.Identify(1, "cluster"), logs.Load(ctx, topicConfig)))
-	f.replicas, err = replica.New(replica.Config{BrokerID: 1, TopicConfig: func(_ context.Context, topic string) (*config.Topic, error) {
+	f.replicas, err = replica.New(replica.Config{BrokerID: 1, RemoteReader: remoteReader, TopicConfig: func(_ context.Context, topic string) (*config.Topic, error) {
 		return topicConfig(topic), nil
 	}}, logs, f.view)
 	f.must(err)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share/internal/queue"
@@ -82,11 +81,7 @@ func provisionalJobs(ctx context.Context, l replica.Leadership, rules *queue.Rul
 }
 
 func (p *partition) peek(ctx context.Context, q *sharestatus.JobsQuery) (found sharestatus.Jobs, err error) {
-	ctx, cancel := context.WithTimeout(ctx, shortDownload)
-	defer cancel()
-	for again := true; again; again = p.rules().OrderByKey && p.storeWait.isShort() && async.Sleep(ctx, peekPause) == nil {
-		p.readKeysAhead()
-	}
+	p.awaitKeys(ctx)
 	var wanted [queue.JobDead + 1]bool
 	for s, name := range jobStates {
 		wanted[s] = q.Wants(name)

@@ -1,10 +1,12 @@
 package share
 
 import (
+	"context"
 	"errors"
 	"sync/atomic"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 )
@@ -50,6 +52,16 @@ func (w *storeWait) active() bool { return w.changes.Load() < w.until.Load() }
 func (w *storeWait) isShort() bool {
 	since := w.since.Load()
 	return since != nil && time.Since(*since) < shortDownload
+}
+
+// awaitKeys is readKeysAhead, but waits a moment for tiered storage.
+func (p *partition) awaitKeys(ctx context.Context) {
+	for range shortDownload / peekPause {
+		p.readKeysAhead()
+		if !p.rules().OrderByKey || !p.storeWait.isShort() || async.Sleep(ctx, peekPause) != nil {
+			return
+		}
+	}
 }
 
 // openAt opens the batches from an offset on: the rest of a local segment, or some batches in tiered storage.

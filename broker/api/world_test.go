@@ -92,6 +92,12 @@ func newWorldWithin(t testing.TB, limits server.Config, properties ...string) *w
 // newWorldWith is newWorldWithin with other dependencies of the handlers.
 func newWorldWith(t testing.TB, limits server.Config, edit func(*Deps), properties ...string) *world {
 	t.Helper()
+	return newWorldOn(t, nil, limits, edit, properties...)
+}
+
+// newWorldOn is newWorldWith with a reader of tiered storage.
+func newWorldOn(t testing.TB, tier replica.RemoteReader, limits server.Config, edit func(*Deps), properties ...string) *world {
+	t.Helper()
 	given := map[string]string{"zookeeper.connect": "embedded", "broker.id": "1", "log.dirs": "/data"}
 	for _, p := range properties {
 		name, value, _ := strings.Cut(p, "=")
@@ -119,7 +125,7 @@ func newWorldWith(t testing.TB, limits server.Config, edit func(*Deps), properti
 	check("open")
 	err = errors.Join(w.store.Identify(self, clusterID), w.store.Load(context.Background(), w.topicConfig))
 	check("load")
-	w.replicas, err = replica.New(replica.Config{BrokerID: self, InternalTopics: coordinators.InternalTopics(), TopicConfig: func(_ context.Context, topic string) (*config.Topic, error) { return w.topicConfig(topic), nil }}, w.store, w.view)
+	w.replicas, err = replica.New(replica.Config{BrokerID: self, RemoteReader: tier, InternalTopics: coordinators.InternalTopics(), TopicConfig: func(_ context.Context, topic string) (*config.Topic, error) { return w.topicConfig(topic), nil }}, w.store, w.view)
 	check("replicas")
 	w.brokers, w.clients = inproc.Listen("brokers"), inproc.Listen("clients")
 	w.peers, err = peer.New(peer.Config{BrokerID: self, Listener: "PLAINTEXT", DialSelf: w.brokers.Dial,

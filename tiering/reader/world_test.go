@@ -94,6 +94,7 @@ type content struct {
 }
 
 func newContent(batches, valueBytes int) (c content) {
+	c.data = make([]byte, 0, batches*(valueBytes+2*record.HeaderSize))
 	value := make([]byte, valueBytes)
 	random := rand.NewChaCha8([32]byte{})
 	for i := range batches {
