@@ -3,6 +3,7 @@ package harness
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
 
 // The region and the keys of all stores.
@@ -67,6 +70,24 @@ func (s Store) Client(t TB) *minio.Client {
 		t.Fatal(err)
 	}
 	return client
+}
+
+// FakeStore is a store in the memory of this process. It checks no signatures, and its server fails on demand.
+type FakeStore struct {
+	Store
+	Server *buckettest.Server
+}
+
+// StartFakeStore starts a store that ends with the test.
+func StartFakeStore(t TB) FakeStore {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := buckettest.New()
+	t.Cleanup(server.Serve(listener))
+	return FakeStore{Store{Addr: listener.Addr().String(), Bucket: buckettest.Bucket}, server}
 }
 
 // StartSeaweedFS starts an S3 server that checks signatures, and waits until it stores objects. It keeps them in files.
