@@ -27,6 +27,8 @@ func setInZooKeeper(t *testing.T, b *Broker, topic string, values map[string]str
 	time.Sleep(time.Second) // in the bubble: until all parts have reacted
 }
 
+// The brokers of these tests have tiered storage off.
+
 func TestTieredTopicRefusesStart(t *testing.T) {
 	for name, local := range map[string]bool{"with a log here": true, "on other brokers": false} {
 		t.Run(name, func(t *testing.T) {
@@ -58,7 +60,7 @@ func TestTieredTopicRefusesStart(t *testing.T) {
 				if err := b.Start(t.Context()); err == nil {
 					t.Error("the broker starts")
 					stop(t, b)
-				} else if !strings.Contains(err.Error(), "remote.storage.enable=true (archive)") {
+				} else if !strings.Contains(err.Error(), "remote.storage.enable=true (archive), but this broker has tiered storage off: set gracchus.remote.url") {
 					t.Errorf("the error does not name the topic and the setting: %v", err)
 				}
 				if data, err := vfs.ReadFile(h.disk, epochs, 100); local && (err != nil || string(data) != whole) {
