@@ -22,8 +22,8 @@ type Migration struct {
 	// TopicsRefused the configurations of topics that it does not support.
 	Refused, TopicsRefused []Finding
 	Directories            []Finding // log directories in which the service would not find Kafka's records
-	Tiered                 []string  // topics with remote.storage.enable=true
-	Reassigning            []string  // partitions whose replicas are being moved
+	Tiered                 TieredMigration
+	Reassigning            []string // partitions whose replicas are being moved
 }
 
 // Finding is something that was found in one place: a file, a broker or a topic.
@@ -78,11 +78,7 @@ func (m *Migration) Problems() []Problem {
 			return Problem{Level: Failure, Check: kind.check, What: fmt.Sprintf(kind.what, text), Do: kind.do}
 		})...)
 	}
-	if n := len(m.Tiered); n > 0 { // the check's name is from before this problem had its own advice
-		all = append(all, Problem{Level: Failure, Check: "refused-topic-setting",
-			What: number(n, "topic has", "topics have") + " remote.storage.enable=true. Gracchus cannot read tiered storage, and does not start in this cluster.",
-			Do:   "Keep Kafka, or copy the records to topics without tiered storage and delete the tiered ones."}.affecting(m.Tiered))
-	}
+	all = append(all, m.Tiered.problems()...)
 	if n := len(m.Reassigning); n > 0 {
 		all = append(all, Problem{Level: Warning, Check: "reassignment", What: fmt.Sprintf("Replicas of %s being moved.", number(n, "partition are", "partitions are")),
 			Do: "Wait until the moves are complete: gracchus cluster moves shows them."}.affecting(m.Reassigning))

@@ -36,6 +36,8 @@ type MigrationConfig struct {
 	Refused     []diagnose.Finding // in files with the properties of brokers
 	Directories []diagnose.Finding // log directories in these files that the service cannot use
 	Ignored     []string           // properties in these files that have no effect
+	// Files has the settings of the files with which Gracchus starts, by their names.
+	Files map[string]*config.Settings
 	// Client says how to authenticate to brokers. Their addresses are in ZooKeeper, unless it has servers.
 	Client *client.Config
 	// ToKafka means that Kafka is to replace the brokers of Gracchus.
@@ -85,6 +87,7 @@ func ExamineMigration(ctx context.Context, cfg MigrationConfig) (Report, error) 
 	m.examineBrokers(ctx, live)
 	m.examineTopics()
 	m.examineDynamic()
+	m.examineTiering()
 	m.examineRelays(ctx, live)
 	m.examineGroups(ctx, live)
 	for _, kind := range []struct {
@@ -305,16 +308,19 @@ func (m *migration) examineTopicConfig(topic string) int {
 	if _, set := own[groupconfig.TopicEnable]; set {
 		m.deadLetterTopics = append(m.deadLetterTopics, topic)
 	}
-	if dynconfig.IsTiered(own) {
-		m.facts.Tiered = append(m.facts.Tiered, topic)
-		delete(own, "remote.storage.enable")
+	cfg := m.cfg.Settings.Topic(own)
+	if t := &m.facts.Tiered; cfg.RemoteStorage && dynconfig.CanBeTiered(topic) {
+		t.Topics = append(t.Topics, topic)
+		if cfg.Compact {
+			t.Compacted = append(t.Compacted, topic)
+		}
 	}
 	refused, ignored := config.TopicValuesWithoutEffect(own)
 	m.facts.TopicsRefused = appendFindings(m.facts.TopicsRefused, topic, refused...)
 	for _, text := range ignored {
 		m.ignored[text] = true
 	}
-	return int(m.cfg.Settings.Topic(own).MinInsyncReplicas)
+	return int(cfg.MinInsyncReplicas)
 }
 
 // examineDynamic looks at the configurations of brokers in ZooKeeper.

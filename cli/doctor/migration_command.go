@@ -37,7 +37,8 @@ If brokers want TLS or authentication, --command-config has the properties of a 
 
 Before you go back to Kafka, add --to-kafka. The command then also reports what
 Kafka 3.9 does not have: relay topics and their pending records, groups with the
-consumer protocol, share groups, and the settings of groups.
+consumer protocol, share groups, and the settings of groups. For tiered topics, it
+lists the properties that Kafka needs instead of gracchus.remote.url.
 
 Exit codes:
 
@@ -88,7 +89,7 @@ Exit codes:
 
 // migrationConfig reads the files of brokers. The first one that is usable says how to reach ZooKeeper.
 func migrationConfig(files, overrides []string) (MigrationConfig, error) {
-	var m MigrationConfig
+	m := MigrationConfig{Files: map[string]*config.Settings{}}
 	if len(files) == 0 {
 		files = []string{""}
 	}
@@ -100,6 +101,9 @@ func migrationConfig(files, overrides []string) (MigrationConfig, error) {
 		m.Refused = appendFindings(m.Refused, file, refused...)
 		if settings != nil && file != "" {
 			m.Directories = appendFindings(m.Directories, file, service.Unusable(settings.Broker().Storage.Dirs, file)...)
+		}
+		if len(refused) == 0 && file != "" {
+			m.Files[file] = settings
 		}
 		m.Ignored = append(append(m.Ignored, report.Ignored...), report.Unknown...)
 		if m.Settings == nil {

@@ -2,7 +2,6 @@ package doctor
 
 import (
 	"log/slog"
-	"slices"
 	"strings"
 	"testing"
 
@@ -11,7 +10,6 @@ import (
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/cli/client"
-	"github.com/gracchus-mq/gracchus/config"
 )
 
 // A cluster of Gracchus has nothing that Gracchus does not support, apart from what the test adds.
@@ -47,20 +45,4 @@ func TestExamineMigration(t *testing.T) {
 		}
 	}
 	check(t, examine(diagnose.Finding{Text: "a: no", Where: "server.properties"}), "refused-setting: a: no")
-}
-
-func TestMigrationOfTieredTopic(t *testing.T) {
-	settings, _, err := config.Parse(map[string]string{"zookeeper.connect": "embedded"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	m := &migration{cfg: MigrationConfig{Settings: settings}, facts: diagnose.Migration{Running: []int32{1}}, znodes: map[string][]byte{
-		"/config/topics/archive": []byte(`{"version":1,"config":{"remote.storage.enable":"true"}}`),
-		"/config/topics/orders":  []byte(`{"version":1,"config":{"remote.storage.enable":"false"}}`),
-	}}
-	m.examineTopicConfig("archive")
-	m.examineTopicConfig("orders")
-	if all := m.facts.Problems(); len(all) != 1 || all[0].Level != diagnose.Failure || !slices.Equal(all[0].Affected, []string{"archive"}) || !strings.Contains(all[0].Do, "copy the records") {
-		t.Errorf("the problems are %+v", all)
-	}
 }

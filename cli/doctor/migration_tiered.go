@@ -1,0 +1,92 @@
+package doctor
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// examineTiering checks that each file lets a broker read the tiered topics. It does not connect to the store.
+func (m *migration) examineTiering() {
+	t := &m.facts.Tiered
+	t.NoFiles = len(m.cfg.Files) == 0 && len(m.cfg.Refused) == 0
+	for _, file := range slices.Sorted(maps.Keys(m.cfg.Files)) {
+		settings := m.cfg.Files[file]
+		remote := settings.Broker().Remote
+		if remote == nil {
+			t.Off = append(t.Off, file)
+			continue
+		}
+		t.Stores = appendFindings(t.Stores, file, storeName(remote))
+		m.examineDynamicStore(file, settings)
+		if lacking := lackingForKafka(settings); m.cfg.ToKafka && len(lacking) > 0 {
+			t.KafkaLacks = appendFindings(t.KafkaLacks, file, strings.Join(lacking, ", "))
+		}
+	}
+	if len(t.Topics) > 0 && len(t.Stores) > 0 {
+		m.good("%s tiered storage in %s. This check does not connect to that store.", text.CountAs(len(t.Topics), "topic uses", "topics use"), t.Stores[0].Text)
+	}
+}
+
+func storeName(r *remoteconfig.Config) string {
+	return cmp.Or(r.Store.Folder, "s3://"+r.Store.S3.Bucket) + "/" + r.Objects.KeyPrefix
+}
+
+// examineDynamicStore finds the dynamic properties that contradict what a file says about the store.
+func (m *migration) examineDynamicStore(file string, settings *config.Settings) {
+	defer settings.SetBrokerOverrides(nil)
+	for _, entity := range []zkmeta.ConfigEntity{zkmeta.DefaultConfig(zkmeta.BrokerEntities), zkmeta.BrokerConfig(settings.Broker().ID)} {
+		own, _ := zkmeta.DecodeConfig(entity, m.znodes[entity.Path()]) // examineDynamic reports the error
+		refused := settings.SetBrokerOverrides(own)
+		for _, name := range slices.Sorted(maps.Keys(refused)) {
+			if errors.Is(refused[name], remoteconfig.ErrOnlyInFile) {
+				m.facts.Refused = appendFindings(m.facts.Refused, file, fmt.Sprintf("%s in the znode %s: %v", name, entity.Path(), remoteconfig.ErrOnlyInFile))
+			}
+		}
+	}
+}
+
+// lackingForKafka returns the properties, as name=value, that Kafka and Aiven's plugin need, and that Gracchus has
+// from gracchus.remote.url or by default. None of them is a secret.
+func lackingForKafka(settings *config.Settings) (lacking []string) {
+	described := map[string]config.Entry{}
+	for _, e := range settings.DescribeBroker() {
+		described[e.Name] = e
+	}
+	need := func(name, value string) {
+		if e, listed := described[name]; value != "" && (!listed || e.IsDefault) {
+			lacking = append(lacking, name+"="+value)
+		}
+	}
+	if described["gracchus.remote.url"].Value != "" {
+		lacking = append(lacking, "remote.log.storage.system.enable=true")
+	}
+	const plugin = "io.aiven.kafka.tieredstorage."
+	r, rsm := settings.Broker().Remote, described["remote.log.storage.manager.impl.prefix"].Value
+	need("remote.log.storage.manager.class.name", plugin+"RemoteStorageManager")
+	if len(lacking) > 0 { // a file that names the class may have other ways to load it and to connect
+		need("remote.log.storage.manager.class.path", "PATH")
+		need("remote.log.metadata.manager.listener.name", "LISTENER")
+	}
+	need(rsm+"chunk.size", strconv.Itoa(int(r.Objects.ChunkBytes)))
+	need(rsm+"key.prefix", r.Objects.KeyPrefix)
+	if r.Store.Folder != "" {
+		need(rsm+"storage.backend.class", plugin+"storage.filesystem.FileSystemStorage")
+		need(rsm+"storage.root", r.Store.Folder)
+		return lacking
+	}
+	need(rsm+"storage.backend.class", plugin+"storage.s3.S3Storage")
+	need(rsm+"storage.s3.bucket.name", r.Store.S3.Bucket)
+	need(rsm+"storage.s3.region", cmp.Or(r.Store.S3.Region, "REGION"))
+	need(rsm+"storage.s3.endpoint.url", r.Store.S3.Endpoint)
+	return lacking
+}
