@@ -109,7 +109,7 @@ func TestStateOfCluster(t *testing.T) {
 		eventually(t, func() error { // the leader starts the relay in the background
 			metadata, err := c.metadata(ctx)
 			must(t, err)
-			topics, err := admin.Relays(ctx, admin.RelayQuery{Client: c.client, Metadata: metadata, Patience: patience})
+			topics, err := admin.Relays(ctx, admin.TopicQuery{Client: c.client, Metadata: metadata, Patience: patience})
 			if len(topics) != 1 || len(topics[0].Partitions) != 1 || !topics[0].Partitions[0].Counted() {
 				return fmt.Errorf("got %+v, %v", topics, err)
 			}

@@ -69,6 +69,9 @@ func (v ConfigValue) Text() string {
 // ConfigValues has the configuration of a resource by name. A missing value is empty, and not dynamic.
 type ConfigValues map[string]ConfigValue
 
+// Text returns the value with this name for people.
+func (all ConfigValues) Text(name string) string { return all[name].Text() }
+
 // Describe returns the configuration of the resource.
 func (r Resource) Describe(ctx context.Context, from kmsg.Requestor) (ConfigValues, error) {
 	all, err := DescribeConfigs(ctx, from, r.Type, []string{r.Name})

@@ -81,9 +81,14 @@ func (o Offsets) set(topic string, partition int32, offset int64) {
 
 // The timestamps that have a special meaning for [ListOffsets].
 const (
-	Latest   = -1
-	Earliest = -2
+	Latest        = -1
+	Earliest      = -2
+	EarliestLocal = -4 // the first offset on the leader's disk
+	LatestTiered  = -5 // the highest offset in the remote store, or −1
 )
+
+// firstVersions has the versions of ListOffsets that have introduced special timestamps.
+var firstVersions = map[int64]int16{EarliestLocal: 8, LatestTiered: 9}
 
 // The isolation levels of [ListOffsets].
 const (
@@ -121,6 +126,9 @@ func ListOffsets(ctx context.Context, from kmsg.Requestor, partitions map[string
 	resp, err := req.RequestWith(ctx, from)
 	if err != nil {
 		return nil, err
+	}
+	if resp.Version < firstVersions[timestamp] { // the broker may have taken it for a time
+		return nil, kerr.UnsupportedVersion
 	}
 	offsets := Offsets{}
 	for _, t := range resp.Topics {

@@ -34,7 +34,8 @@ func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Que
 	}
 	asking, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	described, err := describeTopics(asking, client, slices.Collect(maps.Keys(r.behind)), "cleanup.policy", "retention.ms", "retention.bytes")
+	described, err := describeTopics(asking, client, slices.Collect(maps.Keys(r.behind)), "cleanup.policy", "retention.ms", "retention.bytes", RemoteStorageEnable)
+	var tieredBySize []string
 	byTime, bySize := map[time.Duration][]string{}, kadm.TopicsSet{}
 	for topic, partitions := range r.behind {
 		resource, found := described[topic]
@@ -45,6 +46,9 @@ func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Que
 		limits := retentionOf(valuesOf(resource))
 		if limits.Time >= 0 {
 			byTime[limits.Time] = append(byTime[limits.Time], topic)
+		}
+		if _, tiered := tierRetentionOf(resource); tiered && limits.Bytes >= 0 {
+			tieredBySize = append(tieredBySize, topic)
 		}
 		for _, p := range partitions {
 			p.Retention = new(limits)
@@ -62,6 +66,7 @@ func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Que
 	}
 	if len(bySize) > 0 {
 		r.readSizes(asking, bySize)
+		r.readTieredSizes(asking, client, tieredBySize)
 	}
 	steps.Wait()
 }
@@ -130,6 +135,26 @@ func (r *retentionReader) readSizes(ctx context.Context, partitions kadm.TopicsS
 	if err != nil {
 		for topic := range partitions {
 			r.gap(topic, "the size of the records", err)
+		}
+	}
+}
+
+// readTieredSizes adds the remote segments to the sizes, because retention.bytes counts them too.
+func (r *retentionReader) readTieredSizes(ctx context.Context, client *kgo.Client, names []string) {
+	topics, err := NamedTieredTopics(ctx, client, names)
+	sizes := map[topicPartition]int64{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			sizes[topicPartition{t.Name, p.ID()}] = p.LogBytes()
+		}
+	}
+	for _, name := range names {
+		for _, p := range r.behind[name] {
+			if size, found := sizes[topicPartition{name, p.Partition}]; found && size >= 0 {
+				p.Retention.LogBytes = max(p.Retention.LogBytes, size)
+			} else {
+				r.gaps.gap(p.queue, "the size of the remote records", cmp.Or(err, errNotReported))
+			}
 		}
 	}
 }

@@ -8,9 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
@@ -18,26 +16,12 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 )
 
-// RelayQuery says where to look for relay topics.
-type RelayQuery struct {
-	Client *kgo.Client
-	// Metadata has the topics to look at, and the brokers to ask. Topics with an error are left out.
-	Metadata *kmsg.MetadataResponse
-	// SettingsFrom is the broker that is asked for the settings. If it is nil, a broker with the
-	// relay feature is chosen.
-	SettingsFrom kmsg.Requestor
-	// Patience is how long each broker may take. The default is 5 seconds.
-	Patience time.Duration
-}
-
-func (q RelayQuery) patience() time.Duration { return cmp.Or(q.Patience, 5*time.Second) }
-
 // Relays returns the relay topics among the topics of the query, sorted by name, with the reports of
 // their leaders. It lists every partition, also one without a leader or a report.
 //
 // The error is the reason why the settings of some topics are not known, so that relay topics may be
 // missing. The others are returned all the same.
-func Relays(ctx context.Context, q RelayQuery) ([]diagnose.RelayTopic, error) {
+func Relays(ctx context.Context, q TopicQuery) ([]diagnose.RelayTopic, error) {
 	topics, err := RelaySettings(ctx, q)
 	if len(topics) == 0 {
 		return topics, err
@@ -81,7 +65,7 @@ func listPartitions(topics []diagnose.RelayTopic, metadata *kmsg.MetadataRespons
 }
 
 // askLeader fills in the reports of one leader.
-func askLeader(ctx context.Context, q RelayQuery, leader int32, led map[string][]*diagnose.RelayPartition) {
+func askLeader(ctx context.Context, q TopicQuery, leader int32, led map[string][]*diagnose.RelayPartition) {
 	ctx, cancel := context.WithTimeout(ctx, q.patience())
 	defer cancel()
 	send := q.Client.Broker(int(leader)).Request

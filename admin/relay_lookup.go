@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,19 +22,9 @@ var (
 	ErrLostRelay = errors.New("is a relay topic that has lost its settings in a restore")
 )
 
-// NewRelayQuery asks for the named topics, or for all. One broker gets at most half of the time that is left.
-func NewRelayQuery(ctx context.Context, client *kgo.Client, names ...string) (RelayQuery, error) {
-	metadata, err := Metadata(ctx, client, names...)
-	q := RelayQuery{Client: client, Metadata: metadata, Patience: 5 * time.Second}
-	if deadline, ok := ctx.Deadline(); ok {
-		q.Patience = min(q.Patience, time.Until(deadline)/2)
-	}
-	return q, err
-}
-
 // CheckRelays returns an error for each topic of the query that is not among the relay topics. failure is
 // the error that came with them.
-func CheckRelays(ctx context.Context, q RelayQuery, relays []diagnose.RelayTopic, failure error) error {
+func CheckRelays(ctx context.Context, q TopicQuery, relays []diagnose.RelayTopic, failure error) error {
 	var errs []error
 	for _, t := range q.Metadata.Topics {
 		name := text.OrEmpty(t.Topic)
@@ -54,7 +43,7 @@ func CheckRelays(ctx context.Context, q RelayQuery, relays []diagnose.RelayTopic
 
 // FindRelay returns the settings of a relay topic, without its partitions.
 func FindRelay(ctx context.Context, client *kgo.Client, name string) (*diagnose.RelayTopic, error) {
-	q, err := NewRelayQuery(ctx, client, name)
+	q, err := NewTopicQuery(ctx, client, name)
 	if err != nil {
 		return nil, err
 	}

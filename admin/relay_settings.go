@@ -17,23 +17,15 @@ import (
 
 // RelaySettings is like [Relays], but it does not ask the leaders. The topics have no partitions, and
 // no named topic counts as missing.
-func RelaySettings(ctx context.Context, q RelayQuery) ([]diagnose.RelayTopic, error) {
+func RelaySettings(ctx context.Context, q TopicQuery) ([]diagnose.RelayTopic, error) {
 	topics := []diagnose.RelayTopic{}
-	var names []string
-	for _, t := range q.Metadata.Topics {
-		if t.Topic != nil && !t.IsInternal && (t.ErrorCode == 0 || len(t.Partitions) > 0) {
-			names = append(names, *t.Topic)
-		}
-	}
+	names := q.ordinaryTopics()
 	if len(names) == 0 {
 		return topics, nil
 	}
-	from := q.SettingsFrom
-	if from == nil {
-		var err error
-		if from, err = chooseBroker(ctx, q); err != nil {
-			return topics, err
-		}
+	from, err := q.settingsBroker(ctx)
+	if err != nil {
+		return topics, err
 	}
 	// Only relay topics have a failed topic. Kafka lists that name too, but hides the value.
 	marked, err := describeTopics(ctx, from, names, relayconfig.FailedTopic)
@@ -78,7 +70,7 @@ func relayTopic(r kmsg.DescribeConfigsResponseResource) diagnose.RelayTopic {
 }
 
 // chooseBroker returns the first broker that announces the relay feature, or else any that responds.
-func chooseBroker(ctx context.Context, q RelayQuery) (kmsg.Requestor, error) {
+func chooseBroker(ctx context.Context, q TopicQuery) (kmsg.Requestor, error) {
 	ctx, cancel := context.WithTimeout(ctx, q.patience())
 	defer cancel()
 	type result struct {

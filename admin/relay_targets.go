@@ -13,7 +13,7 @@ import (
 
 // RelayTargets notes the named topics of relay topics that do not exist, and those that are weaker than their
 // relay topic. It notes nothing about a topic on which it gets no response.
-func RelayTargets(ctx context.Context, q RelayQuery, topics []diagnose.RelayTopic) {
+func RelayTargets(ctx context.Context, q TopicQuery, topics []diagnose.RelayTopic) {
 	var names []string
 	for i := range topics {
 		names = append(names, topics[i].Name)

@@ -79,7 +79,7 @@ func (t *Trim) check(ctx context.Context, cl *kgo.Client) error {
 	if err := cmp.Or(err, found.Err); err != nil {
 		return explain.For(err, "", "topic %s", t.Topic)
 	}
-	if found.IsInternal {
+	if found.IsInternal || IsOwnTopic(t.Topic) {
 		return fmt.Errorf("topic %s belongs to the brokers, and only they delete its records", t.Topic)
 	}
 	if len(t.Partitions) == 0 {

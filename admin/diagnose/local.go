@@ -11,9 +11,10 @@ type Local struct {
 	Disks        []Disk
 	ZooKeeper    ZooKeeper
 	Certificates []Certificate
-	Restore      []Problem // the result of Restore, for the whole cluster
-	OpenFiles    int64     // negative if unknown
-	MaxOpenFiles int64     // 0 if unknown
+	Restore      []Problem    // the result of Restore, for the whole cluster
+	OpenFiles    int64        // negative if unknown
+	MaxOpenFiles int64        // 0 if unknown
+	Store        *RemoteStore // nil if tiered storage is off
 }
 
 // Problems finds what is wrong with the broker itself, which does not include Restore.

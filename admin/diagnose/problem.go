@@ -108,6 +108,9 @@ func listOf(ids []int32) brokerList {
 // String returns "broker 3" or "brokers 2, 3".
 func (b brokerList) String() string { return b.either("broker ", "brokers ") + string(b) }
 
+// subject returns "Broker 3" or "Brokers 2, 3".
+func (b brokerList) subject() string { return b.either("Broker ", "Brokers ") + string(b) }
+
 // either returns one for a single broker, else many.
 func (b brokerList) either(one, many string) string {
 	if strings.Contains(string(b), ",") {

@@ -45,7 +45,10 @@ type Reader struct {
 	// MaxBatchBytes is the size up to which a batch is decompressed. 0 means the limit that brokers have for the
 	// topic: 32 MiB, or twice its max.message.bytes.
 	MaxBatchBytes int
+	// Warn, if not nil, gets an error of a broker's storage while the reader waits for its end.
+	Warn func(error)
 
+	warned          time.Time        // the last call of Warn
 	maxMessageBytes map[string]int32 // by topic, see askMaxMessageBytes
 }
 
@@ -100,6 +103,7 @@ func (r *Reader) Read(ctx context.Context, spans []Span, deliver func([]*kgo.Rec
 			if !isTemporary(err) || time.Since(good) > patience && !r.Persistent {
 				return err
 			}
+			r.warnOfStore(err)
 			if err := async.Sleep(ctx, retryAfter); err != nil {
 				return err
 			}
@@ -233,11 +237,7 @@ func leadersOf(spans []*Span, found kadm.TopicDetails) (leaders map[int32][]*Spa
 
 // follow reads the partitions of one broker.
 func (r *Reader) follow(ctx context.Context, leader int32, spans []*Span, until time.Time, chunks chan<- fetchedSpan) error {
-	type place struct {
-		topic     string
-		partition int32
-	}
-	for len(spans) > 0 && time.Now().Before(until) {
+	for served := time.Now(); len(spans) > 0 && time.Now().Before(until); {
 		req := newFetch(r.Committed, fetchBytes, fetchPartitionBytes, spans...)
 		req.MaxWaitMillis, req.MinBytes = int32(fetchWait.Milliseconds()), 1
 		resp, err := req.RequestWith(ctx, r.Client.Broker(int(leader)))
@@ -247,40 +247,80 @@ func (r *Reader) follow(ctx context.Context, leader int32, spans []*Span, until 
 		if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 			return err
 		}
-		asked := map[place]*Span{}
-		for _, s := range spans {
-			asked[place{s.Topic, s.Partition}] = s
-		}
-		isEmpty := !slices.ContainsFunc(resp.Topics, hasBatches)
-		rank := map[*Span]int{} // partitions that had data come last in the next request, so that all have their turn
-		for _, t := range resp.Topics {
-			for i, p := range t.Partitions {
-				s := asked[place{t.Topic, p.Partition}]
-				if s == nil {
-					continue
-				}
-				before := s.Next
-				if err := r.take(ctx, s, &t.Partitions[i], isEmpty, chunks); err != nil {
-					return err
-				}
-				if s.Next > before {
-					rank[s] = 1
-				}
-			}
+		downloading, err := r.takeAll(ctx, leader, spans, resp, chunks)
+		switch {
+		case err != nil:
+			return err
+		case len(downloading) == 0:
+			served = time.Now()
+		case time.Since(served) > slowDownload:
+			return &RemoteError{*downloading[0], leader}
 		}
 		spans = slices.DeleteFunc(spans, (*Span).done)
-		slices.SortStableFunc(spans, func(a, b *Span) int { return cmp.Compare(rank[a], rank[b]) })
 	}
 	return nil
+}
+
+// takeAll passes on a response, and sorts the spans for the next request. A partition that fails does not hold up the
+// others. If the response has no records at all, takeAll returns the spans that wait for the remote store.
+func (r *Reader) takeAll(ctx context.Context, leader int32, spans []*Span, resp *kmsg.FetchResponse, chunks chan<- fetchedSpan) (downloading []*Span, failure error) {
+	type place struct {
+		topic     string
+		partition int32
+	}
+	asked := map[place]*Span{}
+	for _, s := range spans {
+		asked[place{s.Topic, s.Partition}] = s
+	}
+	isEmpty := !slices.ContainsFunc(resp.Topics, hasBatches)
+	rank := map[*Span]int{} // partitions that had data come last in the next request, so that all have their turn
+	unserved := map[*Span]int64{}
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			p := &t.Partitions[i]
+			s := asked[place{t.Topic, p.Partition}]
+			if s == nil {
+				continue
+			}
+			before := s.Next
+			switch err := r.take(ctx, s, p, chunks); {
+			case err != nil && failure == nil:
+				failure = blameStore(ctx, r.Client, leader, s, err)
+			case s.Next > before:
+				rank[s] = 1
+			case isEmpty && s.Next < p.HighWatermark:
+				unserved[s] = p.HighWatermark
+			}
+		}
+	}
+	if failure != nil {
+		return nil, failure
+	}
+	slices.SortStableFunc(spans, func(a, b *Span) int { return cmp.Compare(rank[a], rank[b]) })
+	return endLocalSpans(ctx, r.Client.Broker(int(leader)), unserved)
+}
+
+// endLocalSpans gets the spans for which a leader has returned nothing, with their high watermarks. It returns the remote
+// ones. Nothing is left of a local one if the leader has all up to its end.
+func endLocalSpans(ctx context.Context, leader kmsg.Requestor, unserved map[*Span]int64) ([]*Span, error) {
+	remote, err := remoteSpans(ctx, leader, slices.Collect(maps.Keys(unserved))...)
+	if err != nil {
+		return nil, err
+	}
+	for s, highWatermark := range unserved {
+		if s.End != Follow && highWatermark >= s.End && !slices.Contains(remote, s) {
+			s.Next = s.End
+		}
+	}
+	return remote, nil
 }
 
 func hasBatches(t kmsg.FetchResponseTopic) bool {
 	return slices.ContainsFunc(t.Partitions, func(p kmsg.FetchResponseTopicPartition) bool { return len(p.RecordBatches) > 0 })
 }
 
-// take passes on the batches of one partition, and moves its span. isEmpty says that the broker had no data for
-// any partition.
-func (r *Reader) take(ctx context.Context, s *Span, p *kmsg.FetchResponseTopicPartition, isEmpty bool, chunks chan<- fetchedSpan) error {
+// take passes on the batches of one partition, and moves its span.
+func (r *Reader) take(ctx context.Context, s *Span, p *kmsg.FetchResponseTopicPartition, chunks chan<- fetchedSpan) error {
 	if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
 		if errors.Is(err, kerr.OffsetOutOfRange) {
 			return r.skipDeleted(ctx, s)
@@ -298,10 +338,6 @@ func (r *Reader) take(ctx context.Context, s *Span, p *kmsg.FetchResponseTopicPa
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-	}
-	// Nothing is left before the end if the broker returns nothing, although it has all up to there.
-	if isEmpty && s.End != Follow && p.HighWatermark >= s.End {
-		next = s.End
 	}
 	s.Next = max(s.Next, next)
 	return nil

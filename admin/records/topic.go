@@ -88,18 +88,20 @@ func (t *Topic) Start(ctx context.Context, partition int32) (int64, error) {
 }
 
 // Fetch reads about maxBytes of a partition, but always one whole batch. The chunk begins with the batch
-// that has the offset. It is empty if there is nothing from there on.
+// that has the offset. It is empty if there is nothing from there on. It waits for a download from the remote store, and
+// returns a [*RemoteError] if that fails or takes too long.
 func (t *Topic) Fetch(ctx context.Context, partition int32, offset int64, maxBytes int32) (Chunk, error) {
 	const pause, tries = 100 * time.Millisecond, 5
+	s := &Span{Topic: t.Name, Partition: partition, Next: offset}
 	for try := 1; ; try++ {
-		c, err := t.fetchOnce(ctx, partition, offset, maxBytes, true)
+		c, err := t.fetchWaiting(ctx, s, maxBytes, true)
 		if err == nil && len(c.Batches) == 0 {
 			// Either this is the end, or a transaction is open here.
-			c, err = t.fetchOnce(ctx, partition, offset, maxBytes, false)
+			c, err = t.fetchWaiting(ctx, s, maxBytes, false)
 		}
 		var kafka *kerr.Error
 		if err == nil || try == tries || !errors.As(err, &kafka) || !kafka.Retriable {
-			return c, err
+			return c, blameStore(ctx, t.client, t.leader(partition), s, err)
 		}
 		if async.Sleep(ctx, pause) != nil { // the leader changes
 			return c, err
@@ -110,30 +112,54 @@ func (t *Topic) Fetch(ctx context.Context, partition int32, offset int64, maxByt
 	}
 }
 
-func (t *Topic) fetchOnce(ctx context.Context, partition int32, offset int64, maxBytes int32, committed bool) (Chunk, error) {
-	leader := int32(-1)
-	if int(partition) < len(t.leaders) {
-		leader = t.leaders[partition]
+// leader returns the leader of a partition. It is negative if there is none.
+func (t *Topic) leader(partition int32) int32 {
+	if int(partition) >= len(t.leaders) {
+		return -1
 	}
+	return t.leaders[partition]
+}
+
+// fetchWaiting repeats a fetch as long as the leader downloads the records.
+func (t *Topic) fetchWaiting(ctx context.Context, s *Span, maxBytes int32, committed bool) (Chunk, error) {
+	leader := t.leader(s.Partition)
 	if leader < 0 {
-		return Chunk{}, fmt.Errorf("partition %d: %w", partition, kerr.LeaderNotAvailable)
+		return Chunk{}, fmt.Errorf("partition %d: %w", s.Partition, kerr.LeaderNotAvailable)
 	}
-	req := newFetch(committed, maxBytes, maxBytes, &Span{Topic: t.Name, Partition: partition, Next: offset})
+	req := newFetch(committed, maxBytes, maxBytes, s)
 	req.Topics[0].TopicID = t.id
+	for begun := time.Now(); time.Since(begun) < downloadPatience; {
+		got, err := t.fetchOnce(ctx, leader, s.Partition, req)
+		if err != nil {
+			return Chunk{}, err
+		}
+		c := Chunk{Topic: t.Name, Partition: s.Partition, Batches: got.RecordBatches, Aborted: got.AbortedTransactions, Decided: committed, VisitorWaits: t.VisitorWaits}
+		if len(c.Batches) > 0 || s.Next >= readableEnd(got, committed) {
+			return c, nil
+		}
+		if remote, err := remoteSpans(ctx, t.client.Broker(int(leader)), s); err != nil || len(remote) == 0 {
+			return c, err
+		}
+		req.MaxWaitMillis, req.MinBytes = int32(fetchWait.Milliseconds()), 1
+	}
+	return Chunk{}, &RemoteError{*s, leader}
+}
+
+func (t *Topic) fetchOnce(ctx context.Context, leader, partition int32, req *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
 	response, err := t.client.Broker(int(leader)).RetriableRequest(ctx, req)
 	if err != nil {
-		return Chunk{}, err
+		return nil, err
 	}
 	resp := response.(*kmsg.FetchResponse)
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return Chunk{}, err
+		return nil, err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return Chunk{}, fmt.Errorf("broker %d did not respond for partition %d", leader, partition)
+		return nil, fmt.Errorf("broker %d did not respond for partition %d", leader, partition)
 	}
 	got := resp.Topics[0].Partitions[0]
 	if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
-		return Chunk{}, fmt.Errorf("partition %d: %w", partition, err)
+		return nil, fmt.Errorf("partition %d: %w", partition, err)
 	}
-	return Chunk{Topic: t.Name, Partition: partition, Batches: got.RecordBatches, Aborted: got.AbortedTransactions, Decided: committed, VisitorWaits: t.VisitorWaits}, nil
+	return &got, nil
 }

@@ -94,20 +94,22 @@ func (w *Worker) work(ctx context.Context) error {
 			return context.Cause(ctx)
 		case err != nil:
 			w.planned = time.Time{}
+			w.Reader.warnOfStore(err)
 			_ = async.Sleep(ctx, retryAfter) // the next round sees the end of ctx
 		case len(assigned) == 0:
 			_ = async.Sleep(ctx, eagerInterval/4)
 		}
-		switch err = cmp.Or(err, doubt); {
-		case w.Quiet == 0:
-		case err != nil && time.Since(good) > w.Timeout && time.Since(w.active) > w.Timeout:
-			return err
-		case err != nil:
-		case min(time.Since(w.active), time.Since(changed)) > w.Quiet:
-			return nil
+		err = cmp.Or(err, doubt)
+		if err == nil && w.Quiet > 0 && min(time.Since(w.active), time.Since(changed)) > w.Quiet {
+			if err = w.checkRemote(ctx); err == nil {
+				return nil
+			}
+			w.Reader.warnOfStore(err)
 		}
 		if err == nil {
 			good = time.Now()
+		} else if w.Quiet > 0 && time.Since(good) > w.Timeout && time.Since(w.active) > w.Timeout {
+			return err
 		}
 	}
 }

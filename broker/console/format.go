@@ -1,7 +1,6 @@
 package console
 
 import (
-	"fmt"
 	"strconv"
 	"strings"
 	"time"
@@ -44,32 +43,7 @@ func formatPercent(part, whole int64) string {
 func joinNumbers(numbers []int32) string { return text.Join(numbers, ", ") }
 
 // formatDuration writes a duration with its two largest units, such as 7 days or 1 h 30 min.
-func formatDuration(d time.Duration) string {
-	units := []struct {
-		size time.Duration
-		name string
-	}{{24 * time.Hour, "days"}, {time.Hour, "h"}, {time.Minute, "min"}, {time.Second, "s"}, {time.Millisecond, "ms"}}
-	var parts []string
-	for _, u := range units {
-		if n := d / u.size; n > 0 {
-			name := u.name
-			if n == 1 && name == "days" {
-				name = "day"
-			}
-			parts = append(parts, fmt.Sprintf("%s\u00a0%s", formatCount(int64(n)), name))
-			d -= n * u.size
-		} else if len(parts) > 0 {
-			break
-		}
-		if len(parts) == 2 {
-			break
-		}
-	}
-	if len(parts) == 0 {
-		return "0\u00a0s"
-	}
-	return strings.Join(parts, " ")
-}
+func formatDuration(d time.Duration) string { return text.Duration(d, "\u00a0") }
 
 // quote marks where a text of a user begins and ends.
 func quote(s string) string { return "“" + s + "”" }

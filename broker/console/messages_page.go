@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
@@ -135,6 +136,8 @@ func messageProblem(topic string, err error) error {
 		return problem{status: http.StatusNotFound, title: "There is no such message", text: sentence(err.Error())}
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return problem{status: http.StatusForbidden, title: "You may not read this topic", text: "Messages can be seen with the READ right on the topic " + quote(topic) + "."}
+	case errors.As(err, new(*records.RemoteError)):
+		return problem{status: http.StatusServiceUnavailable, title: "The remote store does not deliver these messages", text: "They are only in the remote store, which fails or is slow. The page Problems names the cause of a failure. Newer messages on the brokers' disks can still be seen."}
 	case errors.Is(err, kerr.LeaderNotAvailable):
 		return problem{status: http.StatusServiceUnavailable, title: "A partition has no leader", text: "Messages of the other partitions can be seen one partition at a time. The page Problems says why the leader is missing."}
 	}

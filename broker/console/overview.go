@@ -206,7 +206,7 @@ func (o *overview) addMetadata(m *kmsg.MetadataResponse, sizes map[string]int64,
 		if t.Topic == nil || len(t.Partitions) == 0 && t.ErrorCode != 0 {
 			continue // it is being deleted
 		}
-		s := topicSummary{Name: *t.Topic, Internal: t.IsInternal, Partitions: len(t.Partitions), Bytes: unknown}
+		s := topicSummary{Name: *t.Topic, Internal: t.IsInternal || admin.IsOwnTopic(*t.Topic), Partitions: len(t.Partitions), Bytes: unknown}
 		if size, known := sizes[s.Name]; known {
 			s.Bytes = size
 		}

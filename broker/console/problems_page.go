@@ -22,7 +22,7 @@ type diagnosis struct {
 }
 
 // checked says what a diagnosis covers.
-const checked = "Checked in the whole cluster: partitions without a leader, below their minimum ISR or under-replicated; brokers that do not respond; log directories that are full, slow or have failed; relay topics and queues that are held up; transactions that hold back consumers; groups whose lag grows; ZooKeeper, certificates and open files."
+const checked = "Checked in the whole cluster: partitions without a leader, below their minimum ISR or under-replicated; brokers that do not respond; log directories that are full, slow or have failed; relay topics and queues that are held up; tiered storage; transactions that hold back consumers; groups whose lag grows; ZooKeeper, certificates and open files."
 
 // afterAffected returns what follows the i-th name that a problem affects.
 func afterAffected(p diagnose.Problem, i int) string {
@@ -99,6 +99,7 @@ func readDiagnosis(ctx context.Context, r *request) (*diagnosis, error) {
 		}
 	})
 	checks.Go(func() { add(checkRelays(ctx, r, meta)) })
+	checks.Go(func() { add(checkTiering(ctx, r, meta)) })
 	checks.Go(func() { add(checkQueues(r)) })
 	checks.Go(func() { add(checkTransactions(ctx, r.client, meta)) })
 	checks.Wait()
@@ -132,8 +133,12 @@ func checkBrokers(ctx context.Context, client *kgo.Client, meta *kmsg.MetadataRe
 		b := meta.Brokers[slices.IndexFunc(meta.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == id })]
 		problems = append(problems, diagnose.WrongBroker(diagnose.Broker{ID: id, Address: hostPort(b.Host, b.Port)}, "another broker"))
 	}
-	for _, gap := range f.Gaps {
+	return append(problems, f.Problems()...), uncheckedNotes(f.Gaps)
+}
+
+func uncheckedNotes(gaps []diagnose.Gap) (notes []string) {
+	for _, gap := range gaps {
 		notes = append(notes, "Not checked: "+gap.What+". "+sentence(explain(gap.Err)))
 	}
-	return append(problems, f.Problems()...), notes
+	return notes
 }

@@ -79,7 +79,12 @@ func showRelays(r *request) error {
 
 // relays returns the relay topics that the user may see among those of the metadata.
 func (r *request) relays(ctx context.Context, meta *kmsg.MetadataResponse) ([]diagnose.RelayTopic, error) {
-	return admin.Relays(ctx, admin.RelayQuery{Client: r.client, Metadata: meta, SettingsFrom: r.client.SeedBrokers()[0], Patience: responseTimeout})
+	return admin.Relays(ctx, r.topicQuery(meta))
+}
+
+// topicQuery returns a query that gets the settings of topics from the console's own broker.
+func (r *request) topicQuery(meta *kmsg.MetadataResponse) admin.TopicQuery {
+	return admin.TopicQuery{Client: r.client, Metadata: meta, SettingsFrom: r.client.SeedBrokers()[0], Patience: responseTimeout}
 }
 
 // checkRelays checks the relay topics that the user may see.

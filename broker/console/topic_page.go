@@ -26,6 +26,7 @@ type topicPage struct {
 	Behind     int
 	Offline    int
 	Settings   *settings
+	Tiers      *tiers // nil unless the topic is tiered
 	Plots      *plots
 	Readers    readers
 	Notes      []string
@@ -49,6 +50,14 @@ func (p partitionRow) Records() int64 {
 		return unknown
 	}
 	return p.End - p.Start
+}
+
+// logTitle returns the title of the column with the size on the leader's disk.
+func (p topicPage) logTitle() string {
+	if p.Tiers != nil {
+		return "Local log"
+	}
+	return "Log"
 }
 
 func showTopic(r *request) error {
@@ -80,6 +89,7 @@ func showTopic(r *request) error {
 	})
 	reads.Go(func() { p.Plots = r.topicPlots(name) })
 	reads.Go(func() { p.Readers = r.readers(name) })
+	reads.Go(func() { p.Tiers = r.tiers(name)[name] })
 	reads.Wait()
 	p.Notes = slices.Concat(missing[:]...)
 
@@ -144,5 +154,6 @@ func (r *request) topic(name string) (kadm.TopicDetail, error) {
 	if errors.Is(topic.Err, kerr.UnknownTopicOrPartition) || errors.Is(topic.Err, kerr.InvalidTopicException) {
 		return topic, missing
 	}
+	topic.IsInternal = topic.IsInternal || admin.IsOwnTopic(name)
 	return topic, topic.Err
 }

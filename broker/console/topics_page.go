@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/gracchus-mq/gracchus/admin"
 )
@@ -17,6 +18,7 @@ type topicsPage struct {
 type topicRow struct {
 	topicSummary
 	Records int64
+	Tiers   *tiers // nil unless the topic is tiered
 }
 
 func bySize[T any](size func(T) int64) order[T] {
@@ -52,10 +54,14 @@ func showTopics(r *request) error {
 	for _, t := range rows {
 		names = append(names, t.Name)
 	}
+	var tiered map[string]*tiers
+	var reading sync.WaitGroup
+	reading.Go(func() { tiered = r.tiers(names...) })
 	logs, notes := r.logs(names...)
+	reading.Wait()
 	p := topicsPage{List: l, Notes: slices.Concat(o.Notes, notes)}
 	for _, t := range rows {
-		p.Topics = append(p.Topics, topicRow{topicSummary: t, Records: logs.Records(t.Name)})
+		p.Topics = append(p.Topics, topicRow{topicSummary: t, Records: logs.Records(t.Name), Tiers: tiered[t.Name]})
 	}
 	return r.show(page{title: "Topics", content: p.html()})
 }

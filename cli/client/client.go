@@ -76,7 +76,7 @@ func (cl *Client) Explain(err error) error {
 		return err
 	}
 	failed, _ := cl.brokers.failures()
-	if len(failed) == 0 || errors.As(err, new(*kerr.Error)) {
+	if len(failed) == 0 || errors.As(err, new(*kerr.Error)) || errors.As(err, new(*records.RemoteError)) {
 		if mayLackZooKeeper(err) && cl.zooKeeper().lost != "" {
 			return &ConnectError{Err: err, Text: fmt.Sprintf("%v; %s", err, cl.zooKeeper().lost)}
 		}

@@ -47,7 +47,7 @@ func (c *Flags) Complete(most int, names func(ctx context.Context, cl Cluster) (
 func (c *Flags) CompleteTopics(most int) cobra.CompletionFunc {
 	return c.Complete(most, func(ctx context.Context, cl Cluster) ([]string, error) {
 		topics, err := cl.Admin.ListTopics(ctx)
-		return topics.Names(), err
+		return slices.DeleteFunc(topics.Names(), admin.IsOwnTopic), err
 	})
 }
 

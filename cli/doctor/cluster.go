@@ -41,12 +41,16 @@ func (r *Report) examineCluster(ctx context.Context, cfg *client.Config) error {
 	r.examineCertificates(certificates)
 	if slices.ContainsFunc(r.Problems, diagnose.Problem.IsLostZooKeeper) {
 		r.examinePartitions(ctx, withoutZooKeeper{}, metadata, diagnose.Running(running, reached, r.Problems))
-		r.skip("relay topics and queues", errNoZooKeeper)
+		r.skip("tiered storage, relay topics and queues", errNoZooKeeper)
 		r.examineTransactions(ctx, cl, metadata)
 		return nil
 	}
 	r.examinePartitions(ctx, cl, metadata, running)
-	r.examineRelays(ctx, cl, metadata, reached)
+	reachable := *metadata
+	reachable.Brokers = slices.DeleteFunc(slices.Clone(metadata.Brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(reached, b.NodeID) })
+	topics := admin.TopicQuery{Client: cl.Client, Metadata: &reachable}
+	r.examineRelays(ctx, topics)
+	r.examineTiering(ctx, topics)
 	if len(reached) > 0 {
 		r.examineQueues(ctx, cl)
 		r.examineTransactions(ctx, cl, metadata)

@@ -29,8 +29,8 @@ cluster.
 
 It connects like a client, from the machine where you run it: first to the
 bootstrap server, then to each broker at the address that the cluster gives its
-clients (advertised.listeners). It also looks at replicas, relay topics, disks
-and certificates. Run it where your client hangs.
+clients (advertised.listeners). It also looks at replicas, relay topics, tiered
+storage, disks and certificates. Run it where your client hangs.
 
 Gracchus brokers also tell it of groups whose lag grows, slow disks, open files
 and their connection to ZooKeeper. So it shows the problems that the console

@@ -49,5 +49,5 @@ func (m *migration) relayReports(ctx context.Context, live []zkmeta.BrokerRegist
 	if err != nil {
 		return nil, err
 	}
-	return admin.Relays(ctx, admin.RelayQuery{Client: cl.Client, Metadata: metadata})
+	return admin.Relays(ctx, admin.TopicQuery{Client: cl.Client, Metadata: metadata})
 }

@@ -3,21 +3,15 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
-	"github.com/gracchus-mq/gracchus/cli/client"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
-// examineRelays asks the leaders of relay topics for their reports. It asks only the brokers that it has reached.
-func (r *Report) examineRelays(ctx context.Context, cl *client.Client, metadata *kmsg.MetadataResponse, reached []int32) {
-	reachable := *metadata
-	reachable.Brokers = slices.DeleteFunc(slices.Clone(metadata.Brokers), func(b kmsg.MetadataResponseBroker) bool { return !slices.Contains(reached, b.NodeID) })
-	topics, err := admin.Relays(ctx, admin.RelayQuery{Client: cl.Client, Metadata: &reachable})
+// examineRelays asks the leaders of relay topics for their reports.
+func (r *Report) examineRelays(ctx context.Context, q admin.TopicQuery) {
+	topics, err := admin.Relays(ctx, q)
 	if err != nil {
 		r.skip("some topics that may be relay topics", err)
 	}

@@ -71,13 +71,13 @@ func (e *SpecialTopicError) Error() string {
 
 // Missing returns those of the topics that do not exist. It returns an error if one cannot get copies.
 func (c Creator) Missing(ctx context.Context, names []string) (missing []string, err error) {
-	q, err := admin.NewRelayQuery(ctx, c.Cluster.Client.Client, names...)
+	q, err := admin.NewTopicQuery(ctx, c.Cluster.Client.Client, names...)
 	if err != nil {
 		return nil, err
 	}
 	for _, t := range q.Metadata.Topics {
 		switch name := text.OrEmpty(t.Topic); {
-		case t.IsInternal: // also if it does not exist yet
+		case t.IsInternal || admin.IsOwnTopic(name): // also if it does not exist yet
 			return nil, &SpecialTopicError{Name: name, Internal: true}
 		case t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
 			missing = append(missing, name)

@@ -18,6 +18,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
@@ -199,8 +200,9 @@ func (f *consumeFlags) brokerAssigns() bool {
 	return strings.EqualFold(f.protocol, admin.ConsumerGroup)
 }
 
-func (f *consumeFlags) reader(cl *client.Client) *records.Reader {
-	return &records.Reader{Client: cl.Client, Committed: f.committed(), MaxBatchBytes: f.maxBatchBytes}
+func (f *consumeFlags) reader(cmd *cobra.Command, cl *client.Client) *records.Reader {
+	warn := func(err error) { output.Warn(cmd.ErrOrStderr(), "still trying: "+err.Error()) }
+	return &records.Reader{Client: cl.Client, Committed: f.committed(), MaxBatchBytes: f.maxBatchBytes, Warn: warn}
 }
 
 // errEnough ends the reading after --max-messages.

@@ -66,7 +66,7 @@ func consumeGroup(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 		}
 		cl.Close()
 	}()
-	m.reader = f.reader(cl)
+	m.reader = f.reader(cmd, cl)
 	m.reader.Persistent = !f.exit
 	f.waits(cmd, p)
 

@@ -46,7 +46,7 @@ func consumePartitions(ctx context.Context, cmd *cobra.Command, c *connect.Flags
 	if err != nil {
 		return cl.Explain(err)
 	}
-	reader := f.reader(cl)
+	reader := f.reader(cmd, cl)
 	if f.last > 0 {
 		if err := printLast(ctx, reader, spans, int(f.last), p); err != nil {
 			return cl.Explain(err)

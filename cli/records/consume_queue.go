@@ -39,7 +39,7 @@ func consumeQueue(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f c
 	cmdline.SurviveLostReaders() // else a closed pipe would end the program before it has acknowledged
 	var unacknowledged int
 	w := records.Worker{
-		Reader: f.reader(cl), Group: f.queue, Topics: topics, Max: f.max, Timeout: c.Timeout,
+		Reader: f.reader(cmd, cl), Group: f.queue, Topics: topics, Max: f.max, Timeout: c.Timeout,
 		Handle: func(r *kgo.Record) error {
 			if err := p.write(r); err != nil {
 				return err

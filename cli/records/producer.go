@@ -25,6 +25,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/connect"
 	"github.com/gracchus-mq/gracchus/cli/exit"
 	"github.com/gracchus-mq/gracchus/config/relayconfig"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
@@ -93,6 +94,9 @@ func openProducer(ctx context.Context, cmd *cobra.Command, c *connect.Flags, f p
 
 // readTopic checks the partition, and finds the size limit of records.
 func (p *producer) readTopic(ctx context.Context, f produceFlags) error {
+	if p.topic == remoteconfig.MetadataTopicName { // the brokers would take the records
+		return fmt.Errorf("topic %s belongs to the brokers, and a foreign record in it can stop tiered storage", p.topic)
+	}
 	cl := connect.NewCluster(p.cl)
 	if err := f.timer.checkTopic(ctx, cl, p.topic, p.cmd.ErrOrStderr()); err != nil {
 		return err

@@ -41,7 +41,7 @@ partition may have pending records. The layout is for people; scripts should use
   gracchus relay describe --json | jq '.[].partitions[] | select(.state != "running")'`,
 		ValidArgsFunction: completeRelays(c, 0),
 		RunE: c.Action(func(ctx context.Context, cl connect.Cluster, cmd *cobra.Command, args []string) error {
-			q, err := admin.NewRelayQuery(ctx, cl.Client.Client, args...)
+			q, err := admin.NewTopicQuery(ctx, cl.Client.Client, args...)
 			if err != nil {
 				return err
 			}

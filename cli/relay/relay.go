@@ -41,7 +41,7 @@ pending records, use "gracchus topic delete".
 
 func completeRelays(c *connect.Flags, most int) cobra.CompletionFunc {
 	return c.Complete(most, func(ctx context.Context, cl connect.Cluster) (names []string, err error) {
-		q, err := admin.NewRelayQuery(ctx, cl.Client.Client)
+		q, err := admin.NewTopicQuery(ctx, cl.Client.Client)
 		if err != nil {
 			return nil, err
 		}

@@ -22,7 +22,7 @@ func warnOfWeakTargets(ctx context.Context, cl connect.Cluster, out io.Writer, r
 	for _, name := range targets {
 		topics[0].Routes = append(topics[0].Routes, diagnose.RelayRoute{Target: name})
 	}
-	admin.RelayTargets(ctx, admin.RelayQuery{Client: cl.Client.Client}, topics)
+	admin.RelayTargets(ctx, admin.TopicQuery{Client: cl.Client.Client}, topics)
 	for _, p := range diagnose.WeakTopics(&topics[0]) {
 		output.Warn(out, p.What+" "+p.Do)
 	}
@@ -31,7 +31,7 @@ func warnOfWeakTargets(ctx context.Context, cl connect.Cluster, out io.Writer, r
 // WarnOfDeletion says what the deletion of topics means for relay topics. It leaves out what the user may not see,
 // so it returns an error only if the cluster does not respond.
 func WarnOfDeletion(ctx context.Context, cl connect.Cluster, out io.Writer, deleted []string) error {
-	q, err := admin.NewRelayQuery(ctx, cl.Client.Client)
+	q, err := admin.NewTopicQuery(ctx, cl.Client.Client)
 	if err != nil {
 		return err
 	}
@@ -63,7 +63,7 @@ func WarnOfDeletion(ctx context.Context, cl connect.Cluster, out io.Writer, dele
 }
 
 // warnOfLostRelays names the relay topics that a list lacks after a restore. It reports whether there are any.
-func warnOfLostRelays(ctx context.Context, cl connect.Cluster, out io.Writer, q admin.RelayQuery) bool {
+func warnOfLostRelays(ctx context.Context, cl connect.Cluster, out io.Writer, q admin.TopicQuery) bool {
 	if len(q.Metadata.Brokers) == 0 {
 		return false
 	}

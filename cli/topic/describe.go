@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
 	"github.com/gracchus-mq/gracchus/cli/connect"
@@ -28,6 +29,8 @@ type Described struct {
 	ReplicationFactor int                  `json:"replicationFactor"`
 	Config            map[string]string    `json:"config"` // what is set for this topic
 	Partitions        []describedPartition `json:"partitions"`
+
+	Tiered *diagnose.TierRetention `json:"tiered,omitempty"`
 }
 
 type describedPartition struct {
@@ -37,6 +40,8 @@ type describedPartition struct {
 	InSync      []int32 `json:"inSync"`
 	StartOffset *int64  `json:"startOffset"` // null: not known
 	EndOffset   *int64  `json:"endOffset"`
+
+	Tiered *describedTiers `json:"tiered,omitempty"`
 }
 
 func (p describedPartition) underReplicated() bool { return len(p.InSync) < len(p.Replicas) }
@@ -48,6 +53,10 @@ func describeCommand(c *connect.Flags) *cobra.Command {
 		Short: "Show partitions, leaders, replicas and offsets",
 		Long: `Shows the partitions of topics: their leaders, all replicas, those in sync, and the
 first and the next offset. Without a name it shows all topics.
+
+For tiered topics it adds the first offset on the leader's disk, the last offset in the remote
+store, the local and the remote size, the size of the rolled segments that are not copied yet,
+and a state. They are a second table on a terminal, and further columns in a pipe.
 
 On a terminal it also shows what is configured for each topic. See also
 "gracchus config describe topic TOPIC --all".`,
@@ -65,7 +74,12 @@ On a terminal it also shows what is configured for each topic. See also
 			if underReplicated || unavailable {
 				topics = slices.DeleteFunc(topics, func(t Described) bool { return len(t.Partitions) == 0 })
 			}
-			return errors.Join(err, cmdline.PrintResult(cmd, topics, func() error { return printTopics(cmd, topics) }))
+			warnings := addTiers(ctx, cl, topics)
+			err = errors.Join(err, cmdline.PrintResult(cmd, topics, func() error { return printTopics(cmd, topics) }))
+			for _, w := range warnings {
+				output.Warn(cmd.ErrOrStderr(), w)
+			}
+			return err
 		}),
 	})
 	describe.Flags().BoolVar(&underReplicated, "under-replicated-partitions", false, "only partitions with fewer replicas in sync than there should be")
@@ -78,10 +92,17 @@ func printTopics(cmd *cobra.Command, topics []Described) error {
 	table := output.NewTable(out, "TOPIC", "PARTITION", "LEADER", "REPLICAS", "IN SYNC", "START", "END")
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			table.Add(t.Name, p.Partition, p.Leader, text.Join(p.Replicas, ","), text.Join(p.InSync, ","), p.StartOffset, p.EndOffset)
+			cells := []any{t.Name, p.Partition, p.Leader, text.Join(p.Replicas, ","), text.Join(p.InSync, ","), p.StartOffset, p.EndOffset}
+			if p.Tiered != nil && table.Width == 0 { // scripts expect one line for each partition
+				cells = append(cells, p.Tiered.cells(false)...)
+			}
+			table.Add(cells...)
 		}
 	}
 	if err := table.Print(); err != nil || table.Width == 0 {
+		return err
+	}
+	if err := printTiers(out, topics); err != nil {
 		return err
 	}
 	for _, t := range topics {
@@ -121,9 +142,12 @@ func describeTopics(ctx context.Context, cl connect.Cluster, names []string) ([]
 	settings, _ := admin.DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, known)
 	for _, name := range known {
 		t := found[name]
-		d := Described{Name: name, Internal: t.IsInternal, ReplicationFactor: t.Partitions.NumReplicas(), Config: map[string]string{}, Partitions: []describedPartition{}}
+		d := Described{Name: name, Internal: t.IsInternal || admin.IsOwnTopic(name), ReplicationFactor: t.Partitions.NumReplicas(), Config: map[string]string{}, Partitions: []describedPartition{}}
 		if t.ID != (kadm.TopicID{}) {
 			d.ID = base64.RawURLEncoding.EncodeToString(t.ID[:])
+		}
+		if retention, tiered := admin.TierRetention(settings[name].Text); tiered && !d.Internal {
+			d.Tiered = &retention
 		}
 		for _, c := range settings[name] {
 			if c.Dynamic() {

@@ -6,11 +6,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/admin"
 	"github.com/gracchus-mq/gracchus/admin/explain"
 	"github.com/gracchus-mq/gracchus/cli/cluster"
 	"github.com/gracchus-mq/gracchus/cli/cmdline"
@@ -19,6 +21,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cli/newtopic"
 	"github.com/gracchus-mq/gracchus/cli/output"
 	"github.com/gracchus-mq/gracchus/cli/relay"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 )
 
@@ -64,13 +67,12 @@ In a pipe there is no header, and tabs separate the columns.`,
 			if err != nil {
 				return err
 			}
-			if excludeInternal {
-				topics.FilterInternal()
-			}
 			listed := []Listed{}
 			for _, name := range topics.Names() {
 				t := topics[name]
-				listed = append(listed, Listed{t.Topic, len(t.Partitions), t.Partitions.NumReplicas(), t.IsInternal})
+				if internal := t.IsInternal || admin.IsOwnTopic(name); !internal || !excludeInternal {
+					listed = append(listed, Listed{t.Topic, len(t.Partitions), t.Partitions.NumReplicas(), internal})
+				}
 			}
 			table := output.NewTable(cmd.OutOrStdout(), "TOPIC", "PARTITIONS", "REPLICAS")
 			if quiet {
@@ -95,25 +97,27 @@ func createCommand(c *connect.Flags) *cobra.Command {
 	var wanted newtopic.Size
 	var configs []string
 	var ifNotExists bool
+	var tiers tierFlags
 	create := &cobra.Command{
 		Use:   "create TOPIC...",
 		Short: "Create topics",
-		Long:  "Creates topics. Without --partitions and --replication-factor the brokers use their defaults.",
+		Long: `Creates topics. Without --partitions and --replication-factor the brokers use their defaults.
+
+With --tiered the brokers copy the topic's segments to their remote store (gracchus.remote.url),
+and remove them from their disks after --local-retention. retention.ms still deletes records,
+also from the store. Its default is 7 days.`,
 		Example: `  gracchus topic create orders --partitions 3 --replication-factor 2
   gracchus topic create prices --config cleanup.policy=compact
+  gracchus topic create events --tiered --local-retention 1h --config retention.ms=-1
   gracchus topic create orders payments --if-not-exists`,
 		Args: cmdline.AtLeast(1, "the name of a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := wanted.Check(cmd); err != nil {
 				return err
 			}
-			given, err := cmdline.ParseProperties("config", configs)
+			values, err := tiers.withConfigs(cmd, configs)
 			if err != nil {
 				return err
-			}
-			values := map[string]*string{}
-			for _, p := range given {
-				values[p.Name] = &p.Value
 			}
 			return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
 				created, err := cl.Admin.CreateTopics(ctx, wanted.Partitions, wanted.Replicas, values, args...)
@@ -130,47 +134,63 @@ func createCommand(c *connect.Flags) *cobra.Command {
 					case errors.Is(err, kerr.InvalidPartitions) && wanted.Partitions < 0, errors.Is(err, kerr.InvalidReplicationFactor) && wanted.Replicas < 0:
 						return explain.For(err, r.ErrMessage+" (brokers before Kafka 2.4 need --partitions and --replication-factor)", "topic %s", name)
 					case err != nil:
-						return explain.For(err, r.ErrMessage, "topic %s", name)
+						return tiers.explain(explain.For(err, r.ErrMessage, "topic %s", name), "--config")
 					}
 					fmt.Fprintf(cmd.OutOrStdout(), "created topic %s%s\n", name, newtopic.SizeText(r))
+					printRetention(cmd.OutOrStdout(), name, func(setting string) string { return text.OrEmpty(r.Configs[setting].Value) })
 					return nil
 				})
 			})
 		},
 	}
 	wanted.Add(create)
+	tiers.add(create)
 	create.Flags().Lookup("partitions").Usage = "number of partitions"
 	create.Flags().StringArrayVar(&configs, "config", nil, "a configuration of the topic, as `name=value`; may be repeated")
 	create.Flags().BoolVar(&ifNotExists, "if-not-exists", false, "topics that exist are no error, and stay as they are")
 	return create
 }
 
+// planFlags are the flags of "topic alter" that belong to --replication-factor.
+var planFlags = []string{"execute", "throttle", "no-wait", "ignore-racks", "json"}
+
 func alterCommand(c *connect.Flags) *cobra.Command {
 	var partitions, factor int
 	var flags *cluster.PlanFlags
+	var tiers tierFlags
 	alter := &cobra.Command{
-		Use:   "alter TOPIC... --partitions N | --replication-factor N",
-		Short: "Add partitions to topics, or change their number of replicas",
+		Use:   "alter TOPIC... --partitions N | --replication-factor N | --tiered",
+		Short: "Add partitions to topics, change their number of replicas, or make them tiered",
 		Long: `Adds partitions to topics. The number of partitions can only grow.
 
 Records with the same key then go to another partition than before. So the brokers
 refuse a relay topic while it has half messages or timers with an id. To change the
 configuration of a topic, use "gracchus config alter".
 
+--tiered switches tiered storage on, also for the records that are there. It cannot be
+switched off again, so on a terminal it asks first. Repeat it to change --local-retention.
+
 --replication-factor adds or removes replicas. The flags for plans belong to it.
 ` + cluster.PlanHelp,
 		Example: `  gracchus topic alter orders --partitions 6
-  gracchus topic alter orders --replication-factor 3 --execute`,
+  gracchus topic alter orders --replication-factor 3 --execute
+  gracchus topic alter orders --tiered --local-retention 1h`,
 		Args:              cmdline.AtLeast(1, "the name of a topic"),
 		ValidArgsFunction: c.CompleteTopics(0),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("tiered") || cmd.Flags().Changed("local-retention") {
+				return tiers.alter(cmd, c, args)
+			}
 			if cmd.Flags().Changed("replication-factor") {
 				return cluster.AlterReplicationFactor(cmd, c, flags, args, factor)
 			}
 			if partitions < 1 {
-				return exit.Usagef("say how many partitions the topic shall have, with --partitions, or how many replicas, with --replication-factor")
+				return exit.Usagef("say how many partitions the topic shall have, with --partitions, or how many replicas, with --replication-factor, or add --tiered")
 			}
-			for _, name := range []string{"execute", "throttle", "no-wait", "ignore-racks", "json"} {
+			if slices.Contains(args, remoteconfig.MetadataTopicName) {
+				return exit.Usagef("topic %s must keep its number of partitions, because brokers find the entries of remote segments by it", remoteconfig.MetadataTopicName)
+			}
+			for _, name := range planFlags {
 				if cmd.Flags().Changed(name) {
 					return exit.Usagef("--%s belongs to --replication-factor; --partitions has no plan, and acts at once", name)
 				}
@@ -195,7 +215,8 @@ configuration of a topic, use "gracchus config alter".
 	alter.Flags().IntVarP(&partitions, "partitions", "p", 0, "number of partitions after the change")
 	alter.Flags().IntVarP(&factor, "replication-factor", "r", 0, "number of replicas of each partition after the change")
 	flags = cluster.AddPlanFlags(alter)
-	return alter
+	tiers.add(alter)
+	return cmdline.WithYes(alter)
 }
 
 func deleteCommand(c *connect.Flags) *cobra.Command {
@@ -203,7 +224,7 @@ func deleteCommand(c *connect.Flags) *cobra.Command {
 	remove := cmdline.WithYes(&cobra.Command{
 		Use:   "delete TOPIC...",
 		Short: "Delete topics with all their records",
-		Long:  "Deletes topics with all their records. It warns if a queue or a relay topic needs one. On a terminal it asks first.",
+		Long:  "Deletes topics with all their records, also those in a remote store. It warns if a queue or a relay topic needs one. On a terminal it asks first.",
 		Example: `  gracchus topic delete orders
   gracchus topic delete orders payments --yes --if-exists`,
 		Args:              cmdline.AtLeast(1, "the name of a topic"),
@@ -214,6 +235,9 @@ func deleteCommand(c *connect.Flags) *cobra.Command {
 				what = "the topics " + strings.Join(args, ", ")
 			}
 			if err := c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+				if err := protectTierMetadata(ctx, cl, args); err != nil {
+					return err
+				}
 				warnOfQueues(ctx, cl, cmd.ErrOrStderr(), args)
 				return relay.WarnOfDeletion(ctx, cl, cmd.ErrOrStderr(), args)
 			}); err != nil {

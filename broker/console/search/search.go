@@ -89,6 +89,7 @@ func (t *Topic) Search(ctx context.Context, q Query) (*Page, error) {
 	}
 	until := time.Now().Add(q.Time)
 	if f.none() {
+		t.prefetch(ctx, readers)
 		err = page.merge(ctx, readers, q.Limit, until)
 	} else {
 		err = page.searchEach(ctx, readers, q.Limit, until)
@@ -152,6 +153,23 @@ func (t *Topic) readers(ctx context.Context, q *Query, f *filter) ([]*reader, er
 		readers = append(readers, r)
 	}
 	return readers, nil
+}
+
+// prefetch starts the downloads of all readers at once, because a merge needs a message from each.
+func (t *Topic) prefetch(ctx context.Context, readers []*reader) {
+	offsets := map[int32]int64{}
+	for _, r := range readers {
+		switch {
+		case r.ended():
+		case r.back:
+			offsets[r.partition] = r.at - 1
+		default:
+			offsets[r.partition] = r.at
+		}
+	}
+	if len(offsets) > 1 {
+		t.Prefetch(ctx, offsets)
+	}
 }
 
 // merge takes the messages of all partitions in the order of their time.

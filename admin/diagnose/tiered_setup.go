@@ -1,0 +1,126 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// RemoteStore says where a broker keeps remote segments. It has no credentials.
+type RemoteStore struct {
+	URL      string `json:"url"`                // s3://bucket/prefix or file:///path
+	Endpoint string `json:"endpoint,omitempty"` // host and port, if the settings name them
+	// Host is the broker's machine, if the store is a folder on a file system that is not known to be shared.
+	Host string `json:"host,omitempty"`
+}
+
+// TierBroker says how a broker is set up for tiered storage.
+type TierBroker struct {
+	ID    int32
+	On    bool
+	Store *RemoteStore // nil if the broker does not report it
+}
+
+// TierBrokers finds brokers that do not share one remote store.
+func TierBrokers(brokers []TierBroker, topics []TieredTopic) []Problem {
+	problems := brokersWithoutTiering(brokers, topics)
+	urls := differences(brokers, func(s *RemoteStore) string { return s.URL })
+	endpoints := differences(brokers, func(s *RemoteStore) string { return s.Endpoint })
+	if list := cmp.Or(urls, endpoints); list != "" {
+		problems = append(problems, Problem{Level: Warning, Check: "tiered-different-stores",
+			What: "The brokers name different remote stores, so a new leader may not find what the old one has copied: " + list + ".",
+			Do:   "Copy all objects into one store, and give all brokers the same gracchus.remote.url or rsm.config settings."})
+	}
+	if list := differences(brokers, func(s *RemoteStore) string { return s.Host }); list != "" {
+		problems = append(problems, Problem{Level: Warning, Check: "tiered-local-folder",
+			What: "The remote store is a local folder on several hosts, so a new leader may not find what the old one has copied: " + list + ".",
+			Do:   "Unless these are containers with one shared volume, copy all files into a bucket and set gracchus.remote.url=s3://BUCKET/PREFIX, or use a network file system."})
+	}
+	return problems
+}
+
+// differences lists the values of a field with their brokers. It returns "" if all brokers with a value agree.
+func differences(brokers []TierBroker, field func(*RemoteStore) string) string {
+	ids := map[string][]int32{}
+	for _, b := range brokers {
+		if b.Store != nil && field(b.Store) != "" {
+			ids[field(b.Store)] = append(ids[field(b.Store)], b.ID)
+		}
+	}
+	if len(ids) < 2 {
+		return ""
+	}
+	var list []string
+	for _, value := range slices.Sorted(maps.Keys(ids)) {
+		list = append(list, fmt.Sprintf("%s (%v)", value, listOf(ids[value])))
+	}
+	return text.List(list, maxAffected)
+}
+
+func brokersWithoutTiering(brokers []TierBroker, topics []TieredTopic) []Problem {
+	var off []int32
+	for _, b := range brokers {
+		if !b.On {
+			off = append(off, b.ID)
+		}
+	}
+	if len(off) == 0 || len(off) == len(brokers) && len(topics) == 0 {
+		return nil
+	}
+	var refused []string
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if slices.ContainsFunc(p.Replicas, func(id int32) bool { return slices.Contains(off, id) }) {
+				refused = append(refused, t.partitionName(p)())
+			}
+		}
+	}
+	b := listOf(off)
+	p := Problem{Level: Warning, Check: "tiered-off",
+		What: fmt.Sprintf("%s %s tiered storage off, and cannot serve replicas of tiered topics.", b.subject(), b.either("has", "have")),
+		Do:   fmt.Sprintf("Set gracchus.remote.url, or Kafka's settings for tiered storage, to the cluster's store, and restart %v.", b)}
+	if len(refused) > 0 {
+		p.Level = Failure
+	}
+	return []Problem{p.affecting(refused)}
+}
+
+// TierMetadataReplicas finds tiered topics with more replicas than __remote_log_metadata. replicas has the
+// replication factor of each topic.
+func TierMetadataReplicas(replicas map[string]int, topics []TieredTopic) []Problem {
+	own, known := replicas[remoteconfig.MetadataTopicName]
+	most := own
+	var safer []string
+	for _, t := range topics {
+		if n := replicas[t.Name]; n > own {
+			safer, most = append(safer, t.Name), max(most, n)
+		}
+	}
+	if !known || len(safer) == 0 {
+		return nil
+	}
+	return []Problem{Problem{Level: Warning, Check: "tiered-metadata-replicas",
+		What: fmt.Sprintf("Topic %s has %s, but tiered topics have up to %d. Brokers cannot find remote records without it.", remoteconfig.MetadataTopicName, text.Count(own, "replica"), most),
+		Do:   fmt.Sprintf("Add replicas with gracchus topic alter %s --replication-factor %d --execute.", remoteconfig.MetadataTopicName, most)}.affecting(safer)}
+}
+
+// TierMetadataRetention finds tiered topics whose segments can outlive their entries in __remote_log_metadata, which has
+// the retention own.
+func TierMetadataRetention(own Retention, topics []TieredTopic) []Problem {
+	var longer []string
+	for _, t := range topics {
+		if own.limitsSize() || own.limitsTime() && (!t.Total.limitsTime() || t.Total.MS > own.MS) {
+			longer = append(longer, t.Name)
+		}
+	}
+	if len(longer) == 0 {
+		return nil
+	}
+	return []Problem{Problem{Level: Warning, Check: "tiered-metadata-retention",
+		What: fmt.Sprintf("Topic %s has a retention of %v, so brokers can forget remote segments that %s.", remoteconfig.MetadataTopicName, own, number(len(longer), "tiered topic still needs", "tiered topics still need")),
+		Do:   fmt.Sprintf("Remove the limit with gracchus config alter topic %s --add-config retention.ms=-1,retention.bytes=-1.", remoteconfig.MetadataTopicName)}.affecting(longer)}
+}

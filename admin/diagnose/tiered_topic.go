@@ -1,0 +1,148 @@
+package diagnose
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+)
+
+// Retention has the limits of a partition. A negative value means no limit.
+type Retention struct {
+	MS    int64 `json:"ms"`
+	Bytes int64 `json:"bytes"`
+}
+
+// String returns a text such as "7 days" or "1 h or 5 GB per partition".
+func (r Retention) String() string {
+	var limits []string
+	if r.limitsTime() {
+		limits = append(limits, text.Duration(time.Duration(r.MS)*time.Millisecond, " "))
+	}
+	if r.limitsSize() {
+		limits = append(limits, text.Bytes(r.Bytes, text.ThreeDigits)+" per partition")
+	}
+	return cmp.Or(strings.Join(limits, " or "), "unlimited")
+}
+
+func (r Retention) limitsTime() bool {
+	return r.MS >= 0 && r.MS < math.MaxInt64/int64(time.Millisecond)
+}
+
+func (r Retention) limitsSize() bool { return r.Bytes >= 0 && r.Bytes < math.MaxInt64 }
+
+// TierRetention says how long a tiered topic keeps records: on the brokers' disks, and at all.
+type TierRetention struct {
+	Local Retention `json:"localRetention"`
+	Total Retention `json:"totalRetention"`
+}
+
+// TieredTopic is a topic with remote.storage.enable=true.
+type TieredTopic struct {
+	Name string
+	TierRetention
+	Partitions []TieredPartition // sorted
+}
+
+// The values of TieredPartition.State.
+const (
+	TierOK          = "ok"
+	TierBehind      = "behind"       // a rolled segment has waited long for its copy
+	TierFailing     = "failing"      // the leader reports failures
+	TierLoading     = "loading"      // the leader reads the list of remote segments
+	TierOffsetsOnly = "offsets-only" // the leader has no report, as with Kafka
+	TierUnknown     = "unknown"      // there is no leader, or it does not respond
+)
+
+// leastBehind is how long a segment must have waited for its copy before that is a problem.
+const leastBehind = 10 * time.Minute
+
+// TieredPartition is a partition of a tiered topic. Figures that its leader has not given are [Unknown].
+type TieredPartition struct {
+	tierstatus.Partition
+	Leader   int32 // negative if there is none
+	Replicas []int32
+	State    string
+	Err      error // the reason for TierUnknown
+}
+
+// NewTieredPartition returns a partition whose figures are all unknown.
+func NewTieredPartition(id, leader int32, replicas []int32) TieredPartition {
+	p := TieredPartition{Leader: leader, Replicas: replicas, State: TierUnknown}
+	p.Partition = tierstatus.Partition{Partition: id, Start: Unknown, LocalStart: Unknown, End: Unknown, LocalBytes: Unknown}
+	p.clearRemote()
+	return p
+}
+
+func (p *TieredPartition) clearRemote() {
+	p.Copied, p.RemoteBytes, p.RemoteSegments = Unknown, Unknown, Unknown
+	p.BehindBytes, p.BehindSegments, p.BehindSinceMS = Unknown, Unknown, 0
+}
+
+// ID returns the number of the partition.
+func (p *TieredPartition) ID() int32 { return p.Partition.Partition }
+
+// SetReport takes the figures and the state from the leader's report.
+func (p *TieredPartition) SetReport(r tierstatus.Partition, now time.Time) {
+	p.Partition, p.State, p.Err = r, TierOK, nil
+	if r.Loading {
+		p.clearRemote()
+	}
+	switch {
+	case len(r.Failures) > 0:
+		p.State = TierFailing
+	case r.Loading:
+		p.State = TierLoading
+	case p.waited(now) >= leastBehind:
+		p.State = TierBehind
+	}
+}
+
+// waited returns how long the oldest rolled segment has waited for its copy.
+func (p *TieredPartition) waited(now time.Time) time.Duration {
+	if p.BehindSegments <= 0 || p.BehindSinceMS <= 0 {
+		return 0
+	}
+	return now.Sub(time.UnixMilli(p.BehindSinceMS))
+}
+
+// LogBytes estimates the size of the whole log, or returns [Unknown]. Records that are in both tiers count once.
+func (p *TieredPartition) LogBytes() int64 {
+	local := p.End - p.LocalStart
+	if p.RemoteBytes < 0 || local <= 0 {
+		return p.RemoteBytes
+	}
+	uncopied := min(max(p.End-1-p.Copied, 0), local)
+	return p.RemoteBytes + int64(float64(p.LocalBytes)*float64(uncopied)/float64(local))
+}
+
+// TierTotal has the sums of tiered partitions in bytes. A sum is [Unknown] if no partition has a value.
+type TierTotal struct {
+	Local, Remote, Behind int64
+	Uncounted             int // the partitions that are not in the sums
+}
+
+// SumTiers adds up the partitions of topics.
+func SumTiers(topics ...TieredTopic) TierTotal {
+	sum := TierTotal{Local: Unknown, Remote: Unknown, Behind: Unknown}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if p.RemoteBytes < 0 {
+				sum.Uncounted++
+				continue
+			}
+			sum.Local = AddKnown(sum.Local, p.LocalBytes)
+			sum.Remote = AddKnown(sum.Remote, p.RemoteBytes)
+			sum.Behind = AddKnown(sum.Behind, p.BehindBytes)
+		}
+	}
+	return sum
+}
+
+func (t *TieredTopic) partitionName(p TieredPartition) func() string {
+	return func() string { return fmt.Sprintf("%s-%d", t.Name, p.ID()) }
+}

@@ -1,0 +1,148 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+)
+
+// A fetch below the high watermark can be empty for two reasons. Compaction may have removed the rest of the log, or
+// the broker may still be downloading the records of a tiered topic. Only the leader's local log start offset tells
+// which one it is.
+
+// RemoteError means that a leader does not deliver records from its remote store. A later attempt may succeed.
+type RemoteError struct {
+	Span
+	Leader int32
+}
+
+func (e *RemoteError) Error() string {
+	return fmt.Sprintf("broker %d does not get offset %d of partition %d of topic %s from the remote store; run gracchus doctor for the cause", e.Leader, e.Next, e.Partition, e.Topic)
+}
+
+const (
+	// slowDownload is how long empty responses may last before they count as a RemoteError.
+	slowDownload = 5 * time.Second
+	// downloadPatience is how long [Topic.Fetch] waits for a download. A page of the console has a little longer.
+	downloadPatience = 20 * time.Second
+	// warnEvery is the least time between two calls of Reader.Warn.
+	warnEvery = time.Minute
+)
+
+// remoteSpans returns those spans of one leader whose next offset is not on its disk.
+func remoteSpans(ctx context.Context, leader kmsg.Requestor, spans ...*Span) ([]*Span, error) {
+	if len(spans) == 0 {
+		return nil, nil
+	}
+	partitions := map[string][]int32{}
+	for _, s := range spans {
+		partitions[s.Topic] = append(partitions[s.Topic], s.Partition)
+	}
+	starts, err := admin.ListOffsets(ctx, leader, partitions, admin.EarliestLocal, admin.ReadUncommitted)
+	if errors.Is(err, kerr.UnsupportedVersion) { // the broker is older than tiered storage
+		return nil, nil
+	}
+	return slices.DeleteFunc(slices.Clone(spans), func(s *Span) bool { return s.Next >= starts[s.Topic][s.Partition] }), err
+}
+
+// isStoreError reports whether a remote store can be the cause of a partition's error.
+func isStoreError(err error) bool {
+	return errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, kerr.ReplicaNotAvailable) || errors.Is(err, kerr.UnknownServerError)
+}
+
+// blameStore returns a *RemoteError if the remote store explains the error of a fetch, and otherwise that error.
+func blameStore(ctx context.Context, client *kgo.Client, leader int32, s *Span, err error) error {
+	if !isStoreError(err) {
+		return err
+	}
+	if remote, _ := remoteSpans(ctx, client.Broker(int(leader)), s); len(remote) > 0 {
+		return &RemoteError{*s, leader}
+	}
+	return err
+}
+
+// readableEnd returns the offset up to which a broker has records for a fetch.
+func readableEnd(p *kmsg.FetchResponseTopicPartition, committed bool) int64 {
+	if committed && p.LastStableOffset >= 0 {
+		return p.LastStableOffset
+	}
+	return p.HighWatermark
+}
+
+// warnOfStore tells the caller why nothing comes, if the reason is the storage of a broker.
+func (r *Reader) warnOfStore(err error) {
+	if r.Warn != nil && time.Since(r.warned) > warnEvery && (errors.As(err, new(*RemoteError)) || errors.Is(err, kerr.KafkaStorageError)) {
+		r.warned = time.Now()
+		r.Warn(err)
+	}
+}
+
+// Prefetch makes the leaders download these offsets of partitions, if they are remote. A caller that fetches one
+// partition after the other then waits for the store only once. Errors are left to those fetches.
+func (t *Topic) Prefetch(ctx context.Context, offsets map[int32]int64) {
+	led := map[int32][]*Span{}
+	for partition, offset := range offsets {
+		if leader := t.leader(partition); leader >= 0 {
+			led[leader] = append(led[leader], &Span{Topic: t.Name, Partition: partition, Next: offset})
+		}
+	}
+	var asking sync.WaitGroup
+	for leader, spans := range led {
+		asking.Go(func() {
+			broker := t.client.Broker(int(leader))
+			if remote, _ := remoteSpans(ctx, broker, spans...); len(remote) > 0 {
+				req := newFetch(true, fetchPartitionBytes, 1, remote...)
+				req.Topics[0].TopicID = t.id
+				_, _ = broker.Request(ctx, req)
+			}
+		})
+	}
+	asking.Wait()
+}
+
+// checkRemote returns a *RemoteError if the queue only seems empty, because its next records are in a remote store.
+func (w *Worker) checkRemote(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
+	defer cancel()
+	client := w.Reader.Client
+	queue := sync.OnceValue(func() diagnose.Queue {
+		return admin.Queues(ctx, client, []admin.Group{admin.DescribeGroups(ctx, client, w.Group)[w.Group]}, w.Timeout)[0]
+	})
+	for leader, led := range w.led {
+		partitions := map[string][]int32{}
+		for _, p := range led {
+			partitions[w.names[p.topicID]] = append(partitions[w.names[p.topicID]], p.partition)
+		}
+		local, localErr := admin.ListOffsets(ctx, client.Broker(int(leader)), partitions, admin.EarliestLocal, admin.ReadUncommitted)
+		starts, err := admin.ListOffsets(ctx, client.Broker(int(leader)), partitions, admin.Earliest, admin.ReadUncommitted)
+		if err := cmp.Or(localErr, err); err != nil {
+			return err
+		}
+		if maps.EqualFunc(local, starts, maps.Equal) { // nothing is remote
+			continue
+		}
+		if err := queue().Err; err != nil {
+			return err
+		}
+		for _, p := range queue().Partitions {
+			next := max(p.StartOffset, starts[p.Topic][p.Partition])
+			ready := p.Report == nil || p.Report.Ready > 0 && p.Report.Limit == ""
+			if ready && next < local[p.Topic][p.Partition] {
+				return &RemoteError{Span{Topic: p.Topic, Partition: p.Partition, Next: next}, leader}
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,202 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+)
+
+// The settings of a topic for tiered storage.
+const (
+	RemoteStorageEnable = "remote.storage.enable"
+	LocalRetentionMS    = "local.retention.ms"
+)
+
+var tierSettings = []string{RemoteStorageEnable, LocalRetentionMS, "local.retention.bytes", "retention.ms", "retention.bytes"}
+
+// TierRetention reads the limits from the settings of a topic, and reports whether the topic is tiered.
+func TierRetention(setting func(name string) string) (r diagnose.TierRetention, tiered bool) {
+	const asTotal = -2
+	limit := func(name string, fallback int64) int64 {
+		n, err := strconv.ParseInt(setting(name), 10, 64)
+		if err != nil || n == asTotal {
+			return fallback
+		}
+		return n
+	}
+	r.Total = diagnose.Retention{MS: limit("retention.ms", -1), Bytes: limit("retention.bytes", -1)}
+	r.Local = diagnose.Retention{MS: limit(LocalRetentionMS, r.Total.MS), Bytes: limit("local.retention.bytes", r.Total.Bytes)}
+	return r, strings.EqualFold(setting(RemoteStorageEnable), "true")
+}
+
+func tierRetentionOf(r kmsg.DescribeConfigsResponseResource) (diagnose.TierRetention, bool) {
+	values := valuesOf(r)
+	return TierRetention(func(name string) string { return values[name] })
+}
+
+// TieredSettings is like [TieredTopics], but it does not ask the leaders.
+func TieredSettings(ctx context.Context, q TopicQuery) ([]diagnose.TieredTopic, error) {
+	names := q.ordinaryTopics()
+	if len(names) == 0 {
+		return nil, nil
+	}
+	from, err := q.settingsBroker(ctx)
+	if err != nil {
+		return nil, err
+	}
+	described, err := describeTopics(ctx, from, names, tierSettings...)
+	var topics []diagnose.TieredTopic
+	for _, found := range q.Metadata.Topics {
+		name := text.OrEmpty(found.Topic)
+		retention, tiered := tierRetentionOf(described[name])
+		if !tiered {
+			continue
+		}
+		t := diagnose.TieredTopic{Name: name, TierRetention: retention}
+		for _, p := range found.Partitions {
+			t.Partitions = append(t.Partitions, diagnose.NewTieredPartition(p.Partition, p.Leader, p.Replicas))
+		}
+		slices.SortFunc(t.Partitions, func(a, b diagnose.TieredPartition) int { return cmp.Compare(a.ID(), b.ID()) })
+		topics = append(topics, t)
+	}
+	slices.SortFunc(topics, func(a, b diagnose.TieredTopic) int { return cmp.Compare(a.Name, b.Name) })
+	return topics, cmp.Or(err, firstError(described))
+}
+
+// TieredTopics returns the tiered topics of the query, sorted by name, with what their leaders report. The error says why
+// the settings of some topics are unknown. The others are returned all the same.
+func TieredTopics(ctx context.Context, q TopicQuery) ([]diagnose.TieredTopic, error) {
+	topics, err := TieredSettings(ctx, q)
+	led := byLeader[*diagnose.TieredPartition]{}
+	reachable := BrokerIDs(q.Metadata)
+	for _, t := range topics {
+		for i := range t.Partitions {
+			switch p := &t.Partitions[i]; {
+			case p.Leader < 0:
+				p.Err = errors.New("there is no leader")
+			case !slices.Contains(reachable, p.Leader):
+				p.Err = errors.New("the leader is not reachable")
+			default:
+				led.add(p.Leader, t.Name, p)
+			}
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.patience())
+	defer cancel()
+	var asking sync.WaitGroup
+	for leader, partitions := range led {
+		asking.Go(func() { readTiers(ctx, q.Client.Broker(int(leader)), partitions) })
+	}
+	asking.Wait()
+	return topics, err
+}
+
+// NamedTieredTopics is [TieredTopics] for the topics with these names. Without a name it asks nothing.
+func NamedTieredTopics(ctx context.Context, client *kgo.Client, names []string) ([]diagnose.TieredTopic, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	q, err := NewTopicQuery(ctx, client, names...)
+	if err != nil {
+		return nil, err
+	}
+	return TieredTopics(ctx, q)
+}
+
+var errNotReported = errors.New("the leader does not report the partition at the moment")
+
+// readTiers fills in the partitions of one leader.
+func readTiers(ctx context.Context, leader kmsg.Requestor, led map[string][]*diagnose.TieredPartition) {
+	unreported := map[string][]*diagnose.TieredPartition{}
+	names := slices.Collect(maps.Keys(led))
+	for name, got := range configreport.Ask[[]tierstatus.Partition](ctx, leader.Request, kmsg.ConfigResourceTypeTopic, tierstatus.ConfigName, names...) {
+		if errors.Is(got.Err, configreport.ErrMissing) {
+			unreported[name] = led[name]
+			continue
+		}
+		reports := map[int32]tierstatus.Partition{}
+		for _, r := range got.Report {
+			reports[r.Partition] = r
+		}
+		for _, p := range led[name] {
+			if r, found := reports[p.ID()]; found && got.Err == nil {
+				p.SetReport(r, time.Now())
+			} else {
+				p.Err = cmp.Or(got.Err, errNotReported)
+			}
+		}
+	}
+	if len(unreported) > 0 {
+		readTierOffsets(ctx, leader, unreported)
+	}
+}
+
+// readTierOffsets fills in what Kafka's protocol tells.
+func readTierOffsets(ctx context.Context, leader kmsg.Requestor, led map[string][]*diagnose.TieredPartition) {
+	wanted := map[string][]int32{}
+	for name, partitions := range led {
+		for _, p := range partitions {
+			wanted[name] = append(wanted[name], p.ID())
+		}
+	}
+	starts, err := ListOffsets(ctx, leader, wanted, EarliestLocal, ReadUncommitted)
+	copied, _ := ListOffsets(ctx, leader, wanted, LatestTiered, ReadUncommitted) // older brokers know only the first
+	for name, partitions := range led {
+		for _, p := range partitions {
+			start, found := starts[name][p.ID()]
+			if !found {
+				p.Err = cmp.Or(err, errNotReported)
+				continue
+			}
+			p.State, p.LocalStart = diagnose.TierOffsetsOnly, start
+			if offset, found := copied[name][p.ID()]; found {
+				p.Copied = offset
+			}
+		}
+	}
+}
+
+var errTiersLoading = errors.New("the leader is still loading the list of remote segments")
+
+// TierGaps says for which partitions the sizes and failures are unknown, and why.
+func TierGaps(topics []diagnose.TieredTopic) []diagnose.Gap {
+	var gaps []diagnose.Gap
+	names := map[string][]string{} // by cause
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			err := p.Err
+			switch p.State {
+			case diagnose.TierOffsetsOnly:
+				err = ErrNoReports
+			case diagnose.TierLoading:
+				err = errTiersLoading
+			}
+			if err == nil {
+				continue
+			}
+			if names[err.Error()] == nil {
+				gaps = append(gaps, diagnose.Gap{Err: err})
+			}
+			names[err.Error()] = append(names[err.Error()], fmt.Sprintf("%s-%d", t.Name, p.ID()))
+		}
+	}
+	for i, g := range gaps {
+		gaps[i].What = "the remote segments of " + text.List(names[g.Err.Error()], 3)
+	}
+	return gaps
+}

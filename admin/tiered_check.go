@@ -1,0 +1,131 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/admin/report"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+)
+
+// TierFindings has the state of tiered storage in a cluster.
+type TierFindings struct {
+	Topics   []diagnose.TieredTopic
+	Problems []diagnose.Problem
+	Gaps     []diagnose.Gap // what was not checked
+}
+
+// CheckTiering checks the tiered topics, their metadata topic and the brokers' stores. The query must have all topics.
+// The result is empty if the user sees none of these.
+func CheckTiering(ctx context.Context, q TopicQuery) TierFindings {
+	var reports []Reported[report.Findings]
+	var asking sync.WaitGroup
+	asking.Go(func() {
+		ctx, cancel := context.WithTimeout(ctx, q.patience())
+		defer cancel()
+		reports = Reports[report.Findings](ctx, q.Client, BrokerIDs(q.Metadata), report.Query{Kind: report.Problems})
+	})
+	topics, err := TieredTopics(ctx, q)
+	asking.Wait()
+	hasStore := slices.ContainsFunc(reports, func(r Reported[report.Findings]) bool { return r.Report.Store != nil })
+	hasMetadata := slices.ContainsFunc(q.Metadata.Topics, func(t kmsg.MetadataResponseTopic) bool {
+		return text.OrEmpty(t.Topic) == remoteconfig.MetadataTopicName
+	})
+	if len(topics) == 0 && !hasMetadata && !hasStore {
+		return TierFindings{}
+	}
+	f := TierFindings{Topics: topics, Problems: diagnose.TieredTopics(topics, time.Now()), Gaps: TierGaps(topics)}
+	f.gap("some topics that may be tiered", err)
+	ctx, cancel := context.WithTimeout(ctx, q.patience())
+	defer cancel()
+	if len(topics) > 0 && !hasMetadata {
+		f.gap("topic "+remoteconfig.MetadataTopicName, errors.New("it does not exist yet, or this user may not see it"))
+	} else if len(topics) > 0 {
+		f.gap("the retention of topic "+remoteconfig.MetadataTopicName, f.checkMetadataRetention(ctx, q))
+		f.checkMetadataReplicas(ctx, q)
+	}
+	f.checkBrokers(ctx, q.Client, reports)
+	return f
+}
+
+func (f *TierFindings) gap(what string, err error) {
+	if err != nil {
+		f.Gaps = append(f.Gaps, diagnose.Gap{What: what, Err: err})
+	}
+}
+
+func (f *TierFindings) checkMetadataRetention(ctx context.Context, q TopicQuery) error {
+	from, err := q.settingsBroker(ctx)
+	if err != nil {
+		return err
+	}
+	settings, err := TopicResource(remoteconfig.MetadataTopicName).Describe(ctx, from)
+	if err != nil {
+		return err
+	}
+	retention, _ := TierRetention(settings.Text)
+	f.Problems = append(f.Problems, diagnose.TierMetadataRetention(retention.Total, f.Topics)...)
+	return nil
+}
+
+func (f *TierFindings) checkMetadataReplicas(ctx context.Context, q TopicQuery) {
+	if diagnose.TierMetadataReplicas(replicationFactors(q.Metadata, nil), f.Topics) == nil {
+		return
+	}
+	adding, _ := reassignments(ctx, q.Client) // a partition has more replicas while it moves
+	f.Problems = append(f.Problems, diagnose.TierMetadataReplicas(replicationFactors(q.Metadata, adding), f.Topics)...)
+}
+
+// replicationFactors returns the least number of replicas in each topic, without those that moves are adding.
+func replicationFactors(metadata *kmsg.MetadataResponse, adding map[topicPartition][]int32) map[string]int {
+	factors := map[string]int{}
+	for _, t := range metadata.Topics {
+		name := text.OrEmpty(t.Topic)
+		for i, p := range t.Partitions {
+			if n := len(p.Replicas) - len(adding[topicPartition{name, p.Partition}]); i == 0 || n < factors[name] {
+				factors[name] = n
+			}
+		}
+	}
+	return factors
+}
+
+// checkBrokers compares the brokers' stores. A broker that reports none is asked whether it has tiering on.
+func (f *TierFindings) checkBrokers(ctx context.Context, client *kgo.Client, reports []Reported[report.Findings]) {
+	const what = "the remote store of"
+	var brokers []diagnose.TierBroker
+	var gaps brokerGaps
+	for _, r := range reports {
+		b := diagnose.TierBroker{ID: r.Broker, On: r.Report.Store != nil, Store: r.Report.Store}
+		err := r.Err
+		if r.Report.Hidden {
+			err = errHidden
+		} else if errors.Is(err, ErrNoReports) {
+			b.On, err = hasTiering(ctx, client.Broker(int(b.ID)), b.ID)
+		}
+		if err != nil {
+			gaps.add(what, b.ID, err)
+			continue
+		}
+		if b.On && b.Store == nil {
+			gaps.add(what, b.ID, ErrNoReports)
+		}
+		brokers = append(brokers, b)
+	}
+	f.Problems = append(f.Problems, diagnose.TierBrokers(brokers, f.Topics)...)
+	f.Gaps = append(f.Gaps, gaps.list()...)
+}
+
+func hasTiering(ctx context.Context, broker kmsg.Requestor, id int32) (bool, error) {
+	found, err := BrokerSettings(ctx, broker, id, "remote.log.storage.system.enable")
+	return len(found) > 0 && strings.EqualFold(text.OrEmpty(found[0].Value), "true"), err
+}

@@ -1,0 +1,71 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/diagnose"
+)
+
+// tiers is what tiers.templ shows: where the records of a tiered topic are.
+type tiers struct {
+	diagnose.TieredTopic
+	Sum      diagnose.TierTotal
+	Problems []diagnose.Problem
+	Notes    []string
+}
+
+// tierStates has the class and the label of each state of a partition.
+var tierStates = map[string]struct{ class, label string }{
+	diagnose.TierOK:          {"ok", "OK"},
+	diagnose.TierBehind:      {"warn", "Behind"},
+	diagnose.TierFailing:     {"bad", "Failing"},
+	diagnose.TierLoading:     {"idle", "Loading"},
+	diagnose.TierOffsetsOnly: {"idle", "Offsets only"},
+	diagnose.TierUnknown:     {"warn", "Unknown"},
+}
+
+// tiers returns the tiered ones of these topics by name. It leaves out those whose settings it cannot read.
+func (r *request) tiers(names ...string) map[string]*tiers {
+	if len(names) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), readLimit)
+	defer cancel()
+	meta, err := admin.Metadata(ctx, r.client.SeedBrokers()[0], names...)
+	if err != nil {
+		return nil
+	}
+	topics, _ := admin.TieredTopics(ctx, r.topicQuery(meta)) // the topic's page says why its settings are missing
+	found := map[string]*tiers{}
+	for i, t := range topics {
+		one := topics[i : i+1]
+		found[t.Name] = &tiers{t, diagnose.SumTiers(t), diagnose.TieredTopics(one, time.Now()), uncheckedNotes(admin.TierGaps(one))}
+	}
+	return found
+}
+
+// size writes a sum, and marks it if some partitions are not in it.
+func (t *tiers) size(sum int64) string {
+	if t.Sum.Uncounted > 0 && sum != unknown {
+		return "≥\u00a0" + formatBytes(sum)
+	}
+	return formatBytes(sum)
+}
+
+// partitionsOf returns the partitions that are on one page of the topic's list.
+func (t *tiers) partitionsOf(rows []partitionRow) []diagnose.TieredPartition {
+	return slices.DeleteFunc(slices.Clone(t.Partitions), func(p diagnose.TieredPartition) bool {
+		return len(rows) == 0 || p.ID() < rows[0].ID || p.ID() > rows[len(rows)-1].ID
+	})
+}
+
+// checkTiering checks tiered storage, as far as the user may see it.
+func checkTiering(ctx context.Context, r *request, meta *kmsg.MetadataResponse) ([]diagnose.Problem, []string) {
+	f := admin.CheckTiering(ctx, r.topicQuery(meta))
+	return f.Problems, uncheckedNotes(f.Gaps)
+}

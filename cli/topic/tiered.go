@@ -1,0 +1,178 @@
+package topic
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
+	"github.com/gracchus-mq/gracchus/cli/cmdline"
+	"github.com/gracchus-mq/gracchus/cli/connect"
+	"github.com/gracchus-mq/gracchus/cli/exit"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+)
+
+// tierFlags switch tiered storage on for a topic.
+type tierFlags struct {
+	tiered bool
+	local  time.Duration
+}
+
+func (f *tierFlags) add(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&f.tiered, "tiered", false, "copy the segments to the brokers' remote store; this cannot be switched off")
+	cmd.Flags().DurationVar(&f.local, "local-retention", 0, "with --tiered: the `time` for which records also stay on the brokers' disks, such as 1h")
+}
+
+// properties returns the settings that the flags mean.
+func (f *tierFlags) properties(cmd *cobra.Command) ([]admin.Property, error) {
+	var set []admin.Property
+	if f.tiered {
+		set = append(set, admin.Property{Name: admin.RemoteStorageEnable, Value: "true"})
+	}
+	if !cmd.Flags().Changed("local-retention") {
+		return set, nil
+	}
+	if !f.tiered {
+		return nil, exit.Usagef("--local-retention needs --tiered; the retention of other topics is their setting retention.ms")
+	}
+	return append(set, admin.Property{Name: admin.LocalRetentionMS, Value: strconv.FormatInt(cmdline.RoundUpMS(f.local), 10)}), nil
+}
+
+// withConfigs returns the settings of a new topic: those of the flags, and those of --config.
+func (f *tierFlags) withConfigs(cmd *cobra.Command, configs []string) (map[string]*string, error) {
+	own, err := f.properties(cmd)
+	if err != nil {
+		return nil, err
+	}
+	given, err := cmdline.ParseProperties("config", configs)
+	if err != nil {
+		return nil, err
+	}
+	values := map[string]*string{}
+	for _, p := range given {
+		values[p.Name] = &p.Value
+	}
+	for _, p := range own {
+		if other := values[p.Name]; other != nil && !strings.EqualFold(*other, p.Value) {
+			return nil, exit.Usagef("--config %s=%s contradicts the flag that sets it to %s; leave out one of them", p.Name, *other, p.Value)
+		}
+		values[p.Name] = &p.Value
+	}
+	return values, nil
+}
+
+// explain adds the remedy to a broker's refusal of the flags. Brokers have one error code for all causes, so it goes
+// by Kafka's texts. configure is how the user gives the topic a setting.
+func (f *tierFlags) explain(err error, configure string) error {
+	if !f.tiered || !errors.Is(err, kerr.InvalidConfig) {
+		return err
+	}
+	var remedy string
+	message := strings.TrimSuffix(err.Error(), ".")
+	switch {
+	case strings.Contains(message, "gracchus.remote.url"):
+		return err
+	case strings.Contains(message, "functionality is disabled"):
+		remedy = "Start all brokers with gracchus.remote.url=s3://BUCKET/PREFIX, or with file:///PATH on one machine"
+	case strings.Contains(message, admin.LocalRetentionMS):
+		remedy = "The local retention must not be above the total one: lower --local-retention, or raise the total with " + configure + " retention.ms=N (-1 is unlimited)"
+	case strings.Contains(message, "compact"):
+		remedy = "If the topic needs no compaction, use " + configure + " cleanup.policy=delete"
+	default:
+		return err
+	}
+	return &explain.Error{Text: message + ". " + remedy, Err: err}
+}
+
+// alter switches tiered storage on for topics that exist.
+func (f *tierFlags) alter(cmd *cobra.Command, c *connect.Flags, topics []string) error {
+	for _, name := range append([]string{"partitions", "replication-factor"}, planFlags...) {
+		if cmd.Flags().Changed(name) {
+			return exit.Usagef("--%s cannot be combined with --tiered or --local-retention, which act at once", name)
+		}
+	}
+	set, err := f.properties(cmd)
+	if err != nil {
+		return err
+	}
+	if !f.tiered {
+		return exit.Usagef("tiered storage cannot be switched off, because older records may be only in the remote store")
+	}
+	if err := cmdline.Confirm(cmd, "Tiered storage cannot be switched off again. Use it for %s?", strings.Join(topics, ", ")); err != nil {
+		return err
+	}
+	return c.Do(cmd, func(ctx context.Context, cl connect.Cluster) error {
+		return explain.Each(topics, func(name string) error {
+			if admin.IsOwnTopic(name) {
+				return fmt.Errorf("topic %s belongs to the brokers, and cannot be tiered", name)
+			}
+			// A broker may still give the old settings just after the change. The user may have no right to them.
+			settings, _ := admin.TopicResource(name).Describe(ctx, cl)
+			if err := admin.TopicResource(name).Alter(ctx, cl, set, nil); err != nil {
+				return f.explain(err, configureCommand(name))
+			}
+			fmt.Fprintf(cmd.OutOrStdout(), "topic %s is tiered\n", name)
+			if settings != nil {
+				for _, p := range set {
+					settings[p.Name] = admin.ConfigValue{Value: &p.Value}
+				}
+				printRetention(cmd.OutOrStdout(), name, settings.Text)
+			}
+			return nil
+		})
+	})
+}
+
+func configureCommand(name string) string {
+	return "gracchus config alter topic " + name + " --add-config"
+}
+
+// printRetention says how long a topic keeps its records, if it is tiered. People expect a remote store to keep them
+// for ever.
+func printRetention(out io.Writer, name string, setting func(string) string) {
+	r, tiered := admin.TierRetention(setting)
+	if !tiered {
+		return
+	}
+	fmt.Fprintf(out, "  local retention: %v", r.Local)
+	if r.Local == r.Total {
+		fmt.Fprintf(out, ", so the disks keep all records. To free them: gracchus topic alter %s --tiered --local-retention 1h", name)
+	}
+	fmt.Fprintf(out, "\n  total retention: %v", r.Total)
+	var unlimited []string
+	if r.Total.MS >= 0 {
+		unlimited = append(unlimited, "retention.ms=-1")
+	}
+	if r.Total.Bytes >= 0 {
+		unlimited = append(unlimited, "retention.bytes=-1")
+	}
+	if len(unlimited) > 0 {
+		fmt.Fprintf(out, ", also in the remote store. To keep records for ever: %s %s", configureCommand(name), strings.Join(unlimited, ","))
+	}
+	fmt.Fprintln(out)
+}
+
+// protectTierMetadata refuses the deletion of __remote_log_metadata while tiered topics need it.
+func protectTierMetadata(ctx context.Context, cl connect.Cluster, deleted []string) error {
+	if !slices.Contains(deleted, remoteconfig.MetadataTopicName) {
+		return nil
+	}
+	q, err := admin.NewTopicQuery(ctx, cl.Client.Client)
+	if err != nil {
+		return err
+	}
+	tiered, err := admin.TieredSettings(ctx, q)
+	if len(tiered) > 0 {
+		return fmt.Errorf("topic %s belongs to the brokers, which cannot find remote records without it; delete all tiered topics first, such as %s", remoteconfig.MetadataTopicName, tiered[0].Name)
+	}
+	return explain.For(err, "", "the topics that may need %s", remoteconfig.MetadataTopicName)
+}
