@@ -28,7 +28,8 @@ type Bucket interface {
 	// Put stores an object. It appears whole or not at all, and is durable when Put returns. size is −1 if it is
 	// unknown. An *io.SectionReader is sent without a copy in memory.
 	Put(ctx context.Context, key string, body io.Reader, size int64) error
-	// GetRange returns length bytes from a position on, or all of them if length is −1.
+	// GetRange returns length bytes from a position on, or all of them if length is −1. It fails with ErrTooShort
+	// if the range is not within the object. The caller may pause between reads.
 	GetRange(ctx context.Context, key string, position, length int64) (io.ReadCloser, error)
 	// Delete removes objects in the given order. A missing object is no error.
 	Delete(ctx context.Context, keys ...string) error

@@ -93,6 +93,11 @@ func profileSource(transport *http.Transport) (keySource, error) {
 		return keySource{}, fmt.Errorf("%s has role_arn, which is not supported; use credential_process, or AWS_ROLE_ARN with AWS_WEB_IDENTITY_TOKEN_FILE", name)
 	case !hasCredentials(profile):
 		return keySource{}, fmt.Errorf("%s is missing or has no credentials; check AWS_PROFILE and ~/.aws/credentials", name)
+	case profile["aws_access_key_id"]+profile["aws_secret_access_key"] != "": // minio-go would need a readable home
+		return keySource{name: name, local: true, load: func(context.Context) (credentials.Value, error) {
+			profile, err := readProfile()
+			return keyValue(profile["aws_access_key_id"], profile["aws_secret_access_key"], profile["aws_session_token"]), err
+		}}, nil
 	}
 	return providerSource(name, &credentials.FileAWSCredentials{}, transport), nil
 }
@@ -180,7 +185,7 @@ func readProfile() (map[string]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", shared.variable, err)
 		}
-		sections, err := ini.LoadSources(ini.LoadOptions{AllowNestedValues: true}, data)
+		sections, err := ini.LoadSources(ini.LoadOptions{SpaceBeforeInlineComment: true, AllowNestedValues: true}, data)
 		if err != nil { // it may quote a secret
 			return nil, fmt.Errorf("%s is not in INI format", file)
 		}

@@ -1,8 +1,12 @@
 package bucket
 
 import (
+	"bufio"
+	"bytes"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 
@@ -24,6 +28,9 @@ func hasCode(err error, code string) bool {
 
 // explain turns an error of minio-go into one of this package.
 func (b *s3) explain(err error) error {
+	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
+		return fmt.Errorf("%w; set AWS_CA_BUNDLE to a PEM file with that authority", err)
+	}
 	response, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {
 		return err
@@ -57,4 +64,45 @@ func (b *s3) explain(err error) error {
 		return fmt.Errorf("%w: %w; check the credentials from %s, and their permissions", ErrDenied, r, b.keys.source.name)
 	}
 	return r
+}
+
+// checkOrigin finds responses of other web servers that minio-go would take for a success, an empty listing or a missing
+// object. It leaves the body as it is.
+func checkOrigin(request *http.Request, response *http.Response) error {
+	foreign := false
+	switch status := response.StatusCode; {
+	case status == http.StatusOK && request.Method == http.MethodPut:
+		foreign = response.Header.Get("ETag") == ""
+	case status == http.StatusOK:
+		foreign = strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
+	case status == http.StatusNotFound:
+		body := bufio.NewReader(response.Body)
+		response.Body = struct {
+			io.Reader
+			io.Closer
+		}{body, response.Body}
+		start, err := body.Peek(512)
+		if err != nil && err != io.EOF {
+			return err
+		}
+		foreign = !bytes.Contains(start, []byte("<Error"))
+	}
+	if foreign {
+		return fmt.Errorf("the response with HTTP status %d is not from an S3 store; check the endpoint", response.StatusCode)
+	}
+	return nil
+}
+
+// s3Only is a transport that refuses the responses of other web servers.
+type s3Only struct{ next http.RoundTripper }
+
+func (t s3Only) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.next.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	if err := checkOrigin(request, response); err != nil {
+		return nil, errors.Join(err, response.Body.Close())
+	}
+	return response, nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/url"
 	"os"
 	"strings"
@@ -49,10 +48,10 @@ func (b *s3) configure(env Env) error {
 	b.transport.TLSClientConfig.InsecureSkipVerify = b.settings.SkipCertificateCheck
 	secure := endpoint.Scheme == "https"
 	b.checksums.safePath = secure || endpoint.Hostname() == "localhost" || net.ParseIP(endpoint.Hostname()).IsLoopback()
-	var transport http.RoundTripper = &watchedTransport{next: b.transport, attemptTimeout: b.settings.AttemptTimeout}
+	transport := &watchedTransport{next: b.transport, attemptTimeout: b.settings.AttemptTimeout}
 	b.core, err = minio.NewCore(endpoint.Host, &minio.Options{
 		Creds: b.keys.signer, Secure: secure, Region: region, BucketLookup: bucketLookup(b.settings.PathStyle),
-		Transport: transport, MaxRetries: attempts,
+		Transport: s3Only{transport}, MaxRetries: attempts,
 	})
 	if err != nil {
 		return err

@@ -30,7 +30,7 @@ func (b *s3) Put(ctx context.Context, key string, body io.Reader, size int64) er
 }
 
 // sendChecked calls send until the store has accepted a part with its checksum. send returns the store's CRC32C.
-func (b *s3) sendChecked(ctx context.Context, part *io.SectionReader, send func(context.Context, digest) (string, error)) error {
+func (b *s3) sendChecked(ctx context.Context, part *io.SectionReader, send func(context.Context, io.Reader, digest) (string, error)) error {
 	for attempt := 1; ; attempt++ {
 		if err := waitForLimiter(ctx, part.Size()); err != nil {
 			return err
@@ -41,7 +41,8 @@ func (b *s3) sendChecked(ctx context.Context, part *io.SectionReader, send func(
 		}
 		var repeated string
 		err = b.call(ctx, func(ctx context.Context) (err error) {
-			repeated, err = send(ctx, sums)
+			body := rewound(part)
+			repeated, err = send(withSection(ctx, body), body, sums)
 			return err
 		})
 		if again, err := b.checksums.check(sums, repeated, err); !again || attempt == attempts {
@@ -50,13 +51,13 @@ func (b *s3) sendChecked(ctx context.Context, part *io.SectionReader, send func(
 	}
 }
 
-func (b *s3) putWhole(ctx context.Context, key string, body *io.SectionReader) error {
-	return b.sendChecked(ctx, body, func(ctx context.Context, sums digest) (string, error) {
+func (b *s3) putWhole(ctx context.Context, key string, whole *io.SectionReader) error {
+	return b.sendChecked(ctx, whole, func(ctx context.Context, body io.Reader, sums digest) (string, error) {
 		options := minio.PutObjectOptions{StorageClass: b.settings.StorageClass, DisableContentSha256: true}
 		if sums.crc != "" {
 			options.UserMetadata = map[string]string{crcHeader: sums.crc}
 		}
-		info, err := b.core.PutObject(ctx, b.settings.Bucket, key, rewound(body), body.Size(), sums.md5, "", options)
+		info, err := b.core.PutObject(ctx, b.settings.Bucket, key, body, whole.Size(), sums.md5, "", options)
 		return info.ChecksumCRC32C, err
 	})
 }
@@ -111,12 +112,12 @@ func (m *multipart) create(ctx context.Context) (err error) {
 
 func (m *multipart) putPart(ctx context.Context, part *io.SectionReader) error {
 	done := minio.CompletePart{PartNumber: len(m.parts) + 1}
-	err := m.sendChecked(ctx, part, func(ctx context.Context, sums digest) (string, error) {
+	err := m.sendChecked(ctx, part, func(ctx context.Context, body io.Reader, sums digest) (string, error) {
 		options := minio.PutObjectPartOptions{Md5Base64: sums.md5, DisableContentSha256: true}
 		if sums.crc != "" {
 			options.CustomHeader = http.Header{crcHeader: {sums.crc}}
 		}
-		info, err := m.core.PutObjectPart(ctx, m.settings.Bucket, m.key, m.id, done.PartNumber, rewound(part), part.Size(), options)
+		info, err := m.core.PutObjectPart(ctx, m.settings.Bucket, m.key, m.id, done.PartNumber, body, part.Size(), options)
 		done.ETag, done.ChecksumCRC32C = info.ETag, info.ChecksumCRC32C
 		return info.ChecksumCRC32C, err
 	})

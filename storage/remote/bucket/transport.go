@@ -6,7 +6,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"os"
@@ -63,8 +62,3 @@ func readAuthorities(fsys vfs.FS, file string) (*x509.CertPool, error) {
 	}
 	return roots, nil
 }
-
-// bulkConn sends the bodies of requests in large writes.
-type bulkConn struct{ net.Conn }
-
-func (c *bulkConn) ReadFrom(body io.Reader) (int64, error) { return copyAll(c.Conn, body) }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"net/http/httptrace"
 	"time"
 )
 
@@ -42,9 +43,9 @@ func (t *watchedTransport) RoundTrip(request *http.Request) (*http.Response, err
 	defer cancelAfter(t.attemptTimeout, "s3.api.call.attempt.timeout", w.cancel)()
 	request = request.WithContext(w.ctx)
 	if request.Body != nil {
-		body := &requestBody{ReadCloser: request.Body, watchdog: w, turn: make(chan struct{}, 1)}
-		body.turn <- struct{}{}
+		body := newRequestBody(request.Body, w)
 		defer body.detach()
+		request = request.WithContext(httptrace.WithClientTrace(w.ctx, &httptrace.ClientTrace{GotConn: body.attach}))
 		request.Body = body
 	}
 	response, err := t.next.RoundTrip(request)
@@ -75,28 +76,6 @@ func startWatchdog(ctx context.Context, stall time.Duration) *watchdog {
 }
 
 func (w *watchdog) restart() { w.timer.Reset(w.stall) }
-
-// requestBody counts each read as progress.
-type requestBody struct {
-	io.ReadCloser
-	*watchdog
-	turn chan struct{} // has a value while nobody reads; closed by detach
-}
-
-func (b *requestBody) Read(p []byte) (int, error) {
-	if _, ok := <-b.turn; !ok {
-		return 0, io.EOF // net/http reports an error if this is too early
-	}
-	defer func() { b.turn <- struct{}{} }()
-	defer b.restart()
-	return b.ReadCloser.Read(p)
-}
-
-// detach ends all reads. net/http may go on reading after a response, when the caller reuses the buffer or closes the file.
-func (b *requestBody) detach() {
-	<-b.turn
-	close(b.turn)
-}
 
 // responseBody runs the watchdog only during reads, so its reader may pause.
 type responseBody struct {

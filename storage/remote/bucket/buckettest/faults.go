@@ -73,7 +73,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, err := body.ReadFrom(r.Body)
 	hangUpIf(err != nil)
 	r = r.Clone(r.Context())
-	r.Body = io.NopCloser(body)
+	r.Body = io.NopCloser(bytes.NewReader(body.Bytes()))
 	hangUpIf(async.Sleep(r.Context(), time.Duration(s.delay.Load())) != nil)
 	fault, changed := s.fault(r)
 	for ; fault == Hang; fault, changed = s.fault(r) {

@@ -1,0 +1,119 @@
+package bucket
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http/httptrace"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+)
+
+// sendfileBytes limits one system call, so that other threads get the processor in time.
+const sendfileBytes = 1 << 20
+
+type sectionKey struct{}
+
+// withSection tells the connection what the body of a request is. minio-go and net/http hide it in their wrappers.
+func withSection(ctx context.Context, body *io.SectionReader) context.Context {
+	return context.WithValue(ctx, sectionKey{}, body)
+}
+
+// requestBody is the body of one attempt. Each use counts as progress.
+type requestBody struct {
+	io.ReadCloser
+	*watchdog
+	turn chan struct{} // has a value while nobody uses the body; closed by detach
+	conn atomic.Pointer[bulkConn]
+}
+
+func newRequestBody(body io.ReadCloser, w *watchdog) *requestBody {
+	b := &requestBody{ReadCloser: body, watchdog: w, turn: make(chan struct{}, 1)}
+	b.turn <- struct{}{}
+	return b
+}
+
+// attach tells a connection without TLS which body it will send.
+func (b *requestBody) attach(info httptrace.GotConnInfo) {
+	if conn, ok := info.Conn.(*bulkConn); ok {
+		b.conn.Store(conn)
+		conn.body.Store(b)
+	}
+}
+
+// detach ends all uses. net/http may go on sending after a response, when the caller reuses the buffer or closes the file.
+func (b *requestBody) detach() {
+	<-b.turn
+	close(b.turn)
+	if conn := b.conn.Load(); conn != nil {
+		conn.body.CompareAndSwap(b, nil)
+	}
+}
+
+// use calls f unless the body is detached.
+func (b *requestBody) use(f func() (int, error)) (int, error) {
+	if _, ok := <-b.turn; !ok {
+		return 0, io.EOF // net/http reports an error if this is too early
+	}
+	defer func() { b.turn <- struct{}{} }()
+	defer b.restart()
+	return f()
+}
+
+func (b *requestBody) Read(p []byte) (int, error) {
+	return b.use(func() (int, error) { return b.ReadCloser.Read(p) })
+}
+
+// sendFile lets the kernel send as much of the body as it can. Reading and writing the rest shows any error.
+func (b *requestBody) sendFile(conn net.Conn) (sent int64) {
+	section, isSection := b.ctx.Value(sectionKey{}).(*io.SectionReader)
+	tcp, isTCP := conn.(*net.TCPConn)
+	if !isSection || !isTCP {
+		return 0
+	}
+	raw, err := tcp.SyscallConn()
+	if err != nil {
+		return 0
+	}
+	_ = raw.Write(func(socket uintptr) (done bool) {
+		for {
+			n, err := b.use(func() (int, error) { return sendPiece(int(socket), section) })
+			sent += int64(n)
+			if n == 0 && err != syscall.EINTR {
+				return err != syscall.EAGAIN
+			}
+		}
+	})
+	return sent
+}
+
+// sendPiece sends the next bytes of a section if it is in a file of the operating system, and skips them in the section.
+func sendPiece(socket int, section *io.SectionReader) (int, error) {
+	outer, start, size := section.Outer()
+	file, ok := outer.(vfs.OSFiler)
+	position, _ := section.Seek(0, io.SeekCurrent)
+	if !ok || position >= size {
+		return 0, nil
+	}
+	n, err := syscall.Sendfile(socket, int(file.OSFile().Fd()), new(start+position), int(min(size-position, sendfileBytes)))
+	n = max(n, 0) // macOS returns bytes together with an error
+	_, _ = section.Seek(int64(n), io.SeekCurrent)
+	return n, err
+}
+
+// bulkConn sends the bodies of requests with sendfile(2), or in large writes.
+type bulkConn struct {
+	net.Conn
+	body atomic.Pointer[requestBody] // of the current request
+}
+
+// ReadFrom gets the rest of the current body from net/http.
+func (c *bulkConn) ReadFrom(rest io.Reader) (sent int64, err error) {
+	if body := c.body.Load(); body != nil {
+		sent = body.sendFile(c.Conn)
+	}
+	copied, err := copyAll(c.Conn, rest)
+	return sent + copied, err
+}
