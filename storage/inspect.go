@@ -24,9 +24,10 @@ type InspectedDir struct {
 // InspectedPartition is a partition's directory.
 type InspectedPartition struct {
 	protocol.TopicPartition
-	ID    protocol.TopicID // zero if the directory does not say it
-	Epoch int32            // the latest leader epoch with records, or −1 if it is not known
-	Empty bool             // it never had a record
+	ID     protocol.TopicID // zero if the directory does not say it
+	Epoch  int32            // the latest leader epoch with records, or −1 if it is not known
+	Empty  bool             // it never had a record
+	Tiered bool             // its older records may be in remote storage
 }
 
 // Inspect reads which partitions are in a log directory while its broker is stopped. It opens no log and
@@ -59,6 +60,9 @@ func Inspect(fsys vfs.FS, path string) (InspectedDir, error) {
 			return found, err
 		}
 		if p.Empty, err = commitlog.NeverHadRecords(fsys, filepath.Join(path, name)); err != nil {
+			return found, err
+		}
+		if p.Tiered, err = commitlog.HasRemoteRecords(fsys, filepath.Join(path, name)); err != nil {
 			return found, err
 		}
 		found.Partitions = append(found.Partitions, p)

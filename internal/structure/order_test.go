@@ -45,7 +45,7 @@ var layers = []string{
 	"brokertest",
 
 	"broker",
-	"broker/internal/consoleclient broker/internal/control broker/internal/reporter broker/internal/startup",
+	"broker/bucketrestore broker/internal/consoleclient broker/internal/control broker/internal/reporter broker/internal/startup",
 	"broker/internal/health broker/internal/listener broker/internal/offline broker/internal/shutdown",
 	"broker/api broker/backup broker/console broker/internal/configs broker/internal/zookeeper broker/web",
 	"broker/backup/review broker/console/history broker/console/search broker/cruisecontrol broker/fetch broker/internal/coordinators broker/server",
@@ -75,7 +75,7 @@ var layers = []string{
 
 	"tiering",
 	"tiering/reader tiering/reader/readertest",
-	"tiering/catalog",
+	"tiering/catalog tiering/heartbeat tiering/inventory",
 
 	"coordinator coordinator/coordinatortest",
 

@@ -61,3 +61,12 @@ func NeverHadRecords(fsys vfs.FS, dir string) (bool, error) {
 	}
 	return true, nil
 }
+
+// HasRemoteRecords reports whether the log in dir is marked as one whose older records may be in remote storage.
+func HasRemoteRecords(fsys vfs.FS, dir string) (bool, error) {
+	_, err := fsys.Stat(filepath.Join(dir, tieredFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
+}

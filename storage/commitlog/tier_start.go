@@ -27,6 +27,12 @@ func (l *Log) StartAt(next, start int64, epochs, snapshot []byte) error {
 	return l.startAfter(part)
 }
 
+// CheckStartAt returns the error that Log.StartAt returns for invalid arguments.
+func CheckStartAt(next, start int64, epochs, snapshot []byte) error {
+	_, err := parseRemotePart(next, start, epochs, snapshot)
+	return err
+}
+
 func parseRemotePart(next, start int64, checkpoint, snapshot []byte) (remotePart, error) {
 	if start < 0 || start > next {
 		return remotePart{}, fmt.Errorf("the log start offset is %d", start)

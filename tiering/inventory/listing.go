@@ -1,0 +1,108 @@
+// Package inventory finds out from the objects alone what a bucket has: which topics, which segments are complete, and
+// which of them form the log of a partition. It is for the case that __remote_log_metadata is lost. It only reads.
+package inventory
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+// Topic is what a bucket has under one topic id.
+type Topic struct {
+	Name     string
+	ID       protocol.TopicID
+	Uploads  []*Upload // sorted by partition and first offset
+	Modified time.Time // of the newest object, by the store's clock
+}
+
+// Upload has the objects of one attempt to copy a segment.
+type Upload struct {
+	identity
+	Modified time.Time // of the newest object, by the store's clock
+	sizes    sizes
+
+	// ReadManifests sets one of these, unless the upload has no manifest.
+	Segment *remote.Segment
+	Damage  error
+}
+
+// identity is what the key of an object says.
+type identity struct {
+	Partition remote.Partition
+	ID        remote.SegmentID
+	Start     int64
+}
+
+// sizes has the sizes of an upload's objects.
+type sizes struct{ log, indexes, manifest int64 }
+
+// missing is the size of an object that does not exist.
+const missing = -1
+
+func (u *Upload) add(object objects.Listed) {
+	switch object.Suffix {
+	case objects.LogSuffix:
+		u.sizes.log = object.Size
+	case objects.IndexesSuffix:
+		u.sizes.indexes = object.Size
+	case objects.ManifestSuffix:
+		u.sizes.manifest = object.Size
+	}
+	if object.Modified.After(u.Modified) {
+		u.Modified = object.Modified
+	}
+}
+
+// List returns the topics in a store, sorted by name. Of topics with one name, that with the newest object comes first.
+func List(ctx context.Context, store *objects.Store) ([]*Topic, error) {
+	uploads, err := listUploads(ctx, store, nil)
+	if err != nil {
+		return nil, err
+	}
+	var topics []*Topic
+	var t *Topic
+	for _, u := range uploads {
+		if t == nil || t.Name != u.Partition.Topic || t.ID != u.Partition.TopicID {
+			t = &Topic{Name: u.Partition.Topic, ID: u.Partition.TopicID}
+			topics = append(topics, t)
+		}
+		if t.Uploads = append(t.Uploads, u); u.Modified.After(t.Modified) {
+			t.Modified = u.Modified
+		}
+	}
+	slices.SortStableFunc(topics, func(a, b *Topic) int { return cmp.Or(cmp.Compare(a.Name, b.Name), b.Modified.Compare(a.Modified)) })
+	return topics, nil
+}
+
+// listUploads returns the uploads of a partition, or all if p is nil.
+func listUploads(ctx context.Context, store *objects.Store, p *remote.Partition) ([]*Upload, error) {
+	found := map[identity]*Upload{}
+	for object, err := range store.List(ctx, p) {
+		if err != nil {
+			return nil, fmt.Errorf("list the remote segments: %w", err)
+		}
+		id := identity{object.Partition, object.ID, object.Start}
+		if found[id] == nil {
+			found[id] = &Upload{identity: id, sizes: sizes{missing, missing, missing}}
+		}
+		found[id].add(object)
+	}
+	return slices.SortedFunc(maps.Values(found), func(a, b *Upload) int {
+		return cmp.Or(cmp.Compare(a.Partition.Topic, b.Partition.Topic), bytes.Compare(a.Partition.TopicID[:], b.Partition.TopicID[:]),
+			cmp.Compare(a.Partition.Partition, b.Partition.Partition), cmp.Compare(a.Start, b.Start), bytes.Compare(a.ID[:], b.ID[:]))
+	}), nil
+}
+
+// SameObjects reports whether two listings of a topic have the same objects.
+func (t *Topic) SameObjects(other *Topic) bool {
+	return slices.EqualFunc(t.Uploads, other.Uploads, func(a, b *Upload) bool { return a.identity == b.identity && a.sizes == b.sizes })
+}

@@ -1,0 +1,174 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/producerstate"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+// Log is the newest run of a partition's records that a bucket has without a gap.
+type Log struct {
+	Start, Next int64             // its first offset, and the one after its last; both are 0 without a usable segment
+	Segments    []*remote.Segment // they may overlap
+	Skipped     map[Reason][]*Upload
+	Gap         int64 // the first missing offset below Start, if Skipped has segments below a gap
+
+	// The state at Next.
+	Epochs, Snapshot  []byte
+	HighestEpoch      int32
+	HighestProducerID int64
+	Open              []producerstate.Producer // those with an open transaction
+
+	uploads []*Upload
+	lineage remote.Lineage
+}
+
+// Reason says why an upload is no part of a log.
+type Reason string
+
+// The reasons.
+const (
+	Incomplete Reason = "incomplete" // it has no manifest: its upload or its deletion was interrupted
+	Unreadable Reason = "unreadable" // see Upload.Damage
+	Deleted    Reason = "deleted"    // it ends below the log start offset
+	Diverged   Reason = "diverged"   // a later leader did not have its records
+	BelowGap   Reason = "below-gap"  // the records that follow it are missing
+)
+
+// Logs returns the log of each partition that has uploads. Call ReadManifests first.
+func Logs(ctx context.Context, store *objects.Store, uploads []*Upload) (map[remote.Partition]*Log, error) {
+	logs := map[remote.Partition]*Log{}
+	for _, u := range uploads {
+		if logs[u.Partition] == nil {
+			logs[u.Partition] = &Log{Skipped: map[Reason][]*Upload{}}
+		}
+		logs[u.Partition].uploads = append(logs[u.Partition].uploads, u)
+	}
+	return logs, inParallel(ctx, slices.Collect(maps.Values(logs)), func(ctx context.Context, l *Log) error {
+		if err := l.findEnd(ctx, store); err != nil {
+			return err
+		}
+		l.findStart()
+		l.sortUploads()
+		return nil
+	})
+}
+
+// complete returns the uploads that have a Segment.
+func (l *Log) complete() []*Upload {
+	return slices.DeleteFunc(slices.Clone(l.uploads), func(u *Upload) bool { return u.Segment == nil })
+}
+
+// findEnd takes the state from the last segment of the newest leader epoch. After an unclean election, this is not
+// always the segment with the highest offset.
+func (l *Log) findEnd(ctx context.Context, store *objects.Store) error {
+	lastEpoch := func(u *Upload) int32 { return u.Segment.Epochs[len(u.Segment.Epochs)-1].Epoch }
+	candidates := l.complete()
+	slices.SortStableFunc(candidates, func(a, b *Upload) int {
+		return cmp.Or(cmp.Compare(lastEpoch(a), lastEpoch(b)), cmp.Compare(a.Segment.End, b.Segment.End), a.Modified.Compare(b.Modified))
+	})
+	for _, u := range slices.Backward(candidates) {
+		l.HighestEpoch = max(l.HighestEpoch, lastEpoch(u))
+		if err := u.read(ctx, func() error { return l.readState(ctx, store, u.Segment) }); err != nil || u.Damage == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (l *Log) readState(ctx context.Context, store *objects.Store, last *remote.Segment) error {
+	m, err := store.Manifest(ctx, last)
+	if err != nil {
+		return err
+	}
+	checkpoint, err := store.ReadIndex(ctx, last, m, objects.Epochs)
+	if err != nil {
+		return err
+	}
+	snapshot, err := store.ReadIndex(ctx, last, m, objects.Snapshot)
+	if err != nil {
+		return err
+	}
+	if err := l.setState(last, checkpoint, snapshot); err != nil {
+		return fmt.Errorf("its indexes: %w: %w", objects.ErrDamaged, err)
+	}
+	return nil
+}
+
+// setState changes nothing if it returns an error.
+func (l *Log) setState(last *remote.Segment, checkpoint, snapshot []byte) error {
+	epochs, err := commitlog.ParseEpochs(checkpoint)
+	if err != nil {
+		return err
+	}
+	lineage := remote.Lineage{Epochs: epochs, End: last.End + 1}
+	if lineage.LastShared(last) != last.End {
+		return fmt.Errorf("the leader epochs do not match the manifest at offset %d", last.End)
+	}
+	if err := commitlog.CheckStartAt(lineage.End, last.End, checkpoint, snapshot); err != nil {
+		return err
+	}
+	producers, err := producerstate.Decode(snapshot)
+	if err != nil {
+		return err
+	}
+	l.lineage, l.Next, l.Epochs, l.Snapshot = lineage, lineage.End, checkpoint, snapshot
+	l.HighestEpoch = max(l.HighestEpoch, epochs[len(epochs)-1].Epoch)
+	for _, p := range producers {
+		if l.HighestProducerID = max(l.HighestProducerID, p.ID); p.TxnFirstOffset >= 0 {
+			l.Open = append(l.Open, p)
+		}
+	}
+	return nil
+}
+
+// findStart goes back from the end as long as segments have the lineage's records. The lineage begins at the log start
+// offset of the time of the last upload, so records that were deleted before then stay deleted.
+func (l *Log) findStart() {
+	l.Start = l.Next
+	for _, u := range slices.Backward(l.complete()) {
+		if last := l.lineage.LastShared(u.Segment); last >= 0 && last >= l.Start-1 {
+			l.Start = min(l.Start, max(u.Start, u.Segment.Epochs[0].Start, l.lineage.Epochs[0].Start))
+		}
+	}
+}
+
+// sortUploads puts each upload into Segments or Skipped.
+func (l *Log) sortUploads() {
+	for _, u := range l.uploads {
+		reason := l.whySkipped(u)
+		if reason == "" {
+			l.Segments = append(l.Segments, u.Segment)
+			continue
+		}
+		l.Skipped[reason] = append(l.Skipped[reason], u)
+		if reason == BelowGap {
+			l.Gap = max(l.Gap, l.lineage.LastShared(u.Segment)+1)
+		}
+	}
+}
+
+func (l *Log) whySkipped(u *Upload) Reason {
+	switch {
+	case u.Damage != nil:
+		return Unreadable
+	case u.Segment == nil:
+		return Incomplete
+	case u.Segment.End < l.lineage.Epochs[0].Start:
+		return Deleted
+	}
+	switch last := l.lineage.LastShared(u.Segment); {
+	case last < 0:
+		return Diverged
+	case last < l.Start:
+		return BelowGap
+	}
+	return ""
+}
