@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -40,6 +41,13 @@ type storedBroker struct {
 
 func startStoredBroker(t *testing.T) *storedBroker {
 	t.Helper()
+	b := newStoredBroker(t, nil)
+	b.start()
+	return b
+}
+
+func newStoredBroker(t *testing.T, settings map[string]string) *storedBroker {
+	t.Helper()
 	t.Setenv("KAFKA_OPTS", "")
 	t.Setenv(connect.FileVariable, "")
 	dir := t.TempDir()
@@ -48,13 +56,13 @@ func startStoredBroker(t *testing.T) *storedBroker {
 		"broker.id": "1", "log.dirs": b.logs, "zookeeper.connect": "embedded", "metrics.listener": "off", "listeners": "PLAINTEXT://127.0.0.1:0",
 		"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1", "group.share.assignment.interval.ms": "0",
 	}
+	maps.Copy(b.settings, settings)
 	var text strings.Builder
 	for name, value := range b.settings {
 		fmt.Fprintf(&text, "%s=%s\n", name, value)
 	}
 	b.must(os.WriteFile(b.file, []byte(text.String()), 0o600))
 	t.Cleanup(b.stop)
-	b.start()
 	return b
 }
 

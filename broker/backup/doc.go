@@ -1,5 +1,6 @@
 // Package backup saves the state of a cluster from ZooKeeper to a file, restores it, and rebuilds
-// topics from the log directories of brokers if there is no backup.
+// topics from the log directories of brokers if there is no backup. It also writes the znodes for a
+// restore from a bucket (tiered.go).
 //
 // Brokers keep numbers that only grow: leader epochs, the controller epoch and producer ids. A
 // backup is older than the records, so a restore continues all of them far above the numbers that

@@ -18,14 +18,18 @@ type marker struct {
 	Source  source `json:"restore_from"`
 	Cluster string `json:"cluster"`
 	Epoch   int32  `json:"epoch"` // with which all partitions continue
+	// A restore from a bucket creates the logs of these topic ids on this broker.
+	Broker int32    `json:"broker,omitempty"`
+	Topics []string `json:"topics,omitempty"`
 }
 
 // source says where a restore gets the state from.
 type source string
 
 const (
-	fromFile source = "backup"
-	fromLogs source = "logs"
+	fromFile   source = "backup"
+	fromLogs   source = "logs"
+	fromBucket source = "bucket"
 )
 
 var errUnfinished = errors.New("a restore of this cluster has not finished: repeat it first")

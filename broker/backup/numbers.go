@@ -56,8 +56,10 @@ func highestLogEpoch(dirs []storage.InspectedDir) (highest int32) {
 //
 // The block begins at the current time in microseconds since 1970. No cluster allocates a million ids each
 // second, so this is also above all ids that were allocated since an earlier restore.
-func nextProducerIDs(now time.Time, known ...[]Node) ([]byte, error) {
-	last := now.UnixMicro()
+//
+// used is the highest id in records. A client can invent any id, so it counts only if it leaves enough others.
+func nextProducerIDs(now time.Time, used int64, known ...[]Node) ([]byte, error) {
+	last := max(now.UnixMicro(), min(used, math.MaxInt64/2))
 	for _, nodes := range known {
 		if n := find(nodes, zkmeta.ProducerIDBlockPath); n != nil && n.Data != nil {
 			if b, err := zkmeta.DecodeProducerIDBlock(n.Data); err == nil {

@@ -62,7 +62,7 @@ type foundLog struct {
 // leader, and the replica with the most records leads next. If the logs turn out to have different records, the
 // follower keeps its log and reports it (package review). The next plan makes a new topic of that log.
 func PlanRebuild(dirs []storage.InspectedDir, e *Existing) (p *Plan, err error) {
-	if e.marker.Source == fromFile {
+	if e.marker.Source != "" && e.marker.Source != fromLogs {
 		return nil, errUnfinished
 	}
 	p = &Plan{Cluster: e.Cluster, existing: e, brokers: map[int32]bool{}, renames: map[string][]storage.Rename{}}

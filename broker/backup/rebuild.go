@@ -108,7 +108,7 @@ func (p *Plan) nodes(configOf func(topic string) map[string]string) ([]Node, err
 	if err != nil {
 		return nil, err
 	}
-	ids, err := nextProducerIDs(time.Now(), p.existing.nodes)
+	ids, err := nextProducerIDs(time.Now(), 0, p.existing.nodes)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -74,6 +75,23 @@ func (s *Snapshot) CheckCluster(e *Existing, dirs []storage.InspectedDir) error 
 		"to restore the backup beside that cluster, add another path to zookeeper.connect", e.Cluster, s.Cluster)
 }
 
+// checkUnchanged returns an error if a broker or another restore has used ZooKeeper since Inspect.
+func (e *Existing) checkUnchanged(ctx context.Context, zk *session.Client) error {
+	now, err := Inspect(ctx, zk)
+	if err == nil && (now.Cluster != e.Cluster || now.marker.Epoch != e.marker.Epoch || !bytes.Equal(now.Data(zkmeta.ControllerEpochPath), e.Data(zkmeta.ControllerEpochPath))) {
+		return errors.New("a broker or another restore has changed ZooKeeper meanwhile: repeat the command")
+	}
+	return err
+}
+
+// Data returns the data of a znode, or nil.
+func (e *Existing) Data(path string) []byte {
+	if n := find(e.nodes, path); n != nil {
+		return n.Data
+	}
+	return nil
+}
+
 // below returns the znodes below a path, sorted.
 func (e *Existing) below(path string) []Node {
 	search := func(path string) int {
@@ -134,7 +152,7 @@ func (s *Snapshot) continued(e *Existing, epoch int32, now time.Time) ([]Node, e
 	if err != nil {
 		return nil, err
 	}
-	ids, err := nextProducerIDs(now, s.Nodes, e.nodes)
+	ids, err := nextProducerIDs(now, 0, s.Nodes, e.nodes)
 	if err != nil {
 		return nil, err
 	}

@@ -304,7 +304,7 @@ func TestNumbersOnlyGrow(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, known := range [][]Node{nil, {{Path: zkmeta.ProducerIDBlockPath}}, {{Path: zkmeta.ProducerIDBlockPath, Data: data}}} {
-		next, err := nextProducerIDs(time.Now(), known, nil)
+		next, err := nextProducerIDs(time.Now(), 0, known, nil)
 		if err != nil {
 			t.Fatal(err)
 		}

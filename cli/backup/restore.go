@@ -23,11 +23,12 @@ import (
 type restoreOptions struct {
 	fromLogs, pending      bool
 	dirs, confirm, discard []string
+	bucket                 bucketOptions
 }
 
 // actions counts the flags that take the place of the backup's file.
 func (o *restoreOptions) actions(cmd *cobra.Command) (n int) {
-	for _, given := range []bool{o.fromLogs, o.pending, cmd.Flags().Changed("confirm"), cmd.Flags().Changed("discard")} {
+	for _, given := range []bool{o.fromLogs, o.bucket.chosen, o.pending, cmd.Flags().Changed("confirm"), cmd.Flags().Changed("discard")} {
 		if given {
 			n++
 		}
@@ -39,17 +40,17 @@ func (o *restoreOptions) check(cmd *cobra.Command, args []string) error {
 	actions := o.actions(cmd)
 	switch most := 2 - actions; {
 	case actions > 1:
-		return exit.Usagef("give only one of --from-logs, --pending, --confirm and --discard")
+		return exit.Usagef("give only one of --from-logs, --from-bucket, --pending, --confirm and --discard")
 	case len(args) > most:
 		return exit.Usagef("gracchus restore does not take the argument %q", args[most])
 	case actions == 0 && len(args) == 0:
-		return exit.Usagef("name the file of the backup, or say --from-logs if there is none")
+		return exit.Usagef("name the file of the backup, or say --from-logs or --from-bucket if there is none")
 	case !o.fromLogs && len(o.dirs) > 0:
 		return exit.Usagef("--log-dirs is only for --from-logs")
-	case actions == 1 && !o.fromLogs && !o.pending && len(o.confirm)+len(o.discard) == 0:
+	case actions == 1 && !o.fromLogs && !o.bucket.chosen && !o.pending && len(o.confirm)+len(o.discard) == 0:
 		return exit.Usagef("name the topics; gracchus restore --pending lists them")
 	}
-	return nil
+	return o.bucket.check(cmd)
 }
 
 // RestoreCommand returns the command "restore".
@@ -57,9 +58,9 @@ func RestoreCommand() *cobra.Command {
 	var flags cmdline.Settings
 	var o restoreOptions
 	cmd := &cobra.Command{
-		Use:                   "restore FILE|--from-logs|--pending|--confirm TOPICS|--discard TOPICS [server.properties] [--yes] [--log-dirs DIR]... [--override name=value]...",
+		Use:                   "restore FILE|--from-logs|--from-bucket|--pending|--confirm TOPICS|--discard TOPICS [server.properties] [--yes] [--log-dirs DIR]... [--override name=value]...",
 		DisableFlagsInUseLine: true,
-		Short:                 "Restore the state of a cluster in ZooKeeper from a backup, or from log directories",
+		Short:                 "Restore a cluster from a backup, from log directories, or from the bucket of its tiered topics",
 		Long: `Restores the state of a cluster in ZooKeeper from a file of "gracchus backup",
 or rebuilds it from the log directories of its brokers. Stop all brokers first,
 and give the server.properties of one of them.
@@ -87,10 +88,18 @@ for each topic by name. Until then doctor and status fail. While brokers run:
   --discard   deletes the stray logs of these topics: those that ZooKeeper does
               not account for, and that --from-logs would bring back
 
+With --from-bucket, the command brings back tiered topics after all disks were
+lost, also from a bucket that Kafka wrote. Run it once, on the machine of one
+broker. If you have a backup, restore that first, and start no broker in between.
+It shows the partitions and their offsets, and writes them after you agree. It
+only reads the bucket, and refuses while the old cluster still writes there.
+
 An interrupted restore can be repeated. No broker starts before it is complete.`,
 		Example: `  gracchus restore cluster.backup server.properties
   gracchus restore --from-logs server.properties
   gracchus restore --from-logs server.properties --log-dirs /mnt/broker2/kafka-logs --log-dirs /mnt/broker3/kafka-logs
+  gracchus restore --from-bucket server.properties
+  gracchus restore --from-bucket server.properties --topics orders --partitions orders=12
   gracchus restore --pending server.properties
   gracchus restore --confirm orders,payments server.properties`,
 		Args: o.check,
@@ -99,6 +108,9 @@ An interrupted restore can be repeated. No broker starts before it is complete.`
 			settings, _, err := flags.Load(cmdline.FileArgument(args, 1-actions))
 			if err != nil {
 				return exit.With(exit.Usage, err)
+			}
+			if o.bucket.chosen { // without a time limit, because a bucket can be large
+				return restoreFromBucket(cmd, settings, o.bucket.Options)
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), cmdline.ZooKeeperLimit)
 			defer cancel()
@@ -112,6 +124,7 @@ An interrupted restore can be repeated. No broker starts before it is complete.`
 		},
 	}
 	flags.Add(cmd)
+	o.bucket.add(cmd)
 	cmd.Flags().BoolVar(&o.fromLogs, "from-logs", false, "add topics, partitions and replicas that are in log directories, but not in ZooKeeper")
 	cmd.Flags().StringSliceVar(&o.dirs, "log-dirs", nil, "with --from-logs: a log `directory` of another broker, besides those in log.dirs; may be repeated")
 	cmd.Flags().BoolVar(&o.pending, "pending", false, "list the topics that wait for a decision")

@@ -32,6 +32,7 @@ type access struct {
 	running bool                          // the embedded ZooKeeper belongs to a broker that runs
 	isNew   bool                          // no broker has used the embedded ZooKeeper yet
 	meta    storage.Meta                  // of the log directories, if the command has opened them
+	store   *storage.Store                // nil unless the command has opened the log directories
 	opened  []func(context.Context) error // close calls them, the last one first
 }
 
@@ -103,18 +104,27 @@ func (a *access) find(ctx context.Context, cfg *config.Broker, env machine.Env, 
 // errNoStore means that no log directory has the data of an embedded ZooKeeper.
 var errNoStore = errors.New("there is no data of an embedded ZooKeeper")
 
+// openDirs locks the log directories until close.
+func (a *access) openDirs(cfg *config.Broker, env machine.Env) (err error) {
+	const openFiles = 128
+	expiration := func() time.Duration { return cfg.Producers.Expiration }
+	a.store, err = storage.Open(storage.Config{Storage: cfg.Storage, ProducerExpiration: expiration}, env.FS, commitlog.NewFileCache(openFiles), env.Logger)
+	if err != nil {
+		return err
+	}
+	a.meta, a.opened = a.store.Directories.Meta(), append(a.opened, a.store.Stop)
+	return nil
+}
+
 // startStopped runs the embedded ZooKeeper of a broker that is stopped.
 func (a *access) startStopped(ctx context.Context, cfg *config.Broker, env machine.Env, mode accessMode) (*zookeeper.Embedded, error) {
-	store, err := storage.Open(storage.Config{Storage: cfg.Storage}, env.FS, commitlog.NewFileCache(1), env.Logger)
+	if err := a.openDirs(cfg, env); err != nil {
+		return nil, err
+	}
+	stored, err := zookeeper.FindStore(env, a.store)
 	if err != nil {
 		return nil, err
 	}
-	a.opened = append(a.opened, store.Stop)
-	stored, err := zookeeper.FindStore(env, store)
-	if err != nil {
-		return nil, err
-	}
-	a.meta = store.Directories.Meta()
 	if stored.IsNew && a.meta.ClusterID != "" && mode != accessLost {
 		return nil, fmt.Errorf("the log directories belong to cluster %s, but none of them has %s, the data of its embedded ZooKeeper", a.meta.ClusterID, zookeeper.EmbeddedFile)
 	}

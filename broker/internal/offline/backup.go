@@ -119,7 +119,8 @@ func RebuildFromLogs(ctx context.Context, settings *config.Settings, dirs []stri
 		return err
 	}
 	owners := ownersOf(slices.Concat(cfg.Storage.Dirs, dirs))
-	err = plan.Rebuild(ctx, a.session, vfs.OS(), func(topic string) map[string]string { return rebuiltConfig(cfg, topic) })
+	tiered := tieredTopics(inspected)
+	err = plan.Rebuild(ctx, a.session, vfs.OS(), func(topic string) map[string]string { return rebuiltConfig(settings, topic, tiered[topic]) })
 	if slices.ContainsFunc(plan.Topics, func(t backup.PlannedTopic) bool { return t.From != "" }) {
 		err = errors.Join(err, owners.restore(storage.CheckpointFiles()...))
 	}
@@ -161,10 +162,25 @@ func inspectDirs(cfg *config.Broker, others []string) (all []storage.InspectedDi
 	return all, nil
 }
 
+// tieredTopics returns the topics whose logs have records in remote storage.
+func tieredTopics(dirs []storage.InspectedDir) map[string]bool {
+	tiered := map[string]bool{}
+	for _, d := range dirs {
+		for _, p := range d.Partitions {
+			tiered[p.Topic] = tiered[p.Topic] || p.Tiered
+		}
+	}
+	return tiered
+}
+
 // rebuiltConfig returns the configuration of a topic whose own one is lost.
-func rebuiltConfig(cfg *config.Broker, topic string) map[string]string {
+func rebuiltConfig(settings *config.Settings, topic string, tiered bool) map[string]string {
+	cfg := settings.Broker()
 	if internal, ok := coordinators.InternalTopic(cfg, topic); ok {
 		return internal.Configs
+	}
+	if tiered && cfg.Remote != nil {
+		return configs.KeepEverythingTiered(settings)
 	}
 	return configs.KeepEverything()
 }

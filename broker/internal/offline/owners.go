@@ -68,3 +68,39 @@ func (all owners) restore(files ...string) error {
 	}
 	return errors.Join(errs...)
 }
+
+// restoreAll is restore for all of root's files in the log directories, because opening a log can create files.
+func (all owners) restoreAll() error {
+	errs := []error{all.restore()}
+	for _, o := range all {
+		if err := o.takeFiles(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, fmt.Errorf("give the new files to the owner of %s: %w", o.dir, err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// takeFiles follows no link out of the directory, and leaves files with hard links alone.
+func (o logDirOwner) takeFiles() error {
+	root, err := os.OpenRoot(o.dir)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	return fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		if path == "lost+found" && entry.IsDir() {
+			return fs.SkipDir
+		}
+		info, err := root.Lstat(path)
+		if err != nil {
+			return err
+		}
+		if stat, ok := info.Sys().(*syscall.Stat_t); ok && stat.Uid == 0 && (info.IsDir() || stat.Nlink == 1) {
+			return root.Lchown(path, o.uid, o.gid)
+		}
+		return nil
+	})
+}

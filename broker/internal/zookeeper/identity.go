@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
 // Identity names a broker and its cluster.
@@ -29,18 +30,20 @@ func (c *Connection) Identify(ctx context.Context, cfg *config.Broker) (id Ident
 		return id, fmt.Errorf("the log directories belong to cluster %s, but this ZooKeeper holds no cluster: correct zookeeper.connect, or if its data is lost, see gracchus restore --help", meta.ClusterID)
 	}
 	c.hasCluster = true
+	id.BrokerID, err = BrokerID(ctx, c.client.Brokers, cfg, meta.BrokerID)
+	return id, err
+}
+
+// BrokerID returns the id in the settings, or else the stored one if it is not −1, or else generates one.
+func BrokerID(ctx context.Context, brokers *zkmeta.Brokers, cfg *config.Broker, stored int32) (int32, error) {
 	switch {
 	case cfg.ID >= 0:
-		id.BrokerID = cfg.ID
-	case meta.BrokerID >= 0:
-		id.BrokerID = meta.BrokerID
-	case cfg.IDGeneration:
-		if id.BrokerID, err = c.client.Brokers.NextSequenceID(ctx); err != nil {
-			return id, err
-		}
-		id.BrokerID += cfg.ReservedMaxID
-	default:
-		return id, errors.New("broker.id is not set, and broker.id.generation.enable=false forbids to generate one")
+		return cfg.ID, nil
+	case stored >= 0:
+		return stored, nil
+	case !cfg.IDGeneration:
+		return 0, errors.New("broker.id is not set, and broker.id.generation.enable=false forbids to generate one")
 	}
-	return id, nil
+	id, err := brokers.NextSequenceID(ctx)
+	return id + cfg.ReservedMaxID, err
 }

@@ -1,0 +1,182 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+	"github.com/gracchus-mq/gracchus/zkmeta/session"
+)
+
+// TieredRestore is the part of a restore from a bucket that concerns ZooKeeper. It gives all partitions to one broker.
+// The caller creates their logs between Begin and Finish, while no broker can start.
+type TieredRestore struct {
+	existing *Existing
+	dirs     []storage.InspectedDir
+	marker   marker
+}
+
+// TieredTopic is a topic whose records are in a bucket.
+type TieredTopic struct {
+	Name       string
+	ID         protocol.TopicID
+	Partitions int32
+	Config     map[string]string
+	// HighestEpoch and HighestProducerID are the highest ones in the bucket.
+	HighestEpoch      int32
+	HighestProducerID int64
+}
+
+// NewTieredRestore checks that the log directories of a broker fit what is in ZooKeeper.
+func NewTieredRestore(e *Existing, dirs []storage.InspectedDir) (*TieredRestore, error) {
+	if e.marker.Source != "" && e.marker.Source != fromBucket {
+		return nil, errUnfinished
+	}
+	for _, d := range dirs {
+		if d.ClusterID != "" && d.ClusterID != e.Cluster {
+			return nil, fmt.Errorf("the log directory %s belongs to cluster %s, which is not in this ZooKeeper: "+
+				"use empty log directories, or first run gracchus restore with a backup or with --from-logs", d.Path, d.ClusterID)
+		}
+	}
+	return &TieredRestore{existing: e, dirs: dirs, marker: e.marker}, nil
+}
+
+// Unfinished returns the topic ids and the broker of an interrupted restore. The next one must repeat both.
+func (r *TieredRestore) Unfinished() (topics []string, broker int32) {
+	return r.existing.marker.Topics, r.existing.marker.Broker
+}
+
+// TopicState says what a cluster has under the name of a topic in a bucket.
+type TopicState int
+
+// The states.
+const (
+	TopicAbsent     TopicState = iota
+	TopicUnfinished            // an interrupted restore has begun with it
+	TopicFromBackup            // it had no leader since a backup was restored, and this broker has none of its records
+	TopicPresent               // the cluster has the topic
+	TopicNameTaken             // ZooKeeper or a log has another topic with this name
+	TopicStray                 // only the log directories have the topic
+	TopicDeleting              // the controller would delete it
+)
+
+// Topic returns the state of a topic, and the number of its partitions in ZooKeeper.
+func (r *TieredRestore) Topic(name string, id protocol.TopicID) (state TopicState, partitions int32, err error) {
+	var assignment zkmeta.TopicAssignment
+	n := find(r.existing.nodes, zkmeta.TopicPath(name))
+	if n != nil {
+		if assignment, err = zkmeta.DecodeTopicAssignment(name, n.Data); err != nil {
+			return 0, 0, err
+		}
+	}
+	switch hasRecords, hasOther := r.logsOf(name, id); {
+	case slices.Contains(r.existing.marker.Topics, id.String()):
+		state = TopicUnfinished
+	case find(r.existing.nodes, zkmeta.DeleteTopicPath(name)) != nil:
+		state = TopicDeleting
+	case hasOther || n != nil && assignment.ID != id:
+		state = TopicNameTaken
+	case n == nil && hasRecords:
+		state = TopicStray
+	case n == nil:
+		state = TopicAbsent
+	case hasRecords || r.hadLeader(name):
+		state = TopicPresent
+	default:
+		state = TopicFromBackup
+	}
+	return state, int32(len(assignment.Partitions)), nil
+}
+
+// logsOf reports whether any log with this name has records, and whether any has another id.
+func (r *TieredRestore) logsOf(name string, id protocol.TopicID) (hasRecords, hasOther bool) {
+	for _, d := range r.dirs {
+		for _, log := range d.Partitions {
+			if log.Topic == name {
+				hasRecords, hasOther = hasRecords || !log.Empty, hasOther || !log.ID.IsZero() && log.ID != id
+			}
+		}
+	}
+	return hasRecords, hasOther
+}
+
+// hadLeader reports whether any partition of a topic has left its restoredState.
+func (r *TieredRestore) hadLeader(name string) bool {
+	return slices.ContainsFunc(r.existing.below(zkmeta.TopicPath(name)), func(n Node) bool {
+		tp, isState := statePartition(n.Path)
+		if !isState {
+			return false
+		}
+		state, err := zkmeta.DecodePartitionState(tp, n.Data)
+		return err != nil || len(state.ISR) > 0
+	})
+}
+
+// Begin keeps brokers from starting, and writes the topics. It returns the cluster's id, and the leader epoch with which
+// the partitions continue.
+func (r *TieredRestore) Begin(ctx context.Context, zk *session.Client, broker int32, topics []TieredTopic) (cluster string, epoch int32, err error) {
+	r.marker = marker{Source: fromBucket, Cluster: r.existing.Cluster, Broker: broker}
+	if r.marker.Cluster == "" {
+		r.marker.Cluster = zkmeta.NewClusterID()
+	}
+	highest := max(highestEpoch(r.existing.nodes), highestLogEpoch(r.dirs))
+	for _, t := range topics {
+		r.marker.Topics, highest = append(r.marker.Topics, t.ID.String()), max(highest, t.HighestEpoch)
+	}
+	if r.marker.Epoch, err = nextEpoch(highest); err != nil {
+		return "", 0, err
+	}
+	nodes, err := r.nodes(topics)
+	if err != nil {
+		return "", 0, err
+	}
+	if err := r.existing.checkUnchanged(ctx, zk); err != nil {
+		return "", 0, err
+	}
+	if err := r.marker.begin(ctx, zk); err != nil {
+		return "", 0, err
+	}
+	if err := zkmeta.New(zk).Cluster.EnsurePaths(ctx); err != nil {
+		return "", 0, err
+	}
+	return r.marker.Cluster, r.marker.Epoch, putAll(ctx, zk, nodes)
+}
+
+// Finish lets brokers start.
+func (r *TieredRestore) Finish(ctx context.Context, zk *session.Client) error {
+	return r.marker.finish(ctx, zk)
+}
+
+// nodes returns the nodes to write, parents first. The broker is in the ISR, because no other one has more records.
+func (r *TieredRestore) nodes(topics []TieredTopic) ([]Node, error) {
+	epoch, replicas := r.marker.Epoch, []int32{r.marker.Broker}
+	state, err := zkmeta.PartitionState{Leader: zkmeta.NoLeader, LeaderEpoch: epoch, ControllerEpoch: epoch, ISR: replicas}.Encode()
+	if err != nil {
+		return nil, err
+	}
+	nodes := []Node{{Path: zkmeta.ControllerEpochPath, Data: zkmeta.EncodeControllerEpoch(epoch)}}
+	var highestProducerID int64
+	for _, t := range topics {
+		highestProducerID = max(highestProducerID, t.HighestProducerID)
+		config, err := zkmeta.EncodeConfig(t.Config)
+		if err != nil {
+			return nil, err
+		}
+		assignment, err := zkmeta.NewTopicAssignment(t.ID, slices.Repeat([][]int32{replicas}, int(t.Partitions))).Encode()
+		if err != nil {
+			return nil, fmt.Errorf("topic %s: %w", t.Name, err)
+		}
+		nodes = append(nodes, Node{Path: zkmeta.TopicConfig(t.Name).Path(), Data: config},
+			Node{Path: zkmeta.TopicPath(t.Name), Data: assignment}, Node{Path: zkmeta.TopicPartitionsPath(t.Name)})
+		for number := range t.Partitions {
+			tp := protocol.TopicPartition{Topic: t.Name, Partition: number}
+			nodes = append(nodes, Node{Path: zkmeta.PartitionPath(tp)}, Node{Path: zkmeta.PartitionStatePath(tp), Data: state})
+		}
+	}
+	ids, err := nextProducerIDs(time.Now(), highestProducerID, r.existing.nodes)
+	return append(nodes, Node{Path: zkmeta.ProducerIDBlockPath, Data: ids}), err
+}

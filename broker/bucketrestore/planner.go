@@ -1,0 +1,183 @@
+package bucketrestore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/broker/internal/coordinators"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/tiering/inventory"
+)
+
+// MaxPartitions is the most partitions of a restored topic. Their assignment fits into a znode.
+const MaxPartitions = 40_000
+
+// planner decides which topics come back, and with which partitions.
+type planner struct {
+	*Plan
+	from *source
+	to   *target
+}
+
+// candidate is a topic that the cluster can take.
+type candidate struct {
+	*inventory.Topic
+	state      backup.TopicState
+	partitions int32 // in ZooKeeper
+}
+
+func makePlan(ctx context.Context, from *source, to *target) (*Plan, error) {
+	p := planner{&Plan{Bucket: from.store.Bucket().String(), KeyPrefix: from.store.KeyPrefix(), ZooKeeper: to.Place, Topics: []*Topic{}, Skipped: []Skipped{}}, from, to}
+	chosen, err := p.choose()
+	if err != nil {
+		return nil, err
+	}
+	candidates, err := p.admit(chosen)
+	if err != nil || len(candidates) == 0 {
+		return p.Plan, err
+	}
+	var uploads []*inventory.Upload
+	for _, c := range candidates {
+		uploads = append(uploads, c.Uploads...)
+	}
+	from.options.Progress(fmt.Sprintf("Reading the manifests of %s.", text.Count(len(uploads), "segment")))
+	if err := inventory.ReadManifests(ctx, from.store, uploads); err != nil {
+		return nil, err
+	}
+	logs, err := inventory.Logs(ctx, from.store, uploads)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range candidates {
+		if err := p.add(c, logs); err != nil {
+			return nil, err
+		}
+	}
+	return p.Plan, nil
+}
+
+// choose returns the topics that the operator wants and those of an interrupted restore, one for each name.
+func (p planner) choose() (chosen []*inventory.Topic, _ error) {
+	if err := p.checkNames(); err != nil {
+		return nil, err
+	}
+	wanted := p.from.options.Topics
+	unfinished, _ := p.to.znodes.Unfinished()
+	byName := map[string]*inventory.Topic{}
+	for _, t := range p.from.topics {
+		if id := t.ID.String(); slices.Contains(wanted, id) || slices.Contains(unfinished, id) {
+			if other := byName[t.Name]; other != nil {
+				return nil, fmt.Errorf("the topics %v and %v have the same name, %s: a cluster can take only one of them", other.ID, t.ID, t.Name)
+			}
+			byName[t.Name] = t
+		}
+	}
+	for _, t := range p.from.topics { // the newest one of a name comes first
+		if byName[t.Name] == nil && (len(wanted) == 0 || slices.Contains(wanted, t.Name)) {
+			byName[t.Name] = t
+		}
+		if winner := byName[t.Name]; winner == t {
+			chosen = append(chosen, t)
+		} else if winner != nil {
+			p.skipTopic(t, reasonSameName, fmt.Sprintf("the topic with id %v gets this name; --topics %v chooses this one instead", winner.ID, t.ID))
+		}
+	}
+	return chosen, nil
+}
+
+// checkNames returns an error for a name or an id that the bucket does not have.
+func (p planner) checkNames() error {
+	names, ids := map[string]bool{}, map[string]bool{}
+	for _, t := range p.from.topics {
+		if ids[t.ID.String()] {
+			return fmt.Errorf("%v has the topic id %v under two names, one of which is %s: check the key prefix", p.from, t.ID, t.Name)
+		}
+		names[t.Name], ids[t.ID.String()] = true, true
+	}
+	unfinished, _ := p.to.znodes.Unfinished()
+	for _, id := range unfinished {
+		if !ids[id] {
+			return fmt.Errorf("an interrupted restore has begun with the topic id %s, which is not in %v: repeat it with the same bucket", id, p.from)
+		}
+	}
+	wanted := slices.DeleteFunc(slices.Clone(p.from.options.Topics), func(word string) bool { return ids[word] })
+	for _, name := range slices.AppendSeq(wanted, maps.Keys(p.from.options.Partitions)) {
+		if !names[name] {
+			return fmt.Errorf("there is no topic %q in %v; it has %s", name, p.from, text.List(slices.Sorted(maps.Keys(names)), 10))
+		}
+	}
+	return nil
+}
+
+// admit skips the topics that the cluster cannot take.
+func (p planner) admit(topics []*inventory.Topic) (candidates []candidate, _ error) {
+	for _, t := range topics {
+		if protocol.ValidateTopicName(t.Name) != nil || t.ID.IsZero() || coordinators.IsInternalTopic(t.Name) || t.Name == remoteconfig.MetadataTopicName {
+			p.skipTopic(t, reasonConflict, "no tiered topic can have this name and id")
+			continue
+		}
+		state, partitions, err := p.to.znodes.Topic(t.Name, t.ID)
+		if err != nil {
+			return nil, err
+		}
+		switch state {
+		case backup.TopicPresent:
+			p.skipTopic(t, reasonPresent, "the cluster has it already. If it lacks records there, restore it to a new cluster; deleting the topic would delete its objects")
+		case backup.TopicNameTaken:
+			p.skipTopic(t, reasonConflict, "the cluster has another topic with this name; delete that one, or use a new cluster")
+		case backup.TopicStray:
+			p.skipTopic(t, reasonConflict, "the log directories have records of it, which gracchus restore --from-logs brings back")
+		case backup.TopicDeleting:
+			p.skipTopic(t, reasonConflict, "the cluster is deleting a topic with this name; use a new cluster")
+		default:
+			candidates = append(candidates, candidate{t, state, partitions})
+		}
+	}
+	return candidates, nil
+}
+
+// add plans a topic, unless none of its segments is usable.
+func (p planner) add(c candidate, logs map[remote.Partition]*inventory.Log) error {
+	count, guessed, err := p.countPartitions(c)
+	if err != nil {
+		return err
+	}
+	t := &Topic{Name: c.Name, ID: c.ID.String(), CountGuessed: guessed, listed: c.Topic}
+	if t.Config, err = p.to.restoredConfig(c.Name, c.partitions > 0); err != nil {
+		return err
+	}
+	needed := c.state == backup.TopicUnfinished
+	for number := range count {
+		key := remote.Partition{TopicPartition: protocol.TopicPartition{Topic: c.Name, Partition: number}, TopicID: c.ID}
+		log := cmp.Or(logs[key], &inventory.Log{})
+		t.Partitions, needed = append(t.Partitions, newPartition(number, log)), needed || len(log.Segments) > 0
+		p.skipSegments(c.Topic, number, log)
+	}
+	if needed {
+		p.Topics = append(p.Topics, t)
+	}
+	return nil
+}
+
+// countPartitions takes the highest count of which there is a sign, because a topic never loses partitions.
+func (p planner) countPartitions(c candidate) (count int32, guessed bool, _ error) {
+	stated := p.from.partitionCount(c.ID)
+	last := c.Uploads[len(c.Uploads)-1].Partition.Partition
+	if last >= MaxPartitions || stated > MaxPartitions {
+		return 0, false, fmt.Errorf("topic %s has more than %d partitions in the bucket: leave it out with --topics", c.Name, MaxPartitions)
+	}
+	count = max(last+1, stated, c.partitions)
+	given, isGiven := p.from.options.Partitions[c.Name]
+	if isGiven && given < count {
+		return 0, false, fmt.Errorf("topic %s has at least %s, so --partitions cannot give it %d", c.Name, text.Count(count, "partition"), given)
+	}
+	known := isGiven || count == stated || count == c.partitions && c.state == backup.TopicFromBackup
+	return max(count, given), !known, nil
+}

@@ -1,0 +1,104 @@
+// Package bucketrestore brings tiered topics back from their bucket, after the disks and ZooKeeper were lost. It is a
+// part of the program and no API.
+//
+// It works while all brokers are stopped, and never writes to the bucket. Each topic gets its znodes with the old topic
+// id. Each partition gets a log on one broker, which ends where the bucket's records end, and has their leader epochs
+// and producers. When that broker leads, it finds offsets without metadata, and records their segments itself. Further
+// replicas are ordinary new followers.
+//
+// No broker starts between the first write and the last one (see package backup). Every step can be repeated.
+package bucketrestore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/machine"
+	"github.com/gracchus-mq/gracchus/broker/internal/offline"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+// Options are the operator's choices, and the calls that talk to the operator.
+type Options struct {
+	Topics     []string         // names or ids; without any, all topics
+	Partitions map[string]int32 // partition counts by topic name
+	// Partial accepts that records in the bucket cannot come back.
+	Partial bool
+	// OldClusterStopped accepts recent uploads of brokers without a heartbeat.
+	OldClusterStopped bool
+
+	Progress func(sentence string)
+	Show     func(*Plan) error // gets the plan before it is checked
+	Confirm  func(*Plan) error // nothing changes unless it returns nil
+}
+
+// Run restores topics to the broker with these settings. It returns the plan that it has carried out, which has no
+// topics if the cluster has them all.
+func Run(ctx context.Context, settings *config.Settings, o Options, logger *slog.Logger) (plan *Plan, _ error) {
+	cfg, env := settings.Broker().Remote, machine.HostEnv(logger)
+	if cfg == nil {
+		return nil, errors.New("the settings name no bucket: set gracchus.remote.url, or give a server.properties with the old cluster's settings for tiered storage")
+	}
+	b, err := bucket.Open(cfg.Store, bucket.Env{FS: env.FS, Dial: env.Dial, MustExist: true})
+	if err != nil {
+		return nil, err
+	}
+	defer b.Close()
+	store, err := objects.New(b, cfg.Objects, env.FS)
+	if err != nil {
+		return nil, err
+	}
+	err = offline.WithStopped(ctx, settings, logger, func(stopped offline.Stopped) error {
+		to, err := newTarget(settings, stopped)
+		if err == nil {
+			plan, err = restore(ctx, &source{store: store, options: o}, to)
+		}
+		return err
+	})
+	return plan, err
+}
+
+func restore(ctx context.Context, from *source, to *target) (*Plan, error) {
+	o := from.options
+	if err := from.list(ctx); err != nil {
+		return nil, err
+	}
+	plan, err := makePlan(ctx, from, to)
+	if err != nil {
+		return nil, err
+	}
+	if err := o.Show(plan); err != nil {
+		return nil, err
+	}
+	if err := checkComplete(plan, o); err != nil || len(plan.Topics) == 0 {
+		return plan, err
+	}
+	if err := from.checkUnused(ctx, plan); err != nil {
+		return nil, err
+	}
+	if err := o.Confirm(plan); err != nil {
+		return nil, err
+	}
+	if err := from.checkUnchanged(ctx, plan); err != nil {
+		return nil, err
+	}
+	return plan, to.write(ctx, plan)
+}
+
+// checkComplete refuses a plan that leaves records behind, because they cannot be added to a restored topic later.
+func checkComplete(plan *Plan, o Options) error {
+	lost, present := plan.topicsWithLosses(), plan.has(reasonPresent)
+	switch {
+	case len(plan.Topics) == 0 && (len(lost) > 0 || !present):
+		return errors.New("no topic can be restored; the warnings say why")
+	case len(lost) > 0 && !o.Partial:
+		return fmt.Errorf("nothing has changed, because records of %s cannot come back; the warnings say why. Remove the causes, "+
+			"choose other topics with --topics, or add --partial to go on without these records", text.List(lost, 5))
+	}
+	return nil
+}

@@ -1,0 +1,132 @@
+package bucketrestore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+	"github.com/gracchus-mq/gracchus/tiering/heartbeat"
+	"github.com/gracchus-mq/gracchus/tiering/inventory"
+)
+
+// recent is the age up to which an object is a sign of a running broker. It is long, because the age compares the
+// store's clock with this machine's. An object from the future is recent.
+const recent = time.Hour
+
+const twoClusters = "Two clusters with the same topic delete each other's segments"
+
+// source is the bucket. It also finds out whether another cluster still uses it.
+type source struct {
+	store   *objects.Store
+	options Options
+
+	topics []*inventory.Topic
+	beats  []heartbeat.Stored
+	seen   time.Time // when beats were read
+}
+
+func (s *source) String() string {
+	return fmt.Sprintf("%v under the key prefix %q", s.store.Bucket(), s.store.KeyPrefix())
+}
+
+func (s *source) list(ctx context.Context) (err error) {
+	s.options.Progress(fmt.Sprintf("Listing %v.", s))
+	if s.beats, err = heartbeat.ReadAll(ctx, s.store.Bucket(), s.store.KeyPrefix()); err != nil {
+		return err
+	}
+	s.seen = time.Now()
+	if s.topics, err = inventory.List(ctx, s.store); err == nil && len(s.topics) == 0 {
+		return fmt.Errorf("there are no segments in %v: compare gracchus.remote.url or rsm.config.key.prefix with the old cluster's setting", s)
+	}
+	return err
+}
+
+// partitionCount returns the number of a topic's partitions in the heartbeats, or 0.
+func (s *source) partitionCount(id protocol.TopicID) (count int32) {
+	for _, b := range s.beats {
+		count = max(count, b.Partitions[id.String()])
+	}
+	return count
+}
+
+// checkUnused returns an error if there is a sign that the old cluster runs.
+func (s *source) checkUnused(ctx context.Context, plan *Plan) error {
+	if err := s.awaitSilence(ctx, plan); err != nil || s.options.OldClusterStopped {
+		return err
+	}
+	for _, t := range plan.Topics {
+		for _, u := range t.listed.Uploads {
+			if time.Since(u.Modified) < recent && !s.hasHeartbeat(u) {
+				return fmt.Errorf("the old cluster may still run: a broker without a heartbeat, such as Kafka's, has uploaded a segment of %v at %s. %s. "+
+					"Make sure that all old brokers are stopped for good, then add --old-cluster-stopped",
+					u.Partition.TopicPartition, u.Modified.UTC().Format(time.RFC3339), twoClusters)
+			}
+		}
+	}
+	return nil
+}
+
+// hasHeartbeat reports whether the broker that made an upload wrote heartbeats until then. Both times are the store's.
+func (s *source) hasHeartbeat(u *inventory.Upload) bool {
+	id := u.Partition.TopicID.String()
+	return slices.ContainsFunc(s.beats, func(b heartbeat.Stored) bool {
+		return b.Has(id) && (u.Segment == nil || u.Segment.Broker == b.Broker) && u.Modified.Sub(b.Modified) <= b.Silence()
+	})
+}
+
+// matters reports whether a broker may use the planned topics. Several clusters can share a key prefix; then the
+// operator names the topics.
+func (s *source) matters(b heartbeat.Stored, plan *Plan) bool {
+	return len(s.options.Topics) == 0 || b.Version == 0 || slices.ContainsFunc(plan.Topics, func(t *Topic) bool { return b.Has(t.ID) })
+}
+
+// awaitSilence watches the heartbeats of brokers that did not stop cleanly, until each has been missed several times.
+func (s *source) awaitSilence(ctx context.Context, plan *Plan) error {
+	var silence time.Duration
+	for _, b := range s.beats {
+		if !b.Stopped && time.Since(b.Modified) < recent && s.matters(b, plan) {
+			silence = max(silence, b.Silence())
+		}
+	}
+	if left := silence - time.Since(s.seen); left > 0 {
+		s.options.Progress(fmt.Sprintf("Watching for %v whether the old brokers still run.", left.Round(time.Second)))
+	}
+	for {
+		left := silence - time.Since(s.seen)
+		if err := s.checkHeartbeats(ctx, plan); err != nil || left <= 0 {
+			return err
+		}
+		if err := async.Sleep(ctx, min(left, time.Second)); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *source) checkHeartbeats(ctx context.Context, plan *Plan) error {
+	beats, err := heartbeat.ReadAll(ctx, s.store.Bucket(), s.store.KeyPrefix())
+	for _, b := range beats {
+		if !slices.ContainsFunc(s.beats, b.Same) && s.matters(b, plan) {
+			return fmt.Errorf("the old cluster still runs: %v has just written to %v. %s. Stop all of its brokers, or restore from a copy of the bucket", b, s, twoClusters)
+		}
+	}
+	return err
+}
+
+// checkUnchanged returns an error if anybody has used the bucket since list.
+func (s *source) checkUnchanged(ctx context.Context, plan *Plan) error {
+	topics, err := inventory.List(ctx, s.store)
+	if err != nil {
+		return err
+	}
+	for _, t := range plan.Topics {
+		if !slices.ContainsFunc(topics, t.listed.SameObjects) {
+			return fmt.Errorf("the old cluster still runs, or the bucket is still being copied: the objects of topic %s have just changed. %s. "+
+				"Repeat the command when nothing writes there", t.Name, twoClusters)
+		}
+	}
+	return s.checkHeartbeats(ctx, plan)
+}

@@ -1,0 +1,193 @@
+package bucketrestore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gracchus-mq/gracchus/broker/backup"
+	"github.com/gracchus-mq/gracchus/broker/internal/configs"
+	"github.com/gracchus-mq/gracchus/broker/internal/offline"
+	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/tiering/inventory"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// parallelLogs is how many logs are written at a time. Each waits for several fsyncs.
+const parallelLogs = 16
+
+// target is the broker that gets the topics, and its ZooKeeper.
+type target struct {
+	offline.Stopped
+	settings *config.Settings
+	znodes   *backup.TieredRestore
+	broker   int32 // −1 if its id has to be generated
+}
+
+func newTarget(settings *config.Settings, stopped offline.Stopped) (_ *target, err error) {
+	t := &target{Stopped: stopped, settings: settings}
+	if t.znodes, err = backup.NewTieredRestore(stopped.Existing, stopped.Dirs); err != nil {
+		return nil, err
+	}
+	if err := t.findBrokerID(); err != nil {
+		return nil, err
+	}
+	// Logs must be opened with the settings that the broker gives them. It ignores invalid values, too.
+	defaults, err := t.storedConfig(zkmeta.DefaultConfig(zkmeta.BrokerEntities))
+	if err != nil {
+		return nil, err
+	}
+	settings.SetClusterDefaults(defaults)
+	own, err := t.storedConfig(zkmeta.BrokerConfig(t.broker))
+	settings.SetBrokerOverrides(own)
+	return t, err
+}
+
+func (t *target) findBrokerID() error {
+	set, stored := t.settings.Broker().ID, t.Store.Directories.Meta().BrokerID
+	if set >= 0 && stored >= 0 && set != stored {
+		return fmt.Errorf("broker.id is %d, but the log directories belong to broker %d", set, stored)
+	}
+	t.broker = max(set, stored)
+	if topics, broker := t.znodes.Unfinished(); len(topics) > 0 {
+		if t.broker >= 0 && t.broker != broker {
+			return fmt.Errorf("an interrupted restore has begun on broker %d: repeat it with that broker's settings", broker)
+		}
+		t.broker = broker
+	}
+	return nil
+}
+
+func (t *target) storedConfig(entity zkmeta.ConfigEntity) (map[string]string, error) {
+	data := t.Existing.Data(entity.Path())
+	if len(data) == 0 {
+		return nil, nil
+	}
+	return zkmeta.DecodeConfig(entity, data)
+}
+
+// restoredConfig returns the settings of a restored topic. A tiered topic from a backup keeps its own ones: the review
+// of that restore holds its retention until the operator confirms it.
+func (t *target) restoredConfig(topic string, exists bool) (map[string]string, error) {
+	if !exists {
+		return configs.KeepEverythingTiered(t.settings), nil
+	}
+	own, err := t.storedConfig(zkmeta.TopicConfig(topic))
+	if err != nil || t.settings.Topic(own).RemoteStorage {
+		return own, err
+	}
+	merged := map[string]string{}
+	maps.Copy(merged, own)
+	maps.Copy(merged, configs.KeepEverythingTiered(t.settings))
+	return merged, nil
+}
+
+// write carries out a plan.
+func (t *target) write(ctx context.Context, plan *Plan) (err error) {
+	if t.broker, err = zookeeper.BrokerID(ctx, zkmeta.New(t.Session).Brokers, t.settings.Broker(), t.broker); err != nil {
+		return err
+	}
+	cluster, epoch, err := t.znodes.Begin(ctx, t.Session, t.broker, tieredTopics(plan))
+	if err != nil {
+		return err
+	}
+	if err = t.writeLogs(ctx, plan, cluster, epoch); err == nil {
+		err = t.znodes.Finish(ctx, t.Session)
+	}
+	if err != nil {
+		return fmt.Errorf("the restore is not complete, and no broker starts until you repeat it: %w", err)
+	}
+	return nil
+}
+
+func tieredTopics(plan *Plan) (all []backup.TieredTopic) {
+	for _, t := range plan.Topics {
+		topic := backup.TieredTopic{Name: t.Name, ID: t.listed.ID, Partitions: int32(len(t.Partitions)), Config: t.Config}
+		for _, p := range t.Partitions {
+			topic.HighestEpoch = max(topic.HighestEpoch, p.log.HighestEpoch)
+			topic.HighestProducerID = max(topic.HighestProducerID, p.log.HighestProducerID)
+		}
+		all = append(all, topic)
+	}
+	return all
+}
+
+// writeLogs creates the logs, and makes them durable with a clean stop.
+func (t *target) writeLogs(ctx context.Context, plan *Plan, cluster string, epoch int32) error {
+	planned := map[string]*config.Topic{}
+	for _, topic := range plan.Topics {
+		planned[topic.Name] = t.settings.Topic(topic.Config)
+	}
+	if err := t.Store.Identify(t.broker, cluster); err != nil {
+		return err
+	}
+	if err := t.load(ctx, planned); err != nil {
+		return err
+	}
+	group, running := errgroup.WithContext(ctx)
+	group.SetLimit(parallelLogs)
+	for _, topic := range plan.Topics {
+		for _, p := range topic.Partitions {
+			group.Go(func() error {
+				if err := running.Err(); err != nil {
+					return err
+				}
+				log, err := t.Store.Create(protocol.TopicPartition{Topic: topic.Name, Partition: p.Partition}, topic.listed.ID, planned[topic.Name], false)
+				if err != nil {
+					return err
+				}
+				return continueLog(log, p.log, epoch)
+			})
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return t.Store.Stop(ctx)
+}
+
+// load opens the logs that exist. The store is not started, so no retention runs.
+func (t *target) load(ctx context.Context, planned map[string]*config.Topic) error {
+	var invalid error
+	err := t.Store.Load(ctx, func(topic string) *config.Topic {
+		if cfg := planned[topic]; cfg != nil {
+			return cfg
+		}
+		own, err := t.storedConfig(zkmeta.TopicConfig(topic))
+		if err != nil {
+			invalid = err
+			return nil
+		}
+		return t.settings.Topic(own)
+	})
+	return errors.Join(invalid, err)
+}
+
+// continueLog makes a log end where the bucket's records end. It aborts the transactions that are open there: nobody
+// knows their outcome, no coordinator will end them, and read_committed consumers would wait for ever.
+func continueLog(log *commitlog.Log, from *inventory.Log, epoch int32) error {
+	if len(from.Segments) == 0 {
+		return nil
+	}
+	if err := log.StartAt(from.Next, from.Start, from.Epochs, from.Snapshot); err != nil {
+		return err
+	}
+	for _, p := range from.Open {
+		fencing := min(p.Epoch, math.MaxInt16-1) + 1
+		marker := record.EndTxnMarker(p.ID, fencing, max(p.CoordinatorEpoch, 0), false, time.Now().UnixMilli())
+		if _, err := log.AppendAsLeader(marker, epoch, record.Coordinator); err != nil {
+			return fmt.Errorf("abort the transaction of producer %d: %w", p.ID, err)
+		}
+	}
+	log.SetHighWatermark(log.EndOffset())
+	return log.Flusher.Sync(log.EndOffset())
+}
