@@ -26,13 +26,12 @@ type collector struct {
 	maxBytes, minBytes int64
 	tokens             []uint32 // scratch
 	results            []Result
-	resultTokens       []uint32         // the partition of each result
-	bytes              int64            // in results
-	openFiles          int              // results that keep a file open
-	urgent             bool             // a result must be sent without waiting for more
-	postponed          []uint32         // partitions with results that were not sent yet, oldest first
-	throttled          []uint32         // partitions whose records wait for a follower's throttle, or for tiered storage
-	pending            *replica.Pending // of a partition that waits for tiered storage, or nil
+	resultTokens       []uint32 // the partition of each result
+	bytes              int64    // in results
+	openFiles          int      // results that keep a file open
+	urgent             bool     // a result must be sent without waiting for more
+	postponed          []uint32 // partitions with results that were not sent yet, oldest first
+	throttled          []uint32 // partitions whose records a follower does not get yet
 }
 
 // run reads the partitions. It reports whether the fetch can get its response: there are enough bytes,
@@ -89,7 +88,7 @@ func (c *collector) done() bool {
 }
 
 // awaitsStore reports whether the fetch has nothing to send, but tiered storage has records for it.
-func (c *collector) awaitsStore() bool { return c.pending != nil && c.bytes == 0 && !c.urgent }
+func (c *collector) awaitsStore() bool { return c.set.pending != nil && c.bytes == 0 && !c.urgent }
 
 // atSegmentEnd reports whether a partition returned fewer bytes than requested because its records
 // continue in another segment. Waiting would not add any: a read returns one segment's records.
@@ -173,7 +172,7 @@ func (c *collector) release() {
 	}
 	clear(c.results)
 	c.results, c.resultTokens = c.results[:0], c.resultTokens[:0]
-	c.bytes, c.openFiles, c.urgent, c.pending = 0, 0, false, nil
+	c.bytes, c.openFiles, c.urgent = 0, 0, false
 }
 
 // maxOpenFiles is how many files one response keeps open, so that a fetch of ten thousand
@@ -196,13 +195,10 @@ func (c *collector) readPartition(token uint32) {
 	e := &c.set.entries[token]
 	res, err := c.read(token)
 	result := Result{Key: e.key(), Offset: e.data.Offset, MaxBytes: e.data.MaxBytes, Err: err, ReadResult: res}
-	if res.Pending != nil {
-		c.pending = res.Pending
-		if result.Err = res.Pending.Err; result.Err != nil {
-			result.ReadResult = noResult
-		}
+	c.set.setPending(token, res.Pending)
+	if e.pending && res.Pending.Err != nil {
+		result.Err, result.ReadResult = res.Pending.Err, noResult
 	}
-	held := res.Throttled || res.Pending != nil
 	if res.Range.IsRemote() {
 		c.urgent = true
 	} else if res.Range.File != nil {
@@ -214,14 +210,14 @@ func (c *collector) readPartition(token uint32) {
 	}
 	changed := result.Err != nil || res.HighWatermark != e.highWatermark || res.LogStart != e.logStart ||
 		res.Diverging.Epoch >= 0 || res.Preferred >= 0
-	if err == nil && !held && (c.bytes > 0 || c.req.HardLimits) && res.Range.Len == 0 && e.data.MaxBytes > 0 && e.data.Offset < res.End {
+	if err == nil && !res.Throttled && !e.pending && (c.bytes > 0 || c.req.HardLimits) && res.Range.Len == 0 && e.data.MaxBytes > 0 && e.data.Offset < res.End {
 		c.urgent = true // its next batch does not fit the response, and waiting does not change that
 	}
 	if e.commits && !c.full && res.HighWatermark != e.highWatermark {
 		c.urgent = true // consumers wait at this follower
 	}
 	if !c.full && !changed && res.Range.Len == 0 {
-		if held { // it must not wake a fetch that waits
+		if res.Throttled { // it must not wake a fetch that waits
 			c.throttled = append(c.throttled, token)
 		} else if more(e, &res) { // there was no room for its records, or the client asked for 0 bytes
 			c.set.enqueue(token)
@@ -262,7 +258,7 @@ func (c *collector) read(token uint32) (replica.ReadResult, error) {
 		e.commits = res.AwaitsCommits
 		c.set.unwatch(token)
 	}
-	if !c.lazy && (!more(e, &res) || res.Pending != nil) && c.set.watch(token) {
+	if !c.lazy && !more(e, &res) && c.set.watch(token) {
 		// It may have changed between the read and the watch.
 		res.Range.Release()
 		if res, err = c.readOnce(e); err != nil {
@@ -319,10 +315,10 @@ var noResult = replica.ReadResult{
 	Diverging: replica.Divergence{Epoch: -1, EndOffset: -1}, Preferred: replica.NoReplica,
 }
 
-// more reports whether the partition has records at or above the requested offset, or diverges, or
+// more reports whether the partition has records at hand from the requested offset on, or diverges, or
 // should be read from another replica.
 func more(e *entry, res *replica.ReadResult) bool {
-	return e.data.Offset < res.End || res.Diverging.Epoch >= 0 || res.Preferred >= 0
+	return e.data.Offset < res.End && res.Pending == nil || res.Diverging.Epoch >= 0 || res.Preferred >= 0
 }
 
 // finish returns the results, and stores in the set which offsets the client knows then. Partitions

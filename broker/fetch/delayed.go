@@ -134,9 +134,9 @@ func (d *Delayed) extend() bool {
 	if !c.awaitsStore() {
 		return false
 	}
-	left := c.pending.Wait - max(c.req.MaxWait, 0)
+	left := c.set.pending.Wait - max(c.req.MaxWait, 0)
 	if d.extended || left <= 0 {
-		c.pending.Expire()
+		c.set.pending.Expire()
 		return false
 	}
 	d.extended, c.minBytes = true, 1

@@ -29,6 +29,7 @@ type entry struct {
 	data        PartitionData
 	fresh       bool      // data is from the current request and has not been used for a read yet
 	commits     bool      // the reader is a follower that awaits commits, too
+	pending     bool      // the last read has found that its records are still in tiered storage
 	partition   partition // from the last lookup, nil if that failed
 
 	// What the last response said. The next response of the session leaves out the partition if
@@ -54,6 +55,9 @@ type set struct {
 	topics  map[Key]*topic         // by topicKey
 	index   map[partitionID]uint32 // tokens
 	unused  []uint32               // tokens
+	// pending is that of one of the pendingEntries, or nil if there are none.
+	pending        *replica.Pending
+	pendingEntries int
 
 	mu      sync.Mutex
 	queued  []queued    // by token
@@ -170,8 +174,23 @@ func (s *set) remove(k Key) {
 		delete(s.topics, s.topicKey(k))
 	}
 	s.unwatch(token)
+	s.setPending(token, nil)
 	s.entries[token] = entry{}
 	s.unused = append(s.unused, token)
+}
+
+// setPending notes whether a partition waits for tiered storage. Such a partition needs no read until it changes.
+func (s *set) setPending(token uint32, pending *replica.Pending) {
+	e := &s.entries[token]
+	if e.pending {
+		s.pendingEntries--
+	}
+	if e.pending = pending != nil; e.pending {
+		s.pendingEntries++
+	}
+	if e.pending || s.pendingEntries == 0 {
+		s.pending = pending
+	}
 }
 
 func (s *set) size() int { return len(s.index) }

@@ -10,6 +10,8 @@ const (
 	backlogRate = 384 << 20
 	// backlogPiece is how many bytes are sent before other threads get their turn.
 	backlogPiece = 128 << 10
+	// lentPiece is how many bytes from tiered storage are sent between two pauses.
+	lentPiece = 384 << 10
 	// producerTimeout is how long producers count as active after a request.
 	producerTimeout = time.Second
 )
@@ -58,4 +60,17 @@ func (r *Range) cached() bool {
 	}
 	file := r.osFile()
 	return file == nil || inPageCache(file, r.Offset, r.Len)
+}
+
+// paceLent is called after n bytes from tiered storage were sent. It pauses often while there are producers. Downloads
+// may keep the other processors busy, and Go looks for new requests only every 10 ms unless one is idle.
+func (s *sender) paceLent(n int) {
+	if !s.fromDisk {
+		return
+	}
+	s.work.Yield()
+	if s.lent += int32(n); s.lent >= lentPiece {
+		s.lent = 0
+		time.Sleep(backlogTime(lentPiece) / 2)
+	}
 }

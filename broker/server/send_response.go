@@ -120,15 +120,13 @@ func (s *sender) sendLent(file lender, position int64, n int) error {
 		copied = copy(rest.b, b[sent:])
 	}
 	for done := 0; done < n && sendErr == nil; done += sent + copied {
-		if s.fromDisk {
-			s.work.Yield()
-		}
 		if err := file.Lend(position+int64(done), n-done, use); err != nil {
 			return truncated(n, done, err)
 		}
 		if sendErr == nil {
 			sendErr = s.send(rest.b[:copied], false)
 		}
+		s.paceLent(sent + copied)
 	}
 	return sendErr
 }

@@ -32,7 +32,8 @@ type sender struct {
 	err    error // of a callback
 	more   bool
 
-	fromDisk bool // the responses that are being sent give way to producers; see backlog
+	fromDisk bool  // the responses that are being sent give way to producers; see backlog
+	lent     int32 // bytes of lenders since the last pause
 	work     yield.Work
 
 	bytesOut, bytesNow, fileOut func(socket uintptr) (done bool)

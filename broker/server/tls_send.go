@@ -76,6 +76,9 @@ func (s *sender) encryptRange(f *Range, more bool) error {
 			return err
 		}
 		done += size
+		if _, lent := f.File.(lender); lent {
+			s.paceLent(size)
+		}
 	}
 	return s.sendEncrypted(nil, more)
 }
