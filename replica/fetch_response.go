@@ -61,6 +61,7 @@ func (f *fetcher) applyData(c *fetchedPartition, q *kmsg.FetchResponseTopicParti
 		if end := c.role.log.EndOffset(); end < c.position.offset {
 			f.logger.Info("truncated the log: the leader does not have these records", "partition", c.p.tp.String(), "records", c.position.offset-end, "from", end, "lastEpoch", c.position.lastEpoch, "leaderEpoch", d.Epoch, "leaderEnd", d.EndOffset)
 		}
+		f.watchMissingRecords(c)
 		f.applied(c, c.checkProgress(err))
 		return
 	}
@@ -122,12 +123,21 @@ func (f *fetcher) resetOffset(ctx context.Context, c *fetchedPartition) error {
 	}
 	f.logger.Info("the log ends outside of the leader's log", "partition", c.p.tp.String(), "end", c.position.offset, "leaderStart", start, "leaderEnd", end)
 	f.applied(c, c.checkProgress(c.p.copier.applyOffsetReset(c.role, start, end)))
+	f.watchMissingRecords(c)
 	return nil
 }
 
 // missingRecordsCheckInterval is the shortest time between two requests for a leader's log end
 // offset.
 const missingRecordsCheckInterval = time.Second
+
+// watchMissingRecords hands a partition to checkMissingRecords if its log lacks committed records. A power failure
+// can cause that, or the truncation of a tiered log.
+func (f *fetcher) watchMissingRecords(c *fetchedPartition) {
+	if c.role.log.LostBelow() > 0 {
+		f.missingRecords[c] = time.Time{}
+	}
+}
 
 // checkMissingRecords finishes the recovery of logs that lacked committed records. A log is
 // complete if it has the records again, or if it has everything that the leader has: then the

@@ -144,9 +144,7 @@ func (f *fetcher) add(p *Partition, r *role) {
 	if c.id.IsZero() {
 		f.withoutTopicID++
 	}
-	if r.log.LostBelow() > 0 {
-		f.missingRecords[c] = time.Time{}
-	}
+	f.watchMissingRecords(c)
 	if err := p.copier.beginFollowing(r); err != nil {
 		f.applied(c, err)
 		return

@@ -134,3 +134,21 @@ func TestFetcherRetriesRemoteStart(t *testing.T) {
 		}
 	})
 }
+
+// A divergence among the remote records empties the log. Until it has them again, an election must prefer others.
+func TestDivergenceBelowTheLocalStart(t *testing.T) {
+	f, all := reassignedFetcher(newWorld(t), 0)
+	c, log := all[0], all[0].role.log
+	if err := log.StartAt(60, 5, []byte("0\n1\n0 0\n"), producerstate.New(0).Encode()); err != nil {
+		t.Fatal(err)
+	}
+	f.ask(time.Now())
+	f.applyData(c, &kmsg.FetchResponseTopicPartition{DivergingEpoch: kmsg.FetchResponseTopicPartitionDivergingEpoch{EndOffset: 50}})
+	if log.StartOffset() != 5 || log.EndOffset() != 5 || log.LostBelow() != 50 {
+		t.Fatalf("offsets %d to %d, lost below %d; want 5, 5 and 50", log.StartOffset(), log.EndOffset(), log.LostBelow())
+	}
+	err := starterFor(tieredLeader{local: 51}, twoSegments(60)).run(t.Context(), c.p, c.role)
+	if err := errors.Join(err, f.checkMissingRecords(t.Context())); err != nil || log.LostBelow() != 0 {
+		t.Errorf("lost below %d, error %v; want 0", log.LostBelow(), err)
+	}
+}

@@ -238,7 +238,7 @@ func (c *Copy) skipRemote() error {
 	if !ok {
 		return err
 	}
-	return c.to.startAfter(part)
+	return part.install(c.to)
 }
 
 // followOffsets takes over the high watermark and the start offsets, so that retention removes the

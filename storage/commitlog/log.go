@@ -154,7 +154,7 @@ func (l *Log) SetHighWatermark(offset int64) int64 {
 
 // LostBelow returns the high watermark from before the last start if the log was found to end
 // below it: committed records are missing here. Otherwise it returns 0. It keeps its value
-// until ClearLost, across restarts, too.
+// until ClearLost, across restarts, too. TruncateTo can also set it.
 func (l *Log) LostBelow() int64 { return l.offsets.lostBelow.Load() }
 
 // ClearLost ends this state. Call it when the log has everything that its leader knows to be

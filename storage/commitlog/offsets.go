@@ -33,7 +33,7 @@ type logOffsets struct {
 	// end is the offset of the next record. It is not below the base offset of the active segment.
 	// Only truncation lowers it. It changes with the log's mu held.
 	end atomic.Int64
-	// lostBelow is 0, or was above end when the log was loaded; see Log.LostBelow.
+	// lostBelow is 0, or was above end when the log was loaded or truncated; see Log.LostBelow.
 	lostBelow atomic.Int64
 
 	// hwMu keeps the high watermark in its range. It is held only for comparisons, so that moving

@@ -24,7 +24,7 @@ func (l *Log) StartAt(next, start int64, epochs, snapshot []byte) error {
 	if err != nil {
 		return fmt.Errorf("start %s at offset %d: %w", l.status.partition, next, err)
 	}
-	return l.startAfter(part)
+	return part.install(l)
 }
 
 // CheckStartAt returns the error that Log.StartAt returns for invalid arguments.
@@ -56,10 +56,10 @@ func parseRemotePart(next, start int64, checkpoint, snapshot []byte) (remotePart
 	return remotePart{start, next, epochs, snapshot}, nil
 }
 
-// startAfter does the work of StartAt in three durable steps. It empties the log at the start offset. It writes
+// install does the work of StartAt in three durable steps. It empties the log at the start offset. It writes
 // the snapshot and the epochs, which a load would remove, because they are past the end. Then it replaces the
 // empty segment.
-func (l *Log) startAfter(part remotePart) error {
+func (part remotePart) install(l *Log) error {
 	const doing = "starting after the remote records"
 	l.syncMu.Lock()
 	defer l.syncMu.Unlock()
@@ -71,21 +71,21 @@ func (l *Log) startAfter(part remotePart) error {
 	if err := l.truncateFully(part.start); err != nil {
 		return err
 	}
-	if err := l.writeRemotePart(part); err != nil {
+	if err := part.writeFiles(l); err != nil {
 		if err := l.Producers.snapshots.dropIf(func(int64) bool { return true }); err != nil {
 			return l.status.fail(doing, err)
 		}
 		l.Metadata.syncDirBeforeAppend()
 		return l.status.failUnlessFull(doing, err)
 	}
-	if err := l.adoptRemotePart(part); err != nil {
+	if err := part.commit(l); err != nil {
 		return l.status.fail(doing, err)
 	}
 	return nil
 }
 
-// writeRemotePart writes the files of the second step. After an error the log has no new epochs.
-func (l *Log) writeRemotePart(part remotePart) error {
+// writeFiles writes the files of the second step. After an error the log has no new epochs.
+func (part remotePart) writeFiles(l *Log) error {
 	if err := l.Metadata.write(); err != nil {
 		return err
 	}
@@ -101,10 +101,10 @@ func (l *Log) writeRemotePart(part remotePart) error {
 	return l.dir.syncOrFail()
 }
 
-// adoptRemotePart does the last step.
-func (l *Log) adoptRemotePart(part remotePart) error {
+// commit does the last step.
+func (part remotePart) commit(l *Log) error {
 	if part.start < part.next {
-		if err := l.replaceEmptySegment(part.next); err != nil {
+		if err := part.replaceSegment(l); err != nil {
 			return err
 		}
 	}
@@ -119,19 +119,19 @@ func (l *Log) adoptRemotePart(part remotePart) error {
 	return l.Metadata.reportTruncation()
 }
 
-// replaceEmptySegment durably replaces the only segment with one at a higher offset.
-func (l *Log) replaceEmptySegment(base int64) error {
+// replaceSegment durably replaces the only segment with one at next.
+func (part remotePart) replaceSegment(l *Log) error {
 	old := l.segments.active()
 	defer old.discard()
 	if err := l.Retention.deleted.drop(old); err != nil {
 		return err
 	}
-	s, err := l.createFirst(base)
+	s, err := l.createFirst(part.next)
 	if err != nil {
 		return err
 	}
 	l.segments.publish([]*segment{s})
-	l.Reader.tail.reset(s, base, 0)
+	l.Reader.tail.reset(s, part.next, 0)
 	return l.dir.syncOrFail()
 }
 

@@ -12,7 +12,8 @@ import (
 // end is: this broker led in it without writing anything, and other leaders may not know it.
 //
 // If the record at offset is only in remote storage, the log is emptied at its start offset, because it
-// cannot know the producers' state at offset. A follower then gets that state as a new one does.
+// cannot know the producers' state at offset. A follower then gets that state as a new one does. Until then
+// LostBelow returns offset.
 //
 // When it returns, the removal is durable. Otherwise a power loss could bring old batches back
 // behind new ones, and no checksum would show it.
@@ -30,8 +31,12 @@ func (l *Log) TruncateTo(offset int64) error {
 		}
 		return nil
 	}
+	if start := l.StartOffset(); offset > start && l.offsets.isRemote(offset) {
+		l.offsets.lostBelow.Store(offset)
+		return l.truncateFully(start)
+	}
 	if offset < l.segments.list()[0].base {
-		return l.truncateFully(min(offset, l.offsets.start.Load()))
+		return l.truncateFully(offset)
 	}
 	if err := l.truncate(offset); err != nil {
 		return l.status.fail("truncating", err)
