@@ -55,7 +55,7 @@ func backlogTime(bytes int64) time.Duration { return time.Duration(bytes) * time
 
 // cached reports whether the whole range is in the page cache. It also does so if that is unknown.
 func (r *Range) cached() bool {
-	if _, remote := r.File.(lender); remote {
+	if _, remote := r.File.(Lender); remote {
 		return false
 	}
 	file := r.osFile()
@@ -64,13 +64,14 @@ func (r *Range) cached() bool {
 
 // paceLent is called after n bytes from tiered storage were sent. It pauses often while there are producers. Downloads
 // may keep the other processors busy, and Go looks for new requests only every 10 ms unless one is idle.
-func (s *sender) paceLent(n int) {
+func (s *sender) paceLent(file Lender, n int) {
 	if !s.fromDisk {
 		return
 	}
 	s.work.Yield()
 	if s.lent += int32(n); s.lent >= lentPiece {
 		s.lent = 0
+		file.GiveWay()
 		time.Sleep(backlogTime(lentPiece) / 2)
 	}
 }

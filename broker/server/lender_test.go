@@ -26,6 +26,9 @@ func (f lentFile) Lend(position int64, n int, use func([]byte)) error {
 	return nil
 }
 
+var _ Lender = lentFile{}
+
+func (f lentFile) GiveWay() {}
 func (f lentFile) Release() { close(f.released) }
 
 func TestLentRangesAreSentAndReleasedInTurn(t *testing.T) {

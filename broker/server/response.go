@@ -22,7 +22,7 @@ const (
 // Range is a part of a file that is sent in a response.
 type Range struct {
 	// File is read with ReadAt. If it also has a method OSFile() *os.File and the connection is a
-	// plain TCP socket, the kernel sends large ranges. A lender is sent without a copy.
+	// plain TCP socket, the kernel sends large ranges. A Lender is sent without a copy.
 	File   io.ReaderAt
 	Offset int64
 	Len    int

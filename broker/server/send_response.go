@@ -96,21 +96,23 @@ func (s *sender) writeRange(f *Range, more bool) error {
 		if file := f.osFile(); file != nil {
 			return s.sendFile(file, f.Offset, f.Len)
 		}
-		if file, ok := f.File.(lender); ok {
+		if file, ok := f.File.(Lender); ok {
 			return s.sendLent(file, f.Offset, f.Len)
 		}
 	}
 	return s.copyRange(f)
 }
 
-// lender is a file in memory: records from tiered storage.
-type lender interface {
+// Lender is a file in memory: records from tiered storage.
+type Lender interface {
 	// Lend passes between 1 and n bytes at a position to use, which must not block.
 	Lend(position int64, n int, use func([]byte)) error
+	// GiveWay says that there are producers, so that downloads should make pauses.
+	GiveWay()
 }
 
-// sendLent sends n bytes of a lender. While it waits for the client, it has only a small copy.
-func (s *sender) sendLent(file lender, position int64, n int) error {
+// sendLent sends n bytes of a Lender. While it waits for the client, it has only a small copy.
+func (s *sender) sendLent(file Lender, position int64, n int) error {
 	rest := s.pool.get(chunkSize)
 	defer s.pool.put(rest)
 	var sent, copied int
@@ -126,7 +128,7 @@ func (s *sender) sendLent(file lender, position int64, n int) error {
 		if sendErr == nil {
 			sendErr = s.send(rest.b[:copied], false)
 		}
-		s.paceLent(sent + copied)
+		s.paceLent(file, sent + copied)
 	}
 	return sendErr
 }

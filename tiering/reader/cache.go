@@ -43,7 +43,7 @@ type cache struct {
 	failures *failures
 	stats    *stats
 	isListed func(s *remote.Segment, offset int64) bool
-	turns    turns
+	turns    *turns
 	maxRuns  int
 	tasks    async.Group
 

@@ -178,8 +178,8 @@ func (l *load) closeBody() {
 
 // step reads and checks some pages.
 func (l *load) step() error {
-	defer l.cache.turns.take()()
 	to := min(l.to, l.body.end, l.filled+stepPages*pageSize)
+	defer l.cache.turns.take(to - l.filled)()
 	b := l.grow(to)
 	var readErr, checkErr error
 	l.marks = l.marks[:0]

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
@@ -156,6 +157,23 @@ func TestQuotaChangesAtRunTime(t *testing.T) {
 		w.reader.WriteMetrics(metrics.NewReader(func(s *metrics.Sample) { values[s.Family+s.Label("topic")] = s.Value }))
 		if values[families[fetchBytes].name+"t"] != float64(len(c.data)) || values["kafka_server_remotelogmanager_remote_fetch_throttle_time_max"] == 0 {
 			w.Errorf("the metrics are %v", values)
+		}
+	})
+}
+
+func TestLoadsPauseOnlyWhileThereAreProducers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		turns := &turns{taken: make(chan struct{}, 1)}
+		turns.giveWay()
+		for _, want := range []time.Duration{2 * turnPause, 0} {
+			began := time.Now()
+			for range 9 {
+				turns.take(pauseEvery / 4)()
+			}
+			if got := time.Since(began); got != want {
+				t.Errorf("the loads have paused for %v, want %v", got, want)
+			}
+			time.Sleep(giveWayFor)
 		}
 	})
 }

@@ -2,25 +2,43 @@ package reader
 
 import (
 	"runtime"
+	"sync/atomic"
 	"time"
 )
 
-// maxTurn ends the turn of a load that waits for the network.
-const maxTurn = time.Millisecond
+const (
+	// maxTurn ends the turn of a load that waits for the network.
+	maxTurn = time.Millisecond
+	// For giveWayFor after a sign of producers, a turn stays unused for turnPause after each pauseEvery bytes.
+	giveWayFor = time.Second
+	turnPause  = 500 * time.Microsecond
+	pauseEvery = 512 << 10
+)
 
 // turns let loads use half of the processors. Go looks for new requests mainly when a processor has nothing to run. So
-// a producer would wait until all loads have emptied their sockets.
-type turns chan struct{}
+// a producer would wait until all loads have emptied their sockets. It is safe for concurrent use.
+type turns struct {
+	taken       chan struct{}
+	bytes       atomic.Int64 // of all turns
+	producersAt atomic.Pointer[time.Time]
+}
 
-func newTurns() turns { return make(turns, max(runtime.GOMAXPROCS(0)/2, 1)) }
+func newTurns() *turns { return &turns{taken: make(chan struct{}, max(runtime.GOMAXPROCS(0)/2, 1))} }
 
-// take waits for a turn, and returns the function that ends it.
-func (t turns) take() (end func()) {
-	t <- struct{}{}
-	timer := time.AfterFunc(maxTurn, func() { <-t })
+// giveWay notes that there are producers.
+func (t *turns) giveWay() { t.producersAt.Store(new(time.Now())) }
+
+// take waits for a turn in which to read n bytes, and returns the function that ends it.
+func (t *turns) take(n int64) (end func()) {
+	t.taken <- struct{}{}
+	free := time.AfterFunc(maxTurn, func() { <-t.taken })
 	return func() {
-		if timer.Stop() {
-			<-t
+		switch at := t.producersAt.Load(); {
+		case !free.Stop():
+		case at != nil && time.Since(*at) < giveWayFor && t.bytes.Add(n)%pauseEvery < n:
+			free.Reset(turnPause)
+		default:
+			<-t.taken
 		}
 	}
 }

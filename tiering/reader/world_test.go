@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -170,7 +171,7 @@ func (w *world) compare(r *commitlog.Range, want []byte) {
 	defer r.Release()
 	same := r.Len == len(want)
 	for at := 0; same && at < r.Len; {
-		err := r.File.(*lease).Lend(r.Pos+int64(at), r.Len-at, func(b []byte) { same, at = bytes.HasPrefix(want[at:], b), at+len(b) })
+		err := r.File.(server.Lender).Lend(r.Pos+int64(at), r.Len-at, func(b []byte) { same, at = bytes.HasPrefix(want[at:], b), at+len(b) })
 		if err != nil {
 			w.Error(err)
 			return
