@@ -3,6 +3,8 @@ package reader
 import (
 	"context"
 	"errors"
+	"fmt"
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -11,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 	"github.com/gracchus-mq/gracchus/tiering/reader/readertest"
@@ -176,4 +179,48 @@ func TestLoadsPauseOnlyWhileThereAreProducers(t *testing.T) {
 			time.Sleep(giveWayFor)
 		}
 	})
+}
+
+// TestRandomConsumersShareRuns lets consumers jump, stall and drop responses, on a small budget.
+func TestRandomConsumersShareRuns(t *testing.T) {
+	first, n := seeds.Walk(t, 0, 6)
+	for seed := first; seed < first+n; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			bubble(t, remoteconfig.Objects{Compress: seed%2 == 1, ChunkBytes: 100_000}, 8*mib, func(w *world) {
+				valueBytes := []int{500, 20 * kib, 300 * kib}[seed%3]
+				c := newContent(4*mib/valueBytes, valueBytes)
+				var all sync.WaitGroup
+				for p := range uint64(3) {
+					log := w.upload(int(p), c, c.end()/int64(1+2*p))
+					for i := range uint64(8) {
+						all.Go(func() { w.consumeAtRandom(rand.New(rand.NewPCG(seed, 8*p+i)), log, c) })
+					}
+				}
+				all.Wait()
+				w.wantPeak(w.reader.cache.memory.limit)
+			})
+		})
+	}
+}
+
+func (w *world) consumeAtRandom(random *rand.Rand, log replica.RemoteLog, c content) {
+	for step, offset := 0, int64(0); step < 30; step++ {
+		if random.IntN(8) == 0 || offset == c.end() {
+			offset = random.Int64N(c.end())
+		}
+		req := from(offset)
+		req.MaxBytes, req.Partial = random.Int32N(mib>>random.IntN(6)), random.IntN(4) == 0
+		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+		read, err := w.reader.ReadAndWait(ctx, log, req)
+		if cancel(); err != nil {
+			w.Errorf("read at %d: %v", offset, err)
+			return
+		}
+		time.Sleep(time.Duration(random.Int64N(int64(20 * time.Second >> random.IntN(20)))))
+		if random.IntN(8) > 0 {
+			w.compare(&read.Range, c.between(offset, read.Next))
+			offset = read.Next
+		}
+		read.Range.Release()
+	}
 }
