@@ -128,7 +128,7 @@ func (s *sender) sendLent(file Lender, position int64, n int) error {
 		if sendErr == nil {
 			sendErr = s.send(rest.b[:copied], false)
 		}
-		s.paceLent(file, sent + copied)
+		s.paceLent(file, sent+copied)
 	}
 	return sendErr
 }
