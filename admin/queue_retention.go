@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 )
 
 // AddRetention adds to the partitions with a lag how near their records are to their deletion. Each step
@@ -34,7 +35,7 @@ func AddRetention(ctx context.Context, client *kgo.Client, queues []diagnose.Que
 	}
 	asking, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	described, err := describeTopics(asking, client, slices.Collect(maps.Keys(r.behind)), "cleanup.policy", "retention.ms", "retention.bytes", RemoteStorageEnable)
+	described, err := describeTopics(asking, client, slices.Collect(maps.Keys(r.behind)), "cleanup.policy", "retention.ms", "retention.bytes", remoteconfig.TopicEnable)
 	var tieredBySize []string
 	byTime, bySize := map[time.Duration][]string{}, kadm.TopicsSet{}
 	for topic, partitions := range r.behind {

@@ -16,18 +16,16 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/admin/diagnose"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/text"
 	"github.com/gracchus-mq/gracchus/protocol/configreport"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 )
 
-// The settings of a topic for tiered storage.
-const (
-	RemoteStorageEnable = "remote.storage.enable"
-	LocalRetentionMS    = "local.retention.ms"
-)
+// LocalRetentionMS is the setting that says how long a tiered topic keeps records on the disks.
+const LocalRetentionMS = "local.retention.ms"
 
-var tierSettings = []string{RemoteStorageEnable, LocalRetentionMS, "local.retention.bytes", "retention.ms", "retention.bytes"}
+var tierSettings = []string{remoteconfig.TopicEnable, LocalRetentionMS, "local.retention.bytes", "retention.ms", "retention.bytes"}
 
 // TierRetention reads the limits from the settings of a topic, and reports whether the topic is tiered.
 func TierRetention(setting func(name string) string) (r diagnose.TierRetention, tiered bool) {
@@ -41,7 +39,7 @@ func TierRetention(setting func(name string) string) (r diagnose.TierRetention, 
 	}
 	r.Total = diagnose.Retention{MS: limit("retention.ms", -1), Bytes: limit("retention.bytes", -1)}
 	r.Local = diagnose.Retention{MS: limit(LocalRetentionMS, r.Total.MS), Bytes: limit("local.retention.bytes", r.Total.Bytes)}
-	return r, strings.EqualFold(setting(RemoteStorageEnable), "true")
+	return r, strings.EqualFold(setting(remoteconfig.TopicEnable), "true")
 }
 
 func tierRetentionOf(r kmsg.DescribeConfigsResponseResource) (diagnose.TierRetention, bool) {

@@ -36,7 +36,7 @@ func (f *tierFlags) add(cmd *cobra.Command) {
 func (f *tierFlags) properties(cmd *cobra.Command) ([]admin.Property, error) {
 	var set []admin.Property
 	if f.tiered {
-		set = append(set, admin.Property{Name: admin.RemoteStorageEnable, Value: "true"})
+		set = append(set, admin.Property{Name: remoteconfig.TopicEnable, Value: "true"})
 	}
 	if !cmd.Flags().Changed("local-retention") {
 		return set, nil
@@ -79,13 +79,11 @@ func (f *tierFlags) explain(err error, configure string) error {
 	var remedy string
 	message := strings.TrimSuffix(err.Error(), ".")
 	switch {
-	case strings.Contains(message, "gracchus.remote.url"):
-		return err
 	case strings.Contains(message, "functionality is disabled"):
 		remedy = "Start all brokers with gracchus.remote.url=s3://BUCKET/PREFIX, or with file:///PATH on one machine"
 	case strings.Contains(message, admin.LocalRetentionMS):
 		remedy = "The local retention must not be above the total one: lower --local-retention, or raise the total with " + configure + " retention.ms=N (-1 is unlimited)"
-	case strings.Contains(message, "compact"):
+	case strings.Contains(message, "compacted topics"):
 		remedy = "If the topic needs no compaction, use " + configure + " cleanup.policy=delete"
 	default:
 		return err
