@@ -1,0 +1,162 @@
+// Package catalog reads and writes the topic __remote_log_metadata, which lists the segments in tiered storage.
+//
+// The catalog is a client of that topic, so its leaders may be Kafka brokers. It begins to follow a partition of the
+// topic when somebody needs it, and then keeps a table for each partition that the records name. A writer changes no
+// table itself: it waits until the catalog has read its records. So all brokers apply the records in one order.
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+const (
+	// MaxRecords is the number of records that one Write may have.
+	MaxRecords = 200
+
+	writeTimeout = 10 * time.Second
+	minBackoff   = 20 * time.Millisecond
+	maxBackoff   = time.Second
+)
+
+// ErrUnavailable is part of each error of a Catalog.
+var ErrUnavailable = errors.New(remoteconfig.MetadataTopicName + " is not available")
+
+// Config holds the dependencies and settings of a Catalog.
+type Config struct {
+	View  *cluster.View
+	Peers peer.Sender
+	// Topic returns the topic's id and its number of partitions, as ZooKeeper has them. It creates the topic if it
+	// is missing. user is the partition that needs it.
+	Topic func(ctx context.Context, user protocol.TopicPartition) (id protocol.TopicID, partitions int32, err error)
+	// Produce makes one attempt to write a batch, and waits for the in-sync replicas.
+	Produce func(ctx context.Context, to protocol.TopicPartition, batch []byte) error
+	// ReadTimeout is how long Write waits until the catalog has read the records.
+	ReadTimeout time.Duration
+	Logger      *slog.Logger
+}
+
+// Catalog has the tables of remote segments. It is safe for concurrent use.
+//
+// A partition gets a new table if the topic loses records or is created again. So do not keep a table.
+type Catalog struct {
+	cfg      Config
+	topics   *topicFinder
+	consumer *consumer
+}
+
+// New returns a Catalog. It needs no start, and sends nothing until somebody asks for a table.
+func New(cfg Config) *Catalog {
+	topics := newTopicFinder(cfg)
+	return &Catalog{cfg: cfg, topics: topics, consumer: newConsumer(cfg, topics)}
+}
+
+// Stop ends the fetches.
+func (c *Catalog) Stop(ctx context.Context) error { return c.consumer.tasks.StopWithin(ctx) }
+
+// Loaded returns a partition's table, or nil if the catalog has never read the partition's records to their end.
+func (c *Catalog) Loaded(p remote.Partition) *remote.Table {
+	if t := c.topics.current(); t != nil {
+		if m := t.partitions[t.indexOf(p)].Load(); m != nil && m.loaded.Load() {
+			return m.table(p)
+		}
+	}
+	return nil
+}
+
+// Table is Loaded, but waits for the table. It returns a loaded table even if the context has ended.
+func (c *Catalog) Table(ctx context.Context, p remote.Partition) (*remote.Table, error) {
+	if table := c.Loaded(p); table != nil {
+		return table, nil
+	}
+	return c.Sync(ctx, p)
+}
+
+// Sync returns a partition's table when it has all records that are committed now. It tries until ctx ends.
+func (c *Catalog) Sync(ctx context.Context, p remote.Partition) (table *remote.Table, err error) {
+	err = c.retry(ctx, p, func(m *metadataPartition) error {
+		end, err := c.consumer.listOffset(ctx, m, latest)
+		if err == nil {
+			err = m.await(ctx, end)
+		}
+		if err == nil {
+			m.loaded.Store(true)
+			table = m.table(p)
+		}
+		return err
+	})
+	return table, err
+}
+
+// Write writes records of one partition, and returns when its table has them. After an error, the records may have
+// been written all the same.
+func (c *Catalog) Write(ctx context.Context, records ...remote.Record) error {
+	if len(records) == 0 {
+		return nil
+	}
+	p := *records[0].Partition
+	if err := c.produce(ctx, p, records); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.cfg.ReadTimeout)
+	defer cancel()
+	_, err := c.Sync(ctx, p)
+	return err
+}
+
+// produce needs no producer id, because a table ignores a repeated record.
+func (c *Catalog) produce(ctx context.Context, p remote.Partition, records []remote.Record) error {
+	builder, now := record.NewBuilder(), time.Now().UnixMilli()
+	for _, r := range records {
+		builder.Append(now, nil, r.Encode())
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	return c.retry(ctx, p, func(m *metadataPartition) error {
+		batch, err := builder.Build() // a connection may still read the batch of the last attempt
+		if err != nil {
+			return err
+		}
+		return c.cfg.Produce(ctx, m.tp, batch)
+	})
+}
+
+// retry calls attempt with the metadata partition of p, until it succeeds or ctx ends.
+func (c *Catalog) retry(ctx context.Context, p remote.Partition, attempt func(*metadataPartition) error) error {
+	var cause error
+	for backoff := minBackoff; ctx.Err() == nil; backoff = min(2*backoff, maxBackoff) {
+		err := c.try(ctx, p, attempt)
+		if err == nil {
+			return nil
+		}
+		if cause == nil || ctx.Err() == nil { // an earlier error says more than the end of ctx
+			cause = err
+		}
+		_ = async.Sleep(ctx, backoff) // the loop checks ctx
+	}
+	return fmt.Errorf("%w: %w", ErrUnavailable, cmp.Or(cause, ctx.Err()))
+}
+
+func (c *Catalog) try(ctx context.Context, p remote.Partition, attempt func(*metadataPartition) error) error {
+	t, err := c.topics.find(ctx, p.TopicPartition)
+	if err != nil {
+		return err
+	}
+	m := c.consumer.follow(t, t.indexOf(p))
+	if err := attempt(m); err != nil {
+		return fmt.Errorf("partition %d: %w", m.tp.Partition, err)
+	}
+	return nil
+}

@@ -1,0 +1,99 @@
+package catalog
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+)
+
+const (
+	// fetchWait is how long a leader holds a fetch without records. A new partition may wait that long for its first one.
+	fetchWait    = 500 * time.Millisecond
+	fetchBackoff = 200 * time.Millisecond
+)
+
+// consumer follows metadata partitions, with one goroutine for each of their leaders.
+type consumer struct {
+	cfg      Config
+	topics   *topicFinder
+	tasks    async.Group
+	start    sync.Once
+	wake     chan struct{} // for startFetchers
+	fetchers sync.Map      // the set of the leaders that have a goroutine
+	warnings loglimit.Limit
+}
+
+func newConsumer(cfg Config, topics *topicFinder) *consumer {
+	return &consumer{cfg: cfg, topics: topics, wake: make(chan struct{}, 1), warnings: loglimit.Limit{Max: 5}}
+}
+
+// follow returns a partition, and makes sure that it is fetched.
+func (c *consumer) follow(t *metadataTopic, index int32) *metadataPartition {
+	slot := &t.partitions[index]
+	if slot.Load() == nil && slot.CompareAndSwap(nil, newMetadataPartition(index, 0)) {
+		c.start.Do(func() { c.tasks.Go(c.startFetchers) })
+		async.Signal(c.wake)
+	}
+	return slot.Load()
+}
+
+// ledPartition is a followed partition that has a leader.
+type ledPartition struct {
+	*metadataPartition
+	state *cluster.Partition
+}
+
+// byLeader returns the current topic and its followed partitions.
+func (c *consumer) byLeader() (*metadataTopic, map[int32][]ledPartition) {
+	t, snapshot := c.topics.current(), c.cfg.View.Snapshot()
+	if t == nil {
+		return nil, nil
+	}
+	leaders := map[int32][]ledPartition{}
+	for i := range t.partitions {
+		if m := t.partitions[i].Load(); m != nil {
+			if state, ok := snapshot.Partition(m.tp); ok && state.Leader >= 0 {
+				leaders[state.Leader] = append(leaders[state.Leader], ledPartition{m, state})
+			}
+		}
+	}
+	return t, leaders
+}
+
+// startFetchers gives each leader a goroutine, until ctx ends.
+func (c *consumer) startFetchers(ctx context.Context) {
+	for ctx.Err() == nil {
+		viewChanged := c.cfg.View.Snapshot().Replaced()
+		_, leaders := c.byLeader()
+		for leader := range leaders {
+			if _, runs := c.fetchers.LoadOrStore(leader, true); !runs {
+				c.tasks.Go(func(ctx context.Context) { c.fetchFrom(ctx, leader) })
+			}
+		}
+		select {
+		case <-viewChanged:
+		case <-c.wake:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// fetchFrom fetches from a broker for as long as it leads a followed partition.
+func (c *consumer) fetchFrom(ctx context.Context, leader int32) {
+	defer async.Signal(c.wake) // the broker may have got a partition meanwhile
+	defer c.fetchers.Delete(leader)
+	for ctx.Err() == nil {
+		t, leaders := c.byLeader()
+		if len(leaders[leader]) == 0 {
+			return
+		}
+		began := time.Now()
+		if !c.fetch(ctx, t, leader, leaders[leader]) { // a quota or an error lets the leader respond at once
+			_ = async.Sleep(ctx, fetchBackoff/4-time.Since(began)) // the loop checks ctx
+		}
+	}
+}

@@ -1,0 +1,72 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+const defaultReplicas = 3
+
+// TopicCreator creates __remote_log_metadata. That happens for the first tiered partition and not at the first start,
+// when most brokers of a new cluster are still missing.
+type TopicCreator struct {
+	Settings  remoteconfig.Metadata
+	ZooKeeper *zkmeta.Topics
+	Topics    *topics.Manager
+	View      *cluster.View
+}
+
+// Ensure is Config.Topic.
+func (c TopicCreator) Ensure(ctx context.Context, user protocol.TopicPartition) (id protocol.TopicID, partitions int32, err error) {
+	if id, partitions, err = c.read(ctx); !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return id, partitions, err
+	}
+	view, err := c.View.Wait(ctx, func(s *cluster.Snapshot) bool { return len(s.Brokers()) > 0 })
+	if err != nil {
+		return id, 0, err
+	}
+	err = c.Topics.Create(ctx, []topics.CreateRequest{c.request(view, user)}, writeTimeout, false)[0].Err
+	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return id, 0, fmt.Errorf("create it as rlmm.config.remote.log.metadata.topic.* says: %w", err)
+	}
+	return c.read(ctx)
+}
+
+func (c TopicCreator) read(ctx context.Context) (protocol.TopicID, int32, error) {
+	found, err := c.ZooKeeper.Assignments(ctx, []string{remoteconfig.MetadataTopicName}, nil)
+	if err != nil {
+		return protocol.TopicID{}, 0, err
+	}
+	return found[0].ID, int32(len(found[0].Partitions)), found[0].Err
+}
+
+// request asks for fewer than three replicas only if the cluster and the first tiered partition have fewer.
+func (c TopicCreator) request(view *cluster.Snapshot, user protocol.TopicPartition) topics.CreateRequest {
+	brokers := len(view.Brokers())
+	if p, ok := view.Partition(user); ok {
+		brokers = max(brokers, len(p.Replicas))
+	}
+	replicas := cmp.Or(c.Settings.Replicas, int16(min(brokers, defaultReplicas)))
+	return topics.CreateRequest{
+		Name: remoteconfig.MetadataTopicName, Partitions: c.Settings.Partitions, ReplicationFactor: replicas,
+		Configs: []topics.ConfigOp{
+			{Name: "cleanup.policy", Value: new("delete")},
+			{Name: "retention.ms", Value: new(strconv.FormatInt(c.Settings.RetentionMS, 10))},
+			{Name: "retention.bytes", Value: new("-1")},
+			{Name: "min.insync.replicas", Value: new(strconv.Itoa(int(min(replicas, 2))))},
+			{Name: "unclean.leader.election.enable", Value: new("false")},
+			{Name: remoteconfig.TopicEnable, Value: new("false")},
+		},
+	}
+}

@@ -1,0 +1,135 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+const (
+	maxDecompressed = 16 << 20 // for one batch
+	// maxOffsetRequests limits the ListOffsets for one partition, so that a start does not fill a connection's queue.
+	maxOffsetRequests = 4
+)
+
+// position is where the next fetch of a partition begins.
+type position struct {
+	offset    int64
+	lastEpoch int32 // of the batch before it, or −1
+}
+
+// metadataPartition has the tables that one partition of __remote_log_metadata builds. It is safe for concurrent use.
+type metadataPartition struct {
+	tp             protocol.TopicPartition
+	tables         sync.Map    // remote.Partition to *remote.Table
+	loaded         atomic.Bool // it was read to its end once
+	offsetRequests chan struct{}
+
+	mu       sync.Mutex
+	next     position
+	err      error // of the last fetch
+	failedAt time.Time
+	changed  chan struct{} // is closed and replaced after each fetch
+}
+
+func newMetadataPartition(index int32, start int64) *metadataPartition {
+	return &metadataPartition{
+		tp:             protocol.TopicPartition{Topic: remoteconfig.MetadataTopicName, Partition: index},
+		offsetRequests: make(chan struct{}, maxOffsetRequests),
+		next:           position{start, record.NoLeaderEpoch},
+		changed:        make(chan struct{}),
+	}
+}
+
+func (m *metadataPartition) table(p remote.Partition) *remote.Table {
+	table, ok := m.tables.Load(p)
+	if !ok {
+		table, _ = m.tables.LoadOrStore(p, remote.NewTable(p))
+	}
+	return table.(*remote.Table)
+}
+
+// nextFetch returns the position for a fetch. due is false for a short time after an error.
+func (m *metadataPartition) nextFetch() (from position, due bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.next, m.err == nil || time.Since(m.failedAt) >= fetchBackoff
+}
+
+// await waits until the tables have the records below end. It gives up after a failed fetch or after some seconds,
+// because the partition may have been replaced.
+func (m *metadataPartition) await(ctx context.Context, end int64) error {
+	ctx, cancel := context.WithTimeout(ctx, 4*fetchWait)
+	defer cancel()
+	for {
+		m.mu.Lock()
+		next, err, changed := m.next.offset, m.err, m.changed
+		m.mu.Unlock()
+		switch {
+		case err != nil:
+			return err
+		case next >= end:
+			return nil
+		case async.Wait(ctx, changed) != nil:
+			return fmt.Errorf("this broker has read it up to offset %d of %d", next, end)
+		}
+	}
+}
+
+// fetched notes the end of a fetch.
+func (m *metadataPartition) fetched(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.err, m.failedAt = err, time.Now()
+	close(m.changed)
+	m.changed = make(chan struct{})
+}
+
+// apply applies the batches of a fetch. It calls skipped for each record that it cannot decode.
+func (m *metadataPartition) apply(from position, batches []byte, skipped func(offset int64, err error)) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.next != from { // a late response of the previous leader
+		return nil
+	}
+	for {
+		batch, rest, err := record.Next(batches)
+		if errors.Is(err, record.ErrTruncated) {
+			return nil
+		}
+		if err == nil {
+			err = batch.CheckCRC()
+		}
+		if err != nil {
+			return fmt.Errorf("offset %d: %w", m.next.offset, err)
+		}
+		if !batch.IsControl() {
+			m.applyBatch(batch, skipped)
+		}
+		m.next, batches = position{batch.NextOffset(), batch.LeaderEpoch()}, rest
+	}
+}
+
+func (m *metadataPartition) applyBatch(batch record.Batch, skipped func(offset int64, err error)) {
+	for r, err := range batch.Records(maxDecompressed) {
+		if err != nil {
+			skipped(batch.BaseOffset(), err)
+			return
+		}
+		switch decoded, err := remote.Decode(r.Value); {
+		case err == nil:
+			m.table(*decoded.Partition).Apply(decoded)
+		case !errors.Is(err, remote.ErrUnusedType):
+			skipped(batch.Offset(r), err)
+		}
+	}
+}

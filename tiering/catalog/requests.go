@@ -1,0 +1,140 @@
+package catalog
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+)
+
+const (
+	latest, earliest = -1, -2 // the timestamps of ListOffsets
+	clientReplicaID  = -1
+
+	maxPartitionBytes = 256 << 10
+	maxFetchBytes     = 2 << 20
+)
+
+var (
+	errNotInResponse = errors.New("the leader's response lacks the partition")
+	errRestarted     = errors.New("this broker reads it again from its start")
+)
+
+// errorFor returns the error of a code in a response.
+func errorFor(code int16) error {
+	err := kerr.ErrorForCode(code)
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return fmt.Errorf("give the brokers' user the rights READ and WRITE on the topic: %w", err)
+	}
+	return err
+}
+
+// listOffset asks as a client. So a new leader responds only when its high watermark has all committed records.
+func (c *consumer) listOffset(ctx context.Context, m *metadataPartition, timestamp int64) (int64, error) {
+	if err := async.Acquire(ctx, m.offsetRequests); err != nil {
+		return 0, err
+	}
+	defer func() { <-m.offsetRequests }()
+	state, ok := c.cfg.View.Snapshot().Partition(m.tp)
+	if !ok || state.Leader < 0 {
+		return 0, kerr.LeaderNotAvailable
+	}
+	req := kmsg.NewPtrListOffsetsRequest()
+	req.ReplicaID = clientReplicaID
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: m.tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
+		{Partition: m.tp.Partition, CurrentLeaderEpoch: state.LeaderEpoch, Timestamp: timestamp},
+	}}}
+	resp, err := c.cfg.Peers.Send(ctx, peer.Target{Broker: state.Leader, Purpose: peer.ForRemoteOffsets}, req)
+	if err != nil {
+		return 0, err
+	}
+	topics := resp.(*kmsg.ListOffsetsResponse).Topics
+	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
+		return 0, errNotInResponse
+	}
+	p := &topics[0].Partitions[0]
+	if p.ErrorCode == 0 && p.Offset < 0 {
+		return 0, kerr.OffsetNotAvailable
+	}
+	return p.Offset, errorFor(p.ErrorCode)
+}
+
+// fetch sends one fetch and applies its response. It reports whether any partition got records.
+func (c *consumer) fetch(ctx context.Context, t *metadataTopic, leader int32, partitions []ledPartition) (progress bool) {
+	var due []*metadataPartition
+	asked := kmsg.FetchRequestTopic{TopicID: t.id}
+	for _, m := range partitions {
+		if from, ok := m.nextFetch(); ok {
+			p := kmsg.NewFetchRequestTopicPartition()
+			p.Partition, p.CurrentLeaderEpoch, p.PartitionMaxBytes = m.tp.Partition, m.state.LeaderEpoch, maxPartitionBytes
+			p.FetchOffset, p.LastFetchedEpoch = from.offset, from.lastEpoch
+			due, asked.Partitions = append(due, m.metadataPartition), append(asked.Partitions, p)
+		}
+	}
+	if len(due) == 0 {
+		return false
+	}
+	results, sendErr := c.sendFetch(ctx, leader, asked)
+	for i, m := range due {
+		result, p := results[m.tp.Partition], &asked.Partitions[i]
+		err := cmp.Or(sendErr, errNotInResponse)
+		if result != nil {
+			err = c.applyResult(ctx, t, m, position{p.FetchOffset, p.LastFetchedEpoch}, result)
+		}
+		m.fetched(err)
+		progress = progress || err == nil && len(result.RecordBatches) > 0
+	}
+	return progress
+}
+
+func (c *consumer) sendFetch(ctx context.Context, leader int32, topic kmsg.FetchRequestTopic) (map[int32]*kmsg.FetchResponseTopicPartition, error) {
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.ReplicaState.ID = clientReplicaID, clientReplicaID
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, maxFetchBytes
+	req.Topics = []kmsg.FetchRequestTopic{topic}
+	response, err := c.cfg.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: peer.ForRemoteMetadata}, req)
+	if err != nil {
+		return nil, err
+	}
+	resp := response.(*kmsg.FetchResponse)
+	results := map[int32]*kmsg.FetchResponseTopicPartition{}
+	for _, t := range resp.Topics {
+		for i := range t.Partitions {
+			results[t.Partitions[i].Partition] = &t.Partitions[i]
+		}
+	}
+	return results, errorFor(resp.ErrorCode)
+}
+
+func (c *consumer) applyResult(ctx context.Context, t *metadataTopic, m *metadataPartition, from position, result *kmsg.FetchResponseTopicPartition) error {
+	switch err := errorFor(result.ErrorCode); {
+	case errors.Is(err, kerr.OffsetOutOfRange), err == nil && result.DivergingEpoch.EndOffset >= 0:
+		return c.restart(ctx, t, m, from)
+	case err != nil:
+		return err
+	}
+	return m.apply(from, result.RecordBatches, func(offset int64, err error) {
+		if c.warnings.Allow() {
+			c.cfg.Logger.Warn("skipped a record that does not describe a remote segment", "partition", m.tp.String(), "offset", offset, "err", err)
+		}
+	})
+}
+
+// restart replaces a partition whose leader does not have the position. Otherwise this broker would keep records that
+// others never see.
+func (c *consumer) restart(ctx context.Context, t *metadataTopic, m *metadataPartition, from position) error {
+	start, err := c.listOffset(ctx, m, earliest)
+	if err != nil {
+		return err
+	}
+	if t.partitions[m.tp.Partition].CompareAndSwap(m, newMetadataPartition(m.tp.Partition, start)) && from.offset > 0 {
+		c.cfg.Logger.Warn("the list of remote segments has lost records; this broker reads it again", "partition", m.tp.String(), "offset", from.offset, "start", start)
+	}
+	return errRestarted
+}

@@ -1,0 +1,85 @@
+package catalog
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+// metadataTopic is __remote_log_metadata with one id and one number of partitions.
+type metadataTopic struct {
+	id         protocol.TopicID
+	partitions []atomic.Pointer[metadataPartition] // nil if nobody has needed the partition
+}
+
+func (t *metadataTopic) indexOf(p remote.Partition) int32 {
+	return remote.MetadataPartition(p, int32(len(t.partitions)))
+}
+
+// isIn reports whether the cluster has this topic, without further partitions.
+func (t *metadataTopic) isIn(s *cluster.Snapshot) bool {
+	known, ok := s.Topic(remoteconfig.MetadataTopicName)
+	return ok && known.ID == t.id && len(known.Partitions) <= len(t.partitions)
+}
+
+// topicFinder keeps the current metadataTopic. It asks ZooKeeper, because the view can lack partitions of a new topic.
+type topicFinder struct {
+	cfg   Config
+	found atomic.Pointer[metadataTopic]
+
+	lock     chan struct{} // guards the fields below; it is held while waiting for ZooKeeper
+	err      error         // of the last search; the callers of the next second share it
+	failedAt time.Time
+}
+
+func newTopicFinder(cfg Config) *topicFinder {
+	return &topicFinder{cfg: cfg, lock: make(chan struct{}, 1)}
+}
+
+// current returns the topic, or nil if it must be found first.
+func (f *topicFinder) current() *metadataTopic {
+	if t := f.found.Load(); t != nil && t.isIn(f.cfg.View.Snapshot()) {
+		return t
+	}
+	return nil
+}
+
+func (f *topicFinder) find(ctx context.Context, user protocol.TopicPartition) (*metadataTopic, error) {
+	if err := async.Acquire(ctx, f.lock); err != nil {
+		return nil, err
+	}
+	defer func() { <-f.lock }()
+	if t := f.current(); t != nil {
+		return t, nil
+	}
+	if f.err == nil || time.Since(f.failedAt) >= maxBackoff {
+		f.err = f.search(ctx, user)
+		f.failedAt = time.Now()
+	}
+	return f.found.Load(), f.err
+}
+
+func (f *topicFinder) search(ctx context.Context, user protocol.TopicPartition) error {
+	id, partitions, err := f.cfg.Topic(ctx, user)
+	if err != nil {
+		return err
+	}
+	t := &metadataTopic{id: id, partitions: make([]atomic.Pointer[metadataPartition], max(partitions, 1))}
+	ctx, cancel := context.WithTimeout(ctx, maxBackoff)
+	defer cancel()
+	if _, err := f.cfg.View.Wait(ctx, t.isIn); err != nil {
+		return errors.New("the controller has not announced the topic")
+	}
+	if f.found.Swap(t) != nil {
+		f.cfg.Logger.Warn("the topic with the list of remote segments was created again or got more partitions; this broker reads it again",
+			"topic", remoteconfig.MetadataTopicName, "partitions", partitions)
+	}
+	return nil
+}
