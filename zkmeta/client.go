@@ -36,6 +36,8 @@ type Client struct {
 	Tokens   *Tokens
 	Offsets  *Offsets
 
+	RemoteDeletions *RemoteDeletions
+
 	tree         tree
 	maxFencedOps int
 }
@@ -47,17 +49,18 @@ func New(zk *session.Client) *Client {
 
 func newClient(z tree, registered *atomic.Int64, journal *topicJournal, maxFencedOps int) *Client {
 	return &Client{
-		Cluster:      &Cluster{z},
-		Brokers:      &Brokers{z, registered},
-		Election:     &Election{z},
-		Topics:       &Topics{z, journal},
-		Requests:     &Requests{z},
-		Configs:      &Configs{tree: z},
-		ACLs:         &ACLs{z},
-		Tokens:       &Tokens{z},
-		Offsets:      &Offsets{z},
-		tree:         z,
-		maxFencedOps: maxFencedOps,
+		Cluster:         &Cluster{z},
+		Brokers:         &Brokers{z, registered},
+		Election:        &Election{z},
+		Topics:          &Topics{z, journal},
+		Requests:        &Requests{z},
+		Configs:         &Configs{tree: z},
+		ACLs:            &ACLs{z},
+		Tokens:          &Tokens{z},
+		Offsets:         &Offsets{z},
+		RemoteDeletions: &RemoteDeletions{z},
+		tree:            z,
+		maxFencedOps:    maxFencedOps,
 	}
 }
 

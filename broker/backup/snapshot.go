@@ -51,12 +51,12 @@ func lasting(all []Node) []Node {
 		}
 	}
 	return slices.DeleteFunc(withoutTopics(slices.Clone(all), deleting), func(n Node) bool {
-		if n.Stat.EphemeralOwner != 0 || n.Path == zkmeta.ControllerPath || n.Path == "/migration" || n.Path == review.Path {
+		if n.Stat.EphemeralOwner != 0 || n.Path == zkmeta.ControllerPath || n.Path == "/migration" || n.Path == review.Path || n.Path == zkmeta.RemoteDeletionsPath {
 			return true
 		}
 		return slices.ContainsFunc([]string{
 			zkmeta.DeleteTopicsPath, "/admin", zkmeta.ConfigChangesPath, zkmeta.ISRChangesPath, zkmeta.LogDirEventsPath,
-			"/kafka-acl-changes", "/kafka-acl-extended-changes", "/delegation_token/token_changes", review.Path,
+			"/kafka-acl-changes", "/kafka-acl-extended-changes", "/delegation_token/token_changes", review.Path, zkmeta.RemoteDeletionsPath,
 		}, func(parent string) bool {
 			return strings.HasPrefix(n.Path, parent+"/") && n.Path != zkmeta.DeleteTopicsPath
 		})

@@ -61,7 +61,7 @@ const (
 	TopicPresent               // the cluster has the topic
 	TopicNameTaken             // ZooKeeper or a log has another topic with this name
 	TopicStray                 // only the log directories have the topic
-	TopicDeleting              // the controller would delete it
+	TopicDeleting              // the cluster would delete it or its objects
 )
 
 // Topic returns the state of a topic, and the number of its partitions in ZooKeeper.
@@ -76,7 +76,7 @@ func (r *TieredRestore) Topic(name string, id protocol.TopicID) (state TopicStat
 	switch hasRecords, hasOther := r.logsOf(name, id); {
 	case slices.Contains(r.existing.marker.Topics, id.String()):
 		state = TopicUnfinished
-	case find(r.existing.nodes, zkmeta.DeleteTopicPath(name)) != nil:
+	case find(r.existing.nodes, zkmeta.DeleteTopicPath(name)) != nil, find(r.existing.nodes, zkmeta.RemoteDeletionPath(id)) != nil:
 		state = TopicDeleting
 	case hasOther || n != nil && assignment.ID != id:
 		state = TopicNameTaken

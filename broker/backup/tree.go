@@ -25,7 +25,7 @@ type Node struct {
 var top = []string{
 	"/admin", "/brokers", "/cluster", "/config", "/consumers", zkmeta.ControllerPath, zkmeta.ControllerEpochPath, "/delegation_token",
 	zkmeta.FeaturePath, "/isr_change_notification", "/kafka-acl", "/kafka-acl-changes", "/kafka-acl-extended", "/kafka-acl-extended-changes",
-	zkmeta.ProducerIDBlockPath, "/log_dir_event_notification", "/migration", review.Path,
+	zkmeta.ProducerIDBlockPath, "/log_dir_event_notification", "/migration", review.Path, zkmeta.RemoteDeletionsPath,
 }
 
 // Tree reads the znodes of a cluster, sorted by path. root is the path under which they are, "" for
