@@ -80,6 +80,7 @@ type parts struct {
 	// Partitions and coordination.
 	store        *storage.Store
 	view         *cluster.View
+	tiering      *tieredStorage // nil if tiered storage is off
 	replicas     *replica.Replicas
 	producerIDs  *producerid.Allocator
 	coordinators *coordinators.Set
@@ -127,6 +128,7 @@ func (p *parts) phases() []phase {
 		{name: "Kerberos accounts", start: func(context.Context) error { return p.authentication.OpenKerberos(p.cfg) }},
 		{name: "tokens for OAUTHBEARER", start: func(ctx context.Context) error { return p.authentication.OpenOAuth(ctx, p.cfg) }, stop: p.authentication.StopOAuth},
 		{name: "connections to brokers", start: p.startPeers, stop: stopOf(&p.peers)},
+		{name: "tiered storage", start: p.buildTiering, stop: stopOf(&p.tiering)},
 		{name: "replicas", start: p.startReplicas, stop: stopOf(&p.replicas)},
 		{name: "producer ids", start: p.buildProducerIDs},
 		{name: "controller", start: p.buildController},
@@ -136,6 +138,7 @@ func (p *parts) phases() []phase {
 		{name: "relay", start: p.startRelay, stop: stopOf(&p.relay)},
 		{name: "share-partitions", start: p.buildShares, stop: stopOf(&p.shares)},
 		{name: "server", start: p.startServer, drain: func(ctx context.Context) error { return p.server.Drain(ctx) }, stop: stopOf(&p.server)},
+		{name: "copies to tiered storage", start: p.startTiering, drain: p.drainTiering},
 		{name: "metrics", start: p.addMetrics, stop: closeOf(&p.queueLosses, (*lag.QueueLosses).Stop)},
 		// The coordinators stop after the server has drained, so no commit is under way. The next transaction
 		// coordinator writes the markers that are missing.

@@ -109,6 +109,9 @@ func (p *parts) routes() ([]server.Route, error) {
 	if p.authorizer != nil {
 		deps.ACLs = p.authorizer.acls
 	}
+	if p.tiering != nil {
+		deps.Tiering = p.tiering.manager
+	}
 	return api.Routes(deps)
 }
 

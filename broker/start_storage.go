@@ -66,7 +66,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	}
 	p.configs.OnBrokerChange(throttle)
 	throttle()
-	p.replicas, err = replica.New(replica.Config{
+	p.replicas, err = replica.New(p.withTiering(replica.Config{
 		BrokerID:           p.id,
 		TopicConfig:        p.configs.TopicConfig,
 		IsTiered:           p.configs.IsTiered,
@@ -80,7 +80,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 		MoveRate:           moves,
 		ResendRoles:        p.failures.NotifyLater,
 		Logger:             p.levels.Logger(replicaLogger),
-	}, p.store, p.view)
+	}), p.store, p.view)
 	if err != nil {
 		return err
 	}

@@ -81,16 +81,8 @@ func (r *Relay) Stop(ctx context.Context) error {
 
 // TopicChanged must be called after the logs of a topic have got a new configuration.
 func (r *Relay) TopicChanged(topic string) {
-	if t, ok := r.cfg.View.Snapshot().Topic(topic); ok {
-		for _, p := range t.Partitions {
-			r.update(protocol.TopicPartition{Topic: topic, Partition: p.ID})
-		}
-		return
-	}
-	for p := range r.cfg.Replicas.All() { // the roles can arrive before the metadata
-		if tp := p.TopicPartition(); tp.Topic == topic {
-			r.update(tp)
-		}
+	for _, tp := range r.cfg.Replicas.OfTopic(topic) {
+		r.update(tp)
 	}
 }
 

@@ -87,6 +87,9 @@ func (p *Partition) listOffsets(req ListOffsetsRequest, search func(log TieredLo
 	case EarliestLocal:
 		return withEpoch(log, log.LocalStartOffset()), nil
 	case LatestTiered:
+		if log.Tier.Enabled() && firstUncopied(log) < 0 {
+			return noListedOffset, fmt.Errorf("%v: the list of remote segments is not loaded: %w", p.tp, ErrNotLoaded)
+		}
 		return withEpoch(log, log.Tier.Copied()), nil
 	case EarliestPendingUpload:
 		return withEpoch(log, firstUncopied(log)), nil

@@ -12,6 +12,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster/users"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
@@ -27,6 +28,11 @@ type Topics interface {
 	Configs(ctx context.Context, topics []string) ([]zkmeta.ConfigEntry, error)
 	AlterConfigs(ctx context.Context, topic string, values []topics.ConfigOp, rights topics.RelayRights, validateOnly bool) error
 	IncrementalAlterConfigs(ctx context.Context, topic string, ops []topics.ConfigOp, rights topics.RelayRights, validateOnly bool) error
+}
+
+// Tiering reports on the partitions of tiered topics: *tiering.Manager.
+type Tiering interface {
+	Status(topic string) []tierstatus.Partition
 }
 
 // Relay reports on the partitions of relay topics: *relay.Relay.

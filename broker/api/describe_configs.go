@@ -42,6 +42,7 @@ type describeConfigs struct {
 
 	// The sources of the reports. Each may be nil.
 	relay           Relay
+	tiering         Tiering
 	shares          *share.Manager
 	shareGroups     *group.Shares
 	reporter        Reporter

@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/release"
 	"github.com/gracchus-mq/gracchus/protocol/relaystatus"
 	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -40,6 +41,8 @@ var configReports = []configReport{
 	{resource: kmsg.ConfigResourceTypeBroker, name: diagnose.RestoreConfig, repeat: true, value: restoreReport},
 	{resource: kmsg.ConfigResourceTypeTopic, name: relaystatus.ConfigName, rights: relayReportRights, value: relayReport,
 		doc: "The pending records of the partitions that this broker leads, as JSON."},
+	{resource: kmsg.ConfigResourceTypeTopic, name: tierstatus.ConfigName, value: tierReport,
+		doc: "The local and remote records of the partitions that this broker leads, as JSON."},
 	{resource: kmsg.ConfigResourceTypeTopic, name: diagnose.RestoreConfig, value: restoredTopicReport},
 	{resource: kmsg.ConfigResourceTypeGroupConfig, name: sharestatus.ConfigName, value: shareReport,
 		doc: "The unfinished records of the partitions that this broker leads, as JSON."},
@@ -164,6 +167,14 @@ func relayReport(q *describedResource) any {
 		return nil
 	}
 	return q.relay.Status(q.ctx, q.ResourceName)
+}
+
+// tierReport says what is local, what is remote and what is behind.
+func tierReport(q *describedResource) any {
+	if q.tiering == nil {
+		return nil
+	}
+	return q.tiering.Status(q.ResourceName)
 }
 
 // restoredTopicReport says why a topic waits after a restore. It leaves out the groups that the client may not describe.

@@ -46,6 +46,7 @@ type Deps struct {
 	Coordinators     *coordinators.Set
 	ZooKeeperOffsets ZooKeeperOffsets
 	Relay            Relay          // nil: DescribeConfigs has no reports on relay topics
+	Tiering          Tiering        // nil if tiered storage is off
 	Shares           *share.Manager // nil: ShareFetch and ShareAcknowledge are refused
 	Users            Users
 	BrokerConfigs    BrokerConfigs
@@ -137,7 +138,7 @@ func Routes(d Deps) ([]server.Route, error) {
 		shares: d.Coordinators.ShareGroups, catchUp: d.CatchUp, levels: d.Levels, codes: codes}
 	describer := &describeConfigs{brokerID: d.BrokerID, view: d.View, settings: d.Settings, topics: d.Topics, groups: d.GroupConfigs, groupLimits: d.GroupLimits,
 		levels: d.Levels, codes: codes, zooKeeperLost: d.ZooKeeperLost, semaphore: make(chan struct{}, computing),
-		relay: d.Relay, shares: d.Shares, shareGroups: d.Coordinators.ShareGroups, reporter: d.Reporter,
+		relay: d.Relay, tiering: d.Tiering, shares: d.Shares, shareGroups: d.Coordinators.ShareGroups, reporter: d.Reporter,
 		restoreProblems: d.RestoreProblems, restoredTopics: d.RestoredTopics}
 
 	stateRoute := func(key protocol.APIKey, maxVersion int16) server.Route {

@@ -65,6 +65,7 @@ type Backlog struct {
 	Unstable bool
 	// UncopiedBytes is Bytes with the active segment. A segment that is partly copied counts as a whole.
 	UncopiedBytes int64
+	Base          int64 // the offset at which these bytes begin
 }
 
 // Backlog returns what remains to be copied. It never waits for the disk.
@@ -78,9 +79,10 @@ func (t *Tier) Backlog() Backlog {
 		b.Segments++
 		b.Bytes += list[i].size.Load()
 	}
-	b.UncopiedBytes = b.Bytes
+	b.UncopiedBytes, b.Base = b.Bytes, from
 	if from < t.offsets.end.Load() {
 		b.UncopiedBytes += list[len(list)-1].size.Load()
+		b.Base = list[len(list)-1-b.Segments].base
 	}
 	return b
 }

@@ -1,0 +1,139 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+	"github.com/gracchus-mq/gracchus/tiering/catalog"
+)
+
+const (
+	maxUploadBackoff = 30 * time.Second
+	// cleanupTime is how long a failed upload that cannot be deleted holds up the next one. The credentials may allow
+	// uploads, but no deletions.
+	cleanupTime = 5 * time.Minute
+)
+
+// copier copies the sealed segments of a leader.
+//
+// Each upload adds records to a topic that only grows. So after a failure, the next upload waits until the store has
+// deleted the remains of the last one. That shows without a record that the store is back.
+type copier struct {
+	uploaded *remote.Segment // its objects are complete, and the table may not know that
+
+	failed   *remote.Segment // its upload has failed, and its objects may exist
+	err      error           // of the last upload
+	failedAt time.Time
+	backoff  time.Duration // before the next upload
+}
+
+// run copies what is due. more means that it has run out of time.
+func (c *copier) run(ctx context.Context, r *round) (more bool, err error) {
+	if err := c.resume(ctx, r); err != nil || !r.log.Tier.Enabled() {
+		return false, err
+	}
+	var rollErr error // a full disk must not stop the copies that make room
+	if age := r.segments.settings().UploadAfter; age > 0 {
+		rollErr = localError(r.log.Tier.RollIfOlder(age, time.Now()))
+	}
+	for began := time.Now(); time.Since(began) < stepTime; {
+		if b := r.log.Tier.Backlog(); b.Segments == 0 || b.Unstable {
+			return false, rollErr
+		}
+		if copied, err := c.copyNext(ctx, r); !copied {
+			return false, errors.Join(err, rollErr)
+		}
+	}
+	return true, rollErr
+}
+
+// resume ends the last copy. It returns an error while the next one must wait.
+func (c *copier) resume(ctx context.Context, r *round) error {
+	if c.uploaded != nil {
+		return c.finish(ctx, r)
+	}
+	if c.failed != nil {
+		err := r.segments.delete(ctx, r.table, []*remote.Segment{c.failed})
+		if err != nil && time.Since(c.failedAt) < cleanupTime {
+			if causeOf(err) == causeOf(c.err) {
+				return c.err
+			}
+			return fmt.Errorf("clean up after a failed upload: %w", err)
+		}
+		c.failed = nil // the expirer deletes what is left
+	}
+	if time.Since(c.failedAt) < c.backoff {
+		return c.err
+	}
+	return nil
+}
+
+// copyNext copies the first segment that has no copy.
+func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error) {
+	release, err := r.segments.copiers.acquire(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer release()
+	files, err := r.log.Tier.Open(r.log.Tier.Copied() + 1)
+	if files == nil {
+		return false, localError(err)
+	}
+	defer files.Release()
+	s, err := describe(r, files)
+	if s == nil {
+		return false, err
+	}
+	s.Custom, c.err = r.segments.upload(ctx, s, objects.Files{
+		Log: files.Log, OffsetIndex: files.OffsetIndex, TimeIndex: files.TimeIndex, Snapshot: files.Snapshot, Epochs: files.Epochs, TxnIndex: files.TxnIndex,
+	})
+	if c.err != nil {
+		c.failed, c.failedAt, c.backoff = s, time.Now(), min(max(2*c.backoff, minBackoff), maxUploadBackoff)
+		return false, c.err
+	}
+	c.uploaded, c.backoff = s, 0
+	err = c.finish(ctx, r)
+	return err == nil, err
+}
+
+// finish records the uploaded segment, and lets local retention delete its original.
+func (c *copier) finish(ctx context.Context, r *round) error {
+	if _, err := r.role.log(); err != nil { // a follower may have truncated the file during the upload
+		return err
+	}
+	s := c.uploaded
+	if err := r.segments.setState(ctx, remote.CopyFinished, s); err != nil {
+		return err
+	}
+	c.uploaded = nil
+	r.updateCopied()
+	if s.End > r.log.Tier.Copied() && s.End >= r.log.StartOffset() {
+		return fmt.Errorf("%w: it has lost %v, or another leader has deleted it", catalog.ErrUnavailable, s)
+	}
+	r.segments.logger.Info("copied a segment to tiered storage", "partition", s.Partition.TopicPartition.String(), "id", s.ID.String(), "first", s.Start, "last", s.End, "bytes", s.Size)
+	return nil
+}
+
+// describe returns the metadata of a new copy. It returns nil if the log no longer has the segment's records.
+func describe(r *round, files *commitlog.SealedFiles) (*remote.Segment, error) {
+	s := &remote.Segment{
+		Partition: r.table.Partition(), ID: remote.SegmentID(protocol.NewTopicID()), Broker: r.segments.brokerID,
+		Start: files.Base, End: files.Next - 1, Size: int32(files.Log.Size()),
+		MaxTimestamp: files.MaxTimestamp, EventTimestamp: time.Now().UnixMilli(),
+		Epochs: r.log.Tier.Lineage().Between(files.Base, files.Next-1),
+	}
+	switch first := max(s.Start, r.log.StartOffset()); {
+	case first > s.End:
+		return nil, nil
+	case len(s.Epochs) == 0 || s.Epochs[0].Start > first:
+		return nil, localError(errors.New("it has no leader epoch for its first records, as in formats before Kafka 0.11; " +
+			"delete the records before the first offset in its leader-epoch-checkpoint"))
+	}
+	return s, nil
+}

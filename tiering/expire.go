@@ -1,0 +1,65 @@
+package tiering
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/tiering/catalog"
+)
+
+// expirer applies retention.ms and retention.bytes to a leader's log, and deletes the remote segments that it does not need.
+type expirer struct {
+	// For the metrics.
+	lagSegments, lagBytes atomic.Int64 // what waits for its deletion
+	computationNS         atomic.Int64 // how long the last search for the new start took
+}
+
+// run deletes what is due, except for a segment that the copier deletes itself. more means that it has run out of time.
+func (e *expirer) run(ctx context.Context, r *round, except *remote.Segment) (more bool, err error) {
+	cfg, began := r.log.Config(), time.Now()
+	limits := remote.Retention{MS: cfg.RetentionMS, Bytes: cfg.RetentionBytes, NowMS: began.UnixMilli()}
+	start := r.table.RetainedStart(describeLog(r), limits)
+	e.computationNS.Store(int64(time.Since(began)))
+	if err := r.raiseStart(start, "retention"); err != nil {
+		return false, err
+	}
+	obsolete := slices.DeleteFunc(r.table.Obsolete(describeLog(r), limits), func(s *remote.Segment) bool { return except != nil && s.ID == except.ID })
+	if e.setLag(obsolete); len(obsolete) == 0 {
+		return false, nil
+	}
+	if err := r.saveStart(); err != nil {
+		return false, err
+	}
+	for len(obsolete) > 0 {
+		n := min(len(obsolete), catalog.MaxRecords)
+		if err := r.segments.delete(ctx, r.table, obsolete[:n]); err != nil {
+			return false, err
+		}
+		if obsolete = obsolete[n:]; time.Since(began) >= stepTime {
+			break
+		}
+	}
+	e.setLag(obsolete)
+	return len(obsolete) > 0, nil
+}
+
+func (e *expirer) setLag(obsolete []*remote.Segment) {
+	var bytes int64
+	for _, s := range obsolete {
+		bytes += int64(s.Size)
+	}
+	e.lagSegments.Store(int64(len(obsolete)))
+	e.lagBytes.Store(bytes)
+}
+
+// describeLog counts a local segment that is partly copied as uncopied, so that no byte counts twice.
+func describeLog(r *round) remote.Log {
+	backlog := r.log.Tier.Backlog()
+	return remote.Log{
+		Lineage: r.log.Tier.Lineage(), Start: r.log.StartOffset(),
+		Copied: min(r.log.Tier.Copied(), backlog.Base-1), UncopiedBytes: backlog.UncopiedBytes,
+	}
+}

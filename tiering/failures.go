@@ -1,0 +1,101 @@
+package tiering
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/telemetry/loglimit"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+	"github.com/gracchus-mq/gracchus/tiering/catalog"
+)
+
+// logInterval is the shortest time between two lines about the same failure.
+const logInterval = time.Minute
+
+var failureMessages = map[string]string{
+	tierstatus.Load:   "cannot load the list of remote segments; it will be tried again",
+	tierstatus.Copy:   "cannot copy to tiered storage; the segments stay on the disk, and it will be tried again",
+	tierstatus.Delete: "cannot delete remote segments; it will be tried again",
+}
+
+func causeOf(err error) string {
+	switch {
+	case errors.Is(err, catalog.ErrUnavailable):
+		return tierstatus.Metadata
+	case errors.Is(err, errLocalLog):
+		return tierstatus.Disk
+	case errors.Is(err, errGap):
+		return tierstatus.Missing
+	}
+	return objects.Cause(err)
+}
+
+// warnings limits the lines about failures, because an outage of the store hits all partitions.
+type warnings struct {
+	logger *slog.Logger
+	limit  loglimit.Limit
+}
+
+func newWarnings(logger *slog.Logger) *warnings {
+	return &warnings{logger: logger, limit: loglimit.Limit{Max: 10}}
+}
+
+// failures logs and remembers which operations fail for one partition or topic. It is safe for concurrent use.
+type failures struct {
+	warnings *warnings
+	subject  slog.Attr
+
+	mu      sync.Mutex
+	current map[string]*failure // by operation
+}
+
+type failure struct {
+	tierstatus.Failure
+	loggedAt time.Time // zero if the log does not have this cause
+}
+
+func (fs *failures) init(w *warnings, key, name string) {
+	fs.warnings, fs.subject, fs.current = w, slog.String(key, name), map[string]*failure{}
+}
+
+// set notes the result of an operation.
+func (fs *failures) set(operation string, err error) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	f, w := fs.current[operation], fs.warnings
+	if err == nil {
+		if delete(fs.current, operation); f != nil && !f.loggedAt.IsZero() {
+			w.logger.Info("tiered storage works again", fs.subject, "operation", operation)
+		}
+		return
+	}
+	if f == nil {
+		f = &failure{Failure: tierstatus.Failure{Operation: operation, SinceMS: time.Now().UnixMilli()}}
+		fs.current[operation] = f
+	}
+	if cause := causeOf(err); cause != f.Cause {
+		f.Cause, f.loggedAt = cause, time.Time{}
+	}
+	f.Error = err.Error()
+	if time.Since(f.loggedAt) >= logInterval && w.limit.Allow() {
+		f.loggedAt = time.Now()
+		w.logger.Warn(failureMessages[operation], fs.subject, "cause", f.Cause, "err", err)
+	}
+}
+
+func (fs *failures) any() bool { return len(fs.list()) > 0 }
+
+func (fs *failures) list() (list []tierstatus.Failure) {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for _, f := range fs.current {
+		list = append(list, f.Failure)
+	}
+	slices.SortFunc(list, func(a, b tierstatus.Failure) int { return cmp.Compare(a.Operation, b.Operation) })
+	return list
+}

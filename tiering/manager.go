@@ -1,0 +1,144 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+	"github.com/gracchus-mq/gracchus/tiering/catalog"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Config holds the dependencies and settings of a Manager.
+type Config struct {
+	BrokerID  int32
+	Settings  func() *remoteconfig.Config // the current ones
+	Store     *objects.Store
+	Catalog   *catalog.Catalog
+	View      *cluster.View
+	Topics    *zkmeta.Topics
+	Deletions *zkmeta.RemoteDeletions
+	// ReadFailure returns why consumers cannot read a partition's remote records, or nil.
+	ReadFailure func(remote.Partition) *tierstatus.Failure
+	Logger      *slog.Logger
+}
+
+// Manager runs the tasks of the tiered partitions on this broker. It is safe for concurrent use.
+type Manager struct {
+	cfg      Config
+	segments *segmentStore
+	deleter  *topicDeleter
+	warnings *warnings
+	replicas *replica.Replicas // nil before Start
+	running  async.Group
+
+	mu    sync.Mutex // never held while waiting
+	tasks map[protocol.TopicPartition]*task
+}
+
+// New returns a Manager. The replicas need its methods RemoteStart and BeforeTopicDeletion, so it is built before them.
+func New(cfg Config) *Manager {
+	m := &Manager{cfg: cfg, segments: newSegmentStore(cfg), warnings: newWarnings(cfg.Logger), tasks: map[protocol.TopicPartition]*task{}}
+	m.deleter = newTopicDeleter(cfg, m.segments, m.warnings)
+	return m
+}
+
+// Start follows the roles of partitions. Call it before the controller can send roles. It does not wait for the store.
+func (m *Manager) Start(replicas *replica.Replicas) {
+	m.replicas = replicas
+	replicas.Subscribe(func(e replica.RoleEvent) { m.update(e.Partition) })
+	m.running.Go(m.deleter.run)
+	m.running.Go(func(ctx context.Context) { async.Every(ctx, 5*time.Minute, m.updateAll) })
+}
+
+// Stop ends the tasks. The next leaders continue their work.
+func (m *Manager) Stop(ctx context.Context) error {
+	if m.running.StopWithin(ctx) != nil {
+		return errors.New("tiering: a partition has not stopped; its disk may hang")
+	}
+	return nil
+}
+
+// BeforeTopicDeletion is replica.Config.BeforeTopicDeletion.
+func (m *Manager) BeforeTopicDeletion(ctx context.Context, topic string, id protocol.TopicID) error {
+	return m.deleter.request(ctx, topic, id)
+}
+
+// RemoteStart is replica.Config.RemoteStart.
+func (m *Manager) RemoteStart(ctx context.Context, p remote.Partition, epoch int32, offset int64) (next int64, epochs, snapshot []byte, err error) {
+	next, epochs, snapshot, err = m.segments.stateAfter(ctx, p, epoch, offset)
+	m.segments.stats.countRequest(ctx, p.Topic, stateRequests, stateErrors, err)
+	return next, epochs, snapshot, err
+}
+
+// TopicChanged must be called after the logs of a topic have got a new configuration.
+func (m *Manager) TopicChanged(topic string) {
+	for _, tp := range m.replicas.OfTopic(topic) {
+		m.update(tp)
+	}
+}
+
+// updateAll finds the logs that have become tiered without an event, such as that of a follower which got remote
+// records from its leader.
+func (m *Manager) updateAll(time.Time) {
+	for p := range m.replicas.All() {
+		m.update(p.TopicPartition())
+	}
+}
+
+// update starts, wakes or stops the task of a partition.
+func (m *Manager) update(tp protocol.TopicPartition) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	r, tiered := m.roleIn(tp)
+	switch old := m.tasks[tp]; {
+	case old != nil && old.role == r: // also if the log is no longer tiered, because remote segments may be left
+		async.Signal(old.wake)
+		return
+	case old != nil:
+		old.cancel()
+		delete(m.tasks, tp)
+	}
+	if tiered {
+		t := newTask(r, m.segments, m.replicas, m.warnings)
+		m.tasks[tp] = t
+		m.running.Go(t.run)
+	}
+}
+
+// roleIn returns this broker's role in a partition, and whether the partition is tiered.
+func (m *Manager) roleIn(tp protocol.TopicPartition) (r role, tiered bool) {
+	p, err := m.replicas.Partition(tp)
+	if err != nil {
+		return r, false
+	}
+	log, err := p.Log()
+	if err != nil {
+		return r, false
+	}
+	r = role{id: remote.Partition{TopicPartition: tp, TopicID: p.TopicID()}, partition: p}
+	if l, leads := p.Leadership(); leads {
+		r.leadership, r.leads = l, true
+	}
+	return r, log.Tier.Enabled() && !r.id.TopicID.IsZero()
+}
+
+// leaderTask returns the task of a partition that this broker leads, or nil.
+func (m *Manager) leaderTask(tp protocol.TopicPartition) *task {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if t := m.tasks[tp]; t != nil && t.leads {
+		return t
+	}
+	return nil
+}

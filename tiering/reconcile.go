@@ -1,0 +1,124 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+// searchInterval is the time between two searches of the store for records that are missing.
+const searchInterval = 10 * time.Minute
+
+var errGap = errors.New("neither " + remoteconfig.MetadataTopicName + " nor the store has a complete segment")
+
+// reconciler makes sure that the table has a copy of each record that a leader's log has only remotely.
+//
+// Kafka raises the log start offset to the first listed segment. That gives up all remote records if the list is lost.
+// Here the start moves only past records that were deleted on purpose. Other gaps are filled from the store's objects,
+// or reported.
+type reconciler struct {
+	complete   bool      // the table has no gap
+	searchedAt time.Time // the last successful search of the store
+}
+
+// allowsRetention reports whether the table has all that can be found. Before that, retention would skip the gaps.
+func (c *reconciler) allowsRetention() bool { return c.complete || !c.searchedAt.IsZero() }
+
+func (c *reconciler) run(ctx context.Context, r *round) error {
+	if err := skipDeleted(r); err != nil || c.complete && !r.log.Tier.LacksEpochs() {
+		return err
+	}
+	if c.complete = checkGaps(r) == nil; c.complete {
+		return nil
+	}
+	if c.searchedAt.IsZero() || time.Since(c.searchedAt) >= searchInterval {
+		if err := recordFromStore(ctx, r); err != nil {
+			return fmt.Errorf("search the store for segments that %s lacks: %w", remoteconfig.MetadataTopicName, err)
+		}
+		c.searchedAt = time.Now()
+	}
+	if err := restoreEpochs(ctx, r); err != nil {
+		return err
+	}
+	if r.log.Tier.LacksEpochs() { // a crash has brought back an older start offset, but not the epochs below the real one
+		if err := r.raiseStart(firstWithEpoch(r), "its leader epochs begin there"); err != nil {
+			return err
+		}
+	}
+	r.updateCopied()
+	return errors.Join(skipDeleted(r), checkGaps(r))
+}
+
+// skipDeleted raises the start past remote segments that another leader has deleted.
+func skipDeleted(r *round) error {
+	start, local, lineage := r.log.StartOffset(), r.log.LocalStartOffset(), r.log.Tier.Lineage()
+	if start >= local || !r.table.WasDeleted(lineage, start) {
+		return nil
+	}
+	return r.raiseStart(min(r.table.FirstPresent(lineage, start), local), "an earlier leader has deleted the remote segments")
+}
+
+// checkGaps returns an error if an offset below the local start has no copy.
+func checkGaps(r *round) error {
+	local, lineage := r.log.LocalStartOffset(), r.log.Tier.Lineage()
+	first := r.table.FirstMissing(lineage, r.log.StartOffset())
+	if first >= local {
+		return nil
+	}
+	next := min(r.table.FirstPresent(lineage, first), local)
+	return fmt.Errorf("%w with the offsets %d to %d; check the store's location and its objects, or delete the records before offset %d", errGap, first, next-1, next)
+}
+
+// recordFromStore adds the log's segments that only the store has to the table. A restore from the bucket depends on it.
+func recordFromStore(ctx context.Context, r *round) error {
+	start, lineage, lacksEpochs := r.log.StartOffset(), r.log.Tier.Lineage(), r.log.Tier.LacksEpochs()
+	return r.segments.recordStored(ctx, r.table.Partition(), func(s *remote.Segment) bool {
+		if known := r.table.Segment(s.ID); known != nil && known.State != remote.CopyStarted {
+			return false
+		}
+		return lineage.LastShared(s) >= start || lacksEpochs && s.End >= start
+	})
+}
+
+// firstWithEpoch returns the first offset whose leader epoch the log knows, at most its local start.
+func firstWithEpoch(r *round) int64 {
+	first := r.log.LocalStartOffset()
+	if epochs := r.log.Tier.Lineage().Epochs; len(epochs) > 0 {
+		return min(first, epochs[0].Start)
+	}
+	return first
+}
+
+// restoreEpochs gives a log that has lost its leader epochs those of a remote segment.
+func restoreEpochs(ctx context.Context, r *round) error {
+	if !r.log.Tier.LacksEpochs() {
+		return nil
+	}
+	s := segmentBefore(r.table, r.log.Tier.Lineage(), firstWithEpoch(r))
+	if s == nil {
+		return nil
+	}
+	files, err := r.segments.readIndexes(ctx, s, objects.Epochs)
+	if err != nil {
+		return fmt.Errorf("restore the leader epochs: %w", err)
+	}
+	return localError(r.log.Tier.RestoreEpochs(files[0]))
+}
+
+// segmentBefore returns a finished copy of the record before an offset, whose epoch the log does not know. After unclean
+// elections there are several. Then the latest history that can precede the log's epochs wins.
+func segmentBefore(table *remote.Table, own remote.Lineage, offset int64) (best *remote.Segment) {
+	bestEpoch := int32(-1)
+	for _, s := range table.Segments() {
+		epoch, _ := remote.Lineage{Epochs: s.Epochs, End: s.End + 1}.EpochAt(offset - 1)
+		if s.State == remote.CopyFinished && epoch > bestEpoch && (len(own.Epochs) == 0 || epoch <= own.Epochs[0].Epoch) {
+			best, bestEpoch = s, epoch
+		}
+	}
+	return best
+}

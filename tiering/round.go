@@ -1,0 +1,58 @@
+package tiering
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+// errLocalLog is part of the errors that the store has not caused.
+var errLocalLog = errors.New("the local log")
+
+// localError marks an error of the log. It returns nil for nil.
+func localError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errLocalLog, err)
+}
+
+// round is what the steps of one round work on. The next round may have another log or table.
+type round struct {
+	role     role
+	log      *commitlog.Log
+	table    *remote.Table
+	segments *segmentStore
+	replicas *replica.Replicas
+}
+
+// updateCopied tells the log which of its records have a finished copy.
+func (r *round) updateCopied() {
+	lineage := r.log.Tier.Lineage()
+	copied := r.table.Copied(lineage, r.log.LocalStartOffset())
+	epoch, _ := lineage.EpochAt(copied)
+	r.log.Tier.SetCopied(copied, epoch)
+}
+
+// raiseStart raises a leader's log start offset. reason is for the broker's log.
+func (r *round) raiseStart(offset int64, reason string) error {
+	old := r.log.StartOffset()
+	if offset = min(offset, r.log.HighWatermark()); offset <= old {
+		return nil
+	}
+	if err := r.role.leadership.MoveLogStart(offset); err != nil {
+		return localError(err)
+	}
+	r.segments.logger.Info("raised the start of a tiered log", "partition", r.role.id.TopicPartition.String(), "from", old, "to", offset, "reason", reason)
+	return nil
+}
+
+// saveStart makes the log start offset durable. It fails if the role has ended.
+func (r *round) saveStart() error {
+	_, ended := r.role.log()
+	return localError(errors.Join(ended, r.replicas.SaveLogStarts([]protocol.TopicPartition{r.role.id.TopicPartition})[0]))
+}

@@ -1,0 +1,169 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+	"github.com/gracchus-mq/gracchus/tiering/catalog"
+	"github.com/gracchus-mq/gracchus/tiering/inventory"
+)
+
+// parallelDeletions is how many segments of one partition are deleted at a time.
+const parallelDeletions = 4
+
+// segmentStore changes the objects of remote segments together with their records in the catalog. All tasks share it.
+type segmentStore struct {
+	brokerID int32
+	settings func() *remoteconfig.Config
+	objects  *objects.Store
+	catalog  *catalog.Catalog
+	logger   *slog.Logger
+
+	copiers, expirers, searches *pool
+	quota                       *copyQuota
+	stats                       *stats
+}
+
+func newSegmentStore(cfg Config) *segmentStore {
+	settings := cfg.Settings()
+	return &segmentStore{
+		brokerID: cfg.BrokerID, settings: cfg.Settings, objects: cfg.Store, catalog: cfg.Catalog, logger: cfg.Logger,
+		copiers: newPool(settings.Copiers), expirers: newPool(settings.Expirers),
+		searches: newPool(4), // each one reads many manifests at a time
+		quota:    newCopyQuota(cfg.Settings), stats: newStats(),
+	}
+}
+
+// upload records a new segment and stores its objects. It returns the segment's custom metadata.
+func (s *segmentStore) upload(ctx context.Context, segment *remote.Segment, files objects.Files) (custom []byte, err error) {
+	if err := s.quota.take(ctx, int(segment.Size)); err != nil {
+		return nil, err
+	}
+	if err = s.catalog.Write(ctx, remote.Added(segment)); err == nil {
+		custom, err = s.objects.Upload(ctx, segment, files)
+	}
+	s.stats.countRequest(ctx, segment.Partition.Topic, copyRequests, copyErrors, err)
+	if err == nil {
+		s.stats.count(segment.Partition.Topic, copyBytes, int64(segment.Size))
+	}
+	return custom, err
+}
+
+// setState moves those segments of one partition to a state that have not reached it.
+func (s *segmentStore) setState(ctx context.Context, state remote.State, segments ...*remote.Segment) error {
+	var records []remote.Record
+	for _, segment := range segments {
+		if segment.State < state {
+			records = append(records, remote.Updated(segment, state, s.brokerID, time.Now().UnixMilli()))
+		}
+	}
+	return s.catalog.Write(ctx, records...)
+}
+
+// delete deletes up to catalog.MaxRecords segments of a table. It skips those that the table does not have.
+func (s *segmentStore) delete(ctx context.Context, table *remote.Table, segments []*remote.Segment) error {
+	release, err := s.expirers.acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	var current []*remote.Segment
+	for _, segment := range segments {
+		if segment = table.Segment(segment.ID); segment != nil {
+			current = append(current, segment)
+		}
+	}
+	if err := s.setState(ctx, remote.DeleteStarted, current...); err != nil {
+		return err
+	}
+	deleted, err := s.deleteObjects(ctx, current)
+	if len(deleted) > 0 {
+		s.logger.Info("deleted remote segments", "partition", table.Partition().TopicPartition.String(),
+			"segments", len(deleted), "first", deleted[0].Start, "last", deleted[len(deleted)-1].End)
+	}
+	return errors.Join(err, s.setState(ctx, remote.DeleteFinished, deleted...))
+}
+
+// deleteObjects returns the segments whose objects are gone. It stops at the first error.
+func (s *segmentStore) deleteObjects(ctx context.Context, segments []*remote.Segment) ([]*remote.Segment, error) {
+	deleted := make([]*remote.Segment, len(segments))
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelDeletions)
+	for i, segment := range segments {
+		group.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			err := s.objects.Delete(ctx, segment)
+			if s.stats.countRequest(ctx, segment.Partition.Topic, deleteRequests, deleteErrors, err); err == nil {
+				deleted[i] = segment
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	return slices.DeleteFunc(deleted, func(segment *remote.Segment) bool { return segment == nil }), err
+}
+
+// recordStored lists the complete segments of a partition in the store, and records the wanted ones as finished copies.
+func (s *segmentStore) recordStored(ctx context.Context, p *remote.Partition, wanted func(*remote.Segment) bool) error {
+	release, err := s.searches.acquire(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	found, err := inventory.Segments(ctx, s.objects, p)
+	if err != nil {
+		return err
+	}
+	found = slices.DeleteFunc(found, func(segment *remote.Segment) bool { return !wanted(segment) })
+	for chunk := range slices.Chunk(found, catalog.MaxRecords/2) {
+		var records []remote.Record
+		for _, segment := range chunk {
+			records = append(records, remote.Added(segment), remote.Updated(segment, remote.CopyFinished, s.brokerID, time.Now().UnixMilli()))
+		}
+		if err := s.catalog.Write(ctx, records...); err != nil {
+			return err
+		}
+	}
+	if len(found) > 0 {
+		s.logger.Info("added segments from the store to "+remoteconfig.MetadataTopicName, "partition", p.TopicPartition.String(), "segments", len(found))
+	}
+	return nil
+}
+
+// stateAfter returns the state of a log at the end of the remote segment that has a record.
+func (s *segmentStore) stateAfter(ctx context.Context, p remote.Partition, epoch int32, offset int64) (next int64, epochs, snapshot []byte, err error) {
+	table, err := s.catalog.Sync(ctx, p)
+	if err != nil {
+		return 0, nil, nil, err
+	}
+	segment := table.Lookup(epoch, offset)
+	if segment == nil {
+		return 0, nil, nil, fmt.Errorf("%s does not list it", remoteconfig.MetadataTopicName)
+	}
+	files, err := s.readIndexes(ctx, segment, objects.Epochs, objects.Snapshot)
+	if err != nil {
+		return 0, nil, nil, err
+	}
+	return segment.End + 1, files[0], files[1], nil
+}
+
+// readIndexes downloads one file of a segment for each kind.
+func (s *segmentStore) readIndexes(ctx context.Context, segment *remote.Segment, kinds ...objects.IndexKind) ([][]byte, error) {
+	manifest, err := s.objects.Manifest(ctx, segment)
+	files := make([][]byte, len(kinds))
+	for i := 0; i < len(kinds) && err == nil; i++ {
+		files[i], err = s.objects.ReadIndex(ctx, segment, manifest, kinds[i])
+	}
+	return files, err
+}

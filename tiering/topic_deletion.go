@@ -1,0 +1,171 @@
+package tiering
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/async"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/tiering/catalog"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+const (
+	requestTimeout = 10 * time.Second // the controller's StopReplica waits meanwhile
+	// takeOverAfter is how long a request belongs to a live broker. Kafka may have replaced that broker.
+	takeOverAfter = 10 * time.Minute
+	// lateUploadTime is the time between the two passes over a topic. The store may finish a cancelled upload after the first.
+	lateUploadTime = time.Minute
+	// deletionPoll is the pause while this broker waits for the controller to remove a topic.
+	deletionPoll = time.Second
+)
+
+// topicDeleter deletes the remote segments of deleted topics. Several brokers may work on one topic at a time.
+type topicDeleter struct {
+	cfg      Config
+	segments *segmentStore
+	warnings *warnings
+	wake     chan struct{}
+
+	// Only run uses these.
+	pending  map[protocol.TopicID]*pendingDeletion
+	failures failures // of reading the requests
+}
+
+type pendingDeletion struct {
+	zkmeta.RemoteDeletion
+	seenAt    time.Time
+	firstPass time.Time // when it ended, or zero
+	failures  failures
+}
+
+func newTopicDeleter(cfg Config, segments *segmentStore, w *warnings) *topicDeleter {
+	d := &topicDeleter{cfg: cfg, segments: segments, warnings: w, wake: make(chan struct{}, 1)}
+	d.failures.init(w, "znode", zkmeta.RemoteDeletionsPath)
+	return d
+}
+
+// request stores that a topic's remote segments must be deleted.
+func (d *topicDeleter) request(ctx context.Context, topic string, id protocol.TopicID) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	partitions, err := d.partitionsOf(ctx, topic, id)
+	if err != nil {
+		return err
+	}
+	defer async.Signal(d.wake)
+	return d.cfg.Deletions.Add(ctx, zkmeta.RemoteDeletion{ID: id, Topic: topic, Partitions: partitions, Broker: d.cfg.BrokerID})
+}
+
+// partitionsOf returns the number of a topic's partitions in ZooKeeper, or 0 if the topic is gone.
+func (d *topicDeleter) partitionsOf(ctx context.Context, topic string, id protocol.TopicID) (int32, error) {
+	found, err := d.cfg.Topics.Assignments(ctx, []string{topic}, nil)
+	switch {
+	case err != nil:
+		return 0, err
+	case errors.Is(found[0].Err, kerr.UnknownTopicOrPartition), found[0].Err == nil && found[0].ID != id:
+		return 0, nil
+	}
+	return int32(len(found[0].Partitions)), found[0].Err
+}
+
+// run works on the requests until ctx ends.
+func (d *topicDeleter) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		pause := max(d.cfg.Settings().TaskInterval, deletionPoll)
+		if err := d.readRequests(ctx); ctx.Err() == nil {
+			d.failures.set(tierstatus.Delete, err)
+		}
+		for _, p := range d.pending {
+			if !d.isResponsible(p) {
+				continue
+			}
+			err := d.advance(ctx, p)
+			if ctx.Err() != nil {
+				return
+			}
+			if p.failures.set(tierstatus.Delete, err); err == nil && p.firstPass.IsZero() {
+				pause = deletionPoll
+			}
+		}
+		sleep(ctx, pause, d.wake)
+	}
+}
+
+func (d *topicDeleter) readRequests(ctx context.Context) error {
+	requests, err := d.cfg.Deletions.List(ctx)
+	pending := make(map[protocol.TopicID]*pendingDeletion, len(requests))
+	for _, r := range requests {
+		p := d.pending[r.ID]
+		if p == nil {
+			p = &pendingDeletion{RemoteDeletion: r, seenAt: time.Now()}
+			p.failures.init(d.warnings, "deletedTopic", r.Topic)
+		}
+		pending[r.ID] = p
+	}
+	d.pending = pending
+	return err
+}
+
+func (d *topicDeleter) isResponsible(p *pendingDeletion) bool {
+	view := d.cfg.View.Snapshot()
+	_, registered := view.Broker(d.cfg.BrokerID)
+	_, ownerLives := view.Broker(p.Broker)
+	return registered && (p.Broker == d.cfg.BrokerID || !ownerLives || time.Since(p.seenAt) >= takeOverAfter)
+}
+
+// advance does the next pass over a topic, if it is due. It removes the request after the second one.
+func (d *topicDeleter) advance(ctx context.Context, p *pendingDeletion) error {
+	if !p.firstPass.IsZero() && time.Since(p.firstPass) < lateUploadTime {
+		return nil
+	}
+	if partitions, err := d.partitionsOf(ctx, p.Topic, p.ID); err != nil || partitions > 0 {
+		return err // until the topic is gone, a leader may upload, and an operator may cancel the deletion
+	}
+	if err := d.deleteTopic(ctx, p.RemoteDeletion); err != nil {
+		return err
+	}
+	if !p.firstPass.IsZero() {
+		return d.cfg.Deletions.Remove(ctx, p.ID)
+	}
+	p.firstPass = time.Now()
+	d.cfg.Logger.Info("deleted the remote segments of a deleted topic", "topic", p.Topic, "id", p.ID.String())
+	return nil
+}
+
+// deleteTopic deletes the listed segments, and then all other objects with the topic's id.
+func (d *topicDeleter) deleteTopic(ctx context.Context, r zkmeta.RemoteDeletion) error {
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelDeletions)
+	for i := int32(0); i < r.Partitions && groupCtx.Err() == nil; i++ {
+		group.Go(func() error {
+			return d.deletePartition(groupCtx, remote.Partition{TopicPartition: protocol.TopicPartition{Topic: r.Topic, Partition: i}, TopicID: r.ID})
+		})
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	return d.cfg.Store.DeleteTopic(ctx, r.Topic, r.ID)
+}
+
+func (d *topicDeleter) deletePartition(ctx context.Context, p remote.Partition) error {
+	loading, cancel := context.WithTimeout(ctx, loadTimeout)
+	defer cancel()
+	table, err := d.cfg.Catalog.Sync(loading, p)
+	if err != nil {
+		return err
+	}
+	for segments := range slices.Chunk(table.Segments(), catalog.MaxRecords) {
+		if err := d.segments.delete(ctx, table, segments); err != nil {
+			return err
+		}
+	}
+	return nil
+}
