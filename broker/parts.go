@@ -33,6 +33,7 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share"
 	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/tiering/heartbeat"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -89,6 +90,7 @@ type parts struct {
 	queueLosses  *lag.QueueLosses
 	controller   *controller.Controller
 	topics       *topics.Manager
+	heartbeat    *heartbeat.Writer // nil if tiered storage is off
 }
 
 // newParts builds the components that other goroutines may use before their phase has started.
@@ -130,6 +132,7 @@ func (p *parts) phases() []phase {
 		{name: "connections to brokers", start: p.startPeers, stop: stopOf(&p.peers)},
 		{name: "tiered storage", start: p.buildTiering, stop: stopOf(&p.tiering)},
 		{name: "replicas", start: p.startReplicas, stop: stopOf(&p.replicas)},
+		{name: "heartbeat in the remote store", start: p.startHeartbeat, stop: stopOf(&p.heartbeat)},
 		{name: "producer ids", start: p.buildProducerIDs},
 		{name: "controller", start: p.buildController},
 		{name: "review of a restore", start: p.startReview, stop: stopOf(&p.review)},
