@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,9 @@ type simConsumer struct {
 	next      int64
 	bytes     []byte       // all batches that were read
 	read      atomic.Int64 // next, for others
+	// delivered says for the base offset of each transactional batch whether an application would get it. It is
+	// nil with read_uncommitted.
+	delivered map[int64]bool
 }
 
 func newTap(s *simulation, partition int32) *simConsumer {
@@ -62,6 +66,9 @@ func (c *simConsumer) follow(stop <-chan struct{}) error {
 func (c *simConsumer) fetch(at leaderAndEpoch) error {
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.SessionEpoch = -1, 400, 1, 1<<20, -1
+	if c.delivered != nil {
+		req.IsolationLevel = 1
+	}
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic = simTopic
 	q := kmsg.NewFetchRequestTopicPartition()
@@ -90,9 +97,27 @@ func (c *simConsumer) fetch(at leaderAndEpoch) error {
 		if err := b.CheckCRC(); err != nil {
 			c.s.seen.bad("partition %d, offset %d: %v", c.partition, c.next, err)
 		}
+		c.filter(b, &p)
 		c.bytes = append(c.bytes, b...)
 		c.next = b.NextOffset()
 		c.read.Store(c.next)
 	}
 	return nil
+}
+
+// filter does for a batch what clients do with read_committed. It removes the aborted transactions from the response
+// when they have ended.
+func (c *simConsumer) filter(b record.Batch, p *kmsg.FetchResponseTopicPartition) {
+	begun := func(t kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
+		return t.ProducerID == b.ProducerID() && t.FirstOffset <= b.LastOffset()
+	}
+	switch {
+	case c.delivered == nil || !b.IsTransactional():
+	case !b.IsControl():
+		c.delivered[b.BaseOffset()] = !slices.ContainsFunc(p.AbortedTransactions, begun)
+	default:
+		if marker, _, err := record.ParseMarker(b); err == nil && marker.Type == record.ControlAbort {
+			p.AbortedTransactions = slices.DeleteFunc(p.AbortedTransactions, begun)
+		}
+	}
 }
