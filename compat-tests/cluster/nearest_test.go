@@ -65,12 +65,17 @@ func (s *seen) of(partition int32) []int64 {
 
 // readWithFranz reads partitions with franz-go in a rack.
 func readWithFranz(t *testing.T, c *harness.Cluster, topic, rack string, partitions []int32, opts ...kgo.Opt) *seen {
-	s := &seen{name: "franz-go", offsets: map[int32][]int64{}}
 	from := map[int32]kgo.Offset{}
 	for _, p := range partitions {
 		from[p] = kgo.NewOffset().AtStart()
 	}
 	consumer := client(t, c.Addrs(), append(opts, kgo.Rack(rack), kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}))...)
+	return pollFranz(t, consumer)
+}
+
+// pollFranz polls a consumer until the test ends.
+func pollFranz(t *testing.T, consumer *kgo.Client) *seen {
+	s := &seen{name: "franz-go", offsets: map[int32][]int64{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	go func() {

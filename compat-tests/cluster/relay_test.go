@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -93,12 +94,17 @@ type relayReport struct {
 func (r relayReport) idle() bool { return r.Undecided+r.Waiting+r.Ready+r.Unread == 0 }
 
 // relayReports returns one broker's reports on the partitions that it leads.
-func relayReports(ctx context.Context, broker *kgo.Client, topic string) (reports []relayReport) {
+func relayReports(ctx context.Context, broker *kgo.Client, topic string) []relayReport {
+	return topicReports[relayReport](ctx, broker, topic, "gracchus.relay.status")
+}
+
+// topicReports returns the reports that a broker gives as a setting of a topic, or nil.
+func topicReports[Report any](ctx context.Context, broker *kgo.Client, topic, setting string) (reports []Report) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	req.Resources = []kmsg.DescribeConfigsRequestResource{
-		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{"gracchus.relay.status"}},
+		{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{setting}},
 	}
 	resp, err := req.RequestWith(ctx, broker.SeedBrokers()[0])
 	if err != nil || len(resp.Resources[0].Configs) != 1 || json.Unmarshal([]byte(*resp.Resources[0].Configs[0].Value), &reports) != nil {
@@ -145,9 +151,19 @@ func lowestStart(t *testing.T, c *kgo.Client, topic string) int64 {
 
 // readTopic returns the records of a topic up to its present end, without control records. Unlike
 // readAll, it allows gaps between their offsets.
-func readTopic(t *testing.T, c *harness.Cluster, topic string, level kgo.IsolationLevel) (records []*kgo.Record) {
+func readTopic(t *testing.T, c *harness.Cluster, topic string, level kgo.IsolationLevel) []*kgo.Record {
 	t.Helper()
-	consumer := client(t, c.Addrs(), kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
+	return withoutMarkers(readWithMarkers(t, c.Addrs(), topic, level))
+}
+
+func withoutMarkers(records []*kgo.Record) []*kgo.Record {
+	return slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Attrs.IsControl() })
+}
+
+// readWithMarkers is like readTopic, but also returns the markers of transactions.
+func readWithMarkers(t *testing.T, addrs []string, topic string, level kgo.IsolationLevel) (records []*kgo.Record) {
+	t.Helper()
+	consumer := client(t, addrs, kgo.FetchIsolationLevel(level), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
 	defer consumer.Close()
 	var listed kadm.ListedOffsets
 	eventually(t, time.Minute, "the end offsets of "+topic+" are known", func() bool {
@@ -171,9 +187,7 @@ func readTopic(t *testing.T, c *harness.Cluster, topic string, level kgo.Isolati
 			if r.Offset >= listed[topic][r.Partition].Offset-1 { // the last one may be aborted, and its marker come later
 				delete(left, r.Partition)
 			}
-			if !r.Attrs.IsControl() {
-				records = append(records, r)
-			}
+			records = append(records, r)
 		})
 	}
 	return records
