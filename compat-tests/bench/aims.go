@@ -83,7 +83,7 @@ func aims() []aim {
 		{"three brokers: producer to consumer, p99 during moves, relative to without", 2, "", slowerDuringMoves, false},
 		speed("three brokers: transactions of eight producers", "cluster-transactions", 8, clusterTransactionAims[8]),
 		{"three brokers: resident memory of all, at most", clusterMemoryAim, "MB", worstOfOurs("cluster-memory", peakOfAll), false},
-	}, slices.Concat(tenfoldAims(), assignmentAims(), queueAims(), jobAims(), relayAims(), dedupAims())...)
+	}, slices.Concat(tenfoldAims(), assignmentAims(), queueAims(), jobAims(), relayAims(), dedupAims(), tieredAims())...)
 }
 
 // worst is the largest ratio of a value in some cells.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -9,7 +8,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -103,6 +101,8 @@ func skim(topic crowdTopic, end int64) error {
 	defer w.close()
 	request := kmsg.NewPtrFetchRequest()
 	request.Topics = []kmsg.FetchRequestTopic{{TopicID: topic.id, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
+	request.MinBytes, request.MaxWaitMillis = 1, 500
+	deadline := time.Now().Add(loadLimit)
 	next := &request.Topics[0].Partitions[0]
 	for next.PartitionMaxBytes = defaultFetch; next.FetchOffset < end; {
 		answer, err := w.ask(request)
@@ -114,7 +114,7 @@ func skim(topic crowdTopic, end int64) error {
 			batches, err = countBatches(t.Partitions[0].RecordBatches, &next.FetchOffset)
 			err = errors.Join(err, kerr.ErrorForCode(t.Partitions[0].ErrorCode))
 		}
-		if batches == 0 {
+		if err != nil || batches == 0 && time.Now().After(deadline) { // a fetch of remote records can be empty
 			return errors.Join(fmt.Errorf("a fetch of %s at offset %d got nothing", topic.name, next.FetchOffset), err)
 		}
 	}
@@ -155,21 +155,15 @@ func startCompactions(b *bench, subject, topic string) (nextEpisode, error) {
 
 // compact turns on the compaction of a topic, and waits until a segment has lost its size or its name.
 func compact(addr, topic, segment string, size int64) error {
-	return withAdmin(addr, func(ctx context.Context, admin *kadm.Client) error {
-		altered, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}}, topic)
-		for _, a := range altered {
-			err = errors.Join(err, a.Err)
+	if err := setTopicConfig(addr, topic, "cleanup.policy", "compact"); err != nil {
+		return err
+	}
+	for deadline := time.Now().Add(loadLimit); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
+		if now, err := os.Stat(segment); errors.Is(err, os.ErrNotExist) || err == nil && now.Size() < size {
+			return nil
 		}
-		if err != nil {
-			return fmt.Errorf("turn on the compaction of %s: %w", topic, err)
-		}
-		for deadline := time.Now().Add(loadLimit); time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-			if now, err := os.Stat(segment); errors.Is(err, os.ErrNotExist) || err == nil && now.Size() < size {
-				return nil
-			}
-		}
-		return fmt.Errorf("%s is not compacted after %v", segment, loadLimit)
-	})
+	}
+	return fmt.Errorf("%s is not compacted after %v", segment, loadLimit)
 }
 
 // startCatchUps lets the third broker copy what the others got while it was stopped. It also follows the

@@ -32,6 +32,7 @@ import (
 //   - "routes TOPIC TARGET,...": The same for a topic whose records are copied to targets; see floorRoutes.
 //   - "queue TOPIC": The same for a topic with a queue; see floorQueue.
 //   - "crowd PARTITIONS SYNCED": The floor answers with the address of a new listener for many clients; see floorCrowd.
+//   - "upload OBJECT FILE" and "download OBJECT": The floor copies to or from an S3 server; see askStore.
 //   - "greet FILE" and "decrypt FILE": The floor answers with the address of a new listener for TLS; see
 //     tlsFloor.
 
@@ -111,6 +112,10 @@ func converse(conn net.Conn, file int, buffer []byte, s *floorServer) error {
 	switch words := strings.SplitN(string(line), " ", 3); {
 	case words[0] == "write":
 		return floorWrites(rawConn{socket: socket}, file, buffer)
+	case words[0] == "upload" && len(words) == 3:
+		return floorUploads(socket, words[1], words[2])
+	case words[0] == "download" && len(words) == 2:
+		return floorDownloads(socket, words[1], buffer[:defaultFetch])
 	case words[0] == "serve" && len(words) == 3:
 		l, err := openFloorLog(words[2])
 		if err != nil {

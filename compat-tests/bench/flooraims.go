@@ -31,7 +31,7 @@ func flooredAims() []flooredAim {
 		what := c.name + ": p99 of a produce relative to the quiet one"
 		all = append(all, flooredAim{headline: headline{what, "background", c.name, p99}, limit: backgroundAim, instead: quietP99})
 	}
-	return all
+	return append(all, tieredFlooredAims()...)
 }
 
 // row is a row of aimsTable.

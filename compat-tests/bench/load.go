@@ -199,6 +199,19 @@ func createTopicWith(addr string, partitions int, topic string, config map[strin
 	})
 }
 
+func setTopicConfig(addr, topic, name, value string) error {
+	return withAdmin(addr, func(ctx context.Context, admin *kadm.Client) error {
+		altered, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
+		for _, a := range altered {
+			err = errors.Join(err, a.Err)
+		}
+		if err != nil {
+			return fmt.Errorf("set %s=%s for %s: %w", name, value, topic, err)
+		}
+		return nil
+	})
+}
+
 func deleteTopics(addr string, topics ...string) error {
 	return withAdmin(addr, func(ctx context.Context, admin *kadm.Client) error {
 		deleted, err := admin.DeleteTopics(ctx, topics...)

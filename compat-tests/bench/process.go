@@ -49,6 +49,25 @@ func cpuTimes(pids []int) (sum time.Duration, err error) {
 	return sum, nil
 }
 
+// keepCompilerThreads is the option without which a JVM ends idle compiler threads, so that compilerTime misses them.
+const keepCompilerThreads = "-XX:-UseDynamicNumberOfCompilerThreads"
+
+// compilerTime returns the processor time that the compiler threads of a JVM have used. It is 0 for other processes.
+func compilerTime(pid int) (sum time.Duration) {
+	const tick = 10 * time.Millisecond
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
+	for _, file := range threads {
+		stat, _ := os.ReadFile(file)                                               // the thread may have ended
+		if _, rest, found := strings.Cut(string(stat), " CompilerThre) "); found { // the kernel cuts the name
+			for _, field := range strings.Fields(rest)[11:13] { // utime and stime
+				ticks, _ := strconv.Atoi(field)
+				sum += time.Duration(ticks) * tick
+			}
+		}
+	}
+	return sum
+}
+
 // memory is the resident memory of a process in bytes: the current value, its part
 // without the pages of files such as the program, and the peak since the start.
 type memory struct{ resident, anonymous, peak int64 }

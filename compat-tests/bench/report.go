@@ -18,7 +18,7 @@ func writeReport(docs string, r *Results) error {
 		return err
 	}
 	text := string(content)
-	for _, part := range [][2]string{{"results", resultsTable(r)}, {"order", orderTable(r)}, {"machines", machinesOf(r)}} {
+	for _, part := range [][2]string{{"results", resultsTable(r)}, {"order", orderTable(r)}, {"tiered", tieredResults(r)}, {"machines", machinesOf(r)}} {
 		if text, err = between(text, part[0], part[1]); err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
@@ -46,6 +46,7 @@ func machinesOf(r *Results) string {
 	for _, h := range peerHeadlines() {
 		all = append(all, h.headline)
 	}
+	all = append(all, headline{scenario: "tiered"})
 	for _, h := range all {
 		m := r.of(h.scenario)
 		if len(m.Cells) == 0 {

@@ -132,7 +132,7 @@ func TestAims(t *testing.T) {
 func TestReport(t *testing.T) {
 	docs := t.TempDir()
 	page := "# Performance\n"
-	for _, name := range []string{"results", "order", "machines"} {
+	for _, name := range []string{"results", "order", "tiered", "machines"} {
 		page += "<!-- " + name + ": written by scripts/bench report -->\n<!-- end of " + name + " -->\n"
 	}
 	if err := os.WriteFile(filepath.Join(docs, "performance.md"), []byte(page), 0o644); err != nil {

@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/configreport"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+const untilLoaded = "s until the segments are loaded"
+
+// metadataPartitions is the default for __remote_log_metadata.
+const metadataPartitions = 50
+
+// measureUntiered measures the memory of an idle broker without tiered storage. It is meant for --against.
+func measureUntiered(b *bench, _ *store) error {
+	var turns []turn
+	for _, subject := range b.builds() {
+		turns = append(turns, turn{subject, func() (Values, error) {
+			c := cluster{b.start(subject)}
+			defer c.destroy()
+			time.Sleep(b.scale.idle / 4)
+			return memoryNow(c)
+		}})
+	}
+	rounds, err := b.rounds(untieredCell, b.scale.starts, turns)
+	b.add(Cell{Name: untieredCell, Rounds: rounds})
+	return err
+}
+
+// measureRemoteStart measures the start of Gracchus, until it reports all remote segments.
+func measureRemoteStart(b *bench, s *store, cell string, segments int) error {
+	var turns []turn
+	for _, subject := range b.builds() {
+		first, topic := b.start(subject, s.Properties()...), b.topic()
+		defer cluster{first}.destroy()
+		if err := inventSegments(first.Addr, topic, segments); err != nil {
+			return err
+		}
+		first.StopCleanly(b)
+		turns = append(turns, turn{subject, func() (Values, error) {
+			begin := time.Now()
+			c := cluster{b.restart(subject, first.Options)}
+			if err := untilListed(c.addr(), topic, segments); err != nil {
+				return nil, err
+			}
+			took := time.Since(begin)
+			m, err := c.memory()
+			c.stop(b)
+			return Values{untilLoaded: took.Seconds(), tieredPeak: float64(m.peak) / 1e6}, err
+		}})
+	}
+	rounds, err := b.rounds(cell, b.scale.rounds, turns)
+	b.add(Cell{Name: cell, Rounds: rounds})
+	return err
+}
+
+// inventSegments creates a tiered topic, and lists a remote segment for each of its records. The segments have no
+// objects, because a start reads none.
+func inventSegments(addr, name string, segments int) error {
+	forEver := map[string]string{"retention.ms": "-1"}
+	if err := errors.Join(createTopics(addr, widePartitions, name), createTopicWith(addr, metadataPartitions, remoteconfig.MetadataTopicName, forEver)); err != nil {
+		return err
+	}
+	topic, err := describeCrowdTopic(addr, name, widePartitions)
+	if err != nil {
+		return err
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MaxBufferedRecords(100_000))
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), loadLimit)
+	defer cancel()
+	sent, now := kgo.AbortingFirstErrPromise(client), time.Now().UnixMilli()
+	for i := range segments {
+		p := remote.Partition{TopicPartition: protocol.TopicPartition{Topic: name, Partition: int32(i % widePartitions)}, TopicID: topic.id}
+		offset := int64(i / widePartitions)
+		s := &remote.Segment{Partition: &p, Start: offset, End: offset, MaxTimestamp: now, EventTimestamp: now, Epochs: []remote.Epoch{{Start: offset}}, Broker: 1, Size: 1 << 30}
+		binary.BigEndian.PutUint64(s.ID[:], uint64(i+1))
+		client.Produce(ctx, &kgo.Record{Topic: name, Partition: p.Partition}, sent.Promise())
+		for _, r := range []remote.Record{remote.Added(s), remote.Updated(s, remote.CopyFinished, s.Broker, now)} {
+			client.Produce(ctx, &kgo.Record{Topic: remoteconfig.MetadataTopicName, Partition: remote.MetadataPartition(p, metadataPartitions), Value: r.Encode()}, sent.Promise())
+		}
+	}
+	if err := sent.Err(); err != nil {
+		return err
+	}
+	return setTopicConfig(addr, name, remoteconfig.TopicEnable, "true")
+}
+
+// untilListed waits until a broker reports this many remote segments of a topic.
+func untilListed(addr, topic string, segments int) error {
+	w, err := dial(addr)
+	if err != nil {
+		return err
+	}
+	defer w.close()
+	send := func(_ context.Context, r kmsg.Request) (kmsg.Response, error) { return w.ask(r) }
+	for deadline := time.Now().Add(answerLimit); ; time.Sleep(10 * time.Millisecond) {
+		result := configreport.Ask[[]tierstatus.Partition](context.Background(), send, kmsg.ConfigResourceTypeTopic, tierstatus.ConfigName, topic)[topic]
+		listed := 0
+		for _, p := range result.Report {
+			if !p.Loading {
+				listed += int(p.RemoteSegments)
+			}
+		}
+		if listed == segments {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return errors.Join(fmt.Errorf("%s has %d remote segments after %v, want %d", topic, listed, answerLimit, segments), result.Err)
+		}
+	}
+}

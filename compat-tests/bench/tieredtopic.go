@@ -1,0 +1,154 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// tieredRecord is the size of a record's value in a tieredTopic.
+const tieredRecord = 1 << 10
+
+// tieredTopic is a topic whose segments go to the store on demand, so that each step can be measured alone.
+type tieredTopic struct {
+	crowdTopic          // its ends are those of the rolled segments
+	rolled     []string // their files
+}
+
+// inPartition sends all records to one partition.
+type inPartition int32
+
+func (p inPartition) OnProduceRecordBuffered(r *kgo.Record) { r.Partition = int32(p) }
+
+// fillTiered creates a topic that is not tiered yet, with this many rolled segments in each partition.
+func fillTiered(b *bench, c cluster, partitions, segments int, bytes int64) (t *tieredTopic, err error) {
+	name, each := b.topic(), bytes/int64(partitions)
+	segment := each / int64(segments)
+	if err := createTopicWith(c.addr(), partitions, name, map[string]string{"segment.bytes": fmt.Sprint(segment)}); err != nil {
+		return nil, err
+	}
+	t = &tieredTopic{}
+	if t.crowdTopic, err = describeCrowdTopic(c.addr(), name, partitions); err != nil {
+		return nil, err
+	}
+	l := load{record: tieredRecord, batch: int(min(256<<10, segment/16)), codec: "none", acks: "all", bytes: each + tieredRecord}
+	for p := range partitions {
+		if _, err := produce(c.addr(), name, l, b.payload.values(l.record), kgo.WithHooks(inPartition(p))); err != nil {
+			return nil, err
+		}
+		files, err := filepath.Glob(filepath.Join(c[0].Options.Dirs[0], fmt.Sprintf("%s-%d", name, p), "*.log"))
+		if len(files) < 2 {
+			return nil, errors.Join(fmt.Errorf("%s-%d has no rolled segment", name, p), err)
+		}
+		active := len(files) - 1
+		t.rolled = append(t.rolled, files[:active]...)
+		if t.ends[p], err = strconv.ParseInt(strings.TrimSuffix(filepath.Base(files[active]), ".log"), 10, 64); err != nil {
+			return nil, err
+		}
+	}
+	return t, nil
+}
+
+// fillRemote is fillTiered for a topic whose rolled segments are only in the store.
+func fillRemote(b *bench, c cluster, partitions, segments int, bytes int64) (*tieredTopic, error) {
+	t, err := fillTiered(b, c, partitions, segments, bytes)
+	if err != nil {
+		return nil, err
+	}
+	if err := t.upload(); err != nil {
+		return nil, err
+	}
+	return t, t.dropLocal()
+}
+
+// bytes returns the size of the values in the rolled segments.
+func (t *tieredTopic) bytes() (n int64) {
+	for _, end := range t.ends {
+		n += end * tieredRecord
+	}
+	return n
+}
+
+// upload switches on tiered storage, and waits until the rolled segments are copied.
+func (t *tieredTopic) upload() error {
+	if err := setTopicConfig(t.addr, t.name, "remote.storage.enable", "true"); err != nil {
+		return err
+	}
+	w, err := dial(t.addr)
+	if err != nil {
+		return err
+	}
+	defer w.close()
+	const latestTiered = -5
+	partition := []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: latestTiered}}
+	request := &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{Topic: t.name, Partitions: partition}}}
+	for p, deadline := &partition[0].Partition, time.Now().Add(loadLimit); int(*p) < len(t.ends); {
+		answer, err := w.ask(request)
+		if err != nil {
+			return err
+		}
+		switch copied := answer.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; {
+		case copied.Offset >= t.ends[*p]-1:
+			*p++
+		case time.Now().After(deadline):
+			return fmt.Errorf("%s-%d is not uploaded after %v: offset %d, error code %d", t.name, *p, loadLimit, copied.Offset, copied.ErrorCode)
+		default:
+			time.Sleep(100 * time.Millisecond) // the broker's time for these requests is counted
+		}
+	}
+	return nil
+}
+
+// dropLocal waits until the broker has deleted the files of the copied segments.
+func (t *tieredTopic) dropLocal() error {
+	if err := setTopicConfig(t.addr, t.name, "local.retention.bytes", "1"); err != nil {
+		return err
+	}
+	for _, file := range t.rolled {
+		if err := untilGone(file + "*"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// skim fetches the rolled segments of the first partition.
+func (t *tieredTopic) skim() error { return skim(t.crowdTopic, t.ends[0]) }
+
+// consume reads the rolled segments of all partitions with a default consumer. Each offset must come once, in order.
+func (t *tieredTopic) consume() (Values, error) {
+	begin := time.Now()
+	client, err := kgo.NewClient(kgo.SeedBrokers(t.addr), kgo.ConsumeTopics(t.name))
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), loadLimit)
+	defer cancel()
+	next, all, half := make([]int64, len(t.ends)), t.bytes(), begin
+	for got := int64(0); got < all; {
+		fetches := client.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, fmt.Errorf("consume %s: %w", t.name, err)
+		}
+		for r := range fetches.RecordsAll() {
+			if r.Offset != next[r.Partition] {
+				return nil, fmt.Errorf("%s-%d has offset %d instead of %d", t.name, r.Partition, r.Offset, next[r.Partition])
+			}
+			if next[r.Partition]++; r.Offset < t.ends[r.Partition] {
+				got += int64(len(r.Value))
+			}
+		}
+		if got <= all/2 {
+			half = time.Now()
+		}
+	}
+	return Values{rate: float64(all) / 1e6 / time.Since(begin).Seconds(), lateRate: float64(all) / 2e6 / time.Since(half).Seconds()}, nil
+}
