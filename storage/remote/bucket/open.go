@@ -10,7 +10,7 @@ import (
 
 // Env connects a bucket to the machine. The zero value uses the operating system.
 type Env struct {
-	// FS has the folder, the plugin's credentials file and AWS_CA_BUNDLE.
+	// FS has the folder and the plugin's credentials file.
 	FS vfs.FS
 	// Dial opens all connections: to the store, to proxies and to the services that give out credentials.
 	Dial func(ctx context.Context, address string) (net.Conn, error)

@@ -29,7 +29,7 @@ func hasCode(err error, code string) bool {
 // explain turns an error of minio-go into one of this package.
 func (b *s3) explain(err error) error {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return fmt.Errorf("%w; set AWS_CA_BUNDLE to a PEM file with that authority", err)
+		return fmt.Errorf("%w; set AWS_CA_BUNDLE to a PEM file with the store's CA", err)
 	}
 	response, ok := errors.AsType[minio.ErrorResponse](err)
 	if !ok {

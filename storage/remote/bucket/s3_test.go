@@ -360,12 +360,13 @@ func TestCertificates(t *testing.T) {
 	check(t, upload())
 
 	store.S3.SkipCertificateCheck = false
-	t.Setenv("AWS_CA_BUNDLE", "/ca.pem")
-	check(t, vfs.WriteFile(env.FS, "/ca.pem", server.Certificate().Raw, false))
+	bundle := t.TempDir() + "/ca.pem"
+	t.Setenv("AWS_CA_BUNDLE", bundle)
+	check(t, vfs.WriteFile(vfs.OS(), bundle, server.Certificate().Raw, false))
 	_, err := Open(store, env)
 	wantError(t, err, nil, "no certificate in PEM format")
 	text := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
-	check(t, vfs.WriteFile(env.FS, "/ca.pem", []byte("\ufeff"+strings.ReplaceAll(text, "\n", "\r\n")), false))
+	check(t, vfs.WriteFile(vfs.OS(), bundle, []byte("\ufeff"+strings.ReplaceAll(text, "\n", "\r\n")), false))
 	check(t, upload())
 }
 

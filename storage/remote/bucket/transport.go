@@ -23,7 +23,7 @@ const (
 
 // newTransport returns a transport that speaks only HTTP/1.1, so each transfer has its own connection.
 func newTransport(env Env) (*http.Transport, error) {
-	roots, err := readAuthorities(env.FS, os.Getenv("AWS_CA_BUNDLE"))
+	roots, err := readAuthorities(vfs.OS(), os.Getenv("AWS_CA_BUNDLE")) // the environment names real files
 	if err != nil {
 		return nil, fmt.Errorf("AWS_CA_BUNDLE: %w", err)
 	}
