@@ -50,9 +50,10 @@ func TestMigrationGuide(t *testing.T) {
 		_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
 		section, _, _ = strings.Cut(section, "\n## ")
 		var all []string
-		for i, part := range strings.Split(section, "\n```\n") {
-			if i%2 == 1 {
-				all = append(all, part)
+		for i, part := range strings.Split(section, "\n```") {
+			// A block that names a language, such as properties, has no commands.
+			if language, block, _ := strings.Cut(part, "\n"); i%2 == 1 && language == "" {
+				all = append(all, block)
 			}
 		}
 		if len(all) == 0 {
