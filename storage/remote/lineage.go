@@ -42,7 +42,7 @@ func (l Lineage) LastShared(s *Segment) int64 {
 		if !found {
 			continue
 		}
-		if last := min(s.lineage().last(i), l.last(j)); last >= max(e.Start, l.Epochs[j].Start) {
+		if last := min(s.lineage().last(i), l.last(j)); last >= max(s.Start, e.Start, l.Epochs[j].Start) {
 			return last
 		}
 	}

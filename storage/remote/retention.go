@@ -76,7 +76,7 @@ func (t *Table) Obsolete(log Log, r Retention) []*Segment {
 	defer t.mu.RUnlock()
 	var obsolete []*Segment
 	for _, s := range t.ordered {
-		if s.State == DeleteStarted || isBeforeLog(s, log, r) || s.State == CopyStarted && t.isRedundant(s, log.Start) {
+		if s.State == DeleteStarted || isBeforeLog(s, log, r) || s.State == CopyStarted && t.isRedundant(s, log) {
 			obsolete = append(obsolete, s)
 		}
 	}
@@ -98,7 +98,12 @@ func isBeforeLog(s *Segment, log Log, r Retention) bool {
 
 // isRedundant reports whether finished copies have all records of an unfinished one. Only then it may be deleted:
 // another broker may finish it at this moment, and replicas then delete their local segments.
-func (t *Table) isRedundant(s *Segment, start int64) bool {
-	first := max(s.Start, s.Epochs[0].Start, start)
+//
+// Records below the start offset need no copy, unless a successor may have written them (see isBeforeLog).
+func (t *Table) isRedundant(s *Segment, log Log) bool {
+	first := max(s.Start, s.Epochs[0].Start)
+	if epoch, _ := s.lineage().EpochAt(min(log.Start-1, s.End)); len(log.Epochs) > 0 && epoch <= log.Epochs[0].Epoch {
+		first = max(first, log.Start)
+	}
 	return first <= s.End && t.firstMissing(s.lineage(), first) > s.End
 }

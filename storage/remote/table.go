@@ -75,7 +75,9 @@ func (t *Table) update(old *Segment, state State, custom []byte) {
 			t.deleted = map[int32]int64{}
 		}
 		for i, e := range s.Epochs {
-			t.deleted[e.Epoch] = max(t.deleted[e.Epoch], s.lineage().last(i))
+			if last := s.lineage().last(i); last >= max(s.Start, e.Start) {
+				t.deleted[e.Epoch] = max(t.deleted[e.Epoch], last)
+			}
 		}
 	}
 }
