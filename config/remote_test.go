@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 )
 
 // These have name=value, separated by white space.
@@ -269,6 +270,11 @@ func TestTieredTopic(t *testing.T) {
 }
 
 func FuzzRemoteURL(f *testing.F) {
+	for _, line := range traffic.Lines(f, "testdata/urls.txt") {
+		for _, address := range line[1:] {
+			f.Add(address)
+		}
+	}
 	f.Add("s3://logs/prod?endpoint=http://127.0.0.1:9000&region=us-east-1")
 	f.Add("file:///var/lib/remote")
 	f.Fuzz(func(t *testing.T, address string) {

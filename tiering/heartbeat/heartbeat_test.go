@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -55,7 +56,11 @@ func TestWriter(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add([]byte(version1))
+	recorded, err := os.ReadFile("testdata/version-1.json") // a Writer wrote it at its stop
+	if err != nil || !decode(recorded).Stopped {
+		f.Fatalf("cannot read the recorded heartbeat %q: %v", recorded, err)
+	}
+	f.Add(recorded)
 	f.Add([]byte(`{"version":2,"stopped":true}`))
 	f.Add([]byte(`{"version":1,"intervalMs":9223372036854775807}`))
 	f.Fuzz(func(t *testing.T, data []byte) {

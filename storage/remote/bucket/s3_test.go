@@ -21,6 +21,7 @@ import (
 
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
+	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
@@ -409,6 +410,9 @@ func TestProxyAndPathStyle(t *testing.T) {
 }
 
 func FuzzContentRange(f *testing.F) {
+	for _, line := range traffic.Lines(f, "testdata/ranges.txt") {
+		f.Add(line[2])
+	}
 	for _, seed := range []string{"bytes 10-19/100", "bytes 0-19/100", "bytes 11-20/100", "bytes 10-15/100", "bytes 10-19/-1", "bytes */100", ""} {
 		f.Add(seed)
 	}

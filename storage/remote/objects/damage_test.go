@@ -2,7 +2,11 @@ package objects
 
 import (
 	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
 	"errors"
+	"io/fs"
 	"slices"
 	"strings"
 	"testing"
@@ -135,6 +139,9 @@ func FuzzChunkSizes(f *testing.F) {
 }
 
 func FuzzKey(f *testing.F) {
+	for _, name := range must(fs.Glob(kafkasFiles(f), "bucket/tiered/trimmed-*/*/*")) {
+		f.Add(strings.TrimPrefix(name, "bucket/"))
+	}
 	const key = "tiered/cold-6fhWxVBvQX214Sl6k9WQWg/0/00000000000000000241-lhogNvSXQ-WHf7exEQPRKQ.log"
 	for _, partition := range []string{"/0/", "/00/", "/-1/", "/4294967296/", "/0/0/"} {
 		f.Add(strings.Replace(key, "/0/", partition, 1))
@@ -151,8 +158,15 @@ func FuzzKey(f *testing.F) {
 func FuzzCustomMetadata(f *testing.F) {
 	s := inMemory(remoteconfig.Objects{KeyPrefix: "tiered/", CustomFields: customFields[:]})
 	segment, _ := sample()
-	f.Add(must(s.customMetadata(segment, 1521)))
-	f.Fuzz(func(t *testing.T, custom []byte) {
+	for line := range bytes.Lines(must(fs.ReadFile(kafkasFiles(f), "expected/metadata.jsonl"))) {
+		var r struct{ SegmentID, Custom string }
+		if check(json.Unmarshal(line, &r)); r.Custom != "" {
+			f.Add(must(base64.RawURLEncoding.DecodeString(r.SegmentID)), must(hex.DecodeString(r.Custom)))
+		}
+	}
+	f.Fuzz(func(t *testing.T, id, custom []byte) {
+		clear(segment.ID[:])
+		copy(segment.ID[:], id)
 		segment.Custom = custom
 		if stem, err := s.stem(segment); !errors.Is(err, ErrDamaged) && !strings.HasSuffix(stem, segment.ID.String()+".") {
 			t.Errorf("got %q, %v", stem, err)

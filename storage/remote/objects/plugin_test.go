@@ -59,9 +59,15 @@ func TestPluginsFormats(t *testing.T) {
 	})
 }
 
-func TestKafkasBucket(t *testing.T) {
+// kafkasFiles returns the files that Kafka and the plugin have written.
+func kafkasFiles(t testing.TB) fs.FS {
 	archive := must(zip.OpenReader("../testdata/kafka-3.9.2.zip"))
-	defer archive.Close()
+	t.Cleanup(func() { archive.Close() })
+	return archive
+}
+
+func TestKafkasBucket(t *testing.T) {
+	archive := kafkasFiles(t)
 	s := inMemory(remoteconfig.Objects{KeyPrefix: "tiered/", ChunkBytes: 4096, CustomFields: customFields[:]})
 	names := must(fs.Glob(archive, "bucket/tiered/*/*/*"))
 	for _, name := range names {
