@@ -11,10 +11,10 @@ import (
 
 // crashesDuring returns what a kill or a power loss leaves before each operation of do, and after the last one.
 func crashesDuring(t *testing.T, mem *vfstest.Mem, faults *vfstest.Faults, do func()) (during, after []*vfstest.Mem) {
-	rng := rand.New(rand.NewPCG(1, 1))
+	rng, losses := rand.New(rand.NewPCG(1, 1)), 20/race.Every(t)
 	crashes := func() []*vfstest.Mem {
 		left := []*vfstest.Mem{mem.Kill()}
-		for range 20 / race.Every(t) {
+		for range losses {
 			left = append(left, mem.Crash(rng))
 		}
 		return left

@@ -13,6 +13,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/internal/sys/async"
 	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
@@ -39,6 +40,9 @@ func TestConsumersStayWithinTheBudget(t *testing.T) {
 		{"large chunks", chunks, 32 * mib, 6, 1, 600, 16 * kib, 600, 3 * time.Second, 0.02},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			if tt.partitions > 100 {
+				race.Skip(t, "the race detector makes it slow, and checks the same code with fifty partitions")
+			}
 			bubble(t, tt.format, tt.budget, func(w *world) {
 				c, began := newContent(tt.batches, tt.valueBytes), time.Now()
 				var all sync.WaitGroup
@@ -183,7 +187,7 @@ func TestLoadsPauseOnlyWhileThereAreProducers(t *testing.T) {
 
 // TestRandomConsumersShareRuns lets consumers jump, stall and drop responses, on a small budget.
 func TestRandomConsumersShareRuns(t *testing.T) {
-	first, n := seeds.Walk(t, 0, 6)
+	first, n := seeds.Walk(t, 0, uint64(max(6/race.Every(t), 2)))
 	for seed := first; seed < first+n; seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble(t, remoteconfig.Objects{Compress: seed%2 == 1, ChunkBytes: 100_000}, 8*mib, func(w *world) {

@@ -20,6 +20,7 @@ import (
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/internal/testkit/seeds"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/protocol/record"
@@ -201,7 +202,7 @@ func randomBatch(random *rand.Rand, offset int64, open map[int64]bool) record.Ba
 
 // TestTieredLogReadsLikeALocalOne writes two equal logs with gaps, epochs and transactions, and offloads one.
 func TestTieredLogReadsLikeALocalOne(t *testing.T) {
-	first, n := seeds.Walk(t, 0, 6)
+	first, n := seeds.Walk(t, 0, uint64(max(6/race.Every(t), 2)))
 	for seed := first; seed < first+n; seed++ {
 		random := rand.New(rand.NewPCG(seed, 0))
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
