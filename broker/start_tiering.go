@@ -8,7 +8,7 @@ import (
 	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
-	"github.com/gracchus-mq/gracchus/replica/produce"
+	replicaproduce "github.com/gracchus-mq/gracchus/replica/produce"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 	"github.com/gracchus-mq/gracchus/tiering"
@@ -59,8 +59,8 @@ func (p *parts) remoteMetadataTopic(ctx context.Context, user protocol.TopicPart
 }
 
 func (p *parts) produceRemoteMetadata(ctx context.Context, to protocol.TopicPartition, batch []byte) error {
-	sender := produce.Sender{BrokerID: p.id, View: p.view, Replicas: p.replicas, Peers: p.peers}
-	_, err := sender.Send(ctx, to, batch, produce.Options{})
+	sender := replicaproduce.Sender{BrokerID: p.id, View: p.view, Replicas: p.replicas, Peers: p.peers}
+	_, err := sender.Send(ctx, to, batch, replicaproduce.Options{})
 	return err
 }
 
