@@ -57,7 +57,7 @@ func keyPairProperties(t *testing.T) []string {
 	if err := errors.Join(publicErr, privateErr); err != nil {
 		t.Fatal(err)
 	}
-	properties := []string{"rsm.config.encryption.key.pair.id=first", "rsm.config.encryption.key.pairs=first"}
+	properties := []string{"rsm.config.encryption.enabled=false", "rsm.config.encryption.key.pair.id=first", "rsm.config.encryption.key.pairs=first"}
 	for name, block := range map[string]*pem.Block{"public": {Type: "PUBLIC KEY", Bytes: public}, "private": {Type: "PRIVATE KEY", Bytes: private}} {
 		file := filepath.Join(t.TempDir(), name+".pem")
 		if err := os.WriteFile(file, pem.EncodeToMemory(block), 0o600); err != nil {
