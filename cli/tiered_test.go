@@ -62,10 +62,10 @@ func TestTieredTopicsInFolder(t *testing.T) {
 	}
 	refused(t, exit.Failed, "raise the total with --config retention.ms", "topic", "create", "t", "--tiered", "--local-retention", "8d")
 	refused(t, exit.Failed, "cleanup.policy=delete", "topic", "create", "t", "--tiered", "--config", "cleanup.policy=compact")
-	wantParts(t, succeedLine(t, "", "topic create t --tiered --local-retention 1h").out, "local retention: 1 h\n", "total retention: 7 days", "retention.ms=-1")
+	wantParts(t, succeedLine(t, "", "topic create t --tiered --local-retention 1h").out, "local retention: 1 h total retention: 7 days", "retention.ms=-1")
 	succeedLine(t, "", "topic create old plain --config retention.ms=-1")
-	wantParts(t, succeedLine(t, "", "topic alter old --tiered").out, "the disks keep all records", "total retention: unlimited\n")
-	wantParts(t, succeedLine(t, "", "topic alter old --tiered --local-retention 30d").out, "local retention: 30 days\n")
+	wantParts(t, succeedLine(t, "", "topic alter old --tiered").out, "the disks keep all records", "total retention: unlimited")
+	wantParts(t, succeedLine(t, "", "topic alter old --tiered --local-retention 30d").out, "local retention: 30 days total retention")
 
 	fillRemoteTopics(t, "events")
 	expect(t, "plain\t0\t1\t1\t1\t0\t0\n", "", "topic", "describe", "plain")
