@@ -36,7 +36,7 @@ func remoteOf(v values, given map[string]string) (*remoteconfig.Config, error) {
 	}
 	c := &remoteconfig.Config{
 		TaskInterval: v.millis(remoteTaskInterval), Copiers: remotePoolOf(v, remoteCopiers), Expirers: remotePoolOf(v, remoteExpirers),
-		CopyQuota: remoteQuotaOf(v, "remote.log.manager.copy."), FetchQuota: remoteQuotaOf(v, "remote.log.manager.fetch."),
+		CopyQuota: remoteconfig.Quota{BytesPerSecond: v.int64("remote.log.manager.copy.max.bytes.per.second")}, FetchQuota: fetchQuotaOf(v),
 		FetchWait: v.millis("remote.fetch.max.wait.ms"), MemoryBytes: v.int64(remoteMemory), UploadAfter: v.millis(remoteUpload),
 	}
 	if c.Store, err = remoteStoreOf(rsm); err != nil {
@@ -104,7 +104,8 @@ func remotePoolOf(v values, name string) int {
 	return int(v.int32(name))
 }
 
-func remoteQuotaOf(v values, prefix string) remoteconfig.Quota {
+func fetchQuotaOf(v values) remoteconfig.Quota {
+	const prefix = "remote.log.manager.fetch."
 	return remoteconfig.Quota{
 		BytesPerSecond: v.int64(prefix + "max.bytes.per.second"),
 		Samples:        int(v.int32(prefix + "quota.window.num")), SampleTime: v.seconds(prefix + "quota.window.size.seconds"),

@@ -68,7 +68,7 @@ func TestRemoteOfPlugin(t *testing.T) {
 		},
 		Metadata:     remoteconfig.Metadata{Partitions: 50, Replicas: 2, RetentionMS: -1, Wait: 2 * time.Minute},
 		TaskInterval: 30 * time.Second, Copiers: 2, Expirers: 4, FetchWait: 500 * time.Millisecond, MemoryBytes: 32 << 20, UploadAfter: time.Minute,
-		CopyQuota:  remoteconfig.Quota{BytesPerSecond: 7, Samples: 11, SampleTime: time.Second},
+		CopyQuota:  remoteconfig.Quota{BytesPerSecond: 7},
 		FetchQuota: remoteconfig.Quota{BytesPerSecond: math.MaxInt64, Samples: 11, SampleTime: time.Second},
 	}
 	check := func(s *Settings, r Report) {
