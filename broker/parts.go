@@ -15,6 +15,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/listener"
 	"github.com/gracchus-mq/gracchus/broker/internal/machine"
 	"github.com/gracchus-mq/gracchus/broker/internal/reporter"
+	"github.com/gracchus-mq/gracchus/broker/internal/tiered"
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/broker/web"
@@ -33,7 +34,6 @@ import (
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/share"
 	"github.com/gracchus-mq/gracchus/storage"
-	"github.com/gracchus-mq/gracchus/tiering/heartbeat"
 	"github.com/gracchus-mq/gracchus/zkmeta"
 )
 
@@ -81,7 +81,7 @@ type parts struct {
 	// Partitions and coordination.
 	store        *storage.Store
 	view         *cluster.View
-	tiering      *tieredStorage // nil if tiered storage is off
+	tiering      *tiered.Storage // nil if tiered storage is off
 	replicas     *replica.Replicas
 	producerIDs  *producerid.Allocator
 	coordinators *coordinators.Set
@@ -90,7 +90,6 @@ type parts struct {
 	queueLosses  *lag.QueueLosses
 	controller   *controller.Controller
 	topics       *topics.Manager
-	heartbeat    *heartbeat.Writer // nil if tiered storage is off
 }
 
 // newParts builds the components that other goroutines may use before their phase has started.
@@ -132,7 +131,6 @@ func (p *parts) phases() []phase {
 		{name: "connections to brokers", start: p.startPeers, stop: stopOf(&p.peers)},
 		{name: "tiered storage", start: p.buildTiering, stop: stopOf(&p.tiering)},
 		{name: "replicas", start: p.startReplicas, stop: stopOf(&p.replicas)},
-		{name: "heartbeat in the remote store", start: p.startHeartbeat, stop: stopOf(&p.heartbeat)},
 		{name: "producer ids", start: p.buildProducerIDs},
 		{name: "controller", start: p.buildController},
 		{name: "review of a restore", start: p.startReview, stop: stopOf(&p.review)},
@@ -141,7 +139,8 @@ func (p *parts) phases() []phase {
 		{name: "relay", start: p.startRelay, stop: stopOf(&p.relay)},
 		{name: "share-partitions", start: p.buildShares, stop: stopOf(&p.shares)},
 		{name: "server", start: p.startServer, drain: func(ctx context.Context) error { return p.server.Drain(ctx) }, stop: stopOf(&p.server)},
-		{name: "copies to tiered storage", start: p.startTiering, drain: p.drainTiering},
+		{name: "copies to tiered storage", start: func(context.Context) error { p.tiering.Start(p.replicas, p.topics); return nil },
+			drain: func(ctx context.Context) error { return p.tiering.Drain(ctx) }},
 		{name: "metrics", start: p.addMetrics, stop: closeOf(&p.queueLosses, (*lag.QueueLosses).Stop)},
 		// The coordinators stop after the server has drained, so no commit is under way. The next transaction
 		// coordinator writes the markers that are missing.

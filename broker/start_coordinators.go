@@ -24,7 +24,7 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		Replicas:       p.replicas,
 		View:           p.view,
 		Peers:          p.peers,
-		PartitionsOf:   p.partitionsOf,
+		PartitionsOf:   p.zk.Topics.PartitionCount,
 		TopicIDs:       p.existingTopicIDs,
 		MayReturn:      p.review.MayReturn,
 		CreateTopic:    p.createInternalTopic,
@@ -32,21 +32,6 @@ func (p *parts) buildCoordinators(context.Context) (err error) {
 		Logger:         p.levels.Logger,
 	})
 	return err
-}
-
-// partitionsOf returns the number of partitions of a topic, 0 if the topic does not exist. It reads
-// ZooKeeper, which also knows partitions without a leader.
-func (p *parts) partitionsOf(ctx context.Context, topic string) (int32, error) {
-	found, err := p.zk.Topics.Assignments(ctx, []string{topic}, nil)
-	switch {
-	case err != nil:
-		return 0, err
-	case errors.Is(found[0].Err, kerr.UnknownTopicOrPartition):
-		return 0, nil
-	case found[0].Err != nil:
-		return 0, found[0].Err
-	}
-	return int32(len(found[0].Partitions)), nil
 }
 
 // existingTopicIDs reads the ids of all topics from ZooKeeper. It fails while a restore may bring further ones back.

@@ -17,7 +17,7 @@ func (p *parts) startRelay(ctx context.Context) (err error) {
 		Replicas:         p.replicas,
 		Peers:            p.peers,
 		NextProducerID:   p.producerIDs.Next,
-		StoredPartitions: p.partitionsOf,
+		StoredPartitions: p.zk.Topics.PartitionCount,
 		Logger:           p.levels.Logger(relayLogger),
 	})
 	if err != nil {

@@ -110,7 +110,7 @@ func (p *parts) routes() ([]server.Route, error) {
 		deps.ACLs = p.authorizer.acls
 	}
 	if p.tiering != nil {
-		deps.Tiering = p.tiering.manager
+		deps.Tiering = p.tiering.Manager
 	}
 	return api.Routes(deps)
 }

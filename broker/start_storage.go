@@ -66,7 +66,7 @@ func (p *parts) startReplicas(ctx context.Context) (err error) {
 	}
 	p.configs.OnBrokerChange(throttle)
 	throttle()
-	p.replicas, err = replica.New(p.withTiering(replica.Config{
+	p.replicas, err = replica.New(p.tiering.AddTo(replica.Config{
 		BrokerID:           p.id,
 		TopicConfig:        p.configs.TopicConfig,
 		IsTiered:           p.configs.IsTiered,

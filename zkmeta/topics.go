@@ -289,3 +289,18 @@ func (f *Fenced) readUnknown(ctx context.Context, topics []TopicEntry, indexes [
 	}
 	return nil
 }
+
+// PartitionCount returns the number of partitions of a topic, 0 if the topic does not exist. It reads
+// ZooKeeper, which also knows partitions without a leader.
+func (s *Topics) PartitionCount(ctx context.Context, topic string) (int32, error) {
+	found, err := s.Assignments(ctx, []string{topic}, nil)
+	switch {
+	case err != nil:
+		return 0, err
+	case errors.Is(found[0].Err, kerr.UnknownTopicOrPartition):
+		return 0, nil
+	case found[0].Err != nil:
+		return 0, found[0].Err
+	}
+	return int32(len(found[0].Partitions)), nil
+}

@@ -1,0 +1,152 @@
+// Package tiered connects the parts of tiered storage for one broker.
+package tiered
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/broker/internal/configs"
+	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/cluster/peer"
+	"github.com/gracchus-mq/gracchus/cluster/topics"
+	"github.com/gracchus-mq/gracchus/config"
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/internal/telemetry/metrics"
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/replica/produce"
+	"github.com/gracchus-mq/gracchus/storage"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+	"github.com/gracchus-mq/gracchus/tiering"
+	"github.com/gracchus-mq/gracchus/tiering/catalog"
+	"github.com/gracchus-mq/gracchus/tiering/heartbeat"
+	"github.com/gracchus-mq/gracchus/tiering/reader"
+	"github.com/gracchus-mq/gracchus/zkmeta"
+)
+
+// Config has the parts of a broker that exist before its replicas.
+type Config struct {
+	BrokerID  int32
+	ClusterID string
+	Settings  *config.Settings
+	Env       bucket.Env
+	ZooKeeper *zkmeta.Client
+	Configs   *configs.Applier
+	Logs      *storage.Store
+	View      *cluster.View
+	Peers     peer.Sender
+	Metrics   *metrics.Registry
+	Logger    *slog.Logger
+}
+
+// Storage is a broker's tiered storage. It is nil if that is off, and then AddTo, Start and Drain do nothing.
+type Storage struct {
+	Manager *tiering.Manager
+
+	cfg       Config
+	bucket    bucket.Bucket
+	catalog   *catalog.Catalog
+	reader    *reader.Reader
+	heartbeat *heartbeat.Writer // nil before Start
+
+	// The catalog uses these after Start.
+	replicas *replica.Replicas
+	topics   *topics.Manager
+}
+
+// New checks the settings of the store, and builds the parts that the replicas need. It does not contact the store.
+func New(cfg Config) (_ *Storage, err error) {
+	s := &Storage{cfg: cfg}
+	settings := s.settings()
+	if s.bucket, err = bucket.Open(settings.Store, cfg.Env); err != nil {
+		return nil, err
+	}
+	store, err := objects.New(s.bucket, settings.Objects, cfg.Env.FS)
+	if err != nil {
+		return nil, err
+	}
+	s.catalog = catalog.New(catalog.Config{
+		View: cfg.View, Peers: cfg.Peers, Topic: s.ensureMetadataTopic, Produce: s.produceMetadata,
+		ReadTimeout: max(settings.Metadata.Wait, time.Second), Logger: cfg.Logger,
+	})
+	s.reader = reader.New(reader.Config{Store: store, Catalog: s.catalog, MemoryBytes: settings.MemoryBytes, Settings: s.settings, Logger: cfg.Logger})
+	s.Manager = tiering.New(tiering.Config{
+		BrokerID: cfg.BrokerID, Settings: s.settings, Store: store, Catalog: s.catalog, View: cfg.View,
+		Topics: cfg.ZooKeeper.Topics, Deletions: cfg.ZooKeeper.RemoteDeletions, ReadFailure: s.reader.Failure, Logger: cfg.Logger,
+	})
+	return s, nil
+}
+
+// AddTo adds tiered storage to the configuration of the replicas.
+func (s *Storage) AddTo(cfg replica.Config) replica.Config {
+	if s != nil {
+		cfg.RemoteReader, cfg.RemoteStart, cfg.BeforeTopicDeletion = s.reader, s.Manager.RemoteStart, s.Manager.BeforeTopicDeletion
+	}
+	return cfg
+}
+
+// Start starts the copies, the deletions and the heartbeat. Call it before the controller can send roles.
+func (s *Storage) Start(replicas *replica.Replicas, topicManager *topics.Manager) {
+	if s == nil {
+		return
+	}
+	cfg, settings := &s.cfg, s.settings()
+	cfg.Logger.Info("tiered storage is on", "store", s.bucket.String(), "prefix", settings.Objects.KeyPrefix)
+	s.replicas, s.topics = replicas, topicManager
+	s.Manager.Start(replicas)
+	cfg.Configs.OnTopicChange(s.Manager.TopicChanged)
+	cfg.Metrics.Add(s.Manager.WriteMetrics)
+	cfg.Metrics.Add(s.reader.WriteMetrics)
+	s.heartbeat = heartbeat.NewWriter(heartbeat.Config{
+		Bucket: s.bucket, KeyPrefix: settings.Objects.KeyPrefix, Cluster: cfg.ClusterID, Broker: cfg.BrokerID,
+		Interval: settings.TaskInterval, Topics: s.partitionCounts, Logger: cfg.Logger,
+	})
+	s.heartbeat.Start()
+}
+
+// Drain ends the copies and deletions. Call it before the server drains, because their metadata goes through it.
+func (s *Storage) Drain(ctx context.Context) error {
+	if s == nil {
+		return nil
+	}
+	return s.Manager.Stop(ctx)
+}
+
+// Stop ends the reads and the heartbeat, and closes the connections to the store.
+func (s *Storage) Stop(ctx context.Context) error {
+	defer s.bucket.Close()
+	err := errors.Join(s.reader.Stop(ctx), s.catalog.Stop(ctx))
+	if s.heartbeat != nil {
+		err = errors.Join(err, s.heartbeat.Stop(ctx))
+	}
+	return err
+}
+
+func (s *Storage) settings() *remoteconfig.Config { return s.cfg.Settings.Broker().Remote }
+
+func (s *Storage) ensureMetadataTopic(ctx context.Context, user protocol.TopicPartition) (protocol.TopicID, int32, error) {
+	return catalog.TopicCreator{Settings: s.settings().Metadata, ZooKeeper: s.cfg.ZooKeeper.Topics, Topics: s.topics, View: s.cfg.View}.Ensure(ctx, user)
+}
+
+func (s *Storage) produceMetadata(ctx context.Context, to protocol.TopicPartition, batch []byte) error {
+	sender := produce.Sender{BrokerID: s.cfg.BrokerID, View: s.cfg.View, Replicas: s.replicas, Peers: s.cfg.Peers}
+	_, err := sender.Send(ctx, to, batch, produce.Options{})
+	return err
+}
+
+// partitionCounts returns the partition counts of the tiered topics that have a log here, by topic id.
+func (s *Storage) partitionCounts() map[string]int32 {
+	counts, view := map[string]int32{}, s.cfg.View.Snapshot()
+	for _, log := range s.cfg.Logs.Logs() {
+		if id := log.Metadata.TopicID(); log.Tier.Enabled() && !id.IsZero() {
+			counts[id.String()] = 0 // until the controller has told this broker
+			if topic, ok := view.TopicByID(id); ok {
+				counts[id.String()] = int32(len(topic.Partitions))
+			}
+		}
+	}
+	return counts
+}
