@@ -28,7 +28,7 @@ import (
 //
 //   - Copying goes on after each fault.
 //   - No consumer gets OFFSET_OUT_OF_RANGE, a gap, or a wrong record.
-//   - At the end, every acknowledged record is read once from offset 0, when no broker has more than its active segment.
+//   - At the end, every acknowledged record is read once from offset 0, when all brokers have deleted the copied segments.
 //   - No object is left after the deletion of the topic, although the store is away then and a broker is killed.
 //
 // Power failures are those of TestRelayFaults. CLUSTER_FAULTS is the number of faults (default 6). CLUSTER_SEED
@@ -149,9 +149,7 @@ func (w *tieredWorld) check(busy *busyTopic, reader *coldReader) {
 	busy.stop()
 	busy.running.Wait()
 	for p := range faultPartitions {
-		for _, m := range w.cluster.Members {
-			awaitCold(w.t, m, w.topic, p)
-		}
+		awaitColdReplicas(w.t, w.cluster, w.client, w.topic, p)
 	}
 	remote, acknowledged := w.onlyRemote(), load.Acknowledged(busy.producers)
 	if remote <= acknowledged/2 {

@@ -146,6 +146,21 @@ func awaitCold(t *testing.T, m *harness.Member, topic string, partition int) int
 	return bases[0]
 }
 
+// awaitColdReplicas waits until a partition's leader has only its active segment, and no broker has a copied segment.
+// A follower rolls at other offsets, so it must keep a rolled segment that ends within the leader's active one.
+func awaitColdReplicas(t *testing.T, c *harness.Cluster, admin *kgo.Client, topic string, partition int) {
+	t.Helper()
+	eventually(t, tieredPatience, fmt.Sprintf("all brokers have deleted the copied segments of %s-%d", topic, partition), func() bool {
+		topics, err := kadm.NewClient(admin).ListTopics(within(t, time.Minute), topic)
+		leader := int(topics[topic].Partitions[int32(partition)].Leader)
+		copied := listOffset(t, admin, topic, int32(partition), latestTieredOffset).offset
+		return err == nil && leader > 0 && !slices.ContainsFunc(c.Members, func(m *harness.Member) bool {
+			bases := localSegments(m, topic, partition)
+			return len(bases) == 0 || bases[0] == 0 || len(bases) > 1 && (m.ID == leader || bases[1] <= copied+1)
+		})
+	})
+}
+
 // awaitFailure waits until a broker reports that an operation fails for a topic.
 func awaitFailure(t *testing.T, broker *kgo.Client, topic, operation, cause string) {
 	t.Helper()
