@@ -90,6 +90,7 @@ func (t *term) begin() error {
 		t.load,
 		t.deleter.list,
 		t.startOutboxes,
+		t.elector.renewTieredEpochs,
 		t.startReplicas,
 		t.mover.readOldRequests,
 		t.deleter.resume,
