@@ -24,6 +24,8 @@ const (
 	// replicationTimeout is how long a target's leader waits for its followers. It is short, because
 	// responses on a connection keep their order: other targets wait behind this one.
 	replicationTimeout = 500 * time.Millisecond
+	// patientTimeout replaces it with Options.Patient.
+	patientTimeout = 5 * time.Second
 	// produceVersion is the first version of Produce with all that copies need: zstd, and errors that
 	// name records.
 	produceVersion = 8
@@ -47,6 +49,20 @@ type Options struct {
 	Retry bool
 	// Oversize is replica.AppendRequest.Oversize.
 	Oversize bool
+	// Patient waits longer for the followers, on another connection. It is for batches without a producer id, which
+	// each attempt would append again.
+	Patient bool
+}
+
+// connection returns the connection to another broker, and how long that broker waits for its followers.
+func (o Options) connection() (peer.Purpose, time.Duration) {
+	switch {
+	case o.Patient:
+		return peer.ForPatientWrites, patientTimeout
+	case o.Retry:
+		return peer.ForRelayRetries, replicationTimeout
+	}
+	return peer.ForRelay, replicationTimeout
 }
 
 // TransferTime returns the time that a large batch needs in addition to a timeout, at 5 MB/s. Without it, each
@@ -138,15 +154,12 @@ func (s *Sender) produce(ctx context.Context, leader int32, to protocol.TopicPar
 	}
 	req.Version = produceVersion
 	req.Acks = replica.AcksAll
-	req.TimeoutMillis = int32((replicationTimeout + TransferTime(batch)).Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: to.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.Partition, Records: batch}},
 	}}
-	link := peer.Target{Broker: leader, Purpose: peer.ForRelay}
-	if o.Retry {
-		link.Purpose = peer.ForRelayRetries
-	}
-	response, err := s.Peers.Send(ctx, link, req)
+	purpose, timeout := o.connection()
+	req.TimeoutMillis = int32((timeout + TransferTime(batch)).Milliseconds())
+	response, err := s.Peers.Send(ctx, peer.Target{Broker: leader, Purpose: purpose}, req)
 	if err != nil {
 		return nil, fmt.Errorf("broker %d: %v", leader, err) // not wrapped: only the partition's error code can be a refusal
 	}
