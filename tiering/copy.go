@@ -14,7 +14,9 @@ import (
 )
 
 const (
-	maxUploadBackoff = 30 * time.Second
+	// The pause after a failed upload doubles up to uploadBackoff. Later it is a fifth of the outage, up to maxUploadBackoff.
+	uploadBackoff    = 30 * time.Second
+	maxUploadBackoff = 5 * time.Minute
 	// cleanupTime is how long a failed upload that cannot be deleted holds up the next one. The credentials may allow
 	// uploads, but no deletions.
 	cleanupTime = 5 * time.Minute
@@ -31,6 +33,7 @@ type copier struct {
 	err      error           // of the last upload
 	failedAt time.Time
 	backoff  time.Duration // before the next upload
+	since    time.Time     // the first of these failures
 }
 
 // run copies what is due. more means that it has run out of time.
@@ -59,7 +62,7 @@ func (c *copier) resume(ctx context.Context, r *round) error {
 		return c.finish(ctx, r)
 	}
 	if c.failed != nil {
-		err := r.segments.delete(ctx, r.table, []*remote.Segment{c.failed})
+		err := deleteUnfinished(ctx, r, c.failed)
 		if err != nil && time.Since(c.failedAt) < cleanupTime {
 			if causeOf(err) == causeOf(c.err) {
 				return c.err
@@ -74,9 +77,27 @@ func (c *copier) resume(ctx context.Context, r *round) error {
 	return nil
 }
 
+// deleteUnfinished deletes a failed upload, unless a leader has found it complete and has recorded it.
+func deleteUnfinished(ctx context.Context, r *round, s *remote.Segment) error {
+	if s = r.table.Segment(s.ID); s == nil || s.State == remote.CopyFinished {
+		return nil
+	}
+	return r.segments.delete(ctx, r.table, []*remote.Segment{s})
+}
+
+// noteFailure sets the pause before the next upload.
+func (c *copier) noteFailure(s *remote.Segment) {
+	if c.failed, c.failedAt = s, time.Now(); c.backoff == 0 {
+		c.since = c.failedAt
+	}
+	limit := min(max(time.Since(c.since)/5, uploadBackoff), maxUploadBackoff)
+	c.backoff = min(max(2*c.backoff, minBackoff), limit)
+}
+
 // copyNext copies the first segment that has no copy.
 func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error) {
-	release, err := r.segments.copiers.acquire(ctx)
+	var release func()
+	r.expireDuring(func() { release, err = r.segments.copiers.acquire(ctx) })
 	if err != nil {
 		return false, err
 	}
@@ -86,6 +107,9 @@ func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error
 		return false, localError(err)
 	}
 	defer files.Release()
+	if r.expireDuring(func() { err = r.segments.quota.take(ctx, int(files.Log.Size())) }); err != nil {
+		return false, err
+	}
 	s, err := describe(r, files)
 	if s == nil {
 		return false, err
@@ -94,7 +118,7 @@ func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error
 		Log: files.Log, OffsetIndex: files.OffsetIndex, TimeIndex: files.TimeIndex, Snapshot: files.Snapshot, Epochs: files.Epochs, TxnIndex: files.TxnIndex,
 	})
 	if c.err != nil {
-		c.failed, c.failedAt, c.backoff = s, time.Now(), min(max(2*c.backoff, minBackoff), maxUploadBackoff)
+		c.noteFailure(s)
 		return false, c.err
 	}
 	c.uploaded, c.backoff = s, 0

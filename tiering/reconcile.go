@@ -23,6 +23,7 @@ var errGap = errors.New("neither " + remoteconfig.MetadataTopicName + " nor the 
 // or reported.
 type reconciler struct {
 	complete   bool      // the table has no gap
+	checked    int64     // it has none below this offset
 	searchedAt time.Time // the last successful search of the store
 }
 
@@ -30,10 +31,10 @@ type reconciler struct {
 func (c *reconciler) allowsRetention() bool { return c.complete || !c.searchedAt.IsZero() }
 
 func (c *reconciler) run(ctx context.Context, r *round) error {
-	if err := skipDeleted(r); err != nil || c.complete && !r.log.Tier.LacksEpochs() {
+	if err := skipDeleted(r); err != nil {
 		return err
 	}
-	if c.complete = checkGaps(r) == nil; c.complete {
+	if c.complete = c.checkGaps(r) == nil; c.complete {
 		return nil
 	}
 	if c.searchedAt.IsZero() || time.Since(c.searchedAt) >= searchInterval {
@@ -51,7 +52,7 @@ func (c *reconciler) run(ctx context.Context, r *round) error {
 		}
 	}
 	r.updateCopied()
-	return errors.Join(skipDeleted(r), checkGaps(r))
+	return errors.Join(skipDeleted(r), c.checkGaps(r))
 }
 
 // skipDeleted raises the start past remote segments that another leader has deleted.
@@ -63,11 +64,15 @@ func skipDeleted(r *round) error {
 	return r.raiseStart(min(r.table.FirstPresent(lineage, start), local), "an earlier leader has deleted the remote segments")
 }
 
-// checkGaps returns an error if an offset below the local start has no copy.
-func checkGaps(r *round) error {
+// checkGaps returns an error if an offset below the local start has no copy. Each round checks what has left the disk
+// since the last one, because local retention may still have relied on a table that is lost.
+func (c *reconciler) checkGaps(r *round) error {
 	local, lineage := r.log.LocalStartOffset(), r.log.Tier.Lineage()
-	first := r.table.FirstMissing(lineage, r.log.StartOffset())
-	if first >= local {
+	if r.log.Tier.LacksEpochs() {
+		c.checked = 0
+	}
+	first := r.table.FirstMissing(lineage, max(r.log.StartOffset(), c.checked))
+	if c.checked = min(first, local); first >= local {
 		return nil
 	}
 	next := min(r.table.FirstPresent(lineage, first), local)
@@ -78,11 +83,18 @@ func checkGaps(r *round) error {
 func recordFromStore(ctx context.Context, r *round) error {
 	start, lineage, lacksEpochs := r.log.StartOffset(), r.log.Tier.Lineage(), r.log.Tier.LacksEpochs()
 	return r.segments.recordStored(ctx, r.table.Partition(), func(s *remote.Segment) bool {
-		if known := r.table.Segment(s.ID); known != nil && known.State != remote.CopyStarted {
+		// Its broker may be about to delete an unfinished copy. So take it only if the log cannot be copied again.
+		if known := r.table.Segment(s.ID); known != nil && (known.State != remote.CopyStarted || !fillsGap(r, s)) {
 			return false
 		}
 		return lineage.LastShared(s) >= start || lacksEpochs && s.End >= start
 	})
+}
+
+// fillsGap reports whether a segment has an offset that neither the disk nor a finished copy has.
+func fillsGap(r *round, s *remote.Segment) bool {
+	missing := r.table.FirstMissing(r.log.Tier.Lineage(), max(s.Start, r.log.StartOffset()))
+	return missing <= s.End && missing < r.log.LocalStartOffset()
 }
 
 // firstWithEpoch returns the first offset whose leader epoch the log knows, at most its local start.

@@ -28,6 +28,8 @@ type round struct {
 	table    *remote.Table
 	segments *segmentStore
 	replicas *replica.Replicas
+	// expireDuring calls wait, and applies retention until it returns. Uploads can wait for their turn for hours.
+	expireDuring func(wait func())
 }
 
 // updateCopied tells the log which of its records have a finished copy.

@@ -45,9 +45,6 @@ func newSegmentStore(cfg Config) *segmentStore {
 
 // upload records a new segment and stores its objects. It returns the segment's custom metadata.
 func (s *segmentStore) upload(ctx context.Context, segment *remote.Segment, files objects.Files) (custom []byte, err error) {
-	if err := s.quota.take(ctx, int(segment.Size)); err != nil {
-		return nil, err
-	}
 	if err = s.catalog.Write(ctx, remote.Added(segment)); err == nil {
 		custom, err = s.objects.Upload(ctx, segment, files)
 	}

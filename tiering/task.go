@@ -115,12 +115,35 @@ func (t *task) runRound(ctx context.Context) (more bool) {
 	}
 	moreCopies, err := t.copier.run(ctx, r)
 	t.report(tierstatus.Copy, err)
+	return t.expire(ctx, r) || moreCopies
+}
+
+func (t *task) expire(ctx context.Context, r *round) (more bool) {
 	if !t.reconciler.allowsRetention() {
-		return moreCopies
+		return false
 	}
-	moreDeletions, err := t.expirer.run(ctx, r, t.copier.failed)
+	more, err := t.expirer.run(ctx, r, t.copier.failed)
 	t.report(tierstatus.Delete, err)
-	return moreCopies || moreDeletions
+	return more
+}
+
+// expireDuring is round.expireDuring. Retention pauses if a move between directories or a loss of metadata outdates the round.
+func (t *task) expireDuring(ctx context.Context, r *round, wait func()) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		wait()
+	}()
+	for {
+		select {
+		case <-done:
+			return
+		case <-time.After(t.interval()):
+			if log, _ := t.log(); log == r.log && t.segments.catalog.Loaded(t.id) == r.table {
+				t.expire(ctx, r)
+			}
+		}
+	}
 }
 
 func (t *task) beginRound(ctx context.Context) (*round, error) {
@@ -134,7 +157,9 @@ func (t *task) beginRound(ctx context.Context) (*round, error) {
 		t.synced, t.reconciler = table, reconciler{}
 	}
 	log, err := t.log()
-	return &round{role: t.role, log: log, table: t.synced, segments: t.segments, replicas: t.replicas}, err
+	r := &round{role: t.role, log: log, table: t.synced, segments: t.segments, replicas: t.replicas}
+	r.expireDuring = func(wait func()) { t.expireDuring(ctx, r, wait) }
+	return r, err
 }
 
 // report notes the result of a step. An error at the end of the role is no failure.

@@ -23,7 +23,7 @@ const (
 	takeOverAfter = 10 * time.Minute
 	// lateUploadTime is the time between the two passes over a topic. The store may finish a cancelled upload after the first.
 	lateUploadTime = time.Minute
-	// deletionPoll is the pause while this broker waits for the controller to remove a topic.
+	// deletionPoll is the first pause while this broker waits for the controller to remove a topic.
 	deletionPoll = time.Second
 )
 
@@ -92,7 +92,7 @@ func (d *topicDeleter) run(ctx context.Context) {
 				return
 			}
 			if p.failures.set(tierstatus.Delete, err); err == nil && p.firstPass.IsZero() {
-				pause = deletionPoll
+				pause = min(pause, max(deletionPoll, time.Since(p.seenAt)/4)) // a broker that is down can delay it for days
 			}
 		}
 		sleep(ctx, pause, d.wake)

@@ -88,7 +88,8 @@ func (c *consumer) fetch(ctx context.Context, t *metadataTopic, leader int32, pa
 			err = c.applyResult(ctx, t, m, position{p.FetchOffset, p.LastFetchedEpoch}, result)
 		}
 		m.fetched(err)
-		progress = progress || err == nil && len(result.RecordBatches) > 0
+		next, _ := m.nextFetch()
+		progress = progress || next.offset > p.FetchOffset
 	}
 	return progress
 }
