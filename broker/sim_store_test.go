@@ -26,14 +26,14 @@ const (
 	tierLimit = 3 * time.Minute
 )
 
-// tieredSimulation is a simulation of three brokers and an S3 server.
+// tieredSimulation is a simulation of brokers and an S3 server.
 type tieredSimulation struct {
 	*simulation
 	store     *buckettest.Server
 	stopStore func()
 }
 
-func newTieredSimulation(t *testing.T, seed uint64, logger *slog.Logger, more map[string]string) *tieredSimulation {
+func newTieredSimulation(t *testing.T, brokers int, seed uint64, logger *slog.Logger, more map[string]string) *tieredSimulation {
 	properties := map[string]string{
 		"replica.lag.time.max.ms": "3000", "replica.socket.timeout.ms": "2000", "request.timeout.ms": "5000",
 		"controlled.shutdown.retry.backoff.ms": "500", "transaction.state.log.num.partitions": "1",
@@ -48,7 +48,7 @@ func newTieredSimulation(t *testing.T, seed uint64, logger *slog.Logger, more ma
 		"rlmm.config.remote.log.metadata.topic.num.partitions": "2",
 	}
 	maps.Copy(properties, more)
-	s := &tieredSimulation{simulation: newSimulation(t, 3, seed, logger, properties), store: buckettest.New()}
+	s := &tieredSimulation{simulation: newSimulation(t, brokers, seed, logger, properties), store: buckettest.New()}
 	listener, err := s.net.Process(storeMachine).Listen(storeAddress)
 	if err != nil {
 		t.Fatal(err)
@@ -58,7 +58,9 @@ func newTieredSimulation(t *testing.T, seed uint64, logger *slog.Logger, more ma
 	for p := range int32(2) {
 		s.replicated = append(s.replicated, protocol.TopicPartition{Topic: "__remote_log_metadata", Partition: p})
 	}
-	s.within(startLimit, "all brokers run", func() bool { return s.broker(1) && s.broker(2) && s.broker(3) })
+	for _, b := range s.brokers {
+		s.within(startLimit, b.name()+" runs", func() bool { return b.broker() != nil })
+	}
 	return s
 }
 

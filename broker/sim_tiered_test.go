@@ -55,7 +55,7 @@ func simulateTiered(t *testing.T, seed uint64, logger *slog.Logger) {
 		"remote.storage.enable": "true", "segment.bytes": "3000", "index.interval.bytes": "500",
 		"local.retention.bytes": []string{"0", "1", "1", "1", "4000", "4000", "4000"}[seed%7],
 	}
-	s := newTieredSimulation(t, seed, logger, properties)
+	s := newTieredSimulation(t, 3, seed, logger, properties)
 	s.replicated = append(s.replicated, protocol.TopicPartition{Topic: "__transaction_state"}, txnPartitions[2])
 	creator := wire{process: s.clients}
 	ok := s.must("create the topics", errors.Join(createSimTopic(&creator, simTopic, 3, configs), createSimTopic(&creator, "u", 3, nil), limitMoves(&creator)))
@@ -206,7 +206,7 @@ func (s *tieredSimulation) readFromStart(partition int32, committed bool, end in
 func TestTieredUncleanElectionInBubble(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
 	eachSeed(t, 1, func(t *testing.T, seed uint64, logger *slog.Logger) {
-		s := newTieredSimulation(t, seed, logger, nil)
+		s := newTieredSimulation(t, 3, seed, logger, nil)
 		if s.electUncleanly() && s.deleteTopic() {
 			s.emptied()
 		}
@@ -252,13 +252,19 @@ func (s *tieredSimulation) electUncleanly() bool {
 	return s.leftDisks(0, 80, first) && s.reads(kept, later, last)
 }
 
+// client returns a client that begins at the last broker.
+func (s *tieredSimulation) client() *kgo.Client {
+	c, err := kgo.NewClient(kgo.SeedBrokers(memberAddress(len(s.brokers))), kgo.DisableClientMetrics(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return s.clients.Dial(ctx, address) }))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return c
+}
+
 // write appends n batches of one record to partition 0, and returns their values.
 func (s *tieredSimulation) write(prefix string, n int) (values []string) {
-	c, err := kgo.NewClient(kgo.SeedBrokers(memberAddress(3)), kgo.DisableClientMetrics(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) { return s.clients.Dial(ctx, address) }))
-	if !s.must("create a client", err) {
-		return nil
-	}
+	c := s.client()
 	defer c.Close()
 	for i := range n {
 		values = append(values, fmt.Sprintf("%s %02d", prefix, i))

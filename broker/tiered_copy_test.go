@@ -1,0 +1,161 @@
+package broker
+
+import (
+	"net/http"
+	"regexp"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
+)
+
+func TestTieredSegmentStaysUntilItsCopyIsRecorded(t *testing.T) {
+	runTiered(t, 2, func(c *tieredCase) {
+		c.fail(http.MethodPut, "manifest", buckettest.Hang)
+		values := c.write("kept", 15)
+		c.becomes("0", c.states)
+		c.alter(metadataTopic, "max.message.bytes=20")
+		c.store.Inject(nil)
+		c.reports(tierstatus.Copy, tierstatus.Metadata, "MESSAGE_TOO_LARGE")
+		c.has(0, 0, 1)
+		if start := c.brokers[1].log(0).LocalStartOffset(); start != 0 {
+			c.t.Errorf("the follower's disk begins at %d", start)
+		}
+		c.alter(metadataTopic, "max.message.bytes=100000")
+		c.leftDisks(0, 9, c.brokers...)
+		c.becomes("01", c.states) // no second upload
+		c.readsFrom(0, values)
+	})
+}
+
+func TestTieredOutageAddsFewRecords(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.store.SetFault(buckettest.Away)
+		c.write("kept", 25)
+		time.Sleep(8 * time.Minute)
+		c.becomes("02 02", c.states)
+		c.reports(tierstatus.Copy, tierstatus.Unavailable, "")
+		c.has(0, 0, 0)
+		c.metrics(map[string]int{"remotecopyerrors_total": 2, "remotecopybytes_total": 0, "remotecopylagsegments": 2, "remotecopylagbytes": 1500})
+		c.store.Inject(nil)
+		c.becomes("023 023 01 01", c.states)
+		c.has(0, 20, 2)
+		c.recovers()
+		c.metrics(map[string]int{
+			"remotecopyrequests_total": 4, "remotecopybytes_total": 1500, "remotecopylagbytes": 0, "remotelogsizebytes": 1500, "remotelogmetadatacount": 2,
+		})
+	}, "remote.log.manager.task.interval.ms=30000")
+}
+
+// A full store deletes objects, and takes none.
+func TestTieredRefusedUploadsBecomeRare(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.fail(http.MethodPut, "manifest", buckettest.Denied)
+		c.write("kept", 15)
+		time.Sleep(15 * time.Minute)
+		c.store.Inject(nil)
+		c.has(0, 10, 1)
+		if states := c.states(); !regexp.MustCompile(`^(023 ){5,25}01$`).MatchString(states) {
+			c.t.Errorf("the segments have the states %s", states)
+		}
+	})
+}
+
+func TestTieredInterruptedUploadIsDeleted(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.fail(http.MethodPut, "manifest", buckettest.Hang)
+		c.write("kept", 15)
+		c.becomes("0", c.states)
+		c.leader.kill()
+		c.store.Inject(nil)
+		c.restart()
+		c.becomes("023 01", c.states)
+		c.has(0, 10, 1)
+	})
+}
+
+func TestTieredWritesWaitForSlowFollowers(t *testing.T) {
+	runTiered(t, 3, func(c *tieredCase) {
+		c.reassign(metadataTopic, 2)
+		c.reassign(metadataTopic, 2, 1, 3)
+		c.write("kept", 10)
+		heal := c.cut([2]string{brokerMachine(3), brokerMachine(2)})
+		c.write("roll", 1)
+		time.Sleep(2 * time.Second)
+		heal()
+		c.becomes("01", c.states)
+	})
+}
+
+func TestTieredCopyQuota(t *testing.T) {
+	const quota = "remote.log.manager.copy.max.bytes.per.second"
+	runTiered(t, 1, func(c *tieredCase) {
+		setQuota := func(value string) {
+			if message := alterBroker(c.t, c.kafka, "1", quota, value, kmsg.IncrementalAlterConfigOpSet); message != "" {
+				c.t.Fatal(message)
+			}
+		}
+		c.write("kept", 65)
+		time.Sleep(25 * time.Second)
+		c.metrics(map[string]int{"remotecopybytes_total": 3 * 750}) // after 0, 10 and 20 s
+		setQuota("1")
+		time.Sleep(20 * time.Second)
+		c.deleteRecords(simTopic, 10) // deletions do not wait for the quota
+		c.has(10, 30, 2)
+		setQuota("1000000")
+		c.has(10, 60, 5)
+		if scrape(c.t, c.leader.broker()).sum(".*remote_copy_throttle_time_max") < 9000 {
+			c.t.Error("the metrics lack the pauses")
+		}
+	}, quota+"=75")
+}
+
+func TestTieredUploadAfterAnAge(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.write("kept", 3)
+		for _, want := range []string{"", "01", "01", "01"} {
+			time.Sleep(8 * time.Second)
+			if got := c.states(); got != want {
+				c.t.Fatalf("the states are %q, want %q", got, want)
+			}
+		}
+	}, "gracchus.remote.upload.ms=10000", "remote.log.manager.task.interval.ms=600000")
+}
+
+func TestTieredStopWhileTheStoreHangs(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.fill()
+		c.store.SetFault(buckettest.Hang)
+		c.write("more", 10)
+		c.kafka.AddConsumeTopics(simTopic)
+		c.becomes("01 01 01 0", c.states)
+		c.leader.terminate()
+		c.within(3*time.Second, "the broker has stopped", func() bool { return closed(c.leader.life.ended) })
+	})
+}
+
+func TestTieredStorageOffStartsNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHost()
+		b := h.start(t, nil)
+		defer stop(t, b)
+		c := h.client(t)
+		defer c.Close()
+		createTopic(t, c, "t", 1, nil)
+		time.Sleep(time.Minute)
+		stacks := make([]byte, 4<<20)
+		if all := string(stacks[:runtime.Stack(stacks, true)]); b.parts.tiering != nil || strings.Contains(all, "gracchus/tiering") {
+			t.Errorf("tiered storage runs:\n%s", all)
+		}
+		if topics, err := b.parts.zk.Topics.List(t.Context(), nil); err != nil || slices.Contains(topics, metadataTopic) {
+			t.Errorf("the topics are %q, error %v", topics, err)
+		}
+	})
+}
