@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,6 +22,7 @@ func (r *Roles) announceDeletions(ctx context.Context, changes []StopChange) map
 		return nil
 	}
 	results := map[string]error{}
+	var err error
 	for _, c := range changes {
 		topic := c.Partition.Topic
 		if _, done := results[topic]; done || !c.deletesTopic() || r.shared.guards.isStray(c.Partition) {
@@ -31,7 +33,10 @@ func (r *Roles) announceDeletions(ctx context.Context, changes []StopChange) map
 			continue
 		}
 		results[topic] = nil
-		if err := r.beforeTopicDeletion(ctx, topic, id); err != nil {
+		if !errors.Is(err, context.DeadlineExceeded) { // the controller's next requests must not wait once for each topic
+			err = r.beforeTopicDeletion(ctx, topic, id)
+		}
+		if err != nil {
 			results[topic] = fmt.Errorf("prepare the deletion of the remote segments of %s: %w: %w", topic, err, kerr.KafkaStorageError)
 			r.resend()
 		}

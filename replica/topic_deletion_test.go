@@ -45,3 +45,22 @@ func TestBeforeTopicDeletion(t *testing.T) {
 		t.Error("the log is still there")
 	}
 }
+
+func TestTopicDeletionsTimeOutOnce(t *testing.T) {
+	w := newWorld(t)
+	var changes []StopChange
+	for _, topic := range []string{"t", "u"} {
+		tp := protocol.TopicPartition{Topic: topic}
+		w.configure(topic, func(c *config.Topic) { c.RemoteStorage = true })
+		w.leads(tp, 0)
+		changes = append(changes, StopChange{tp, epochDuringDelete, true})
+	}
+	calls := 0
+	w.replicas.Roles.beforeTopicDeletion = func(context.Context, string, protocol.TopicID) error {
+		calls++
+		return context.DeadlineExceeded
+	}
+	if errs, err := w.replicas.Roles.StopReplicas(t.Context(), 1, changes); err != nil || calls != 1 || slices.Contains(errs, nil) {
+		t.Errorf("%d calls, errors %v and %v; want one call, and an error for each topic", calls, errs, err)
+	}
+}

@@ -2,7 +2,6 @@ package api
 
 import (
 	"fmt"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -30,22 +29,27 @@ type fromController struct {
 
 	roleRefusals, stopRefusals refusalLog
 
-	mu     sync.Mutex // held while a request is handled
-	epoch  int32      // of the latest controller
-	client string     // client id of the latest controller
-	newest uint64     // number of the latest connection of this client
+	// busy is the lock that a request holds. StopReplica can wait for ZooKeeper, and a mutex would then stop the
+	// clock of a simulation.
+	busy   chan struct{}
+	epoch  int32  // of the latest controller
+	client string // client id of the latest controller
+	newest uint64 // number of the latest connection of this client
 }
+
+func (h *fromController) lock()   { h.busy <- struct{}{} }
+func (h *fromController) unlock() { <-h.busy }
 
 // waitIdle waits until the current request, if any, has taken full effect. The cluster view shows
 // some changes before the coordinators know them.
 func (h *fromController) waitIdle() {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.lock()
+	defer h.unlock()
 }
 
 // admit checks the sender's right, the broker epoch and the connection of a request. A broker epoch of
 // −1, which versions without the field have, is not checked. An epoch above the current one is valid: this
-// broker has registered again, and will soon know it. The caller holds mu.
+// broker has registered again, and will soon know it. The caller holds the lock.
 func (h *fromController) admit(r *server.Request, controllerEpoch int32, brokerEpoch int64) error {
 	if err := clusterError(r, acl.ClusterAction); err != nil {
 		return err

@@ -30,8 +30,8 @@ func (h *fromController) leaderAndISR(ctx context.Context, r *server.Request, re
 }
 
 func (h *fromController) applyRoles(ctx context.Context, r *server.Request, req *kmsg.LeaderAndISRRequest, changes []replica.RoleChange) ([]error, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.lock()
+	defer h.unlock()
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}

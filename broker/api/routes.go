@@ -126,7 +126,7 @@ func Routes(d Deps) ([]server.Route, error) {
 	replicas := &replicaHandlers{replicas: d.Replicas, store: d.Store, codes: codes}
 	controller := &controllerHandlers{controller: d.Controller, view: d.View, codes: codes}
 	from := &fromController{brokerEpoch: d.BrokerEpoch, view: d.View, replicas: d.Replicas, coordinators: d.Coordinators, codes: codes,
-		roleRefusals: refusalLog{log: d.Logger}, stopRefusals: refusalLog{log: d.Logger}}
+		busy: make(chan struct{}, 1), roleRefusals: refusalLog{log: d.Logger}, stopRefusals: refusalLog{log: d.Logger}}
 	topics := &topicHandlers{controller: d.Controller, topics: d.Topics, settings: d.Settings, view: d.View, from: from, codes: codes}
 	groups := &groupHandlers{groups: d.Coordinators.Groups, shares: d.Coordinators.ShareGroups, view: d.View, zookeeper: d.ZooKeeperOffsets,
 		fetchSlots: make(chan struct{}, computing), codes: codes}

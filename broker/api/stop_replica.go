@@ -29,8 +29,8 @@ func (h *fromController) stopReplica(ctx context.Context, r *server.Request, req
 }
 
 func (h *fromController) applyStops(ctx context.Context, r *server.Request, req *kmsg.StopReplicaRequest, changes []replica.StopChange) ([]error, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.lock()
+	defer h.unlock()
 	if err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch); err != nil {
 		return nil, err
 	}

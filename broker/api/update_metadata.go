@@ -13,8 +13,8 @@ import (
 
 // updateMetadata updates this broker's view of the cluster.
 func (h *fromController) updateMetadata(_ context.Context, r *server.Request, req *kmsg.UpdateMetadataRequest, resp *kmsg.UpdateMetadataResponse) error {
-	h.mu.Lock()
-	defer h.mu.Unlock()
+	h.lock()
+	defer h.unlock()
 	err := h.admit(r, req.ControllerEpoch, req.BrokerEpoch)
 	if err == nil {
 		err = h.replicas.Roles.ObserveController(req.ControllerEpoch)
