@@ -132,10 +132,12 @@ func TestTieredUploadAfterAnAge(t *testing.T) {
 func TestTieredStopWhileTheStoreHangs(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fill()
-		c.store.SetFault(buckettest.Hang)
+		c.fail(http.MethodPut, "log", buckettest.Hang)
 		c.write("more", 10)
-		c.kafka.AddConsumeTopics(simTopic)
 		c.becomes("01 01 01 0", c.states)
+		c.store.SetFault(buckettest.Hang)
+		c.kafka.AddConsumeTopics(simTopic)
+		time.Sleep(time.Second)
 		c.leader.terminate()
 		c.within(3*time.Second, "the broker has stopped", func() bool { return closed(c.leader.life.ended) })
 	})
@@ -156,6 +158,31 @@ func TestTieredStorageOffStartsNothing(t *testing.T) {
 		}
 		if topics, err := b.parts.zk.Topics.List(t.Context(), nil); err != nil || slices.Contains(topics, metadataTopic) {
 			t.Errorf("the topics are %q, error %v", topics, err)
+		}
+	})
+}
+
+func TestTieredCopiesStopInAnotherStore(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.fill()
+		c.fail(http.MethodGet, "", buckettest.Missing)
+		c.write("more", 10)
+		c.reports(tierstatus.Copy, tierstatus.Missing, "check its URL or mount, or delete the records before offset 30")
+		c.has(0, 30, 3)
+		c.deleteRecords(simTopic, 30)
+		c.has(30, 40, 1)
+	})
+}
+
+func TestTieredReadFailureEndsWithItsRecords(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.fill()
+		c.fail(http.MethodGet, "log", buckettest.Missing)
+		c.kafka.AddConsumeTopics(simTopic)
+		c.reports(tierstatus.Read, tierstatus.Missing, "the segment before offset 10")
+		c.deleteRecords(simTopic, 30)
+		if failures := c.status().Failures; len(failures) > 0 {
+			c.t.Errorf("the leader still reports %+v", failures)
 		}
 	})
 }

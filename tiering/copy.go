@@ -9,6 +9,7 @@ import (
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
 	"github.com/gracchus-mq/gracchus/tiering/catalog"
 )
@@ -107,6 +108,10 @@ func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error
 		return false, localError(err)
 	}
 	defer files.Release()
+	if err := checkStore(ctx, r); err != nil {
+		r.segments.stats.countRequest(ctx, r.role.id.Topic, copyRequests, copyErrors, err)
+		return false, err
+	}
 	if r.expireDuring(func() { err = r.segments.quota.take(ctx, int(files.Log.Size())) }); err != nil {
 		return false, err
 	}
@@ -124,6 +129,28 @@ func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error
 	c.uploaded, c.backoff = s, 0
 	err = c.finish(ctx, r)
 	return err == nil, err
+}
+
+// checkStore returns an error if the store has neither the last nor the first remote segment of the log. Otherwise a
+// mistyped URL or a missing mount would spread a log over two stores.
+func checkStore(ctx context.Context, r *round) (missing error) {
+	start, lineage := r.log.StartOffset(), r.log.Tier.Lineage()
+	for _, offset := range []int64{r.log.Tier.Copied(), start} {
+		s, _ := r.table.Find(lineage, offset)
+		if s == nil || offset < start {
+			continue
+		}
+		switch _, err := r.segments.objects.Manifest(ctx, s); {
+		case errors.Is(err, objects.ErrDamaged), errors.Is(err, bucket.ErrTooShort): // it exists
+			return nil
+		case errors.Is(err, bucket.ErrNotFound):
+			missing = fmt.Errorf("the store lacks the partition's earlier segments; check its URL or mount, or delete the records before offset %d: %w",
+				r.log.Tier.Copied()+1, err)
+		default:
+			return err
+		}
+	}
+	return missing
 }
 
 // finish records the uploaded segment, and lets local retention delete its original.

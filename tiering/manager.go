@@ -29,7 +29,7 @@ type Config struct {
 	Topics    *zkmeta.Topics
 	Deletions *zkmeta.RemoteDeletions
 	// ReadFailure returns why consumers cannot read a partition's remote records, or nil.
-	ReadFailure func(remote.Partition) *tierstatus.Failure
+	ReadFailure func(p remote.Partition, logStart int64) *tierstatus.Failure
 	Logger      *slog.Logger
 }
 

@@ -83,11 +83,20 @@ func (s *segmentStore) delete(ctx context.Context, table *remote.Table, segments
 		return err
 	}
 	deleted, err := s.deleteObjects(ctx, current)
-	if len(deleted) > 0 {
-		s.logger.Info("deleted remote segments", "partition", table.Partition().TopicPartition.String(),
-			"segments", len(deleted), "first", deleted[0].Start, "last", deleted[len(deleted)-1].End)
-	}
+	s.logDeletion(table, deleted)
 	return errors.Join(err, s.setState(ctx, remote.DeleteFinished, deleted...))
+}
+
+func (s *segmentStore) logDeletion(table *remote.Table, deleted []*remote.Segment) {
+	if len(deleted) == 0 {
+		return
+	}
+	message := "deleted the remains of interrupted uploads or deletions"
+	if slices.ContainsFunc(deleted, func(segment *remote.Segment) bool { return segment.State == remote.CopyFinished }) {
+		message = "deleted remote segments"
+	}
+	s.logger.Info(message, "partition", table.Partition().TopicPartition.String(),
+		"segments", len(deleted), "first", deleted[0].Start, "last", deleted[len(deleted)-1].End)
 }
 
 // deleteObjects returns the segments whose objects are gone. It stops at the first error.

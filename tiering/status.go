@@ -16,7 +16,7 @@ func (m *Manager) Status(topic string) []tierstatus.Partition {
 			continue
 		}
 		if status, ok := t.status(); ok {
-			if f := m.cfg.ReadFailure(t.id); f != nil {
+			if f := m.cfg.ReadFailure(t.id, status.Start); f != nil {
 				status.Failures = append(status.Failures, *f)
 			}
 			list = append(list, status)

@@ -93,10 +93,10 @@ func (fs *failures) succeeded(p remote.Partition, first, last int64) {
 	}
 }
 
-func (fs *failures) of(p remote.Partition) *tierstatus.Failure {
+func (fs *failures) of(p remote.Partition, logStart int64) *tierstatus.Failure {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	if f := fs.current[p]; !f.expired() {
+	if f := fs.current[p]; !f.expired() && f.offset >= logStart {
 		return new(f.Failure)
 	}
 	return nil

@@ -46,7 +46,7 @@ func TestFailuresAreReportedAndRetried(t *testing.T) {
 				if n := w.Bucket.Requests.Load(); n > 20 {
 					w.Errorf("%d requests in 10 s", n)
 				}
-				if f := w.reader.Failure(log.Partition); f == nil || f.Cause != tt.cause || !strings.Contains(f.Error, "/0/00000000000000000000-") {
+				if f := w.reader.Failure(log.Partition, 0); f == nil || f.Cause != tt.cause || !strings.Contains(f.Error, "/0/00000000000000000000-") {
 					w.Errorf("the failure is %+v", f)
 				}
 				if lines := w.lines.String(); strings.Count(lines, "\n") != 1 || !strings.Contains(lines, "cause="+tt.cause) {
@@ -55,7 +55,7 @@ func TestFailuresAreReportedAndRetried(t *testing.T) {
 				w.Bucket.Set(0, nil)
 				time.Sleep(maxPause)
 				w.mustConsume(log, c, 0, 10)
-				if synctest.Wait(); w.reader.Failure(log.Partition) != nil {
+				if synctest.Wait(); w.reader.Failure(log.Partition, 0) != nil {
 					w.Error("the failure has not ended")
 				}
 			})
@@ -139,7 +139,7 @@ func TestReadsWaitForTheCatalog(t *testing.T) {
 		log := w.upload(0, c, 10)
 		w.Loading.Store(true)
 		time.AfterFunc(catalogTimeout+5*time.Second, func() { w.Loading.Store(false) })
-		if _, err := w.consume(log, c, 0, 10); err == nil || w.reader.Failure(log.Partition).Cause != tierstatus.Metadata {
+		if _, err := w.consume(log, c, 0, 10); err == nil || w.reader.Failure(log.Partition, 0).Cause != tierstatus.Metadata {
 			w.Errorf("the error is %v", err)
 		}
 		time.Sleep(maxPause)

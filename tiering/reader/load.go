@@ -63,7 +63,7 @@ func (c *cache) prepare(r *run) {
 // reportFailure reports the failure of a read, unless retention has deleted its segment. It needs no lock.
 func (c *cache) reportFailure(ctx context.Context, s *remote.Segment, offset int64, err error) {
 	if c.isListed(s, offset) {
-		c.report(ctx, *s.Partition, offset, offset, err)
+		c.report(ctx, *s.Partition, offset, offset, fmt.Errorf("the segment before offset %d: %w", s.End+1, err))
 	}
 }
 

@@ -85,7 +85,10 @@ func (r *Reader) Stop(ctx context.Context) error {
 }
 
 // Failure returns why reads of a partition have failed in the last minutes, or nil.
-func (r *Reader) Failure(p remote.Partition) *tierstatus.Failure { return r.failures.of(p) }
+// A failure below the log start offset does not count.
+func (r *Reader) Failure(p remote.Partition, logStart int64) *tierstatus.Failure {
+	return r.failures.of(p, logStart)
+}
 
 // FetchWait implements replica.RemoteReader.
 func (r *Reader) FetchWait() time.Duration { return r.settings().FetchWait }
