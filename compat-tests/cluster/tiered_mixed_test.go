@@ -56,8 +56,7 @@ func startTieredMixed(t *testing.T) *tieredMixed {
 		Properties: slices.Concat(store.PluginProperties(t), quickTiering, keyPairProperties(t), []string{
 			"rsm.config.key.prefix=" + mixedKeyPrefix, "rsm.config.chunk.size=8192", "rsm.config.custom.metadata.fields.include=REMOTE_SIZE,OBJECT_PREFIX,OBJECT_KEY",
 			"rlmm.config.remote.log.metadata.topic.replication.factor=2", "transaction.state.log.num.partitions=1", "transaction.state.log.replication.factor=2",
-			"auto.leader.rebalance.enable=false", "replica.fetch.backoff.ms=100", "replica.fetch.wait.max.ms=100",
-			"replica.fetch.max.bytes=8000", // Kafka's followers append no more than a segment at a time
+			"auto.leader.rebalance.enable=false", "replica.fetch.backoff.ms=100", "replica.fetch.wait.max.ms=100", smallReplicaFetches,
 		}),
 	})
 	admin := client(t, c.Addrs())
@@ -139,7 +138,7 @@ func (w *tieredMixed) upload(f objectFormat) {
 	w.history.check()
 	all := w.manifests()
 	last := all[len(all)-1]
-	if got := (objectFormat{last.Compression, last.Encryption != nil}); got != f {
+	if got := last.format(); got != f {
 		w.t.Errorf("%s has the format %+v, want %+v", last.key, got, f)
 	}
 	if plain := bytes.Contains(w.bucket.get(last.key+".log"), historyFiller); plain != (f == objectFormat{}) {

@@ -41,6 +41,9 @@ var quickTiering = []string{
 	"rlmm.config.remote.log.metadata.topic.num.partitions=3", "auto.create.topics.enable=false",
 }
 
+// smallReplicaFetches is needed with small segments, because Kafka's followers append no more than a segment at a time.
+const smallReplicaFetches = "replica.fetch.max.bytes=8000"
+
 // coldSettings returns the settings of a topic that keeps all records, and deletes local segments once they are copied.
 func coldSettings(more ...string) []string {
 	return append([]string{"remote.storage.enable=true", "retention.ms=-1", "local.retention.bytes=1"}, more...)
@@ -246,6 +249,8 @@ type manifest struct {
 		SegmentLeaderEpochs    map[int32]int64
 	} `json:"remoteLogSegmentMetadata"`
 }
+
+func (m manifest) format() objectFormat { return objectFormat{m.Compression, m.Encryption != nil} }
 
 // manifests returns the manifests whose keys have a prefix, by partition and start offset.
 func (b bucket) manifests(prefix string) (all []manifest) {

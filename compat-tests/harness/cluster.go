@@ -22,6 +22,9 @@ type ClusterOptions struct {
 	Metrics    bool                  // choose the ports of the metrics, see Member.Metrics
 	Dirs       func(id int) []string // returns a broker's log directories; nil means a new one
 	Racks      bool                  // broker n is in the rack "rack-n", and consumers can read from the replica in their rack
+
+	// PropertiesOf returns more properties for one broker. It may be nil.
+	PropertiesOf func(id int) []string
 }
 
 // SessionTimeout is the default timeout of the brokers' ZooKeeper sessions.
@@ -92,6 +95,9 @@ func StartCluster(t TB, o ClusterOptions) *Cluster {
 				fmt.Sprintf("zookeeper.session.timeout.ms=%d", o.Session.Milliseconds()), "zookeeper.connection.timeout.ms=20000",
 				"controlled.shutdown.retry.backoff.ms=500",
 			}, o.Properties...),
+		}
+		if o.PropertiesOf != nil {
+			m.Set(o.PropertiesOf(id)...)
 		}
 		if o.Racks {
 			m.options.Properties = append(m.options.Properties, fmt.Sprintf("broker.rack=rack-%d", id),
