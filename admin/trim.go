@@ -128,6 +128,9 @@ func (t *Trim) Execute(ctx context.Context, client *kadm.Client, plan []TrimmedP
 func (t *Trim) offsets(ctx context.Context, cl kmsg.Requestor, timestamp int64) (map[int32]int64, error) {
 	offsets, err := ListOffsets(ctx, cl, map[string][]int32{t.Topic: t.Partitions}, timestamp, ReadUncommitted)
 	if failed, ok := errors.AsType[*PartitionError](err); ok {
+		if timestamp >= 0 {
+			failed.Err = explain.TimeSearch(failed.Err, t.Topic)
+		}
 		return nil, explain.For(failed.Err, "", "partition %d of topic %s", failed.Partition, t.Topic)
 	}
 	if err == nil && len(offsets[t.Topic]) < len(t.Partitions) {

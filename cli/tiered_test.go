@@ -108,6 +108,7 @@ func TestTieredTopicsInFaultyStore(t *testing.T) {
 	if got := run(t, "", "doctor", "--json"); got.code != exit.Failures || !strings.Contains(got.out, "tiered-store-denied") || strings.Contains(got.out, buckettest.SecretAccessKey) {
 		t.Errorf("doctor: %+v", got)
 	}
+	refused(t, exit.Failed, "the errors of its store", "consume", "denied", "--exit", "--since", "1h")
 	store.SetFault(buckettest.None)
 	if got := awaitEnd(t, ended); got.code != 0 || got.out != remoteLines {
 		t.Errorf("consume during an outage: %+v", got)

@@ -72,7 +72,15 @@ func For(err error, message, format string, args ...any) error {
 	return &Error{sentence, err}
 }
 
-// Code does the same for the error code and the message of a response.
+// TimeSearch explains a partition's error in a search by time, if tiered storage can have caused it.
+func TimeSearch(err error, topic string) error {
+	if !errors.Is(err, kerr.ReplicaNotAvailable) && !errors.Is(err, kerr.RequestTimedOut) {
+		return err
+	}
+	return &Error{fmt.Sprintf("topic %s: the search by time did not finish; if the topic is tiered, gracchus doctor shows the errors of its store", topic), err}
+}
+
+// Code calls For with the error code and the message of a response.
 func Code(code int16, message *string, format string, args ...any) error {
 	return For(kerr.ErrorForCode(code), text.OrEmpty(message), format, args...)
 }

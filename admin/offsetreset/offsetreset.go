@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/admin"
+	"github.com/gracchus-mq/gracchus/admin/explain"
 )
 
 // Target says to which offsets a group is reset. At most one field is set. Without one, the target is the
@@ -59,7 +60,7 @@ func Plan(ctx context.Context, client *kadm.Client, committed kadm.Offsets, want
 		if !hasSince {
 			since.Err = kerr.LeaderNotAvailable
 		}
-		if err := cmp.Or(err, since.Err); err != nil {
+		if err := cmp.Or(err, explain.TimeSearch(since.Err, t.Topic)); err != nil {
 			failures = append(failures, admin.PartitionError{Topic: t.Topic, Partition: t.Partition, Err: err})
 			continue
 		}

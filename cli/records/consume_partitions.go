@@ -146,9 +146,10 @@ func (r ranges) at(ctx context.Context, flag, text string) (kadm.ListedOffsets, 
 	if err != nil {
 		return nil, exit.Usagef("--%s: %w", flag, err)
 	}
-	return r.list(ctx, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
+	listed, err := r.list(ctx, func(ctx context.Context, topics ...string) (kadm.ListedOffsets, error) {
 		return r.Admin.ListOffsetsAfterMilli(ctx, t.UnixMilli(), topics...)
 	})
+	return listed, explain.TimeSearch(err, strings.Join(r.topics, ", "))
 }
 
 // begin returns a function for the first offset to read of a partition, which it gets with its end.
