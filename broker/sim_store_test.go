@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
@@ -109,6 +110,20 @@ func (s *tieredSimulation) storeFaults() []simFault {
 // objects returns the keys of the topic's objects and unfinished uploads.
 func (s *tieredSimulation) objects() []string {
 	return slices.DeleteFunc(append(s.store.Keys(), s.store.Uploads()...), func(key string) bool { return !strings.HasPrefix(key, simTopic+"-") })
+}
+
+// statusOf returns the leader's report on a partition.
+func (s *tieredSimulation) statusOf(partition int32) tierstatus.Partition {
+	for _, b := range s.brokers {
+		if running := b.broker(); running != nil {
+			for _, p := range running.parts.tiering.Manager.Status(simTopic) {
+				if p.Partition == partition {
+					return p
+				}
+			}
+		}
+	}
+	return tierstatus.Partition{Loading: true, Start: -1}
 }
 
 // log returns a replica of the simulation's topic, or nil.

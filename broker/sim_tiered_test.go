@@ -188,16 +188,21 @@ func (c *tieredClients) check(tap *simConsumer) bool {
 
 // readFromStart runs a new consumer until it has reached an offset.
 func (s *tieredSimulation) readFromStart(partition int32, committed bool, end int64) *simConsumer {
-	c, stop := newTap(s.simulation, partition), make(chan struct{})
+	c := newTap(s.simulation, partition)
 	if committed {
 		c.delivered = map[int64]bool{}
 	}
+	s.readUpTo(c, end)
+	return c
+}
+
+func (s *tieredSimulation) readUpTo(c *simConsumer, end int64) {
+	stop := make(chan struct{})
 	var running sync.WaitGroup
 	running.Go(func() { c.run(stop) })
-	s.withinEvery(100*time.Millisecond, tierLimit, fmt.Sprintf("partition %d is read up to %d", partition, end), func() bool { return c.read.Load() >= end })
+	s.withinEvery(100*time.Millisecond, tierLimit, fmt.Sprintf("partition %d is read up to %d", c.partition, end), func() bool { return c.read.Load() >= end })
 	close(stop)
 	running.Wait()
-	return c
 }
 
 // TestTieredUncleanElectionInBubble elects a replica that lacks records which are in remote storage already. One
