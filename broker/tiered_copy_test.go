@@ -62,6 +62,7 @@ func TestTieredRefusedUploadsBecomeRare(t *testing.T) {
 		time.Sleep(15 * time.Minute)
 		c.store.Inject(nil)
 		c.has(0, 10, 1)
+		time.Sleep(time.Minute)
 		if states := c.states(); !regexp.MustCompile(`^(023 ){5,25}01$`).MatchString(states) {
 			c.t.Errorf("the segments have the states %s", states)
 		}
@@ -73,9 +74,12 @@ func TestTieredInterruptedUploadIsDeleted(t *testing.T) {
 		c.fail(http.MethodPut, "manifest", buckettest.Hang)
 		c.write("kept", 15)
 		c.becomes("0", c.states)
+		key := c.objects()[0]
 		c.leader.kill()
 		c.store.Inject(nil)
 		c.restart()
+		c.becomes("02 01", c.states)
+		c.store.SetObject(key, []byte("a late upload"))
 		c.becomes("023 01", c.states)
 		c.has(0, 10, 1)
 	})

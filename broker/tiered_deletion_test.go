@@ -86,8 +86,9 @@ func TestTieredDeleteRecords(t *testing.T) {
 func TestTieredStartIsSavedBeforeADeletion(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fill()
-		c.alter(simTopic, "retention.bytes=1800")
-		c.has(10, 30, 2)
+		c.alter(simTopic, "retention.bytes=1900")
+		c.write("last", 1)
+		c.withinEvery(time.Millisecond, someRounds, "an object is deleted", func() bool { return len(c.objects()) < 9 })
 		c.leader.powerOff(c.random(1))
 		if data, err := vfs.ReadFile(c.leader.disk, "/a/log-start-offset-checkpoint", 1000); !strings.Contains(string(data), "t 0 10\n") {
 			c.t.Errorf("the checkpoint has %q, error %v", data, err)

@@ -85,6 +85,22 @@ func TestTieredEmptyStoreKeepsTheStart(t *testing.T) {
 	})
 }
 
+func TestTieredEpochsThatCannotBeRestored(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		c.fill()
+		for _, key := range c.objects()[6:] {
+			c.store.DeleteObject(key)
+		}
+		c.restart(epochsFile, metadataFolder)
+		c.reports(tierstatus.Load, tierstatus.Missing, "delete the records before offset 30")
+		c.has(0, 30, 2)
+		c.deleteRecords(simTopic, 30)
+		c.write("more", 10)
+		c.has(30, 40, 1)
+		c.recovers()
+	})
+}
+
 // An upload fails although its objects are complete. The search for a gap finds them before their deletion is recorded.
 func TestTieredSearchLeavesAFailedUploadAlone(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {

@@ -83,7 +83,7 @@ func deleteUnfinished(ctx context.Context, r *round, s *remote.Segment) error {
 	if s = r.table.Segment(s.ID); s == nil || s.State == remote.CopyFinished {
 		return nil
 	}
-	return r.segments.delete(ctx, r.table, []*remote.Segment{s})
+	return r.segments.delete(ctx, r.table, []*remote.Segment{s}, r.late)
 }
 
 // noteFailure sets the pause before the next upload.

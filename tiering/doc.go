@@ -16,7 +16,8 @@
 //
 // A record in __remote_log_metadata comes before each change of the store, and another one follows it. So the next
 // leader finds each interrupted upload or deletion. A log learns of a copy only from the catalog's table, which has only
-// committed records. The log start offset is on the disk before the segments below it are deleted.
+// committed records. The log start offset is on the disk before the segments below it are deleted. An unfinished copy is
+// deleted twice, because the store may complete its upload late (late_uploads.go).
 //
 // Nothing fences an old leader. It can only add copies of committed records, and delete what has expired in its own epochs.
 //

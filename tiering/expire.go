@@ -26,7 +26,10 @@ func (e *expirer) run(ctx context.Context, r *round, except *remote.Segment) (mo
 	if err := r.raiseStart(start, "retention"); err != nil {
 		return false, err
 	}
-	obsolete := slices.DeleteFunc(r.table.Obsolete(describeLog(r), limits), func(s *remote.Segment) bool { return except != nil && s.ID == except.ID })
+	r.late.prune(r.table)
+	obsolete := slices.DeleteFunc(r.table.Obsolete(describeLog(r), limits), func(s *remote.Segment) bool {
+		return except != nil && s.ID == except.ID || r.late.waits(s)
+	})
 	if e.setLag(obsolete); len(obsolete) == 0 {
 		return false, nil
 	}
@@ -35,7 +38,7 @@ func (e *expirer) run(ctx context.Context, r *round, except *remote.Segment) (mo
 	}
 	for len(obsolete) > 0 {
 		n := min(len(obsolete), catalog.MaxRecords)
-		if err := r.segments.delete(ctx, r.table, obsolete[:n]); err != nil {
+		if err := r.segments.delete(ctx, r.table, obsolete[:n], r.late); err != nil {
 			return false, err
 		}
 		if obsolete = obsolete[n:]; time.Since(began) >= stepTime {

@@ -46,10 +46,8 @@ func (c *reconciler) run(ctx context.Context, r *round) error {
 	if err := restoreEpochs(ctx, r); err != nil {
 		return err
 	}
-	if r.log.Tier.LacksEpochs() { // a crash has brought back an older start offset, but not the epochs below the real one
-		if err := r.raiseStart(firstWithEpoch(r), "its leader epochs begin there"); err != nil {
-			return err
-		}
+	if err := skipToEpochs(r); err != nil {
+		return err
 	}
 	r.updateCopied()
 	return errors.Join(skipDeleted(r), c.checkGaps(r))
@@ -62,6 +60,22 @@ func skipDeleted(r *round) error {
 		return nil
 	}
 	return r.raiseStart(min(r.table.FirstPresent(lineage, start), local), "an earlier leader has deleted the remote segments")
+}
+
+// skipToEpochs raises a start offset that a crash has brought back without its epochs. If a copy has records there, the
+// epochs are more likely lost. Then the operator decides, because retention would delete that copy.
+func skipToEpochs(r *round) error {
+	if !r.log.Tier.LacksEpochs() {
+		return nil
+	}
+	start, first := r.log.StartOffset(), firstWithEpoch(r)
+	for _, s := range r.table.Segments() {
+		if s.State == remote.CopyFinished && s.End >= start && s.End < first {
+			return fmt.Errorf("%w with the offset %d, from which the log would restore its leader epochs; "+
+				"bring back its objects, or delete the records before offset %d", errGap, first-1, first)
+		}
+	}
+	return r.raiseStart(first, "its leader epochs begin there")
 }
 
 // checkGaps returns an error if an offset below the local start has no copy. Each round checks what has left the disk

@@ -28,6 +28,7 @@ type round struct {
 	table    *remote.Table
 	segments *segmentStore
 	replicas *replica.Replicas
+	late     lateUploads
 	// expireDuring calls wait, and applies retention until it returns. Uploads can wait for their turn for hours.
 	expireDuring func(wait func())
 }

@@ -66,8 +66,9 @@ func (s *segmentStore) setState(ctx context.Context, state remote.State, segment
 	return s.catalog.Write(ctx, records...)
 }
 
-// delete deletes up to catalog.MaxRecords segments of a table. It skips those that the table does not have.
-func (s *segmentStore) delete(ctx context.Context, table *remote.Table, segments []*remote.Segment) error {
+// delete deletes up to catalog.MaxRecords segments of a table. It skips those that the table does not have. late is nil
+// if the caller finds late uploads in another way.
+func (s *segmentStore) delete(ctx context.Context, table *remote.Table, segments []*remote.Segment, late lateUploads) error {
 	release, err := s.expirers.acquire(ctx)
 	if err != nil {
 		return err
@@ -83,6 +84,9 @@ func (s *segmentStore) delete(ctx context.Context, table *remote.Table, segments
 		return err
 	}
 	deleted, err := s.deleteObjects(ctx, current)
+	if late != nil {
+		deleted = slices.DeleteFunc(deleted, late.needsAnother)
+	}
 	s.logDeletion(table, deleted)
 	return errors.Join(err, s.setState(ctx, remote.DeleteFinished, deleted...))
 }

@@ -52,10 +52,11 @@ type task struct {
 	synced     *remote.Table // it has all records from before this role
 	reconciler reconciler
 	copier     copier
+	late       lateUploads
 }
 
 func newTask(r role, segments *segmentStore, replicas *replica.Replicas, w *warnings) *task {
-	t := &task{role: r, segments: segments, replicas: replicas, wake: make(chan struct{}, 1), began: time.Now()}
+	t := &task{role: r, segments: segments, replicas: replicas, wake: make(chan struct{}, 1), began: time.Now(), late: lateUploads{}}
 	t.failures.init(w, "partition", r.id.TopicPartition.String())
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	return t
@@ -157,7 +158,7 @@ func (t *task) beginRound(ctx context.Context) (*round, error) {
 		t.synced, t.reconciler = table, reconciler{}
 	}
 	log, err := t.log()
-	r := &round{role: t.role, log: log, table: t.synced, segments: t.segments, replicas: t.replicas}
+	r := &round{role: t.role, log: log, table: t.synced, segments: t.segments, replicas: t.replicas, late: t.late}
 	r.expireDuring = func(wait func()) { t.expireDuring(ctx, r, wait) }
 	return r, err
 }

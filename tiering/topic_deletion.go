@@ -21,8 +21,6 @@ const (
 	requestTimeout = 10 * time.Second // the controller's StopReplica waits meanwhile
 	// takeOverAfter is how long a request belongs to a live broker. Kafka may have replaced that broker.
 	takeOverAfter = 10 * time.Minute
-	// lateUploadTime is the time between the two passes over a topic. The store may finish a cancelled upload after the first.
-	lateUploadTime = time.Minute
 	// deletionPoll is the first pause while this broker waits for the controller to remove a topic.
 	deletionPoll = time.Second
 )
@@ -121,7 +119,8 @@ func (d *topicDeleter) isResponsible(p *pendingDeletion) bool {
 	return registered && (p.Broker == d.cfg.BrokerID || !ownerLives || time.Since(p.seenAt) >= takeOverAfter)
 }
 
-// advance does the next pass over a topic, if it is due. It removes the request after the second one.
+// advance does the next pass over a topic, if it is due. It removes the request after the second one, which finds
+// late uploads.
 func (d *topicDeleter) advance(ctx context.Context, p *pendingDeletion) error {
 	if !p.firstPass.IsZero() && time.Since(p.firstPass) < lateUploadTime {
 		return nil
@@ -163,7 +162,7 @@ func (d *topicDeleter) deletePartition(ctx context.Context, p remote.Partition) 
 		return err
 	}
 	for segments := range slices.Chunk(table.Segments(), catalog.MaxRecords) {
-		if err := d.segments.delete(ctx, table, segments); err != nil {
+		if err := d.segments.delete(ctx, table, segments, nil); err != nil {
 			return err
 		}
 	}
