@@ -117,24 +117,26 @@ func (c *tieredCase) has(start, localStart int64, segments int) {
 	c.t.Helper()
 	const format = "start %d, local start %d, %d objects"
 	c.becomes(fmt.Sprintf(format, start, localStart, 3*segments), func() string {
-		s := c.statusOf(0)
+		s := c.status()
 		return fmt.Sprintf(format, s.Start, s.LocalStart, len(c.objects()))
 	})
 }
 
 func (c *tieredCase) parts() *parts { return c.leader.broker().parts }
 
+func (c *tieredCase) status() tierstatus.Partition { return c.statusOf(0) }
+
 // reports waits until the leader's report and log have a failure.
 func (c *tieredCase) reports(operation, cause, text string) {
 	c.await(fmt.Sprintf("a failure of %s with the cause %s and the text %q", operation, cause, text), func() bool {
-		return c.logged.says(text) && slices.ContainsFunc(c.statusOf(0).Failures, func(f tierstatus.Failure) bool {
+		return c.logged.says(text) && slices.ContainsFunc(c.status().Failures, func(f tierstatus.Failure) bool {
 			return f.Operation == operation && f.Cause == cause && strings.Contains(f.Error, text)
 		})
 	})
 }
 
 func (c *tieredCase) recovers() {
-	c.await("no failure", func() bool { return len(c.statusOf(0).Failures) == 0 })
+	c.await("no failure", func() bool { return len(c.status().Failures) == 0 })
 }
 
 // fail lets the requests with a method fail, if their key has a suffix.
