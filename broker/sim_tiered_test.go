@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gracchus-mq/gracchus/cluster"
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 )
@@ -31,7 +32,7 @@ import (
 //   - No object is left after the topic's deletion, during which there are faults, too.
 func TestTieredClusterInBubble(t *testing.T) {
 	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
-	eachSeed(t, 8, simulateTiered)
+	eachSeed(t, 8/uint64(race.Every(t)), simulateTiered)
 }
 
 func simulateTiered(t *testing.T, seed uint64, logger *slog.Logger) {

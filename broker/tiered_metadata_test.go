@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
@@ -72,6 +73,7 @@ func (c *tieredCase) loseAll() map[string][]byte {
 }
 
 func TestTieredEmptyStoreKeepsTheStart(t *testing.T) {
+	race.Skip(t, "the race detector makes a long simulation slow")
 	runTiered(t, 1, func(c *tieredCase) {
 		values, objects := c.fill(), c.loseAll()
 		values = append(values, c.write("more", 10)...)
