@@ -17,6 +17,7 @@ import (
 	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
 	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
 	"github.com/gracchus-mq/gracchus/zkmeta/zkserver"
 )
@@ -116,12 +117,15 @@ type simBroker struct {
 	properties map[string]string
 	disk       *vfstest.Mem
 	life       *life // nil while nothing runs on it
+	// beforeCall, if not nil at the start of a process, sees each of its operations on the disk.
+	beforeCall func(*vfstest.Mem, vfstest.Call)
 }
 
 // life is one process of a broker.
 type life struct {
 	*simBroker
 	disk     *vfstest.Mem
+	fs       vfs.FS // the disk, as the broker uses it
 	process  *simnet.Process
 	cancel   context.CancelFunc
 	stopping bool          // it was asked to
@@ -140,6 +144,12 @@ func (b *simBroker) start() {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	l := &life{simBroker: b, disk: b.disk, process: b.s.net.Process(b.name()), cancel: cancel, ended: make(chan struct{})}
+	l.fs = failpointDisk{l.disk, l}
+	if before := b.beforeCall; before != nil {
+		watched := vfstest.NewFaults(l.fs)
+		watched.Inject(func(call vfstest.Call) error { before(l.disk, call); return nil })
+		l.fs = watched
+	}
 	b.life = l
 	b.s.running.Go(func() {
 		defer close(l.ended)
@@ -304,7 +314,7 @@ func (l *life) after(b *Broker, phase string, do func()) {
 
 func (l *life) env() Env {
 	return Env{
-		FS: failpointDisk{l.disk, l},
+		FS: l.fs,
 		Listen: func(_ context.Context, address string) (net.Listener, error) {
 			return l.process.Listen(address)
 		},

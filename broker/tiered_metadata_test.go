@@ -129,11 +129,13 @@ func TestTieredSearchLeavesAFailedUploadAlone(t *testing.T) {
 	})
 }
 
-// The new log has the same offsets as the remote segments of the lost one.
+// The operator gives up the remote records. The new log has the same offsets as the remote segments of the lost one.
 func TestTieredOnlyReplicaLosesItsLog(t *testing.T) {
 	runTiered(t, 1, func(c *tieredCase) {
 		c.fill()
-		c.restart("/a/t-0")
+		c.loseWhileDenied(logFolder)
+		c.restart(unknownEndFile)
+		c.store.Inject(nil)
 		values := c.write("anew", 25)
 		c.has(0, 20, 5)
 		c.readsFrom(0, values)

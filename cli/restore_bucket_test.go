@@ -310,6 +310,11 @@ func TestRestoreOfOwnBucket(t *testing.T) {
 	check("retention.ms 1")
 
 	b.must(os.RemoveAll(b.logs))
+	wantParts(t, succeed(t, "", "restore", b.file+".backup", b.file).err, "--from-bucket", "continues after its records")
+	b.start()
+	check("retention.ms 1")
+
+	b.must(os.RemoveAll(b.logs))
 	wantOffsets(t, b.fromBucket(0, "--yes --json"), "t-0:0-1 t-1:0-0")
 	b.start()
 	check("retention.ms -1", "local.retention.ms 86400000")

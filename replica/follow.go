@@ -75,6 +75,11 @@ func (c *copier) applyFetched(r *role, offset int64, d fetchedData) error {
 		if log.EndOffset() != offset {
 			return errNotFollowing // the log was truncated since; the next fetch has the new offset
 		}
+		if len(d.records) > 0 || d.highWatermark <= offset {
+			if err := log.Tier.ConfirmEnd(); err != nil {
+				return err
+			}
+		}
 		if len(d.records) > 0 {
 			info, err := log.AppendAsFollower(d.records, r.leaderEpoch)
 			if err != nil {

@@ -102,7 +102,7 @@ func (p *Partition) replaceLog(move *storage.Move) (next *role, err error) {
 
 func (p *Partition) replaceLogLocked(move *storage.Move) (*role, error) {
 	old := move.From()
-	if r := p.role.Load(); r.gone != nil || r.log != old || r.pendingElection != nil {
+	if r := p.role.Load(); r.gone != nil || r.log != old || r.pendingElection != nil || old.Tier.EndUnknown() {
 		return nil, errNotCopied // the next role decides
 	}
 	synced := move.SyncedOffset()

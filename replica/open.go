@@ -53,6 +53,9 @@ func (o *logOpener) open(c *RoleChange, configs map[string]topicConfig) (*commit
 	if tc.err != nil {
 		return nil, fmt.Errorf("create %v: read the topic's configuration: %w", c.Partition, tc.err)
 	}
+	if c.IsNew && len(c.Adding) > 0 {
+		return o.store.CreateAdded(c.Partition, c.TopicID, tc.cfg)
+	}
 	return o.store.Create(c.Partition, c.TopicID, tc.cfg, c.IsNew)
 }
 

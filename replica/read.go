@@ -94,6 +94,9 @@ func (p *Partition) Read(req ReadRequest) (ReadResult, error) {
 	if err := r.checkRequest(p.tp, fromFollower || !req.FollowerAllowed, req.CurrentLeaderEpoch); err != nil {
 		return noReadResult, err
 	}
+	if r.log.Tier.EndUnknown() {
+		return noReadResult, unknownEndError(p.tp)
+	}
 	if fromFollower && !slices.Contains(r.replicas, req.ReplicaID) {
 		reason := kerr.UnknownLeaderEpoch // a newer leader epoch will have this replica
 		if req.CurrentLeaderEpoch == NoEpoch {

@@ -135,6 +135,8 @@ func (r *role) checkRequest(tp protocol.TopicPartition, needLeader bool, epoch i
 		return &epochError{tp: tp, requested: epoch, current: r.leaderEpoch, code: kerr.UnknownLeaderEpoch}
 	case r.log == nil || needLeader && !r.leads():
 		return fmt.Errorf("%v is not led by this broker: %w", tp, kerr.NotLeaderForPartition)
+	case needLeader && r.log.Tier.EndUnknown():
+		return unknownEndError(tp)
 	}
 	return nil
 }

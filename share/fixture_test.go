@@ -159,7 +159,7 @@ func (f *fixture) applyRoles(leader int32) {
 	topic := cluster.TopicUpdate{Name: "jobs", ID: jobsID}
 	for i := range int32(2) {
 		roles = append(roles, replica.RoleChange{Partition: protocol.TopicPartition{Topic: "jobs", Partition: i}, TopicID: jobsID,
-			Leader: leader, LeaderEpoch: f.epoch, PartitionEpoch: f.epoch, Replicas: []int32{1, 2}, ISR: []int32{leader}})
+			Leader: leader, LeaderEpoch: f.epoch, PartitionEpoch: f.epoch, Replicas: []int32{1, 2}, ISR: []int32{leader}, IsNew: true})
 		topic.Partitions = append(topic.Partitions, cluster.Partition{ID: i, Leader: leader, LeaderEpoch: f.epoch})
 	}
 	f.view.Apply(cluster.Update{Brokers: []cluster.Broker{{ID: 1}, {ID: 2}}, Topics: []cluster.TopicUpdate{topic}})

@@ -150,7 +150,7 @@ func (m *Manager) leadership(id PartitionID) (replica.Leadership, error) {
 		return replica.Leadership{}, err
 	}
 	l, leads := p.Leadership()
-	if !leads {
+	if !leads || p.EndUnknown() {
 		return l, fmt.Errorf("%v is not led by this broker: %w", tp, kerr.NotLeaderForPartition)
 	}
 	return l, nil

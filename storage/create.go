@@ -20,6 +20,21 @@ import (
 // if the existing log belongs to an earlier topic of the same name, kerr.InvalidTopicException
 // if the name is too long for a directory, kerr.KafkaStorageError.
 func (s *Store) Create(tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, isNew bool) (*commitlog.Log, error) {
+	return s.findOrCreate(tp, id, cfg, origin{newHere: isNew, existed: !isNew})
+}
+
+// CreateAdded is Create for a replica that a reassignment adds: it is new here, but its partition is not.
+func (s *Store) CreateAdded(tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic) (*commitlog.Log, error) {
+	return s.findOrCreate(tp, id, cfg, origin{newHere: true, existed: true})
+}
+
+// origin says what came before a new log.
+type origin struct {
+	newHere bool // the partition cannot have been on this broker
+	existed bool // it may have records
+}
+
+func (s *Store) findOrCreate(tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, from origin) (*commitlog.Log, error) {
 	if name := tp.String(); len(name) > maxDirName {
 		return nil, fmt.Errorf("create partition %s: a directory's name has at most %d bytes: %w", name, maxDirName, kerr.InvalidTopicException)
 	}
@@ -29,7 +44,7 @@ func (s *Store) Create(tp protocol.TopicPartition, id protocol.TopicID, cfg *con
 	}
 	defer release()
 	if h == nil {
-		if h, err = s.create(tp, cfg, isNew); err != nil {
+		if h, err = s.create(tp, cfg, from); err != nil {
 			return nil, fmt.Errorf("create partition %v: %w", tp, err)
 		}
 	}
@@ -44,18 +59,18 @@ func (s *Store) Create(tp protocol.TopicPartition, id protocol.TopicID, cfg *con
 
 // create creates a log. If the best directory fails or is full, it tries the next one. The
 // caller has claimed tp.
-func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, isNew bool) (*partitionLog, error) {
+func (s *Store) create(tp protocol.TopicPartition, cfg *config.Topic, from origin) (*partitionLog, error) {
 	candidates := s.Placement.candidates(tp)
-	if !isNew && len(candidates) < len(s.Directories) {
+	if !from.newHere && len(candidates) < len(s.Directories) {
 		return nil, errMayBeOffline
 	}
 	committed := s.Placement.takeMissing(tp)
-	if isNew {
+	if from.newHere {
 		committed = 0 // the lost log belonged to an earlier topic of this name
 	}
 	var noRoom error
 	for _, d := range candidates {
-		h, err := s.opener.create(d, tp.String(), tp, protocol.TopicID{}, cfg, committed)
+		h, err := s.opener.create(d, tp.String(), tp, protocol.TopicID{}, cfg, commitlog.Options{HighWatermark: committed, PartitionExisted: from.existed})
 		if err == nil {
 			s.table.add(h)
 			h.checkFlushInterval()

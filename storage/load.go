@@ -244,12 +244,13 @@ func (l *loader) open(f *foundDir) error {
 	}
 	start, hasStart := offsets[logStarts][f.tp]
 	log, err := l.opener.open(d, f.name, f.tp, l.configs[f.tp.Topic], commitlog.Options{
-		Clean:          d.clean,
-		RecoveryPoint:  offsets[recoveryPoints][f.tp],
-		StartOffset:    start,
-		HasStartOffset: hasStart,
-		HighWatermark:  offsets[highWatermarks][f.tp],
-		CleanedOffset:  cleaned,
+		Clean:            d.clean,
+		RecoveryPoint:    offsets[recoveryPoints][f.tp],
+		StartOffset:      start,
+		HasStartOffset:   hasStart,
+		PartitionExisted: f.kind == liveDir,
+		HighWatermark:    offsets[highWatermarks][f.tp],
+		CleanedOffset:    cleaned,
 	})
 	if err != nil {
 		d.tainted.Store(true)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
 
@@ -27,7 +28,7 @@ func (r *Mover) createFuture(h *partitionLog, d *directory) (*Move, error) {
 	if err := r.checkSpace(h, d); err != nil {
 		return nil, err
 	}
-	future, err := r.opener.create(d, futureDirName(h.tp), h.tp, h.log.Metadata.TopicID(), h.log.Config(), 0)
+	future, err := r.opener.create(d, futureDirName(h.tp), h.tp, h.log.Metadata.TopicID(), h.log.Config(), commitlog.Options{})
 	if err != nil {
 		return nil, err
 	}

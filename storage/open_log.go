@@ -38,9 +38,9 @@ func (l logOpener) open(d *directory, name string, tp protocol.TopicPartition, c
 	return commitlog.Open(o)
 }
 
-// create creates a log in a sub-directory of d. id may be zero. committed is the high watermark of
-// a log that was lost in a power failure, otherwise 0. The caller has claimed tp.
-func (l logOpener) create(d *directory, name string, tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, committed int64) (_ *partitionLog, err error) {
+// create creates a log in a sub-directory of d. id may be zero. o has what is known of an earlier
+// log, such as the high watermark of one that was lost in a power failure. The caller has claimed tp.
+func (l logOpener) create(d *directory, name string, tp protocol.TopicPartition, id protocol.TopicID, cfg *config.Topic, o commitlog.Options) (_ *partitionLog, err error) {
 	d.partitionCount.Add(1)
 	defer func() {
 		if err != nil {
@@ -52,7 +52,8 @@ func (l logOpener) create(d *directory, name string, tp protocol.TopicPartition,
 	if err := d.checkpoints.removeStale(tp); err != nil {
 		return nil, err
 	}
-	log, err := l.open(d, name, tp, cfg, commitlog.Options{CleanedOffset: noEntry, HighWatermark: committed})
+	o.CleanedOffset = noEntry
+	log, err := l.open(d, name, tp, cfg, o)
 	if err == nil {
 		err = log.Metadata.SetTopicID(id)
 	}

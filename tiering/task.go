@@ -50,6 +50,7 @@ type task struct {
 
 	// Only the task's goroutine uses these.
 	synced     *remote.Table // it has all records from before this role
+	continuer  continuer
 	reconciler reconciler
 	copier     copier
 	late       lateUploads
@@ -97,9 +98,16 @@ func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) {
 	}
 }
 
-// runRound does one round. more means that a step has run out of time.
+// runRound does one round. more means that the next one is due at once.
 func (t *task) runRound(ctx context.Context) (more bool) {
 	r, err := t.beginRound(ctx)
+	if t.leads && t.partition.EndUnknown() {
+		if err == nil {
+			err = t.continuer.run(ctx, r)
+		}
+		t.report(tierstatus.Continue, err)
+		return err == nil
+	}
 	if err != nil {
 		t.report(tierstatus.Load, err)
 		return false

@@ -44,10 +44,11 @@ type tierOperation struct {
 }
 
 var tierOperations = map[string]tierOperation{
-	tierstatus.Load:   {Failure, "load the list of remote segments", "Nothing is copied, and consumers of remote records wait."},
-	tierstatus.Copy:   {Warning, "copy segments", "They stay on the disks, which fill up."},
-	tierstatus.Read:   {Failure, "read remote segments", "Consumers of these records wait."},
-	tierstatus.Delete: {Warning, "delete remote segments", "The store keeps them beyond their retention."},
+	tierstatus.Load:     {Failure, "load the list of remote segments", "Nothing is copied, and consumers of remote records wait."},
+	tierstatus.Continue: {Failure, "continue the lost logs", "Producers and consumers wait."},
+	tierstatus.Copy:     {Warning, "copy segments", "They stay on the disks, which fill up."},
+	tierstatus.Read:     {Failure, "read remote segments", "Consumers of these records wait."},
+	tierstatus.Delete:   {Warning, "delete remote segments", "The store keeps them beyond their retention."},
 }
 
 // tierFailures returns one problem for each operation and cause, with the error that has lasted longest.
@@ -73,6 +74,9 @@ func tierFailures(topics []TieredTopic, now time.Time) []Problem {
 		// A later release may report other operations and causes.
 		op := cmp.Or(tierOperations[k.operation], tierOperation{Warning, k.operation + " remote segments", "The brokers try again."})
 		cause := cmp.Or(tierCauses[k.cause], tierCause{"tiered-failure", "of an error", "Read the logs of these brokers."})
+		if k.operation == tierstatus.Continue && (k.cause == tierstatus.Missing || k.cause == tierstatus.Damaged) {
+			cause.do = "Check the store's location and the key pairs, and put the objects back; otherwise restore the rest to a new cluster with gracchus restore --from-bucket --partial."
+		}
 		f, b := oldest[k], listOf(leaders[k])
 		lasted := max(now.Sub(time.UnixMilli(f.SinceMS)).Round(time.Second), time.Second)
 		return Problem{Level: op.level, Check: cause.check, Do: cause.do,

@@ -90,7 +90,7 @@ func (p *Plan) skipSegments(t *inventory.Topic, partition int32, log *inventory.
 		uploads := log.Skipped[reason]
 		p.Skipped = append(p.Skipped, Skipped{
 			Topic: t.Name, ID: t.ID.String(), Partition: &partition, Segments: len(uploads), Reason: string(reason),
-			Loss: reason == inventory.Unreadable || reason == inventory.BelowGap,
+			Loss: reason == inventory.Unreadable || reason == inventory.BelowGap || reason == inventory.Diverged && log.SkipsHistory(),
 			Detail: fmt.Sprintf("%s-%d: %s skipped, from offset %d: %s.", t.Name, partition,
 				text.CountAs(len(uploads), "segment is", "segments are"), uploads[0].Start, explain(reason, log)),
 		})
@@ -107,6 +107,9 @@ func explain(reason inventory.Reason, log *inventory.Log) string {
 	case inventory.Deleted:
 		return "the old cluster had deleted these records"
 	case inventory.Diverged:
+		if log.SkipsHistory() {
+			return "the newest segments share no leader epoch with this earlier history, as when a partition begins again with an empty log"
+		}
 		return "a later leader did not have these records, as after an unclean election"
 	default:
 		return fmt.Sprintf("the bucket lacks the offsets %d to %d, and a log cannot have a gap", log.Gap, log.Start-1)

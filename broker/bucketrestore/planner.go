@@ -129,7 +129,8 @@ func (p planner) admit(topics []*inventory.Topic) (candidates []candidate, _ err
 		}
 		switch state {
 		case backup.TopicPresent:
-			p.skipTopic(t, reasonPresent, "the cluster has it already. If it lacks records there, restore it to a new cluster; deleting the topic would delete its objects")
+			p.skipTopic(t, reasonPresent, "the cluster has it already. If its logs are lost, start the brokers: each leader continues after the records in the bucket. "+
+				"If it still lacks records then, restore it to a new cluster; deleting the topic would delete its objects")
 		case backup.TopicNameTaken:
 			p.skipTopic(t, reasonConflict, "the cluster has another topic with this name; delete that one, or use a new cluster")
 		case backup.TopicStray:

@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -16,7 +14,6 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/internal/zookeeper"
 	"github.com/gracchus-mq/gracchus/config"
 	"github.com/gracchus-mq/gracchus/protocol"
-	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/storage/commitlog"
 	"github.com/gracchus-mq/gracchus/tiering/inventory"
 	"github.com/gracchus-mq/gracchus/zkmeta"
@@ -172,22 +169,13 @@ func (t *target) load(ctx context.Context, planned map[string]*config.Topic) err
 	return errors.Join(invalid, err)
 }
 
-// continueLog makes a log end where the bucket's records end. It aborts the transactions that are open there: nobody
-// knows their outcome, no coordinator will end them, and read_committed consumers would wait for ever.
+// continueLog makes a log end where the bucket's records end.
 func continueLog(log *commitlog.Log, from *inventory.Log, epoch int32) error {
-	if len(from.Segments) == 0 {
-		return nil
-	}
-	if err := log.StartAt(from.Next, from.Start, from.Epochs, from.Snapshot); err != nil {
-		return err
-	}
-	for _, p := range from.Open {
-		fencing := min(p.Epoch, math.MaxInt16-1) + 1
-		marker := record.EndTxnMarker(p.ID, fencing, max(p.CoordinatorEpoch, 0), false, time.Now().UnixMilli())
-		if _, err := log.AppendAsLeader(marker, epoch, record.Coordinator); err != nil {
-			return fmt.Errorf("abort the transaction of producer %d: %w", p.ID, err)
+	if len(from.Segments) > 0 {
+		if err := from.Continue(log, epoch, true); err != nil {
+			return err
 		}
+		log.SetHighWatermark(log.EndOffset())
 	}
-	log.SetHighWatermark(log.EndOffset())
-	return log.Flusher.Sync(log.EndOffset())
+	return log.Tier.ConfirmEnd()
 }

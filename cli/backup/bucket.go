@@ -76,7 +76,7 @@ func restoreFromBucket(cmd *cobra.Command, settings *config.Settings, o bucketre
 	case err != nil:
 		return err
 	case len(plan.Topics) == 0:
-		fmt.Fprintln(out, "There is nothing to restore.")
+		fmt.Fprintln(out, "The cluster has these topics, so this command has nothing to restore. Start the brokers: they rebuild lost logs from the bucket.")
 		return nil
 	}
 	var names []string

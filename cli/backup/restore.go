@@ -158,7 +158,10 @@ func restoreBackup(ctx context.Context, cmd *cobra.Command, settings *config.Set
 const afterRestore = `Next:
 1. Run gracchus restore --from-logs on the machine of each broker. It adds the
    topics, partitions and replicas that are newer than the backup.
+   If the disks of tiered topics are lost, run gracchus restore --from-bucket once
+   instead. It also adds the tiered topics and partitions that the backup lacks.
 2. Start all brokers. A partition gets its leader when all of its replicas are there.
+   A tiered partition without a log continues after its records in the bucket.
 3. Run gracchus restore --pending. Settings may have changed after the backup, so
    retention, compaction, relay topics and queues wait until you confirm each topic.
 `

@@ -47,6 +47,8 @@ const (
 	Copy   = "copy"
 	Read   = "read"
 	Delete = "delete"
+	// Continue is the search of a leader without a log for the end of the remote records. It serves no client meanwhile.
+	Continue = "continue"
 )
 
 // The values of Failure.Cause.

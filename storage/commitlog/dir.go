@@ -85,6 +85,7 @@ type listing struct {
 	files                 []diskFile
 	hasTopicID, hasEpochs bool // metadataFile and epochsFile exist
 	tiered                bool // tieredFile exists
+	endUnknown            bool // unknownEndFile exists
 }
 
 // list lists the directory, and creates it if it is missing.
@@ -111,6 +112,8 @@ func (d *logDir) list() (listing, error) {
 			found.hasEpochs = true
 		case e.Name() == tieredFile:
 			found.tiered = true
+		case e.Name() == unknownEndFile:
+			found.endUnknown = true
 		case tmp && (index || unfinished == epochsFile || unfinished == metadataFile):
 			if err := d.fs.Remove(d.join(e.Name())); err != nil {
 				return listing{}, err

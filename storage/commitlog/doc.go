@@ -17,6 +17,7 @@
 //	leader-epoch-checkpoint          leader epoch → first offset
 //	partition.metadata               the topic's id
 //	gracchus-tiered                  empty; older records may be in remote storage
+//	gracchus-end-unknown             empty; remote storage may have records past the end
 //
 // Only the last segment, the active one, is written to. All others are sealed: their indexes
 // are complete and have their final size. They do not change until retention, compaction or

@@ -77,6 +77,9 @@ func (ld *loader) load() error {
 	if err := ld.dropUselessSegments(); err != nil {
 		return err
 	}
+	if err := ld.loadUnknownEnd(found.endUnknown); err != nil {
+		return err
+	}
 	recovered := len(ld.due) > 0
 	if len(l.segments.list()) == 0 {
 		if err := l.startEmpty(o.StartOffset); err != nil {

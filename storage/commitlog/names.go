@@ -16,9 +16,10 @@ const (
 	cleanedSuffix  = ".cleaned" // compaction's unfinished output
 	swapSuffix     = ".swap"    // compaction's finished output, about to replace segments
 
-	epochsFile   = "leader-epoch-checkpoint"
-	metadataFile = "partition.metadata"
-	tieredFile   = "gracchus-tiered" // see tierState
+	epochsFile     = "leader-epoch-checkpoint"
+	metadataFile   = "partition.metadata"
+	tieredFile     = "gracchus-tiered"      // see tierState
+	unknownEndFile = "gracchus-end-unknown" // see Tier.EndUnknown
 )
 
 func fileName(base int64, suffix string) string {
@@ -32,7 +33,7 @@ func fileName(base int64, suffix string) string {
 func IsLogFile(name string) bool {
 	name = strings.TrimSuffix(name, ".tmp")
 	_, ok := parseFileName(name)
-	return ok || name == epochsFile || name == metadataFile || name == tieredFile
+	return ok || name == epochsFile || name == metadataFile || name == tieredFile || name == unknownEndFile
 }
 
 // diskFile is the parsed name of a segment's file or a producer snapshot.

@@ -26,6 +26,9 @@ type Options struct {
 	RecoveryPoint, StartOffset, HighWatermark int64
 	// HasStartOffset tells an entry of 0 from a missing one. It matters only for a tiered log.
 	HasStartOffset bool
+	// PartitionExisted means that the partition may have records although the directory has no segment; see
+	// [Tier.EndUnknown].
+	PartitionExisted bool
 	// CleanedOffset is the log's entry in the cleaner's checkpoint, or −1; see
 	// [Compactor.CleanedOffset].
 	CleanedOffset int64

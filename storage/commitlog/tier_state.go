@@ -18,13 +18,14 @@ type tierState struct {
 	dir     *logDir
 	offsets *logOffsets
 
-	marked bool // tieredFile exists; guarded by the log's mu
+	marked     bool        // tieredFile exists; guarded by the log's mu
+	endUnknown atomic.Bool // unknownEndFile exists
 }
 
 func (ts *tierState) enabled() bool { return ts.enabledWith(ts.cfg.Load()) }
 
 func (ts *tierState) enabledWith(cfg *config.Topic) bool {
-	return cfg.RemoteStorage || ts.offsets.hasRemote()
+	return cfg.RemoteStorage || ts.offsets.hasRemote() || ts.endUnknown.Load()
 }
 
 // mayHaveRemote reports whether the next load would look for remote records. The caller holds mu.

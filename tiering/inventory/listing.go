@@ -1,5 +1,6 @@
 // Package inventory finds out from the objects alone what a bucket has: which topics, which segments are complete, and
-// which of them form the log of a partition. It is for the case that __remote_log_metadata is lost. It only reads.
+// which of them form the log of a partition. It is for the case that __remote_log_metadata or a log is lost. It never
+// changes the bucket.
 package inventory
 
 import (

@@ -50,7 +50,7 @@ func (w *world) replicas(fsys vfs.FS, segmentBytes int) *replica.Replicas {
 
 func (w *world) lead(replicas *replica.Replicas, id remote.Partition, epoch int32) (*replica.Partition, *commitlog.Log) {
 	errs, err := replicas.Roles.Apply(w.Context(), 1, []replica.RoleChange{{Partition: id.TopicPartition, TopicID: id.TopicID,
-		Leader: 1, LeaderEpoch: epoch, PartitionEpoch: epoch, Replicas: []int32{1}, ISR: []int32{1}}})
+		Leader: 1, LeaderEpoch: epoch, PartitionEpoch: epoch, Replicas: []int32{1}, ISR: []int32{1}, IsNew: true}})
 	w.must(errors.Join(append(errs, err)...))
 	p, err := replicas.Partition(id.TopicPartition)
 	w.must(err)

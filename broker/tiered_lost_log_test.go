@@ -1,0 +1,212 @@
+package broker
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/race"
+	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
+	"github.com/gracchus-mq/gracchus/replica"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
+	"github.com/gracchus-mq/gracchus/storage/vfs"
+	"github.com/gracchus-mq/gracchus/storage/vfs/vfstest"
+)
+
+const (
+	logFolder      = "/a/t-0"
+	unknownEndFile = logFolder + "/gracchus-end-unknown"
+)
+
+// loseWhileDenied restarts the leader without some folders and without its store, and checks that it serves nobody.
+func (c *tieredCase) loseWhileDenied(lost ...string) {
+	c.store.SetFault(buckettest.Denied)
+	c.restart(lost...)
+	c.reports(tierstatus.Continue, tierstatus.Denied, "")
+	p, err := c.parts().replicas.Partition(simPartition(0))
+	c.check(err)
+	_, appendErr := p.Append(nil, replica.AppendRequest{})
+	_, readErr := p.Read(replica.ReadRequest{Offset: 20, ReplicaID: replica.Consumer, CurrentLeaderEpoch: -1, LastFetchedEpoch: -1, FollowerAllowed: true})
+	_, _, epochErr := p.EndOffsetForEpoch(-1, 0, false)
+	_, listErr := c.lastTiered()
+	for i, err := range []error{appendErr, readErr, epochErr, listErr} {
+		if !errors.Is(err, kerr.NotLeaderForPartition) {
+			c.t.Errorf("request %d: %v", i, err)
+		}
+	}
+}
+
+// continues checks that new records follow the 30 uploaded ones of fill.
+func (c *tieredCase) continues(start int, values []string) []string {
+	c.t.Helper()
+	c.await("the warning", func() bool { return c.logged.says(fmt.Sprintf("start=%d lostFrom=30", start)) })
+	values = slices.Concat(values[:30], c.write("more", 15))
+	c.has(int64(start), 40, 4-start/10)
+	c.readsFrom(start, values)
+	c.recovers()
+	return values
+}
+
+func TestTieredLostLogContinues(t *testing.T) {
+	for _, lost := range [][]string{{logFolder}, {logFolder, metadataFolder}, {"/a"}} {
+		runTiered(t, 1, func(c *tieredCase) {
+			values := c.fill()
+			c.loseWhileDenied(lost...)
+			c.loseWhileDenied()
+			c.store.Inject(nil)
+			c.continues(0, values)
+		})
+	}
+}
+
+func TestTieredLostLogOnAllBrokers(t *testing.T) {
+	runTiered(t, 2, func(c *tieredCase) {
+		values := c.fill()
+		for _, b := range c.brokers {
+			b.kill()
+			b.disk = vfstest.NewMem()
+		}
+		for _, b := range c.brokers {
+			b.start()
+		}
+		time.Sleep(time.Minute)
+		if c.settled(); !c.leader.broker().leads(simPartition(0)) {
+			c.awaitLeader(2)
+		}
+		values = c.continues(0, values)
+		c.leader.terminate()
+		<-c.leader.life.ended
+		c.leader.restart()
+		c.awaitLeader(3 - c.leader.id)
+		c.readsFrom(0, values)
+	})
+}
+
+func TestTieredLostLogOnAnAddedReplica(t *testing.T) {
+	runTiered(t, 3, func(c *tieredCase) {
+		c.reassign(simTopic, 1)
+		c.alter(simTopic, "unclean.leader.election.enable=true")
+		values := c.fill()
+		c.store.SetFault(buckettest.Denied)
+		results, err := c.admin.AlterPartitionAssignments(c.t.Context(), kadm.AlterPartitionAssignmentsReq{simTopic: {0: {2}}})
+		c.check(err, results.Error())
+		time.Sleep(someRounds)
+		c.leader.kill()
+		c.awaitLeader(2)
+		c.store.Inject(nil)
+		c.continues(0, values)
+	})
+}
+
+func TestTieredLostLogKeepsDeletions(t *testing.T) {
+	for _, start := range []int{20, 30} {
+		runTiered(t, 1, func(c *tieredCase) {
+			values := c.fill()
+			c.fail(http.MethodDelete, "", buckettest.Denied)
+			c.deleteRecords(simTopic, int64(start))
+			c.reports(tierstatus.Delete, tierstatus.Denied, "")
+			c.loseWhileDenied(logFolder, "/a/log-start-offset-checkpoint")
+			c.store.Inject(nil)
+			c.continues(start, values)
+		})
+	}
+}
+
+func TestTieredLostLogWithMissingObjects(t *testing.T) {
+	for _, offset := range []int{10, 20} { // a gap, and the end
+		runTiered(t, 1, func(c *tieredCase) {
+			values, keys := c.fill(), c.objects()
+			key := keys[slices.IndexFunc(keys, func(key string) bool {
+				return strings.Contains(key, fmt.Sprintf("%020d", offset)) && strings.HasSuffix(key, "manifest")
+			})]
+			data := c.store.Object(key)
+			c.store.DeleteObject(key)
+			if c.restart(logFolder); offset == 20 {
+				c.reports(tierstatus.Continue, tierstatus.Missing, "")
+			}
+			time.Sleep(time.Minute)
+			c.store.SetObject(key, data)
+			c.continues(0, values)
+		})
+	}
+}
+
+// Kafka ignores the file, and may have appended records.
+func TestTieredLostLogFileSparesRecords(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		values := c.fill()
+		c.check(vfs.ReplaceFile(c.leader.disk, unknownEndFile, nil))
+		c.restart()
+		c.readsFrom(0, values)
+	})
+}
+
+func TestTieredEmptyLogNeedsNoStore(t *testing.T) {
+	runTiered(t, 3, func(c *tieredCase) {
+		c.store.SetFault(buckettest.Denied)
+		_, err := c.admin.CreateTopic(c.t.Context(), 1, 1, map[string]*string{"remote.storage.enable": kadm.StringPtr("true")}, "new")
+		c.check(err)
+		produce(c.t, c.kafka, "new", 1, "first")
+		c.reassign(simTopic, 1, 3)
+		time.Sleep(someRounds)
+		c.reassign(simTopic, 3)
+		c.awaitLeader(3)
+		c.restart()
+		c.readsFrom(0, c.write("first", 1))
+	})
+}
+
+// The last uploaded segment has an open transaction. The broker crashes between the changes of the new log's files.
+func TestTieredLostLogSurvivesCrashes(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		_, err := c.admin.CreatePartitions(c.t.Context(), simPartitions-1, simTopic)
+		c.check(err)
+		_, err = c.admin.CreateTopic(c.t.Context(), simPartitions, 1, nil, "u")
+		c.check(err)
+		txn := newTxnClient(c.simulation, "lost", "")
+		defer txn.wire.close()
+		c.check(txn.init(), txn.addPartitions(), txn.produce(simPartition(0), "open 00"))
+		c.write("fill", 12)
+		c.check(txn.end(true))
+		c.has(0, 10, 1)
+		continued := func() bool {
+			log := c.leader.log(0)
+			return log != nil && c.status().Copied == 9 && log.StartOffset() == 0 && log.EndOffset() == 11 && log.LastStableOffset() == 11
+		}
+
+		var mu sync.Mutex
+		var disks []*vfstest.Mem
+		rnd := c.random(1)
+		c.leader.beforeCall = func(disk *vfstest.Mem, call vfstest.Call) {
+			if strings.HasPrefix(call.Name, logFolder) && (call.Op.Changes() || call.Creates) {
+				mu.Lock()
+				defer mu.Unlock()
+				disks = append(disks, disk.Kill(), disk.Crash(rnd))
+			}
+		}
+		c.restart(logFolder)
+		c.await("the log continues", continued)
+		mu.Lock()
+		crashed := append(slices.Clone(disks), c.leader.disk.Crash(rnd))
+		c.leader.beforeCall = nil
+		mu.Unlock()
+		for i := 0; i < len(crashed); i += 3 * race.Every(c.t) { // all of them take too long
+			c.leader.kill()
+			c.leader.disk = crashed[i]
+			c.restart()
+			c.await(fmt.Sprint("the log continues after crash ", i), continued)
+			if aborted, err := c.leader.log(0).Reader.AbortedTransactions(10, 11); len(aborted) != 1 {
+				c.t.Fatalf("crash %d: the aborted transactions are %v, error %v", i, aborted, err)
+			}
+		}
+		c.check(txn.addPartitions(), txn.produce(simPartition(0), "next 00"), txn.end(true))
+	}, "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "log.flush.interval.messages=1")
+}

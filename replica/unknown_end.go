@@ -1,0 +1,46 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+)
+
+// A replica whose tiered log is lost serves nobody until it knows where the partition ends (commitlog.Tier.EndUnknown).
+// A follower learns that from its leader, and a leader from remote storage.
+
+// unknownEndError has a code that clients retry in all requests.
+func unknownEndError(tp protocol.TopicPartition) error {
+	return fmt.Errorf("%v has a new log here, which must first continue after the records in tiered storage: %w", tp, kerr.NotLeaderForPartition)
+}
+
+// EndUnknown reports whether the offsets of the partition's log mean nothing yet.
+func (p *Partition) EndUnknown() bool {
+	log := p.role.Load().log
+	return log != nil && log.Tier.EndUnknown()
+}
+
+// ContinueLog calls rebuild with a log whose end is unknown, while the role cannot change. rebuild must make its changes
+// durable. Afterwards the partition serves requests. After an error or a crash, the end is still unknown.
+func (l Leadership) ContinueLog(rebuild func(log *commitlog.Log, leaderEpoch int32) error) error {
+	_, err := l.partition.setRole(func(current *role) (*role, error) {
+		log, err := l.Log()
+		if err != nil || !log.Tier.EndUnknown() {
+			return nil, err
+		}
+		if err := rebuild(log, current.leaderEpoch); err != nil {
+			return nil, err
+		}
+		if err := log.Metadata.AssignLeaderEpoch(current.leaderEpoch); err != nil {
+			return nil, err
+		}
+		return nil, log.Tier.ConfirmEnd()
+	})
+	if err == nil {
+		l.partition.Committer.updateHighWatermark()
+	}
+	return err
+}

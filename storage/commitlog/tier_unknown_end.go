@@ -1,0 +1,64 @@
+package commitlog
+
+import "github.com/gracchus-mq/gracchus/protocol/record"
+
+// A tiered log that is created for an existing partition does not know where the partition ends: remote storage may
+// have records. The empty file unknownEndFile says so. It is durable before the first segment exists, and its removal
+// is durable before the first record is appended.
+
+// EndUnknown reports whether the log was created for an existing partition, and has been compared neither with a leader
+// nor with remote storage. Such a log has no local records, except for transaction markers.
+func (t *Tier) EndUnknown() bool { return t.state.endUnknown.Load() }
+
+// ConfirmEnd durably ends that state. Errors wrap kerr.KafkaStorageError.
+func (t *Tier) ConfirmEnd() error {
+	if !t.EndUnknown() {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if err := t.status.checkOpen(); err != nil {
+		return err
+	}
+	if err := t.dir.remove(unknownEndFile); err != nil {
+		return t.status.failUnlessFull("removing "+unknownEndFile, err)
+	}
+	if err := t.dir.syncOrFail(); err != nil {
+		return err
+	}
+	t.state.endUnknown.Store(false)
+	return nil
+}
+
+// loadUnknownEnd sets Tier.EndUnknown. Call it before a log without segments gets its first one.
+func (ld *loader) loadUnknownEnd(hasFile bool) error {
+	l := ld.log
+	tiered := l.tierState.mayHaveRemote()
+	if tiered && ld.options.PartitionExisted && len(l.segments.list()) == 0 {
+		l.tierState.endUnknown.Store(true)
+		if err := l.dir.touch(unknownEndFile); err != nil {
+			return err
+		}
+		return l.dir.syncOrFail()
+	}
+	if !hasFile {
+		return nil
+	}
+	l.tierState.endUnknown.Store(true)
+	used, err := ld.hasRecords() // Kafka ignores the file
+	if err == nil && (used || !tiered) {
+		return l.Tier.ConfirmEnd()
+	}
+	return err
+}
+
+// hasRecords reports whether a segment has anything but control batches.
+func (ld *loader) hasRecords() (bool, error) {
+	isData := func(h header, head []byte) bool { return h.magic < 2 || !record.Batch(head).IsControl() }
+	for _, s := range ld.log.segments.list() {
+		if _, found, err := s.file.findBatch(0, s.size.Load(), isData); found || err != nil {
+			return found, err
+		}
+	}
+	return false, nil
+}

@@ -1,0 +1,62 @@
+package inventory
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/protocol/record"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/objects"
+)
+
+// FindLog returns the log that the uploads of one partition form without the ignored ones.
+func FindLog(ctx context.Context, store *objects.Store, p *remote.Partition, ignore func(*Upload) bool) (*Log, error) {
+	uploads, err := listUploads(ctx, store, p)
+	if err != nil {
+		return nil, err
+	}
+	uploads = slices.DeleteFunc(uploads, ignore)
+	if err := ReadManifests(ctx, store, uploads); err != nil {
+		return nil, err
+	}
+	logs, err := Logs(ctx, store, uploads)
+	return cmp.Or(logs[*p], &Log{}), err
+}
+
+// Lineage returns the log's leader epochs. They begin at the log start offset of the time of the last upload.
+func (l *Log) Lineage() remote.Lineage { return l.lineage }
+
+// SkipsHistory reports whether diverged segments are older than all of the log's epochs. Then the partition may have
+// begun again with an empty log, and they are its whole earlier history.
+func (l *Log) SkipsHistory() bool {
+	return slices.ContainsFunc(l.Skipped[Diverged], func(u *Upload) bool {
+		first, _ := l.lineage.EpochAt(l.lineage.Epochs[0].Start)
+		return u.Segment.Epochs[0].Epoch < first
+	})
+}
+
+// Continue durably makes a local log end where l ends. It aborts the transactions that are open there: nobody knows
+// their outcome, no coordinator will end them, and read_committed consumers would wait for ever.
+//
+// fence also raises the epochs of their producers. The log would then refuse the markers of a coordinator that has
+// survived.
+func (l *Log) Continue(log *commitlog.Log, leaderEpoch int32, fence bool) error {
+	if err := log.StartAt(l.Next, l.Start, l.Epochs, l.Snapshot); err != nil {
+		return err
+	}
+	for _, p := range l.Open {
+		if fence && p.Epoch < math.MaxInt16 {
+			p.Epoch++
+		}
+		marker := record.EndTxnMarker(p.ID, p.Epoch, max(p.CoordinatorEpoch, 0), false, time.Now().UnixMilli())
+		if _, err := log.AppendAsLeader(marker, leaderEpoch, record.Coordinator); err != nil {
+			return fmt.Errorf("abort the transaction of producer %d: %w", p.ID, err)
+		}
+	}
+	return log.Flusher.Sync(log.EndOffset())
+}

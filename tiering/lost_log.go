@@ -1,0 +1,101 @@
+package tiering
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/storage/commitlog"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+	"github.com/gracchus-mq/gracchus/storage/remote/bucket"
+	"github.com/gracchus-mq/gracchus/tiering/inventory"
+)
+
+// refusalPause is the time between two searches of a store that lacks the end of a log. Each reads all manifests.
+const refusalPause = 30 * time.Second
+
+// continuer lets a leader that has lost its log continue after the remote records (see commitlog.Tier.EndUnknown). It
+// searches the store, because the table may be lost, too. The reconciler then records the segments.
+type continuer struct {
+	refusal   error // of the last search
+	refusedAt time.Time
+}
+
+func (c *continuer) run(ctx context.Context, r *round) error {
+	if c.refusal != nil && time.Since(c.refusedAt) < refusalPause {
+		return c.refusal
+	}
+	found, err := findStoredLog(ctx, r)
+	if err != nil {
+		return err
+	}
+	if c.refusal, c.refusedAt = checkStoredEnd(r, found), time.Now(); c.refusal != nil {
+		return c.refusal
+	}
+	start := max(firstStored(r.table, found), r.table.AfterDeleted(found.Lineage()), r.log.StartOffset())
+	if found.Start = start; start >= found.Next { // no record is left, but offsets must not be used twice
+		start = max(start, r.table.Highest()+1, r.log.EndOffset())
+		found = &inventory.Log{Start: start, Next: start}
+	}
+	err = r.role.leadership.ContinueLog(func(log *commitlog.Log, leaderEpoch int32) error {
+		if found.Start == found.Next {
+			return log.TruncateFullyAndStartAt(found.Next)
+		}
+		return found.Continue(log, leaderEpoch, false)
+	})
+	if err == nil {
+		r.segments.logger.Warn("the leader had no log of a tiered partition, and continues after the remote records; "+
+			"any records that were not uploaded are lost, and new ones take their offsets",
+			"partition", r.role.id.TopicPartition.String(), "start", found.Start, "lostFrom", found.Next, "abortedTransactions", len(found.Open))
+	}
+	return localError(err)
+}
+
+func findStoredLog(ctx context.Context, r *round) (*inventory.Log, error) {
+	release, err := r.segments.searches.acquire(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	return inventory.FindLog(ctx, r.segments.objects, r.table.Partition(), func(u *inventory.Upload) bool {
+		known := r.table.Segment(u.ID)
+		return known != nil && known.State == remote.DeleteStarted
+	})
+}
+
+// checkStoredEnd returns an error if there is a sign of later records than the found ones. A wrong bucket or a missing
+// key pair must not make the log use their offsets again.
+func checkStoredEnd(r *round, found *inventory.Log) error {
+	for _, u := range found.Skipped[inventory.Unreadable] {
+		if u.Start >= found.Next {
+			return fmt.Errorf("the segment %v at offset %d cannot be read: %w", u.ID, u.Start, u.Damage)
+		}
+	}
+	newest, _ := found.Lineage().EpochAt(found.Next - 1)
+	for _, s := range r.table.Segments() {
+		epoch := s.Epochs[len(s.Epochs)-1].Epoch
+		if s.State == remote.CopyFinished && (epoch > newest || epoch == newest && s.End >= found.Next) {
+			return fmt.Errorf("%s lists %v: %w", remoteconfig.MetadataTopicName, s, bucket.ErrNotFound)
+		}
+	}
+	if _, own := r.role.partition.Leader(); found.HighestEpoch > own {
+		return fmt.Errorf("the store has leader epoch %d, and this leader has %d; another cluster may use the topic", found.HighestEpoch, own)
+	}
+	return nil
+}
+
+// firstStored returns the first offset of which the table or the store has a sign. It may be below a gap, which the
+// reconciler then reports. With a start above the gap, the expirer would delete the older segments.
+func firstStored(table *remote.Table, found *inventory.Log) int64 {
+	lineage := found.Lineage()
+	if len(lineage.Epochs) == 0 {
+		return 0
+	}
+	first := min(found.Start, table.FirstPresent(lineage, 0))
+	for _, u := range slices.Concat(found.Skipped[inventory.BelowGap], found.Skipped[inventory.Unreadable]) {
+		first = min(first, u.Start)
+	}
+	return max(first, lineage.Epochs[0].Start)
+}
