@@ -238,7 +238,7 @@ func createSimTopic(w *wire, name string, brokers int32, configs map[string]stri
 		topic.Configs = append(topic.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
 	req.Topics = append(req.Topics, topic)
-	for broker := range brokers { // one of them is the controller
+	for broker := range max(brokers, 3) { // the controller may have no replica
 		resp, err := w.ask(broker+1, req, wireCreateTopics, 15*time.Second)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)

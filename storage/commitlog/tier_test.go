@@ -131,7 +131,7 @@ func TestBacklog(t *testing.T) {
 	active := appendTo(t, l, batchOf(t, 1, 1), 3).Bytes
 	l.Tier.SetCopied(24, 2)
 	b, size := l.Tier.Backlog(), l.Sealed()[2].Size+l.Sealed()[3].Size
-	if want := (Backlog{2, size, b.Since, false, size + int64(active)}); b != want || b.Since.IsZero() {
+	if want := (Backlog{2, size, b.Since, false, size + int64(active), 20}); b != want || b.Since.IsZero() {
 		t.Errorf("the backlog is %+v, want %+v with a time", b, want)
 	}
 	must(t, l.TruncateTo(20)) // opens the transaction again
