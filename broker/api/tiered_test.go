@@ -38,6 +38,7 @@ func withTier(t *testing.T, partitions int32, test func(*testing.T, *world, *rea
 
 func (w *world) offload(tier *readertest.Tier, partitions int32) {
 	w.topics.own["t"] = readertest.Topic(250_000)
+	w.lead("t", partitions, 0) // as new partitions
 	w.lead("t", partitions, 4)
 	for p := range w.replicas.All() {
 		for range 3 {
