@@ -78,11 +78,21 @@ func (w *tieredReplacements) replace(m *harness.Member) {
 	m.Replace()
 	m.Start()
 	w.awaitInSync()
-	elector := mixed{t: w.t, cluster: w.cluster, client: w.client, admin: kadm.NewClient(w.client)}
-	eventually(w.t, tieredPatience, "the preferred replicas lead", elector.electPreferred)
+	eventually(w.t, tieredPatience, "the preferred replicas lead", w.electPreferred)
 	w.awaitCopies()
 	count := w.readAgain()
 	w.t.Logf("%s broker %d is %s, and %d records were read", time.Now().Format("15:04:05.000"), m.ID, m.Kind(), count)
+}
+
+// electPreferred reports whether the preferred replicas lead after an election. It asks the metadata, because Kafka
+// sometimes elects them and does not respond in time.
+func (w *tieredReplacements) electPreferred() bool {
+	admin := kadm.NewClient(w.client)
+	admin.ElectLeaders(within(w.t, 5*time.Second), kadm.ElectPreferredReplica, nil)
+	topics, err := admin.ListTopics(within(w.t, 30*time.Second), w.watched...)
+	all := err == nil && topics.Error() == nil
+	topics.EachPartition(func(p kadm.PartitionDetail) { all = all && slices.Index(p.Replicas, p.Leader) == 0 })
+	return all
 }
 
 // awaitCopies waits until the leaders no longer have the present records on their disks.
