@@ -166,6 +166,7 @@ func TestTieredEmptyLogNeedsNoStore(t *testing.T) {
 
 // The last uploaded segment has an open transaction. The broker crashes between the changes of the new log's files.
 func TestTieredLostLogSurvivesCrashes(t *testing.T) {
+	every := race.Every(t) // it starts a subtest, which a bubble forbids
 	runTiered(t, 1, func(c *tieredCase) {
 		_, err := c.admin.CreatePartitions(c.t.Context(), simPartitions-1, simTopic)
 		c.check(err)
@@ -198,7 +199,7 @@ func TestTieredLostLogSurvivesCrashes(t *testing.T) {
 		crashed := append(slices.Clone(disks), c.leader.disk.Crash(rnd))
 		c.leader.beforeCall = nil
 		mu.Unlock()
-		for i := 0; i < len(crashed); i += 3 * race.Every(c.t) { // all of them take too long
+		for i := 0; i < len(crashed); i += 3 * every { // all of them take too long
 			c.leader.kill()
 			c.leader.disk = crashed[i]
 			c.restart()
