@@ -114,7 +114,7 @@ func (l *link) write(ctx context.Context, c *call) {
 }
 
 func (l *link) clientID() string {
-	if l.key.purpose == ForRelay || l.key.purpose == ForRelayRetries || l.key.purpose == ForPatientWrites {
+	if l.key.purpose == ForRelay || l.key.purpose == ForRelayRetries || l.key.purpose == ForRemoteMetadataWrites {
 		return protocol.RelayClientID
 	}
 	return l.pool.cfg.ClientID

@@ -63,8 +63,8 @@ const (
 	ForRemoteMetadata
 	// ForRemoteOffsets is for requests for the offsets of that topic, and of tiered partitions.
 	ForRemoteOffsets
-	// ForPatientWrites is for the writes to that topic, which wait long for followers.
-	ForPatientWrites
+	// ForRemoteMetadataWrites is for the writes to that topic, which wait long for followers.
+	ForRemoteMetadataWrites
 )
 
 // ForAddPartitions is the first of AddPartitionsConnections purposes with which a leader adds its

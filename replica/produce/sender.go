@@ -24,8 +24,8 @@ const (
 	// replicationTimeout is how long a target's leader waits for its followers. It is short, because
 	// responses on a connection keep their order: other targets wait behind this one.
 	replicationTimeout = 500 * time.Millisecond
-	// patientTimeout replaces it with Options.Patient.
-	patientTimeout = 5 * time.Second
+	// remoteMetadataTimeout replaces it with Options.RemoteMetadata.
+	remoteMetadataTimeout = 5 * time.Second
 	// produceVersion is the first version of Produce with all that copies need: zstd, and errors that
 	// name records.
 	produceVersion = 8
@@ -49,16 +49,16 @@ type Options struct {
 	Retry bool
 	// Oversize is replica.AppendRequest.Oversize.
 	Oversize bool
-	// Patient waits longer for the followers, on another connection. It is for batches without a producer id, which
-	// each attempt would append again.
-	Patient bool
+	// RemoteMetadata is for __remote_log_metadata. It waits longer for the followers, on another connection. These
+	// batches have no producer id, so each attempt would append them again.
+	RemoteMetadata bool
 }
 
 // connection returns the connection to another broker, and how long that broker waits for its followers.
 func (o Options) connection() (peer.Purpose, time.Duration) {
 	switch {
-	case o.Patient:
-		return peer.ForPatientWrites, patientTimeout
+	case o.RemoteMetadata:
+		return peer.ForRemoteMetadataWrites, remoteMetadataTimeout
 	case o.Retry:
 		return peer.ForRelayRetries, replicationTimeout
 	}

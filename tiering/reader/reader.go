@@ -103,8 +103,8 @@ type query struct {
 	table   *remote.Table
 	segment *remote.Segment // nil if the table is not loaded or has none
 	last    int64           // the segment has the log's own records up to here
-	// patient is for callers that wait. They get the result of a retry instead of the error before it.
-	patient bool
+	// blocking is for callers that wait. They get the result of a retry instead of the error before it.
+	blocking bool
 }
 
 // Read implements replica.RemoteReader.
@@ -116,7 +116,7 @@ func (r *Reader) Read(log replica.RemoteLog, req replica.RemoteRead) (replica.Re
 // ReadAndWait implements replica.RemoteReader.
 func (r *Reader) ReadAndWait(ctx context.Context, log replica.RemoteLog, req replica.RemoteRead) (replica.RemoteResult, error) {
 	for {
-		result, changed, err := r.read(query{RemoteRead: req, log: log, patient: true})
+		result, changed, err := r.read(query{RemoteRead: req, log: log, blocking: true})
 		if !errors.Is(err, replica.ErrLoading) {
 			return result, err
 		}
@@ -144,7 +144,7 @@ func (r *Reader) read(q query) (result replica.RemoteResult, changed <-chan stru
 	}
 	if q.segment == nil {
 		r.startLookup(p, q.log, q.Offset)
-		err = p.lookup.state(q.patient)
+		err = p.lookup.state(q.blocking)
 	} else {
 		result, err = r.readSegment(p, &q)
 	}
@@ -175,7 +175,7 @@ func (r *Reader) readSegment(p *partition, q *query) (result replica.RemoteResul
 	switch {
 	case !found && !run.complete():
 		c.demand(run, q.Offset, q.firstLoad())
-		return result, run.load.state(q.patient)
+		return result, run.load.state(q.blocking)
 	case !found || first.Base > q.last: // compaction has removed the rest
 		result.Next = q.last + 1
 		return result, nil
@@ -189,7 +189,7 @@ func (r *Reader) readSegment(p *partition, q *query) (result replica.RemoteResul
 	}
 	if q.ReadCommitted && run.transactional {
 		if !r.hasAborted(run, q.log, q.last) {
-			return result, run.search.state(q.patient)
+			return result, run.search.state(q.blocking)
 		}
 		result.Aborted, result.AbortedFrom = run.aborted.between(q.Offset, end.offset), run.aborted.localFrom
 	}

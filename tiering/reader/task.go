@@ -23,8 +23,8 @@ type task struct {
 func (t *task) due() bool { return !t.running && (t.err == nil || !time.Now().Before(t.retryAt)) }
 
 // state returns the error for a read that needs the task's result.
-func (t *task) state(patient bool) error {
-	if t.err == nil || patient && t.retrying {
+func (t *task) state(blocking bool) error {
+	if t.err == nil || blocking && t.retrying {
 		return replica.ErrLoading
 	}
 	return t.err

@@ -133,7 +133,7 @@ func (s *Storage) ensureMetadataTopic(ctx context.Context, user protocol.TopicPa
 
 func (s *Storage) produceMetadata(ctx context.Context, to protocol.TopicPartition, batch []byte) error {
 	sender := produce.Sender{BrokerID: s.cfg.BrokerID, View: s.cfg.View, Replicas: s.replicas, Peers: s.cfg.Peers}
-	_, err := sender.Send(ctx, to, batch, produce.Options{Patient: true})
+	_, err := sender.Send(ctx, to, batch, produce.Options{RemoteMetadata: true})
 	return err
 }
 
