@@ -119,7 +119,8 @@ func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error
 	if s == nil {
 		return false, err
 	}
-	s.Custom, c.err = r.segments.upload(ctx, s, objects.Files{
+	pacer := newPacer(s, r.log.EndOffset, r.segments.copiers, func() bool { return r.segments.producers.active(r.replicas) })
+	s.Custom, c.err = r.segments.upload(bucket.WithPause(ctx, pacer.pause), s, objects.Files{
 		Log: files.Log, OffsetIndex: files.OffsetIndex, TimeIndex: files.TimeIndex, Snapshot: files.Snapshot, Epochs: files.Epochs, TxnIndex: files.TxnIndex,
 	})
 	if c.err != nil {

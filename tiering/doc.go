@@ -6,8 +6,9 @@
 // Each tiered partition has one task for each role that this broker gets. A follower's task only tells its log which
 // records have a copy, so that local retention may delete them. A leader's task works in rounds:
 //
-//  1. It loads the list of remote segments, and compares it with the log (reconcile.go).
-//  2. It copies the sealed segments below the last stable offset (copy.go).
+//  1. It loads the list of remote segments, and compares it with the log (reconcile.go). If the log was lost, it
+//     first continues the log after the records in the store (lost_log.go).
+//  2. It copies the sealed segments below the last stable offset (copy.go), and gives way to producers (pacer.go).
 //  3. It raises the log start offset for retention, and deletes the remote segments below it (expire.go).
 //
 // One goroutine does all three steps. So retention never acts on a list that is not loaded.

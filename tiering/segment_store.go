@@ -30,6 +30,7 @@ type segmentStore struct {
 
 	copiers, expirers, searches *pool
 	quota                       *copyQuota
+	producers                   producerMonitor
 	stats                       *stats
 }
 

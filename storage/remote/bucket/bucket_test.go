@@ -256,3 +256,18 @@ func TestUploadsShareTheLimiter(t *testing.T) {
 		}
 	})
 }
+
+func TestUploadsPauseForEachPiece(t *testing.T) {
+	eachBucket(t, func(t *testing.T, b Bucket) {
+		const pieces = 16
+		data, pauses, want := randomBytes(pieces*256<<10), 0, pieces
+		if _, ok := b.(*s3); ok {
+			want *= 2 // for the checksum, too
+		}
+		check(t, b.Put(WithPause(t.Context(), func() { pauses++ }), "key", fileSection(t, data), int64(len(data))))
+		if pauses < want {
+			t.Errorf("%d pauses, want at least %d", pauses, want)
+		}
+		wantObject(t, b, "key", data)
+	})
+}

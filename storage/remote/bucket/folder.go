@@ -90,7 +90,7 @@ func (f *folder) failed(operation, key string, err error) error {
 }
 
 func (f *folder) Put(ctx context.Context, key string, body io.Reader, size int64) error {
-	return f.failed("upload", key, f.put(ctx, key, &source{body: body, size: size}))
+	return f.failed("upload", key, f.put(ctx, key, &source{body: pausingReader{ctx, body}, size: size}))
 }
 
 func (f *folder) put(ctx context.Context, key string, body io.Reader) error {

@@ -12,7 +12,7 @@ import (
 )
 
 // sendfileBytes limits one system call, so that other threads get the processor in time.
-const sendfileBytes = 1 << 20
+const sendfileBytes = 256 << 10
 
 type sectionKey struct{}
 
@@ -59,6 +59,7 @@ func (b *requestBody) use(f func() (int, error)) (int, error) {
 	}
 	defer func() { b.turn <- struct{}{} }()
 	defer b.restart()
+	pause(b.ctx)
 	return f()
 }
 

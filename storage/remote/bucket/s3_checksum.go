@@ -1,6 +1,7 @@
 package bucket
 
 import (
+	"context"
 	"crypto/md5"
 	"encoding/base64"
 	"errors"
@@ -25,7 +26,7 @@ type checksums struct {
 // digest has checksums in base64. "" means that one is not sent.
 type digest struct{ crc, md5 string }
 
-func (c *checksums) digest(part *io.SectionReader) (d digest, err error) {
+func (c *checksums) digest(ctx context.Context, part *io.SectionReader) (d digest, err error) {
 	crcHash, md5Hash := crc32.New(crc32.MakeTable(crc32.Castagnoli)), md5.New()
 	refused := c.refused.Load()
 	needsMD5 := refused || c.ignored.Load()
@@ -33,7 +34,7 @@ func (c *checksums) digest(part *io.SectionReader) (d digest, err error) {
 	if needsMD5 {
 		hashes = io.MultiWriter(crcHash, md5Hash)
 	}
-	_, err = copyAll(hashes, &source{body: rewound(part), size: part.Size()})
+	_, err = copyAll(hashes, &source{body: pausingReader{ctx, rewound(part)}, size: part.Size()})
 	if !refused {
 		d.crc = base64.StdEncoding.EncodeToString(crcHash.Sum(nil))
 	}

@@ -35,7 +35,7 @@ func (b *s3) sendChecked(ctx context.Context, part *io.SectionReader, send func(
 		if err := waitForLimiter(ctx, part.Size()); err != nil {
 			return err
 		}
-		sums, err := b.checksums.digest(part)
+		sums, err := b.checksums.digest(ctx, part)
 		if err != nil {
 			return err
 		}

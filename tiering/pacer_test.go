@@ -1,0 +1,66 @@
+package tiering
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gracchus-mq/gracchus/config/remoteconfig"
+	"github.com/gracchus-mq/gracchus/storage/remote"
+)
+
+func TestPacer(t *testing.T) {
+	for _, c := range []struct {
+		name      string
+		producers bool
+		copiers   int
+		growth    int64
+		want      time.Duration
+	}{
+		{"producers", true, 2, 24, uploadPause},
+		{"no producers", false, 2, 0, 0},
+		{"all copiers are busy", true, 1, 0, 0},
+		{"the partition grows fast", true, 2, 25, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			end, copiers := int64(500), newPool(c.copiers)
+			copiers.slots <- struct{}{}
+			p := newPacer(&remote.Segment{Start: 100, End: 199}, func() int64 { return end }, copiers, func() bool { return c.producers })
+			end += c.growth
+			for range 2 {
+				began := time.Now()
+				p.pause()
+				p.pause() // within the same slice
+				if got := time.Since(began); got != c.want {
+					t.Errorf("%s: paused for %v, want %v", c.name, got, c.want)
+				}
+				time.Sleep(uploadSlice)
+			}
+		})
+	}
+}
+
+type bytesByTopic map[string]int64
+
+func (b bytesByTopic) Activity(yield func(string, int64, int64)) int64 {
+	for topic, in := range b {
+		yield(topic, in, 0)
+	}
+	return 0
+}
+
+func TestProducerMonitorIgnoresUploads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var m producerMonitor
+		written := bytesByTopic{}
+		for _, topic := range []string{"orders", remoteconfig.MetadataTopicName, "orders"} {
+			written[topic]++
+			for range 2 {
+				if got := m.active(written); got != (topic == "orders") {
+					t.Errorf("active is %v after a write to %s", got, topic)
+				}
+			}
+			time.Sleep(producerCheckInterval)
+		}
+	})
+}
