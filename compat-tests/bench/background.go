@@ -66,7 +66,7 @@ func backgroundCell(b *bench, work chore) error {
 		checks = append(checks, check)
 		turns = append(turns, turn{subject, func() (Values, error) { return backgroundOnce(b, [2]*crowd{c, atFloor}, next) }})
 	}
-	rounds, err := b.rounds(work.name, b.scale.long, turns)
+	rounds, err := b.rounds(work.name, max(work.rounds, b.scale.long), turns)
 	if err != nil {
 		return err
 	}

@@ -27,6 +27,7 @@ const (
 type chore struct {
 	name     string
 	inMemory bool // for the reason at moveLatencyScenario
+	rounds   int  // at least
 	// start starts the brokers of a subject. It creates the topic of the foreground, which the first broker leads.
 	start func(b *bench, subject, topic string) (nextEpisode, error)
 }
@@ -43,7 +44,10 @@ type episode struct {
 type nextEpisode func() (episode, error)
 
 func chores() []chore {
-	return []chore{{coldBacklog, false, startColdReads}, {compacting, false, startCompactions}, {catchingUp, true, startCatchUps}}
+	return []chore{
+		{name: coldBacklog, start: startColdReads}, {name: compacting, start: startCompactions},
+		{name: catchingUp, inMemory: true, start: startCatchUps},
+	}
 }
 
 // fillBacklog produces the data of a chore.

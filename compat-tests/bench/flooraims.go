@@ -14,6 +14,8 @@ type flooredAim struct {
 	// instead is another value of Gracchus that takes the place of Kafka's, or "". The floor then excuses
 	// nothing: the broker's own work may be what slows it down.
 	instead string
+	// wasWarm reports whether Kafka's value counts. It may be nil.
+	wasWarm func(*Results) bool
 }
 
 func flooredAims() []flooredAim {
@@ -41,6 +43,9 @@ func (f flooredAim) row(r *Results) []string {
 	value, ofFloor := c.ratio(ours, kafka, f.value), c.ratio(ours, theFloor, f.value)
 	if f.instead != "" {
 		value = c.median(ours, f.value) / c.median(ours, f.instead)
+	}
+	if f.wasWarm != nil && !f.wasWarm(r) {
+		value = math.NaN()
 	}
 	if math.IsNaN(ofFloor) {
 		return a.row(value, "")

@@ -45,7 +45,7 @@ type store struct {
 	out io.Reader
 }
 
-// startStore starts a store that ends with the scenario. It has the lowest priority, because a real store takes no
+// startStore starts a store that ends with the scenario. It runs on idle processors, because a real store takes no
 // processor from the broker.
 func startStore(b *bench) (*store, error) {
 	self, err := os.Executable()
@@ -53,7 +53,8 @@ func startStore(b *bench) (*store, error) {
 		return nil, err
 	}
 	s := &store{Store: harness.Store{Bucket: buckettest.Bucket}}
-	cmd := exec.Command("nice", "-n", "19", self, storeCommand)
+	cmd := exec.Command("chrt", "--idle", "0", self, storeCommand)
+	cmd.Env = append(os.Environ(), "GODEBUG=madvdontneed=0") // it keeps its memory, for the reason at backFreeMemory
 	cmd.Stderr = os.Stderr
 	if s.in, err = cmd.StdinPipe(); err != nil {
 		return nil, err

@@ -105,7 +105,7 @@ func startTiered(b *bench, s *store) error {
 }
 
 // startTieredKafka warms Kafka up with many small segments and fetches. It then repeats the measured work until the
-// JVM's compilers are nearly idle, or the scale's limit is reached.
+// JVM's compilers are nearly idle twice in a row, or the scale's limit is reached.
 func startTieredKafka(b *bench, s *store) error {
 	own := []string{fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", harness.FreePort(b)), "rsm.config.fetch.chunk.cache.path=" + b.TempDir()}
 	o := b.options(slices.Concat(s.PluginProperties(b), tieredProperties, pluginCache, own)...)
@@ -123,10 +123,15 @@ func startTieredKafka(b *bench, s *store) error {
 	if err := b.drop(c, t.name); err != nil {
 		return err
 	}
-	for range 2 * b.scale.warmUps {
+	for turn, calm := 0, 0; turn < b.scale.tieredWarmUps && calm < 2; turn++ {
 		v, err := copyOnce(b, c)
-		if err != nil || max(v[uploading.compilers()], v[remoteReading.compilers()]) < warmCompilers/2 {
+		if err != nil {
 			return err
+		}
+		share := max(v[uploading.compilers()], v[remoteReading.compilers()])
+		b.progress.say(fmt.Sprintf("warming up %s: its compilers took %.0f %% of turn %d", kafka, share, turn+1))
+		if calm++; share >= warmCompilers/2 {
+			calm = 0
 		}
 	}
 	return nil
@@ -222,10 +227,11 @@ func measureSlowStore(b *bench, s *store) error {
 }
 
 // measureBusyTier measures producers while a broker uploads one topic, and a consumer reads the one that was uploaded
-// before. It ends the brokers.
+// before. Only the time until the first of the two ends counts. It has more rounds than other chores, because a
+// virtual machine may stall in some of them when it reclaims the freed memory. It ends the brokers.
 func measureBusyTier(b *bench, _ *store) error {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.NumCPU() + 2)) // as in backgroundScenario
-	return backgroundCell(b, chore{name: busyTierCell, start: func(b *bench, subject, topic string) (nextEpisode, error) {
+	return backgroundCell(b, chore{name: busyTierCell, rounds: 3*b.scale.rounds - 2, start: func(b *bench, subject, topic string) (nextEpisode, error) {
 		c := b.running[subject]
 		remote, err := fillRemote(b, c, 1, copiedSegments, b.scale.backlog)
 		return func() (episode, error) {
@@ -233,11 +239,15 @@ func measureBusyTier(b *bench, _ *store) error {
 			if err != nil {
 				return episode{}, err
 			}
-			both, read := []func() error{local.upload, remote.skim}, remote.name
+			read, ended := remote, make(chan error, 2)
 			remote = local
 			return episode{
-				work:    func() error { return together(len(both), func(i int) error { return both[i]() }) },
-				cleanUp: func() error { return errors.Join(local.dropLocal(), b.drop(c, read)) },
+				work: func() error {
+					go func() { ended <- local.upload() }()
+					go func() { ended <- read.skim() }()
+					return <-ended
+				},
+				cleanUp: func() error { return errors.Join(<-ended, local.dropLocal(), b.drop(c, read.name)) },
 			}, writeBack(b)
 		}, errors.Join(err, createTopics(c.addr(), 1, topic))
 	}})

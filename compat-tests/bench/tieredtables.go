@@ -32,9 +32,12 @@ func tieredTables(r *Results) string { return tieredTable(r, func(transfer) bool
 
 // tieredResults is the table for docs/performance.md. It withholds Kafka's figures unless its compilers were nearly idle.
 func tieredResults(r *Results) string {
-	return tieredTable(r, func(t transfer) bool {
-		return r.of("tiered").cell(copyCell).median(kafka, t.compilers()) <= warmCompilers
-	})
+	return tieredTable(r, func(t transfer) bool { return t.wasWarm(r) })
+}
+
+// wasWarm reports whether Kafka's compilers were nearly idle in a transfer.
+func (t transfer) wasWarm(r *Results) bool {
+	return r.of("tiered").cell(copyCell).median(kafka, t.compilers()) <= warmCompilers
 }
 
 func tieredTable(r *Results, wasWarm func(transfer) bool) string {
@@ -70,8 +73,8 @@ func tieredAims() []aim {
 
 func tieredFlooredAims() []flooredAim {
 	return []flooredAim{
-		{headline: headline{"upload: CPU time relative to Kafka's", "tiered", copyCell, uploading.cpu()}, limit: 0.333},
-		{headline: headline{"remote read: CPU time relative to Kafka's", "tiered", copyCell, remoteReading.cpu()}, limit: 0.333},
+		{headline: headline{"upload: CPU time relative to Kafka's", "tiered", copyCell, uploading.cpu()}, limit: 0.333, wasWarm: uploading.wasWarm},
+		{headline: headline{"remote read: CPU time relative to Kafka's", "tiered", copyCell, remoteReading.cpu()}, limit: 0.333, wasWarm: remoteReading.wasWarm},
 		{headline: headline{slowStoreCell + ": rate relative to Kafka's", "tiered", slowStoreCell, rate}, limit: 5, atLeast: true},
 		{headline: headline{copyCell + ": p99 of a produce relative to the quiet one", "tiered", busyTierCell, p99}, limit: backgroundAim, instead: quietP99},
 	}

@@ -14,4 +14,9 @@ func TestTieredResultsNeedAWarmJVM(t *testing.T) {
 	if page := tieredResults(r); !strings.Contains(page, "4.44") || strings.Contains(page, "5.55") {
 		t.Errorf("the page must show Kafka's upload, and withhold its read:\n%s", page)
 	}
+	for i, met := range []bool{true, false} {
+		if row := tieredFlooredAims()[i].row(r); (row[len(row)-1] == "met") != met {
+			t.Errorf("only the aim with a warm Kafka is met, but a row is %q", row)
+		}
+	}
 }
