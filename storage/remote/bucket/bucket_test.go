@@ -258,16 +258,18 @@ func TestUploadsShareTheLimiter(t *testing.T) {
 }
 
 func TestUploadsPauseForEachPiece(t *testing.T) {
-	eachBucket(t, func(t *testing.T, b Bucket) {
-		const pieces = 16
-		data, pauses, want := randomBytes(pieces*256<<10), 0, pieces
-		if _, ok := b.(*s3); ok {
-			want *= 2 // for the checksum, too
-		}
+	const pieces = 16
+	store := buckettest.Start(t).Store()
+	store.S3.PartBytes = pieces * 256 << 10
+	for b, want := range map[Bucket]int{
+		open(t, store, Env{}):                          2 * pieces, // for the checksum, too
+		open(t, testFolder, Env{FS: vfstest.NewMem()}): pieces,
+	} {
+		data, pauses := randomBytes(pieces*256<<10), 0
 		check(t, b.Put(WithPause(t.Context(), func() { pauses++ }), "key", fileSection(t, data), int64(len(data))))
 		if pauses < want {
-			t.Errorf("%d pauses, want at least %d", pauses, want)
+			t.Errorf("%v: %d pauses, want at least %d", b, pauses, want)
 		}
 		wantObject(t, b, "key", data)
-	})
+	}
 }
