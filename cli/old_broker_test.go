@@ -107,7 +107,7 @@ func TestCommandsWithOldBrokers(t *testing.T) {
 		with := func(release *kversion.Versions) result {
 			return run(t, "", append(strings.Fields(tt.command), "--bootstrap-server", startOldBroker(t, c.Addr, release))...)
 		}
-		if got := with(tt.lacks); got.code != exit.Failed || !strings.Contains(got.err, "too old") || !strings.Contains(got.err, tt.says) || connect.MissingRequest.MatchString(got.err) {
+		if got := with(tt.lacks); got.code != exit.Failed || !strings.Contains(got.err, "too old") || !strings.Contains(got.err, tt.says) || connect.MissingRequest().MatchString(got.err) {
 			t.Errorf("%s: exit code %d and %q, want a plain error with %q", tt.command, got.code, got.err, tt.says)
 		}
 		if got := with(tt.has); strings.Contains(got.err, "too old") {
@@ -124,7 +124,7 @@ func TestDailyWorkWithKafka011(t *testing.T) {
 		"group list", "group describe g", "group reset-offsets g --all-topics --to-earliest --execute", "cluster",
 		"config alter topic t --add-config retention.ms=5000000", "config describe topic t", "topic trim t --empty --execute", "topic delete t",
 	} {
-		if got := run(t, "a\n", strings.Fields(command)...); got.code != 0 || connect.MissingRequest.MatchString(got.err) {
+		if got := run(t, "a\n", strings.Fields(command)...); got.code != 0 || connect.MissingRequest().MatchString(got.err) {
 			t.Errorf("%s: exit code %d and %q", command, got.code, got.err)
 		}
 	}

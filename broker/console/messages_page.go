@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"github.com/gracchus-mq/gracchus/admin/records"
 	"github.com/gracchus-mq/gracchus/broker/console/search"
 	"github.com/gracchus-mq/gracchus/internal/text"
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 	"github.com/gracchus-mq/gracchus/internal/text/timetext"
 )
 
@@ -233,11 +233,11 @@ func parseTime(text string) (time.Time, error) {
 	return t, nil
 }
 
-var groupedNumber = regexp.MustCompile(`^[+-]?\d{1,3}(,\d{3})+$`)
+var groupedNumber = lazyregexp.New(`^[+-]?\d{1,3}(,\d{3})+$`)
 
 // parseNumber reads a whole number from a form. It may have commas between thousands, as the pages write it.
 func parseNumber(text string) (int64, error) {
-	if groupedNumber.MatchString(text) {
+	if groupedNumber().MatchString(text) {
 		text = strings.ReplaceAll(text, ",", "")
 	}
 	return strconv.ParseInt(text, 10, 64)

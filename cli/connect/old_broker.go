@@ -2,14 +2,15 @@ package connect
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
 // MissingRequest matches kgo's error for a request that a broker does not know. kgo does not export that error.
-var MissingRequest = regexp.MustCompile(`(request \w+ has \d+ separate shard errors, first: )?broker is too old; the broker has already indicated it will not know how to handle the request`)
+var MissingRequest = lazyregexp.New(`(request \w+ has \d+ separate shard errors, first: )?broker is too old; the broker has already indicated it will not know how to handle the request`)
 
 // neededReleases has the oldest release of Kafka for each command that needs more than 0.11.
 var neededReleases = map[string]string{
@@ -27,7 +28,7 @@ var neededReleases = map[string]string{
 
 // withNeededRelease adds the release that a command needs to the error of a broker that is too old.
 func withNeededRelease(cmd *cobra.Command, err error) error {
-	if err == nil || !MissingRequest.MatchString(err.Error()) {
+	if err == nil || !MissingRequest().MatchString(err.Error()) {
 		return err
 	}
 	for c := cmd; c.HasParent(); c = c.Parent() {
@@ -41,5 +42,5 @@ func withNeededRelease(cmd *cobra.Command, err error) error {
 
 // PlainMissingRequest replaces kgo's text for a request that a broker does not know.
 func PlainMissingRequest(text string) string {
-	return MissingRequest.ReplaceAllLiteralString(text, "the brokers are too old for this")
+	return MissingRequest().ReplaceAllLiteralString(text, "the brokers are too old for this")
 }

@@ -116,4 +116,5 @@ var layers = []string{
 	"internal/release internal/telemetry/loglimit internal/telemetry/metrics internal/testkit/race",
 	"internal/sys/async internal/sys/budget internal/sys/growstack internal/sys/inproc internal/sys/mounts internal/sys/sysmon internal/sys/yield",
 	"internal/text internal/text/bom internal/text/timetext",
+	"internal/text/lazyregexp",
 }

@@ -6,13 +6,13 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
 // conf has the settings of a krb5.conf that matter to a broker.
@@ -140,7 +140,7 @@ func unquote(value string) string {
 	return value
 }
 
-var includable = regexp.MustCompile(`^([A-Za-z0-9_-]+|[^.].*\.conf)$`)
+var includable = lazyregexp.New(`^([A-Za-z0-9_-]+|[^.].*\.conf)$`)
 
 func (p *confParser) include(directive, path string, depth int) error {
 	if directive == "include" {
@@ -151,7 +151,7 @@ func (p *confParser) include(directive, path string, depth int) error {
 		return fmt.Errorf("the Kerberos settings cannot be read: %w", err)
 	}
 	for _, e := range entries { // in the order of their names
-		if includable.MatchString(e.Name()) && !e.IsDir() {
+		if includable().MatchString(e.Name()) && !e.IsDir() {
 			if err := p.file(filepath.Join(path, e.Name()), depth+1); err != nil {
 				return err
 			}
@@ -217,7 +217,7 @@ func withPort(host string) string {
 	return net.JoinHostPort(strings.Trim(host, "[]"), "88")
 }
 
-var durationSyntax = regexp.MustCompile(`^(?:(\d+)d)?\s*(?:(\d+)h)?\s*(?:(\d+)m)?\s*(?:(\d+)s?)?$`)
+var durationSyntax = lazyregexp.New(`^(?:(\d+)d)?\s*(?:(\d+)h)?\s*(?:(\d+)m)?\s*(?:(\d+)s?)?$`)
 
 // parseDuration parses a duration of krb5.conf, such as 300, 1d 2h 3m 4s or 1:30:00.
 func parseDuration(text string) (time.Duration, error) {
@@ -225,7 +225,7 @@ func parseDuration(text string) (time.Duration, error) {
 	units := []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second}
 	if strings.Contains(text, ":") {
 		parts, units = strings.Split(text, ":"), units[1:]
-	} else if m := durationSyntax.FindStringSubmatch(strings.ToLower(text)); m != nil {
+	} else if m := durationSyntax().FindStringSubmatch(strings.ToLower(text)); m != nil {
 		parts = m[1:]
 	}
 	var sum time.Duration

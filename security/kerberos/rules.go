@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 	"github.com/gracchus-mq/gracchus/security/internal/javaregexp"
 )
 
@@ -29,7 +30,7 @@ type rule struct {
 	changeCase func(string) string
 }
 
-var ruleSyntax = regexp.MustCompile(`^(?:(DEFAULT)|RULE:\[(\d*):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?(L|U)?)$`)
+var ruleSyntax = lazyregexp.New(`^(?:(DEFAULT)|RULE:\[(\d*):([^\]]*)\](?:\(([^)]*)\))?(?:s/([^/]*)/([^/]*)/(g)?)?/?(L|U)?)$`)
 
 // parseRules parses rules. nil means DEFAULT. As in Kafka, an empty list matches no principal.
 func parseRules(defaultRealm string, texts []string) (rules, error) {
@@ -48,7 +49,7 @@ func parseRules(defaultRealm string, texts []string) (rules, error) {
 }
 
 func parseRule(text string) (r rule, err error) {
-	at := ruleSyntax.FindStringSubmatchIndex(text)
+	at := ruleSyntax().FindStringSubmatchIndex(text)
 	if at == nil {
 		return r, fmt.Errorf("write DEFAULT or RULE:[1:$1](expression)s/expression/replacement/")
 	}

@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 	"github.com/gracchus-mq/gracchus/security/internal/javaregexp"
 )
 
@@ -25,8 +26,8 @@ type rule struct {
 const rulePattern = `(DEFAULT)|RULE:((\\.|[^\\/])*)/((\\.|[^\\/])*)/([LU]?).*?|(.*?)`
 
 var (
-	ruleSplitter = regexp.MustCompile(`\s*(` + rulePattern + `)\s*(,\s*|$)`)
-	ruleParser   = regexp.MustCompile(`^(?:` + rulePattern + `)`)
+	ruleSplitter = lazyregexp.New(`\s*(` + rulePattern + `)\s*(,\s*|$)`)
+	ruleParser   = lazyregexp.New(`^(?:` + rulePattern + `)`)
 )
 
 func parseRules(text string) (rules, error) {
@@ -34,9 +35,9 @@ func parseRules(text string) (rules, error) {
 		return nil, nil
 	}
 	all := rules{} // as in Kafka, a list without rules matches no subject
-	for _, found := range ruleSplitter.FindAllStringSubmatch(strings.TrimSpace(text), -1) {
+	for _, found := range ruleSplitter().FindAllStringSubmatch(strings.TrimSpace(text), -1) {
 		one := found[1]
-		m := ruleParser.FindStringSubmatch(one)
+		m := ruleParser().FindStringSubmatch(one)
 		switch {
 		case m == nil || len(m[0]) != len(one):
 			return nil, fmt.Errorf("%q is not a rule: write DEFAULT or RULE:pattern/replacement/, then nothing, L or U", one)
@@ -72,12 +73,12 @@ func newRule(pattern, replacement, letters string) (r rule, err error) {
 }
 
 // escapeOrGroup matches an escaped character, or $ and the first digit of a group.
-var escapeOrGroup = regexp.MustCompile(`\\.|\$[0-9]`)
+var escapeOrGroup = lazyregexp.New(`\\.|\$[0-9]`)
 
 // escapeMissingGroups turns the number of a missing group into ordinary text. Kafka does so if the
 // pattern has groups at all.
 func escapeMissingGroups(replacement string, groups int) string {
-	return escapeOrGroup.ReplaceAllStringFunc(replacement, func(s string) string {
+	return escapeOrGroup().ReplaceAllStringFunc(replacement, func(s string) string {
 		if s[0] == '$' && groups > 0 && int(s[1]-'0') > groups {
 			return `\` + s
 		}

@@ -5,21 +5,21 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
 // bitnamiOptions matches the variables that Bitnami's scripts read themselves. Its other variables begin
 // with KAFKA_CFG_ and stand for properties.
-var bitnamiOptions = regexp.MustCompile(`^(ALLOW_PLAINTEXT_LISTENER|KAFKA_(` +
+var bitnamiOptions = lazyregexp.New(`^(ALLOW_PLAINTEXT_LISTENER|KAFKA_(` +
 	`MOUNTED_CONF_DIR|EXTRA_FLAGS|CERTIFICATE_PASSWORD|TLS_(TYPE|TRUSTSTORE_FILE|(\w+_)?CLIENT_AUTH|INTER_BROKER_AUTH|CONTROLLER_AUTH)|` +
 	`(INTER_BROKER|BROKER|CONTROLLER|ZOOKEEPER)_(USER|PASSWORD)|CLIENT_(USERS|PASSWORDS|LISTENER|LISTENER_NAME|SASL_MECHANISM)|` +
 	`ZOOKEEPER_(PROTOCOL|BOOTSTRAP_SCRAM_USERS|TLS_(TYPE|VERIFY_HOSTNAME|KEYSTORE_PASSWORD|TRUSTSTORE_PASSWORD|TRUSTSTORE_FILE))))$`)
 
-func isBitnamiOption(variable string) bool { return bitnamiOptions.MatchString(variable) }
+func isBitnamiOption(variable string) bool { return bitnamiOptions().MatchString(variable) }
 
 // bitnamiAliases has older names of Bitnami's variables, with the present ones.
 var bitnamiAliases = map[string]string{
@@ -119,7 +119,7 @@ func (c *Container) checkAgainstBitnamiFile(found map[string]string) error {
 		return nil
 	}
 	for _, property := range slices.Sorted(maps.Keys(found)) {
-		if c.value(property) != strings.TrimSpace(found[property]) && (c.has(property) || dataWords.MatchString(property)) {
+		if c.value(property) != strings.TrimSpace(found[property]) && (c.has(property) || dataWords().MatchString(property)) {
 			return fmt.Errorf("%s differs from %s in %s. Bitnami's image ignores variables beside this file: remove the variable, or put its value into the file", c.sources[property], property, c.bitnamiFile)
 		}
 	}

@@ -5,14 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
 const clientAuth = "ssl.client.auth"
 
-var listenerClientAuth = regexp.MustCompile(`^KAFKA_TLS_(?:(\w+)_CLIENT_AUTH|INTER_BROKER_AUTH)$`)
+var listenerClientAuth = lazyregexp.New(`^KAFKA_TLS_(?:(\w+)_CLIENT_AUTH|INTER_BROKER_AUTH)$`)
 
 func (c *Container) tlsListeners() []listener {
 	return slices.DeleteFunc(c.listeners(), func(l listener) bool { return !l.hasTLS() })
@@ -23,7 +24,7 @@ func (c *Container) addClientAuth() error {
 	const general = "KAFKA_TLS_CLIENT_AUTH"
 	listeners := c.tlsListeners()
 	for _, variable := range slices.Sorted(maps.Keys(c.env)) {
-		m := listenerClientAuth.FindStringSubmatch(variable)
+		m := listenerClientAuth().FindStringSubmatch(variable)
 		if m == nil || c.env[variable] == "" || slices.Contains(c.controllerNames(), m[1]) {
 			continue
 		}

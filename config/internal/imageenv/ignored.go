@@ -4,19 +4,20 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
 var (
-	securityWords = regexp.MustCompile(`(^|[._-])(ssl|m?tls|sasl|jaas|scram|o?auth\w*|acls?|security|passwords?|secrets?|credentials|users?|username|` +
+	securityWords = lazyregexp.New(`(^|[._-])(ssl|m?tls|sasl|jaas|scram|o?auth\w*|acls?|security|passwords?|secrets?|credentials|users?|username|` +
 		`keystore|truststore|cert\w*|kerberos|principal|encrypt\w*)($|[._-])`)
-	dataWords = regexp.MustCompile(`(^|[._-])(dirs?|data|retention|cleanup|flush|insync|isr|unclean|replication)($|[._-])`)
+	dataWords = lazyregexp.New(`(^|[._-])(dirs?|data|retention|cleanup|flush|insync|isr|unclean|replication)($|[._-])`)
 )
 
 func concernsSecurityOrData(property string) bool {
-	return securityWords.MatchString(property) || dataWords.MatchString(property)
+	return securityWords().MatchString(property) || dataWords().MatchString(property)
 }
 
 // otherPrograms are the prefixes of settings for what Kafka 3.9 does not have either: Confluent's server
@@ -60,7 +61,7 @@ func (c *Container) checkListenerVariables() error {
 	for _, property := range slices.Sorted(maps.Keys(c.sources)) {
 		rest, ok := strings.CutPrefix(property, forListener)
 		listener, _, _ := strings.Cut(rest, ".")
-		if ok && securityWords.MatchString(rest) && !slices.Contains(names, strings.ToUpper(listener)) {
+		if ok && securityWords().MatchString(rest) && !slices.Contains(names, strings.ToUpper(listener)) {
 			return fmt.Errorf("%s is for the listener %s, and there is none with this name: correct the variable, or remove it", c.sources[property], strings.ToUpper(listener))
 		}
 	}

@@ -3,12 +3,12 @@ package imageenv
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/gracchus-mq/gracchus/internal/java/jvm"
 	"github.com/gracchus-mq/gracchus/internal/java/properties"
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
 // forJava are variables that configure Java, or Kafka's logging library.
@@ -24,10 +24,10 @@ var noProperties = []string{jvm.Variable, "KAFKA_VERSION", "KAFKA_HOME", "KAFKA_
 var emptyIsUnset = []string{"log.dirs", "listeners", "advertised.listeners", "broker.id", "node.id", "zookeeper.connect"}
 
 // serviceLink matches the variables that Kubernetes sets for each service, such as one named kafka-ssl.
-var serviceLink = regexp.MustCompile(`^KAFKA_(SERVICE_|PORT_|.*_SERVICE_(HOST$|PORT)|.*_PORT_\d+_(TCP|UDP|SCTP))`)
+var serviceLink = lazyregexp.New(`^KAFKA_(SERVICE_|PORT_|.*_SERVICE_(HOST$|PORT)|.*_PORT_\d+_(TCP|UDP|SCTP))`)
 
 func isServiceLink(name, value string) bool {
-	return serviceLink.MatchString(name) || strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")
+	return serviceLink().MatchString(name) || strings.HasSuffix(name, "_PORT") && strings.Contains(value, "://")
 }
 
 // propertyOf returns the property that an environment variable stands for, or "". One underscore is a
@@ -133,11 +133,11 @@ func (c *Container) correctName(property string) string {
 	for _, item := range slices.Sorted(slices.Values(split(strings.ToLower(strings.Join(lists, ",")), ", \n"))) {
 		listener, _, _ := strings.Cut(item, ":")
 		base, ok := strings.CutPrefix(rest, strings.NewReplacer("_", ".", "-", ".").Replace(listener)+".")
-		if ok && c.in.IsProperty(mechanismPrefix.ReplaceAllString(base, "")) {
+		if ok && c.in.IsProperty(mechanismPrefix().ReplaceAllString(base, "")) {
 			return forListener + listener + "." + base
 		}
 	}
 	return forListener + rest
 }
 
-var mechanismPrefix = regexp.MustCompile(`^(plain|scram-sha-256|scram-sha-512|gssapi|oauthbearer)\.`)
+var mechanismPrefix = lazyregexp.New(`^(plain|scram-sha-256|scram-sha-512|gssapi|oauthbearer)\.`)

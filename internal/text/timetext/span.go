@@ -3,10 +3,11 @@ package timetext
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
 // The forms of times, for help texts and errors.
@@ -29,16 +30,16 @@ func ParseTimeOrAgo(text string, now time.Time) (time.Time, error) {
 }
 
 var (
-	days    = regexp.MustCompile(`^(\d+(?:\.\d+)?)d(.*)$`)
-	goSpan  = regexp.MustCompile(`^(?:\d+(?:\.\d+)?(?:ns|us|ms|s|m|h))+$`)
-	isoSpan = regexp.MustCompile(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$`)
+	days    = lazyregexp.New(`^(\d+(?:\.\d+)?)d(.*)$`)
+	goSpan  = lazyregexp.New(`^(?:\d+(?:\.\d+)?(?:ns|us|ms|s|m|h))+$`)
+	isoSpan = lazyregexp.New(`^P(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$`)
 )
 
 // ParseSpan reads Go's durations, also with days, and those of ISO 8601, which Kafka's tools take.
 func ParseSpan(text string) (time.Duration, error) {
 	wrong := fmt.Errorf("%q is no time span; write 90m, 12h, 7d or PT1H30M", text)
 	tooLong := fmt.Errorf("%q %w", text, errLongSpan)
-	if parts := isoSpan.FindStringSubmatch(strings.ToUpper(text)); parts != nil && len(text) > 2 {
+	if parts := isoSpan().FindStringSubmatch(strings.ToUpper(text)); parts != nil && len(text) > 2 {
 		var total time.Duration
 		for i, unit := range []time.Duration{24 * time.Hour, time.Hour, time.Minute, time.Second} {
 			if parts[i+1] == "" {
@@ -53,7 +54,7 @@ func ParseSpan(text string) (time.Duration, error) {
 		return total, nil
 	}
 	var total time.Duration
-	if parts := days.FindStringSubmatch(text); parts != nil {
+	if parts := days().FindStringSubmatch(text); parts != nil {
 		n, err := strconv.ParseFloat(parts[1], 64)
 		if err != nil || n > MaxSpan.Hours()/24 {
 			return 0, tooLong
@@ -64,7 +65,7 @@ func ParseSpan(text string) (time.Duration, error) {
 		}
 	}
 	rest, err := time.ParseDuration(text)
-	if rest > MaxSpan || err != nil && goSpan.MatchString(text) {
+	if rest > MaxSpan || err != nil && goSpan().MatchString(text) {
 		return 0, tooLong
 	}
 	if err != nil || rest < 0 {

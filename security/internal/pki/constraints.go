@@ -7,9 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/gracchus-mq/gracchus/internal/text/lazyregexp"
 )
 
 // crypto/x509 applies name constraints only to the host names, addresses, mailboxes and URIs among the
@@ -150,7 +151,7 @@ func checkName[T any](name string, permitted, excluded []T, contains func(T) boo
 }
 
 var (
-	hostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]*(\.[A-Za-z0-9][A-Za-z0-9-]*)*$`)
+	hostName = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9-]*(\.[A-Za-z0-9][A-Za-z0-9-]*)*$`)
 	oidEmail = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 9, 1}
 )
 
@@ -162,7 +163,7 @@ func checkSubjectAsHost(ca, c *x509.Certificate, role Role) (err error) {
 		if len(c.IPAddresses) == 0 {
 			err = checkName(name, ca.PermittedIPRanges, ca.ExcludedIPRanges, func(n *net.IPNet) bool { return n.Contains(ip) })
 		}
-	} else if len(c.DNSNames) == 0 && (hostName.MatchString(name) || role != Client && name != "") {
+	} else if len(c.DNSNames) == 0 && (hostName().MatchString(name) || role != Client && name != "") {
 		// The common name of a server can match a host even if it is not a valid host name: "*.example.com".
 		err = checkName(name, ca.PermittedDNSDomains, ca.ExcludedDNSDomains, func(domain string) bool { return inDomain(name, domain) })
 	}
