@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
+	"github.com/gracchus-mq/gracchus/internal/testkit/simnet"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
 )
@@ -122,6 +124,36 @@ func TestTieredCopyQuota(t *testing.T) {
 			c.t.Error("the metrics lack the pauses")
 		}
 	}, quota+"=75")
+}
+
+// The quota puts ten seconds between the uploads. Producers write before the first one only.
+func TestTieredUploadsPauseForProducers(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		noJitter := simnet.Quality{Delay: time.Millisecond}
+		c.net.SetQuality(brokerMachine(1), storeMachine, noJitter)
+		c.net.SetQuality(storeMachine, brokerMachine(1), noJitter)
+		var mu sync.Mutex
+		var puts []time.Time
+		c.store.Inject(func(r *http.Request) (none buckettest.Fault) {
+			mu.Lock()
+			defer mu.Unlock()
+			if r.Method == http.MethodPut && strings.HasPrefix(buckettest.Key(r), simTopic+"-") {
+				puts = append(puts, time.Now())
+			}
+			return none
+		})
+		c.write("kept", 25)
+		c.has(0, 20, 2)
+		mu.Lock()
+		times := slices.Clone(puts)
+		mu.Unlock()
+		if len(times) != 6 {
+			c.t.Fatalf("the store got %d objects, want 6", len(times))
+		}
+		if busy, quiet := times[2].Sub(times[0]), times[5].Sub(times[3]); busy <= quiet {
+			c.t.Errorf("an upload took %v with producers, and %v without", busy, quiet)
+		}
+	}, "remote.log.manager.copy.max.bytes.per.second=75")
 }
 
 func TestTieredUploadAfterAnAge(t *testing.T) {

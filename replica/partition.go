@@ -53,6 +53,7 @@ type shared struct {
 
 	// What has happened since the start.
 	topics                      topics
+	producers                   producerMonitor
 	refusals                    refusals
 	replicatedIn, replicatedOut metrics.Counter // bytes
 	isrs                        isrCounters

@@ -119,7 +119,7 @@ func (c *copier) copyNext(ctx context.Context, r *round) (copied bool, err error
 	if s == nil {
 		return false, err
 	}
-	pacer := newPacer(s, r.log.EndOffset, r.segments.copiers, func() bool { return r.segments.producers.active(r.replicas) })
+	pacer := newPacer(s, r.log.EndOffset, r.segments.copiers, r.replicas.ProducersActive)
 	s.Custom, c.err = r.segments.upload(bucket.WithPause(ctx, pacer.pause), s, objects.Files{
 		Log: files.Log, OffsetIndex: files.OffsetIndex, TimeIndex: files.TimeIndex, Snapshot: files.Snapshot, Epochs: files.Epochs, TxnIndex: files.TxnIndex,
 	})

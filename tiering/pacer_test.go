@@ -5,7 +5,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gracchus-mq/gracchus/config/remoteconfig"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
@@ -38,29 +37,4 @@ func TestPacer(t *testing.T) {
 			}
 		})
 	}
-}
-
-type bytesByTopic map[string]int64
-
-func (b bytesByTopic) Activity(yield func(string, int64, int64)) int64 {
-	for topic, in := range b {
-		yield(topic, in, 0)
-	}
-	return 0
-}
-
-func TestProducerMonitorIgnoresUploads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var m producerMonitor
-		written := bytesByTopic{}
-		for _, topic := range []string{"orders", remoteconfig.MetadataTopicName, "orders"} {
-			written[topic]++
-			for range 2 {
-				if got := m.active(written); got != (topic == "orders") {
-					t.Errorf("active is %v after a write to %s", got, topic)
-				}
-			}
-			time.Sleep(producerCheckInterval)
-		}
-	})
 }

@@ -30,7 +30,6 @@ type segmentStore struct {
 
 	copiers, expirers, searches *pool
 	quota                       *copyQuota
-	producers                   producerMonitor
 	stats                       *stats
 }
 
