@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/internal/testkit/race"
+	"github.com/gracchus-mq/gracchus/protocol/sharestatus"
 	"github.com/gracchus-mq/gracchus/protocol/tierstatus"
 	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/storage/remote/bucket/buckettest"
@@ -42,6 +43,9 @@ func (c *tieredCase) loseWhileDenied(lost ...string) {
 			c.t.Errorf("request %d: %v", i, err)
 		}
 	}
+	if jobs := c.parts().shares.Peek(c.t.Context(), "workers", &sharestatus.JobsQuery{Topic: simTopic}); !strings.Contains(jobs.Unavailable, "not led by this broker") {
+		c.t.Errorf("a queue got %+v", jobs)
+	}
 }
 
 // continues checks that new records follow the 30 uploaded ones of fill.
@@ -65,6 +69,19 @@ func TestTieredLostLogContinues(t *testing.T) {
 			c.continues(0, values)
 		})
 	}
+}
+
+func TestTieredLostLogMovesToAnotherDirectory(t *testing.T) {
+	runTiered(t, 1, func(c *tieredCase) {
+		values := c.fill()
+		c.loseWhileDenied(c.leader.dirOf(simPartition(0)) + "/t-0")
+		to := c.leader.move(simPartition(0))
+		time.Sleep(someRounds)
+		c.loseWhileDenied()
+		c.store.Inject(nil)
+		c.await("the move ends", func() bool { return c.leader.dirOf(simPartition(0)) == to })
+		c.continues(0, values)
+	}, "log.dirs=/a,/b")
 }
 
 func TestTieredLostLogOnAllBrokers(t *testing.T) {
