@@ -3,13 +3,14 @@ package tiering
 import (
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 )
 
 const (
 	// While there are producers, an upload sleeps for uploadPause after each uploadSlice of work.
 	uploadSlice = 100 * time.Microsecond
-	uploadPause = 200 * time.Microsecond
+	uploadPause = 700 * time.Microsecond
 )
 
 // pacer makes one upload give way to producers. It sleeps, because Go looks for new requests mainly when a processor
@@ -32,7 +33,7 @@ func newPacer(s *remote.Segment, endOffset func() int64, copiers *pool, producer
 // pause is for bucket.WithPause.
 func (p *pacer) pause() {
 	if time.Since(p.resumedAt) >= uploadSlice && p.copiers.idle() > 0 && p.endOffset() < p.hurryAt && p.producersActive() {
-		time.Sleep(uploadPause)
+		yield.Pause(uploadPause)
 		p.resumedAt = time.Now()
 	}
 }

@@ -1,6 +1,10 @@
 package server
 
-import "time"
+import (
+	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/yield"
+)
 
 // A consumer that reads a backlog from the disk could take all that the disk and a processor give. Producers
 // would then wait behind it. So while there are producers, such a consumer gets its responses in small pieces,
@@ -10,8 +14,9 @@ const (
 	backlogRate = 384 << 20
 	// backlogPiece is how many bytes are sent before other threads get their turn.
 	backlogPiece = 128 << 10
-	// lentPiece is how many bytes from tiered storage are sent between two pauses.
-	lentPiece = 384 << 10
+	// A sender sleeps for lentPause after each lentPiece bytes from tiered storage.
+	lentPiece = 128 << 10
+	lentPause = 300 * time.Microsecond
 	// producerTimeout is how long producers count as active after a request.
 	producerTimeout = time.Second
 )
@@ -72,6 +77,6 @@ func (s *sender) paceLent(file Lender, n int) {
 	if s.lent += int32(n); s.lent >= lentPiece {
 		s.lent = 0
 		file.GiveWay()
-		time.Sleep(backlogTime(lentPiece) / 2)
+		yield.Pause(lentPause)
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// stepPages is how many pages a load reads before consumers get them.
+	// stepPages is how many pages a load reads at most before consumers get them.
 	stepPages = 8
 	// A request for a plain segment asks for requestGrowth times what its consumer has read, but at most for
 	// maxRequest bytes. Several loads read the response, so that only the first waits for the store.
@@ -178,7 +178,7 @@ func (l *load) closeBody() {
 
 // step reads and checks some pages.
 func (l *load) step() error {
-	to := min(l.to, l.body.end, l.filled+stepPages*pageSize)
+	to := min(l.to, l.body.end, l.filled+l.cache.turns.size())
 	defer l.cache.turns.take(to - l.filled)()
 	b := l.grow(to)
 	var readErr, checkErr error

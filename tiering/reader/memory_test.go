@@ -180,6 +180,9 @@ func TestLoadsPauseOnlyWhileThereAreProducers(t *testing.T) {
 			if got := time.Since(began); got != want {
 				t.Errorf("the loads have paused for %v, want %v", got, want)
 			}
+			if small := turns.size() == pauseEvery; small != (want > 0) {
+				t.Errorf("a turn has %d bytes, with pauses of %v", turns.size(), want)
+			}
 			time.Sleep(giveWayFor)
 		}
 	})

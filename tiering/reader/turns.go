@@ -4,6 +4,8 @@ import (
 	"runtime"
 	"sync/atomic"
 	"time"
+
+	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 )
 
 const (
@@ -11,8 +13,8 @@ const (
 	maxTurn = time.Millisecond
 	// For giveWayFor after a sign of producers, a turn stays unused for turnPause after each pauseEvery bytes.
 	giveWayFor = time.Second
-	turnPause  = 500 * time.Microsecond
-	pauseEvery = 512 << 10
+	turnPause  = 300 * time.Microsecond
+	pauseEvery = 128 << 10
 )
 
 // turns let loads use half of the processors. Go looks for new requests mainly when a processor has nothing to run. So
@@ -28,17 +30,30 @@ func newTurns() *turns { return &turns{taken: make(chan struct{}, max(runtime.GO
 // giveWay notes that there are producers.
 func (t *turns) giveWay() { t.producersAt.Store(new(time.Now())) }
 
-// take waits for a turn in which to read n bytes, and returns the function that ends it.
+func (t *turns) givingWay() bool {
+	at := t.producersAt.Load()
+	return at != nil && time.Since(*at) < giveWayFor
+}
+
+// size returns how many bytes a load reads in one turn.
+func (t *turns) size() int64 {
+	if t.givingWay() {
+		return pauseEvery
+	}
+	return stepPages * pageSize
+}
+
+// take waits for a turn in which to read n bytes, and returns the function that ends it. That function may pause.
 func (t *turns) take(n int64) (end func()) {
 	t.taken <- struct{}{}
 	free := time.AfterFunc(maxTurn, func() { <-t.taken })
 	return func() {
-		switch at := t.producersAt.Load(); {
-		case !free.Stop():
-		case at != nil && time.Since(*at) < giveWayFor && t.bytes.Add(n)%pauseEvery < n:
-			free.Reset(turnPause)
-		default:
-			<-t.taken
+		if !free.Stop() {
+			return
 		}
+		if t.givingWay() && t.bytes.Add(n)%pauseEvery < n {
+			yield.Pause(turnPause)
+		}
+		<-t.taken
 	}
 }
