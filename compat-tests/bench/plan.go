@@ -61,6 +61,7 @@ type scale struct {
 
 	remoteSegments int // at a start, before they grow tenfold
 	tieredWarmUps  int // turns in which Kafka warms up its tiered storage, at most
+	tieredRounds   int // of producing during an upload and a remote read
 }
 
 // scales returns the scales by name. tiny only checks that the benchmark works.
@@ -75,7 +76,7 @@ func scales() map[string]scale {
 			batchedMessages: 100000, singleMessages: 20000, jvmHeat: 35 * time.Second, timerDelay: time.Second, waitingTimers: 10e6, dedupIDs: 1e6,
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 1500 * time.Millisecond, crowdHeat: 15 * time.Second,
-			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second, remoteSegments: 1e5, tieredWarmUps: 30,
+			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second, remoteSegments: 1e5, tieredWarmUps: 30, tieredRounds: 7,
 		},
 		"full": {
 			name: "full", rounds: 5, warmUps: 4, every: 1, heat: 200e6, smallBatches: 60e6, largeBatches: 250e6, writing: 17, reading: 25, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
@@ -86,7 +87,7 @@ func scales() map[string]scale {
 			batchedMessages: 200000, singleMessages: 50000, jvmHeat: 2 * time.Minute, timerDelay: time.Second, waitingTimers: 10e6, dedupIDs: 10e6,
 			queuedMessages: 5000, longBacklog: 1e6,
 			clients: 1000, crowd: 4 * time.Second, crowdHeat: 30 * time.Second,
-			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredWarmUps: 30,
+			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredWarmUps: 30, tieredRounds: 13,
 		},
 		"tiny": {
 			name: "tiny", rounds: 1, warmUps: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, writing: 1, reading: 1, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
@@ -97,7 +98,7 @@ func scales() map[string]scale {
 			batchedMessages: 1000, singleMessages: 100, timerDelay: 50 * time.Millisecond, waitingTimers: 10000, dedupIDs: 10000,
 			queuedMessages: 50, longBacklog: 2000,
 			clients: 20, crowd: time.Millisecond, diskless: true,
-			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond, remoteSegments: 100, tieredWarmUps: 1,
+			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond, remoteSegments: 100, tieredWarmUps: 1, tieredRounds: 1,
 		},
 	}
 }

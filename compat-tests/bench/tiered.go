@@ -231,7 +231,7 @@ func measureSlowStore(b *bench, s *store) error {
 // virtual machine may stall in some of them when it reclaims the freed memory. It ends the brokers.
 func measureBusyTier(b *bench, _ *store) error {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(runtime.NumCPU() + 2)) // as in backgroundScenario
-	return backgroundCell(b, chore{name: busyTierCell, rounds: 3*b.scale.rounds - 2, start: func(b *bench, subject, topic string) (nextEpisode, error) {
+	return backgroundCell(b, chore{name: busyTierCell, rounds: b.scale.tieredRounds, start: func(b *bench, subject, topic string) (nextEpisode, error) {
 		c := b.running[subject]
 		remote, err := fillRemote(b, c, 1, copiedSegments, b.scale.backlog)
 		return func() (episode, error) {

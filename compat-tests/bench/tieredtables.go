@@ -19,6 +19,7 @@ func tieredRows() []tieredRow {
 		{"resident until then, at most: MB", slowStoreCell, tieredPeak, nil},
 		{"p99 of a produce when quiet, ms", busyTierCell, quietP99, both},
 		{"the same during an upload and a remote read", busyTierCell, p99, both},
+		{"the faster of these two transfers: MB/s", busyTierCell, choreSpeed, both},
 		{"start with 100,000 remote segments: s", fewRemoteCell, untilLoaded, nil},
 		{"the same with a million", manyRemoteCell, untilLoaded, nil},
 		{"resident with 100,000, at most: MB", fewRemoteCell, tieredPeak, nil},
