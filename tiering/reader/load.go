@@ -8,6 +8,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/sysmon"
 	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 	"github.com/gracchus-mq/gracchus/storage/remote"
 	"github.com/gracchus-mq/gracchus/storage/remote/objects"
@@ -184,6 +185,7 @@ func (l *load) step() error {
 	var readErr, checkErr error
 	l.marks = l.marks[:0]
 	for l.filled < to && readErr == nil && checkErr == nil {
+		sysmon.Enter()
 		var n int
 		n, readErr = io.ReadFull(l.body, b.piece(l.filled, to))
 		l.filled += int64(n)
