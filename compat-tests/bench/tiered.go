@@ -200,7 +200,7 @@ func measureCopies(b *bench, s *store) error {
 		return err
 	}
 	turns := b.turns(func(c cluster) (Values, error) { return copyOnce(b, c) })
-	rounds, err := b.rounds(copyCell, b.scale.rounds, append(turns, turn{theFloor, func() (Values, error) { return f.copyOnce(s, local) }}))
+	rounds, err := b.rounds(copyCell, b.scale.tieredRounds, append(turns, turn{theFloor, func() (Values, error) { return f.copyOnce(s, local) }}))
 	b.add(Cell{Name: copyCell, Rounds: rounds})
 	return errors.Join(err, b.drop(b.running[ours], local.name))
 }
