@@ -13,8 +13,9 @@ import (
 type Table struct {
 	partition Partition
 
-	mu      sync.RWMutex
-	byID    map[SegmentID]*Segment
+	mu sync.RWMutex
+	// byID has no pointers. The garbage collector would follow them in random order, which is slow in a large table.
+	byID    map[SegmentID]offsetRange
 	ordered []*Segment // by compareSegments
 	// widest is the largest End − Start so far. It limits the search for the segments that have an offset.
 	widest  int64
@@ -22,6 +23,9 @@ type Table struct {
 	deleted map[int32]int64 // for each epoch, the highest offset of a finished copy that was deleted
 	totals  Totals
 }
+
+// offsetRange has the Start and End of a segment.
+type offsetRange struct{ start, end int64 }
 
 // Totals counts the segments whose copy is finished.
 type Totals struct{ Segments, Bytes int64 }
@@ -37,7 +41,7 @@ func (t *Table) Partition() *Partition { return &t.partition }
 func (t *Table) Apply(r Record) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	switch s := t.byID[r.ID]; {
+	switch s := t.segment(r.ID); {
 	case s == nil && r.State == CopyStarted:
 		t.add(r.Segment)
 	case s == nil || r.State <= s.State:
@@ -50,10 +54,10 @@ func (t *Table) Apply(r Record) {
 
 func (t *Table) add(s Segment) {
 	if t.byID == nil {
-		t.byID = map[SegmentID]*Segment{}
+		t.byID = map[SegmentID]offsetRange{}
 	}
 	s.Partition = &t.partition
-	t.byID[s.ID] = &s
+	t.byID[s.ID] = offsetRange{s.Start, s.End}
 	t.ordered = slices.Insert(t.ordered, t.position(&s), &s)
 	t.widest = max(t.widest, s.End-s.Start)
 }
@@ -64,7 +68,7 @@ func (t *Table) update(old *Segment, state State, custom []byte) {
 	if custom != nil {
 		s.Custom = custom
 	}
-	t.byID[s.ID], t.ordered[t.position(old)] = &s, &s
+	t.ordered[t.position(old)] = &s
 	switch {
 	case state == CopyFinished:
 		t.totals = Totals{t.totals.Segments + 1, t.totals.Bytes + int64(s.Size)}
@@ -105,8 +109,7 @@ func (t *Table) position(s *Segment) int {
 	case t.ordered[n-1] == s:
 		return n - 1
 	}
-	i, _ := slices.BinarySearchFunc(t.ordered, s, compareSegments)
-	return i
+	return sort.Search(len(t.ordered), func(i int) bool { return compareSegments(t.ordered[i], s) >= 0 })
 }
 
 func compareSegments(a, b *Segment) int {
@@ -120,7 +123,18 @@ func compareSegments(a, b *Segment) int {
 func (t *Table) Segment(id SegmentID) *Segment {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
-	return t.byID[id]
+	return t.segment(id)
+}
+
+func (t *Table) segment(id SegmentID) *Segment {
+	if n := len(t.ordered); n > 0 && t.ordered[n-1].ID == id {
+		return t.ordered[n-1]
+	}
+	offsets, ok := t.byID[id]
+	if !ok {
+		return nil
+	}
+	return t.ordered[t.position(&Segment{ID: id, Start: offsets.start, End: offsets.end})]
 }
 
 // Segments returns the segments of all states, in the order of their offsets.
