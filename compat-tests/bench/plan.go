@@ -61,7 +61,7 @@ type scale struct {
 
 	remoteSegments int // at a start, before they grow tenfold
 	tieredWarmUps  int // turns in which Kafka warms up its tiered storage, at most
-	tieredRounds   int // of uploads and remote reads, alone and beside producers
+	tieredRounds   int // of uploads, remote reads, and starts with remote segments
 }
 
 // scales returns the scales by name. tiny only checks that the benchmark works.

@@ -60,7 +60,10 @@ func measureRemoteStart(b *bench, s *store, cell string, segments int) error {
 			return Values{untilLoaded: took.Seconds(), tieredPeak: float64(m.peak) / 1e6}, err
 		}})
 	}
-	rounds, err := b.rounds(cell, b.scale.rounds, turns)
+	if err := writeBack(b); err != nil {
+		return err
+	}
+	rounds, err := b.rounds(cell, b.scale.tieredRounds, turns)
 	b.add(Cell{Name: cell, Rounds: rounds})
 	return err
 }
