@@ -183,7 +183,7 @@ func scenarios() []scenario {
 		},
 		{
 			name: "tiered", about: "tiered storage: uploads, remote reads, a slow store, a start with a million remote segments",
-			quick: 14 * time.Minute, full: 45 * time.Minute, run: tieredScenario, tables: tieredTables,
+			quick: 17 * time.Minute, full: 45 * time.Minute, run: tieredScenario, tables: tieredTables,
 		},
 		{
 			name: "partitions", about: "10,000 partitions: creating them, idle, ten of them active, the cost of an idle fetch",
