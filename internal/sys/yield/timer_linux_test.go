@@ -30,3 +30,13 @@ func TestPauseWithoutAFreeKernelTimer(t *testing.T) {
 		t.Errorf("the pause took only %v", took)
 	}
 }
+
+// No other test uses the second timer.
+func TestPauseOpensTheNextFreeKernelTimer(t *testing.T) {
+	kernelTimers[0].mu.Lock()
+	defer kernelTimers[0].mu.Unlock()
+	Pause(testPause)
+	if kernelTimers[1].file == nil {
+		t.Error("the pause has not opened the second timer")
+	}
+}
