@@ -19,6 +19,8 @@ type crowdLoad struct {
 	wide       int // partitions in each request, with one batch for each
 	consumers  int // they share the partitions equally
 	rate       int // requests a second of all producers; 0 means as many as the broker answers
+
+	sessionless bool // the consumers have no fetch sessions
 }
 
 func (l crowdLoad) String() string { return l.name }
@@ -83,7 +85,7 @@ func openCrowd(topic crowdTopic, l crowdLoad) (_ *crowd, err error) {
 	slices.SortFunc(c.producers, func(a, b *crowdProducer) int { return cmp.Compare(a.phase, b.phase) })
 	for i := range l.consumers {
 		each := l.partitions / l.consumers
-		consumer, err := openCrowdConsumer(topic, i*each, each)
+		consumer, err := openCrowdConsumer(topic, i*each, each, l.sessionless)
 		if err != nil {
 			return nil, fmt.Errorf("consumer %d: %w", i+1, err)
 		}

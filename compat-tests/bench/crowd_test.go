@@ -13,6 +13,11 @@ import (
 
 // The floor writes each batch that it acknowledges, and the consumers get each one.
 func TestFloorServesCrowds(t *testing.T) {
+	t.Run("with fetch sessions", func(t *testing.T) { testFloorServesCrowd(t, false) })
+	t.Run("without fetch sessions", func(t *testing.T) { testFloorServesCrowd(t, true) })
+}
+
+func testFloorServesCrowd(t *testing.T, sessionless bool) {
 	dir := t.TempDir()
 	f, err := startFloor(dir)
 	if err != nil {
@@ -23,7 +28,7 @@ func TestFloorServesCrowds(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := openCrowd(crowdTopic{addr: addr, name: "t", ends: make([]int64, 4)}, crowdLoad{producers: 6, partitions: 4, wide: 2, consumers: 2, rate: 6000})
+	c, err := openCrowd(crowdTopic{addr: addr, name: "t", ends: make([]int64, 4)}, crowdLoad{producers: 6, partitions: 4, wide: 2, consumers: 2, sessionless: sessionless, rate: 6000})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,8 +9,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// crowdConsumer waits for new records in a few partitions. Like Java's consumer, it has a fetch session, and
-// each fetch waits up to half a second.
+// crowdConsumer waits for new records in a few partitions. Each fetch waits up to half a second. With a fetch
+// session, it lists only the partitions whose offsets have changed. Without one, it lists all.
 type crowdConsumer struct {
 	*frameSocket
 	first    int32
@@ -21,20 +21,24 @@ type crowdConsumer struct {
 	frame    []byte
 }
 
-// openCrowdConsumer connects a consumer for n partitions from first on, and opens its session.
-func openCrowdConsumer(topic crowdTopic, first, n int) (*crowdConsumer, error) {
+// noSession is the session epoch of a fetch without a session.
+const noSession = -1
+
+// openCrowdConsumer connects a consumer for n partitions from first on. Its first fetch does not wait.
+func openCrowdConsumer(topic crowdTopic, first, n int, sessionless bool) (*crowdConsumer, error) {
 	w, err := dial(topic.addr)
 	if err != nil {
 		return nil, err
 	}
 	c := &crowdConsumer{first: int32(first), request: kmsg.NewPtrFetchRequest(), topic: []kmsg.FetchRequestTopic{{TopicID: topic.id}}}
 	c.offsets = append(c.offsets, topic.ends[first:first+n]...)
-	for i := range n {
-		c.ask(int32(first + i))
-	}
+	c.askAll()
 	c.request.MinBytes, c.request.MaxBytes, c.request.SessionEpoch, c.request.Topics = 1, 50<<20, 0, c.topic
+	if sessionless {
+		c.request.SessionEpoch = noSession
+	}
 	answer, err := w.ask(c.request)
-	if err == nil && answer.(*kmsg.FetchResponse).SessionID == 0 {
+	if err == nil && !sessionless && answer.(*kmsg.FetchResponse).SessionID == 0 {
 		err = errors.New("no fetch session was opened")
 	}
 	if err != nil {
@@ -53,8 +57,20 @@ func (c *crowdConsumer) ask(partition int32) {
 	c.topic[0].Partitions = append(c.topic[0].Partitions, p)
 }
 
+// askAll makes the next fetch list all partitions.
+func (c *crowdConsumer) askAll() {
+	c.topic[0].Partitions = c.topic[0].Partitions[:0]
+	for i := range c.offsets {
+		c.ask(c.first + int32(i))
+	}
+}
+
 func (c *crowdConsumer) fetch() error {
-	c.request.SessionEpoch++
+	if c.request.SessionEpoch == noSession {
+		c.askAll()
+	} else {
+		c.request.SessionEpoch++
+	}
 	c.request.Topics = c.topic[:min(1, len(c.topic[0].Partitions))]
 	c.frame = formatter.AppendRequest(c.frame[:0], c.request, c.request.SessionEpoch)
 	c.topic[0].Partitions = c.topic[0].Partitions[:0]

@@ -43,6 +43,7 @@ type floorClient struct {
 	// Of a consumer:
 	partitions []int32
 	topic      [16]byte
+	session    int32 // id; 0 without a fetch session
 	waits      bool
 	fetch      int32 // correlation id
 }

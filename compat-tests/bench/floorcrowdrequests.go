@@ -70,12 +70,17 @@ func (f *floorCrowd) produce(c *floorClient, correlation int32, r *kbin.Reader) 
 	return nil
 }
 
-// fetch answers the first fetch of a session at once. Later ones wait for records.
+// fetch answers the first fetch of a consumer at once. Later ones wait for records. Without a session, it
+// reads the partitions from each request.
 func (f *floorCrowd) fetch(c *floorClient, correlation int32, r *kbin.Reader) {
 	r.Span(4 + 4 + 4 + 1 + 4) // wait, least and most bytes, isolation, session
 	c.fetch, c.waits = correlation, true
-	first := r.Int32() == 0
-	if first {
+	first, epoch := len(c.partitions) == 0, r.Int32()
+	if epoch != noSession {
+		c.session = 1
+	}
+	if first || epoch == noSession {
+		c.partitions = c.partitions[:0]
 		r.CompactArrayLen()
 		c.topic = r.Uuid()
 		for range r.CompactArrayLen() {
@@ -89,17 +94,21 @@ func (f *floorCrowd) fetch(c *floorClient, correlation int32, r *kbin.Reader) {
 	}
 }
 
-// deliver answers a fetch with all batches that the consumer does not have yet.
+// deliver answers a fetch with all batches that the consumer does not have yet. Without a session, the
+// response also lists the partitions that have none.
 func (f *floorCrowd) deliver(c *floorClient) {
-	out := append(f.begin(c, c.fetch), 0, 0, 0, 0, 0, 0, 0, 0, 0, 1) // throttle time, no error, session 1
+	out := append(f.begin(c, c.fetch), 0, 0, 0, 0, 0, 0) // throttle time, no error
+	out = kbin.AppendInt32(out, c.session)
 	out = kbin.AppendUuid(kbin.AppendCompactArrayLen(out, 1), c.topic)
 	n := 0
 	for _, partition := range c.partitions {
-		n += min(1, len(f.partitions[partition].unread))
+		if c.session == 0 || len(f.partitions[partition].unread) > 0 {
+			n++
+		}
 	}
 	out = kbin.AppendCompactArrayLen(out, n)
 	for _, partition := range c.partitions {
-		if p := &f.partitions[partition]; len(p.unread) > 0 {
+		if p := &f.partitions[partition]; c.session == 0 || len(p.unread) > 0 {
 			out = kbin.AppendInt16(kbin.AppendInt32(out, partition), 0)
 			out = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt64(out, p.end), p.end), 0)
 			out = kbin.AppendInt32(append(out, 0), -1) // no aborted transactions, no preferred replica
