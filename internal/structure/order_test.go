@@ -108,7 +108,7 @@ var layers = []string{
 
 	"protocol/record",
 	"protocol",
-	"protocol/apierror protocol/configreport protocol/namepattern protocol/relaystatus protocol/sharestatus protocol/tierstatus protocol/wire",
+	"protocol/apierror protocol/configreport protocol/inflate protocol/namepattern protocol/relaystatus protocol/sharestatus protocol/tierstatus protocol/wire",
 
 	"internal/stableapi internal/structure internal/testkit/randomwalk",
 	"internal/testkit/seeds internal/testkit/simnet internal/testkit/traffic",

@@ -1,0 +1,109 @@
+package inflate
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+)
+
+// The sizes of the alphabets. The last two literals and distances are invalid; only the fixed codes
+// have words for them.
+const (
+	literalSymbols    = 288
+	distanceSymbols   = 32
+	wordLengthSymbols = 19
+	validLiterals     = literalSymbols - 2
+	validDistances    = distanceSymbols - 2
+)
+
+// blockCodes are the codes of one block.
+type blockCodes struct {
+	literals  code // also the lengths of matches, and the end of the block
+	distances code
+}
+
+// The alphabets are those of section 3.2.5 of the RFC.
+var literalAlphabet, distanceAlphabet = alphabets()
+
+func alphabets() (literals [literalSymbols]symbol, distances [distanceSymbols]symbol) {
+	for i := range 256 {
+		literals[i] = newSymbol(literal, i, 0)
+	}
+	literals[256] = endOfBlock
+	fillRanges(literals[257:285], 3, 4)
+	literals[285] = newSymbol(match, maxMatch, 0)
+	fillRanges(distances[:validDistances], 1, 2)
+	return literals, distances
+}
+
+// fillRanges gives the symbols adjacent ranges of values, from base on. The first 2*step symbols have
+// no extra bits. Each further step symbols have one more.
+func fillRanges(symbols []symbol, base, step int) {
+	for i := range symbols {
+		extraBits := max(i/step-1, 0)
+		symbols[i] = newSymbol(match, base, extraBits)
+		base += 1 << extraBits
+	}
+}
+
+// fixedCodes returns the codes of section 3.2.6.
+var fixedCodes = sync.OnceValue(func() *blockCodes {
+	words := func(n int, length uint8) []uint8 { return bytes.Repeat([]uint8{length}, n) }
+	codes := new(blockCodes)
+	codes.literals.build(slices.Concat(words(144, 8), words(112, 9), words(24, 7), words(8, 8)), literalAlphabet[:])
+	codes.distances.build(words(distanceSymbols, 5), distanceAlphabet[:])
+	return codes
+})
+
+// wordLengthOrder is the order in which a header describes the code for the lengths of words.
+var wordLengthOrder = [wordLengthSymbols]uint8{16, 17, 18, 0, 8, 7, 9, 6, 10, 5, 11, 4, 12, 3, 13, 2, 14, 1, 15}
+
+// readCodes reads the header of a dynamic block (section 3.2.7).
+func (d *decoder) readCodes(codes *blockCodes) bool {
+	literals, distances, described := 257+d.take(5), 1+d.take(5), 4+d.take(4)
+	if literals > validLiterals || distances > validDistances {
+		return false
+	}
+	var lengths [validLiterals + validDistances]uint8
+	for _, i := range wordLengthOrder[:described] {
+		lengths[i] = uint8(d.take(3))
+	}
+	header := &codes.distances // is free until the header is read
+	return header.build(lengths[:wordLengthSymbols], literalAlphabet[:]) &&
+		d.readWordLengths(lengths[:literals+distances], header) &&
+		codes.literals.build(lengths[:literals], literalAlphabet[:]) &&
+		codes.distances.build(lengths[literals:][:distances], distanceAlphabet[:])
+}
+
+// The symbols of a header that stand for several lengths.
+const (
+	repeatPrevious = 16
+	fewZeros       = 17
+	manyZeros      = 18
+)
+
+func (d *decoder) readWordLengths(lengths []uint8, header *code) bool {
+	for i := 0; i < len(lengths); {
+		s, value := d.takeSymbol(header)
+		length, count := uint8(value), uint(1)
+		switch value {
+		case repeatPrevious:
+			if i == 0 {
+				return false
+			}
+			length, count = lengths[i-1], 3+d.take(2)
+		case fewZeros:
+			length, count = 0, 3+d.take(3)
+		case manyZeros:
+			length, count = 0, 11+d.take(7)
+		}
+		if !s.is(literal) || count > uint(len(lengths)-i) {
+			return false
+		}
+		for range count {
+			lengths[i] = length
+			i++
+		}
+	}
+	return true
+}

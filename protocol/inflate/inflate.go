@@ -1,0 +1,174 @@
+// Package inflate decodes DEFLATE (RFC 1951) from one slice into another.
+//
+// Go's libraries decode streams: they read byte by byte, and copy all output through a window. That
+// is slower than the zlib of Kafka. A batch is in memory, and gzip tells its size. So this decoder
+// reads eight bytes at a time, and uses the output as its window.
+package inflate
+
+import (
+	"encoding/binary"
+	"sync"
+)
+
+// Padding is the number of bytes that must follow a stream. Their values do not matter. The trailer
+// of gzip has this size.
+const Padding = 8
+
+// The types of blocks.
+const (
+	storedBlock = iota
+	fixedBlock
+	dynamicBlock
+)
+
+// decoder is the state of one call of Decode.
+type decoder struct {
+	src, dst []byte
+	read     uint // bits of src
+	written  uint // bytes of dst
+}
+
+var codesPool = sync.Pool{New: func() any { return new(blockCodes) }}
+
+// Decode decompresses src into dst. It reports whether src is one valid stream plus [Padding], and
+// the stream fills dst exactly.
+func Decode(dst, src []byte) bool {
+	codes := codesPool.Get().(*blockCodes)
+	defer codesPool.Put(codes)
+	d := decoder{src: src, dst: dst}
+	for last := false; !last; {
+		last = d.take(1) == 1
+		ok := false
+		switch d.take(2) {
+		case storedBlock:
+			ok = d.copyStored()
+		case fixedBlock:
+			ok = d.decodeBlock(fixedCodes())
+		case dynamicBlock:
+			ok = d.readCodes(codes) && d.decodeBlock(codes)
+		}
+		if !ok {
+			return false
+		}
+	}
+	return d.written == uint(len(dst)) && (d.read+7)/8+Padding == uint(len(src))
+}
+
+// peek returns at least 57 bits of src, from the bit at position. It returns zeros within the
+// padding and after it. Zeros cannot go on forever: they fill the output, or begin an invalid block.
+func peek(src []byte, position uint) uint64 {
+	i := position / 8
+	if i+8 > uint(len(src)) {
+		return 0
+	}
+	return binary.LittleEndian.Uint64(src[i:i+8:i+8]) >> (position % 8)
+}
+
+// take reads a number of n bits.
+func (d *decoder) take(n uint) uint {
+	bits := peek(d.src, d.read)
+	d.read += n
+	return uint(bits) & (1<<n - 1)
+}
+
+// copyStored copies a block that is not compressed.
+func (d *decoder) copyStored() bool {
+	d.read = (d.read + 7) &^ 7
+	size, inverted := d.take(16), d.take(16)
+	start := d.read / 8
+	if size^inverted != 0xffff || start+size > uint(len(d.src)) || d.written+size > uint(len(d.dst)) {
+		return false
+	}
+	copy(d.dst[d.written:], d.src[start:start+size])
+	d.read += 8 * size
+	d.written += size
+	return true
+}
+
+// decodeBlock decodes the symbols of a block. It handles those that decodeCommon leaves over.
+func (d *decoder) decodeBlock(codes *blockCodes) bool {
+	for {
+		d.read, d.written = decodeCommon(d.dst, d.src, codes, d.read, d.written)
+		s, value := d.takeSymbol(&codes.literals)
+		switch {
+		case s.is(literal) && d.written < uint(len(d.dst)):
+			d.dst[d.written] = byte(value)
+			d.written++
+		case s.is(match):
+			s, distance := d.takeSymbol(&codes.distances)
+			if !s.is(match) || !d.copyMatch(value, distance) {
+				return false
+			}
+		default:
+			return s.is(endOfBlock)
+		}
+	}
+}
+
+// takeSymbol reads a symbol and its extra bits.
+func (d *decoder) takeSymbol(c *code) (s symbol, value uint) {
+	bits := peek(d.src, d.read)
+	if s = c.short(bits); s == 0 {
+		s = c.long(bits)
+	}
+	d.read += s.bits()
+	return s, s.value(bits)
+}
+
+// copyMatch repeats earlier output. A match may overlap itself.
+func (d *decoder) copyMatch(length, distance uint) bool {
+	from, end := d.written-distance, d.written+length
+	if distance > d.written || end > uint(len(d.dst)) {
+		return false
+	}
+	for d.written < end {
+		d.written += uint(copy(d.dst[d.written:end], d.dst[from:d.written]))
+	}
+	return true
+}
+
+const (
+	maxMatch = 258
+	// chunk is the number of bytes that one instruction copies.
+	chunk = 16
+)
+
+// decodeCommon is the hot loop. It returns the new positions, and stops before anything rare: a long
+// code word, a short distance, an error, the end of the block, or the last bytes of dst. It calls only
+// functions that the compiler inlines, so that its variables stay in registers.
+func decodeCommon(dst, src []byte, codes *blockCodes, read, written uint) (uint, uint) {
+	dst, src = dst[:len(dst):len(dst)], src[:len(src):len(src)] // frees the registers of the capacities
+	s := codes.literals.short(peek(src, read))
+	for written+maxMatch+chunk <= uint(len(dst)) {
+		// These bits suffice for a match and the next code word: 3*tableBits and 18 extra bits.
+		bits := peek(src, read)
+		if s.is(literal) {
+			dst[written] = byte(s.base())
+			written++
+			read += s.bits()
+			s = codes.literals.short(bits >> s.bits())
+			continue
+		}
+		length := s.value(bits)
+		bits >>= s.bits()
+		back := codes.distances.short(bits)
+		distance := back.value(bits)
+		if !(s & back).is(match) || distance < chunk || distance > written {
+			break
+		}
+		read += s.bits() + back.bits()
+		s = codes.literals.short(bits >> back.bits())
+		// Later symbols overwrite the bytes after the match.
+		end := written + length
+		copyChunk(dst, written, written-distance)
+		for written += chunk; written < end; written += chunk {
+			copyChunk(dst, written, written-distance)
+		}
+		written = end
+	}
+	return read, written
+}
+
+func copyChunk(b []byte, to, from uint) {
+	*(*[chunk]byte)(b[to : to+chunk : to+chunk]) = [chunk]byte(b[from : from+chunk : from+chunk])
+}
