@@ -11,6 +11,7 @@ require (
 	github.com/cockroachdb/datadriven v1.0.3 // tests: scenario files of the state machines
 	github.com/go-jose/go-jose/v4 v4.1.9 // signatures of tokens
 	github.com/go-zookeeper/zk v1.0.4 // tests: a client of the embedded ZooKeeper
+	github.com/golang/snappy v1.0.0 // a strict snappy decoder in assembly
 	github.com/google/jsonschema-go v0.4.4 // compares records with JSON Schemas
 	github.com/jcmturner/gokrb5/v8 v8.4.4 // Kerberos: encryption and messages
 	github.com/johannesboyne/gofakes3 v1.2.0 // tests: an S3 server

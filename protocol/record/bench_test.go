@@ -80,3 +80,21 @@ func BenchmarkRecords(b *testing.B) {
 		})
 	}
 }
+
+// BenchmarkOpenPayload measures decompression with its limits and buffers.
+func BenchmarkOpenPayload(b *testing.B) {
+	for _, codec := range []Codec{Gzip, Snappy, LZ4, Zstd} {
+		for _, size := range []int{16_000, 1_000_000, 3_000_000} {
+			b.Run(fmt.Sprintf("%v/bytes=%d", codec, size), func(b *testing.B) {
+				src, buf := streamed(b, events(size), codec), new([]byte)
+				b.SetBytes(int64(size))
+				b.ReportAllocs()
+				for b.Loop() {
+					if err := openPayload(buf, src, codec, largePayload, func([]byte) error { return nil }); err != nil {
+						b.Fatal(err)
+					}
+				}
+			})
+		}
+	}
+}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	strictsnappy "github.com/golang/snappy"
 	"github.com/klauspost/compress/snappy"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
@@ -99,7 +100,7 @@ func decompress(dst, src []byte, codec Codec, limit int) ([]byte, error) {
 	case Gzip:
 		dst, err = decompressGzip(dst[:0], src, limit)
 	case Snappy:
-		dst, err = decompressSnappy(dst[:0], src, limit, snappy.DecodeStrict)
+		dst, err = decompressSnappy(dst[:0], src, limit, strictsnappy.Decode)
 	case lenientSnappy:
 		codec = Snappy // for the error
 		dst, err = decompressSnappy(dst[:0], src, limit, snappy.Decode)

@@ -2,13 +2,25 @@ package record
 
 import (
 	"bytes"
+	"encoding/binary"
+	"hash/crc32"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
+
+	"github.com/gracchus-mq/gracchus/protocol/inflate"
 )
 
-const defaultGzipLevel = 6
+const (
+	defaultGzipLevel = 6
+	gzipHeader       = 10              // without optional fields
+	gzipTrailer      = inflate.Padding // the checksum and the size of the content
+)
+
+// plainGzip is the start of a header without optional fields: magic number, method and flags.
+var plainGzip = []byte{0x1f, 0x8b, 8, 0}
 
 // The codecs keep coders in pools, because the tables of a coder are large compared with most
 // batches. A coder in a pool holds no reference to the data it worked on.
@@ -48,7 +60,16 @@ func compressGzip(dst, src []byte, level int) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
+// decompressGzip has a fast path for what producers write: one member with a plain header. The library
+// reads everything else, and finds the reason for each error.
 func decompressGzip(dst, src []byte, limit int) ([]byte, error) {
+	if size := sizeHint(src, Gzip, limit); size > 0 && bytes.HasPrefix(src, plainGzip) {
+		dst = slices.Grow(dst, size)
+		checksum := binary.LittleEndian.Uint32(src[len(src)-gzipTrailer:])
+		if out := dst[:size]; inflate.Decode(out, src[gzipHeader:]) && crc32.ChecksumIEEE(out) == checksum {
+			return out, nil
+		}
+	}
 	r := gzipReaders.Get().(*gzipReader)
 	defer func() {
 		r.src.Reset(nil)

@@ -21,8 +21,8 @@ var errSnappyFrame = errors.New("snappy blocks are cut off")
 // snappyDecoder decodes one block.
 type snappyDecoder func(dst, block []byte) ([]byte, error)
 
-// lenientSnappy is Snappy with a faster decoder, which also accepts the extensions of S2. Clients may refuse those,
-// so it must not validate a batch. No batch has this number.
+// lenientSnappy is Snappy with the extensions of S2. It reads batches that are already in a log. Clients may
+// refuse the extensions, so it must not validate a batch. No batch has this number.
 const lenientSnappy Codec = lz4Format0 + 1
 
 func compressSnappy(dst, src []byte) []byte {

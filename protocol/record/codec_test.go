@@ -133,6 +133,33 @@ func TestGzipIsReadByOthers(t *testing.T) {
 	}
 }
 
+// The fast path must accept no more than a reader of streams, and leave other forms to the library.
+func TestGzipAgreesWithStandardLibrary(t *testing.T) {
+	plain := streamed(t, events(400), Gzip)
+	var named bytes.Buffer
+	w := stdgzip.NewWriter(&named)
+	w.Name = "name"
+	w.Write(events(400))
+	w.Close()
+	inputs := [][]byte{plain, named.Bytes(), slices.Concat(plain, plain), slices.Concat(plain, plain[len(plain)-gzipTrailer:])}
+	for i := range plain {
+		damaged := slices.Clone(plain)
+		damaged[i] ^= 2
+		inputs = append(inputs, damaged, plain[:i])
+	}
+	for _, src := range inputs {
+		var want []byte
+		r, wantErr := stdgzip.NewReader(bytes.NewReader(src))
+		if wantErr == nil {
+			want, wantErr = io.ReadAll(r)
+		}
+		got, err := Decompress(src, Gzip, largePayload)
+		if errors.Is(err, kerr.CorruptMessage) != (wantErr != nil) || wantErr == nil && !bytes.Equal(got, want) {
+			t.Errorf("%x: %d bytes, error %v; want %d, error %v", src, len(got), err, len(want), wantErr)
+		}
+	}
+}
+
 // TestLZ4FrameHeader checks that the frame's descriptor is the one that Java's producer writes:
 // version 1, independent blocks, no checksums of blocks or content, blocks of 64 KiB, and the
 // checksum of the header.
@@ -177,6 +204,17 @@ func TestSnappyFraming(t *testing.T) {
 	bare := unhex(t, "05"+"10"+hex.EncodeToString([]byte("hello")))
 	if got, err := Decompress(bare, Snappy, 100); string(got) != "hello" || err != nil {
 		t.Errorf("a bare block was decompressed to %q, error %v; want hello", got, err)
+	}
+}
+
+// In S2, a copy with offset 0 repeats the last offset. In Snappy it is invalid.
+func TestSnappyRefusesS2(t *testing.T) {
+	block := unhex(t, "09"+"0061"+"0101"+"0100")
+	if got, err := Decompress(block, lenientSnappy, 100); string(got) != "aaaaaaaaa" {
+		t.Errorf("the lenient decoder gives %q, error %v; want nine letters", got, err)
+	}
+	if _, err := Decompress(block, Snappy, 100); !errors.Is(err, kerr.CorruptMessage) {
+		t.Errorf("error %v, want CorruptMessage", err)
 	}
 }
 

@@ -9,7 +9,10 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-const defaultZstdLevel = 3
+const (
+	defaultZstdLevel = 3
+	zstdMaxBlock     = 128 << 10
+)
 
 var (
 	zstdDecoders sync.Pool
@@ -53,11 +56,12 @@ func decompressZstd(dst, src []byte, limit int) ([]byte, error) {
 		}
 		// Do not trust a larger size than the format allows: a block of 128 KiB takes at least four
 		// bytes.
-		size = int(min(header.FrameContentSize, uint64(len(src))*(128<<10)))
+		size = int(min(header.FrameContentSize, uint64(len(src))*zstdMaxBlock))
 	}
 	for {
 		dst = slices.Grow(dst[:0], size)
-		out, err := dec.DecodeAll(src, dst[:0:min(cap(dst), limit)])
+		size = min(cap(dst), limit)
+		out, err := dec.DecodeAll(src, dst[:0:size])
 		if err == nil || !outOfSpace(err) {
 			return out, err
 		}

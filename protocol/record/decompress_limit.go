@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"runtime"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
@@ -47,9 +48,15 @@ var (
 // openPayload decompresses src and calls use with the result, which is valid until use returns. buf
 // is the buffer for small payloads. use must not open another payload or wait for anything. The
 // errors are those of Decompress and of use.
+//
+// It tries larger and larger buffers, and skips those that are too small for the size hint.
 func openPayload(buf *[]byte, src []byte, codec Codec, limit int, use func(payload []byte) error) error {
 	size := min(limit, smallPayload)
-	err := openWithin(buf, src, codec, size, use)
+	hint := sizeHint(src, codec, limit)
+	err := ErrTooLarge
+	if hint <= size {
+		err = openWithin(buf, src, codec, size, hint, use)
+	}
 	for errors.Is(err, ErrTooLarge) && size < limit {
 		// Try medium before large, so that payloads of medium size do not wait for each other.
 		scratch := &mediumScratch
@@ -59,14 +66,16 @@ func openPayload(buf *[]byte, src []byte, codec Codec, limit int, use func(paylo
 			// Zstd may allocate all of size, so a high limit is reached in steps.
 			size, scratch = min(limit, max(largePayload, 2*size)), &largeScratch
 		}
-		err = openLarge(scratch, src, codec, size, use)
+		if hint <= size {
+			err = openLarge(scratch, src, codec, size, hint, use)
+		}
 	}
 	return err
 }
 
 // openLarge waits until the payload fits the common limit. Then it calls openWithin with a buffer
 // from the pool.
-func openLarge(scratch *sync.Pool, src []byte, codec Codec, size int, use func(payload []byte) error) error {
+func openLarge(scratch *sync.Pool, src []byte, codec Codec, size, hint int, use func(payload []byte) error) error {
 	share := min(int64(size), allPayloads)
 	if err := openBytes.Acquire(context.Background(), share); err != nil {
 		return err // cannot happen: the share fits, and the context does not end
@@ -74,13 +83,16 @@ func openLarge(scratch *sync.Pool, src []byte, codec Codec, size int, use func(p
 	defer openBytes.Release(share)
 	large := scratch.Get().(*[]byte)
 	defer scratch.Put(large)
-	return openWithin(large, src, codec, size, use)
+	return openWithin(large, src, codec, size, hint, use)
 }
 
 // openWithin waits for a processor, decompresses a payload to at most size bytes, and calls use
-// with the result.
-func openWithin(buf *[]byte, src []byte, codec Codec, size int, use func(payload []byte) error) error {
+// with the result. hint is the expected size, or 0.
+func openWithin(buf *[]byte, src []byte, codec Codec, size, hint int, use func(payload []byte) error) error {
 	return withProcessor(src, func(src []byte) error {
+		if hint > cap(*buf) {
+			*buf = slices.Grow((*buf)[:0], min(size, hint+hint/16)) // the hint may be a little low
+		}
 		payload, err := decompress(*buf, src, codec, size)
 		if err != nil {
 			return err

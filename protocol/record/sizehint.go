@@ -1,0 +1,113 @@
+package record
+
+import (
+	"encoding/binary"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+// sizeHint estimates the decompressed size of src from its framing. It returns 0 if it has no estimate
+// of at most limit. With a good hint, the first buffer is large enough, and src is decompressed only
+// once. A client can make the hint wrong, so it never decides whether src is accepted.
+//
+// Snappy needs no hint, because decompressSnappy knows the exact size before it begins.
+func sizeHint(src []byte, codec Codec, limit int) int {
+	var size uint64
+	switch codec {
+	case Gzip:
+		size = gzipSizeHint(src)
+	case LZ4:
+		size = lz4SizeHint(src)
+	case Zstd:
+		size = zstdSizeHint(src)
+	}
+	if size > uint64(max(limit, 0)) {
+		return 0
+	}
+	return int(size)
+}
+
+// gzipSizeHint returns the size in the last trailer, if src is long enough for it.
+func gzipSizeHint(src []byte) uint64 {
+	const maxRatio = 1032 // two bits give 258 bytes
+	if len(src) < gzipHeader+gzipTrailer {
+		return 0
+	}
+	size := uint64(binary.LittleEndian.Uint32(src[len(src)-4:]))
+	if size > maxRatio*uint64(len(src)) {
+		return 0
+	}
+	return size
+}
+
+func lz4SizeHint(src []byte) uint64 {
+	const hasBlockChecksums, notCompressed = 1 << 4, 1 << 31
+	header := lz4Header(src)
+	if header == 0 {
+		return 0
+	}
+	framing := uint64(4)
+	if src[lz4FlagsPosition]&hasBlockChecksums != 0 {
+		framing += 4
+	}
+	var blocks blockSizes
+	for rest := src[header:]; len(rest) >= 4; {
+		size := uint64(binary.LittleEndian.Uint32(rest) &^ notCompressed)
+		if size == 0 || framing+size > uint64(len(rest)) {
+			break
+		}
+		blocks.add(size)
+		rest = rest[framing+size:]
+	}
+	sizeCode := src[lz4FlagsPosition+1] >> 4 & 7
+	return blocks.estimate(256 << (2 * sizeCode))
+}
+
+func zstdSizeHint(src []byte) uint64 {
+	const blockHeader, runBlock = 3, 1
+	var header zstd.Header
+	rest, err := header.DecodeAndStrip(src)
+	if err != nil || header.HasFCS { // decompressZstd reads a declared size before it begins
+		return 0
+	}
+	var blocks blockSizes
+	for last := false; !last && len(rest) >= blockHeader; {
+		fields := uint64(rest[0]) | uint64(rest[1])<<8 | uint64(rest[2])<<16
+		size := fields >> 3
+		if fields>>1&3 == runBlock {
+			size = 1
+		}
+		if blockHeader+size > uint64(len(rest)) {
+			break
+		}
+		if size > 0 { // a frame may end with an empty block
+			blocks.add(size)
+		}
+		rest, last = rest[blockHeader+size:], fields&1 != 0
+	}
+	return blocks.estimate(min(header.WindowSize, zstdMaxBlock))
+}
+
+// blockSizes collects the compressed sizes of a frame's blocks.
+type blockSizes struct{ count, sum, last uint64 }
+
+func (b *blockSizes) add(size uint64) {
+	b.count++
+	b.sum += size
+	b.last = size
+}
+
+// estimate assumes that all blocks before the last one are full, and that the last one has their
+// compression ratio. It returns 0 if they are very small, because then the producer has probably
+// flushed them early.
+func (b *blockSizes) estimate(fullBlock uint64) uint64 {
+	const maxRatio = 32
+	if b.count < 2 {
+		return 0
+	}
+	mean := (b.sum - b.last) / (b.count - 1)
+	if mean*maxRatio <= fullBlock {
+		return 0
+	}
+	return (b.count-1)*fullBlock + min(fullBlock, b.last*fullBlock/mean)
+}
