@@ -9,6 +9,7 @@ import (
 	"sort"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gracchus-mq/gracchus/storage/vfs"
 )
@@ -36,6 +37,8 @@ type epochs struct {
 
 	mu      sync.RWMutex
 	entries []epochStart
+	// firstUnknown is one above the latest epoch, or 0. Each append reads it instead of entries.
+	firstUnknown atomic.Int64
 }
 
 // maxCheckpointBytes is the largest small text file that is read.
@@ -96,7 +99,7 @@ func (e *epochs) load() error {
 		var entries []epochStart
 		entries, err = parseEpochs(data)
 		if err == nil {
-			e.entries = entries
+			e.set(entries)
 			return nil
 		}
 		err = &fs.PathError{Op: "read", Path: e.dir.join(epochsFile), Err: err}
@@ -116,8 +119,7 @@ func (e *epochs) latest() (epochStart, bool) {
 
 // knows reports whether the list has this epoch or a later one.
 func (e *epochs) knows(epoch int32) bool {
-	last, _ := e.latest()
-	return epoch <= last.epoch
+	return int64(epoch) < e.firstUnknown.Load()
 }
 
 // assign notes that epoch begins at offset, if it is later than all known ones. It removes
@@ -139,14 +141,25 @@ func (e *epochs) assign(epoch int32, offset int64, empty bool) (wrote bool, err 
 func (e *epochs) replace(entries []epochStart) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.entries, e.dirty = entries, true
+	e.set(entries)
+	e.dirty = true
+}
+
+// set sets the entries. The caller holds mu, or is their only user.
+func (e *epochs) set(entries []epochStart) {
+	e.entries = entries
+	latest := int32(-1)
+	if len(entries) > 0 {
+		latest = entries[len(entries)-1].epoch
+	}
+	e.firstUnknown.Store(int64(latest) + 1)
 }
 
 // addUnsaved adds an epoch without writing the file.
 func (e *epochs) addUnsaved(epoch int32, offset int64) {
 	if !e.knows(epoch) {
 		e.mu.Lock()
-		e.entries = append(e.entries, epochStart{epoch, offset})
+		e.set(append(e.entries, epochStart{epoch, offset}))
 		e.mu.Unlock()
 	}
 }

@@ -31,9 +31,14 @@ type cachedFile struct {
 }
 
 func newCachedFile(c *FileCache, dir *logDir, base int64, suffix string) *cachedFile {
-	f := &cachedFile{cache: c, dir: dir, base: base, suffix: suffix}
-	f.refs.Store(-1)
+	f := new(cachedFile)
+	f.init(c, dir, base, suffix)
 	return f
+}
+
+func (f *cachedFile) init(c *FileCache, dir *logDir, base int64, suffix string) {
+	f.cache, f.dir, f.base, f.suffix = c, dir, base, suffix
+	f.refs.Store(-1)
 }
 
 // acquire returns the open file. It stays open until release. After discard the error is

@@ -72,7 +72,7 @@ func newLog(o Options) *Log {
 	l.Metadata = Metadata{mu: mu, status: st, dir: dir, offsets: offsets, onTruncate: o.OnTruncate, epochs: epochs{dir: dir}}
 	l.Producers = Producers{
 		mu: mu, status: st, dir: dir, offsets: offsets, segments: segments,
-		state: producerstate.New(o.ProducerIDExpiration), snapshots: snapshots{dir: dir, segments: segments},
+		state: *producerstate.New(o.ProducerIDExpiration), snapshots: snapshots{dir: dir, segments: segments},
 	}
 	l.Flusher = Flusher{
 		syncMu: syncMu, mu: mu, status: st, dir: dir, offsets: offsets, segments: segments,

@@ -27,7 +27,7 @@ type Producers struct {
 	segments *segmentList
 
 	// Guarded by mu.
-	state      *producerstate.State
+	state      producerstate.State
 	snapshots  snapshots
 	unstableHW int64      // the greatest high watermark passed to state; at most the end offset
 	successor  *Producers // of the copy that has replaced this log, see Copy.Finish

@@ -81,7 +81,7 @@ func (p *Producers) rebuild(upTo int64) error {
 	if err != nil {
 		return err
 	}
-	if err := p.replay(p.state, from, upTo); err != nil {
+	if err := p.replay(&p.state, from, upTo); err != nil {
 		return err
 	}
 	p.updateFirstUnstable()

@@ -141,7 +141,7 @@ func (r *Replacement) complete(modified time.Time) error {
 	if err := s.seal(); err != nil {
 		return err
 	}
-	if err := r.compaction.compactor.dir.setModTime(s.file, modified); err != nil {
+	if err := r.compaction.compactor.dir.setModTime(&s.file, modified); err != nil {
 		return err
 	}
 	if err := errors.Join(s.file.sync(), s.syncIndexes()); err != nil {

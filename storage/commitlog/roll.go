@@ -45,9 +45,9 @@ func (a *appender) shouldRoll(n int, x batchRange) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	age := time.Since(s.created).Milliseconds()
-	if ok && first >= 0 {
-		age = x.maxTimestamp - first
+	age := x.maxTimestamp - first
+	if !ok || first < 0 {
+		age = time.Since(s.created).Milliseconds()
 	}
 	if age > maxAge-s.jitterMS {
 		return true, nil

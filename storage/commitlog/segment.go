@@ -21,7 +21,7 @@ import (
 // appender uses the other fields.
 type segment struct {
 	base    int64 // no offset in it is lower
-	file    *cachedFile
+	file    cachedFile
 	offsets offsetIndex
 	times   timeIndex
 	txns    txnIndex
@@ -81,7 +81,7 @@ func (s *segment) create(cfg *config.Topic) error {
 
 // files returns the segment's files, whether they exist or not. The first one has the batches.
 func (s *segment) files() []*cachedFile {
-	return []*cachedFile{s.file, s.offsets.file, s.times.file, s.txns.file}
+	return []*cachedFile{&s.file, s.offsets.file, s.times.file, s.txns.file}
 }
 
 // discard closes the files for good. Ranges that are held stay readable.

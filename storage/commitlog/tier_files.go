@@ -63,7 +63,7 @@ func (t *Tier) candidate(from int64) (s Sealed, ok bool) {
 }
 
 func (t *Tier) open(s Sealed) (f *SealedFiles, err error) {
-	f = &SealedFiles{Base: s.BaseOffset, Next: s.NextOffset, file: s.segment.file}
+	f = &SealedFiles{Base: s.BaseOffset, Next: s.NextOffset, file: &s.segment.file}
 	f.Epochs = formatEpochs(epochsBelow(t.metadata.history(0).epochs, f.Next))
 	if f.Snapshot, err = t.snapshot(f.Next); err != nil {
 		return nil, err

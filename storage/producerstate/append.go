@@ -71,18 +71,11 @@ func (s *State) appendMarker(b record.Batch) *CompletedTxn {
 	return ended
 }
 
-func (s *State) remember(p *Producer) {
-	if s.producers == nil {
-		s.producers = map[int64]*Producer{}
-	}
-	s.producers[p.ID] = p
-}
-
 func (s *State) producer(id int64) *Producer {
-	p, ok := s.producers[id]
+	p, ok := s.producers.get(id)
 	if !ok {
 		p = new(newProducer(id))
-		s.remember(p)
+		s.producers.put(p)
 	}
 	return p
 }

@@ -26,7 +26,7 @@ func (s *State) Check(b record.Batch, o Origin) (dup *CachedBatch, err error) {
 	if !b.HasProducerID() || o == record.Replication {
 		return nil, nil
 	}
-	p, known := s.producers[b.ProducerID()]
+	p, known := s.producers.get(b.ProducerID())
 	switch {
 	case b.IsControl() && known:
 		return nil, p.checkMarker(b)

@@ -22,7 +22,7 @@ func (s *State) Search() *Search { return &s.search }
 
 // NeedsSearch reports whether a client's batch may repeat a batch that the search has not found yet.
 func (s *State) NeedsSearch(b record.Batch) bool {
-	p, ok := s.producers[b.ProducerID()]
+	p, ok := s.producers.get(b.ProducerID())
 	if s.search.Left <= 0 || !ok || !p.incomplete || p.Epoch != b.ProducerEpoch() {
 		return false
 	}
@@ -32,7 +32,7 @@ func (s *State) NeedsSearch(b record.Batch) bool {
 // AddEarlier caches a batch of the log if the snapshot has left it out. The caller adds the newest
 // batch first. Only the header is read.
 func (s *State) AddEarlier(b record.Batch) {
-	p, ok := s.producers[b.ProducerID()]
+	p, ok := s.producers.get(b.ProducerID())
 	if !ok || !p.incomplete || b.IsControl() || b.LastOffset() >= p.batches[0].FirstOffset() {
 		return
 	}

@@ -29,10 +29,10 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // Encode returns a snapshot file with the state at EndOffset.
 func (s *State) Encode() []byte {
-	buf := make([]byte, snapshotHeader, snapshotHeader+len(s.producers)*snapshotEntry)
+	buf := make([]byte, snapshotHeader, snapshotHeader+s.Len()*snapshotEntry)
 	wire.PutInt16(buf, snapshotVersion)
-	wire.PutInt32(buf[posCount:], int32(len(s.producers)))
-	for _, p := range s.producers {
+	wire.PutInt32(buf[posCount:], int32(s.Len()))
+	for _, p := range s.producers.byID {
 		last, ok := p.LastBatch()
 		if !ok {
 			last = CachedBatch{LastSequence: -1, LastOffset: -1}

@@ -121,7 +121,7 @@ type CompletedTxn struct {
 // log calls all methods with its lock held.
 type State struct {
 	expiration time.Duration
-	producers  map[int64]*Producer // nil if empty
+	producers  table
 	// open has the open transactions, completed those whose marker may still be above the high
 	// watermark. Both ascend by first offset.
 	open, completed []transaction
@@ -145,12 +145,12 @@ func (s *State) SetExpiration(expiration time.Duration) { s.expiration = expirat
 func (s *State) EndOffset() int64 { return s.endOffset }
 
 // Len returns the number of producers.
-func (s *State) Len() int { return len(s.producers) }
+func (s *State) Len() int { return int(s.producers.size) }
 
 // Producers returns copies of the producers, in no order.
 func (s *State) Producers() []Producer {
-	producers := make([]Producer, 0, len(s.producers))
-	for _, p := range s.producers {
+	producers := make([]Producer, 0, s.Len())
+	for _, p := range s.producers.byID {
 		producers = append(producers, *p)
 	}
 	return producers
@@ -158,7 +158,7 @@ func (s *State) Producers() []Producer {
 
 // Producer returns a copy of one producer's state.
 func (s *State) Producer(id int64) (Producer, bool) {
-	if p, ok := s.producers[id]; ok {
+	if p, ok := s.producers.get(id); ok {
 		return *p, true
 	}
 	return Producer{}, false
@@ -173,7 +173,7 @@ func (s *State) Load(producers []Producer, endOffset, nowMS int64) {
 		if s.expired(&p, nowMS) {
 			continue
 		}
-		s.remember(&p)
+		s.producers.put(&p)
 		if p.TxnFirstOffset >= 0 {
 			s.open = insert(s.open, transaction{producerID: p.ID, firstOffset: p.TxnFirstOffset, marker: -1, timestamp: p.LastTimestamp})
 		}
@@ -182,7 +182,7 @@ func (s *State) Load(producers []Producer, endOffset, nowMS int64) {
 
 // Reset replaces the state with an empty one at endOffset.
 func (s *State) Reset(endOffset int64) {
-	clear(s.producers)
+	s.producers = table{}
 	clear(s.verifying)
 	s.open, s.completed = s.open[:0], s.completed[:0]
 	s.endOffset, s.search = endOffset, Search{}
@@ -198,7 +198,7 @@ func (s *State) TruncateBefore(logStart int64) {
 // Expire removes the producers that have been inactive for too long, and old verifications that no
 // batch has used.
 func (s *State) Expire(nowMS int64) {
-	maps.DeleteFunc(s.producers, func(_ int64, p *Producer) bool { return s.expired(p, nowMS) })
+	s.producers.deleteFunc(func(p *Producer) bool { return s.expired(p, nowMS) })
 	maps.DeleteFunc(s.verifying, func(_ int64, v *Verification) bool {
 		return v.pending == 0 && nowMS-v.requestedMS >= s.expiration.Milliseconds()
 	})
@@ -211,7 +211,7 @@ func (s *State) expired(p *Producer, nowMS int64) bool {
 // isInOpenTransaction reports whether a batch with this epoch cannot begin a transaction, because
 // one is open. A batch with a later epoch belongs to the next transaction.
 func (s *State) isInOpenTransaction(producerID int64, epoch int16) bool {
-	p, ok := s.producers[producerID]
+	p, ok := s.producers.get(producerID)
 	return ok && p.TxnFirstOffset >= 0 && epoch <= p.Epoch
 }
 

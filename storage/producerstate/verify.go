@@ -91,7 +91,7 @@ func (s *State) checkLowest(b record.Batch) error {
 		return nil
 	}
 	lowest := v.lowest
-	if p, known := s.producers[b.ProducerID()]; v.version2 && (!known || p.cached == 0) {
+	if p, known := s.producers.get(b.ProducerID()); v.version2 && (!known || p.cached == 0) {
 		lowest = 0
 	}
 	if b.BaseSequence() <= lowest {

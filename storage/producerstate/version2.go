@@ -27,7 +27,7 @@ func (s *State) BeginAdd(id int64, epoch int16, sequence int32, period Period, n
 	if id < 0 {
 		return nil, nil
 	}
-	if p, known := s.producers[id]; known {
+	if p, known := s.producers.get(id); known {
 		if err := p.checkEpoch(epoch); err != nil {
 			return nil, err
 		}
@@ -48,7 +48,7 @@ func (s *State) BeginAdd(id int64, epoch int16, sequence int32, period Period, n
 func (s *State) AppendVersion2Marker(b record.Batch, write func() error) error {
 	id, epoch := b.ProducerID(), b.ProducerEpoch()
 	if s.isInOpenTransaction(id, epoch) && epoch != math.MaxInt16 { // no epoch follows the greatest
-		return fmt.Errorf("marker for producer %d has epoch %d, the open transaction has %d: %w", id, epoch, s.producers[id].Epoch, kerr.InvalidProducerEpoch)
+		return fmt.Errorf("marker for producer %d has epoch %d, the open transaction has %d: %w", id, epoch, s.producers.byID[id].Epoch, kerr.InvalidProducerEpoch)
 	}
 	next := s.verifying[id]
 	err := write()

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"os"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -31,7 +32,7 @@ func (osFS) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 		f.Close()
 		return nil, err
 	}
-	opened := &osFile{File: f, raw: raw}
+	opened := &osFile{File: f, raw: raw, fd: int(f.Fd())}
 	opened.readsMayBlock.Store(!quiet || !nowait.Supported)
 	return opened, nil
 }
@@ -96,6 +97,35 @@ type osFile struct {
 	recentWrites recentWrites
 	// readsMayBlock is set if even a read with RWF_NOWAIT may wait for the disk.
 	readsMayBlock atomic.Bool
+
+	// Writes and cached reads use the descriptor directly. With many files, the way
+	// through File costs two cache misses.
+	fdMu sync.RWMutex // held for reading while fd is in use
+	fd   int          // −1 after Close
+}
+
+// Close waits for the calls that use fd.
+func (f *osFile) Close() error {
+	f.fdMu.Lock()
+	f.fd = -1
+	f.fdMu.Unlock()
+	return f.File.Close()
+}
+
+// write writes all of p at an offset.
+func (f *osFile) write(p []byte, off int64) (int, error) {
+	f.fdMu.RLock()
+	n, err := syscall.Pwrite(f.fd, p, off)
+	f.fdMu.RUnlock()
+	switch {
+	case err == nil && n == len(p):
+		return n, nil
+	case err != nil && err != syscall.EINTR && err != syscall.EBADF:
+		return 0, &fs.PathError{Op: "write", Path: f.Name(), Err: err}
+	}
+	n = max(n, 0)
+	rest, err := f.File.WriteAt(p[n:], off+int64(n)) // it also has the error for a closed file
+	return n + rest, err
 }
 
 func (f *osFile) OSFile() *os.File { return f.File }

@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -53,7 +52,7 @@ func (f *osFile) ReadAt(p []byte, off int64) (int, error) {
 
 func (f *osFile) WriteAt(p []byte, off int64) (int, error) {
 	sysmon.Enter()
-	n, err := f.File.WriteAt(p, off)
+	n, err := f.write(p, off)
 	if err == nil && !f.readsMayBlock.Load() {
 		f.recentWrites.add(off)
 	}
@@ -83,39 +82,12 @@ func (w *recentWrites) contains(off int64) bool {
 	return since != 0 && off >= w.from.Load() && int64(time.Since(processBegan))-since < int64(cachedFor)
 }
 
-// cachedRead has the arguments and results of a read. Its callback is created only once.
-type cachedRead struct {
-	p      []byte
-	off    int64
-	recent bool // the read may bypass the scheduler
-	n      int
-	err    error
-	run    func(fd uintptr)
-}
-
-var cachedReads = sync.Pool{New: func() any {
-	c := &cachedRead{}
-	c.run = func(fd uintptr) {
-		if c.recent {
-			c.n, c.err = nowait.Pread(fd, c.p, c.off)
-		} else {
-			c.n, c.err = preadCached(fd, c.p, c.off)
-		}
-	}
-	return c
-}}
-
 // cached reads as much of p as is in the page cache.
 func (f *osFile) cached(p []byte, off int64) (int, error) {
-	c := cachedReads.Get().(*cachedRead)
-	c.p, c.off, c.n = p, off, 0
-	c.recent = len(p) <= maxCachedRead && f.recentWrites.contains(off)
-	err := f.raw.Control(c.run)
-	if err == nil {
-		err = c.err
+	f.fdMu.RLock()
+	defer f.fdMu.RUnlock()
+	if len(p) <= maxCachedRead && f.recentWrites.contains(off) {
+		return nowait.Pread(uintptr(f.fd), p, off)
 	}
-	n := c.n
-	c.p = nil
-	cachedReads.Put(c)
-	return n, err
+	return preadCached(uintptr(f.fd), p, off)
 }

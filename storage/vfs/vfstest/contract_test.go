@@ -97,6 +97,8 @@ func testOpen(t *testing.T, fsys vfs.FS, dir string) {
 	wantErr(t, err, fs.ErrClosed)
 
 	r := mustOpen(t, fsys, name, os.O_RDONLY)
+	_, err = f.ReadAt(make([]byte, 1), 0) // r may have the descriptor that f had
+	wantErr(t, err, fs.ErrClosed)
 	if _, err := r.WriteAt([]byte("x"), 0); err == nil {
 		t.Error("a file that was opened for reading could be written")
 	}

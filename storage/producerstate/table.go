@@ -1,0 +1,49 @@
+package producerstate
+
+import "maps"
+
+// recentProducers is how many producers a table finds without its map.
+const recentProducers = 8
+
+// table has producers by id. Its zero value is empty.
+//
+// With many partitions, the map has left the processor's cache before the next append, and a look-up waits
+// for memory several times. Most partitions have few active producers, so appends seldom need the map.
+type table struct {
+	byID map[int64]*Producer // nil if empty
+	size int32               // len(byID)
+
+	next   uint8                  // the element of recent that is replaced next
+	tags   [recentProducers]uint8 // the lowest byte of each id in recent
+	recent [recentProducers]*Producer
+}
+
+func (t *table) get(id int64) (p *Producer, known bool) {
+	for i, tag := range t.tags {
+		if p := t.recent[i]; tag == uint8(id) && p != nil && p.ID == id {
+			return p, true
+		}
+	}
+	if p, known = t.byID[id]; known {
+		t.tags[t.next], t.recent[t.next] = uint8(id), p
+		t.next = (t.next + 1) % recentProducers
+	}
+	return p, known
+}
+
+// put adds or replaces a producer.
+func (t *table) put(p *Producer) {
+	if t.byID == nil {
+		t.byID = map[int64]*Producer{}
+	}
+	t.byID[p.ID] = p
+	t.changed()
+}
+
+func (t *table) deleteFunc(del func(*Producer) bool) {
+	maps.DeleteFunc(t.byID, func(_ int64, p *Producer) bool { return del(p) })
+	t.changed()
+}
+
+// changed follows each change of the map.
+func (t *table) changed() { *t = table{byID: t.byID, size: int32(len(t.byID))} }
