@@ -26,7 +26,7 @@ func sink(_ context.Context, r *Request) error {
 }
 
 // BenchmarkRequest measures one request and its response over loopback. TestAllocationsPerRequest
-// checks that allocations do not grow with the request.
+// checks that it allocates nothing.
 func BenchmarkRequest(b *testing.B) {
 	for _, size := range []int{100, 16 << 10, 1 << 20} {
 		b.Run(byteName(size), func(b *testing.B) {
@@ -108,8 +108,8 @@ func TestAllocationsPerRequest(t *testing.T) {
 		c, send := benchServer(t, size)
 		send(c)
 		send(c)
-		if n := testing.AllocsPerRun(200, func() { send(c) }); n > 2 {
-			t.Errorf("a request of %d bytes costs %.1f allocations, want at most 2", size, n)
+		if n := testing.AllocsPerRun(200, func() { send(c) }); n > 0 {
+			t.Errorf("a request of %d bytes costs %.1f allocations, want none", size, n)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"sync"
 )
 
 const (
@@ -68,9 +69,14 @@ type Response struct {
 	budget    *responseBudget // counts the response while it is sent
 }
 
+// emptyResponses has recycled responses. With it, a Produce request allocates nothing.
+var emptyResponses = sync.Pool{New: func() any { return new(Response) }}
+
 func newResponse(pool *bufferPool) *Response {
 	b := pool.get(chunkSize)
-	return &Response{Buf: append(b.b[:0], 0, 0, 0, 0), backing: b, pool: pool}
+	p := emptyResponses.Get().(*Response)
+	p.Buf, p.backing, p.pool = append(b.b[:0], 0, 0, 0, 0), b, pool
+	return p
 }
 
 // Grow makes room for n more bytes.
@@ -119,15 +125,15 @@ func (p *Response) writeSize() error {
 	return nil
 }
 
-// recycle frees everything that the response uses.
+// recycle frees everything that the response uses. Nobody may use the response afterwards.
 func (p *Response) recycle() {
 	for i := range p.files {
 		p.files[i].release()
 	}
-	p.files = nil
 	p.backing.b = p.Buf
 	p.pool.put(p.backing)
-	p.Buf, p.backing = nil, nil
+	*p = Response{}
+	emptyResponses.Put(p)
 }
 
 // Discard drops a response that is not sent.

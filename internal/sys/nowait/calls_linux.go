@@ -7,8 +7,9 @@ import (
 	"unsafe"
 )
 
+// read uses recvfrom(2), because read(2) first makes the checks for files.
 func read(socket uintptr, p []byte) (int, error) {
-	n, _, errno := syscall.RawSyscall(syscall.SYS_READ, socket, uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)))
+	n, _, errno := syscall.RawSyscall6(syscall.SYS_RECVFROM, socket, uintptr(unsafe.Pointer(&p[0])), uintptr(len(p)), 0, 0, 0)
 	return result(n, errno)
 }
 
