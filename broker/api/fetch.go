@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,6 +32,12 @@ type fetchRecords struct {
 	codes      codes
 }
 
+// These pools have empty buffers for fetches of few partitions.
+var (
+	fetchPartitions = sync.Pool{New: func() any { return new([fetch.FewResults]fetch.PartitionRequest) }}
+	fetchResults    = sync.Pool{New: func() any { return new([fetch.FewResults]fetchResult) }}
+)
+
 func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	var q fetchRequest
 	if err := q.decode(r.Header.Version, r.Body); err != nil {
@@ -48,7 +56,8 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 			return err
 		}
 	}
-	req := h.request(r, &q)
+	few := fetchPartitions.Get().(*[fetch.FewResults]fetch.PartitionRequest)
+	req := h.request(r, &q, few[:0])
 	if req.Reader.IsFollower() {
 		req.Subject = acl.Unrestricted // this right is for all topics
 		if !mayFollow {
@@ -67,6 +76,9 @@ func (h *fetchRecords) handle(ctx context.Context, r *server.Request) error {
 	if r.Restricted() && !req.Reader.IsFollower() {
 		auditFetch(r, req, &resp)
 	}
+	clear(req.Partitions)
+	req.Partitions = nil
+	fetchPartitions.Put(few)
 	encoder := fetchEncoder{h, q.version, req.Reader.IsFollower(), r.Listener.Name}
 	if delayed == nil {
 		if !req.Reader.IsFollower() {
@@ -149,13 +161,11 @@ func (h *fetchEncoder) encodeAndSend(later *server.DelayedResponse, resp fetch.R
 	later.Send(response)
 }
 
-// encode encodes the response, and releases its ranges when they have been sent.
+// encode encodes the response, and releases its ranges when they have been sent. It recycles the results.
 func (h *fetchEncoder) encode(response *server.Response, resp *fetch.Response) {
 	hints := hints{snapshot: h.view.Snapshot(), listener: h.listener}
-	results := make([]fetchResult, 0, 1) // on the stack: a waiting fetch mostly ends with one partition
-	if len(resp.Results) > 1 {
-		results = make([]fetchResult, 0, len(resp.Results))
-	}
+	few := fetchResults.Get().(*[fetch.FewResults]fetchResult)
+	results := slices.Grow(few[:0], len(resp.Results))
 	for i := range resp.Results {
 		results = append(results, h.result(&resp.Results[i], &hints))
 	}
@@ -164,15 +174,18 @@ func (h *fetchEncoder) encode(response *server.Response, resp *fetch.Response) {
 			h.codes.log.Error("cannot read records for a fetch", "err", err)
 			return h.code(h.version, kerr.KafkaStorageError)
 		})
+	clear(results)
+	fetchResults.Put(few)
+	resp.Recycle()
 }
 
 // request copies the request, because its frame is released while the fetch waits. The names of
 // existing topics come from the snapshot, so that a session does not keep a copy for each partition.
-func (h *fetchRecords) request(r *server.Request, q *fetchRequest) *fetch.Request {
+func (h *fetchRecords) request(r *server.Request, q *fetchRequest, buffer []fetch.PartitionRequest) *fetch.Request {
 	byID := q.version >= 13
 	req := &fetch.Request{
 		SessionID: q.sessionID, SessionEpoch: q.sessionEpoch, ByID: byID,
-		Partitions: make([]fetch.PartitionRequest, 0, q.allPartitions),
+		Partitions: slices.Grow(buffer, q.allPartitions),
 		MaxWait:    time.Duration(q.maxWaitMS) * time.Millisecond,
 		MinBytes:   q.minBytes, MaxBytes: q.maxBytes, HardLimits: q.version < 3,
 		Reader: fetch.Reader{
@@ -258,7 +271,8 @@ func (h *fetchEncoder) result(p *fetch.Result, hints *hints) fetchResult {
 	if len(p.Loaded) > 0 {
 		out.records = server.Range{File: bytes.NewReader(p.Loaded), Len: len(p.Loaded)}
 	} else if p.Range.Len > 0 {
-		out.records = server.Range{File: p.Range.File, Offset: p.Range.Pos, Len: p.Range.Len, Owner: &p.Range}
+		out.records = server.Range{File: p.Range.File, Offset: p.Range.Pos, Len: p.Range.Len, Owner: new(p.Range)}
+		p.Range = commitlog.Range{}
 	}
 	if magic, old := messageFormat(version); old && out.records.Len > 0 {
 		var err error

@@ -35,15 +35,16 @@ type produce struct {
 // produceCall is the state of one Produce request.
 type produceCall struct {
 	*produce
-	sender   *server.Request
-	req      produceRequest
-	append   replica.AppendRequest
-	refuse   error // the error for all partitions, or nil
-	hints    hints
-	response produceResponse
-	wait     *produceWait // nil if no partition has to wait
-	failed   error        // the first error
-	wakeups  replica.Wakeups
+	sender     *server.Request
+	req        produceRequest
+	append     replica.AppendRequest
+	refuse     error // the error for all partitions, or nil
+	hints      hints
+	response   produceResponse
+	wait       *produceWait // nil if no partition has to wait
+	failed     error        // the first error
+	wakeups    replica.Wakeups
+	fewWakeups [2]func() // the first buffer of wakeups
 	// unverified has the errors of partitions whose transaction may not be open.
 	unverified map[protocol.TopicPartition]error
 	// described is the number of invalid records in the response.
@@ -70,6 +71,7 @@ func (h *produce) handle(ctx context.Context, r *server.Request) error {
 	if err := p.req.decode(r.Header.Version, r.Body); err != nil {
 		return err
 	}
+	p.wakeups = p.fewWakeups[:0]
 	p.append = replica.AppendRequest{
 		Origin:          record.Client,
 		ProduceVersion:  r.Header.Version,

@@ -19,8 +19,8 @@ type collector struct {
 	// full responses have every partition of the set. Others have only partitions with records,
 	// errors or changed offsets.
 	full bool
-	// lazy collectors watch partitions only when the fetch has to wait. They are for sets that
-	// end with the request.
+	// lazy collectors watch partitions only when the fetch has to wait. They are for new sets
+	// without a session.
 	lazy bool
 
 	maxBytes, minBytes int64
@@ -44,9 +44,11 @@ func (c *collector) run() (done bool) {
 	c.maxBytes = int64(max(c.req.MaxBytes, 0))
 	c.minBytes = min(int64(c.req.MinBytes), c.maxBytes)
 	if c.full { // growing to this size would allocate several times as much
-		c.results, c.resultTokens = make([]Result, 0, c.set.size()), make([]uint32, 0, c.set.size())
+		c.results, c.resultTokens = newResults(c.set.size()), make([]uint32, 0, c.set.size())
+		c.readAll(c.set.takeAll(c.tokens))
+	} else {
+		c.readAll(c.set.takeQueue(c.tokens))
 	}
-	c.readAll(c.set.takeQueue(c.tokens))
 	if c.done() || c.req.NoWait || c.req.MaxWait <= 0 && !c.awaitsStore() || c.set.size() == 0 {
 		return true
 	}
@@ -61,6 +63,10 @@ func (c *collector) run() (done bool) {
 
 // readChanged reads the partitions that have changed. It reports whether the fetch can get its response.
 func (c *collector) readChanged() (done bool) {
+	if c.full && len(c.set.entries) <= FewResults { // a change mostly ends the wait, and the response needs all of them
+		c.readAgain()
+		return c.done()
+	}
 	c.readAll(c.set.takeQueue(c.tokens))
 	if c.bytes == 0 && !c.urgent {
 		return false
@@ -129,11 +135,8 @@ const manyResults = 64
 func (c *collector) readAgain() {
 	c.release()
 	if c.full {
-		c.set.takeQueue(nil)
-		c.postponed = c.postponed[:0]
-		for t := range c.set.entries {
-			c.postponed = append(c.postponed, uint32(t))
-		}
+		c.readAll(c.set.takeAll(c.tokens))
+		return
 	}
 	c.set.enqueue(c.postponed...)
 	c.postponed = c.postponed[:0]
@@ -170,8 +173,7 @@ func (c *collector) release() {
 	for i := range c.results {
 		c.results[i].Range.Release()
 	}
-	clear(c.results)
-	c.results, c.resultTokens = c.results[:0], c.resultTokens[:0]
+	c.results, c.resultTokens = recycle(c.results), c.resultTokens[:0]
 	c.bytes, c.openFiles, c.urgent = 0, 0, false
 }
 
@@ -223,6 +225,9 @@ func (c *collector) readPartition(token uint32) {
 			c.set.enqueue(token)
 		}
 		return
+	}
+	if c.results == nil {
+		c.results = newResults(1)
 	}
 	c.results = append(c.results, result)
 	c.resultTokens = append(c.resultTokens, token)

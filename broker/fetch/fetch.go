@@ -9,6 +9,9 @@
 // of 10,000 partitions without changes therefore costs as much as in one of ten. Partitions with
 // records go to the end of the queue, so that all get their turn under a byte limit.
 //
+// A fetch without a session reads all its partitions. If the last fetch of the connection has named the
+// same ones, it takes over their look-ups and watches; see spareSets.
+//
 // # Delayed fetches
 //
 // A fetch that waits has no goroutine, like in Kafka's purgatory. The goroutine that changes a
@@ -60,7 +63,7 @@ type Request struct {
 	SessionID, SessionEpoch int32
 	ByID                    bool // the request names topics by id
 
-	Partitions []PartitionRequest
+	Partitions []PartitionRequest // not used after Manager.Fetch has returned
 	Forgotten  []Key
 
 	MaxWait  time.Duration

@@ -32,6 +32,7 @@ type Manager struct {
 	maxPartitions int // in all sessions
 	lookup        lookup
 	evictions     metrics.Counter
+	spares        spareSets
 
 	mu         sync.Mutex
 	sessions   map[int32]*session
@@ -78,7 +79,10 @@ func newManager(slots int, lookup lookup) (*Manager, error) {
 	if slots < 0 {
 		return nil, fmt.Errorf("fetch: the number of session slots is negative: %d", slots)
 	}
-	return &Manager{slots: slots, maxPartitions: maxPartitions, lookup: lookup, sessions: map[int32]*session{}}, nil
+	return &Manager{
+		slots: slots, maxPartitions: maxPartitions, lookup: lookup, sessions: map[int32]*session{},
+		spares: spareSets{byConnection: map[context.Context]*set{}},
+	}, nil
 }
 
 // Fetch serves a request. If the request has to wait, Fetch returns a Delayed instead, which the
@@ -120,25 +124,35 @@ func (m *Manager) Fetch(ctx context.Context, req *Request) (Response, *Delayed) 
 // full serves a request that names all its partitions. With keep, it creates a session if there is
 // room.
 func (m *Manager) full(ctx context.Context, req *Request, keep bool) (Response, *Delayed) {
-	set := newSet(req.ByID, len(req.Partitions))
-	set.subject = req.Subject
-	set.awaited = replica.Commits
-	if req.Reader.IsFollower() {
-		set.awaited = replica.Appends
-	}
-	for i := range req.Partitions {
-		set.put(&req.Partitions[i])
-	}
-	return begin(collector{set: set, lookup: m.lookup, req: req, full: true, lazy: !keep}, func(results []Result, throttled time.Duration) Response {
+	set, reused := m.setFor(ctx, req)
+	return begin(collector{set: set, lookup: m.lookup, req: req, full: true, lazy: !keep && !reused}, func(results []Result, throttled time.Duration) Response {
 		// A throttled client asks for a session again.
 		if keep && throttled == 0 && ctx.Err() == nil {
 			if id := m.create(ctx, set, req.Reader.IsFollower() && req.Refuse == nil); id != 0 {
 				return Response{SessionID: id, Results: results}
 			}
 		}
-		set.close()
+		if req.Reader.IsFollower() || !m.spares.keep(ctx, set) {
+			set.close()
+		}
 		return Response{Results: results, Throttled: throttled}
 	})
+}
+
+// setFor returns a set with all partitions of a request. reused means that an earlier fetch has left it.
+func (m *Manager) setFor(ctx context.Context, req *Request) (s *set, reused bool) {
+	awaited := replica.Commits
+	if req.Reader.IsFollower() {
+		awaited = replica.Appends
+	} else if s = m.spares.take(ctx, req); s != nil {
+		return s, true
+	}
+	s = newSet(req.ByID, len(req.Partitions))
+	s.subject, s.awaited = req.Subject, awaited
+	for i := range req.Partitions {
+		s.put(&req.Partitions[i])
+	}
+	return s, false
 }
 
 // begin reads the partitions, and returns the response or the delayed fetch.

@@ -240,6 +240,15 @@ func (s *set) takeQueue(into []uint32) []uint32 {
 	return into
 }
 
+// takeAll empties the queue, and returns all tokens in ascending order.
+func (s *set) takeAll(into []uint32) []uint32 {
+	into = s.takeQueue(slices.Grow(into[:0], len(s.entries)))[:0]
+	for t := range s.entries {
+		into = append(into, uint32(t))
+	}
+	return into
+}
+
 // Changed implements replica.Watcher. If the previous awaited change has not been read yet, Changed
 // ends the watch, so that sessions of consumers that no longer fetch do not slow down every append.
 // The partition is in the queue, and the next read watches it again.
