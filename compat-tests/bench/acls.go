@@ -12,10 +12,7 @@ import (
 // oursACLs checks the rights of each request against aclsInPlace ACLs.
 const oursACLs = "gracchus, 10,000 ACLs"
 
-const (
-	aclsInPlace = 10_000
-	aclsAim     = 1.03 // of the processor time without ACLs
-)
+const aclsInPlace = 10_000
 
 // withACLs are the properties of a broker with an authorizer. The client of the benchmark is
 // anonymous and may do what no ACL is about.
@@ -34,8 +31,8 @@ const (
 // small, so the scenario takes many short turns.
 func aclsScenario(b *bench) error {
 	subjects := []string{ours, oursACLs}
-	producing := Cell{Name: "produce, 16 KiB a request", Is: map[string]string{"acls": "10,000"}}
-	consuming := Cell{Name: "consume, 16 KiB a fetch", Is: map[string]string{"acls": "10,000"}}
+	producing := Cell{Name: "produce, 16 KiB a request"}
+	consuming := Cell{Name: "consume, 16 KiB a fetch"}
 	for pair := range aclPairs {
 		b.progress.at(pair, aclPairs, fmt.Sprintf("pair %d", pair+1))
 		if err := aclsPair(b, subjects, &producing, &consuming); err != nil {
@@ -55,9 +52,6 @@ func aclsPair(b *bench, subjects []string, producing, consuming *Cell) error {
 		defer broker.StopCleanly(b)
 	}
 	if err := createACLs(b.running[oursACLs].addr()); err != nil {
-		return err
-	}
-	if err := b.heat(subjects); err != nil {
 		return err
 	}
 	l := load{record: 1 << 10, batch: smallBatch, codec: "none", acks: "all", bytes: min(b.scale.smallBatches, aclTurn)}
@@ -89,7 +83,7 @@ func aclsPair(b *bench, subjects []string, producing, consuming *Cell) error {
 		cell  *Cell
 		turns []turn
 	}{{producing, writing}, {consuming, reads}} {
-		rounds, err := b.rounds(m.cell.Name, b.scale.short, m.turns)
+		rounds, err := b.warmRounds(m.cell.Name, cpuPerGB, b.scale.short, m.turns)
 		if err != nil {
 			return err
 		}
@@ -127,14 +121,4 @@ func allow(ctx context.Context, admin *kadm.Client, pattern kadm.ACLPattern, use
 		}
 	}
 	return nil
-}
-
-func aclsTables(r *Results) string {
-	var rows [][]string
-	for _, c := range r.of("acls").Cells {
-		if c.Is["acls"] != "" {
-			rows = append(rows, []string{c.Name, number(c.median(ours, cpuPerGB)), number(c.median(oursACLs, cpuPerGB)), spread(c.ratios(oursACLs, ours, cpuPerGB)), fmt.Sprint("≤ ", aclsAim)})
-		}
-	}
-	return "Processor seconds per GB of values:\n\n" + table("lrrrr", []string{"", "No ACLs", "10,000 ACLs", "Of that without", "Aim"}, rows)
 }

@@ -49,11 +49,16 @@ func assignmentScenario(b *bench) error {
 			return err
 		}
 	}
-	if b.withPeers() {
-		b.progress.at(0, 3, "warming up "+kafka4)
-		if err := heatAssignments(b, b.running[kafka4], few); err != nil {
+	b.progress.at(0, 3, "many groups form")
+	err := heatJVM(b, kafka4, func(c cluster) error {
+		groups := groupNames(b.group(), 20)
+		return together(len(groups), func(i int) error {
+			_, err := formOnce(c, groups[i], few, b.scale.joining)
 			return err
-		}
+		})
+	})
+	if err != nil {
+		return err
 	}
 	if b.wants(formingCell) {
 		b.progress.at(1, 3, formingCell)
@@ -61,7 +66,7 @@ func assignmentScenario(b *bench) error {
 		for _, subject := range b.modern() {
 			turns = append(turns, turn{subject, func() (Values, error) { return formOnce(b.running[subject], b.group(), few, b.scale.joining) }})
 		}
-		if err := assignmentCell(b, formingCell, turns); err != nil {
+		if err := b.measureLoad(formingCell, cpuMS, b.scale.rounds, turns); err != nil {
 			return err
 		}
 	}
@@ -79,31 +84,6 @@ func (c cluster) createAll(p manyPartitions) error {
 		}
 	}
 	return c.untilLed(p.topics...)
-}
-
-// heatAssignments lets many groups form at once, until the time for the warm-up of a JVM is over.
-func heatAssignments(b *bench, c cluster, topics manyPartitions) error {
-	return heatPeers(b, []turn{{kafka4, func() (Values, error) {
-		groups := groupNames(b.group(), 20)
-		return nil, together(len(groups), func(i int) error {
-			_, err := formOnce(c, groups[i], topics, b.scale.joining)
-			return err
-		})
-	}}}, b.scale.jvmHeat)
-}
-
-func assignmentCell(b *bench, name string, turns []turn) error {
-	if err := b.warmUp(name, cpuMS, turns); err != nil {
-		return err
-	}
-	for _, c := range b.running {
-		if err := c.untilQuiet(); err != nil {
-			return err
-		}
-	}
-	rounds, err := b.rounds(name, b.scale.rounds, turns)
-	b.add(Cell{Name: name, Rounds: rounds})
-	return err
 }
 
 // formOnce lets members start within one heartbeat interval. It measures until the group is stable.
@@ -147,7 +127,7 @@ func measureOneMore(b *bench, few manyPartitions) error {
 		}
 		turns = append(turns, turn{subject, func() (Values, error) { return oneMoreOnce(c, g) }})
 	}
-	return assignmentCell(b, oneMoreCell, turns)
+	return b.measureLoad(oneMoreCell, cpuMS, b.scale.rounds, turns)
 }
 
 // oneMoreOnce adds a member twice: first to measure the processor time, then while another group commits.
@@ -251,36 +231,4 @@ func (g *consumerGroup) confirmStable() error {
 		return fmt.Errorf("group %s is %q with %d members and error %d, want Stable with %d", g.name, d.State, len(d.Members), d.ErrorCode, len(g.members))
 	}
 	return nil
-}
-
-func assignmentTables(r *Results) string {
-	var rows [][]string
-	row := func(cell, what, value string) {
-		c := r.of("group-assignment").cell(cell)
-		rows = append(rows, []string{cell + ": " + what, number(c.median(ours, value)), number(c.median(kafka4, value)), spread(c.ratios(ours, kafka4, value))})
-	}
-	row(formingCell, "until it is stable, ms", untilStable)
-	row(formingCell, "CPU ms", cpuMS)
-	row(oneMoreCell, "until the response to the join, ms", joinTook)
-	row(oneMoreCell, "CPU ms until the group is stable", cpuMS)
-	row(oneMoreCell, "the same without the usual heartbeats", cpuAddedMS)
-	row(oneMoreCell, "commits of another group, p99, ms", p99)
-	row(oneMoreCell, "the longest of them, ms", longestCommit)
-	return table("lrrr", []string{"", "Gracchus", kafka4, "Of Kafka's"}, rows)
-}
-
-func assignmentAims() []aim {
-	const scenario = "group-assignment"
-	forming := func(value string) func(*Results) (float64, string) {
-		return func(r *Results) (float64, string) {
-			return r.of(scenario).cell(formingCell).ratio(ours, kafka4, value), ""
-		}
-	}
-	return []aim{
-		{"100 members form a group: CPU time relative to Kafka's", 0.25, "", forming(cpuMS), false},
-		{"100 members form a group: time relative to Kafka's", 1, "", forming(untilStable), false},
-		{"one more member: CPU time beyond the usual heartbeats", 50, "ms", worstOfOurs(scenario, cpuAddedMS), false},
-		// The aim is no wait. A thread that is ready can wait this long for one of two cores.
-		{"one more member: the longest commit of another group", 5, "ms", worstOfOurs(scenario, longestCommit), false},
-	}
 }

@@ -14,9 +14,6 @@ const (
 	choreSpeed = "MB/s of the work"
 )
 
-// backgroundAim is how many times the quiet p99 a produce may take during background work.
-const backgroundAim = 2
-
 // foreground is the load whose latency is measured.
 var foreground = crowdLoad{name: "foreground", producers: 10, partitions: 1, wide: 1, rate: 1000}
 
@@ -55,18 +52,23 @@ func backgroundCell(b *bench, work chore) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", subject, err)
 		}
-		c, check, err := warmCrowd(b, subject, topic, foreground, b.scale.crowdHeat/3)
+		c, check, err := crowdAt(b.running[subject].addr(), topic, foreground)
 		if err != nil {
 			return err
 		}
 		defer c.close()
-		if _, err := c.atRate(during(b.scale.crowd / 3)); err != nil {
-			return fmt.Errorf("warm-up of %s: %w", subject, err)
+		if err := warmForeground(b, subject, c); err != nil {
+			return err
 		}
 		checks = append(checks, check)
 		turns = append(turns, turn{subject, func() (Values, error) { return backgroundOnce(b, [2]*crowd{c, atFloor}, next) }})
 	}
-	rounds, err := b.rounds(work.name, max(work.rounds, b.scale.long), turns)
+	var rounds []Round
+	if n := max(work.rounds, b.scale.long); work.kind == rareEvent {
+		rounds, err = b.rounds(work.name, n, turns)
+	} else {
+		rounds, err = b.warmRounds(work.name, choreSpeed, n, turns)
+	}
 	if err != nil {
 		return err
 	}
@@ -83,8 +85,20 @@ func backgroundCell(b *bench, work chore) error {
 	for _, subject := range b.brokers {
 		b.running[subject].destroy()
 	}
-	b.add(Cell{Name: work.name, Rounds: rounds})
+	b.add(Cell{Name: work.name, Kind: work.kind, Rounds: rounds})
 	return err
+}
+
+// warmForeground warms a subject up with the producers alone.
+func warmForeground(b *bench, subject string, c *crowd) error {
+	err := heatJVM(b, subject, func(cluster) error {
+		_, err := c.flatOut(during(b.scale.crowd))
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return b.warmUp(foreground.name, cpuPerBatch, crowdTurn(b, subject, b.running[subject][0].Pid(), c))
 }
 
 // The values of the floor within the turn of a broker.
@@ -152,17 +166,4 @@ func backgroundOnce(b *bench, crowds [2]*crowd, next nextEpisode) (Values, error
 		choreSpeed:    float64(bytes) / 1e6 / worked.Seconds(),
 		floorQuietP99: percentile(quiet[1], 0.99), floorP99: percentile(busy[1], 0.99),
 	}, nil
-}
-
-func backgroundTables(r *Results) string {
-	var rows [][]string
-	for _, work := range chores() {
-		c := r.of("background").cell(work.name)
-		rows = append(rows,
-			append([]string{work.name}, c.floored("p99 when quiet, ms", quietP99)...),
-			append([]string{""}, c.floored("p99 meanwhile, ms", p99)...),
-			append([]string{""}, c.floored("p50 meanwhile, ms", p50)...),
-			append([]string{""}, c.floored(choreSpeed, choreSpeed)...))
-	}
-	return table("llrrrrr", append([]string{""}, flooredHeader...), rows)
 }

@@ -23,11 +23,13 @@ type bench struct {
 	against  string   // the binary of earlier
 	payload  payload
 	progress *progress
-	dir      string               // temporary
-	stolen   func() time.Duration // as stolenTime
+	dir      string                           // temporary
+	stolen   func() time.Duration             // as stolenTime
+	jvmTimes func(cluster) ([]jvmTime, error) // as cluster.jvmTimes
 
 	// The state of the running scenario:
 	cells    []Cell
+	warmUps  []WarmUp           // for the next cell
 	running  map[string]cluster // by subject
 	failed   bool               // Errorf was called
 	inMemory bool               // all files of the scenario are in memory and not on a disk
@@ -114,7 +116,7 @@ func (b *bench) Fatalf(s string, args ...any) { panic(failure{fmt.Errorf(s, args
 
 // do runs a scenario, cleans up after it, and returns its cells.
 func (b *bench) do(s scenario) (cells []Cell, err error) {
-	b.cells = nil
+	b.cells, b.warmUps = nil, nil
 	b.running = map[string]cluster{}
 	b.failed = false
 	b.rough = 0
@@ -140,9 +142,6 @@ func (b *bench) do(s scenario) (cells []Cell, err error) {
 		}
 	}()
 	if err := s.run(b); err != nil {
-		return nil, err
-	}
-	if err := memoryAtTheEnd(b); err != nil {
 		return nil, err
 	}
 	return b.cells, nil
@@ -182,5 +181,8 @@ func (b *bench) showLogs() {
 	}
 }
 
-// add stores a measured cell.
-func (b *bench) add(c Cell) { b.cells = append(b.cells, c) }
+// add stores a measured cell, with the warm-ups since the last cell.
+func (b *bench) add(c Cell) {
+	c.WarmUps, b.warmUps = b.warmUps, nil
+	b.cells = append(b.cells, c)
+}

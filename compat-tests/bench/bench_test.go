@@ -24,7 +24,8 @@ func TestMain(m *testing.M) {
 // mayBeZero are the values that a tiny turn may be too short for. For example, the kernel adds up the processor time
 // of a running thread only every few milliseconds.
 var mayBeZero = []string{
-	cpuPerMinute, grown, grownPerConnection, heapPerTimer, heapPerRetry, residentPerTimer, heapPerID, residentPerID, cpuAddedMS, cpuPerBatch, switchesPerRequest, callsPerRequest,
+	cpuPerMinute, grown, grownPerConnection, heapPerTimer, heapPerRetry, residentPerTimer, heapPerID, residentPerID, cpuAddedMS, cpuPerBatch,
+	coresBusy, switchesPerRequest,
 }
 
 // TestAllScenarios runs every scenario at the smallest scale, without Kafka.
@@ -57,19 +58,19 @@ func TestAllScenarios(t *testing.T) {
 	}
 	for _, scenario := range []string{"produce", "consume"} {
 		for _, cell := range r.of(scenario).Cells {
-			if floor := cell.median(theFloor, cpuPerGB); cell.Is["codec"] != "" && !(floor > 0) {
+			if floor := cell.median(theFloor, cpuPerGB); !(floor > 0) {
 				t.Errorf("%s, %s: the floor is %v, want more than 0", scenario, cell.Name, floor)
 			}
 		}
 	}
 	for _, cell := range r.of("tls").Cells {
 		for what, value := range map[string]string{"produce": cpuPerGB, "connections": cpuPer1000} {
-			if floor := cell.median(theFloor, value); cell.Is["tls"] == what && !(floor > 0) {
+			if floor := cell.median(theFloor, value); strings.HasPrefix(cell.Name, what) && !(floor > 0) {
 				t.Errorf("tls, %s: the floor is %v, want more than 0", cell.Name, floor)
 			}
 		}
 	}
-	if text := summary(r, c.scenarios); !strings.Contains(text, "| resident memory when idle ") {
+	if text := summary(r, c.scenarios); !strings.Contains(text, "| many-clients: "+wideRequests) {
 		t.Errorf("the summary lacks the aims:\n%s", text)
 	}
 }
@@ -113,16 +114,6 @@ func TestRoundsTakeTurns(t *testing.T) {
 	}
 	if got := strings.Join(order, ""); got != "okkook" {
 		t.Errorf("the turns were %s, want okkook", got)
-	}
-}
-
-func TestWarmUpEndsWhenItIsWarm(t *testing.T) {
-	takes := []float64{10, 5, 4.9, 1}
-	n := 0
-	b := &bench{scale: scales()["full"], progress: newProgress(&bytes.Buffer{}, time.Now)}
-	err := b.warmUp("", cpuPerGB, []turn{{kafka, func() (Values, error) { n++; return Values{cpuPerGB: takes[n-1]}, nil }}})
-	if err != nil || n != 3 {
-		t.Errorf("%d warm-ups, error %v; want 3", n, err)
 	}
 }
 

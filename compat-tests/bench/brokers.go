@@ -10,12 +10,21 @@ import (
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// The measured subjects. ours and oursFull differ in record.validation.
+// The measured subjects.
 const (
-	ours     = "gracchus"
-	oursFull = "gracchus, full"
-	kafka    = "kafka"
-	theFloor = "floor"
+	ours       = "gracchus"
+	oursFull   = "gracchus, full"   // with fullValidation
+	oursSynced = "gracchus, synced" // with syncedWrites
+	kafka      = "kafka"
+	theFloor   = "floor"
+	// earlier is another build of Gracchus, which --against names. It takes Kafka's place in the measurements.
+	earlier = "gracchus, the other build"
+)
+
+// These properties make Gracchus do work that a peer does by default.
+const (
+	fullValidation = "record.validation=full"
+	syncedWrites   = "log.flush.interval.messages=1"
 )
 
 // properties are set for every measured broker.
@@ -104,6 +113,9 @@ func (b *bench) restart(subject string, o harness.Options) *harness.Broker {
 }
 
 func (b *bench) launch(subject string, o harness.Options) *harness.Broker {
+	if isJVM(subject) {
+		o.JavaOpts = keepCompilerThreads
+	}
 	switch subject {
 	case kafka:
 		return harness.StartKafka(b, o)
@@ -114,7 +126,9 @@ func (b *bench) launch(subject string, o harness.Options) *harness.Broker {
 	case earlier:
 		o.Binary = b.against
 	case oursFull:
-		o.Properties = append(slices.Clone(o.Properties), "record.validation=full")
+		o.Properties = append(slices.Clone(o.Properties), fullValidation)
+	case oursSynced:
+		o.Properties = append(slices.Clone(o.Properties), syncedWrites)
 	}
 	return harness.StartGracchus(b, o)
 }
@@ -128,7 +142,7 @@ func (b *bench) startAll() map[string]cluster {
 	return b.running
 }
 
-// startWithFloor starts the floor, all brokers, and those in more, and warms up the brokers.
+// startWithFloor starts the floor, all brokers, and those in more, and heats Kafka.
 func (b *bench) startWithFloor(more ...string) (*floor, error) {
 	f, err := startFloor(b.TempDir())
 	if err != nil {
@@ -139,7 +153,7 @@ func (b *bench) startWithFloor(more ...string) (*floor, error) {
 	for _, subject := range more {
 		b.start(subject)
 	}
-	return f, b.heat(slices.Concat(b.brokers, more))
+	return f, heatRecords(b, kafka)
 }
 
 // startCluster starts three brokers with empty directories on an Apache ZooKeeper. Gracchus

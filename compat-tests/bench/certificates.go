@@ -12,13 +12,14 @@ import (
 
 // certificates are the key stores of the measured brokers, and the settings of their clients.
 type certificates struct {
-	stores map[string]string // file, by the kind of key
-	config *tls.Config       // each connection has a full handshake
+	authority *harness.CA
+	stores    map[string]string // file, by the kind of key
+	config    *tls.Config       // each connection has a full handshake
 }
 
 func newCertificates(t harness.TB) *certificates {
 	authority := harness.NewCA(t, "authority")
-	c := &certificates{config: authority.Client(""), stores: map[string]string{
+	c := &certificates{authority: authority, config: authority.Client(""), stores: map[string]string{
 		keyRSA: authority.IssueRSA("rsa", 24*time.Hour), keyECDSA: authority.Issue("ecdsa", 24*time.Hour),
 	}}
 	c.config.MinVersion = tls.VersionTLS13

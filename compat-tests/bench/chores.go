@@ -26,6 +26,7 @@ const (
 // chore is background work of a broker.
 type chore struct {
 	name     string
+	kind     Kind
 	inMemory bool // for the reason at moveLatencyScenario
 	rounds   int  // at least
 	// start starts the brokers of a subject. It creates the topic of the foreground, which the first broker leads.
@@ -46,7 +47,7 @@ type nextEpisode func() (episode, error)
 func chores() []chore {
 	return []chore{
 		{name: coldBacklog, start: startColdReads}, {name: compacting, start: startCompactions},
-		{name: catchingUp, inMemory: true, start: startCatchUps},
+		{name: catchingUp, kind: rareEvent, inMemory: true, start: startCatchUps},
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -118,7 +117,7 @@ func run(args []string, out *os.File) error {
 	if err != nil {
 		return err
 	}
-	docs := filepath.Join(harness.Repository(), "docs")
+	root := harness.Repository()
 	switch c.name {
 	case "help":
 		fmt.Fprint(out, usage)
@@ -127,7 +126,7 @@ func run(args []string, out *os.File) error {
 		list(out)
 		return nil
 	case "tables", "report":
-		r, err := readResults(resultsFile(docs))
+		r, err := readResults(resultsFile(root))
 		if err != nil {
 			return err
 		}
@@ -135,32 +134,28 @@ func run(args []string, out *os.File) error {
 			_, err := fmt.Fprint(out, summary(r, c.scenarios), "\n", runsOf(r))
 			return err
 		}
-		return writeReport(docs, r)
+		return writeReport(root, r)
 	}
 	if err := withoutPacing(); err != nil {
 		fmt.Fprintf(os.Stderr, "bench: TCP is paced here (%s) and cannot be had without: %v. Processor times of consuming will vary by half; run this as root\n", congestionControlled(), err)
 	}
 	r := &Results{}
 	if c.save {
-		if r, err = readResults(resultsFile(docs)); err != nil {
+		if r, err = readResults(resultsFile(root)); err != nil {
 			return err
 		}
 	}
 	keep := func() error { return nil }
 	if c.save {
 		keep = func() error {
-			if err := r.write(resultsFile(docs)); err != nil {
+			if err := r.write(resultsFile(root)); err != nil {
 				return err
 			}
-			return writeReport(docs, r)
+			return writeReport(root, r)
 		}
 	}
 	err = measure(c, r, newProgress(out, time.Now), keep)
-	report := summary
-	if c.against != "" {
-		report = comparison
-	}
-	fmt.Fprintf(out, "\n%s", report(r, c.scenarios))
+	fmt.Fprintf(out, "\n%s", summary(r, c.scenarios))
 	return err
 }
 
@@ -183,7 +178,7 @@ func measure(c command, r *Results, p *progress, keep func() error) error {
 	}
 	defer os.RemoveAll(dir)
 	defer harness.StopShared()
-	b := &bench{scale: c.scale, brokers: []string{ours, kafka}, payload: payload{}, dir: dir, progress: p, stolen: stolenTime}
+	b := &bench{scale: c.scale, brokers: []string{ours, kafka}, payload: payload{}, dir: dir, progress: p, stolen: stolenTime, jvmTimes: cluster.jvmTimes}
 	switch {
 	case c.against != "":
 		b.brokers, b.against = []string{ours, earlier}, c.against
@@ -198,7 +193,7 @@ func measure(c command, r *Results, p *progress, keep func() error) error {
 		all += s.expected(c.scale)
 	}
 	p.plan(expected)
-	p.print(fmt.Sprintf("%s: %s; about %s on two quiet cores", c.scale.name, strings.Join(names(c.scenarios), ", "), minutes(all)))
+	p.print(fmt.Sprintf("%s: %s; about %s on two quiet cores, plus the warm-ups of JVMs", c.scale.name, strings.Join(names(c.scenarios), ", "), minutes(all)))
 	this := thisRun(c.scale, time.Now())
 	var failed []error
 	for i, s := range c.scenarios {

@@ -26,6 +26,9 @@ func connectionsScenario(b *bench) error {
 				return nil, err
 			}
 			broker.StopCleanly(b)
+			if isJVM(subject) {
+				delete(values, cpuPerMinute) // it is not warm
+			}
 			return values, nil
 		}})
 	}
@@ -40,12 +43,7 @@ func connectionsScenario(b *bench) error {
 		return values, err
 	}})
 	b.progress.at(0, 1, connectionsCell)
-	rounds, err := b.rounds(connectionsCell, b.scale.long, turns)
-	if err != nil {
-		return err
-	}
-	b.add(Cell{Name: connectionsCell, Rounds: rounds})
-	return nil
+	return b.measure(connectionsCell, newProcess, b.scale.long, turns)
 }
 
 func connectionsOnce(b *bench, addr string, pid int) (values Values, err error) {
@@ -89,19 +87,4 @@ func connectionsOnce(b *bench, addr string, pid int) (values Values, err error) 
 	values[grown], values[grownPerConnection] = more/1e6, more/1e3/float64(b.scale.connections)
 	values[resident], values[peak] = float64(after.resident)/1e6, float64(after.peak)/1e6
 	return values, nil
-}
-
-func connectionsTables(r *Results) string {
-	m := r.of("connections")
-	c := m.cell(connectionsCell)
-	var rows [][]string
-	for _, what := range []struct{ name, value string }{
-		{"memory that they add, MB", grown},
-		{"a connection, kB", grownPerConnection},
-		{"resident with them, MB", resident},
-		{"processor ms a minute", cpuPerMinute},
-	} {
-		rows = append(rows, c.floored(what.name, what.value))
-	}
-	return table("lrrrrr", flooredHeader, rows)
 }

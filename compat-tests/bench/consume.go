@@ -60,50 +60,41 @@ func consumeScenario(b *bench) error {
 	for i, r := range all {
 		r.bytes = b.scale.bytes(r.fetch)
 		b.progress.at(i, len(all), r.String())
-		cell, err := consumeCell(b, f, r)
-		if err != nil {
+		if err := consumeCell(b, f, r); err != nil {
 			return err
 		}
-		b.add(cell)
 	}
 	return nil
 }
 
-func consumeCell(b *bench, f *floor, r reading) (Cell, error) {
+func consumeCell(b *bench, f *floor, r reading) error {
 	topic, what := b.topic(), r.String()
 	var turns []turn
 	for _, subject := range b.brokers {
 		c := b.running[subject]
 		b.progress.say(what + ", producing to " + subject)
 		if err := createTopics(c.addr(), 1, topic); err != nil {
-			return Cell{}, err
+			return err
 		}
 		if _, err := produce(c.addr(), topic, r.load, b.payload.values(r.record)); err != nil {
-			return Cell{}, err
+			return err
 		}
 		turns = append(turns, turn{subject, func() (Values, error) { return consumeTurn(c.addr(), c.spent, topic, r) }})
 	}
 	written := b.running[ours][0].Options.Dirs[0]
 	if err := f.serve(topic, filepath.Join(written, topic+"-0")); err != nil {
-		return Cell{}, err
+		return err
 	}
 	turns = append(turns, turn{theFloor, func() (Values, error) { return consumeTurn(f.kafka, f.spent, topic, r) }})
-	if err := b.warmUp(what, cpuPerGB, turns); err != nil {
-		return Cell{}, err
-	}
-	rounds, err := b.rounds(what, b.scale.reading, turns)
-	if err != nil {
-		return Cell{}, err
+	if err := b.measureLoad(what, cpuPerGB, b.scale.rounds, turns); err != nil {
+		return err
 	}
 	for _, subject := range b.brokers {
 		if err := b.drop(b.running[subject], topic); err != nil {
-			return Cell{}, err
+			return err
 		}
 	}
-	is := r.is()
-	delete(is, "acks")
-	is["fetch"] = sizeName(r.fetch)
-	return Cell{Name: what, Is: is, Rounds: rounds}, nil
+	return nil
 }
 
 // consumeTurn reads the topic with a new client.
@@ -117,21 +108,4 @@ func consumeTurn(addr string, spent func(func() error) (time.Duration, error), t
 		return nil, err
 	}
 	return all.perGB(cpu.Seconds()), nil
-}
-
-func consumeTables(r *Results) string {
-	m := r.of("consume")
-	var rows [][]string
-	for _, c := range m.Cells {
-		if c.Is["codec"] == "" {
-			continue
-		}
-		rows = append(rows, []string{
-			c.Is["record"], c.Is["batch"], c.Is["codec"], c.Is["fetch"],
-			number(c.median(ours, cpuPerGB)), number(c.median(kafka, cpuPerGB)), number(c.median(theFloor, cpuPerGB)),
-			spread(c.ratios(ours, kafka, cpuPerGB)), c.overFloor(ours, kafka, cpuPerGB).String(), c.pair(rate),
-		})
-	}
-	return "Processor seconds per GB of values, before compression:\n\n" +
-		table("llllrrrrrr", []string{"Records", "Batches", "Codec", "A fetch", "Gracchus", "Kafka", "Floor", "Of Kafka's", "Over the floor", "MB/s"}, rows)
 }

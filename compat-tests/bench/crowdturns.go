@@ -12,10 +12,10 @@ import (
 )
 
 const (
+	coresBusy          = "busy cores"
 	cpuPerBatch        = "cpu µs/batch"
 	batchesASecond     = "batches/s"
 	switchesPerRequest = "context switches/request"
-	callsPerRequest    = "reads and writes/request"
 )
 
 // crowdCell measures a load at all brokers and at the floor. The topic exists at the brokers.
@@ -44,39 +44,18 @@ func crowdRounds(b *bench, subjects []string, topic string, l crowdLoad, synced 
 			turns = append(turns, crowdTurn(b, subject, f.pid(), c))
 			continue
 		}
-		c, check, err := warmCrowd(b, subject, topic, l, b.scale.crowdHeat)
+		c, check, err := crowdAt(b.running[subject].addr(), topic, l)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("%v, %s: %w", l, subject, err)
 		}
 		defer c.close()
 		turns, checks = append(turns, crowdTurn(b, subject, b.running[subject][0].Pid(), c)), append(checks, check)
 	}
-	if _, err := b.rounds(l.name+", warm-up", 1, turns); err != nil {
-		return nil, err
-	}
-	if err := writeBack(b); err != nil {
-		return nil, err
-	}
-	rounds, err := b.rounds(l.name, b.scale.rounds, turns)
+	rounds, err := b.warmRounds(l.name, cpuPerBatch, b.scale.rounds, turns)
 	for _, check := range checks {
 		err = errors.Join(err, check())
 	}
 	return rounds, err
-}
-
-// warmCrowd is crowdAt for the first broker of a subject. Kafka then gets requests without pauses for a time.
-func warmCrowd(b *bench, subject, topic string, l crowdLoad, heat time.Duration) (c *crowd, check func() error, err error) {
-	if c, check, err = crowdAt(b.running[subject].addr(), topic, l); err != nil {
-		return nil, nil, fmt.Errorf("%v, %s: %w", l, subject, err)
-	}
-	if subject == kafka {
-		b.progress.say(fmt.Sprintf("%v, warming up %s", l, subject))
-		if _, err := c.flatOut(during(heat)); err != nil {
-			c.close()
-			return nil, nil, fmt.Errorf("%v, warm-up of %s: %w", l, subject, err)
-		}
-	}
-	return c, check, nil
 }
 
 // startCrowdFloor starts a floor for many clients, and returns their address. The caller stops it.
@@ -143,6 +122,9 @@ func describeCrowdTopic(addr, name string, partitions int) (crowdTopic, error) {
 	return t, err
 }
 
+// crowdBytesASecond is more than a crowd writes.
+const crowdBytesASecond = 100e6
+
 // crowdTurn measures the process that serves a crowd.
 func crowdTurn(b *bench, subject string, pid int, c *crowd) turn {
 	send := c.atRate
@@ -150,8 +132,13 @@ func crowdTurn(b *bench, subject string, pid int, c *crowd) turn {
 		send = c.flatOut
 	}
 	return turn{subject, func() (Values, error) {
+		release, err := backFreeMemory(int64(b.scale.crowd.Seconds() * crowdBytesASecond))
+		if err != nil {
+			return nil, err
+		}
+		defer release()
 		defer holdGarbage()()
-		before, begin := countsOf(pid), time.Now()
+		before, begin := switchesOf(pid), time.Now()
 		var latencies []float64
 		cpu, err := spent([]int{pid}, func() (err error) {
 			latencies, err = send(during(b.scale.crowd))
@@ -160,28 +147,13 @@ func crowdTurn(b *bench, subject string, pid int, c *crowd) turn {
 		if err != nil {
 			return nil, err
 		}
-		took, after := time.Since(begin), countsOf(pid)
+		took, after := time.Since(begin), switchesOf(pid)
 		requests := float64(len(latencies))
 		batches := requests * float64(c.load.wide)
 		return Values{
 			cpuPerBatch: cpu.Seconds() * 1e6 / batches, batchesASecond: batches / took.Seconds(),
-			p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99),
-			switchesPerRequest: float64(after.switches-before.switches) / requests,
-			callsPerRequest:    float64(after.calls-before.calls) / requests,
+			p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99), coresBusy: cpu.Seconds() / took.Seconds(),
+			switchesPerRequest: float64(after-before) / requests,
 		}, nil
 	}}
-}
-
-// crowdTables shows all values of the cells of a scenario with crowds.
-func crowdTables(m Measured) string {
-	var rows [][]string
-	for _, c := range m.Cells {
-		name := c.Name
-		for _, value := range []string{cpuPerBatch, batchesASecond, p50, p99, switchesPerRequest, callsPerRequest} {
-			if len(c.column(ours, value)) > 0 {
-				rows, name = append(rows, append([]string{name}, c.floored(value, value)...)), ""
-			}
-		}
-	}
-	return table("llrrrrr", append([]string{""}, flooredHeader...), rows)
 }

@@ -36,17 +36,15 @@ func failoverScenario(b *bench) error {
 	for _, subject := range b.brokers {
 		turns = append(turns, turn{subject, func() (Values, error) { return failoverOnce(b, subject, topics) }})
 	}
-	rounds, err := b.rounds(failoverCell, b.scale.long, turns)
-	if err != nil {
-		return err
-	}
-	b.add(Cell{Name: failoverCell, Rounds: rounds})
-	return nil
+	return b.measure(failoverCell, rareEvent, b.scale.long, turns)
 }
 
 func failoverOnce(b *bench, subject string, topics []string) (Values, error) {
 	c, err := settleCluster(b, subject, topics)
 	if err != nil {
+		return nil, err
+	}
+	if err := warmForEvent(b, subject); err != nil {
 		return nil, err
 	}
 	controller, err := watchController(c[0].Options.ZooKeeper)
@@ -68,12 +66,4 @@ func failoverOnce(b *bench, subject string, topics []string) (Values, error) {
 		return nil, err
 	}
 	return Values{leadersMoved: time.Since(ended).Seconds(), leaderships: float64(led)}, nil
-}
-
-func failoverTables(r *Results) string {
-	c := r.of("cluster-failover").cell(failoverCell)
-	return aimedTable(
-		c.aimed("s from the end of its session until all partitions that it led have other leaders", leadersMoved, failoverAim),
-		c.aimed("partitions that it led", leaderships, 0),
-	)
 }

@@ -15,11 +15,6 @@ const (
 	cpuPerCommit   = "cpu µs/commit"
 )
 
-// groupCommitAim is a fraction of Kafka's processor time, with 8 groups. With 500, each commit
-// arrives on a connection of its own, and the work around the request dominates. That cell has a
-// flooredAim.
-const groupCommitAim = 0.25
-
 // committingGroups are the numbers of groups that commit at the same time in the cells of
 // groupCommitsScenario. Each group has one member.
 var committingGroups = []int{8, 500}
@@ -31,15 +26,11 @@ func commitCell(groups int) string { return fmt.Sprintf("%d groups", groups) }
 func groupCommitsScenario(b *bench) error {
 	topic := b.topic()
 	groups := groupNames("commits", slices.Max(committingGroups))
-	for subject, c := range b.startAll() {
+	for _, c := range b.startAll() {
 		if err := createTopics(c.addr(), 1, topic); err != nil {
 			return err
 		}
 		if err := untilCoordinated(c.addr(), groups, 0); err != nil {
-			return err
-		}
-		b.progress.say("warming up " + subject)
-		if err := heatCommits(b, c, topic, groups); err != nil {
 			return err
 		}
 	}
@@ -53,33 +44,11 @@ func groupCommitsScenario(b *bench) error {
 		b.progress.at(i, len(committingGroups), name)
 		turns := b.turns(func(c cluster) (Values, error) { return commitOnce(b, c, topic, groups[:n]) })
 		turns = append(turns, turn{theFloor, func() (Values, error) { return commitAtFloor(b, f, addr, topic, groups[:n]) }})
-		if err := b.warmUp(name, cpuPerCommit, turns); err != nil {
+		if err := b.measureLoad(name, cpuPerCommit, b.scale.rounds, turns); err != nil {
 			return err
 		}
-		rounds, err := b.rounds(name, b.scale.rounds, turns)
-		if err != nil {
-			return err
-		}
-		b.add(Cell{Name: name, Is: map[string]string{"groups": fmt.Sprint(n)}, Rounds: rounds})
 	}
 	return nil
-}
-
-// heatCommits warms up brokers with commits, as heat does with records.
-func heatCommits(b *bench, c cluster, topic string, groups []string) error {
-	all, err := openConsumers(c.addr(), topic, groups, 1)
-	if err != nil {
-		return err
-	}
-	defer all.close()
-	if err := all.join(); err != nil {
-		return err
-	}
-	var n atomic.Int64
-	if _, err := all.commit(func() bool { return n.Add(1) <= b.scale.commitHeat }); err != nil {
-		return err
-	}
-	return all.leave()
 }
 
 // commitOnce lets one member of each group commit for the duration of a turn.
@@ -174,17 +143,4 @@ func (w *wire) commit(request *kmsg.OffsetCommitRequest) error {
 		}
 	}
 	return nil
-}
-
-func groupCommitsTables(r *Results) string {
-	var rows [][]string
-	for _, n := range committingGroups {
-		c := r.of("group-commits").cell(commitCell(n))
-		rows = append(rows, []string{
-			fmt.Sprint(n), number(c.median(ours, cpuPerCommit)), number(c.median(kafka, cpuPerCommit)), number(c.median(theFloor, cpuPerCommit)), spread(c.ratios(ours, kafka, cpuPerCommit)),
-			c.pair(commitsASecond), c.pair(p50), c.pair(p99),
-		})
-	}
-	return "Processor time of a commit, µs; how many there are a second, and how long they take:\n\n" +
-		table("rrrrrrrr", []string{"Groups", "Gracchus", "Kafka", "Floor", "Of Kafka's", "commits/s", "p50, ms", "p99, ms"}, rows)
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -57,11 +56,9 @@ func groupLoadScenario(b *bench) error {
 		for _, subject := range b.brokers {
 			turns = append(turns, turn{subject, func() (Values, error) { return loadOnce(b, subject, groups, cell.offsets) }})
 		}
-		rounds, err := b.rounds(cell.name, cell.n, turns)
-		if err != nil {
+		if err := b.measure(cell.name, newProcess, cell.n, turns); err != nil {
 			return err
 		}
-		b.add(Cell{Name: cell.name, Rounds: rounds})
 	}
 	return nil
 }
@@ -114,22 +111,4 @@ func commitAll(addr, topic string, groups []string) error {
 		}
 		return nil
 	})
-}
-
-func groupLoadTables(r *Results) string {
-	m := r.of("group-load")
-	var rows [][]string
-	for _, value := range []struct{ what, name string }{
-		{"ms until all groups are answered", answersAfter},
-		{"processor s until then", cpuSeconds},
-		{"resident then, MB", resident},
-	} {
-		for _, c := range []struct{ what, name string }{{"no offsets", startWithout}, {"a million offsets", startWith}} {
-			cell := m.cell(c.name)
-			rows = append(rows, []string{
-				fmt.Sprintf("%s, %s", c.what, value.what), number(cell.median(ours, value.name)), number(cell.median(kafka, value.name)), spread(cell.ratios(ours, kafka, value.name)),
-			})
-		}
-	}
-	return table("lrrr", []string{"", "Gracchus", "Kafka", "Of Kafka's"}, rows)
 }

@@ -35,21 +35,27 @@ func groupMembersScenario(b *bench) error {
 	}
 	b.progress.at(0, 2, joining)
 	turns := b.turns(func(c cluster) (Values, error) { return joinOnce(b, c, topic) })
-	if _, err := b.rounds(joining+", once before", 1, turns); err != nil { // a JVM loads its classes in the first round
+	if err := heatJVM(b, kafka, func(c cluster) error { return joinMany(b, c, topic) }); err != nil {
 		return err
 	}
-	rounds, err := b.rounds(joining, b.scale.rounds, turns)
-	if err != nil {
+	if err := b.measureLoad(joining, cpuSeconds, b.scale.rounds, turns); err != nil {
 		return err
 	}
-	b.add(Cell{Name: joining, Rounds: rounds})
 	b.progress.at(1, 2, heartbeating)
-	rounds, err = b.rounds(heartbeating, b.scale.long, b.turns(func(c cluster) (Values, error) { return heartbeatsOnce(b, c, topic) }))
+	return b.measureLoad(heartbeating, cpuPerMinute, b.scale.long, b.turns(func(c cluster) (Values, error) { return heartbeatsOnce(b, c, topic) }))
+}
+
+// joinMany lets many groups form at once. Each member then sends a heartbeat and leaves.
+func joinMany(b *bench, c cluster, topic string) error {
+	all, err := openConsumers(c.addr(), topic, groupNames(b.group(), 2*b.scale.heartbeating/heartbeatGroup), heartbeatGroup)
 	if err != nil {
 		return err
 	}
-	b.add(Cell{Name: heartbeating, Rounds: rounds})
-	return nil
+	defer all.close()
+	if err := all.join(); err != nil {
+		return err
+	}
+	return errors.Join(together(len(all.members), func(i int) error { return all.members[i].heartbeat() }), all.leave())
 }
 
 // joinOnce lets members join a new group.
@@ -114,16 +120,4 @@ func (c *consumers) beat() (stop func() error) {
 		close(end)
 		return <-ended
 	}
-}
-
-func groupMembersTables(r *Results) string {
-	m := r.of("group-members")
-	var rows [][]string
-	row := func(what string, c Cell, value string) {
-		rows = append(rows, []string{what, number(c.median(ours, value)), number(c.median(kafka, value)), spread(c.ratios(ours, kafka, value))})
-	}
-	row("100 members join a group: until all have their partitions, ms", m.cell(joining), afterDelay)
-	row("100 members join a group: processor s", m.cell(joining), cpuSeconds)
-	row("heartbeats of 1,000 members, processor ms a minute", m.cell(heartbeating), cpuPerMinute)
-	return table("lrrr", []string{"", "Gracchus", "Kafka", "Of Kafka's"}, rows)
 }

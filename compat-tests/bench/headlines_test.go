@@ -1,37 +1,27 @@
 package main
 
 import (
-	"path/filepath"
-	"strings"
+	"math"
 	"testing"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
 
-// TestHeadlinesAreMeasured fails if a row of docs/performance.md names a value that no run
-// stores.
-func TestHeadlinesAreMeasured(t *testing.T) {
-	r, err := readResults(resultsFile(filepath.Join(harness.Repository(), "docs")))
+func storedResults(t *testing.T) *Results {
+	t.Helper()
+	r, err := readResults(resultsFile(harness.Repository()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for row := range strings.Lines(resultsTable(r) + orderTable(r)) {
-		if strings.Contains(row, "| "+missing) || strings.Contains(row, missing+" |") {
-			t.Errorf("this row lacks a measurement: %s", row)
-		}
-	}
+	return r
 }
 
-// The page shows no processor time of a JVM, because no run proves that the JVM was warm.
-func TestNoProcessorTimeOfAJVM(t *testing.T) {
-	r, err := readResults(resultsFile(filepath.Join(harness.Repository(), "docs")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for row := range strings.Lines(resultsTable(r)) {
-		native := strings.Contains(row, "RabbitMQ")
-		if strings.Contains(row, "CPU") && strings.Contains(row, withheld) == native {
-			t.Errorf("only a row with a JVM must withhold its peer: %s", row)
+// TestHeadlinesAreMeasured fails if a row of docs/performance.md names a value that no run stores.
+func TestHeadlinesAreMeasured(t *testing.T) {
+	all := comparisons(storedResults(t), scenarios())
+	for _, h := range headlines() {
+		if math.IsNaN(find(all, h.figure, h.peer).ours) {
+			t.Errorf("the row %q lacks a measurement", h.what)
 		}
 	}
 }

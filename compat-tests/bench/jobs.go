@@ -2,7 +2,6 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"time"
@@ -43,26 +42,37 @@ func jobsScenario(b *bench) error {
 		b.progress.say("starting " + name)
 		b.start(name, queueProperties...)
 	}
-	for i, cell := range []struct {
-		name   string
-		rounds int
-		turns  []turn
+	compressed := b.modern()
+	if b.withPeers() {
+		b.start(oursFull, queueProperties...)
+		compressed = append(compressed, oursFull)
+	}
+	plain := quickJobTurns(b, b.modern(), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(smallBatch))
+	retries := func(waiting int) func(string) error {
+		return func(name string) error {
+			return b.measure(name, newProcess, 1, []turn{{ours, func() (Values, error) { return retriesOnce(b, waiting) }}})
+		}
+	}
+	cells := []struct {
+		name    string
+		measure func(name string) error
 	}{
-		{slowJobsCell, b.scale.long, slowJobTurns(b)},
-		{quickJobsCell, b.scale.rounds, quickJobTurns(b)},
-		{plainJobsCell, b.scale.rounds, quickJobTurns(b, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(smallBatch))},
-		{fewRetries, 1, []turn{{ours, func() (Values, error) { return retriesOnce(b, b.scale.longBacklog/10) }}}},
-		{manyRetries, 1, []turn{{ours, func() (Values, error) { return retriesOnce(b, b.scale.longBacklog) }}}},
-	} {
+		{plainJobsCell, func(name string) error { return b.measureLoad(name, cpuPer100k, b.scale.rounds, plain) }},
+		{quickJobsCell, func(name string) error {
+			return b.measureLoad(name, cpuPer100k, b.scale.rounds, quickJobTurns(b, compressed))
+		}},
+		{slowJobsCell, func(name string) error { return b.measureLoad(name, jobsASecond, b.scale.long, slowJobTurns(b)) }},
+		{fewRetries, retries(b.scale.longBacklog / 10)},
+		{manyRetries, retries(b.scale.longBacklog)},
+	}
+	for i, cell := range cells {
 		if !b.wants(cell.name) {
 			continue
 		}
-		b.progress.at(i, 5, cell.name)
-		rounds, err := b.rounds(cell.name, cell.rounds, cell.turns)
-		if err != nil {
+		b.progress.at(i, len(cells), cell.name)
+		if err := cell.measure(cell.name); err != nil {
 			return err
 		}
-		b.add(Cell{Name: cell.name, Rounds: rounds})
 	}
 	return nil
 }
@@ -119,7 +129,7 @@ func slowJobsOnce(b *bench, q jobQueue, workers int) (Values, error) {
 	return Values{jobsASecond: rate}, errors.Join(err, c.stop())
 }
 
-func quickJobTurns(b *bench, producer ...kgo.Opt) []turn {
+func quickJobTurns(b *bench, subjects []string, producer ...kgo.Opt) []turn {
 	const keys = 10000
 	measure := func(key func(int) int) func(cluster, jobQueue) (Values, error) {
 		return func(c cluster, q jobQueue) (Values, error) { return quickJobsOnce(b, c, q, key, producer) }
@@ -140,7 +150,7 @@ func quickJobTurns(b *bench, producer ...kgo.Opt) []turn {
 		jobTurn(b, orderFloor, floor), jobTurn(b, oursAuto, random, autoSetting),
 		jobTurn(b, oursKeysInTurn, inTurn, autoSetting, keySetting), jobTurn(b, oursRandomKeys, random, autoSetting, keySetting),
 	}
-	for _, name := range b.modern() {
+	for _, name := range subjects {
 		turns = append(turns, jobTurn(b, name, random))
 	}
 	return turns
@@ -163,63 +173,4 @@ func quickJobsOnce(b *bench, c cluster, q jobQueue, key func(int) int, producer 
 	delivering, err := c.spent(func() error { return q.hire(queueWorkers, kgo.ShareGroup(q.group), acceptJob).finish(jobs) })
 	per100k := 1e5 / float64(jobs)
 	return Values{cpuPer100k: (producing + delivering).Seconds() * per100k, cpuToDeliver: delivering.Seconds() * per100k}, err
-}
-
-func jobsTables(r *Results) string {
-	m := r.of("jobs")
-	slow := m.cell(slowJobsCell)
-	var rates, retries [][]string
-	for _, s := range []string{oneConsumer, ours, oursRandomKeys, kafka4} {
-		rates = append(rates, []string{s, number(slow.median(s, jobsASecond)), spread(slow.ratios(s, oneConsumer, jobsASecond))})
-	}
-	for _, value := range []string{heapPerRetry, cpuToAccept, leaderWorks} {
-		retries = append(retries, []string{
-			value, number(m.cell(fewRetries).median(ours, value)), number(m.cell(manyRetries).median(ours, value)), ratio(retryGrowth(m, value)),
-		})
-	}
-	return table("lrr", []string{slowJobsCell, jobsASecond, "Of one consumer"}, rates) + "\n" +
-		quickJobsTable(m, quickJobsCell) + "\n" + quickJobsTable(m, plainJobsCell) + "\n" +
-		table("lrrr", []string{"", fewRetries, manyRetries, "Cost of all, times"}, retries)
-}
-
-func quickJobsTable(m Measured, cell string) string {
-	quick := m.cell(cell)
-	var costs [][]string
-	for _, s := range []string{ours, oursAuto, orderFloor, oursKeysInTurn, oursRandomKeys, kafka4} {
-		costs = append(costs, []string{
-			s, number(quick.median(s, cpuPer100k)), spread(quick.ratios(s, ours, cpuPer100k)),
-			number(quick.median(s, cpuToDeliver)), spread(quick.ratios(s, ours, cpuToDeliver)),
-		})
-	}
-	return table("lrrrr", []string{cell, cpuPer100k, "Of no settings", cpuToDeliver, "Of no settings"}, costs)
-}
-
-func jobAims() []aim {
-	of := func(cell, subject, to, value string) func(*Results) (float64, string) {
-		return func(r *Results) (float64, string) { return r.of("jobs").cell(cell).ratio(subject, to, value), "" }
-	}
-	waiting := func(value string) func(*Results) (float64, string) {
-		return func(r *Results) (float64, string) { return r.of("jobs").cell(manyRetries).median(ours, value), "" }
-	}
-	const ordered = "in order, 10,000 %s: CPU time relative to %s"
-	return []aim{
-		{slowJobsCell + ": rate relative to one consumer", 25, "", of(slowJobsCell, ours, oneConsumer, jobsASecond), true},
-		{slowJobsCell + ", in order: rate relative to one consumer", 25, "", of(slowJobsCell, oursRandomKeys, oneConsumer, jobsASecond), true},
-		{fmt.Sprintf(ordered, "keys in turn", "no order"), 2, "", of(quickJobsCell, oursKeysInTurn, ours, cpuPer100k), false},
-		{fmt.Sprintf(ordered, "keys in turn", "the floor"), 1.15, "", of(quickJobsCell, oursKeysInTurn, orderFloor, cpuPer100k), false},
-		{fmt.Sprintf(ordered, "keys in turn, uncompressed", "no order"), 2, "", of(plainJobsCell, oursKeysInTurn, ours, cpuPer100k), false},
-		{fmt.Sprintf(ordered, "random keys", "no order"), 2, "", of(quickJobsCell, oursRandomKeys, ours, cpuPer100k), false},
-		{fmt.Sprintf(ordered, "random keys", "the floor"), 1.15, "", of(quickJobsCell, oursRandomKeys, orderFloor, cpuPer100k), false},
-		{fmt.Sprintf(ordered, "random keys, uncompressed", "no order"), 2, "", of(plainJobsCell, oursRandomKeys, ours, cpuPer100k), false},
-		{manyRetries + ": live heap for each", 64, "B", waiting(heapPerRetry), false},
-		{manyRetries + ": until a new leader works", 10, "s", waiting(leaderWorks), false},
-		{"ten times the waiting jobs: the cost grows by a factor", 10, "", func(r *Results) (value float64, where string) {
-			for i, of := range []string{heapPerRetry, cpuToAccept, leaderWorks} {
-				if g := retryGrowth(r.of("jobs"), of); i == 0 || g > value {
-					value, where = g, of
-				}
-			}
-			return value, where
-		}, false},
-	}
 }

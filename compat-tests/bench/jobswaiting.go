@@ -100,12 +100,3 @@ func (q jobQueue) firstRetry(waiting int) (int64, error) {
 	}
 	return p.NextRetryMS, nil
 }
-
-// retryGrowth returns how many times as much the many waiting jobs cost as the few.
-func retryGrowth(m Measured, value string) float64 {
-	times := m.cell(manyRetries).median(ours, value) / m.cell(fewRetries).median(ours, value)
-	if value == heapPerRetry {
-		return 10 * times
-	}
-	return times
-}

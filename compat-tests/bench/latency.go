@@ -49,17 +49,8 @@ func latencyScenario(b *bench) error {
 }
 
 func latencyRounds(b *bench, name string, turns []turn) error {
-	b.progress.at(0, 2, name+", warm-up")
-	if err := b.warmUp(name, cpuUsRecord, turns); err != nil {
-		return err
-	}
-	b.progress.at(1, 2, name)
-	rounds, err := b.rounds(name, b.scale.rounds, turns)
-	if err != nil {
-		return err
-	}
-	b.add(Cell{Name: name, Rounds: rounds})
-	return nil
+	b.progress.at(0, 1, name)
+	return b.measureLoad(name, cpuUsRecord, b.scale.rounds, turns)
 }
 
 // latencyOnce measures one turn with a new topic.
@@ -171,22 +162,4 @@ func receive(ctx context.Context, consumer *kgo.Client, n int, due func(int) tim
 		})
 	}
 	return nil
-}
-
-func latencyTables(r *Results) string {
-	m := r.of("latency")
-	c := m.cell(latencyCell)
-	var rows [][]string
-	for _, what := range []struct{ name, value string }{
-		{"p50, ms", p50},
-		{"p99, ms", p99},
-		{"p99.9, ms", p999},
-		{"processor time per record, µs", cpuUsRecord},
-		{"records per request", perRequest},
-		{"the client's own delay, p99, ms", clientP99},
-	} {
-		rows = append(rows, []string{what.name, number(c.median(ours, what.value)), number(c.median(kafka, what.value)), number(c.median(theFloor, what.value)),
-			spread(c.ratios(ours, kafka, what.value)), spread(c.ratios(theFloor, kafka, what.value))})
-	}
-	return table("lrrrrr", []string{"", "Gracchus", "Kafka", "Floor", "Of Kafka's", "Floor, of Kafka's"}, rows)
 }

@@ -137,10 +137,10 @@ func produce(addr, topic string, l load, values [][]byte, more ...kgo.Opt) (traf
 func consume(addr, topic string, l load, opts ...kgo.Opt) (traffic, error) {
 	m := &meter{}
 	begin := time.Now()
-	client, err := kgo.NewClient(append(opts,
+	client, err := kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(addr), kgo.WithHooks(m),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().At(0)}}),
-	)...)
+	}, opts...)...)
 	if err != nil {
 		return traffic{}, err
 	}

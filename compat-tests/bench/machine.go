@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"regexp"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -69,18 +70,21 @@ func javaVersion() string {
 	return "unknown"
 }
 
-// commit returns the measured commit. It adds a mark if files have changed since, except for
-// those that the report writes.
+// product selects the files of which the broker is built, for git.
+var product = []string{"--", ".", ":!docs", ":!compat-tests", ":!scripts", ":!*.md", ":!*_test.go"}
+
+// commit returns the last commit that changed the broker, so the parts of a long run have the same one. It adds a
+// mark if the broker's files have changed since.
 func commit() string {
 	git := func(args ...string) (string, error) {
-		out, err := exec.Command("git", append([]string{"-C", harness.Repository()}, args...)...).Output()
+		out, err := exec.Command("git", slices.Concat([]string{"-C", harness.Repository()}, args, product)...).Output()
 		return strings.TrimSpace(string(out)), err
 	}
-	head, err := git("rev-parse", "--short=12", "HEAD")
+	head, err := git("log", "-1", "--abbrev=12", "--format=%h")
 	if err != nil {
 		return "unknown"
 	}
-	if changed, err := git("status", "--porcelain", "--", ".", ":!docs"); err != nil || changed != "" {
+	if changed, err := git("status", "--porcelain"); err != nil || changed != "" {
 		return head + " with changes"
 	}
 	return head

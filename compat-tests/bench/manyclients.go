@@ -38,5 +38,3 @@ func manyClientsScenario(b *bench) error {
 	}
 	return nil
 }
-
-func manyClientsTables(r *Results) string { return crowdTables(r.of("many-clients")) }

@@ -8,9 +8,6 @@ const (
 	anonymous = "resident without files MB"
 )
 
-// memoryCell is the cell with the memory of the brokers that ran until the end of a scenario.
-const memoryCell = "memory at the end"
-
 // residentOfAll and peakOfAll are sums over several brokers.
 const (
 	residentOfAll = "resident of all MB"
@@ -26,37 +23,19 @@ func memoryNow(c cluster) (Values, error) {
 	return Values{now: float64(m.resident) / 1e6, anonymous: float64(m.anonymous) / 1e6, most: float64(m.peak) / 1e6}, err
 }
 
-func memoryAtTheEnd(b *bench) error {
-	round := Round{}
-	for subject, c := range b.running {
-		if c.ended() {
-			continue
-		}
-		values, err := memoryNow(c)
-		if err != nil {
-			return err
-		}
-		round[subject] = values
-	}
-	if len(round) > 0 {
-		b.add(Cell{Name: memoryCell, Rounds: []Round{round}})
-	}
-	return nil
-}
-
 const (
 	afterStart = "after start"
 	underLoad  = "under load"
 )
 
 // memoryScenario measures the resident memory after the start and its peak under load. Each
-// round starts new brokers.
+// round starts new brokers. Gracchus decompresses batches as Kafka does, because that takes memory.
 func memoryScenario(b *bench) error {
-	return memoryCells(b, func(subject string) (cluster, error) { return cluster{b.start(subject)}, nil })
+	return memoryCells(b, func(subject string) (cluster, error) { return cluster{b.start(subject, fullValidation)}, nil })
 }
 
 func memoryCells(b *bench, start func(subject string) (cluster, error)) error {
-	idle, load := Cell{Name: afterStart}, Cell{Name: underLoad}
+	idle, load := Cell{Name: afterStart, Kind: newProcess}, Cell{Name: underLoad, Kind: newProcess}
 	for i := range b.scale.long {
 		b.progress.at(i, b.scale.long, "memory")
 		empty, loaded := Round{}, Round{}
@@ -116,27 +95,4 @@ func mixedLoad(b *bench, addr string) error {
 		_, err := consume(addr, topics[i], loads[i])
 		return err
 	})
-}
-
-func memoryTables(r *Results) string {
-	m := r.of("memory")
-	var rows [][]string
-	row := func(what, cell, value string) {
-		c := m.cell(cell)
-		rows = append(rows, []string{what, number(c.median(ours, value)), number(c.median(kafka, value)), spread(c.ratios(ours, kafka, value))})
-	}
-	row("resident after start, MB", afterStart, resident)
-	row("the same without the program file, MB", afterStart, anonymous)
-	row("resident after the load, MB", underLoad, resident)
-	row("at the most, MB", underLoad, peak)
-	for _, other := range r.Scenarios {
-		for _, name := range []string{memoryCell, connectionsCell} {
-			if c := other.cell(name); len(c.column(ours, peak)) > 0 && other.Scenario != m.Scenario {
-				rows = append(rows, []string{
-					"at the most in all of " + other.Scenario + ", MB", number(c.median(ours, peak)), number(c.median(kafka, peak)), spread(c.ratios(ours, kafka, peak)),
-				})
-			}
-		}
-	}
-	return table("lrrr", []string{"", "Gracchus", "Kafka", "Of Kafka's"}, rows)
 }

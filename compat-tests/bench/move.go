@@ -34,6 +34,9 @@ func moveScenario(b *bench) error {
 		move func(cluster, string) error
 	}{{betweenBrokers, cluster.moveToNextBroker}, {betweenDisks, cluster.moveToOtherDisk}} {
 		b.progress.at(i, 2, cell.name)
+		if err := warmForEvent(b, b.brokers...); err != nil {
+			return err
+		}
 		rounds, err := b.rounds(cell.name, b.scale.rounds, b.turns(func(c cluster) (Values, error) {
 			begin := time.Now()
 			cpu, err := c.spent(func() error { return cell.move(c, topic) })
@@ -42,7 +45,7 @@ func moveScenario(b *bench) error {
 		if err != nil {
 			return err
 		}
-		b.add(Cell{Name: cell.name, Rounds: rounds})
+		b.add(Cell{Name: cell.name, Kind: rareEvent, Rounds: rounds})
 	}
 	return nil
 }
@@ -57,6 +60,9 @@ func moveLatencyScenario(b *bench) error {
 		return err
 	}
 	b.progress.at(0, 1, duringMoves)
+	if err := warmForEvent(b, b.brokers...); err != nil {
+		return err
+	}
 	rounds, err := b.rounds(duringMoves, b.scale.rounds, b.turns(func(c cluster) (Values, error) {
 		usual, err := latencyOnce(b, c, clusterLatencyRate)
 		if err != nil {
@@ -69,7 +75,7 @@ func moveLatencyScenario(b *bench) error {
 	if err != nil {
 		return err
 	}
-	b.add(Cell{Name: duringMoves, Rounds: rounds})
+	b.add(Cell{Name: duringMoves, Kind: rareEvent, Rounds: rounds})
 	return nil
 }
 
@@ -80,11 +86,8 @@ func startMovable(b *bench) (topic string, bytes int64, err error) {
 			return "", 0, fmt.Errorf("three brokers, %s: %w", subject, err)
 		}
 	}
-	if err := b.heat(b.brokers); err != nil {
-		return "", 0, err
-	}
 	topic = b.topic()
-	l := load{record: 1 << 10, batch: 1 << 20, codec: "none", acks: "all", bytes: 2 * b.scale.largeBatches}
+	l := load{record: 1 << 10, batch: 1 << 20, codec: "none", acks: "all", bytes: b.scale.largeBatches}
 	for _, subject := range b.brokers {
 		b.progress.say("producing what moves: " + subject)
 		addr := b.running[subject].addr()
@@ -181,27 +184,4 @@ func (c cluster) keepMoving(topic string) (stop func() error) {
 		ended.Store(true)
 		return <-result
 	}
-}
-
-func moveTables(r *Results) string {
-	m := r.of("cluster-move")
-	var rows [][]string
-	for _, name := range []string{betweenBrokers, betweenDisks} {
-		c := m.cell(name)
-		rows = append(rows, []string{name, number(c.median(ours, cpuPerGB)), number(c.median(kafka, cpuPerGB)), spread(c.ratios(ours, kafka, cpuPerGB)), c.pair(rate)})
-	}
-	return "Processor seconds of all three brokers per GB that moves:\n\n" +
-		table("lrrrr", []string{"", "Gracchus", "Kafka", "Of Kafka's", "MB/s"}, rows)
-}
-
-func moveLatencyTables(r *Results) string {
-	c := r.of(moveLatency).cell(duringMoves)
-	return "From a producer to a consumer of another partition:\n\n" +
-		aimedTable(c.aimed("p99 without moves, ms", p99WithoutMoves, 0), c.aimed("p99 during moves, ms", p99, 0))
-}
-
-// slowerDuringMoves is how much longer a record takes while partitions move.
-func slowerDuringMoves(r *Results) (float64, string) {
-	c := r.of(moveLatency).cell(duringMoves)
-	return c.median(ours, p99) / c.median(ours, p99WithoutMoves), ""
 }

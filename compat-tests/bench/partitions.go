@@ -40,6 +40,9 @@ func partitionsScenario(b *bench) error {
 	b.startAll()
 	const parts = 6
 	b.progress.at(0, parts, creating)
+	if err := warmForEvent(b, b.brokers...); err != nil {
+		return err
+	}
 	// One round only, because Kafka needs long.
 	rounds, err := b.rounds(creating, 1, b.turns(func(c cluster) (Values, error) {
 		begin := time.Now()
@@ -56,12 +59,15 @@ func partitionsScenario(b *bench) error {
 	if err != nil {
 		return err
 	}
-	b.add(Cell{Name: creating, Rounds: rounds})
+	b.add(Cell{Name: creating, Kind: rareEvent, Rounds: rounds})
 	// Measure these first: thousands of fetches warm up the JVM for the slower measurements.
 	if err := idleFetchCells(b, many, 1, parts); err != nil {
 		return err
 	}
-	return waitingCells(b, many, 3, parts)
+	if err := waitingCells(b, many, 3, parts); err != nil {
+		return err
+	}
+	return b.measure("memory at the end", newProcess, 1, b.turns(memoryNow))
 }
 
 // idleFetchCells measures idle fetches of a few partitions and of all partitions.
@@ -75,14 +81,9 @@ func idleFetchCells(b *bench, many manyPartitions, part, parts int) error {
 	} {
 		b.progress.at(part+i, parts, cell.name)
 		turns := b.turns(func(c cluster) (Values, error) { return idleFetches(c, cell.over, b.scale.idle/4) })
-		if err := b.warmUp(cell.name, cpuPerFetch, turns); err != nil {
+		if err := b.measureLoad(cell.name, cpuPerFetch, b.scale.rounds, turns); err != nil {
 			return err
 		}
-		rounds, err := b.rounds(cell.name, b.scale.rounds, turns)
-		if err != nil {
-			return err
-		}
-		b.add(Cell{Name: cell.name, Rounds: rounds})
 	}
 	return nil
 }
@@ -99,7 +100,7 @@ func waitingCells(b *bench, many manyPartitions, part, parts int) error {
 		{someActive, consumerOfActive},
 	} {
 		b.progress.at(part+i, parts, cell.name)
-		rounds, err := b.rounds(cell.name, b.scale.long, b.turns(func(c cluster) (Values, error) {
+		rounds, err := b.warmRounds(cell.name, cpuPerMinute, b.scale.long, b.turns(func(c cluster) (Values, error) {
 			stop, err := cell.client(c.addr(), many)
 			if err != nil {
 				return nil, err
@@ -124,21 +125,4 @@ func idleFor(d time.Duration, pids ...int) (Values, error) {
 		return nil
 	})
 	return Values{cpuPerMinute: float64(cpu) / float64(d) * 60e3}, err
-}
-
-func partitionsTables(r *Results) string {
-	m := r.of("partitions")
-	var rows [][]string
-	row := func(what string, c Cell, value string) {
-		rows = append(rows, []string{what, number(c.median(ours, value)), number(c.median(kafka, value)), spread(c.ratios(ours, kafka, value))})
-	}
-	row("creating them, s", m.cell(creating), seconds)
-	row("creating them, processor s", m.cell(creating), cpuSeconds)
-	row("idle, no client, processor ms a minute", m.cell(idleAlone), cpuPerMinute)
-	row("idle, a consumer of all, processor ms a minute", m.cell(idleWith), cpuPerMinute)
-	row("10 partitions with 10 records a second each, a consumer of all, processor ms a minute", m.cell(someActive), cpuPerMinute)
-	row("one idle fetch over 10 partitions, processor µs", m.cell(fetchOfFew), cpuPerFetch)
-	row("one idle fetch over 10,000 partitions, processor µs", m.cell(fetchOfAll), cpuPerFetch)
-	row("resident at the end, MB", m.cell(memoryCell), resident)
-	return table("lrrr", []string{"", "Gracchus", "Kafka", "Of Kafka's"}, rows)
 }

@@ -11,13 +11,11 @@ type scale struct {
 	name         string
 	only         *regexp.Regexp // measure only the loads or cells whose names match, where a scenario has many; nil means all
 	rounds       int
-	warmUps      int           // upper limit, for each subject in each cell
+	warmUp       time.Duration // the longest warm-up for one cell, for each JVM; 0 means that no subject warms up
 	every        int           // produce and consume measure every n-th load; 1 means all
-	heat         int64         // bytes of values that each broker gets twice before the measurements, in batches of 16 KiB
+	heat         int64         // bytes in the small segments that heat Kafka's tiered storage
 	smallBatches int64         // bytes of values in a turn with batches of 16 KiB
 	largeBatches int64         // and of 1 MiB
-	writing      int           // rounds of producing large batches without codec; these need many, as the difference from the floor is small
-	reading      int           // rounds of consuming; each round reads the produced records once
 	short        int           // rounds with short turns, for small differences
 	latency      time.Duration // duration of a turn at a fixed rate
 	idle         time.Duration // duration of a turn with little or no load
@@ -30,19 +28,17 @@ type scale struct {
 	killed       int           // partitions with records at a kill -9
 	session      time.Duration // ZooKeeper session timeout of a controller that is killed
 	handedOver   int           // partitions led by a broker that is stopped
-	commitHeat   int64         // commits that each broker gets before the measurements
 	commits      time.Duration // duration of a turn of offset commits
 	joining      int           // members that join a group at the same time
 	heartbeating int           // members that send heartbeats
 	offsets      int           // committed offsets to load
 
-	handshakeHeat   int           // new TLS connections that each broker gets before they are measured
-	transactionHeat int64         // transactions that each broker gets before the measurements
-	transactions    time.Duration // duration of a turn of transactions
+	handshakeHeat int           // new TLS connections that each broker gets before they are measured
+	transactions  time.Duration // duration of a turn of transactions
 
 	batchedMessages int           // in a turn of a relay topic with batches
 	singleMessages  int           // in a turn without batches, and in each turn of a peer
-	jvmHeat         time.Duration // how long RocketMQ or Kafka 4 gets a load before the measurements
+	jvmHeat         time.Duration // how long a JVM gets a denser load before its warm-up
 	timerDelay      time.Duration // the shortest delay of a timer
 	waitingTimers   int           // in one partition
 	dedupIDs        int           // in the window of one partition
@@ -50,55 +46,57 @@ type scale struct {
 	queuedMessages int // in a turn of a queue without batches, and in its short backlog
 	longBacklog    int // messages
 
-	clients   int           // producers of a crowd, and their partitions; a multiple of 20
-	crowd     time.Duration // duration of a turn of a crowd
-	crowdHeat time.Duration // how long Kafka gets the requests of a crowd without pauses before the measurements
-	diskless  bool          // crowds have their files in memory, so that a busy disk does not hold them up
+	clients  int           // producers of a crowd, and their partitions; a multiple of 20
+	crowd    time.Duration // duration of a turn of a crowd
+	diskless bool          // crowds have their files in memory, so that a busy disk does not hold them up
 
 	backlog     int64         // bytes of values that background work reads, compacts or copies
 	grownTopics int           // topics of a cluster before it grows tenfold; each has half as many partitions as there are clients
 	longIdle    time.Duration // long enough for the periodic work of an idle broker
 
 	remoteSegments int // at a start, before they grow tenfold
-	tieredWarmUps  int // turns in which Kafka warms up its tiered storage, at most
 	tieredRounds   int // of uploads, remote reads, and starts with remote segments
+
+	restartEvery time.Duration // the time for each broker in a rolling restart, at least
 }
 
 // scales returns the scales by name. tiny only checks that the benchmark works.
 func scales() map[string]scale {
 	return map[string]scale{
 		"quick": {
-			name: "quick", rounds: 3, warmUps: 4, every: 1, heat: 100e6, smallBatches: 40e6, largeBatches: 160e6, writing: 5, reading: 7, short: 30, latency: 5 * time.Second, idle: 4 * time.Second,
+			name: "quick", rounds: 3, warmUp: 90 * time.Second, every: 1, heat: 100e6, smallBatches: 150e6, largeBatches: 600e6, short: 30, latency: 5 * time.Second, idle: 4 * time.Second,
 			starts: 5, restarts: 2, long: 2, partitions: 10000, connections: 5000, handshakes: 300, killed: 1000,
 			session: 6 * time.Second, handedOver: 1000,
-			commitHeat: 20000, commits: 800 * time.Millisecond, joining: 100, heartbeating: 1000, offsets: 1e6,
-			handshakeHeat: 15000, transactionHeat: 2000, transactions: 2 * time.Second,
-			batchedMessages: 100000, singleMessages: 20000, jvmHeat: 35 * time.Second, timerDelay: time.Second, waitingTimers: 10e6, dedupIDs: 1e6,
+			commits: 2 * time.Second, joining: 100, heartbeating: 1000, offsets: 1e6,
+			handshakeHeat: 15000, transactions: 2 * time.Second,
+			batchedMessages: 100000, singleMessages: 20000, jvmHeat: 30 * time.Second, timerDelay: time.Second, waitingTimers: 10e6, dedupIDs: 1e6,
 			queuedMessages: 5000, longBacklog: 1e6,
-			clients: 1000, crowd: 1500 * time.Millisecond, crowdHeat: 15 * time.Second,
-			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second, remoteSegments: 1e5, tieredWarmUps: 30, tieredRounds: 7,
+			clients: 1000, crowd: 3 * time.Second,
+			backlog: 400e6, grownTopics: 10, longIdle: 30 * time.Second, remoteSegments: 1e5, tieredRounds: 7,
+			restartEvery: 15 * time.Second,
 		},
 		"full": {
-			name: "full", rounds: 5, warmUps: 4, every: 1, heat: 200e6, smallBatches: 60e6, largeBatches: 250e6, writing: 17, reading: 25, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
+			name: "full", rounds: 5, warmUp: 3 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
 			starts: 10, restarts: 5, long: 3, partitions: 10000, connections: 5000, handshakes: 1000, killed: 1000,
 			session: 6 * time.Second, handedOver: 1000,
-			commitHeat: 40000, commits: 2 * time.Second, joining: 100, heartbeating: 1000, offsets: 1e6,
-			handshakeHeat: 15000, transactionHeat: 2000, transactions: 4 * time.Second,
-			batchedMessages: 200000, singleMessages: 50000, jvmHeat: 2 * time.Minute, timerDelay: time.Second, waitingTimers: 10e6, dedupIDs: 10e6,
+			commits: 2 * time.Second, joining: 100, heartbeating: 1000, offsets: 1e6,
+			handshakeHeat: 15000, transactions: 4 * time.Second,
+			batchedMessages: 200000, singleMessages: 50000, jvmHeat: 30 * time.Second, timerDelay: time.Second, waitingTimers: 10e6, dedupIDs: 10e6,
 			queuedMessages: 5000, longBacklog: 1e6,
-			clients: 1000, crowd: 4 * time.Second, crowdHeat: 30 * time.Second,
-			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredWarmUps: 30, tieredRounds: 13,
+			clients: 1000, crowd: 4 * time.Second,
+			backlog: 1e9, grownTopics: 10, longIdle: time.Minute, remoteSegments: 1e5, tieredRounds: 7,
+			restartEvery: 15 * time.Second,
 		},
 		"tiny": {
-			name: "tiny", rounds: 1, warmUps: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, writing: 1, reading: 1, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
+			name: "tiny", rounds: 1, every: 5, heat: 1e6, smallBatches: 1e6, largeBatches: 3e6, short: 1, latency: 200 * time.Millisecond, idle: 100 * time.Millisecond,
 			starts: 1, restarts: 1, long: 1, partitions: 20, connections: 20, handshakes: 5, killed: 10,
 			session: time.Second, handedOver: 10,
-			commitHeat: 1000, commits: 50 * time.Millisecond, joining: 10, heartbeating: 20, offsets: 10000,
-			handshakeHeat: 5, transactionHeat: 20, transactions: 50 * time.Millisecond,
+			commits: 50 * time.Millisecond, joining: 10, heartbeating: 20, offsets: 10000,
+			handshakeHeat: 5, transactions: 50 * time.Millisecond,
 			batchedMessages: 1000, singleMessages: 100, timerDelay: 50 * time.Millisecond, waitingTimers: 10000, dedupIDs: 10000,
 			queuedMessages: 50, longBacklog: 2000,
 			clients: 20, crowd: time.Millisecond, diskless: true,
-			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond, remoteSegments: 100, tieredWarmUps: 1, tieredRounds: 1,
+			backlog: 3e6, grownTopics: 1, longIdle: 10 * time.Millisecond, remoteSegments: 100, tieredRounds: 1,
 		},
 	}
 }
@@ -108,14 +106,6 @@ func (s scale) bytes(batch int) int64 {
 		return s.largeBatches
 	}
 	return s.smallBatches
-}
-
-// produceRounds returns the number of rounds in which a load is produced.
-func (s scale) produceRounds(l load) int {
-	if l.codec == "none" && l.batch != smallBatch {
-		return s.writing
-	}
-	return s.rounds
 }
 
 // some returns a part of the loads to measure, according to the scale.
@@ -138,156 +128,163 @@ func selected[T fmt.Stringer](s scale, all []T) []T {
 // scenario is a part of the benchmark. Each one can run alone.
 type scenario struct {
 	name, about string
-	quick, full time.Duration // expected duration on two idle cores
+	quick, full time.Duration // expected duration on two idle cores; the warm-ups of JVMs may take much longer
 	run         func(b *bench) error
-	tables      func(r *Results) string // in Markdown
 }
 
 func scenarios() []scenario {
 	return []scenario{
 		{
 			name: "produce", about: "processor time of producing, over size of records and batches, codec, acks",
-			quick: 180 * time.Second, full: 17 * time.Minute, run: produceScenario, tables: produceTables,
+			quick: 180 * time.Second, full: 17 * time.Minute, run: produceScenario,
 		},
 		{
 			name: "consume", about: "processor time of consuming, over size of records and batches, codec",
-			quick: 140 * time.Second, full: 7 * time.Minute, run: consumeScenario, tables: consumeTables,
+			quick: 140 * time.Second, full: 7 * time.Minute, run: consumeScenario,
 		},
 		{
 			name: "latency", about: "from the producer's schedule to the consumer, at 2,000 records a second",
-			quick: 80 * time.Second, full: 230 * time.Second, run: latencyScenario, tables: latencyTables,
+			quick: 80 * time.Second, full: 230 * time.Second, run: latencyScenario,
 		},
 		{
 			name: "tls", about: "TLS 1.3: processor time of producing, consuming and of new connections",
-			quick: 5 * time.Minute, full: 13 * time.Minute, run: tlsScenario, tables: tlsTables,
+			quick: 5 * time.Minute, full: 13 * time.Minute, run: tlsScenario,
 		},
 		{
 			name: "acls", about: "processor time of small requests, without ACLs and with 10,000",
-			quick: 100 * time.Second, full: 4 * time.Minute, run: aclsScenario, tables: aclsTables,
+			quick: 100 * time.Second, full: 4 * time.Minute, run: aclsScenario,
 		},
 		{
 			name: "many-clients", about: "small requests of 1,000 producers, with 200 waiting consumers, and with 50 partitions in each",
-			quick: 2 * time.Minute, full: 6 * time.Minute, run: manyClientsScenario, tables: manyClientsTables,
+			quick: 2 * time.Minute, full: 6 * time.Minute, run: manyClientsScenario,
+		},
+		{
+			name: "one-core", about: "the highest rate of small requests of a broker that has one core",
+			quick: 2 * time.Minute, full: 3 * time.Minute, run: oneCoreScenario,
 		},
 		{
 			name: "synced", about: "flush.messages=1: batches a second of 100 producers, on one partition and on 100",
-			quick: 80 * time.Second, full: 4 * time.Minute, run: syncedScenario, tables: syncedTables,
+			quick: 80 * time.Second, full: 4 * time.Minute, run: syncedScenario,
 		},
 		{
 			name: "background", about: "p99 of a produce while a backlog is read from the disk, a topic is compacted, or a broker catches up",
-			quick: 3 * time.Minute, full: 8 * time.Minute, run: backgroundScenario, tables: backgroundTables,
+			quick: 3 * time.Minute, full: 8 * time.Minute, run: backgroundScenario,
 		},
 		{
 			name: "tenfold", about: "10,000 producers, 50,000 partitions and 10,000 idle topics, each beside a tenth of that",
-			quick: 5 * time.Minute, full: 8 * time.Minute, run: tenfoldScenario, tables: tenfoldTables,
+			quick: 5 * time.Minute, full: 8 * time.Minute, run: tenfoldScenario,
 		},
 		{
 			name: "tiered", about: "tiered storage: uploads, remote reads, a slow store, a start with a million remote segments",
-			quick: 17 * time.Minute, full: 45 * time.Minute, run: tieredScenario, tables: tieredTables,
+			quick: 17 * time.Minute, full: 45 * time.Minute, run: tieredScenario,
 		},
 		{
 			name: "partitions", about: "10,000 partitions: creating them, idle, ten of them active, the cost of an idle fetch",
-			quick: 180 * time.Second, full: 300 * time.Second, run: partitionsScenario, tables: partitionsTables,
+			quick: 180 * time.Second, full: 300 * time.Second, run: partitionsScenario,
 		},
 		{
 			name: "connections", about: "5,000 idle connections: memory and processor time",
-			quick: 35 * time.Second, full: 80 * time.Second, run: connectionsScenario, tables: connectionsTables,
+			quick: 35 * time.Second, full: 80 * time.Second, run: connectionsScenario,
 		},
 		{
 			name: "startup", about: "from exec to the first acknowledged record, in an empty directory",
-			quick: 25 * time.Second, full: 45 * time.Second, run: startupScenario, tables: startupTables,
+			quick: 25 * time.Second, full: 45 * time.Second, run: startupScenario,
 		},
 		{
 			name: "restart", about: "the same after kill -9, with records in 1,000 partitions",
-			quick: 45 * time.Second, full: 85 * time.Second, run: restartScenario, tables: restartTables,
+			quick: 45 * time.Second, full: 85 * time.Second, run: restartScenario,
 		},
 		{
 			name: "memory", about: "resident when idle and under load",
-			quick: 35 * time.Second, full: 80 * time.Second, run: memoryScenario, tables: memoryTables,
+			quick: 35 * time.Second, full: 80 * time.Second, run: memoryScenario,
 		},
 		{
 			name: "group-commits", about: "processor time of committing offsets, with 8 and 500 groups",
-			quick: 40 * time.Second, full: 80 * time.Second, run: groupCommitsScenario, tables: groupCommitsTables,
+			quick: 40 * time.Second, full: 80 * time.Second, run: groupCommitsScenario,
 		},
 		{
 			name: "group-members", about: "100 members join a group; heartbeats of 1,000",
-			quick: 35 * time.Second, full: 60 * time.Second, run: groupMembersScenario, tables: groupMembersTables,
+			quick: 35 * time.Second, full: 60 * time.Second, run: groupMembersScenario,
 		},
 		{
 			name: "group-load", about: "a start with a million committed offsets",
-			quick: 45 * time.Second, full: 65 * time.Second, run: groupLoadScenario, tables: groupLoadTables,
+			quick: 45 * time.Second, full: 65 * time.Second, run: groupLoadScenario,
 		},
 		{
 			name: "group-assignment", about: "Kafka 4's consumer groups: 100 members form a group, one more joins 1,000; beside Kafka 4.3.1",
-			quick: 3 * time.Minute, full: 5 * time.Minute, run: assignmentScenario, tables: assignmentTables,
+			quick: 3 * time.Minute, full: 5 * time.Minute, run: assignmentScenario,
 		},
 		{
 			name: "queues", about: "share groups: processor time and latency, beside Kafka 4.3.1 and RabbitMQ",
-			quick: 5 * time.Minute, full: 9 * time.Minute, run: queuesScenario, tables: queuesTables,
+			quick: 5 * time.Minute, full: 9 * time.Minute, run: queuesScenario,
 		},
 		{
 			name: "jobs", about: "queues for jobs: 32 slow workers, order by key, a million waiting jobs; beside Kafka 4.3.1",
-			quick: 5 * time.Minute, full: 19 * time.Minute, run: jobsScenario, tables: jobsTables,
+			quick: 5 * time.Minute, full: 19 * time.Minute, run: jobsScenario,
 		},
 		{
 			name: "transactions", about: "transactions of ten records, of one producer and of eight",
-			quick: 60 * time.Second, full: 130 * time.Second, run: transactionsScenario, tables: transactionsTables,
+			quick: 60 * time.Second, full: 130 * time.Second, run: transactionsScenario,
 		},
 		{
 			name: "relay-routes", about: "processor time of routes to three targets, beside RabbitMQ",
-			quick: 50 * time.Second, full: 3 * time.Minute, run: routesScenario, tables: routesTables,
+			quick: 50 * time.Second, full: 3 * time.Minute, run: routesScenario,
 		},
 		{
 			name: "relay-half", about: "processor time of half messages with their commits, beside RocketMQ",
-			quick: 90 * time.Second, full: 4 * time.Minute, run: halfScenario, tables: halfTables,
+			quick: 90 * time.Second, full: 4 * time.Minute, run: halfScenario,
 		},
 		{
 			name: "relay-timers", about: "processor time and lateness of timers, beside RocketMQ",
-			quick: 130 * time.Second, full: 6 * time.Minute, run: timersScenario, tables: timersTables,
+			quick: 130 * time.Second, full: 6 * time.Minute, run: timersScenario,
 		},
 		{
 			name: "relay-waiting", about: "1 and 10 million waiting timers on three brokers: memory, and a new leader",
-			quick: 150 * time.Second, full: 4 * time.Minute, run: waitingScenario, tables: waitingTables,
+			quick: 150 * time.Second, full: 4 * time.Minute, run: waitingScenario,
 		},
 		{
 			name: "relay-dedup", about: "1 and 10 million ids against duplicates, a tenth in a quick run: memory, and a new leader",
-			quick: 90 * time.Second, full: 8 * time.Minute, run: dedupScenario, tables: dedupTables,
+			quick: 90 * time.Second, full: 8 * time.Minute, run: dedupScenario,
+		},
+		{
+			name: "cluster-mix", about: "three brokers: TLS, lz4, two groups and a compacted topic, also during a rolling restart",
+			quick: 8 * time.Minute, full: 20 * time.Minute, run: mixScenario,
 		},
 		{
 			name: "cluster-produce", about: "three brokers: processor time of producing to three replicas",
-			quick: 70 * time.Second, full: 150 * time.Second, run: clusterProduceScenario, tables: clusterProduceTables,
+			quick: 70 * time.Second, full: 150 * time.Second, run: clusterProduceScenario,
 		},
 		{
 			name: "cluster-latency", about: "three brokers: from the producer's schedule to the consumer, at 1,000 records a second",
-			quick: 70 * time.Second, full: 180 * time.Second, run: clusterLatencyScenario, tables: clusterLatencyTables,
+			quick: 70 * time.Second, full: 180 * time.Second, run: clusterLatencyScenario,
 		},
 		{
 			name: "cluster-failover", about: "three brokers: 10,000 partitions, the controller killed",
-			quick: 300 * time.Second, full: 400 * time.Second, run: failoverScenario, tables: failoverTables,
+			quick: 300 * time.Second, full: 400 * time.Second, run: failoverScenario,
 		},
 		{
 			name: "cluster-shutdown", about: "three brokers: from SIGTERM to the end of one that leads 1,000 partitions",
-			quick: 60 * time.Second, full: 90 * time.Second, run: shutdownScenario, tables: shutdownTables,
+			quick: 60 * time.Second, full: 90 * time.Second, run: shutdownScenario,
 		},
 		{
 			name: "cluster-reassign", about: "three brokers: one request moves 10,000 partitions, small topics are created meanwhile",
-			quick: 90 * time.Second, full: 90 * time.Second, run: reassignScenario, tables: reassignTables,
+			quick: 90 * time.Second, full: 90 * time.Second, run: reassignScenario,
 		},
 		{
 			name: "cluster-move", about: "three brokers: processor time of moving data between brokers and disks",
-			quick: 100 * time.Second, full: 4 * time.Minute, run: moveScenario, tables: moveTables,
+			quick: 100 * time.Second, full: 4 * time.Minute, run: moveScenario,
 		},
 		{
 			name: moveLatency, about: "three brokers: latency of a producer while data moves between brokers",
-			quick: 150 * time.Second, full: 5 * time.Minute, run: moveLatencyScenario, tables: moveLatencyTables,
+			quick: 150 * time.Second, full: 5 * time.Minute, run: moveLatencyScenario,
 		},
 		{
 			name: "cluster-transactions", about: "three brokers: transactions of ten records, of one producer and of eight",
-			quick: 120 * time.Second, full: 200 * time.Second, run: clusterTransactionsScenario, tables: clusterTransactionsTables,
+			quick: 120 * time.Second, full: 200 * time.Second, run: clusterTransactionsScenario,
 		},
 		{
 			name: "cluster-memory", about: "three brokers: resident when idle and under load",
-			quick: 60 * time.Second, full: 120 * time.Second, run: clusterMemoryScenario, tables: clusterMemoryTables,
+			quick: 60 * time.Second, full: 120 * time.Second, run: clusterMemoryScenario,
 		},
 	}
 }

@@ -49,23 +49,14 @@ func cpuTimes(pids []int) (sum time.Duration, err error) {
 	return sum, nil
 }
 
-// keepCompilerThreads is the option without which a JVM ends idle compiler threads, so that compilerTime misses them.
-const keepCompilerThreads = "-XX:-UseDynamicNumberOfCompilerThreads"
-
-// compilerTime returns the processor time that the compiler threads of a JVM have used. It is 0 for other processes.
-func compilerTime(pid int) (sum time.Duration) {
-	const tick = 10 * time.Millisecond
-	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
-	for _, file := range threads {
-		stat, _ := os.ReadFile(file)                                               // the thread may have ended
-		if _, rest, found := strings.Cut(string(stat), " CompilerThre) "); found { // the kernel cuts the name
-			for _, field := range strings.Fields(rest)[11:13] { // utime and stime
-				ticks, _ := strconv.Atoi(field)
-				sum += time.Duration(ticks) * tick
-			}
-		}
+// cpuTimesAndEnded is cpuTimes plus the time of all child processes that have ended. So it also grows across a restart.
+func cpuTimesAndEnded(pids []int) (time.Duration, error) {
+	var ended unix.Rusage
+	if err := unix.Getrusage(unix.RUSAGE_CHILDREN, &ended); err != nil {
+		return 0, err
 	}
-	return sum
+	sum, err := cpuTimes(pids)
+	return sum + time.Duration(ended.Utime.Nano()+ended.Stime.Nano()), err
 }
 
 // memory is the resident memory of a process in bytes: the current value, its part
@@ -94,20 +85,13 @@ func memoryOf(pid int) (memory, error) {
 	return m, nil
 }
 
-// counts are events of a process since its start.
-type counts struct {
-	switches int64 // context switches of the threads that still run
-	calls    int64 // system calls like read, write and sendfile; Linux does not count send, recv and epoll
-}
-
-// countsOf leaves out what the kernel does not tell.
-func countsOf(pid int) counts {
-	c := counts{calls: sumOfFields(fmt.Sprintf("/proc/%d/io", pid), "syscr", "syscw")}
+// switchesOf returns the context switches of the threads that still run in a process.
+func switchesOf(pid int) (sum int64) {
 	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
 	for _, status := range threads {
-		c.switches += sumOfFields(status, "voluntary_ctxt_switches", "nonvoluntary_ctxt_switches")
+		sum += sumOfFields(status, "voluntary_ctxt_switches", "nonvoluntary_ctxt_switches")
 	}
-	return c
+	return sum
 }
 
 // sumOfFields adds the numbers in the lines "name: number" of a file. It is 0 if the file is missing.

@@ -44,10 +44,6 @@ func produceLoads() []load {
 	return all
 }
 
-func (l load) is() map[string]string {
-	return map[string]string{"record": sizeName(l.record), "batch": sizeName(l.batch), "codec": l.codec, "acks": l.acks}
-}
-
 // produceScenario measures the processor time of producing. Loads with a codec are measured
 // with both kinds of validation.
 func produceScenario(b *bench) error {
@@ -57,7 +53,9 @@ func produceScenario(b *bench) error {
 	}
 	loads := some(b.scale, produceLoads())
 	for i, l := range loads {
-		l.bytes = b.scale.bytes(l.batch)
+		if l.bytes = b.scale.bytes(l.batch); l.codec != "none" {
+			l.bytes = b.scale.smallBatches // the client is slow
+		}
 		b.progress.at(i, len(loads), l.String())
 		subjects := b.brokers
 		if l.codec != "none" {
@@ -71,15 +69,10 @@ func produceScenario(b *bench) error {
 				return values, err
 			}})
 		}
-		if err := b.warmUp(l.String(), cpuPerGB, turns); err != nil {
-			return err
-		}
 		turns = append(turns, turn{theFloor, func() (Values, error) { return f.writeOnce(last, f.write) }})
-		rounds, err := b.rounds(l.String(), b.scale.produceRounds(l), turns)
-		if err != nil {
+		if err := measureBytes(b, l.String(), l.bytes, turns); err != nil {
 			return err
 		}
-		b.add(Cell{Name: l.String(), Is: l.is(), Rounds: rounds})
 	}
 	return nil
 }
@@ -91,6 +84,16 @@ const smallBatch = 16 << 10
 // client and Kafka grow, too.
 const spare = 256 << 20
 
+// measureBytes adds a cell whose turns write up to so many bytes, and delete them again.
+func measureBytes(b *bench, name string, written int64, turns []turn) error {
+	release, err := backFreeMemory(2*written + spare) // the floor keeps its file until its next turn
+	if err != nil {
+		return err
+	}
+	defer release()
+	return b.measureLoad(name, cpuPerGB, b.scale.rounds, turns)
+}
+
 // produceOnce sends a load to a new topic and deletes the topic afterwards. It may have options for
 // the client that sends.
 func produceOnce(b *bench, c cluster, l load, more ...kgo.Opt) (Values, traffic, error) {
@@ -98,11 +101,6 @@ func produceOnce(b *bench, c cluster, l load, more ...kgo.Opt) (Values, traffic,
 	if err := createTopics(c.addr(), 1, topic); err != nil {
 		return nil, traffic{}, fmt.Errorf("create a topic: %w", err)
 	}
-	release, err := backFreeMemory(int64(len(c))*l.bytes + spare)
-	if err != nil {
-		return nil, traffic{}, err
-	}
-	defer release()
 	var sent traffic
 	cpu, err := c.spent(func() (err error) {
 		sent, err = produce(c.addr(), topic, l, b.payload.values(l.record), more...)
@@ -122,37 +120,6 @@ func (f *floor) writeOnce(t traffic, write func(n, size int64) error) (Values, e
 	if err := f.empty(); err != nil {
 		return nil, err
 	}
-	release, err := backFreeMemory(t.wire + spare)
-	if err != nil {
-		return nil, err
-	}
-	defer release()
 	cpu, err := f.spent(func() error { return write(t.requests, t.wire/t.requests) })
 	return Values{cpuPerGB: cpu.Seconds() / (float64(t.values) / gb)}, err
-}
-
-func produceTables(r *Results) string {
-	m := r.of("produce")
-	var plain, compressed [][]string
-	for _, c := range m.Cells {
-		switch c.Is["codec"] {
-		case "":
-		case "none":
-			plain = append(plain, []string{
-				c.Is["record"], c.Is["batch"], c.Is["acks"], number(c.median(ours, batchIs) / 1e3),
-				number(c.median(ours, cpuPerGB)), number(c.median(kafka, cpuPerGB)), number(c.median(theFloor, cpuPerGB)),
-				spread(c.ratios(ours, kafka, cpuPerGB)), c.overFloor(ours, kafka, cpuPerGB).String(), c.pair(rate),
-			})
-		default:
-			compressed = append(compressed, []string{
-				c.Is["batch"], c.Is["codec"], number(c.median(ours, batchIs) / 1e3),
-				number(c.median(ours, cpuPerGB)), number(c.median(oursFull, cpuPerGB)), number(c.median(kafka, cpuPerGB)), number(c.median(theFloor, cpuPerGB)),
-				spread(c.ratios(ours, kafka, cpuPerGB)), spread(c.ratios(oursFull, kafka, cpuPerGB)),
-			})
-		}
-	}
-	return "Processor seconds per GB of values, not compressed:\n\n" +
-		table("lllrrrrrrr", []string{"Records", "Batches", "acks", "as sent, kB", "Gracchus", "Kafka", "Floor", "Of Kafka's", "Over the floor", "MB/s"}, plain) +
-		"\nCompressed, records of 1 KiB, acks=all. `header` and `full` are the values of `record.validation`:\n\n" +
-		table("llrrrrrrr", []string{"Batches", "Codec", "as sent, kB", "header", "full", "Kafka", "Floor", "header, of Kafka's", "full, of Kafka's"}, compressed)
 }

@@ -12,7 +12,7 @@ import (
 const (
 	longestPause    = "ms longest answer of the controller"
 	longestCreation = "ms longest creation"
-	untilMoved      = "s until moved"
+	untilMoved      = "s until moved, at most 30"
 )
 
 const reassignCell = "one request moves all partitions"
@@ -52,7 +52,7 @@ func reassignScenario(b *bench) error {
 			rounds[i][subject] = values
 		}
 	}
-	b.add(Cell{Name: reassignCell, Rounds: rounds})
+	b.add(Cell{Name: reassignCell, Kind: rareEvent, Rounds: rounds})
 	return nil
 }
 
@@ -60,6 +60,9 @@ func reassignScenario(b *bench) error {
 func reassign(b *bench, subject string, n int) ([]Values, error) {
 	c, err := b.startCluster(subject)
 	if err != nil {
+		return nil, err
+	}
+	if err := warmForEvent(b, subject); err != nil {
 		return nil, err
 	}
 	var topics []string
@@ -183,13 +186,4 @@ func (c cluster) repeat(do func(ctx context.Context, admin *kadm.Client, i int) 
 		err := <-result
 		return slowest, err
 	}
-}
-
-func reassignTables(r *Results) string {
-	c := r.of("cluster-reassign").cell(reassignCell)
-	return aimedTable(
-		c.aimed("ms that the controller's slowest answer took meanwhile", longestPause, reassignAim),
-		c.aimed("ms that the slowest creation of a small topic took meanwhile", longestCreation, 0),
-		c.aimed("s until all partitions have moved, at most 30 are measured", untilMoved, 0),
-	)
 }

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -158,48 +157,4 @@ func untilCopied(leader string, topics relayTopics, want int) error {
 			}
 		}
 	})
-}
-
-// dedupGrowth returns how many times as much all ids cost as a tenth of them.
-func dedupGrowth(m Measured, value string) float64 {
-	times := m.cell(manyIDs).median(ours, value) / m.cell(fewIDs).median(ours, value)
-	if value == heapPerID || value == residentPerID {
-		return 10 * times
-	}
-	return times
-}
-
-func dedupAims() []aim {
-	many := func(value string) func(*Results) (float64, string) {
-		return func(r *Results) (float64, string) {
-			cell := r.of("relay-dedup").cell(manyIDs)
-			if len(cell.Rounds) == 0 {
-				return math.NaN(), ""
-			}
-			return cell.median(ours, value), number(cell.median(ours, idsInWindow)) + " ids"
-		}
-	}
-	worst := func(r *Results) (value float64, where string) {
-		value = math.NaN()
-		for _, of := range []string{heapPerID, cpuToAccept, leaderWorks} {
-			if g := dedupGrowth(r.of("relay-dedup"), of); !math.IsNaN(g) && !(g <= value) {
-				value, where = g, of
-			}
-		}
-		return value, where
-	}
-	return []aim{
-		{"ids against duplicates: live heap for each", 64, "B", many(heapPerID), false},
-		{"ids against duplicates: until a new leader works", 10, "s", many(leaderWorks), false},
-		{"ids against duplicates: cost of ten times as many", 10, "", worst, false},
-	}
-}
-
-func dedupTables(r *Results) string {
-	m := r.of("relay-dedup")
-	var rows [][]string
-	for _, value := range []string{idsInWindow, heapPerID, residentPerID, cpuToAccept, leaderWorks} {
-		rows = append(rows, []string{value, number(m.cell(fewIDs).median(ours, value)), number(m.cell(manyIDs).median(ours, value)), ratio(dedupGrowth(m, value))})
-	}
-	return table("lrrr", []string{"", fewIDs, manyIDs, "Cost of all, times"}, rows)
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
@@ -259,32 +258,4 @@ func scrape(url string) (map[string]float64, error) {
 		}
 	}
 	return all, err
-}
-
-// growth returns how many times as much the many timers cost as the few.
-func growth(m Measured, value string) float64 {
-	times := m.cell(manyTimers).median(ours, value) / m.cell(fewTimers).median(ours, value)
-	if value == heapPerTimer || value == residentPerTimer {
-		return 10 * times
-	}
-	return times
-}
-
-func worstGrowth(r *Results) (value float64, where string) {
-	value = math.NaN()
-	for _, of := range []string{heapPerTimer, cpuToAccept, leaderWorks} {
-		if g := growth(r.of("relay-waiting"), of); !math.IsNaN(g) && !(g <= value) {
-			value, where = g, of
-		}
-	}
-	return value, where
-}
-
-func waitingTables(r *Results) string {
-	m := r.of("relay-waiting")
-	var rows [][]string
-	for _, value := range []string{heapPerTimer, residentPerTimer, cpuToAccept, leaderWorks} {
-		rows = append(rows, []string{value, number(m.cell(fewTimers).median(ours, value)), number(m.cell(manyTimers).median(ours, value)), ratio(growth(m, value))})
-	}
-	return table("lrrr", []string{"", fewTimers, manyTimers, "Cost of all, times"}, rows)
 }

@@ -15,7 +15,7 @@ func clusterProduceScenario(b *bench) error {
 	if err := b.startClusters(); err != nil {
 		return err
 	}
-	if err := b.heat(b.brokers); err != nil {
+	if err := heatRecords(b, kafka); err != nil {
 		return err
 	}
 	loads := some(b.scale, clusterProduceLoads())
@@ -26,29 +26,11 @@ func clusterProduceScenario(b *bench) error {
 			values, _, err := produceOnce(b, c, l)
 			return values, err
 		})
-		if err := b.warmUp(l.String(), cpuPerGB, turns); err != nil {
+		if err := measureBytes(b, l.String(), clusterSize*l.bytes, turns); err != nil {
 			return err
 		}
-		rounds, err := b.rounds(l.String(), b.scale.rounds, turns)
-		if err != nil {
-			return err
-		}
-		b.add(Cell{Name: l.String(), Is: l.is(), Rounds: rounds})
 	}
 	return nil
-}
-
-func clusterProduceTables(r *Results) string {
-	var rows [][]string
-	for _, c := range r.of("cluster-produce").Cells {
-		if c.Is["codec"] == "" {
-			continue
-		}
-		row := c.aimed(c.Is["batch"], cpuPerGB, clusterProduceAim)
-		rows = append(rows, append(row, number(c.median(ours, batchIs)/1e3), c.pair(rate)))
-	}
-	return "Processor seconds of all three brokers per GB of values, records of 1 KiB, acks=all, each record on three brokers:\n\n" +
-		table("lrrrrrr", []string{"Batches", "Aim", "Gracchus", "Kafka", "Of Kafka's", "as sent, kB", "MB/s"}, rows)
 }
 
 // clusterLatencyRate is in records a second. It is half the rate for a single broker, because
@@ -64,35 +46,14 @@ func clusterLatencyScenario(b *bench) error {
 	if err := b.startClusters(); err != nil {
 		return err
 	}
-	if err := b.heat(b.brokers); err != nil {
+	if err := heatRecords(b, kafka); err != nil {
 		return err
 	}
 	turns := b.turns(func(c cluster) (Values, error) { return latencyOnce(b, c, clusterLatencyRate) })
 	return latencyRounds(b, clusterLatencyCell, turns)
 }
 
-func clusterLatencyTables(r *Results) string {
-	c := r.of("cluster-latency").cell(clusterLatencyCell)
-	return aimedTable(
-		c.aimed("p50, ms", p50, 0),
-		c.aimed("p99, ms", p99, clusterLatencyAim),
-		c.aimed("p99.9, ms", p999, 0),
-		c.aimed("processor time per record, three brokers, µs", cpuUsRecord, 0),
-		c.aimed("records per request", perRequest, 0),
-		c.aimed("the client's own delay, p99, ms", clientP99, 0),
-	)
-}
-
 // clusterMemoryScenario measures the same as memoryScenario, for all three brokers together.
 func clusterMemoryScenario(b *bench) error {
-	return memoryCells(b, func(subject string) (cluster, error) { return b.startCluster(subject) })
-}
-
-func clusterMemoryTables(r *Results) string {
-	m := r.of("cluster-memory")
-	return aimedTable(
-		m.cell(afterStart).aimed("resident after start, MB", residentOfAll, clusterMemoryAim),
-		m.cell(underLoad).aimed("resident after the load, MB", residentOfAll, clusterMemoryAim),
-		m.cell(underLoad).aimed("at the most, MB", peakOfAll, clusterMemoryAim),
-	)
+	return memoryCells(b, func(subject string) (cluster, error) { return b.startCluster(subject, fullValidation) })
 }

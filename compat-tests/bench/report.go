@@ -8,51 +8,48 @@ import (
 	"strings"
 )
 
-func resultsFile(docs string) string { return filepath.Join(docs, "performance", "results.json") }
+// The pages with generated parts, relative to the root of the repository.
+const performancePage, readme = "docs/performance.md", "README.md"
 
-// writeReport writes the generated parts of performance.md in the folder docs.
-func writeReport(docs string, r *Results) error {
-	file := filepath.Join(docs, "performance.md")
-	content, err := os.ReadFile(file)
-	if err != nil {
-		return err
-	}
-	text := string(content)
-	for _, part := range [][2]string{{"results", resultsTable(r)}, {"order", orderTable(r)}, {"tiered", tieredResults(r)}, {"machines", machinesOf(r)}} {
-		if text, err = between(text, part[0], part[1]); err != nil {
+func resultsFile(root string) string {
+	return filepath.Join(root, "docs", "performance", "results.json")
+}
+
+// writeReport writes the generated parts of the pages.
+func writeReport(root string, r *Results) error {
+	all := comparisons(r, scenarios())
+	for _, part := range []struct{ page, name, content string }{
+		{performancePage, "results", headlineTable(all)},
+		{performancePage, "machines", machinesOf(r)},
+		{readme, "range", rangeOf(all)},
+	} {
+		file := filepath.Join(root, part.page)
+		old, err := os.ReadFile(file)
+		if err != nil {
+			return err
+		}
+		text, err := between(string(old), part.name, part.content)
+		if err != nil {
 			return fmt.Errorf("%s: %w", file, err)
 		}
+		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+			return err
+		}
 	}
-	return os.WriteFile(file, []byte(text), 0o644)
+	return nil
 }
 
-// between replaces the text between two markers of a page.
-func between(text, name, content string) (string, error) {
-	begin := fmt.Sprintf("<!-- %s: written by scripts/bench report -->\n", name)
-	end := fmt.Sprintf("<!-- end of %s -->\n", name)
-	before, rest, found := strings.Cut(text, begin)
-	_, after, ended := strings.Cut(rest, end)
-	if !found || !ended {
-		return "", fmt.Errorf("there are no lines %q and %q to write between", strings.TrimSpace(begin), strings.TrimSpace(end))
-	}
-	return before + begin + "\n" + content + "\n" + end + after, nil
-}
-
-// machinesOf names the machines and programs behind the table of results. For each machine but the first, it lists the scenarios.
+// machinesOf names the machines and builds behind the headlines. For each but the first, it lists the scenarios.
 func machinesOf(r *Results) string {
 	var machines []string
 	measured := map[string][]string{}
-	all := headlines()
-	for _, h := range peerHeadlines() {
-		all = append(all, h.headline)
-	}
-	all = append(all, headline{scenario: "tiered"})
-	for _, h := range all {
+	for _, h := range headlines() {
 		m := r.of(h.scenario)
 		if len(m.Cells) == 0 {
 			continue
 		}
-		machine := fmt.Sprintf("%d cores of %s, %d GB; Go %s; Kafka %s on Java %s", m.Run.Cores, m.Run.CPU, m.Run.MemoryGB, m.Run.Go, m.Run.Kafka, m.Run.Java)
+		machine := fmt.Sprintf("`scripts/bench %s` with Gracchus %s, Go %s and Java %s, on %d cores of %s with %d GB",
+			m.Run.Scale, m.Run.Gracchus, m.Run.Go, m.Run.Java, m.Run.Cores, m.Run.CPU, m.Run.MemoryGB)
 		if measured[machine] == nil {
 			machines = append(machines, machine)
 		}
@@ -68,6 +65,18 @@ func machinesOf(r *Results) string {
 		fmt.Fprintf(&out, "- %s\n", machine)
 	}
 	return out.String()
+}
+
+// between replaces the text between two markers of a page.
+func between(text, name, content string) (string, error) {
+	begin := fmt.Sprintf("<!-- %s: written by scripts/bench report -->\n", name)
+	end := fmt.Sprintf("<!-- end of %s -->\n", name)
+	before, rest, found := strings.Cut(text, begin)
+	_, after, ended := strings.Cut(rest, end)
+	if !found || !ended {
+		return "", fmt.Errorf("there are no lines %q and %q to write between", strings.TrimSpace(begin), strings.TrimSpace(end))
+	}
+	return before + begin + "\n" + content + "\n" + end + after, nil
 }
 
 // runsOf lists the runs and the scenarios that each one measured.
@@ -87,21 +96,6 @@ func runsOf(r *Results) string {
 	var out strings.Builder
 	for _, run := range runs {
 		fmt.Fprintf(&out, "- %s: %v\n", strings.Join(by[run], ", "), run)
-	}
-	return out.String()
-}
-
-// summary returns the text for the end of a run: the tables of the chosen scenarios, and the
-// aims.
-func summary(r *Results, chosen []scenario) string { return tables(r, chosen) + aimsTable(r) }
-
-// tables returns the tables of the chosen scenarios.
-func tables(r *Results, chosen []scenario) string {
-	var out strings.Builder
-	for _, s := range chosen {
-		if len(r.of(s.name).Cells) > 0 {
-			fmt.Fprintf(&out, "%s: %s\n\n%s\n", s.name, s.about, s.tables(r))
-		}
 	}
 	return out.String()
 }

@@ -1,14 +1,14 @@
 package main
 
 import (
-	"bytes"
-	"io/fs"
+	"errors"
 	"math"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"testing/fstest"
 
 	"github.com/gracchus-mq/gracchus/compat-tests/harness"
 )
@@ -56,155 +56,115 @@ func TestBetweenMarkers(t *testing.T) {
 	}
 }
 
-// measuredOnce returns a run of produce with two cells. The second cell has the worse values.
-func measuredOnce() *Results {
-	cell := func(batch, codec string, us float64) Cell {
-		c := Cell{Name: batch + " " + codec, Is: map[string]string{"record": "1 KiB", "batch": batch, "codec": codec, "acks": "all"}}
-		for range 3 {
-			c.Rounds = append(c.Rounds, Round{ours: {cpuPerGB: us, rate: 300, batchIs: 1000}, oursFull: {cpuPerGB: 2 * us}, kafka: {cpuPerGB: 11, rate: 100}, theFloor: {cpuPerGB: 1}})
-		}
-		return c
-	}
+// warmCell returns one round with a warm Kafka and the floor.
+func warmCell(name, value string, us, peer, floor float64) Cell {
+	return Cell{Name: name, WarmUps: []WarmUp{warmKafka()}, Rounds: []Round{{ours: {value: us}, kafka: {value: peer, compilers: 1}, theFloor: {value: floor}}}}
+}
+
+// someResults has wins, losses, and a cold Kafka whose figure is 7777.
+func someResults() *Results {
+	compressed := warmCell(producing(smallBatch, "lz4"), cpuPerGB, 2, 10, 1)
+	compressed.Rounds[0][oursFull] = Values{cpuPerGB: 12}
+	cold := warmCell(producing(smallBatch, "none"), cpuPerGB, 2, 7777, 1)
+	cold.WarmUps = nil
 	r := &Results{}
-	r.put(Measured{Scenario: "produce", Run: Run{Date: "2026-01-02", Scale: "full", Load: 3, Stolen: 7}, Cells: []Cell{
-		cell("1 MiB", "none", 3), cell("1 MiB", "none", 5), cell("16 KiB", "none", 2.2), cell("1 MiB", "zstd", 3.3),
-		{Name: memoryCell, Rounds: []Round{{ours: {peak: 60}, oursFull: {peak: 120}, kafka: {peak: 600}}}},
+	r.put(Measured{Scenario: "produce", Run: Run{Date: "2026-01-02", Scale: "full", Load: 3, Stolen: 7}, Cells: []Cell{compressed, cold}})
+	r.put(Measured{Scenario: "many-clients", Cells: []Cell{
+		warmCell(manyProducers, cpuPerBatch, 30, 100, 10), warmCell(flatOutProducers, cpuPerBatch, 60, 100, 50), warmCell(wideRequests, cpuPerBatch, 65, 100, 50),
 	}})
-	read := func(name, fetch string, us float64) Cell {
-		c := cell(sizeName(smallBatch), "none", us)
-		c.Name, c.Is["fetch"] = name, fetch
-		return c
-	}
-	r.put(Measured{Scenario: "consume", Cells: []Cell{read("many", "1 MiB", 8), read("one", "16 KiB", 3.3)}})
-	r.put(Measured{Scenario: "group-commits", Cells: []Cell{
-		{Name: memoryCell, Rounds: []Round{{ours: {peak: 60}, kafka: {peak: 600}}}},
-		{Name: commitCell(8), Rounds: []Round{{ours: {cpuPerCommit: 20}, kafka: {cpuPerCommit: 100}}}},
-		{Name: commitCell(500), Rounds: []Round{{ours: {cpuPerCommit: 30}, kafka: {cpuPerCommit: 100}, theFloor: {cpuPerCommit: 15}}}},
+	r.put(Measured{Scenario: "synced", Cells: []Cell{
+		warmCell(syncedOne, batchesASecond, 90, 10, 100), warmCell(syncedMany, batchesASecond, 25, 50, 100), warmCell("switches", switchesPerRequest, 9, 1, 1),
 	}})
-	floored := func(name, value string, us, peer, floor float64) Cell {
-		return Cell{Name: name, Rounds: []Round{{ours: {value: us}, kafka: {value: peer}, theFloor: {value: floor}}}}
-	}
-	r.put(Measured{Scenario: "many-clients", Cells: []Cell{floored(manyProducers, cpuPerBatch, 33, 100, 30), floored(manyConsumers, cpuPerBatch, 36, 100, 30)}})
-	r.put(Measured{Scenario: "synced", Cells: []Cell{floored(syncedOne, batchesASecond, 90, 45, 100), floored(syncedMany, batchesASecond, 50, 25, 100)}})
-	r.put(Measured{Scenario: "background", Cells: []Cell{{Name: compacting, Rounds: []Round{{ours: {p99: 3, quietP99: 0.5}, theFloor: {p99: 1}}}}}})
-	r.put(Measured{Scenario: "tenfold", Cells: []Cell{
-		{Name: "5,000 partitions", Rounds: []Round{{ours: {residentOfAll: 100}}}},
-		{Name: "5,000 partitions, ten times as many", Rounds: []Round{{ours: {residentOfAll: 800}}}},
-	}})
-	r.put(Measured{Scenario: "transactions", Cells: []Cell{
-		{Name: transactionsCell(1), Rounds: []Round{{ours: {transactionsASecond: 700}}}},
-		{Name: transactionsCell(8), Rounds: []Round{{ours: {transactionsASecond: 2400}}}},
-	}})
-	r.put(Measured{Scenario: "latency", Cells: []Cell{{Name: latencyCell, Rounds: []Round{{ours: {p99: 2}, kafka: {p99: 10}}}}}})
 	return r
 }
 
-func TestAims(t *testing.T) {
-	narrow := regexp.MustCompile(" +")
-	got := narrow.ReplaceAllString(aimsTable(measuredOnce()), " ")
-	for _, want := range []string{
-		"produce, large batches: CPU time above the floor, relative to Kafka's | 1 MiB none | ≤ 0.3 | 0.400 | **missed**",
-		"produce, batches of 16 KiB: CPU time relative to Kafka's | 16 KiB none | ≤ 0.4 | 0.200 | met",
-		"produce, compressed: CPU time relative to Kafka's | 1 MiB zstd | ≤ 0.4 | 0.300 | met",
-		"consume: CPU time above the floor, relative to Kafka's | many | ≤ 0.4 | 0.700 | **missed**",
-		"consume, batches of 16 KiB, one a fetch: CPU time relative to Kafka's | one | ≤ 0.4 | 0.300 | met",
-		"consume, batches of 16 KiB, 1 MiB a fetch: CPU time relative to Kafka's | many | ≤ 0.4 | 0.727 | **missed**",
-		"consume, compressed: CPU time relative to Kafka's | | ≤ 0.4 | – | not measured",
-		"producer to consumer: p99 relative to Kafka's | | ≤ 0.25 | 0.200 | met",
-		"a commit of an offset: CPU time relative to Kafka's | 8 groups | ≤ 0.25 | 0.200 | met",
-		"a commit with 500 groups: CPU time relative to Kafka's | 2.00 times the floor | ≤ 0.4 | 0.300 | met",
-		"1,000 producers: CPU time relative to Kafka's | 1.10 times the floor | ≤ 0.25 | 0.330 | met: near the floor",
-		"200 waiting consumers: CPU time relative to Kafka's | 1.20 times the floor | ≤ 0.25 | 0.360 | **missed**",
-		"synced writes to one partition: batches relative to Kafka's | 0.90 times the floor | ≥ 13 | 2.00 | met: near the floor",
-		"synced writes to 100 partitions: batches relative to Kafka's | 0.50 times the floor | ≥ 3 | 2.00 | **missed**",
-		"a topic is compacted: p99 of a produce relative to the quiet one | 3.00 times the floor | ≤ 2 | 6.00 | **missed**",
-		"ten times 5,000 partitions: memory grows by a factor | | ≤ 10 | 8.00 | met",
-		"transactions of one producer | | ≥ 600 /s | 700 /s | met",
-		"transactions of eight producers | | ≥ 2500 /s | 2400 /s | **missed**",
-		"resident memory, the most in any scenario | produce | ≤ 100 MB | 120 MB | **missed**",
-	} {
-		if !strings.Contains(got, "| "+want+" |\n") {
-			t.Errorf("the aims have no line\n%s\nThey are\n%s", want, got)
+// wantLines fails unless a text has each line, whatever the width of its columns. The cold Kafka must not appear.
+func wantLines(t *testing.T, text string, lines ...string) {
+	t.Helper()
+	narrow := regexp.MustCompile(" +").ReplaceAllString(text, " ")
+	for _, want := range lines {
+		if !strings.Contains(narrow, want) {
+			t.Errorf("%q is missing in\n%s", want, text)
 		}
 	}
+	if strings.Contains(text, "7777") {
+		t.Errorf("the figure of a cold JVM is in\n%s", text)
+	}
+}
+
+func TestSummary(t *testing.T) {
+	text := summary(someResults(), scenarios())
+	wantLines(t, text,
+		"none, acks=all | cpu s/GB | kafka | 2.00 | | not warm |",
+		"lz4, acks=all | cpu s/GB | floor | 2.00 | 1.00 | 2.00 | 1 | |",
+		"lz4, acks=all | cpu s/GB | kafka | 2.00 | 10.0 | 0.20 | 1 | Gracchus does not decompress |",
+		"lz4, acks=all, record.validation=full | cpu s/GB | kafka | 12.0 | 10.0 | 1.20 | 1 | |",
+		"- one partition: kafka is warm after 4 rounds; cpu s/GB (compilers): 13.0 (50.0 %), ",
+		"none, acks=all | 0.4 | – | 2.00 | needs a warm Kafka |",
+		manyProducers+" | 0.39 | 0.300 | 3.00 | met |",
+		flatOutProducers+" | 0.55 | 0.600 | 1.20 | met: near the floor |",
+		wideRequests+" | 0.4 | 0.650 | 1.30 | **missed** |")
+	_, lost, _ := strings.Cut(text, "A peer wins")
+	wantLines(t, lost, "| synced: "+syncedMany, fullValidation)
+	if n := strings.Count(lost, "| kafka"); n != 2 {
+		t.Errorf("Kafka wins %d rows, want 2:\n%s", n, lost)
+	}
+	wantLines(t, runsOf(someResults()),
+		"- produce: 2026-01-02, `scripts/bench full`", "busy with other things (load 3.0)", "the host took up to 7 % of the processors' time")
+}
+
+func TestSummaryComparesBuilds(t *testing.T) {
+	r := &Results{}
+	r.put(Measured{Scenario: "produce", Cells: []Cell{{Name: "small", Rounds: []Round{
+		{ours: {"cpu": 2, "own": 1}, earlier: {"cpu": 4}},
+		{ours: {"cpu": 3, "own": 1}, earlier: {"cpu": 4}},
+	}}}})
+	wantLines(t, summary(r, scenarios()), "| small | cpu | "+earlier+" | 2.50 | 4.00 | 0.63 (0.50–0.75) | 2 |", "| small | own | | 1.00 | | |")
+}
+
+func readPage(t *testing.T, root, page string) string {
+	t.Helper()
+	content, err := os.ReadFile(filepath.Join(root, page))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+// reportOf writes a report into copies of the repository's pages, and returns their root.
+func reportOf(t *testing.T, r *Results) string {
+	t.Helper()
+	root, pages := t.TempDir(), fstest.MapFS{}
+	for _, page := range []string{performancePage, readme} {
+		pages[page] = &fstest.MapFile{Data: []byte(readPage(t, harness.Repository(), page))}
+	}
+	if err := errors.Join(os.CopyFS(root, pages), writeReport(root, r)); err != nil {
+		t.Fatal(err)
+	}
+	return root
 }
 
 func TestReport(t *testing.T) {
-	docs := t.TempDir()
-	page := "# Performance\n"
-	for _, name := range []string{"results", "order", "tiered", "machines"} {
-		page += "<!-- " + name + ": written by scripts/bench report -->\n<!-- end of " + name + " -->\n"
+	root := reportOf(t, someResults())
+	page := readPage(t, root, performancePage)
+	wantLines(t, page,
+		"| produce, batches of 16 KiB: CPU s/GB | 2.00 | | not warm |",
+		"| the same with lz4; Gracchus does not decompress | 2.00 | 10.0 | 0.20 |",
+		"| start to the first acknowledged record: ms | – | – | – |",
+		"| **worst CPU time:** produce, 1 KiB records, 16 KiB batches, lz4, acks=all, record.validation=full: cpu s/GB | 12.0 | 10.0 | 1.20 |",
+		"| **worst other figure:** synced, 100 partitions: batches/s | 25.0 | 50.0 | 0.50 |")
+	if rows := strings.Count(page, "\n|") - 2; rows > 25 {
+		t.Errorf("the page has %d rows, want at most 25", rows)
 	}
-	if err := os.WriteFile(filepath.Join(docs, "performance.md"), []byte(page), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	r := measuredOnce()
-	r.put(Measured{Scenario: "memory", Cells: []Cell{{Name: underLoad, Rounds: []Round{{ours: {peak: 60}, kafka: {peak: 600}}}}}})
-	if err := writeReport(docs, r); err != nil {
-		t.Fatal(err)
-	}
-	content, err := os.ReadFile(filepath.Join(docs, "performance.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, want := range []string{
-		" cores of ",
-		"| commit of an offset, 8 groups: CPU µs                            |     20.0 |      |    withheld |",
-		"| resident under load, at most: MB                                 |     60.0 |  600 |        0.10 |",
-		"| start in an empty directory to the first acknowledged record: ms |        – |    – |           – |",
-	} {
-		if !strings.Contains(string(content), want) {
-			t.Errorf("the page has no %q:\n%s", want, content)
-		}
-	}
-	for _, want := range []string{
-		"| 1 KiB   | 16 KiB  | all  |        1.00 |     2.20 |  11.0 |  1.00 | 0.20 (0.20–0.20) | 0.12 (0.12–0.12) | 300 / 100 |",
-		"| 1 MiB   | zstd  |        1.00 |   3.30 | 6.60 |  11.0 |  1.00 |   0.30 (0.30–0.30) | 0.60 (0.60–0.60) |",
-	} {
-		if got := tables(measuredOnce(), scenarios()); !strings.Contains(got, want) {
-			t.Errorf("the tables have no %q:\n%s", want, got)
-		}
-	}
-	for _, want := range []string{
-		"- produce: 2026-01-02, `scripts/bench full`",
-		"busy with other things (load 3.0)",
-		"the host took up to 7 % of the processors' time",
-	} {
-		if got := runsOf(measuredOnce()); !strings.Contains(got, want) {
-			t.Errorf("the runs have no %q:\n%s", want, got)
-		}
-	}
+	wantLines(t, readPage(t, root, readme), "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures")
 }
 
-// TestPageIsWhatReportWrites fails if somebody edited the page in docs by hand, or
-// did not generate them again after a change of the code.
-func TestPageIsWhatReportWrites(t *testing.T) {
-	docs := filepath.Join(harness.Repository(), "docs")
-	again := t.TempDir()
-	if err := os.CopyFS(again, os.DirFS(docs)); err != nil {
-		t.Fatal(err)
-	}
-	r, err := readResults(resultsFile(docs))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := writeReport(again, r); err != nil {
-		t.Fatal(err)
-	}
-	err = fs.WalkDir(os.DirFS(again), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() {
-			return err
+// TestPagesAreWhatReportWrites fails if somebody edited a generated part by hand, or did not generate it again.
+func TestPagesAreWhatReportWrites(t *testing.T) {
+	root := reportOf(t, storedResults(t))
+	for _, page := range []string{performancePage, readme} {
+		if readPage(t, root, page) != readPage(t, harness.Repository(), page) {
+			t.Errorf("%s differs from the output of scripts/bench report", page)
 		}
-		want, err := os.ReadFile(filepath.Join(again, name))
-		if err != nil {
-			return err
-		}
-		if got, err := os.ReadFile(filepath.Join(docs, name)); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("docs/%s differs from the output of scripts/bench report", name)
-		}
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
 	}
 }

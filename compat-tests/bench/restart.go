@@ -59,12 +59,7 @@ func restartScenario(b *bench) error {
 		}})
 	}
 	b.progress.at(0, 1, restartCell)
-	rounds, err := b.rounds(restartCell, b.scale.restarts, turns)
-	if err != nil {
-		return err
-	}
-	b.add(Cell{Name: restartCell, Rounds: rounds})
-	return nil
+	return b.measure(restartCell, newProcess, b.scale.restarts, turns)
 }
 
 // fillPartitions writes the records of each partition.
@@ -141,8 +136,4 @@ func sessionsEnd(connect string) error {
 			return fmt.Errorf("the broker that was killed is registered after 60 s")
 		}
 	}
-}
-
-func restartTables(r *Results) string {
-	return startTable(r.of("restart").cell(restartCell), firstRecord, allAnswer)
 }

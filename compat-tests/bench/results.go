@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -48,9 +48,10 @@ type Run struct {
 
 // A Cell is one measurement of each subject, repeated in several rounds.
 type Cell struct {
-	Name   string            // unique in the scenario
-	Is     map[string]string `json:",omitempty"` // what tells the cell from others, such as codec: zstd
-	Rounds []Round
+	Name    string // unique in the scenario
+	Kind    Kind   `json:",omitempty"`
+	Rounds  []Round
+	WarmUps []WarmUp `json:",omitempty"` // of the JVMs, before the rounds
 }
 
 // A Round has the values of each subject, measured one after the other.
@@ -109,7 +110,7 @@ func (r *Results) put(m Measured) {
 		for _, round := range c.Rounds {
 			for _, values := range round {
 				for name, value := range values {
-					values[name], _ = strconv.ParseFloat(sixDigits(value), 64)
+					values[name] = rounded(value)
 				}
 			}
 		}
@@ -171,33 +172,26 @@ func (c Cell) ratios(subject, to, value string) []float64 {
 // ratio returns the median of the ratios.
 func (c Cell) ratio(subject, to, value string) float64 { return median(c.ratios(subject, to, value)) }
 
-// overFloor subtracts the floor's median from the medians of two subjects, and returns the
-// ratio of the differences. It uses medians because both differences can be close to zero,
-// which makes the ratio of a single round meaningless. The result is infinite if the second
-// subject needs no more than the floor.
-func (c Cell) overFloor(subject, to, value string) estimate {
-	var a, b, floor []float64
+// subjects returns the subjects of a cell in alphabetical order.
+func (c Cell) subjects() []string {
+	all := Round{}
 	for _, round := range c.Rounds {
-		ofA, hasA := round[subject][value]
-		ofB, hasB := round[to][value]
-		ofFloor, hasFloor := round[theFloor][value]
-		if hasA && hasB && hasFloor {
-			a, b, floor = append(a, ofA), append(b, ofB), append(floor, ofFloor)
-		}
+		maps.Copy(all, round)
 	}
-	return bootstrap(len(a), func(rounds []int) float64 {
-		least := median(pick(floor, rounds))
-		if of := median(pick(b, rounds)) - least; of > 0 {
-			return (median(pick(a, rounds)) - least) / of
-		}
-		return math.Inf(1)
-	})
+	return slices.Sorted(maps.Keys(all))
 }
 
-func pick(values []float64, which []int) []float64 {
-	picked := make([]float64, len(which))
-	for i, w := range which {
-		picked[i] = values[w]
+// valuesOf returns the names of a subject's values in alphabetical order.
+func (c Cell) valuesOf(subject string) []string {
+	all := Values{}
+	for _, round := range c.Rounds {
+		maps.Copy(all, round[subject])
 	}
-	return picked
+	return slices.Sorted(maps.Keys(all))
+}
+
+// rounded rounds a value as write stores it.
+func rounded(value float64) float64 {
+	value, _ = strconv.ParseFloat(sixDigits(value), 64)
+	return value
 }

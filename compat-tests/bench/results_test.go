@@ -28,19 +28,9 @@ func TestRatios(t *testing.T) {
 	if got := c.ratio(ours, kafka, cpuPerGB); got != 0.5 {
 		t.Errorf("ratio %v, want 0.5", got)
 	}
-	// The medians are 4, 8, and 2. The values of the last round are 5, 2, and 2.
-	if got := c.overFloor(ours, kafka, cpuPerGB); got.value != 2.0/6 || got.low > 2.0/9 || !math.IsInf(got.high, 1) || got.String() != "0.33 (0.22–∞)" {
-		t.Errorf("ratio above the floor %v, want 0.33 (0.22–∞)", got)
-	}
 	c.Rounds[1] = Round{ours: {cpuPerGB: 4}}
 	if got := c.ratios(ours, kafka, cpuPerGB); !near(got, []float64{0.3, 2.5}) {
 		t.Errorf("ratios without Kafka's second round %v, want [0.3 2.5]", got)
-	}
-	if got := c.overFloor(ours, kafka, cpuPerGB); math.Abs(got.value-2.5/4.5) > 1e-9 {
-		t.Errorf("ratio above the floor without the second round %v, want %v", got, 2.5/4.5)
-	}
-	if got := (Cell{}).overFloor(ours, kafka, cpuPerGB); got.String() != missing {
-		t.Errorf("ratio above the floor without values %v, want %s", got, missing)
 	}
 	if got := c.median(ours, cpuPerGB); got != 4 {
 		t.Errorf("median %v, want 4", got)
@@ -55,6 +45,7 @@ func TestResultsAreStored(t *testing.T) {
 	r := &Results{}
 	r.put(Measured{Scenario: "produce", Run: Run{Date: "2026-01-01"}, Cells: []Cell{threeRounds()}})
 	fine := threeRounds()
+	fine.Kind, fine.WarmUps = rareEvent, []WarmUp{warmKafka()}
 	fine.Rounds[0][ours][cpuPerGB] = 4104.5001 // one more digit would round to another number
 	r.put(Measured{Scenario: "consume", Cells: []Cell{fine}})
 	r.put(Measured{Scenario: "produce", Run: Run{Date: "2026-01-02"}, Seconds: 3, Cells: []Cell{threeRounds(), {Name: "y"}}})

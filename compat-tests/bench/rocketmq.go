@@ -58,9 +58,10 @@ func startRocketMQ(b *bench) *rocket {
 		WaitFor("boot success", peerStartLimit)
 
 	settings = writeFile(b, dir, "broker.conf", fmt.Sprintf(rocketSettings, rocketPort(b), names))
-	r := &rocket{broker: harness.StartProcess(b, rocketMQ, java("-server", "-Xms2g", "-Xmx2g", "-XX:+UseG1GC", "-XX:+AlwaysPreTouch",
+	r := &rocket{broker: harness.StartProcess(b, rocketMQ, java("-server", "-Xms2g", "-Xmx2g", "-XX:+UseG1GC", "-XX:+AlwaysPreTouch", keepCompilerThreads,
 		"--add-opens=java.base/java.nio=ALL-UNNAMED", "--add-opens=java.base/sun.nio.ch=ALL-UNNAMED", "--add-opens=java.base/jdk.internal.ref=ALL-UNNAMED",
 		"org.apache.rocketmq.broker.BrokerStartup", "-c", settings))}
+	b.running[rocketMQ] = cluster{{Process: r.broker}}
 	r.broker.WaitFor("boot success", peerStartLimit)
 
 	cmd := java(quickStart, "-Xmx512m", "Load", names)

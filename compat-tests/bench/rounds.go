@@ -3,10 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // turn is a single measurement of one subject.
@@ -39,53 +36,18 @@ func (b *bench) rounds(what string, n int, turns []turn) ([]Round, error) {
 	return all, nil
 }
 
-// A subject is warm when a repeated turn takes at least this fraction of the previous one.
-const warm = 0.93
-
-// warmUp repeats each turn until its value stops falling, or until the scale's limit is
-// reached.
-func (b *bench) warmUp(what, value string, turns []turn) error {
-	for _, t := range turns {
-		best := math.Inf(1)
-		for i := range b.scale.warmUps {
-			b.progress.say(fmt.Sprintf("%s, warm-up %d: %s", what, i+1, t.subject))
-			values, err := t.measure()
-			if err != nil {
-				return fmt.Errorf("%s, warm-up of %s: %w", what, t.subject, err)
-			}
-			if values[value] > warm*best {
-				break
-			}
-			best = values[value]
-		}
-	}
-	return nil
+// measure adds a cell without a warm-up of its own.
+func (b *bench) measure(name string, kind Kind, n int, turns []turn) error {
+	rounds, err := b.rounds(name, n, turns)
+	b.add(Cell{Name: name, Kind: kind, Rounds: rounds})
+	return err
 }
 
-// heat sends many small requests to the brokers before the measurement. They are of the same
-// kind as the measured ones. A JVM compiles a method only after it has run thousands of times.
-func (b *bench) heat(subjects []string) error {
-	for _, subject := range subjects {
-		c := b.running[subject]
-		for _, acks := range []string{"all", "1"} {
-			b.progress.say("warming up " + subject)
-			l := load{record: 1 << 10, batch: smallBatch, codec: "none", acks: acks, bytes: b.scale.heat}
-			topic := b.topic()
-			if err := createTopics(c.addr(), 1, topic); err != nil {
-				return err
-			}
-			if _, err := produce(c.addr(), topic, l, b.payload.values(l.record)); err != nil {
-				return err
-			}
-			if _, err := consume(c.addr(), topic, l, kgo.FetchMaxPartitionBytes(batchAtATime)); err != nil {
-				return err
-			}
-			if err := b.drop(c, topic); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+// measureLoad adds a cell of a steady load. cost is the value by which the rounds of a warm-up must agree.
+func (b *bench) measureLoad(name, cost string, n int, turns []turn) error {
+	rounds, err := b.warmRounds(name, cost, n, turns)
+	b.add(Cell{Name: name, Rounds: rounds})
+	return err
 }
 
 // turns returns a turn for each broker that is compared.

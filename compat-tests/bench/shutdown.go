@@ -30,11 +30,9 @@ func shutdownScenario(b *bench) error {
 		for _, subject := range b.brokers {
 			turns = append(turns, turn{subject, func() (Values, error) { return shutdownOnce(b, subject, topics, cell == shutdownController) }})
 		}
-		rounds, err := b.rounds(cell, b.scale.long, turns)
-		if err != nil {
+		if err := b.measure(cell, rareEvent, b.scale.long, turns); err != nil {
 			return err
 		}
-		b.add(Cell{Name: cell, Rounds: rounds})
 	}
 	return nil
 }
@@ -42,6 +40,9 @@ func shutdownScenario(b *bench) error {
 func shutdownOnce(b *bench, subject string, topics []string, ofController bool) (Values, error) {
 	c, err := settleCluster(b, subject, topics)
 	if err != nil {
+		return nil, err
+	}
+	if err := warmForEvent(b, subject); err != nil {
 		return nil, err
 	}
 	controller, err := watchController(c[0].Options.ZooKeeper)
@@ -65,13 +66,4 @@ func shutdownOnce(b *bench, subject string, topics []string, ofController bool) 
 		return nil, err
 	}
 	return Values{untilExit: took.Seconds(), leaderships: float64(led)}, nil
-}
-
-func shutdownTables(r *Results) string {
-	m := r.of("cluster-shutdown")
-	return aimedTable(
-		m.cell(shutdownOther).aimed("s until exit, "+shutdownOther, untilExit, shutdownAim),
-		m.cell(shutdownController).aimed("s until exit, "+shutdownController, untilExit, shutdownAim),
-		m.cell(shutdownController).aimed("partitions that it led", leaderships, 0),
-	)
 }

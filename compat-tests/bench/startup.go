@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -38,12 +37,7 @@ func startupScenario(b *bench) error {
 	if _, err := b.rounds(startupCell+", once before", 1, turns); err != nil {
 		return err
 	}
-	rounds, err := b.rounds(startupCell, b.scale.starts, turns)
-	if err != nil {
-		return err
-	}
-	b.add(Cell{Name: startupCell, Rounds: rounds})
-	return nil
+	return b.measure(startupCell, newProcess, b.scale.starts, turns)
 }
 
 // eager returns the options of a client that retries at once, without waiting and without a
@@ -74,21 +68,4 @@ func firstAcknowledged(addr, topic string, create bool) error {
 		} // there is no controller yet
 	}
 	return client.ProduceSync(ctx, &kgo.Record{Value: []byte("the first")}).FirstErr()
-}
-
-func startupTables(r *Results) string {
-	return startTable(r.of("startup").cell(startupCell), firstRecord)
-}
-
-// startTable shows times in ms. It also has the slowest start of Gracchus.
-func startTable(c Cell, values ...string) string {
-	var rows [][]string
-	for _, value := range values {
-		slowest := missing
-		if all := c.column(ours, value); len(all) > 0 {
-			slowest = number(slices.Max(all))
-		}
-		rows = append(rows, []string{value, number(c.median(ours, value)), slowest, number(c.median(kafka, value)), spread(c.ratios(ours, kafka, value))})
-	}
-	return table("lrrrr", []string{"", "Gracchus", "its slowest", "Kafka", "Of Kafka's"}, rows)
 }

@@ -52,22 +52,3 @@ func TestPercentile(t *testing.T) {
 		t.Error("no values have a percentile")
 	}
 }
-
-// The interval gets smaller with more rounds, and with more similar ones.
-func TestBootstrap(t *testing.T) {
-	width := func(n int, apart float64) float64 {
-		values := make([]float64, n)
-		for i := range values {
-			values[i] = 10 + apart*float64(i*7%n)/float64(n)
-		}
-		of := func(rounds []int) float64 { return median(pick(values, rounds)) }
-		got := bootstrap(n, of)
-		if got.value != median(values) || got.low > got.value || got.high < got.value || got != bootstrap(n, of) {
-			t.Errorf("%d rounds: %+v, want the median between its bounds, and the same each time", n, got)
-		}
-		return got.high - got.low
-	}
-	if few, many, alike := width(5, 1), width(101, 1), width(5, 0.1); many > few/2 || alike > few/5 || many == 0 {
-		t.Errorf("the intervals are ±%v with 5 rounds, ±%v with 101 and ±%v with 5 similar ones; want the first to be the widest", few/2, many/2, alike/2)
-	}
-}

@@ -29,5 +29,3 @@ func syncedScenario(b *bench) error {
 	}
 	return nil
 }
-
-func syncedTables(r *Results) string { return crowdTables(r.of("synced")) }

@@ -21,15 +21,8 @@ const (
 // scaling is something that tenfoldScenario measures at two sizes. Each size has its own cell.
 type scaling struct {
 	name string
-	aims []scalingAim
 	// measure returns the rounds of both sizes for some subjects.
 	measure func(b *bench, subjects []string) ([2][]Round, error)
-}
-
-// scalingAim limits how many times a value may grow.
-type scalingAim struct {
-	what, value string
-	limit       float64
 }
 
 func (g scaling) String() string { return g.name }
@@ -42,11 +35,7 @@ var tenfoldSizes = [2]int{1, 10}
 
 func scalings() []scaling {
 	return []scaling{
-		{"1,000 producers", []scalingAim{{"CPU time of a request", cpuPerBatch, 1.15}}, moreProducers},
-		{largeClusterCell, []scalingAim{
-			{"fail-over", leadersMoved, 10}, {"start after kill -9", untilReady, 10}, {"from that start until in sync", untilInSync, 10}, {"memory", residentOfAll, 10},
-		}, morePartitions},
-		{"1,000 idle topics", []scalingAim{{"CPU time", cpuPerMinute, 2}}, moreTopics},
+		{"1,000 producers", moreProducers}, {largeClusterCell, morePartitions}, {"1,000 idle topics", moreTopics},
 	}
 }
 
@@ -79,8 +68,7 @@ func moreProducers(b *bench, subjects []string) (all [2][]Round, err error) {
 		defer b.running[subject].destroy()
 	}
 	for size, times := range tenfoldSizes {
-		l := manyClientsLoads(b.scale.clients)[0]
-		l.producers *= times
+		l := crowdLoad{producers: times * b.scale.clients, partitions: b.scale.clients, wide: 1, rate: 5000}
 		l.name = fmt.Sprint(l.producers, " producers")
 		for _, subject := range append(slices.Clone(subjects), theFloor) {
 			rounds, err := crowdRounds(b, []string{subject}, topic, l, false)
@@ -229,37 +217,4 @@ func moreTopics(b *bench, subjects []string) (all [2][]Round, err error) {
 		}
 	}
 	return all, err
-}
-
-// medians returns a subject's value at both sizes.
-func (g scaling) medians(r *Results, subject, value string) (small, large float64) {
-	m := r.of("tenfold")
-	return m.cell(g.cells()[0]).median(subject, value), m.cell(g.cells()[1]).median(subject, value)
-}
-
-func tenfoldAims() []aim {
-	var all []aim
-	for _, g := range scalings() {
-		for _, a := range g.aims {
-			all = append(all, aim{what: fmt.Sprintf("ten times %s: %s grows by a factor", g.name, a.what), limit: a.limit, measured: func(r *Results) (float64, string) {
-				small, large := g.medians(r, ours, a.value)
-				return large / small, ""
-			}})
-		}
-	}
-	return all
-}
-
-func tenfoldTables(r *Results) string {
-	var rows [][]string
-	for _, g := range scalings() {
-		for _, a := range g.aims {
-			for _, subject := range []string{ours, theFloor} {
-				if small, large := g.medians(r, subject, a.value); small > 0 {
-					rows = append(rows, []string{g.name, a.value, subject, number(small), number(large), ratio(large / small)})
-				}
-			}
-		}
-	}
-	return table("lllrrr", []string{"", "", "", "At this size", "At ten times", "Factor"}, rows)
 }

@@ -22,11 +22,7 @@ const (
 	untieredCell   = "idle without tiered storage"
 )
 
-const (
-	lateRate = "MB/s of the second half"
-	// tieredPeak is not peak, because the aim for that has no room for the budget of remote reads.
-	tieredPeak = "peak with tiered storage MB"
-)
+const lateRate = "MB/s of the second half"
 
 const (
 	storeDelay     = 100 * time.Millisecond
@@ -84,57 +80,34 @@ func tieredScenario(b *bench) error {
 	return nil
 }
 
-// startTiered starts and warms up the brokers that do not run yet.
+// startTiered starts the brokers that do not run yet.
 func startTiered(b *bench, s *store) error {
 	for _, subject := range b.brokers {
 		if c := b.running[subject]; c != nil && !c.ended() {
 			continue
 		}
-		b.progress.say("starting and warming up " + subject)
-		var err error
-		if subject == kafka {
-			err = startTieredKafka(b, s)
-		} else {
-			_, err = copyOnce(b, cluster{b.start(subject, slices.Concat(s.Properties(), tieredProperties)...)})
-		}
-		if err != nil {
-			return fmt.Errorf("warm-up of %s: %w", subject, err)
+		b.progress.say("starting " + subject)
+		if subject != kafka {
+			b.start(subject, slices.Concat(s.Properties(), tieredProperties)...)
+		} else if err := startTieredKafka(b, s); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// startTieredKafka warms Kafka up with many small segments and fetches. It then repeats the measured work until the
-// JVM's compilers are nearly idle twice in a row, or the scale's limit is reached.
+// startTieredKafka starts Kafka, and heats it with many small segments and fetches.
 func startTieredKafka(b *bench, s *store) error {
 	own := []string{fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:%d", harness.FreePort(b)), "rsm.config.fetch.chunk.cache.path=" + b.TempDir()}
-	o := b.options(slices.Concat(s.PluginProperties(b), tieredProperties, pluginCache, own)...)
-	o.ZooKeeper, o.JavaOpts = harness.ZooKeeper(b), keepCompilerThreads
-	c := cluster{b.restart(kafka, o)}
-	t, err := fillRemote(b, c, 1, int(b.scale.heat/(256<<10)), b.scale.heat)
-	if err != nil {
-		return err
-	}
-	for more := during(b.scale.crowdHeat); more(); {
-		if _, err := consume(t.addr, t.name, load{record: tieredRecord, bytes: t.bytes()}, kgo.FetchMaxPartitionBytes(batchAtATime)); err != nil {
-			return err
-		}
-	}
-	if err := b.drop(c, t.name); err != nil {
-		return err
-	}
-	for turn, calm := 0, 0; turn < b.scale.tieredWarmUps && calm < 2; turn++ {
-		v, err := copyOnce(b, c)
+	b.start(kafka, slices.Concat(s.PluginProperties(b), tieredProperties, pluginCache, own)...)
+	return heatJVM(b, kafka, func(c cluster) error {
+		t, err := fillRemote(b, c, 1, int(b.scale.heat/(256<<10)), b.scale.heat)
 		if err != nil {
 			return err
 		}
-		share := max(v[uploading.compilers()], v[remoteReading.compilers()])
-		b.progress.say(fmt.Sprintf("warming up %s: its compilers took %.0f %% of turn %d", kafka, share, turn+1))
-		if calm++; share >= warmCompilers/2 {
-			calm = 0
-		}
-	}
-	return nil
+		_, err = consume(t.addr, t.name, load{record: tieredRecord, bytes: t.bytes()}, kgo.FetchMaxPartitionBytes(batchAtATime))
+		return errors.Join(err, b.drop(c, t.name))
+	})
 }
 
 // transfer is a direction in which bytes are copied. It names its values.
@@ -145,27 +118,19 @@ const (
 	remoteReading transfer = "remote read"
 )
 
-func (t transfer) cpu() string       { return string(t) + ": " + cpuPerGB }
-func (t transfer) rate() string      { return string(t) + ": " + rate }
-func (t transfer) compilers() string { return string(t) + ": the compilers' share of the CPU time, %" }
+func (t transfer) cpu() string  { return string(t) + ": " + cpuPerGB }
+func (t transfer) rate() string { return string(t) + ": " + rate }
 
-// warmCompilers is the percentage of its processor time that a warm JVM spends in its compilers at most.
-const warmCompilers = 10
-
-// measure adds the values of one transfer to v. The time of a JVM's compilers does not count.
+// measure adds the values of one transfer to v.
 func (t transfer) measure(v Values, pid int, bytes int64, do func() error) error {
 	release, err := backFreeMemory(bytes)
 	if err != nil {
 		return err
 	}
 	defer release()
-	begin, before := time.Now(), compilerTime(pid)
+	begin := time.Now()
 	cpu, err := spent([]int{pid}, do)
-	compiling := compilerTime(pid) - before
-	v[t.cpu()], v[t.rate()] = (cpu-compiling).Seconds()*1e9/float64(bytes), float64(bytes)/1e6/time.Since(begin).Seconds()
-	if before > 0 {
-		v[t.compilers()] = 100 * compiling.Seconds() / cpu.Seconds()
-	}
+	v[t.cpu()], v[t.rate()] = cpu.Seconds()*1e9/float64(bytes), float64(bytes)/1e6/time.Since(begin).Seconds()
 	return err
 }
 
@@ -200,13 +165,12 @@ func measureCopies(b *bench, s *store) error {
 		return err
 	}
 	turns := b.turns(func(c cluster) (Values, error) { return copyOnce(b, c) })
-	rounds, err := b.rounds(copyCell, b.scale.tieredRounds, append(turns, turn{theFloor, func() (Values, error) { return f.copyOnce(s, local) }}))
-	b.add(Cell{Name: copyCell, Rounds: rounds})
+	err = b.measureLoad(copyCell, remoteReading.cpu(), b.scale.tieredRounds, append(turns, turn{theFloor, func() (Values, error) { return f.copyOnce(s, local) }}))
 	return errors.Join(err, b.drop(b.running[ours], local.name))
 }
 
 func measureSlowStore(b *bench, s *store) error {
-	rounds, err := b.rounds(slowStoreCell, b.scale.rounds, b.turns(func(c cluster) (Values, error) {
+	return b.measureLoad(slowStoreCell, rate, b.scale.long, b.turns(func(c cluster) (Values, error) {
 		t, err := fillRemote(b, c, widePartitions, 1, 2*b.scale.backlog)
 		if err != nil {
 			return nil, err
@@ -219,11 +183,9 @@ func measureSlowStore(b *bench, s *store) error {
 			return nil, err
 		}
 		m, err := c.memory()
-		v[tieredPeak] = float64(m.peak) / 1e6
+		v[peak] = float64(m.peak) / 1e6
 		return v, errors.Join(err, s.setDelay(0), b.drop(c, t.name))
 	}))
-	b.add(Cell{Name: slowStoreCell, Rounds: rounds})
-	return err
 }
 
 // measureBusyTier measures producers while a broker uploads one topic, and a consumer reads the one that was uploaded

@@ -57,7 +57,7 @@ func measureRemoteStart(b *bench, s *store, cell string, segments int) error {
 			took := time.Since(begin)
 			m, err := c.memory()
 			c.stop(b)
-			return Values{untilLoaded: took.Seconds(), tieredPeak: float64(m.peak) / 1e6}, err
+			return Values{untilLoaded: took.Seconds(), peak: float64(m.peak) / 1e6}, err
 		}})
 	}
 	if err := writeBack(b); err != nil {

@@ -53,8 +53,10 @@ func tlsScenario(b *bench) error {
 		{record: 1 << 10, batch: 1 << 20, codec: "none", acks: "all", bytes: b.scale.largeBatches},
 	}
 	records = some(b.scale, records)
-	if err := heatTLS(b, brokers, certificates); err != nil {
-		return err
+	for _, subject := range b.brokers {
+		if err := heatRecords(b, subject, kgo.SeedBrokers(brokers[subject].listeners[tlsKeys[0]]), certificates.client()); err != nil {
+			return err
+		}
 	}
 	cells := 2*len(records) + 2*len(tlsKeys) + 1
 	for i, l := range records {
@@ -79,22 +81,8 @@ func tlsScenario(b *bench) error {
 	return tlsMemory(b, certificates)
 }
 
-// heatTLS sends many small requests over TLS before the measurement, as heat does without.
-func heatTLS(b *bench, brokers map[string]tlsBroker, certificates *certificates) error {
-	l := load{record: 1 << 10, batch: smallBatch, codec: "none", acks: "all", bytes: b.scale.heat}
-	for _, subject := range b.brokers {
-		b.progress.say("warming up " + subject)
-		for range 2 {
-			if _, _, err := produceOnce(b, b.running[subject], l, kgo.SeedBrokers(brokers[subject].listeners[tlsKeys[0]]), certificates.client()); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
 // heatHandshakes opens and closes many connections before they are measured. Kafka's handshakes get
-// cheaper for thousands of connections, too slowly for warmUp to notice.
+// cheaper for thousands of connections, and a warm-up at handshakeRate would take minutes.
 func heatHandshakes(b *bench, brokers map[string]tlsBroker, certificates *certificates) error {
 	for _, subject := range b.brokers {
 		b.progress.say("warming up the handshakes of " + subject)
@@ -149,12 +137,7 @@ func tlsMemory(b *bench, certificates *certificates) error {
 			return Values{grownPerConnection: float64(after.resident-before.resident) / 1e3 / float64(n)}, err
 		}})
 	}
-	rounds, err := b.rounds(idleTLS, b.scale.long, turns)
-	if err != nil {
-		return err
-	}
-	b.add(Cell{Name: idleTLS, Is: map[string]string{"tls": "idle"}, Rounds: rounds})
-	return nil
+	return b.measure(idleTLS, newProcess, b.scale.long, turns)
 }
 
 // startWithTLS starts a broker with a TLS listener for each kind of key.
@@ -211,19 +194,13 @@ func tlsRecords(b *bench, f *floor, brokers map[string]tlsBroker, certificates *
 		})
 	}})
 	for _, m := range []struct {
-		what   string
-		turns  []turn
-		rounds int
-	}{{"produce", producing, b.scale.produceRounds(l)}, {"consume", consuming, b.scale.rounds}} {
+		what  string
+		turns []turn
+	}{{"produce", producing}, {"consume", consuming}} {
 		name := m.what + ", " + sizeName(l.batch) + " batches"
-		if err := b.warmUp(name, cpuPerGB, m.turns); err != nil {
+		if err := measureBytes(b, name, l.bytes, m.turns); err != nil {
 			return err
 		}
-		rounds, err := b.rounds(name, m.rounds, m.turns)
-		if err != nil {
-			return err
-		}
-		b.add(Cell{Name: name, Is: map[string]string{"tls": m.what}, Rounds: rounds})
 	}
 	for _, subject := range b.brokers {
 		if err := b.drop(b.running[subject], topic); err != nil {
@@ -259,14 +236,11 @@ func tlsConnections(b *bench, f *floor, brokers map[string]tlsBroker, certificat
 		turns = append(turns, turn{subject, connect(brokers[subject].listeners[key], b.running[subject].spent)})
 	}
 	name := "connections, " + key
-	if err := b.warmUp(name, cpuPer1000, turns); err != nil {
-		return err
-	}
-	rounds, err := b.rounds(name, b.scale.rounds, turns)
+	rounds, err := b.warmRounds(name, cpuPer1000, b.scale.rounds, turns)
 	if err != nil {
 		return err
 	}
-	cell := Cell{Name: name, Is: map[string]string{"tls": "connections"}, Rounds: rounds}
+	cell := Cell{Name: name, Rounds: rounds}
 	for _, subject := range b.brokers {
 		if took := cell.median(subject, slowest); took > 1 {
 			return fmt.Errorf("%s does not reach %d new connections a second: one took %.1f s", subject, handshakeRate, took)
@@ -300,16 +274,4 @@ func hangUp(open []*wire) {
 			_ = w.close() // only frees it
 		}
 	}
-}
-
-func tlsTables(r *Results) string {
-	var rows [][]string
-	for _, c := range r.of("tls").Cells {
-		for _, value := range []string{cpuPerGB, cpuPer1000, grownPerConnection} {
-			if len(c.column(ours, value)) > 0 && c.Is["tls"] != "" {
-				rows = append(rows, []string{c.Name, value, number(c.median(ours, value)), number(c.median(kafka, value)), number(c.median(theFloor, value)), spread(c.ratios(ours, kafka, value))})
-			}
-		}
-	}
-	return "TLS 1.3 with AES-128-GCM, records of 1 KiB, acks=all:\n\n" + table("llrrrr", []string{"", "", "Gracchus", "Kafka", "Floor", "Of Kafka's"}, rows)
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -23,10 +22,6 @@ const (
 	markersEach         = "markers/transaction"
 )
 
-// oursVersion1 is a second turn of Gracchus in each round, with producers that keep to version 1 of
-// transactions. In all other turns they use version 2 if the broker has it.
-const oursVersion1 = ours + ", version 1"
-
 // A transaction writes some records to one partition of a topic with several.
 const (
 	transactionRecords    = 10
@@ -36,100 +31,112 @@ const (
 
 // transactingProducers are the numbers of producers that run transactions at the same time in
 // the cells of the transaction scenarios.
-var transactingProducers = []int{1, 8}
+var transactingProducers = []int{8, 1}
 
-func transactionsCell(producers int) string {
+func transactionsCell(producers, version int) string {
 	if producers == 1 {
-		return "1 producer"
+		return fmt.Sprintf("1 producer, version %d", version)
 	}
-	return fmt.Sprintf("%d producers", producers)
+	return fmt.Sprintf("%d producers, version %d", producers, version)
 }
-
-// Aims in transactions a second, by number of producers.
-var (
-	transactionAims        = map[int]float64{1: 600, 8: 2500}
-	clusterTransactionAims = map[int]float64{8: 600}
-)
 
 // transactionsScenario measures producers on one broker. Each begins a transaction as soon as
 // its last one is committed.
 func transactionsScenario(b *bench) error {
 	b.startAll()
-	return measureTransactions(b)
+	if b.withPeers() {
+		b.start(kafka4)
+	}
+	return measureTransactions(b, b.modern())
 }
 
-// clusterTransactionsScenario measures the same on three brokers with three replicas.
+// clusterTransactionsScenario measures the same on three brokers with three replicas. Version 2 has no peer.
 func clusterTransactionsScenario(b *bench) error {
-	if err := b.startClusters(); err != nil {
+	if err := b.startClusters("transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2"); err != nil {
 		return err
 	}
-	return measureTransactions(b)
+	return measureTransactions(b, b.builds())
 }
 
-func measureTransactions(b *bench) error {
-	for _, subject := range b.brokers {
-		b.progress.say("warming up " + subject)
-		if _, err := transactionsOnce(b, b.running[subject], slices.Max(transactingProducers), b.scale.transactionHeat, loadLimit); err != nil {
+// measureTransactions compares brokers that speak the same version of the protocol. modern are those with version 2.
+func measureTransactions(b *bench, modern []string) error {
+	if err := measureVersion(b, 1, b.brokers, kgo.MaxVersions(harness.Version1Transactions())); err != nil {
+		return err
+	}
+	return measureVersion(b, 2, modern)
+}
+
+func measureVersion(b *bench, version int, subjects []string, opts ...kgo.Opt) error {
+	for _, subject := range subjects {
+		err := heatJVM(b, subject, func(c cluster) error {
+			const producers = 100 // each one sleeps after most transactions
+			all, err := openTransactors(b, c, producers, opts)
+			if err != nil {
+				return err
+			}
+			defer all.close()
+			_, err = all.measure(c, b.scale.transactions)
+			return err
+		})
+		if err != nil {
 			return err
 		}
 	}
 	for i, producers := range transactingProducers {
-		name := transactionsCell(producers)
-		b.progress.at(i, len(transactingProducers), name)
-		turns := b.turns(func(c cluster) (Values, error) {
-			return transactionsOnce(b, c, producers, math.MaxInt64, b.scale.transactions)
-		})
-		turns = append(turns, turn{oursVersion1, func() (Values, error) {
-			return transactionsOnce(b, b.running[ours], producers, math.MaxInt64, b.scale.transactions, kgo.MaxVersions(harness.Version1Transactions()))
-		}})
-		if err := b.warmUp(name, cpuPerTransaction, turns); err != nil {
+		name := transactionsCell(producers, version)
+		b.progress.at((version-1)*len(transactingProducers)+i, 2*len(transactingProducers), name)
+		var turns []turn
+		for _, subject := range subjects {
+			all, err := openTransactors(b, b.running[subject], producers, opts)
+			if err != nil {
+				return err
+			}
+			defer all.close()
+			turns = append(turns, turn{subject, func() (Values, error) { return all.measure(b.running[subject], b.scale.transactions) }})
+		}
+		if err := b.measureLoad(name, cpuPerTransaction, b.scale.rounds, turns); err != nil {
 			return err
 		}
-		rounds, err := b.rounds(name, b.scale.rounds, turns)
-		if err != nil {
-			return err
-		}
-		b.add(Cell{Name: name, Is: map[string]string{"producers": fmt.Sprint(producers)}, Rounds: rounds})
 	}
 	return nil
 }
 
-// transactionsOnce lets producers run transactions, limited by number and time.
-func transactionsOnce(b *bench, c cluster, producers int, most int64, limit time.Duration, opts ...kgo.Opt) (Values, error) {
-	topic := b.topic()
-	if err := createTopics(c.addr(), transactionPartitions, topic); err != nil {
+// openTransactors connects producers to a new topic. Each runs a first transaction, which finds its coordinator and leader.
+func openTransactors(b *bench, c cluster, producers int, opts []kgo.Opt) (*transactors, error) {
+	a := &transactors{topic: b.topic(), value: b.payload.values(transactionValue)[0]}
+	err := createTopics(c.addr(), transactionPartitions, a.topic)
+	for i := 0; i < producers && err == nil; i++ {
+		err = a.open(c.addr(), b.group(), opts)
+	}
+	if err == nil {
+		_, err = a.run(0)
+	}
+	if err != nil {
+		a.close()
 		return nil, err
 	}
-	all := &transactors{topic: topic, value: b.payload.values(transactionValue)[0]}
-	defer all.close()
-	for range producers {
-		if err := all.open(c.addr(), b.group(), opts); err != nil {
-			return nil, err
-		}
-	}
-	// The first transaction of each producer finds the coordinators and leaders.
-	var n atomic.Int64
-	if _, err := all.run(func() bool { return n.Add(1) <= int64(producers) }); err != nil {
-		return nil, err
-	}
-	before, err := recordsIn(c.addr(), topic, "__transaction_state")
+	return a, nil
+}
+
+// measure lets the producers run transactions for a time.
+func (a *transactors) measure(c cluster, limit time.Duration) (Values, error) {
+	before, err := recordsIn(c.addr(), a.topic, "__transaction_state")
 	if err != nil {
 		return nil, err
 	}
-	all.requests.Store(0)
-	n.Store(0)
+	a.requests.Store(0)
 	begin := time.Now()
 	var took []float64
 	cpu, err := c.spent(func() (err error) {
-		took, err = all.run(func() bool { return n.Add(1) <= most && time.Since(begin) < limit })
+		took, err = a.run(limit)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	lasted := time.Since(begin)
-	requests := all.requests.Load()
-	after, err := recordsIn(c.addr(), topic, "__transaction_state")
+	requests := a.requests.Load()
+	after, err := recordsIn(c.addr(), a.topic, "__transaction_state")
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +149,7 @@ func transactionsOnce(b *bench, c cluster, producers int, most int64, limit time
 		requestsEach: float64(requests) / count,
 		statesEach:   float64(after[1]-before[1]) / count,
 		markersEach:  float64(after[0]-before[0])/count - transactionRecords,
-	}, b.drop(c, topic)
+	}, nil
 }
 
 // recordsIn returns the number of records in each topic, including transaction markers.
@@ -189,12 +196,12 @@ func (a *transactors) close() {
 	}
 }
 
-// run lets all producers run transactions until more returns false. It returns the duration of
+// run lets all producers run transactions for a time, and at least one. It returns the duration of
 // each commit in ms.
-func (a *transactors) run(more func() bool) ([]float64, error) {
+func (a *transactors) run(limit time.Duration) ([]float64, error) {
 	took := make([][]float64, len(a.clients))
 	err := together(len(a.clients), func(i int) error {
-		for more() {
+		for begin := time.Now(); len(took[i]) == 0 || time.Since(begin) < limit; {
 			ms, err := a.transact(a.clients[i])
 			if err != nil {
 				return err
@@ -225,39 +232,4 @@ func (a *transactors) transact(client *kgo.Client) (ms float64, err error) {
 		return 0, fmt.Errorf("commit a transaction: %w", err)
 	}
 	return time.Since(begin).Seconds() * 1e3, nil
-}
-
-func transactionsTables(r *Results) string {
-	return transactionsTable(r, "transactions", transactionAims)
-}
-
-func clusterTransactionsTables(r *Results) string {
-	return transactionsTable(r, "cluster-transactions", clusterTransactionAims)
-}
-
-func transactionsTable(r *Results, scenario string, aims map[int]float64) string {
-	var rows, versions [][]string
-	for _, n := range transactingProducers {
-		c := r.of(scenario).cell(transactionsCell(n))
-		aim := ""
-		if limit, has := aims[n]; has {
-			aim = fmt.Sprint(limit)
-		}
-		rows = append(rows, []string{
-			fmt.Sprint(n), aim, number(c.median(ours, transactionsASecond)), number(c.median(kafka, transactionsASecond)), c.pair(p50), c.pair(p99),
-			c.pair(cpuPerTransaction), spread(c.ratios(ours, kafka, cpuPerTransaction)), c.pair(requestsEach), c.pair(statesEach), c.pair(markersEach),
-		})
-		both := func(value string) string {
-			return number(c.median(ours, value)) + " / " + number(c.median(oursVersion1, value))
-		}
-		versions = append(versions, []string{
-			fmt.Sprint(n), both(transactionsASecond), spread(c.ratios(ours, oursVersion1, transactionsASecond)),
-			both(cpuPerTransaction), spread(c.ratios(ours, oursVersion1, cpuPerTransaction)), both(requestsEach),
-		})
-	}
-	return fmt.Sprintf("Transactions a second, of %d records of %d bytes in one partition each; how long a commit takes; and what a transaction costs: "+
-		"processor time, requests of the client, records of its states and markers:\n\n", transactionRecords, transactionValue) +
-		table("rrrrrrrrrrr", []string{"Producers", "Aim", "Gracchus", "Kafka", "commit p50, ms", "p99, ms", "CPU, µs", "Of Kafka's", "requests", "states", "markers"}, rows) +
-		"\nGracchus with version 2 of transactions, and with version 1:\n\n" +
-		table("rrrrrr", []string{"Producers", "Transactions a second", "2 of 1", "CPU, µs", "2 of 1", "requests"}, versions)
 }

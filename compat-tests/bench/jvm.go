@@ -1,0 +1,62 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// isJVM reports whether a subject runs on a JVM, which compiles its code while it works.
+func isJVM(subject string) bool { return subject == kafka || subject == kafka4 || subject == rocketMQ }
+
+// keepCompilerThreads is the option without which a JVM ends idle compiler threads, so that compilerTime misses them.
+const keepCompilerThreads = "-XX:-UseDynamicNumberOfCompilerThreads"
+
+// jvmTime is the processor time that a JVM has used since its start.
+type jvmTime struct{ all, compilers time.Duration }
+
+// shareSince returns the compilers' percentage of the processor time since an earlier reading.
+func (t jvmTime) shareSince(before jvmTime) float64 {
+	return 100 * float64(t.compilers-before.compilers) / float64(max(1, t.all-before.all))
+}
+
+// jvmTimes reads the times of each broker.
+func (c cluster) jvmTimes() (times []jvmTime, err error) {
+	times = make([]jvmTime, len(c))
+	for i, pid := range c.pids() {
+		if times[i].all, err = cpuTime(pid); err != nil {
+			return nil, err
+		}
+		if times[i].compilers, err = compilerTime(pid); err != nil {
+			return nil, err
+		}
+	}
+	return times, nil
+}
+
+// compilerTime returns the processor time of a JVM's compiler threads. It fails if it finds none, because the JVM
+// would then always look warm.
+func compilerTime(pid int) (sum time.Duration, err error) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", pid))
+	for _, thread := range threads {
+		name, _ := os.ReadFile(filepath.Join(thread, "comm")) // other threads may end meanwhile
+		if !bytes.Contains(name, []byte(" CompilerThre")) {   // the kernel cuts the name
+			continue
+		}
+		stat, err := os.ReadFile(filepath.Join(thread, "schedstat"))
+		if err != nil {
+			return 0, err
+		}
+		var ran time.Duration
+		if _, err := fmt.Sscan(string(stat), &ran); err != nil {
+			return 0, fmt.Errorf("read the processor time of %s: %w", thread, err)
+		}
+		sum += ran
+	}
+	if sum == 0 {
+		return 0, fmt.Errorf("process %d has no compiler threads; run the peers on a HotSpot JVM such as OpenJDK", pid)
+	}
+	return sum, nil
+}

@@ -1,0 +1,56 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// summary returns all figures and warm-ups of some scenarios, the rows in which a peer wins, and the aims.
+func summary(r *Results, chosen []scenario) string {
+	var out strings.Builder
+	for _, s := range chosen {
+		if m := r.of(s.name); len(m.Cells) > 0 {
+			fmt.Fprintf(&out, "%s: %s\n\n%s\n%s", s.name, s.about, comparisonTable(comparisons(r, []scenario{s})), warmUpsOf(m))
+		}
+	}
+	all := comparisons(r, chosen)
+	if lost := slices.DeleteFunc(ranked(all), func(c comparison) bool { return c.cost() <= 1 }); len(lost) > 0 {
+		for i, c := range lost {
+			lost[i].cell = c.scenario + ": " + c.cell
+		}
+		fmt.Fprintf(&out, "A peer wins these rows:\n\n%s\n", comparisonTable(lost))
+	}
+	return out.String() + aimsTable(all)
+}
+
+func comparisonTable(all []comparison) string {
+	var rows [][]string
+	for _, c := range all {
+		rounds := ""
+		if len(c.ratios) > 0 {
+			rounds = strconv.Itoa(len(c.ratios))
+		}
+		rows = append(rows, slices.Concat([]string{c.cell, c.value, c.other}, c.columns(), []string{rounds, c.note}))
+	}
+	return table("lllrrrrl", []string{"", "", "Beside", "Gracchus", "The other", "Ratio", "Rounds", ""}, rows)
+}
+
+// warmUpsOf lists the warm-ups of a scenario.
+func warmUpsOf(m Measured) string {
+	var out strings.Builder
+	for _, c := range m.Cells {
+		when := ""
+		if c.Kind == rareEvent {
+			when = ", other traffic before the event"
+		}
+		for _, w := range c.WarmUps {
+			fmt.Fprintf(&out, "- %s%s: %v\n", c.Name, when, w)
+		}
+	}
+	if out.Len() > 0 {
+		out.WriteString("\n")
+	}
+	return out.String()
+}
