@@ -22,7 +22,7 @@ func TestParse(t *testing.T) {
 		{"quick produce consume", "run", "quick", []string{"produce", "consume"}, false, false},
 		{"latency", "run", "quick", []string{"latency"}, false, false},
 		{"full memory", "run", "full", []string{"memory"}, true, false},
-		{"full cluster", "run", "full", []string{"cluster-produce", "cluster-latency", "cluster-failover", "cluster-shutdown", "cluster-reassign", "cluster-move", "cluster-move-latency", "cluster-transactions", "cluster-memory"}, true, false},
+		{"full cluster", "run", "full", []string{"cluster-mix", "cluster-produce", "cluster-latency", "cluster-failover", "cluster-shutdown", "cluster-reassign", "cluster-move", "cluster-move-latency", "cluster-transactions", "cluster-memory"}, true, false},
 		{"group", "run", "quick", []string{"group-commits", "group-members", "group-load", "group-assignment"}, false, false},
 		{"quick --save relay", "run", "quick", []string{"relay-routes", "relay-half", "relay-timers", "relay-waiting", "relay-dedup"}, true, false},
 		{"startup cluster-memory", "run", "quick", []string{"startup", "cluster-memory"}, false, false},
