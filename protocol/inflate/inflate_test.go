@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	fastflate "github.com/klauspost/compress/flate"
+
+	"github.com/gracchus-mq/gracchus/internal/testkit/traffic"
 )
 
 type sample struct {
@@ -123,7 +125,35 @@ func TestCodesMustBeComplete(t *testing.T) {
 	}
 }
 
+// addRecorded seeds a fuzz target with the first gzip stream of each recorded frame. Decode must accept them all.
+func addRecorded(f *testing.F) {
+	const gzipHeader = 10
+	added := 0
+	for _, frame := range traffic.Kafka(f) {
+		start := bytes.Index(frame.Bytes, []byte{0x1f, 0x8b, 8, 0})
+		if start < 0 {
+			continue
+		}
+		stream := frame.Bytes[start+gzipHeader:]
+		rest := bytes.NewReader(stream)
+		want, err := io.ReadAll(flate.NewReader(rest))
+		if err != nil {
+			f.Fatalf("%s: %v", frame.Origin, err)
+		}
+		stream = stream[:len(stream)-rest.Len()]
+		if got := make([]byte, len(want)); !Decode(got, padded(stream)) || !bytes.Equal(got, want) {
+			f.Errorf("%s: Decode differs from compress/flate", frame.Origin)
+		}
+		f.Add(stream, uint16(len(want)))
+		added++
+	}
+	if added == 0 {
+		f.Fatal("no recorded frame has gzip")
+	}
+}
+
 func FuzzDecode(f *testing.F) {
+	addRecorded(f)
 	for _, s := range slices.Concat(samples(30), samples(2000)) {
 		f.Add(deflate(s.data, flate.DefaultCompression), uint16(len(s.data)))
 	}
