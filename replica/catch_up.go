@@ -17,6 +17,10 @@ const queuedMaxWaitMS = 5
 // producerTimeout is how long producers count as active after a partition in sync got records.
 const producerTimeout = time.Second
 
+// minQuietPause is the shortest pause at a broker without producers. A pause ends up to 2 ms late, so shorter ones
+// would take most of the time. The copy still pauses, because the leader may have clients.
+const minQuietPause = 8 * time.Millisecond
+
 // backlogs has the partitions of a fetcher that copy a backlog, until they have caught up. They are fetched in
 // groups and share one pause. The fetcher goes on with the partitions in sync meanwhile, because producers wait for
 // these.
@@ -29,6 +33,7 @@ type backlogs struct {
 	chunk       chunk
 	gotRecords  bool      // the last response had records for the active ones
 	otherBytes  int       // of partitions in sync, in the last response
+	quiet       bool      // no producers waited for this broker at the last response
 	hurried     bool      // their leader got records so fast that the last chunk had no pause
 	pausedUntil time.Time // zero without a pause
 	produced    time.Time // when a partition in sync last got records
@@ -40,6 +45,7 @@ func (f *fetcher) checkLag(c *fetchedPartition, bytes int, behind int64) {
 	switch lacks := c.p.copier.behind.Load() > 0; {
 	case !lacks && behind == 0:
 		f.backlogs.produced = time.Now()
+		c.p.shared.followedProducers.noteAppend(c.p.tp.Topic)
 		f.backlogs.otherBytes += bytes
 	case lacks && f.backlogs.producersActive(time.Now()):
 		c.catchingUp = true
@@ -75,6 +81,7 @@ func (r *backlogs) count(c *fetchedPartition, bytes int, behind int64) {
 		behind = now + copied
 	}
 	r.chunk.add(bytes, copied, behind-now, 0)
+	r.quiet = !c.p.shared.producersWait()
 	r.gotRecords = r.gotRecords || bytes > 0
 	if now == 0 { // it may soon be in sync, and then producers wait for it
 		c.catchingUp = false
@@ -140,7 +147,7 @@ func (f *fetcher) pauseCatchUp(begun time.Time) {
 	now := time.Now()
 	r.chunk.took += now.Sub(begun)
 	size := r.chunkSize(now)
-	if !r.chunk.whole(size) {
+	if !r.chunk.whole(size) || r.quiet && !r.hurried && r.chunk.gains() && r.chunk.took < minQuietPause {
 		return
 	}
 	length := r.chunk.pause(size)

@@ -3,6 +3,7 @@ package replica
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -278,5 +279,29 @@ func TestFastLeaderEndsLimits(t *testing.T) {
 		if req, _ := f.ask(time.Now().Add(time.Hour)); req.MaxBytes != c.want {
 			t.Errorf("after response %d, the request asks for %d bytes, want %d", i, req.MaxBytes, c.want)
 		}
+	}
+}
+
+// A broker without producers collects short pauses, because each one ends late.
+func TestShortPausesNeedProducers(t *testing.T) {
+	for _, producers := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			f, all := reassignedFetcher(newWorld(t), 1)
+			f.ask(time.Now())
+			if producers {
+				f.respond(t, all[1], copiedBatch(t, 0, 0, 1), 0)
+			}
+			want := minQuietPause
+			if producers {
+				want /= 4
+			}
+			for i := int64(0); i < 4 && f.backlogs.pausedUntil.IsZero(); i++ {
+				f.respond(t, all[0], largeBatch(t, i), 10-i)
+				f.pauseCatchUp(time.Now().Add(-minQuietPause / 4))
+			}
+			if got := time.Until(f.backlogs.pausedUntil); got != want {
+				t.Errorf("with producers: %t, the first pause takes %v, want %v", producers, got, want)
+			}
+		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -183,5 +184,38 @@ func TestMoveEndsEarly(t *testing.T) {
 	until(t, "the ends of all moves are logged", func() bool { return strings.Count(logged.String(), "has ended") == 4 })
 	if strings.Contains(logged.String(), "Disk error") {
 		t.Errorf("no disk has failed, but the log says\n%s", logged.String())
+	}
+}
+
+func TestMovePausesOnlyForProducers(t *testing.T) {
+	for _, producers := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, "/a", "/b")
+			p := w.leads(t0, 1)
+			for range 4 {
+				if _, err := p.Append(largeBatch(t, 0), produce); err != nil {
+					t.Fatal(err)
+				}
+			}
+			p.shared.producers.appended.Store(producers)
+			move, err := w.store.Mover.Begin(t0, w.otherDir(t0))
+			if err != nil {
+				t.Fatal(err)
+			}
+			var writing time.Duration
+			w.faults.Inject(func(c vfstest.Call) error {
+				if c.Op == vfstest.OpWrite {
+					time.Sleep(time.Microsecond)
+					writing += time.Microsecond
+				}
+				return nil
+			})
+			defer w.faults.Inject(nil)
+			begun := time.Now()
+			err = w.replicas.mover.copy(t.Context(), move)
+			if paused := time.Since(begun) - writing; err != nil || move.Lag() != 0 || paused > 0 != producers {
+				t.Errorf("with producers: %t, the copy has paused for %v and lacks %d records; error %v", producers, paused, move.Lag(), err)
+			}
+		})
 	}
 }

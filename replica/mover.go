@@ -15,13 +15,10 @@ import (
 )
 
 const (
-	// copyChunk is how many bytes the mover copies at a time if a throttle allows it.
+	// copyChunk is how many bytes the mover copies at a time, unless it pauses for producers or a throttle allows less.
 	copyChunk = 8 << 20
 	// minCopyChunk is the smallest chunk if it is throttled.
 	minCopyChunk = 64 << 10
-	// unsyncedCopy is how much of a copy may wait for the disk. Otherwise the last fsync would take
-	// long, and delay other writes to the disk.
-	unsyncedCopy = 64 << 20
 	// moveRetryDelay is how long the mover waits if a partition cannot arrive yet.
 	moveRetryDelay = 100 * time.Millisecond
 )
@@ -35,6 +32,7 @@ type mover struct {
 	logger   *slog.Logger
 	rate     *quota.Replication // replica.alter.log.dirs.io.max.bytes.per.second, for all directories together
 	table    *table
+	shared   *shared
 	fetchers *fetchers // may be nil
 	tasks    async.Group
 
@@ -139,12 +137,21 @@ func (m *mover) ended(move *storage.Move, err error, took time.Duration) {
 
 // copy copies what is in the log when it begins, and makes it durable.
 func (m *mover) copy(ctx context.Context, move *storage.Move) error {
-	target, unsynced := move.From().EndOffset(), 0
+	syncs := backgroundSync{sync: move.Sync}
+	if err := errors.Join(m.copyChunks(ctx, move, &syncs), syncs.wait()); err != nil {
+		return err
+	}
+	return errors.Join(move.Sync(), move.SaveOffsets())
+}
+
+func (m *mover) copyChunks(ctx context.Context, move *storage.Move, syncs *backgroundSync) error {
+	target := move.From().EndOffset()
 	var c chunk
 	for ctx.Err() == nil {
-		most := int64(chunkBytes)
-		if m.rate.Limited() {
-			most = copyChunk
+		pauses := !m.rate.Limited() && m.shared.producersWait()
+		most := int64(copyChunk)
+		if pauses {
+			most = chunkBytes
 		}
 		size, wait := m.rate.Next(time.Now(), minCopyChunk, most)
 		if wait > 0 {
@@ -162,19 +169,16 @@ func (m *mover) copy(ctx context.Context, move *storage.Move) error {
 			return err
 		}
 		m.rate.Record(n, time.Now())
-		if unsynced += n; unsynced >= unsyncedCopy {
-			if err := move.Sync(); err != nil {
-				return err
-			}
-			unsynced = 0
+		if err := syncs.add(n); err != nil {
+			return err
 		}
 		if done || n > 0 && move.EndOffset() >= target {
 			break
 		}
-		c.add(n, move.EndOffset()-at, lag-move.Lag(), time.Since(begun))
-		if !m.rate.Limited() {
+		if pauses {
+			c.add(n, move.EndOffset()-at, lag-move.Lag(), time.Since(begun))
 			async.Sleep(ctx, c.pause(chunkBytes))
 		}
 	}
-	return errors.Join(move.Sync(), move.SaveOffsets())
+	return nil
 }

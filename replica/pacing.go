@@ -5,7 +5,7 @@ import "time"
 // This file keeps the copying of backlogs from slowing down clients. A copy that nothing limits would use
 // all of the processor, the network or the disk, and a client's request would wait behind it. So a copy
 // pauses after each chunk for as long as the chunk took. With a throttle, only the administrator decides
-// about the speed.
+// about the speed. A move between log directories pauses only while producers wait for this broker.
 
 const (
 	// chunkBytes is about how many bytes are copied between two pauses.
@@ -32,6 +32,9 @@ func (c *chunk) add(bytes int, copied, gained int64, took time.Duration) {
 // whole reports whether a chunk of about this size is complete.
 func (c *chunk) whole(size int32) bool { return c.bytes >= int(size)/2 }
 
+// gains reports whether the copy is so much faster than its original grows that it can afford pauses.
+func (c *chunk) gains() bool { return 4*c.gained >= 3*c.copied }
+
 // pause returns how long the copy has to pause now. After a whole chunk, the next one begins. There is no
 // pause if the original grows so fast that the copy might never catch up.
 func (c *chunk) pause(size int32) time.Duration {
@@ -40,7 +43,7 @@ func (c *chunk) pause(size int32) time.Duration {
 	}
 	done := *c
 	*c = chunk{}
-	if 4*done.gained < 3*done.copied {
+	if !done.gains() {
 		return 0
 	}
 	return min(done.took, maxPause)

@@ -53,7 +53,8 @@ type shared struct {
 
 	// What has happened since the start.
 	topics                      topics
-	producers                   producerMonitor
+	producers                   producerMonitor // of the partitions that this broker leads
+	followedProducers           producerMonitor // of the partitions that it follows in sync
 	refusals                    refusals
 	replicatedIn, replicatedOut metrics.Counter // bytes
 	isrs                        isrCounters

@@ -40,3 +40,9 @@ func (m *producerMonitor) active() bool {
 // ProducersActive reports whether a leader on this broker got records between the last two checks. A call makes a new
 // check if the last one is older than producerCheckInterval.
 func (r *Replicas) ProducersActive() bool { return r.shared.producers.active() }
+
+// producersWait reports whether producers wait for this broker, as their leader or as a follower in sync.
+func (s *shared) producersWait() bool {
+	leads, follows := s.producers.active(), s.followedProducers.active()
+	return leads || follows
+}

@@ -107,7 +107,7 @@ func New(cfg Config, store *storage.Store, view *cluster.View) (*Replicas, error
 		r.fetchers.saveLogStarts, r.fetchers.throttles = store.SaveStartOffsets, s.throttles
 		r.fetchers.remoteStarter = newRemoteStarter(cfg)
 	}
-	r.mover = &mover{logger: cfg.Logger, rate: cfg.MoveRate, table: r.table, fetchers: r.fetchers, queues: map[string][]*storage.Move{}}
+	r.mover = &mover{logger: cfg.Logger, rate: cfg.MoveRate, table: r.table, shared: s, fetchers: r.fetchers, queues: map[string][]*storage.Move{}}
 	r.Roles = Roles{
 		shared: s, store: store, table: r.table, events: &r.events, fetchers: r.fetchers, elections: r.elections, mover: r.mover,
 		logs:   logOpener{store: store, readConfig: cfg.TopicConfig, refreshConfig: cfg.RefreshTopicConfig},
