@@ -10,8 +10,10 @@ import (
 // would then wait behind it. So while there are producers, such a consumer gets its responses in small pieces,
 // and at a bounded rate. Records from tiered storage count as records from the disk.
 const (
-	// backlogRate is how many bytes a second one consumer's connection reads from the disk at most.
-	backlogRate = 384 << 20
+	// The pauses let one consumer's connection read between these numbers of bytes a second from the disk.
+	minBacklogRate, maxBacklogRate = 384 << 20, 1280 << 20
+	// maxExactPause is the longest pause of a connection that uses an exact timer. Nothing ends such a pause early.
+	maxExactPause = 2 * time.Millisecond
 	// backlogPiece is how many bytes are sent before other threads get their turn.
 	backlogPiece = 128 << 10
 	// A sender sleeps for lentPause after each lentPiece bytes from tiered storage.
@@ -55,8 +57,16 @@ func (b *backlog) producersActive() bool {
 	return now.Sub(b.lastProduced) < producerTimeout
 }
 
-// backlogTime returns the shortest time from a response with this many bytes from the disk to the next request.
-func backlogTime(bytes int64) time.Duration { return time.Duration(bytes) * time.Second / backlogRate }
+// timeAtRate returns how long so many bytes take at a number of bytes a second.
+func timeAtRate(bytes, rate int64) time.Duration {
+	return time.Duration(bytes * int64(time.Second) / rate)
+}
+
+// backlogPause returns the pause after a response from the disk. It lasts as long as the sending took, so a busy
+// machine gets more time for producers. A consumer that is slow anyway does not pause.
+func backlogPause(bytes int64, took time.Duration) time.Duration {
+	return max(min(took, timeAtRate(bytes, minBacklogRate)-took), 0)
+}
 
 // cached reports whether the whole range is in the page cache. It also does so if that is unknown.
 func (r *Range) cached() bool {

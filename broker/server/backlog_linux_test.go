@@ -120,10 +120,13 @@ func (f releaseFunc) Release() { f() }
 // The filter of the systemd unit refuses cachestat, and old kernels lack it.
 func TestBacklogWithoutCachestat(t *testing.T) {
 	cachestat = func(uint, *unix.CachestatRange, *unix.Cachestat_t, uint) error { return unix.EPERM }
-	t.Cleanup(func() { cachestat = unix.Cachestat })
+	t.Cleanup(func() { cachestat = unix.Cachestat; probesRead.Store(false) })
 	f := newColdFile(t)
 	if !inPageCache(f.File, 1, len(f.content)-1) {
 		t.Error("a file that was just written counts as a backlog")
+	}
+	if got := backlogRate(); got != minBacklogRate {
+		t.Errorf("the rate is %d, want the lower one", got)
 	}
 	// A look starts a read, and a fast disk may finish it within the call. So one look of many is enough.
 	for range 20 {
@@ -147,5 +150,33 @@ func TestSizeOfPieces(t *testing.T) {
 		if yielded := s.work != (yield.Work{}); yielded != c.fromDisk {
 			t.Errorf("%+v: the sender has yielded: %t", c, yielded)
 		}
+	}
+}
+
+func TestBacklogPause(t *testing.T) {
+	const ms = time.Millisecond
+	for took, want := range map[time.Duration]time.Duration{100 * ms: 100 * ms, 800 * ms: 200 * ms, time.Minute: 0} {
+		if got := backlogPause(minBacklogRate, took); got != want {
+			t.Errorf("after a response that took %v, the pause is %v, want %v", took, got, want)
+		}
+	}
+}
+
+// The kernel reads ahead of a consumer, so the range that it fetches next may be in the page cache.
+func TestReadaheadDoesNotHideABacklog(t *testing.T) {
+	f := newColdFile(t)
+	write := func(offset int64) {
+		if _, err := f.WriteAt(f.content, offset); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(pastReadahead)
+	if !inPageCache(f.File, 0, backlogPiece) {
+		t.Error("a file that was just written counts as a backlog")
+	}
+	f.evict(t)
+	write(0)
+	if inPageCache(f.File, 0, backlogPiece) {
+		t.Error("a cached range counts as no backlog, although the rest of the file is only on the disk")
 	}
 }

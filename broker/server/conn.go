@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gracchus-mq/gracchus/internal/sys/yield"
 	"github.com/gracchus-mq/gracchus/protocol"
 	"github.com/gracchus-mq/gracchus/security"
 	"github.com/gracchus-mq/gracchus/security/acl"
@@ -46,7 +47,7 @@ type conn struct {
 	aclHost   string             // host in the spelling of ACLs; "" if nothing is decided by ACLs
 	rights    acl.Cache          // see updateRights
 
-	throttledUntil pauseEnd // of a quota or of backlogRate
+	throttledUntil pauseEnd // of a quota or of a backlog
 
 	closeOnce sync.Once
 	responded atomic.Bool // a response has been written
@@ -252,13 +253,18 @@ func (c *conn) waitBeforeRead() error {
 	return c.responses.waitRoom(c.srv.cfg.ConnectionInFlightBytes)
 }
 
-// waitThrottled waits for the end of a pause that a quota or backlogRate has caused.
+// waitThrottled waits for the end of a pause that a quota or a backlog has caused.
 func (c *conn) waitThrottled() error {
 	until := c.throttledUntil.Swap(0)
 	if until == 0 {
 		return nil
 	}
-	return c.srv.sleep(c.ctx, time.Until(time.Unix(0, until)))
+	pause := time.Until(time.Unix(0, until))
+	if pause <= maxExactPause {
+		yield.Pause(pause)
+		return nil
+	}
+	return c.srv.sleep(c.ctx, pause)
 }
 
 // waitPipeline waits until a request with this key can be handled. A large frame is read only then.

@@ -1,5 +1,7 @@
 package server
 
+import "time"
+
 // write sends responses in order. The reader calls it if the response queue is empty, otherwise the
 // flusher does. They never call it at the same time. An error closes the connection.
 func (c *conn) write(responses []*Response) error {
@@ -14,7 +16,9 @@ func (c *conn) write(responses []*Response) error {
 func (c *conn) writeResponses(responses []*Response) error {
 	fromDisk := c.backlog.fromDisk(responses)
 	if fromDisk > 0 && !c.follower { // producers wait for followers, which make their own pauses
-		c.throttledUntil.extend(backlogTime(fromDisk))
+		c.throttledUntil.extend(timeAtRate(fromDisk, backlogRate()))
+		begun := time.Now()
+		defer func() { c.throttledUntil.extend(backlogPause(fromDisk, time.Since(begun))) }()
 	}
 	c.sender.fromDisk = fromDisk > 0
 	err := c.sender.writeAll(responses)

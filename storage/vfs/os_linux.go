@@ -19,11 +19,12 @@ func openNoAtime(name string, flag int, perm fs.FileMode) (f *os.File, noAtime b
 }
 
 // open is os.OpenFile for a regular file. It saves the four system calls in which os.OpenFile tries to
-// add the file to the network poller.
+// add the file to the network poller. It also doubles the kernel's readahead, because logs are read in order.
 func open(name string, flag int, perm fs.FileMode) (*os.File, error) {
 	for {
 		fd, err := unix.Open(name, flag|unix.O_CLOEXEC, uint32(perm.Perm()))
 		if err == nil {
+			_ = unix.Fadvise(fd, 0, 0, unix.FADV_SEQUENTIAL) // only a hint
 			return os.NewFile(uintptr(fd), name), nil
 		}
 		if !errors.Is(err, unix.EINTR) {
