@@ -57,11 +57,18 @@ func backgroundCell(b *bench, work chore) error {
 			return err
 		}
 		defer c.close()
-		if err := warmForeground(b, subject, c); err != nil {
+		if err := heatForeground(b, subject, c); err != nil {
 			return err
 		}
 		checks = append(checks, check)
-		turns = append(turns, turn{subject, func() (Values, error) { return backgroundOnce(b, [2]*crowd{c, atFloor}, next) }})
+		turns = append(turns, turn{subject, func() (Values, error) {
+			if work.kind == rareEvent { // the last turn has started a new broker
+				if err := b.warmUp(foreground.name, cpuPerBatch, crowdTurn(b, subject, b.running[subject][0].Pid(), c)); err != nil {
+					return nil, err
+				}
+			}
+			return backgroundOnce(b, [2]*crowd{c, atFloor}, next)
+		}})
 	}
 	var rounds []Round
 	if n := max(work.rounds, b.scale.long); work.kind == rareEvent {
@@ -89,16 +96,12 @@ func backgroundCell(b *bench, work chore) error {
 	return err
 }
 
-// warmForeground warms a subject up with the producers alone.
-func warmForeground(b *bench, subject string, c *crowd) error {
-	err := heatJVM(b, subject, func(cluster) error {
+// heatForeground heats a JVM with the producers alone.
+func heatForeground(b *bench, subject string, c *crowd) error {
+	return heatJVM(b, subject, func(cluster) error {
 		_, err := c.flatOut(during(b.scale.crowd))
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	return b.warmUp(foreground.name, cpuPerBatch, crowdTurn(b, subject, b.running[subject][0].Pid(), c))
 }
 
 // The values of the floor within the turn of a broker.

@@ -31,6 +31,7 @@ const (
 var properties = []string{
 	"auto.create.topics.enable=false",
 	"zookeeper.session.timeout.ms=60000", // a machine that stalls for a while must not spoil a run
+	"connections.max.idle.ms=3600000",    // clients wait while a peer warms up
 	"log.segment.delete.delay.ms=100",    // otherwise the files are deleted a minute later, during another measurement
 }
 

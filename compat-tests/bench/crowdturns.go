@@ -150,10 +150,13 @@ func crowdTurn(b *bench, subject string, pid int, c *crowd) turn {
 		took, after := time.Since(begin), switchesOf(pid)
 		requests := float64(len(latencies))
 		batches := requests * float64(c.load.wide)
-		return Values{
-			cpuPerBatch: cpu.Seconds() * 1e6 / batches, batchesASecond: batches / took.Seconds(),
-			p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99), coresBusy: cpu.Seconds() / took.Seconds(),
-			switchesPerRequest: float64(after-before) / requests,
-		}, nil
+		v := Values{
+			cpuPerBatch: cpu.Seconds() * 1e6 / batches, coresBusy: cpu.Seconds() / took.Seconds(),
+			p50: percentile(latencies, 0.5), p99: percentile(latencies, 0.99), switchesPerRequest: float64(after-before) / requests,
+		}
+		if c.load.rate == 0 { // otherwise all subjects have the same rate
+			v[batchesASecond] = batches / took.Seconds()
+		}
+		return v, nil
 	}}
 }

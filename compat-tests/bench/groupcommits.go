@@ -41,6 +41,9 @@ func groupCommitsScenario(b *bench) error {
 	defer f.stop()
 	for i, n := range committingGroups {
 		name := commitCell(n)
+		if !b.wants(name) {
+			continue
+		}
 		b.progress.at(i, len(committingGroups), name)
 		turns := b.turns(func(c cluster) (Values, error) { return commitOnce(b, c, topic, groups[:n]) })
 		turns = append(turns, turn{theFloor, func() (Values, error) { return commitAtFloor(b, f, addr, topic, groups[:n]) }})
@@ -79,6 +82,7 @@ func commitAtFloor(b *bench, f *floor, addr, topic string, groups []string) (Val
 }
 
 func commitTurn(b *bench, all *consumers, spent func(func() error) (time.Duration, error)) (Values, error) {
+	defer holdGarbage()()
 	begin := time.Now()
 	var took []float64
 	var first atomic.Bool // a turn has a commit even if the machine stalls

@@ -16,7 +16,7 @@ const moveLatency = "cluster-move-latency"
 // The cells of cluster-move and cluster-move-latency.
 const (
 	betweenBrokers  = "between brokers"
-	betweenDisks    = "between disks"
+	betweenDisks    = "between disks, until synced"
 	duringMoves     = "a producer meanwhile"
 	p99WithoutMoves = "p99 ms without moves"
 )
@@ -28,26 +28,38 @@ func moveScenario(b *bench) error {
 	if err != nil {
 		return err
 	}
-	gigabytes := float64(bytes) / 1e9
+	// Gracchus syncs the copy before it deletes the original, and Kafka does not. So both count until the copy is on the disk.
+	toOtherDisk := func(c cluster, topic string) error { return errors.Join(c.moveToOtherDisk(topic), writeBack(b)) }
 	for i, cell := range []struct {
 		name string
 		move func(cluster, string) error
-	}{{betweenBrokers, cluster.moveToNextBroker}, {betweenDisks, cluster.moveToOtherDisk}} {
+	}{{betweenBrokers, cluster.moveToNextBroker}, {betweenDisks, toOtherDisk}} {
 		b.progress.at(i, 2, cell.name)
 		if err := warmForEvent(b, b.brokers...); err != nil {
 			return err
 		}
-		rounds, err := b.rounds(cell.name, b.scale.rounds, b.turns(func(c cluster) (Values, error) {
-			begin := time.Now()
-			cpu, err := c.spent(func() error { return cell.move(c, topic) })
-			return Values{cpuPerGB: cpu.Seconds() / gigabytes, rate: gigabytes * 1e3 / time.Since(begin).Seconds()}, err
-		}))
-		if err != nil {
+		turns := b.turns(func(c cluster) (Values, error) {
+			return moveOnce(b, c, bytes, func() error { return cell.move(c, topic) })
+		})
+		if err := b.measure(cell.name, rareEvent, b.scale.rounds, turns); err != nil {
 			return err
 		}
-		b.add(Cell{Name: cell.name, Kind: rareEvent, Rounds: rounds})
 	}
 	return nil
+}
+
+func moveOnce(b *bench, c cluster, bytes int64, move func() error) (Values, error) {
+	if err := writeBack(b); err != nil {
+		return nil, err
+	}
+	release, err := backFreeMemory(bytes)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	begin := time.Now()
+	cpu, err := c.spent(move)
+	return Values{cpuPerGB: cpu.Seconds() * gb / float64(bytes), rate: float64(bytes) / 1e6 / time.Since(begin).Seconds()}, err
 }
 
 // moveLatencyScenario measures the latency of a producer with and without moves of another partition. All

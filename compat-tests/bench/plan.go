@@ -76,7 +76,7 @@ func scales() map[string]scale {
 			restartEvery: 15 * time.Second,
 		},
 		"full": {
-			name: "full", rounds: 5, warmUp: 3 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
+			name: "full", rounds: 5, warmUp: 6 * time.Minute, every: 1, heat: 200e6, smallBatches: 150e6, largeBatches: 600e6, short: 80, latency: 10 * time.Second, idle: 6 * time.Second,
 			starts: 10, restarts: 5, long: 3, partitions: 10000, connections: 5000, handshakes: 1000, killed: 1000,
 			session: 6 * time.Second, handedOver: 1000,
 			commits: 2 * time.Second, joining: 100, heartbeating: 1000, offsets: 1e6,

@@ -27,8 +27,11 @@ const (
 
 const queueRate = 500 // messages a second
 
-// queueProperties let a new group get its partitions at once. They do not affect what is measured.
-var queueProperties = []string{"group.share.assignment.interval.ms=0"}
+// queueProperties let a new group get its partitions at once, and silent workers outlast the warm-up of a peer. They do not
+// affect what is measured.
+var queueProperties = []string{
+	"group.share.assignment.interval.ms=0", "group.share.session.timeout.ms=3600000", "group.share.max.session.timeout.ms=3600000",
+}
 
 // queueSubject is a broker and a kind of queue.
 type queueSubject struct {
@@ -73,8 +76,8 @@ func queuesScenario(b *bench) error {
 		load     queueLoad
 		subjects []queueSubject
 	}{
+		{queueSingleCell, single, subjects}, // first, because it warms a JVM fastest
 		{queueBatchCell, batches, slices.Insert(slices.Clone(subjects), 1, onFloor)},
-		{queueSingleCell, single, subjects},
 		{queueLatencyCell, paced, subjects},
 		{queueBacklogCell, backlog, slices.Insert(slices.Clone(subjects), 1, long)},
 	} {

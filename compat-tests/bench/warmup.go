@@ -57,6 +57,9 @@ func (b *bench) warmUp(what, cost string, t turn) error {
 	return nil
 }
 
+// warmAttempts is how often the turn of a warm JVM is measured at most. Even a warm JVM compiles now and then.
+const warmAttempts = 8
+
 // whileWarm measures the turn of a warm JVM, and again if the JVM compiled too much meanwhile.
 func (b *bench) whileWarm(t turn) (Values, error) {
 	for attempt := 1; ; attempt++ {
@@ -64,7 +67,7 @@ func (b *bench) whileWarm(t turn) (Values, error) {
 		if err != nil {
 			return nil, err
 		}
-		if values[compilers] = slices.Max(shares); values[compilers] < warmCompilers || attempt == attempts {
+		if values[compilers] = slices.Max(shares); values[compilers] < warmCompilers || attempt == warmAttempts {
 			return values, nil
 		}
 	}
