@@ -4,6 +4,7 @@ import (
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol"
+	"github.com/gracchus-mq/gracchus/replica"
 	"github.com/gracchus-mq/gracchus/security/acl"
 )
 
@@ -47,14 +48,21 @@ type hints struct {
 }
 
 // leader returns the hint for a partition, and adds the endpoint of its leader. If there is no
-// known leader, the hint's id says so.
-func (h *hints) leader(tp protocol.TopicPartition) leaderHint {
+// known leader, the hint's id says so. hosted is the replica on this broker, or nil. It gets its new role
+// before the metadata changes.
+func (h *hints) leader(tp protocol.TopicPartition, hosted *replica.Partition) leaderHint {
 	p, ok := h.snapshot.Partition(tp)
 	if !ok {
 		return noHint
 	}
-	h.remember(p.Leader)
-	return leaderHint{p.Leader, p.LeaderEpoch}
+	hint := leaderHint{p.Leader, p.LeaderEpoch}
+	if hosted != nil {
+		if id, epoch := hosted.Leader(); epoch > hint.epoch {
+			hint = leaderHint{id, epoch}
+		}
+	}
+	h.remember(hint.id)
+	return hint
 }
 
 func (h *hints) remember(id int32) {

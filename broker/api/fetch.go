@@ -281,7 +281,9 @@ func (h *fetchEncoder) result(p *fetch.Result, hints *hints) fetchResult {
 		}
 	}
 	if version >= 16 && (errors.Is(p.Err, kerr.NotLeaderForPartition) || errors.Is(p.Err, kerr.FencedLeaderEpoch)) {
-		out.currentLeader = hints.leader(protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition})
+		tp := protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}
+		hosted, _ := h.replicas.Partition(tp) // nil if the partition is not here
+		out.currentLeader = hints.leader(tp, hosted)
 	}
 	return out
 }

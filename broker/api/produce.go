@@ -113,7 +113,7 @@ func (h *produce) handle(ctx context.Context, r *server.Request) error {
 		p.response.response.Discard()
 		r.NoResponse()
 	case p.wait != nil:
-		p.wait.begin(r.Queue(p.response.response), time.Duration(p.req.timeoutMS)*time.Millisecond)
+		p.wait.begin(r.Queue(p.response.response), p.hints, time.Duration(p.req.timeoutMS)*time.Millisecond)
 	default:
 		r.Send(p.response.response)
 	}
@@ -267,7 +267,7 @@ func isOneBatch(records []byte) bool {
 // describe adds details for the client to an error.
 func (p *produceCall) describe(out *producePartition, tp protocol.TopicPartition, part *replica.Partition, err error) {
 	if p.req.version >= 10 && errors.Is(err, kerr.NotLeaderForPartition) {
-		out.currentLeader = p.hints.leader(tp)
+		out.currentLeader = p.hints.leader(tp, part)
 	}
 	if invalid, ok := errors.AsType[*record.InvalidRecordError](err); ok {
 		out.recordErrors = invalid.RecordErrors[:min(len(invalid.RecordErrors), maxDescribed-p.described)]
@@ -297,7 +297,7 @@ func (p *produceCall) awaitReplication(part *replica.Partition, result *replica.
 		return // the common case does not allocate
 	}
 	if p.wait == nil {
-		p.wait = &produceWait{codes: p.codes}
+		p.wait = &produceWait{codes: p.codes, view: p.view, version: p.req.version}
 	}
 	if !p.wait.add(part, result.LastOffset+1, result.LeaderEpoch, codeAt) && len(p.wait.partitions) == 0 {
 		p.wait = nil

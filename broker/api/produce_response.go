@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"github.com/gracchus-mq/gracchus/broker/server"
 	"github.com/gracchus-mq/gracchus/protocol/record"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
@@ -74,15 +76,43 @@ func (w *produceResponse) partition(p *producePartition) (codeAt int) {
 		b = wire.AppendNullableString(b, p.message, w.flexible)
 	}
 	if w.version >= 10 && p.currentLeader.epoch >= 0 {
-		b = append(b, 1, 0, 9) // one tagged field: number 0, 9 bytes
-		b = wire.AppendInt32(b, p.currentLeader.id)
-		b = wire.AppendInt32(b, p.currentLeader.epoch)
-		b = append(b, 0)
+		b = appendLeaderHint(b, p.currentLeader)
 	} else {
 		b = wire.AppendNoTags(b, w.flexible)
 	}
 	w.response.Buf = b
 	return codeAt
+}
+
+// appendLeaderHint writes the tagged fields of a partition.
+func appendLeaderHint(b []byte, hint leaderHint) []byte {
+	b = append(b, 1, 0, 9) // one tagged field: number 0, 9 bytes
+	b = wire.AppendInt32(b, hint.id)
+	b = wire.AppendInt32(b, hint.epoch)
+	return append(b, 0)
+}
+
+// lateHint is the hint for a partition that was written without an error.
+type lateHint struct {
+	codeAt int
+	leaderHint
+}
+
+// insertHints adds hints to a complete response of version 10 or later, and replaces its nodes. The hints are in the
+// order of their partitions.
+func insertHints(response *server.Response, late []lateHint, nodes []nodeEndpoint) {
+	const (
+		codeToTags   = 2 + 3*8 + 1 + 1 // the code, two offsets and a time, no record errors, no message
+		throttleSize = 4
+	)
+	old, b, from := slices.Clone(response.Buf[:response.ThrottleAt+throttleSize]), response.Buf[:0], 0
+	for _, hint := range late {
+		tagsAt := hint.codeAt + codeToTags
+		b, from = appendLeaderHint(append(b, old[from:tagsAt]...), hint.leaderHint), tagsAt+1
+	}
+	b = append(b, old[from:]...)
+	response.ThrottleAt = len(b) - throttleSize
+	response.Buf = appendNodeEndpoints(b, nodes)
 }
 
 // end writes what follows the topics. nodes are the leaders that hints name.

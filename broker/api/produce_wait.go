@@ -7,29 +7,34 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gracchus-mq/gracchus/broker/server"
+	"github.com/gracchus-mq/gracchus/cluster"
 	"github.com/gracchus-mq/gracchus/protocol/wire"
 	"github.com/gracchus-mq/gracchus/replica"
 )
 
 // produceWait is a Produce response that waits for replicas. It is encoded already, and only the
-// error codes can still change. The goroutine that completes the last partition, or the timer,
+// error codes and leader hints can still change. The goroutine that completes the last partition, or the timer,
 // writes the codes and releases the response. It does not block on the socket.
 type produceWait struct {
-	codes codes
+	codes   codes
+	view    *cluster.View
+	version int16
 
 	mu         sync.Mutex
 	partitions []partitionWait
 	left       int // number of partitions without a result
 	queued     *server.QueuedResponse
+	hints      hints // has the nodes that the response names already
 	timer      *time.Timer
 	released   bool
 }
 
 type partitionWait struct {
-	codeAt int // position of the error code in the response
-	code   int16
-	done   bool
-	cancel func() bool
+	partition *replica.Partition
+	codeAt    int // position of the error code in the response
+	code      int16
+	done      bool
+	cancel    func() bool
 }
 
 // add waits until a partition's high watermark reaches offset. It returns false if this has already
@@ -37,7 +42,7 @@ type partitionWait struct {
 func (w *produceWait) add(p *replica.Partition, offset int64, epoch int32, codeAt int) bool {
 	w.mu.Lock()
 	i := len(w.partitions)
-	w.partitions = append(w.partitions, partitionWait{codeAt: codeAt})
+	w.partitions = append(w.partitions, partitionWait{partition: p, codeAt: codeAt})
 	w.left++
 	w.mu.Unlock()
 	cancel, done := p.Committer.NotifyAt(offset, epoch, func(err error) { w.complete(i, err) })
@@ -54,10 +59,10 @@ func (w *produceWait) add(p *replica.Partition, offset int64, epoch int32, codeA
 
 // begin starts the time-out. If all partitions are complete by now, the response is released before
 // begin returns.
-func (w *produceWait) begin(queued *server.QueuedResponse, timeout time.Duration) {
+func (w *produceWait) begin(queued *server.QueuedResponse, h hints, timeout time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.queued = queued
+	w.queued, w.hints = queued, h
 	if w.left > 0 {
 		w.timer = time.AfterFunc(timeout, w.expire)
 		return
@@ -114,5 +119,25 @@ func (w *produceWait) release() {
 			response.ErrorCode = p.code
 		}
 	}
+	if response.ErrorCode != 0 && w.version >= 10 {
+		w.nameNewLeaders(response)
+	}
 	w.queued.Release()
+}
+
+// nameNewLeaders adds a hint for each partition whose leader has changed during the wait.
+func (w *produceWait) nameNewLeaders(response *server.Response) {
+	w.hints.snapshot = w.view.Snapshot()
+	var late []lateHint
+	for _, p := range w.partitions {
+		if p.code != kerr.NotLeaderForPartition.Code {
+			continue
+		}
+		if hint := w.hints.leader(p.partition.TopicPartition(), p.partition); hint.epoch >= 0 {
+			late = append(late, lateHint{p.codeAt, hint})
+		}
+	}
+	if len(late) > 0 {
+		insertHints(response, late, w.hints.nodes)
+	}
 }

@@ -117,3 +117,39 @@ func TestMemoryOfWaitingProduce(t *testing.T) {
 		}
 	})
 }
+
+// A leadership ends before the broker has the new metadata. The requests that waited still name the new leader.
+func TestWaitingRequestsNameTheNewLeader(t *testing.T) {
+	for version := int16(10); version <= 13; version++ {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t)
+			w.lead("t", 2, 0, self, 2)
+			w.lead("stays", 1, 0)
+			req := produceOne("t", 0, -1, batch(1, 1))
+			req.Topics = append(req.Topics, produceOne("stays", 0, -1, batch(1, 1)).Topics[0], produceOne("t", 1, -1, batch(1, 1)).Topics[0])
+			fetch := fetchOne("t", 0, 0)
+			fetch.MaxWaitMillis, fetch.Topics[0].Partitions[0].CurrentLeaderEpoch = 500, 0
+			producer, consumer := w.dial(w.clients), w.dial(w.clients)
+			defer producer.Close()
+			defer consumer.Close()
+			w.send(producer, req, version)
+			w.send(consumer, fetch, 16)
+			synctest.Wait()
+			w.assignRoles("t", 2, 2, 1, []int32{self, 2})
+
+			resp := w.receive(producer, req).(*kmsg.ProduceResponse)
+			for i, want := range []leaderHint{{2, 1}, noHint, {2, 1}} {
+				p := resp.Topics[i].Partitions[0]
+				if got := (leaderHint{p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch}); got != want || (p.ErrorCode == 0) != (want == noHint) {
+					t.Errorf("v%d, topic %d: %+v, want the hint %v", version, i, p, want)
+				}
+			}
+			if len(resp.Brokers) != 1 || resp.Brokers[0].NodeID != 2 {
+				t.Errorf("v%d: the response has the nodes %+v, want broker 2", version, resp.Brokers)
+			}
+			if got := w.receive(consumer, fetch).(*kmsg.FetchResponse).Topics[0].Partitions[0]; got.CurrentLeader.LeaderID != 2 {
+				t.Errorf("the fetch got %+v, want a hint of broker 2", got)
+			}
+		})
+	}
+}

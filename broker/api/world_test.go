@@ -332,6 +332,12 @@ func (w *world) lead(topic string, partitions int32, epoch int32, isr ...int32) 
 // assign sends the broker the state of a topic, as the controller does.
 func (w *world) assign(topic string, partitions, leader, epoch int32, replicas []int32) {
 	w.t.Helper()
+	w.update(8, w.assignRoles(topic, partitions, leader, epoch, replicas))
+}
+
+// assignRoles sends only the roles, and returns the metadata that would follow.
+func (w *world) assignRoles(topic string, partitions, leader, epoch int32, replicas []int32) kmsg.UpdateMetadataRequestTopicState {
+	w.t.Helper()
 	roles := kmsg.NewPtrLeaderAndISRRequest()
 	roles.ControllerID, roles.ControllerEpoch, roles.BrokerEpoch = self, 3, 30
 	role := kmsg.NewLeaderAndISRRequestTopicState()
@@ -355,7 +361,7 @@ func (w *world) assign(topic string, partitions, leader, epoch int32, replicas [
 			}
 		}
 	}
-	w.update(8, state)
+	return state
 }
 
 // batch returns a batch of n records with values of the given size.
