@@ -107,6 +107,14 @@ func (c comparison) cost() float64 {
 	return median(c.ratios)
 }
 
+// lostEachRound tells a clear loss from one that may be noise. The comparison must have ratios.
+func (c comparison) lostEachRound() bool {
+	if c.isRate() {
+		return slices.Max(c.ratios) < 1
+	}
+	return slices.Min(c.ratios) > 1
+}
+
 // ranked returns the comparisons with peers, from the worst for Gracchus to the best.
 func ranked(all []comparison) []comparison {
 	all = slices.DeleteFunc(slices.Clone(all), func(c comparison) bool {

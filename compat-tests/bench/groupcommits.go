@@ -15,17 +15,28 @@ const (
 	cpuPerCommit   = "cpu µs/commit"
 )
 
-// committingGroups are the numbers of groups that commit at the same time in the cells of
-// groupCommitsScenario. Each group has one member.
-var committingGroups = []int{8, 500}
+// commitLoad is a cell of groupCommitsScenario. Each group has one member.
+type commitLoad struct {
+	groups int
+	pause  time.Duration // of a member before each commit
+}
 
-func commitCell(groups int) string { return fmt.Sprintf("%d groups", groups) }
+func (l commitLoad) String() string {
+	if l.pause > 0 {
+		return fmt.Sprintf("%d groups with pauses of %v", l.groups, l.pause)
+	}
+	return fmt.Sprintf("%d groups", l.groups)
+}
 
-// groupCommitsScenario measures offset commits. Each member sends its next commit as soon as
-// the last one is answered.
+const mostCommittingGroups = 500
+
+// Without pauses, the clients and the broker compete for the cores. The latencies then include the kernel's time slices.
+var commitLoads = []commitLoad{{groups: 8}, {groups: 8, pause: 2 * time.Millisecond}, {groups: mostCommittingGroups}}
+
+// groupCommitsScenario measures offset commits. Each member waits for the response before its next commit.
 func groupCommitsScenario(b *bench) error {
 	topic := b.topic()
-	groups := groupNames("commits", slices.Max(committingGroups))
+	groups := groupNames("commits", mostCommittingGroups)
 	for _, c := range b.startAll() {
 		if err := createTopics(c.addr(), 1, topic); err != nil {
 			return err
@@ -39,14 +50,12 @@ func groupCommitsScenario(b *bench) error {
 		return err
 	}
 	defer f.stop()
-	for i, n := range committingGroups {
-		name := commitCell(n)
-		if !b.wants(name) {
-			continue
-		}
-		b.progress.at(i, len(committingGroups), name)
-		turns := b.turns(func(c cluster) (Values, error) { return commitOnce(b, c, topic, groups[:n]) })
-		turns = append(turns, turn{theFloor, func() (Values, error) { return commitAtFloor(b, f, addr, topic, groups[:n]) }})
+	loads := selected(b.scale, commitLoads)
+	for i, l := range loads {
+		name := l.String()
+		b.progress.at(i, len(loads), name)
+		turns := b.turns(func(c cluster) (Values, error) { return commitOnce(b, c, topic, groups[:l.groups], l.pause) })
+		turns = append(turns, turn{theFloor, func() (Values, error) { return commitAtFloor(b, f, addr, topic, groups[:l.groups], l.pause) }})
 		if err := b.measureLoad(name, cpuPerCommit, b.scale.rounds, turns); err != nil {
 			return err
 		}
@@ -55,7 +64,7 @@ func groupCommitsScenario(b *bench) error {
 }
 
 // commitOnce lets one member of each group commit for the duration of a turn.
-func commitOnce(b *bench, c cluster, topic string, groups []string) (Values, error) {
+func commitOnce(b *bench, c cluster, topic string, groups []string, pause time.Duration) (Values, error) {
 	all, err := openConsumers(c.addr(), topic, groups, 1)
 	if err != nil {
 		return nil, err
@@ -64,7 +73,7 @@ func commitOnce(b *bench, c cluster, topic string, groups []string) (Values, err
 	if err := all.join(); err != nil {
 		return nil, err
 	}
-	values, err := commitTurn(b, all, c.spent)
+	values, err := commitTurn(b, all, pause, c.spent)
 	if err != nil {
 		return nil, err
 	}
@@ -72,22 +81,25 @@ func commitOnce(b *bench, c cluster, topic string, groups []string) (Values, err
 }
 
 // commitAtFloor is commitOnce for the floor, which has no groups to join.
-func commitAtFloor(b *bench, f *floor, addr, topic string, groups []string) (Values, error) {
+func commitAtFloor(b *bench, f *floor, addr, topic string, groups []string, pause time.Duration) (Values, error) {
 	all, err := openConsumers(addr, topic, groups, 1)
 	if err != nil {
 		return nil, err
 	}
 	defer all.close()
-	return commitTurn(b, all, f.spent)
+	return commitTurn(b, all, pause, f.spent)
 }
 
-func commitTurn(b *bench, all *consumers, spent func(func() error) (time.Duration, error)) (Values, error) {
+func commitTurn(b *bench, all *consumers, pause time.Duration, spent func(func() error) (time.Duration, error)) (Values, error) {
 	defer holdGarbage()()
 	begin := time.Now()
 	var took []float64
 	var first atomic.Bool // a turn has a commit even if the machine stalls
 	cpu, err := spent(func() (err error) {
-		took, err = all.commit(func() bool { return time.Since(begin) < b.scale.commits || !first.Swap(true) })
+		took, err = all.commit(func() bool {
+			time.Sleep(pause)
+			return time.Since(begin) < b.scale.commits || !first.Swap(true)
+		})
 		return err
 	})
 	if err != nil {
@@ -95,11 +107,11 @@ func commitTurn(b *bench, all *consumers, spent func(func() error) (time.Duratio
 	}
 	n, lasted := float64(len(took)), time.Since(begin)
 	slices.Sort(took)
-	return Values{
-		commitsASecond: n / lasted.Seconds(),
-		cpuPerCommit:   float64(cpu.Microseconds()) / n,
-		p50:            percentile(took, 0.5), p99: percentile(took, 0.99),
-	}, nil
+	v := Values{cpuPerCommit: float64(cpu.Microseconds()) / n, p50: percentile(took, 0.5), p99: percentile(took, 0.99)}
+	if pause == 0 { // otherwise the pauses set the rate
+		v[commitsASecond] = n / lasted.Seconds()
+	}
+	return v, nil
 }
 
 // commit lets all members commit until more returns false. Each member sends its next commit as

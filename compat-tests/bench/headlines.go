@@ -67,13 +67,16 @@ func headlineTable(all []comparison) string {
 // rangeOf returns the README's sentences about all comparisons with Kafka.
 func rangeOf(all []comparison) string {
 	var cpu []float64
-	var figures, lost int
+	var figures, lost, always int
 	for _, c := range ranked(all) {
 		if c.other != kafka && c.other != kafka4 {
 			continue
 		}
 		if figures++; c.cost() > 1 {
 			lost++
+		}
+		if c.lostEachRound() {
+			always++
 		}
 		if c.isCPU() {
 			cpu = append(cpu, c.cost())
@@ -83,6 +86,6 @@ func rangeOf(all []comparison) string {
 		return "No stored run compares processor time with Kafka.\n"
 	}
 	return fmt.Sprintf("In %d comparisons, Gracchus needs from %s to %s of Kafka's processor time. The median is %s.\n"+
-		"Kafka is ahead in %d of all %d figures for processor time, latency, throughput and memory.\n",
-		len(cpu), ratio(slices.Min(cpu)), ratio(slices.Max(cpu)), ratio(median(cpu)), lost, figures)
+		"Kafka is ahead in %d of all %d figures for processor time, latency, throughput and memory. In %d of them, it is ahead in every round.\n",
+		len(cpu), ratio(slices.Min(cpu)), ratio(slices.Max(cpu)), ratio(median(cpu)), lost, figures, always)
 }

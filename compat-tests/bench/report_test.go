@@ -159,6 +159,15 @@ func TestReport(t *testing.T) {
 	wantLines(t, readPage(t, root, readme), "In 5 comparisons, Gracchus needs from 0.20 to 1.20 of", "The median is 0.60.", "ahead in 2 of all 7 figures")
 }
 
+func TestRangeCountsClearLosses(t *testing.T) {
+	row := func(value string, ratios ...float64) comparison {
+		return comparison{figure: figure{value: value}, other: kafka, ratios: ratios}
+	}
+	wantLines(t, rangeOf([]comparison{
+		row(cpuPerGB, 0.9, 1.1, 1.2), row(cpuPerGB, 1.1, 1.2), row(rate, 0.8, 0.9, 1.1), row(rate, 0.8, 0.9), row(rate, 2, 3), row(rate, 2, 3),
+	}), "ahead in 4 of all 6 figures", "In 2 of them")
+}
+
 // TestPagesAreWhatReportWrites fails if somebody edited a generated part by hand, or did not generate it again.
 func TestPagesAreWhatReportWrites(t *testing.T) {
 	root := reportOf(t, storedResults(t))
