@@ -160,6 +160,7 @@ func TestQuotaChangesAtRunTime(t *testing.T) {
 		if w.mustConsume(log, c, 512, 1024); time.Since(began) > time.Second {
 			w.Errorf("without the quota they took %v", time.Since(began))
 		}
+		synctest.Wait() // a load counts its bytes after the consumer has them
 		values := map[string]float64{}
 		w.reader.WriteMetrics(metrics.NewReader(func(s *metrics.Sample) { values[s.Family+s.Label("topic")] = s.Value }))
 		if values[families[fetchBytes].name+"t"] != float64(len(c.data)) || values["kafka_server_remotelogmanager_remote_fetch_throttle_time_max"] == 0 {
