@@ -35,9 +35,13 @@ func (r *Replicas) MoveToDir(tp protocol.TopicPartition, dir string) error {
 	case err != nil:
 		return err
 	}
+	earlier, moving := r.store.Mover.Moving(tp)
 	move, err := r.store.Mover.Begin(tp, dir)
 	if err != nil {
 		return err
+	}
+	if moving && earlier.Target() != dir {
+		r.mover.logger.Info("a request for another log directory has cancelled a move", "partition", tp.String(), "to", earlier.Target(), "requested", dir)
 	}
 	if move != nil {
 		r.mover.add(move)

@@ -182,6 +182,9 @@ func TestMoveEndsEarly(t *testing.T) {
 		t.Errorf("after its deletion the partition moves to %v", got)
 	}
 	until(t, "the ends of all moves are logged", func() bool { return strings.Count(logged.String(), "has ended") == 4 })
+	if n := strings.Count(logged.String(), "has cancelled"); n != 3 {
+		t.Errorf("the log names %d cancellations, want 3:\n%s", n, logged.String())
+	}
 	if strings.Contains(logged.String(), "Disk error") {
 		t.Errorf("no disk has failed, but the log says\n%s", logged.String())
 	}

@@ -57,7 +57,7 @@ and the same command follows them again. A move to the old directory cancels the
 					}
 				}
 				if execute {
-					if err := moveBetweenDisks(ctx, cmd, cl, broker, planned, chosen, dir); err != nil {
+					if err := moveBetweenDisks(ctx, cmd, cl, broker, planned); err != nil {
 						return err
 					}
 				}
@@ -107,11 +107,11 @@ func printDiskMoves(cmd *cobra.Command, planned []moves.DiskMove, execute bool) 
 	return err
 }
 
-func moveBetweenDisks(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, broker int32, planned []moves.DiskMove, chosen func(plan.ID) bool, dir string) error {
+func moveBetweenDisks(ctx context.Context, cmd *cobra.Command, cl moves.Cluster, broker int32, planned []moves.DiskMove) error {
 	err := cl.StartDiskMoves(ctx, broker, planned)
 	if err == nil {
 		view := newMoveView(cmd.ErrOrStderr(), nil)
-		err = cl.FollowDiskMoves(ctx, broker, chosen, dir, func(p moves.Progress) { view.show(time.Now(), p) })
+		err = cl.FollowDiskMoves(ctx, broker, planned, func(p moves.Progress) { view.show(time.Now(), p) })
 		view.screen.Print("")
 	}
 	if err != nil && ctx.Err() != nil {

@@ -224,12 +224,15 @@ func (c Cluster) Running(ctx context.Context) ([]plan.Move, error) {
 
 func (c Cluster) timeoutMillis() int32 { return int32(min(c.Timeout, time.Hour).Milliseconds()) }
 
+// permanentError is an error after which retry gives up at once.
+type permanentError struct{ error }
+
 // retry repeats a step until it succeeds, is refused for good, or the timeout has passed.
 func (c Cluster) retry(ctx context.Context, step func() error) error {
 	deadline := time.Now().Add(c.Timeout)
 	for wait := 20 * time.Millisecond; ; wait = min(2*wait, time.Second) {
 		err := step()
-		if err == nil || refused(err) || time.Now().After(deadline) {
+		if _, permanent := errors.AsType[permanentError](err); err == nil || permanent || refused(err) || time.Now().After(deadline) {
 			return err
 		}
 		if err := async.Sleep(ctx, wait); err != nil {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,6 +30,10 @@ func (c Cluster) DiskMoves(ctx context.Context, broker int32, chosen func(plan.I
 	if err != nil {
 		return nil, 0, err
 	}
+	return diskMoves(dirs, broker, chosen, dir)
+}
+
+func diskMoves(dirs []kmsg.DescribeLogDirsResponseDir, broker int32, chosen func(plan.ID) bool, dir string) (all []DiskMove, free int64, err error) {
 	at := slices.IndexFunc(dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return d.Dir == dir && d.ErrorCode == 0 })
 	if at < 0 {
 		var working []string
@@ -104,16 +109,59 @@ func (c Cluster) StartDiskMoves(ctx context.Context, broker int32, moves []DiskM
 	return nil
 }
 
-// FollowDiskMoves reports the progress until the chosen replicas are in a log directory.
-func (c Cluster) FollowDiskMoves(ctx context.Context, broker int32, chosen func(plan.ID) bool, dir string, report func(Progress)) error {
-	return c.follow(ctx, report, func() (p Progress, err error) {
-		moves, _, err := c.DiskMoves(ctx, broker, chosen, dir)
-		for _, m := range moves {
-			if m.From != m.To && !m.Begun {
-				return p, fmt.Errorf("broker %d does not move %s any more: the move was cancelled, or has failed; see the broker's log", broker, m.ID)
-			}
-			p.Moves, p.BytesLeft = append(p.Moves, RunningMove{plan.Move{ID: m.ID, Bytes: m.Bytes}, m.BytesLeft}), p.BytesLeft+m.BytesLeft
+// diskMoveGrace is how long a move must be missing until it counts as ended. A broker may report one log directory
+// before a replica arrives there, and the other one afterwards.
+const diskMoveGrace = 2 * time.Second
+
+// FollowDiskMoves reports the progress until the replicas of started moves are in their target. It fails if a move
+// ends in another way.
+func (c Cluster) FollowDiskMoves(ctx context.Context, broker int32, started []DiskMove, report func(Progress)) error {
+	if len(started) == 0 {
+		return nil
+	}
+	var failingSince time.Time
+	return c.follow(ctx, report, func() (Progress, error) {
+		dirs, err := c.logDirs(ctx, broker)
+		if err != nil {
+			failingSince = time.Time{}
+			return Progress{}, err
+		}
+		p, err := diskProgress(dirs, broker, started)
+		switch {
+		case err == nil:
+			failingSince = time.Time{}
+		case failingSince.IsZero():
+			failingSince = time.Now()
+		case time.Since(failingSince) > diskMoveGrace:
+			err = permanentError{err}
 		}
 		return p, err
 	})
+}
+
+func diskProgress(dirs []kmsg.DescribeLogDirsResponseDir, broker int32, started []DiskMove) (p Progress, err error) {
+	found := make(map[plan.ID]bool, len(started))
+	for _, m := range started {
+		found[m.ID] = false
+	}
+	moves, _, err := diskMoves(dirs, broker, func(id plan.ID) bool {
+		_, chosen := found[id]
+		if chosen {
+			found[id] = true
+		}
+		return chosen
+	}, started[0].To)
+	if err != nil {
+		return p, err
+	}
+	if i := slices.IndexFunc(started, func(m DiskMove) bool { return !found[m.ID] }); i >= 0 {
+		return p, fmt.Errorf("broker %d has no replica of %s any more: it was deleted or reassigned, or its log directory has failed; see the broker's log", broker, started[i].ID)
+	}
+	for _, m := range moves {
+		if m.From != m.To && !m.Begun {
+			return p, fmt.Errorf("broker %d does not move %s any more: the move was cancelled, or has failed; see the broker's log", broker, m.ID)
+		}
+		p.Moves, p.BytesLeft = append(p.Moves, RunningMove{plan.Move{ID: m.ID, Bytes: m.Bytes}, m.BytesLeft}), p.BytesLeft+m.BytesLeft
+	}
+	return p, nil
 }
