@@ -20,9 +20,9 @@ func producing(batch int, codec string) string {
 func headlines() []headline {
 	consuming := reading{load{record: 1 << 10, batch: 1 << 20, codec: "none"}, defaultFetch}.String()
 	return []headline{
-		{"memory under load, at most: MB", figure{"memory", underLoad, peak}, kafka},
+		{"peak memory under load; Kafka has a heap of 1 GiB: MB", figure{"memory", underLoad, peak}, kafka},
 		{"start to the first acknowledged record: ms", figure{"startup", startupCell, firstRecord}, kafka},
-		{"fail-over of the controller with 10,000 partitions: s", figure{"cluster-failover", failoverCell, leadersMoved}, kafka},
+		{"fail-over of the controller with 10,000 partitions, after its session ends: s", figure{"cluster-failover", failoverCell, leadersMoved}, kafka},
 		{"producer to consumer, 2,000 records a second: p99.9, ms", figure{"latency", latencyCell, p999}, kafka},
 		{"an idle fetch over 10,000 partitions: CPU µs", figure{"partitions", fetchOfAll, cpuPerFetch}, kafka},
 		{"1,000 producers, 5,000 requests a second: CPU µs per batch", figure{"many-clients", manyProducers, cpuPerBatch}, kafka},
