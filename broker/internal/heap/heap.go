@@ -26,7 +26,7 @@ const (
 	growDelay = time.Second
 	// headroom is how many bytes the heap may always grow above the live heap. With less, the
 	// garbage collector would run all the time without result, and use half of the processor.
-	headroom = 8 << 20
+	headroom = 6 << 20
 	// largeHeap is the lasting heap goal above which the heap gets more room.
 	largeHeap = 96 << 20
 	// stackRoom is how many times their size the stacks may grow between two collections. A collection shrinks
@@ -80,6 +80,7 @@ type sizer struct {
 type lasting struct {
 	size  int64
 	since time.Time // when a larger size began to be needed, zero if none is
+	first int64     // the size that was needed then
 }
 
 // follow notes the size that is needed now, and returns the lasting size.
@@ -88,7 +89,9 @@ func (l *lasting) follow(needed int64, now time.Time) int64 {
 	case needed <= l.size:
 		*l = lasting{size: needed}
 	case l.since.IsZero() && l.size > 0:
-		l.since = now
+		l.since, l.first = now, needed
+	case now.Sub(l.since) >= growDelay && l.first > 0 && l.first < needed && needed <= largeHeap:
+		*l = lasting{size: l.first, since: now, first: needed} // it still grows, and only the earlier size has lasted
 	case now.Sub(l.since) >= growDelay:
 		*l = lasting{size: needed}
 	}

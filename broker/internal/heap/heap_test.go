@@ -66,19 +66,19 @@ func TestCollected(t *testing.T) {
 		limit          int64
 	}{
 		{0, 5, 3, 300, usual + 3},
-		{1, 50, 3, 33, 61},                    // for a moment: room to breathe
+		{1, 50, 3, 33, 59},                    // for a moment: room to breathe
 		{growDelay - 1, 6, 3, 300, usual + 3}, // and no longer
-		{1, 50, 3, 33, 61},
-		{1, 50, 30, 33, 88}, // what is no heap is at once allowed for
+		{1, 50, 3, 33, 59},
+		{1, 50, 30, 33, 86}, // what is no heap is at once allowed for
 		{growDelay, 50, 3, 33, 69},
-		{1, 60, 3, 33, 71},
+		{1, 60, 3, 33, 69},
 		{growDelay, 60, 3, 33, 83},
 		{1, 16, 3, 100, usual + 3},
-		{1, 300, 0, 33, 308},
+		{1, 300, 0, 33, 306},
 		{growDelay, 300, 0, 33, 400},
 		{1, 450, 0, 33, 550}, // a large heap that grows on has more room
 		{1, 16, 3, 100, usual + 3},
-		{1, 900, 0, 33, 908},
+		{1, 900, 0, 33, 906},
 		{growDelay, 900, 0, 33, 1000}, // what there is
 	} {
 		now = now.Add(c.after)
@@ -172,5 +172,16 @@ func TestRoomForStacksFollowsLate(t *testing.T) {
 	_, later := h.adapt(burst, begin.Add(growDelay))
 	if want := int64(stackRoom * 39 * mib); later-first != want {
 		t.Errorf("the limit is %d MiB at first and %d MiB later, want a difference of %d", first/mib, later/mib, want/mib)
+	}
+}
+
+// While a small heap grows, its limit follows the size that has lasted, and not the newest one.
+func TestLastingSizeOfAGrowingHeap(t *testing.T) {
+	var l lasting
+	now := time.Now()
+	for i, step := range []struct{ needed, want int64 }{{32, 32}, {40, 32}, {50, 40}, {60, 50}, {60, 60}, {70, 60}, {200, 200}} {
+		if got := l.follow(step.needed<<20, now.Add(time.Duration(i)*growDelay)) >> 20; got != step.want {
+			t.Errorf("step %d: %d MiB, want %d", i, got, step.want)
+		}
 	}
 }

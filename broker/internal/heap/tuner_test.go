@@ -34,7 +34,7 @@ func TestBurst(t *testing.T) {
 
 		tuner.adapt(memory{live: 30 * mib})
 		tuner.adapt(memory{live: 300 * mib})
-		expect("a heap that is large for a moment", 33, 308)
+		expect("a heap that is large for a moment", 33, 306)
 		time.Sleep(growDelay)
 		tuner.adapt(memory{live: 700 * mib})
 		expect("near the available memory", 100, 1000)
